@@ -3,14 +3,11 @@ package runc
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/docker/go-units"
-	"github.com/opencontainers/runtime-spec/specs-go"
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
@@ -39,14 +36,8 @@ func controls(c *cli.Call) []*ucli.Command {
 			Action: withID(func(ctx *ucli.Context, id string) error { return events(c, ctx, id) }),
 		}, {
 			Name: "update", Usage: "Change the limits of a container", ArgsUsage: "ID", Description: "runc update --memory 512m web",
-			Flags: updateFlags(),
-			Action: withID(func(ctx *ucli.Context, id string) error {
-				limits, err := limits(ctx)
-				if err != nil {
-					return err
-				}
-				return containers(ctx).Update(id, limits)
-			}),
+			Flags:  updateFlags(),
+			Action: withID(update),
 		}, {
 			Name: "features", Usage: "Print what this runtime can do, as JSON", Description: "runc features",
 			Action: func(*ucli.Context) error {
@@ -93,67 +84,4 @@ func processes(c *cli.Call, ctx *ucli.Context) error {
 		}
 	}
 	return nil
-}
-
-func updateFlags() []ucli.Flag {
-	return []ucli.Flag{
-		&ucli.StringFlag{Name: "resources", Aliases: []string{"r"}, Usage: "read the limits from `FILE` in JSON, \"-\" is standard input"},
-		&ucli.StringFlag{Name: "memory", Usage: "`SIZE` of memory, such as 512m"},
-		&ucli.StringFlag{Name: "memory-swap", Usage: "`SIZE` of memory and swap together; -1 for any"},
-		&ucli.StringFlag{Name: "memory-reservation", Usage: "`SIZE` to go back to when memory is short"},
-		&ucli.Uint64Flag{Name: "cpu-period", Usage: "`TIME` in microseconds that the quota is for"},
-		&ucli.Int64Flag{Name: "cpu-quota", Usage: "`TIME` in microseconds in each period"},
-		&ucli.Uint64Flag{Name: "cpu-share", Usage: "`WEIGHT` beside other containers"},
-		&ucli.StringFlag{Name: "cpuset-cpus", Usage: "`PROCESSORS`, such as 0-2,4"},
-		&ucli.StringFlag{Name: "cpuset-mems", Usage: "memory `NODES`"},
-		&ucli.Int64Flag{Name: "pids-limit", Usage: "`NUMBER` of processes"},
-		&ucli.IntFlag{Name: "blkio-weight", Usage: "`WEIGHT` of disk access, 10 to 1000"},
-	}
-}
-
-// limits reads what is to change. What is not given stays as it is.
-func limits(ctx *ucli.Context) (*specs.LinuxResources, error) {
-	if path := ctx.String("resources"); path != "" {
-		if path == "-" {
-			path = os.Stdin.Name()
-		}
-		r := &specs.LinuxResources{}
-		return r, runtime.ReadJSON(path, r)
-	}
-	r := &specs.LinuxResources{CPU: &specs.LinuxCPU{Cpus: ctx.String("cpuset-cpus"), Mems: ctx.String("cpuset-mems")}, Memory: &specs.LinuxMemory{}}
-	for name, to := range map[string]**int64{"memory": &r.Memory.Limit, "memory-swap": &r.Memory.Swap, "memory-reservation": &r.Memory.Reservation} {
-		text := ctx.String(name)
-		if text == "" {
-			continue
-		}
-		size := int64(-1)
-		if text != "-1" {
-			var err error
-			if size, err = units.RAMInBytes(text); err != nil {
-				return nil, cli.Usagef("cannot read the size %q of --%s: write it like 512m", text, name)
-			}
-		}
-		*to = &size
-	}
-	if ctx.IsSet("cpu-period") {
-		period := ctx.Uint64("cpu-period")
-		r.CPU.Period = &period
-	}
-	if ctx.IsSet("cpu-quota") {
-		quota := ctx.Int64("cpu-quota")
-		r.CPU.Quota = &quota
-	}
-	if ctx.IsSet("cpu-share") {
-		shares := ctx.Uint64("cpu-share")
-		r.CPU.Shares = &shares
-	}
-	if ctx.IsSet("pids-limit") {
-		limit := ctx.Int64("pids-limit")
-		r.Pids = &specs.LinuxPids{Limit: &limit}
-	}
-	if ctx.IsSet("blkio-weight") {
-		weight := uint16(ctx.Int("blkio-weight"))
-		r.BlockIO = &specs.LinuxBlockIO{Weight: &weight}
-	}
-	return r, nil
 }

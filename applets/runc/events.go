@@ -2,6 +2,7 @@ package runc
 
 import (
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/opencontainers/cgroups"
@@ -13,25 +14,39 @@ import (
 
 const defaultInterval = 5 * time.Second
 
-// events prints readings as runc does, for the programs that read those.
+// events prints readings and kills for memory as runc does, until the container is gone.
 func events(c *cli.Call, ctx *ucli.Context, id string) error {
 	if ctx.Duration("interval") <= 0 {
 		return cli.Usagef("cannot read every %v: give a time above 0", ctx.Duration("interval"))
 	}
-	out := json.NewEncoder(c.Out)
-	for {
-		used, err := containers(ctx).Stats(id)
-		if err != nil {
-			return err
-		}
-		if err := out.Encode(types.Event{Type: "stats", ID: id, Data: stats(used)}); err != nil {
-			return err
-		}
-		if err := c.Out.Flush(); err != nil || ctx.Bool("stats") {
-			return err
-		}
-		time.Sleep(ctx.Duration("interval"))
+	tell := func(e types.Event) error { return errors.Join(json.NewEncoder(c.Out).Encode(e), c.Out.Flush()) }
+	used, err := containers(ctx).Stats(id)
+	if err != nil {
+		return err
 	}
+	first := types.Event{Type: "stats", ID: id, Data: stats(used)}
+	if ctx.Bool("stats") {
+		return tell(first)
+	}
+	killed, err := containers(ctx).NotifyOOM(id)
+	if err != nil {
+		return err
+	}
+	tick := time.Tick(ctx.Duration("interval"))
+	for err = tell(first); err == nil; {
+		select {
+		case _, there := <-killed:
+			if !there {
+				return nil
+			}
+			err = tell(types.Event{Type: "oom", ID: id})
+		case <-tick:
+			if used, gone := containers(ctx).Stats(id); gone == nil { // otherwise killed is closed next
+				err = tell(types.Event{Type: "stats", ID: id, Data: stats(used)})
+			}
+		}
+	}
+	return err
 }
 
 func stats(from *cgroups.Stats) *types.Stats {

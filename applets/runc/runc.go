@@ -6,7 +6,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 
+	"github.com/moby/sys/userns"
 	"github.com/opencontainers/cgroups/systemd"
 	"github.com/sirupsen/logrus"
 	ucli "github.com/urfave/cli/v2"
@@ -24,12 +26,14 @@ func Main(c *cli.Call) error {
 		Usage:       "Run containers from OCI bundles",
 		Description: "runc spec --bundle /var/lib/web\nrunc run --bundle /var/lib/web web",
 		Flags: []ucli.Flag{
-			&ucli.StringFlag{Name: "root", Value: "/run/runc", Usage: "`FOLDER` that holds the state of the containers"},
+			&ucli.StringFlag{Name: "root", Value: defaultRoot(), Usage: "`FOLDER` that holds the state of the containers"},
 			&ucli.StringFlag{Name: "log", Usage: "write messages to `FILE` too"},
 			&ucli.StringFlag{Name: "log-format", Value: "text", Usage: "`FORMAT` of that file: text or json"},
 			&ucli.BoolFlag{Name: "debug", Usage: "log more"},
 			&ucli.BoolFlag{Name: "systemd-cgroup", Usage: "have systemd make the cgroup, as a scope"},
+			&ucli.StringFlag{Name: "rootless", Value: "auto", Usage: "`WHETHER` to do without cgroups that cannot be made: true, false or auto"},
 		},
+		DisableSliceFlagSeparator: true, // values of variables have commas
 		Before: func(ctx *ucli.Context) (err error) {
 			logging, err = setUp(ctx)
 			return err
@@ -37,7 +41,7 @@ func Main(c *cli.Call) error {
 		Commands: append([]*ucli.Command{
 			{
 				Name: "run", Usage: "Create a container, start it and wait for its end", ArgsUsage: "ID", Description: "runc run --bundle /var/lib/web web",
-				Flags:  append(launchFlags(), detachFlag()),
+				Flags:  append(launchFlags(), detachFlag(), subreaperFlag(), &ucli.BoolFlag{Name: "keep", Usage: "leave the stopped container for delete"}),
 				Action: run,
 			}, {
 				Name: "create", Usage: "Create a container that waits for start", ArgsUsage: "ID", Description: "runc create --bundle /var/lib/web web",
@@ -80,9 +84,9 @@ func Main(c *cli.Call) error {
 				}),
 			}, {
 				Name: "spec", Usage: "Write a config.json to begin with", Description: "runc spec --bundle /var/lib/web",
-				Flags: []ucli.Flag{bundleFlag()},
+				Flags: []ucli.Flag{bundleFlag(), &ucli.BoolFlag{Name: "rootless", Usage: "for a user other than root"}},
 				Action: func(ctx *ucli.Context) error {
-					if err := runtime.WriteSpec(ctx.String("bundle")); err != nil {
+					if err := runtime.WriteSpec(ctx.String("bundle"), ctx.Bool("rootless")); err != nil {
 						return cli.Cannot("write", filepath.Join(ctx.String("bundle"), "config.json"), err)
 					}
 					return nil
@@ -104,6 +108,9 @@ func Main(c *cli.Call) error {
 func setUp(ctx *ucli.Context) (logging bool, err error) {
 	if ctx.Bool("systemd-cgroup") && !systemd.IsRunningSystemd() {
 		return false, cli.Usagef("cannot have systemd make the cgroup: it did not start this machine; leave --systemd-cgroup out")
+	}
+	if _, err := strconv.ParseBool(ctx.String("rootless")); err != nil && ctx.String("rootless") != "auto" {
+		return false, cli.Usagef("cannot take %q for --rootless: it is true, false or auto", ctx.String("rootless"))
 	}
 	if ctx.Bool("debug") {
 		logrus.SetLevel(logrus.DebugLevel)
@@ -128,7 +135,21 @@ func setUp(ctx *ucli.Context) (logging bool, err error) {
 }
 
 func containers(ctx *ucli.Context) runtime.Runtime {
-	return runtime.Runtime{Root: ctx.String("root"), Systemd: ctx.Bool("systemd-cgroup")}
+	rootless, err := strconv.ParseBool(ctx.String("rootless"))
+	if err != nil { // auto
+		rootless = unprivileged()
+	}
+	return runtime.Runtime{Root: ctx.String("root"), Systemd: ctx.Bool("systemd-cgroup"), Rootless: rootless}
+}
+
+// unprivileged says that the caller is not the machine's root.
+func unprivileged() bool { return os.Geteuid() != 0 || userns.RunningInUserNS() }
+
+func defaultRoot() string {
+	if dir := os.Getenv("XDG_RUNTIME_DIR"); dir != "" && unprivileged() {
+		return filepath.Join(dir, "runc")
+	}
+	return "/run/runc"
 }
 
 func withID(do func(*ucli.Context, string) error) ucli.ActionFunc {

@@ -128,7 +128,7 @@ func bundle(t *testing.T, dir, script string) string {
 	if err := os.WriteFile(filepath.Join(bin, "busybox"), busybox, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := runtime.WriteSpec(dir); err != nil {
+	if err := runtime.WriteSpec(dir, false); err != nil {
 		t.Fatal(err)
 	}
 	spec, err := runtime.ReadSpec(dir)

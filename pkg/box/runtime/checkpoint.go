@@ -1,8 +1,10 @@
 package runtime
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +25,17 @@ type Images struct {
 	Jobs        bool   // also of a shell's, whose terminal is elsewhere
 	Locks       bool   // with locks on files
 	Cgroups     string // soft, full, strict or ignore; "" is soft
+
+	SkipInFlight bool           // without connections that are not open yet
+	LinkRemap    bool           // with open files that have lost their name
+	PreDump      bool           // only the memory, so that a later Checkpoint has less to do; the container runs on
+	Parent       string         // the files of such an earlier one, from Dir
+	Dedup        bool           // take pages out of those that are in these
+	PageServer   netip.AddrPort // gets the memory in place of Dir
+	Lazy         bool           // the memory follows when it is touched
+	StatusFD     int            // gets a byte when it can be asked for; 0 is none
+	Profile      string         // of a security module, for the restored processes: TYPE:NAME
+	MountContext string         // and its label for their mounts
 }
 
 // ErrNoCriu says that there is no criu on this machine.
@@ -35,9 +48,15 @@ func (i Images) options() (*libcontainer.CriuOpts, error) {
 	if i.Work == "" {
 		i.Work = i.Dir
 	}
+	var server libcontainer.CriuPageServerInfo
+	if i.PageServer.IsValid() {
+		server.Address, server.Port = i.PageServer.Addr().String(), int32(i.PageServer.Port())
+	}
 	return &libcontainer.CriuOpts{
 		ImagesDirectory: i.Dir, WorkDirectory: i.Work, LeaveRunning: i.Leave, TcpEstablished: i.TCP, ExternalUnixConnections: i.UnixSockets,
-		ShellJob: i.Jobs, FileLocks: i.Locks, ManageCgroupsMode: i.Cgroups, StatusFd: -1,
+		ShellJob: i.Jobs, FileLocks: i.Locks, ManageCgroupsMode: i.Cgroups, StatusFd: cmp.Or(i.StatusFD, -1),
+		TcpSkipInFlight: i.SkipInFlight, LinkRemap: i.LinkRemap, PreDump: i.PreDump, ParentImage: i.Parent, AutoDedup: i.Dedup,
+		PageServer: server, LazyPages: i.Lazy, LsmProfile: i.Profile, LsmMountContext: i.MountContext,
 		EmptyNs: unix.CLONE_NEWNET, // whoever gives a container its network does so again
 	}, nil
 }

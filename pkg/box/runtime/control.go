@@ -8,8 +8,6 @@ import (
 	"github.com/opencontainers/cgroups"
 	"github.com/opencontainers/cgroups/manager"
 	"github.com/opencontainers/runc/libcontainer"
-	"github.com/opencontainers/runc/libcontainer/configs"
-	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 )
 
@@ -59,59 +57,14 @@ func (r Runtime) Stats(id string) (*cgroups.Stats, error) {
 	return stats.CgroupStats, nil
 }
 
-// Update changes a container's limits while it runs. What limits leaves out stays.
-func (r Runtime) Update(id string, limits *specs.LinuxResources) error {
+// NotifyOOM returns a channel that gets a value whenever the kernel kills a process of a container
+// for memory, and is closed when the container is gone.
+func (r Runtime) NotifyOOM(id string) (<-chan struct{}, error) {
 	container, _, err := r.find(id)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	config := container.Config()
-	if err := merge(&config, limits); err != nil {
-		return err
-	}
-	if err := container.Set(config); err != nil {
-		return fmt.Errorf("cannot change the limits of the container %s: %w", id, err)
-	}
-	return nil
-}
-
-// merge takes limits over into a container's configuration.
-func merge(config *configs.Config, limits *specs.LinuxResources) error {
-	resources := *config.Cgroups.Resources
-	next := &resources
-	if cpu := limits.CPU; cpu != nil {
-		take(&next.CpuShares, cpu.Shares)
-		take(&next.CpuQuota, cpu.Quota)
-		take(&next.CpuPeriod, cpu.Period)
-		if cpu.Cpus != "" {
-			next.CpusetCpus = cpu.Cpus
-		}
-		if cpu.Mems != "" {
-			next.CpusetMems = cpu.Mems
-		}
-	}
-	if memory := limits.Memory; memory != nil {
-		take(&next.Memory, memory.Limit)
-		take(&next.MemorySwap, memory.Swap)
-		take(&next.MemoryReservation, memory.Reservation)
-	}
-	if limits.Pids != nil {
-		next.PidsLimit = limits.Pids.Limit
-	}
-	if io := limits.BlockIO; io != nil {
-		take(&next.BlkioWeight, io.Weight)
-	}
-	next.SkipDevices = true // they stay
-	cgroup := *config.Cgroups
-	cgroup.Resources = next
-	config.Cgroups = &cgroup
-	return nil
-}
-
-func take[T any](to, from *T) {
-	if from != nil {
-		*to = *from
-	}
+	return container.NotifyOOM()
 }
 
 // Thaw lets a container go on that may be paused.

@@ -43,6 +43,19 @@ func run(container *libcontainer.Container, p *specs.Process, first bool, l Laun
 	}
 	process.Init = first
 	process.LogLevel = strconv.Itoa(int(logrus.GetLevel()))
+	process.SubCgroupPaths = l.Cgroups
+	if process.ExtraFiles, err = inherited(l.Files); err != nil {
+		return 0, err
+	}
+	if first && l.Sockets > 0 {
+		process.Env = append(process.Env, "LISTEN_PID=1", "LISTEN_FDS="+strconv.Itoa(l.Sockets))
+	}
+	if l.PIDFDSocket != "" {
+		if process.PidfdSocket, err = dial(l.PIDFDSocket, "pidfd"); err != nil {
+			return 0, err
+		}
+		defer process.PidfdSocket.Close()
+	}
 
 	var screen *console
 	switch {
@@ -51,7 +64,7 @@ func run(container *libcontainer.Container, p *specs.Process, first bool, l Laun
 	case l.ConsoleSocket != "" && !(p.Terminal && l.Detach):
 		return 0, errors.New("--console-socket is for detached processes with a terminal")
 	case p.Terminal && l.Detach:
-		socket, err := dial(l.ConsoleSocket)
+		socket, err := dial(l.ConsoleSocket, "terminal")
 		if err != nil {
 			return 0, err
 		}
@@ -134,10 +147,22 @@ func wait(process *libcontainer.Process, signals <-chan os.Signal, screen *conso
 	}
 }
 
-func dial(path string) (*os.File, error) {
+// inherited returns the first n files behind the standard streams. One that this process has
+// opened itself must never get into a container; Go has those close on exec.
+func inherited(n int) (files []*os.File, err error) {
+	for fd := uintptr(3); len(files) < n; fd++ {
+		if flags, err := unix.FcntlInt(fd, unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC != 0 {
+			return nil, fmt.Errorf("cannot pass on the file descriptor %d: the caller has not opened it", fd)
+		}
+		files = append(files, os.NewFile(fd, "inherited"))
+	}
+	return files, nil
+}
+
+func dial(path, what string) (*os.File, error) {
 	conn, err := netx.DialUnix(path)
 	if err != nil {
-		return nil, fmt.Errorf("cannot hand over the terminal: %w", err)
+		return nil, fmt.Errorf("cannot hand over the %s: %w", what, err)
 	}
 	defer conn.Close()
 	return conn.File()

@@ -23,6 +23,8 @@ import (
 type Runtime struct {
 	Root    string
 	Systemd bool // makes the cgroups of new containers, as scopes
+	// Rootless lets a container start without the cgroups that its maker may not have.
+	Rootless bool
 }
 
 // Launch says how a process starts. Paths are absolute: Create and Run change into Bundle.
@@ -31,6 +33,19 @@ type Launch struct {
 	PIDFile       string // written when the process is there; "" is none
 	ConsoleSocket string // gets the terminal of a detached process
 	Detach        bool   // leave the process alone with the standard streams
+	PIDFDSocket   string // gets a pidfd of the process; "" is none
+	// Files is how many file descriptors of the caller, from 3 on, the process gets too. The first
+	// Sockets of them are from systemd, and a container hears of these as sd_listen_fds(3) says.
+	Files, Sockets int
+
+	// For a new container.
+	NoPivot      bool // change the root with chroot(2): a ramdisk cannot be pivoted from
+	NoNewKeyring bool // share the caller's session keyring
+	Keep         bool // Run leaves the stopped container for Delete
+
+	// For one more process.
+	Cgroups map[string]string // below the container's, by controller; "" stands for all
+	Paused  bool              // the container may be paused; the process then begins when it goes on
 }
 
 // Create makes a container whose process waits for Start.
@@ -58,7 +73,8 @@ func (r Runtime) launch(id string, l Launch, start starter) (int, error) {
 		return 0, err
 	}
 	config, err := specconv.CreateLibcontainerConfig(&specconv.CreateOpts{
-		CgroupName: id, UseSystemdCgroup: r.Systemd, Spec: spec, RootlessEUID: os.Geteuid() != 0, RootlessCgroups: os.Geteuid() != 0,
+		CgroupName: id, UseSystemdCgroup: r.Systemd, Spec: spec, RootlessEUID: os.Geteuid() != 0, RootlessCgroups: r.Rootless,
+		NoPivotRoot: l.NoPivot, NoNewKeyring: l.NoNewKeyring,
 	})
 	if err != nil {
 		return 0, fmt.Errorf("cannot use %s: %w", filepath.Join(l.Bundle, specFile), err)
@@ -71,8 +87,8 @@ func (r Runtime) launch(id string, l Launch, start starter) (int, error) {
 	if err != nil {
 		return 0, errors.Join(fmt.Errorf("cannot start the container %s: %w", id, err), container.Destroy())
 	}
-	if l.Detach {
-		return 0, nil
+	if l.Detach || l.Keep {
+		return code, nil
 	}
 	return code, container.Destroy()
 }
@@ -96,7 +112,7 @@ func (r Runtime) Exec(id string, process *specs.Process, l Launch) (code int, er
 	if err != nil {
 		return 0, err
 	}
-	if status != libcontainer.Running && status != libcontainer.Created {
+	if status == libcontainer.Stopped || status == libcontainer.Paused && !l.Paused {
 		return 0, fmt.Errorf("cannot run a program in the container %s: it is %s", id, status)
 	}
 	if err := checkProcess(process); err != nil {

@@ -16,9 +16,14 @@ import (
 
 const specFile = "config.json"
 
-// WriteSpec puts a config.json to begin with into a bundle that has none.
-func WriteSpec(bundle string) error {
-	text, err := json.MarshalIndent(specconv.Example(), "", "\t")
+// WriteSpec puts a config.json to begin with into a bundle that has none; rootless is one that
+// the caller can run without being root.
+func WriteSpec(bundle string, rootless bool) error {
+	spec := specconv.Example()
+	if rootless {
+		specconv.ToRootless(spec)
+	}
+	text, err := json.MarshalIndent(spec, "", "\t")
 	if err != nil {
 		return err
 	}

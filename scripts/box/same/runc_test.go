@@ -2,7 +2,11 @@ package same
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -36,5 +40,28 @@ func TestRuncOf(t *testing.T) {
 		if got := s.run(test.line); got != test.want {
 			t.Errorf("%s\nprinted: %s\nwant: %s", test.line, got, test.want)
 		}
+	}
+}
+
+// TestRuncFlags asks Debian's runc and ours for help with each verb: we lack none of its flags.
+func TestRuncFlags(t *testing.T) {
+	flags := func(command ...string) []string {
+		out, err := exec.Command(command[0], append(command[1:], "--help")...).Output()
+		if err != nil {
+			t.Fatal(command, err)
+		}
+		return regexp.MustCompile(`(?m)^ +--[a-z0-9-]+`).FindAllString(strings.ReplaceAll(string(out), "\n   --", "\n  --"), -1)
+	}
+	compared := 0
+	for _, verb := range strings.Fields("create start run exec state kill delete list ps events pause resume update spec features checkpoint restore") {
+		ours := flags("../../../build/corebox", "runc", verb)
+		for _, flag := range flags(filepath.Join(peers(t), "usr/sbin/runc"), verb) {
+			if compared++; !slices.Contains(ours, flag) {
+				t.Errorf("runc %s lacks %s", verb, flag)
+			}
+		}
+	}
+	if compared < 80 {
+		t.Errorf("only %d flags were found in runc's help", compared)
 	}
 }

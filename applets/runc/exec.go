@@ -1,0 +1,128 @@
+package runc
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/opencontainers/runtime-spec/specs-go"
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/box/runtime"
+	"github.com/corebox-os/corebox/pkg/cli"
+)
+
+func execFlags() []ucli.Flag {
+	return append(processFlags(), detachFlag(),
+		&ucli.StringFlag{Name: "process", Aliases: []string{"p"}, Usage: "read all about the process from `FILE`, in JSON"},
+		&ucli.BoolFlag{Name: "tty", Aliases: []string{"t"}, Usage: "give it a terminal"},
+		&ucli.StringFlag{Name: "cwd", Usage: "start it in `FOLDER`"},
+		&ucli.StringSliceFlag{Name: "env", Aliases: []string{"e"}, Usage: "add `NAME=VALUE` to its environment"},
+		&ucli.StringFlag{Name: "user", Aliases: []string{"u"}, Usage: "run it as `UID[:GID]`"},
+		&ucli.UintSliceFlag{Name: "additional-gids", Aliases: []string{"g"}, Usage: "put it into the group `GID`, too"},
+		&ucli.StringSliceFlag{Name: "cap", Aliases: []string{"c"}, Usage: "give it the `CAPABILITY`, too, such as CAP_KILL"},
+		&ucli.BoolFlag{Name: "no-new-privs", Usage: "let it gain no privileges, as by setuid"},
+		&ucli.StringFlag{Name: "apparmor", Usage: "give it this `PROFILE` of AppArmor"},
+		&ucli.StringFlag{Name: "process-label", Usage: "give it this `LABEL` of SELinux"},
+		&ucli.StringSliceFlag{Name: "cgroup", Usage: "put it into the cgroup `[CONTROLLERS:]PATH` below the container's"},
+		&ucli.BoolFlag{Name: "ignore-paused", Usage: "also if the container is paused"},
+	)
+}
+
+func execute(ctx *ucli.Context) error {
+	id, l, err := launch(ctx)
+	if err != nil {
+		return err
+	}
+	l.Paused, l.Cgroups = ctx.Bool("ignore-paused"), subgroups(ctx.StringSlice("cgroup"))
+	process := new(specs.Process)
+	if path := ctx.String("process"); path != "" {
+		if err := runtime.ReadJSON(path, process); err != nil {
+			return err
+		}
+		return exit(containers(ctx).Exec(id, process, l))
+	}
+	if ctx.NArg() < 2 {
+		return cli.Usagef("cannot guess what to run: name a program, or give --process")
+	}
+	state, err := containers(ctx).State(id)
+	if err != nil {
+		return err
+	}
+	spec, err := runtime.ReadSpec(state.Bundle)
+	if err != nil {
+		return err
+	}
+	if spec.Process != nil {
+		process = spec.Process
+	}
+	if err := change(ctx, process); err != nil {
+		return err
+	}
+	return exit(containers(ctx).Exec(id, process, l))
+}
+
+// change makes of a container's first process the one that the command line asks for.
+func change(ctx *ucli.Context, process *specs.Process) (err error) {
+	process.Args, process.Terminal = ctx.Args().Tail(), ctx.Bool("tty")
+	process.Env = append(process.Env, ctx.StringSlice("env")...)
+	if process.Args[0] == "--" {
+		process.Args = process.Args[1:]
+	}
+	process.Cwd = cmp.Or(ctx.String("cwd"), process.Cwd)
+	process.ApparmorProfile = cmp.Or(ctx.String("apparmor"), process.ApparmorProfile)
+	process.SelinuxLabel = cmp.Or(ctx.String("process-label"), process.SelinuxLabel)
+	if ctx.IsSet("no-new-privs") {
+		process.NoNewPrivileges = ctx.Bool("no-new-privs")
+	}
+	for _, name := range ctx.StringSlice("cap") {
+		c := cmp.Or(process.Capabilities, &specs.LinuxCapabilities{})
+		c.Bounding, c.Effective, c.Permitted = append(c.Bounding, name), append(c.Effective, name), append(c.Permitted, name)
+		if slices.Contains(c.Inheritable, name) { // no other can be ambient
+			c.Ambient = append(c.Ambient, name)
+		}
+		process.Capabilities = c
+	}
+	if user := ctx.String("user"); user != "" {
+		if process.User, err = parseUser(user); err != nil {
+			return err
+		}
+	}
+	for _, gid := range ctx.UintSlice("additional-gids") {
+		process.User.AdditionalGids = append(process.User.AdditionalGids, uint32(gid))
+	}
+	return nil
+}
+
+// subgroups reads the values of --cgroup.
+func subgroups(values []string) map[string]string {
+	paths := map[string]string{}
+	for _, value := range values {
+		controllers, path, named := strings.Cut(value, ":")
+		if !named {
+			controllers, path = "", value
+		}
+		for controller := range strings.SplitSeq(controllers, ",") {
+			paths[controller] = path
+		}
+	}
+	return paths
+}
+
+func parseUser(text string) (user specs.User, err error) {
+	uid, gid, hasGroup := strings.Cut(text, ":")
+	u, err := strconv.ParseUint(uid, 10, 32)
+	if err != nil {
+		return user, cli.Usagef("cannot run as the user %q: give its number", uid)
+	}
+	user.UID = uint32(u)
+	if hasGroup {
+		g, err := strconv.ParseUint(gid, 10, 32)
+		if err != nil {
+			return user, cli.Usagef("cannot run as the group %q: give its number", gid)
+		}
+		user.GID = uint32(g)
+	}
+	return user, nil
+}
