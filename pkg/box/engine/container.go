@@ -150,7 +150,16 @@ func (e *Engine) load() error {
 	if err := e.heal(); err != nil {
 		return err
 	}
-	for _, c := range e.containers {
+	all := e.List()
+	for _, c := range all { // BEFORE any starts, which might take their addresses and ports
+		if r := c.Record(); r.Running() && e.isShim(r.Shim, r.ID) {
+			e.plugInAgain(&r)
+		}
+	}
+	if err := e.Networks.Restored(); err != nil {
+		return err
+	}
+	for _, c := range all {
 		e.adopt(c)
 	}
 	return nil

@@ -149,7 +149,6 @@ func (e *Engine) adopt(c *Container) {
 				e.config.Log.WithError(err).WithField("container", r.ID).Error("the container may stand still")
 			}
 		}
-		e.plugInAgain(&r)
 		e.watch(c, r.Shim)
 		return
 	}

@@ -111,6 +111,9 @@ func (e *Engine) Context() context.Context { return e.ctx }
 func (e *Engine) Close() error {
 	e.cancel()
 	e.tasks.Wait()
+	if e.Networks != nil {
+		e.Networks.Close()
+	}
 	return errors.Join(e.db.Close(), e.Images.Close())
 }
 

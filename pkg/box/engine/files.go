@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,7 +15,6 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/spec"
 )
 
@@ -40,7 +40,7 @@ func (e *Engine) ownFiles(r *Record) (hostname string, mounts []specs.Mount, err
 	}{
 		{"hostname", []byte(hostname + "\n")},
 		{"hosts", e.hosts(r)},
-		{"resolv.conf", resolver(r)},
+		{"resolv.conf", machineResolver().of(r, named(r))},
 	} {
 		path := filepath.Join(e.dir(r.ID), file.name)
 		if err := os.WriteFile(path, file.content, 0o644); err != nil {
@@ -109,32 +109,6 @@ func (e *Engine) gateway() string {
 	return bridge.IPAM.Config[0].Gateway.String()
 }
 
-// resolver is the container's resolv.conf: the machine's, but for what was asked for.
-func resolver(r *Record) []byte {
-	var out bytes.Buffer
-	machine, _ := os.ReadFile("/etc/resolv.conf") // without one there are no servers
-	for line := range strings.Lines(string(machine)) {
-		keyword, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if keyword == "nameserver" && len(r.Host.DNS) == 0 || keyword == "search" && len(r.Host.DNSSearch) == 0 || keyword == "options" && len(r.Host.DNSOptions) == 0 {
-			out.WriteString(line)
-		}
-	}
-	for _, server := range r.Host.DNS {
-		fmt.Fprintln(&out, "nameserver", server)
-	}
-	if named(r) {
-		out.Reset()
-		fmt.Fprintln(&out, "nameserver", network.Resolver)
-	}
-	if search := r.Host.DNSSearch; len(search) > 0 && !(len(search) == 1 && search[0] == ".") {
-		fmt.Fprintln(&out, "search", strings.Join(search, " "))
-	}
-	if len(r.Host.DNSOptions) > 0 {
-		fmt.Fprintln(&out, "options", strings.Join(r.Host.DNSOptions, " "))
-	}
-	return out.Bytes()
-}
-
 // ownUser looks up whom a container's process runs as.
 func ownUser(rootfs string, r *Record) (specs.User, string, error) {
 	found, home, err := findUser(rootfs, r.Config.User, r.Host.GroupAdd)
@@ -176,13 +150,15 @@ func inside(rootfs, path string) []byte {
 		return nil // scratch images have no users
 	}
 	defer handle.Close()
+	if info, err := handle.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil // an image may have a disk of this machine there
+	}
 	file, err := pathrs.Reopen(handle, unix.O_RDONLY|unix.O_NONBLOCK)
 	if err != nil {
 		return nil
 	}
 	defer file.Close()
 	const enough = 4 << 20
-	content := make([]byte, enough)
-	n, _ := file.Read(content)
-	return content[:n]
+	content, _ := io.ReadAll(io.LimitReader(file, enough))
+	return content
 }

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"path/filepath"
+	"slices"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -34,9 +36,18 @@ type Outsider interface {
 	Unplug(id, namespace string) error
 }
 
-// named says whether a container finds others by name: on all networks but the usual one.
+// named says whether the engine is a container's name server: to find others, on all networks but
+// the usual one, and there when the machine's servers are out of a container's reach.
 func named(r *Record) bool {
-	return plugged(r) && !r.More.Outside && !mainNetwork(r.Host.NetworkMode)
+	if !plugged(r) || r.More.Outside {
+		return false
+	}
+	for name := range r.Networks {
+		if name != api.NetworkBridge {
+			return true
+		}
+	}
+	return len(r.Host.DNS) == 0 && machineResolver().local()
 }
 
 func mainNetwork(mode container.NetworkMode) bool {
@@ -79,6 +90,9 @@ func (e *Engine) plugIn(r *Record) error {
 			return err
 		}
 	}
+	if err := network.Loopback(path); err != nil {
+		return err
+	}
 	if r.More.Outside {
 		settings, err := e.plugOutside(r, path)
 		if err != nil {
@@ -88,8 +102,8 @@ func (e *Engine) plugIn(r *Record) error {
 		return nil
 	}
 	plugs := maps.Clone(r.Networks)
-	for name, ask := range plugs {
-		settings := wanted(ask)
+	for _, name := range inOrder(r) {
+		settings := wanted(plugs[name])
 		settings.MacAddress = r.MACs[name]
 		if r.Config.Hostname != "" {
 			settings.DNSNames = []string{r.Config.Hostname}
@@ -105,12 +119,19 @@ func (e *Engine) plugIn(r *Record) error {
 		return err
 	}
 	if named(r) {
-		if err := e.Networks.Serve(r.ID, path); err != nil {
+		if err := e.Networks.Serve(r.ID, path, r.Host.DNS); err != nil {
 			return err
 		}
 	}
 	r.Networks, r.Ports = plugs, ports
 	return e.relink(r)
+}
+
+// inOrder returns the names of a container's networks. The first is eth0, and its way out.
+func inOrder(r *Record) []string {
+	return slices.SortedFunc(maps.Keys(r.Networks), func(a, b string) int {
+		return cmp.Or(cmp.Compare(wanted(r.Networks[b]).GwPriority, wanted(r.Networks[a]).GwPriority), cmp.Compare(a, b))
+	})
 }
 
 // openNetwork lets every user of a container's own network take low ports and ping, as Docker
@@ -132,9 +153,6 @@ func openNetwork(r *Record, s *specs.Spec) {
 func (e *Engine) plugOutside(r *Record, namespace string) (*api.EndpointSettings, error) {
 	if e.config.Outside == nil {
 		return nil, errdefs.ErrNotImplemented.WithMessage("container " + r.ID + " wants a network that this engine was started without")
-	}
-	if err := network.Loopback(namespace); err != nil {
-		return nil, err
 	}
 	return e.config.Outside.Plug(r, namespace)
 }
@@ -171,7 +189,7 @@ func (e *Engine) plugInAgain(r *Record) {
 	}
 	err := e.Networks.Restore(r.ID, r.Name, r.Networks, r.Ports)
 	if err == nil && named(r) {
-		err = e.Networks.Serve(r.ID, e.namespacePath(r.ID))
+		err = e.Networks.Serve(r.ID, e.namespacePath(r.ID), r.Host.DNS)
 	}
 	if err != nil {
 		e.config.Log.WithError(err).WithField("container", r.ID).Error("the container's network does not work fully")
@@ -213,6 +231,12 @@ func (e *Engine) Connect(c *Container, name string, ask *api.EndpointSettings) e
 		if settings, err = e.Networks.Join(r.ID, r.Name, e.namespacePath(r.ID), name, settings); err != nil {
 			return err
 		}
+		before := named(&r)
+		if r.Networks = with(r.Networks, name, settings); named(&r) && !before {
+			if err := e.serveNames(&r); err != nil {
+				return errors.Join(err, e.Networks.Leave(r.ID, e.namespacePath(r.ID), name))
+			}
+		}
 	}
 	return e.update(c, func(to *Record) {
 		to.Networks = with(to.Networks, name, settings)
@@ -246,8 +270,12 @@ func (e *Engine) Disconnect(c *Container, name string) error {
 			return err
 		}
 	}
-	return e.update(c, func(to *Record) {
-		to.Networks = maps.Clone(to.Networks)
-		delete(to.Networks, name)
-	})
+	before := named(&r)
+	r.Networks = maps.Clone(r.Networks)
+	delete(r.Networks, name)
+	err := e.update(c, func(to *Record) { to.Networks = r.Networks })
+	if err == nil && r.Running() && before && !named(&r) { // the next engine would not answer it
+		err = e.writeResolver(&r)
+	}
+	return err
 }

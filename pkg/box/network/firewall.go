@@ -1,12 +1,15 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -37,16 +40,13 @@ type forward struct {
 
 // apply replaces the rules.
 func (w *wall) apply() error {
-	conn, err := nftables.New()
+	conn, err := nftables.New(nftables.WithSockOptions(roomy))
 	if err != nil {
 		return fmt.Errorf("cannot reach the firewall: %w", err)
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-		t := &nftables.Table{Name: table, Family: family}
-		conn.AddTable(t) // or there might be none to delete
-		conn.DelTable(t)
-		conn.AddTable(t)
-		r := ruler{conn, t, family == nftables.TableFamilyIPv6}
+		r := newRuler(conn, family)
+		r.guarding(w)
 		r.forwarding(w)
 		r.incoming(w)
 		r.outgoing(w)
@@ -57,11 +57,37 @@ func (w *wall) apply() error {
 	return nil
 }
 
+// roomy lets a transaction have the rules of a wide range of ports: it is one message, and each
+// rule is answered before any answer is read. The buffers take only what is in them.
+func roomy(conn *netlink.Conn) error {
+	const size = 512 << 20
+	return errors.Join(conn.SetWriteBuffer(size), conn.SetReadBuffer(size))
+}
+
+// redirect leads ports to others inside a network namespace, in place of those it led before.
+func redirect(namespace *os.File, ports ...forward) error {
+	conn, err := nftables.New(nftables.WithNetNSFd(int(namespace.Fd())))
+	if err != nil {
+		return fmt.Errorf("cannot reach the container's firewall: %w", err)
+	}
+	newRuler(conn, nftables.TableFamilyIPv4).incoming(&wall{ports: ports})
+	return conn.Flush()
+}
+
 // A ruler writes the rules of one family.
 type ruler struct {
 	conn  *nftables.Conn
 	table *nftables.Table
 	v6    bool
+}
+
+// newRuler begins with an empty table.
+func newRuler(conn *nftables.Conn, family nftables.TableFamily) ruler {
+	t := &nftables.Table{Name: table, Family: family}
+	conn.AddTable(t) // or there might be none to delete
+	conn.DelTable(t)
+	conn.AddTable(t)
+	return ruler{conn, t, family == nftables.TableFamilyIPv6}
 }
 
 func (r ruler) chain(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority *nftables.ChainPriority) *nftables.Chain {
@@ -76,11 +102,31 @@ func (r ruler) rule(c *nftables.Chain, parts ...[]expr.Any) {
 	r.conn.AddRule(&nftables.Rule{Table: r.table, Chain: c, Exprs: all})
 }
 
+// guarding keeps 127.0.0.0/8 to this machine. The kernel would, but a published port changes a
+// neighbour's packet before it looks, and on our bridges it is told not to (CVE-2020-8558).
+func (r ruler) guarding(w *wall) {
+	if r.v6 {
+		return
+	}
+	c := r.chain("guard", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw)
+	r.rule(c, r.address(offsetTo(false), loopback(), true), iface(expr.MetaKeyIIFNAME, "lo", false), verdict(expr.VerdictDrop))
+	for _, b := range w.bridges {
+		r.rule(c, r.address(offsetFrom(false), loopback(), true), iface(expr.MetaKeyIIFNAME, b.name, true), verdict(expr.VerdictDrop))
+	}
+}
+
+func loopback() netip.Prefix { return netip.PrefixFrom(netip.AddrFrom4([4]byte{127}), 8) }
+
 // forwarding says who may talk to containers through this machine: who has been asked by
 // one, who comes through a published port, and neighbours.
 func (r ruler) forwarding(w *wall) {
 	c := r.chain("forward", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityFilter)
 	r.rule(c, state(expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), verdict(expr.VerdictAccept))
+	for _, b := range w.bridges {
+		if b.internal {
+			r.rule(c, iface(expr.MetaKeyIIFNAME, b.name, true), iface(expr.MetaKeyOIFNAME, b.name, false), verdict(expr.VerdictDrop))
+		}
+	}
 	r.rule(c, natted(), verdict(expr.VerdictAccept))
 	for _, b := range w.bridges {
 		if b.isolated {
@@ -90,9 +136,6 @@ func (r ruler) forwarding(w *wall) {
 	}
 	for _, b := range w.bridges {
 		r.rule(c, iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictDrop))
-		if b.internal {
-			r.rule(c, iface(expr.MetaKeyIIFNAME, b.name, true), verdict(expr.VerdictDrop))
-		}
 	}
 }
 
@@ -135,7 +178,7 @@ func (r ruler) outgoing(w *wall) {
 			r.rule(c, from, iface(expr.MetaKeyOIFNAME, b.name, true), natted(), masquerade)
 		}
 		if !r.v6 {
-			r.rule(c, r.address(offsetFrom(false), netip.MustParsePrefix("127.0.0.0/8"), true), iface(expr.MetaKeyOIFNAME, b.name, true), masquerade)
+			r.rule(c, r.address(offsetFrom(false), loopback(), true), iface(expr.MetaKeyOIFNAME, b.name, true), masquerade)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package network
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -17,7 +16,7 @@ import (
 // A member is a container that runs.
 type member struct {
 	id, name  string
-	names     names                            // how it finds others
+	resolver  *resolver                        // how it finds others; may be nil
 	plugs     map[string]*api.EndpointSettings // by network
 	published []*published
 }
@@ -49,7 +48,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 		}
 	}
 	m.plugs[one.ID] = settings
-	return settings, nil
+	return settings, n.follow(m)
 }
 
 // plan chooses a container's addresses on a network.
@@ -61,7 +60,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 	endpoint := make([]byte, 32)
 	rand.Read(endpoint)
 	s.NetworkID, s.EndpointID = one.ID, hex.EncodeToString(endpoint)
-	p := &plug{parent: Device(one), macvlan: one.Driver == "macvlan", mtu: mtu(one), mac: net.HardwareAddr(s.MacAddress)}
+	p := &plug{parent: Device(one), macvlan: one.Driver == "macvlan", isolated: one.Options[optionICC] == "false", mtu: mtu(one), mac: net.HardwareAddr(s.MacAddress)}
 	for _, config := range one.IPAM.Config {
 		v6 := config.Subnet.Addr().Is6()
 		var wanted netip.Addr
@@ -97,9 +96,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 		s.MacAddress = api.HardwareAddr(p.mac)
 	}
 	if len(p.mac) == 0 && len(p.addresses) > 0 {
-		p.mac = make(net.HardwareAddr, 6)
-		rand.Read(p.mac)
-		p.mac[0] = p.mac[0]&^1 | 2 // one machine's, given by hand (IEEE 802)
+		p.mac = randomMAC()
 		s.MacAddress = api.HardwareAddr(p.mac)
 	}
 	return s, p, nil
@@ -155,16 +152,28 @@ func (n *Networks) Leave(id, namespace, what string) error {
 		return errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("container %s is not connected to network %s", id, one.Name))
 	}
 	if mac := m.plugs[one.ID].MacAddress; len(mac) > 0 {
-		if err := disconnect(namespace, net.HardwareAddr(mac)); err != nil {
+		if err := disconnect(namespace, net.HardwareAddr(mac), m.gateways(one.ID)); err != nil {
 			return fmt.Errorf("cannot take the container off the network: %w", err)
 		}
 	}
 	delete(m.plugs, one.ID)
-	return nil
+	return n.follow(m)
+}
+
+// gateways returns those of all networks of a container but one.
+func (m *member) gateways(but string) (all []netip.Addr) {
+	for network, s := range m.plugs {
+		if network != but {
+			all = append(all, s.Gateway, s.IPv6Gateway)
+		}
+	}
+	return slices.DeleteFunc(all, func(a netip.Addr) bool { return !a.IsValid() })
 }
 
 // End forgets a container: its devices have gone with its namespace.
 func (n *Networks) End(id string) error {
+	var r *resolver
+	defer func() { r.close() }() // AFTER the unlock: it waits for answers, which take the lock
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	m := n.members[id]
@@ -172,14 +181,13 @@ func (n *Networks) End(id string) error {
 		return nil
 	}
 	delete(n.members, id)
-	err := m.names.close()
-	if len(m.published) == 0 {
-		return err
+	if r = m.resolver; len(m.published) == 0 {
+		return nil
 	}
 	for _, p := range m.published {
 		p.close()
 	}
-	return errors.Join(err, n.protect())
+	return n.lead(m)
 }
 
 // Restore takes up a container again that runs since before the engine started.
@@ -198,6 +206,14 @@ func (n *Networks) Restore(id, name string, plugs map[string]*api.EndpointSettin
 	}
 	_, err := n.Publish(id, ports)
 	return err
+}
+
+// Restored says that Restore was called for all containers, and writes the firewall's rules.
+func (n *Networks) Restored() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.restored = true
+	return n.protect()
 }
 
 // Members returns who is on a network: by container, with its name.
@@ -237,9 +253,12 @@ func (n *Networks) lookup(who *member, name string) (found []*api.EndpointSettin
 				name = other
 			}
 		}
+		is := func(other string) bool {
+			return strings.EqualFold(other, name) || strings.EqualFold(other+"."+n.all[network].Name, name)
+		}
 		for _, m := range n.members {
 			s := m.plugs[network]
-			if s != nil && (m.name == name || m.id[:12] == name || slices.Contains(s.Aliases, name) || slices.Contains(s.DNSNames, name)) {
+			if s != nil && (is(m.name) || is(m.id[:12]) || slices.ContainsFunc(s.Aliases, is) || slices.ContainsFunc(s.DNSNames, is)) {
 				found = append(found, s)
 			}
 		}
@@ -253,5 +272,19 @@ func (n *Networks) Rename(id, name string) {
 	defer n.mu.Unlock()
 	if m := n.members[id]; m != nil {
 		m.name = name
+	}
+}
+
+// Close lets go of all sockets. Devices and rules stay, for the containers run on.
+func (n *Networks) Close() {
+	n.mu.Lock()
+	members := n.members
+	n.members, n.restored = map[string]*member{}, false
+	n.mu.Unlock()
+	for _, m := range members {
+		m.resolver.close()
+		for _, p := range m.published {
+			p.close()
+		}
 	}
 }

@@ -41,15 +41,17 @@ type Networks struct {
 	walled bool // there are firewall rules
 	log    *logrus.Entry
 
-	mu      sync.Mutex
-	all     map[string]*api.Network // by ID
-	members map[string]*member      // by container
+	mu       sync.Mutex
+	all      map[string]*api.Network // by ID
+	members  map[string]*member      // by container
+	restored bool                    // all are known: until then the rules of the last engine stay
 }
 
 // Open reads the networks and makes those that every machine has: bridge, host and none. It
 // makes the bridges again that ended with the machine. defaultBridge is the subnet of the
 // network "bridge" with its gateway, or the zero value for what the bridge has or a free one. Unless
-// walled is set no firewall rules are written, and no ports can be published.
+// walled is set no firewall rules are written, and no ports can be published. The caller goes on with
+// Restore for each container that runs, and then Restored.
 func Open(db *bbolt.DB, defaultBridge netip.Prefix, walled bool, log *logrus.Entry) (*Networks, error) {
 	n := &Networks{db: db, walled: walled, log: log, all: map[string]*api.Network{}, members: map[string]*member{}}
 	err := db.Update(func(tx *bbolt.Tx) error {
@@ -92,7 +94,7 @@ func Open(db *bbolt.DB, defaultBridge netip.Prefix, walled bool, log *logrus.Ent
 			log.WithError(err).WithField("network", one.Name).Error("the network does not work")
 		}
 	}
-	return n, n.protect()
+	return n, nil
 }
 
 // Find returns a network by name, ID, or the beginning of an ID.
@@ -316,7 +318,10 @@ func (n *Networks) raise(one *api.Network) error {
 	for _, config := range one.IPAM.Config {
 		gateways = append(gateways, netip.PrefixFrom(config.Gateway, config.Subnet.Bits()))
 	}
-	return makeBridge(Device(one), gateways, mtu(one))
+	if err := makeBridge(Device(one), gateways, mtu(one)); err != nil {
+		return err
+	}
+	return forwardPackets(Device(one), gateways, n.walled)
 }
 
 // Remove removes a network that nobody uses.
@@ -352,7 +357,7 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 
 // protect writes the firewall's rules, if this is to be done. The caller holds mu, or is alone.
 func (n *Networks) protect() error {
-	if !n.walled {
+	if !n.walled || !n.restored {
 		return nil
 	}
 	return n.wall().apply()
@@ -373,7 +378,9 @@ func (n *Networks) wall() *wall {
 	}
 	for _, m := range n.members {
 		for _, p := range m.published {
-			w.ports = append(w.ports, p.forward)
+			if p.to.IsValid() {
+				w.ports = append(w.ports, p.forward)
+			}
 		}
 	}
 	return w

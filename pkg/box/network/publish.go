@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/containerd/errdefs"
 	api "github.com/moby/moby/api/types/network"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -49,13 +51,79 @@ func (n *Networks) Publish(id string, ports api.PortMap) (api.PortMap, error) {
 	if len(m.published) == 0 {
 		return chosen, nil
 	}
-	return chosen, n.protect()
+	return chosen, n.lead(m)
+}
+
+// follow leads a container's ports to an address that it still has, or nowhere, after it has
+// joined or left a network.
+func (n *Networks) follow(m *member) error {
+	moved := false
+	for _, p := range m.published {
+		if !m.has(p.to.Addr()) {
+			to, _ := m.address(p.host.Addr().Is6())
+			p.to, moved = netip.AddrPortFrom(to, p.to.Port()), true
+		}
+	}
+	if !moved {
+		return nil
+	}
+	return n.lead(m)
+}
+
+func (m *member) has(address netip.Addr) bool {
+	for _, s := range m.plugs {
+		if address.IsValid() && (s.IPAddress == address || s.GlobalIPv6Address == address) {
+			return true
+		}
+	}
+	return false
+}
+
+// lead writes the rules after a container's ports have changed. The kernel asks them only for the
+// first packet of a flow, and one of UDP never ends while its sender goes on: it has to forget those.
+func (n *Networks) lead(m *member) error {
+	if err := n.protect(); err != nil || !n.restored {
+		return err
+	}
+	flows := udpFlows{ports: map[uint16]bool{}}
+	for _, p := range m.published {
+		if p.udp {
+			flows.ports[p.host.Port()] = true
+		}
+	}
+	if len(flows.ports) == 0 {
+		return nil
+	}
+	var err error
+	if flows.own, err = netlink.AddrList(nil, netlink.FAMILY_ALL); err == nil {
+		_, v4 := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, flows)
+		_, v6 := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET6, flows)
+		err = errors.Join(v4, v6)
+	}
+	if err != nil {
+		n.log.WithError(err).WithField("container", m.id).Warn("who has sent to its UDP ports before may not reach it")
+	}
+	return nil
+}
+
+// udpFlows matches flows to some ports of this machine.
+type udpFlows struct {
+	ports map[uint16]bool
+	own   []netlink.Addr
+}
+
+func (u udpFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	sent := flow.Forward
+	return sent.Protocol == unix.IPPROTO_UDP && u.ports[sent.DstPort] && slices.ContainsFunc(u.own, func(a netlink.Addr) bool { return a.IP.Equal(sent.DstIP) })
 }
 
 // publish opens one port, for IPv4 and IPv6 if no address is given.
 func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (chosen []api.PortBinding, err error) {
 	if !n.walled {
 		return nil, errdefs.ErrInvalidArgument.WithMessage("this engine writes no firewall rules; start it without --iptables=false")
+	}
+	if port.Proto() == api.SCTP {
+		return nil, errdefs.ErrNotImplemented.WithMessage("corebox publishes no ports of SCTP; take --network host for such a container")
 	}
 	hosts := []netip.Addr{binding.HostIP}
 	if !binding.HostIP.IsValid() {

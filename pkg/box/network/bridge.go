@@ -1,0 +1,90 @@
+package network
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// makeBridge makes a network's bridge, or mends one that is there.
+func makeBridge(name string, gateways []netip.Prefix, mtu int) error {
+	attributes := netlink.NewLinkAttrs()
+	attributes.Name, attributes.MTU = name, mtu
+	attributes.HardwareAddr = randomMAC() // or it would change with the containers, unknown to those that stay
+	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: attributes}); err != nil && !errors.Is(err, unix.EEXIST) {
+		return fmt.Errorf("cannot make the bridge %s: %w", name, err)
+	}
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return fmt.Errorf("cannot find the bridge %s: %w", name, err)
+	}
+	for _, gateway := range gateways {
+		address := &netlink.Addr{IPNet: ipNet(gateway)}
+		if gateway.Addr().Is6() {
+			address.Flags = unix.IFA_F_NODAD
+		}
+		if err := netlink.AddrReplace(link, address); err != nil {
+			return fmt.Errorf("cannot give %s to the bridge %s: %w", gateway, name, err)
+		}
+	}
+	if err := netlink.LinkSetUp(link); err != nil {
+		return fmt.Errorf("cannot start the bridge %s: %w", name, err)
+	}
+	return nil
+}
+
+// addressOf returns the first IPv4 address of a device with its subnet, or the zero value.
+func addressOf(name string) netip.Prefix {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return netip.Prefix{}
+	}
+	addresses, err := netlink.AddrList(link, netlink.FAMILY_V4)
+	if err != nil || len(addresses) == 0 {
+		return netip.Prefix{}
+	}
+	address, _ := netip.AddrFromSlice(addresses[0].IP.To4())
+	bits, _ := addresses[0].Mask.Size()
+	return netip.PrefixFrom(address, bits)
+}
+
+// forwardPackets makes the machine a router for a bridge. Behind a firewall packets from 127.0.0.1
+// may go there too, or published ports would not answer on it.
+func forwardPackets(name string, gateways []netip.Prefix, walled bool) error {
+	settings := []string{"ipv4/ip_forward"}
+	if walled {
+		settings = append(settings, "ipv4/conf/"+name+"/route_localnet")
+	}
+	for _, gateway := range gateways {
+		if gateway.Addr().Is6() {
+			settings = append(settings, "ipv6/conf/all/forwarding")
+		}
+	}
+	for _, setting := range settings {
+		path := "/proc/sys/net/" + setting
+		if now, err := os.ReadFile(path); err == nil && string(now) == "1\n" {
+			continue
+		}
+		if err := os.WriteFile(path, []byte("1"), 0); err != nil {
+			return fmt.Errorf("cannot make this machine a router: %w", err)
+		}
+	}
+	return nil
+}
+
+func randomMAC() net.HardwareAddr {
+	mac := make(net.HardwareAddr, 6)
+	rand.Read(mac)
+	mac[0] = mac[0]&^1 | 2 // one machine's, given by hand (IEEE 802)
+	return mac
+}
+
+func ipNet(p netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
+}

@@ -1,0 +1,158 @@
+package network
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+)
+
+// A plug is one end of a network in a container.
+type plug struct {
+	parent    string // bridge, or for macvlan the machine's device
+	macvlan   bool
+	isolated  bool // from the other containers on the bridge
+	mac       net.HardwareAddr
+	addresses []netip.Prefix
+	gateways  []netip.Addr
+	mtu       int
+}
+
+// inside calls do with a network namespace and a handle of it.
+func inside(namespace string, do func(netlink.NsFd, *netlink.Handle) error) error {
+	ns, err := netns.GetFromPath(namespace)
+	if err != nil {
+		return fmt.Errorf("cannot open the container's network: %w", err)
+	}
+	defer ns.Close()
+	theirs, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
+	if err != nil {
+		return fmt.Errorf("cannot enter the container's network: %w", err)
+	}
+	defer theirs.Close()
+	return do(netlink.NsFd(ns), theirs)
+}
+
+// Loopback starts the loopback device of a network namespace.
+func Loopback(namespace string) error {
+	return inside(namespace, func(_ netlink.NsFd, theirs *netlink.Handle) error {
+		if err := theirs.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1}}); err != nil { // it is the first in each
+			return fmt.Errorf("cannot start the container's loopback device: %w", err)
+		}
+		return nil
+	})
+}
+
+// connect makes a network device in a container's namespace. The first free name is eth0.
+func (p *plug) connect(namespace string) error {
+	ours, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return err
+	}
+	defer ours.Close()
+	parent, err := ours.LinkByName(p.parent)
+	if err != nil {
+		return fmt.Errorf("cannot find the network's device %s: %w", p.parent, err)
+	}
+	return inside(namespace, func(ns netlink.NsFd, theirs *netlink.Handle) error {
+		name := freeName(theirs)
+		if err := p.make(ours, parent.Attrs().Index, ns, name); err != nil {
+			return fmt.Errorf("cannot make the container's network device: %w", err)
+		}
+		return p.configure(theirs, name)
+	})
+}
+
+func (p *plug) make(h *netlink.Handle, parent int, ns netlink.NsFd, name string) error {
+	attributes := netlink.NewLinkAttrs()
+	attributes.MTU = p.mtu
+	if p.macvlan {
+		attributes.Name, attributes.HardwareAddr, attributes.ParentIndex, attributes.Namespace = name, p.mac, parent, ns
+		return h.LinkAdd(&netlink.Macvlan{LinkAttrs: attributes, Mode: netlink.MACVLAN_MODE_BRIDGE})
+	}
+	attributes.Name, attributes.MasterIndex = hostName(), parent
+	end := &netlink.Veth{LinkAttrs: attributes, PeerName: name, PeerHardwareAddr: p.mac, PeerNamespace: ns}
+	if err := h.LinkAdd(end); err != nil {
+		return err
+	}
+	mode := h.LinkSetHairpin // it may call itself by a published port
+	if p.isolated {
+		mode = h.LinkSetIsolated // the firewall sees what stays on a bridge only with br_netfilter
+	}
+	if err := mode(end, true); err != nil {
+		return err
+	}
+	return h.LinkSetUp(end)
+}
+
+// hostName returns a new name for the machine's end. That of an ended container may still be there.
+func hostName() string {
+	id := make([]byte, 5)
+	rand.Read(id)
+	return fmt.Sprintf("veth%x", id)
+}
+
+func freeName(h *netlink.Handle) string {
+	for n := 0; ; n++ {
+		name := fmt.Sprintf("eth%d", n)
+		if _, err := h.LinkByName(name); err != nil {
+			return name
+		}
+	}
+}
+
+func (p *plug) configure(h *netlink.Handle, name string) error {
+	link, err := h.LinkByName(name)
+	if err != nil {
+		return err
+	}
+	for _, address := range p.addresses {
+		a := &netlink.Addr{IPNet: ipNet(address)}
+		if address.Addr().Is6() {
+			a.Flags = unix.IFA_F_NODAD // nobody else gives addresses here, and waiting takes a second
+		}
+		if err := h.AddrAdd(link, a); err != nil {
+			return fmt.Errorf("cannot give %s to the container: %w", address, err)
+		}
+	}
+	if err := h.LinkSetUp(link); err != nil {
+		return fmt.Errorf("cannot start the container's network device: %w", err)
+	}
+	return route(h, link.Attrs().Index, p.gateways)
+}
+
+// route makes gateways the way out, where there is none. The device may be 0 for any.
+func route(h *netlink.Handle, device int, gateways []netip.Addr) error {
+	for _, gateway := range gateways {
+		err := h.RouteAdd(&netlink.Route{LinkIndex: device, Gw: gateway.AsSlice()})
+		if err != nil && !errors.Is(err, unix.EEXIST) {
+			return fmt.Errorf("cannot make %s the container's way out: %w", gateway, err)
+		}
+	}
+	return nil
+}
+
+// disconnect removes a container's device, found by its hardware address. If that was its way
+// out, one of the other gateways is from now on.
+func disconnect(namespace string, mac net.HardwareAddr, others []netip.Addr) error {
+	return inside(namespace, func(_ netlink.NsFd, h *netlink.Handle) error {
+		links, err := h.LinkList()
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(links, func(l netlink.Link) bool { return slices.Equal(l.Attrs().HardwareAddr, mac) })
+		if at < 0 {
+			return nil
+		}
+		if err := h.LinkDel(links[at]); err != nil {
+			return err
+		}
+		return route(h, 0, others)
+	})
+}

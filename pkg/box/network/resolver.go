@@ -1,0 +1,157 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/thread"
+)
+
+// Resolver is where a container on a network of its own finds the others by name.
+const Resolver = "127.0.0.11"
+
+// A resolver is the name server of one container: two sockets in its network namespace.
+type resolver struct {
+	namespace *os.File
+	upstream  []netip.Addr // asked for other names; none for the machine's servers
+	servers   []*dns.Server
+	ctx       context.Context // ends with it
+	cancel    context.CancelFunc
+}
+
+// close waits for the answers that are under way. r may be nil.
+func (r *resolver) close() {
+	if r == nil {
+		return
+	}
+	r.cancel()
+	for _, server := range r.servers {
+		server.Shutdown() // fails when it has ended by itself, which it has logged
+	}
+	r.namespace.Close()
+}
+
+// Serve answers a container's questions for names: those of other containers, and all else by
+// asking upstream or, without any, the machine's own name servers. It does nothing the second time.
+func (n *Networks) Serve(id, namespace string, upstream []netip.Addr) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := n.members[id]
+	if m == nil || m.resolver != nil {
+		return nil
+	}
+	file, err := os.Open(namespace)
+	if err != nil {
+		return err
+	}
+	r := &resolver{namespace: file, upstream: slices.DeleteFunc(slices.Clone(upstream), func(a netip.Addr) bool { return a.String() == Resolver })}
+	if err := r.listen(n.walled); err != nil {
+		return errors.Join(fmt.Errorf("cannot serve names to the container: %w", err), file.Close())
+	}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	m.resolver = r
+	for _, server := range r.servers {
+		server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { w.WriteMsg(n.answer(m, q, w.LocalAddr().Network())) })
+		started := make(chan struct{})
+		server.NotifyStartedFunc = func() { close(started) }
+		go func() {
+			if err := server.ActivateAndServe(); err != nil {
+				n.log.WithError(err).WithField("container", id).Warn("the container's name server ended")
+			}
+		}()
+		<-started // or Shutdown would not find it
+	}
+	return nil
+}
+
+// inside calls do in the container's network namespace. Sockets stay where they were made.
+func (r *resolver) inside(do func() error) error {
+	return thread.Run(func() error {
+		if err := unix.Setns(int(r.namespace.Fd()), unix.CLONE_NEWNET); err != nil {
+			return err
+		}
+		return do()
+	})
+}
+
+// listen opens the sockets. Where there may be firewall rules, these lead port 53 to them: so a
+// container can be a name server itself.
+func (r *resolver) listen(walled bool) error {
+	known := netip.MustParseAddrPort(Resolver + ":53")
+	at := known.String()
+	if walled {
+		at = Resolver + ":0"
+	}
+	return r.inside(func() error {
+		packets, err := net.ListenPacket("udp4", at)
+		if err != nil {
+			return err
+		}
+		stream, err := net.Listen("tcp4", at)
+		if err != nil {
+			return errors.Join(err, packets.Close())
+		}
+		if walled {
+			udp, tcp := packets.LocalAddr().(*net.UDPAddr).AddrPort(), stream.Addr().(*net.TCPAddr).AddrPort()
+			if err := redirect(r.namespace, forward{true, known, udp}, forward{false, known, tcp}); err != nil {
+				return errors.Join(err, packets.Close(), stream.Close())
+			}
+		}
+		r.servers = []*dns.Server{{PacketConn: packets}, {Listener: stream}}
+		return nil
+	})
+}
+
+// patience is how long one name server may take.
+const patience = 2 * time.Second
+
+// forward asks other name servers, one after another; nil when none answers. A container's own
+// are asked from inside. A confined one does not get to the machine's: questions can carry data
+// out (CVE-2024-29018).
+func (r *resolver) forward(q *dns.Msg, protocol string, confined bool) *dns.Msg {
+	var servers []string
+	for _, server := range r.upstream {
+		servers = append(servers, server.String())
+	}
+	if len(servers) == 0 && !confined {
+		if machine, err := dns.ClientConfigFromFile("/etc/resolv.conf"); err == nil {
+			servers = machine.Servers
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, 2*patience)
+	defer cancel()
+	for _, server := range servers {
+		if answer, err := r.ask(ctx, q, protocol, net.JoinHostPort(server, "53")); err == nil {
+			answer.Compress = true // or it may not fit into the packet that it came in
+			return answer
+		}
+	}
+	return nil
+}
+
+func (r *resolver) ask(ctx context.Context, q *dns.Msg, protocol, server string) (answer *dns.Msg, err error) {
+	client := &dns.Client{Net: protocol, Timeout: patience}
+	var conn *dns.Conn
+	dial := func() (err error) { conn, err = client.DialContext(ctx, server); return err }
+	if len(r.upstream) > 0 {
+		err = r.inside(dial)
+	} else {
+		err = dial()
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	answer, _, err = client.ExchangeWithConnContext(ctx, q, conn)
+	return answer, err
+}
