@@ -42,10 +42,10 @@ compat-kv: build ## run etcd's own end-to-end tests against kvd
 	go test ./scripts/kv/same
 	go run ./scripts/kv/compat
 
-bench-box: build ## measure containers beside docker, podman, and the runtimes runc and crun
+bench-box: build ## measure containers beside docker, podman, and the runtimes runc and crun; run=pull for a part of it
 	@scripts/box/peers/build
 	@scripts/box/peers/runc/build
-	go test -timeout 30m -run '^$$' -bench . -benchtime 1x ./scripts/box/same
+	go test -timeout 30m -run '^$$' -bench . -benchtime 1x ./scripts/box/same -focus '$(run)'
 
 bench-kv: build ## measure kvd beside the real etcd; run='put.*1 member' for a part of it
 	@scripts/kv/peers/build

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,25 +49,20 @@ func BenchmarkEngines(b *testing.B) {
 		serveRegistry(b, c.side, debian)
 	}
 	ours.do(b, `cd /usr && find lib share -type f -printf '%s %p\n' | sort -k2 | awk '{ all += $1; if (all > 200e6) exit; print $2 }' | tar -cT - |
-		docker import - 127.0.0.1:5000/big && docker push -q 127.0.0.1:5000/big && docker rmi 127.0.0.1:5000/big`)
-	for _, m := range []struct {
-		name, before, line string
-		rounds             int
-		goals              []float64 // beside docker, beside podman
-	}{
-		{"run --rm true, on the bridge", "", "$E run --rm busybox true", 11, []float64{0.2, 0.25}},
-		{"run --rm true, without a network", "", "$E run --rm --network none busybox true", 11, nil},
-		{"100 containers at once", "", "for i in $(seq 100); do $E run -d --name many$i busybox sleep 1000 & done; wait", 1, []float64{0.25}},
-		{"exec true", "", "$E exec up true", 11, nil},
-		{"build of 4 lines", "", "$E build -q --no-cache .", 5, nil},
-		{"pull of 200 MB", "$E rmi 127.0.0.1:5000/big 2>/dev/null || :", "$E pull -q 127.0.0.1:5000/big", 3, []float64{0.5}},
+		docker import - 127.0.0.1:5000/big && docker push -q 127.0.0.1:5000/big && docker rmi 127.0.0.1:5000/big && sync`)
+	for _, t := range []task{
+		{name: "run --rm true, on the bridge", line: "$E run --rm busybox true", rounds: 31, goals: []float64{0.2, 0.25}},
+		{name: "run --rm true, without a network", line: "$E run --rm --network none busybox true", rounds: 11},
+		{
+			name: "100 containers at once", line: "for i in $(seq 100); do $E run -d --name many$i busybox sleep 1000 & done; wait", rounds: 3, goals: []float64{0.25},
+			after: `all=$($E ps -q --filter name=many); test $(echo $all | wc -w) = 100; $E kill $all || :
+				for try in 1 2 3 4 5; do $E rm -f $($E ps -aq --filter name=many) && sleep 5 && exit; sleep 1; done; exit 1`, // podman often fails once
+		},
+		{name: "exec true", line: "$E exec up true", rounds: 11},
+		{name: "build of 4 lines", line: "$E build -q --no-cache .", rounds: 5},
+		{name: "pull of 200 MB", line: "$E pull -q 127.0.0.1:5000/big", after: "$E rmi 127.0.0.1:5000/big; sync", rounds: 5, goals: []float64{0.5}},
 	} {
-		compareTimes(b, m.name, m.before, m.line, m.rounds, m.goals, ours, docker, podman)
-		if strings.HasPrefix(m.name, "100") {
-			for _, c := range []contender{ours, docker, podman} {
-				c.do(b, "for try in 1 2 3 4 5; do $E rm -f $($E ps -aq --filter name=many) && exit; sleep 1; done; exit 1") // podman often fails once
-			}
-		}
+		t.compare(b, ours, docker, podman)
 	}
 	time.Sleep(15 * time.Second) // until all have come to rest
 	mine, theirs := idle(b, "corebox boxd -H", "boxshim "), idle(b, "dockerd -H", "containerd -c", "containerd-shim")
@@ -92,7 +88,7 @@ func BenchmarkRuntimes(b *testing.B) {
 		mounts: [.mounts[] | select(.type != "bind" and .type != "cgroup")], linux: (.linux | .cgroupsPath = null | del(.resources) | .namespaces |= map(del(.path)))}' `+
 		filepath.Dir(s.socket)+`/run/containers/*/config.json | jq -s '.[0]' >config.json`)
 	real := contender{"runc", s, bench + "/runc"}
-	compareTimes(b, "run true", "", "$E --root $PWD/state run a$$", 31, []float64{0.8, 1.5}, ours, real, contender{"crun", s, crun(b, s.dir, bench)})
+	task{name: "runtime: run true", line: "$E --root $PWD/state run a$$", rounds: 31, goals: []float64{0.8, 1.5}}.compare(b, ours, real, contender{"crun", s, crun(b, s.dir, bench)})
 }
 
 // crun writes a script that runs Debian's crun, which does not know a machine with both
@@ -151,16 +147,27 @@ func serveRegistry(b *testing.B, s side, debian string) {
 	}
 }
 
-// compareTimes has all do a line in turn, and prints the medians. The first is ours.
-func compareTimes(b *testing.B, name, before, line string, rounds int, goals []float64, all ...contender) {
+// A task is a line whose time is measured.
+type task struct {
+	name, line string
+	after      string // leaves the machine as it was, for the next contender
+	rounds     int
+	goals      []float64 // of our time to that of the others, in their order
+}
+
+// compare has all do a task in turn, and prints the medians. The first is ours.
+func (t task) compare(b *testing.B, all ...contender) {
 	b.Helper()
+	if !regexp.MustCompile(*only).MatchString(t.name) {
+		return
+	}
 	times := make([][]float64, len(all))
-	for range rounds {
+	for range t.rounds {
 		for i, c := range all {
-			if before != "" {
-				c.do(b, before)
+			times[i] = append(times[i], float64(c.do(b, t.line).Microseconds())/1000)
+			if t.after != "" {
+				c.do(b, t.after)
 			}
-			times[i] = append(times[i], float64(c.do(b, line).Microseconds())/1000)
 		}
 	}
 	var names []string
@@ -168,9 +175,9 @@ func compareTimes(b *testing.B, name, before, line string, rounds int, goals []f
 	for i, c := range all {
 		slices.Sort(times[i])
 		names = append(names, c.name)
-		medians = append(medians, times[i][rounds/2])
+		medians = append(medians, times[i][t.rounds/2])
 	}
-	printTimes(name+", ms", goals, names[1:], medians...)
+	printTimes(t.name+", ms", t.goals, names[1:], medians...)
 }
 
 func printTimes(name string, goals []float64, others []string, values ...float64) {
