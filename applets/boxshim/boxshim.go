@@ -8,8 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
-// Main stands by the process that a folder describes. When the process is there, its PID is
-// on standard output.
+// Main stands by the process that the engine describes on standard input.
 func Main(c *cli.Call) error {
 	o := c.Options("FOLDER", "boxshim /run/boxd/shims/4e1b")
 	operands, err := o.Parse()
@@ -19,7 +18,7 @@ func Main(c *cli.Call) error {
 	if len(operands) != 1 {
 		return cli.Usagef("cannot guess what to start: give one folder; boxd makes them")
 	}
-	if err := shim.Run(operands[0], os.Stdout); err != nil {
+	if err := shim.Run(operands[0], os.Stdin, os.Stdout); err != nil {
 		return cli.Cannot("keep", "the process of "+operands[0], err)
 	}
 	return nil

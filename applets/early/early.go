@@ -11,7 +11,6 @@ package early
 import (
 	"github.com/corebox-os/corebox/applets/base64"
 	"github.com/corebox-os/corebox/applets/basename"
-	"github.com/corebox-os/corebox/applets/boxshim"
 	"github.com/corebox-os/corebox/applets/cat"
 	"github.com/corebox-os/corebox/applets/chmod"
 	"github.com/corebox-os/corebox/applets/chown"
@@ -89,7 +88,6 @@ var Table = cli.Table{
 	{Name: "[", Group: "shell", Summary: "Tell whether an expression is true", Main: test.Main},
 	{Name: "base64", Group: "text", Summary: "Encode files as text, and decode them", Main: base64.Main},
 	{Name: "basename", Group: "files", Summary: "Print the last name of a path", Main: basename.Main},
-	{Name: "boxshim", Group: "containers", Summary: "Stand by one process of a container", Main: boxshim.Main},
 	{Name: "cat", Group: "files", Summary: "Print files one after another", Main: cat.Main},
 	{Name: "chgrp", Group: "files", Summary: "Change the group that files belong to", Main: chown.Chgrp},
 	{Name: "chmod", Group: "files", Summary: "Change the permissions of files", Main: chmod.Main},

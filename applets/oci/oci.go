@@ -1,17 +1,19 @@
-// Package oci holds runc alone. A container pays for its start twice, and boxd starts one for
-// each: it runs as the tools of package next do, as soon as its own libraries are initialised.
+// Package oci holds the applets that make containers. Each container pays for the start of one,
+// so they run as the tools of package next do, as soon as their own libraries are initialised.
 //
 // See docs/adr/0001-tables.md and docs/adr/0013-init-order.md.
 package oci
 
 import (
+	"github.com/corebox-os/corebox/applets/boxshim"
 	"github.com/corebox-os/corebox/applets/runc"
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
 func init() { Table.Take() }
 
-// Table has one row.
+// Table is sorted by name.
 var Table = cli.Table{
+	{Name: "boxshim", Group: "containers", Summary: "Stand by one process of a container", Main: boxshim.Main},
 	{Name: "runc", Group: "containers", Summary: "Run containers from OCI bundles", Main: runc.Main},
 }

@@ -25,7 +25,6 @@ func processFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "console-socket", Usage: "send the terminal of a detached process to the unix `SOCKET`"},
 		&ucli.StringFlag{Name: "pidfd-socket", Usage: "send a pidfd of the process to the unix `SOCKET`"},
 		&ucli.IntFlag{Name: "preserve-fds", Usage: "pass on `N` more file descriptors, behind the standard ones and those of $LISTEN_FDS"},
-		&ucli.IntFlag{Name: "ready-fd", Usage: "first wait for a byte from the file descriptor `FD`: all that the process needs is there then"},
 	}
 }
 
@@ -40,7 +39,7 @@ func subreaperFlag() ucli.Flag {
 	return &ucli.BoolFlag{Name: "no-subreaper", Usage: "as always: leave orphans to others"}
 }
 
-// launch reads the flags that all processes have, and waits if one says so. Paths become
+// launch reads the flags that all processes have. Paths become
 // absolute, because package runtime changes its folder.
 func launch(ctx *ucli.Context) (id string, l runtime.Launch, err error) {
 	if ctx.NArg() < 1 || ctx.NArg() > 1 && ctx.Command.Name != "exec" {
@@ -58,9 +57,6 @@ func launch(ctx *ucli.Context) (id string, l runtime.Launch, err error) {
 			}
 		}
 	}
-	if fd := ctx.Int("ready-fd"); fd != 0 {
-		err = runtime.Await(fd)
-	}
 	return ctx.Args().First(), l, err
 }
 
@@ -77,9 +73,9 @@ type ended int
 
 func (e ended) Error() string { return "exit code " + strconv.Itoa(int(e)) }
 
-func exit(code int, err error) error {
-	if err != nil || code == 0 {
+func exit(p runtime.Process, err error) error {
+	if err != nil || p.Code == 0 {
 		return err
 	}
-	return ended(code)
+	return ended(p.Code)
 }

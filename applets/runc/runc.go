@@ -51,7 +51,7 @@ func Main(c *cli.Call) error {
 					if err != nil {
 						return err
 					}
-					return containers(ctx).Create(id, l)
+					return exit(containers(ctx).Create(id, l))
 				},
 			}, {
 				Name: "start", Usage: "Start a created container", ArgsUsage: "ID", Description: "runc start web",

@@ -20,6 +20,7 @@ func UnmapProgram() error {
 	defer maps.Close()
 	var from, to uintptr
 	var mode string
+	var parts [][2]uintptr
 	for lines := bufio.NewScanner(maps); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")
 		if !strings.HasSuffix(name, ":") { // FROM-TO MODE ... of the next part
@@ -33,7 +34,11 @@ func UnmapProgram() error {
 		if name != "Anonymous:" || strings.TrimSpace(value) != "0 kB" || mode[1] == 'w' || !strings.Contains(mode, "/") {
 			continue
 		}
-		if _, _, errno := unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED); errno != 0 {
+		parts = append(parts, [2]uintptr{from, to - from})
+	}
+	maps.Close()
+	for _, part := range parts { // last, or reading on would bring pages back
+		if _, _, errno := unix.Syscall(unix.SYS_MADVISE, part[0], part[1], unix.MADV_DONTNEED); errno != 0 {
 			return errno
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"strings"
 	"sync"
@@ -85,11 +86,13 @@ type Container struct {
 
 	mu      sync.Mutex
 	record  Record
-	changed chan struct{} // closed at the next change
-	removed bool
+	changed chan struct{}     // closed at the next change
+	removed bool              // set under work AND mu
 	wait    time.Duration     // before the last restart
 	waiting []chan<- attached // attach as soon as there is a shim
 	health  *container.Health // nil without checks
+
+	retired []string // IDs of its execs that have ended, the oldest first; under the ENGINE's mu
 }
 
 // Record returns a copy. What its pointers lead to is never changed in place.
@@ -105,6 +108,9 @@ var containersBucket = []byte("containers")
 func (e *Engine) update(c *Container, change func(*Record)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.removed { // while the caller waited for it
+		return errdefs.ErrNotFound.WithMessage("No such container: " + c.record.ID)
+	}
 	next := c.record
 	change(&next)
 	data, err := json.Marshal(next)
@@ -236,6 +242,9 @@ func (e *Engine) Remove(c *Container, how Removal) error {
 // remove removes a container that does not run. The record goes last: half removed, it can
 // be removed again.
 func (e *Engine) remove(c *Container, volumes bool) error {
+	if c.removed { // by a person and for --rm at once
+		return nil
+	}
 	r := c.Record()
 	if err := errors.Join(e.clean(r.ID), e.freeDisk(&r), os.RemoveAll(e.dir(r.ID))); err != nil {
 		return fmt.Errorf("cannot remove the files of container %s: %w", r.ID, err)
@@ -251,6 +260,7 @@ func (e *Engine) remove(c *Container, volumes bool) error {
 	}
 	e.mu.Lock()
 	delete(e.containers, r.ID)
+	maps.DeleteFunc(e.execs, func(_ string, x *Exec) bool { return x.Container == c })
 	e.mu.Unlock()
 	c.mu.Lock()
 	c.removed = true

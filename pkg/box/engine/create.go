@@ -127,7 +127,7 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 		return nil, errors.Join(err, os.RemoveAll(e.dir(r.ID)))
 	}
 	if err := e.makeVolumes(&r); err != nil {
-		return nil, errors.Join(err, e.remove(c, true))
+		return nil, errors.Join(err, e.Remove(c, Removal{Volumes: true}))
 	}
 	e.Events.Container("create", &r, nil)
 	return c, nil

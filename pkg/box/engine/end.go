@@ -27,7 +27,8 @@ func (e *Engine) ended(c *Container) {
 	r := c.Record()
 	log := e.config.Log.WithField("container", r.ID)
 	end, err := shim.ReadEnd(e.run(r.ID))
-	if err != nil { // the shim was killed, or the machine
+	seen := err == nil
+	if !seen { // the shim was killed, or the machine
 		end = shim.End{Code: 255, At: time.Now()}
 		if !errors.Is(err, fs.ErrNotExist) {
 			log.WithError(err).Warn("how the container ended is not known")
@@ -36,6 +37,9 @@ func (e *Engine) ended(c *Container) {
 	oom, err := runtime.OutOfMemory(e.cgroup(&r))
 	if err != nil {
 		log.WithError(err).Debug("whether it was killed for memory is not known")
+	}
+	if seen {
+		_ = e.runtime.Forget(r.ID, e.cgroup(&r)) // if that fails, clean takes the long way and says why
 	}
 	if err := e.clean(r.ID); err != nil {
 		log.WithError(err).Error("something of the container's last run stayed")

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -92,59 +91,59 @@ func (e *Engine) ExecStart(_ context.Context, x *Exec, detach bool) (*Streams, e
 		return nil, errdefs.ErrConflict.WithMessage("exec " + x.ID + " has already run")
 	}
 	dir := e.execDir(x)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	file := filepath.Join(dir, "process.json")
-	launch := []string{"runc", "--root", e.runtime.Root, "--log", filepath.Join(dir, "log"), "--log-format", "json", "exec", "--detach", "--process", file, "--pid-file", shim.PIDFile(dir), "--ready-fd", strconv.Itoa(shim.ReadyFD)}
-	if x.Ask.Tty {
-		launch = append(launch, "--console-socket", shim.ConsoleSocket(dir))
-	}
-	s := shim.Config{Launch: append(launch, r.ID), Terminal: x.Ask.Tty, Stdin: x.Ask.AttachStdin, StdinOnce: true, Await: !detach}
+	s := shim.Config{Runtime: e.runtime, ID: r.ID, Terminal: x.Ask.Tty, Stdin: x.Ask.AttachStdin, StdinOnce: true}
 	if size := x.Ask.ConsoleSize; size != nil {
 		s.Rows, s.Columns = uint16(size[0]), uint16(size[1])
 	}
-	starting, err := startShim(e.applet("boxshim", dir), dir, s)
+	starting, err := e.startShim(dir)
 	if err != nil {
 		return nil, err
 	}
-	if err := e.describe(&r, x, file); err != nil { // while the shim and the runtime start
-		return nil, errors.Join(err, starting.callOff())
+	if s.Exec, err = e.process(&r, &x.Ask); err != nil { // while the shim starts
+		starting.CallOff()
+		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	pid, shimPID, err := starting.launch("OCI runtime exec failed: exec failed")
+	pid, shimPID, err := starting.Launch(s)
 	if err != nil {
+		os.RemoveAll(dir)
+		err = reason("OCI runtime exec failed: exec failed", err)
 		code := 126
 		if strings.Contains(err.Error(), "not found") || strings.Contains(err.Error(), "no such file") {
 			code = 127 // as in a shell
 		}
 		x.exitCode = &code
 		close(x.done)
+		e.retire(x)
 		return nil, err
 	}
 	x.pid = pid
+	var streams *Streams
+	if !detach {
+		streams, err = dial(dir)
+	}
+	starting.Begin() // it runs already; if the shim has ended, its exit code says so
 	e.tasks.Go(func() {
 		if e.gone(shimPID) {
 			e.execEnded(x)
 		}
 	})
 	e.Events.Container(events.Action("exec_start: "+strings.Join(x.Ask.Cmd, " ")), &r, map[string]string{"execID": x.ID})
-	if detach {
-		return nil, nil
-	}
-	return dial(dir)
+	return streams, err
 }
 
-// describe writes what the runtime has to know of a process.
-func (e *Engine) describe(r *Record, x *Exec, file string) error {
-	process, err := e.process(r, &x.Ask)
-	if err != nil {
-		return err
+// execsKept is how many processes of a container that have ended can still be asked about.
+const execsKept = 256
+
+// retire forgets the oldest process of a container that has ended, when x is one too many:
+// health checks come for ever.
+func (e *Engine) retire(x *Exec) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	c := x.Container
+	if c.retired = append(c.retired, x.ID); len(c.retired) > execsKept {
+		delete(e.execs, c.retired[0])
+		c.retired = c.retired[1:]
 	}
-	data, err := json.Marshal(process)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, data, 0o600)
 }
 
 func (e *Engine) execEnded(x *Exec) {
@@ -157,6 +156,7 @@ func (e *Engine) execEnded(x *Exec) {
 	x.pid, x.exitCode = 0, &code
 	close(x.done)
 	x.mu.Unlock()
+	e.retire(x)
 	r := x.Container.Record()
 	e.Events.Container("exec_die", &r, map[string]string{"execID": x.ID, "exitCode": strconv.Itoa(code)})
 }

@@ -6,3 +6,6 @@ func (e *Engine) KillNow(c *Container) error {
 	defer c.work.Unlock()
 	return e.kill(c)
 }
+
+// ReadInside reads a file of a container, as for its users.
+var ReadInside = inside

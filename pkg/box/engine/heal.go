@@ -57,7 +57,7 @@ func (e *Engine) heal() error {
 	left, err := names(execs)
 	all = errors.Join(all, err)
 	for _, id := range left {
-		if !alive(shim.PIDFile(filepath.Join(execs, id))) {
+		if shims[id] == 0 {
 			all = errors.Join(all, os.RemoveAll(filepath.Join(execs, id)))
 		}
 	}
@@ -67,7 +67,7 @@ func (e *Engine) heal() error {
 	return nil
 }
 
-// shims returns the PIDs of the shims of this engine's containers that run, by container.
+// shims returns the PIDs of the shims of this engine that run, by container or exec.
 func (e *Engine) shims() (map[string]int, error) {
 	found := map[string]int{}
 	processes, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -77,7 +77,7 @@ func (e *Engine) shims() (map[string]int, error) {
 			continue // it has ended
 		}
 		arguments := strings.Split(string(line), "\x00")
-		if len(arguments) > 1 && arguments[0] == "boxshim" && filepath.Dir(arguments[1]) == filepath.Dir(e.run("x")) {
+		if len(arguments) > 1 && arguments[0] == "boxshim" && filepath.Dir(filepath.Dir(arguments[1])) == e.config.Run {
 			found[filepath.Base(arguments[1])], _ = strconv.Atoi(filepath.Base(filepath.Dir(file)))
 		}
 	}
@@ -95,18 +95,4 @@ func names(dir string) ([]string, error) {
 		all = append(all, entry.Name())
 	}
 	return all, err
-}
-
-// alive says whether the process whose number a file holds still runs.
-func alive(pidFile string) bool {
-	text, err := os.ReadFile(pidFile)
-	if err != nil {
-		return false
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		return false
-	}
-	_, err = os.Stat(fmt.Sprintf("/proc/%d", pid))
-	return err == nil
 }

@@ -57,7 +57,9 @@ func (e *Engine) partPath(id, place string) string {
 // imageLayers returns the folders of an image's layers, the topmost first.
 func (e *Engine) imageLayers(i *image.Image) (dirs []string) {
 	for _, diff := range slices.Backward(i.Config.RootFS.DiffIDs) {
-		dirs = append(dirs, e.Images.Layer(diff))
+		if dir := e.Images.Layer(diff); !slices.Contains(dirs, dir) { // overlayfs takes none twice, and the upper one hides the lower
+			dirs = append(dirs, dir)
+		}
 	}
 	return dirs
 }

@@ -160,7 +160,7 @@ func (e *Engine) Arrive(r Record, volumes []IncomingVolume) (*Container, error) 
 		return nil, err
 	}
 	if err := e.arrived(c); err != nil {
-		return nil, errors.Join(err, e.remove(c, false))
+		return nil, errors.Join(err, e.Remove(c, Removal{}))
 	}
 	e.Events.Container("create", &r, nil)
 	return c, nil

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -25,15 +26,19 @@ func (e *Engine) work(id string) string { return filepath.Join(e.dir(id), "work"
 
 // layers returns the folders below a container's own, the topmost first.
 func (e *Engine) layers(r *Record) ([]string, error) {
-	lower := []string{filepath.Join(e.dir(r.ID), "init")}
-	if r.More.Pause {
-		return lower, nil
+	var lower []string
+	if !r.More.Pause {
+		i, err := e.Images.Find(r.ImageID)
+		if err != nil {
+			return nil, fmt.Errorf("cannot find the files of container %s: %w", r.ID, err)
+		}
+		lower = e.imageLayers(i)
 	}
-	i, err := e.Images.Find(r.ImageID)
+	top, err := e.places(lower)
 	if err != nil {
-		return nil, fmt.Errorf("cannot find the files of container %s: %w", r.ID, err)
+		return nil, fmt.Errorf("cannot prepare the files of container %s: %w", r.ID, err)
 	}
-	return append(lower, e.imageLayers(i)...), nil
+	return append([]string{top}, lower...), nil
 }
 
 // Overlay returns the folders that a container's files are made of, by the names that overlayfs and
@@ -56,16 +61,13 @@ func (e *Engine) mount(r *Record) error {
 	if err := os.RemoveAll(work); err != nil { // a volatile mount has left a mark there that forbids the next
 		return err
 	}
-	for _, dir := range []string{e.upper(r.ID), work, lower[0], e.rootfs(r.ID)} {
+	for _, dir := range []string{e.upper(r.ID), work, e.rootfs(r.ID)} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
 	}
 	if err := e.limitDisk(r); err != nil {
 		return err
-	}
-	if err := places(lower[0], lower[1:]); err != nil {
-		return fmt.Errorf("cannot prepare the files of container %s: %w", r.ID, err)
 	}
 	if r.More.Users != nil {
 		return e.mountShifted(r, lower, e.upper(r.ID), work, e.rootfs(r.ID))
@@ -76,35 +78,34 @@ func (e *Engine) mount(r *Record) error {
 // fleeting says that nobody misses the files of a container after a power cut.
 func (r *Record) fleeting() bool { return r.Host.AutoRemove || r.More.Fleeting }
 
-// places makes, in a layer of its own, what a container's mounts need and its image lacks:
-// so they do not count as changes of the container.
-func places(dir string, image []string) error {
-	for _, folder := range []string{"/dev", "/etc", "/proc", "/sys"} {
-		if layer.Has(image, folder) {
-			continue
-		}
-		if err := os.MkdirAll(dir+folder, 0o755); err != nil {
-			return err
+// places returns a layer with what a container's mounts need and its image lacks: so they do not
+// count as changes of the container. All images that lack the same share one.
+func (e *Engine) places(image []string) (dir string, err error) {
+	var lacking []string
+	set := 0
+	for bit, name := range []string{"/dev/", "/etc/", "/proc/", "/sys/", "/.dockerenv", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf", "/etc/mtab"} {
+		if !layer.Has(image, filepath.Clean(name)) {
+			lacking, set = append(lacking, name), set|1<<bit
 		}
 	}
-	for _, name := range []string{"/.dockerenv", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf"} {
-		if layer.Has(image, name) {
+	dir = filepath.Join(e.config.Root, "places", strconv.Itoa(set))
+	for _, name := range append(lacking, "/") { // each time: a power cut may have taken some
+		if _, err := os.Lstat(dir + name); err == nil {
 			continue
 		}
 		if err := os.MkdirAll(filepath.Dir(dir+name), 0o755); err != nil {
-			return err
+			return "", err
 		}
-		if err := os.WriteFile(dir+name, nil, 0o755); err != nil {
-			return err
+		if name == "/etc/mtab" {
+			err = os.Symlink("/proc/mounts", dir+name)
+		} else if !strings.HasSuffix(name, "/") {
+			err = unix.Mknod(dir+name, unix.S_IFREG|0o755, 0)
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) { // another start was quicker
+			return "", err
 		}
 	}
-	if layer.Has(image, "/etc/mtab") {
-		return nil
-	}
-	if err := os.Symlink("/proc/mounts", dir+"/etc/mtab"); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return nil
+	return dir, nil
 }
 
 // mountOverlay mounts layers, the topmost first. The kernel takes one page of options; an

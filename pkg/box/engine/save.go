@@ -57,12 +57,6 @@ func (e *Engine) processes(id string) runtime.Images {
 	return runtime.Images{Dir: e.Saved(id), Work: e.run(id), TCP: true, Locks: true}
 }
 
-// restore returns the verb and the options with which runc starts saved processes.
-func (e *Engine) restore(id string) []string {
-	images := e.processes(id)
-	return []string{"restore", "--detach", "--image-path", images.Dir, "--work-path", images.Work, "--tcp-established", "--file-locks"}
-}
-
 // closeConnections has criu restore open connections as closed ones: a container has another
 // address now, perhaps.
 func (e *Engine) closeConnections(id string, s *specs.Spec) error {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -39,11 +38,13 @@ func (e *Engine) Start(c *Container) error {
 
 func (e *Engine) start(c *Container) error {
 	r := c.Record()
+	if c.removed {
+		return errdefs.ErrNotFound.WithMessage("No such container: " + r.ID)
+	}
 	if err := departing(&r); err != nil {
 		return err
 	}
-	saved := e.isSaved(r.ID)
-	pid, shimPID, err := e.launch(&r)
+	starting, err := e.launch(&r)
 	if err != nil {
 		c.refuse(err)
 		noted := e.update(c, func(r *Record) {
@@ -55,46 +56,47 @@ func (e *Engine) start(c *Container) error {
 		return err
 	}
 	err = e.update(c, func(to *Record) {
-		to.Status, to.PID, to.Shim, to.StartedAt = container.StateRunning, pid, shimPID, time.Now().UTC()
+		to.Status, to.PID, to.Shim, to.StartedAt = container.StateRunning, r.PID, r.Shim, time.Now().UTC()
 		to.Error, to.ExitCode, to.OOMKilled, to.Stopped = "", 0, false, false
 		to.Networks, to.Ports = r.Networks, r.Ports
 	})
 	if err != nil {
+		starting.CallOff()
+		c.refuse(err)
 		return errors.Join(err, e.clean(r.ID))
 	}
 	c.connect(e.run(r.ID))
-	if saved {
+	if err = starting.Begin(); err == nil {
 		err = os.RemoveAll(e.Saved(r.ID))
-	} else {
-		err = e.runtime.Start(r.ID)
 	}
 	r = c.Record()
 	if err == nil {
 		e.Events.Container("start", &r, nil)
 	}
-	e.watch(c, shimPID) // the process may have ended: not until now does anybody tell of that and clean up
+	e.watch(c, r.Shim) // the process may have ended: not until now does anybody tell of that and clean up
 	if err != nil {
 		return errors.Join(err, e.kill(c))
 	}
 	return nil
 }
 
-// launch makes the container's process, which waits.
-func (e *Engine) launch(r *Record) (pid, shimPID int, err error) {
+// launch makes the container's process, which waits. r has its PID then, and its shim's.
+func (e *Engine) launch(r *Record) (*shim.Starting, error) {
 	if err := e.clean(r.ID); err != nil { // after a power cut
-		return 0, 0, err
+		return nil, err
 	}
-	if err := os.MkdirAll(e.run(r.ID), 0o755); err != nil {
-		return 0, 0, err
-	}
-	s, err := startShim(e.applet("boxshim", e.run(r.ID)), e.run(r.ID), e.shimConfig(r))
+	s, err := e.startShim(e.run(r.ID))
 	if err != nil {
-		return 0, 0, err
+		return nil, err
 	}
-	if err := e.prepare(r); err != nil { // while the shim and the runtime start
-		return 0, 0, errors.Join(err, s.callOff())
+	if err := e.prepare(r); err != nil { // while the shim starts
+		s.CallOff()
+		return nil, err
 	}
-	return s.launch("failed to create task for container")
+	if r.PID, r.Shim, err = s.Launch(e.shimConfig(r)); err != nil {
+		return nil, reason("failed to create task for container", err)
+	}
+	return s, nil
 }
 
 // prepare makes all that a container's process needs: its files, its networks, its bundle.
@@ -123,21 +125,13 @@ func (e *Engine) prepare(r *Record) error {
 
 // shimConfig returns how a shim starts the process of a container.
 func (e *Engine) shimConfig(r *Record) shim.Config {
-	dir := e.run(r.ID)
-	launch := []string{"runc", "--root", e.runtime.Root, "--log", filepath.Join(dir, "log"), "--log-format", "json"}
-	if e.isSaved(r.ID) {
-		launch = append(launch, e.restore(r.ID)...)
-	} else {
-		launch = append(launch, "create")
-	}
-	launch = append(launch, "--bundle", dir, "--pid-file", shim.PIDFile(dir), "--ready-fd", strconv.Itoa(shim.ReadyFD))
-	if r.Config.Tty {
-		launch = append(launch, "--console-socket", shim.ConsoleSocket(dir))
-	}
 	size, files := logLimits(r.Host.LogConfig)
 	s := shim.Config{
-		Launch: append(launch, r.ID), Terminal: r.Config.Tty, Loose: spec.IsSystem(r.Host), Rows: uint16(r.Host.ConsoleSize[0]), Columns: uint16(r.Host.ConsoleSize[1]),
+		Runtime: e.runtime, ID: r.ID, Terminal: r.Config.Tty, Loose: spec.IsSystem(r.Host), Rows: uint16(r.Host.ConsoleSize[0]), Columns: uint16(r.Host.ConsoleSize[1]),
 		Stdin: r.Config.OpenStdin, StdinOnce: r.Config.StdinOnce, LogSize: size, LogFiles: files,
+	}
+	if e.isSaved(r.ID) {
+		s.Saved = new(e.processes(r.ID))
 	}
 	if r.More.Log != "" {
 		s.Log, s.LogPlain, s.LogSize = r.More.Log, true, 0
@@ -194,6 +188,7 @@ func (e *Engine) bundle(r *Record) error {
 		return err
 	}
 	s.Process.Env = atHome(s.Process.Env, home)
+	s.Process.OOMScoreAdj = cmp.Or(s.Process.OOMScoreAdj, new(OOMScore(0))) // not the engine's, which the kernel spares
 	openNetwork(r, s)
 	if r.More.Users != nil {
 		if err := e.shift(r, s); err != nil {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 )
@@ -81,6 +83,8 @@ func (p *plug) make(h *netlink.Handle, parent int, ns netlink.NsFd, name string)
 	if err := h.LinkAdd(end); err != nil {
 		return err
 	}
+	// A port of a bridge needs no address. (Kernels without IPv6 lack the file.)
+	_ = os.WriteFile("/proc/sys/net/ipv6/conf/"+end.Name+"/disable_ipv6", []byte("1"), 0)
 	mode := h.LinkSetHairpin // it may call itself by a published port
 	if p.isolated {
 		mode = h.LinkSetIsolated // the firewall sees what stays on a bridge only with br_netfilter
@@ -111,6 +115,10 @@ func (p *plug) configure(h *netlink.Handle, name string) error {
 	link, err := h.LinkByName(name)
 	if err != nil {
 		return err
+	}
+	if !slices.ContainsFunc(p.addresses, func(a netip.Prefix) bool { return a.Addr().Is6() }) {
+		// With a link-local address it would greet all others on the bridge, several times.
+		_ = h.LinkSetIP6AddrGenMode(link, nl.IN6_ADDR_GEN_MODE_NONE) // fails without IPv6
 	}
 	for _, address := range p.addresses {
 		a := &netlink.Addr{IPNet: ipNet(address)}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	goruntime "runtime"
 	"strings"
 
 	"github.com/opencontainers/runc/libcontainer"
@@ -78,6 +79,7 @@ func (r Runtime) Checkpoint(id string, images Images) error {
 	if err := os.MkdirAll(images.Dir, 0o700); err != nil {
 		return err
 	}
+	recallHierarchies(container.Config().Mounts)
 	if err := container.Checkpoint(options); err != nil {
 		return fmt.Errorf("cannot save the container %s: %w%s", id, err, reason(options.WorkDirectory, "dump.log"))
 	}
@@ -86,12 +88,15 @@ func (r Runtime) Checkpoint(id string, images Images) error {
 
 // Restore makes a container of the files of another one, from a bundle like its. It runs at
 // once; otherwise Restore is like Run.
-func (r Runtime) Restore(id string, l Launch, images Images) (code int, err error) {
+func (r Runtime) Restore(id string, l Launch, images Images) (Process, error) {
 	options, err := images.options()
 	if err != nil {
-		return 0, fmt.Errorf("cannot restore the container %s: %w", id, err)
+		return Process{}, fmt.Errorf("cannot restore the container %s: %w", id, err)
 	}
 	return r.launch(id, l, func(c *libcontainer.Container, p *libcontainer.Process) error {
+		goruntime.LockOSThread() // criu and its processes inherit from the thread
+		defer goruntime.UnlockOSThread()
+		punctual()
 		if err := c.Restore(p, options); err != nil {
 			return fmt.Errorf("%w%s", err, reason(options.WorkDirectory, "restore.log"))
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/opencontainers/cgroups"
 	"github.com/opencontainers/cgroups/manager"
@@ -93,4 +94,13 @@ func EndCgroup(path string) error {
 		kill(pid, unix.SIGKILL) // it may have ended by now
 	}
 	return m.Destroy()
+}
+
+// Forget is a quicker Delete, which does not read what is known of the container: for one without
+// hooks, whose cgroup the caller knows and whose first process it has seen end.
+func (r Runtime) Forget(id, cgroup string) error {
+	if err := EndCgroup(cgroup); err != nil {
+		return err
+	}
+	return os.RemoveAll(filepath.Join(r.Root, id))
 }

@@ -13,6 +13,7 @@ import (
 // must not reach the table of applets, so this cannot wait for main.
 func init() {
 	if os.Getenv("_LIBCONTAINER_INITPIPE") != "" {
+		punctual()
 		libcontainer.Init()
 	}
 }

@@ -18,41 +18,27 @@ import (
 	"github.com/corebox-os/corebox/pkg/netx"
 )
 
-// Await waits for a byte from a file descriptor, which it closes: an engine starts a runtime
-// before all is there that a process needs, since that takes a while.
-func Await(fd int) error {
-	ready := os.NewFile(uintptr(fd), "ready")
-	if ready == nil {
-		return fmt.Errorf("%d is no file descriptor", fd)
-	}
-	defer ready.Close()
-	if _, err := ready.Read(make([]byte, 1)); err != nil {
-		return fmt.Errorf("the process is not wanted any more: %w", err)
-	}
-	return nil
-}
-
 type starter func(*libcontainer.Container, *libcontainer.Process) error
 
 // run starts a process in a container; first says that it is the container's first one.
 // Unless l.Detach is set it passes signals on and waits for the exit code.
-func run(container *libcontainer.Container, p *specs.Process, first bool, l Launch, start starter) (int, error) {
+func run(container *libcontainer.Container, p *specs.Process, first bool, l Launch, start starter) (Process, error) {
 	process, err := newProcess(p)
 	if err != nil {
-		return 0, err
+		return Process{}, err
 	}
 	process.Init = first
 	process.LogLevel = strconv.Itoa(int(logrus.GetLevel()))
 	process.SubCgroupPaths = l.Cgroups
 	if process.ExtraFiles, err = inherited(l.Files); err != nil {
-		return 0, err
+		return Process{}, err
 	}
 	if first && l.Sockets > 0 {
 		process.Env = append(process.Env, "LISTEN_PID=1", "LISTEN_FDS="+strconv.Itoa(l.Sockets))
 	}
 	if l.PIDFDSocket != "" {
 		if process.PidfdSocket, err = dial(l.PIDFDSocket, "pidfd"); err != nil {
-			return 0, err
+			return Process{}, err
 		}
 		defer process.PidfdSocket.Close()
 	}
@@ -60,22 +46,24 @@ func run(container *libcontainer.Container, p *specs.Process, first bool, l Laun
 	var screen *console
 	switch {
 	case p.Terminal && l.Detach && l.ConsoleSocket == "":
-		return 0, errors.New("nobody would hold its terminal; give --console-socket, or set process.terminal to false")
+		return Process{}, errors.New("nobody would hold its terminal; give --console-socket, or set process.terminal to false")
 	case l.ConsoleSocket != "" && !(p.Terminal && l.Detach):
-		return 0, errors.New("--console-socket is for detached processes with a terminal")
+		return Process{}, errors.New("--console-socket is for detached processes with a terminal")
 	case p.Terminal && l.Detach:
 		socket, err := dial(l.ConsoleSocket, "terminal")
 		if err != nil {
-			return 0, err
+			return Process{}, err
 		}
 		defer socket.Close()
 		process.ConsoleSocket = socket
 	case p.Terminal:
 		if screen, err = newConsole(); err != nil {
-			return 0, err
+			return Process{}, err
 		}
 		defer screen.close()
 		process.ConsoleSocket = screen.theirs
+	case l.Streams != nil:
+		process.Stdin, process.Stdout, process.Stderr = l.Streams[0], l.Streams[1], l.Streams[2]
 	default:
 		process.Stdin, process.Stdout, process.Stderr = os.Stdin, os.Stdout, os.Stderr
 	}
@@ -86,17 +74,18 @@ func run(container *libcontainer.Container, p *specs.Process, first bool, l Laun
 		defer signal.Stop(signals)
 	}
 	if err := start(container, process); err != nil {
-		return 0, err
+		return Process{}, err
 	}
 	if err := afterStart(process, l.PIDFile, screen); err != nil {
 		process.Signal(unix.SIGKILL)
 		process.Wait()
-		return 0, err
+		return Process{}, err
 	}
-	if l.Detach {
-		return 0, nil
+	var launched Process
+	if launched.PID, err = process.Pid(); err == nil && !l.Detach {
+		launched.Code, err = wait(process, signals, screen)
 	}
-	return wait(process, signals, screen)
+	return launched, err
 }
 
 func afterStart(process *libcontainer.Process, pidFile string, screen *console) error {

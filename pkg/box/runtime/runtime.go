@@ -30,10 +30,11 @@ type Runtime struct {
 // Launch says how a process starts. Paths are absolute: Create and Run change into Bundle.
 type Launch struct {
 	Bundle        string
-	PIDFile       string // written when the process is there; "" is none
-	ConsoleSocket string // gets the terminal of a detached process
-	Detach        bool   // leave the process alone with the standard streams
-	PIDFDSocket   string // gets a pidfd of the process; "" is none
+	PIDFile       string     // written when the process is there; "" is none
+	ConsoleSocket string     // gets the terminal of a detached process
+	Detach        bool       // leave the process alone with the standard streams
+	PIDFDSocket   string     // gets a pidfd of the process; "" is none
+	Streams       []*os.File // standard input, output and error without a terminal; nil for the caller's
 	// Files is how many file descriptors of the caller, from 3 on, the process gets too. The first
 	// Sockets of them are from systemd, and a container hears of these as sd_listen_fds(3) says.
 	Files, Sockets int
@@ -48,49 +49,76 @@ type Launch struct {
 	Paused  bool              // the container may be paused; the process then begins when it goes on
 }
 
-// Create makes a container whose process waits for Start.
-func (r Runtime) Create(id string, l Launch) error {
-	l.Detach = true
-	_, err := r.launch(id, l, (*libcontainer.Container).Start)
-	return err
+// A Process is one that was launched. It is a child of the caller.
+type Process struct {
+	PID  int
+	Code int // its exit code, unless it was detached
+
+	waiting *libcontainer.Container // after Create
 }
 
-// Run makes a container and starts it. Unless l.Detach is set it waits, removes the
-// container and returns its exit code.
-func (r Runtime) Run(id string, l Launch) (code int, err error) {
+// Start is Runtime.Start for whoever has called Create. Other processes run already.
+func (p Process) Start() error {
+	if p.waiting == nil {
+		return nil
+	}
+	return p.waiting.Exec()
+}
+
+// Create makes a container whose process waits for Start.
+func (r Runtime) Create(id string, l Launch) (Process, error) {
+	l.Detach = true
+	var made *libcontainer.Container
+	p, err := r.launch(id, l, func(c *libcontainer.Container, p *libcontainer.Process) error {
+		made = c
+		later := deferHierarchies(new(c.Config())) // the copy shares its mounts
+		if err := c.Start(p); err != nil || !later {
+			return err
+		}
+		if err := mountHierarchies(c); err != nil {
+			return errors.Join(fmt.Errorf("cannot show it its cgroups: %w", err), end(c))
+		}
+		return nil
+	})
+	p.waiting = made
+	return p, err
+}
+
+// Run makes a container and starts it. Unless l.Detach is set it waits, and removes the container.
+func (r Runtime) Run(id string, l Launch) (Process, error) {
 	return r.launch(id, l, (*libcontainer.Container).Run)
 }
 
-func (r Runtime) launch(id string, l Launch, start starter) (int, error) {
+func (r Runtime) launch(id string, l Launch, start starter) (Process, error) {
 	spec, err := ReadSpec(l.Bundle)
 	if err != nil {
-		return 0, err
+		return Process{}, err
 	}
 	if err := checkProcess(spec.Process); err != nil {
-		return 0, err
+		return Process{}, err
 	}
 	if err := os.Chdir(l.Bundle); err != nil { // specconv takes the bundle's path from there
-		return 0, err
+		return Process{}, err
 	}
 	config, err := specconv.CreateLibcontainerConfig(&specconv.CreateOpts{
 		CgroupName: id, UseSystemdCgroup: r.Systemd, Spec: spec, RootlessEUID: os.Geteuid() != 0, RootlessCgroups: r.Rootless,
 		NoPivotRoot: l.NoPivot, NoNewKeyring: l.NoNewKeyring,
 	})
 	if err != nil {
-		return 0, fmt.Errorf("cannot use %s: %w", filepath.Join(l.Bundle, specFile), err)
+		return Process{}, fmt.Errorf("cannot use %s: %w", filepath.Join(l.Bundle, specFile), err)
 	}
 	container, err := libcontainer.Create(r.Root, id, config)
 	if err != nil {
-		return 0, fmt.Errorf("cannot create the container %s: %w", id, err)
+		return Process{}, fmt.Errorf("cannot create the container %s: %w", id, err)
 	}
-	code, err := run(container, spec.Process, true, l, start)
+	p, err := run(container, spec.Process, true, l, start)
 	if err != nil {
-		return 0, errors.Join(fmt.Errorf("cannot start the container %s: %w", id, err), container.Destroy())
+		return Process{}, errors.Join(fmt.Errorf("cannot start the container %s: %w", id, err), container.Destroy())
 	}
 	if l.Detach || l.Keep {
-		return code, nil
+		return p, nil
 	}
-	return code, container.Destroy()
+	return p, container.Destroy()
 }
 
 // Start lets the process of a created container go.
@@ -105,24 +133,23 @@ func (r Runtime) Start(id string) error {
 	return container.Exec()
 }
 
-// Exec runs one more process in a container and, unless l.Detach is set, returns its exit
-// code.
-func (r Runtime) Exec(id string, process *specs.Process, l Launch) (code int, err error) {
+// Exec runs one more process in a container and, unless l.Detach is set, waits for its end.
+func (r Runtime) Exec(id string, process *specs.Process, l Launch) (Process, error) {
 	container, status, err := r.find(id)
 	if err != nil {
-		return 0, err
+		return Process{}, err
 	}
 	if status == libcontainer.Stopped || status == libcontainer.Paused && !l.Paused {
-		return 0, fmt.Errorf("cannot run a program in the container %s: it is %s", id, status)
+		return Process{}, fmt.Errorf("cannot run a program in the container %s: it is %s", id, status)
 	}
 	if err := checkProcess(process); err != nil {
-		return 0, err
+		return Process{}, err
 	}
-	code, err = run(container, process, false, l, (*libcontainer.Container).Run)
+	p, err := run(container, process, false, l, (*libcontainer.Container).Run)
 	if err != nil {
-		return 0, fmt.Errorf("cannot run %s in the container %s: %w", process.Args[0], id, err)
+		return Process{}, fmt.Errorf("cannot run %s in the container %s: %w", process.Args[0], id, err)
 	}
-	return code, nil
+	return p, nil
 }
 
 // Kill sends a signal to the first process of a container, or to all.

@@ -53,28 +53,31 @@ func ReadFrame(r io.Reader, buffer []byte) (kind byte, content []byte, err error
 
 // clients are those who see what the process prints and type for it.
 type clients struct {
-	came chan struct{} // closed when the first one is there
+	socket int
 
 	mu   sync.Mutex
 	all  map[*os.File]bool
 	done bool
 }
 
-// listen takes clients until the process ends. serve reads what one of them sends.
-func (c *clients) listen(dir string, serve func(*os.File)) error {
-	fd, err := listen(filepath.Join(dir, AttachSocket))
-	if err != nil {
-		return err
-	}
-	c.all, c.came = map[*os.File]bool{}, make(chan struct{})
-	go func() {
+// listen makes the socket at which clients wait until admit.
+func (c *clients) listen(dir string) (err error) {
+	c.all = map[*os.File]bool{}
+	c.socket, err = listen(filepath.Join(dir, AttachSocket))
+	return err
+}
+
+// admit takes the clients that wait BEFORE it returns, and others as they come. serve reads what
+// one of them sends.
+func (c *clients) admit(serve func(*os.File)) {
+	waiting := func(uintptr) (done bool) {
 		for {
-			conn, _, err := unix.Accept4(fd, unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
+			conn, _, err := unix.Accept4(c.socket, unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
 			if err == unix.EINTR || err == unix.ECONNABORTED {
 				continue
 			}
 			if err != nil {
-				return
+				return false
 			}
 			file := os.NewFile(uintptr(conn), "client")
 			if !c.add(file) {
@@ -86,8 +89,10 @@ func (c *clients) listen(dir string, serve func(*os.File)) error {
 				c.drop(file)
 			}()
 		}
-	}()
-	return nil
+	}
+	waiting(0)
+	socket, _ := os.NewFile(uintptr(c.socket), AttachSocket).SyscallConn() // fails only for a closed file
+	go socket.Read(waiting)                                                // sleeps in the runtime's poller, without a thread
 }
 
 // listen makes a socket in a folder whose path may be longer than sockets' addresses are.
@@ -97,7 +102,7 @@ func listen(path string) (int, error) {
 		return 0, fmt.Errorf("cannot open %s: %w", filepath.Dir(path), err)
 	}
 	defer unix.Close(dir)
-	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -105,7 +110,7 @@ func listen(path string) (int, error) {
 	if err := unix.Bind(fd, address); err != nil {
 		return 0, fmt.Errorf("cannot make the socket %s: %w", path, err)
 	}
-	return fd, unix.Listen(fd, 64)
+	return fd, unix.Listen(fd, unix.SOMAXCONN)
 }
 
 func (c *clients) add(file *os.File) bool {
@@ -115,11 +120,6 @@ func (c *clients) add(file *os.File) bool {
 		return false
 	}
 	c.all[file] = true
-	select {
-	case <-c.came:
-	default:
-		close(c.came)
-	}
 	return true
 }
 

@@ -12,7 +12,6 @@ import (
 
 // copy takes what the process prints to its log and its clients.
 func (s *shim) copy(out output) {
-	s.await()
 	const size = 32 << 10
 	frame := make([]byte, headerSize+size)
 	logged := &stream{name: out.name}
@@ -59,17 +58,6 @@ func rest(file *os.File, b []byte) (n int, err error) {
 		return 0, io.EOF
 	}
 	return n, nil
-}
-
-// await waits for the first client, if somebody has said that there will be one.
-func (s *shim) await() {
-	if !s.Await {
-		return
-	}
-	select {
-	case <-s.clients.came:
-	case <-time.After(patience):
-	}
 }
 
 // serve obeys a client until it goes.

@@ -2,42 +2,39 @@
 // writes its log, shows its output to whoever is attached, and notes how it ended. The
 // engine may stop, or be replaced by an update, meanwhile.
 //
-// There is one shim for each process, so it has to be small: this package is linked into the
-// early tools and does without the libraries that they must not have. The applet boxshim
-// calls Run; everything else in here is for the engine.
+// It makes the process itself, with package runtime, and then gives back the memory that this
+// took: there is one shim for each process, so it has to be small. The applet boxshim calls Run;
+// everything else in here is for the engine.
 package shim
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/idle"
 )
 
 // shim is the state of a running one.
 type shim struct {
 	Config
-	dir     string
-	clients clients
-	log     *logger
+	dir      string
+	launcher func(*Config, runtime.Launch) (runtime.Process, error)
+	clients  clients
+	log      *logger
 
 	screen  *os.File // the terminal's other end; nil without
 	held    held
 	stdin   *os.File // nil when there is none
 	outputs []output
-	theirs  [3]*os.File // what the process gets without a terminal
 	copying sync.WaitGroup
 }
 
@@ -47,21 +44,22 @@ type output struct {
 	name string
 }
 
-// Run starts what the folder's configuration says, writes its PID to ready, closes that, and
-// returns when the process has ended and its end is noted in the folder.
-func Run(dir string, ready io.WriteCloser) error {
-	s := &shim{dir: dir}
-	pid, err := s.start()
-	if err != nil {
-		return err
+// Run starts what the engine says on in (see Start), answers on out, closes both, and returns when
+// the process has ended and its end is noted in the folder.
+func Run(dir string, in io.ReadCloser, out io.WriteCloser) error {
+	return (&shim{dir: dir, launcher: (*Config).launch}).run(in, out)
+}
+
+func (s *shim) run(in io.ReadCloser, out io.WriteCloser) error {
+	pid, failed := s.obey(in, out)
+	if pid == 0 {
+		return failed
 	}
-	if _, err := fmt.Fprintln(ready, pid); err != nil {
-		return err
+	if failed != nil {
+		unix.Kill(pid, unix.SIGKILL)
 	}
-	ready.Close()
-	// A client may now get the number of the standard output, and Go ends programs whose standard
-	// output nobody reads any more.
-	signal.Ignore(unix.SIGPIPE)
+	in.Close()
+	out.Close()
 	for _, out := range s.outputs {
 		s.copying.Go(func() { s.copy(out) })
 	}
@@ -72,15 +70,14 @@ func Run(dir string, ready io.WriteCloser) error {
 	}
 	ended := time.Now()
 	s.held.release()
-	s.await()
 	for _, out := range s.outputs { // others may still hold the other end of a pipe
 		out.file.SetReadDeadline(time.Now().Add(lastWords))
 	}
 	s.copying.Wait()
 	line := fmt.Sprintf("%d %d\n", exitCode(status), ended.UnixNano())
-	err = atomicfile.Write(filepath.Join(dir, exitFile), []byte(line), 0o600)
+	err = os.WriteFile(filepath.Join(s.dir, exitFile), []byte(line), 0o600) // read when the shim is gone, and never after a power cut
 	s.clients.close()
-	return err
+	return errors.Join(failed, err)
 }
 
 // settled is when a process has started in any case.
@@ -89,111 +86,67 @@ const settled = 5 * time.Second
 // lastWords is how long others that hold the other end may still print.
 const lastWords = 10 * time.Millisecond
 
-func (s *shim) start() (pid int, err error) {
-	file, err := os.Open(filepath.Join(s.dir, configFile))
-	if err != nil {
-		return 0, err
-	}
-	defer file.Close()
-	if err := s.read(file); err != nil {
-		return 0, err
-	}
+func (s *shim) start() (p runtime.Process, err error) {
 	if s.Log != "" {
 		if s.log, err = openLog(s.Log, s.LogPlain, s.LogSize, s.LogFiles); err != nil {
-			return 0, err
+			return p, err
 		}
 		if s.Journal != "" {
 			if s.log.journal, err = openJournal(journalSocket, s.Journal); err != nil {
-				return 0, err
+				return p, err
 			}
 		}
 	}
-	// The process's parent ends; then it is ours, not the machine's first process's.
+	// What the process leaves is ours then, not the machine's first process's.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return 0, fmt.Errorf("cannot become the parent of the container: %w", err)
+		return p, fmt.Errorf("cannot become the parent of the container: %w", err)
 	}
-	console := -1
-	if s.Terminal {
-		if console, err = listen(ConsoleSocket(s.dir)); err != nil {
-			return 0, err
+	if err := s.clients.listen(s.dir); err != nil {
+		return p, err
+	}
+	l := runtime.Launch{Bundle: s.dir, Detach: true}
+	if !s.Terminal {
+		if l.Streams, err = s.pipes(); err != nil {
+			return p, err
 		}
-		defer unix.Close(console)
-	} else if err := s.pipes(); err != nil {
-		return 0, err
-	}
-	if err := s.launch(); err != nil {
-		return 0, err
-	}
-	if s.Terminal {
-		if err := s.take(console); err != nil {
-			return 0, err
-		}
-	}
-	if err := s.clients.listen(s.dir, s.serve); err != nil {
-		return 0, err
-	}
-	text, err := os.ReadFile(PIDFile(s.dir))
-	if err != nil {
-		return 0, err
-	}
-	return strconv.Atoi(string(bytes.TrimSpace(text)))
-}
-
-// launch runs the program that leaves the process behind.
-func (s *shim) launch() error {
-	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer null.Close()
-	streams := []*os.File{null, null, null, ReadyFD: os.Stdin}
-	for i, file := range s.theirs {
-		if file != nil {
+		for _, file := range l.Streams {
 			defer file.Close()
-			streams[i] = file
 		}
+		return s.launcher(&s.Config, l)
 	}
-	launcher, err := os.StartProcess("/proc/self/exe", s.Launch, &os.ProcAttr{Files: streams, Env: append(os.Environ(), "GOGC=off")}) // it ends before that pays
+	l.ConsoleSocket = filepath.Join(s.dir, consoleSocket)
+	console, err := listen(l.ConsoleSocket)
 	if err != nil {
-		return fmt.Errorf("cannot start %s: %w", s.Launch[0], err)
+		return p, err
 	}
-	os.Stdin.Close() // or it would not end when the engine does
-	state, err := launcher.Wait()
-	if err != nil {
-		return err
+	defer unix.Close(console)
+	if p, err = s.launcher(&s.Config, l); err != nil {
+		return p, err
 	}
-	if !state.Success() {
-		return ErrLaunch
-	}
-	return nil
+	return p, s.take(console)
 }
 
-// ErrLaunch says that the launcher failed. It has said why in its log.
-var ErrLaunch = errors.New("the process was not started")
-
-func (s *shim) pipes() error {
-	for i, kind := range []struct {
-		kind byte
-		name string
-	}{{Stdin, "stdin"}, {Stdout, "stdout"}, {Stderr, "stderr"}} {
-		if i == 0 && !s.Stdin {
-			continue
-		}
-		read, write, err := os.Pipe()
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			s.theirs[i], s.stdin = read, write
-			continue
-		}
-		s.theirs[i] = write
-		s.outputs = append(s.outputs, output{read, kind.kind, kind.name})
+// pipes returns the standard streams of a process without a terminal.
+func (s *shim) pipes() (theirs []*os.File, err error) {
+	theirs = make([]*os.File, 3)
+	if s.Stdin {
+		theirs[Stdin], s.stdin, err = os.Pipe()
+	} else {
+		theirs[Stdin], err = os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	}
-	return nil
+	if err != nil {
+		return nil, err
+	}
+	for _, out := range []output{{kind: Stdout, name: "stdout"}, {kind: Stderr, name: "stderr"}} {
+		if out.file, theirs[out.kind], err = os.Pipe(); err != nil {
+			return nil, err
+		}
+		s.outputs = append(s.outputs, out)
+	}
+	return theirs, nil
 }
 
-// take receives the terminal that the launcher has sent.
+// take receives the terminal that the runtime has sent.
 func (s *shim) take(console int) error {
 	conn, _, err := unix.Accept4(console, unix.SOCK_CLOEXEC)
 	if err != nil {

@@ -1,6 +1,7 @@
 package shim
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,22 +11,17 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/box/runtime"
 )
 
-// TestMain lets the test binary be the shim, which buries processes that it did not start,
-// and the launcher that the shim calls.
+// TestMain lets the test binary be the shim, which buries processes that it did not start.
 func TestMain(m *testing.M) {
-	if os.Args[0] == "launcher" {
-		if err := launcher(os.Args[1], os.Args[2]); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
-	}
 	if dir := os.Getenv("TEST_SHIM"); dir != "" {
-		if err := Run(dir, os.Stdout); err != nil {
+		if err := (&shim{dir: dir, launcher: script}).run(os.Stdin, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -34,42 +30,49 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// launcher leaves a script behind, as runc does, and its PID. It is no shell, for that would
-// sometimes bury what ends at once.
-func launcher(dir, script string) error {
-	cmd := exec.Command("/bin/sh", "-c", script)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	if err := cmd.Start(); err != nil {
-		return err
+// script takes the ID for a script, and starts that without a container.
+func script(c *Config, l runtime.Launch) (runtime.Process, error) {
+	p, err := os.StartProcess("/bin/sh", []string{"sh", "-c", c.ID}, &os.ProcAttr{Files: l.Streams})
+	if err != nil {
+		return runtime.Process{}, err
 	}
-	return os.WriteFile(PIDFile(dir), []byte(fmt.Sprintln(cmd.Process.Pid)), 0o600)
+	return runtime.Process{PID: p.Pid}, nil
+}
+
+// launch has a shim make a script's process.
+func launch(t *testing.T, c Config, script string) (s *Starting, shim int) {
+	t.Helper()
+	dir := t.TempDir()
+	c.ID, c.Log = script, filepath.Join(dir, "log")
+	cmd := exec.Command("/proc/self/exe")
+	cmd.Env = append(os.Environ(), "TEST_SHIM="+dir)
+	s, err := Start(cmd, dir)
+	if err == nil {
+		_, shim, err = s.Launch(c)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, shim
 }
 
 // start runs a shim for a script.
 func start(t *testing.T, c Config, script string) (dir string, ended chan error) {
 	t.Helper()
-	dir = t.TempDir()
-	c.Launch = []string{"launcher", dir, script}
-	c.Log = filepath.Join(dir, "log")
-	if err := c.Write(dir); err != nil {
+	s, shim := launch(t, c, script)
+	if err := s.Begin(); err != nil {
 		t.Fatal(err)
-	}
-	shim := exec.Command("/proc/self/exe")
-	shim.Env = append(os.Environ(), "TEST_SHIM="+dir)
-	shim.Stderr = os.Stderr
-	ready, err := shim.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := shim.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if line, err := io.ReadAll(ready); err != nil || len(line) == 0 {
-		t.Fatalf("no PID, %q, %v", line, err)
 	}
 	ended = make(chan error, 1)
-	go func() { ended <- shim.Wait() }()
-	return dir, ended
+	go func() {
+		var status syscall.WaitStatus
+		_, err := syscall.Wait4(shim, &status, 0, nil)
+		if status != 0 {
+			err = fmt.Errorf("the shim ended with the status %#x", status)
+		}
+		ended <- err
+	}()
+	return s.dir, ended
 }
 
 func exit(t *testing.T, dir string, ended chan error) (code int) {
@@ -243,22 +246,44 @@ func FuzzAppendString(f *testing.F) {
 	})
 }
 
-func TestConfig(t *testing.T) {
-	dir := t.TempDir()
-	want := Config{Launch: []string{"a b", "\n\xff"}, Terminal: true, Loose: true, Columns: 80, Rows: 24, Stdin: true, Log: "/l g", LogSize: 1 << 40, LogFiles: 3}
-	if err := want.Write(dir); err != nil {
-		t.Fatal(err)
+// TestEngineGoes leaves a shim between its two words.
+func TestEngineGoes(t *testing.T) {
+	s, _ := launch(t, Config{}, "exec sleep 100")
+	s.CallOff()
+	if end, err := ReadEnd(s.dir); err != nil || end.Code != 137 {
+		t.Errorf("the process ended with %+v, %v; want it killed", end, err)
 	}
-	file, err := os.Open(filepath.Join(dir, configFile))
-	if err != nil {
-		t.Fatal(err)
+}
+
+// TestNothingMissed attaches many clients to a process that prints at once and ends.
+func TestNothingMissed(t *testing.T) {
+	s, shim := launch(t, Config{}, "echo first")
+	defer syscall.Wait4(shim, nil, 0, nil)
+	for range 100 {
+		client, err := net.Dial("unix", filepath.Join(s.dir, AttachSocket))
+		if err != nil {
+			t.Error(err)
+			break
+		}
+		defer func() {
+			if _, content, err := ReadFrame(client, nil); string(content) != "first\n" {
+				t.Errorf("a client saw %q, %v", content, err)
+			}
+			client.Close()
+		}()
 	}
-	defer file.Close()
-	var got Config
-	if err := got.read(file); err != nil || fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
-		t.Errorf("got %+v, %v", got, err)
+	if err := s.Begin(); err != nil {
+		t.Error(err)
 	}
-	if err := got.read(strings.NewReader("later 1\n")); err == nil {
-		t.Error("an unknown line was passed over")
-	}
+}
+
+func FuzzReadFrame(f *testing.F) {
+	f.Add(append(AppendFrame(nil, Stdin, 2), "ab"...))
+	f.Add(AppendFrame(nil, Resize, 1<<31))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		kind, content, err := ReadFrame(bytes.NewReader(b), nil)
+		if len(content) > maxFrame || err == nil && (kind != b[0] || !bytes.HasPrefix(b[headerSize:], content)) {
+			t.Errorf("%q was read as %d, %q", b, kind, content)
+		}
+	})
 }

@@ -4,7 +4,6 @@ package enginetest
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,12 +13,10 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/opencontainers/runtime-spec/specs-go"
 	"github.com/sirupsen/logrus"
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/shim"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/bundle"
@@ -30,13 +27,11 @@ import (
 // program that the engine starts for its containers. The tests have a network namespace of
 // their own, so that their bridges and rules touch nobody else's.
 func Main(m *testing.M) {
-	run := runc
+	run := ps
 	switch os.Args[0] {
 	case "boxshim":
-		run = func(args []string) error { return shim.Run(args[0], os.Stdout) }
-	case "runc":
+		run = func(args []string) error { return shim.Run(args[0], os.Stdin, os.Stdout) }
 	case "ps":
-		run = ps
 	default:
 		if err := ownNetwork(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -76,56 +71,6 @@ func ps(args []string) error {
 		return err
 	}
 	return syscall.Exec(program, append([]string{"ps"}, args...), os.Environ())
-}
-
-// runc is as much of the applet of this name as the engine uses.
-func runc(args []string) error {
-	var r runtime.Runtime
-	var l runtime.Launch
-	var log, format, process string
-	flags := flag.NewFlagSet("runc", flag.ContinueOnError)
-	flags.StringVar(&r.Root, "root", "", "")
-	flags.StringVar(&log, "log", "", "")
-	flags.StringVar(&format, "log-format", "", "")
-	flags.StringVar(&l.Bundle, "bundle", "", "")
-	flags.StringVar(&l.PIDFile, "pid-file", "", "")
-	flags.StringVar(&l.ConsoleSocket, "console-socket", "", "")
-	flags.StringVar(&process, "process", "", "")
-	flags.BoolVar(&l.Detach, "detach", false, "")
-	ready := flags.Int("ready-fd", 0, "")
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	verb := flags.Arg(0)
-	if err := flags.Parse(flags.Args()[1:]); err != nil {
-		return err
-	}
-	id := flags.Arg(0)
-	if err := runtime.Await(*ready); err != nil {
-		return err
-	}
-	err := fmt.Errorf("no verb %s here", verb)
-	switch verb {
-	case "create":
-		err = r.Create(id, l)
-	case "exec":
-		p := new(specs.Process)
-		if err = runtime.ReadJSON(process, p); err == nil {
-			_, err = r.Exec(id, p, l)
-		}
-	}
-	if err != nil {
-		file, openErr := os.OpenFile(log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-		if openErr != nil {
-			return openErr
-		}
-		defer file.Close()
-		logger := logrus.New()
-		logger.SetOutput(file)
-		logger.SetFormatter(&logrus.JSONFormatter{})
-		logger.Error(err)
-	}
-	return err
 }
 
 // Config returns folders for an engine that are gone after the test.
