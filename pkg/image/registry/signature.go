@@ -90,12 +90,19 @@ func signatures(of name.Digest, options ...remote.Option) (list []signature.Sign
 			return nil, err
 		}
 		err = each(i, func(d v1.Descriptor, content []byte) error {
-			if d.MediaType != signature.BundleType {
-				return nil
+			switch d.MediaType {
+			case signature.BundleType:
+				more, err := signature.Bundle(content)
+				list = append(list, more...)
+				return err
+			case signature.JWSType, signature.COSEType:
+				s, err := signature.Notation(string(d.MediaType), content)
+				if err == nil {
+					list = append(list, s)
+				}
+				return err
 			}
-			more, err := signature.Bundle(content)
-			list = append(list, more...)
-			return err
+			return nil
 		})
 		if err != nil {
 			return nil, err
@@ -112,7 +119,7 @@ func each(i v1.Image, do func(v1.Descriptor, []byte) error) error {
 		return err
 	}
 	for _, d := range m.Layers[:min(mostSignatures, len(m.Layers))] {
-		if d.Size > largestSignature {
+		if d.Size < 0 || d.Size > largestSignature {
 			continue
 		}
 		l, err := i.LayerByDigest(d.Digest)

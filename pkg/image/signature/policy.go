@@ -1,6 +1,6 @@
 // Package signature decides whether an image may come to this machine: a policy file says
 // whose signatures images need, by where they come from. File and signatures are those that
-// other tools have: containers-policy.json(5) of podman and skopeo, and cosign. Package
+// other tools have: containers-policy.json(5) of podman and skopeo, cosign, and notation. Package
 // registry asks before it pulls.
 package signature
 
@@ -29,11 +29,12 @@ type Policy struct {
 
 // A Requirement is one thing that an image needs; it needs all that stand together.
 type Requirement struct {
-	Type     string   `json:"type"` // accept, reject or signed, below
+	Type     string   `json:"type"` // accept, reject, signed or notarized, below
 	KeyPath  string   `json:"keyPath"`
 	KeyPaths []string `json:"keyPaths"`
 	KeyData  []byte   `json:"keyData"`
 	KeyDatas [][]byte `json:"keyDatas"`
+	Subjects []string `json:"subjects"` // for notarized: who may sign, as in RFC 2253; none for all
 	Identity struct {
 		Type       string `json:"type"`
 		Repository string `json:"dockerRepository"`
@@ -41,9 +42,10 @@ type Requirement struct {
 }
 
 const (
-	accept = "insecureAcceptAnything"
-	reject = "reject"
-	signed = "sigstoreSigned"
+	accept    = "insecureAcceptAnything"
+	reject    = "reject"
+	signed    = "sigstoreSigned"
+	notarized = "notationSigned" // ours: podman has no word for it
 
 	sameRepository  = "matchRepository" // also if nothing is said
 	givenRepository = "exactRepository"
@@ -82,6 +84,13 @@ func Parse(text []byte) (*Policy, error) {
 	if len(p.Default) == 0 {
 		return nil, errors.New(`it needs "default"`)
 	}
+	for _, scopes := range p.Transports {
+		for scope, needs := range scopes {
+			if len(needs) == 0 {
+				return nil, fmt.Errorf("the scope %q needs a requirement, if only %s", scope, accept)
+			}
+		}
+	}
 	return p, nil
 }
 
@@ -91,7 +100,7 @@ func (r *Requirement) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &kind); err != nil {
 		return err
 	}
-	if r.Type = kind.Type; r.Type != accept && r.Type != reject && r.Type != signed {
+	if r.Type = kind.Type; r.Type != accept && r.Type != reject && !r.Signed() {
 		return nil
 	}
 	type plain Requirement
@@ -100,11 +109,14 @@ func (r *Requirement) UnmarshalJSON(text []byte) error {
 	if err := decoder.Decode((*plain)(r)); err != nil {
 		return fmt.Errorf("%s: %w", r.Type, err)
 	}
-	if r.Type != signed {
+	if !r.Signed() {
 		return nil
 	}
 	if len(r.KeyPath)+len(r.KeyPaths)+len(r.KeyData)+len(r.KeyDatas) == 0 {
-		return fmt.Errorf("%s needs a keyPath", signed)
+		return fmt.Errorf("%s needs a keyPath", r.Type)
+	}
+	if r.Type == signed && len(r.Subjects) > 0 || r.Type == notarized && r.Identity.Type != "" {
+		return fmt.Errorf("subjects are for %s, and signedIdentity for %s", notarized, signed)
 	}
 	if t := r.Identity.Type; t != "" && t != sameRepository && t != givenRepository {
 		return fmt.Errorf("the signedIdentity %q is not known here: take %s or %s", t, sameRepository, givenRepository)
@@ -113,7 +125,7 @@ func (r *Requirement) UnmarshalJSON(text []byte) error {
 }
 
 // Signed says whether signatures have to be looked for.
-func (r *Requirement) Signed() bool { return r.Type == signed }
+func (r *Requirement) Signed() bool { return r.Type == signed || r.Type == notarized }
 
 // File is the transport of images that come in files, for which nobody signs.
 const File = "docker-archive"

@@ -116,3 +116,23 @@ func FuzzBundle(f *testing.F) {
 		Parse(text)
 	})
 }
+
+// FuzzPolicy reads policies: none leaves an image without a requirement.
+func FuzzPolicy(f *testing.F) {
+	f.Add(`{"default": [{"type": "notationSigned", "keyPath": "/k", "subjects": ["CN=a"]}]}`)
+	f.Add(`{"default": [{"type": "reject"}], "transports": {"docker": {"": []}}}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if p, err := Parse([]byte(text)); err == nil && len(p.For(parse(t, "any"))) == 0 {
+			t.Errorf("%s asks for nothing", text)
+		}
+	})
+}
+
+func FuzzSimple(f *testing.F) {
+	f.Add(`{"critical": {"identity": {"docker-reference": "a"}, "type": "cosign container image signature"}}`)
+	f.Fuzz(func(t *testing.T, payload string) {
+		if s, err := Simple([]byte(payload), nil); err == nil && s.repository == "" {
+			t.Errorf("%s holds for every repository", payload)
+		}
+	})
+}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -25,8 +26,10 @@ type Signature struct {
 	Payload   []byte // what was signed
 	Signature []byte
 
-	about      string // digest, when the payload is true
-	repository string // "" when the payload does not say
+	about      string              // digest, when the payload is true
+	repository string              // "" when the payload does not say
+	chain      []*x509.Certificate // of notation's signer, who comes first
+	expires    time.Time           // zero for never
 }
 
 // Simple returns a signature as cosign up to version 2 makes them.
@@ -98,11 +101,11 @@ func (r *Requirement) Check(ref name.Reference, digests []v1.Hash, signatures []
 		return nil
 	case reject:
 		return ErrRefused
-	case signed:
+	case signed, notarized:
 	default:
 		return fmt.Errorf("%w: it asks for %q, which is not known here; %s is", ErrRefused, r.Type, signed)
 	}
-	keys, err := r.keys()
+	trusted, err := r.signers()
 	if err != nil {
 		return err
 	}
@@ -113,10 +116,12 @@ func (r *Requirement) Check(ref name.Reference, digests []v1.Hash, signatures []
 	why := "it has no signature"
 	for _, s := range signatures {
 		switch {
-		case !slices.ContainsFunc(keys, func(key crypto.PublicKey) bool { return verify(key, s.Payload, s.Signature) }):
+		case !trusted(s):
 			why = "its signature is not by a key of the policy"
 		case !slices.ContainsFunc(digests, func(d v1.Hash) bool { return d.String() == s.about }):
 			why = "its signature is for other content"
+		case !s.expires.IsZero() && time.Now().After(s.expires):
+			why = "its signature has expired"
 		case s.repository != "" && s.repository != repository:
 			why = fmt.Sprintf("its signature is for %s", s.repository)
 		default:
@@ -126,7 +131,8 @@ func (r *Requirement) Check(ref name.Reference, digests []v1.Hash, signatures []
 	return fmt.Errorf("%w: %s", ErrRefused, why)
 }
 
-func (r *Requirement) keys() (keys []crypto.PublicKey, err error) {
+// signers returns what says whether a signature is by somebody whom the requirement names.
+func (r *Requirement) signers() (func(Signature) bool, error) {
 	texts := append(slices.Clone(r.KeyDatas), r.KeyData)
 	for _, path := range append(slices.Clone(r.KeyPaths), r.KeyPath) {
 		if path == "" {
@@ -138,10 +144,12 @@ func (r *Requirement) keys() (keys []crypto.PublicKey, err error) {
 		}
 		texts = append(texts, text)
 	}
+	texts = slices.DeleteFunc(texts, func(text []byte) bool { return len(text) == 0 })
+	if r.Type == notarized {
+		return r.byAuthorities(texts)
+	}
+	var keys []crypto.PublicKey
 	for _, text := range texts {
-		if len(text) == 0 {
-			continue
-		}
 		block, _ := pem.Decode(text)
 		if block == nil {
 			return nil, errors.New("cannot use a key of the signature policy: it is no PEM file")
@@ -152,7 +160,9 @@ func (r *Requirement) keys() (keys []crypto.PublicKey, err error) {
 		}
 		keys = append(keys, key)
 	}
-	return keys, nil
+	return func(s Signature) bool {
+		return slices.ContainsFunc(keys, func(key crypto.PublicKey) bool { return verify(key, s.Payload, s.Signature) })
+	}, nil
 }
 
 func verify(key crypto.PublicKey, payload, signature []byte) bool {
