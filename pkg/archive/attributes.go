@@ -62,7 +62,8 @@ func readXattr(read func([]byte) (int, error)) ([]byte, error) {
 	return buffer[:max(n, 0)], err
 }
 
-func sparse(h *tar.Header) bool {
+// Sparse says whether a member has holes, which count for its size and are not in the archive.
+func Sparse(h *tar.Header) bool {
 	return h.Typeflag == tar.TypeGNUSparse || h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.map"] != ""
 }
 
@@ -81,7 +82,7 @@ func copySparse(file *os.File, content io.Reader, size int64) error {
 				return err
 			}
 		}
-		if err == io.EOF || err == io.ErrUnexpectedEOF {
+		if at+int64(n) == size {
 			return nil
 		}
 		if err != nil {

@@ -40,6 +40,7 @@ type Extractor struct {
 	last    *folder
 	folders []tar.Header // whose times and modes are set at the end
 	names   owners
+	buffer  []byte
 }
 
 // A folder is the last one that something was made in, kept open for the next member.
@@ -55,6 +56,7 @@ type owners struct{ users, groups map[string]int }
 // Open says below which folder members are made. It has to be there.
 func (e *Extractor) Open(dir string) (err error) {
 	e.root, err = os.OpenRoot(dir)
+	e.buffer = make([]byte, 256<<10)
 	e.names = owners{map[string]int{}, map[string]int{}}
 	return err
 }
@@ -216,10 +218,10 @@ func (e *Extractor) file(dir *folder, base string, h *tar.Header, content io.Rea
 	}
 	file := os.NewFile(uintptr(fd), h.Name)
 	defer file.Close()
-	if sparse(h) {
+	if Sparse(h) {
 		err = copySparse(file, content, h.Size)
 	} else {
-		_, err = io.Copy(file, content)
+		_, err = io.CopyBuffer(struct{ io.Writer }{file}, content, e.buffer) // a file would take a new one
 	}
 	if err != nil {
 		return err

@@ -5,28 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/klauspost/readahead"
 	"go.etcd.io/bbolt"
-	"golang.org/x/sync/errgroup"
-
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/image/layer"
 )
 
-const (
-	newLayer    = ".new-" // begins the name of a folder that is being unpacked
-	unpackers   = 4
-	maxManifest = 4 << 20 // bytes; as registries have it
-)
+// maxLayers is how many an image may have: Docker's 125, and some to spare. See layerName.
+const maxLayers = 128
 
 // Write keeps Sweep away from new content until the returned function is called. Whoever
 // puts parts of an image into Blobs calls it before, and Add meanwhile.
@@ -40,6 +29,35 @@ func (s *Store) Write() (done func() error) {
 		s.mu.Unlock()
 		return s.sweep()
 	}
+}
+
+// Attempt is Write for a transfer that may fail, and then leaves nothing: end gets the caller's error,
+// and adds its own.
+func (s *Store) Attempt() (end func(*error)) {
+	done := s.Write()
+	return func(err *error) {
+		if *err != nil {
+			s.Untidy()
+		}
+		*err = errors.Join(*err, done())
+	}
+}
+
+// Check says what keeps a manifest and a configuration from being an image.
+func Check(m *v1.Manifest, config *v1.ConfigFile) error {
+	diffs := config.RootFS.DiffIDs
+	if len(diffs) != len(m.Layers) {
+		return fmt.Errorf("it has %d layers and names %d", len(m.Layers), len(diffs))
+	}
+	if len(diffs) > maxLayers {
+		return fmt.Errorf("it has %d layers, and at most %d can be mounted; join some of its steps", len(diffs), maxLayers)
+	}
+	for i, l := range m.Layers {
+		if l.Digest.Algorithm != "sha256" || diffs[i].Algorithm != "sha256" || l.Size < 0 {
+			return fmt.Errorf("its layer %d lacks a size or a sha256 digest", i+1)
+		}
+	}
+	return nil
 }
 
 // Add makes an image of a manifest whose parts are all in Blobs: it unpacks the layers that
@@ -62,8 +80,8 @@ func (s *Store) Add(ctx context.Context, manifest v1.Hash, parent string, names 
 	if err := json.Unmarshal(raw, &config); err != nil {
 		return nil, fmt.Errorf("cannot read the configuration %s: %w", m.Config.Digest, err)
 	}
-	if len(config.RootFS.DiffIDs) != len(m.Layers) {
-		return nil, fmt.Errorf("cannot use the image %s: it has %d layers and names %d", manifest, len(m.Layers), len(config.RootFS.DiffIDs))
+	if err := Check(&m, &config); err != nil {
+		return nil, fmt.Errorf("cannot use the image %s: %w", manifest, err)
 	}
 	if err := s.unpack(ctx, m.Layers, config.RootFS.DiffIDs); err != nil {
 		return nil, err
@@ -92,105 +110,6 @@ func (s *Store) Add(ctx context.Context, manifest v1.Hash, parent string, names 
 		return nil, fmt.Errorf("cannot note the image %s: %w", id, err)
 	}
 	return s.Find(id)
-}
-
-// Layer returns the folder of an unpacked layer, by the digest of its archive without
-// compression.
-func (s *Store) Layer(diff v1.Hash) string { return filepath.Join(s.layers, diff.Hex[:layerName]) }
-
-// layerName is how many digits of the digest a folder's name has: short, for all layers of
-// a container must fit into the 4096 bytes that mount(2) takes.
-const layerName = 24
-
-// unpack unpacks the missing layers, several at once. They are in place when all are on the
-// disk, so that a power cut leaves no layer with holes.
-func (s *Store) unpack(ctx context.Context, layers []v1.Descriptor, diffs []v1.Hash) error {
-	unpacked := map[v1.Hash]string{}
-	defer func() {
-		for _, dir := range unpacked {
-			os.RemoveAll(dir)
-		}
-	}()
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(unpackers)
-	for i, diff := range diffs {
-		if _, err := os.Stat(s.Layer(diff)); err == nil || unpacked[diff] != "" {
-			continue
-		}
-		dir, err := os.MkdirTemp(s.layers, newLayer)
-		if err != nil {
-			return fmt.Errorf("cannot unpack a layer: %w", err)
-		}
-		unpacked[diff] = dir
-		group.Go(func() error { return s.unpackOne(ctx, dir, layers[i].Digest, diff) })
-	}
-	if err := group.Wait(); err != nil || len(unpacked) == 0 {
-		return err
-	}
-	if err := atomicfile.SyncAll(s.layers); err != nil {
-		return err
-	}
-	for diff, dir := range unpacked {
-		if err := os.Rename(dir, s.Layer(diff)); err != nil && !errors.Is(err, fs.ErrExist) { // somebody else was quicker
-			return err
-		}
-	}
-	return atomicfile.SyncDir(s.layers)
-}
-
-func (s *Store) unpackOne(ctx context.Context, dir string, digest, diff v1.Hash) error {
-	if err := os.Chmod(dir, 0o755); err != nil {
-		return err
-	}
-	packed, err := s.Blobs.Open(digest)
-	if err != nil {
-		return fmt.Errorf("cannot read the layer %s: %w", digest, err)
-	}
-	defer packed.Close()
-	content, _, err := archive.Open(&reader{ctx, packed})
-	if err != nil {
-		return fmt.Errorf("cannot read the layer %s: %w", digest, err)
-	}
-	ahead, err := readahead.NewReadCloserSize(content, 4, 256<<10) // decompresses while the digest is computed
-	if err != nil {
-		return errors.Join(err, content.Close())
-	}
-	defer ahead.Close()
-	read, unpacked := io.Pipe()
-	result := make(chan error, 1)
-	go func() {
-		err := layer.Unpack(dir, read)
-		if err == nil {
-			_, err = io.Copy(io.Discard, read) // what stands behind the archive's end
-		}
-		read.CloseWithError(err)
-		result <- err
-	}()
-	got, _, err := v1.SHA256(io.TeeReader(ahead, unpacked))
-	unpacked.CloseWithError(err)
-	if unpackErr := <-result; unpackErr != nil {
-		return fmt.Errorf("layer %s: %w", digest, unpackErr)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot read the layer %s: %w", digest, err)
-	}
-	if got != diff {
-		return fmt.Errorf("cannot use the layer %s: it holds %s, the image promised %s", digest, got, diff)
-	}
-	return nil
-}
-
-// A reader ends with its context.
-type reader struct {
-	ctx context.Context
-	io.Reader
-}
-
-func (r *reader) Read(b []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return r.Reader.Read(b)
 }
 
 func (s *Store) sizeOf(diffs []v1.Hash) (size int64, err error) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -90,8 +89,9 @@ func (s *Store) sweep() error {
 	if err != nil {
 		return err
 	}
+	s.staged.Clear()
 	for _, entry := range entries {
-		if !layers[entry.Name()] && !strings.HasPrefix(entry.Name(), newLayer) {
+		if !layers[entry.Name()] {
 			failed = append(failed, s.removeLayer(entry.Name()))
 		}
 	}

@@ -38,6 +38,7 @@ type Store struct {
 	Blobs  blob.Store
 	layers string
 	db     *bbolt.DB
+	staged sync.Map // folders that Stage has filled, by the layer's digest
 
 	mu      sync.Mutex
 	writers int  // transfers that are under way
@@ -71,7 +72,7 @@ func Open(dir string) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Blobs: blobs, layers: filepath.Join(dir, "layers")}
-	if err := os.MkdirAll(s.layers, 0o711); err != nil {
+	if err := os.MkdirAll(s.layers, 0o700); err != nil { // there are strangers' setuid programs
 		return nil, fmt.Errorf("cannot make the store of images: %w", err)
 	}
 	s.db, err = bbolt.Open(filepath.Join(dir, "images.db"), 0o600, &bbolt.Options{Timeout: time.Second})
@@ -82,13 +83,18 @@ func Open(dir string) (*Store, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	err = s.db.Update(func(tx *bbolt.Tx) error {
+		s.dirty = tx.Bucket(imagesBucket) != nil // with a list that is new, nothing is known to be unneeded
 		_, err := tx.CreateBucketIfNotExists(imagesBucket)
 		if err == nil {
 			_, err = tx.CreateBucketIfNotExists(namesBucket)
 		}
 		return err
 	})
-	return s, err
+	if err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	_ = s.sweep() // parts of images that never became whole; no reason not to start, and the next writer hears of it
+	return s, nil
 }
 
 // tidy removes what was cut short by the end of the last process that had the store open.

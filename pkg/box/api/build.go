@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/moby/api/types/build"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
@@ -35,6 +37,14 @@ func (a *API) build(w http.ResponseWriter, r *http.Request) error {
 	if remote := r.FormValue("remote"); remote != "" {
 		return invalid("cannot fetch the context from %s: send the files themselves", remote)
 	}
+	if flag(r, "squash") {
+		return invalid("squash is not there: copy the files into a last stage that begins FROM scratch")
+	}
+	if text := r.FormValue("platform"); text != "" {
+		if p, err := v1.ParsePlatform(text); err != nil || !image.Platform().Satisfies(v1.Platform{OS: p.OS, Architecture: p.Architecture}) {
+			return invalid("cannot build for %s: this machine builds for %s", text, image.Platform())
+		}
+	}
 	o, err := buildOptions(r)
 	if err != nil {
 		return err
@@ -52,6 +62,9 @@ func (a *API) build(w http.ResponseWriter, r *http.Request) error {
 	quiet := flag(r, "q")
 	if quiet {
 		out = &held
+	}
+	if strings.Contains(r.FormValue("cachefrom"), `"`) { // a list that is not empty
+		fmt.Fprintln(out, "[Warning] --cache-from is not there: the cache has what this machine has built")
 	}
 	made, err := b.Run(r.Context(), *o, r.Body, out)
 	if err != nil {
@@ -77,6 +90,7 @@ func (s stream) Write(b []byte) (int, error) {
 
 func buildOptions(r *http.Request) (*builder.Options, error) {
 	o := &builder.Options{Dockerfile: r.FormValue("dockerfile"), Target: r.FormValue("target"), NoCache: flag(r, "nocache"), Pull: flag(r, "pull")}
+	o.Keep = r.FormValue("rm") != "" && !flag(r, "rm") && !flag(r, "forcerm")
 	for parameter, to := range map[string]any{"buildargs": &o.Args, "labels": &o.Labels, "ulimits": &o.Host.Ulimits} {
 		if text := r.FormValue(parameter); text != "" {
 			if err := json.Unmarshal([]byte(text), to); err != nil {
@@ -120,6 +134,9 @@ func buildAuth(r *http.Request) (func(host string) authn.Authenticator, error) {
 		if err != nil {
 			return nil, invalid("invalid X-Registry-Config header: %v", err)
 		}
+	}
+	for address, c := range maps.Clone(known) {
+		known[registry.Host(address)] = c
 	}
 	return func(host string) authn.Authenticator {
 		c, ok := known[host]

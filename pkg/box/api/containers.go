@@ -20,6 +20,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/signame"
 )
 
@@ -51,7 +52,13 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, http.StatusCreated, container.CreateResponse{ID: c.Record().ID, Warnings: []string{}})
+	made := container.CreateResponse{ID: c.Record().ID, Warnings: []string{}}
+	if i, err := a.find(c.Record().ImageID); err == nil && r.FormValue("platform") == "" && !image.Runs(image.Platform(), i.Config) {
+		made.Warnings = append(made.Warnings, fmt.Sprintf(
+			"The requested image's platform (%s) does not match the detected host platform (%s): take an image for this machine, or register an emulator with binfmt_misc",
+			i.Config.Platform(), image.Platform()))
+	}
+	return reply(w, http.StatusCreated, made)
 }
 
 // checkPlatform refuses an image that is for another machine than the one that was named.

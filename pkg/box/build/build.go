@@ -32,6 +32,7 @@ type Options struct {
 	Labels     map[string]string
 	Target     string // stage to end with; "" is the last one
 	NoCache    bool
+	Keep       bool // the containers of RUN
 	Pull       bool // look for newer base images
 	Host       container.HostConfig
 	Names      []name.Reference
@@ -78,8 +79,7 @@ func (b Builder) Run(ctx context.Context, o Options, files io.Reader, out io.Wri
 	if err != nil {
 		return nil, errdefs.ErrInvalidArgument.WithMessage(err.Error())
 	}
-	done := b.Engine.Images.Write() // keeps what is made on the way
-	defer func() { err = errors.Join(err, done()) }()
+	defer b.Engine.Images.Attempt()(&err) // keeps what is made on the way
 	for _, s := range stages {
 		if made, err = j.stage(s); err != nil {
 			return nil, err

@@ -34,7 +34,11 @@ func (s *stage) run(c *instructions.RunCommand) error {
 	if err != nil {
 		return err
 	}
-	defer s.Engine.Remove(box, engine.Removal{Force: true, Volumes: true})
+	defer func() {
+		if r := box.Record(); !s.Keep || r.Running() { // its client has gone
+			s.Engine.Remove(box, engine.Removal{Force: true, Volumes: true})
+		}
+	}()
 	id := box.Record().ID[:12]
 	fmt.Fprintf(s.out, " ---> Running in %s\n", id)
 	expected, shown := s.Engine.Expect(box), make(chan struct{})

@@ -234,3 +234,17 @@ func restartMachine(t *testing.T, shutdown bool) {
 		}
 	}
 }
+
+// TestKilledInArrival leaves the files of a container that has not arrived, beside those of one whose
+// record is lost. The next engine removes the first alone.
+func TestKilledInArrival(t *testing.T) {
+	settings := enginetest.Config(t)
+	e := enginetest.Open(t, settings)
+	place, err := e.Place(engine.NewID())
+	_, lost := e.Folders(engine.NewID())
+	must(t, errors.Join(err, os.WriteFile(place+"/file", nil, 0o600), os.MkdirAll(lost, 0o700), e.Close()))
+	must(t, enginetest.Open(t, settings).Close())
+	if left, _ := filepath.Glob(settings.Root + "/containers/*/*"); len(left) != 1 || left[0] != lost {
+		t.Errorf("left: %q, want %q", left, lost)
+	}
+}

@@ -33,6 +33,7 @@ func (e *Engine) heal() error {
 	for id := range ids {
 		c := e.containers[id]
 		if c != nil {
+			os.Remove(e.placeMark(id)) // it has arrived
 			if r := c.Record(); r.Running() && e.isShim(r.Shim, id) {
 				continue
 			}
@@ -49,7 +50,9 @@ func (e *Engine) heal() error {
 			r = c.Record()
 		}
 		all = errors.Join(all, e.clean(id), runtime.EndCgroup(e.cgroup(&r)))
-		if c == nil {
+		if _, err := os.Stat(e.placeMark(id)); c == nil && err == nil {
+			all = errors.Join(all, e.Displace(id))
+		} else if c == nil {
 			os.Remove(e.dir(id)) // Create had only made it; one with something in it is never thrown away unasked
 		}
 	}

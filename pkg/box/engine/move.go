@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -131,8 +132,11 @@ func (e *Engine) Place(id string) (string, error) {
 	if err := os.MkdirAll(e.dir(id), 0o710); err != nil {
 		return "", err
 	}
-	return e.upper(id), os.Mkdir(e.upper(id), 0o755)
+	return e.upper(id), errors.Join(os.WriteFile(e.placeMark(id), nil, 0o600), os.Mkdir(e.upper(id), 0o755))
 }
+
+// placeMark tells a Place from the folder of a container whose record was lost.
+func (e *Engine) placeMark(id string) string { return filepath.Join(e.dir(id), "arriving") }
 
 // Displace removes the Place of a container that did not arrive.
 func (e *Engine) Displace(id string) error { return os.RemoveAll(e.dir(id)) }
@@ -159,6 +163,7 @@ func (e *Engine) Arrive(r Record, volumes []IncomingVolume) (*Container, error) 
 		e.mu.Unlock()
 		return nil, err
 	}
+	os.Remove(e.placeMark(r.ID)) // or heal does
 	if err := e.arrived(c); err != nil {
 		return nil, errors.Join(err, e.Remove(c, Removal{}))
 	}

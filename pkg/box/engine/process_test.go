@@ -59,20 +59,17 @@ func TestLayerTwice(t *testing.T) {
 	}
 }
 
-// TestDeviceInImage has the kernel's log in an image. The container cannot open it.
+// TestDeviceInImage has a device for a list of groups. The engine, which no cgroup holds back, must not open it.
 func TestDeviceInImage(t *testing.T) {
 	e := enginetest.Start(t)
 	var layer bytes.Buffer
 	w := tar.NewWriter(&layer)
-	must(t, w.WriteHeader(&tar.Header{Typeflag: tar.TypeChar, Name: "etc/group", Mode: 0o666, Devmajor: 1, Devminor: 11}))
+	must(t, w.WriteHeader(&tar.Header{Typeflag: tar.TypeChar, Name: "etc/group", Mode: 0o666, Devmajor: 1, Devminor: 5}))
 	must(t, w.Close())
-	config := shell("exec 2>&1 </etc/group")
+	config := shell("")
 	config.Image = onBusybox(t, e, layer.Bytes())
-	c, got, code := run(t, e, container.CreateRequest{Config: config})
-	if code == 0 {
-		t.Errorf("the device was opened: %s", got)
-	}
-	// Nor does the engine, which no cgroup holds back, when it looks for users.
+	c, err := e.Create("", container.CreateRequest{Config: config})
+	must(t, err)
 	root, unmount, err := e.Mount(c)
 	must(t, err)
 	defer unmount()

@@ -118,6 +118,9 @@ func mountOverlay(lower []string, upper, work, target string, volatile bool) err
 		names = append(names, filepath.Base(dir))
 	}
 	options := "lowerdir=" + strings.Join(names, ":") + ",upperdir=" + upper + ",workdir=" + work
+	if len(options+",volatile") >= os.Getpagesize() { // the kernel would cut them off
+		return fmt.Errorf("cannot mount %d layers below so long a path; take a shorter --data-root", len(lower))
+	}
 	err := thread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -22,7 +23,8 @@ func (e *Engine) applet(name string, args ...string) *exec.Cmd {
 // startShim starts a shim in a new folder.
 func (e *Engine) startShim(dir string) (*shim.Starting, error) {
 	e.tasks.Go(runtime.WarmCgroups)
-	if err := os.MkdirAll(dir, 0o711); err != nil {
+	// The container's files will be in there, with their setuid programs: not for the machine's users.
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o711), os.MkdirAll(dir, 0o710)); err != nil {
 		return nil, err
 	}
 	return shim.Start(e.applet("boxshim", dir), dir)

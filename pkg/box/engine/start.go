@@ -101,6 +101,11 @@ func (e *Engine) launch(r *Record) (*shim.Starting, error) {
 
 // prepare makes all that a container's process needs: its files, its networks, its bundle.
 func (e *Engine) prepare(r *Record) error {
+	if users := r.More.Users; users != nil { // its root has to get to its files
+		if err := os.Chown(e.run(r.ID), 0, int(users.First)); err != nil {
+			return err
+		}
+	}
 	if r.More.Users != nil && plugged(r) {
 		if err := r.More.Users.make(e.usersPath(r.ID), e.namespacePath(r.ID)); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"runtime"
 
@@ -197,7 +198,7 @@ func (m *Mover) prepare(ctx context.Context, a *arrival) error {
 	if err != nil {
 		return err
 	}
-	if err := m.unpack(t.Own, func(r io.Reader) error { return layer.Unpack(dir, r) }); err != nil {
+	if err := m.unpack(t.Own, func(r io.Reader) error { return layer.Unpack(dir, r, math.MaxInt64) }); err != nil {
 		return fmt.Errorf("cannot unpack the container's files: %w", err)
 	}
 	if t.Processes != nil {

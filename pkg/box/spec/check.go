@@ -22,7 +22,15 @@ func Check(config *container.Config, host *container.HostConfig) error {
 			return invalid("invalid environment variable: %s", setting)
 		}
 	}
-	return cmp.Or(checkHealth(config.Healthcheck), CheckRestart(host.RestartPolicy, host.AutoRemove), checkModes(host), checkDrivers(host), checkPlaces(host))
+	return cmp.Or(checkLists(&host.Resources), checkHealth(config.Healthcheck), CheckRestart(host.RestartPolicy, host.AutoRemove), checkModes(host), checkDrivers(host), checkPlaces(host))
+}
+
+func checkLists(r *container.Resources) error {
+	rates := slices.Concat(r.BlkioDeviceReadBps, r.BlkioDeviceWriteBps, r.BlkioDeviceReadIOps, r.BlkioDeviceWriteIOps)
+	if slices.Contains(r.Ulimits, nil) || slices.Contains(r.BlkioWeightDevice, nil) || slices.Contains(rates, nil) {
+		return invalid("invalid limit: a list of them holds null")
+	}
+	return nil
 }
 
 func checkHealth(h *container.HealthConfig) error {

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/image/room"
 )
 
 // ErrDigest says that content is not what its digest promised.
@@ -49,7 +49,7 @@ func (s Store) Tidy() error {
 			info, err := os.Stat(file)
 			if err != nil {
 				failed = append(failed, err)
-			} else if len(info.Name()) != 2*sha256.Size || time.Since(info.ModTime()) > abandoned {
+			} else if len(info.Name()) != 2*sha256.Size || info.Size() == 0 || time.Since(info.ModTime()) > abandoned {
 				failed = append(failed, os.Remove(file))
 			}
 		}
@@ -60,19 +60,21 @@ func (s Store) Tidy() error {
 func (s Store) path(digest v1.Hash) string { return filepath.Join(s.dir, "sha256", digest.Hex) }
 
 // Free returns how many bytes still fit on the disk.
-func (s Store) Free() (int64, error) {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(s.dir, &disk); err != nil {
-		return 0, fmt.Errorf("cannot tell how much fits on the disk: %w", err)
-	}
-	return int64(disk.Bavail) * disk.Bsize, nil
-}
+func (s Store) Free() (int64, error) { return room.Free(s.dir) }
 
 // Open opens content for reading. It fails with os.ErrNotExist when it is not there.
 func (s Store) Open(digest v1.Hash) (*os.File, error) { return os.Open(s.path(digest)) }
 
-// Read returns small content whole.
-func (s Store) Read(digest v1.Hash) ([]byte, error) { return os.ReadFile(s.path(digest)) }
+// Small is how many bytes a manifest or a configuration may have.
+const Small = 32 << 20
+
+// Read returns content whole that is at most Small.
+func (s Store) Read(digest v1.Hash) ([]byte, error) {
+	if size, err := s.Size(digest); err == nil && size > Small {
+		return nil, fmt.Errorf("%s has %d bytes; at most %d make sense", digest, size, Small)
+	}
+	return os.ReadFile(s.path(digest))
+}
 
 // Size returns the number of bytes, or os.ErrNotExist.
 func (s Store) Size(digest v1.Hash) (int64, error) {
@@ -124,11 +126,21 @@ func (s Store) Add(r io.Reader) (digest v1.Hash, size int64, err error) {
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	digest, size, err = v1.SHA256(io.TeeReader(r, file))
+	digest, size, err = v1.SHA256(io.TeeReader(r, sparing{file}))
 	if err != nil {
 		return v1.Hash{}, 0, err
 	}
 	return digest, size, s.keep(file, digest)
+}
+
+// sparing writes to a file while there is room.
+type sparing struct{ file *os.File }
+
+func (s sparing) Write(b []byte) (int, error) {
+	if err := room.Check(s.file.Name(), int64(len(b))); err != nil {
+		return 0, err
+	}
+	return s.file.Write(b)
 }
 
 // keep gives a whole file its name.

@@ -12,6 +12,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/image/room"
 )
 
 // A Partial is content that is on its way. Closed before it is whole, it stays for the next
@@ -61,7 +63,10 @@ func (p *Partial) begin() error {
 	if err == nil && p.have > p.size {
 		err = p.Restart()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return room.Check(p.store.dir, p.size-p.have)
 }
 
 // flock waits for the lock of a file. (A signal to the process may interrupt it.)

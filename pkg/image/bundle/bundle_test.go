@@ -3,9 +3,13 @@ package bundle
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -87,4 +91,28 @@ func FuzzLoad(f *testing.F) {
 			}
 		}
 	})
+}
+
+// TestHostileLayout loads an index that holds itself, and indexes that hold each other 1000⁵ times.
+func TestHostileLayout(t *testing.T) {
+	holding := func(digest string, n int) string {
+		entry := `{"mediaType": "application/vnd.oci.image.index.v1+json", "digest": "sha256:` + digest + `"}`
+		return `{"manifests": [` + strings.Join(slices.Repeat([]string{entry}, n), ",") + `]}`
+	}
+	self := strings.Repeat("0", 64)
+	wide := map[string]string{"index.json": "{}"}
+	for range 5 {
+		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(wide["index.json"])))
+		wide["blobs/sha256/"+digest], wide["index.json"] = wide["index.json"], holding(digest, 1000)
+	}
+	for want, files := range map[string]map[string]string{
+		"does not match its digest": {"index.json": holding(self, 1), "blobs/sha256/" + self: holding(self, 1)},
+		"it has no image":           wide,
+	} {
+		store := imagetest.Store(t)
+		_, err := Load(t.Context(), store, bytes.NewReader(imagetest.Layer(t, files)))
+		if blobs, _ := store.Blobs.All(); err == nil || !strings.Contains(err.Error(), want) || len(blobs) > 0 {
+			t.Errorf("%d blobs after %v; want none after %q", len(blobs), err, want)
+		}
+	}
 }

@@ -2,7 +2,6 @@ package bundle
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -11,16 +10,15 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/image/room"
 )
 
 // Import makes an image of one layer from the archive of a file system, compressed or not.
 // comment is what the history says of it.
 func Import(ctx context.Context, store *image.Store, r io.Reader, run v1.Config, comment string, names ...name.Reference) (made *image.Image, err error) {
-	done := store.Write()
-	defer func() { err = errors.Join(err, done()) }()
-	content, _, err := archive.Open(r)
+	defer store.Attempt()(&err)
+	content, err := room.Open(r)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the archive: %w", err)
 	}

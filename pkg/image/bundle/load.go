@@ -16,6 +16,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/image/blob"
+	"github.com/corebox-os/corebox/pkg/image/room"
 )
 
 // A loader has put the files of an archive into the store and knows which name had what.
@@ -30,8 +32,7 @@ type loader struct {
 // OCI layouts wrote, and returns them with the names that it gives them. An image for LXC or Incus is taken as well, as the one
 // file that it is or, packed into an archive, as two.
 func Load(ctx context.Context, store *image.Store, r io.Reader) (images []*image.Image, err error) {
-	done := store.Write()
-	defer func() { err = errors.Join(err, done()) }()
+	defer store.Attempt()(&err)
 	l := &loader{store, map[string]v1.Descriptor{}, map[string]string{}, system{store: store, templates: map[string]string{}, named: map[string]string{}}}
 	err = l.read(r)
 	if err == nil && !l.has(manifestFile) && !l.has("index.json") && l.system.root == nil {
@@ -39,13 +40,11 @@ func Load(ctx context.Context, store *image.Store, r io.Reader) (images []*image
 		err = l.system.split(l.files)
 	}
 	if err = l.system.end(err); err != nil {
-		store.Untidy()
 		return nil, fmt.Errorf("cannot read the archive: %w", err)
 	}
 	if l.system.root != nil {
 		made, err := l.system.make(ctx)
 		if err != nil {
-			store.Untidy()
 			return nil, err
 		}
 		return []*image.Image{made}, nil
@@ -54,13 +53,16 @@ func Load(ctx context.Context, store *image.Store, r io.Reader) (images []*image
 		return l.docker(ctx)
 	}
 	if l.has("index.json") {
-		return l.layout(ctx, "index.json", nil)
+		if images, err = l.layout(ctx, "index.json", map[string]bool{}); err == nil && len(images) == 0 {
+			err = fmt.Errorf("cannot load the archive: it has no image for %s; save one with --platform", image.Platform())
+		}
+		return images, err
 	}
 	return nil, errors.New("cannot load the archive: it has neither manifest.json nor index.json, nor is it an image for LXC; a plain file system is for import")
 }
 
 func (l *loader) read(r io.Reader) error {
-	content, _, err := archive.Open(r)
+	content, err := room.Open(r)
 	if err != nil {
 		return err
 	}
@@ -82,6 +84,9 @@ func (l *loader) read(r io.Reader) error {
 		file := path.Clean(h.Name)
 		switch h.Typeflag {
 		case tar.TypeReg:
+			if archive.Sparse(h) && h.Size > room.Limit(0) {
+				return fmt.Errorf("%s: %w", file, room.ErrBomb)
+			}
 			digest, size, err := l.store.Blobs.Add(members)
 			if err != nil {
 				return err
@@ -113,10 +118,6 @@ func (l *loader) json(file string, into any) error {
 	found, err := l.find(file)
 	if err != nil {
 		return err
-	}
-	const maxJSON = 32 << 20
-	if found.Size > maxJSON {
-		return fmt.Errorf("%s has %d bytes; at most %d make sense", file, found.Size, maxJSON)
 	}
 	data, err := l.store.Blobs.Read(found.Digest)
 	if err != nil {
@@ -186,21 +187,24 @@ func (l *loader) layerType(digest v1.Hash) (types.MediaType, error) {
 	return types.OCIUncompressedLayer, nil
 }
 
-// layout reads an OCI layout: an index, which may hold others. above are the indexes on the
-// way there, since a hostile one could hold itself.
-func (l *loader) layout(ctx context.Context, file string, above []string) (images []*image.Image, err error) {
-	const deepest = 4
-	if len(above) > deepest {
-		return nil, errors.New("cannot load the archive: its indexes hold each other")
+// layout reads an OCI layout: an index, which may hold others. Each is read once: a hostile one
+// holds another a thousand times, and that one a third.
+func (l *loader) layout(ctx context.Context, file string, seen map[string]bool) (images []*image.Image, err error) {
+	if seen[file] {
+		return nil, nil
 	}
+	seen[file] = true
 	var index v1.IndexManifest
 	if err := l.json(file, &index); err != nil {
 		return nil, err
 	}
 	for _, d := range index.Manifests {
 		part := blobPath(d.Digest)
+		if l.has(part) && l.files[part].Digest != d.Digest { // so none can hold itself
+			return images, fmt.Errorf("cannot load %s: %w", part, blob.ErrDigest)
+		}
 		if d.MediaType.IsIndex() {
-			below, err := l.layout(ctx, part, append(above, file))
+			below, err := l.layout(ctx, part, seen)
 			if images = append(images, below...); err != nil {
 				return images, err
 			}

@@ -14,9 +14,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/image/room"
 )
 
 const (
@@ -30,8 +32,9 @@ const (
 )
 
 // Unpack makes the files of a layer's archive, which is not compressed any more, below the
-// empty folder dir. It needs root.
-func Unpack(dir string, r io.Reader) error {
+// empty folder dir. It needs root. It fails with room.ErrBomb BEFORE the files, with their holes,
+// take more than limit bytes, and with unix.ENOSPC before they fill the disk.
+func Unpack(dir string, r io.Reader, limit int64) error {
 	e := &archive.Extractor{Owner: true, Numeric: true, Modes: true, Xattrs: true, Inside: true, Early: true}
 	if err := e.Open(dir); err != nil {
 		return err
@@ -43,12 +46,31 @@ func Unpack(dir string, r io.Reader) error {
 			return e.Close()
 		}
 		if err == nil {
+			limit, err = spend(dir, h, limit)
+		}
+		if err == nil {
 			err = unpack(e, dir, h, members)
 		}
 		if err != nil {
 			return errors.Join(fmt.Errorf("cannot unpack the layer: %w", err), e.Close())
 		}
 	}
+}
+
+// spend returns what a member leaves of a limit.
+func spend(dir string, h *tar.Header, limit int64) (left int64, err error) {
+	const block = 4096 // even an empty one takes room
+	if h.Size < 0 || h.Size > limit-block {
+		return 0, fmt.Errorf("%s: %w", h.Name, room.ErrBomb)
+	}
+	return limit - block - h.Size, room.Check(dir, block+h.Size)
+}
+
+// foreign says whether a member is a device other than those that every container has anyway: null,
+// zero, full, random, urandom, tty and ptmx (Linux, Documentation/admin-guide/devices.txt).
+func foreign(h *tar.Header) bool {
+	harmless := [][2]int64{{0, 0}, {1, 3}, {1, 5}, {1, 7}, {1, 8}, {1, 9}, {5, 0}, {5, 2}}
+	return h.Typeflag == tar.TypeBlock || h.Typeflag == tar.TypeChar && !slices.Contains(harmless, [2]int64{h.Devmajor, h.Devminor})
 }
 
 func unpack(e *archive.Extractor, dir string, h *tar.Header, content io.Reader) error {
@@ -61,7 +83,7 @@ func unpack(e *archive.Extractor, dir string, h *tar.Header, content io.Reader) 
 			Typeflag: tar.TypeDir, Name: path.Dir(path.Clean("/" + h.Name)), Mode: 0o755, ModTime: h.ModTime,
 			PAXRecords: map[string]string{xattrRecord + opaqueXattr: "y"},
 		}
-	case strings.HasPrefix(base, aufs):
+	case strings.HasPrefix(base, aufs), h.Typeflag == tar.TypeXGlobalHeader:
 		return nil
 	case strings.HasPrefix(base, whiteout):
 		gone := strings.TrimPrefix(base, whiteout)
@@ -69,6 +91,10 @@ func unpack(e *archive.Extractor, dir string, h *tar.Header, content io.Reader) 
 			return fmt.Errorf("%s: the name of what is gone is missing", h.Name)
 		}
 		h = &tar.Header{Typeflag: tar.TypeChar, Name: path.Join(path.Dir(h.Name), gone), ModTime: h.ModTime}
+	case foreign(h) && strings.Contains(path.Clean("/"+h.Name), "/dev/"):
+		return nil // as installers leave them; a container gets a /dev of its own
+	case foreign(h):
+		return fmt.Errorf("%s: it is the device %d:%d, which no image may bring; take it out, and give it with --device", h.Name, h.Devmajor, h.Devminor)
 	}
 	if err := e.Add(h, content); err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)

@@ -3,13 +3,17 @@ package layer
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/image/room"
 )
 
 // pack makes an archive: a name that ends in "/" is a directory, "NAME -> TARGET" a symlink,
@@ -51,7 +55,7 @@ func TestOverlay(t *testing.T) {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := Unpack(filepath.Join(dir, name), bytes.NewReader(content)); err != nil {
+		if err := Unpack(filepath.Join(dir, name), bytes.NewReader(content), 1<<24); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -103,7 +107,7 @@ func TestHostile(t *testing.T) {
 		{".wh..."}, {".wh."}, {"d/.wh..."}, {"h = " + outside},
 	} {
 		dir := t.TempDir()
-		err := Unpack(dir, bytes.NewReader(pack(t, members...)))
+		err := Unpack(dir, bytes.NewReader(pack(t, members...)), 1<<24)
 		if content, _ := os.ReadFile(outside); string(content) != "mine" {
 			t.Fatalf("%v changed a file outside", members)
 		}
@@ -115,7 +119,7 @@ func TestHostile(t *testing.T) {
 
 func TestImagesDoNotSteerOverlayfs(t *testing.T) {
 	dir := t.TempDir()
-	if err := Unpack(dir, bytes.NewReader(pack(t, "steered/"))); err != nil {
+	if err := Unpack(dir, bytes.NewReader(pack(t, "steered/")), 1<<24); err != nil {
 		t.Fatal(err)
 	}
 	buffer := make([]byte, 100)
@@ -133,9 +137,17 @@ func FuzzUnpack(f *testing.F) {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		Unpack(dir, bytes.NewReader(content))
+		Unpack(dir, bytes.NewReader(content), 1<<24)
 		if entries, err := os.ReadDir(top); err != nil || len(entries) != 1 {
 			t.Errorf("something was made outside: %v, %v", entries, err)
 		}
 	})
+}
+
+// TestManyFiles unpacks an archive whose harm is in the number of its members.
+func TestManyFiles(t *testing.T) {
+	content := pack(t, slices.Repeat([]string{"empty"}, 300)...)
+	if err := Unpack(t.TempDir(), bytes.NewReader(content), 1<<20); !errors.Is(err, room.ErrBomb) {
+		t.Errorf("300 files within 1 MiB: %v", err)
+	}
 }

@@ -71,3 +71,20 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
+
+// FuzzParse reads metadata. What is taken can be kept with an image, and read from there.
+func FuzzParse(f *testing.F) {
+	f.Add("architecture: x86_64\nproperties: {os: a}\ntemplates: {/etc/hostname: {when: [create], template: t}}")
+	f.Add("architecture: x86_64\ntemplates: {/a: }")
+	f.Fuzz(func(t *testing.T, text string) {
+		m, err := Parse(text, map[string]string{"t": "{{ container.name }}"})
+		if err != nil {
+			return
+		}
+		if label, err := m.Encode(); err == nil {
+			if _, err := Decode(label); err != nil {
+				t.Errorf("%s: %v", m.Name(), err)
+			}
+		}
+	})
+}

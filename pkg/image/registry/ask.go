@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,13 +18,16 @@ import (
 	"github.com/moby/moby/api/types/registry"
 )
 
+// Host returns the registry that a client has a password for under an address. They call the usual
+// one by an old one with a path, or by none.
+func Host(address string) string {
+	host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://"), "/")
+	return cmp.Or(host, name.DefaultRegistry)
+}
+
 // Login says whether a registry lets somebody in. An empty host is the usual registry.
 func (c *Client) Login(ctx context.Context, host string, auth authn.Authenticator) error {
-	host = strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(host, "https://"), "http://"), "/")
-	host, _, _ = strings.Cut(host, "/") // clients call the usual one by an old address with a path
-	if host == "" {
-		host = name.DefaultRegistry
-	}
+	host = Host(host)
 	ref, err := name.NewTag(host + "/x")
 	if err != nil {
 		return fmt.Errorf("cannot log in to %q: %w", host, err)

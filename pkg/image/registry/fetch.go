@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,29 +13,33 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+	"github.com/klauspost/readahead"
+	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/blob"
 )
 
 const (
 	tries     = 5
 	firstWait = time.Second // after a broken transfer; doubled each time
-	reportAll = 500 * time.Millisecond
+	reportAll = 100 * time.Millisecond
 )
 
 // A fetch is the transfer of one layer.
 type fetch struct {
 	client     *http.Client
-	blobs      blob.Store
+	store      *image.Store
 	repository name.Repository
 	layer      v1.Descriptor
+	diff       v1.Hash // of the layer without compression
 	report     func(Progress)
 }
 
 func (f fetch) run(ctx context.Context) error {
 	for try, wait := 1, firstWait; ; try, wait = try+1, wait*2 {
 		err := f.once(ctx)
-		if errors.Is(err, os.ErrExist) {
+		if err == os.ErrExist { // Resume's own, not that of a file in the layer
 			f.report(Progress{ID: short(f.layer.Digest), Status: "Already exists"})
 			return nil
 		}
@@ -60,7 +65,7 @@ func again(err error) bool {
 	var answer *transport.Error
 	var path *os.PathError
 	switch {
-	case errors.Is(err, context.Canceled), errors.Is(err, blob.ErrDigest), errors.As(err, &path):
+	case errors.Is(err, context.Canceled), errors.Is(err, blob.ErrDigest), errors.Is(err, unix.ENOSPC), errors.As(err, &path), errors.As(err, new(unusable)):
 		return false
 	case errors.As(err, &answer):
 		return answer.Temporary()
@@ -68,12 +73,17 @@ func again(err error) bool {
 	return true
 }
 
-func (f fetch) once(ctx context.Context) error {
-	partial, err := f.blobs.Resume(f.layer.Digest, f.layer.Size)
+func (f fetch) once(ctx context.Context) (err error) {
+	partial, err := f.store.Blobs.Resume(f.layer.Digest, f.layer.Size)
 	if err != nil {
 		return err
 	}
 	defer partial.Close()
+	defer func() {
+		if errors.Is(err, blob.ErrDigest) || errors.Is(err, unix.ENOSPC) || errors.As(err, new(unusable)) {
+			err = errors.Join(err, partial.Restart()) // nothing to go on with
+		}
+	}()
 	if partial.Have() == f.layer.Size {
 		return partial.Commit()
 	}
@@ -101,10 +111,61 @@ func (f fetch) once(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := io.Copy(&meter{Partial: partial, fetch: f}, answer.Body); err != nil {
+	if length := answer.ContentLength; length >= 0 && answer.StatusCode == http.StatusOK && length != f.layer.Size {
+		return fmt.Errorf("%w: the registry has %d bytes, the manifest promised %d; push the image again", blob.ErrDigest, length, f.layer.Size)
+	}
+	if err := f.receive(ctx, partial, answer.Body); err != nil {
 		return err
 	}
 	return partial.Commit()
+}
+
+// unusable is what is wrong with a layer itself, not with its way here.
+type unusable struct{ error }
+
+func (u unusable) Unwrap() error { return u.error }
+
+// receive stores what comes. A layer that comes from its beginning is unpacked meanwhile.
+func (f fetch) receive(ctx context.Context, partial *blob.Partial, body io.Reader) error {
+	stored := &meter{Partial: partial, fetch: f}
+	if partial.Have() > 0 {
+		_, err := io.Copy(stored, body)
+		return err
+	}
+	source := &watched{Reader: io.TeeReader(body, stored)}
+	ahead, err := readahead.NewReaderSize(source, 8, 512<<10)
+	if err != nil {
+		return err
+	}
+	if err = f.store.Stage(ctx, f.diff, ahead, f.layer.Size); err == nil {
+		_, err = io.Copy(io.Discard, struct{ io.Reader }{ahead}) // its WriteTo fails at the end
+	}
+	ahead.Close() // waits until source is left alone
+	if err := cmp.Or(ctx.Err(), source.err); err != nil {
+		return err
+	}
+	if err != nil && source.ended && partial.Have() < f.layer.Size {
+		return io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return unusable{err}
+	}
+	return nil
+}
+
+// watched remembers how a reader has ended.
+type watched struct {
+	io.Reader
+	ended bool
+	err   error
+}
+
+func (w *watched) Read(b []byte) (int, error) {
+	n, err := w.Reader.Read(b)
+	if w.ended = err == io.EOF; err != nil && !w.ended {
+		w.err = err
+	}
+	return n, err
 }
 
 // A meter reports how far a transfer is, but not with every packet.

@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 )
 
-// TestFullDisk pulls an image to a disk that is too small, and again when there is room.
+// TestFullDisk pulls an image to a disk that has room for its layer or its files but not for both, and again when there is room.
 func TestFullDisk(t *testing.T) {
 	if unix.Getuid() != 0 {
 		t.Skip("this user is not root, who alone may mount a small disk")
@@ -25,7 +25,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk := t.TempDir()
-	if err := unix.Mount("small", disk, "tmpfs", 0, "size=1m"); err != nil {
+	if err := unix.Mount("small", disk, "tmpfs", 0, "size=3m"); err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Unmount(disk, unix.MNT_DETACH)
@@ -40,6 +40,9 @@ func TestFullDisk(t *testing.T) {
 	}
 	if all, err := store.List(); len(all) != 0 || err != nil {
 		t.Errorf("images after a failed pull: %v, %v", all, err)
+	}
+	if left := names(t, disk); len(left) > 0 {
+		t.Errorf("left: %v", left)
 	}
 	if err := unix.Mount("", disk, "", unix.MS_REMOUNT, "size=16m"); err != nil {
 		t.Fatal(err)

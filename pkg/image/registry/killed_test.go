@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -89,6 +90,11 @@ func TestKilled(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join(dir, "layers")); len(found) > 0 && (err != nil || fmt.Sprint(names(t, dir)) != fmt.Sprint(want)) {
 			t.Errorf("killed at moment %d: an image is there that is not whole", moment)
+		}
+		for _, name := range names(t, dir) {
+			if len(found) == 0 && !strings.Contains(name, "/partial/") { // which the next pull goes on with
+				t.Errorf("killed at moment %d: %s belongs to no image", moment, name)
+			}
 		}
 		if err := store.Close(); err != nil {
 			t.Fatal(err)

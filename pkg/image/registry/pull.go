@@ -1,11 +1,15 @@
 package registry
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -14,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/image/blob"
 )
 
 const layersAtOnce = 3
@@ -21,26 +26,28 @@ const layersAtOnce = 3
 // Pull fetches an image, for this platform out of those it is there for, and gives it the
 // name ref in the store. auth may be nil. report is called from several goroutines.
 func (c *Client) Pull(ctx context.Context, ref name.Reference, auth authn.Authenticator, platform v1.Platform, report func(Progress)) (*image.Image, error) {
-	hosts := []string{ref.Context().RegistryStr()}
-	if hosts[0] == name.DefaultRegistry {
-		hosts = append(append([]string{}, c.Mirrors...), hosts...)
-	}
 	var failed error
-	for _, host := range hosts {
-		from, err := c.on(host, ref)
-		if err != nil {
-			return nil, err
+	if ref.Context().RegistryStr() == name.DefaultRegistry {
+		for _, mirror := range c.Mirrors {
+			got, err := c.pull(ctx, mirror, ref, nil, platform, report) // the password is not for them
+			if err == nil || ctx.Err() != nil {
+				return got, err
+			}
+			failed = errors.Join(failed, err)
 		}
-		got, err := c.pull(ctx, from, ref, auth, platform, report)
-		if err == nil || ctx.Err() != nil {
-			return got, err
-		}
-		failed = errors.Join(failed, err)
 	}
-	return nil, failed
+	got, err := c.pull(ctx, ref.Context().RegistryStr(), ref, auth, platform, report)
+	if err != nil {
+		return nil, errors.Join(err, failed)
+	}
+	return got, nil
 }
 
-func (c *Client) pull(ctx context.Context, from, as name.Reference, auth authn.Authenticator, platform v1.Platform, report func(Progress)) (got *image.Image, err error) {
+func (c *Client) pull(ctx context.Context, host string, as name.Reference, auth authn.Authenticator, platform v1.Platform, report func(Progress)) (got *image.Image, err error) {
+	from, err := c.on(host, as)
+	if err != nil {
+		return nil, err
+	}
 	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
 	if err != nil {
 		return nil, err
@@ -49,10 +56,9 @@ func (c *Client) pull(ctx context.Context, from, as name.Reference, auth authn.A
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the image: %w", err)
 	}
-	report(Progress{ID: from.Identifier(), Status: "Pulling from " + as.Context().RepositoryStr()})
-	remoteImage, err := found.Image()
+	remoteImage, err := choose(found, platform)
 	if err != nil {
-		return nil, fmt.Errorf("cannot pull %s for %s: %w", image.Familiar(as), platform, err)
+		return nil, fmt.Errorf("cannot pull %s: %w", image.Familiar(as), err)
 	}
 	own, err := remoteImage.Digest()
 	if err != nil {
@@ -65,13 +71,13 @@ func (c *Client) pull(ctx context.Context, from, as name.Reference, auth authn.A
 	if err := c.allowed(ctx, from, as, digests, t); err != nil {
 		return nil, err
 	}
-	manifest, err := remoteImage.Manifest()
+	manifest, config, err := describe(remoteImage, platform)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the manifest of %s: %w", image.Familiar(as), err)
+		return nil, fmt.Errorf("cannot pull %s: %w", image.Familiar(as), err)
 	}
+	report(Progress{ID: from.Identifier(), Status: "Pulling from " + as.Context().RepositoryStr()})
 
-	done := c.Store.Write()
-	defer func() { err = errors.Join(err, done()) }()
+	defer c.Store.Attempt()(&err)
 	digest, err := c.store(remoteImage)
 	if err != nil {
 		return nil, err
@@ -82,14 +88,13 @@ func (c *Client) pull(ctx context.Context, from, as name.Reference, auth authn.A
 	for _, l := range manifest.Layers {
 		report(Progress{ID: short(l.Digest), Status: "Pulling fs layer"})
 	}
-	for _, l := range manifest.Layers {
-		f := fetch{client, c.Store.Blobs, from.Context(), l, report}
+	for i, l := range manifest.Layers {
+		f := fetch{client, c.Store, from.Context(), l, config.RootFS.DiffIDs[i], report}
 		group.Go(func() error { return f.run(groupContext) })
 	}
 	if err := group.Wait(); err != nil {
 		return nil, fmt.Errorf("cannot pull %s: %w", image.Familiar(as), err)
 	}
-	report(Progress{Status: "Extracting"})
 	names := []name.Reference{as.Context().Digest(found.Digest.String())}
 	if tag, ok := as.(name.Tag); ok {
 		names = append(names, tag)
@@ -99,6 +104,52 @@ func (c *Client) pull(ctx context.Context, from, as name.Reference, auth authn.A
 	}
 	report(Progress{Status: "Digest: " + found.Digest.String()})
 	return got, nil
+}
+
+// choose returns the image for a platform, out of a list or by itself.
+func choose(found *remote.Descriptor, platform v1.Platform) (v1.Image, error) {
+	chosen, err := found.Image()
+	if err == nil || !found.MediaType.IsIndex() {
+		return chosen, err
+	}
+	index, parseErr := v1.ParseIndexManifest(bytes.NewReader(found.Manifest))
+	if parseErr != nil {
+		return nil, parseErr
+	}
+	var others []string
+	for _, d := range index.Manifests {
+		if d.Platform == nil || d.Platform.Satisfies(platform) {
+			return nil, err // so that is not what went wrong
+		}
+		if d.Platform.OS != "unknown" { // an attestation
+			others = append(others, d.Platform.String())
+		}
+	}
+	return nil, otherPlatform(platform, others...)
+}
+
+func otherPlatform(wanted v1.Platform, has ...string) error {
+	return errdefs.ErrNotFound.WithMessage(fmt.Sprintf(
+		"no matching manifest for %s: the image is for %s; take another image, or this one with --platform", wanted, cmp.Or(strings.Join(has, ", "), "nothing")))
+}
+
+// describe fetches what an image says of itself, and refuses one that is of no use here.
+func describe(i v1.Image, platform v1.Platform) (*v1.Manifest, *v1.ConfigFile, error) {
+	manifest, err := i.Manifest()
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot read the manifest: %w", err)
+	}
+	if size := manifest.Config.Size; size < 0 || size > blob.Small {
+		return nil, nil, fmt.Errorf("its configuration has %d bytes; at most %d make sense", size, blob.Small)
+	}
+	config, err := i.ConfigFile()
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot read the configuration: %w", err)
+	}
+	if !image.Runs(platform, config) {
+		return nil, nil, otherPlatform(platform, config.Platform().String())
+	}
+	return manifest, config, image.Check(manifest, config)
 }
 
 // store keeps manifest and configuration, which go-containerregistry has checked.

@@ -9,9 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -25,7 +28,7 @@ import (
 type Client struct {
 	Store    *image.Store
 	Mirrors  []string // hosts that are asked before the usual registry, in order
-	Insecure []string // hosts whose certificate does not matter, or that have none
+	Insecure []string // hosts, or subnets of them, whose certificate does not matter, or that have none
 	// Certs is a folder with a folder per host, as /etc/docker/certs.d: *.crt are authorities,
 	// client.cert and client.key are shown to the host. It may be missing.
 	Certs string
@@ -41,6 +44,37 @@ type Progress struct {
 	Current, Total int64  // bytes; 0 when they do not matter
 }
 
+// AddMirror adds one as dockerd takes them: a URL without a path, or a host.
+func (c *Client) AddMirror(address string) error {
+	host, plain := strings.CutPrefix(strings.TrimSuffix(address, "/"), "http://")
+	host = strings.TrimPrefix(host, "https://")
+	if _, err := name.NewRegistry(host, name.StrictValidation); err != nil {
+		return errors.New("write it like https://mirror.example:5000")
+	}
+	if c.Mirrors = append(c.Mirrors, host); plain {
+		c.Insecure = append(c.Insecure, host)
+	}
+	return nil
+}
+
+func (c *Client) insecure(host string) bool {
+	return slices.ContainsFunc(c.Insecure, func(entry string) bool {
+		subnet, err := netip.ParsePrefix(entry)
+		return entry == host || err == nil && subnet.Contains(address(host))
+	})
+}
+
+// local says whether a host is this machine.
+func local(host string) bool {
+	return address(host).IsLoopback() || strings.HasSuffix("."+(&url.URL{Host: host}).Hostname(), ".localhost")
+}
+
+// address is that of a host, with or without a port; the zero value for a name.
+func address(host string) netip.Addr {
+	parsed, _ := netip.ParseAddr((&url.URL{Host: host}).Hostname())
+	return parsed
+}
+
 // connect returns a transport that has logged in at the repository's registry.
 func (c *Client) connect(ctx context.Context, repository name.Repository, auth authn.Authenticator, scope string) (http.RoundTripper, error) {
 	host := repository.RegistryStr()
@@ -50,6 +84,13 @@ func (c *Client) connect(ctx context.Context, repository name.Repository, auth a
 		return nil, err
 	}
 	base.TLSClientConfig = config
+	base.Proxy = func(r *http.Request) (*url.URL, error) {
+		// go-containerregistry would try all private addresses without TLS, and send the password there.
+		if r.URL.Scheme == "http" && r.URL.Host == host && !c.insecure(host) && !local(host) {
+			return nil, fmt.Errorf("for its certificate put the authority's into %s; without TLS it needs --insecure-registry %s", filepath.Join(c.Certs, host, "ca.crt"), host)
+		}
+		return http.ProxyFromEnvironment(r)
+	}
 	if auth == nil {
 		auth = authn.Anonymous
 	}
@@ -61,7 +102,7 @@ func (c *Client) connect(ctx context.Context, repository name.Repository, auth a
 }
 
 func (c *Client) tls(host string) (*tls.Config, error) {
-	config := &tls.Config{InsecureSkipVerify: slices.Contains(c.Insecure, host)}
+	config := &tls.Config{InsecureSkipVerify: c.insecure(host)}
 	authorities, err := filepath.Glob(filepath.Join(c.Certs, host, "*.crt"))
 	if err != nil || c.Certs == "" {
 		return config, err
@@ -93,7 +134,7 @@ func (c *Client) tls(host string) (*tls.Config, error) {
 // on returns ref as it is called on another host, or on its own one with what Insecure says.
 func (c *Client) on(host string, ref name.Reference) (name.Reference, error) {
 	var options []name.Option
-	if slices.Contains(c.Insecure, host) {
+	if c.insecure(host) {
 		options = append(options, name.Insecure)
 	}
 	registry, err := name.NewRegistry(host, options...)

@@ -24,3 +24,5 @@ docker run --rm derived cat /later
 printf 'FROM busybox\nCOPY --chown=me:mine a /owned\nADD sub /added\n' > ctx/D2; docker build -q -f ctx/D2 -t owned ctx
 docker run --rm owned stat -c '%u %g %a %n' /owned /added/b
 docker rmi built meta two base derived owned > /dev/null; docker images --format '{{.Repository}}' | sort -u
+printf 'FROM busybox\nRUN exit 5\n' | docker build --rm=false - >/dev/null 2>&1; docker rm $(docker ps -aq --filter exited=5)
+echo 'FROM busybox' | docker build --squash - >/dev/null 2>&1
