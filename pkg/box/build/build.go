@@ -4,6 +4,7 @@
 package build
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,8 @@ import (
 	"github.com/moby/buildkit/frontend/dockerfile/parser"
 	"github.com/moby/buildkit/frontend/dockerfile/shell"
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/patternmatcher"
+	"github.com/moby/patternmatcher/ignorefile"
 
 	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/box/engine"
@@ -127,6 +130,9 @@ func (j *job) parse() ([]instructions.Stage, error) {
 	if len(stages) == 0 {
 		return nil, errors.New("the Dockerfile has no FROM")
 	}
+	if err := dropIgnored(root, filepath.Clean(strings.TrimPrefix(path, "/")), ignoreFile); err != nil {
+		return nil, err
+	}
 	j.lex = shell.NewLex(parsed.EscapeToken)
 	for _, a := range arguments {
 		for _, arg := range a.Args {
@@ -144,6 +150,27 @@ func (j *job) parse() ([]instructions.Stage, error) {
 		j.steps += len(s.Commands) + 1
 	}
 	return stages, nil
+}
+
+const ignoreFile = ".dockerignore"
+
+// dropIgnored removes files from the context that it has only because the builder needs them. The client
+// has left out the others.
+func dropIgnored(context *os.Root, files ...string) error {
+	if info, err := context.Stat(ignoreFile); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	text, err := context.ReadFile(ignoreFile)
+	if err != nil {
+		return err
+	}
+	patterns, err := ignorefile.ReadAll(bytes.NewReader(text))
+	for _, file := range files {
+		if ignored, _ := patternmatcher.MatchesOrParentMatches(file, patterns); ignored && err == nil {
+			err = context.Remove(file)
+		}
+	}
+	return err
 }
 
 // argument returns the setting of an ARG: the one given for this build, or the Dockerfile's.

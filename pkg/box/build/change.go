@@ -10,11 +10,13 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/buildkit/frontend/dockerfile/instructions"
 	"github.com/moby/buildkit/frontend/dockerfile/parser"
+	"github.com/moby/moby/api/types/network"
 )
 
 // Change applies instructions of a Dockerfile that say how an image is run, such as CMD and
 // ENV, each a line.
 func Change(run v1.Config, lines []string) (v1.Config, error) {
+	ownCmd := false
 	for _, line := range lines {
 		parsed, err := parser.Parse(strings.NewReader(line))
 		if err != nil {
@@ -32,7 +34,7 @@ func Change(run v1.Config, lines []string) (v1.Config, error) {
 				}
 				continue
 			}
-			if err := change(&run, command); err != nil {
+			if err := change(&run, command, &ownCmd); err != nil {
 				return run, err
 			}
 		}
@@ -40,7 +42,8 @@ func Change(run v1.Config, lines []string) (v1.Config, error) {
 	return run, nil
 }
 
-func change(run *v1.Config, command instructions.Command) error {
+// change applies one instruction. ownCmd says that a CMD came before it, and not with the base image.
+func change(run *v1.Config, command instructions.Command, ownCmd *bool) error {
 	switch c := command.(type) {
 	case *instructions.EnvCommand:
 		for _, e := range c.Env {
@@ -55,10 +58,11 @@ func change(run *v1.Config, command instructions.Command) error {
 	case *instructions.UserCommand:
 		run.User = c.User
 	case *instructions.CmdCommand:
-		run.Cmd = line(run, c.ShellDependantCmdLine)
+		run.Cmd, *ownCmd = line(run, c.ShellDependantCmdLine), true
 	case *instructions.EntrypointCommand:
-		run.Entrypoint = line(run, c.ShellDependantCmdLine)
-		run.Cmd = nil
+		if run.Entrypoint = line(run, c.ShellDependantCmdLine); !*ownCmd {
+			run.Cmd = nil
+		}
 	case *instructions.ShellCommand:
 		run.Shell = c.Shell
 	case *instructions.StopSignalCommand:
@@ -66,12 +70,17 @@ func change(run *v1.Config, command instructions.Command) error {
 	case *instructions.OnbuildCommand:
 		run.OnBuild = append(slices.Clone(run.OnBuild), c.Expression)
 	case *instructions.ExposeCommand:
-		for _, port := range c.Ports {
-			if !strings.Contains(port, "/") {
-				port += "/tcp"
+		exposed := map[string]struct{}{}
+		for _, text := range strings.Fields(strings.Join(c.Ports, " ")) {
+			ports, err := network.ParsePortRange(text[strings.LastIndex(text, ":")+1:]) // a port of the machine does not count
+			if err != nil {
+				return errdefs.ErrInvalidArgument.WithMessage("invalid containerPort: " + text)
 			}
-			run.ExposedPorts = with(run.ExposedPorts, map[string]struct{}{port: {}})
+			for port := range ports.All() {
+				exposed[port.String()] = struct{}{}
+			}
 		}
+		run.ExposedPorts = with(run.ExposedPorts, exposed)
 	case *instructions.VolumeCommand:
 		for _, v := range c.Volumes {
 			run.Volumes = with(run.Volumes, map[string]struct{}{v: {}})

@@ -3,6 +3,7 @@ package build
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -12,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/spec"
 )
 
 func (s *stage) run(c *instructions.RunCommand) error {
@@ -29,7 +31,7 @@ func (s *stage) run(c *instructions.RunCommand) error {
 	}
 	run := s.config.Config
 	box, err := s.container(&container.Config{
-		Image: parent, Cmd: args, Entrypoint: []string{""}, Env: s.environment(), User: run.User, WorkingDir: run.WorkingDir, Healthcheck: &container.HealthConfig{Test: []string{"NONE"}},
+		Image: parent, Cmd: args, Entrypoint: []string{""}, Env: spec.MergeEnv(s.proxies(), s.environment()), User: run.User, WorkingDir: run.WorkingDir, Healthcheck: &container.HealthConfig{Test: []string{"NONE"}},
 	})
 	if err != nil {
 		return err
@@ -63,6 +65,16 @@ func (s *stage) run(c *instructions.RunCommand) error {
 	return s.remember(key)
 }
 
+// proxies returns the arguments that need no ARG, and do not count for the cache.
+func (s *stage) proxies() (env []string) {
+	for name, value := range s.Args {
+		if value != nil && slices.Contains([]string{"http_proxy", "https_proxy", "ftp_proxy", "no_proxy", "all_proxy"}, strings.ToLower(name)) {
+			env = append(env, name+"="+*value)
+		}
+	}
+	return env
+}
+
 // A CommandError is how a RUN went wrong.
 type CommandError struct {
 	Command string
@@ -74,14 +86,19 @@ func (e *CommandError) Error() string {
 }
 
 // withHeredocs puts the texts behind a command's << back where a shell expects them. A
-// command that is nothing but one text is that text.
+// command that is nothing but one text is that text, for the program that its #! names.
 func withHeredocs(c instructions.ShellDependantCmdLine) instructions.ShellDependantCmdLine {
 	if len(c.Files) == 0 || len(c.CmdLine) != 1 {
 		return c
 	}
 	if text := c.CmdLine[0]; len(c.Files) == 1 && strings.HasPrefix(text, "<<") && !strings.Contains(text, " ") {
-		c.CmdLine = []string{c.Files[0].Data}
-		return c
+		first, _, _ := strings.Cut(c.Files[0].Data, "\n")
+		interpreter, named := strings.CutPrefix(first, "#!")
+		if !named {
+			c.CmdLine = []string{c.Files[0].Data}
+			return c
+		}
+		c.CmdLine = []string{interpreter + " /dev/fd/3 3<<'" + c.Files[0].Name + "'"}
 	}
 	all := c.CmdLine[0]
 	for _, file := range c.Files {

@@ -25,6 +25,7 @@ type stage struct {
 	image  *image.Image // as it is after the last instruction
 	config *v1.ConfigFile
 	args   []string // values of its ARGs
+	ownCmd bool     // there was a CMD, which an ENTRYPOINT then leaves
 	fresh  bool     // an instruction was not in the cache, so none behind it is
 }
 
@@ -92,6 +93,27 @@ func (s *stage) expand(word string) (string, error) {
 	return expanded, err
 }
 
+func (s *stage) expandAll(command instructions.Command) (err error) {
+	if c, ok := command.(instructions.SupportsSingleWordExpansionRaw); ok { // heredocs, whose quotes stay
+		lex := shell.NewLex('\\')
+		lex.SkipProcessQuotes = true
+		err := c.ExpandRaw(func(text string) (string, error) {
+			expanded, _, err := lex.ProcessWord(text, shell.EnvsFromSlice(s.environment()))
+			return expanded, err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	switch c := command.(type) {
+	case instructions.SupportsSingleWordExpansion:
+		return c.Expand(s.expand)
+	case *instructions.ExposeCommand:
+		c.Ports, err = s.lex.ProcessWords(strings.Join(c.Ports, " "), shell.EnvsFromSlice(s.environment()))
+	}
+	return err
+}
+
 // environment is what expand and RUN see: ENV wins over ARG.
 func (s *stage) environment() []string {
 	all := slices.Clone(s.config.Config.Env)
@@ -106,10 +128,8 @@ func (s *stage) environment() []string {
 
 // do runs one instruction.
 func (s *stage) do(command instructions.Command) error {
-	if e, ok := command.(instructions.SupportsSingleWordExpansion); ok {
-		if err := e.Expand(s.expand); err != nil {
-			return errdefs.ErrInvalidArgument.WithMessage(err.Error())
-		}
+	if err := s.expandAll(command); err != nil {
+		return errdefs.ErrInvalidArgument.WithMessage(err.Error())
 	}
 	switch c := command.(type) {
 	case *instructions.RunCommand:
@@ -117,21 +137,21 @@ func (s *stage) do(command instructions.Command) error {
 	case *instructions.CopyCommand:
 		return s.copy(c.SourcesAndDest, copying{from: c.From, chown: c.Chown, chmod: c.Chmod, exclude: c.ExcludePatterns, parents: c.Parents, text: fmt.Sprint(c)})
 	case *instructions.AddCommand:
-		return s.copy(c.SourcesAndDest, copying{chown: c.Chown, chmod: c.Chmod, exclude: c.ExcludePatterns, add: true, text: fmt.Sprint(c)})
+		return s.copy(c.SourcesAndDest, copying{chown: c.Chown, chmod: c.Chmod, exclude: c.ExcludePatterns, add: true, checksum: c.Checksum, text: fmt.Sprint(c)})
 	case *instructions.ArgCommand:
 		for _, arg := range c.Args {
 			value := s.argument(arg, s.environment())
 			if value == nil { // one before the first FROM counts where it is named again
 				value = slices.DeleteFunc(slices.Clone(s.meta), func(m string) bool { return !strings.HasPrefix(m, arg.Key+"=") })
 			}
-			s.args = append(s.args, value...)
+			s.args = spec.MergeEnv(s.args, value)
 		}
 	case *instructions.WorkdirCommand:
 		return s.workdir(c)
 	case *instructions.MaintainerCommand:
 		s.config.Author = c.Maintainer
 	default:
-		if err := change(&s.config.Config, command); err != nil {
+		if err := change(&s.config.Config, command, &s.ownCmd); err != nil {
 			return err
 		}
 	}
