@@ -11,10 +11,10 @@ export CGO_ENABLED := 1
 export PATH := $(CURDIR)/build/go/bin:$(PATH)# where scripts/install-needs puts a Go that the machine lacks
 
 .DEFAULT_GOAL := help
-.PHONY: help run test bench soak compat-box compat-kv bench-box bench-kv build image disk lock
+.PHONY: help run test bench soak compat-box compat-box-peer compat-kv bench-box bench-kv build image disk lock
 
 help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 20
+	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
 
 run: disk ## boot a node in QEMU, with its console on this terminal
 	@go run ./scripts/run
@@ -36,6 +36,9 @@ compat-box: build ## run the tests that others have for container engines agains
 	@scripts/box/peers/kubelet/build
 	@scripts/box/peers/moby/build
 	go test -count=1 -timeout 45m ./scripts/box/same -run '^Test(Kubelet|Kubernetes|Runtime|Moby)$$' -all
+
+compat-box-peer: compat-box ## then the same against dockerd and containerd, for the marks in docs/compat-*.txt
+	go test -count=1 -timeout 90m ./scripts/box/same -run '^Test(Kubernetes|Moby)$$' -all -peer
 
 compat-kv: build ## run etcd's own end-to-end tests against kvd
 	@scripts/kv/peers/build

@@ -131,6 +131,7 @@ func TestNode(t *testing.T) {
 		n.pod(t)
 		n.limited(t)
 		n.scoped(t)
+		n.mighty(t)
 	})
 	t.Run("docker from outside", func(t *testing.T) { n.in(t).outside(t) })
 	t.Run("power off and on", func(t *testing.T) {

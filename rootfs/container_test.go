@@ -117,6 +117,27 @@ func (n *node) scoped(t *testing.T) {
 	}
 }
 
+// mighty asks for what only a machine with cgroup v2 and all capabilities gives, and finds a container
+// by its name with the node's own modules for the firewall.
+const mighty = `set -e
+box network create lan >/dev/null
+box run -d --name mighty --network lan -p 5300:53/udp --privileged --ulimit memlock=-1 --oom-score-adj -700 web /busybox sleep 1000 >/dev/null
+box update --cpu-shares 2 --memory 64m --pids-limit 30 mighty >/dev/null
+box exec mighty /busybox sh -c 'ulimit -l; cat /proc/1/oom_score_adj; ls /dev/vda; cd /sys/fs/cgroup; cat cpu.weight memory.max pids.max; nslookup mighty.lan >/dev/null'
+box exec web /busybox cat /proc/1/oom_score_adj
+box rm -f mighty >/dev/null
+box network rm lan >/dev/null
+become journalctl -o cat -u boxd | grep -E 'level=(warn|error)' || :
+`
+
+func (n *node) mighty(t *testing.T) {
+	t.Helper()
+	want := "unlimited -700 /dev/vda 1 67108864 30 0"
+	if output, err := n.try(mighty); err != nil || strings.Join(strings.Fields(output), " ") != want {
+		t.Errorf("with all privileges: %q, %v; want %q", output, err, want)
+	}
+}
+
 // tcp has boxd listen to the network as well, from its next start on, which is now.
 const tcp = `become tee /run/systemd/system/boxd.service.d/tcp.conf >/dev/null <<'END'
 [Service]

@@ -20,12 +20,22 @@ func setXattrs(dir int, base string, h *tar.Header) error {
 		if !ok {
 			continue
 		}
-		path := fmt.Sprintf("/proc/self/fd/%d/%s", dir, base)
-		if err := unix.Lsetxattr(path, name, []byte(value), 0); err != nil && err != unix.ENOTSUP {
+		if err := setXattr(dir, base, h, name, []byte(value)); err != nil && err != unix.ENOTSUP {
 			return fmt.Errorf("cannot set attribute %s: %w", name, err)
 		}
 	}
 	return nil
+}
+
+// setXattr does without /proc where it can: there is none in a container's root folder.
+func setXattr(dir int, base string, h *tar.Header, name string, value []byte) error {
+	if h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeDir {
+		if fd, err := unix.Openat(dir, base, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0); err == nil {
+			defer unix.Close(fd)
+			return unix.Fsetxattr(fd, name, value, 0)
+		}
+	}
+	return unix.Lsetxattr(fmt.Sprintf("/proc/self/fd/%d/%s", dir, base), name, value, 0)
 }
 
 func addXattrs(path string, h *tar.Header) error {

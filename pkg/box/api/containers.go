@@ -58,6 +58,9 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 			"The requested image's platform (%s) does not match the detected host platform (%s): take an image for this machine, or register an emulator with binfmt_misc",
 			i.Config.Platform(), image.Platform()))
 	}
+	if host := c.Record().Host; host.NetworkMode.IsHost() && len(host.PortBindings) > 0 {
+		made.Warnings = append(made.Warnings, "Published ports are discarded when using host network mode")
+	}
 	return reply(w, http.StatusCreated, made)
 }
 
@@ -184,12 +187,13 @@ func (a *API) waitContainer(w http.ResponseWriter, r *http.Request) error {
 		if !slices.Contains([]container.WaitCondition{container.WaitConditionNotRunning, container.WaitConditionNextExit, container.WaitConditionRemoved}, condition) {
 			return invalid("invalid condition: %q", condition)
 		}
+		since := c.Record().FinishedAt
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusOK)
 		if err := http.NewResponseController(w).Flush(); err != nil { // the client starts the container when it has seen this
 			return nil
 		}
-		code, err := a.Engine.Wait(r.Context(), c, condition)
+		code, err := a.Engine.WaitSince(r.Context(), c, condition, since)
 		answer := container.WaitResponse{StatusCode: int64(code)}
 		if err != nil {
 			answer.Error = &container.WaitExitError{Message: err.Error()}

@@ -82,9 +82,10 @@ func (a *API) removeImage(w http.ResponseWriter, r *http.Request, what string) e
 	if byName == "" && needed {
 		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: unable to delete %s (cannot be forced) - image has dependent child images", i.ID.Hex[:12]))
 	}
-	if err := a.unused(i, what, force); err != nil {
+	if err := a.unused(i, what, force); err != nil && !(force && byName != "") {
 		return err
 	}
+	needed = needed || a.unused(i, what, false) != nil // force takes its names, never the files of a container
 	report, err := a.untag(i, slices.Concat(i.Names, i.Digests)...)
 	if err == nil && !needed {
 		var deleted []apiimage.DeleteResponse

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -59,6 +60,17 @@ type connection struct {
 }
 
 func (c connection) Read(b []byte) (int, error) { return c.buffered.Read(b) }
+
+// Close lets a client that still types read to the end: with its bytes unread, the kernel would reset
+// the connection.
+func (c connection) Close() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		const linger = 2 * time.Second
+		c.SetReadDeadline(time.Now().Add(linger))
+		io.Copy(io.Discard, c.Conn)
+	}
+	return c.Conn.Close()
+}
 
 // gone waits until the client has closed the connection, and not just its own side of it: it may
 // still listen. It is false when nobody can tell, as over TCP.
@@ -162,8 +174,17 @@ func (a *API) attachTo(r *http.Request, connect func(*view) (io.ReadWriteCloser,
 				return err
 			}
 		}
+		attach := func(ctx context.Context) (*engine.Streams, error) { return a.Engine.Attach(ctx, c) }
+		if flag(r, "stream") && !flag(r, "logs") {
+			attach = a.Engine.Expect(c) // BEFORE the answer, after which the client starts the container
+		}
 		client, err := connect(&v)
 		if err != nil {
+			over, cancel := context.WithCancel(r.Context())
+			cancel()
+			if process, err := attach(over); err == nil {
+				process.Close()
+			}
 			return err
 		}
 		defer client.Close()
@@ -173,7 +194,7 @@ func (a *API) attachTo(r *http.Request, connect func(*view) (io.ReadWriteCloser,
 		if !flag(r, "stream") {
 			return nil
 		}
-		process, err := a.Engine.Attach(r.Context(), c)
+		process, err := attach(r.Context())
 		if err != nil {
 			a.Log.WithError(err).Debug("nothing to attach to")
 			return nil // the start has told the client why
@@ -309,7 +330,10 @@ func (a *API) startExec(w http.ResponseWriter, r *http.Request) error {
 	}
 	client, err := hijack(w, r, ask.Tty)
 	if err != nil {
-		return errors.Join(err, process.Close())
+		if process != nil {
+			process.Close()
+		}
+		return err
 	}
 	defer client.Close()
 	if failed != nil { // the client asks for the exit code and shows what came

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/containerd/errdefs"
 
@@ -95,10 +96,25 @@ func (e *Engine) Expect(c *Container) func(context.Context) (*Streams, error) {
 		case a := <-waiting:
 			return a.conn, a.err
 		case <-ctx.Done():
+			c.giveUp(waiting)
 			return nil, ctx.Err()
 		case <-e.ctx.Done():
 			return nil, errdefs.ErrUnavailable.WithMessage("the engine is stopping")
 		}
+	}
+}
+
+// giveUp forgets somebody who waited: streams that nobody reads would hold the process up.
+func (c *Container) giveUp(waiting chan attached) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waiting = slices.DeleteFunc(c.waiting, func(w chan<- attached) bool { return w == waiting })
+	select {
+	case a := <-waiting:
+		if a.err == nil {
+			a.conn.Close()
+		}
+	default:
 	}
 }
 

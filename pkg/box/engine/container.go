@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -92,7 +93,8 @@ type Container struct {
 	waiting []chan<- attached // attach as soon as there is a shim
 	health  *container.Health // nil without checks
 
-	retired []string // IDs of its execs that have ended, the oldest first; under the ENGINE's mu
+	kills   atomic.Int64 // for memory, in this run, that were told of
+	retired []string     // IDs of its execs that have ended, the oldest first; under the ENGINE's mu
 }
 
 // Record returns a copy. What its pointers lead to is never changed in place.

@@ -87,6 +87,9 @@ func (e *Engine) Update(c *Container, ask container.UpdateConfig) error {
 		}
 		host.RestartPolicy = ask.RestartPolicy
 	}
+	if err := checkProcessors(&ask.Resources); err != nil {
+		return err
+	}
 	limits, err := spec.Resources(&host.Resources, unified())
 	if err != nil {
 		return err

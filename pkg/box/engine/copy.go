@@ -164,7 +164,7 @@ func unpack(x *archive.Extractor, folder string, keepKinds bool, edit func(*tar.
 // Export writes all files of a container, without its volumes, as an archive.
 func (e *Engine) Export(c *Container, w io.Writer) error {
 	record := c.Record()
-	return e.files(c, func(root string) error {
+	return e.files(c, func(root string, _ bool) error {
 		entries, err := os.ReadDir(root)
 		if err != nil {
 			return err

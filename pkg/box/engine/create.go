@@ -71,6 +71,9 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if err := spec.Check(ask.Config, host); err != nil {
 		return nil, err
 	}
+	if err := checkProcessors(&host.Resources); err != nil {
+		return nil, err
+	}
 	if config.WorkingDir != "" {
 		config.WorkingDir = path.Clean(config.WorkingDir)
 	}
@@ -181,6 +184,7 @@ func (e *Engine) complete(host *container.HostConfig) error {
 	}
 	defaults := &e.config.Defaults
 	host.IpcMode = cmp.Or(host.IpcMode, defaults.IpcMode, container.IPCModePrivate)
+	host.LogConfig.Type = cmp.Or(host.LogConfig.Type, "json-file")
 	host.ShmSize = cmp.Or(host.ShmSize, defaults.ShmSize, spec.DefaultShm)
 	if host.CgroupnsMode == "" && host.Privileged && !unified() {
 		host.CgroupnsMode = container.CgroupnsModeHost
@@ -259,9 +263,14 @@ func Merge(asked *container.Config, from v1.Config) (*container.Config, []string
 	if len(ports) > 0 {
 		c.ExposedPorts = ports
 	}
-	if c.Healthcheck == nil && from.Healthcheck != nil {
-		h := from.Healthcheck
-		c.Healthcheck = &container.HealthConfig{Test: h.Test, Interval: h.Interval, Timeout: h.Timeout, StartPeriod: h.StartPeriod, Retries: h.Retries}
+	if h := from.Healthcheck; h != nil {
+		own := *cmp.Or(c.Healthcheck, &container.HealthConfig{})
+		if len(own.Test) == 0 {
+			own.Test = h.Test
+		}
+		own.Interval, own.Timeout = cmp.Or(own.Interval, h.Interval), cmp.Or(own.Timeout, h.Timeout)
+		own.StartPeriod, own.Retries = cmp.Or(own.StartPeriod, h.StartPeriod), cmp.Or(own.Retries, h.Retries)
+		c.Healthcheck = &own
 	}
 	return &c, slices.Concat(c.Entrypoint, c.Cmd)
 }

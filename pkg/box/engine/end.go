@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
@@ -34,7 +35,7 @@ func (e *Engine) ended(c *Container) {
 			log.WithError(err).Warn("how the container ended is not known")
 		}
 	}
-	oom, err := runtime.OutOfMemory(e.cgroup(&r))
+	kills, err := runtime.OOMKills(e.cgroup(&r))
 	if err != nil {
 		log.WithError(err).Debug("whether it was killed for memory is not known")
 	}
@@ -44,19 +45,24 @@ func (e *Engine) ended(c *Container) {
 	if err := e.clean(r.ID); err != nil {
 		log.WithError(err).Error("something of the container's last run stayed")
 	}
+	if h := c.Health(); h != nil {
+		h.Status = container.Unhealthy
+		c.setHealth(h)
+	}
 	ending := e.ending.Load()
 	again, off := false, spec.IsSystem(r.Host) && end.Code == poweredOff && !ending
 	err = e.update(c, func(r *Record) {
 		r.Status, r.PID, r.Shim, r.Ports = container.StateExited, 0, 0, nil
+		r.Networks = unplugged(r)
 		if again = !ending && restarts(r, end.Code); again { // a person may have stopped it just now
 			r.Status = container.StateRestarting
 		}
-		r.ExitCode, r.FinishedAt, r.OOMKilled, r.Stopped = end.Code, end.At.UTC(), oom, r.Stopped || off
+		r.ExitCode, r.FinishedAt, r.OOMKilled, r.Stopped = end.Code, end.At.UTC(), kills > 0, r.Stopped || off
 	})
 	if err != nil {
 		log.WithError(err).Error("the end of the container was not noted")
 	}
-	if oom {
+	if kills > c.kills.Swap(0) {
 		e.Events.Container("oom", &r, nil)
 	}
 	e.Events.Container("die", &r, map[string]string{"exitCode": strconv.Itoa(end.Code), "execDuration": strconv.Itoa(int(end.At.Sub(r.StartedAt).Seconds()))})
@@ -70,7 +76,7 @@ func (e *Engine) ended(c *Container) {
 		e.tasks.Go(func() { e.restartLater(c, end.At.Sub(r.StartedAt)) })
 	case r.Host.AutoRemove && r.Departure == nil:
 		e.tasks.Go(func() {
-			if err := e.Remove(c, Removal{Volumes: true}); err != nil {
+			if err := e.Remove(c, Removal{Volumes: true}); err != nil && !errdefs.IsConflict(err) { // a restart
 				log.WithError(err).Error("the container was not removed")
 			}
 		})
@@ -219,17 +225,22 @@ type Condition = container.WaitCondition
 
 // Wait returns the exit code when the condition has come true.
 func (e *Engine) Wait(ctx context.Context, c *Container, condition Condition) (code int, err error) {
+	return e.WaitSince(ctx, c, condition, c.Record().FinishedAt)
+}
+
+// WaitSince is Wait from the moment when the container's FinishedAt was finished.
+func (e *Engine) WaitSince(ctx context.Context, c *Container, condition Condition, finished time.Time) (code int, err error) {
 	c.mu.Lock()
-	started := c.record.StartedAt
-	for first := true; ; first = false {
+	for {
 		r, removed, changed := c.record, c.removed, c.changed
 		c.mu.Unlock()
-		stopped := !r.Running() && r.Status != container.StateRestarting
+		exited := !r.FinishedAt.Equal(finished) // even if its policy starts it again
+		stopped := exited || !r.Running() && r.Status != container.StateRestarting
 		switch condition {
 		case container.WaitConditionRemoved:
 			stopped = removed
 		case container.WaitConditionNextExit:
-			stopped = stopped && r.Status == container.StateExited && (!first || r.StartedAt.After(started)) || removed
+			stopped = exited || removed
 		}
 		if stopped {
 			return r.ExitCode, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -184,7 +185,7 @@ func (e *Engine) process(r *Record, ask *container.ExecCreateRequest) (*specs.Pr
 		if err != nil {
 			return nil, err
 		}
-		p.User, p.Env = user, spec.MergeEnv(p.Env, []string{"HOME=" + home})
+		p.User, p.Env = user, spec.MergeEnv(p.Env, atHome(slices.Concat(r.Config.Env, ask.Env), home))
 		if user.UID == 0 {
 			p.Capabilities.Effective, p.Capabilities.Permitted = p.Capabilities.Bounding, p.Capabilities.Bounding
 		}

@@ -2,8 +2,10 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,7 +31,7 @@ func (e *Engine) ownFiles(r *Record) (hostname string, mounts []specs.Mount, err
 		}
 		shared := other.Record()
 		for _, name := range []string{"hostname", "hosts", "resolv.conf"} {
-			mounts = append(mounts, ownFile(filepath.Join(e.dir(shared.ID), name)))
+			mounts = append(mounts, ownFile(r, filepath.Join(e.dir(shared.ID), name)))
 		}
 		return ownName(&shared), mounts, nil
 	}
@@ -52,14 +54,18 @@ func (e *Engine) ownFiles(r *Record) (hostname string, mounts []specs.Mount, err
 			}
 		}
 		if !systemFile(r, "/etc/"+file.name) {
-			mounts = append(mounts, ownFile(path))
+			mounts = append(mounts, ownFile(r, path))
 		}
 	}
 	return hostname, mounts, nil
 }
 
-func ownFile(path string) specs.Mount {
-	return specs.Mount{Destination: "/etc/" + filepath.Base(path), Type: "bind", Source: path, Options: []string{"rbind", "rprivate"}}
+func ownFile(r *Record, path string) specs.Mount {
+	access := "rw"
+	if r.Host.ReadonlyRootfs {
+		access = "ro"
+	}
+	return specs.Mount{Destination: "/etc/" + filepath.Base(path), Type: "bind", Source: path, Options: []string{"rbind", access, "rprivate"}}
 }
 
 // ownName is what a container is called inside. In the machine's network it is the machine.
@@ -86,11 +92,21 @@ func (e *Engine) hosts(r *Record) []byte {
 		if address == spec.HostGateway {
 			address = e.gateway()
 		}
-		fmt.Fprintf(&out, "%s\t%s\n", address, name)
+		fmt.Fprintf(&out, "%s\t%s\n", strings.Trim(address, "[]"), name)
 	}
-	for _, endpoint := range r.Networks {
-		if endpoint.IPAddress.IsValid() {
-			fmt.Fprintf(&out, "%s\t%s\n", endpoint.IPAddress, r.Config.Hostname)
+	own := r.Config.Hostname
+	if r.Config.Domainname != "" {
+		own += "." + r.Config.Domainname
+	}
+	if short, _, long := strings.Cut(own, "."); long {
+		own += " " + short
+	}
+	for _, name := range inOrder(r) {
+		endpoint := cmp.Or(r.Networks[name], &api.EndpointSettings{})
+		for _, address := range []netip.Addr{endpoint.IPAddress, endpoint.GlobalIPv6Address} {
+			if address.IsValid() {
+				fmt.Fprintf(&out, "%s\t%s\n", address, own)
+			}
 		}
 	}
 	out.Write(e.linked(r))

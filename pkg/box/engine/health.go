@@ -76,6 +76,9 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 		case <-ctx.Done():
 			return
 		}
+		if c.Record().Status == container.StatePaused {
+			continue
+		}
 		result := e.probe(ctx, c, command, either(h.Timeout, checkTimeout))
 		if ctx.Err() != nil {
 			return

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,14 +82,6 @@ func (l *logReader) close() {
 // past shows what is in the files that were put aside, the oldest first, and then in the
 // current one, which stays open.
 func (l *logReader) past() error {
-	var files []string
-	for n := 1; ; n++ {
-		path := fmt.Sprintf("%s.%d", l.path, n)
-		if _, err := os.Stat(path); err != nil {
-			break
-		}
-		files = append([]string{path}, files...)
-	}
 	show, last := l.show, []Line{}
 	if l.query.Tail >= 0 {
 		l.show = func(line Line) error {
@@ -98,19 +91,8 @@ func (l *logReader) past() error {
 			return nil
 		}
 	}
-	for _, path := range append(files, l.path) {
-		l.close()
-		var err error
-		if l.file, err = os.Open(path); err != nil {
-			if errors.Is(err, fs.ErrNotExist) { // never started, or rotated just now
-				l.file = nil
-				continue
-			}
-			return err
-		}
-		if err := l.read(); err != nil {
-			return err
-		}
+	if err := l.catchUp(); err != nil {
+		return err
 	}
 	l.show = show
 	for _, line := range last {
@@ -178,18 +160,15 @@ func (l *logReader) follow(ctx context.Context, ended <-chan struct{}) error {
 		over = time.After(time.Until(l.query.Until))
 	}
 	for last := false; !last; {
-		if err := l.read(); err != nil {
+		if err := l.catchUp(); err != nil {
 			return err
 		}
 		select {
-		case event := <-watcher.Events:
-			if event.Name == l.path && event.Has(fsnotify.Create) {
-				if err := l.next(); err != nil {
-					return err
-				}
-			}
+		case <-watcher.Events:
 		case err := <-watcher.Errors:
-			return err
+			if !errors.Is(err, fsnotify.ErrEventOverflow) { // after a slow client
+				return err
+			}
 		case <-ended:
 			last = true
 		case <-over:
@@ -198,16 +177,58 @@ func (l *logReader) follow(ctx context.Context, ended <-chan struct{}) error {
 			return ctx.Err()
 		}
 	}
-	return l.read()
+	return l.catchUp()
 }
 
-// next goes on in the file that has taken the place of the open one.
-func (l *logReader) next() error {
-	if err := l.read(); err != nil {
-		return err
+// catchUp shows the rest of the open file, and all files that have followed it.
+func (l *logReader) catchUp() error {
+	newer, err := l.newer()
+	if err == nil {
+		err = l.read() // AFTER the look: with a newer one there, this one is whole
 	}
-	l.close()
-	file, err := os.Open(l.path)
-	l.file = file
+	for _, file := range slices.Backward(newer) {
+		l.close()
+		if l.file, l.rest = file, nil; err == nil {
+			err = l.read()
+		}
+	}
 	return err
+}
+
+// newer opens the files that came after the open one, the newest first. A rotation meanwhile moves
+// them the same way, so none is missed; one may be met twice, and one number be free.
+func (l *logReader) newer() (files []*os.File, err error) {
+	for n, free := 0, 0; free < 2; n++ {
+		path := l.path
+		if n > 0 {
+			path += fmt.Sprint(".", n)
+		}
+		file, err := os.Open(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			free++
+			continue
+		}
+		if err != nil {
+			return files, err
+		}
+		free = 0
+		if sameFile(file, l.file) {
+			return files, file.Close()
+		}
+		if at := slices.IndexFunc(files, func(f *os.File) bool { return sameFile(f, file) }); at >= 0 {
+			for _, since := range files[at:] { // those behind it have overtaken it, or come again
+				since.Close()
+			}
+			files = files[:at]
+		}
+		files = append(files, file)
+	}
+	return files, nil
+}
+
+// sameFile is false when one is nil.
+func sameFile(a, b *os.File) bool {
+	first, _ := a.Stat()
+	second, _ := b.Stat()
+	return os.SameFile(first, second)
 }

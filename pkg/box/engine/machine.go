@@ -71,6 +71,49 @@ func OOMScore(asked int) int {
 	return max(asked, own)
 }
 
+// checkProcessors refuses more of them, or others, than the machine has.
+func checkProcessors(r *container.Resources) error {
+	if r.NanoCPUs == 0 && r.CpusetCpus == "" {
+		return nil
+	}
+	text, _ := os.ReadFile("/sys/devices/system/cpu/online")
+	online := strings.TrimSpace(string(text))
+	has, ok := processors(online)
+	if !ok {
+		return nil // the kernel will say
+	}
+	if n := int64(len(has)); r.NanoCPUs != 0 && (r.NanoCPUs < 1e7 || r.NanoCPUs > n*1e9) {
+		return wrong("Range of CPUs is from 0.01 to %d.00, as there are only %d CPUs available", n, n)
+	}
+	asked, ok := processors(cmp.Or(r.CpusetCpus, online))
+	if !ok {
+		return wrong("Invalid value %s for cpuset cpus", r.CpusetCpus)
+	}
+	for n := range asked {
+		if !has[n] {
+			return wrong("Requested CPUs are not available - requested %s, available: %s", r.CpusetCpus, online)
+		}
+	}
+	return nil
+}
+
+// processors reads a list such as 0-2,4.
+func processors(list string) (set map[uint64]bool, ok bool) {
+	set = map[uint64]bool{}
+	for part := range strings.SplitSeq(list, ",") {
+		from, to, _ := strings.Cut(part, "-")
+		first, firstErr := strconv.ParseUint(from, 10, 13) // Linux has at most 8192
+		last, lastErr := strconv.ParseUint(cmp.Or(to, from), 10, 13)
+		if firstErr != nil || lastErr != nil || last < first {
+			return nil, false
+		}
+		for n := first; n <= last; n++ {
+			set[n] = true
+		}
+	}
+	return set, true
+}
+
 // Pressure returns how much a container has to wait; nil when it does not run.
 func (e *Engine) Pressure(r *Record) map[string]runtime.Pressure {
 	if !r.Running() {

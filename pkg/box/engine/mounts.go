@@ -1,28 +1,22 @@
 package engine
 
 import (
-	"archive/tar"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/box/spec"
 )
 
@@ -146,60 +140,6 @@ func (e *Engine) volumesFrom(r *Record, own []container.MountPoint) (points []co
 	return points, nil
 }
 
-// makeVolumes makes the volumes of a container that are not there yet. The container is noted
-// by then: an engine that was killed has left no volume that nobody knows.
-func (e *Engine) makeVolumes(r *Record) error {
-	for _, p := range r.Mounts {
-		if p.Type != mount.TypeVolume {
-			continue
-		}
-		o := volumeOptions(r, p.Destination)
-		if len(p.Name) == idLength && o.Labels == nil {
-			o.Labels = map[string]string{anonymous: ""}
-		}
-		var driver map[string]string
-		if o.DriverConfig != nil {
-			driver = o.DriverConfig.Options
-		}
-		if _, err := e.Volumes.Create(p.Name, driver, o.Labels); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// anonymous marks a volume that nobody has named: it goes with its container if that is asked
-// for.
-const anonymous = "com.docker.volume.anonymous"
-
-// removeVolumes removes the volumes that only a container had and nobody has named.
-func (e *Engine) removeVolumes(r *Record) error {
-	for _, p := range r.Mounts {
-		if p.Type != mount.TypeVolume {
-			continue
-		}
-		v, err := e.Volumes.Find(p.Name)
-		if errdefs.IsNotFound(err) || err == nil && (!Anonymous(v) || e.needed(p.Name, r.ID)) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if err := e.Volumes.Remove(p.Name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// needed says whether a container other than one has a volume.
-func (e *Engine) needed(volume, but string) bool {
-	return slices.ContainsFunc(e.List(), func(c *Container) bool {
-		r := c.Record()
-		return r.ID != but && slices.ContainsFunc(r.Mounts, func(p container.MountPoint) bool { return p.Name == volume })
-	})
-}
-
 func volumeOptions(r *Record, target string) mount.VolumeOptions {
 	for _, m := range r.Host.Mounts {
 		if path.Clean(m.Target) == target && m.VolumeOptions != nil {
@@ -268,6 +208,9 @@ func (e *Engine) volumeMounts(r *Record) (mounts []specs.Mount) {
 			continue
 		}
 		options := []string{"nosuid", "nodev", "noexec"}
+		if m.ReadOnly {
+			options = append(options, "ro")
+		}
 		if o := m.TmpfsOptions; o != nil && o.SizeBytes > 0 {
 			options = append(options, fmt.Sprintf("size=%d", o.SizeBytes))
 		}
@@ -316,56 +259,6 @@ func (e *Engine) sharedMemory(r *Record) ([]specs.Mount, error) {
 	return []specs.Mount{{Destination: "/dev/shm", Type: "bind", Source: from, Options: []string{"rbind", "rprivate"}}}, nil
 }
 
-// mountVolumes makes a container's volumes ready, and puts into those that are still empty
-// what the image has at their place.
-func (e *Engine) mountVolumes(r *Record) error {
-	if err := e.makeVolumes(r); err != nil {
-		return err
-	}
-	for _, p := range r.Mounts {
-		if p.Type == mount.TypeBind {
-			if err := os.MkdirAll(p.Source, 0o755); err != nil && !errors.Is(err, unix.ENOTDIR) { // Create refused what has to be there
-				return fmt.Errorf("error while creating mount source path '%s': %w", p.Source, err)
-			}
-			continue
-		}
-		if p.Type == mount.TypeImage {
-			if err := e.mountImage(r.ID, p); err != nil {
-				return fmt.Errorf("cannot mount an image at %s: %w", p.Destination, err)
-			}
-			continue
-		}
-		if p.Type != mount.TypeVolume {
-			continue
-		}
-		dir, err := e.Volumes.Mount(p.Name)
-		if err != nil {
-			return err
-		}
-		e.tellVolume(events.ActionMount, r, p)
-		if part := r.Parts[p.Destination]; part != "" {
-			if err := bindPart(dir, part, e.partPath(r.ID, p.Destination)); err != nil {
-				return fmt.Errorf("cannot mount %s of the volume %s: %w", part, p.Name, err)
-			}
-			continue
-		}
-		if strings.Contains(p.Mode, "nocopy") || volumeOptions(r, p.Destination).NoCopy {
-			continue
-		}
-		if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
-			continue
-		}
-		if err := e.fill(r, p.Destination, dir); err != nil {
-			return fmt.Errorf("cannot copy what the image has at %s to the volume %s: %w", p.Destination, p.Name, err)
-		}
-	}
-	return nil
-}
-
-func (e *Engine) tellVolume(action events.Action, r *Record, p container.MountPoint) {
-	e.Events.Tell(events.VolumeEventType, action, p.Name, map[string]string{"container": r.ID, "destination": p.Destination, "driver": "local", "read/write": strconv.FormatBool(p.RW)})
-}
-
 func bindOptions(r *Record, target string) mount.BindOptions {
 	for _, m := range r.Host.Mounts {
 		if path.Clean(m.Target) == target && m.BindOptions != nil {
@@ -380,19 +273,3 @@ func bindOptions(r *Record, target string) mount.BindOptions {
 var canFreeze = sync.OnceValue(func() bool {
 	return !errors.Is(unix.MountSetattr(-1, "", unix.AT_EMPTY_PATH, &unix.MountAttr{}), unix.ENOSYS)
 })
-
-// fill copies a folder of a mounted container to an empty volume.
-func (e *Engine) fill(r *Record, from, to string) error {
-	read, write := io.Pipe()
-	go func() {
-		write.CloseWithError(Within(e.rootfs(r.ID), nil, func() error {
-			if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
-				return tar.NewWriter(write).Close()
-			}
-			return archive.Pack(write, from, ".", r.unshift())
-		}))
-	}()
-	err := archive.Unpack(to, read)
-	read.CloseWithError(err)
-	return err
-}

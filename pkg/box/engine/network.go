@@ -165,6 +165,17 @@ func wanted(s *api.EndpointSettings) *api.EndpointSettings {
 	return &api.EndpointSettings{IPAMConfig: s.IPAMConfig, Links: s.Links, Aliases: s.Aliases, DriverOpts: s.DriverOpts, GwPriority: s.GwPriority}
 }
 
+// unplugged returns a container's networks without the addresses, which others get now.
+func unplugged(r *Record) map[string]*api.EndpointSettings {
+	all := maps.Clone(r.Networks)
+	for name, s := range all {
+		if all[name] = wanted(s); s != nil {
+			all[name].NetworkID, all[name].MacAddress = s.NetworkID, r.MACs[name]
+		}
+	}
+	return all
+}
+
 // bindings returns the ports to publish: those named, and with --publish-all the others that
 // the container offers.
 func bindings(r *Record) api.PortMap {

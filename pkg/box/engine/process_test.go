@@ -3,7 +3,9 @@ package engine_test
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -90,5 +92,48 @@ func TestExecsAreForgotten(t *testing.T) {
 	}
 	if err := e.Start(c); !errdefs.IsNotFound(err) {
 		t.Errorf("the start of a container that was removed: %v", err)
+	}
+}
+
+// TestFollowRotation follows a log that is put aside faster than it is read.
+func TestFollowRotation(t *testing.T) {
+	e := enginetest.Start(t)
+	log := container.LogConfig{Config: map[string]string{"max-size": "50k", "max-file": "50"}}
+	c := start(t, e, "", container.CreateRequest{Config: shell("sleep 0.2; busybox seq 20000"), HostConfig: &container.HostConfig{LogConfig: log}})
+	n := 0
+	must(t, e.Logs(t.Context(), c, engine.LogQuery{Tail: -1, Follow: true}, func(l engine.Line) error {
+		if n++; l.Log != fmt.Sprintln(n) {
+			return fmt.Errorf("line %d is %q", n, l.Log)
+		}
+		return nil
+	}))
+	if n != 20000 {
+		t.Errorf("%d of 20000 lines", n)
+	}
+}
+
+func eventually(t *testing.T, what string, is func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !is(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("never: " + what)
+		}
+	}
+}
+
+func TestChildKilledForMemory(t *testing.T) {
+	e := enginetest.Start(t)
+	host := &container.HostConfig{Resources: container.Resources{Memory: 128 << 20, MemorySwap: 128 << 20}}
+	c := start(t, e, "", container.CreateRequest{Config: shell("busybox dd if=/dev/zero of=/dev/null bs=300M count=1; sleep 1000"), HostConfig: host})
+	eventually(t, "told of the kill while the container runs", func() bool { r := c.Record(); return r.OOMKilled && r.Running() })
+}
+
+func TestKillRestarting(t *testing.T) {
+	e := enginetest.Start(t)
+	c := start(t, e, "", container.CreateRequest{Config: shell(""), HostConfig: &container.HostConfig{RestartPolicy: container.RestartPolicy{Name: "always"}}})
+	eventually(t, "restarting", func() bool { r := c.Record(); return r.Restarts > 3 && r.Status == container.StateRestarting })
+	must(t, e.Kill(c, unix.SIGKILL))
+	if status := c.Record().Status; status != container.StateExited {
+		t.Errorf("it is %s", status)
 	}
 }

@@ -38,6 +38,9 @@ func reason(doing string, err error) error {
 		why = why[at:] // what stands before names the container, which everybody knows
 	}
 	message := doing + ": " + why
+	if strings.Contains(why, "error setting rlimit") || strings.Contains(why, "cgroup config") {
+		return errors.New(message + "; the kernel refuses this limit: ask for another value, or leave it out")
+	}
 	for _, fault := range []string{"executable file not found", "no such file or directory", "permission denied", "is a directory"} {
 		if strings.Contains(why, fault) {
 			return errdefs.ErrInvalidArgument.WithMessage(message)

@@ -29,6 +29,11 @@ func notRunning(r *Record) error {
 // Kill sends a signal to a container's first process.
 func (e *Engine) Kill(c *Container, signal syscall.Signal) error {
 	r := c.Record()
+	if r.Status == container.StateRestarting && signal == unix.SIGKILL {
+		c.work.Lock()
+		defer c.work.Unlock()
+		return e.kill(c)
+	}
 	if !r.Running() {
 		return notRunning(&r)
 	}

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/opencontainers/runtime-spec/specs-go"
-	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/shim"
 	"github.com/corebox-os/corebox/pkg/box/spec"
@@ -48,7 +46,10 @@ func (e *Engine) start(c *Container) error {
 	if err != nil {
 		c.refuse(err)
 		noted := e.update(c, func(r *Record) {
-			r.Status, r.ExitCode, r.Error, r.FinishedAt = container.StateExited, 127, err.Error(), time.Now().UTC()
+			r.ExitCode, r.Error, r.FinishedAt = 127, err.Error(), time.Now().UTC()
+			if r.Status != container.StateCreated || len(r.More.Origin) > 0 { // Docker's stays one that has never run
+				r.Status = container.StateExited
+			}
 		})
 		if err = errors.Join(err, e.clean(r.ID), noted); r.Host.AutoRemove {
 			err = errors.Join(err, e.remove(c, true))
@@ -274,45 +275,4 @@ func (e *Engine) Settle(c *Container) error {
 		return e.clean(r.ID)
 	}
 	return nil
-}
-
-// watch waits for the end of a container. It needs no relation to the shim: after the engine
-// was started anew there is none.
-func (e *Engine) watch(c *Container, shimPID int) {
-	ctx, stop := context.WithCancel(e.ctx)
-	r := c.Record()
-	if command := healthCommand(&r); command != nil {
-		e.tasks.Go(func() { e.check(ctx, c, command) })
-	}
-	e.tasks.Go(func() {
-		defer stop()
-		if e.gone(shimPID) {
-			e.ended(c)
-		}
-	})
-}
-
-// gone waits until a process has ended. It is false when the engine ends first.
-func (e *Engine) gone(pid int) bool {
-	fd, err := unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK)
-	if err != nil {
-		return true
-	}
-	process := os.NewFile(uintptr(fd), "process")
-	defer process.Close()
-	conn, err := process.SyscallConn()
-	if err != nil {
-		return true
-	}
-	stop := context.AfterFunc(e.ctx, func() { process.SetReadDeadline(time.Now()) })
-	defer stop()
-	err = conn.Read(func(fd uintptr) bool { // sleeps in the runtime's poller: no thread for each container
-		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
-		return n > 0
-	})
-	if err != nil {
-		return false
-	}
-	unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails when another engine started it
-	return true
 }

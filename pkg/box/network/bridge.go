@@ -24,6 +24,9 @@ func makeBridge(name string, gateways []netip.Prefix, mtu int) error {
 	if err != nil {
 		return fmt.Errorf("cannot find the bridge %s: %w", name, err)
 	}
+	if link.Type() != "bridge" {
+		return wrong("existing interface %s is not a bridge", name)
+	}
 	for _, gateway := range gateways {
 		address := &netlink.Addr{IPNet: ipNet(gateway)}
 		if gateway.Addr().Is6() {

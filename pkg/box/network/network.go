@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -31,6 +32,7 @@ var bucket = []byte("networks") // ID -> api.Network as JSON
 const (
 	optionName = "com.docker.network.bridge.name"
 	optionICC  = "com.docker.network.bridge.enable_icc"
+	optionHost = "com.docker.network.bridge.host_binding_ipv4"
 	optionMTU  = "com.docker.network.driver.mtu"
 )
 
@@ -166,7 +168,8 @@ func (n *Networks) Create(ask api.CreateRequest) (*api.Network, error) {
 		return nil, err
 	}
 	if err := n.raise(one); err != nil {
-		return nil, err
+		_, left := n.Remove(one.ID)
+		return nil, errors.Join(err, left)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -179,6 +182,9 @@ func (n *Networks) create(ask api.CreateRequest) (*api.Network, error) {
 	for _, one := range n.all {
 		if one.Name == ask.Name {
 			return nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("network with name %s already exists", ask.Name))
+		}
+		if one.Driver == "bridge" && Device(one) == ask.Options[optionName] {
+			return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("the bridge %s is that of the network %s", Device(one), one.Name))
 		}
 	}
 	id := make([]byte, 32)
@@ -346,7 +352,7 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 	}
 	delete(n.all, one.ID)
 	if one.Driver == "bridge" {
-		if link, err := netlink.LinkByName(Device(one)); err == nil {
+		if link, err := netlink.LinkByName(Device(one)); err == nil && link.Type() == "bridge" {
 			if err := netlink.LinkDel(link); err != nil {
 				return nil, fmt.Errorf("cannot remove the bridge of %s: %w", one.Name, err)
 			}

@@ -125,6 +125,14 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 	if port.Proto() == api.SCTP {
 		return nil, errdefs.ErrNotImplemented.WithMessage("corebox publishes no ports of SCTP; take --network host for such a container")
 	}
+	if len(m.gateways("")) == 0 {
+		return nil, nil // internal networks have no way in
+	}
+	for network := range m.plugs {
+		if host, err := netip.ParseAddr(n.all[network].Options[optionHost]); err == nil && !binding.HostIP.IsValid() {
+			binding.HostIP = host
+		}
+	}
 	hosts := []netip.Addr{binding.HostIP}
 	if !binding.HostIP.IsValid() {
 		hosts = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}

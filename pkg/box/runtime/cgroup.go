@@ -10,23 +10,23 @@ import (
 // cgroupRoot is where all cgroups are, of version 2 or, by controller, of version 1.
 const cgroupRoot = "/sys/fs/cgroup"
 
-// OutOfMemory says whether the kernel has killed a process in a cgroup because the memory that
+// OOMKills returns how many processes the kernel has killed in a cgroup because the memory that
 // it may have was used up.
-func OutOfMemory(cgroup string) (bool, error) {
+func OOMKills(cgroup string) (int64, error) {
 	text, err := os.ReadFile(filepath.Join(cgroupRoot, cgroup, "memory.events"))
 	if os.IsNotExist(err) { // version 1
 		text, err = os.ReadFile(filepath.Join(cgroupRoot, "memory", cgroup, "memory.oom_control"))
 	}
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	for line := range strings.Lines(string(text)) {
-		var count int
+		var count int64
 		if n, _ := fmt.Sscanf(line, "oom_kill %d", &count); n == 1 {
-			return count > 0, nil
+			return count, nil
 		}
 	}
-	return false, nil
+	return 0, nil
 }
 
 // A Stall is for how much of the last 10, 60 and 300 seconds, in percent, processes waited for

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +28,7 @@ const (
 const (
 	headerSize = 8
 	maxFrame   = 1 << 20
-	patience   = 10 * time.Second // with a client that does not read
+	patience   = 10 * time.Second // with a client that does not read, after the end of the process
 )
 
 // AppendFrame appends the header of a frame of n bytes.
@@ -132,16 +134,33 @@ func (c *clients) drop(file *os.File) {
 	}
 }
 
-// send shows a frame to all. Like a terminal, a client that does not read holds the process
-// up, but not for ever.
+// send shows a frame to all. As with a pipe, a client that does not read holds the process up.
 func (c *clients) send(frame []byte) {
 	c.mu.Lock()
+	all := slices.Collect(maps.Keys(c.all))
+	c.mu.Unlock()
+	for _, file := range all {
+		if _, err := file.Write(frame); err != nil {
+			c.drop(file)
+		}
+	}
+}
+
+// hurry is for when the process has ended: no client holds up the news of that, and none loses what
+// is still in the pipes, for the kernel keeps it.
+func (c *clients) hurry() {
+	const enough = 8 << 20 // a pipe holds at most 1 MiB
+	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.done = true
 	for file := range c.all {
 		file.SetWriteDeadline(time.Now().Add(patience))
-		if _, err := file.Write(frame); err != nil {
-			delete(c.all, file)
-			file.Close()
+		if raw, err := file.SyscallConn(); err == nil {
+			raw.Control(func(fd uintptr) {
+				if unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, enough) != nil { // needs root
+					unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_SNDBUF, enough)
+				}
+			})
 		}
 	}
 }
@@ -149,7 +168,6 @@ func (c *clients) send(frame []byte) {
 func (c *clients) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.done = true
 	for file := range c.all {
 		file.Close()
 	}

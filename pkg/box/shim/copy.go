@@ -74,6 +74,9 @@ func (s *shim) serve(client *os.File) {
 				s.stdin.Write(content) // fails when the process does not read any more
 			}
 		case EOF:
+			if !s.StdinOnce && s.screen == nil {
+				return // this client is done, and the next one may type
+			}
 			s.closeStdin()
 		case Resize:
 			if len(content) == 4 {

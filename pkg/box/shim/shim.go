@@ -70,8 +70,13 @@ func (s *shim) run(in io.ReadCloser, out io.WriteCloser) error {
 	}
 	ended := time.Now()
 	s.held.release()
+	s.clients.hurry()
+	wait := lastWords
+	if s.Exec != nil && s.screen == nil {
+		wait = execLastWords
+	}
 	for _, out := range s.outputs { // others may still hold the other end of a pipe
-		out.file.SetReadDeadline(time.Now().Add(lastWords))
+		out.file.SetReadDeadline(time.Now().Add(wait))
 	}
 	s.copying.Wait()
 	line := fmt.Sprintf("%d %d\n", exitCode(status), ended.UnixNano())
@@ -83,8 +88,9 @@ func (s *shim) run(in io.ReadCloser, out io.WriteCloser) error {
 // settled is when a process has started in any case.
 const settled = 5 * time.Second
 
-// lastWords is how long others that hold the other end may still print.
-const lastWords = 10 * time.Millisecond
+// lastWords is how long others that hold the other end may still print. The children of an exec
+// outlive it, and get as long as from Docker.
+const lastWords, execLastWords = 10 * time.Millisecond, 2 * time.Second
 
 func (s *shim) start() (p runtime.Process, err error) {
 	if s.Log != "" {

@@ -277,6 +277,29 @@ func TestNothingMissed(t *testing.T) {
 	}
 }
 
+// TestSlowClient reads nothing until a process that it held up was killed and the shim is gone.
+// Then it gets all that the log has.
+func TestSlowClient(t *testing.T) {
+	dir, ended := start(t, Config{Stdin: true}, `read -r go; exec timeout -s KILL 1 yes $(seq 1000)`)
+	client, err := net.Dial("unix", filepath.Join(dir, AttachSocket))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	client.Write(append(AppendFrame(nil, Stdin, 1), '\n'))
+	exit(t, dir, ended)
+	seen, logged := 0, 0
+	for content := []byte(nil); err == nil; _, content, err = ReadFrame(client, nil) {
+		seen += len(content)
+	}
+	for _, record := range records(t, filepath.Join(dir, "log")) {
+		logged += len(record) - len("stdout:")
+	}
+	if seen != logged || seen == 0 {
+		t.Errorf("the client saw %d of %d bytes", seen, logged)
+	}
+}
+
 func FuzzReadFrame(f *testing.F) {
 	f.Add(append(AppendFrame(nil, Stdin, 2), "ab"...))
 	f.Add(AppendFrame(nil, Resize, 1<<31))

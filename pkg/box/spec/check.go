@@ -5,11 +5,15 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
+
+	"github.com/corebox-os/corebox/pkg/signame"
 )
 
 // Check refuses settings that no container can have. Make finds more, but also needs more.
@@ -22,7 +26,24 @@ func Check(config *container.Config, host *container.HostConfig) error {
 			return invalid("invalid environment variable: %s", setting)
 		}
 	}
-	return cmp.Or(checkLists(&host.Resources), checkHealth(config.Healthcheck), CheckRestart(host.RestartPolicy, host.AutoRemove), checkModes(host), checkDrivers(host), checkPlaces(host))
+	if _, err := signame.Parse(config.StopSignal); config.StopSignal != "" && err != nil {
+		return invalid("Invalid signal: %s", config.StopSignal)
+	}
+	return cmp.Or(checkLog(host.LogConfig.Config), checkLists(&host.Resources), checkHealth(config.Healthcheck), CheckRestart(host.RestartPolicy, host.AutoRemove), checkModes(host), checkDrivers(host), checkPlaces(host))
+}
+
+func checkLog(options map[string]string) error {
+	if text, ok := options["max-size"]; ok {
+		if size, err := units.RAMInBytes(text); err != nil || size <= 0 {
+			return invalid("invalid max-size %q of the log: write it like 10m", text)
+		}
+	}
+	if text, ok := options["max-file"]; ok {
+		if n, err := strconv.Atoi(text); err != nil || n < 1 {
+			return invalid("invalid max-file %q of the log: it is 1 or more", text)
+		}
+	}
+	return nil
 }
 
 func checkLists(r *container.Resources) error {

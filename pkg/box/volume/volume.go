@@ -224,7 +224,8 @@ func unmount(path string) error {
 
 // Mount makes a volume ready to be used and returns its folder: one with the option device is
 // a file system of its own, such as NFS or a tmpfs.
-func (s *Store) Mount(name string) (string, error) {
+// shared says that another container has it now: both get the same file system.
+func (s *Store) Mount(name string, shared bool) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, err := s.find(name)
@@ -232,6 +233,10 @@ func (s *Store) Mount(name string) (string, error) {
 		return "", err
 	}
 	if v.Options["device"] == "" && v.Options["type"] == "" {
+		return v.Mountpoint, nil
+	}
+	var info unix.Statx_t
+	if shared && unix.Statx(unix.AT_FDCWD, v.Mountpoint, 0, 0, &info) == nil && info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
 		return v.Mountpoint, nil
 	}
 	if err := unmount(v.Mountpoint); err != nil { // what an earlier use left

@@ -51,7 +51,7 @@ func TestFileSystem(t *testing.T) {
 	if _, err := s.Create("fast", map[string]string{"type": "tmpfs", "device": "tmpfs", "o": "size=1m,noexec"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	dir, err := s.Mount("fast")
+	dir, err := s.Mount("fast", false)
 	if err != nil {
 		t.Fatal(err)
 	}

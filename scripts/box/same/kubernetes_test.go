@@ -103,14 +103,22 @@ func withBoxd(t *testing.T, name, script string, arguments ...string) (dir, outp
 	if err := os.WriteFile(filepath.Join(s.dir, "hosts"), []byte("127.0.0.1 localhost "+strings.Join(hosts, " ")+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	engine := corebox + " boxd -H unix://$PWD/docker.sock --data-root root --exec-root run --cri-address cri.sock --insecure-registry " + strings.Join(hosts, " --insecure-registry ")
+	if *peer {
+		start, err := filepath.Abs("testdata/containerd")
+		if err != nil {
+			t.Fatal(err)
+		}
+		engine = strings.Join(append([]string{start, peers(t)}, hosts...), " ")
+	}
 	script = fmt.Sprintf(`
 		mount --make-rshared / && mount --bind hosts /etc/hosts || exit 1
-		%s boxd -H unix://$PWD/docker.sock --data-root root --exec-root run --cri-address cri.sock --insecure-registry %s >boxd.log 2>&1 &
+		%s >boxd.log 2>&1 &
 		until [ -S cri.sock ]; do kill -0 $! || { cat boxd.log; exit 1; }; sleep 0.05; done
 		boxd=$!
 		%s
 		kill $boxd
-		wait`, corebox, strings.Join(hosts, " --insecure-registry "), script)
+		wait`, engine, script)
 	cmd := s.command("unshare", append([]string{"--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", script, "sh"}, arguments...)...)
 	cmd.Dir = s.dir
 	out, err := cmd.CombinedOutput()

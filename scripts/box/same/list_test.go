@@ -10,6 +10,7 @@ import (
 
 var (
 	all  = flag.Bool("all", false, "run all tests of others, not only what has a star in docs/compat-*.txt")
+	peer = flag.Bool("peer", false, "run them on Debian's dockerd and containerd instead, and write the marks of docs/compat-*.txt anew")
 	only = flag.String("focus", "", "run only those of them that match this `expression`")
 )
 
@@ -18,6 +19,7 @@ type list struct {
 	file   string // in docs
 	specs  map[string]spec
 	passed int
+	failed map[string]bool // with -peer, for those that ran
 }
 
 // A spec is one test of a list.
@@ -34,13 +36,13 @@ func readList(t *testing.T, file string) *list {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, why := &list{file: file, specs: map[string]spec{}}, ""
+	l, why := &list{file: file, specs: map[string]spec{}, failed: map[string]bool{}}, ""
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		if reason, ok := strings.CutPrefix(line, "# "); ok {
 			why = reason
 		} else if line != "" && line[0] != '#' {
-			name, star := strings.CutSuffix(line, " *")
+			name, star := strings.CutSuffix(strings.TrimSuffix(line, peerMark), " *")
 			l.specs[name] = spec{star, why}
 		}
 	}
@@ -65,6 +67,12 @@ func (l *list) judge(t *testing.T, name string, err error) {
 	t.Helper()
 	want, known := l.specs[name]
 	switch {
+	case *peer:
+		if l.failed[name] = err != nil; err == nil {
+			l.passed++
+		} else {
+			t.Logf("%s: %.600s", name, err)
+		}
 	case err == nil && known && want.why == "":
 		l.passed++
 	case err == nil:
@@ -80,5 +88,31 @@ func (l *list) sum(t *testing.T) {
 	t.Logf("%d passed; docs/%s lists %d", l.passed, l.file, len(l.specs))
 	if l.passed == 0 && *only == "" {
 		t.Error("none passed")
+	} else if *peer {
+		l.mark(t)
+	}
+}
+
+// peerMark stands behind a test that the peer did not pass.
+const peerMark = " [not the peer]"
+
+func (l *list) mark(t *testing.T) {
+	t.Helper()
+	path := "../../../docs/" + l.file
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(string(text), "\n")
+	for i, line := range lines {
+		line = strings.TrimSuffix(line, peerMark)
+		if failed, ran := l.failed[strings.TrimSuffix(line, " *")]; failed {
+			lines[i] = line + peerMark
+		} else if ran {
+			lines[i] = line
+		}
+	}
+	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }

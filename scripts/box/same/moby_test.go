@@ -34,7 +34,13 @@ func TestMoby(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := startBoxd(t, "moby", bin+":"+filepath.Join(peers(t), "new"))
+	var s side
+	if *peer {
+		t.Setenv("DOCKER_API_VERSION", "1.41")
+		s = startDockerd(t, strings.Join([]string{tools + "/peer", peers(t) + "/new", peers(t) + "/usr/bin", peers(t) + "/usr/sbin"}, ":"))
+	} else {
+		s = startBoxd(t, "moby", bin+":"+filepath.Join(peers(t), "new"))
+	}
 	if out, err := s.output(tools + "/prepare " + filepath.Dir(program)); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -57,6 +63,9 @@ func TestMoby(t *testing.T) {
 			err = fmt.Errorf("%w\n%s", err, out[:min(3000, len(out))])
 		}
 		list.judge(t, name, err)
+		if *peer {
+			continue
+		}
 		if out, err := s.output(tools + "/sweep daemons"); err != nil {
 			t.Errorf("%v\n%s", err, out)
 		}

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -22,6 +23,13 @@ import (
 func TestSame(t *testing.T) {
 	debian := filepath.Join(peers(t), "usr/bin")
 	compare(t, startBoxd(t, "boxd", debian), startDockerd(t, debian), "testdata/differences.txt", "testdata/*.sh")
+}
+
+// TestNewest does the same with the newest docker, which speaks the API of Debian's dockerd to both.
+func TestNewest(t *testing.T) {
+	t.Setenv("DOCKER_API_VERSION", "1.41")
+	client := filepath.Join(peers(t), "new") + ":" + filepath.Join(peers(t), "usr/bin")
+	compare(t, startBoxd(t, "newest", client), startDockerd(t, client), "testdata/differences*.txt", "testdata/*.sh")
 }
 
 func peers(t testing.TB) string {
@@ -87,10 +95,15 @@ func compare(t *testing.T, ours, theirs side, reasons string, patterns ...string
 }
 
 // differences reads which lines differ, and why: a line with the reason, then the command.
-func differences(t *testing.T, file string) map[string]string {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
+func differences(t *testing.T, pattern string) map[string]string {
+	files, _ := filepath.Glob(pattern) // without any, no line is excused
+	var text []byte
+	for _, file := range files {
+		more, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, more...)
 	}
 	all, reason := map[string]string{}, ""
 	for line := range strings.Lines(string(text)) {
@@ -130,6 +143,7 @@ func newSide(t testing.TB, name, socket, client string) side {
 func (s side) run(line string) string {
 	var out, errors bytes.Buffer
 	cmd := s.shell(line)
+	cmd.Args = slices.Insert(cmd.Args, slices.Index(cmd.Args, "/bin/sh"), "timeout", "-s", "KILL", "180") // one that hangs fails alone
 	cmd.Stdout, cmd.Stderr = &out, &errors
 	err := cmd.Run()
 	text := strings.ReplaceAll(out.String()+errors.String(), s.dir, "DIR") + fmt.Sprintf("exit: %v\n", err)
@@ -221,6 +235,7 @@ func startBoxd(t testing.TB, name, client string, options ...string) side {
 func startDockerd(t testing.TB, client string) side {
 	dir, peers := t.TempDir(), peers(t)
 	s := newSide(t, "dockerd", dir+"/s", client)
+	t.Cleanup(func() { syscall.Unmount(dir+"/run/netns/default", syscall.MNT_DETACH) }) // left after --network host
 	path := "PATH=" + filepath.Join(peers, "usr/sbin") + ":" + s.path
 	config := fmt.Sprintf("version = 2\nroot = %q\nstate = %q\ndisabled_plugins = [\"io.containerd.grpc.v1.cri\"]\n[grpc]\naddress = %q\n", dir+"/c", dir+"/cs", dir+"/c.sock")
 	if err := os.WriteFile(dir+"/containerd.toml", []byte(config), 0o600); err != nil {

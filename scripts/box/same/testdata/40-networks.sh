@@ -1,6 +1,6 @@
 docker network ls --format '{{.Name}} {{.Driver}} {{.Scope}}' | sort
 docker network create --label a=b --subnet 10.99.0.0/24 --gateway 10.99.0.9 lan
-docker network create lan
+docker network create twice; docker network create twice; docker network rm $(docker network ls -qf name=twice)
 docker network create --subnet 10.99.0.0/16 overlap
 docker network create -d magic x1
 docker network inspect -f '{{.Name}} {{.Driver}} {{.Internal}} {{.IPAM.Config}} {{.Labels}}' lan
