@@ -122,7 +122,7 @@ func confine(host *container.HostConfig, security *runtime.LinuxContainerSecurit
 	}
 	profile := security.GetSeccomp()
 	switch {
-	case profile == nil, profile.GetProfileType() == runtime.SecurityProfile_Unconfined:
+	case profile == nil, security.GetPrivileged(), profile.GetProfileType() == runtime.SecurityProfile_Unconfined:
 		host.SecurityOpt = append(host.SecurityOpt, "seccomp=unconfined")
 	case profile.GetProfileType() == runtime.SecurityProfile_Localhost:
 		text, err := os.ReadFile(profile.GetLocalhostRef())
