@@ -43,7 +43,7 @@ func Start(cmd *exec.Cmd, dir string) (*Starting, error) {
 	}
 	defer messages.Close()
 	cmd.Stderr, cmd.Dir, cmd.SysProcAttr = messages, "/", &syscall.SysProcAttr{Setsid: true}
-	cmd.Env = append(cmd.Environ(), "GOMAXPROCS=2") // Go takes time and memory for each processor
+	cmd.Env = append(cmd.Environ(), "GOMAXPROCS=1") // it and the first process do one thing at a time; idle threads would spin
 	s := &Starting{cmd: cmd, dir: dir}
 	if s.to, err = cmd.StdinPipe(); err != nil {
 		return nil, err

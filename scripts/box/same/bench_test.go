@@ -183,7 +183,7 @@ func (t task) compare(b *testing.B, all ...contender) {
 func printTimes(name string, goals []float64, others []string, values ...float64) {
 	fmt.Printf("%-45s %8.1f", name, values[0])
 	for i, other := range others {
-		fmt.Printf("   %s %8.1f, ours %.2fx", other, values[i+1], values[0]/values[i+1])
+		fmt.Printf("   %s %8.1f, ours %.3fx", other, values[i+1], values[0]/values[i+1])
 		if i < len(goals) {
 			fmt.Printf(" (goal %g)", goals[i])
 		}
