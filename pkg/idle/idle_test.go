@@ -19,6 +19,7 @@ func TestTend(t *testing.T) {
 		for range 5 {
 			garbage = make([]byte, 2<<20)
 			time.Sleep(often)
+			synctest.Wait() // tend wakes at the same moment, and has to look before there is more
 		}
 		if rested > 0 {
 			t.Error("a busy process gave memory back")
