@@ -248,3 +248,19 @@ func TestKilledInArrival(t *testing.T) {
 		t.Errorf("left: %q, want %q", left, lost)
 	}
 }
+
+// TestKilledBeforeBegin leaves what a shim does whose engine never noted the start: it has ended its
+// process, and said so.
+func TestKilledBeforeBegin(t *testing.T) {
+	settings := enginetest.Config(t)
+	e := enginetest.Open(t, settings)
+	enginetest.Load(t, e)
+	c, err := e.Create("", container.CreateRequest{Config: shell("")})
+	must(t, err)
+	root, _, err := e.Mount(c)
+	must(t, errors.Join(err, os.WriteFile(filepath.Join(root, "../exit"), []byte("137 1\n"), 0o600), e.Close()))
+	must(t, enginetest.Open(t, settings).Close())
+	if unix.Unmount(root, unix.MNT_DETACH) == nil {
+		t.Error("the container's files stayed mounted")
+	}
+}

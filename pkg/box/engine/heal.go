@@ -34,10 +34,11 @@ func (e *Engine) heal() error {
 		c := e.containers[id]
 		if c != nil {
 			os.Remove(e.placeMark(id)) // it has arrived
-			if r := c.Record(); r.Running() && e.isShim(r.Shim, id) {
+			r := c.Record()
+			if r.Running() && e.isShim(r.Shim, id) {
 				continue
 			}
-			if _, err := shim.ReadEnd(e.run(id)); err == nil {
+			if _, err := shim.ReadEnd(e.run(id)); err == nil && r.Running() {
 				continue // adopt wants to know how it ended
 			}
 		}

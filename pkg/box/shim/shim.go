@@ -2,8 +2,8 @@
 // writes its log, shows its output to whoever is attached, and notes how it ended. The
 // engine may stop, or be replaced by an update, meanwhile.
 //
-// It makes the process itself, with package runtime, and then gives back the memory that this
-// took: there is one shim for each process, so it has to be small. The applet boxshim calls Run;
+// It makes the process itself, with package runtime (docs/adr/0014-shim-launches.md).
+// There is one shim for each process, so it has to be small. The applet boxshim calls Run;
 // everything else in here is for the engine.
 package shim
 
