@@ -35,7 +35,9 @@ func TestMoby(t *testing.T) {
 		}
 	}
 	var s side
+	sweep := tools + "/sweep"
 	if *peer {
+		sweep = tools + "/peer/sweep"
 		t.Setenv("DOCKER_API_VERSION", "1.41")
 		s = startDockerd(t, strings.Join([]string{tools + "/peer", peers(t) + "/new", peers(t) + "/usr/bin", peers(t) + "/usr/sbin"}, ":"))
 	} else {
@@ -63,10 +65,7 @@ func TestMoby(t *testing.T) {
 			err = fmt.Errorf("%w\n%s", err, out[:min(3000, len(out))])
 		}
 		list.judge(t, name, err)
-		if *peer {
-			continue
-		}
-		if out, err := s.output(tools + "/sweep daemons"); err != nil {
+		if out, err := s.output(sweep + " daemons"); err != nil {
 			t.Errorf("%v\n%s", err, out)
 		}
 	}
