@@ -185,3 +185,17 @@ func TestOpen(t *testing.T) {
 		t.Errorf("a port was published without a firewall: %v", err)
 	}
 }
+
+// TestMachinesBridgeStays fails to make a network of a bridge that the machine had before.
+func TestMachinesBridgeStays(t *testing.T) {
+	e := enginetest.Start(t)
+	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "uplink", MTU: 1000}} // too small for IPv6
+	must(t, netlink.LinkAdd(bridge))
+	_, err := e.Networks.Create(network.CreateRequest{Name: "up", EnableIPv6: new(true), Options: map[string]string{"com.docker.network.bridge.name": "uplink"}})
+	if _, missing := e.Networks.Find("up"); err == nil || missing == nil {
+		t.Errorf("the network is there, after %v", err)
+	}
+	if err := netlink.LinkDel(bridge); err != nil {
+		t.Errorf("the bridge is gone: %v", err)
+	}
+}

@@ -167,8 +167,9 @@ func (n *Networks) Create(ask api.CreateRequest) (*api.Network, error) {
 	if err != nil {
 		return nil, err
 	}
+	_, missing := netlink.LinkByName(Device(one))
 	if err := n.raise(one); err != nil {
-		_, left := n.Remove(one.ID)
+		_, left := n.remove(one.ID, missing != nil) // a bridge that the machine had stays
 		return nil, errors.Join(err, left)
 	}
 	n.mu.Lock()
@@ -331,7 +332,9 @@ func (n *Networks) raise(one *api.Network) error {
 }
 
 // Remove removes a network that nobody uses.
-func (n *Networks) Remove(what string) (*api.Network, error) {
+func (n *Networks) Remove(what string) (*api.Network, error) { return n.remove(what, true) }
+
+func (n *Networks) remove(what string, device bool) (*api.Network, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	one, err := n.find(what)
@@ -351,7 +354,7 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 		return nil, fmt.Errorf("cannot forget the network: %w", err)
 	}
 	delete(n.all, one.ID)
-	if one.Driver == "bridge" {
+	if device && one.Driver == "bridge" {
 		if link, err := netlink.LinkByName(Device(one)); err == nil && link.Type() == "bridge" {
 			if err := netlink.LinkDel(link); err != nil {
 				return nil, fmt.Errorf("cannot remove the bridge of %s: %w", one.Name, err)
