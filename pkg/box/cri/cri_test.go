@@ -2,6 +2,7 @@ package cri
 
 import (
 	"context"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -161,16 +162,16 @@ func TestLog(t *testing.T) {
 	await(t, log, " stdout F second\n")
 	await(t, log, " stderr P half\n")
 
-	var lines []string
+	shown := map[string]string{} // by stream: between two pipes there is no order
 	c, err := e.Find(id)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := e.Logs(ctx, c, engine.LogQuery{Tail: -1, Follow: true}, func(l engine.Line) error {
-		lines = append(lines, l.Stream+":"+l.Log)
+		shown[l.Stream] += l.Log
 		return nil
-	}); err != nil || strings.Join(lines, "") != "stdout:first\nstdout:second\nstderr:half" {
-		t.Errorf("docker logs would show %q, %v", lines, err)
+	}); err != nil || !maps.Equal(shown, map[string]string{"stdout": "first\nsecond\n", "stderr": "half"}) {
+		t.Errorf("docker logs would show %q, %v", shown, err)
 	}
 }
 
