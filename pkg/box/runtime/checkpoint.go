@@ -79,7 +79,6 @@ func (r Runtime) Checkpoint(id string, images Images) error {
 	if err := os.MkdirAll(images.Dir, 0o700); err != nil {
 		return err
 	}
-	recallHierarchies(container.Config().Mounts)
 	if err := container.Checkpoint(options); err != nil {
 		return fmt.Errorf("cannot save the container %s: %w%s", id, err, reason(options.WorkDirectory, "dump.log"))
 	}

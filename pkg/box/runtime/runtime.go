@@ -43,6 +43,7 @@ type Launch struct {
 	NoPivot      bool // change the root with chroot(2): a ramdisk cannot be pivoted from
 	NoNewKeyring bool // share the caller's session keyring
 	Keep         bool // Run leaves the stopped container for Delete
+	Shortcuts    bool // the same container with less work, but with a state that only corebox can use; not for Restore
 
 	// For one more process.
 	Cgroups map[string]string // below the container's, by controller; "" stands for all
@@ -71,14 +72,7 @@ func (r Runtime) Create(id string, l Launch) (Process, error) {
 	var made *libcontainer.Container
 	p, err := r.launch(id, l, func(c *libcontainer.Container, p *libcontainer.Process) error {
 		made = c
-		later := deferHierarchies(new(c.Config())) // the copy shares its mounts
-		if err := c.Start(p); err != nil || !later {
-			return err
-		}
-		if err := mountHierarchies(c); err != nil {
-			return errors.Join(fmt.Errorf("cannot show it its cgroups: %w", err), end(c))
-		}
-		return nil
+		return c.Start(p)
 	})
 	p.waiting = made
 	return p, err
@@ -100,6 +94,10 @@ func (r Runtime) launch(id string, l Launch, start starter) (Process, error) {
 	if err := os.Chdir(l.Bundle); err != nil { // specconv takes the bundle's path from there
 		return Process{}, err
 	}
+	if l.Shortcuts {
+		joinCalls(spec.Linux.Seccomp)
+		r.recallHierarchies()
+	}
 	config, err := specconv.CreateLibcontainerConfig(&specconv.CreateOpts{
 		CgroupName: id, UseSystemdCgroup: r.Systemd, Spec: spec, RootlessEUID: os.Geteuid() != 0, RootlessCgroups: r.Rootless,
 		NoPivotRoot: l.NoPivot, NoNewKeyring: l.NoNewKeyring,
@@ -110,6 +108,9 @@ func (r Runtime) launch(id string, l Launch, start starter) (Process, error) {
 	container, err := libcontainer.Create(r.Root, id, config)
 	if err != nil {
 		return Process{}, fmt.Errorf("cannot create the container %s: %w", id, err)
+	}
+	if l.Shortcuts { // libcontainer has checked the configuration, and keeps the pointer
+		deferMounts(config)
 	}
 	p, err := run(container, spec.Process, true, l, start)
 	if err != nil {

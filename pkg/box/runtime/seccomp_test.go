@@ -73,6 +73,27 @@ func TestFilters(t *testing.T) {
 	}
 }
 
+// TestGroup wants the same program from a group as from its calls.
+func TestGroup(t *testing.T) {
+	profile, err := seccomp.GetDefaultProfile(&specs.Spec{Process: &specs.Process{Capabilities: &specs.LinuxCapabilities{}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := fromProfile(t, "", profile).program(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, rule := range profile.Syscalls {
+		profile.Syscalls[i].Names = []string{libseccomp.Group(append(rule.Names, "no_such_call"))}
+	}
+	if got, err := fromProfile(t, "", profile).program(t); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the programs differ: %d bytes and %d, %v", len(got), len(want), err)
+	}
+	if n, err := libseccomp.GetSyscallFromNameByArch(libseccomp.Group([]string{"read", "close", "write"}), libseccomp.ArchX86); n != 6 {
+		t.Errorf("the group has the number %d, %v; want that of close", n, err)
+	}
+}
+
 func compare(t *testing.T, f filter, got, want []bpf.Instruction) {
 	numbers, arguments := numbers(got, want), f.arguments()
 	ours, err := bpf.NewVM(got)
