@@ -17,7 +17,8 @@ import (
 )
 
 // A Packer writes files into a tar archive, those of a directory sorted by name, so that
-// the same tree gives the same bytes.
+// the same tree gives the same bytes. Sockets are left out: tar has no such kind, and they
+// mean nothing without who listens.
 type Packer struct {
 	Writer    *tar.Writer
 	Xattrs    bool
@@ -70,7 +71,7 @@ func (p *Packer) stat(path string, info *unix.Stat_t) error {
 }
 
 func (p *Packer) add(file, name string, info *unix.Stat_t) error {
-	if p.Skip != nil && p.Skip(name) {
+	if p.Skip != nil && p.Skip(name) || info.Mode&unix.S_IFMT == unix.S_IFSOCK {
 		return nil
 	}
 	if p.Own == [2]uint64{info.Dev, info.Ino} {
@@ -143,8 +144,6 @@ func (p *Packer) header(file, name string, info *unix.Stat_t) (*tar.Header, erro
 			h.Typeflag = tar.TypeBlock
 		}
 		h.Devmajor, h.Devminor = int64(unix.Major(info.Rdev)), int64(unix.Minor(info.Rdev))
-	case unix.S_IFSOCK:
-		return nil, errors.New("sockets are not packed")
 	default:
 		h.Size = info.Size
 	}
