@@ -29,12 +29,35 @@ const (
 
 // followCommand is the process that a service of systemd has for a container.
 func followCommand(c command.Cli) *cobra.Command {
-	return &cobra.Command{
+	var healthy bool
+	cmd := &cobra.Command{
 		Use: "follow CONTAINER", Short: "Print what a container prints until it ends, also while the engine is replaced, and end as it ends",
 		Args: docker.ExactArgs(1), ValidArgsFunction: completion.ContainerNames(c, false),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if healthy {
+				return awaitHealth(cmd.Context(), c, args[0])
+			}
 			return follow(cmd.Context(), c, args[0])
 		},
+	}
+	cmd.Flags().BoolVar(&healthy, "until-healthy", false, "Print nothing, and end when its health check has passed")
+	return cmd
+}
+
+func awaitHealth(ctx context.Context, c command.Cli, name string) error {
+	for ; ; time.Sleep(again) {
+		now, err := c.Client().ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+		if err != nil {
+			return err
+		}
+		switch s, check := now.Container.State, now.Container.Config.Healthcheck; {
+		case !s.Running:
+			return fmt.Errorf("cannot wait for the health of %s: it has ended with %d", name, s.ExitCode)
+		case check == nil || len(check.Test) < 2:
+			return fmt.Errorf("cannot wait for the health of %s: it has no check; give it HealthCmd= or --health-cmd", name)
+		case s.Health != nil && s.Health.Status == container.Healthy:
+			return nil
+		}
 	}
 }
 

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 func containerOptions() []option {
 	return []option{
-		{"HostName", "--hostname", one}, {"WorkingDir", "--workdir", one}, {"Entrypoint", "--entrypoint", one},
+		{"HostName", "--hostname", one}, {"WorkingDir", "--workdir", one},
 		{"Environment", "--env", words}, {"EnvironmentFile", "--env-file", path},
 		{"Label", "--label", words}, {"Annotation", "--annotation", words},
 		{"PublishPort", "--publish", each}, {"ExposeHostPort", "--expose", each}, {"IP", "--ip", one}, {"IP6", "--ip6", one}, {"NetworkAlias", "--network-alias", each},
@@ -18,9 +19,9 @@ func containerOptions() []option {
 		{"AddCapability", "--cap-add", words}, {"DropCapability", "--cap-drop", words}, {"NoNewPrivileges", "--security-opt=no-new-privileges", yes},
 		{"SeccompProfile", "--security-opt=seccomp=", one}, {"UserNS", "--userns", one}, {"GroupAdd", "--group-add", each},
 		{"Memory", "--memory", one}, {"PidsLimit", "--pids-limit", one}, {"Ulimit", "--ulimit", each}, {"Sysctl", "--sysctl", words},
-		{"RunInit", "--init", yes}, {"StopSignal", "--stop-signal", one}, {"StopTimeout", "--stop-timeout", one}, {"Pull", "--pull", one},
+		{"RunInit", "--init", yes}, {"StopSignal", "--stop-signal", one}, {"StopTimeout", "--stop-timeout", one},
 		{"LogDriver", "--log-driver", one}, {"LogOpt", "--log-opt", each},
-		{"HealthCmd", "--health-cmd", one}, {"HealthInterval", "--health-interval", one}, {"HealthRetries", "--health-retries", one}, {"HealthTimeout", "--health-timeout", one},
+		{"HealthInterval", "--health-interval", one}, {"HealthRetries", "--health-retries", one}, {"HealthTimeout", "--health-timeout", one},
 		{"HealthStartPeriod", "--health-start-period", one}, {"HealthStartupInterval", "--health-start-interval", one},
 	}
 }
@@ -40,7 +41,7 @@ func container(d *draft, k kind) error {
 		return err
 	}
 	d.command = []string{box, "run", "--detach", "--name", name}
-	for _, step := range []func(*draft, kind) error{networks, mounts, user, devices} {
+	for _, step := range []func(*draft, kind) error{networks, mounts, user, devices, health, pull, scratch} {
 		if err := step(d, k); err != nil {
 			return err
 		}
@@ -56,11 +57,15 @@ func container(d *draft, k kind) error {
 	if err != nil {
 		return fmt.Errorf("Exec=: %w", err)
 	}
+	before, err := d.entrypoint(k)
+	if err != nil {
+		return err
+	}
 	remove := join([]string{box, "rm", "--force", "--volumes", name})
 	d.own = append(d.own, Follow(name)...)
 	d.own = append(d.own, "TimeoutStartSec=900", // the image may have to be pulled
-		"ExecStartPre=-"+remove, "ExecStartPre="+join(append(append(d.command, image), arguments...)), "ExecStopPost=-"+remove)
-	return d.reload(k, name)
+		"ExecStartPre=-"+remove, "ExecStartPre="+join(slices.Concat(d.command, []string{image}, before, arguments)), "ExecStopPost=-"+remove)
+	return errors.Join(d.reload(k, name), d.notify(k, name))
 }
 
 // Follow is the part of a service that stays with a container that runs, and stops it.
@@ -129,6 +134,7 @@ func mounts(d *draft, k kind) error {
 		if strings.HasPrefix(source, ".") {
 			source = d.beside(source)
 		}
+		d.awaitMount(source)
 		d.command = append(d.command, "--volume", source+":"+rest)
 	}
 	switch zone := d.last(k.section, "Timezone"); zone {
@@ -149,11 +155,22 @@ func mounts(d *draft, k kind) error {
 			if err != nil {
 				return err
 			}
+			if strings.HasPrefix(source, ".") {
+				source = d.beside(source)
+			}
+			d.awaitMount(source)
 			fields[i] = key + "=" + source
 		}
 		d.command = append(d.command, "--mount", strings.Join(fields, ","))
 	}
 	return nil
+}
+
+// awaitMount has the service wait for the file system of a volume that is a folder of the machine.
+func (d *draft) awaitMount(source string) {
+	if filepath.IsAbs(source) {
+		d.folders = append(d.folders, source)
+	}
 }
 
 func user(d *draft, k kind) error {
@@ -196,8 +213,16 @@ func (d *draft) reload(k kind, name string) error {
 	case signal != "":
 		d.own = append(d.own, "ExecReload="+join([]string{box, "kill", "--signal", signal, name}))
 	}
-	if notify := d.last(k.section, "Notify"); notify != "" && notify != "no" && notify != "false" {
-		return fmt.Errorf("Notify=%s: box does not pass on what a container says to systemd", notify)
-	}
 	return nil
+}
+
+func (d *draft) notify(k kind, name string) error {
+	if d.last(k.section, "Notify") == "healthy" {
+		d.own = append(d.own, "ExecStartPost="+join([]string{box, "follow", "--until-healthy", name}))
+		return nil
+	}
+	if wanted, err := d.yes(k.section, "Notify"); !wanted {
+		return err
+	}
+	return errors.New("Notify=yes: box does not pass on what a container says to systemd; take Notify=healthy")
 }

@@ -106,6 +106,14 @@ func (f *File) yes(section, key string) (bool, error) {
 	}
 }
 
+// unlessNo is yes for a key that says yes when it is missing.
+func (f *File) unlessNo(section, key string) (bool, error) {
+	if f.last(section, key) == "" {
+		return true, nil
+	}
+	return f.yes(section, key)
+}
+
 // kind is "container", and stem "web", for web.container.
 func (f *File) kind() string { return strings.TrimPrefix(filepath.Ext(f.Path), ".") }
 func (f *File) stem() string { return strings.TrimSuffix(filepath.Base(f.Path), filepath.Ext(f.Path)) }

@@ -36,7 +36,11 @@ const (
 
 func kinds() map[string]kind {
 	return map[string]kind{
-		"container": {"Container", "ContainerName", containerOptions(), []string{"ContainerName", "ServiceName", "Image", "Exec", "Network", "Volume", "Mount", "Timezone", "User", "Group", "AddDevice", "AutoUpdate", "Notify", "ReloadCmd", "ReloadSignal", "PodmanArgs"}, container},
+		"container": {"Container", "ContainerName", containerOptions(), []string{
+			"ContainerName", "ServiceName", "Image", "Exec", "Network", "Volume", "Mount", "Timezone", "User", "Group", "AddDevice", "AutoUpdate", "Notify",
+			"ReloadCmd", "ReloadSignal", "PodmanArgs", "Entrypoint", "HealthCmd", "Pull", "ReadOnlyTmpfs",
+			"SecurityLabelDisable", // there are no labels
+		}, container},
 		"volume": {"Volume", "VolumeName", []option{{"Driver", "--driver", one}, {"Label", "--label", words}},
 			[]string{"VolumeName", "ServiceName", "Device", "Type", "Options", "PodmanArgs"}, volume},
 		"network": {"Network", "NetworkName", []option{

@@ -46,6 +46,7 @@ type draft struct {
 	*File
 	set     set
 	needs   []string // services
+	folders []string // of the machine
 	own     []string // lines for [Service]
 	command []string
 }
@@ -66,8 +67,13 @@ func (s set) service(f *File) (Service, error) {
 	}
 	var out strings.Builder
 	fmt.Fprintf(&out, "# Made of %s; a change there counts after 'systemctl daemon-reload'.\n[Unit]\nSourcePath=%s\n", f.Path, f.Path)
-	if f.last("Quadlet", "DefaultDependencies") != "no" {
+	if usual, err := f.unlessNo("Quadlet", "DefaultDependencies"); err != nil {
+		return Service{}, err
+	} else if usual {
 		out.WriteString("Wants=network-online.target\nAfter=network-online.target boxd.socket\n")
+	}
+	if len(d.folders) > 0 {
+		fmt.Fprintf(&out, "RequiresMountsFor=%s\n", join(d.folders))
 	}
 	for _, need := range d.needs {
 		fmt.Fprintf(&out, "Requires=%s\nAfter=%s\n", need, need)
