@@ -186,7 +186,8 @@ func TestOpen(t *testing.T) {
 	}
 }
 
-// TestMachinesBridgeStays fails to make a network of a bridge that the machine had before.
+// TestMachinesBridgeStays fails to make a network of a bridge that the machine had before, and then
+// makes and removes one.
 func TestMachinesBridgeStays(t *testing.T) {
 	e := enginetest.Start(t)
 	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "uplink", MTU: 1000}} // too small for IPv6
@@ -195,6 +196,10 @@ func TestMachinesBridgeStays(t *testing.T) {
 	if _, missing := e.Networks.Find("up"); err == nil || missing == nil {
 		t.Errorf("the network is there, after %v", err)
 	}
+	_, err = e.Networks.Create(network.CreateRequest{Name: "up", Options: map[string]string{"com.docker.network.bridge.name": "uplink"}})
+	must(t, err)
+	_, err = e.Networks.Remove("up")
+	must(t, err)
 	if err := netlink.LinkDel(bridge); err != nil {
 		t.Errorf("the bridge is gone: %v", err)
 	}

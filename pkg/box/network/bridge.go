@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// optionKeep marks a network whose bridge the machine had before, and keeps afterwards.
+const optionKeep = "io.corebox.bridge.keep"
+
 // makeBridge makes a network's bridge, or mends one that is there.
 func makeBridge(name string, gateways []netip.Prefix, mtu int) error {
 	attributes := netlink.NewLinkAttrs()

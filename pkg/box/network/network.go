@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -167,9 +168,8 @@ func (n *Networks) Create(ask api.CreateRequest) (*api.Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, missing := netlink.LinkByName(Device(one))
 	if err := n.raise(one); err != nil {
-		_, left := n.remove(one.ID, missing != nil) // a bridge that the machine had stays
+		_, left := n.Remove(one.ID)
 		return nil, errors.Join(err, left)
 	}
 	n.mu.Lock()
@@ -198,12 +198,11 @@ func (n *Networks) create(ask api.CreateRequest) (*api.Network, error) {
 	if one.Driver == "" {
 		one.Driver = "bridge"
 	}
-	for key, value := range ask.Options {
-		one.Options[key] = value
+	maps.Copy(one.Options, ask.Options)
+	if _, err := netlink.LinkByName(ask.Options[optionName]); err == nil && ask.Name != "bridge" {
+		one.Options[optionKeep] = "true"
 	}
-	for key, value := range ask.Labels {
-		one.Labels[key] = value
-	}
+	maps.Copy(one.Labels, ask.Labels)
 	switch one.Driver {
 	case "host", "null":
 	case "bridge", "macvlan":
@@ -332,9 +331,7 @@ func (n *Networks) raise(one *api.Network) error {
 }
 
 // Remove removes a network that nobody uses.
-func (n *Networks) Remove(what string) (*api.Network, error) { return n.remove(what, true) }
-
-func (n *Networks) remove(what string, device bool) (*api.Network, error) {
+func (n *Networks) Remove(what string) (*api.Network, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	one, err := n.find(what)
@@ -354,7 +351,7 @@ func (n *Networks) remove(what string, device bool) (*api.Network, error) {
 		return nil, fmt.Errorf("cannot forget the network: %w", err)
 	}
 	delete(n.all, one.ID)
-	if device && one.Driver == "bridge" {
+	if one.Driver == "bridge" && one.Options[optionKeep] == "" {
 		if link, err := netlink.LinkByName(Device(one)); err == nil && link.Type() == "bridge" {
 			if err := netlink.LinkDel(link); err != nil {
 				return nil, fmt.Errorf("cannot remove the bridge of %s: %w", one.Name, err)
