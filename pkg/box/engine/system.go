@@ -50,7 +50,7 @@ func (e *Engine) personalize(r *Record) error {
 			if _, err := os.Lstat(target); err == nil && templates[target].CreateOnly {
 				continue
 			}
-			if err := replace(target, content); err != nil {
+			if err := replace(target, content, templates[target]); err != nil {
 				return fmt.Errorf("cannot make a file of the system from its template: %w", err)
 			}
 		}
@@ -60,19 +60,23 @@ func (e *Engine) personalize(r *Record) error {
 
 // replace writes a file anew. What the image has in its place is not opened: it could be a
 // device of the machine.
-func replace(path, content string) error {
+func replace(path, content string, t *lxc.Template) error {
+	uid, gid, mode, err := t.Owner()
+	if err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = file.WriteString(content)
-	return errors.Join(err, file.Close())
+	return errors.Join(err, file.Chown(uid, gid), file.Chmod(fs.FileMode(mode)), file.Close())
 }
 
 // systemFile says whether a file is a system container's own, made from a template, so that

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -135,10 +136,10 @@ func (s *system) readMetadata(d v1.Descriptor) (described bool, err error) {
 				return err
 			}
 			file := path.Clean(h.Name)
-			switch file {
-			case ".":
+			switch stem, _, _ := strings.Cut(file, "."); { // config.1 is for an older LXC
+			case file == ".":
 				continue
-			case "config", "config-user", "create-message", "excludes-user", "expiry": // of LXC
+			case h.Typeflag != tar.TypeDir && slices.Contains([]string{"config", "config-user", "create-message", "excludes-user", "expiry"}, stem):
 				described = true
 				continue
 			}

@@ -4,6 +4,7 @@
 package lxc
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,11 +30,20 @@ type Metadata struct {
 
 // A Template is a file with the syntax of Django's templates.
 type Template struct {
-	When       []string          // create, copy, start or rename
-	CreateOnly bool              `yaml:"create_only"` // leave a file that is there
-	File       string            `yaml:"template"`    // its name in the image's folder templates
-	Properties map[string]string `json:",omitempty"`
-	Text       string            `yaml:"-"`
+	When           []string          // create, copy, start or rename
+	CreateOnly     bool              `yaml:"create_only"` // leave a file that is there
+	File           string            `yaml:"template"`    // its name in the image's folder templates
+	Properties     map[string]string `json:",omitempty"`
+	UID, GID, Mode string            `json:",omitempty"` // see Owner
+	Text           string            `yaml:"-"`
+}
+
+// Owner returns whose the file is, and its mode: root's and 0644, unless the template says otherwise.
+func (t *Template) Owner() (uid, gid int, mode uint32, err error) {
+	if _, err := fmt.Sscanf(cmp.Or(t.UID, "0")+" "+cmp.Or(t.GID, "0")+" "+cmp.Or(t.Mode, "644"), "%d %d %o\n", &uid, &gid, &mode); err != nil {
+		return 0, 0, 0, fmt.Errorf("cannot read uid, gid and mode of the template %s: %w", t.File, err)
+	}
+	return uid, gid, mode & 0o777, nil
 }
 
 // largest is how many bytes a template, or the metadata, may have.
