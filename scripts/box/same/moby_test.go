@@ -11,7 +11,7 @@ import (
 )
 
 // TestMoby runs the tests that dockerd has for containers on boxd, and compares what passes
-// with docs/compat-moby.txt. Their program takes minutes to build: make compat-box does it.
+// with docs/compat-moby.txt.
 func TestMoby(t *testing.T) {
 	program, err := filepath.Abs("../../../build/peers/moby/container.test")
 	if err != nil {
