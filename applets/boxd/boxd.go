@@ -92,7 +92,11 @@ func Main(c *cli.Call) error {
 		return err
 	}
 	client.Store = e.Images
-	server := &http.Server{Handler: (&api.API{Engine: e, Registry: client, Builds: filepath.Join(config.Root, "build"), Log: config.Log}).Handler(), ReadHeaderTimeout: time.Minute}
+	builds := filepath.Join(config.Root, "build")
+	if err := os.RemoveAll(builds); err != nil { // not before: they might have been another engine's
+		log.WithError(err).Warn("the files of builds that were cut short stay")
+	}
+	server := &http.Server{Handler: (&api.API{Engine: e, Registry: client, Builds: builds, Log: config.Log}).Handler(), ReadHeaderTimeout: time.Minute}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	go idle.Tend(ctx)

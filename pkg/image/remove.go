@@ -28,23 +28,25 @@ func (s *Store) Untag(familiar string) error {
 }
 
 // Remove removes an image and its names. Layers that no other image has are gone when it
-// returns, unless somebody is adding an image: then they go when that has ended. The caller
-// knows that no container needs them.
+// returns, unless somebody is adding an image: then they go when that has ended. Those in use
+// stay: see Collect.
 func (s *Store) Remove(id v1.Hash) error {
 	done := s.Write()
 	err := s.db.Update(func(tx *bbolt.Tx) error {
 		if err := tx.Bucket(imagesBucket).Delete([]byte(id.String())); err != nil {
 			return err
 		}
-		cursor := tx.Bucket(namesBucket).Cursor()
-		for key, value := cursor.First(); key != nil; key, value = cursor.Next() {
+		var names []string // a cursor that deletes skips the next key
+		err := tx.Bucket(namesBucket).ForEach(func(key, value []byte) error {
 			if string(value) == id.String() {
-				if err := cursor.Delete(); err != nil {
-					return err
-				}
+				names = append(names, string(key))
 			}
+			return nil
+		})
+		for _, name := range names {
+			err = errors.Join(err, tx.Bucket(namesBucket).Delete([]byte(name)))
 		}
-		return nil
+		return err
 	})
 	s.Untidy()
 	return errors.Join(err, done())
@@ -56,6 +58,15 @@ func (s *Store) Untidy() {
 	s.mu.Lock()
 	s.dirty = true
 	s.mu.Unlock()
+}
+
+// Collect removes the parts of images that never became whole. Now and later it spares the files of
+// those whose IDs used returns, even if the list of images has lost them.
+func (s *Store) Collect(used func() []string) {
+	s.mu.Lock()
+	s.used = used
+	s.mu.Unlock()
+	_ = s.sweep() // the next writer hears of it
 }
 
 // sweep removes blobs and layers that belong to no image, if something was removed and
@@ -74,6 +85,13 @@ func (s *Store) sweep() error {
 	})
 	if err != nil {
 		return fmt.Errorf("cannot tell which layers are needed: %w", err)
+	}
+	if s.used != nil {
+		for _, id := range s.used() {
+			if !blobs[id] {
+				_ = s.markFiles(id, blobs, layers) // nothing is left of it to keep
+			}
+		}
 	}
 	all, err := s.Blobs.All()
 	if err != nil {
@@ -123,16 +141,17 @@ func (s *Store) mark(id string, value []byte, blobs, layers map[string]bool) err
 	if err := json.Unmarshal(content, &m); err != nil {
 		return err
 	}
-	blobs[id], blobs[r.Manifest.String()] = true, true
+	blobs[r.Manifest.String()] = true
 	for _, l := range m.Layers {
 		blobs[l.Digest.String()] = true
 	}
-	config, err := s.Blobs.Open(m.Config.Digest)
-	if err != nil {
-		return err
-	}
-	defer config.Close()
-	parsed, err := v1.ParseConfigFile(config)
+	return s.markFiles(id, blobs, layers)
+}
+
+// markFiles notes what a container needs of an image.
+func (s *Store) markFiles(id string, blobs, layers map[string]bool) error {
+	blobs[id] = true
+	parsed, err := s.Config(id)
 	if err != nil {
 		return err
 	}

@@ -41,8 +41,9 @@ type Store struct {
 	staged sync.Map // folders that Stage has filled, by the layer's digest
 
 	mu      sync.Mutex
-	writers int  // transfers that are under way
-	dirty   bool // something was removed that Sweep has to follow up
+	writers int             // transfers that are under way
+	dirty   bool            // something was removed that Sweep has to follow up
+	used    func() []string // see Collect
 }
 
 // An Image is one image for one kind of machine.
@@ -93,7 +94,6 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	_ = s.sweep() // parts of images that never became whole; no reason not to start, and the next writer hears of it
 	return s, nil
 }
 
@@ -125,11 +125,22 @@ func (s *Store) image(tx *bbolt.Tx, id v1.Hash) (*Image, error) {
 		return nil, fmt.Errorf("cannot read the record of image %s: %w", id, err)
 	}
 	image := &Image{ID: id, Manifest: r.Manifest, Size: r.Size, Added: r.Added, Parent: r.Parent}
-	config, err := s.Blobs.Open(id)
+	var err error
+	image.Config, err = s.Config(id.String())
+	return image, err
+}
+
+// Config returns the configuration of the image with an ID, also of one that is no longer listed but
+// in use.
+func (s *Store) Config(id string) (*v1.ConfigFile, error) {
+	digest, err := v1.NewHash(id)
+	if err != nil {
+		return nil, err
+	}
+	config, err := s.Blobs.Open(digest)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the configuration of image %s: %w", id, err)
 	}
 	defer config.Close()
-	image.Config, err = v1.ParseConfigFile(config)
-	return image, err
+	return v1.ParseConfigFile(config)
 }

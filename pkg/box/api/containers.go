@@ -241,6 +241,7 @@ func (a *API) listContainers(w http.ResponseWriter, r *http.Request) error {
 		}
 		list = append(list, s)
 	}
+	a.correctImages(list)
 	return reply(w, http.StatusOK, list)
 }
 

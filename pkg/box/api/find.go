@@ -101,3 +101,18 @@ func wantedPorts(f filters) (func(*engine.Record) bool, error) {
 		return len(exposed) == 0
 	}, nil
 }
+
+// correctImages gives containers the ID of their image where its name means another by now, or none.
+func (a *API) correctImages(list []container.Summary) {
+	ids := map[string]string{}
+	for at, s := range list {
+		if ids[s.Image] == "" {
+			if now, err := a.Engine.Images.Find(s.Image); err == nil {
+				ids[s.Image] = now.ID.String()
+			}
+		}
+		if s.ImageID != "" && s.ImageID != ids[s.Image] {
+			list[at].Image = s.ImageID
+		}
+	}
+}

@@ -17,7 +17,7 @@ func (a *API) send(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		defer conn.Close()
-		if err := a.mover.Send(a.Engine.Context(), c, order, conn); err != nil {
+		if err := a.mover.Send(c, order, conn); err != nil {
 			a.Log.WithError(err).WithField("container", c.Record().ID).Warn("a container did not leave")
 		}
 		return nil

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/events"
@@ -85,7 +84,7 @@ func (a *API) removeImage(w http.ResponseWriter, r *http.Request, what string) e
 	if err := a.unused(i, what, force); err != nil && !(force && byName != "") {
 		return err
 	}
-	needed = needed || a.unused(i, what, false) != nil // force takes its names, never the files of a container
+	needed = needed || a.unused(i, what, byName == "") != nil // the files stay for its containers in any case
 	report, err := a.untag(i, slices.Concat(i.Names, i.Digests)...)
 	if err == nil && !needed {
 		var deleted []apiimage.DeleteResponse
@@ -113,27 +112,20 @@ func (a *API) untag(i *image.Image, names ...string) (report []apiimage.DeleteRe
 	return report, nil
 }
 
-// unused fails if a container needs an image.
+// unused fails if a container needs an image; with force, one that runs.
 func (a *API) unused(i *image.Image, what string, force bool) error {
 	for _, c := range a.Engine.List() {
 		r := c.Record()
-		if !r.Needs(i.ID.String()) {
+		if !r.Needs(i.ID.String()) || force && !r.Running() {
 			continue
 		}
-		state, how := "stopped", "must be forced"
+		how := "must be forced"
 		if r.Running() {
-			state, how = "running", "cannot be forced"
+			how = "cannot be forced"
 		}
-		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: unable to remove repository reference %q (%s) - container %s is using its referenced image %s", what, how, r.ID[:12], i.ID.Hex[:12]) + strings.Repeat(" ("+state+")", btoi(force)))
+		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: unable to remove repository reference %q (%s) - container %s is using its referenced image %s", what, how, r.ID[:12], i.ID.Hex[:12]))
 	}
 	return nil
-}
-
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 func (a *API) pruneImages(w http.ResponseWriter, r *http.Request) error {

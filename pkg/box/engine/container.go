@@ -45,6 +45,7 @@ type Record struct {
 
 	Departure *Departure       `json:",omitempty"`
 	Arriving  []IncomingVolume `json:",omitempty"`
+	Arrived   bool             `json:",omitempty"` // from another machine, and has not run here yet
 }
 
 // More is what Docker's API has no words for.
@@ -158,6 +159,7 @@ func (e *Engine) load() error {
 	if err := e.heal(); err != nil {
 		return err
 	}
+	e.Images.Collect(e.usedImages)
 	all := e.List()
 	for _, c := range all { // BEFORE any starts, which might take their addresses and ports
 		if r := c.Record(); r.Running() && e.isShim(r.Shim, r.ID) {
@@ -269,5 +271,6 @@ func (e *Engine) remove(c *Container, volumes bool) error {
 	c.tell()
 	c.mu.Unlock()
 	e.Events.Container("destroy", &r, nil)
+	e.releaseImages(&r)
 	return nil
 }

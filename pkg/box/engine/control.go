@@ -28,7 +28,7 @@ func (e *Engine) Pause(c *Container) error {
 		return err
 	}
 	e.Events.Container("pause", &r, nil)
-	return e.update(c, func(r *Record) { r.Status = container.StatePaused })
+	return e.noteStatus(c, container.StatePaused)
 }
 
 // Unpause lets a paused container go on.
@@ -43,14 +43,23 @@ func (e *Engine) Unpause(c *Container) error {
 		return err
 	}
 	e.Events.Container("unpause", &r, nil)
-	return e.update(c, func(r *Record) { r.Status = container.StateRunning })
+	return e.noteStatus(c, container.StateRunning)
+}
+
+// noteStatus is for a container that ran a moment ago, and may have ended since.
+func (e *Engine) noteStatus(c *Container, status container.ContainerState) error {
+	return e.update(c, func(r *Record) {
+		if r.Running() {
+			r.Status = status
+		}
+	})
 }
 
 // Rename gives a container another name.
 func (e *Engine) Rename(c *Container, name string) error {
 	name = strings.TrimPrefix(name, "/")
-	if !namePattern().MatchString(name) {
-		return wrong("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", name)
+	if err := checkName(name); err != nil {
+		return err
 	}
 	old := c.Record()
 	if old.Name == name {
@@ -152,7 +161,11 @@ func (e *Engine) Top(c *Container, arguments string) (*container.TopResponse, er
 	if err != nil {
 		return nil, err
 	}
-	out, err := e.applet("ps", strings.Fields(arguments)...).Output()
+	words := strings.Fields(arguments)
+	for _, pid := range processes { // or it shows only those of root without a terminal
+words = append(words, "-p", strconv.Itoa(pid))
+}
+	out, err := e.applet("ps", words...).Output()
 	if err != nil {
 		return nil, wrong("error running ps: %v", err)
 	}

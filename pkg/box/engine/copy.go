@@ -203,12 +203,23 @@ func (e *Engine) Commit(_ context.Context, c *Container, pause bool) (v1.Hash, i
 		}
 		defer e.Unpause(c)
 	}
-	if err := os.MkdirAll(e.upper(r.ID), 0o755); err != nil { // never started
+	return e.packOwn(r.ID, r.unshift())
+}
+
+// packOwn makes a blob of what a container has changed. edit is that of layer.Pack.
+func (e *Engine) packOwn(id string, edit func(*tar.Header)) (v1.Hash, int64, error) {
+	if err := os.MkdirAll(e.upper(id), 0o755); err != nil { // never started
 		return v1.Hash{}, 0, err
 	}
-	read, write := io.Pipe()
-	go func() { write.CloseWithError(layer.Pack(write, e.upper(r.ID), r.unshift())) }()
-	digest, size, err := e.Images.Blobs.Add(read)
-	read.CloseWithError(err)
+	return e.pack(e.upper(id), func(w io.Writer) error { return layer.Pack(w, "/", edit) })
+}
+
+// pack makes a blob of what write makes of a folder, which it sees as "/": a container may put links
+// there meanwhile.
+func (e *Engine) pack(dir string, write func(io.Writer) error) (v1.Hash, int64, error) {
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(Within(dir, nil, func() error { return write(w) })) }()
+	digest, size, err := e.Images.Blobs.Add(r)
+	r.CloseWithError(err)
 	return digest, size, err
 }

@@ -26,6 +26,13 @@ import (
 
 var namePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`) })
 
+func checkName(name string) error {
+	if !namePattern().MatchString(name) {
+		return wrong("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", name)
+	}
+	return nil
+}
+
 // Create makes a container that does not run yet. An empty name gets one made up.
 func (e *Engine) Create(name string, ask container.CreateRequest) (*Container, error) {
 	if ask.HostConfig == nil {
@@ -43,8 +50,8 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if ask.Config == nil {
 		return nil, errdefs.ErrInvalidArgument.WithMessage("config cannot be empty in order to create a container")
 	}
-	if name != "" && !namePattern().MatchString(name) {
-		return nil, errdefs.ErrInvalidArgument.WithMessage(fmt.Sprintf("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", name))
+	if err := checkName(name); name != "" && err != nil {
+		return nil, err
 	}
 	config, args, imageID := ask.Config, []string{pause}, ""
 	if !more.Pause {

@@ -180,19 +180,23 @@ func (e *Engine) adopt(c *Container) {
 // othersStart is how long a container waits for those that it cannot start without.
 const othersStart = 30 * time.Second
 
-// awaitOthers waits until those run that a container is linked to or shares a namespace with:
-// after a restart of the machine all start at once.
-func (e *Engine) awaitOthers(c *Container) {
-	r := c.Record()
+// others returns the containers that one is linked to or shares a namespace with.
+func (r *Record) others() []string {
 	others := slices.Collect(maps.Values(r.Links))
 	for _, mode := range []string{string(r.Host.NetworkMode), string(r.Host.IpcMode), string(r.Host.PidMode)} {
 		if id, ok := strings.CutPrefix(mode, inContainer); ok {
 			others = append(others, id)
 		}
 	}
+	return others
+}
+
+// awaitOthers waits until they run: after a restart of the machine all start at once.
+func (e *Engine) awaitOthers(c *Container) {
+	r := c.Record()
 	ctx, cancel := context.WithTimeout(e.ctx, othersStart)
 	defer cancel()
-	for _, id := range others {
+	for _, id := range r.others() {
 		if other, err := e.Find(id); err == nil {
 			other.awaitStart(ctx)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
+	"github.com/moby/moby/api/types/mount"
 	api "github.com/moby/moby/api/types/network"
 	"github.com/moby/sys/user"
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -61,11 +62,11 @@ func (e *Engine) ownFiles(r *Record) (hostname string, mounts []specs.Mount, err
 }
 
 func ownFile(r *Record, path string) specs.Mount {
-	access := "rw"
+	options := []string{"rbind", "rprivate"}
 	if r.Host.ReadonlyRootfs {
-		access = "ro"
+		options = append(options, readOnly(mount.BindOptions{}))
 	}
-	return specs.Mount{Destination: "/etc/" + filepath.Base(path), Type: "bind", Source: path, Options: []string{"rbind", access, "rprivate"}}
+	return specs.Mount{Destination: "/etc/" + filepath.Base(path), Type: "bind", Source: path, Options: options}
 }
 
 // ownName is what a container is called inside. In the machine's network it is the machine.

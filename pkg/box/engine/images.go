@@ -12,6 +12,7 @@ import (
 
 	securejoin "github.com/cyphar/filepath-securejoin"
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"golang.org/x/sys/unix"
@@ -22,10 +23,35 @@ import (
 )
 
 // Needs says whether a container cannot do without an image: its own, or one that it mounts.
-func (r *Record) Needs(imageID string) bool {
-	return r.ImageID == imageID || slices.ContainsFunc(r.Mounts, func(p container.MountPoint) bool {
-		return p.Type == mount.TypeImage && p.Name == imageID
-	})
+func (r *Record) Needs(imageID string) bool { return slices.Contains(r.images(), imageID) }
+
+func (r *Record) images() []string {
+	ids := []string{r.ImageID}
+	for _, p := range r.Mounts {
+		if p.Type == mount.TypeImage {
+			ids = append(ids, p.Name)
+		}
+	}
+	return ids
+}
+
+// usedImages returns the IDs of the images that any container needs.
+func (e *Engine) usedImages() (ids []string) {
+	for _, c := range e.List() {
+		r := c.Record()
+		ids = append(ids, r.images()...)
+	}
+	return ids
+}
+
+// releaseImages removes the files of images that were only kept for a container which is gone.
+func (e *Engine) releaseImages(r *Record) {
+	for _, id := range r.images() {
+		if _, err := e.Images.Find(id); id != "" && errors.Is(err, image.ErrNotFound) {
+			e.Images.Untidy()
+			e.Images.Collect(e.usedImages)
+		}
+	}
 }
 
 // imagePoint reads the wish for the files of an image, or a folder of it, in a container.
@@ -40,7 +66,7 @@ func (e *Engine) imagePoint(id string, m mount.Mount) (p container.MountPoint, e
 	p = container.MountPoint{Type: m.Type, Name: i.ID.String(), Destination: path.Clean(m.Target)}
 	p.Source = e.partPath(id, p.Destination)
 	if o := m.ImageOptions; o != nil && o.Subpath != "" {
-		if !layer.Has(e.imageLayers(i), path.Clean("/"+o.Subpath)) {
+		if !layer.Has(e.imageLayers(i.Config), path.Clean("/"+o.Subpath)) {
 			return p, wrong("invalid mount config for type %q: the image has no %s", m.Type, o.Subpath)
 		}
 		p.Mode = o.Subpath
@@ -55,8 +81,8 @@ func (e *Engine) partPath(id, place string) string {
 }
 
 // imageLayers returns the folders of an image's layers, the topmost first.
-func (e *Engine) imageLayers(i *image.Image) (dirs []string) {
-	for _, diff := range slices.Backward(i.Config.RootFS.DiffIDs) {
+func (e *Engine) imageLayers(i *v1.ConfigFile) (dirs []string) {
+	for _, diff := range slices.Backward(i.RootFS.DiffIDs) {
 		if dir := e.Images.Layer(diff); !slices.Contains(dirs, dir) { // overlayfs takes none twice, and the upper one hides the lower
 			dirs = append(dirs, dir)
 		}
@@ -66,7 +92,7 @@ func (e *Engine) imageLayers(i *image.Image) (dirs []string) {
 
 // mountImage mounts an image read-only, and in its own place the folder that was asked for.
 func (e *Engine) mountImage(id string, p container.MountPoint) error {
-	i, err := e.Images.Find(p.Name)
+	i, err := e.Images.Config(p.Name)
 	if err != nil {
 		return err
 	}

@@ -104,7 +104,7 @@ func show(tree int, m specs.Mount) error {
 	} else {
 		unix.Mknod(m.Destination, unix.S_IFREG|0o644, 0)
 	}
-	if !slices.Contains(m.Options, "rw") && canFreeze() { // a link in the container may lead a copy there
+	if (slices.Contains(m.Options, "ro") || slices.Contains(m.Options, "rro")) && canFreeze() { // a link in the container may lead a copy there
 		if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH|unix.AT_RECURSIVE, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}); err != nil {
 			return err
 		}

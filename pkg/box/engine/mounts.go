@@ -61,7 +61,7 @@ func (e *Engine) mountPoints(r *Record) ([]container.MountPoint, error) {
 			if m.BindOptions != nil && m.BindOptions.Propagation != "" {
 				p.Propagation = m.BindOptions.Propagation
 			}
-			if _, err := os.Stat(m.Source); err != nil {
+			if _, err := os.Stat(m.Source); err != nil && !makesSource(r, p.Destination) {
 				return nil, wrong("invalid mount config for type %q: bind source path does not exist: %s", m.Type, m.Source)
 			}
 		default:
@@ -187,21 +187,16 @@ func (e *Engine) volumeMounts(r *Record) (mounts []specs.Mount) {
 		if r.Parts[p.Destination] != "" {
 			p.Source = e.partPath(r.ID, p.Destination)
 		}
-		bind, access, propagation := "rbind", "rw", string(p.Propagation)
+		// Never "rw": the runtime would mount it anew, without the machine's ro, nosuid, nodev and noexec.
+		options := []string{"rbind", string(cmp.Or(p.Propagation, mount.PropagationRPrivate))}
 		o := bindOptions(r, p.Destination)
 		if o.NonRecursive {
-			bind = "bind"
+			options[0] = "bind"
 		}
 		if !p.RW {
-			access = "ro"
-			if !o.ReadOnlyNonRecursive && (o.ReadOnlyForceRecursive || canFreeze()) {
-				access = "rro"
-			}
+			options = append(options, readOnly(o))
 		}
-		if propagation == "" {
-			propagation = "rprivate"
-		}
-		mounts = append(mounts, specs.Mount{Destination: p.Destination, Type: "bind", Source: p.Source, Options: []string{bind, access, propagation}})
+		mounts = append(mounts, specs.Mount{Destination: p.Destination, Type: "bind", Source: p.Source, Options: options})
 	}
 	for _, m := range r.Host.Mounts {
 		if m.Type != mount.TypeTmpfs {
@@ -257,6 +252,20 @@ func (e *Engine) sharedMemory(r *Record) ([]specs.Mount, error) {
 		return nil, nil
 	}
 	return []specs.Mount{{Destination: "/dev/shm", Type: "bind", Source: from, Options: []string{"rbind", "rprivate"}}}, nil
+}
+
+// readOnly returns the runtime's option for a bind mount that cannot be written.
+func readOnly(o mount.BindOptions) string {
+	if !o.ReadOnlyNonRecursive && (o.ReadOnlyForceRecursive || canFreeze()) {
+		return "rro"
+	}
+	return "ro"
+}
+
+// makesSource says whether the machine's folder for a bind mount is made when it is missing: with -v
+// it is, with --mount only on request.
+func makesSource(r *Record, target string) bool {
+	return bindOptions(r, target).CreateMountpoint || !slices.ContainsFunc(r.Host.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == target })
 }
 
 func bindOptions(r *Record, target string) mount.BindOptions {

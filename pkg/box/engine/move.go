@@ -3,14 +3,17 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/containerd/errdefs"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
 
@@ -52,11 +55,26 @@ func (e *Engine) Depart(c *Container, to string, live bool) error {
 
 // Decide notes that the other side may have the container from now on.
 func (e *Engine) Decide(c *Container) error {
-	return e.update(c, func(r *Record) {
-		d := *r.Departure
-		d.Decided = true
-		r.Departure = &d
-	})
+	c.work.Lock()
+	defer c.work.Unlock()
+	d := c.Record().Departure
+	if d == nil {
+		return errors.New("the move was called off")
+	}
+	return e.update(c, func(r *Record) { r.Departure = &Departure{To: d.To, Run: d.Run, Decided: true} })
+}
+
+// PackOwn makes a blob of what a container has changed, as a layer for its Place. Unlike those of
+// Commit the files belong to the machine's users.
+func (e *Engine) PackOwn(c *Container) (v1.Hash, error) {
+	digest, _, err := e.packOwn(c.Record().ID, nil)
+	return digest, err
+}
+
+// PackFolder makes a blob of a folder, as an archive.
+func (e *Engine) PackFolder(dir string) (v1.Hash, error) {
+	digest, _, err := e.pack(dir, func(w io.Writer) error { return archive.Pack(w, "/", ".", nil) })
+	return digest, err
 }
 
 // Stay ends a departure, and starts the container if it ran before.
@@ -123,6 +141,51 @@ func (e *Engine) Shares(r *Record) string {
 	return ""
 }
 
+// Suits says what a container of another machine would miss here, or collide with. Its image and
+// its volumes come with it.
+func (e *Engine) Suits(r *Record) error {
+	if err := checkName(r.Name); err != nil {
+		return err
+	}
+	if _, err := e.Find("/" + r.Name); err == nil {
+		return fmt.Errorf("there is a container called %s; rename one of them, or give a copy another --name", r.Name)
+	}
+	for _, p := range r.Mounts {
+		if err := e.suitsMount(p); err != nil {
+			return err
+		}
+	}
+	for name := range r.Networks {
+		if _, err := e.Networks.Find(name); err != nil {
+			return fmt.Errorf("there is no network called %s; 'box network create' makes one", name)
+		}
+	}
+	for _, other := range r.others() {
+		if _, err := e.Find(other); err != nil {
+			return fmt.Errorf("it cannot start without the container %s; move that one first", other)
+		}
+	}
+	return nil
+}
+
+func (e *Engine) suitsMount(p container.MountPoint) error {
+	switch p.Type {
+	case mount.TypeVolume:
+		if _, err := e.Volumes.Find(p.Name); !errdefs.IsNotFound(err) {
+			return errors.Join(err, fmt.Errorf("there is a volume called %s", p.Name))
+		}
+	case mount.TypeBind:
+		if _, err := os.Stat(p.Source); err != nil {
+			return fmt.Errorf("there is no %s, which it has at %s; folders of the machine do not travel: copy it first", p.Source, p.Destination)
+		}
+	case mount.TypeImage:
+		if _, err := e.Images.Find(p.Name); err != nil {
+			return fmt.Errorf("there is no image %s, which it has at %s; pull or load it first", p.Name, p.Destination)
+		}
+	}
+	return nil
+}
+
 // Place returns an empty folder for what a container that arrives has changed of its image. It
 // is gone when the engine starts and there is no such container.
 func (e *Engine) Place(id string) (string, error) {
@@ -151,7 +214,7 @@ func (e *Engine) Arrive(r Record, volumes []IncomingVolume) (*Container, error) 
 	if r.StartedAt.IsZero() {
 		r.Status = container.StateCreated
 	}
-	r.Arriving, r.Mounts = volumes, slices.Clone(r.Mounts)
+	r.Arrived, r.Arriving, r.Mounts, r.Networks = true, volumes, slices.Clone(r.Mounts), unplugged(&r)
 	c := &Container{changed: make(chan struct{})}
 	if err := e.claim(c, &r); err != nil {
 		return nil, err
@@ -196,6 +259,8 @@ func (e *Engine) arrived(c *Container) (err error) {
 				return err
 			}
 			mounts[i].Source = v.Mountpoint
+		} else if p.Type == mount.TypeImage {
+			mounts[i].Source = e.partPath(r.ID, p.Destination)
 		}
 	}
 	return e.update(c, func(r *Record) { r.Arriving, r.Mounts = nil, mounts })

@@ -28,7 +28,7 @@ func (e *Engine) work(id string) string { return filepath.Join(e.dir(id), "work"
 func (e *Engine) layers(r *Record) ([]string, error) {
 	var lower []string
 	if !r.More.Pause {
-		i, err := e.Images.Find(r.ImageID)
+		i, err := e.Images.Config(r.ImageID)
 		if err != nil {
 			return nil, fmt.Errorf("cannot find the files of container %s: %w", r.ID, err)
 		}
@@ -46,7 +46,7 @@ func (e *Engine) layers(r *Record) ([]string, error) {
 func (e *Engine) Overlay(r *Record) map[string]string {
 	lower, err := e.layers(r)
 	if err != nil {
-		return nil // its image was removed by force
+		return nil
 	}
 	return map[string]string{"LowerDir": strings.Join(lower, ":"), "UpperDir": e.upper(r.ID), "WorkDir": e.work(r.ID), "MergedDir": e.rootfs(r.ID)}
 }
@@ -118,7 +118,8 @@ func mountOverlay(lower []string, upper, work, target string, volatile bool) err
 		names = append(names, filepath.Base(dir))
 	}
 	options := "lowerdir=" + strings.Join(names, ":") + ",upperdir=" + upper + ",workdir=" + work
-	if len(options+",volatile") >= os.Getpagesize() { // the kernel would cut them off
+	options += ",index=off,redirect_dir=off,metacopy=off" // whatever the kernel prefers: upper alone has to make a layer
+	if len(options+",volatile") >= os.Getpagesize() {     // the kernel would cut them off
 		return fmt.Errorf("cannot mount %d layers below so long a path; take a shorter --data-root", len(lower))
 	}
 	err := thread.Run(func() error {

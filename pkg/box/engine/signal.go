@@ -151,6 +151,9 @@ func (e *Engine) stop(c *Container, how Halt) error {
 	}
 	defer cancel()
 	if err := e.send(&r, cmp.Or(how.Signal, stopSignal(&r))); err == nil {
+		if r.Status == container.StatePaused {
+			_ = e.runtime.Thaw(r.ID) // or it is killed
+		}
 		if _, err = e.Wait(ctx, c, container.WaitConditionNotRunning); err == nil {
 			e.Events.Container("stop", &r, nil)
 			return nil

@@ -58,7 +58,7 @@ func (e *Engine) start(c *Container) error {
 	}
 	err = e.update(c, func(to *Record) {
 		to.Status, to.PID, to.Shim, to.StartedAt = container.StateRunning, r.PID, r.Shim, time.Now().UTC()
-		to.Error, to.ExitCode, to.OOMKilled, to.Stopped = "", 0, false, false
+		to.Error, to.ExitCode, to.OOMKilled, to.Stopped, to.Arrived = "", 0, false, false, false
 		to.Networks, to.Ports = r.Networks, r.Ports
 	})
 	if err != nil {

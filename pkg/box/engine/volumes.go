@@ -28,8 +28,8 @@ func (e *Engine) makeVolumes(r *Record) error {
 			continue
 		}
 		o := volumeOptions(r, p.Destination)
-		if len(p.Name) == idLength && o.Labels == nil {
-			o.Labels = map[string]string{anonymous: ""}
+		if IsID(p.Name) {
+			o.Labels = with(o.Labels, anonymous, "")
 		}
 		var driver map[string]string
 		if o.DriverConfig != nil {
@@ -81,8 +81,8 @@ func (e *Engine) mountVolumes(r *Record) error {
 		return err
 	}
 	for _, p := range r.Mounts {
-		if p.Type == mount.TypeBind {
-			if err := os.MkdirAll(p.Source, 0o755); err != nil && !errors.Is(err, unix.ENOTDIR) { // Create refused what has to be there
+		if p.Type == mount.TypeBind && makesSource(r, p.Destination) {
+			if err := os.MkdirAll(p.Source, 0o755); err != nil && !errors.Is(err, unix.ENOTDIR) { // a file
 				return fmt.Errorf("error while creating mount source path '%s': %w", p.Source, err)
 			}
 			continue
@@ -132,7 +132,7 @@ func (e *Engine) fill(r *Record, from, to string) error {
 			if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
 				return tar.NewWriter(write).Close()
 			}
-			return archive.Pack(write, from, ".", r.unshift())
+			return archive.Pack(write, from+"/.", ".", r.unshift()) // what a link leads to
 		}))
 	}()
 	err := archive.Unpack(to, read)

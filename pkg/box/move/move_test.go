@@ -81,7 +81,7 @@ func send(t *testing.T, from, to *move.Mover, what string, order move.Order, at 
 		near.Close()
 		far.Close()
 	})
-	err = from.Send(context.Background(), c, order, senderEnd)
+	err = from.Send(c, order, senderEnd)
 	senderEnd.Close()
 	received.Wait()
 	return err

@@ -38,13 +38,13 @@ func (m *Mover) Receive(ctx context.Context, conn io.ReadWriteCloser) error {
 	if err != nil {
 		return err
 	}
-	if first.Offer == nil || !engine.IsID(first.Offer.ID) {
+	if o := first.Offer; o == nil || !engine.IsID(o.ID) || o.Config == nil || o.Host == nil || len(o.Args) == 0 {
 		return m.answer(w, message{}, errors.New("no container was offered"))
 	}
 	a := m.begin(*first.Offer, conn)
 	defer m.end(a)
 	if c, err := m.Engine.Find(a.offer.ID); err == nil {
-		return m.answer(w, message{Has: true}, m.finish(c, &a.offer))
+		return m.again(w, c, &a.offer)
 	}
 	if err := m.answer(w, message{}, m.suits(&a.offer)); err != nil {
 		return err
@@ -64,7 +64,10 @@ func (m *Mover) Receive(ctx context.Context, conn io.ReadWriteCloser) error {
 			a.take = next.Take
 			err = m.answer(w, message{}, m.prepare(ctx, a))
 		case next.Commit && a.take != nil:
-			return m.answer(w, message{}, m.commit(a))
+			if err := m.commit(a); err != nil {
+				return m.refuse(w, &a.offer, err)
+			}
+			return m.answer(w, message{}, nil)
 		case next.Error != "":
 			return errors.New(next.Error)
 		default:
@@ -122,12 +125,28 @@ func (m *Mover) end(a *arrival) {
 	close(a.ended)
 }
 
-// finish starts a container that is here already, if its sender could not know.
-func (m *Mover) finish(c *engine.Container, o *offer) error {
-	if r := c.Record(); !o.Decided || !o.Run || r.Running() {
-		return nil
+// again answers the offer of a container that is here. Only a sender that has given it away may
+// throw its own away: any other is this very engine by another address, or has one with later changes.
+func (m *Mover) again(w *wire, c *engine.Container, o *offer) error {
+	r := c.Record()
+	switch {
+	case !o.Decided:
+		return m.answer(w, message{}, fmt.Errorf("it has %s already; if that is another machine, remove the container there first", r.Name))
+	case r.Departure != nil: // neither yes nor no: the sender keeps its own, and does not start it
+		return w.send(message{Broken: true, Error: fmt.Sprintf("over there %s is on its way to %s", r.Name, r.Departure.To)})
+	case o.Run && r.Arrived: // this engine ended before it could start it
+		if err := m.start(c); err != nil {
+			return m.refuse(w, o, err)
+		}
 	}
-	return m.Engine.Start(c)
+	return m.answer(w, message{Has: true}, nil)
+}
+
+// refuse tells the sender of a decided move to keep its container, and that it may start it if nothing
+// is left here.
+func (m *Mover) refuse(w *wire, o *offer, why error) error {
+	_, gone := m.Engine.Find(o.ID)
+	return errors.Join(why, w.send(message{Error: why.Error(), Broken: gone == nil}))
 }
 
 // suits looks at what would make the container useless here, before anything is sent.
@@ -138,20 +157,7 @@ func (m *Mover) suits(o *offer) error {
 	if err := m.Engine.CanSave(nil); o.Live && err != nil {
 		return err
 	}
-	if _, err := m.Engine.Find("/" + o.Name); err == nil {
-		return fmt.Errorf("there is a container called %s; rename one of them, or give a copy another --name", o.Name)
-	}
-	for _, name := range o.Volumes {
-		if _, err := m.Engine.Volumes.Find(name); !errdefs.IsNotFound(err) {
-			return errors.Join(err, fmt.Errorf("there is a volume called %s", name))
-		}
-	}
-	for _, name := range o.Networks {
-		if _, err := m.Engine.Networks.Find(name); err != nil {
-			return fmt.Errorf("there is no network called %s; 'box network create' makes one", name)
-		}
-	}
-	return nil
+	return m.Engine.Suits(&o.Record)
 }
 
 // content receives what is lacking of a blob.
@@ -188,9 +194,6 @@ func (m *Mover) content(w *wire, b *blob) error {
 // prepare unpacks everything where nobody sees it, and has it on the disk.
 func (m *Mover) prepare(ctx context.Context, a *arrival) error {
 	t := a.take
-	if t.Record.ID != a.offer.ID || t.Record.Config == nil || t.Record.Host == nil || len(t.Record.Args) == 0 {
-		return errors.New("the description of the container is not whole")
-	}
 	if err := m.image(ctx, a); err != nil {
 		return err
 	}
@@ -231,7 +234,7 @@ func (m *Mover) prepare(ctx context.Context, a *arrival) error {
 // stay with that.
 func (m *Mover) image(ctx context.Context, a *arrival) error {
 	images := m.Engine.Images
-	if _, err := images.Find(a.take.Record.ImageID); err == nil {
+	if _, err := images.Find(a.offer.ImageID); err == nil {
 		return nil
 	}
 	var names []name.Reference
@@ -249,7 +252,7 @@ func (m *Mover) image(ctx context.Context, a *arrival) error {
 	if err != nil {
 		return err
 	}
-	if a.image = made.ID; made.ID.String() != a.take.Record.ImageID {
+	if a.image = made.ID; made.ID.String() != a.offer.ImageID {
 		return errors.New("the image that came is not the container's")
 	}
 	return nil
@@ -267,11 +270,16 @@ func (m *Mover) unpack(digest v1.Hash, unpack func(io.Reader) error) error {
 // commit makes a container of what has arrived, and starts it if it ran. If that fails, there
 // is nothing.
 func (m *Mover) commit(a *arrival) error {
-	c, err := m.Engine.Arrive(a.take.Record, a.volumes)
+	c, err := m.Engine.Arrive(a.offer.Record, a.volumes)
 	if err != nil || !a.offer.Run {
 		return err
 	}
-	if err := m.Engine.Start(c); err != nil {
+	return m.start(c)
+}
+
+// start starts a container that has not run here, or removes it.
+func (m *Mover) start(c *engine.Container) error {
+	if err := m.Engine.Start(c); err != nil && !errdefs.IsNotModified(err) {
 		return errors.Join(err, m.Engine.Gone(c))
 	}
 	return nil

@@ -2,7 +2,6 @@ package move
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +17,6 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/volume"
 
-	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 )
 
@@ -42,9 +40,9 @@ type Mover struct {
 // Send brings a container to the Receive at the other end of conn. When it returns, the
 // container is there and not here, or here as before; but if the connection broke at the last
 // moment, it stands still here, and the next Send finds out. conn hears of the outcome, too.
-func (m *Mover) Send(ctx context.Context, c *engine.Container, order Order, conn io.ReadWriter) error {
+func (m *Mover) Send(c *engine.Container, order Order, conn io.ReadWriter) error {
 	w := newWire(conn)
-	err := m.send(ctx, c, order, w)
+	err := m.send(c, order, w)
 	if err != nil {
 		w.send(message{Error: err.Error(), Broken: errors.Is(err, ErrBroken)})
 		return err
@@ -52,8 +50,11 @@ func (m *Mover) Send(ctx context.Context, c *engine.Container, order Order, conn
 	return w.send(message{Status: Done})
 }
 
-func (m *Mover) send(ctx context.Context, c *engine.Container, order Order, w *wire) (err error) {
+func (m *Mover) send(c *engine.Container, order Order, w *wire) (err error) {
 	r := c.Record()
+	if len(r.More.Origin) > 0 {
+		return fmt.Errorf("cannot move %s: it is part of a pod, which its kubelet places", r.Name)
+	}
 	if order.Live && r.Departure == nil {
 		if err := m.Engine.CanSave(&r); err != nil {
 			return fmt.Errorf("cannot move %s while it runs: %w; without --live it stops while its last changes travel", r.Name, err)
@@ -75,7 +76,11 @@ func (m *Mover) send(ctx context.Context, c *engine.Container, order Order, w *w
 		delete(m.leaving, id)
 		m.mu.Unlock()
 	}()
-	o := offer{ID: r.ID, Name: r.Name, Run: r.Running(), Live: order.Live, Architecture: runtime.GOARCH}
+	volumes, err := m.volumes(&r)
+	if err != nil {
+		return err
+	}
+	o := offer{Record: r, Run: r.Running() || r.Status == container.StateRestarting, Live: order.Live, Architecture: runtime.GOARCH}
 	if d := r.Departure; d != nil {
 		o.Run, o.Decided = d.Run, d.Decided
 		if d.Decided && d.To != order.To {
@@ -86,22 +91,9 @@ func (m *Mover) send(ctx context.Context, c *engine.Container, order Order, w *w
 		if r.Departure != nil {
 			return fmt.Errorf("cannot copy %s: it is on its way to %s", r.Name, r.Departure.To)
 		}
-		r = another(r, order.Name)
-		o.ID, o.Name = r.ID, r.Name
+		o.Record = another(r, order.Name, volumes)
 	} else if other := m.Engine.Shares(&r); other != "" {
 		return fmt.Errorf("cannot move %s: container %s has a volume of it, too; move a copy, or remove %s", r.Name, other, other)
-	}
-	volumes, err := m.volumes(&r)
-	if err != nil {
-		return err
-	}
-	for _, v := range volumes {
-		o.Volumes = append(o.Volumes, v.Name)
-	}
-	for name := range r.Networks {
-		if name != "default" {
-			o.Networks = append(o.Networks, name)
-		}
 	}
 	answer, err := w.ask(message{Offer: &o})
 	if answer.Has && !order.Copy {
@@ -118,12 +110,12 @@ func (m *Mover) send(ctx context.Context, c *engine.Container, order Order, w *w
 			return err
 		}
 	}
-	return m.bring(ctx, c, &r, volumes, order, w)
+	return m.bring(c, &r, volumes, order, w)
 }
 
 // another returns the record of a container like r, that has never run. Where this is called
-// after its name or ID, so is the other one.
-func another(r engine.Record, name string) engine.Record {
+// after its name or ID, so is the other one. Volumes that nobody has named get new names.
+func another(r engine.Record, name string, volumes []content) engine.Record {
 	old := r
 	r.ID, r.Name, r.StartedAt = engine.NewID(), cmp.Or(name, r.Name), time.Time{}
 	config := *r.Config
@@ -133,12 +125,23 @@ func another(r engine.Record, name string) engine.Record {
 	case old.ID[:12]:
 		config.Hostname = r.ID[:12]
 	}
-	r.Config = &config
+	r.Config, r.Mounts = &config, slices.Clone(r.Mounts)
+	for i, v := range volumes {
+		if !engine.Anonymous(&v.Volume) {
+			continue
+		}
+		volumes[i].Name = engine.NewID()
+		for at, p := range r.Mounts {
+			if p.Name == v.Name {
+				r.Mounts[at].Name = volumes[i].Name
+			}
+		}
+	}
 	return r
 }
 
 // bring sends everything, and leaves the decision to the one who has the container now.
-func (m *Mover) bring(ctx context.Context, c *engine.Container, r *engine.Record, volumes []content, order Order, w *wire) error {
+func (m *Mover) bring(c *engine.Container, r *engine.Record, volumes []content, order Order, w *wire) error {
 	images := m.Engine.Images
 	done := images.Write()
 	defer done()
@@ -164,7 +167,7 @@ func (m *Mover) bring(ctx context.Context, c *engine.Container, r *engine.Record
 	t := take{Manifest: image.Manifest, Names: image.Names}
 	if order.Copy {
 		w.send(message{Status: "copying " + r.Name})
-		if err := m.copied(ctx, c, r, volumes, &t); err != nil {
+		if err := m.copied(c, r, volumes, &t); err != nil {
 			return err
 		}
 	} else {
@@ -176,12 +179,10 @@ func (m *Mover) bring(ctx context.Context, c *engine.Container, r *engine.Record
 		if err := m.Engine.Depart(c, order.To, order.Live); err != nil {
 			return err
 		}
-		if err := m.pack(ctx, c, volumes, &t); err != nil {
+		if err := m.pack(c, volumes, &t); err != nil {
 			return errors.Join(err, m.Engine.Stay(c))
 		}
 	}
-	t.Record = *r
-	t.Record.Departure = nil
 	err = m.hand(c, order, t, w)
 	if err == nil || order.Copy {
 		return err
@@ -225,24 +226,24 @@ func (m *Mover) hand(c *engine.Container, order Order, t take, w *wire) error {
 }
 
 // copied packs a container that runs on. It stands still meanwhile.
-func (m *Mover) copied(ctx context.Context, c *engine.Container, r *engine.Record, volumes []content, t *take) error {
+func (m *Mover) copied(c *engine.Container, r *engine.Record, volumes []content, t *take) error {
 	if r.Status == container.StateRunning {
 		if err := m.Engine.Pause(c); err != nil {
 			return err
 		}
 		defer m.Engine.Unpause(c)
 	}
-	return m.pack(ctx, c, volumes, t)
+	return m.pack(c, volumes, t)
 }
 
 // pack makes blobs of what a container has written.
-func (m *Mover) pack(ctx context.Context, c *engine.Container, volumes []content, t *take) (err error) {
-	if t.Own, _, err = m.Engine.Commit(ctx, c, false); err != nil {
+func (m *Mover) pack(c *engine.Container, volumes []content, t *take) (err error) {
+	if t.Own, err = m.Engine.PackOwn(c); err != nil {
 		return err
 	}
 	for _, v := range volumes {
 		if !elsewhere(&v.Volume) {
-			if v.Digest, err = m.folder(v.Mountpoint); err != nil {
+			if v.Digest, err = m.Engine.PackFolder(v.Mountpoint); err != nil {
 				return fmt.Errorf("cannot pack the volume %s: %w", v.Name, err)
 			}
 		}
@@ -252,21 +253,12 @@ func (m *Mover) pack(ctx context.Context, c *engine.Container, volumes []content
 	if _, err := os.Stat(processes); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	saved, err := m.folder(processes)
+	saved, err := m.Engine.PackFolder(processes)
 	if err != nil {
 		return fmt.Errorf("cannot pack the container's processes: %w", err)
 	}
 	t.Processes = &saved
 	return nil
-}
-
-// folder makes a blob of a folder.
-func (m *Mover) folder(dir string) (v1.Hash, error) {
-	read, write := io.Pipe()
-	go func() { write.CloseWithError(archive.Pack(write, dir, ".", nil)) }()
-	digest, _, err := m.Engine.Images.Blobs.Add(read)
-	read.CloseWithError(err)
-	return digest, err
 }
 
 // blob sends what the other side lacks of some content.

@@ -30,7 +30,7 @@ type message struct {
 	Take    *take  `json:",omitempty"` // all content is there: prepare the container
 	Commit  bool   `json:",omitempty"` // it is yours
 	Ack     bool   `json:",omitempty"` // the receiver's answer to each
-	Has     bool   `json:",omitempty"` // with Ack of an offer: the container is here
+	Has     bool   `json:",omitempty"` // with Ack of an offer: the container has come before
 	Offset  int64  `json:",omitempty"` // with Ack of a blob: this much is here; with Content: where it begins
 	Error   string `json:",omitempty"` // the receiver cannot go on; for the relay, the sender
 	Broken  bool   `json:",omitempty"` // with Error: the connection is the reason
@@ -38,13 +38,11 @@ type message struct {
 }
 
 type offer struct {
-	ID, Name     string
+	engine.Record
 	Run          bool // it is to run
 	Live         bool // its processes come, too
 	Decided      bool // it was decided before, and the connection broke
 	Architecture string
-	Networks     []string // that have to be there
-	Volumes      []string // that must not
 }
 
 type blob struct {
@@ -54,7 +52,6 @@ type blob struct {
 }
 
 type take struct {
-	Record   engine.Record
 	Manifest v1.Hash
 	Names    []string // of the image
 	Own      v1.Hash  // what the container has changed, as a layer

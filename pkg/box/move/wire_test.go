@@ -7,9 +7,9 @@ import (
 
 // FuzzWire reads what the other machine may say. What is taken can be passed on, as Relay does.
 func FuzzWire(f *testing.F) {
-	f.Add(`{"Offer": {"ID": "a", "Volumes": ["b"]}}`)
+	f.Add(`{"Offer": {"ID": "a", "Mounts": [{"Name": "b"}]}}`)
 	f.Add(`{"Content": -1}`)
-	f.Add(`{"Take": {"Record": {"Host": {"PortBindings": {"80/tcp": [{}]}}}}}`)
+	f.Add(`{"Offer": {"Host": {"PortBindings": {"80/tcp": [{}]}}}}`)
 	f.Fuzz(func(t *testing.T, line string) {
 		w := newWire(bytes.NewBufferString(line + "\n"))
 		m, err := w.receive()

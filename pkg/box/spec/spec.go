@@ -111,6 +111,10 @@ func Make(in Input) (*specs.Spec, error) {
 	if err := devices(s, in.Host); err != nil {
 		return nil, err
 	}
+	if in.Config.Tty && slices.ContainsFunc(in.Mounts, func(m specs.Mount) bool { return m.Destination == "/dev" }) {
+		// The runtime opens the machine's /dev/console, to mount the terminal there.
+		s.Linux.Resources.Devices = append(s.Linux.Resources.Devices, specs.LinuxDeviceCgroup{Allow: true, Type: "c", Major: new(int64(5)), Minor: new(int64(1)), Access: "r"})
+	}
 	if in.Host.Privileged && security.seccomp == "" {
 		security.seccomp = unconfined
 	}

@@ -1,9 +1,12 @@
 package layer
 
 import (
+	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 
+	securejoin "github.com/cyphar/filepath-securejoin"
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
 )
@@ -12,7 +15,10 @@ import (
 // topmost first.
 func Changes(upper string, lower []string) ([]container.FilesystemChange, error) {
 	list := []container.FilesystemChange{}
-	err := filepath.WalkDir(upper, func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(upper, func(path string, entry fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // it has never run, or has just removed this
+		}
 		if err != nil || path == upper {
 			return err
 		}
@@ -25,9 +31,35 @@ func Changes(upper string, lower []string) ([]container.FilesystemChange, error)
 			kind = container.ChangeModify
 		}
 		list = append(list, container.FilesystemChange{Kind: kind, Path: name})
+		if kind == container.ChangeModify && entry.IsDir() {
+			list = append(list, hidden(upper, lower, name)...)
+		}
 		return nil
 	})
 	return list, err
+}
+
+// hidden lists what is gone from a folder because it, or one above it, was removed and made again.
+func hidden(upper string, lower []string, folder string) (list []container.FilesystemChange) {
+	for dir := folder; !isOpaque(upper + dir); dir = filepath.Dir(dir) {
+		if dir == "/" {
+			return nil
+		}
+	}
+	seen := map[string]bool{}
+	for _, dir := range lower {
+		if real, _ := securejoin.SecureJoin(dir, folder); real != dir+folder { // a link would lead to the machine's files
+			continue
+		}
+		entries, _ := os.ReadDir(dir + folder) // not every layer has it
+		for _, entry := range entries {
+			name := filepath.Join(folder, entry.Name())
+			if _, err := os.Lstat(upper + name); err != nil && !seen[name] && Has(lower, name) {
+				list, seen[name] = append(list, container.FilesystemChange{Kind: container.ChangeDelete, Path: name}), true
+			}
+		}
+	}
+	return list
 }
 
 // gone says whether a path is the device that hides a file of the layers below.

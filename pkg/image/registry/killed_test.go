@@ -84,6 +84,7 @@ func TestKilled(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		store.Collect(nil)
 		found, err := store.List()
 		if err != nil {
 			t.Fatal(err)

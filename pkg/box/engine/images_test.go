@@ -1,0 +1,34 @@
+package engine_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+)
+
+// TestListOfImagesLost wants a container to keep its layers for as long as it is there.
+func TestListOfImagesLost(t *testing.T) {
+	settings := enginetest.Config(t)
+	e := enginetest.Open(t, settings)
+	enginetest.Load(t, e)
+	run(t, e, container.CreateRequest{Config: shell("echo whole")})
+	must(t, e.Close())
+	must(t, os.Remove(settings.Root+"/images/images.db"))
+	must(t, enginetest.Open(t, settings).Close())
+
+	e = enginetest.Open(t, settings)
+	defer e.Close()
+	c := e.List()[0]
+	if output, _ := follow(t, e, c); output != "whole\n" {
+		t.Errorf("it prints %q", output)
+	}
+	must(t, e.Remove(c, engine.Removal{}))
+	if left, _ := filepath.Glob(settings.Root + "/images/layers/*"); len(left) > 0 {
+		t.Errorf("nobody needs %q", left)
+	}
+}
