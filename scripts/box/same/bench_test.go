@@ -34,6 +34,10 @@ func (c contender) do(b *testing.B, line string) time.Duration {
 	return time.Since(begin)
 }
 
+// removeMany fails unless all 100 run. podman often fails once to remove them.
+const removeMany = `all=$($E ps -q --filter name=many); test $(echo $all | wc -w) = 100; $E kill $all || :
+	for try in 1 2 3 4 5; do $E rm -f $($E ps -aq --filter name=many) && sleep 5 && exit; sleep 1; done; exit 1`
+
 // BenchmarkEngines prints how long corebox takes for what people do with containers, beside
 // dockerd and podman, and its runc beside the real one and crun. They do each in turn, and
 // the medians are compared.
@@ -53,16 +57,19 @@ func BenchmarkEngines(b *testing.B) {
 	for _, t := range []task{
 		{name: "run --rm true, on the bridge", line: "$E run --rm busybox true", rounds: 31, goals: []float64{0.2, 0.25}},
 		{name: "run --rm true, without a network", line: "$E run --rm --network none busybox true", rounds: 11},
-		{
-			name: "100 containers at once", line: "for i in $(seq 100); do $E run -d --name many$i busybox sleep 1000 & done; wait", rounds: 3, goals: []float64{0.25},
-			after: `all=$($E ps -q --filter name=many); test $(echo $all | wc -w) = 100; $E kill $all || :
-				for try in 1 2 3 4 5; do $E rm -f $($E ps -aq --filter name=many) && sleep 5 && exit; sleep 1; done; exit 1`, // podman often fails once
-		},
+		{name: "100 containers at once", line: "for i in $(seq 100); do $E run -d --name many$i busybox sleep 1000 & done; wait", after: removeMany, rounds: 3, goals: []float64{0.25}},
 		{name: "exec true", line: "$E exec up true", rounds: 11},
 		{name: "build of 4 lines", line: "$E build -q --no-cache .", rounds: 5},
 		{name: "pull of 200 MB", line: "$E pull -q 127.0.0.1:5000/big", after: "$E rmi 127.0.0.1:5000/big; sync", rounds: 5, goals: []float64{0.5}},
 	} {
 		t.compare(b, ours, docker, podman)
+	}
+	for _, t := range []task{ // how much of that is the engine's, and how much the client's
+		{name: "100 containers at once, over the API", after: removeMany, rounds: 3, line: `for step in 'create?name=many[1-100] --json {"Image":"busybox","Cmd":["sleep","1000"]}' 'many[1-100]/start'; do
+			curl -fsS -XPOST --parallel --parallel-immediate --parallel-max 100 --unix-socket ${DOCKER_HOST#unix://} engine/containers/$step; done`},
+		{name: "100 clients at once that start nothing", line: "for i in $(seq 100); do $E volume ls & done; wait", rounds: 3},
+	} {
+		t.compare(b, ours, docker)
 	}
 	time.Sleep(15 * time.Second) // until all have come to rest
 	mine, theirs := idle(b, "corebox boxd -H", "boxshim "), idle(b, "dockerd -H", "containerd -c", "containerd-shim")
