@@ -19,6 +19,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/box/api"
+	"github.com/corebox-os/corebox/pkg/box/build"
 	"github.com/corebox-os/corebox/pkg/box/cri"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -93,7 +94,7 @@ func Main(c *cli.Call) error {
 	}
 	client.Store = e.Images
 	builds := filepath.Join(config.Root, "build")
-	if err := os.RemoveAll(builds); err != nil { // not before: they might have been another engine's
+	if err := build.Tidy(builds); err != nil { // not before: they might have been another engine's
 		log.WithError(err).Warn("the files of builds that were cut short stay")
 	}
 	server := &http.Server{Handler: (&api.API{Engine: e, Registry: client, Builds: builds, Log: config.Log}).Handler(), ReadHeaderTimeout: time.Minute}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -62,6 +63,7 @@ func (a *API) routes() map[string]handler {
 		"GET /containers/json":               a.listContainers,
 		"GET /containers/{name}/json":        a.inspectContainer,
 		"GET /containers/{name}/{link}/json": a.inspectContainer,
+		"DELETE /containers/{name}/{link}":   a.removeLink,
 		"GET /containers/{name}/logs":        a.logs,
 		"POST /containers/{name}/attach":     a.attach,
 		"GET /containers/{name}/attach/ws":   a.attachWebsocket,
@@ -191,7 +193,7 @@ func (a *API) Handler() http.Handler {
 			return
 		}
 		r = r.WithContext(context.WithValue(r.Context(), versionKey{}, minor))
-		r.URL.Path, r.URL.RawPath = rest, ""
+		r.URL.Path, r.URL.RawPath = path.Clean(rest), "" // the name of a container may begin with a slash
 		mux.ServeHTTP(w, r)
 	})
 }

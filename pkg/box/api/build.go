@@ -64,8 +64,9 @@ func (a *API) build(w http.ResponseWriter, r *http.Request) error {
 		out = &held
 	}
 	if strings.Contains(r.FormValue("cachefrom"), `"`) { // a list that is not empty
-		fmt.Fprintln(out, "[Warning] --cache-from is not there: the cache has what this machine has built")
+		o.Warnings = "[Warning] --cache-from is not there: the cache has what this machine has built\n"
 	}
+	o.Built = func(i *image.Image) { p.message(map[string]any{"aux": build.Result{ID: i.ID.String()}}) }
 	made, err := b.Run(r.Context(), *o, r.Body, out)
 	if err != nil {
 		if held.Len() > 0 {
@@ -76,7 +77,6 @@ func (a *API) build(w http.ResponseWriter, r *http.Request) error {
 	if quiet {
 		fmt.Fprintln(stream{p}, made.ID)
 	}
-	p.message(map[string]any{"aux": build.Result{ID: made.ID.String()}})
 	return nil
 }
 

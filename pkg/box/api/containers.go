@@ -27,20 +27,27 @@ import (
 func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 	var body struct {
 		container.CreateRequest
-		MacAddress network.HardwareAddr // for the first network, from clients before 1.44
+		MacAddress      network.HardwareAddr // for the first network, from older clients
+		Cmd, Entrypoint words
 	}
 	if err := read(r, &body); err != nil {
 		return err
 	}
 	ask := body.CreateRequest
-	if len(body.MacAddress) > 0 && older(r, 44) && ask.HostConfig != nil {
+	if ask.Config != nil {
+		ask.Config.Cmd, ask.Config.Entrypoint = body.Cmd, body.Entrypoint
+	}
+	if len(body.MacAddress) > 0 {
+		ask.HostConfig = cmp.Or(ask.HostConfig, &container.HostConfig{})
 		if ask.NetworkingConfig == nil {
 			ask.NetworkingConfig = &network.NetworkingConfig{}
 		}
 		first := cmp.Or(string(ask.HostConfig.NetworkMode), network.NetworkDefault)
 		settings := cmp.Or(ask.NetworkingConfig.EndpointsConfig[first], &network.EndpointSettings{})
 		settings.MacAddress = body.MacAddress
-		ask.NetworkingConfig.EndpointsConfig = map[string]*network.EndpointSettings{first: settings}
+		all := map[string]*network.EndpointSettings{}
+		maps.Copy(all, ask.NetworkingConfig.EndpointsConfig)
+		all[first], ask.NetworkingConfig.EndpointsConfig = settings, all
 	}
 	if n := ask.NetworkingConfig; n != nil && len(n.EndpointsConfig) > 1 && older(r, 44) {
 		return invalid("Container cannot be created with multiple network endpoints: %s", strings.Join(slices.Sorted(maps.Keys(n.EndpointsConfig)), ", "))
@@ -48,7 +55,7 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 	if err := a.checkPlatform(&ask, r.FormValue("platform")); err != nil {
 		return err
 	}
-	c, err := a.Engine.Create(r.FormValue("name"), ask)
+	c, err := a.Engine.Create(strings.TrimPrefix(r.FormValue("name"), "/"), ask)
 	if err != nil {
 		return err
 	}
@@ -176,6 +183,9 @@ func (a *API) killContainer(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *API) removeContainer(w http.ResponseWriter, r *http.Request) error {
+	if flag(r, "link") {
+		return errdefs.ErrConflict.WithMessage("Conflict, cannot remove the default link name of the container")
+	}
 	return a.done(w, r, func(c *engine.Container) error {
 		return a.Engine.Remove(c, engine.Removal{Force: flag(r, "force"), Volumes: flag(r, "v")})
 	})

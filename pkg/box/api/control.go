@@ -112,3 +112,18 @@ func (a *API) pruneContainers(w http.ResponseWriter, r *http.Request) error {
 	a.tellPrune(events.ContainerEventType, report.SpaceReclaimed)
 	return reply(w, http.StatusOK, report)
 }
+
+func (a *API) removeLink(w http.ResponseWriter, r *http.Request) error {
+	c, err := a.Engine.Find(r.PathValue("name"))
+	if err != nil {
+		return err
+	}
+	if !flag(r, "link") {
+		return invalid("that is the name of a link: give --link, or the container's own name")
+	}
+	if err := a.Engine.Unlink(c, r.PathValue("link")); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -82,10 +82,16 @@ func (a *API) inspectImage(w http.ResponseWriter, r *http.Request, what string) 
 	if len(layers) > 0 {
 		d.GraphDriver = &storage.DriverData{Name: driver, Data: map[string]string{"UpperDir": layers[0], "LowerDir": strings.Join(layers[1:], ":")}}
 	}
-	return reply(w, http.StatusOK, struct { // the types have no Parent any more
+	var settings any = d.Config
+	if older(r, 50) {
+		settings = fullConfig(config.Config)
+	}
+	return reply(w, http.StatusOK, struct { // the types have these no more
 		apiimage.InspectResponse
-		Parent string
-	}{d, i.Parent})
+		Parent, Author string
+		VirtualSize    int64
+		Config         any
+	}{d, i.Parent, d.Author, d.Size, settings})
 }
 
 func imageConfig(c v1.Config) *dockerspec.DockerOCIImageConfig {
@@ -138,13 +144,15 @@ func (a *API) saveImages(w http.ResponseWriter, r *http.Request) error {
 
 func (a *API) save(w http.ResponseWriter, names []string) error {
 	var images []*image.Image
-	for _, what := range names {
+	for _, what := range a.withTags(names) {
 		i, err := a.find(what)
 		if err != nil {
 			return err
 		}
 		if ref, err := image.Parse(what); err == nil && slices.Contains(i.Names, image.Familiar(ref)) {
 			i.Names = []string{image.Familiar(ref)} // the others were not asked for
+		} else {
+			i.Names = nil
 		}
 		images = append(images, i)
 	}
@@ -156,6 +164,23 @@ func (a *API) save(w http.ResponseWriter, names []string) error {
 		}
 	}
 	return a.late(err, true)
+}
+
+// withTags puts all tags of a repository in place of its bare name.
+func (a *API) withTags(names []string) (all []string) {
+	for _, what := range names {
+		var tags []name.Tag
+		if first, err := name.NewTag(what); err == nil && bare(what) {
+			tags, _ = a.tags(first.Context()) // who looks for the image hears of it
+		}
+		if len(tags) == 0 {
+			all = append(all, what)
+		}
+		for _, tag := range tags {
+			all = append(all, image.Familiar(tag))
+		}
+	}
+	return all
 }
 
 func (a *API) tagImage(w http.ResponseWriter, r *http.Request, what string) error {

@@ -60,7 +60,7 @@ func (a *API) describe(c *engine.Container) inspection {
 			StartedAt: r.StartedAt.Format(time.RFC3339Nano), FinishedAt: r.FinishedAt.Format(time.RFC3339Nano),
 		},
 	}
-	if len(r.Links) > 0 {
+	if len(r.Host.Links) > 0 {
 		host := *r.Host
 		host.Links = a.Engine.Links(&r)
 		i.HostConfig = &host
@@ -71,6 +71,9 @@ func (a *API) describe(c *engine.Container) inspection {
 		i.Mounts = []container.MountPoint{}
 	}
 	n := networkSettings{Ports: ports(&r), Networks: r.Networks}
+	if n.SandboxKey = a.Engine.Sandbox(&r); n.SandboxKey != "" {
+		n.SandboxID = r.ID
+	}
 	if usual := r.Networks[network.NetworkBridge]; usual != nil {
 		n.EndpointID, n.IPAddress, n.IPPrefixLen, n.Gateway, n.MacAddress = usual.EndpointID, usual.IPAddress, usual.IPPrefixLen, usual.Gateway, usual.MacAddress
 		n.GlobalIPv6Address, n.GlobalIPv6PrefixLen, n.IPv6Gateway = usual.GlobalIPv6Address, usual.GlobalIPv6PrefixLen, usual.IPv6Gateway

@@ -122,6 +122,10 @@ func (m *moby) settings(t *testing.T) {
 	if usual := donor.Container.NetworkSettings.Networks["bridge"]; donor.Container.Name != "/donor" || !usual.IPAddress.IsValid() || older.NetworkSettings.IPAddress != usual.IPAddress {
 		t.Errorf("the friend of set-network is %s", donor.Raw)
 	}
+	need(m.ContainerRemove(t.Context(), "set-network/friend", client.ContainerRemoveOptions{RemoveLinks: true}))(t)
+	if links := m.inspect(t, "set-network").HostConfig.Links; len(links) > 0 {
+		t.Errorf("the links %q have stayed", links)
+	}
 	if _, err := os.Stat(filepath.Join(donor.Container.GraphDriver.Data["MergedDir"], "bin/busybox")); err != nil {
 		t.Error(err)
 	}

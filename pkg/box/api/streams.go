@@ -208,65 +208,6 @@ func (a *API) attachTo(r *http.Request, connect func(*view) (io.ReadWriteCloser,
 	})
 }
 
-// logWriter returns a function that shows lines of a log as the process's output.
-func logWriter(w io.Writer, v view, timestamps bool) func(engine.Line) error {
-	return func(line engine.Line) error {
-		kind := byte(shim.Stdout)
-		if line.Stream == "stderr" {
-			kind = shim.Stderr
-		}
-		if kind == shim.Stdout && !v.stdout || kind == shim.Stderr && !v.stderr {
-			return nil
-		}
-		text := line.Log
-		if timestamps {
-			text = line.Time.Format("2006-01-02T15:04:05.000000000Z07:00") + " " + text
-		}
-		var frame []byte
-		if !v.tty {
-			frame = shim.AppendFrame(nil, kind, len(text))
-		}
-		_, err := w.Write(append(frame, text...))
-		return err
-	}
-}
-
-func (a *API) logs(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		v := view{stdout: flag(r, "stdout"), stderr: flag(r, "stderr"), tty: c.Record().Config.Tty}
-		if !v.stdout && !v.stderr {
-			return invalid("Bad parameters: you must choose at least one stream")
-		}
-		q := engine.LogQuery{Tail: -1, Follow: flag(r, "follow")}
-		if n, err := strconv.Atoi(r.FormValue("tail")); err == nil {
-			q.Tail = n
-		}
-		err := a.Engine.HasLog(c)
-		if err != nil {
-			return err
-		}
-		if q.Since, err = parseTime(r.FormValue("since")); err != nil {
-			return err
-		}
-		if q.Until, err = parseTime(r.FormValue("until")); err != nil {
-			return err
-		}
-		kind := multiplexedStream
-		if v.tty {
-			kind = rawStream
-		}
-		w.Header().Set("Content-Type", kind)
-		out := flushed(w)
-		if err := out.control.Flush(); err != nil {
-			return nil
-		}
-		if err := a.Engine.Logs(r.Context(), c, q, logWriter(out, v, flag(r, "timestamps"))); err != nil && r.Context().Err() == nil {
-			a.Log.WithError(err).Warn("the log was not shown to its end")
-		}
-		return nil
-	})
-}
-
 func size(r *http.Request) (columns, rows uint16, err error) {
 	for _, side := range []struct {
 		name, field string

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"os"
@@ -66,14 +68,16 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	machineID, _ := os.ReadFile("/etc/machine-id") // not every machine has one
 	i := system.Info{
+		ID: fmt.Sprintf("%.16x", sha256.Sum256(append(machineID, a.Engine.Root()...))), Labels: []string{}, DriverStatus: [][2]string{},
 		Name: hostname, Images: len(images), Driver: driver, ServerVersion: version.Version, KernelVersion: kernel(), OSType: "linux",
 		Architecture: machineName(), NCPU: runtime.NumCPU(), MemTotal: int64(machine.Totalram) * int64(machine.Unit), OperatingSystem: "corebox",
 		SystemTime: time.Now().Format(time.RFC3339Nano), LoggingDriver: "json-file", CgroupDriver: "cgroupfs", CgroupVersion: engine.CgroupVersion(), LiveRestoreEnabled: true, DockerRootDir: a.Engine.Root(), NGoroutines: runtime.NumGoroutine(),
 		DefaultRuntime: "runc", Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: a.Engine.Security(),
 		Plugins:    system.PluginsInfo{Volume: []string{"local"}, Network: []string{"bridge", "host", "macvlan", "null"}, Log: []string{"journald", "json-file", "none"}},
 		InitBinary: "docker-init", IndexServerAddress: "https://index.docker.io/v1/", Swarm: swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive},
-		MemoryLimit: true, SwapLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true, IPv4Forwarding: true,
+		MemoryLimit: true, SwapLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true, IPv4Forwarding: true, OomKillDisable: engine.CgroupVersion() == "1",
 	}
 	usual := registry.IndexInfo{Name: "docker.io", Mirrors: a.Registry.Mirrors, Secure: true, Official: true}
 	i.RegistryConfig = &registry.ServiceConfig{
@@ -156,7 +160,7 @@ func (a *API) events(w http.ResponseWriter, r *http.Request) error {
 		if !wanted.event(m) {
 			return nil
 		}
-		return out.Encode(m)
+		return out.Encode(newEvent(m))
 	}
 	for _, m := range past {
 		if !until.IsZero() && m.TimeNano > until.UnixNano() {

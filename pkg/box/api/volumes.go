@@ -65,7 +65,7 @@ func (a *API) createVolume(w http.ResponseWriter, r *http.Request) error {
 		return errdefs.ErrNotFound.WithMessage(fmt.Sprintf("create %s: error looking up volume plugin %s: plugin %q not found", ask.Name, ask.Driver, ask.Driver))
 	}
 	if ask.Name == "" {
-		ask.Name = engine.NewID()
+		ask.Name, ask.Labels = engine.NewID(), engine.Unnamed(ask.Labels)
 	}
 	v, err := a.Engine.Volumes.Create(ask.Name, ask.DriverOpts, ask.Labels)
 	if err != nil {
@@ -98,6 +98,7 @@ func (a *API) pruneVolumes(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	everything = everything || older(r, 42) // which has no such filter, and whose clients warn of all
 	all, err := a.Engine.Volumes.List()
 	if err != nil {
 		return err

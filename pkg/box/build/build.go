@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,6 +40,9 @@ type Options struct {
 	Pull       bool // look for newer base images
 	Host       container.HostConfig
 	Names      []name.Reference
+
+	Warnings string             // printed first
+	Built    func(*image.Image) // hears of the result before the last lines; may be nil
 }
 
 // A Builder makes images.
@@ -63,13 +67,24 @@ type job struct {
 	steps   int
 }
 
+const contextPrefix = "context-"
+
+// Tidy removes what builds that were cut short have left in a Builder's Dir. None may be running.
+func Tidy(dir string) error {
+	left, err := filepath.Glob(filepath.Join(dir, contextPrefix+"*"))
+	for _, context := range left {
+		err = errors.Join(err, os.RemoveAll(context))
+	}
+	return err
+}
+
 // Run builds an image from an archive with a Dockerfile and the files that it names, and
-// tells on out how it goes.
+// tells on out how it goes: not BEFORE it has read all files, which may be the request that out answers.
 func (b Builder) Run(ctx context.Context, o Options, files io.Reader, out io.Writer) (made *image.Image, err error) {
 	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(b.Dir, "context-")
+	dir, err := os.MkdirTemp(b.Dir, contextPrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -77,10 +92,14 @@ func (b Builder) Run(ctx context.Context, o Options, files io.Reader, out io.Wri
 	if err := archive.Unpack(dir, files); err != nil {
 		return nil, errdefs.ErrInvalidArgument.WithMessage("cannot read the build context: " + err.Error())
 	}
+	io.Copy(io.Discard, files) // a server notices that its client has gone only behind the end of the request
 	j := &job{Builder: b, Options: o, ctx: ctx, out: out, context: dir}
 	stages, err := j.parse()
 	if err != nil {
 		return nil, errdefs.ErrInvalidArgument.WithMessage(err.Error())
+	}
+	if o.Warnings != "" {
+		fmt.Fprint(out, o.Warnings)
 	}
 	defer b.Engine.Images.Attempt()(&err) // keeps what is made on the way
 	for _, s := range stages {
@@ -88,10 +107,8 @@ func (b Builder) Run(ctx context.Context, o Options, files io.Reader, out io.Wri
 			return nil, err
 		}
 	}
-	if len(o.Labels) > 0 {
-		if made, err = j.label(made); err != nil {
-			return nil, err
-		}
+	if o.Built != nil {
+		o.Built(made)
 	}
 	fmt.Fprintf(out, "Successfully built %s\n", made.ID.Hex[:12])
 	for _, n := range o.Names {
@@ -146,6 +163,9 @@ func (j *job) parse() ([]instructions.Stage, error) {
 		}
 		stages = stages[:last+1]
 	}
+	for _, key := range slices.Sorted(maps.Keys(j.Labels)) {
+		stages[len(stages)-1].AddCommand(instructions.NewLabelCommand(key, j.Labels[key], true))
+	}
 	for _, s := range stages {
 		j.steps += len(s.Commands) + 1
 	}
@@ -192,12 +212,6 @@ func (j *job) argument(arg instructions.KeyValuePairOptional, known []string) []
 func (j *job) begin(text string) {
 	j.step++
 	fmt.Fprintf(j.out, "Step %d/%d : %s\n", j.step, j.steps, text)
-}
-
-func (j *job) label(i *image.Image) (*image.Image, error) {
-	s := &stage{job: j, image: i, config: i.Config.DeepCopy()}
-	s.config.Config.Labels = with(s.config.Config.Labels, j.Labels)
-	return s.commit("LABEL", nil)
 }
 
 // base returns the image that a FROM names: an earlier stage, nothing, or one with a name.

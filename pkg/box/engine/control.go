@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,7 +10,9 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/blkiodev"
 	"github.com/moby/moby/api/types/container"
+	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/spec"
 )
 
@@ -24,7 +27,9 @@ func (e *Engine) Pause(c *Container) error {
 		}
 		return notRunning(&r)
 	}
-	if err := e.runtime.Pause(r.ID); err != nil {
+	if err := e.runtime.Pause(r.ID); errors.Is(err, runtime.ErrEnded) || err != nil && unix.Kill(r.PID, 0) == unix.ESRCH {
+		return notRunning(&r)
+	} else if err != nil {
 		return err
 	}
 	e.Events.Container("pause", &r, nil)
@@ -44,6 +49,14 @@ func (e *Engine) Unpause(c *Container) error {
 	}
 	e.Events.Container("unpause", &r, nil)
 	return e.noteStatus(c, container.StateRunning)
+}
+
+// Hold pauses a container until release is called, unless it stands still or has ended anyway.
+func (e *Engine) Hold(c *Container) (release func(), err error) {
+	if err = e.Pause(c); errdefs.IsConflict(err) {
+		return func() {}, nil
+	}
+	return func() { e.Unpause(c) }, err
 }
 
 // noteStatus is for a container that ran a moment ago, and may have ended since.
@@ -163,8 +176,8 @@ func (e *Engine) Top(c *Container, arguments string) (*container.TopResponse, er
 	}
 	words := strings.Fields(arguments)
 	for _, pid := range processes { // or it shows only those of root without a terminal
-words = append(words, "-p", strconv.Itoa(pid))
-}
+		words = append(words, "-p", strconv.Itoa(pid))
+	}
 	out, err := e.applet("ps", words...).Output()
 	if err != nil {
 		return nil, wrong("error running ps: %v", err)

@@ -197,11 +197,12 @@ func (e *Engine) Changes(c *Container) ([]container.FilesystemChange, error) {
 // caller holds Images.Write. With pause the container stands still meanwhile.
 func (e *Engine) Commit(_ context.Context, c *Container, pause bool) (v1.Hash, int64, error) {
 	r := c.Record()
-	if pause && r.Status == container.StateRunning {
-		if err := e.Pause(c); err != nil {
+	if pause {
+		release, err := e.Hold(c)
+		if err != nil {
 			return v1.Hash{}, 0, err
 		}
-		defer e.Unpause(c)
+		defer release()
 	}
 	return e.packOwn(r.ID, r.unshift())
 }

@@ -192,6 +192,7 @@ func (e *Engine) complete(host *container.HostConfig) error {
 	defaults := &e.config.Defaults
 	host.IpcMode = cmp.Or(host.IpcMode, defaults.IpcMode, container.IPCModePrivate)
 	host.LogConfig.Type = cmp.Or(host.LogConfig.Type, "json-file")
+	host.Runtime = cmp.Or(host.Runtime, "runc")
 	host.ShmSize = cmp.Or(host.ShmSize, defaults.ShmSize, spec.DefaultShm)
 	if host.CgroupnsMode == "" && host.Privileged && !unified() {
 		host.CgroupnsMode = container.CgroupnsModeHost

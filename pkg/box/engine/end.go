@@ -65,6 +65,7 @@ func (e *Engine) ended(c *Container) {
 	if kills > c.kills.Swap(0) {
 		e.Events.Container("oom", &r, nil)
 	}
+	e.tellNetworks(events.ActionDisconnect, &r)
 	e.Events.Container("die", &r, map[string]string{"exitCode": strconv.Itoa(end.Code), "execDuration": strconv.Itoa(int(end.At.Sub(r.StartedAt).Seconds()))})
 	for _, p := range r.Mounts {
 		if p.Type == mount.TypeVolume {

@@ -70,3 +70,12 @@ func (e *Events) Container(action events.Action, r *Record, more map[string]stri
 	maps.Copy(attributes, more)
 	e.Tell(events.ContainerEventType, action, r.ID, attributes)
 }
+
+// tellNetworks tells that a container has come to its networks, or left them.
+func (e *Engine) tellNetworks(action events.Action, r *Record) {
+	for name := range r.Networks {
+		if n, err := e.Networks.Find(name); err == nil {
+			e.Events.Tell(events.NetworkEventType, action, n.ID, map[string]string{"container": r.ID, "name": n.Name, "type": n.Driver})
+		}
+	}
+}

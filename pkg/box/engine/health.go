@@ -13,6 +13,7 @@ import (
 // What a health check does if nothing else is said; Docker's.
 const (
 	checkEvery   = 30 * time.Second
+	checkEarly   = 5 * time.Second // in the start period
 	checkTimeout = 30 * time.Second
 	checkRetries = 3
 	checkLog     = 5    // results that are kept
@@ -69,7 +70,7 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 	for {
 		every := either(h.Interval, checkEvery)
 		if early := time.Since(r.StartedAt) < h.StartPeriod; early && c.Health().Status == container.Starting {
-			every = either(h.StartInterval, every)
+			every = either(h.StartInterval, min(every, checkEarly))
 		}
 		select {
 		case <-time.After(every):

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -30,5 +31,20 @@ func TestListOfImagesLost(t *testing.T) {
 	must(t, e.Remove(c, engine.Removal{}))
 	if left, _ := filepath.Glob(settings.Root + "/images/layers/*"); len(left) > 0 {
 		t.Errorf("nobody needs %q", left)
+	}
+}
+
+// TestCommitAtTheEnd commits containers that end at about that moment.
+func TestCommitAtTheEnd(t *testing.T) {
+	e := enginetest.Start(t)
+	c, _, _ := run(t, e, container.CreateRequest{Config: shell("true")})
+	defer e.Images.Write()()
+	for i := range 60 {
+		must(t, e.Start(c))
+		time.Sleep(time.Duration(i) * 200 * time.Microsecond) // chooses the moment
+		_, _, err := e.Commit(t.Context(), c, true)
+		must(t, err)
+		_, err = e.Wait(t.Context(), c, container.WaitConditionNotRunning)
+		must(t, err)
 	}
 }

@@ -38,6 +38,17 @@ func (e *Engine) link(wanted []string) (map[string]string, error) {
 	return links, nil
 }
 
+// Unlink takes away the name that a container has for another.
+func (e *Engine) Unlink(c *Container, alias string) error {
+	if r := c.Record(); r.Links[alias] == "" {
+		return errdefs.ErrNotFound.WithMessage("No such container: " + r.Name + "/" + alias)
+	}
+	return e.update(c, func(r *Record) {
+		r.Links = maps.Clone(r.Links)
+		delete(r.Links, alias)
+	})
+}
+
 // Links returns what a container is linked to, as people read it: "/db:/web/mysql".
 func (e *Engine) Links(r *Record) (links []string) {
 	for _, alias := range slices.Sorted(maps.Keys(r.Links)) {

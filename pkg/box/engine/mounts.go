@@ -75,8 +75,8 @@ func (e *Engine) mountPoints(r *Record) ([]container.MountPoint, error) {
 	}
 	points = append(points, others...)
 	for target := range r.Config.Volumes {
-		if !taken(points, path.Clean(target)) && !hasTmpfs(r.Host, path.Clean(target)) {
-			points = append(points, container.MountPoint{Type: mount.TypeVolume, Name: NewID(), Destination: path.Clean(target), Driver: "local", RW: true})
+		if target = path.Join("/", target); !taken(points, target) && !hasTmpfs(r.Host, target) {
+			points = append(points, container.MountPoint{Type: mount.TypeVolume, Name: NewID(), Destination: target, Driver: "local", RW: true})
 		}
 	}
 	for i, p := range points {
@@ -149,9 +149,12 @@ func volumeOptions(r *Record, target string) mount.VolumeOptions {
 	return mount.VolumeOptions{}
 }
 
-// parseBind reads SOURCE:TARGET[:OPTIONS], where SOURCE is a folder or the name of a volume.
+// parseBind reads TARGET or SOURCE:TARGET[:OPTIONS], where SOURCE is a folder or the name of a volume.
 func (e *Engine) parseBind(bind string) (p container.MountPoint, err error) {
 	parts := strings.Split(bind, ":")
+	if len(parts) == 1 && path.IsAbs(bind) {
+		parts = []string{NewID(), bind}
+	}
 	if len(parts) < 2 || len(parts) > 3 || parts[0] == "" {
 		return p, wrong("invalid volume specification: '%s'", bind)
 	}

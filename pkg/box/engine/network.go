@@ -224,6 +224,14 @@ func (e *Engine) networkNamespace(r *Record) (string, error) {
 	return e.namespace(string(r.Host.NetworkMode), "net")
 }
 
+// Sandbox returns where the network namespace of a container is mounted, or "".
+func (e *Engine) Sandbox(r *Record) string {
+	if !r.Running() || !plugged(r) {
+		return ""
+	}
+	return e.namespacePath(r.ID)
+}
+
 // Connect puts a container on one more network: at once if it runs, otherwise when it starts.
 func (e *Engine) Connect(c *Container, name string, ask *api.EndpointSettings) error {
 	c.work.Lock()

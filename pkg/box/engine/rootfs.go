@@ -1,12 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -79,16 +79,17 @@ func (e *Engine) mount(r *Record) error {
 func (r *Record) fleeting() bool { return r.Host.AutoRemove || r.More.Fleeting }
 
 // places returns a layer with what a container's mounts need and its image lacks: so they do not
-// count as changes of the container. All images that lack the same share one.
+// count as changes of the container. All images that lack the same share one, if their /etc, which it
+// covers, has the same owner and mode.
 func (e *Engine) places(image []string) (dir string, err error) {
 	var lacking []string
-	set := 0
+	set, etc := 0, cmp.Or(layer.Stat(image, "/etc"), &unix.Stat_t{Mode: unix.S_IFDIR | 0o755})
 	for bit, name := range []string{"/dev/", "/etc/", "/proc/", "/sys/", "/.dockerenv", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf", "/etc/mtab"} {
-		if !layer.Has(image, filepath.Clean(name)) {
+		if !layer.Has(image, filepath.Clean(name)) && (etc.Mode&unix.S_IFMT == unix.S_IFDIR || !strings.HasPrefix(name, "/etc/")) {
 			lacking, set = append(lacking, name), set|1<<bit
 		}
 	}
-	dir = filepath.Join(e.config.Root, "places", strconv.Itoa(set))
+	dir = filepath.Join(e.config.Root, "places", fmt.Sprintf("%d-%o-%d-%d", set, etc.Mode&0o7777, etc.Uid, etc.Gid))
 	for _, name := range append(lacking, "/") { // each time: a power cut may have taken some
 		if _, err := os.Lstat(dir + name); err == nil {
 			continue
@@ -104,6 +105,9 @@ func (e *Engine) places(image []string) (dir string, err error) {
 		if err != nil && !errors.Is(err, fs.ErrExist) { // another start was quicker
 			return "", err
 		}
+	}
+	if own := layer.Stat([]string{dir}, "/etc"); own != nil && (own.Mode != etc.Mode || own.Uid != etc.Uid || own.Gid != etc.Gid) {
+		return dir, errors.Join(os.Chown(dir+"/etc", int(etc.Uid), int(etc.Gid)), unix.Chmod(dir+"/etc", etc.Mode&0o7777))
 	}
 	return dir, nil
 }

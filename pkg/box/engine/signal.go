@@ -45,7 +45,6 @@ func (e *Engine) Kill(c *Container, signal syscall.Signal) error {
 	if err := e.send(&r, signal); err != nil {
 		return err
 	}
-	e.Events.Container("kill", &r, map[string]string{"signal": fmt.Sprint(int(signal))})
 	if signal == unix.SIGKILL { // nothing can refuse it: who hears of success finds the container ended
 		ctx, cancel := context.WithTimeout(e.ctx, patience)
 		defer cancel()
@@ -64,6 +63,7 @@ func (e *Engine) send(r *Record, signal syscall.Signal) error {
 	for signal != unix.SIGKILL && time.Since(r.StartedAt) < settling && !catches(r.PID, signal) {
 		time.Sleep(time.Millisecond)
 	}
+	e.Events.Container("kill", r, map[string]string{"signal": fmt.Sprint(int(signal))}) // BEFORE it can die of it
 	return e.runtime.Kill(r.ID, signal, false)
 }
 
@@ -101,7 +101,7 @@ func (e *Engine) kill(c *Container) error {
 	if err != nil || !r.Running() { // its PID is 0, which for unix.Kill is the engine with its whole group
 		return err
 	}
-	if err := e.runtime.Kill(r.ID, unix.SIGKILL, false); err != nil && c.Record().PID == r.PID {
+	if err := e.send(&r, unix.SIGKILL); err != nil && c.Record().PID == r.PID {
 		if err := unix.Kill(r.PID, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
 			return err
 		}

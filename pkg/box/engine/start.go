@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/events"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/corebox-os/corebox/pkg/box/shim"
@@ -47,6 +48,9 @@ func (e *Engine) start(c *Container) error {
 		c.refuse(err)
 		noted := e.update(c, func(r *Record) {
 			r.ExitCode, r.Error, r.FinishedAt = 127, err.Error(), time.Now().UTC()
+			if strings.Contains(r.Error, "permission denied") || strings.Contains(r.Error, "is a directory") {
+				r.ExitCode = 126
+			}
 			if r.Status != container.StateCreated || len(r.More.Origin) > 0 { // Docker's stays one that has never run
 				r.Status = container.StateExited
 			}
@@ -57,6 +61,9 @@ func (e *Engine) start(c *Container) error {
 		return err
 	}
 	err = e.update(c, func(to *Record) {
+		if to.Status != container.StateRestarting { // a person's start: its policy counts anew
+			to.Restarts = 0
+		}
 		to.Status, to.PID, to.Shim, to.StartedAt = container.StateRunning, r.PID, r.Shim, time.Now().UTC()
 		to.Error, to.ExitCode, to.OOMKilled, to.Stopped, to.Arrived = "", 0, false, false, false
 		to.Networks, to.Ports = r.Networks, r.Ports
@@ -72,6 +79,7 @@ func (e *Engine) start(c *Container) error {
 	}
 	r = c.Record()
 	if err == nil {
+		e.tellNetworks(events.ActionConnect, &r)
 		e.Events.Container("start", &r, nil)
 	}
 	e.watch(c, r.Shim) // the process may have ended: not until now does anybody tell of that and clean up

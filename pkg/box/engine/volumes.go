@@ -29,14 +29,18 @@ func (e *Engine) makeVolumes(r *Record) error {
 		}
 		o := volumeOptions(r, p.Destination)
 		if IsID(p.Name) {
-			o.Labels = with(o.Labels, anonymous, "")
+			o.Labels = Unnamed(o.Labels)
 		}
 		var driver map[string]string
 		if o.DriverConfig != nil {
 			driver = o.DriverConfig.Options
 		}
+		_, missing := e.Volumes.Find(p.Name)
 		if _, err := e.Volumes.Create(p.Name, driver, o.Labels); err != nil {
 			return err
+		}
+		if missing != nil {
+			e.Events.Tell(events.VolumeEventType, events.ActionCreate, p.Name, map[string]string{"driver": "local"})
 		}
 	}
 	return nil
@@ -45,6 +49,9 @@ func (e *Engine) makeVolumes(r *Record) error {
 // anonymous marks a volume that nobody has named: it goes with its container if that is asked
 // for.
 const anonymous = "com.docker.volume.anonymous"
+
+// Unnamed returns the labels of a volume with that mark.
+func Unnamed(labels map[string]string) map[string]string { return with(labels, anonymous, "") }
 
 // removeVolumes removes the volumes that only a container had and nobody has named.
 func (e *Engine) removeVolumes(r *Record) error {

@@ -167,7 +167,7 @@ func (m *Mover) bring(c *engine.Container, r *engine.Record, volumes []content, 
 	t := take{Manifest: image.Manifest, Names: image.Names}
 	if order.Copy {
 		w.send(message{Status: "copying " + r.Name})
-		if err := m.copied(c, r, volumes, &t); err != nil {
+		if err := m.copied(c, volumes, &t); err != nil {
 			return err
 		}
 	} else {
@@ -226,13 +226,12 @@ func (m *Mover) hand(c *engine.Container, order Order, t take, w *wire) error {
 }
 
 // copied packs a container that runs on. It stands still meanwhile.
-func (m *Mover) copied(c *engine.Container, r *engine.Record, volumes []content, t *take) error {
-	if r.Status == container.StateRunning {
-		if err := m.Engine.Pause(c); err != nil {
-			return err
-		}
-		defer m.Engine.Unpause(c)
+func (m *Mover) copied(c *engine.Container, volumes []content, t *take) error {
+	release, err := m.Engine.Hold(c)
+	if err != nil {
+		return err
 	}
+	defer release()
 	return m.pack(c, volumes, t)
 }
 

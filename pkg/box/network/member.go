@@ -95,6 +95,14 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 		p.mac = append(net.HardwareAddr{0x02, 0x42}, ip[:]...)
 		s.MacAddress = api.HardwareAddr(p.mac)
 	}
+	if s.IPAMConfig != nil {
+		for _, address := range s.IPAMConfig.LinkLocalIPs {
+			if !address.IsLinkLocalUnicast() {
+				return nil, nil, wrong("invalid link-local IP address: %s", address)
+			}
+			p.addresses = append(p.addresses, netip.PrefixFrom(address, address.BitLen()/2)) // 169.254/16, fe80::/64
+		}
+	}
 	if len(p.mac) == 0 && len(p.addresses) > 0 {
 		p.mac = randomMAC()
 		s.MacAddress = api.HardwareAddr(p.mac)

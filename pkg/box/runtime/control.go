@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// ErrEnded says that the processes of a container have ended.
+var ErrEnded = libcontainer.ErrNotRunning
+
 // Pause stops all processes of a container, without their noticing, until Resume.
 func (r Runtime) Pause(id string) error {
 	container, _, err := r.find(id)

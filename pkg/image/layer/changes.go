@@ -69,19 +69,25 @@ func gone(path string) bool {
 }
 
 // Has says whether layers, the topmost first, show a file of this name, which begins with "/".
-func Has(lower []string, name string) bool {
+func Has(lower []string, name string) bool { return Stat(lower, name) != nil }
+
+// Stat returns what they show of it, or nil.
+func Stat(lower []string, name string) *unix.Stat_t {
 	for _, dir := range lower {
 		var info unix.Stat_t
 		if unix.Lstat(dir+name, &info) == nil {
-			return !gone(dir + name)
+			if gone(dir + name) {
+				return nil
+			}
+			return &info
 		}
 		for parent := filepath.Dir(name); parent != "/"; parent = filepath.Dir(parent) {
 			if gone(dir+parent) || isOpaque(dir+parent) {
-				return false
+				return nil
 			}
 		}
 	}
-	return false
+	return nil
 }
 
 func isOpaque(dir string) bool {
