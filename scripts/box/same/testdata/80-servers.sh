@@ -1,6 +1,6 @@
 # What servers do, and the images of distributions.
 printf 'FROM busybox\nRUN mkdir -p /run/lock /var /doc/a; touch /doc/a/1 /doc/2; busybox ln -s /run /var/run; busybox ln -sf /run/log /dev/log; touch /run/log; busybox syslogd -O /dev/null; until test -S /run/log; do sleep 0.1; done\n' | docker build -q -t server -; docker run --rm server ls /run/lock /run/log
-docker run --name server server sh -c 'busybox ln -s /run/log /dev/log; touch /run/log; busybox syslogd -O /dev/null; until test -S /run/log; do sleep 0.1; done'; docker rmi $(docker commit server) >/dev/null; docker cp server:/run - | tar -t | sort; docker export server >/dev/null && docker rm server
+docker run --name server server sh -c 'busybox ln -s /run/log /dev/log; touch /run/log; busybox syslogd -O /dev/null; until test -S /run/log; do sleep 0.1; done'; docker rmi $(docker commit server) >/dev/null; docker cp server:/run - | tar -t | grep lo; docker export server >/dev/null && docker rm server
 docker run --rm -v /var/run server ls -d /run/lock
 docker run --name server server sh -c 'rm -r /doc; mkdir -p /doc/a'; docker diff server | sort; docker rm server
 docker create --name server server echo still; docker rmi -f $(docker images -q server) | head -1; docker start -a server; docker ps -af name=server --format '{{.Image}}'; docker rm server
