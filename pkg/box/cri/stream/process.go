@@ -101,7 +101,8 @@ func Process(w http.ResponseWriter, r *http.Request, o Options, run func(context
 	if text := verdict(s.version, code, err); len(text) > 0 {
 		last.Write(text)
 	}
-	return last.Close()
+	last.Close() // fails when the client has read the end, and gone, before the write returns
+	return nil
 }
 
 // sizes reads what a client says of its terminal until it has gone.
