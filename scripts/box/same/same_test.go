@@ -236,6 +236,7 @@ func startDockerd(t testing.TB, client string) side {
 	dir, peers := t.TempDir(), peers(t)
 	s := newSide(t, "dockerd", dir+"/s", client)
 	t.Cleanup(func() { syscall.Unmount(dir+"/run/netns/default", syscall.MNT_DETACH) }) // left after --network host
+	t.Cleanup(func() { syscall.Unmount(dir+"/root", syscall.MNT_DETACH) })              // left where / is a bind mount
 	path := "PATH=" + filepath.Join(peers, "usr/sbin") + ":" + s.path
 	config := fmt.Sprintf("version = 2\nroot = %q\nstate = %q\ndisabled_plugins = [\"io.containerd.grpc.v1.cri\"]\n[grpc]\naddress = %q\n", dir+"/c", dir+"/cs", dir+"/c.sock")
 	if err := os.WriteFile(dir+"/containerd.toml", []byte(config), 0o600); err != nil {

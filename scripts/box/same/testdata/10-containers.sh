@@ -29,7 +29,7 @@ docker run --rm busybox env
 docker run --rm -t busybox env
 docker run --rm busybox ls /
 docker run --rm busybox ls /dev
-docker run --rm busybox sh -c 'sleep 1 & ls /proc/$!/fd | wc -l'
+docker run --rm busybox sh -c 'ls /proc/self/fd | wc -l'
 docker run --rm busybox grep Cap /proc/self/status
 docker run --rm -u me busybox grep Cap /proc/self/status
 docker run --rm --cap-drop ALL busybox grep CapEff /proc/self/status
