@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"os"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -75,5 +77,25 @@ func TestLayerMustBeAsPromised(t *testing.T) {
 	config := &v1.ConfigFile{RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{{Algorithm: "sha256", Hex: "00000000000000000000000000000000"}}}}
 	if _, err := s.Compose(context.Background(), config, []v1.Descriptor{{Digest: digest, Size: size}}, ""); err == nil {
 		t.Error("a layer with another content than promised was taken")
+	}
+}
+
+// TestUsedButUnreadable wants all layers to stay while it is not known which are in use.
+func TestUsedButUnreadable(t *testing.T) {
+	s, err := Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	id, _, err := s.Blobs.Add(strings.NewReader("no configuration"))
+	if err := errors.Join(err, os.Mkdir(s.Layer(id), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	for _, used := range []string{id.String(), "sha256:" + strings.Repeat("0", 64)} { // the second is gone for good
+		s.Untidy()
+		s.Collect(func() []string { return []string{"", used} })
+		if _, err := os.Stat(s.Layer(id)); (err == nil) != (used == id.String()) {
+			t.Errorf("the layer, with %s in use: %v", used, err)
+		}
 	}
 }

@@ -88,8 +88,11 @@ func (s *Store) sweep() error {
 	}
 	if s.used != nil {
 		for _, id := range s.used() {
-			if !blobs[id] {
-				_ = s.markFiles(id, blobs, layers) // nothing is left of it to keep
+			if id == "" || blobs[id] { // a container may have no image
+				continue
+			}
+			if err := s.markFiles(id, blobs, layers); err != nil && !errors.Is(err, os.ErrNotExist) {
+				return fmt.Errorf("cannot tell which layers are in use: %w", err)
 			}
 		}
 	}

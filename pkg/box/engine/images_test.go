@@ -3,6 +3,7 @@ package engine_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,5 +47,18 @@ func TestCommitAtTheEnd(t *testing.T) {
 		must(t, err)
 		_, err = e.Wait(t.Context(), c, container.WaitConditionNotRunning)
 		must(t, err)
+	}
+}
+
+// TestLayersArePrivate wants no user of the machine to get at a layer of a container.
+func TestLayersArePrivate(t *testing.T) {
+	e := enginetest.Start(t)
+	c, _, _ := run(t, e, container.CreateRequest{Config: shell("true")})
+	for dir := range strings.SplitSeq(e.Overlay(new(c.Record()))["LowerDir"], ":") {
+		info, err := os.Stat(filepath.Dir(dir))
+		must(t, err)
+		if info.Mode().Perm() != 0o700 {
+			t.Errorf("%s has the mode %v", filepath.Dir(dir), info.Mode())
+		}
 	}
 }
