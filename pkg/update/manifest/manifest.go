@@ -26,10 +26,13 @@ const (
 	MaxSize = 4 << 20
 )
 
-// A Manifest lists releases, OLDEST first.
+// A Manifest lists releases, OLDEST first. A node narrows it to its platform with For.
 type Manifest struct {
 	Format   int       `json:"format"`
-	Releases []Release `json:"releases"`
+	Releases []Release `json:"releases"` // of DefaultPlatform only
+	// OtherPlatforms is a field of its own because nodes before 0.3.0 know no platforms, and
+	// would install anything in Releases.
+	OtherPlatforms map[Platform][]Release `json:"otherPlatforms,omitempty"`
 }
 
 // A Release is one version. Its bits are the same on every channel.
@@ -39,6 +42,10 @@ type Release struct {
 	Required  bool               `json:"required,omitempty"`  // older nodes must pass through it
 	Withdrawn string             `json:"withdrawn,omitempty"` // the reason; "" if it is not withdrawn
 	Channels  map[string]Rollout `json:"channels,omitempty"`
+
+	Rollback    *Rollback `json:"rollback,omitempty"`    // only if it is withdrawn
+	Changes     *Changes  `json:"changes,omitempty"`     // nil if they are not known
+	Development bool      `json:"development,omitempty"` // its console needs no login
 }
 
 // A Payload is one way to install a release.
@@ -86,11 +93,18 @@ func (m Manifest) Validate() error {
 	if m.Format != Format {
 		return fmt.Errorf("it has format %d, and this version of corebox reads format %d", m.Format, Format)
 	}
-	for i, r := range m.Releases {
+	if err := validateReleases(m.Releases); err != nil {
+		return err
+	}
+	return m.validateOtherPlatforms()
+}
+
+func validateReleases(releases []Release) error {
+	for i, r := range releases {
 		if err := ValidVersion(r.Image.Version); err != nil {
 			return err
 		}
-		if i > 0 && esp.CompareVersions(m.Releases[i-1].Image.Version, r.Image.Version) >= 0 {
+		if i > 0 && esp.CompareVersions(releases[i-1].Image.Version, r.Image.Version) >= 0 {
 			return fmt.Errorf("release %s is repeated or out of order", r.Image.Version)
 		}
 		if err := r.validate(); err != nil {
@@ -108,16 +122,24 @@ func (r Release) validate() error {
 		return errors.New("no full payload")
 	}
 	for _, p := range r.Payloads {
-		if !fs.ValidPath(p.Path) || p.Path == "." || p.Info.Size <= 0 || !isHash(p.Info.SHA256) || p.From != "" && !isHash(p.From) {
+		validPath := fs.ValidPath(p.Path) && p.Path != "."
+		validSource := p.From == "" || isHash(p.From)
+		if !validPath || !validSource || p.Info.Size <= 0 || !isHash(p.Info.SHA256) {
 			return fmt.Errorf("payload %.100q has an invalid path, size or hash", p.Path)
 		}
 	}
 	for name, rollout := range r.Channels {
-		if err := errors.Join(ValidChannel(name), validWaves(rollout.Waves)); err != nil {
+		if err := ValidChannel(name); err != nil {
+			return err
+		}
+		if err := validWaves(rollout.Waves); err != nil {
 			return err
 		}
 	}
-	return nil
+	if err := r.validateRollback(); err != nil {
+		return err
+	}
+	return r.validateChanges()
 }
 
 func isHash(s string) bool { return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == "" }

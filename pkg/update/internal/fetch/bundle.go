@@ -119,10 +119,9 @@ func (c *Client) verifyBundle(ctx context.Context, t *trustedmetadata.TrustedMet
 	}
 	known, _ := manifest.Parse(c.cache.get(cachedManifest))
 	bundled := 0
-	for i := range m.Releases {
-		r := &m.Releases[i]
+	for platform, r := range m.All() {
 		// The node may have learned of a withdrawal since the bundle was made.
-		if same, ok := known.Find(r.Image.Version); ok && same.Image == r.Image {
+		if same, ok := known.For(platform).Find(r.Image.Version); ok && same.Image == r.Image {
 			r.Withdrawn = cmp.Or(r.Withdrawn, same.Withdrawn)
 		}
 		r.Payloads = slices.DeleteFunc(r.Payloads, func(p manifest.Payload) bool {

@@ -52,6 +52,7 @@ type AppRequest struct {
 	MachineID   string         `xml:"machineid,attr"`
 	Alias       string         `xml:"machinealias,attr,omitempty"`
 	BootID      string         `xml:"bootid,attr,omitempty"`
+	Platform    string         `xml:"_platform,attr,omitempty"` // corebox: a manifest.Platform; "" for the default one
 	Ping        *Ping          `xml:"ping"`
 	UpdateCheck *struct{}      `xml:"updatecheck"`
 	Events      []EventRequest `xml:"event"`
