@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	lockFile    = "rootfs/packages.lock"
-	filesList   = "rootfs/files"
-	modulesList = "rootfs/modules"
-	toolsList   = "scripts/image/tools"
-	libraries   = "usr/lib/x86_64-linux-gnu"
+	lockFile       = "rootfs/packages.lock"
+	filesList      = "rootfs/files"
+	modulesList    = "rootfs/modules"
+	toolsList      = "scripts/image/tools"
+	toolsImageList = "rootfs/tools"
+	libraries      = "usr/lib/x86_64-linux-gnu"
 )
 
 // A base is what comes from Debian.
@@ -35,7 +36,7 @@ func (b *builder) archive() *debian.Archive { return debian.NewArchive(filepath.
 // lock pins what is current for every package that the lists name.
 func (b *builder) lock() error {
 	var names []string
-	for _, list := range []string{filesList, toolsList} {
+	for _, list := range []string{filesList, toolsImageList, toolsList} {
 		sections, err := root.ReadList(list)
 		if err != nil {
 			return err
@@ -49,7 +50,7 @@ func (b *builder) lock() error {
 	if err != nil {
 		return err
 	}
-	return debian.WriteLock(lockFile, "Packages of Debian "+debian.Suite+" that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files and scripts/image/tools name the packages.\n", current)
+	return debian.WriteLock(lockFile, "Packages of Debian "+debian.Suite+" that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools and scripts/image/tools name the packages.\n", current)
 }
 
 // base fetches the packages and prepares the kernel's modules.

@@ -81,6 +81,11 @@ func (doc *inventory) addDebian(image common.ElementID, s *base) error {
 	if err != nil {
 		return err
 	}
+	tools, err := root.ReadList(toolsImageList)
+	if err != nil {
+		return err
+	}
+	shipped = append(shipped, tools...)
 	for _, p := range s.packages {
 		if slices.ContainsFunc(shipped, func(section root.Section) bool { return section.Name == p.Asked() }) {
 			added := doc.add(image, common.TypeRelationshipContains, p.Name, p.Version, purl("deb/debian/"+url.QueryEscape(p.Name), p.Version)+"?distro="+debian.Suite)

@@ -2,9 +2,7 @@ package main
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -48,24 +46,8 @@ func (b *builder) slot(s *base) error {
 
 // rootImage makes root.erofs, root.verity and roothash.
 func (b *builder) rootImage(s *base, tree *root.Tree, dir string) (verity.Hash, error) {
-	archive := filepath.Join(dir, "root.tar")
-	defer os.Remove(archive)
-	sum := sha256.New()
-	f, err := os.Create(archive)
-	if err != nil {
-		return verity.Hash{}, err
-	}
-	defer f.Close()
-	if err := tree.Write(io.MultiWriter(f, sum)); err != nil {
-		return verity.Hash{}, err
-	}
-	seed := sum.Sum(nil)
-	id := layout.ID(seed, "root")
 	image := filepath.Join(dir, "root.erofs")
-	// Nothing compressed, and files in whole blocks of their own: a change of one file
-	// changes its blocks and few others, which keeps updates small.
-	_, err = s.tool("usr/bin/mkfs.erofs", "mkfs.erofs", "--quiet", "-b4096", "-x-1", "-Enoinline_data", "-U"+id.String(),
-		fmt.Sprintf("-T%d", root.Epoch.Unix()), "--tar=f", image, archive)
+	seed, err := s.erofs(tree, image)
 	if err != nil {
 		return verity.Hash{}, err
 	}

@@ -16,20 +16,9 @@ import (
 // system puts the tree of the root together.
 func (b *builder) system(s *base) (*root.Tree, error) {
 	t := root.NewTree()
-	sections, err := root.ReadList(filesList)
+	dirs, err := s.take(t, filesList)
 	if err != nil {
 		return nil, err
-	}
-	var dirs []string
-	for _, section := range sections {
-		dir, err := s.dir(section.Name)
-		if err != nil {
-			return nil, err
-		}
-		if err := t.Take(dir, section.Lines); err != nil {
-			return nil, err
-		}
-		dirs = append(dirs, dir)
 	}
 	if err := t.CopyAll("", s.modules); err != nil {
 		return nil, err
@@ -50,12 +39,35 @@ func (b *builder) system(s *base) (*root.Tree, error) {
 	if err := t.Libraries(dirs); err != nil {
 		return nil, err
 	}
+	if err := s.addToolsImage(t, dirs); err != nil {
+		return nil, err
+	}
 	t.Prune()
 	frame(t)
 	if b.over != "" {
 		err = t.CopyAll("", b.over)
 	}
 	return t, err
+}
+
+// take adds the files that a list such as rootfs/files names, and returns the directories of
+// the list's unpacked packages.
+func (s *base) take(t *root.Tree, list string) (dirs []string, err error) {
+	sections, err := root.ReadList(list)
+	if err != nil {
+		return nil, err
+	}
+	for _, section := range sections {
+		dir, err := s.dir(section.Name)
+		if err != nil {
+			return nil, err
+		}
+		if err := t.Take(dir, section.Lines); err != nil {
+			return nil, err
+		}
+		dirs = append(dirs, dir)
+	}
+	return dirs, nil
 }
 
 // corebox adds the binary and a link for each of its applets, but for the names that
@@ -163,12 +175,13 @@ func (s *base) manifest(t *root.Tree) error {
 	return nil
 }
 
-// release fills the version into os-release.
+// release fills the version and the flavor into os-release.
 func (b *builder) release(t *root.Tree) error {
 	text, err := os.ReadFile("rootfs/usr/lib/os-release")
 	if err != nil {
 		return err
 	}
-	t.Text("usr/lib/os-release", bytes.ReplaceAll(text, []byte("@VERSION@"), []byte(b.version)))
+	filled := strings.NewReplacer("@VERSION@", b.version, "@FLAVOR@", b.flavor()).Replace(string(text))
+	t.Text("usr/lib/os-release", []byte(filled))
 	return nil
 }

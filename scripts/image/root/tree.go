@@ -46,6 +46,9 @@ func (t *Tree) Put(name string, f File) {
 	}
 }
 
+// Remove takes out a file or a link.
+func (t *Tree) Remove(name string) { delete(t.files, name) }
+
 // Text adds a file that anyone may read.
 func (t *Tree) Text(name string, data []byte) { t.Put(name, File{Mode: 0o644, Data: data}) }
 
@@ -156,6 +159,10 @@ func (t *Tree) empty(dir string) bool {
 // Write writes the tree as a tar archive. The same tree always gives the same bytes.
 func (t *Tree) Write(w io.Writer) error {
 	archive := tar.NewWriter(w)
+	// Without an entry, mkfs.erofs would let everybody write to the top directory.
+	if err := (File{Mode: fs.ModeDir | 0o755}).write(archive, ""); err != nil {
+		return fmt.Errorf("cannot archive the top directory: %w", err)
+	}
 	for _, name := range t.Names() {
 		if err := t.files[name].write(archive, name); err != nil {
 			return fmt.Errorf("cannot archive %s: %w", name, err)

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/scripts/image/root"
+)
+
+// erofs writes a tree as an EROFS image. It returns a hash of the tree, from which the
+// image's UUID and other identifiers are derived.
+func (s *base) erofs(tree *root.Tree, image string) (seed []byte, err error) {
+	archive, err := os.Create(image + ".tar")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.Remove(archive.Name()) }()
+	defer func() { _ = archive.Close() }()
+	sum := sha256.New()
+	if err := tree.Write(io.MultiWriter(archive, sum)); err != nil {
+		return nil, err
+	}
+	seed = sum.Sum(nil)
+	// Nothing compressed, and files in whole blocks of their own: a change of one file
+	// changes its blocks and few others, which keeps updates small.
+	_, err = s.tool("usr/bin/mkfs.erofs", "mkfs.erofs", "--quiet", "-b4096", "-x-1", "-Enoinline_data",
+		"-U"+layout.ID(seed, "root").String(), fmt.Sprintf("-T%d", root.Epoch.Unix()), "--tar=f", image, archive.Name())
+	return seed, err
+}
