@@ -18,6 +18,9 @@ const Suite = "trixie"
 type Archive struct {
 	dir     string
 	updated bool
+	// securityErr says why the list of the security archive is not current. Pinned versions
+	// can be fetched all the same, but the newest ones are then unknown.
+	securityErr error
 }
 
 // NewArchive returns the archive whose lists and packages are kept in dir.
@@ -73,6 +76,7 @@ Dir::Etc::preferencesparts "DIR/none";
 			return err
 		}
 	}
+	a.securityErr = a.updateSecurity(sources)
 	// One source that does not have the suite is no harm: show finds out.
 	_, problem := a.run(a.dir, "apt-get", "update")
 	if found, err := a.show("--no-all-versions", "systemd"); err != nil || len(found) == 0 {
@@ -117,29 +121,4 @@ func (a *Archive) show(args ...string) ([]stanza, error) {
 		}
 	}
 	return found, err
-}
-
-// Current returns the newest version of each package in the archive. A package which only
-// depends on the kernel of the day, as linux-image-amd64 does, stands for that kernel.
-func (a *Archive) Current(names ...string) ([]Package, error) {
-	if err := a.update(); err != nil {
-		return nil, err
-	}
-	found, err := a.show(append([]string{"--no-all-versions"}, names...)...)
-	if err != nil {
-		return nil, err
-	}
-	var current []Package
-	for i, s := range found {
-		kernel, _, ok := strings.Cut(s.depends, " (= ")
-		if ok && strings.HasPrefix(s.Name, "linux-image-") && strings.HasPrefix(kernel, "linux-image-") {
-			if found, err = a.show("--no-all-versions", kernel); err != nil {
-				return nil, err
-			}
-			s = found[0]
-			s.Via = names[i]
-		}
-		current = append(current, s.Package)
-	}
-	return current, nil
 }

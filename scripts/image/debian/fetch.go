@@ -14,7 +14,8 @@ import (
 
 // Fetch makes sure that every pinned package lies unpacked below the archive's folder,
 // and returns what is really used: when the archive has replaced a pinned version, the
-// current one of everything that is built from the same source. warn hears of it.
+// current one of everything that is built from the same source. warn hears of it. An older
+// version is never substituted, and none at all if COREBOX_DEBIAN_EXACT is set.
 func (a *Archive) Fetch(lock []Package, warn func(string)) ([]Package, error) {
 	used, missing := []Package{}, []Package{}
 	for _, p := range lock {
@@ -37,15 +38,33 @@ func (a *Archive) Fetch(lock []Package, warn func(string)) ([]Package, error) {
 		if !gone[sources[p.Asked()]] {
 			continue
 		}
-		current, err := a.Current(p.Asked())
+		used[i], err = a.substitute(p)
 		if err != nil {
 			return nil, err
 		}
-		if used[i] = current[0]; current[0] != p {
-			warn(fmt.Sprintf("%s %s is no longer in the archive; using %s %s ('make lock' pins it)", p.Name, p.Version, current[0].Name, current[0].Version))
+		if used[i] != p {
+			warn(fmt.Sprintf("%s %s is no longer in the archive; using %s %s ('make lock' pins it)", p.Name, p.Version, used[i].Name, used[i].Version))
 		}
 	}
 	return used, a.download(used)
+}
+
+// substitute returns the current version of a pinned package, if a build may use it instead.
+func (a *Archive) substitute(pinned Package) (Package, error) {
+	current, err := a.Current(pinned.Asked())
+	if err != nil {
+		return Package{}, fmt.Errorf("cannot get or replace %s %s: %w", pinned.Name, pinned.Version, err)
+	}
+	if current[0] == pinned {
+		return pinned, nil
+	}
+	if !older(pinned.Version, current[0].Version) {
+		return Package{}, fmt.Errorf("cannot get %s %s with its pinned SHA-256, and the archive's %s is no newer: the mirror is out of date, or the lock was edited", pinned.Name, pinned.Version, current[0].Version)
+	}
+	if os.Getenv("COREBOX_DEBIAN_EXACT") != "" {
+		return Package{}, fmt.Errorf("cannot get %s %s: Debian has replaced it with %s, and a release is built from the lock exactly; run 'make lock'", pinned.Name, pinned.Version, current[0].Version)
+	}
+	return current[0], nil
 }
 
 // gone returns the sources of which the archive has a missing package no more, and the

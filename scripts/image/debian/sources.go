@@ -1,6 +1,7 @@
 package debian
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,22 +15,24 @@ const (
 	templates = "/usr/share/python-apt/templates/Debian.info"
 )
 
-// sources writes a sources.list for Suite, after the archives of this machine. On Debian
-// these are its own, asked for another suite; elsewhere the ones that the distribution
-// knows for Debian. COREBOX_DEBIAN_MIRROR comes before both.
+// sources writes a sources.list for Suite. It ALWAYS has a security archive: without one the
+// newest packages are those of the last point release.
 func sources() (string, error) {
-	main, security := []string{os.Getenv("COREBOX_DEBIAN_MIRROR")}, []string{}
-	if main[0] == "" {
-		var err error
-		if main, security, err = configured(); err != nil {
+	main, security := strings.Fields(os.Getenv("COREBOX_DEBIAN_MIRROR")), strings.Fields(os.Getenv("COREBOX_DEBIAN_SECURITY_MIRROR"))
+	if len(main) == 0 || len(security) == 0 {
+		configuredMain, configuredSecurity, err := configured()
+		if err != nil {
 			return "", err
 		}
-	}
-	if len(main) == 0 {
-		main, security = known()
+		knownMain, knownSecurity := known()
+		main = firstList(main, configuredMain, knownMain)
+		security = firstList(security, configuredSecurity, knownSecurity)
 	}
 	if len(main) == 0 {
 		return "", fmt.Errorf("cannot find a mirror of Debian %s in apt's sources; set COREBOX_DEBIAN_MIRROR to the URL of one", Suite)
+	}
+	if len(security) == 0 {
+		return "", errors.New("cannot find Debian's security archive in apt's sources; " + securityHint)
 	}
 	options := ""
 	for _, suffix := range []string{".pgp", ".gpg"} {
@@ -45,6 +48,16 @@ func sources() (string, error) {
 		fmt.Fprintf(&list, "deb %s%s %s-security main\n", options, uri, Suite)
 	}
 	return list.String(), nil
+}
+
+// firstList returns the first list that is not empty.
+func firstList(lists ...[]string) []string {
+	for _, list := range lists {
+		if len(list) > 0 {
+			return list
+		}
+	}
+	return nil
 }
 
 // configured returns the archives of Debian itself that apt of this machine uses. Others
