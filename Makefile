@@ -128,6 +128,6 @@ install: needs-image build ## install our own commands, their completions and an
 uninstall: ## remove what `make install` put under PREFIX
 	scripts/release/install --remove "$(DESTINATION)"
 
-lock: ## pin the current Debian packages for the image in rootfs/packages.lock
+lock: ## pin the current Debian packages for the image in rootfs/packages.lock; DOWNGRADE='NAME...' allows older ones
 	@scripts/install-needs build
-	go run ./scripts/image lock
+	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/image lock

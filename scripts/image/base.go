@@ -46,11 +46,8 @@ func (b *builder) lock() error {
 		}
 	}
 	slices.Sort(names)
-	current, err := b.archive().Current(slices.Compact(names)...)
-	if err != nil {
-		return err
-	}
-	return debian.WriteLock(lockFile, "Packages of Debian "+debian.Suite+" that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools and scripts/image/tools name the packages.\n", current)
+	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools and scripts/image/tools name the packages.\n"
+	return b.archive().Relock(lockFile, comment, slices.Compact(names), os.Stdout)
 }
 
 // base fetches the packages and prepares the kernel's modules.
@@ -60,7 +57,8 @@ func (b *builder) base() (*base, error) {
 		return nil, err
 	}
 	s := &base{archive: b.archive()}
-	if s.packages, err = s.archive.Fetch(lock, func(text string) { b.say("NOTE: %s", text) }); err != nil {
+	s.packages, err = s.archive.Fetch(lock, func(text string) { fmt.Fprintln(os.Stderr, "image: warning:", text) })
+	if err != nil {
 		return nil, err
 	}
 	b.say("%d packages of Debian %s", len(s.packages), debian.Suite)
