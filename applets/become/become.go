@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/become"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/session"
 )
 
 const defaultSocket = "/run/corebox/become.sock"
@@ -40,7 +41,7 @@ func Main(c *cli.Call) error {
 		}
 		log := logrus.New()
 		log.SetFormatter(&logrus.TextFormatter{DisableColors: true, DisableTimestamp: os.Getenv("JOURNAL_STREAM") != ""})
-		return (&become.Server{Root: os.DirFS(root), Group: group, Log: log}).Serve(call)
+		return (&become.Server{Root: session.Files(root), Group: group, Log: log}).Serve(call)
 	}
 	request.Command = operands
 	if request.Dir, err = os.Getwd(); err != nil {

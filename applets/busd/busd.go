@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"os"
 	"os/signal"
 	"syscall"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/idle"
 	"github.com/corebox-os/corebox/pkg/node/bus"
+	"github.com/corebox-os/corebox/pkg/session"
 )
 
 // Main serves the socket that systemd passes, until it is signalled.
@@ -37,7 +37,7 @@ func Main(c *cli.Call) error {
 	log.Out, log.Formatter = c.Err, &logrus.TextFormatter{DisableTimestamp: true}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	b := bus.ForNode(os.DirFS("/"), log)
+	b := bus.ForNode(session.Files("/"), log)
 	if err := b.Provide(ctx); err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ func Main(c *cli.Call) error {
 	if os.Geteuid() != 0 {
 		return errors.New("only root can run login; getty starts it on a console")
 	}
-	l.files = os.DirFS(l.root)
+	l.files = session.Files(l.root)
 
 	var person session.Person
 	if trusted != "" {

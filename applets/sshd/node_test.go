@@ -3,6 +3,7 @@ package sshd
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -62,9 +63,17 @@ func startNode(t *testing.T, options ...string) *node {
 	n.publicKey = string(key)
 	n.authorize("")
 	n.try(os.Chown(n.home, n.uid, n.gid))
+	n.start(options...)
+	n.trust(dir + "/hostkeys")
+	return n
+}
 
+// start runs the daemon; after stop, on the same port.
+func (n *node) start(options ...string) {
+	t, dir, port := n.t, n.dir, cmp.Or(n.port, "0")
+	n.port = ""
 	n.daemon = &exec.Cmd{Path: "/proc/self/exe", Args: append([]string{
-		"sshd", "--listen=127.0.0.1:0", "--root=" + dir, "--host-keys=" + dir + "/hostkeys", "--login-grace=10m"}, options...)}
+		"sshd", "--listen=127.0.0.1:" + port, "--root=" + dir, "--host-keys=" + dir + "/hostkeys", "--login-grace=10m"}, options...)}
 	output, err := n.daemon.StderrPipe()
 	n.try(err)
 	n.try(n.daemon.Start())
@@ -78,27 +87,36 @@ func startNode(t *testing.T, options ...string) *node {
 		t.Fatal("the daemon does not listen")
 	}
 	var log bytes.Buffer
-	n.logEnded = make(chan struct{})
+	logEnded := make(chan struct{})
+	n.logEnded = logEnded
 	go func() {
-		defer close(n.logEnded)
+		defer close(logEnded)
 		for lines.Scan() {
 			fmt.Fprintln(&log, lines.Text())
 		}
 	}()
 	t.Cleanup(func() {
-		n.daemon.Process.Kill()
-		<-n.logEnded
-		n.daemon.Wait()
+		n.stop()
+		<-logEnded
 		if t.Failed() {
 			t.Logf("the daemon said:\n%s", log.String())
 		}
 	})
+}
+
+func (n *node) stop() {
+	n.daemon.Process.Kill()
+	<-n.logEnded
+	n.daemon.Wait()
+}
+
+// trust makes the client know the host keys in a directory.
+func (n *node) trust(dir string) {
 	for _, kind := range []string{"ed25519", "ecdsa"} {
-		key, err := os.ReadFile(dir + "/hostkeys/ssh_host_" + kind + "_key.pub")
+		key, err := os.ReadFile(dir + "/ssh_host_" + kind + "_key.pub")
 		n.try(err)
 		n.append("known", "[127.0.0.1]:"+n.port+" "+string(key))
 	}
-	return n
 }
 
 func (n *node) try(err error) {

@@ -60,7 +60,7 @@ func Main(c *cli.Call) error {
 	}
 	s.Arguments = append([]string{"sshd", "--connection"}, c.Args...)
 
-	keys, err := sshd.HostKeys(s.HostKeys)
+	keys, err := s.LoadHostKeys()
 	if err != nil {
 		return cli.Cannot("prepare", "the host keys", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/internal/standby"
 )
 
 // Path is where programs are found in every session.
@@ -28,6 +29,10 @@ type Person struct {
 	Groups []uint32 // all of them, the primary one first
 	Secret account.Secret
 }
+
+// Files returns the files below a root directory for Find and Refusal. Accounts and sudoers
+// stay readable in it when their file system has failed.
+func Files(root string) fs.FS { return standby.New(root) }
 
 // Find looks a user up in the files below root (etc/passwd, etc/group, etc/shadow).
 func Find(root fs.FS, name string) (Person, error) {
@@ -56,10 +61,11 @@ func (p Person) Refusal(root fs.FS, now time.Time) error {
 		return nil
 	}
 	for _, file := range []string{"run/nologin", "etc/nologin"} {
-		text, err := fs.ReadFile(root, file)
-		if errors.Is(err, fs.ErrNotExist) {
+		// A disk that has failed may be unable to say that the file is absent.
+		if _, err := fs.Stat(root, file); err != nil {
 			continue
 		}
+		text, _ := fs.ReadFile(root, file) // the reason is optional
 		if reason := strings.TrimSpace(string(text)); reason != "" {
 			return errors.New(reason)
 		}

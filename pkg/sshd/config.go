@@ -2,7 +2,6 @@ package sshd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net"
 	"os"
@@ -13,30 +12,21 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 )
 
-// The daemon passes its configuration to each connection in this environment variable, so
-// that a half-edited file locks nobody out. The kernel limits a variable to 128 KiB.
-const (
-	configVariable = "COREBOX_SSHD_CONFIG"
-	maxConfig      = 120 << 10
-)
-
 // Configure reads sshd_config below Root, and returns the settings that are not carried out.
 // In the process of a connection it takes what the daemon read.
 func (s *Server) Configure() (warnings []error, err error) {
-	if s.encodedConfig = os.Getenv(configVariable); s.encodedConfig != "" {
-		return nil, json.Unmarshal([]byte(s.encodedConfig), &s.config)
+	if os.Getenv(handoverVariable) != "" {
+		h, err := receiveHandover()
+		s.config, s.hostKeys = h.Config, h.HostKeys
+		return nil, err
 	}
-	if s.config, warnings, err = sshconfig.Load(os.DirFS(s.Root)); err != nil {
+	if s.config, warnings, err = sshconfig.Load(s.files()); err != nil {
 		return warnings, err
 	}
 	if c := s.transport(); len(c.Ciphers) == 0 || len(c.KeyExchanges) == 0 {
 		return warnings, errors.New("no supported algorithm is left in Ciphers or KexAlgorithms")
 	}
-	encoded, err := json.Marshal(s.config)
-	if s.encodedConfig = string(encoded); len(encoded) > maxConfig {
-		return warnings, errors.New("the settings take more than 120 KiB")
-	}
-	return warnings, err
+	return warnings, nil
 }
 
 // Listen opens the configured addresses, or else the one given. An address need not be

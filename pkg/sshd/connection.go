@@ -56,7 +56,10 @@ func (s *Server) Connect(socket, report *os.File) error {
 	c.from, c.to = addressOf(conn.RemoteAddr()), addressOf(conn.LocalAddr())
 	c.log = s.Log.WithField("from", c.from.Addr())
 
-	keys, err := HostKeys(s.HostKeys)
+	keys, err := parseHostKeys(s.hostKeys)
+	if s.hostKeys == nil {
+		keys, err = s.LoadHostKeys()
+	}
 	if err != nil {
 		return fmt.Errorf("cannot load the host keys: %w", err)
 	}

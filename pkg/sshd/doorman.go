@@ -3,8 +3,7 @@ package sshd
 import (
 	"bytes"
 	"errors"
-	"os"
-	"path/filepath"
+	"io/fs"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -66,7 +65,7 @@ func (d *doorman) check(client ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permis
 	d.user = client.User()
 	d.tried++
 	log := d.log.WithField("user", d.user).WithField("key", ssh.FingerprintSHA256(key))
-	person, err := session.Find(os.DirFS(d.server.Root), d.user)
+	person, err := session.Find(d.server.files(), d.user)
 	if err != nil {
 		if !errors.Is(err, account.ErrUnknown) {
 			log.WithError(err).Error("cannot look up a user")
@@ -97,7 +96,7 @@ func (d *doorman) check(client ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permis
 
 // checkCertificate lets in whom an authority in etc/ssh/user_ca.pub has signed for.
 func (d *doorman) checkCertificate(client ssh.ConnMetadata, certificate *ssh.Certificate, a admission) (*ssh.Permissions, error) {
-	authorities, _ := os.ReadFile(filepath.Join(d.server.Root, a.settings.Args("trustedusercakeys", "etc/ssh/user_ca.pub")[0]))
+	authorities, _ := fs.ReadFile(d.server.files(), a.settings.Args("trustedusercakeys", defaultUserCA)[0])
 	checker := ssh.CertChecker{
 		SupportedCriticalOptions: []string{"force-command"},
 		IsUserAuthority: func(signer ssh.PublicKey) bool {
@@ -142,7 +141,7 @@ func admit(p *ssh.Permissions, a admission) *ssh.Permissions {
 func (d *doorman) welcome(client ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Permissions, algorithm string) (*ssh.Permissions, error) {
 	a := p.ExtraData[admissionKey{}].(admission)
 	log := d.log.WithField("user", a.person.Name)
-	if err := a.person.Refusal(os.DirFS(d.server.Root), time.Now()); err != nil {
+	if err := a.person.Refusal(d.server.files(), time.Now()); err != nil {
 		log.WithError(err).Warn("refused a user with a valid key")
 		return nil, &ssh.BannerError{Err: err, Message: err.Error() + "\n"}
 	}

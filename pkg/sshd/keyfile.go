@@ -3,7 +3,6 @@ package sshd
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,36 +14,35 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 )
 
-// maxKeyFile is the most that is read of a file with keys.
-const maxKeyFile = 1 << 20
+const (
+	maxKeyFile     = 1 << 20 // the most that a file with a user's keys may have
+	defaultKeyFile = ".ssh/authorized_keys"
+	defaultUserCA  = "etc/ssh/user_ca.pub"
+	adminKeysDir   = "etc/ssh/authorized_keys.d/"
+)
+
+// userPath returns the file that a value of AuthorizedKeysFile names for a user.
+func userPath(user account.User, name string) string {
+	tokens := strings.NewReplacer("%%", "%", "%h", user.Home, "%u", user.Name, "%U", strconv.Itoa(int(user.UID)))
+	path := tokens.Replace(strings.TrimPrefix(name, "~/"))
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(user.Home, path)
+}
 
 // readOwn reads a file in the home directory of a user, when nobody else could have
 // written it: the file and every directory up to their home must belong to them or to
 // root, and be writable by no other (StrictModes of OpenSSH).
-func readOwn(user account.User, name string) ([]byte, error) {
-	home, err := filepath.EvalSymlinks(user.Home)
+func (s *Server) readOwn(user account.User, name string) ([]byte, error) {
+	path, err := filepath.EvalSymlinks(userPath(user, name))
 	if err != nil {
 		return nil, err
 	}
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(home, name)
-	}
-	path, err := filepath.EvalSymlinks(name)
+	home, _ := filepath.EvalSymlinks(user.Home) // without one, the checks go up to /
+	text, info, err := s.files().ReadPath(path, maxKeyFile)
 	if err != nil {
 		return nil, err
-	}
-	// Without O_NONBLOCK, a named pipe in its place would keep us for ever.
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	for at := path; ; at = filepath.Dir(at) {
 		if err := isSafe(info, at, user.UID); err != nil {
@@ -57,7 +55,7 @@ func readOwn(user account.User, name string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return io.ReadAll(io.LimitReader(f, maxKeyFile))
+	return text, nil
 }
 
 func isSafe(info fs.FileInfo, path string, uid uint32) error {
@@ -75,12 +73,11 @@ func isSafe(info fs.FileInfo, path string, uid uint32) error {
 // administrator's, and what the machine was started with (systemd.system-credentials(7)).
 // The error is about files that are there and do not count.
 func (s *Server) readKeys(user account.User, settings sshconfig.Settings) (text []byte, err error) {
-	tokens := strings.NewReplacer("%%", "%", "%h", user.Home, "%u", user.Name, "%U", strconv.Itoa(int(user.UID)))
-	for i, name := range settings.Args("authorizedkeysfile", ".ssh/authorized_keys") {
+	for i, name := range settings.Args("authorizedkeysfile", defaultKeyFile) {
 		if strings.EqualFold(name, "none") {
 			continue
 		}
-		own, readErr := readOwn(user, tokens.Replace(strings.TrimPrefix(name, "~/")))
+		own, readErr := s.readOwn(user, name)
 		if !errors.Is(readErr, fs.ErrNotExist) {
 			err = errors.Join(err, readErr)
 		}
@@ -91,11 +88,11 @@ func (s *Server) readKeys(user account.User, settings sshconfig.Settings) (text 
 	}
 	const credentials = "run/credentials/@system"
 	for _, path := range []string{
-		"etc/ssh/authorized_keys.d/" + user.Name,
+		adminKeysDir + user.Name,
 		credentials + "/ssh.authorized_keys." + user.Name,
 		credentials + "/ssh.ephemeral-authorized_keys-all",
 	} {
-		more, readErr := os.ReadFile(filepath.Join(s.Root, path))
+		more, readErr := fs.ReadFile(s.files(), path)
 		if readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
 			err = errors.Join(err, readErr)
 		}

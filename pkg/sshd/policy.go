@@ -32,7 +32,7 @@ func signatureAlgorithms() []string {
 // login describes a user of this connection to sshd_config.
 func (c *connection) login(person session.Person) (sshconfig.Login, error) {
 	login := sshconfig.Login{User: person.Name, From: c.from.Addr(), To: c.to}
-	db, err := account.Read(os.DirFS(c.server.Root))
+	db, err := account.Read(c.server.files())
 	if err != nil {
 		return login, err
 	}

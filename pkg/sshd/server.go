@@ -50,8 +50,8 @@ type Server struct {
 	// with file 3 as the one to report to. SFTP make it serve SFTP there.
 	Arguments, SFTP []string
 
-	config        sshconfig.Config // see Configure
-	encodedConfig string
+	config   sshconfig.Config // see Configure
+	hostKeys [][]byte         // see LoadHostKeys; nil: each connection loads them
 }
 
 // What a connection's process reports to the daemon, once, when it knows.
@@ -68,7 +68,10 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 // ServeAll is Serve for several listeners, which share the limits.
 func (s *Server) ServeAll(ctx context.Context, listeners []net.Listener) error {
 	l := &lobby{door: door.Door{Limit: s.Limit}, processes: map[door.ID]*os.Process{}, isPatient: s.Patient}
+	l.loggedIn = make(chan struct{}, 1)
 	group, ctx := errgroup.WithContext(ctx)
+	// Not waited for: a home directory on a server that is down can block it without end.
+	go s.keepStandby(ctx, l.loggedIn)
 	for _, listener := range listeners {
 		group.Go(func() error { return s.serve(ctx, l, listener) })
 	}
@@ -102,6 +105,7 @@ type lobby struct {
 	door      door.Door
 	processes map[door.ID]*os.Process
 	isPatient bool
+	loggedIn  chan struct{} // holds one notice that somebody has
 }
 
 // admit starts the process for a connection, if the door lets it in.
@@ -138,6 +142,12 @@ func (l *lobby) await(id door.ID, from netip.Addr, report *os.File) {
 	defer report.Close()
 	outcome := make([]byte, 1)
 	report.Read(outcome)
+	if outcome[0] == reportWelcome {
+		select {
+		case l.loggedIn <- struct{}{}:
+		default:
+		}
+	}
 	l.Lock()
 	defer l.Unlock()
 	l.door.Leave(id)
@@ -157,14 +167,19 @@ func (s *Server) start(conn *net.TCPConn) (*exec.Cmd, *os.File, error) {
 		return nil, nil, err
 	}
 	defer socket.Close()
+	settings, err := handover{s.config, s.hostKeys}.file()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer settings.Close()
 	report, reporter, err := os.Pipe()
 	if err != nil {
 		return nil, nil, err
 	}
 	defer reporter.Close()
 	cmd := &exec.Cmd{
-		Path: "/proc/self/exe", Args: s.Arguments, Env: append(os.Environ(), configVariable+"="+s.encodedConfig),
-		Stdin: socket, Stderr: os.Stderr, ExtraFiles: []*os.File{reporter},
+		Path: "/proc/self/exe", Args: s.Arguments, Env: append(os.Environ(), handoverVariable+"=1"),
+		Stdin: socket, Stderr: os.Stderr, ExtraFiles: []*os.File{reporter, settings},
 	}
 	if err := cmd.Start(); err != nil {
 		report.Close()

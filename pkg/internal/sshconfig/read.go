@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
@@ -67,7 +68,7 @@ func (r *reader) include(pattern string, match []Criterion) {
 		return
 	}
 	r.sawDropIns = r.sawDropIns || strings.HasPrefix(pattern, dropIns+"/")
-	names, err := fs.Glob(r.root, pattern)
+	names, err := glob(r.root, pattern)
 	if err != nil {
 		r.errors = append(r.errors, fmt.Errorf("cannot include /%s: %w", pattern, err))
 	}
@@ -81,6 +82,39 @@ func (r *reader) include(pattern string, match []Criterion) {
 			return
 		}
 		r.parse("/"+name, string(text), match)
+	}
+}
+
+// glob is fs.Glob, except that a directory that cannot be read is an error: it may hold
+// restrictions.
+func glob(root fs.FS, pattern string) ([]string, error) {
+	watched := &watchedFS{FS: root}
+	names, err := fs.Glob(watched, pattern)
+	return names, errors.Join(err, watched.failure)
+}
+
+// A watchedFS remembers a failure other than a missing file.
+type watchedFS struct {
+	fs.FS
+	failure error
+}
+
+func (w *watchedFS) Stat(name string) (fs.FileInfo, error) {
+	info, err := fs.Stat(w.FS, name)
+	w.note(err)
+	return info, err
+}
+
+func (w *watchedFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := fs.ReadDir(w.FS, name)
+	w.note(err)
+	return entries, err
+}
+
+func (w *watchedFS) note(err error) {
+	isMissing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	if err != nil && !isMissing {
+		w.failure = err
 	}
 }
 

@@ -35,6 +35,17 @@ func (c Config) Global() Settings {
 	return s
 }
 
+// Every returns all arguments that a keyword has anywhere, whatever the Match block.
+func (c Config) Every(key string) []string {
+	var args []string
+	for _, d := range c {
+		if d.Key == key {
+			args = append(args, d.Args...)
+		}
+	}
+	return args
+}
+
 // For returns the settings for a login: those of its Match blocks replace the global ones.
 func (c Config) For(l Login) Settings {
 	s, matched := c.Global(), Settings{}

@@ -1,0 +1,67 @@
+package sshd
+
+import (
+	"context"
+	"io/fs"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/become/sudoers"
+	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/standby"
+)
+
+// standbyInterval is how long a changed file may be without a copy. Should STATE fail in that
+// time, the file counts as unreadable.
+const standbyInterval = 5 * time.Second
+
+// files are those below Root, or their standby copies.
+func (s *Server) files() standby.FS { return standby.New(s.Root) }
+
+// keepStandby keeps the standby copies current until ctx ends. It looks for changes at
+// intervals, and whenever somebody has logged in.
+func (s *Server) keepStandby(ctx context.Context, loggedIn <-chan struct{}) {
+	keeper := standby.NewKeeper(s.Root)
+	defer keeper.Close()
+	ticker := time.NewTicker(standbyInterval)
+	defer ticker.Stop()
+	reported := ""
+	for {
+		if !keeper.IsCurrent() {
+			err := keeper.Refresh(s.readLoginFiles)
+			if err != nil && err.Error() != reported {
+				reported = err.Error()
+				s.Log.WithError(err).Warn("cannot keep standby copies; logins may fail if STATE does")
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-loggedIn:
+		}
+	}
+}
+
+// readLoginFiles reads all that sshd needs to start, and that sshd and sudo need to admit
+// anybody. Those who use the files report what is wrong with them.
+func (s *Server) readLoginFiles(files standby.FS) {
+	_, _ = readHostKeys(files, s.HostKeys)
+	_, _, _ = sshconfig.Load(files)
+	_, _ = account.ReadSecrets(files)
+	_, _ = fs.ReadFile(files, "etc/nologin")
+	sudoers.Allows(files, "", func(string) bool { return false })
+	db, err := account.Read(files)
+	if err != nil {
+		return
+	}
+	for _, name := range append(s.config.Every("trustedusercakeys"), defaultUserCA) {
+		_, _ = fs.ReadFile(files, name)
+	}
+	for _, user := range db.Users {
+		for _, name := range append(s.config.Every("authorizedkeysfile"), defaultKeyFile) {
+			_, _, _ = files.ReadPath(userPath(user, name), maxKeyFile)
+		}
+		_, _ = fs.ReadFile(files, adminKeysDir+user.Name)
+	}
+}
