@@ -13,7 +13,7 @@ const resize = 0x40086610
 
 // Grow fits the file system mounted at dir to a partition of size bytes. It is quick: the
 // kernel prepares the new inode tables later, while the system runs. A file system that
-// has the size already is left alone.
+// has the size already keeps it. In both cases the backup superblocks are usable afterwards.
 func Grow(dir string, size int64) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -28,5 +28,5 @@ func Grow(dir string, size int64) error {
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), resize, uintptr(unsafe.Pointer(&blocks))); errno != 0 {
 		return fmt.Errorf("cannot grow the file system at %s to %d blocks: %w", dir, blocks, errno)
 	}
-	return nil
+	return fixMountedBackups(dir)
 }
