@@ -25,6 +25,9 @@ type Check struct {
 	Name     string
 	Reason   string   // the comment lines, joined
 	Commands []string // for `sh -c`
+	// Advisory is set by the comment line "# advisory". Such a check reports a problem of the
+	// node that no version or config is to blame for: it must NEVER cause a reboot or a rollback.
+	Advisory bool
 }
 
 // Load reads the checks of all dirs, sorted by name. A missing dir holds none; an empty
@@ -62,7 +65,9 @@ func parse(name, text string) Check {
 	var reason []string
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
-		if comment, ok := strings.CutPrefix(line, "#"); ok {
+		if line == "# advisory" {
+			check.Advisory = true
+		} else if comment, ok := strings.CutPrefix(line, "#"); ok {
 			reason = append(reason, strings.TrimSpace(comment))
 		} else if line != "" {
 			check.Commands = append(check.Commands, line)
@@ -70,6 +75,11 @@ func parse(name, text string) Check {
 	}
 	check.Reason = strings.Join(reason, " ")
 	return check
+}
+
+// Binding returns the checks that are not advisory.
+func Binding(checks []Check) []Check {
+	return slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Advisory })
 }
 
 // A Failure is a command that did not end with success.

@@ -104,7 +104,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 		dirs = append(dirs, n.path(dir))
 	}
 	checks, err := health.Load(dirs)
-	if failures := health.Run(ctx, checks); len(failures) > 0 {
+	if failures := health.Run(ctx, health.Binding(checks)); len(failures) > 0 {
 		err = failures[0]
 	}
 	return starts, false, err
