@@ -40,7 +40,8 @@ type Regexp struct {
 	refs    []int // the groups that are referred back to
 	fold    bool
 	literal []byte
-	plain   bool // the literal is all there is
+	plain   bool  // the literal is all there is
+	list    *list // if set, it does all matching
 }
 
 // Compile reads a pattern. An error names the pattern and what is wrong with it.
@@ -51,6 +52,26 @@ func Compile(pattern string, flags Flags) (*Regexp, error) {
 // CompileAny reads several patterns into one that matches wherever one of them does.
 // The groups are counted through all of them; a back-reference counts from its own pattern.
 func CompileAny(patterns []string, flags Flags) (*Regexp, error) {
+	if len(patterns) >= manyPatterns && flags&(Perl|Multiline) == 0 {
+		return compileList(patterns, flags)
+	}
+	return compileAlternatives(patterns, flags)
+}
+
+// Standard reads a pattern into an expression of package regexp, which also searches strings.
+// It refuses what that package cannot decide: back-references, \< and \>, and the flag Word.
+func Standard(pattern string, flags Flags) (*regexp.Regexp, error) {
+	re, err := Compile(pattern, flags)
+	if err != nil {
+		return nil, err
+	}
+	if re.exact != nil {
+		return nil, fmt.Errorf("invalid pattern '%s': back-references and word edges are not supported", pattern)
+	}
+	return re.loose, nil
+}
+
+func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 	t := translator{extended: flags&Extended != 0, multiline: flags&Multiline != 0}
 	for i, pattern := range patterns {
 		if i > 0 {
@@ -114,6 +135,9 @@ func (re *Regexp) Literal() (text []byte, fold bool) { return re.literal, re.fol
 
 // Match tells whether text holds a match.
 func (re *Regexp) Match(text []byte) bool {
+	if re.list != nil {
+		return re.list.match(text)
+	}
 	if !re.possible(text) {
 		return false
 	}
@@ -131,6 +155,9 @@ func (re *Regexp) possible(text []byte) bool {
 // Each is the start and the end of the match and then of its groups, -1 where a group
 // took no part. An empty match right behind another does not count.
 func (re *Regexp) FindAll(text []byte, n int) [][]int {
+	if re.list != nil {
+		return re.list.findAll(text, n)
+	}
 	if !re.possible(text) {
 		return nil
 	}
