@@ -2,6 +2,7 @@
 package date
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -20,7 +21,7 @@ func Main(c *cli.Call) error {
 	var text, set, file string
 	format := "%a %b %e %H:%M:%S %Z %Y"
 	o := c.Options("[+FORMAT]", "date +%Y-%m-%d\ndate -d '2 days ago'\ndate -u -Iseconds\ndate -s '2024-05-01 12:00'")
-	o.Value(&text, 'd', "date", "TEXT", "print the time that TEXT names: '2024-05-01 12:00', @86400, 'next friday'")
+	o.Func(func(value string) error { text = cmp.Or(strings.TrimSpace(value), "00:00"); return nil }, 'd', "date", "TEXT", "print the time that TEXT names: '2024-05-01 12:00', @86400, 'next friday'")
 	o.Value(&file, 'r', "reference", "FILE", "print the modification time of FILE")
 	o.Value(&set, 's', "set", "TEXT", "set the clock")
 	o.Flag(&utc, 'u', "utc", "in UTC")
@@ -37,6 +38,9 @@ func Main(c *cli.Call) error {
 	now := time.Now()
 	if utc {
 		now = now.UTC()
+	}
+	if len(args) > 1 {
+		return fmt.Errorf("extra operand %q: quote a format that has spaces", args[1])
 	}
 	for _, arg := range args {
 		var ok bool

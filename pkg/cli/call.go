@@ -15,6 +15,8 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"github.com/corebox-os/corebox/pkg/date"
 )
 
 // Exit codes, the same for every applet. Tools whose codes POSIX sets (grep, test,
@@ -51,6 +53,7 @@ type Call struct {
 // Run calls the applet with the process's own input and output, prints the error it
 // returns, and gives the exit code of the process.
 func (a Applet) Run(name string, args []string) int {
+	date.UseRule()
 	c := &Call{
 		Name: name, Args: args, summary: a.Summary,
 		In: os.Stdin, Out: bufio.NewWriterSize(os.Stdout, 64<<10), Err: os.Stderr,

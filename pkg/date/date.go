@@ -12,6 +12,10 @@ import (
 // Parse returns the moment that text names. What it leaves open comes from now, whose
 // time zone is used where the text names none; a date without a time is midnight.
 func Parse(text string, now time.Time) (time.Time, error) {
+	if zone, rest, found := zonePrefix(text); found {
+		t, err := Parse(rest, now.In(zone))
+		return t.In(now.Location()), err
+	}
 	if seconds, ok := strings.CutPrefix(strings.TrimSpace(text), "@"); ok {
 		return sinceEpoch(seconds, now.Location())
 	}
@@ -59,6 +63,11 @@ func (p *parser) result() (time.Time, error) {
 			return t, fmt.Errorf("there is no %d %s %d", p.day, p.month, p.year)
 		}
 		t = p.at(p.year, p.month, p.day, p.clock)
+		_, offset := t.Zone()
+		typed := time.Date(p.year, p.month, p.day, 0, 0, 0, 0, time.UTC).Add(p.clock)
+		if p.hasClock && t.Unix()+int64(offset) != typed.Unix() {
+			return t, fmt.Errorf("there is no %s in this time zone: the clocks skip it", typed.Format("2006-01-02 15:04"))
+		}
 	case p.hasZone:
 		year, month, day := p.now.Date()
 		h, m, s := p.now.Clock()

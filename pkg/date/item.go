@@ -42,7 +42,7 @@ func (p *parser) item() bool {
 		return true
 	case "z", "utc", "gmt", "ut":
 		p.zone, p.hasZone = time.UTC, true
-		return true
+		return p.offsetOfUTC()
 	case "next", "last", "this":
 		count := map[string]int{"next": 1, "last": -1, "this": 0}[name]
 		p.skipBlank()
@@ -53,7 +53,22 @@ func (p *parser) item() bool {
 		}
 		return p.distance(count, unit)
 	}
+	if zone, ok := abbreviated(name, p.now); ok && !p.hasZone {
+		p.zone, p.hasZone = zone, true
+		return true
+	}
 	return p.distance(1, name)
+}
+
+// offsetOfUTC reads the "+2" that may follow "utc" without a blank.
+func (p *parser) offsetOfUTC() bool {
+	if !p.hasClock || strings.IndexAny(p.rest, "+-") != 0 {
+		return true
+	}
+	p.hasZone = false
+	ok := p.signed()
+	p.hasZone = true
+	return ok
 }
 
 // signed reads "+2 days", or the zone that follows a time: "-0530", "+05:30".
@@ -70,9 +85,11 @@ func (p *parser) signed() bool {
 	length := len(digits) - len(rest)
 	p.rest = rest
 	p.skipBlank()
-	if name := p.word(); name != "" {
-		return p.distance(sign*n, name)
+	before := p.rest
+	if name := p.word(); name != "" && p.distance(sign*n, name) {
+		return true
 	}
+	p.rest = before
 	if !p.hasClock || p.hasZone {
 		return false
 	}

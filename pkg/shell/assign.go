@@ -42,6 +42,10 @@ func (sh *Shell) assign(as *syntax.Assign, temporary bool) error {
 	if !temporary {
 		into = into.owner(name)
 	}
+	if temporary && name == "SECONDS" { // for the command alone: the shell's own count goes on
+		into.set(name, v)
+		return nil
+	}
 	return sh.setVar(into, name, v)
 }
 

@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/corebox-os/corebox/pkg/date"
 	"github.com/corebox-os/corebox/pkg/printf"
 	"github.com/corebox-os/corebox/pkg/strftime"
 )
@@ -61,9 +62,7 @@ func backslashQuote(s string) string {
 // zone is the time zone that a program started by the shell would have.
 func (sh *Shell) zone() *time.Location {
 	if v := sh.vars.get("TZ"); v.Exported && v.Set {
-		if zone, err := time.LoadLocation(strings.TrimPrefix(v.Str, ":")); err == nil {
-			return zone
-		}
+		return date.Zone(v.Str)
 	}
-	return time.Local
+	return date.Zone("/etc/localtime")
 }
