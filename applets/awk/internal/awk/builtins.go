@@ -123,6 +123,8 @@ func (m *Machine) split(args []*node) value {
 	if len(args) > 2 {
 		if re = args[2].re; re == nil {
 			fs = m.text(args[2])
+		} else if re.String() == m.compiled("").String() {
+			fs, re = "", nil // into characters
 		}
 	}
 	clear(array)

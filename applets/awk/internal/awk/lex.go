@@ -110,20 +110,6 @@ func (p *parser) regexpLiteral() *regexp.Regexp {
 	return re
 }
 
-// compile reads an extended regular expression. Unlike grep's, awk's have escapes within
-// brackets, as those of package regexp do.
-func compile(source string) (*regexp.Regexp, error) {
-	source = strings.NewReplacer(`\\`, `\\`, `\b`, `\x08`, `\y`, `\b`).Replace(source)
-	if strings.IndexAny(source, "*+?") == 0 {
-		source = `\` + source
-	}
-	re, err := regexp.Compile("(?s)" + source)
-	if err == nil {
-		re.Longest()
-	}
-	return re, err
-}
-
 // unescape replaces the escapes of a string. Unknown ones stay, for regular expressions.
 func unescape(s string) string {
 	var out []byte

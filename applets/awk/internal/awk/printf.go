@@ -77,6 +77,9 @@ func (c conversion) print(verb string, operand any) string {
 }
 
 func (c conversion) apply(verb string, v value, convfmt string) string {
+	if strings.Contains("ouxX", verb) { // they have no sign
+		c.flags = strings.NewReplacer("+", "", " ", "").Replace(c.flags)
+	}
 	switch n := v.number(); {
 	case verb == "s":
 		return c.print("s", v.format(convfmt))
