@@ -116,6 +116,13 @@ func (l linker) instead(link func(old, new string) error, target, path string) e
 		}
 		return nil
 	}
+	leadsTo := target
+	if l.symbolic && !filepath.IsAbs(target) {
+		leadsTo = filepath.Dir(path) + "/" + target
+	}
+	if realpath.SameEntry(leadsTo, path) { // the link would take the place of its own target
+		return errors.New("it is the same file")
+	}
 	for try := 0; ; try++ {
 		beside := filepath.Join(filepath.Dir(path), ".ln"+strconv.Itoa(os.Getpid())+"-"+strconv.Itoa(try))
 		if err := link(target, beside); errors.Is(err, fs.ErrExist) {

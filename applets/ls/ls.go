@@ -90,7 +90,11 @@ func (l *lister) operands(paths []string) error {
 	for _, path := range paths {
 		e := &entry{name: path, path: path}
 		followed := l.follow != followDefault || !l.long && !l.directory && l.marks != allMarks
-		if err := e.look(followed); err != nil {
+		err := e.look(followed)
+		if err == nil && l.follow == followAll && e.kind() == unix.S_IFLNK {
+			err = unix.Stat(path, &e.stat) // says why it cannot be followed
+		}
+		if err != nil {
 			l.call.Warn(cli.Cannot("find", path, err))
 			bad = true
 			continue

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/filecopy"
+	"github.com/corebox-os/corebox/pkg/realpath"
 )
 
 type mover struct {
@@ -61,7 +62,7 @@ func (m mover) move(from, to string) error {
 	}
 	if target, err := os.Lstat(to); err == nil {
 		switch {
-		case os.SameFile(source, target):
+		case os.SameFile(source, target), source.Mode()&os.ModeSymlink != 0 && realpath.SameEntry(from, to):
 			return fmt.Errorf("cannot move %s to %s: they are the same file", from, to)
 		case target.IsDir() && !source.IsDir():
 			return fmt.Errorf("cannot overwrite directory %s with non-directory %s", to, from)

@@ -33,7 +33,9 @@ func Main(c *cli.Call) error {
 		if !strip {
 			return realpath.Resolve(path, must)
 		}
-		if _, err := os.Lstat(path); err != nil && must == realpath.ExistAll {
+		_, err := os.Stat(path)
+		mayBeMissing := must == realpath.ExistNothing || must == realpath.ExistDirectory && os.IsNotExist(err)
+		if path == "" || err != nil && !mayBeMissing {
 			return "", err
 		}
 		return filepath.Abs(path)
