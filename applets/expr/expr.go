@@ -188,10 +188,10 @@ func (e *expression) match(text, pattern string) string {
 
 func (e *expression) primary() string {
 	word := e.take()
-	if len(e.args) == 0 {
-		return word
-	}
 	switch word {
+	case ")":
+		e.fail(errors.New("syntax error: unexpected )"))
+		return ""
 	case "(":
 		value := e.binary(0)
 		if e.take() != ")" {

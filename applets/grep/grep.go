@@ -30,6 +30,7 @@ type run struct {
 	label   string
 	matched bool
 	trouble bool
+	parents []fs.FileInfo // the directories being searched, outermost first
 }
 
 // Main prints the lines of files that match a pattern.
@@ -110,6 +111,14 @@ func (r *run) operand(name string) {
 
 // folder searches all files below path; shown stands for it in their names.
 func (r *run) folder(path, shown string) {
+	if info, err := os.Stat(path); r.follow && err == nil {
+		if slices.ContainsFunc(r.parents, func(parent fs.FileInfo) bool { return os.SameFile(parent, info) }) {
+			fmt.Fprintf(r.call.Err, "%s: %s: warning: recursive directory loop\n", r.call.Name, path)
+			return
+		}
+		r.parents = append(r.parents, info)
+		defer func() { r.parents = r.parents[:len(r.parents)-1] }()
+	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		r.fail(cli.Cannot("open", path, err))
@@ -174,7 +183,7 @@ func (r *run) read(name string, in io.Reader) {
 		r.fail(cli.Cannot("read", name, err))
 	}
 	selected := result.Count > 0
-	if selected != r.without {
+	if selected {
 		r.matched = true
 	}
 	switch {

@@ -49,8 +49,8 @@ func (r *run) declare(c *cli.Call) *cli.Options {
 	o.Flag(&r.null, 'z', "null-data", "lines end in NUL")
 
 	o.Flag(&r.count, 'c', "count", "print how many lines match")
-	o.Flag(&r.list, 'l', "files-with-matches", "print only the names of files with a match")
-	o.Flag(&r.without, 'L', "files-without-match", "print only the names of files without a match")
+	set(func() { r.list, r.without = true, false }, 'l', "files-with-matches", "print only the names of files with a match")
+	set(func() { r.list, r.without = false, true }, 'L', "files-without-match", "print only the names of files without a match")
 	o.Flag(&r.search.Only, 'o', "only-matching", "print only what matches, not the whole line")
 	o.Flag(&r.quiet, 'q', "quiet", "print nothing; only set the exit status")
 	o.Flag(&r.silent, 's', "no-messages", "suppress errors about unreadable files")

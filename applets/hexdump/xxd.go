@@ -3,7 +3,6 @@ package hexdump
 import (
 	"encoding/hex"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -35,8 +34,11 @@ func Xxd(c *cli.Call) error {
 		return err
 	}
 	defer r.Close()
+	if reverse && plain {
+		return reversePlain(c, r)
+	}
 	if reverse {
-		return back(c, r, plain)
+		return reverseDump(c, r, columns)
 	}
 	if columns == 0 {
 		columns = 16
@@ -67,21 +69,4 @@ func Xxd(c *cli.Call) error {
 	}}
 	_, err = d.Run(c.Out, r, from)
 	return err
-}
-
-// back reads digits. Without plain, an offset stands before them and text behind.
-func back(c *cli.Call, r io.Reader, plain bool) error {
-	return c.Lines(r, '\n', func(line []byte) error {
-		text := strings.TrimSpace(string(line))
-		if !plain {
-			_, text, _ = strings.Cut(text, ":")
-			text, _, _ = strings.Cut(strings.TrimLeft(text, " "), "  ")
-		}
-		data, err := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
-		if err != nil {
-			return fmt.Errorf("cannot parse %q: it is not an xxd hex dump", strings.TrimSpace(string(line)))
-		}
-		_, err = c.Out.Write(data)
-		return err
-	})
 }

@@ -22,6 +22,10 @@ type run struct {
 	unpaired  [2]bool
 	onlyThose bool
 	format    []column
+
+	check       orderCheck
+	sawUnpaired bool
+	unsorted    [2]bool
 }
 
 // A column of the output: a field of file 0 or 1, or the key when field is 0.
@@ -51,6 +55,8 @@ func Main(c *cli.Call) error {
 	o.Func(side(false), 'a', "", "FILE", "also print unpaired lines of FILE, 1 or 2")
 	o.Func(side(true), 'v', "", "FILE", "print only unpaired lines of FILE, 1 or 2")
 	o.Func(r.parseFormat, 'o', "", "LIST", "print these fields: 1.2,2.3, and 0 for the key")
+	o.Func(func(string) error { r.check = checkAlways; return nil }, 0, "check-order", "", "fail on unsorted input, even if all lines pair")
+	o.Func(func(string) error { r.check = checkNever; return nil }, 0, "nocheck-order", "", "do not check that the input is sorted")
 	files, err := o.Parse()
 	if err != nil {
 		return err
@@ -129,10 +135,12 @@ func (r *run) merge(a, b []row) {
 		switch {
 		case order < 0:
 			r.alone(0, a[0])
-			a = a[1:]
+			a = r.advance(0, a, 1)
+			r.sawUnpaired = r.sawUnpaired || len(b) > 0
 		case order > 0:
 			r.alone(1, b[0])
-			b = b[1:]
+			b = r.advance(1, b, 1)
+			r.sawUnpaired = r.sawUnpaired || len(a) > 0
 		default:
 			same := r.key(0, a[0])
 			n, m := r.run(0, a, same), r.run(1, b, same)
@@ -143,7 +151,7 @@ func (r *run) merge(a, b []row) {
 					}
 				}
 			}
-			a, b = a[n:], b[m:]
+			a, b = r.advance(0, a, n), r.advance(1, b, m)
 		}
 	}
 }

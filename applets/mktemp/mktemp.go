@@ -54,6 +54,12 @@ func Main(c *cli.Call) error {
 	if len(template)-len(stem) < 3 {
 		return fmt.Errorf("cannot use template %s: it needs at least XXX at its end", template+suffix)
 	}
+	if inTemp && os.Getenv("TMPDIR") != "" {
+		dir = os.Getenv("TMPDIR") // it overrides -p here
+	}
+	if inTemp && strings.Contains(template, "/") {
+		return fmt.Errorf("cannot use template %s with -t: it contains a slash", template)
+	}
 	if dirGiven || inTemp {
 		if filepath.IsAbs(stem) {
 			return fmt.Errorf("cannot use template %s in another directory: it is an absolute path", template)

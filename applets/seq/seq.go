@@ -40,6 +40,10 @@ func Main(c *cli.Call) error {
 			return err
 		}
 	}
+	values[2] += roundInwards(last, places, values[1])
+	if equal && format != "" {
+		return fmt.Errorf("cannot use -w with -f: put the width into the format")
+	}
 	if values[1] == 0 {
 		return cli.Usagef("the step must not be 0")
 	}
@@ -49,6 +53,7 @@ func Main(c *cli.Call) error {
 		if err := check(format); err != nil {
 			return err
 		}
+		format = withPrecision(format)
 		unit := math.Pow10(places)
 		write = func(value int64) { fmt.Fprintf(c.Out, format, float64(value)/unit) }
 	case equal:
@@ -144,4 +149,31 @@ func typedWidth(number string, places int) int {
 		whole += "0"
 	}
 	return len(whole) + places + min(places, 1)
+}
+
+// withPrecision gives the conversion of a checked format C's default precision, which Go's %g lacks.
+func withPrecision(format string) string {
+	start := strings.Index(strings.ReplaceAll(format, "%%", "__"), "%") + 1
+	verb := len(format) - len(strings.TrimLeft(format[start:], "-+ 0#.123456789"))
+	if strings.Contains(format[start:verb], ".") {
+		return format
+	}
+	return format[:verb] + ".6" + format[verb:]
+}
+
+// roundInwards corrects a last number whose extra decimals were cut off, if that moved it
+// in the direction of the step: the sequence must not pass it.
+func roundInwards(last string, places int, step int64) int64 {
+	_, fraction, _ := strings.Cut(last, ".")
+	exact := strings.Trim(fraction[min(places, len(fraction)):], "0") == ""
+	negative := strings.HasPrefix(last, "-")
+	switch {
+	case exact:
+		return 0
+	case negative && step > 0:
+		return -1
+	case !negative && step < 0:
+		return 1
+	}
+	return 0
 }

@@ -84,11 +84,12 @@ func unescape(text string) string {
 			out.WriteByte("\a\b\f\n\r\t\v\\\"\x1b"[letter])
 			continue
 		}
-		end := i
-		for end < len(text) && end < i+3 && text[end] >= '0' && text[end] <= '7' {
-			end++
+		from, base, digits := i, 8, "01234567"
+		if text[i] == 'x' {
+			from, base, digits = i+1, 16, "0123456789abcdefABCDEF"
 		}
-		if code, err := strconv.ParseUint(text[i:end], 8, 16); err == nil {
+		end := min(i+3, len(text)-len(strings.TrimLeft(text[from:], digits)))
+		if code, err := strconv.ParseUint(text[from:end], base, 16); err == nil {
 			out.WriteByte(byte(code))
 			i = end - 1
 			continue

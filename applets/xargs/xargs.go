@@ -3,8 +3,10 @@ package xargs
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/batch"
@@ -22,8 +24,8 @@ func Main(c *cli.Call) error {
 	o.StopAtOperand()
 	o.Flag(&zero, '0', "null", "items end with a NUL; nothing in them is special")
 	o.Value(&delimiter, 'd', "delimiter", "CHAR", "items end with CHAR; nothing in them is special")
-	o.Value(&maxArgs, 'n', "max-args", "N", "pass at most N items per command")
-	o.Value(&maxLines, 'L', "max-lines", "N", "pass at most N lines per command")
+	o.Func(atLeastOne(&maxArgs), 'n', "max-args", "N", "pass at most N items per command")
+	o.Func(atLeastOne(&maxLines), 'L', "max-lines", "N", "pass at most N lines per command")
 	o.Value(&replace, 'I', "", "TEXT", "run the command for each line, replacing TEXT with it")
 	o.Value(&r.parallel, 'P', "max-procs", "N", "run N commands in parallel; 0 is unlimited")
 	o.Flag(&noEmpty, 'r', "no-run-if-empty", "do not run the command if the input is empty")
@@ -36,6 +38,9 @@ func Main(c *cli.Call) error {
 	command, err := o.Parse()
 	if err != nil {
 		return err
+	}
+	if maxArgs < 0 || maxLines < 0 || r.parallel < 0 {
+		return errors.New("invalid count: -n and -L take a number from 1, and -P one from 0")
 	}
 	if len(command) == 0 {
 		command = []string{"echo"}
@@ -130,5 +135,20 @@ func (r *runner) replace(items *items, command []string, text string) error {
 		if err := r.start(argv); err != nil {
 			return err
 		}
+	}
+}
+
+// atLeastOne stores a count, or -1 for 0: that is an error with status 1, as in GNU xargs.
+func atLeastOne(count *int) func(string) error {
+	return func(text string) error {
+		n, err := strconv.Atoi(text)
+		if err != nil {
+			return errors.New("expected a number")
+		}
+		if n == 0 {
+			n = -1
+		}
+		*count = n
+		return nil
 	}
 }

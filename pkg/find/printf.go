@@ -37,7 +37,7 @@ type piece func(*tree.File, *unix.Stat_t) string
 func (p *parser) printf(format string) (test, error) {
 	p.acts = true
 	var pieces []piece
-	for format != "" {
+	for format != "" && !strings.HasPrefix(format, `\c`) {
 		next, length, err := p.piece(format)
 		if err != nil {
 			return nil, err
@@ -134,7 +134,9 @@ func (p *parser) directives() map[byte]func(*tree.File, *unix.Stat_t) any {
 		'y': func(f file, _ stat) any { return kindLetter(f.Kind()) },
 		'Y': func(f file, _ stat) any {
 			var s unix.Stat_t
-			if unix.Fstatat(f.Dir, f.Name, &s, 0) != nil {
+			if err := unix.Fstatat(f.Dir, f.Name, &s, 0); err == unix.ELOOP {
+				return "L"
+			} else if err != nil {
 				return "N"
 			}
 			return kindLetter(s.Mode)

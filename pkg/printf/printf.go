@@ -90,6 +90,9 @@ func (p *Printer) conversion(format string) (length int, stop bool, err error) {
 		i++
 		number()
 	}
+	if before, _, negative := strings.Cut(spec, ".-"); negative { // as if there were no precision
+		spec, precise = before, false
+	}
 	for i < len(format) && strings.IndexByte("hlLjzt", format[i]) >= 0 {
 		i++
 	}
@@ -98,8 +101,7 @@ func (p *Printer) conversion(format string) (length int, stop bool, err error) {
 	}
 	verb := format[i]
 	if strings.IndexByte("sqcb(", verb) >= 0 { // text is never padded with zeros
-		width := strings.TrimLeft(spec, "%-+ #0")
-		spec = strings.ReplaceAll(strings.TrimSuffix(spec, width), "0", "") + width
+		spec = withoutFlags(spec, "0")
 	}
 	if verb == '(' && p.Bash != nil {
 		size, err := p.time(spec, format[i:])
@@ -107,24 +109,18 @@ func (p *Printer) conversion(format string) (length int, stop bool, err error) {
 	}
 	switch verb {
 	case 'd', 'i':
-		fmt.Fprintf(p.Out, spec+"d", p.integer(p.next()))
-	case 'u':
-		fmt.Fprintf(p.Out, spec+"d", uint64(p.integer(p.next())))
-	case 'o', 'x', 'X':
-		n := uint64(p.integer(p.next()))
-		if n == 0 { // C writes no 0x before it
-			spec = strings.ReplaceAll(spec, "#", "")
-		}
-		fmt.Fprintf(p.Out, spec+string(verb), n)
+		fmt.Fprintf(p.Out, spec+"d", p.signed(p.next()))
+	case 'u', 'o', 'x', 'X':
+		p.Out.WriteString(unsigned(spec, verb, uint64(p.integer(p.next()))))
 	case 'e', 'E', 'f', 'F', 'g', 'G':
 		if !precise {
 			spec += ".6"
 		}
-		fmt.Fprintf(p.Out, spec+string(verb), p.float(p.next()))
+		p.Out.WriteString(floating(spec, verb, p.float(p.next())))
 	case 's':
 		fmt.Fprintf(p.Out, spec+"s", p.next())
 	case 'c':
-		text := p.next()
+		text := p.next() + "\x00" // which an empty operand prints
 		_, size := utf8.DecodeRuneInString(text)
 		fmt.Fprintf(p.Out, spec+"s", text[:size])
 	case 'b':
