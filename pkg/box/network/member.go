@@ -60,7 +60,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 	endpoint := make([]byte, 32)
 	rand.Read(endpoint)
 	s.NetworkID, s.EndpointID = one.ID, hex.EncodeToString(endpoint)
-	p := &plug{parent: Device(one), macvlan: one.Driver == "macvlan", isolated: off(one, optionICC), mtu: mtu(one), mac: net.HardwareAddr(s.MacAddress)}
+	p := &plug{parent: Device(one), macvlan: one.Driver == "macvlan", isolated: off(one, optionICC), mtu: endpointMTU(one), mac: net.HardwareAddr(s.MacAddress)}
 	p.mode, p.prefix = cmp.Or(macvlanMode(one.Options[optionMacvlan]), macvlanMode("")), cmp.Or(one.Options[optionPrefix], "eth")
 	p.name, p.sysctls = s.DriverOpts[endpointName], s.DriverOpts[endpointSysctls]
 	for _, config := range one.IPAM.Config {
