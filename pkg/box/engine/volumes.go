@@ -89,8 +89,8 @@ func (e *Engine) mountVolumes(r *Record) error {
 	}
 	for _, p := range r.Mounts {
 		if p.Type == mount.TypeBind && makesSource(r, p.Destination) {
-			if err := os.MkdirAll(p.Source, 0o755); err != nil && !errors.Is(err, unix.ENOTDIR) { // a file
-				return fmt.Errorf("error while creating mount source path '%s': %w", p.Source, err)
+			if err := makeBindSource(p.Source); err != nil {
+				return err
 			}
 			continue
 		}

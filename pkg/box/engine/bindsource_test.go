@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/thread"
+)
+
+func TestBindSourceOnReadOnlyRoot(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("a mount needs root")
+	}
+	root := t.TempDir()
+	var refusal error
+	err := thread.Run(func() error {
+		if err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS); err != nil {
+			return err
+		}
+		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+			return err
+		}
+		if err := unix.Mount("tmpfs", root, "tmpfs", unix.MS_RDONLY, ""); err != nil {
+			return err
+		}
+		if err := unix.Chroot(root); err != nil {
+			return err
+		}
+		refusal = makeBindSource("/DATA/app")
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if refusal == nil || !strings.HasSuffix(refusal.Error(), "such as /srv/DATA/app") {
+		t.Errorf("got %v, want a writable path as a hint", refusal)
+	}
+}
