@@ -47,8 +47,10 @@ func (b *boot) mountEtc() error {
 	if err != nil {
 		return err
 	}
-	if err := bindMnt(); err != nil {
-		b.say(note, "/mnt stays read-only: %v", err)
+	for _, dir := range []string{"/mnt", "/media"} {
+		if err := bindFromVar(dir); err != nil {
+			b.say(note, "%s stays read-only: %v", dir, err)
+		}
 	}
 	const persistent = sysroot + etc.Default
 	if err = b.mountOverlay(persistent, id); err == nil {
@@ -76,12 +78,12 @@ func (b *boot) mountOverlay(store etc.Store, id string) error {
 	return mount("overlay", etcDir, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
 }
 
-// bindMnt makes /mnt writable. A link would not do: mount units refuse paths with links.
-func bindMnt() error {
-	if err := os.MkdirAll(varDir+"/mnt", 0o755); err != nil {
+// bindFromVar makes a directory writable. A link would not do: mount units refuse paths with links.
+func bindFromVar(dir string) error {
+	if err := os.MkdirAll(varDir+dir, 0o755); err != nil {
 		return err
 	}
-	return mount(varDir+"/mnt", sysroot+"/mnt", "none", unix.MS_BIND, "")
+	return mount(varDir+dir, sysroot+dir, "none", unix.MS_BIND, "")
 }
 
 // identity returns the machine's ID (machine-id(5)), which is made once, at the first boot.

@@ -101,8 +101,15 @@ func (b *builder) corebox(t *root.Tree) error {
 
 // frame adds what everything else hangs in: mount points and links for older paths.
 func frame(t *root.Tree) {
-	for _, dir := range []string{"dev", "efi", "etc/corebox", "mnt", "proc", "run", "sys", "var"} {
+	for _, dir := range []string{"dev", "efi", "etc/corebox", "media", "mnt", "proc", "run", "sys", "var"} {
 		t.Put(dir, root.File{Mode: fs.ModeDir | 0o755})
+	}
+	// Scripts and configuration management write into these without creating them.
+	for _, dir := range []string{
+		"extensions", "modprobe.d", "modules-load.d", "profile.d", "ssh/sshd_config.d", "sudoers.d", "sysctl.d",
+		"systemd/journald.conf.d", "systemd/network", "systemd/system.conf.d", "tmpfiles.d", "udev/rules.d",
+	} {
+		t.Put("etc/"+dir, root.File{Mode: fs.ModeDir | 0o755})
 	}
 	t.Put("tmp", root.File{Mode: fs.ModeDir | fs.ModeSticky | 0o777})
 	for name, target := range map[string]string{

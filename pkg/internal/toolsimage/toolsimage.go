@@ -91,15 +91,17 @@ func (c Command) runInNamespace(ctx context.Context) error {
 	searchPath := filepath.Join(dir, libraries) + ":" + filepath.Join(root, libraries)
 	args := []string{"--inhibit-cache", "--library-path", searchPath, "--argv0", c.Name, program}
 	cmd := exec.CommandContext(ctx, filepath.Join(root, loader), append(args, c.Args...)...)
-	cmd.Env = environment()
+	cmd.Env = environment(dir)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
 	return cmd.Run()
 }
 
-func environment() []string {
+// environment is that of a program of the image that is mounted at dir.
+func environment(dir string) []string {
 	return []string{
 		"PATH=/usr/bin",
 		"LC_ALL=C",
+		"MKE2FS_CONFIG=" + filepath.Join(dir, "etc/mke2fs.conf"),
 		"EXT2FS_NO_MTAB_OK=1",  // the initramfs has /proc/mounts and no /etc/mtab
 		"MDADM_NO_UDEV=1",      // no udev rule can call mdadm, so it makes /dev/md/NAME itself
 		"MDADM_NO_SYSTEMCTL=1", // the image has none of mdadm's units

@@ -65,6 +65,17 @@ func TestWorksOnTheCallersFiles(t *testing.T) {
 	}
 }
 
+func TestMke2fsHasItsDefaults(t *testing.T) {
+	root := builtRoot(t)
+	disk := filepath.Join(t.TempDir(), "disk")
+	if output, err := run(t, root, "mke2fs", "-t", "ext4", disk, "16m"); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	if output, err := run(t, root, "dumpe2fs", "-h", disk); !strings.Contains(output, "orphan_file") {
+		t.Errorf("a feature of the image's mke2fs.conf is missing (%v): %s", err, output)
+	}
+}
+
 // observer calls a function while the program is still writing.
 type observer func()
 

@@ -60,6 +60,7 @@ func (s Store) Prepare(b Boot) (restored bool, problems []error) {
 		check("keep a copy of /etc for a fallback", s.save())
 	}
 	check("record the slot", update(s.path(current, "slot"), b.Slot, 0o600))
+	check("repair /etc/localtime", s.repairLocaltime())
 	check("import into /etc", s.importTree(b.Imports))
 	check("add this version's system accounts", s.mergeAccounts(b.Defaults))
 	check("set the machine ID", update(filepath.Join(s.Upper(), "machine-id"), b.MachineID+"\n", 0o444))

@@ -28,6 +28,7 @@ func Links() map[string]string {
 		"/bin": "usr/bin", "/sbin": "usr/sbin", "/lib": "usr/lib", "/usr/sbin": "bin", "/usr/local": "../var/usrlocal",
 		"/home": "var/home", "/root": "var/root", "/opt": "var/opt", "/srv": "var/srv", "/var/run": "../run",
 		"/etc/resolv.conf": "../run/corebox/resolv.conf", "/etc/os-release": "../usr/lib/os-release",
+		"/etc/localtime": "../usr/share/zoneinfo/UTC",
 
 		imageUnitDir + "default.target":      "corebox.target",
 		imageUnitDir + "docker.service":      "boxd.service",

@@ -56,7 +56,7 @@ func (p *planner) lintUnread(at position, name string) {
 		{"/etc/userdb", "list users and their groups in the config"},
 		{"/etc/profile.env", "use a file in /etc/profile.d"},
 		{"/etc/crontab /etc/cron.d /etc/cron.daily", "use a timer unit"},
-		{"/etc/yum.repos.d /etc/apt /etc/rpm-ostreed.conf /etc/extensions /etc/flatcar/enabled-sysext.conf", "software runs in containers"},
+		{"/etc/yum.repos.d /etc/apt /etc/rpm-ostreed.conf /etc/flatcar/enabled-sysext.conf", "software runs in containers"},
 		{"/var/lib/iptables /var/lib/ip6tables /etc/iptables /etc/nftables /etc/nftables.conf /etc/sysconfig/nftables.conf /etc/ufw /etc/firewalld", "no firewall rule is loaded; run the tool in a container on the host network"},
 		{"/etc/pki/ca-trust /var/usrlocal/share/ca-certificates", "put CA certificates in /etc/ssl/certs"},
 		{"/etc/systemd/user /var/lib/systemd/linger /etc/systemd/logind.conf.d", "there are no user sessions in systemd; use a system unit with User="},
