@@ -15,21 +15,27 @@ import (
 // butaneHeader checks and removes the top-level keys that Ignition lacks.
 func (l *loader) butaneHeader(root *node) {
 	versions := []string{"1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0", "1.7.0"}
+	experimental := "1.8.0-experimental"
 	variant, version := root.Take("variant"), root.Take("version")
 	if variant.Text == "flatcar" {
-		versions = versions[:2]
+		versions, experimental = versions[:2], "1.2.0-experimental"
 	}
 	switch {
 	case variant.Text != "fcos" && variant.Text != "flatcar":
 		l.Errorf(variant.At, "not supported: use fcos or flatcar")
 	case version == nil:
 		l.Errorf(variant.At, "version is missing; add 'version: 1.1.0'")
-	case !slices.Contains(versions, version.Text):
+	case !slices.Contains(versions, version.Text) && version.Text != experimental:
 		l.Errorf(version.At, "not supported: use 1.0.0 to %s", versions[len(versions)-1])
 	}
-	l.refuse(root.Take("boot_device"), "the boot disk has a fixed layout, without LUKS or RAID")
-	l.refuse(root.Take("grub"), "the boot loader is systemd-boot")
+	bootDevice := root.Take("boot_device")
+	if bootDevice.Get("layout").Value() == "x86_64" {
+		bootDevice.Take("layout")
+	}
+	l.refuse(bootDevice, "the system's partitions cannot be mirrored or encrypted; data disks can have storage.raid")
+	l.refuse(root.Take("grub"), "the boot menu has no users or passwords")
 	l.mountUnits(root)
+	l.quadlets(root)
 }
 
 // expandShorthands rewrites Butane's additions to an Ignition type, and returns their keys.
@@ -65,14 +71,15 @@ func (l *loader) expandShorthands(n *node, t reflect.Type) []string {
 	return nil
 }
 
-// localPath checks a path that is relative to the files directory.
+// localPath checks a path in the files directory. As in Butane, a leading slash means nothing.
 func (l *loader) localPath(n *node) (string, bool) {
-	name := path.Clean(l.Text(n))
-	switch l.usedLocal = true; {
+	name := path.Join(".", l.Text(n))
+	l.usedLocal = true
+	switch {
 	case l.Files == nil:
 		l.Errorf(n.At, "local files are not available here; embed them with 'nodectl config bundle'")
 	case !fs.ValidPath(name):
-		l.Errorf(n.At, "%s is outside the files directory; use a relative path, and --files-dir", name)
+		l.Errorf(n.At, "%s is outside the files directory; name a directory above it with --files-dir", name)
 	default:
 		return name, true
 	}
@@ -97,51 +104,6 @@ func (l *loader) local(n *node) string {
 }
 
 func (l *loader) localText(n *node) string { return string(document.Normalize([]byte(l.local(n)))) }
-
-// expandTree adds the files and links of a local directory. An entry that the config lists
-// as well keeps its own attributes.
-func (l *loader) expandTree(storage, tree *node) {
-	if tree.Get("local") == nil {
-		l.Errorf(tree.At, "local is missing")
-		return
-	}
-	l.onlyKeys(tree, "local", "path")
-	dir, ok := l.localPath(tree.Get("local"))
-	if !ok {
-		return
-	}
-	files, err := fs.Sub(l.Files, dir)
-	if err == nil {
-		err = fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() {
-				return err
-			}
-			to := tree.NewScalar(path.Join("/", l.Text(tree.Get("path")), name))
-			if entry.Type() == fs.ModeSymlink {
-				target, err := fs.ReadLink(files, name)
-				l.treeEntry(storage, "links", to, "target").Set("target", tree.NewScalar(target))
-				return err
-			}
-			file := l.treeEntry(storage, "files", to, "contents").Set("contents", tree.NewMap().Set("local", tree.NewScalar(path.Join(dir, name))))
-			info, err := entry.Info()
-			if err == nil && info.Mode()&0o111 != 0 && file.Get("mode") == nil {
-				file.Set("mode", tree.NewScalar("0755"))
-			}
-			return err
-		})
-	}
-	if err != nil {
-		l.Errorf(tree.At, "cannot read %s: %v", dir, err)
-	}
-}
-
-func (l *loader) treeEntry(storage *node, list string, path *node, content string) *node {
-	entry := findOrAdd(storage, list, "path", path)
-	if own := entry.Get(content); own != nil {
-		l.Errorf(own.At, "%s also comes from %s", path.Text, path.At.Key)
-	}
-	return entry
-}
 
 // findOrAdd returns the element of the list at a dotted path whose key has a value.
 func findOrAdd(root *node, path, key string, value *node) *node {

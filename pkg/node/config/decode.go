@@ -39,9 +39,17 @@ func (d decoder) decodeConfig(root *node) {
 
 // refuse reports a feature that corebox cannot carry out, if the document uses it.
 func (l *loader) refuse(n *node, hint string) {
-	if !n.Empty() {
+	if asksForSomething(n) {
 		l.Errorf(n.At, "not supported: %s", hint)
 	}
+}
+
+// asksForSomething is false for the empty sections that generators write.
+func asksForSomething(n *node) bool {
+	if n != nil && n.Kind == document.Map {
+		return slices.ContainsFunc(n.Children, asksForSomething)
+	}
+	return !n.Empty()
 }
 
 func (d decoder) decode(n *node, v reflect.Value, path string) {
@@ -86,11 +94,23 @@ func (d decoder) decodeStruct(n *node, v reflect.Value, path string) {
 			continue
 		}
 		known = append(known, d.spell(name))
+		if !d.butane {
+			fixCase(n, name)
+		}
 		if child := n.Get(d.spell(name)); child != nil {
 			d.decode(child, v.FieldByIndex(field.Index), path+"."+name)
 		}
 	}
 	d.onlyKeys(n, known...)
+}
+
+// fixCase corrects a key that differs from name only in case, as Ignition's JSON decoder does.
+func fixCase(n *node, name string) {
+	for _, child := range n.Children {
+		if strings.EqualFold(child.Name, name) && n.Get(name) == nil {
+			child.Name = name
+		}
+	}
 }
 
 // spell returns an Ignition key as this document's format spells it.

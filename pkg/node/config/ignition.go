@@ -25,9 +25,18 @@ func (l *loader) upgradeSpec2(root *node) {
 	references.Set("merge", references.Take("append"))
 	storage := root.Get("storage")
 	files := l.Items(storage.Get("files"))
+	for _, filesystem := range l.Items(storage.Get("filesystems")) {
+		l.refuse(filesystem.Take("path"), "use a mount unit")
+		l.flatten(filesystem, "mount")
+		l.flatten(filesystem, "create")
+		filesystem.Set("wipeFilesystem", filesystem.Take("force"))
+	}
 	for _, entry := range slices.Concat(files, l.Items(storage.Get("directories")), l.Items(storage.Get("links"))) {
-		if filesystem := entry.Take("filesystem"); filesystem.Value() != "root" {
-			l.refuse(filesystem, "only the filesystem named root can be written")
+		l.placeOnFilesystem(root, entry)
+	}
+	for _, disk := range l.Items(storage.Get("disks")) {
+		for _, partition := range l.Items(disk.Get("partitions")) {
+			l.upgradePartition(partition)
 		}
 	}
 	for _, file := range files {
@@ -50,10 +59,6 @@ func (l *loader) upgradeSpec2(root *node) {
 	}
 	for _, filesystem := range l.Items(storage.Get("filesystems")) {
 		filesystem.Take("name") // only files refer to it
-		l.refuse(filesystem.Take("path"), "use a mount unit")
-		l.flatten(filesystem, "mount")
-		l.flatten(filesystem, "create")
-		filesystem.Set("wipeFilesystem", filesystem.Take("force"))
 	}
 	if networkd := root.Take("networkd"); l.Expect(networkd, document.Map) {
 		l.onlyKeys(networkd, "units")
@@ -62,6 +67,7 @@ func (l *loader) upgradeSpec2(root *node) {
 			l.networkUnit(root, unit, "contents", "dropins")
 		}
 	}
+	l.foldRepeats(root)
 }
 
 // flatten moves the keys of a nested map into its parent.

@@ -74,7 +74,7 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 			data, err = l.Fetch(request)
 		}
 	default:
-		err = fmt.Errorf("not supported: %s URLs; use https, http or data", scheme)
+		err = fmt.Errorf("not supported: %s URLs; use https, presigned if the object is private", scheme)
 	}
 	if err == nil && r.Compression != nil && *r.Compression == "gzip" {
 		data, err = gunzip(data, limit)

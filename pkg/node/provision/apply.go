@@ -62,9 +62,11 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 		if err := log.Apply(changes); err != nil {
 			return errors.Join(err, n.stopTimer())
 		}
-		if made = visible(changes); trial == 0 {
+		made = visible(changes)
+		if trial == 0 {
 			err = n.finish()
 		}
+		// The files are in place even if the commit failed, so systemd has to be told.
 		return errors.Join(err, n.activate(made, false))
 	})
 	return made, err
@@ -115,7 +117,11 @@ func (n *Node) Revert() (made []change.Change, err error) {
 			return err
 		}
 		made, err = n.undoLog().Rollback()
-		return errors.Join(err, n.stopTimer(), n.activate(made, false))
+		if err == nil { // otherwise the timer stays, and tries again
+			err = n.stopTimer()
+		}
+		// Whatever was undone takes effect, also after an error.
+		return errors.Join(err, n.activate(made, false))
 	})
 	return visible(made), err
 }

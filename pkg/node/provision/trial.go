@@ -42,6 +42,11 @@ type trialState struct {
 	Failure  string   `json:"failure,omitempty"`
 }
 
+// inPlace reports whether the trial with this ID has written all its files, and told systemd.
+func (s trialState) inPlace(id string, log change.Log) bool {
+	return s.ID == id && s.Active && log.Touches(groupsFile) && log.Whole()
+}
+
 func (n *Node) trialState() (s trialState, err error) {
 	text, err := os.ReadFile(n.path(trialFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,9 +80,11 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 	if err != nil {
 		return err
 	}
-	if err = n.awaitHealth(ctx, state, t.Settle); err == nil {
+	err = n.awaitHealth(ctx, state, t.Settle)
+	if err == nil {
 		return nil
-	} else if t.Restore {
+	}
+	if t.Restore {
 		n.logf("warning: %v", err)
 		return nil
 	}
@@ -93,10 +100,12 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	log := n.undoLog()
 	state, err := n.trialState()
-	switch open := log.Touches(groupsFile); {
-	case err != nil:
+	if err != nil {
 		return state, err
-	case open && state.ID == t.ID && state.Active && log.Whole():
+	}
+	open := log.Touches(groupsFile)
+	switch {
+	case state.inPlace(t.ID, log):
 		return state, nil
 	case open:
 		if _, err := n.revertGroups(""); err != nil {
@@ -128,7 +137,7 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 			state.Running = append(state.Running, u.name)
 		}
 	}
-	if err := errors.Join(n.saveTrial(state), n.stopTimer(), n.startTimer(t.Expiry)); err != nil {
+	if err := n.armTrial(state, t.Expiry); err != nil {
 		return state, err
 	}
 	if err := log.Apply(changes); err != nil {
@@ -142,6 +151,18 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	return state, n.saveTrial(state)
 }
 
+// armTrial stores the attempt and THEN sets the timer. A timer without a trial would revert
+// whichever config is tried next.
+func (n *Node) armTrial(state trialState, expiry time.Duration) error {
+	if err := n.saveTrial(state); err != nil {
+		return fmt.Errorf("cannot store the trial: %w", err)
+	}
+	if err := n.stopTimer(); err != nil {
+		return err
+	}
+	return n.startTimer(expiry)
+}
+
 // revertGroups undoes the open trial of groups. With a reason, that trial has failed for good.
 func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	log := n.undoLog()
@@ -150,21 +171,30 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	}
 	state, err := n.trialState()
 	state.Active, state.Failure = false, cmp.Or(state.Failure, reason)
-	if err = errors.Join(err, n.saveTrial(state)); err != nil {
-		n.logf("warning: %v", err) // a full disk must not prevent the revert
+	// Neither a damaged record nor a full disk may prevent the revert.
+	if err != nil {
+		n.logf("warning: cannot read the trial: %v", err)
+	}
+	if err := n.saveTrial(state); err != nil {
+		n.logf("warning: cannot store the trial: %v", err)
 	}
 	// The log stays open until systemd has been told, so that the next call repeats that too.
 	undone, err := log.Undo()
 	if err != nil {
 		return undone, err
 	}
-	if err = n.activate(undone, false); len(state.Running) > 0 {
-		err = errors.Join(err, n.Run(slices.Concat([]string{"systemctl", "--no-block", "start", "--"}, state.Running)...))
-	}
-	if err != nil {
+	if err := n.activate(undone, false); err != nil {
 		n.logf("warning: %v", err)
 	}
-	return undone, errors.Join(log.Commit(), n.stopTimer())
+	if len(state.Running) > 0 {
+		if err := n.Run(slices.Concat([]string{"systemctl", "--no-block", "start", "--"}, state.Running)...); err != nil {
+			n.logf("warning: %v", err)
+		}
+	}
+	if err := log.Commit(); err != nil {
+		return undone, err // the timer stays, and tries again
+	}
+	return undone, n.stopTimer()
 }
 
 // ConfirmGroups makes a trial final.
@@ -176,7 +206,7 @@ func (n *Node) ConfirmGroups(id string) error {
 			return err
 		case state.ID == id && state.Failure != "":
 			return errors.New(state.Failure)
-		case state.ID != id || !state.Active || !n.undoLog().Touches(groupsFile) || !n.undoLog().Whole():
+		case !state.inPlace(id, n.undoLog()):
 			return errNoTrial
 		}
 		if err := n.undoLog().Commit(); err != nil {
