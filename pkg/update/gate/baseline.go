@@ -1,6 +1,9 @@
 // Package gate decides whether a new version is kept. Before the reboot the updater records
 // a Baseline of what works; after it, the gate waits until all of that works again. The boot
-// units call it through updatectl and nodectl. See docs/adr/0020-health-gate.md.
+// units call it through updatectl and nodectl.
+//
+// A Node holds the probes and paths, so that tests can replace them. What the probes find
+// becomes a survey, and Baseline.judge decides on that without I/O. See docs/adr/0020-health-gate.md.
 package gate
 
 import (
@@ -11,8 +14,8 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
@@ -20,61 +23,56 @@ import (
 // Dir is the updater's directory on STATE.
 const Dir = "/var/lib/corebox/update"
 
-// A result is the state of one thing that a node depends on.
-type result struct {
-	problem  string // "" if it works
-	required bool   // also when the baseline does not know it
-	exempt   bool   // the operator turned it off
-	young    bool   // it has only just started, and may yet crash
-	flapping bool   // it was restarted a moment ago
-}
-
-// A survey holds results by name. The names are stored in baselines, so later versions must
-// keep them.
-type survey map[string]result
-
 // A Baseline is what worked under the old version, and later the verdict on the new one.
 type Baseline struct {
 	Works map[string]bool `json:"works"`
+	// Reached says that the units were found from the default target. The gate of 0.2.0 also
+	// recorded services that had only been started on demand.
+	Reached bool `json:"reached,omitempty"`
+	// BootTime is how long the old version took to reach multi-user.target.
+	BootTime time.Duration `json:"bootTime,omitempty"`
+	// StartPeriod is the longest that a container's health check allows for its start.
+	StartPeriod time.Duration `json:"startPeriod,omitempty"`
 	// Final says that the reboot followed at once. Otherwise the baseline is recorded again at
 	// shutdown, because the operator may have changed the node since.
-	Final   bool   `json:"final,omitempty"`
-	Verdict string `json:"verdict,omitempty"` // why the new version failed
+	Final bool `json:"final,omitempty"`
+	// Drained says that the pre-reboot hooks have run, and may have stopped workloads.
+	Drained bool `json:"drained,omitempty"`
+
+	Verdict string `json:"verdict,omitempty"` // why the new version was given up
+	// Outage says that the Verdict is no evidence against the version: what it lacked is
+	// outside the node.
+	Outage bool `json:"outage,omitempty"`
 }
 
-func (s survey) baseline() Baseline {
-	b := Baseline{Works: map[string]bool{}}
-	for name, r := range s {
-		if !r.exempt {
-			b.Works[name] = r.problem == "" && !r.flapping
+// Restore adds the workloads that worked before the node was drained and that start again by
+// themselves. A capture leaves out those that do not.
+func (b Baseline) Restore(undrained Baseline) {
+	for name := range b.Works {
+		if isWorkload(name) && undrained.Works[name] {
+			b.Works[name] = true
 		}
 	}
-	return b
-}
-
-// regressions lists what worked before, or is new and required, and does not work now.
-func (b Baseline) regressions(now survey) []string {
-	var found []string
-	for _, name := range slices.Sorted(maps.Keys(now)) {
-		r := now[name]
-		switch worked, known := b.Works[name]; {
-		case r.exempt || known && !worked || !known && !r.required:
-		case r.problem != "":
-			found = append(found, name+": "+r.problem)
-		case r.young && known:
-			found = append(found, fmt.Sprintf("%s: has not stayed up for %v", name, settle))
-		}
-	}
-	return found
 }
 
 // dropStale forgets the workloads of a baseline that a reset kept from being brought up to
 // date: the operator may have removed them since.
 func (b Baseline) dropStale() {
-	maps.DeleteFunc(b.Works, func(name string, _ bool) bool {
-		unit, isUnit := strings.CutPrefix(name, unitPrefix)
-		return !b.Final && (isUnit && !slices.Contains(core(), unit) || strings.HasPrefix(name, containerPrefix))
-	})
+	if !b.Final {
+		maps.DeleteFunc(b.Works, func(name string, _ bool) bool { return isWorkload(name) })
+	}
+}
+
+// worked lists the names with a prefix that worked, without the prefix.
+func (b Baseline) worked(prefix string) []string {
+	var names []string
+	for name, works := range b.Works {
+		rest, matches := strings.CutPrefix(name, prefix)
+		if matches && works {
+			names = append(names, rest)
+		}
+	}
+	return names
 }
 
 // corebox-trial.service is conditional on this file.
@@ -111,11 +109,15 @@ func Load(dir, version string) (b Baseline, err error) {
 func Forget(dir, version string) error { return os.RemoveAll(baselineFile(dir, version)) }
 
 // Condemn records why a version failed, for the version that runs after it.
-func Condemn(dir, version, verdict string) error {
+func Condemn(dir, version, reason string) error {
+	return verdict{Reason: reason}.record(dir, version)
+}
+
+func (v verdict) record(dir, version string) error {
 	b, err := Load(dir, version)
 	if err != nil {
 		return err
 	}
-	b.Verdict = verdict
+	b.Verdict, b.Outage = v.Reason, v.Outage
 	return b.Save(dir, version)
 }

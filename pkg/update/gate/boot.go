@@ -3,18 +3,16 @@ package gate
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/node/scrub"
 	"github.com/corebox-os/corebox/pkg/node/slots"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
-	"github.com/corebox-os/corebox/pkg/update/control"
-	"github.com/corebox-os/corebox/pkg/update/internal/config"
 )
 
 // What the units of one boot tell each other.
@@ -24,8 +22,8 @@ const (
 	verdictFile = "/run/corebox/verdict"
 )
 
-func diskState() (bootdisk.State, error) {
-	disk, err := bootdisk.Open()
+func (n Node) diskState() (bootdisk.State, error) {
+	disk, err := n.Disk()
 	if err != nil {
 		return bootdisk.State{}, err
 	}
@@ -41,7 +39,7 @@ func onTrial(s bootdisk.State) bool {
 // Begin runs early in every boot. It scrubs a new or suspect root, and re-arms the boot
 // counter of a slot that is not on trial: no workload can use up that slot's tries.
 func Begin() error {
-	state, err := diskState()
+	state, err := At("/").diskState()
 	if errors.Is(err, esp.ErrNoLoader) {
 		return nil
 	} else if err != nil {
@@ -52,7 +50,9 @@ func Begin() error {
 			return err
 		}
 	}
-	if onTrial(state) || scrub.Node.Due() && state.Other.Status == bootdisk.Good {
+	// A scrub that finds corruption panics the kernel, which helps only if there is a fallback.
+	suspect := scrub.Node.Due() && state.Other.Status == bootdisk.Good
+	if onTrial(state) || suspect {
 		if _, err := scrub.Node.Run(scrub.Root); err != nil {
 			return err
 		}
@@ -75,7 +75,8 @@ func Scrub() (size int64, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
-	if state, err := disk.State(); err == nil && state.Other.Status == bootdisk.Good {
+	state, err := disk.State()
+	if err == nil && state.Other.Status == bootdisk.Good {
 		return scrub.Node.Run(scrub.Root)
 	}
 	return disk.Verify()
@@ -84,64 +85,29 @@ func Scrub() (size int64, err error) {
 // End runs at an orderly shutdown, before any workload is stopped.
 func End(ctx context.Context) error {
 	scrub.Node.Clear()
-	state, err := diskState()
+	return At("/").end(ctx)
+}
+
+func (n Node) end(ctx context.Context) error {
+	state, err := n.diskState()
 	if err != nil || state.Other.Status != bootdisk.Trial {
 		return err
 	}
-	old, err := Load(Dir, state.Other.Version)
+	old, err := Load(n.path(Dir), state.Other.Version)
 	if err != nil || old.Final {
 		return err
 	}
-	b, err := Capture(ctx)
+	b, err := n.Capture(ctx)
 	if err != nil {
 		return err
 	}
-	status, err := control.Client{Socket: control.Socket}.Status(ctx)
+	if old.Drained {
+		b.Restore(old)
+	}
+	status, err := n.updaterStatus(ctx)
 	b.Works[Repository] = old.Works[Repository] && err == nil && status.Reachable
 	b.Final = true
-	return b.Save(Dir, state.Other.Version)
-}
-
-// defaultTimeout grows with the time that the boot has taken so far, so that a slow host
-// gets as much of a chance as a fast one.
-func defaultTimeout() time.Duration {
-	c, _ := config.Load("/") // the valid settings are enough
-	return cmp.Or(c.HealthTimeout, max(5*time.Minute, 20*uptime()))
-}
-
-// Pass waits until the node is healthy: on trial, as healthy as before the update. A timeout
-// of zero is the configured one.
-func Pass(ctx context.Context, timeout time.Duration) error {
-	var b Baseline
-	version, err := os.ReadFile(trialFile)
-	trial := err == nil
-	if trial {
-		if b, err = Load(Dir, string(version)); err != nil {
-			return err
-		}
-		b.dropStale()
-	}
-	deadline := time.Now().Add(cmp.Or(timeout, defaultTimeout()))
-	if worked, known := b.Works[unitPrefix+"multi-user.target"]; worked || !known {
-		// Joins the boot's own job, which costs less than polling. compare judges the outcome.
-		waiting, cancel := context.WithDeadline(ctx, deadline)
-		_, _ = systemctl(waiting, "start", "--job-mode=ignore-requirements", "multi-user.target")
-		cancel()
-	}
-	for pause := time.Second; ; pause = min(pause+time.Second, 10*time.Second) {
-		last := time.Now().After(deadline)
-		found := b.compare(ctx, trial)
-		if len(found) == 0 {
-			return nil
-		}
-		if last {
-			verdict := strings.Join(found, "; ") + stuck(ctx)
-			return errors.Join(errors.New(verdict), os.WriteFile(verdictFile, []byte(verdict), 0o644))
-		}
-		if err := sleep(ctx, pause); err != nil {
-			return err
-		}
-	}
+	return b.Save(n.path(Dir), state.Other.Version)
 }
 
 // Bless keeps the running version.
@@ -155,13 +121,20 @@ func Bless() (slots.Slots, error) {
 
 // Fail gives up the running version if it is on trial, and says whether a reboot leads to a
 // better one. That holds even beside an error, since the boot counter runs out in the end.
-func Fail() (reboot bool, err error) {
-	verdict, _ := os.ReadFile(verdictFile) // absent if the gate did not get that far
-	return reject(cmp.Or(string(verdict), "the health gate did not finish"))
+func Fail() (reboot bool, err error) { return At("/").Fail() }
+
+// Fail is the function of that name for this Node.
+func (n Node) Fail() (reboot bool, err error) {
+	text, _ := os.ReadFile(n.path(verdictFile)) // absent if the gate did not get that far
+	var v verdict
+	if json.Unmarshal(text, &v) != nil {
+		v = verdict{Reason: "the health gate did not finish"}
+	}
+	return n.reject(v)
 }
 
-func reject(verdict string) (reboot bool, err error) {
-	disk, err := bootdisk.Open()
+func (n Node) reject(v verdict) (reboot bool, err error) {
+	disk, err := n.Disk()
 	if err != nil {
 		return false, err
 	}
@@ -170,27 +143,47 @@ func reject(verdict string) (reboot bool, err error) {
 	if err != nil || !onTrial(state) {
 		return false, err
 	}
-	noted := Condemn(Dir, state.Running.Version, verdict)
-	if err = disk.Reject(); errors.Is(err, bootdisk.ErrNoFallback) {
+	recordErr := v.record(n.path(Dir), state.Running.Version) // the fallback matters more
+	err = disk.Reject()
+	if errors.Is(err, bootdisk.ErrNoFallback) {
 		return false, disk.Bless() // the old kernel is damaged, and degraded beats unbootable
 	}
-	return true, errors.Join(noted, err)
+	return true, errors.Join(recordErr, err)
 }
 
 // Watchdog returns an error, which makes systemd reboot, if a trial hangs before the gate can
 // decide. A timeout of zero leaves the gate ample time.
 func Watchdog(ctx context.Context, timeout time.Duration) error {
-	timeout = cmp.Or(timeout, defaultTimeout()+max(15*time.Minute, 150*uptime()))
-	for start := time.Now(); time.Since(start) < timeout; {
-		if _, err := os.Stat(blessedFile); err == nil || sleep(ctx, time.Second) != nil {
+	return At("/").watch(ctx, timeout)
+}
+
+func (n Node) watch(ctx context.Context, timeout time.Duration) error {
+	start := n.uptime()
+	timeout = cmp.Or(timeout, n.watchdogTimeout())
+	for n.uptime()-start < timeout {
+		if n.exists(blessedFile) {
 			return nil
 		}
+		if n.sleep(ctx, time.Second) != nil {
+			return nil // the node is shutting down
+		}
 	}
-	verdict := fmt.Sprintf("the boot did not finish in %v%s", timeout.Round(time.Second), stuck(ctx))
-	if reboot, err := reject(verdict); reboot || err != nil {
-		return errors.Join(errors.New(verdict), err)
+	reason := fmt.Sprintf("the boot did not finish in %v%s", timeout.Round(time.Second), n.stuck(ctx))
+	reboot, err := n.reject(verdict{Reason: reason})
+	if reboot || err != nil {
+		return errors.Join(errors.New(reason), err)
 	}
 	return nil
+}
+
+// watchdogTimeout outlasts the gate's own, which is set later in the boot and so is longer.
+func (n Node) watchdogTimeout() time.Duration {
+	var b Baseline
+	state, err := n.diskState()
+	if err == nil {
+		b, _ = Load(n.path(Dir), state.Running.Version) // the gate reports a damaged one
+	}
+	return n.timeout(b) + maxOutageWait + max(15*time.Minute, 150*n.uptime())
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

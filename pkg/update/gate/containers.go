@@ -2,87 +2,116 @@ package gate
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
-	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 )
 
-const (
-	dockerSocket    = "/run/docker.sock"
-	containerPrefix = "container "
-)
+// An engineState is what boxd reports.
+type engineState struct {
+	containers []containerState
+	warnings   []string // boxd starts even if it cannot read some of its records, and warns of each
+}
 
-var errNotFound = errors.New("not found")
+type containerState struct {
+	id, name string
+	policy   container.RestartPolicy
+	status   container.ContainerState
+	exit     string // how it ended
+	age      time.Duration
+	restarts int
 
-type engineInfo struct{ Warnings []string }
+	health      container.HealthStatus // "" without a health check
+	healthTest  []string               // the command
+	startPeriod time.Duration
+}
 
-// containers surveys boxd and the containers that it starts at boot. Those that systemd
-// starts are covered by their units.
-func (s survey) containers(ctx context.Context, socket string, b Baseline) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	engine := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}}
-	defer engine.CloseIdleConnections()
+// prefix returns the rule that brings a container back after a reboot, or "" if none does.
+func (c containerState) prefix(units map[string]unit) string {
+	stopped := c.status == container.StateExited
+	switch {
+	case c.policy.IsAlways():
+		return containerPrefix
+	case c.policy.IsUnlessStopped() && !stopped:
+		return containerPrefix
+	}
+	for _, u := range units {
+		if u.active() && u.runsContainer(c.name) {
+			return managedPrefix
+		}
+	}
+	return ""
+}
 
-	list, err := get[[]container.Summary](ctx, engine, "/containers/json?all=1")
-	if s["boxd"] = (result{problem: problem(err)}); err != nil {
+// runsContainer recognises the units that Quadlet generates, and those that people write.
+func (u unit) runsContainer(name string) bool {
+	command := strings.ReplaceAll(u["ExecStart"], "--name=", "--name ")
+	return strings.Contains(command, " --name "+name+" ")
+}
+
+// surveyEngine returns the containers, and false if boxd does not respond.
+func (n Node) surveyEngine(ctx context.Context, s survey) ([]containerState, bool) {
+	state, err := n.engine(ctx)
+	s[engineName] = result{problem: problem(err)}
+	if err != nil {
+		return nil, false
+	}
+	s["boxd records"] = result{problem: strings.Join(state.warnings, "; ")}
+	return state.containers, true
+}
+
+// captureContainers surveys the containers that will come back, and returns their longest start period.
+func (n Node) captureContainers(ctx context.Context, s survey, units map[string]unit) (startPeriod time.Duration) {
+	containers, _ := n.surveyEngine(ctx, s)
+	for _, c := range containers {
+		prefix := c.prefix(units)
+		if prefix == "" {
+			continue
+		}
+		r := n.containerResult(ctx, c, container.Starting)
+		// Draining may have failed its check on purpose, until the hooks after the gate.
+		r.exempt = r.problem != "" && c.status == container.StateRunning
+		s[prefix+c.name] = r
+		startPeriod = max(startPeriod, c.startPeriod)
+	}
+	return startPeriod
+}
+
+// surveyContainers looks for the containers of the baseline.
+func (n Node) surveyContainers(ctx context.Context, s survey, b Baseline) {
+	containers, responds := n.surveyEngine(ctx, s)
+	if !responds {
 		return
 	}
-	// boxd starts even if it cannot read some of its records, and warns of each.
-	info, err := get[engineInfo](ctx, engine, "/info")
-	s["boxd records"] = result{problem: problem(err) + strings.Join(info.Warnings, "; ")}
-	for _, name := range b.worked(containerPrefix) {
-		s[containerPrefix+name] = result{problem: "missing"}
-	}
-	for _, summary := range list {
-		c, err := get[container.InspectResponse](ctx, engine, "/containers/"+summary.ID+"/json")
-		if err != nil && !errors.Is(err, errNotFound) {
-			s["boxd"] = result{problem: err.Error()}
-		}
-		if c.State != nil && c.HostConfig != nil && (c.HostConfig.RestartPolicy.IsAlways() || c.HostConfig.RestartPolicy.IsUnlessStopped()) {
-			s[containerPrefix+strings.TrimPrefix(c.Name, "/")] = containerResult(c)
+	for _, prefix := range []string{containerPrefix, managedPrefix} {
+		for _, name := range b.worked(prefix) {
+			i := slices.IndexFunc(containers, func(c containerState) bool { return c.name == name })
+			if i < 0 {
+				s[prefix+name] = result{problem: "missing"}
+				continue
+			}
+			s[prefix+name] = n.containerResult(ctx, containers[i], container.Starting, container.Unhealthy)
 		}
 	}
 }
 
-func containerResult(c container.InspectResponse) result {
-	started, _ := time.Parse(time.RFC3339Nano, c.State.StartedAt) // zero if it never ran
-	age := time.Since(started).Abs()                              // NTP may have set the clock back
-	r := result{young: age < settle, flapping: c.RestartCount > 0 && age < steady}
-	switch check := c.State.Health; {
-	case c.State.Status != container.StateRunning:
-		r.problem = strings.TrimSpace(fmt.Sprintf("%s with exit code %d %s", c.State.Status, c.State.ExitCode, c.State.Error))
-	case check != nil && (check.Status == container.Unhealthy || check.Status == container.Starting):
-		r.problem = "its health check is " + string(check.Status)
+// containerResult runs the container's health check itself if its health is one of recheck,
+// because the engine's next run may be hours away.
+func (n Node) containerResult(ctx context.Context, c containerState, recheck ...container.HealthStatus) result {
+	r := result{young: c.age < settle, flapping: c.restarts > 0 && c.age < steady}
+	switch {
+	case c.status != container.StateRunning:
+		r.problem = fmt.Sprintf("%s with %s", c.status, c.exit)
+	case slices.Contains(recheck, c.health):
+		err := n.runHealthTest(ctx, c)
+		if err != nil {
+			r.problem = "its health check fails: " + err.Error()
+		}
+	case c.health == container.Unhealthy:
+		r.problem = "its health check fails"
 	}
 	return r
-}
-
-func get[T []container.Summary | container.InspectResponse | engineInfo](ctx context.Context, engine *http.Transport, path string) (value T, err error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://boxd"+path, nil)
-	if err != nil {
-		return value, err
-	}
-	response, err := engine.RoundTrip(request)
-	if err != nil {
-		return value, err
-	}
-	defer func() { _ = response.Body.Close() }()
-	switch response.StatusCode {
-	case http.StatusOK:
-		err = json.NewDecoder(response.Body).Decode(&value)
-	case http.StatusNotFound:
-		err = errNotFound
-	default:
-		err = fmt.Errorf("GET %s: %s", path, response.Status)
-	}
-	return value, err
 }

@@ -4,88 +4,80 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
-	"time"
-
-	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/node/health"
-	"github.com/corebox-os/corebox/pkg/update/control"
-	"github.com/corebox-os/corebox/pkg/update/internal/config"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
 
-const (
-	// settle is how long a workload has to stay up under the new version.
-	settle = 10 * time.Second
-	// steady is how long a restarted workload has to have been up to enter a baseline.
-	steady       = time.Minute
-	probeTimeout = 2 * time.Minute
+// Capture records what works on this node now, of all that a boot starts by itself.
+func Capture(ctx context.Context) (Baseline, error) { return At("/").Capture(ctx) }
 
-	// Repository is the entry of a baseline that says the updater could fetch metadata.
-	Repository = "update repository"
-)
-
-// Capture records what works on this node now.
-func Capture(ctx context.Context) (Baseline, error) {
-	names, err := longRunning(ctx)
+// Capture is the function of that name for this Node.
+func (n Node) Capture(ctx context.Context) (Baseline, error) {
+	units, err := n.bootUnits(ctx)
 	if err != nil {
 		return Baseline{}, err
 	}
+	b := Baseline{Reached: true, BootTime: units[multiUser].time("ActiveEnter")}
 	s := survey{}
-	if err := s.units(ctx, Baseline{}, names); err != nil {
-		return Baseline{}, err
+	now := n.uptime()
+	for _, u := range units {
+		maps.Copy(s, u.before(now))
 	}
-	s.network()
-	s.checks(ctx, health.Dirs, Baseline{})
+	maps.Copy(s, n.network())
+	n.surveyChecks(ctx, s, Baseline{})
 	if s.active("kvd.service") {
-		s.store(ctx)
+		n.surveyStore(ctx, s)
 	}
-	if s.active("boxd.service") { // asking would start it
-		s.containers(ctx, dockerSocket, Baseline{})
+	if s.active("boxd.service") { // a request would start it
+		b.StartPeriod = n.captureContainers(ctx, s, units)
 	}
-	return s.baseline(), ctx.Err()
+	n.captureServices(s, units)
+	b.Works = s.works()
+	return b, ctx.Err()
 }
 
-// compare surveys the node and returns the regressions. The costly probes wait until
-// systemd has started what they ask.
-func (b Baseline) compare(ctx context.Context, trial bool) []string {
-	s := survey{}
-	if err := s.units(ctx, b, append(b.worked(unitPrefix), "multi-user.target", "updated.service")); err != nil {
-		return []string{err.Error()}
+// compare surveys the node and judges it. The costly probes wait until systemd has started
+// what they call; but once the gate is overdue, it has to know whether there is a quorum.
+func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
+	s, err := n.surveyUnits(ctx, t)
+	if err != nil {
+		return verdict{Reason: err.Error()}
 	}
-	if found := b.regressions(s); len(found) > 0 {
-		return found
+	expected := func(name, unit string) bool { return t.Works[name] && !s[unitPrefix+unit].exempt }
+	unitsPassed := t.judge(s).passed()
+	if expected(storeName, "kvd.service") && (unitsPassed || overdue) {
+		n.surveyStore(ctx, s)
 	}
-	s.network()
-	s.checks(ctx, health.Dirs, b)
-	if b.Works["kvd"] && !s[unitPrefix+"kvd.service"].exempt {
-		s.store(ctx)
+	if !unitsPassed {
+		return t.judge(s)
 	}
-	if b.Works["boxd"] && !s[unitPrefix+"boxd.service"].exempt {
-		s.containers(ctx, dockerSocket, b)
+	maps.Copy(s, n.network())
+	n.surveyChecks(ctx, s, t.Baseline)
+	if expected(engineName, "boxd.service") {
+		n.surveyContainers(ctx, s, t.Baseline)
 	}
-	if found := b.regressions(s); len(found) > 0 || !trial || s[unitPrefix+"updated.service"].exempt {
-		return found
+	n.surveyServices(s, t.Baseline)
+	needsUpdater := t.newVersion && !s[unitPrefix+"updated.service"].exempt
+	if needsUpdater && t.judge(s).passed() {
+		n.surveyUpdater(ctx, s, t.Baseline)
 	}
-	s.updater(ctx, control.Client{Socket: control.Socket}, b)
-	return b.regressions(s)
+	return t.judge(s)
 }
 
-func problem(err error) string {
-	if err == nil {
-		return ""
+// surveyChecks runs the health.d files, except those that failed before.
+func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
+	var dirs []string
+	for _, dir := range health.Dirs {
+		dirs = append(dirs, n.path(dir))
 	}
-	return err.Error()
-}
-
-// checks runs the health.d files, except those that failed before.
-func (s survey) checks(ctx context.Context, dirs []string, b Baseline) {
 	checks, err := health.Load(dirs)
 	s["health checks"] = result{problem: problem(err), required: true}
-	for _, check := range checks {
-		name := "check " + check.Name
-		if worked, known := b.Works[name]; worked || !known {
+	for _, check := range health.Binding(checks) {
+		name := checkPrefix + check.Name
+		worked, known := b.Works[name]
+		brokenBefore := known && !worked
+		if !brokenBefore {
 			s[name] = result{problem: problem(run(ctx, check)), required: true}
 		}
 	}
@@ -109,52 +101,26 @@ func run(ctx context.Context, check health.Check) error {
 	return errors.New(text)
 }
 
-func (s survey) network() {
-	for name, family := range map[string]int{"IPv4": netlink.FAMILY_V4, "IPv6": netlink.FAMILY_V6} {
-		addresses, addressErr := netlink.AddrList(nil, family)
-		routes, routeErr := netlink.RouteList(nil, family)
-		maps.Copy(s, survey{
-			name + " address":       present(slices.ContainsFunc(addresses, external), addressErr),
-			name + " default route": present(slices.ContainsFunc(routes, isDefault), routeErr),
-		})
-	}
+// surveyStore needs a linearizable read, which proves that this member has rejoined its cluster.
+func (n Node) surveyStore(ctx context.Context, s survey) {
+	err := n.store(ctx, n.settings().KV)
+	s[storeName] = result{problem: problem(err), outage: errors.Is(err, lock.ErrOutage)}
 }
 
-func present(found bool, err error) result {
-	if !found && err == nil {
-		return result{problem: "missing"}
-	}
-	return result{problem: problem(err)}
-}
-
-// external leaves out the addresses of container networks, which are up without any cable.
-func external(a netlink.Addr) bool {
-	links, err := netlink.LinkList()
-	return err == nil && a.IP.IsGlobalUnicast() && slices.ContainsFunc(links, func(link netlink.Link) bool {
-		carries := link.Attrs().Index == a.LinkIndex || link.Attrs().MasterIndex == a.LinkIndex
-		return carries && slices.Contains([]string{"device", "bond", "vlan"}, link.Type())
-	})
-}
-
-func isDefault(r netlink.Route) bool { return r.Dst == nil || r.Dst.IP.IsUnspecified() }
-
-// store needs a linearizable read, which proves that this member has rejoined its cluster.
-func (s survey) store(ctx context.Context) {
-	c, _ := config.Load("/") // the valid settings are enough
-	s["kvd"] = result{problem: problem(lock.WithStore(ctx, c.KV, func(ctx context.Context, store lock.Store) error {
-		_, _, err := store.Read(ctx)
-		return err
-	}))}
-}
-
-// updater makes sure that this version could be replaced in turn.
-func (s survey) updater(ctx context.Context, client control.Client, b Baseline) {
+// surveyUpdater makes sure that this version could be replaced in turn.
+func (n Node) surveyUpdater(ctx context.Context, s survey, b Baseline) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	status, err := client.Status(ctx)
+	status, err := n.updaterStatus(ctx)
 	s["updater"] = result{problem: problem(err), required: true}
-	if err == nil && b.Works[Repository] && status.LastCheck.IsZero() {
-		_, err = client.Do(ctx, control.Command{Verb: "check"})
-		s[Repository] = result{problem: problem(err)}
+	reachedAlready := !status.LastCheck.IsZero()
+	if err != nil || reachedAlready || !b.Works[Repository] {
+		return
 	}
+	if !n.settings().Configured() {
+		s[Repository] = result{problem: "this version has no REPOSITORY or no trusted root"}
+		return
+	}
+	err = n.updaterCheck(ctx)
+	s[Repository] = result{problem: problem(err), outage: err != nil}
 }

@@ -1,178 +1,173 @@
 package gate
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-const unitPrefix = "unit "
+const multiUser = "multi-user.target"
+
+// core are the units that no release may lose.
+func core() []string {
+	return []string{multiUser, "systemd-journald.service", "systemd-networkd.service", "sshd.service", "kvd.service", "boxd.service", "updated.service"}
+}
+
+func isCore(name string) bool { return slices.Contains(core(), name) }
 
 // A unit is the properties that `systemctl show` prints.
 type unit map[string]string
 
-// core are the units that no release may lose.
-func core() []string {
-	return []string{"multi-user.target", "systemd-journald.service", "systemd-networkd.service", "sshd.service", "kvd.service", "boxd.service", "updated.service"}
+// time returns a timestamp, such as ActiveEnter, as the time since boot; 0 for never.
+func (u unit) time(event string) time.Duration {
+	micros, _ := strconv.ParseInt(u[event+"TimestampMonotonic"], 10, 64)
+	return time.Duration(micros) * time.Microsecond
 }
 
-func systemctl(ctx context.Context, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	output, err := exec.CommandContext(ctx, "systemctl", args...).Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(exit.Stderr)))
-	}
-	if err != nil {
-		return "", fmt.Errorf("cannot run systemctl %s: %w", args[0], err)
-	}
-	return string(output), nil
-}
-
-func show(ctx context.Context, names ...string) ([]unit, error) {
-	const properties = "--property=Id,LoadState,ActiveState,SubState,WantedBy,RequiredBy,FragmentPath,ConditionResult,ConditionTimestampMonotonic,ActiveEnterTimestampMonotonic,NRestarts"
-	output, err := systemctl(ctx, append([]string{"show", properties, "--"}, names...)...)
-	if err != nil {
-		return nil, err
-	}
-	var units []unit
-	for block := range strings.SplitSeq(strings.TrimSpace(output), "\n\n") {
-		u := unit{}
-		for line := range strings.SplitSeq(block, "\n") {
-			key, value, _ := strings.Cut(line, "=")
-			u[key] = value
-		}
-		units = append(units, u)
-	}
-	return units, nil
-}
-
-// off says whether the unit is not meant to run at boot.
-func (u unit) off() bool {
-	skipped := u["ConditionResult"] == "no" && u["ConditionTimestampMonotonic"] != "0"
-	wanted := u["WantedBy"]+u["RequiredBy"] != "" || u["Id"] == "boxd.service" // by its socket
-	return u["LoadState"] == "masked" || u["LoadState"] == "not-found" || skipped || !wanted
-}
-
-// result judges a unit at a time since boot. worked says that the baseline has it.
-func (u unit) result(now time.Duration, worked bool) result {
-	r := result{exempt: u.off(), required: u["Id"] == "multi-user.target"}
-	if u["ActiveState"] != "active" && u["ActiveState"] != "reloading" {
-		r.problem = strings.Join(slices.Compact([]string{u["ActiveState"], u["SubState"]}), ", ")
-	}
-	micros, _ := strconv.ParseInt(u["ActiveEnterTimestampMonotonic"], 10, 64)
-	age := now - time.Duration(micros)*time.Microsecond
-	r.flapping = u["NRestarts"] != "" && u["NRestarts"] != "0" && age < steady
-	r.young = age < settle && strings.HasSuffix(u["Id"], ".service")
-	switch {
-	case r.required:
-		r.exempt = false
-	case worked:
-		// It was enabled at the reboot, so only a mask of the operator's excuses it.
-		r.exempt = u["LoadState"] == "masked" && !strings.HasPrefix(u["FragmentPath"], "/usr/")
-	case !slices.Contains(core(), u["Id"]) && strings.HasPrefix(u["FragmentPath"], "/usr/lib/"):
-		r.exempt = true // a release may rearrange its other services
-	}
-	return r
-}
-
-// units surveys the named units.
-func (s survey) units(ctx context.Context, b Baseline, names []string) error {
-	units, err := show(ctx, names...)
-	now := uptime()
-	for _, u := range units {
-		name := unitPrefix + u["Id"]
-		s[name] = u.result(now, b.Works[name])
-	}
-	return err
-}
-
-// longRunning lists the core units and the services that have a running main process.
-func longRunning(ctx context.Context) ([]string, error) {
-	output, err := systemctl(ctx, "list-units", "--type=service", "--state=running", "--plain", "--no-legend", "--full")
-	names := core()
-	for line := range strings.Lines(output) {
-		if name, _, _ := strings.Cut(strings.TrimSpace(line), " "); !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names, err
-}
-
-// worked lists the names with a prefix that worked, without the prefix.
-func (b Baseline) worked(prefix string) []string {
-	var names []string
-	for name, works := range b.Works {
-		if rest, ok := strings.CutPrefix(name, prefix); ok && works {
-			names = append(names, rest)
+// names returns the units in a property. systemctl quotes those with a backslash.
+func (u unit) names(property string) []string {
+	names := strings.Fields(u[property])
+	for i, name := range names {
+		unquoted, err := strconv.Unquote(name)
+		if err == nil {
+			names[i] = unquoted
 		}
 	}
 	return names
 }
 
-func (s survey) active(unit string) bool {
-	r, ok := s[unitPrefix+unit]
-	return ok && r.problem == ""
-}
+func (u unit) isService() bool { return strings.HasSuffix(u["Id"], ".service") }
+func (u unit) fromImage() bool { return strings.HasPrefix(u["FragmentPath"], "/usr/lib/") }
+func (u unit) active() bool    { return u["ActiveState"] == "active" || u["ActiveState"] == "reloading" }
 
-// Running returns an error for each of the units that should run and does not. A unit that
-// is masked or disabled is no failure.
-func Running(ctx context.Context, names ...string) error {
-	units, err := show(ctx, names...)
-	for _, u := range units {
-		if r := u.result(0, false); r.problem != "" && !u.off() {
-			err = errors.Join(err, fmt.Errorf("%s is %s", u["Id"], r.problem))
-		}
+func (u unit) state() string {
+	if u["LoadState"] == "not-found" {
+		return "not found"
 	}
-	return err
+	return strings.Join(slices.Compact([]string{u["ActiveState"], u["SubState"]}), ", ")
 }
 
-// Off says whether a unit is known to be masked or disabled, and not running.
-func Off(ctx context.Context, name string) bool {
-	units, err := show(ctx, name)
-	return err == nil && units[0].off() && units[0]["ActiveState"] != "active"
+// skipped says whether a condition kept the unit from starting.
+func (u unit) skipped() bool {
+	failedCondition := u["ConditionResult"] == "no" && u.time("Condition") != 0
+	return !u.active() && (failedCondition || u["Result"] == "exec-condition")
 }
 
-// Booting says whether the health gate of this boot has yet to finish.
-func Booting(ctx context.Context) bool {
-	if _, err := os.Stat(blessedFile); err == nil {
+// finished says whether the unit ran in this boot and ended well.
+func (u unit) finished() bool {
+	canFinish := u.isService() || strings.HasSuffix(u["Id"], ".timer")
+	ran := u.time("InactiveEnter") != 0
+	return canFinish && ran && u["ActiveState"] == "inactive" && u["Result"] == "success"
+}
+
+// finishedByItself tells a job that is done from a service that somebody stopped.
+func (u unit) finishedByItself() bool {
+	if !u.finished() || u["RemainAfterExit"] == "yes" {
 		return false
 	}
-	jobs, err := systemctl(ctx, "list-jobs", "--no-legend", "corebox-health.service")
-	return err == nil && strings.Contains(jobs, "corebox-health.service")
+	exited := u["ExecMainCode"] == "1" // and was not killed
+	brief := u.time("InactiveEnter")-u.time("ActiveEnter") < steady
+	return u["Type"] == "oneshot" || (exited && brief)
 }
 
-// stuck names the units that systemd is waiting for.
-func stuck(ctx context.Context) string {
-	jobs, _ := systemctl(ctx, "list-jobs", "--no-legend", "--full") // it only adds detail
-	var names []string
-	for line := range strings.Lines(jobs) {
-		if f := strings.Fields(line); len(f) == 4 && f[3] == "running" && f[1] != "corebox-health.service" {
-			names = append(names, f[1])
-		}
+// volatile says whether the unit, or the link that enables it, is gone after a reboot.
+func (u unit) volatile() bool {
+	file := u["FragmentPath"]
+	inRun := strings.HasPrefix(file, "/run/") && !strings.HasPrefix(file, "/run/systemd/generator")
+	return inRun || u["UnitFileState"] == "enabled-runtime"
+}
+
+// off says whether the unit is not meant to run at boot.
+func (u unit) off() bool {
+	wanted := u["WantedBy"]+u["RequiredBy"] != "" || u["Id"] == "boxd.service" // by its socket
+	return u["LoadState"] == "masked" || u["LoadState"] == "not-found" || u.skipped() || !wanted
+}
+
+// maskedByOperator excludes a mask that came with the image.
+func (u unit) maskedByOperator() bool {
+	return u["LoadState"] == "masked" && !strings.HasPrefix(u["FragmentPath"], "/usr/")
+}
+
+// asRunning judges a unit that has to be active, at a time since boot.
+func (u unit) asRunning(now time.Duration) result {
+	var r result
+	if !u.active() {
+		r.problem = u.state()
 	}
-	if len(names) == 0 {
-		return ""
+	age := now - u.time("ActiveEnter")
+	restarted := u["NRestarts"] != "" && u["NRestarts"] != "0"
+	r.flapping = restarted && age < steady
+	r.young = u.isService() && age < settle
+	return r
+}
+
+// asDone judges a unit that has to be active or to have finished.
+func (u unit) asDone(finished bool) result {
+	if u.active() || finished {
+		return result{}
 	}
-	return "; still starting: " + strings.Join(names, ", ")
+	return result{problem: u.state()}
 }
 
-func uptime() time.Duration {
-	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // cannot fail for this clock
-	return time.Duration(now.Nano())
+// asSystem judges a unit of the image. A release may drop or rearrange those, but not break them.
+func (u unit) asSystem(now time.Duration) result {
+	if u["ActiveState"] == "failed" || u["SubState"] == "auto-restart" {
+		return result{problem: u.state()}
+	}
+	running := u.asRunning(now)
+	return result{young: running.young && running.flapping}
 }
 
-// Reboot asks systemd for an orderly reboot.
-func Reboot(ctx context.Context) error {
-	_, err := systemctl(ctx, "start", "--no-block", "--job-mode=replace-irreversibly", "reboot.target")
-	return err
+// before returns the entries of a unit that the next boot will start, for a baseline.
+func (u unit) before(now time.Duration) survey {
+	name, running := u["Id"], u.asRunning(now)
+	switch {
+	case isCore(name):
+		running.exempt = u.off() && name != multiUser
+		return survey{unitPrefix + name: running}
+	case u["LoadState"] != "loaded", u["FragmentPath"] == "": // such as a device, or a mount made by hand
+		return nil
+	case u.fromImage():
+		r := u.asDone(u.finished())
+		r.flapping = running.flapping
+		return survey{systemPrefix + name: r}
+	case u.isService() && u["SubState"] == "running":
+		return survey{unitPrefix + name: running}
+	case u.isService():
+		// It may have been stopped by a hook: Baseline.Restore needs to find it under either name.
+		return survey{bootPrefix + name: u.asDone(u.finishedByItself()), unitPrefix + name: {problem: u.state()}}
+	}
+	return survey{bootPrefix + name: u.asDone(false)}
+}
+
+// after judges a unit under the new version, by the rule of the baseline's prefix. lacksFile
+// says that one of its conditions needs a file of the image or the kernel that is not there.
+func (t trial) after(prefix string, u unit, now time.Duration, lacksFile bool) result {
+	name := u["Id"]
+	var r result
+	switch prefix {
+	case unitPrefix:
+		r = u.asRunning(now)
+	case bootPrefix:
+		r = u.asDone(u.finished())
+	case systemPrefix:
+		r = u.asSystem(now)
+	}
+	r.required = name == multiUser
+	waitsForGate := t.afterGate[name] != nil
+	switch {
+	case r.required:
+		r.exempt = waitsForGate
+	case !t.Works[prefix+name]:
+		r.exempt = u.off()
+	case isCore(name):
+		r.exempt = u.maskedByOperator()
+	default:
+		// A unit that runs once leaves a stamp for its own condition.
+		ranOnce := u.skipped() && !lacksFile
+		onDemand := t.reached != nil && t.reached[name] == nil && u["LoadState"] == "loaded"
+		r.exempt = u.maskedByOperator() || waitsForGate || ranOnce || onDemand
+	}
+	return r
 }

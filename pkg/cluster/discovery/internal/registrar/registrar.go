@@ -40,6 +40,7 @@ type State struct {
 	Name    string            `json:"service"`
 	ID      string            `json:"id"`
 	Port    uint16            `json:"port"`
+	Unit    string            `json:"unit,omitempty"` // the health gate reads it
 	Check   service.CheckKind `json:"check"`
 	Passing bool              `json:"passing"`
 	Problem string            `json:"problem,omitempty"` // the last check's error
@@ -168,7 +169,7 @@ func (r *Registrar) States() []State {
 	states := []State{}
 	for _, m := range monitors {
 		d := m.definition
-		states = append(states, State{ID: d.ID, Name: d.Name, Port: d.Port, Check: d.Check.Kind, Passing: m.health.Passing, Problem: m.problem})
+		states = append(states, State{ID: d.ID, Name: d.Name, Port: d.Port, Unit: d.Unit, Check: d.Check.Kind, Passing: m.health.Passing, Problem: m.problem})
 	}
 	return states
 }

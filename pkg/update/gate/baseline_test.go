@@ -1,0 +1,120 @@
+package gate
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/container"
+)
+
+func wantOutcome(t *testing.T, h *host, want string) {
+	t.Helper()
+	if got := h.outcome(); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestStaleBaselineKeepsOnlyTheSystem(t *testing.T) {
+	h := newHost(t)
+	h.enable("web.service", "")
+	h.enable("firewall.service", exited)
+	h.run("app", "always", "")
+	b := h.capture()
+	b.Final = false
+	h.reboot(b)
+	h.set("web.service", notFound)
+	h.set("firewall.service", notFound)
+	h.exit("app")
+	wantOutcome(t, h, kept)
+	h.set("sshd.service", failed)
+	wantOutcome(t, h, "rejected: unit sshd.service: failed")
+}
+
+func TestOfflineUpdateNeedsNoRepository(t *testing.T) {
+	h := newHost(t)
+	b := h.capture()
+	b.Works[Repository] = false
+	h.reboot(b)
+	h.repositoryErr = errors.New("503")
+	wantOutcome(t, h, kept)
+}
+
+func TestOrdinaryBootNeedsOnlyItsTargetAndChecks(t *testing.T) {
+	h := newHost(t)
+	h.enable("web.service", failed)
+	h.storeErr, h.updaterErr = errors.New("refused"), errors.New("refused")
+	wantOutcome(t, h, kept)
+	h.set(multiUser, neverRan)
+	wantOutcome(t, h, "rejected: unit multi-user.target: inactive, dead")
+}
+
+// 0.2.0 recorded every running service that any unit wanted.
+func TestBaselineOfAnEarlierRelease(t *testing.T) {
+	h := newHost(t)
+	h.enable("web.service", "")
+	h.set("tunnel.service", neverRan+" WantedBy=backup.service")
+	h.reboot(Baseline{Final: true, Works: map[string]bool{"unit web.service": true, "unit tunnel.service": true}})
+	wantOutcome(t, h, kept)
+	h.set("web.service", failed)
+	wantOutcome(t, h, "rejected: unit web.service: failed")
+}
+
+// After a rollback, 0.2.0 wants every "unit" active, and every "container" to have a restart policy.
+func TestBaselineForAnEarlierRelease(t *testing.T) {
+	h := newHost(t)
+	h.enable("job.service", done)
+	h.enable("once.service", exited)
+	h.enable("app.service", "")
+	h.units["app.service"]["ExecStart"] = "box run --name app image"
+	h.run("app", "no", "")
+	b := h.capture()
+	got := slices.Concat(b.worked(unitPrefix), b.worked(containerPrefix))
+	got = slices.DeleteFunc(got, isCore)
+	if !slices.Equal(got, []string{"app.service"}) {
+		t.Errorf("0.2.0 would wait for %q", got)
+	}
+}
+
+func TestDrainedWorkloadsThatStartByThemselvesStillCount(t *testing.T) {
+	h := newHost(t)
+	h.enable("web.service", "")
+	h.enable("compose.service", exited)
+	h.run("always", "always", "")
+	h.run("stays-stopped", "unless-stopped", "")
+	h.run("in-maintenance", "always", container.Healthy)
+	h.write(servicesDir+"/db.conf", "")
+	h.register(service{Name: "db", ID: "db", Passing: true})
+	undrained := h.capture()
+
+	h.set("web.service", stopped)
+	h.set("compose.service", stopped)
+	h.exit("always")
+	h.exit("stays-stopped")
+	h.run("in-maintenance", "always", container.Unhealthy)
+	h.register(service{Name: "db", ID: "db"})
+	b := h.capture()
+	b.Restore(undrained)
+
+	maps.DeleteFunc(b.Works, func(name string, works bool) bool { return !works || !isWorkload(name) })
+	got := strings.Join(slices.Sorted(maps.Keys(b.Works)), ", ")
+	if want := "boot unit compose.service, container always, unit web.service"; got != want {
+		t.Errorf("the baseline has %s, want %s", got, want)
+	}
+}
+
+func FuzzParseUnits(f *testing.F) {
+	f.Add("Id=a.service\nWants=b.service \"c\\\\x2d.mount\"\n\nId=b.service\n")
+	f.Fuzz(func(t *testing.T, output string) {
+		units := parseUnits(output)
+		if len(units) == 0 {
+			t.Error("no unit")
+		}
+		for _, u := range units {
+			u.names("Wants")
+			u.before(0)
+		}
+	})
+}

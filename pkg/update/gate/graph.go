@@ -1,0 +1,127 @@
+package gate
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// walk returns, by name, the units that can be reached from one through some properties. It
+// leaves out, and does not pass through, those that keep refuses.
+func (n Node) walk(ctx context.Context, from string, properties []string, keep func(unit) bool) (map[string]unit, error) {
+	found := map[string]unit{}
+	seen := map[string]bool{from: true}
+	for level := []string{from}; len(level) > 0; {
+		units, err := n.show(ctx, level...)
+		if err != nil {
+			return nil, err
+		}
+		level = nil
+		for _, u := range units {
+			if !keep(u) {
+				continue
+			}
+			found[u["Id"]] = u
+			for _, property := range properties {
+				for _, name := range u.names(property) {
+					if !seen[name] {
+						seen[name] = true
+						level = append(level, name)
+					}
+				}
+			}
+		}
+	}
+	return found, nil
+}
+
+// reachedUnits returns the units that the next boot will pull in. What a timer, a socket or a
+// path starts on demand is not among them.
+func (n Node) reachedUnits(ctx context.Context) (map[string]unit, error) {
+	pulls := []string{"Wants", "Requires", "BindsTo", "Upholds"}
+	return n.walk(ctx, "default.target", pulls, func(u unit) bool { return u.fromImage() || !u.volatile() })
+}
+
+// unitsAfterGate returns the units that are ordered after the gate. Waiting for one would be a deadlock.
+func (n Node) unitsAfterGate(ctx context.Context) (map[string]unit, error) {
+	return n.walk(ctx, "corebox-health.service", []string{"Before"}, func(u unit) bool { return u["Id"] != "shutdown.target" })
+}
+
+// bootUnits returns the core units, and the others that start before the gate decides.
+func (n Node) bootUnits(ctx context.Context) (map[string]unit, error) {
+	units, err := n.reachedUnits(ctx)
+	if err != nil {
+		return nil, err
+	}
+	afterGate, err := n.unitsAfterGate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(units, func(name string, _ unit) bool { return afterGate[name] != nil })
+	coreUnits, err := n.show(ctx, core()...)
+	for _, u := range coreUnits {
+		units[u["Id"]] = u
+	}
+	return units, err
+}
+
+// surveyUnits judges the units of the baseline, and the two that every boot needs.
+func (n Node) surveyUnits(ctx context.Context, t trial) (survey, error) {
+	prefixes := map[string][]string{multiUser: {unitPrefix}, "updated.service": {unitPrefix}}
+	for _, prefix := range []string{unitPrefix, bootPrefix, systemPrefix} {
+		for _, name := range t.worked(prefix) {
+			prefixes[name] = append(prefixes[name], prefix)
+		}
+	}
+	units, err := n.show(ctx, slices.Sorted(maps.Keys(prefixes))...)
+	if err != nil {
+		return nil, err
+	}
+	s, now := survey{}, n.uptime()
+	for _, u := range units {
+		lacksFile := u.skipped() && n.lacksSystemFile(u)
+		for _, prefix := range prefixes[u["Id"]] {
+			s[prefix+u["Id"]] = t.after(prefix, u, now, lacksFile)
+		}
+	}
+	return s, nil
+}
+
+// lacksSystemFile says whether a condition of a unit asks for a file that a release provides,
+// and that is missing. systemctl does not print conditions.
+func (n Node) lacksSystemFile(u unit) bool {
+	for _, file := range append(u.names("DropInPaths"), u["FragmentPath"]) {
+		text, _ := os.ReadFile(n.path(file)) // without it, the unit gets the benefit of the doubt
+		for line := range strings.Lines(string(text)) {
+			path := systemFileIn(line)
+			if path == "" {
+				continue
+			}
+			matches, _ := filepath.Glob(n.path(path))
+			if len(matches) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// systemFileIn returns the path that a line of a unit file requires of the image or the kernel, or "".
+func systemFileIn(line string) string {
+	key, path, _ := strings.Cut(strings.TrimSpace(line), "=")
+	path = strings.TrimSpace(path)
+	startsWith := func(text string, prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+	}
+	aboutFile := startsWith(key, "ConditionPath", "ConditionFile", "ConditionDirectory")
+	provided := startsWith(path, "/usr/", "/bin/", "/sbin/", "/lib/", "/dev/", "/proc/", "/sys/")
+	operators := startsWith(path, "/usr/local/")
+	hasSpecifier := strings.Contains(path, "%")
+	if !aboutFile || !provided || operators || hasSpecifier {
+		return ""
+	}
+	return path
+}

@@ -1,0 +1,127 @@
+package gate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// settle is how long a workload has to stay up under the new version.
+	settle = 10 * time.Second
+	// steady is how long a restarted workload has to have been up to enter a baseline.
+	steady = time.Minute
+)
+
+// The names in a survey. They are stored in baselines and pass between versions in both
+// directions. A gate ignores the names that it does not know, so a new rule needs a new prefix.
+const (
+	// Repository is the entry of a baseline that says the updater could fetch metadata.
+	Repository = "update repository"
+
+	storeName  = "kvd"
+	engineName = "boxd"
+
+	unitPrefix      = "unit "              // a core unit or a running service: has to be active
+	bootPrefix      = "boot unit "         // the operator's other units: active, or finished
+	systemPrefix    = "system unit "       // the image's other units: must not fail
+	containerPrefix = "container "         // started by its restart policy
+	managedPrefix   = "managed container " // started by a unit
+	servicePrefix   = "service "           // registered with noded
+	checkPrefix     = "check "             // a file in health.d
+)
+
+// A result is the state of one thing that a node depends on.
+type result struct {
+	problem  string // "" if it works
+	required bool   // also when the baseline does not know it
+	exempt   bool   // it is not meant to run
+	young    bool   // it has only just started, and may yet crash
+	flapping bool   // it was restarted a moment ago
+	outage   bool   // the problem may well be outside this node
+}
+
+// A survey holds results by name.
+type survey map[string]result
+
+func problem(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// isWorkload says whether a name stands for something that the operator put on the node.
+func isWorkload(name string) bool {
+	unit, isUnit := strings.CutPrefix(name, unitPrefix)
+	if isUnit {
+		return !isCore(unit)
+	}
+	return slices.ContainsFunc([]string{bootPrefix, containerPrefix, managedPrefix, servicePrefix}, func(prefix string) bool {
+		return strings.HasPrefix(name, prefix)
+	})
+}
+
+func (s survey) works() map[string]bool {
+	works := map[string]bool{}
+	for name, r := range s {
+		if !r.exempt {
+			works[name] = r.problem == "" && !r.flapping
+		}
+	}
+	return works
+}
+
+func (s survey) active(unit string) bool {
+	r, surveyed := s[unitPrefix+unit]
+	return surveyed && r.problem == ""
+}
+
+// A verdict says what keeps a version from passing. It is zero if nothing does.
+type verdict struct {
+	Reason string `json:"reason"`
+	Outage bool   `json:"outage,omitempty"` // an outage elsewhere can explain all of it
+}
+
+func (v verdict) passed() bool { return v.Reason == "" }
+
+// judge compares a survey with the baseline.
+func (b Baseline) judge(now survey) verdict {
+	var reasons []string
+	excused := true
+	for _, name := range slices.Sorted(maps.Keys(now)) {
+		reason := b.regression(name, now[name])
+		if reason == "" {
+			continue
+		}
+		reasons = append(reasons, name+": "+reason)
+		excused = excused && now.excuses(name)
+	}
+	return verdict{Reason: strings.Join(reasons, "; "), Outage: excused && len(reasons) > 0}
+}
+
+// regression says what is wrong with something that worked before, or is new and required.
+func (b Baseline) regression(name string, r result) string {
+	worked, known := b.Works[name]
+	brokenBefore := known && !worked // or a degraded node could never take the fix
+	optional := !known && !r.required
+	switch {
+	case r.exempt, brokenBefore, optional:
+		return ""
+	case r.problem != "":
+		return r.problem
+	case r.young && known:
+		return fmt.Sprintf("has not stayed up for %v", settle)
+	}
+	return ""
+}
+
+// excuses says whether an outage can explain a regression. Without a quorum, anything of the
+// operator's may be waiting for the store, and hold up the boot with it.
+func (s survey) excuses(name string) bool {
+	mayNeedStore := isWorkload(name) || strings.HasPrefix(name, checkPrefix) || name == unitPrefix+multiUser
+	quorumLost := s[storeName].outage
+	return s[name].outage || (quorumLost && mayNeedStore)
+}

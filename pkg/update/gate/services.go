@@ -1,0 +1,99 @@
+package gate
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"strings"
+)
+
+// The files of noded's service discovery.
+const (
+	discoveryFile = "/run/corebox/discovery.json"
+	servicesDir   = "/etc/corebox/services.d"
+)
+
+// A service is an entry of discoveryFile.
+type service struct {
+	Name    string `json:"service"`
+	ID      string `json:"id"` // CONTAINER:PORT, or the name of its file
+	Unit    string `json:"unit"`
+	Check   string `json:"check"`
+	Passing bool   `json:"passing"`
+	Problem string `json:"problem"`
+}
+
+// name leaves out a container's port, which may be chosen anew at each start.
+func (v service) name() string {
+	owner, _, _ := strings.Cut(v.ID, ":")
+	if owner == v.Name {
+		return servicePrefix + v.Name
+	}
+	return servicePrefix + v.Name + " of " + owner
+}
+
+// services returns none if noded does not run.
+func (n Node) services() []service {
+	var status struct{ Services []service }
+	text, err := os.ReadFile(n.path(discoveryFile))
+	if err != nil || json.Unmarshal(text, &status) != nil {
+		return nil
+	}
+	return status.Services
+}
+
+// add lets a failure win among the entries of one name, such as a port's TCP and UDP.
+func (s survey) add(v service) {
+	r := s[v.name()]
+	if !v.Passing {
+		r.problem = cmp.Or(v.Problem, "its check does not pass")
+	}
+	s[v.name()] = r
+}
+
+// captureServices surveys the services that will be registered again. s has the containers.
+func (n Node) captureServices(s survey, units map[string]unit) {
+	registered := survey{}
+	for _, v := range n.services() {
+		declared := n.exists(servicesDir + "/" + v.ID + ".conf")
+		if v.comesBack(s, units, declared) {
+			registered.add(v)
+		}
+	}
+	for name, r := range registered {
+		// Draining may have failed its check on purpose, until the hooks after the gate.
+		r.exempt = r.problem != ""
+		s[name] = r
+	}
+}
+
+func (v service) comesBack(s survey, units map[string]unit, declared bool) bool {
+	owner, _, isContainer := strings.Cut(v.ID, ":")
+	if isContainer {
+		_, byPolicy := s[containerPrefix+owner]
+		_, byUnit := s[managedPrefix+owner]
+		coveredByContainer := v.Check == "container" // and noded would wait for the engine's interval
+		return (byPolicy || byUnit) && !coveredByContainer
+	}
+	u, unitStarts := units[v.Unit]
+	if declared {
+		return v.Unit == "" || unitStarts
+	}
+	registersItself := strings.Contains(u["ExecStart"]+u["ExecStartPost"], " services register ")
+	return unitStarts && registersItself
+}
+
+// surveyServices looks for the services of the baseline.
+func (n Node) surveyServices(s survey, b Baseline) {
+	registered := survey{}
+	for _, v := range n.services() {
+		registered.add(v)
+	}
+	for _, name := range b.worked(servicePrefix) {
+		r, found := registered[servicePrefix+name]
+		if !found {
+			r.problem = "not registered"
+		}
+		s[servicePrefix+name] = r
+	}
+}
