@@ -94,6 +94,11 @@ needs-demo:
 export UPDATE_URL UPDATE_ROOT
 UPDATE = $(if $(UPDATE_URL),-update-url "$$UPDATE_URL") $(if $(UPDATE_ROOT),-update-root "$$UPDATE_ROOT")
 
+# What goes into an image: the flavor, default or metal, and a directory of the owner's files.
+export FLAVOR := default
+export EXTRA :=
+CONTENTS = -flavor "$$FLAVOR" -extra "$$EXTRA"
+
 OUT := build
 build: ## build/corebox, the static binary, and build/init, its small build for the initramfs
 	@scripts/install-needs build
@@ -107,11 +112,11 @@ build: ## build/corebox, the static binary, and build/init, its small build for 
 CONFIG :=
 DEV := $(if $(CONFIG),,-dev)
 image: DEV :=
-image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi and .ova
-	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV)
+image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi and .ova; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files
+	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) $(CONTENTS)
 
 disk: build ## the development image: build/corebox.raw alone, which takes seconds
-	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) -formats raw
+	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) -formats raw $(CONTENTS)
 
 release: needs-image build ## images, packages, SBOM, checksums and an update repository in build/release
 	@scripts/install-needs release
@@ -121,7 +126,7 @@ PREFIX := /usr/local
 # The shell leaves a ~ alone in PREFIX=~/.local unless it is bash.
 DESTINATION = $(DESTDIR)$(if $(filter ~/%,$(firstword $(PREFIX))),$(HOME)$(PREFIX:~/%=/%),$(PREFIX))
 install: needs-image build ## install our own commands, their completions and an image for `corebox vm` under PREFIX=/usr/local
-	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out build/install -formats qcow2
+	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out build/install -formats qcow2 $(CONTENTS)
 	@scripts/restore-owner
 	scripts/release/install "$(DESTINATION)" build/install/corebox.qcow2
 

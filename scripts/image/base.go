@@ -16,7 +16,6 @@ import (
 const (
 	lockFile       = "rootfs/packages.lock"
 	filesList      = "rootfs/files"
-	modulesList    = "rootfs/modules"
 	toolsList      = "scripts/image/tools"
 	toolsImageList = "rootfs/tools"
 	libraries      = "usr/lib/x86_64-linux-gnu"
@@ -36,7 +35,7 @@ func (b *builder) archive() *debian.Archive { return debian.NewArchive(filepath.
 // lock pins what is current for every package that the lists name.
 func (b *builder) lock() error {
 	var names []string
-	for _, list := range []string{filesList, toolsImageList, toolsList} {
+	for _, list := range []string{filesList, toolsImageList, firmwareList, toolsList} {
 		sections, err := root.ReadList(list)
 		if err != nil {
 			return err
@@ -46,13 +45,13 @@ func (b *builder) lock() error {
 		}
 	}
 	slices.Sort(names)
-	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools and scripts/image/tools name the packages.\n"
+	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools, rootfs/metal/firmware and\nscripts/image/tools name the packages.\n"
 	return b.archive().Relock(lockFile, comment, slices.Compact(names), os.Stdout)
 }
 
 // base fetches the packages and prepares the kernel's modules.
 func (b *builder) base() (*base, error) {
-	lock, err := debian.ReadLock(lockFile)
+	lock, err := b.lockedPackages()
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +121,11 @@ func (b *builder) chooseModules(s *base) error {
 			return err
 		}
 	}
-	chosen, err := root.ChooseModules(modulesList, kernels[0])
+	extra, err := b.extraModules(s.kernel)
+	if err != nil {
+		return err
+	}
+	chosen, err := b.listedModules(kernels[0], extra)
 	if err != nil {
 		return err
 	}
@@ -131,6 +134,9 @@ func (b *builder) chooseModules(s *base) error {
 	}
 	sum := sha256.New()
 	fmt.Fprintln(sum, filepath.Base(linux), chosen.All)
+	for _, module := range extra {
+		fmt.Fprintln(sum, module.file, sha256.Sum256(module.data))
+	}
 	s.modules = filepath.Join(b.build, "apt/modules-"+hex.EncodeToString(sum.Sum(nil)[:6]))
 	if _, err := os.Stat(s.modules); err == nil {
 		return nil
@@ -141,6 +147,9 @@ func (b *builder) chooseModules(s *base) error {
 	}
 	to := filepath.Join(temporary, "usr/lib/modules", s.kernel)
 	if err := s.unpackModules(kernels[0], to, chosen.All); err != nil {
+		return err
+	}
+	if err := writeModules(to, extra); err != nil {
 		return err
 	}
 	for _, file := range []string{"modules.builtin", "modules.builtin.modinfo", "modules.order"} {

@@ -1,4 +1,61 @@
 package main
 
-// flavor is the VARIANT_ID of the image.
-func (b *builder) flavor() string { return "default" }
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/corebox-os/corebox/scripts/image/debian"
+	"github.com/corebox-os/corebox/scripts/image/root"
+)
+
+// The flavors, as VARIANT_ID of os-release names them.
+const (
+	defaultFlavor = "default"
+	metalFlavor   = "metal"
+)
+
+// firmwareList names the packages that only the metal flavor is made of.
+const firmwareList = "rootfs/metal/firmware"
+
+func (b *builder) checkFlavor() error {
+	if b.flavor != defaultFlavor && b.flavor != metalFlavor {
+		return fmt.Errorf("unknown flavor %q: use %s or %s", b.flavor, defaultFlavor, metalFlavor)
+	}
+	return nil
+}
+
+// lists returns the lists of a name that apply to this image: that of every image, the
+// flavor's, and the one in the directory of extra files.
+func (b *builder) lists(name string) []string {
+	lists := []string{filepath.Join("rootfs", name)}
+	if b.flavor == metalFlavor {
+		lists = append(lists, filepath.Join("rootfs/metal", name))
+	}
+	if b.extra == "" {
+		return lists
+	}
+	extra := filepath.Join(b.extra, name)
+	if _, err := os.Lstat(extra); errors.Is(err, fs.ErrNotExist) {
+		return lists
+	}
+	return append(lists, extra)
+}
+
+// lockedPackages returns the pinned packages that this flavor needs.
+func (b *builder) lockedPackages() ([]debian.Package, error) {
+	lock, err := debian.ReadLock(lockFile)
+	if err != nil || b.flavor == metalFlavor {
+		return lock, err
+	}
+	metalOnly, err := root.ReadList(firmwareList)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(lock, func(p debian.Package) bool {
+		return slices.ContainsFunc(metalOnly, func(section root.Section) bool { return section.Name == p.Asked() })
+	}), nil
+}

@@ -13,12 +13,15 @@ import (
 // input is the hash of all that an image is made of, this program included.
 func (b *builder) input(s *base) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintln(sum, b.version, b.dev, b.updates.url, s.packages)
+	fmt.Fprintln(sum, b.version, b.flavor, b.dev, b.updates.url, s.packages)
 	self, err := os.Executable()
 	if err != nil {
 		return "", err
 	}
 	files := []string{self, filepath.Join(b.build, "corebox"), filepath.Join(b.build, "init"), "rootfs"}
+	if b.extra != "" {
+		files = append(files, b.extra+"/") // it may be a link
+	}
 	if b.over != "" {
 		files = append(files, b.over)
 	}

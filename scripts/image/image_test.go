@@ -35,7 +35,7 @@ func builderFor(t *testing.T) *builder {
 		t.Fatal(err)
 	}
 	compile(t, dir)
-	return &builder{build: dir, out: dir, version: "1.2.3", formats: "raw", start: time.Now()}
+	return &builder{build: dir, out: dir, version: "1.2.3", flavor: defaultFlavor, formats: "raw", start: time.Now()}
 }
 
 // compile makes the two binaries in a folder.
@@ -69,23 +69,33 @@ func TestImage(t *testing.T) {
 			t.Errorf("two builds differ: %s", out)
 		}
 	}
-	content, err := os.ReadFile(filepath.Join(first.out, "slot/root.erofs"))
+	// A slot is four times the size that the root may have.
+	info, err := os.Stat(filepath.Join(first.out, "slot/root.erofs"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	kernel, err := os.ReadFile(filepath.Join(first.out, "slot/corebox.efi"))
-	if err != nil {
-		t.Fatal(err)
+	download := downloadSize(t, first)
+	t.Logf("slot %d MiB, to download %d MiB", info.Size()>>20, download>>20)
+	if info.Size() > 256<<20 || download > 88<<20 {
+		t.Errorf("the slot has %d MiB and may have 256; %d MiB are to be downloaded, and may be 88", info.Size()>>20, download>>20)
 	}
+}
+
+// downloadSize compresses a slot quickly. The result is about 30% above the size of the
+// published image, which `make release` checks.
+func downloadSize(t *testing.T, b *builder) (size int) {
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression))
 	if err != nil {
 		t.Fatal(err)
 	}
-	download := len(z.EncodeAll(content, nil)) + len(z.EncodeAll(kernel, nil))
-	t.Logf("slot %d MiB, to download %d MiB", len(content)>>20, download>>20)
-	if len(content) > 192<<20 || download > 80<<20 {
-		t.Errorf("the slot has %d MiB and may have 192; %d MiB are to be downloaded, and may be 80", len(content)>>20, download>>20)
+	for _, name := range []string{"slot/root.erofs", "slot/corebox.efi"} {
+		data, err := os.ReadFile(filepath.Join(b.out, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		size += len(z.EncodeAll(data, nil))
 	}
+	return size
 }
 
 // TestSystem looks at the root without an image of it.
@@ -100,6 +110,8 @@ func TestSystem(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Run("programs and links", func(t *testing.T) { testPrograms(t, s, tree) })
+	t.Run("complete", func(t *testing.T) { testComplete(t, s, tree) })
+	t.Run("extra files", func(t *testing.T) { testExtra(t, *b, s) })
 	t.Run("licences", func(t *testing.T) { testLicences(t, tree) })
 	t.Run("exposure of units", func(t *testing.T) { testExposure(t, s, tree) })
 }

@@ -23,6 +23,8 @@ type builder struct {
 	build   string // folder for everything that is made
 	out     string // folder for the slot and the images
 	version string
+	flavor  string
+	extra   string // directory of files and modules that are added to the root
 	dev     bool
 	over    string // files that go over the tree
 	slotB   string // folder of another build
@@ -37,6 +39,8 @@ func main() {
 	flag.StringVar(&b.build, "build", "build", "build directory: holds the corebox binary and the package cache")
 	flag.StringVar(&b.out, "out", "", "output directory for the slot and the images (default: -build)")
 	flag.StringVar(&b.version, "version", "", "version of the image (default: the one in VERSION)")
+	flag.StringVar(&b.flavor, "flavor", defaultFlavor, "default, or metal with firmware, CPU microcode and more drivers")
+	flag.StringVar(&b.extra, "extra", "", "directory of files and kernel modules to add to the root file system")
 	flag.BoolVar(&b.dev, "dev", false, "build a development image, with console autologin and a debug shell")
 	flag.StringVar(&b.over, "over", "", "overlay directory, copied over the root file system last")
 	flag.StringVar(&b.slotB, "slot-b", "", "the -out of another build, whose slot becomes B")
@@ -51,7 +55,10 @@ func main() {
 }
 
 func (b *builder) run(args []string) error {
-	for _, dir := range []*string{&b.build, &b.out, &b.over, &b.slotB} {
+	if err := b.checkFlavor(); err != nil {
+		return err
+	}
+	for _, dir := range []*string{&b.build, &b.out, &b.extra, &b.over, &b.slotB} {
 		if *dir == "" {
 			continue
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/corebox-os/corebox/pkg/uki"
-	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
 // report prints what `make release` publishes about an image.
@@ -106,7 +105,7 @@ func (b *builder) parts(s *base) (map[string][]byte, error) {
 	parts := map[string][]byte{}
 	for _, name := range tree.Names() {
 		f, _ := tree.Get(name)
-		data, err := contents(f)
+		data, err := f.Contents()
 		if err != nil {
 			return nil, err
 		}
@@ -124,19 +123,16 @@ func (b *builder) parts(s *base) (map[string][]byte, error) {
 	return parts, nil
 }
 
-func contents(f root.File) ([]byte, error) {
-	if f.From != "" && f.Mode.IsRegular() {
-		return os.ReadFile(f.From)
-	}
-	return f.Data, nil
-}
-
 func partOf(file string) string {
 	switch {
 	case file == "usr/bin/corebox":
 		return "/usr/bin/corebox"
 	case strings.HasPrefix(file, "usr/lib/modules/"):
 		return "kernel modules"
+	case strings.HasPrefix(file, firmwareDir):
+		return "firmware"
+	case file == toolsImagePath:
+		return "tools image"
 	case strings.Contains(file, "systemd") || strings.Contains(file, "udev") || strings.HasPrefix(file, "usr/bin/"):
 		return "systemd"
 	case strings.HasPrefix(file, libraries):

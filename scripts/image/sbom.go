@@ -77,15 +77,14 @@ func (b *builder) sbom(w io.Writer, s *base) error {
 
 // addDebian leaves out the packages that only build the image.
 func (doc *inventory) addDebian(image common.ElementID, s *base) error {
-	shipped, err := root.ReadList(filesList)
-	if err != nil {
-		return err
+	var shipped []root.Section
+	for _, list := range []string{filesList, toolsImageList, firmwareList} {
+		sections, err := root.ReadList(list)
+		if err != nil {
+			return err
+		}
+		shipped = append(shipped, sections...)
 	}
-	tools, err := root.ReadList(toolsImageList)
-	if err != nil {
-		return err
-	}
-	shipped = append(shipped, tools...)
 	for _, p := range s.packages {
 		if slices.ContainsFunc(shipped, func(section root.Section) bool { return section.Name == p.Asked() }) {
 			added := doc.add(image, common.TypeRelationshipContains, p.Name, p.Version, purl("deb/debian/"+url.QueryEscape(p.Name), p.Version)+"?distro="+debian.Suite)

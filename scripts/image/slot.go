@@ -104,6 +104,11 @@ func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.
 	if err != nil {
 		return fmt.Errorf("cannot build the initramfs: %w", err)
 	}
+	microcode, err := b.microcode(s)
+	if err != nil {
+		return fmt.Errorf("cannot add the CPU microcode: %w", err)
+	}
+	early = append(microcode, early...)
 	image, err := uki.Build(stub, []uki.Section{
 		{Name: ".osrel", Data: release.Data},
 		{Name: ".cmdline", Data: []byte(words)},

@@ -44,6 +44,20 @@ func (b *builder) system(s *base) (*root.Tree, error) {
 	}
 	t.Prune()
 	frame(t)
+	if err := b.addExtra(t); err != nil {
+		return nil, err
+	}
+	if err := t.Libraries(dirs); err != nil { // those of extra programs
+		return nil, err
+	}
+	if b.flavor == metalFlavor {
+		if err := s.addFirmware(t); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.checkComplete(s, t); err != nil {
+		return nil, err
+	}
 	if b.over != "" {
 		err = t.CopyAll("", b.over)
 	}
@@ -188,7 +202,7 @@ func (b *builder) release(t *root.Tree) error {
 	if err != nil {
 		return err
 	}
-	filled := strings.NewReplacer("@VERSION@", b.version, "@FLAVOR@", b.flavor()).Replace(string(text))
+	filled := strings.NewReplacer("@VERSION@", b.version, "@FLAVOR@", b.flavor).Replace(string(text))
 	t.Text("usr/lib/os-release", []byte(filled))
 	return nil
 }

@@ -49,6 +49,9 @@ func (t *Tree) Libraries(dirs []string) error {
 // library adds one library, and what its link names.
 func (t *Tree) library(name string, known map[string]string) error {
 	file, ok := known[name]
+	if !ok && t.hasFileNamed(name) { // a program has brought its own
+		return nil
+	}
 	if !ok {
 		return fmt.Errorf("cannot find library %s in any package of rootfs/files", name)
 	}
@@ -63,6 +66,15 @@ func (t *Tree) library(name string, known map[string]string) error {
 		return t.library(filepath.Base(target), known)
 	}
 	return nil
+}
+
+func (t *Tree) hasFileNamed(base string) bool {
+	for name := range t.files {
+		if filepath.Base(name) == base {
+			return true
+		}
+	}
+	return false
 }
 
 // needed returns the libraries that a dynamic ELF file names, nothing for other files.

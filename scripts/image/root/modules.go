@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/kmod"
 )
 
 // Modules is what rootfs/modules chooses from the modules of a kernel.
@@ -38,7 +40,11 @@ func ChooseModules(list, kernel string) (Modules, error) {
 			continue
 		}
 		early := fields[0] == "early"
-		files := match(byName, fields[len(fields)-1])
+		marked := early && len(fields) == 2
+		if len(fields) > 1 && !marked {
+			return Modules{}, fmt.Errorf("cannot read %q in %s: expected one module a line, or 'early' and a module", strings.TrimSpace(line), list)
+		}
+		files := match(byName, kmod.Normal(fields[len(fields)-1]))
 		if len(files) == 0 {
 			return Modules{}, fmt.Errorf("cannot find module %s of %s in kernel %s", fields[len(fields)-1], list, filepath.Base(kernel))
 		}
@@ -55,6 +61,35 @@ func ChooseModules(list, kernel string) (Modules, error) {
 	slices.Sort(chosen.All)
 	chosen.All = slices.Compact(chosen.All)
 	return chosen, lines.Err()
+}
+
+// ModulesNamed returns the modules of exact names, with what they depend on.
+func ModulesNamed(names []string, kernel string) (Modules, error) {
+	depends, byName, err := readDepends(filepath.Join(kernel, "modules.dep"))
+	if err != nil {
+		return Modules{}, err
+	}
+	var chosen Modules
+	for _, name := range names {
+		file, ok := byName[moduleName(name)]
+		if !ok {
+			return Modules{}, fmt.Errorf("cannot find module %s in kernel %s", name, filepath.Base(kernel))
+		}
+		chosen.Add(Modules{All: append([]string{file}, depends[file]...)})
+	}
+	return chosen, nil
+}
+
+// Add joins another choice to m. Its early modules are loaded after those of m.
+func (m *Modules) Add(other Modules) {
+	m.All = append(m.All, other.All...)
+	slices.Sort(m.All)
+	m.All = slices.Compact(m.All)
+	for _, file := range other.Early {
+		if !slices.Contains(m.Early, file) {
+			m.Early = append(m.Early, file)
+		}
+	}
 }
 
 func readDepends(name string) (depends map[string][]string, byName map[string]string, err error) {

@@ -30,6 +30,14 @@ type File struct {
 	optional bool // a link that is left out when it leads nowhere
 }
 
+// Contents returns the bytes of a regular file.
+func (f File) Contents() ([]byte, error) {
+	if f.From != "" && f.Mode.IsRegular() {
+		return os.ReadFile(f.From)
+	}
+	return f.Data, nil
+}
+
 // A Tree holds files by their path without a leading slash.
 type Tree struct{ files map[string]File }
 
@@ -80,6 +88,9 @@ func (t *Tree) copy(name, from string) error {
 	t.Put(name, f)
 	return nil
 }
+
+// Copy adds one file, link or directory of this machine.
+func (t *Tree) Copy(name, from string) error { return t.copy(name, from) }
 
 // CopyAll adds everything below a folder, at name.
 func (t *Tree) CopyAll(name, dir string) error {
