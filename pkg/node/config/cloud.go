@@ -10,46 +10,42 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
+// hostKeyDir is where sshd keeps its host keys.
+const hostKeyDir = "/var/lib/corebox/ssh"
+
 // A cloud translates a cloud-config into an Ignition tree.
 type cloud struct {
 	*loader
 	out    *node
-	coreOS bool // the document has a coreos key, so coreos-cloudinit's defaults hold
+	coreOS bool   // the document has a coreos key, so coreos-cloudinit's defaults hold
+	salt   string // tells this document's passwords from those of others
 }
 
-func (l *loader) cloudConfig(root *node) *node {
-	if !l.Expect(root, document.Map) {
-		return nil
-	}
-	c := cloud{l, root.NewMap(), root.Get("coreos") != nil}
-	c.underscores(root)
+// cloudConfig translates a map whose keys are normalized, and the scripts that came with it.
+func (l *loader) cloudConfig(root *node, parts scripts) *node {
+	c := cloud{l, root.NewMap(), root.Get("coreos") != nil, root.Get("hostname").Value() + root.Get("fqdn").Value()}
 	needsEnvironment := c.substitute(root)
-	const noPackages = "there is no package manager; run the software in a container"
-	for _, key := range []string{"packages", "apt", "yum_repos", "snap"} {
-		c.refuse(root.Take(key), noPackages)
-	}
-	for _, key := range []string{"package_update", "package_upgrade", "package_reboot_if_required"} {
-		if n := root.Take(key); c.Bool(n) {
-			c.refuse(n, noPackages)
-		}
-	}
-	if n := root.Get("ssh_pwauth"); c.Bool(n) {
-		c.refuse(n, "use ssh_authorized_keys")
-	}
-	if n := root.Get("disable_root"); n != nil && !c.Bool(n) {
-		c.refuse(n, "list root under users, with its keys")
-	}
-	c.onlyKeys(root, "hostname", "fqdn", "manage_etc_hosts", "timezone", "ssh_authorized_keys", "ssh_pwauth", "disable_root",
-		"users", "groups", "write_files", "runcmd", "coreos")
+	c.takeRefused(root)
+	c.takeHarmless(root)
+	c.onlyKeys(root, "hostname", "fqdn", "prefer_fqdn_over_hostname", "preserve_hostname", "manage_etc_hosts", "timezone",
+		"ssh_authorized_keys", "ssh_import_id", "ssh_keys", "disable_root", "user", "system_info", "password", "chpasswd", "users", "groups",
+		"write_files", "bootcmd", "runcmd", "power_state", "mounts", "mount_default_fields", "ntp", "ca_certs",
+		"manage_resolv_conf", "resolv_conf", "network", "coreos")
 	c.accounts(root)
 	for _, file := range c.Items(root.Get("write_files")) {
 		c.writeFile(file)
 	}
 	c.hostname(root)
-	if zone := root.Get("timezone"); zone != nil {
-		addLink(c.out, zone, "/etc/localtime", "../usr/share/zoneinfo/"+c.Text(zone))
+	if zone := root.Get("timezone"); c.Text(zone) != "" {
+		addLink(c.out, zone, "/etc/localtime", "../usr/share/zoneinfo/"+zone.Text)
 	}
-	c.runCommands(root.Get("runcmd"))
+	c.hostKeys(root.Get("ssh_keys"))
+	c.mounts(root)
+	c.timeServers(root.Get("ntp"))
+	c.certificates(root.Get("ca_certs"))
+	c.resolver(root)
+	c.network(root.Get("network"))
+	c.commands(root, parts)
 	c.coreOSSection(root.Get("coreos"))
 	if needsEnvironment {
 		c.environment(root)
@@ -93,11 +89,15 @@ func (c cloud) hostname(root *node) {
 		short, _, _ := strings.Cut(c.Text(fqdn), ".")
 		name = fqdn.NewScalar(short)
 	}
-	if name == nil {
+	if name == nil || c.Bool(root.Get("preserve_hostname")) {
 		return // /etc/hosts lists the default name already
 	}
-	addFile(c.out, name, "/etc/hostname", c.Text(name)+"\n")
-	if manage := root.Get("manage_etc_hosts"); manage.Value() == "localhost" || c.Bool(manage) || manage == nil && fqdn != nil {
+	static := name
+	if c.Bool(root.Get("prefer_fqdn_over_hostname")) {
+		static = cmp.Or(fqdn, name)
+	}
+	addFile(c.out, static, "/etc/hostname", c.Text(static)+"\n")
+	if manage := root.Get("manage_etc_hosts"); manage.Value() == "localhost" || manage.Value() == "template" || c.Bool(manage) || manage == nil && fqdn != nil {
 		line := "127.0.1.1 " + strings.Join(strings.Fields(c.Text(fqdn)+" "+name.Text), " ") + "\n"
 		c.file(name.NewScalar("/etc/hosts")).Append("append", inline(name, line))
 	}
@@ -106,7 +106,7 @@ func (c cloud) hostname(root *node) {
 func (c cloud) file(path *node) *node { return findOrAdd(c.out, "storage.files", "path", path) }
 
 func (c cloud) writeFile(n *node) {
-	if !c.section(n, "path", "content", "encoding", "owner", "permissions", "append", "defer") || !c.require(n, "path") {
+	if !c.section(n, "path", "content", "source", "encoding", "owner", "permissions", "append", "defer") || !c.require(n, "path") {
 		return
 	}
 	c.Bool(n.Get("defer")) // files are always written after users are created
@@ -120,6 +120,9 @@ func (c cloud) writeFile(n *node) {
 		file.Set("mode", c.permissions(mode))
 	}
 	owner := n.Get("owner")
+	if owner != nil {
+		c.ownsParents = append(c.ownsParents, file.Get("path").Text)
+	}
 	user, group, _ := strings.Cut(c.Text(owner), ":")
 	for key, name := range map[string]string{"user": user, "group": group} {
 		if _, err := strconv.Atoi(name); err == nil {
@@ -144,6 +147,15 @@ func (c cloud) permissions(n *node) *node {
 }
 
 func (c cloud) fileContent(n *node) *node {
+	if source := n.Get("source"); c.section(source, "uri", "headers") && c.require(source, "uri") {
+		remote := source.NewMap().Set("source", source.Get("uri"))
+		if headers := source.Get("headers"); c.Expect(headers, document.Map) {
+			for _, header := range headers.Children {
+				remote.Append("httpHeaders", header.NewMap().Set("name", header.NewScalar(header.Name)).Set("value", header))
+			}
+		}
+		return remote
+	}
 	from, text := cmp.Or(n.Get("content"), n), c.Text(n.Get("content"))
 	var compression *node
 	for step := range strings.SplitSeq(strings.ToLower(c.Text(n.Get("encoding"))), "+") {
@@ -161,56 +173,4 @@ func (c cloud) fileContent(n *node) *node {
 		}
 	}
 	return inline(from, text).Set("compression", compression)
-}
-
-// runCommands makes one script of runcmd: a string is shell code, a list is an argv.
-func (c cloud) runCommands(commands *node) {
-	if commands.Empty() {
-		return
-	}
-	script := addScript(c.out, commands, "#!/bin/sh\n")
-	for _, command := range c.Items(commands) {
-		var words []string
-		if command.Kind != document.List {
-			words = []string{c.Text(command)}
-		} else {
-			for _, word := range command.Children {
-				words = append(words, "'"+strings.ReplaceAll(c.Text(word), "'", `'\''`)+"'")
-			}
-		}
-		script.Append("append", inline(command, strings.Join(words, " ")+"\n"))
-	}
-}
-
-// userScript translates user data that is a script.
-func userScript(at document.Position, text string) *node {
-	root := &node{At: at, Kind: document.Map}
-	addScript(root, root, text)
-	return root
-}
-
-// runOnce marks the script as started before it runs, as cloud-init does: it may reboot.
-const runOnce = `[Unit]
-Description=Commands from the node's config
-Wants=network-online.target
-After=network-online.target
-ConditionPathExists=!/var/lib/corebox/runcmd.started
-
-[Service]
-Type=exec
-RemainAfterExit=yes
-User=root
-Environment=PATH=/usr/local/sbin:/usr/local/bin:/usr/bin:/opt/bin
-ExecStartPre=/usr/bin/touch /var/lib/corebox/runcmd.started
-ExecStartPre=/usr/bin/sync
-ExecStart=/var/lib/corebox/runcmd
-
-[Install]
-WantedBy=multi-user.target
-`
-
-func addScript(root, from *node, text string) *node {
-	root.Append("systemd.units", from.NewMap().Set("name", from.NewScalar("runcmd.service")).
-		Set("enabled", from.NewScalar("true")).Set("contents", from.NewScalar(runOnce)))
-	return addFile(root, from, "/var/lib/corebox/runcmd", text).Set("mode", from.NewScalar("0700"))
 }

@@ -10,45 +10,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
-// substitute replaces the address variables in all values; a backslash escapes one. It
-// reports whether a value mentions their counterparts in /etc/environment.
-func (c cloud) substitute(n *node) (needsEnvironment bool) {
-	for _, variable := range []string{"$private_ipv4", "$public_ipv4"} {
-		parts := strings.Split(n.Text, `\`+variable)
-		for i, part := range parts {
-			if strings.Contains(part, variable) {
-				parts[i] = strings.ReplaceAll(part, variable, c.address(n, variable == "$public_ipv4"))
-			}
-		}
-		n.Text = strings.Join(parts, variable)
-	}
-	if c.coreOS && (strings.Contains(n.Text, "$private_ipv6") || strings.Contains(n.Text, "$public_ipv6")) {
-		c.refuse(n, "$private_ipv6 and $public_ipv6; write the address")
-	}
-	for _, child := range n.Children {
-		needsEnvironment = c.substitute(child) || needsEnvironment
-	}
-	return needsEnvironment || strings.Contains(n.Text, "COREOS_PRIVATE_IPV4") || strings.Contains(n.Text, "COREOS_PUBLIC_IPV4")
-}
-
-func (c cloud) address(n *node, public bool) string {
-	if c.Address != nil && !c.Failed() {
-		address, err := c.Address(public)
-		if err == nil {
-			return address
-		}
-		c.Errorf(n.At, "cannot find the node's address: %v", err)
-	}
-	return "192.0.2.1"
-}
-
-// environment provides /etc/environment, unless the document writes its own.
-func (c cloud) environment(root *node) {
-	if file := c.file(root.NewScalar("/etc/environment")); file.Get("contents") == nil {
-		file.Append("append", inline(root, "COREOS_PRIVATE_IPV4="+c.address(root, false)+"\nCOREOS_PUBLIC_IPV4="+c.address(root, true)+"\n"))
-	}
-}
-
 func (c cloud) coreOSSection(n *node) {
 	c.refuse(n.Take("fleet"), "corebox has no scheduler")
 	c.refuse(n.Take("flannel"), "corebox has no overlay network; run flannel in a container")

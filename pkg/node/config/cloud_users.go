@@ -12,16 +12,19 @@ import (
 const DefaultUser = "core"
 
 func (c cloud) accounts(root *node) {
+	defaultUser := c.defaultAccount(root)
 	for _, n := range names(root.Get("users")) {
 		if n.Kind == document.Map {
+			if onlyKeys := len(n.Children) == 1 && strings.HasSuffix(n.Children[0].Name, "keys"); onlyKeys || n.Get("name").Value() == "default" {
+				n.Set("name", n.NewScalar(defaultUser.Text)) // as virt-install writes it
+			}
 			c.userEntry(n)
 		} else if c.Text(n) != "default" {
 			c.user(n)
 		}
 	}
-	if keys := root.Get("ssh_authorized_keys"); keys != nil {
-		addUnique(c.user(keys.NewScalar(DefaultUser)), "sshAuthorizedKeys", oneOrMore(keys)...)
-	}
+	c.defaultKeys(root, defaultUser)
+	c.passwords(root, defaultUser)
 	for _, n := range names(root.Get("groups")) {
 		if n.Kind != document.Map {
 			c.group(n)
@@ -43,7 +46,7 @@ func (c cloud) group(name *node) { findOrAdd(c.out, "passwd.groups", "name", nam
 
 func (c cloud) userEntry(n *node) {
 	c.section(n, "name", "gecos", "uid", "homedir", "shell", "system", "primary_group", "groups", "no_create_home", "no_user_group",
-		"no_log_init", "passwd", "hashed_passwd", "lock_passwd", "ssh_authorized_keys", "sudo")
+		"no_log_init", "passwd", "hashed_passwd", "plain_text_passwd", "lock_passwd", "ssh_authorized_keys", "ssh_import_id", "coreos_ssh_import_github", "sudo")
 	if !c.require(n, "name") {
 		return
 	}
@@ -60,6 +63,10 @@ func (c cloud) userEntry(n *node) {
 	}
 	addUnique(user, "groups", groups...)
 	addUnique(user, "sshAuthorizedKeys", oneOrMore(n.Get("ssh_authorized_keys"))...)
+	addUnique(user, "sshAuthorizedKeys", c.importKeys(n.Get("ssh_import_id"))...)
+	if account := n.Get("coreos_ssh_import_github"); account != nil {
+		addUnique(user, "sshAuthorizedKeys", c.importKeys(account.NewScalar("gh:"+c.Text(account)))...)
+	}
 	user.Set("passwordHash", c.password(n))
 
 	name := n.Get("name").Text
@@ -74,6 +81,9 @@ func (c cloud) userEntry(n *node) {
 // password returns a user's hash. cloud-init locks it by default; coreos-cloudinit does not.
 func (c cloud) password(user *node) *node {
 	hash, lock := cmp.Or(user.Get("hashed_passwd"), user.Get("passwd")), user.Get("lock_passwd")
+	if plain := user.Get("plain_text_passwd"); c.Text(plain) != "" {
+		hash = c.hashed(user.Get("name").Text, plain, false)
+	}
 	if c.Bool(lock) {
 		return lock.NewScalar("!" + c.Text(hash))
 	}

@@ -5,7 +5,6 @@
 package config
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -15,6 +14,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
 
 // Limits on a config with everything that it refers to. Package document has more.
@@ -33,6 +33,10 @@ type Options struct {
 	// Address resolves cloud-config's $private_ipv4 and $public_ipv4. If nil, an address
 	// from the documentation range stands in.
 	Address func(public bool) (string, error)
+	// Cards lists the node's network cards. If nil, any card that a config names may exist.
+	Cards func() network.Cards
+	// OnlyConfigs limits Fetch to merged configs and keys: the content of files is left out.
+	OnlyConfigs bool
 }
 
 // A Config is a document with all that it merges.
@@ -42,6 +46,10 @@ type Config struct {
 	Contents, Appended map[string][]byte
 	// Partial is set if a remote config was not fetched, so that names may be undefined.
 	Partial bool
+	// OwnsParents lists the files whose owner also gets the directories that are made for them.
+	OwnsParents []string
+	// DefaultUser is the user whom a cloud-config gives the platform's keys, or "".
+	DefaultUser string
 
 	positions map[string]document.Position
 }
@@ -65,6 +73,10 @@ type loader struct {
 	usedLocal bool
 	partial   bool
 	transport Transport
+
+	parts, plainPasswords int // of user data, so far
+	ownsParents           []string
+	defaultUser           string
 }
 
 // Load reads a document and adds its problems to report. It returns as much as it
@@ -75,7 +87,10 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 	if l.documents > 1 {
 		l.validate(c) // two valid configs can merge into an invalid one
 	}
-	c.Partial = l.partial
+	c.Partial, c.OwnsParents, c.DefaultUser = l.partial, l.ownsParents, l.defaultUser
+	if l.OnlyConfigs {
+		l.Fetch = nil
+	}
 	c.Contents, c.Appended = map[string][]byte{}, map[string][]byte{}
 	for i, f := range c.Storage.Files {
 		c.Contents[f.Path], _ = l.resource(c, f.Contents, fmt.Sprintf("storage.files.%d.contents", i))
@@ -163,41 +178,27 @@ func mergeConfigs(parent, child *Config) *Config {
 func (l *loader) parse(name string, text []byte) *Config {
 	c := emptyConfig(name)
 	start := c.At("")
-	if bytes.HasPrefix(text, []byte("\x1f\x8b")) { // clouds limit the size of user data
-		var err error
-		if text, err = gunzip(text, document.MaxSize); err != nil {
-			l.Errorf(start, "cannot decompress: %v", err)
-			return c
-		}
-	}
-	if len(text) > document.MaxSize {
-		l.Errorf(start, "larger than %d MiB", document.MaxSize>>20)
+	plain, err := unwrap(text)
+	if err != nil {
+		l.Errorf(start, "%v", err)
 		return c
 	}
-	text = document.Normalize(text)
-	header, _, _ := strings.Cut(strings.TrimSpace(strings.TrimPrefix(string(text), "---\n")), "\n")
+	text = document.Normalize(plain)
+	if formatOf(text) != formatOther {
+		return l.userData(name, plain)
+	}
 	d := decoder{loader: l, config: c}
-	var root *node
-	switch header = strings.ToLower(strings.TrimSpace(header)); {
-	case header == "#cloud-config":
-		root = l.cloudConfig(document.Parse(name, text, l.Report))
-	case strings.HasPrefix(header, "#!"):
-		root = userScript(start, strings.TrimSpace(string(text))+"\n")
-	case strings.HasPrefix(header, "content-type:"), strings.HasPrefix(header, "#include"), strings.HasPrefix(header, "## template:"):
-		l.Errorf(start, "MIME archives, #include and Jinja templates are not supported; pass one plain #cloud-config")
+	root := document.Parse(name, text, l.Report)
+	switch {
+	case root == nil:
+	case root.Get("variant") != nil:
+		d.butane = true
+		l.butaneHeader(root)
+	case root.Get("ignition").Get("version") != nil:
+		l.ignitionHeader(root)
 	default:
-		root = document.Parse(name, text, l.Report)
-		switch {
-		case root == nil:
-		case root.Get("variant") != nil:
-			d.butane = true
-			l.butaneHeader(root)
-		case root.Get("ignition").Get("version") != nil:
-			l.ignitionHeader(root)
-		default:
-			l.Errorf(start, "unknown format; Butane has variant and version, Ignition has ignition.version, and cloud-config begins with #cloud-config")
-			root = nil
-		}
+		l.Errorf(start, "unknown format; Butane has variant and version, Ignition has ignition.version, and cloud-config begins with #cloud-config")
+		root = nil
 	}
 	if root != nil {
 		d.decodeConfig(root)

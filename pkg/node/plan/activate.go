@@ -111,7 +111,10 @@ func (a *activation) setting(c change.Change) {
 		a.rerun = append(a.rerun, "systemd-modules-load.service")
 	case dir == "/etc/tmpfiles.d" && c.New.Kind == change.File:
 		a.run("systemd-tmpfiles", "--create", c.Path)
-	case dir == "/etc/udev/rules.d" || dir == "/etc/systemd/network" && path.Ext(c.Path) == ".link":
+	case dir == "/etc/systemd/network" && path.Ext(c.Path) == ".link":
+		a.run("udevadm", "control", "--reload")
+		a.run("udevadm", "trigger", "--action=add", "--subsystem-match=net", "--settle")
+	case dir == "/etc/udev/rules.d":
 		a.run("udevadm", "control", "--reload")
 		a.run("udevadm", "trigger", "--action=add", "--settle")
 	case strings.HasPrefix(c.Path, "/etc/systemd/system"), within(c.Path, "/run/systemd/system"), strings.HasPrefix(c.Path, quadletDir):

@@ -67,6 +67,7 @@ func (p *planner) directory(at locator, d types.Directory) {
 }
 
 func (p *planner) file(at locator, f types.File) {
+	p.ownedParents(at, f)
 	name, ok := p.place(at("path"), f.Path, false)
 	if !ok {
 		return
