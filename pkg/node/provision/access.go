@@ -2,10 +2,12 @@ package provision
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -18,37 +20,54 @@ import (
 // is left out with a warning, because the owner may have no way to change it. What the
 // owner has edited since an earlier, failed first boot stays.
 func (n *Node) platformChanges(data source.Data) (changes []change.Change) {
-	add := func(file types.File, text string, directories ...types.Directory) {
-		c := &config.Config{Contents: map[string][]byte{file.Path: []byte(text + "\n")}}
-		file.Contents.Source = new("")
-		c.Storage = types.Storage{Files: []types.File{file}, Directories: directories}
-		var report document.Report
-		if p := plan.Make(c, plan.Node{System: system{n.tree()}, InService: true}, &report); !report.Failed() {
-			changes = append(changes, p.Changes...)
-		}
-		for _, problem := range report.Problems() {
-			n.logf("warning: the platform's metadata: %s", problem.Message)
-		}
-	}
 	if data.Hostname != "" {
-		add(types.File{Node: types.Node{Path: "/etc/hostname"}}, data.Hostname)
+		changes = n.platformFile(types.File{Node: types.Node{Path: "/etc/hostname"}}, data.Hostname)
 	}
-	var keys []string
 	for i, key := range data.Keys {
 		if err := authorized.Check(key); err != nil {
 			n.logf("warning: the platform's metadata: SSH key %d: %v", i+1, err)
-		} else {
-			keys = append(keys, key)
 		}
 	}
-	if len(keys) > 0 {
-		owner := types.NodeUser{Name: new(config.DefaultUser)}
-		directory := types.Directory{Node: types.Node{Path: "/home/" + config.DefaultUser + "/.ssh", User: owner, Group: types.NodeGroup(owner)}}
-		file := types.File{Node: directory.Node}
-		directory.Mode, file.Mode, file.Path = new(0o700), new(0o600), directory.Path+"/authorized_keys"
-		add(file, strings.Join(keys, "\n"), directory)
+	return append(changes, n.platformKeys(config.DefaultUser, data.Keys)...)
+}
+
+// defaultUserChanges gives the platform's keys to the user whom a cloud-config has put in
+// the place of core.
+func (n *Node) defaultUserChanges(c *config.Config, data source.Data) []change.Change {
+	if c.DefaultUser == "" || c.DefaultUser == config.DefaultUser {
+		return nil
 	}
-	return changes
+	return n.platformKeys(c.DefaultUser, data.Keys)
+}
+
+func (n *Node) platformKeys(user string, given []string) []change.Change {
+	const fieldGID, fieldHome = 3, 5
+	keys := slices.DeleteFunc(slices.Clone(given), func(key string) bool { return authorized.Check(key) != nil })
+	passwd, _ := n.tree().Lookup("/etc/passwd") // the plan reports a file that cannot be read
+	entry := account.ParseTable(string(passwd.Data)).Find(user)
+	if len(keys) == 0 || len(entry) <= fieldHome {
+		return nil
+	}
+	gid, _ := strconv.Atoi(entry[fieldGID]) // only the owner can read the file, whatever its group
+	directory := types.Directory{Node: types.Node{Path: entry[fieldHome] + "/.ssh", User: types.NodeUser{Name: &user}, Group: types.NodeGroup{ID: &gid}}}
+	file := types.File{Node: directory.Node}
+	directory.Mode, file.Mode, file.Path = new(0o700), new(0o600), directory.Path+"/authorized_keys"
+	return n.platformFile(file, strings.Join(keys, "\n"), directory)
+}
+
+func (n *Node) platformFile(file types.File, text string, directories ...types.Directory) []change.Change {
+	c := &config.Config{Contents: map[string][]byte{file.Path: []byte(text + "\n")}}
+	file.Contents.Source = new("")
+	c.Storage = types.Storage{Files: []types.File{file}, Directories: directories}
+	var report document.Report
+	p := plan.Make(c, plan.Node{System: system{n.tree()}, InService: true}, &report)
+	for _, problem := range report.Problems() {
+		n.logf("warning: the platform's metadata: %s", problem.Message)
+	}
+	if report.Failed() {
+		return nil
+	}
+	return p.Changes
 }
 
 // keepAccess reduces a config to what an administrator needs to log in. A node whose STATE is

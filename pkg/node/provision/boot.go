@@ -41,6 +41,8 @@ type boot struct {
 	*Node
 	changes []change.Change
 	report  document.Report
+	// admitted are the users who have the keys of a config that was refused.
+	admitted []string
 }
 
 func (n *Node) state() firstboot.State { return firstboot.State(n.path("/var")) }
@@ -95,13 +97,17 @@ func (b *boot) provision(ctx context.Context) error {
 	if err := b.commit(b.platformChanges(data)); err != nil {
 		return err
 	}
-	if len(bytes.TrimSpace(data.Config)) == 0 {
+	d := b.document(data)
+	if err := b.platformNetwork(ctx, data); err != nil {
+		offline := config.Load(d.Name, d.Text, config.Options{}, new(document.Report))
+		return errors.Join(err, b.admitOwner(offline))
+	}
+	if len(bytes.TrimSpace(d.Text)) == 0 {
 		if len(data.Keys) == 0 && !b.reachable() {
 			return errNoConfig
 		}
 		return nil
 	}
-	d := Document{Name: data.Name, Text: data.Config}
 	c := b.load(ctx, d, &b.report)
 	if b.exists(stateLost) {
 		b.logf("STATE is unavailable: applying only the accounts and the access settings of the config")
@@ -113,10 +119,11 @@ func (b *boot) provision(ctx context.Context) error {
 	} else if err == nil {
 		err = b.commit(changes)
 	}
-	if err == nil {
-		b.logf("applied the config from %s", d.Name)
+	if err != nil {
+		return errors.Join(err, b.admitOwner(c))
 	}
-	return err
+	b.logf("applied the config from %s", d.Name)
+	return b.commit(b.defaultUserChanges(c, data))
 }
 
 func (b *boot) find(ctx context.Context) (data source.Data, err error) {
@@ -190,6 +197,9 @@ func (b *boot) notice(reason error) error {
 	}
 	if len(errs) > most {
 		text += fmt.Sprintf("  and %d more\n", len(errs)-most)
+	}
+	if len(b.admitted) > 0 {
+		text += fmt.Sprintf("The config's SSH keys are installed for: %.200s.\n", strings.Join(b.admitted, ", "))
 	}
 	text += "Supply a config that passes 'nodectl config check', and reboot.\n\n"
 	if err := os.MkdirAll(filepath.Dir(b.path(noticeFile)), 0o755); err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,13 +17,14 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
 // Local returns the running node. It refuses any other Linux host.
 func Local(log io.Writer) (*Node, error) {
-	n := &Node{Root: "/", Run: run, Output: output, Log: log}
+	n := &Node{Root: "/", Run: run, Output: output, Log: log, listCards: network.LocalCards}
 	release, _ := os.ReadFile("/usr/lib/os-release")
 	if !slices.Contains(strings.Fields(string(release)), "ID=corebox") || !n.exists("/var/lib/corebox/machine-id") {
 		return nil, errors.New("cannot do this here: not a corebox node; 'nodectl config check' works on any host")
@@ -98,24 +100,36 @@ func (n *Node) address(ctx context.Context, public bool) (string, error) {
 	if address, err := n.Host.CloudAddress(ctx, public); address != "" || err != nil {
 		return address, err
 	}
-	var address string
-	if !poll(ctx, 2*time.Minute, func() bool { address = interfaceAddress(public); return address != "" }) {
+	address := choose(n.staticAddresses, public)
+	if address != "" {
+		return address, nil
+	}
+	if !poll(ctx, 2*time.Minute, func() bool { address = choose(interfaceAddresses(), public); return address != "" }) {
 		return "", errors.New("no network card has an IPv4 address")
 	}
 	return address, nil
 }
 
-// interfaceAddress returns the first address of the requested kind, or else the first of all.
-func interfaceAddress(public bool) (first string) {
+func interfaceAddresses() (list []netip.Addr) {
 	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V4) // the caller tries again
 	for _, a := range addresses {
 		link, err := netlink.LinkByIndex(a.LinkIndex)
+		if ip, ok := netip.AddrFromSlice(a.IP); ok && err == nil && slices.Contains([]string{"device", "bond", "vlan"}, link.Type()) {
+			list = append(list, ip.Unmap())
+		}
+	}
+	return list
+}
+
+// choose returns the first IPv4 address of the requested kind, or else the first of all.
+func choose(addresses []netip.Addr, public bool) (first string) {
+	for _, ip := range addresses {
 		switch {
-		case err != nil || !slices.Contains([]string{"device", "bond", "vlan"}, link.Type()) || !a.IP.IsGlobalUnicast():
-		case a.IP.IsPrivate() != public:
-			return a.IP.String()
+		case !ip.Is4() || !ip.IsGlobalUnicast():
+		case ip.IsPrivate() != public:
+			return ip.String()
 		case first == "":
-			first = a.IP.String()
+			first = ip.String()
 		}
 	}
 	return first

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
@@ -37,6 +39,9 @@ type Node struct {
 	Log  io.Writer                     // for progress, warnings and the config's problems
 	// Output is Run for a command whose standard output is needed. If nil, no unit has a state.
 	Output func(command ...string) (string, error)
+
+	listCards       func() (network.Cards, error) // nil for a node that has none to look at
+	staticAddresses []netip.Addr                  // of a network that is only now coming up
 }
 
 // applied is stored in the same transaction as the changes that it describes.
@@ -93,6 +98,7 @@ func (n *Node) applied() (a applied, file change.Entry, err error) {
 func (n *Node) load(ctx context.Context, d Document, report *document.Report) *config.Config {
 	c := config.Load(d.Name, d.Text, config.Options{
 		Files:   d.Files,
+		Cards:   n.cards,
 		Fetch:   func(r config.Request) ([]byte, error) { return n.Host.Client.Do(ctx, http.MethodGet, r) },
 		Address: func(public bool) (string, error) { return n.address(ctx, public) },
 	}, report)
@@ -117,6 +123,11 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	state, old, err := n.applied()
 	if err != nil {
 		return nil, err
+	}
+	if old.Kind == change.Absent {
+		if state.Record, _, err = n.refusedRecord(); err != nil {
+			return nil, err
+		}
 	}
 	storage, err := json.Marshal(types.Storage{Disks: c.Storage.Disks, Filesystems: c.Storage.Filesystems})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/node/internal/iso"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
 
 // SeedDir is the directory on the ESP where the installer leaves a NoCloud seed.
@@ -73,10 +74,16 @@ func (l layout) read(files fs.FS) (Data, error) {
 		return Data{}, fmt.Errorf("the %s drive has no file %s", l.label, path.Join(l.dir, l.userData))
 	}
 	data := Data{Name: l.label + "/" + l.userData, Config: text}
-	for _, name := range []string{"network-config", "network_data.json", "vendor-data"} {
-		if text, _ := readOptional(files, path.Join(l.dir, name)); len(bytes.Trim(text, "{} \r\n")) > 0 {
-			data.unread(l.label + "/" + name)
-		}
+	described, err := readOptional(files, path.Join(l.dir, "network-config"))
+	if err != nil {
+		return Data{}, err
+	}
+	data.setNetwork(l.label+"/network-config", described, network.FromCloudInit)
+	if data.Vendor, err = readOptional(files, path.Join(l.dir, "vendor-data")); err != nil {
+		return Data{}, err
+	}
+	if text, _ := readOptional(files, path.Join(l.dir, "network_data.json")); len(bytes.Trim(text, "{} \r\n")) > 0 {
+		data.unread(l.label + "/network_data.json")
 	}
 	err = data.readMetadata(l.label+"/"+l.metadata, metadata)
 	return data, err

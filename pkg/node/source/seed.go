@@ -2,6 +2,7 @@ package source
 
 import (
 	"encoding/json"
+	"io/fs"
 
 	"github.com/corebox-os/corebox/pkg/node/internal/iso"
 )
@@ -12,3 +13,6 @@ func NamedISO(hostname string, config []byte) []byte {
 	metadata, _ := json.Marshal(map[string]string{"instance-id": hostname, "local-hostname": hostname}) // strings always marshal
 	return iso.Make("cidata", iso.File{Name: "meta-data", Data: metadata}, iso.File{Name: "user-data", Data: config})
 }
+
+// NoCloud reads the files of a NoCloud seed.
+func NoCloud(files fs.FS) (Data, error) { return layouts()[0].read(files) }

@@ -3,6 +3,7 @@
 package source
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
 
 // Data is what a source provides. Any part may be empty.
@@ -22,6 +24,27 @@ type Data struct {
 	Keys     []string // for the default user
 	Hostname string
 	Warnings []string
+	Vendor   []byte // cloud-init's vendor data
+
+	// network is read late, so that a mistake in it does not cost the keys.
+	network func(*document.Report) *network.Config
+}
+
+// Network returns the network that the source describes, or nil.
+func (d Data) Network(report *document.Report) *network.Config {
+	if d.network == nil {
+		return nil
+	}
+	return d.network(report)
+}
+
+// setNetwork stores a description in YAML or JSON, unless it is empty.
+func (d *Data) setNetwork(name string, text []byte, read func(*document.Node, *document.Report) *network.Config) {
+	if len(bytes.TrimSpace(text)) > 0 {
+		d.network = func(report *document.Report) *network.Config {
+			return read(document.Parse(name, document.Normalize(text), report), report)
+		}
+	}
 }
 
 // A Host is where to look.

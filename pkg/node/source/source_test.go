@@ -103,7 +103,7 @@ func TestDriveLayouts(t *testing.T) {
 		files("user-data", "config", "meta-data", "local-hostname: name\r\npublic-keys: key\r\n", "network-config", "version: 2"),
 		files("openstack/latest/user_data", "config", "openstack/latest/meta_data.json", `{"hostname":"name","public_keys":{"a":"key"}}`, "openstack/latest/network_data.json", `{"links":[]}`),
 	} {
-		if data, err := layouts()[i].read(drive); summary(data, err) != "config name [key] <nil>" || len(data.Warnings) != 1 {
+		if data, err := layouts()[i].read(drive); summary(data, err) != "config name [key] <nil>" || len(data.Warnings) != i {
 			t.Errorf("%+v, %v", data, err)
 		}
 		if _, err := layouts()[1-i].read(drive); err == nil {

@@ -1,0 +1,135 @@
+package provision
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+const (
+	// platformPrefix begins the names of the files for a source's network. A config's own
+	// files, which usually have a lower number, take precedence.
+	platformPrefix = "70-platform-"
+	// cardWait is how long a card that the description names may take to appear.
+	cardWait = 20 * time.Second
+)
+
+var errNetwork = errors.New("the network cannot be set up as described, so the cards use DHCP and the config was not applied")
+
+// cards returns the node's network cards, or nil if they are not known.
+func (n *Node) cards() network.Cards {
+	if n.listCards == nil {
+		return nil
+	}
+	cards, err := n.listCards()
+	if err != nil {
+		n.logf("warning: %v", err)
+	}
+	return cards
+}
+
+// platformNetwork brings up the network that the source describes, BEFORE anything of the
+// config is downloaded. It is no part of the config, so `config apply` leaves it alone.
+func (b *boot) platformNetwork(ctx context.Context, data source.Data) error {
+	var files []network.File
+	described := data.Network(&b.report)
+	if described != nil && !b.report.Failed() {
+		var cards network.Cards
+		poll(ctx, cardWait, func() bool {
+			var absent document.Report
+			cards = b.cards()
+			described.Files(platformPrefix, cards, &absent)
+			return !absent.Failed()
+		})
+		files = described.Files(platformPrefix, cards, &b.report)
+	}
+	if b.report.Failed() {
+		return errNetwork
+	}
+	changes, err := b.networkChanges(files)
+	if err != nil {
+		return err
+	}
+	if described != nil {
+		b.staticAddresses = described.Addresses()
+	}
+	earlier := b.changes
+	if err := b.commit(changes); err != nil {
+		return err
+	}
+	b.changes = earlier // these are activated now
+	if err := b.activate(changes, true); err != nil {
+		b.logf("warning: %v", err)
+	}
+	return nil
+}
+
+// networkChanges also removes the files of an earlier first boot that failed.
+func (n *Node) networkChanges(files []network.File) (changes []change.Change, err error) {
+	wanted := map[string]change.Entry{}
+	for _, pattern := range []string{"", "*.d/"} {
+		old, _ := fs.Glob(n.Host.Root, network.Dir[1:]+pattern+platformPrefix+"*") // the pattern is valid
+		for _, name := range old {
+			if !strings.HasSuffix(name, ".d") {
+				wanted["/"+name] = change.Entry{}
+			}
+		}
+	}
+	for _, f := range files {
+		name := network.Dir + f.Name
+		wanted[name] = change.NewFile(0o644, f.Text)
+		for dir := path.Dir(name); !n.exists(dir); dir = path.Dir(dir) {
+			wanted[dir] = change.Entry{Kind: change.Directory, Mode: 0o755}
+		}
+	}
+	for name, entry := range wanted {
+		old, err := n.tree().Lookup(name)
+		if err != nil {
+			return nil, err
+		}
+		if !old.Equal(entry) {
+			changes = append(changes, change.Change{Path: name, Old: old, New: entry})
+		}
+	}
+	slices.SortFunc(changes, func(a, b change.Change) int { return strings.Compare(a.Path, b.Path) }) // parents first
+	return changes, nil
+}
+
+// document joins the source's user data and vendor data. Vendor data that would get a valid
+// config refused is left out: the owner may have no way to change it.
+func (b *boot) document(data source.Data) Document {
+	if len(bytes.TrimSpace(data.Vendor)) == 0 {
+		return Document{Name: data.Name, Text: data.Config}
+	}
+	errorsOf := func(text []byte) []document.Problem {
+		var report document.Report
+		c := config.Load(data.Name, text, config.Options{}, &report)
+		plan.Make(c, plan.Node{System: system{b.tree()}}, &report)
+		return report.Errors()
+	}
+	both := Document{Name: path.Dir(data.Name), Text: config.WithVendorData(data.Config, data.Vendor)}
+	if config.IsNative(data.Vendor) { // no provider writes that
+		return both
+	}
+	problems := errorsOf(both.Text)
+	hasUserData := len(bytes.TrimSpace(data.Config)) > 0
+	if len(problems) == 0 || !hasUserData || len(errorsOf(data.Config)) > 0 {
+		return both
+	}
+	for _, p := range problems {
+		b.logf("warning: the vendor data is left out: %s", p)
+	}
+	return Document{Name: data.Name, Text: data.Config}
+}

@@ -1,0 +1,30 @@
+package source
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+)
+
+// AdminKeys returns the valid SSH keys, as lines of authorized_keys, of those whom the node's
+// source lets become root: the platform's keys, and those that the config gives to root, core
+// and users with sudo. The config may have errors. After an error in the source, it returns the
+// keys that it has found until then.
+func (h Host) AdminKeys(ctx context.Context) ([]string, error) {
+	data, err := h.Find(ctx)
+	keys := slices.DeleteFunc(data.Keys, func(key string) bool { return authorized.Check(key) != nil })
+	options := config.Options{OnlyConfigs: true, Fetch: func(r config.Request) ([]byte, error) { return h.Client.Do(ctx, http.MethodGet, r) }}
+	c := config.Load(data.Name, config.WithVendorData(data.Config, data.Vendor), options, new(document.Report))
+	for _, login := range c.Logins() {
+		for _, key := range login.User.SSHAuthorizedKeys {
+			if login.Admin && !slices.Contains(keys, string(key)) {
+				keys = append(keys, string(key))
+			}
+		}
+	}
+	return keys, err
+}
