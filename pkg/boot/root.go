@@ -58,7 +58,8 @@ func (b *boot) findSlot() error {
 // machine was started without one.
 func (b *boot) loader() gpt.GUID {
 	if _, err := os.Stat(esp.Vars); err != nil {
-		return gpt.GUID{} // no UEFI
+		origin, _ := esp.BootOrigin(os.DirFS("/")) // no UEFI; zero unless GRUB started the kernel
+		return origin.Partition
 	}
 	err := mount("efivarfs", esp.Vars, "efivarfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
 	if err == nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // disk writes corebox.raw with the slot that was built in A, and the images made of it.
-func (b *builder) disk(*base) error {
+func (b *builder) disk(s *base) error {
 	loader, err := os.ReadFile(filepath.Join(b.out, "slot/loader.efi"))
 	if err != nil {
 		return err
@@ -33,6 +33,9 @@ func (b *builder) disk(*base) error {
 		d.Seed = append(d.Seed, slot.Hash[:]...)
 	}
 	d.ESP = layout.BootFiles(loader, kernels...)
+	if d.GRUB, err = s.grub(); err != nil {
+		return err
+	}
 	if err := os.Remove(b.raw()); err != nil && !os.IsNotExist(err) {
 		return err
 	}

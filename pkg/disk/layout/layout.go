@@ -40,6 +40,7 @@ type Disk struct {
 	Seed   []byte     // the IDs of the disk and of what is not in a slot come from it
 	ESP    []fat.File // see BootFiles
 	Slots  []Slot     // A and, when there is one, B
+	GRUB   []byte     // the file at GRUBPath; without it, only UEFI boots the disk
 }
 
 // Target is what a disk is written to.

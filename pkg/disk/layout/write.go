@@ -77,8 +77,15 @@ func Write(w Target, d Disk) error {
 	boot, state := table.Partitions[0], table.Partitions[len(table.Partitions)-1]
 	id := ID(d.Seed, "ESP serial")
 	volume := fat.Volume{Size: boot.Size, Sector: d.Sector, Label: "ESP", Serial: binary.LittleEndian.Uint32(id[:]), Time: Epoch}
-	if err := fat.Format(part{w, boot.Start}, volume, d.ESP); err != nil {
+	files, err := d.Files()
+	if err != nil {
+		return err
+	}
+	if err := fat.Format(part{w, boot.Start}, volume, files); err != nil {
 		return fmt.Errorf("cannot write the ESP: %w", err)
+	}
+	if err := d.installGRUB(w); err != nil {
+		return err
 	}
 	if err := ext4.Claim(part{w, state.Start}); err != nil { // syncs all that was written so far
 		return fmt.Errorf("cannot erase STATE: %w", err)

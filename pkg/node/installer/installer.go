@@ -15,6 +15,7 @@ import (
 
 	devices "github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
@@ -31,6 +32,8 @@ type Source struct {
 	Version string
 	slot    layout.Slot
 	esp     []fat.File
+	grub    []byte
+	bios    bool // this host has no UEFI
 	files   []*os.File
 }
 
@@ -122,7 +125,14 @@ func (s *Source) openKernel() (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot read the boot loader: %w", err)
 	}
-	s.Version = state.Running.Version
+	if s.grub, err = os.ReadFile("/" + layout.GRUBPath); err != nil {
+		return fmt.Errorf("cannot read the boot loader for a BIOS: %w", err)
+	}
+	origin, err := esp.BootOrigin(os.DirFS("/"))
+	if err != nil {
+		return err
+	}
+	s.Version, s.bios = state.Running.Version, origin.BIOS
 	s.esp = layout.BootFiles(boot, layout.Kernel(s.Version, kernel))
 	return nil
 }
@@ -156,7 +166,10 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 	defer target.Close()
 	seed := make([]byte, 32)
 	rand.Read(seed)
-	plan := layout.Disk{Size: target.Size, Sector: target.Sector, Seed: seed, ESP: s.esp, Slots: []layout.Slot{s.slot}}
+	plan := layout.Disk{Size: target.Size, Sector: target.Sector, Seed: seed, ESP: s.esp, Slots: []layout.Slot{s.slot}, GRUB: s.grub}
+	if s.bios && !plan.BootsFromBIOS() {
+		return fmt.Errorf("cannot use %s: a BIOS cannot boot from its %d-byte sectors; switch this host to UEFI", path, target.Sector)
+	}
 	if target.Size < layout.MinDisk {
 		return fmt.Errorf("cannot use %s: it has %d MiB, and corebox needs %d", path, target.Size>>20, int64(layout.MinDisk)>>20)
 	}

@@ -43,7 +43,8 @@ func Drives() (Data, error) {
 			}
 		}
 	}
-	device, err := esp.Device(os.DirFS(esp.Vars))
+	origin, err := esp.BootOrigin(os.DirFS("/"))
+	device := origin.Device()
 	if _, missing := os.Stat(device); err != nil || missing != nil {
 		return Data{}, nil // not started from an ESP
 	}

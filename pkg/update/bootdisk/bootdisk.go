@@ -63,13 +63,15 @@ var (
 // A Disk is the disk that a node booted from. Each method reads the disk afresh and
 // excludes all others, in any goroutine or process, while it runs.
 type Disk struct {
-	medium    medium
-	path      string // of the block device; "" for an image
-	size      int64
-	sector    int
-	isRunning func(sdboot.Image) bool
-	vars      fs.FS        // EFI variables; nil for an image
-	stagings  atomic.Int64 // calls of Stage that succeeded; each ends the Files from before it
+	medium      medium
+	path        string // of the block device; "" for an image
+	size        int64
+	sector      int
+	isRunning   func(sdboot.Image) bool
+	vars        fs.FS        // EFI variables; nil for an image
+	bios        bool         // GRUB started the node
+	commandLine string       // of the running kernel
+	stagings    atomic.Int64 // calls of Stage that succeeded; each ends the Files from before it
 }
 
 // Close releases the disk, and with it the readers of Source and the Files of Begin.
@@ -90,13 +92,18 @@ func (d *Disk) State() (State, error) {
 		if next, ok := menu.Pick(); ok {
 			s.Next = next.Image.Version
 		}
+		if d.bios {
+			next, _ := v.grub.Pick()
+			s.Next = next.Version
+		}
 		return nil
 	})
 	return s, err
 }
 
-// Source returns exactly the running slot's root file system and UKI. The root is read
-// beneath dm-verity, so a rotten block gives wrong bytes instead of a kernel panic.
+// Source returns exactly the running slot's root file system and UKI, as they were
+// released. The root is read beneath dm-verity, so a rotten block gives wrong bytes instead
+// of a kernel panic.
 func (d *Disk) Source() (root, uki *io.SectionReader, err error) {
 	err = d.read(func(v *view) error {
 		head, err := verity.ReadSuperblock(region.Of(d.medium, v.running.tree))
@@ -104,7 +111,7 @@ func (d *Disk) Source() (root, uki *io.SectionReader, err error) {
 			return fmt.Errorf("cannot read the running slot: %w", err)
 		}
 		root = io.NewSectionReader(region.Of(d.medium, v.running.root), 0, head.Size)
-		uki, err = v.files.Reader(v.running.file)
+		uki, _, err = v.original(v.running)
 		return err
 	})
 	return root, uki, err

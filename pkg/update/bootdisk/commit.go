@@ -29,7 +29,7 @@ func (v *view) commit() error {
 	if lastResort == v.other {
 		slices.Reverse(steps)
 	}
-	for _, step := range []func() error{v.reclaim, steps[0], steps[1], v.files.Repair} {
+	for _, step := range []func() error{v.reclaim, v.withdrawEntries, steps[0], steps[1], v.offerEntry, v.files.Repair} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (v *view) reclaim() error {
 	return v.files.Repair()
 }
 
-// writeKernels changes both UKIs' names and their records in one atomic step.
+// writeKernels changes both UKIs' names, their records and GRUB's state in one atomic step.
 func (v *view) writeKernels(first, second *slot) error {
 	first.file.Name, second.file.Name = first.firstName(), second.secondName(first)
 	var kernels []fat.Entry
@@ -71,11 +71,15 @@ func (v *view) writeKernels(first, second *slot) error {
 	if err != nil {
 		return err
 	}
+	grubFiles, err := v.storeGRUB(first, second)
+	if err != nil {
+		return err
+	}
 	reserve, err := v.storeReserve()
 	if err != nil {
 		return err
 	}
-	return v.files.WriteDir(esp.Folder, slices.Concat(v.foreign, []fat.Entry{reserve, recordsFile}, kernels))
+	return v.files.WriteDir(esp.Folder, slices.Concat(v.foreign, []fat.Entry{reserve, recordsFile}, grubFiles, kernels))
 }
 
 func (v *view) storeRecords(records map[string]record) (fat.Entry, error) {
@@ -83,7 +87,8 @@ func (v *view) storeRecords(records map[string]record) (fat.Entry, error) {
 	if err != nil {
 		return fat.Entry{}, err
 	}
-	if data = append(data, '\n'); bytes.Equal(data, v.records) {
+	data = append(data, '\n')
+	if bytes.Equal(data, v.records) {
 		return v.files.Stat(esp.Folder + "/" + recordsName)
 	}
 	v.records = data

@@ -3,6 +3,6 @@ package bootdisk
 import "github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 
 // OpenMedium is OpenImage for a simulated disk.
-func OpenMedium(m medium, size int64, sector int, version string) *Disk {
-	return &Disk{medium: m, size: size, sector: sector, isRunning: func(i sdboot.Image) bool { return i.Version == version }}
+func OpenMedium(m medium, size int64, sector int, version, commandLine string, bios bool) *Disk {
+	return &Disk{medium: m, size: size, sector: sector, commandLine: commandLine, bios: bios, isRunning: func(i sdboot.Image) bool { return i.Version == version }}
 }

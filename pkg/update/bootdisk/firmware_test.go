@@ -17,13 +17,18 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestPowerCutsInDepth has more reorderings, both sector sizes, and fsck.fat for every state.
+// TestPowerCutsInDepth has more reorderings, both sector sizes and bootloaders, and fsck.fat for every state.
 func TestPowerCutsInDepth(t *testing.T) {
-	replay(t, 512, 40, 1)
-	replay(t, 4096, 40, 1)
+	all := newReleases(t)
+	for _, script := range []string{life, lifeWithArguments} {
+		replay(newNode(t, all, 512, "1"), script, depth{true, 40, 1})
+		replay(newNode(t, all, 4096, "1"), script, depth{true, 40, 1})
+		replay(newBIOSNode(t, all, "1"), script, depth{true, 40, 1})
+	}
 }
 
 // TestSystemdBoot runs scenarios with OVMF and the image's systemd-boot, and compares every
@@ -50,11 +55,12 @@ func TestSystemdBoot(t *testing.T) {
 	}
 }
 
-func (n *node) bootAndCompare() string {
+func (n *node) bootAndCompare() disktest.Started {
 	before, model := n.with(n.memory.clone()), n.with(n.memory.clone())
 	version, writes := n.bootQEMU()
 	n.memory.apply(writes...)
-	if want := model.simulate(); version != want || n.names() != model.names() {
+	want := model.simulate()
+	if version != want.Version || n.names() != model.names() {
 		n.t.Fatalf("systemd-boot started %s and left %s; the model has %s and %s", version, n.names(), want, model.names())
 	}
 	// Where bootdisk laid out the directory, no single write may leave half a rename.
@@ -65,7 +71,7 @@ func (n *node) bootAndCompare() string {
 			}
 		}
 	}
-	return version
+	return want
 }
 
 // bootQEMU returns the version that started, and what was written to the start of the disk:
@@ -87,6 +93,11 @@ func (n *node) bootQEMU() (version string, writes []write) {
 	if qemu.ProcessState.ExitCode() < 3 { // it is 2N+1
 		n.t.Fatalf("no version started: %v\n%q", err, output)
 	}
+	return strconv.Itoa(qemu.ProcessState.ExitCode() / 2), n.writesTo(image)
+}
+
+// writesTo returns the sectors at the start of an exported disk that have changed.
+func (n *node) writesTo(image string) (writes []write) {
 	f, err := os.Open(image)
 	check(n.t, err)
 	now, old := make([]byte, 8<<20), make([]byte, 8<<20)
@@ -100,5 +111,5 @@ func (n *node) bootQEMU() (version string, writes []write) {
 			writes = append(writes, write{at, now[at:][:512]})
 		}
 	}
-	return strconv.Itoa(qemu.ProcessState.ExitCode() / 2), writes
+	return writes
 }

@@ -10,7 +10,8 @@ import (
 
 // UpdateLoader replaces systemd-boot. Each of its two copies is written beside the old one,
 // read back and switched atomically; a copy that is equal already is left alone. Both slots
-// depend on the bootloader, so only a blessed version may replace it.
+// depend on the bootloader, so only a blessed version may replace it. GRUB gets the
+// script of the running version.
 func (d *Disk) UpdateLoader(loader []byte) error {
 	return d.change("update the bootloader", func(v *view) error {
 		size := int64(len(loader))
@@ -35,6 +36,9 @@ func (d *Disk) UpdateLoader(loader []byte) error {
 			if err := v.files.WriteFile(path, loader); err != nil {
 				return err
 			}
+		}
+		if err := v.updateGRUB(); err != nil {
+			return err
 		}
 		return v.files.Repair()
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/internal/kargs"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/region"
@@ -37,35 +38,52 @@ func newReleases(t *testing.T) releases {
 
 // A node is a simulated disk and the version that runs from it.
 type node struct {
-	t        *testing.T
-	memory   *memory
-	releases releases
-	running  string
-	firmware func(*node) string // boots once and returns the version
+	t           *testing.T
+	memory      *memory
+	releases    releases
+	running     string
+	firmware    func(*node) disktest.Started // boots once
+	bios        bool
+	commandLine string // of the last boot
 }
 
-// newNode installs versions. The first one runs.
+// newNode installs versions without GRUB, as 0.2.0 does. The first one runs.
 func newNode(t *testing.T, all releases, sector int, versions ...string) *node {
+	return install(t, all, sector, nil, versions)
+}
+
+// newBIOSNode is newNode for a host with a BIOS.
+func newBIOSNode(t *testing.T, all releases, versions ...string) *node {
+	return install(t, all, 512, all[versions[0]].Layout().GRUB, versions)
+}
+
+func install(t *testing.T, all releases, sector int, grub []byte, versions []string) *node {
 	m := &memory{sector: sector, pages: map[int64]*[page]byte{}}
-	plan := layout.Disk{Size: layout.MinDisk, Sector: sector}
+	plan := layout.Disk{Size: layout.MinDisk, Sector: sector, GRUB: grub}
 	var kernels []fat.File
 	for _, version := range versions {
 		plan.Slots = append(plan.Slots, all[version].Layout().Slots...)
 		kernels = append(kernels, layout.Kernel(version, all[version].UKI))
 	}
+	plan.ESP = layout.BootFiles(all[versions[0]].Loader, kernels...)
 	check(t, layout.Write(m, plan))
-	files := layout.BootFiles(all[versions[0]].Loader, kernels...)
-	if len(versions) == 1 { // as 0.1.0 installs it
+	files, err := plan.Files()
+	check(t, err)
+	if len(versions) == 1 && grub == nil { // as 0.1.0 installs it
 		files = slices.DeleteFunc(files, func(f fat.File) bool { return f.Path == esp.LastResortFile })
 	}
 	check(t, fat.Format(io.NewOffsetWriter(m, gpt.Align), fat.Volume{Size: espSize, Sector: sector, Label: "ESP", Time: layout.Epoch}, files))
-	return &node{t, m.clone(), all, versions[0], (*node).simulate}
+	return &node{t: t, memory: m.clone(), releases: all, running: versions[0], firmware: (*node).simulate, bios: grub != nil}
 }
 
-func (n *node) with(m *memory) *node { return &node{n.t, m, n.releases, n.running, n.firmware} }
+func (n *node) with(m *memory) *node {
+	other := *n
+	other.memory = m
+	return &other
+}
 
 func (n *node) disk() *bootdisk.Disk {
-	return bootdisk.OpenMedium(n.memory, layout.MinDisk, n.memory.sector, n.running)
+	return bootdisk.OpenMedium(n.memory, layout.MinDisk, n.memory.sector, n.running, n.commandLine, n.bios)
 }
 
 func (n *node) state() bootdisk.State {
@@ -75,11 +93,15 @@ func (n *node) state() bootdisk.State {
 	return s
 }
 
-func (n *node) simulate() string {
+func (n *node) simulate() disktest.Started {
 	n.t.Helper()
-	version, err := disktest.BootDevice(n.memory, layout.MinDisk, n.memory.sector)
+	boot := disktest.BootUEFI
+	if n.bios {
+		boot = disktest.BootBIOS
+	}
+	started, err := boot(n.memory, layout.MinDisk, n.memory.sector)
 	check(n.t, err)
-	return version
+	return started
 }
 
 func (n *node) files() *fat.FS {
@@ -181,13 +203,24 @@ func (n *node) step(step string) error {
 	case "boot": // once for each expected version
 		var versions []string
 		for range strings.Fields(arg) {
-			n.running = n.firmware(n)
+			started := n.firmware(n)
+			n.running, n.commandLine = started.Version, started.CommandLine
 			versions = append(versions, n.running)
 		}
 		got = strings.Join(versions, " ")
 	case "state": // running, other, next
 		s := n.state()
 		got = fmt.Sprintf("%s %s %s", s.Running.Status, s.Other.Status, s.Next)
+	case "firmware":
+		n.bios = arg == "bios"
+	case "propose", "retry":
+		return d.ProposeArguments(kargs.Edit{Add: strings.Fields(arg)}, verb == "retry")
+	case "keep":
+		return d.KeepArguments()
+	case "refuse":
+		return d.RejectArguments(arg)
+	case "arguments": // the status, and what this boot has besides the image's
+		got = strings.Join(append([]string{string(n.arguments().Status)}, n.added()...), " ")
 	case "names":
 		got = n.names()
 	case "rename":

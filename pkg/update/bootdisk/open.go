@@ -15,10 +15,9 @@ import (
 
 // Open opens the disk that this node runs from. It needs /sys, /proc/cmdline and the device
 // nodes of the disk and its ESP, but not udev. The error wraps esp.ErrNoLoader if the node
-// was not started by systemd-boot.
+// was not started by systemd-boot or by the GRUB of a corebox disk.
 func Open() (*Disk, error) {
-	vars := os.DirFS(esp.Vars)
-	loader, err := esp.Partition(vars)
+	origin, err := esp.BootOrigin(os.DirFS("/"))
 	if err != nil {
 		return nil, err
 	}
@@ -43,13 +42,14 @@ func Open() (*Disk, error) {
 		return nil, errors.Join(fmt.Errorf("cannot read %s: %w", path, err), dev.Close())
 	}
 	p, ok := table.FindType(gpt.ESP)
-	if !ok || p.ID != loader {
-		return nil, errors.Join(fmt.Errorf("cannot manage %s: the bootloader was not started from its ESP, but from partition %v", path, loader), dev.Close())
+	if !ok || p.ID != origin.Partition {
+		return nil, errors.Join(fmt.Errorf("cannot manage %s: the bootloader was not started from its ESP, but from partition %v", path, origin.Partition), dev.Close())
 	}
 	hash := sdboot.RootHash(string(cmdline))
 	return &Disk{
 		medium: &device{reader: dev.File, esp: disk.Partition(path, p.Number)},
-		path:   path, size: dev.Size, sector: dev.Sector, vars: vars,
+		path:   path, size: dev.Size, sector: dev.Sector, vars: os.DirFS(esp.Vars),
+		bios: origin.BIOS, commandLine: string(cmdline),
 		isRunning: func(i sdboot.Image) bool { return i.RootHash == hash },
 	}, nil
 }

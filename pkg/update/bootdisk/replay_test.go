@@ -14,9 +14,18 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
+// A depth says how many states a replay checks.
+type depth struct {
+	prefixes           bool
+	samples, fsckEvery int
+}
+
+// quick suits the replays that repeat the long writes of TestDegradedPowerAtAnyWrite.
+func quick() depth { return depth{samples: 1, fsckEvery: 100} }
+
 // survivors returns distinct sets of writes that a power cut may leave of those between two flushes.
-// Of up to 6 writes these are all subsets; of more, every prefix and some random subsets.
-func survivors(writes []write, random *rand.Rand, samples int) [][]write {
+// Of up to 6 writes these are all subsets; of more, some random subsets and perhaps every prefix.
+func survivors(writes []write, random *rand.Rand, d depth) [][]write {
 	subset := func(keep func(i int) bool) (kept []write) {
 		for i, w := range writes {
 			if keep(i) {
@@ -33,9 +42,11 @@ func survivors(writes []write, random *rand.Rand, samples int) [][]write {
 		return all
 	}
 	for i := range writes {
-		all = append(all, writes[:i+1])
+		if d.prefixes || i == len(writes)-1 {
+			all = append(all, writes[:i+1])
+		}
 	}
-	for range samples {
+	for range d.samples {
 		share := random.Float64()
 		kept := subset(func(int) bool { return random.Float64() < share })
 		if len(kept) > 0 && !slices.ContainsFunc(all, func(seen []write) bool { return reflect.DeepEqual(seen, kept) }) {
@@ -60,42 +71,48 @@ func effective(t *testing.T, m *memory, writes []write) []write {
 // TestDegradedPowerAtAnyWrite replays the sector writes of two updates, a new bootloader, a rollback and
 // a rejection: partitions, GPT and ESP.
 func TestDegradedPowerAtAnyWrite(t *testing.T) {
-	if states := replay(t, 512, 24, 50); states < 1000 {
+	if states := replay(newNode(t, newReleases(t), 512, "1"), life, depth{true, 24, 50}); states < 1000 {
 		t.Errorf("only %d states were checked", states)
 	}
 }
 
-func replay(t *testing.T, sector, samples, fsckEvery int) (states int) {
+const life = `boot 1; bless; begin 2; stage 2; activate; boot 2; bless; loader 2;
+	activate; deactivate; activate; boot 1; bless;
+	begin 3; tear-gpt; stage 3; activate; boot 3; reject; boot 1; activate; boot 3 3 3 1; bless`
+
+func replay(n *node, script string, d depth) (states int) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny, and each step reads the FAT anew
-	const life = `boot 1; bless; begin 2; stage 2; activate; boot 2; bless; loader 2;
-		activate; deactivate; activate; boot 1; bless;
-		begin 3; tear-gpt; stage 3; activate; boot 3; reject; boot 1; activate; boot 3 3 3 1; bless`
-	n, random := newNode(t, newReleases(t), sector, "1"), rand.New(rand.NewPCG(1, 2))
+	t, random := n.t, rand.New(rand.NewPCG(1, 2))
 	var where string
 	defer func() { t.Logf("%d states; the last was %s", states, where) }()
-	for i, step := range strings.Split(life, ";") {
+	for i, step := range strings.Split(script, ";") {
 		step = strings.TrimSpace(step)
-		durable, before := n.memory.clone(), n.state()
+		durable, before, argumentsBefore := n.memory.clone(), n.state(), n.arguments()
 		n = n.with(n.memory.clone()).run(step)
 		if len(n.memory.pending) > 0 {
 			t.Fatalf("%s returned before its writes were flushed", step)
 		}
-		if strings.HasPrefix(step, "boot") { // the firmware's writes are in TestSystemdBoot
+		if strings.HasPrefix(step, "boot") { // the firmware's writes are in TestSystemdBoot and TestGRUB
 			continue
 		}
-		after := n.state()
+		after, argumentsAfter := n.state(), n.arguments()
 		for flush, writes := range n.memory.flushed {
-			for _, kept := range survivors(effective(t, durable, writes), random, samples) {
+			for _, kept := range survivors(effective(t, durable, writes), random, d) {
 				where = fmt.Sprintf("in step %d (%s), with %d writes after flush %d", i+1, step, len(kept), flush)
 				cut := n.with(durable.clone().apply(kept...))
 				s := cut.state()
 				if s != before && s != after {
 					t.Fatalf("the state %+v is neither %+v nor %+v", s, before, after)
 				}
+				a := cut.arguments()
+				if !reflect.DeepEqual(a, argumentsBefore) && !reflect.DeepEqual(a, argumentsAfter) {
+					t.Fatalf("the arguments %+v are neither %+v nor %+v", a, argumentsBefore, argumentsAfter)
+				}
 				cut.run("boot " + s.Next).checkFiles()
+				cut.checkArguments(a)
 				cut.with(cut.memory.clone()).checkFallback()
 				cut.complete(max("2", after.Running.Version, after.Other.Version))
-				if states++; states%fsckEvery == 0 {
+				if states++; states%d.fsckEvery == 0 {
 					cut.fsck()
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/grub"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/region"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 )
@@ -30,6 +31,8 @@ type view struct {
 	running, other *slot
 	foreign        []fat.Entry // files beside the UKIs that are not corebox's
 	records        []byte      // recordsName as it was read
+	hasGRUB        bool        // the disk can boot from a BIOS
+	grub           grub.State  // as it was read; zero if there is none
 }
 
 func (d *Disk) scan() (*view, error) {
@@ -49,11 +52,16 @@ func (d *Disk) scan() (*view, error) {
 		return nil, err
 	}
 	records := v.readRecords()
+	v.readGRUB()
+	for _, s := range slots {
+		s.record = records[s.image.RootHash.String()]
+		v.countGRUB(s)
+		v.countProposal(s, d.commandLine)
+	}
 	if err := watched.failure.Load(); err != nil {
 		return nil, fmt.Errorf("cannot read the EFI system partition: %w", *err)
 	}
 	for i, s := range slots {
-		s.record = records[s.image.RootHash.String()]
 		if s.image.Kernel && d.isRunning(s.image) {
 			v.running, v.other = s, slots[1-i]
 		}
@@ -91,7 +99,7 @@ func (v *view) findKernels(slots []*slot) error {
 		return err
 	}
 	for _, file := range list {
-		if file.Is(recordsName) || file.Is(reserveName) {
+		if file.Is(recordsName) || file.Is(reserveName) || file.Is(grub.StateName) {
 			continue
 		}
 		if !isKernel(file) {
@@ -104,7 +112,9 @@ func (v *view) findKernels(slots []*slot) error {
 		}
 		root, tree := image.RootHash.Partitions()
 		for _, s := range slots {
-			if s.root.ID == root && s.tree.ID == tree && (!s.image.Kernel || progress(file.Name) > progress(s.file.Name)) {
+			belongs := s.root.ID == root && s.tree.ID == tree
+			bestName := !s.image.Kernel || progress(file.Name) > progress(s.file.Name)
+			if belongs && bestName {
 				s.file, s.image = file, image
 			}
 		}

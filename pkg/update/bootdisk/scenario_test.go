@@ -67,9 +67,12 @@ func TestScenarios(t *testing.T) {
 }
 
 func TestOrdinaryBootWritesOneSector(t *testing.T) {
-	n := newNode(t, newReleases(t), 512, "1").run(updated + "loader 2; boot 2")
-	n = n.with(n.memory.clone()).run("bless; bless; loader 2; deactivate; repair")
-	if got := len(n.memory.writes()); got != 1 {
-		t.Errorf("%d sectors were written", got)
+	all := newReleases(t)
+	for _, n := range []*node{newNode(t, all, 512, "1"), newBIOSNode(t, all, "1")} {
+		n.run(updated + "loader 2; boot 2")
+		n = n.with(n.memory.clone()).run("bless; bless; loader 2; deactivate; propose; repair")
+		if got := len(n.memory.writes()); got != 1 {
+			t.Errorf("%d sectors were written", got)
+		}
 	}
 }

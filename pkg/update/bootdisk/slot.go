@@ -31,7 +31,9 @@ type record struct {
 	Status   Status `json:"status"`
 	Fallback bool   `json:"fallback,omitempty"` // a counter at zero means "boot second", not failure
 	Before   Status `json:"before,omitempty"`   // of a Trial: what Deactivate restores
-	SHA256   string `json:"sha256,omitempty"`   // of the UKI, if Stage wrote it
+	SHA256   string `json:"sha256,omitempty"`   // of the UKI, unless the disk was made with it
+
+	Proposal *proposal `json:"proposal,omitempty"` // kernel arguments that are not kept yet
 }
 
 func (s *slot) describe() Slot {
@@ -76,7 +78,8 @@ func statuses(running, other *slot) (r, o Status) {
 	if o == "" {
 		o = assume(other, running, r)
 	}
-	if standsBy := o == Good && (other.record.Fallback || r != Good); other.counter().Failed() && !standsBy {
+	standsBy := o == Good && (other.record.Fallback || r != Good)
+	if other.counter().Failed() && !standsBy {
 		o = Failed
 	}
 	return r, o
@@ -101,7 +104,8 @@ func (s *slot) stated(running bool) Status {
 
 // order returns the slot that is to boot next, and the other one.
 func order(running, other *slot) (first, second *slot) {
-	if other.status == Trial || running.status == Failed && other.status == Good {
+	fallsBack := running.status == Failed && other.status == Good
+	if other.status == Trial || fallsBack {
 		return other, running
 	}
 	return running, other

@@ -68,7 +68,7 @@ func (v *view) checkSpace(size, freed int64) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{esp.Folder + "/" + reserveName, esp.Folder + "/" + recordsName, esp.LastResortFile, path.Dir(esp.LastResortFile)} {
+	for _, name := range []string{esp.Folder + "/" + reserveName, esp.Folder + "/" + recordsName, grubStateFile, esp.LastResortFile, path.Dir(esp.LastResortFile)} {
 		if file, err := v.files.Stat(name); err == nil && (file.IsDir() || file.Size() > 0) {
 			freed += max(file.Size(), v.files.ClusterSize())
 		}

@@ -10,7 +10,7 @@ import (
 
 // Activate makes the other slot, newer or older, boot next as a Trial with three tries. If
 // it uses them up, the running version boots from then on. The running slot must be Good;
-// Reject is the way out of a Trial.
+// Reject is the way out of a Trial. The other slot gets the kernel arguments of the running one.
 func (d *Disk) Activate() error {
 	return d.change("activate the other slot", func(v *view) error {
 		s := v.other
@@ -28,6 +28,16 @@ func (d *Disk) Activate() error {
 			return fmt.Errorf("the default boot entry %q would override boot counting; remove it from loader/loader.conf or clear it in the boot menu", menu.Defaults[0])
 		}
 		if err := v.checkKernel(s); err != nil {
+			return err
+		}
+		if err := d.checkFirmware(s); err != nil {
+			return err
+		}
+		_, arguments, err := v.original(v.running)
+		if err != nil {
+			return err
+		}
+		if err := v.setArguments(s, arguments); err != nil {
 			return err
 		}
 		if s.status != Trial {

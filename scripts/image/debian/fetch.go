@@ -95,7 +95,8 @@ func (a *Archive) gone(lock, missing []Package) (gone map[string]bool, sources m
 
 // Dir is where a package lies unpacked.
 func (a *Archive) Dir(p Package) string {
-	return filepath.Join(a.dir, "unpacked", p.Name+"_"+p.Version+"_"+p.SHA256[:12])
+	version := strings.ReplaceAll(p.Version, ":", "%3a") // a colon would split a library path
+	return filepath.Join(a.dir, "unpacked", p.Name+"_"+version+"_"+p.SHA256[:12])
 }
 
 func (a *Archive) download(packages []Package) error {

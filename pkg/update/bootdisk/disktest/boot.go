@@ -1,6 +1,7 @@
 package disktest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -37,33 +38,43 @@ func Boot(image string) (version string, err error) {
 // BootDevice is Boot for any disk. Like firmware, it uses the backup partition table when
 // the primary one is damaged.
 func BootDevice(disk fat.Device, size int64, sector int) (version string, err error) {
+	started, err := BootUEFI(disk, size, sector)
+	return started.Version, err
+}
+
+// Started is the kernel that a bootloader has chosen.
+type Started struct{ Version, CommandLine string }
+
+// BootUEFI is BootDevice that also returns the command line.
+func BootUEFI(disk fat.Device, size int64, sector int) (Started, error) {
 	table, err := gpt.Read(disk, size, sector)
 	if err != nil {
-		return "", err
+		return Started{}, err
 	}
 	files, err := region.ESP(disk, table)
 	if err != nil {
-		return "", err
+		return Started{}, err
 	}
 	loader, err := files.Stat("EFI/BOOT/BOOTX64.EFI")
 	if err == nil {
 		err = sdboot.InspectFile(files, loader).Err
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot start the bootloader: %w", err)
+		return Started{}, fmt.Errorf("cannot start the bootloader: %w", err)
 	}
 	menu, err := sdboot.Load(files, nil)
 	if err != nil {
-		return "", err
+		return Started{}, err
 	}
 	entry, ok := menu.Pick()
 	if !ok {
-		return "", errors.New("cannot find a boot entry")
+		return Started{}, errors.New("cannot find a boot entry")
 	}
+	started := Started{entry.Image.Version, cmp.Or(entry.Options, entry.Image.CommandLine)}
 	if err := errors.Join(count(files, entry), start(disk, table, entry.Image)); err != nil {
-		return entry.Image.Version, fmt.Errorf("cannot boot %s: %w", entry.Path, err)
+		return started, fmt.Errorf("cannot boot %s: %w", entry.Path, err)
 	}
-	return entry.Image.Version, nil
+	return started, nil
 }
 
 // count renames an entry. If the new name is taken, systemd-boot boots without counting.

@@ -49,6 +49,7 @@ func (r Release) Layout() layout.Disk {
 	return layout.Disk{
 		Size: layout.MinDisk, Sector: 512, Seed: r.RootHash[:],
 		ESP:   layout.BootFiles(r.Loader, layout.Kernel(r.Version, r.UKI)),
+		GRUB:  noise("grub", 4096),
 		Slots: []layout.Slot{{Hash: r.RootHash, Root: Section(r.Root), Tree: Section(r.Verity)}},
 	}
 }

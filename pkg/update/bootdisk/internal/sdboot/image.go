@@ -19,6 +19,8 @@ const maxText = 64 << 10
 type Image struct {
 	SortKey, Version string      // from .osrel
 	RootHash         verity.Hash // from .cmdline; zero without one
+	CommandLine      string      // .cmdline
+	BIOS             bool        // .osrel says that this version works when GRUB starts it
 	Kernel           bool        // it has a .linux section
 	// Err says why firmware would not load the program. systemd-boot does not check:
 	// it picks a truncated image as long as .osrel can be read.
@@ -37,11 +39,13 @@ func Inspect(r *io.SectionReader) Image {
 	}
 	release := settings(text(f, ".osrel"), "=")
 	image := Image{
-		SortKey:  cmp.Or(release["IMAGE_ID"], release["ID"]),
-		Version:  cmp.Or(release["IMAGE_VERSION"], release["VERSION"], release["VERSION_ID"], release["BUILD_ID"]),
-		RootHash: RootHash(text(f, ".cmdline")),
-		Kernel:   f.Section(".linux") != nil,
+		SortKey:     cmp.Or(release["IMAGE_ID"], release["ID"]),
+		Version:     cmp.Or(release["IMAGE_VERSION"], release["VERSION"], release["VERSION_ID"], release["BUILD_ID"]),
+		CommandLine: text(f, ".cmdline"),
+		BIOS:        release["COREBOX_BIOS"] == "yes",
+		Kernel:      f.Section(".linux") != nil,
 	}
+	image.RootHash = RootHash(image.CommandLine)
 	signature := header.DataDirectory[pe.IMAGE_DIRECTORY_ENTRY_SECURITY] // its address is a file offset
 	end := int64(signature.VirtualAddress) + int64(signature.Size)
 	for _, s := range f.Sections {

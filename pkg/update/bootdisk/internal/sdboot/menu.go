@@ -23,6 +23,7 @@ type Entry struct {
 	NextName string    // what booting renames that file to; "" without a counter
 	File     fat.Entry // the program that it starts
 	Image    Image
+	Options  string // of a type 1 entry; they replace the command line of a UKI
 
 	id, sortKey, version string
 	left, done           int // left is -1 without a counter
@@ -100,7 +101,7 @@ func (e *Entry) readConf(files *fat.FS) bool {
 		return false
 	}
 	e.File, e.Image = file, InspectFile(files, file)
-	e.sortKey, e.version = values["sort-key"], values["version"]
+	e.sortKey, e.version, e.Options = values["sort-key"], values["version"], values["options"]
 	return true
 }
 
