@@ -4,8 +4,8 @@ package rootfs
 
 import "embed"
 
-// Files holds the default /etc, corebox's own units, and the list of files taken from
-// Debian. Symbolic links cannot be embedded and are absent.
+// Files holds the default /etc, corebox's own units, and the lists of the files and kernel
+// modules taken from Debian. Symbolic links cannot be embedded and are absent.
 //
-//go:embed etc usr/lib/systemd/system files
+//go:embed etc usr/lib/os-release usr/lib/systemd/system files modules
 var Files embed.FS

@@ -77,7 +77,11 @@ func (l Log) begin(changes []Change) error {
 
 // Commit makes the open transaction final.
 func (l Log) Commit() error {
-	if err := errors.Join(os.RemoveAll(l.wholeMark()), os.Remove(l.File)); err != nil {
+	// The mark goes FIRST: one that outlived its log would vouch for the next transaction.
+	if err := os.RemoveAll(l.wholeMark()); err != nil {
+		return err
+	}
+	if err := os.Remove(l.File); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(filepath.Dir(l.File))

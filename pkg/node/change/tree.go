@@ -139,8 +139,10 @@ func (t Tree) replace(dir int, base string, e Entry) error {
 		err = t.inParent(string(e.Data), func(from int, target string) error { return unix.Linkat(from, target, dir, temporary, 0) })
 	default:
 		err = withFile(dir, temporary, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL, func(f *os.File) error {
-			_, err := f.Write(e.Data)
-			return errors.Join(err, e.finish(f))
+			if _, err := f.Write(e.Data); err != nil {
+				return err
+			}
+			return e.finish(f)
 		})
 	}
 	if err != nil {
@@ -156,5 +158,11 @@ func (t Tree) replace(dir int, base string, e Entry) error {
 
 // finish sets the owner first, because chown clears the setuid bit.
 func (e Entry) finish(f *os.File) error {
-	return errors.Join(f.Chown(e.UID, e.GID), unix.Fchmod(int(f.Fd()), e.Mode), f.Sync())
+	if err := f.Chown(e.UID, e.GID); err != nil {
+		return err // with the mode, the file might be setuid root
+	}
+	if err := unix.Fchmod(int(f.Fd()), e.Mode); err != nil {
+		return err
+	}
+	return f.Sync()
 }

@@ -37,6 +37,7 @@ func (p *planner) accounts() {
 	for name, table := range tables {
 		*table = account.ParseTable(string(p.lookup(at, name).Data))
 	}
+	p.renumberCore()
 	for i, g := range p.config.Passwd.Groups {
 		if at := p.entry("passwd.groups", i); p.checkName(at, g.Name) {
 			p.groupEntry(at, g)
@@ -134,11 +135,18 @@ func (p *planner) checkDeletable(at locator, file, name string) {
 	}
 }
 
-// findGroup looks a group up by name or ID.
+// familiarGroups exist on other systems, where they give access to things that a node lacks.
+const familiarGroups = "dip floppy games libvirt lxd netdev plugdev portage rkt staff"
+
+// findGroup looks a group up by name or ID. It creates one of familiarGroups.
 func (p *planner) findGroup(at position, name string) []string {
 	entry := p.group.Find(name)
 	if id, err := strconv.Atoi(name); err == nil {
 		entry = p.group.FindID(id)
+	}
+	if entry == nil && slices.Contains(strings.Fields(familiarGroups), name) {
+		entry = []string{name, "x", p.newID(at, p.group, nil, true), ""}
+		p.group = append(p.group, entry)
 	}
 	if entry == nil {
 		p.undefined(at, "there is no group %s; define it in passwd.groups", name)

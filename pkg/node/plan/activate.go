@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -63,11 +64,19 @@ func newActivation(changes []change.Change) *activation {
 	return a
 }
 
-// containerService returns the name of the service that a .container file becomes.
-func containerService(file string, e change.Entry) string {
-	name := strings.TrimSuffix(file, ".container")
+// quadletService returns the name of the service that a Quadlet file becomes, or "" for
+// another file.
+func quadletService(file string, e change.Entry) string {
+	extension := path.Ext(file)
+	if !slices.Contains(quadlet.Extensions, extension) {
+		return ""
+	}
+	name, kind := strings.TrimSuffix(file, extension), extension[1:]
+	if kind != "container" {
+		name += "-" + kind
+	}
 	for _, o := range unitOptions(e) {
-		if o.Section == "Container" && o.Name == "ServiceName" && o.Value != "" {
+		if strings.EqualFold(o.Section, kind) && o.Name == "ServiceName" && o.Value != "" {
 			name = o.Value
 		}
 	}
@@ -105,6 +114,11 @@ func (a *activation) setting(c change.Change) {
 		a.reload = true // units expand %H when they are loaded
 	case c.Path == "/etc/fstab":
 		a.reload, a.mounts = true, true
+		a.start = append(a.start, "remote-fs.target")
+	case c.Path == unitDir+"var-log.mount", c.Path == unitDir+"var-log-journal.mount":
+		// journald lets go of its files, which the mount would hide, and waits for the mount.
+		a.reload = true
+		a.rerun = append(a.rerun, "systemd-journal-flush.service")
 	case dir == "/etc/sysctl.d":
 		a.rerun = append(a.rerun, "systemd-sysctl.service")
 	case dir == "/etc/modules-load.d":
@@ -138,8 +152,9 @@ func (a *activation) unit(c change.Change) {
 	parent := path.Base(dir)
 	switch {
 	case dir == quadletDir && path.Ext(name) == ".container":
-		old := containerService(name, c.Old)
-		if name = containerService(name, c.New); strings.Contains(string(c.New.Data), "\nWantedBy") && !strings.Contains(name, "@.") {
+		old := quadletService(name, c.Old)
+		name = quadletService(name, c.New)
+		if strings.Contains(string(c.New.Data), "\nWantedBy") && !strings.Contains(name, "@.") {
 			a.start = append(a.start, name)
 		}
 		if old != name && c.Old.Kind == change.File && unitName().MatchString(old) {
@@ -151,7 +166,8 @@ func (a *activation) unit(c change.Change) {
 		return
 	case c.New.Kind == change.Absent && inImage(name) && (dir == unitDir || isMask(c.Old)):
 		// An override or a mask is gone, and the image's own unit is back.
-		if gone = false; isMask(c.Old) && startsAtBoot(name) {
+		gone = false
+		if isMask(c.Old) && startsAtBoot(name) {
 			a.start = append(a.start, name)
 		}
 	case path.Ext(parent) == ".d":
@@ -169,7 +185,8 @@ func (a *activation) unit(c change.Change) {
 	if !unitName().MatchString(name) || !slices.Contains([]string{".service", ".socket", ".timer", ".path"}, path.Ext(name)) {
 		return
 	}
-	if name = strings.Replace(name, "@.", "@*.", 1); gone {
+	name = strings.Replace(name, "@.", "@*.", 1)
+	if gone {
 		a.stop = append(a.stop, name)
 	} else {
 		a.restart = append(a.restart, name)

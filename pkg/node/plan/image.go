@@ -64,13 +64,13 @@ func (m Image) Lookup(name string) (change.Entry, error) {
 	if _, err := fs.Stat(rootfs.Files, strings.TrimPrefix(name, "/")); err == nil {
 		return directory, nil
 	}
-	for _, dir := range []string{"/var/home/core", "/var/root", "/var/opt", "/var/srv", "/var/usrlocal/bin", "/var/lib/corebox", "/var/lib/kvd", "/var/log", "/etc/ssl/certs", unitDir, "/mnt", "/run", "/tmp"} {
+	for _, dir := range []string{"/var/home/core", "/var/root", "/var/opt", "/var/srv", "/var/usrlocal/bin", "/var/lib/corebox", "/var/lib/kvd", "/var/log", "/etc/ssl/certs", unitDir, "/mnt", "/media", "/run", "/tmp"} {
 		if within(dir, name) {
 			return directory, nil
 		}
 	}
-	exists := path.Dir(name) == "/usr/bin" && slices.Contains(m.Applets, path.Base(name)) ||
-		slices.ContainsFunc(debianFiles(), func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok })
+	isApplet := path.Dir(name) == "/usr/bin" && slices.Contains(m.Applets, path.Base(name))
+	exists := isApplet || slices.ContainsFunc(debianFiles(), func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok })
 	if zone, ok := strings.CutPrefix(name, zoneDir); ok {
 		exists = m.HasZone == nil || m.HasZone(zone)
 	}

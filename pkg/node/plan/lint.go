@@ -26,6 +26,10 @@ func (p *planner) lint() {
 	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
 		at, e := p.origin[name], p.wanted[name]
 		p.lintUnread(at, name)
+		p.lintFlatcarOwner(at, name, e)
+		if e.Kind == change.File {
+			p.lintSuffix(at, name)
+		}
 		switch {
 		case e.Kind == change.Symlink:
 			p.lintLink(at, name, e)
@@ -43,43 +47,21 @@ func (p *planner) lint() {
 	}
 	p.lintQuadlets()
 	p.lintTemplates()
-}
-
-func (p *planner) lintUnread(at position, name string) {
-	for _, u := range []struct{ paths, hint string }{
-		{"/etc/containerd /etc/sysconfig/docker", "boxd's settings are in " + daemonconfig.DefaultFile},
-		{"/var/lib/docker /var/lib/containers /var/lib/containerd", "containers are stored in /var/lib/boxd"},
-		{"/etc/NetworkManager /etc/netplan /etc/network/interfaces", "use .network files in /etc/systemd/network"},
-		{"/etc/systemd/resolved.conf /etc/systemd/resolved.conf.d", "set DNS= in a .network file"},
-		{"/etc/chrony.conf /etc/chrony /etc/ntp.conf", "use /etc/systemd/timesyncd.conf"},
-		{"/etc/wireguard", "use a .netdev file in /etc/systemd/network"},
-		{"/etc/userdb", "list users and their groups in the config"},
-		{"/etc/profile.env", "use a file in /etc/profile.d"},
-		{"/etc/crontab /etc/cron.d /etc/cron.daily", "use a timer unit"},
-		{"/etc/yum.repos.d /etc/apt /etc/rpm-ostreed.conf /etc/flatcar/enabled-sysext.conf", "software runs in containers"},
-		{"/var/lib/iptables /var/lib/ip6tables /etc/iptables /etc/nftables /etc/nftables.conf /etc/sysconfig/nftables.conf /etc/ufw /etc/firewalld", "no firewall rule is loaded; run the tool in a container on the host network"},
-		{"/etc/pki/ca-trust /var/usrlocal/share/ca-certificates", "put CA certificates in /etc/ssl/certs"},
-		{"/etc/systemd/user /var/lib/systemd/linger /etc/systemd/logind.conf.d", "there are no user sessions in systemd; use a system unit with User="},
-		{"/etc/selinux /etc/pam.d /etc/security /etc/polkit-1 /etc/dbus-1 /etc/audit /etc/vconsole.conf /etc/systemd/zram-generator.conf /etc/sysusers.d /etc/alternatives", "the image lacks that component"},
-	} {
-		if within(name, strings.Fields(u.paths)...) {
-			p.Warnf(at, "nothing reads %s; %s", name, u.hint)
-		}
-	}
+	p.lintUnmounted()
+	p.lintLockout()
 }
 
 func (p *planner) lintLink(at position, name string, e change.Entry) {
 	target, unit := linkTarget(name, e), path.Base(name)
+	zoneOfTheImage := name == "/etc/localtime" && !writable(target)
 	switch {
-	case strings.HasPrefix(target, zoneDir) || name == "/etc/localtime" && !writable(target):
+	case strings.HasPrefix(target, zoneDir), zoneOfTheImage:
 		if kind := p.lookup(at, target).Kind; kind != change.File && kind != change.Symlink {
 			p.Errorf(at, "unknown time zone %s; use a name such as Europe/Berlin", strings.TrimPrefix(target, zoneDir))
 		}
-	case name == "/etc/resolv.conf" && within(target, "/run/systemd/resolve"):
-		p.Errorf(at, "the image has no systemd-resolved, so DNS would not work; remove the link")
 	case strings.HasPrefix(name, unitDir) && path.Ext(path.Dir(name)) == ".wants":
 		if !isMask(e) && !isUpdater(unit) && !p.hasUnit(at, unit) {
-			p.undefined(at, "there is no unit %s; give its contents, or remove it", unit)
+			p.warnAbsentUnit(at, unit)
 		}
 	}
 }
@@ -89,6 +71,8 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 	case name == "/etc/hostname":
 		if host := Hostname(e.Data); !hostname.Valid(host) {
 			p.Errorf(at, "%.80q is not a host name: up to 64 letters, digits, hyphens and dots", host)
+		} else if host != hostname.Parse(string(e.Data)) {
+			p.Warnf(at, "systemd drops underscores from a host name, so it will be %s", host)
 		}
 	case within(name, "/etc/sudoers", "/etc/sudoers.d"):
 		p.lintSudoers(at, name, e)
@@ -118,9 +102,13 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.lintKvdEnv(at, string(e.Data))
 	case name == "/etc/fstab":
 		p.lintFstab(at, e)
-	case strings.HasPrefix(name, unitDir) && path.Ext(name) == ".mount":
+	case path.Dir(name) == "/etc/modules-load.d":
+		p.lintModules(at, e)
+	case strings.HasPrefix(name, quadletDir):
+		p.lintNeeds(at, name, e)
+	case strings.HasPrefix(name, unitDir) && isMountUnit(name):
 		p.lintUnit(at, name, e)
-		p.lintMountUnit(at, e)
+		p.lintMountUnit(at, name, e)
 	case strings.HasPrefix(name, unitDir):
 		p.lintUnit(at, name, e)
 	default:
@@ -147,8 +135,8 @@ func (p *planner) lintClusterConfig(at position, e change.Entry) {
 	}
 }
 
-// Hostname returns the name in the text of /etc/hostname.
-func Hostname(text []byte) string { return hostname.Parse(string(text)) }
+// Hostname returns the name that systemd makes of the text of /etc/hostname.
+func Hostname(text []byte) string { return strings.ReplaceAll(hostname.Parse(string(text)), "_", "") }
 
 func (p *planner) lintSudoers(at position, name string, e change.Entry) {
 	if e.UID != 0 || e.Mode&0o022 != 0 {

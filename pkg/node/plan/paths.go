@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
 // actual returns what is at a resolved path now.
@@ -61,12 +62,21 @@ func (p *planner) resolve(at position, name string, follow bool) (string, bool) 
 	return resolved, true
 }
 
+// resolveQuietly is resolve for a path that may be wrong without that being an error.
+func (p *planner) resolveQuietly(name string, follow bool) (string, bool) {
+	quiet := *p
+	quiet.Report = new(document.Report)
+	return quiet.resolve(position{}, name, follow)
+}
+
 // within reports whether a path is one of dirs, or below one.
 func within(name string, dirs ...string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(name+"/", dir+"/") })
 }
 
-func writable(name string) bool { return within(name, "/etc", "/var", "/mnt", "/run", "/tmp") }
+func writable(name string) bool {
+	return within(name, "/etc", "/var", "/mnt", "/media", "/run", "/tmp")
+}
 
 // place resolves a path for writing, and plans the directories above it.
 func (p *planner) place(at position, name string, follow bool) (string, bool) {
@@ -78,7 +88,7 @@ func (p *planner) place(at position, name string, follow bool) (string, bool) {
 		p.Errorf(at, "%s is read-only; put programs in /opt/bin", path.Dir(name))
 		return "", false
 	case !writable(resolved):
-		p.Errorf(at, "%s is read-only; write below /etc, /var, /home, /opt, /srv, /mnt or /usr/local", path.Dir(name))
+		p.Errorf(at, "%s is read-only; write below /etc, /var, /home, /opt, /srv, /mnt, /media or /usr/local", path.Dir(name))
 		return "", false
 	case within(resolved, "/etc/machine-id", "/var/lib/corebox/overlay", "/var/lib/corebox/config"):
 		p.Errorf(at, "%s is managed by corebox", name)

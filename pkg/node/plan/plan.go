@@ -61,6 +61,9 @@ type planner struct {
 	wanted map[string]change.Entry // overlays System
 	origin map[string]position     // of the paths that the config sets
 
+	mentioned map[[2]string]bool // remembers searches of the config's files
+	quadlets  map[string]string  // remembers generatedServices
+
 	passwd, group, shadow account.Table
 }
 
@@ -68,13 +71,14 @@ type planner struct {
 // that accounts and directories stay.
 func Make(c *config.Config, node Node, report *document.Report) Plan {
 	p := &planner{
-		Report: report, Node: node, config: c, wanted: map[string]change.Entry{}, origin: map[string]position{},
+		Report: report, Node: node, config: c, wanted: map[string]change.Entry{}, origin: map[string]position{}, mentioned: map[[2]string]bool{},
 		record: Record{Original: map[string]change.Entry{}, Appended: map[string][]byte{}, Written: map[string]string{}},
 	}
 	p.whole, p.System = node.System, without{node.System, node.Others}
 	p.undoPrevious()
 	p.shareAccounts()
 	p.accounts()
+	p.followMountLinks()
 	p.storage()
 	p.units()
 	p.shareUnits()

@@ -17,7 +17,8 @@ import (
 func (p *planner) lacks(at position, program string) bool {
 	quiet := *p
 	quiet.Report = new(document.Report)
-	if program == "" || strings.ContainsAny(program, `$%\*`) || !path.IsAbs(program) && strings.Contains(program, "/") {
+	relative := !path.IsAbs(program) && strings.Contains(program, "/")
+	if program == "" || strings.ContainsAny(program, `$%\*`) || relative {
 		return false
 	}
 	if path.IsAbs(program) {
@@ -43,18 +44,31 @@ func (p *planner) lintProgram(at position, program string) {
 	p.Warnf(at, "the image has no program %s; %s", program, hint)
 }
 
+// lintExecutable warns of a program that the config writes without a mode that lets it run.
+func (p *planner) lintExecutable(at position, program string) {
+	name, _ := p.resolveQuietly(program, true)
+	_, set := p.origin[name]
+	if e := p.wanted[name]; set && e.Kind == change.File && e.Mode&0o111 == 0 && !p.mentions("chmod", name) {
+		p.Warnf(at, "%s is not executable; give it mode 0755", program)
+	}
+}
+
 func (p *planner) lintUnit(at position, name string, e change.Entry) {
+	p.lintNeeds(at, name, e)
 	for _, o := range unitOptions(e) {
 		switch words := strings.Fields(o.Value); {
 		case len(words) == 0:
 		case strings.HasPrefix(o.Name, "Exec") && !strings.Contains(o.Name, "Path"):
 			program := strings.Trim(strings.TrimLeft(words[0], "@-:+!"), `"'`)
-			if p.lintProgram(at, program); isShell(program) && len(words) > 2 && words[1] == "-c" {
+			p.lintProgram(at, program)
+			p.lintExecutable(at, program)
+			if isShell(program) && len(words) > 2 && words[1] == "-c" {
 				p.lintShell(at, []byte(unquote(strings.Join(words[2:], " "))))
 			}
 		case o.Name == "Requires", o.Name == "BindsTo", o.Name == "Requisite":
 			for _, unit := range words {
-				if path.Ext(unit) == ".service" && unitName().MatchString(unit) && !p.hasUnit(at, unit) {
+				checkable := slices.Contains([]string{".service", ".socket", ".timer", ".path", ".target"}, path.Ext(unit))
+				if checkable && unitName().MatchString(unit) && !p.hasUnit(at, unit) {
 					p.Warnf(at, "requires %s, which neither the image nor the config defines", unit)
 				}
 			}
@@ -88,7 +102,8 @@ func (p *planner) lintScript(at position, text []byte) {
 	}
 	for word := range strings.FieldsSeq(string(line)) {
 		if path.Base(word) != "env" && word[0] != '-' {
-			if p.lintProgram(at, word); isShell(word) {
+			p.lintProgram(at, word)
+			if isShell(word) {
 				p.lintShell(at, text)
 			}
 			return

@@ -23,7 +23,7 @@ func (p *planner) storage() {
 	s := p.config.Storage
 	for i, f := range s.Filesystems {
 		if valueOr(f.Path, "") != "" {
-			p.mountPoint(p.entry("storage.filesystems", i)("path"), *f.Path)
+			p.filesystemPath(p.entry("storage.filesystems", i)("path"), *f.Path)
 		}
 	}
 	for i, d := range s.Directories {
@@ -34,18 +34,6 @@ func (p *planner) storage() {
 	}
 	for i, l := range s.Links {
 		p.link(p.entry("storage.links", i), l)
-	}
-}
-
-func (p *planner) mountPoint(at position, given string) {
-	switch name, ok := p.place(at, given, true); {
-	case !ok:
-	case name != given:
-		p.Errorf(at, "a mount point cannot go through a link; write %s", name)
-	case !within(name, "/var", "/mnt") || within("/var/lib/corebox", name) || within("/var/log/journal", name) || name == "/mnt":
-		p.Errorf(at, "%s is in use before other disks are mounted; choose a directory below /mnt or /var/lib", name)
-	default:
-		p.lintUnread(at, name)
 	}
 }
 
@@ -101,10 +89,14 @@ func (p *planner) link(at locator, l types.Link) {
 		return
 	}
 	e := p.attributes(at, change.NewSymlink(*l.Target), l.Node, nil)
+	if name == "/etc/resolv.conf" && within(linkTarget(name, e), "/run/systemd/resolve") {
+		e.Data = []byte(links()[name]) // has the same servers as systemd-resolved's list
+	}
 	if isTrue(l.Hard) {
 		target, ok := p.resolve(at("target"), linkTarget(name, e), true)
 		sameMount := func(dir string) bool { return within(name, dir) && within(target, dir) }
-		if ok && (p.lookup(at("target"), target).Kind != change.File || !slices.ContainsFunc([]string{"/etc", "/var", "/mnt"}, sameMount)) {
+		linkable := ok && p.lookup(at("target"), target).Kind == change.File && slices.ContainsFunc([]string{"/etc", "/var", "/mnt", "/media"}, sameMount)
+		if ok && !linkable {
 			p.Errorf(at("target"), "a hard link needs a file on the same filesystem; use a symbolic link")
 		}
 		e = change.Entry{Kind: change.HardLink, Data: []byte(target)}
@@ -130,7 +122,8 @@ func (p *planner) replace(at position, name string, e change.Entry, overwrite *b
 	_, ours := p.Applied.Original[name]
 	standard, _ := p.Image.Lookup(name)
 	precious := len(old.Data) > 0 && !ours && !bytes.Equal(old.Data, e.Data) && !bytes.Equal(old.Data, standard.Data)
-	if precious && (p.InService || !within(name, "/etc", "/var/home/core")) && !isTrue(overwrite) {
+	mayBeDefault := !p.InService && within(name, "/etc", coreHome)
+	if precious && !mayBeDefault && !isTrue(overwrite) {
 		p.Errorf(at, "%s exists with other content; add 'overwrite: true' to replace it", name)
 	}
 	p.own(at, name, e)
@@ -149,6 +142,9 @@ func (p *planner) ownerID(at locator, kind string, table account.Table, owner ty
 		return p.checkID(at(kind+".id"), valueOr(owner.ID, fallback))
 	}
 	entry := table.Find(name)
+	if entry == nil && name == "etcd" { // owns the certificates of what kvd stands in for
+		entry = table.Find("kvd")
+	}
 	if entry == nil {
 		p.undefined(at(kind+".name"), "there is no %s %s; define it, or give a numeric ID", kind, name)
 		return fallback

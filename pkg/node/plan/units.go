@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -100,27 +101,63 @@ func template(name string) string {
 // findUnit returns the file that defines a unit, or "".
 func (p *planner) findUnit(at position, name string) string {
 	for _, name := range []string{name, template(name)} {
-		for _, file := range []string{unitDir + name, imageUnitDir + name, quadletDir + strings.TrimSuffix(name, ".service") + ".container"} {
+		for _, file := range []string{unitDir + name, imageUnitDir + name} {
 			if p.lookup(at, file).Kind != change.Absent {
 				return file
 			}
 		}
+		if file := p.findQuadlet(at, name); file != "" {
+			return file
+		}
 	}
 	return ""
+}
+
+// findQuadlet returns the Quadlet file that generates a service, or "".
+func (p *planner) findQuadlet(at position, service string) string {
+	stem := strings.TrimSuffix(service, ".service")
+	candidates := []string{quadletDir + stem + ".container"} // on the node, or of another config
+	if i := strings.LastIndexByte(stem, '-'); i > 0 {
+		candidates = append(candidates, quadletDir+stem[:i]+"."+stem[i+1:])
+	}
+	if p.quadlets == nil {
+		p.quadlets = p.generatedServices()
+	}
+	if file, ok := p.quadlets[service]; ok {
+		return file
+	}
+	for _, file := range candidates {
+		if e := p.lookup(at, file); e.Kind != change.Absent && quadletService(path.Base(file), e) == service {
+			return file
+		}
+	}
+	return ""
+}
+
+// generatedServices returns the config's Quadlet files by the names of their services.
+func (p *planner) generatedServices() map[string]string {
+	files := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
+		if strings.HasPrefix(name, quadletDir) {
+			files[quadletService(path.Base(name), p.wanted[name])] = name
+		}
+	}
+	return files
 }
 
 func (p *planner) hasUnit(at position, name string) bool { return p.findUnit(at, name) != "" }
 
 // enable does what systemctl enable or disable would.
 func (p *planner) enable(at position, name string, on bool, seen map[string]bool) {
-	if name = p.canonical(at, name); seen[name] || isUpdater(name) {
+	name = p.canonical(at, name)
+	if seen[name] || isUpdater(name) {
 		return
 	}
 	seen[name] = true
 	file := p.findUnit(at, name)
 	if file == "" {
 		if on {
-			p.undefined(at, "there is no unit %s; give its contents, or remove it", name)
+			p.warnAbsentUnit(at, name)
 		}
 		return
 	}
@@ -129,7 +166,8 @@ func (p *planner) enable(at position, name string, on bool, seen map[string]bool
 		name = strings.Replace(name, "@.", "@"+instances[len(instances)-1]+".", 1)
 	}
 	if strings.HasPrefix(file, quadletDir) {
-		if file = "/run/systemd/generator/" + template(name); len(install) == 0 {
+		file = "/run/systemd/generator/" + template(name)
+		if len(install) == 0 {
 			install["WantedBy"] = []string{"multi-user.target"}
 		}
 	}
@@ -142,6 +180,9 @@ func (p *planner) enable(at position, name string, on bool, seen map[string]bool
 				p.Warnf(at, "enabling the template %s starts nothing; enable its instances, or set DefaultInstance=", name)
 			default:
 				p.installLink(at, other+suffix, file, on)
+				if on && path.Ext(other) == ".target" && !p.hasUnit(at, other) {
+					p.Warnf(at, "%s will not start: there is no %s; use multi-user.target", name, other)
+				}
 			}
 		}
 	}
@@ -154,8 +195,10 @@ func (p *planner) enable(at position, name string, on bool, seen map[string]bool
 
 func (p *planner) installLink(at position, link, file string, on bool) {
 	byImage := p.lookup(at, imageUnitDir+link).Kind != change.Absent
-	switch old := p.lookup(at, unitDir+link); {
-	case on && (old.Kind == change.Absent && !byImage || isMask(old)):
+	old := p.lookup(at, unitDir+link)
+	unlinked := old.Kind == change.Absent && !byImage
+	switch {
+	case on && unlinked, on && isMask(old):
 		p.write(at, unitDir+link, change.NewSymlink(file))
 	case on:
 	case byImage || within(file, "/run"): // a masked dependency link overrides the image's or a generator's

@@ -48,7 +48,11 @@ func (p *planner) userEntry(at locator, u types.PasswdUser) {
 			p.wanted[home] = change.Entry{Kind: change.Directory, Mode: 0o700, UID: number(entry[fieldID]), GID: number(entry[fieldGID])}
 		}
 	}
-	if shell := valueOr(u.Shell, ""); shell != "" && path.Base(shell) != "nologin" && (!path.IsAbs(shell) || p.lacks(at("shell"), shell)) {
+	shell := valueOr(u.Shell, "")
+	if shell == "" || path.Base(shell) == "nologin" {
+		return
+	}
+	if !path.IsAbs(shell) || p.lacks(at("shell"), shell) {
 		p.Errorf(at("shell"), "the image has no %s; use /bin/bash or /bin/sh", shell)
 	}
 }
@@ -115,9 +119,14 @@ func (p *planner) password(at position, u types.PasswdUser) {
 	if hash == "" {
 		hash = "*"
 	}
-	if !slices.ContainsFunc([]string{"$y$", "$6$", "$5$", "!", "*"}, func(prefix string) bool { return strings.HasPrefix(hash, prefix) }) {
+	begins := func(prefix string) bool { return strings.HasPrefix(hash, prefix) }
+	switch {
+	case slices.ContainsFunc([]string{"$1$", "$2a$", "$2b$", "$2y$", "$7$", "$gy$"}, begins):
+		p.Warnf(at, "the password is locked, because only yescrypt and SHA-crypt hashes can be checked; make one with 'openssl passwd -6'")
+		hash = "!" + hash
+	case !slices.ContainsFunc([]string{"$y$", "$6$", "$5$", "!", "*"}, begins):
 		p.Errorf(at, "not a yescrypt or SHA-crypt hash; make one with 'openssl passwd -6'")
-	} else if hash[0] == '$' && !wholeHash(hash) {
+	case hash[0] == '$' && !wholeHash(hash):
 		p.Warnf(at, "the hash is incomplete, so no password matches it; make one with 'openssl passwd -6'")
 	}
 	p.setField(at, &p.shadow.Find(u.Name)[fieldHash], &hash)
@@ -134,7 +143,13 @@ func wholeHash(hash string) bool {
 
 func (p *planner) keys(at locator, u types.PasswdUser) {
 	var text strings.Builder
+	isBlank := func(key types.SSHAuthorizedKey) bool { return strings.TrimSpace(string(key)) == "" }
+	hasOthers := slices.ContainsFunc(u.SSHAuthorizedKeys, func(key types.SSHAuthorizedKey) bool { return !isBlank(key) })
 	for i, key := range u.SSHAuthorizedKeys {
+		if isBlank(key) && hasOthers { // templates leave these
+			p.Warnf(at("sshAuthorizedKeys."+strconv.Itoa(i)), "empty SSH key")
+			continue
+		}
 		p.checkKeys(at("sshAuthorizedKeys."+strconv.Itoa(i)), string(key))
 		text.WriteString(strings.TrimSpace(string(key)) + "\n")
 	}

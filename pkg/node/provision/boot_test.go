@@ -57,7 +57,7 @@ func TestBoot(t *testing.T) {
 		"update-engine": {cloud + "coreos: {units: [{name: update-engine.service, mask: true}]}", updates, `UPDATES="off"`},
 		"daemon.json": {cloud + `write_files: [{path: /etc/docker/daemon.json, content: '{"log-driver": "journald", "seccomp-profile": "/etc/later.json"}'}]`,
 			"/etc/docker/daemon.json", "journald"},
-		"IDs": {butane + "passwd: {users: [{name: core, should_exist: false}, {name: a}, {name: b, uid: 1001, primary_group: users}]}",
+		"IDs": {butane + "passwd: {users: [{name: core, should_exist: false}, {name: a, ssh_authorized_keys: [" + publicKey + "]}, {name: b, uid: 1001, primary_group: users}]}",
 			"/etc/passwd", "a:x:1002:1002:", "/etc/passwd", "b:x:1001:100:", "/etc/group", "wheel:x:27:\n"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -48,7 +48,7 @@ func problems(t testing.TB) [][]string {
 		{butane + "passwd: {users: [{name: 'a:0'}, {name: b, gecos: \"x\\ny\", groups: [no], uid: 0, shell: /bin/zsh, password_hash: secret, ssh_authorized_keys: [ssh-rsa AAAA...]}]}",
 			"expected a name", "line break", "no group no", "root has ID 0", "no /bin/zsh", "openssl passwd", "malformed SSH key"},
 		{butane + "systemd: {units: [{name: ../a.service}, {name: fleet.service, enabled: true}, {name: a.service, contents: \"[Service]\\nExecStart=-/bin/podman run\"}]}",
-			"not a unit name", "no unit fleet.service", "warning: systemd.units.2.contents: the image has no program /bin/podman"},
+			"not a unit name", "warning: systemd.units.1.enabled: there is no unit fleet.service", "warning: systemd.units.2.contents: the image has no program /bin/podman"},
 		{butane + `ignition: {config: {merge: [{inline: "#cloud-config\nwrite_files: [{path: /usr/x}]"}]}}`, "f[ignition.config.merge.0]:2:16: write_files.0.path: /usr is read-only"},
 		{file("/etc/containerd/config.toml", "x"), "warning: storage.files.0.path: nothing reads"},
 		{file("/etc/docker/daemon.json", `{"colour": "red"}`), `daemon.json:1:2: "colour"`},
@@ -69,16 +69,16 @@ func problems(t testing.TB) [][]string {
 		{file("/etc/systemd/system/var-www.mount", "[Mount]\nWhat=a:/b\nWhere=/var/www\nType=nfs4"), "warning: storage.files.0.path: /var/www will not be mounted: the image has no mount.nfs4"},
 		{file("/etc/systemd/system/var-lib-docker.mount", "[Mount]\nWhat=/dev/sdb\nWhere=/var/lib/docker"), "warning: storage.files.0.path: nothing reads /var/lib/docker"},
 		{butane + "storage: {filesystems: [{device: /dev/sdb, format: ext4, path: /var/lib/docker, with_mount_unit: true}]}", "warning: storage.filesystems.0.path: nothing reads /var/lib/docker"},
-		{file("/etc/fstab", "#a:/a /mnt/a nfs\na:/b /mnt/b nfs4 ro,addr=10.0.0.1\n/dev/sdb /mnt/c ext4\na:/d /mnt/d fuse.sshfs ro 0 0"), "warning: storage.files.0.path: /mnt/d will not be mounted: the image has no mount.fuse"},
+		{file("/etc/fstab", "#a:/a /mnt/a nfs\na:/b /mnt/b nfs4 ro,addr=10.0.0.1\n/dev/sdb /mnt/c ext4 nofail\na:/d /mnt/d fuse.sshfs ro 0 0"), "warning: storage.files.0.path: /mnt/d will not be mounted: the image has no mount.fuse"},
 		{file("/etc/corebox/kvd.env", "# KVD_A=b\nKVD_VOTERS=\"3\"\r\nETCD_NAME=a\nKVD_VOTERS=\nKVD_MAX_TXN_OPS=1\\\n28\nGOGC=50\nETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true")},
 		{file("/etc/corebox/kvd.env", "KVD_NAME=a\nKVD_VOTERS=many"), "kvd.env:2: KVD_VOTERS: "},
 		{file("/etc/corebox/kvd.env", "KVD_LISTEN_CLIENT_URL=x"), "warning: storage.files.0.path: /etc/corebox/kvd.env:1: KVD_LISTEN_CLIENT_URL has no effect"},
 		{file("/etc/corebox/kvd.env", "export KVD_NAME=a"), "warning: storage.files.0.path: /etc/corebox/kvd.env:1: systemd skips"},
-		{butane + "passwd: {users: [{name: a, password_hash: $6$salt$abc...}, {name: b, password_hash: $6$salt$" + strings.Repeat("a", 86) + "}, {name: c, password_hash: $y$j9T$salt$" + strings.Repeat("a", 43) + "}]}",
+		{butane + "passwd: {users: [{name: a, ssh_authorized_keys: [" + publicKey + "], password_hash: $6$salt$abc...}, {name: b, password_hash: $6$salt$" + strings.Repeat("a", 86) + "}, {name: c, password_hash: $y$j9T$salt$" + strings.Repeat("a", 43) + "}]}",
 			"warning: passwd.users.0.password_hash: the hash is incomplete"},
 		{file("/etc", "x"), "is a directory"},
 		{cloud + "hostname: a b\nusers: [{name: a, sudo: 'ALL=(ALL) /bin/id'}]\nchef: {a: b}", "not a host name", "the sudo rule", "f:4:1: chef"},
-		{cloud + "coreos: {fleet: {a: b}, etcd2: {colour: on}, units: [{name: fleet.service, command: start}]}", "no scheduler", "no such option", "no unit fleet.service"},
+		{cloud + "coreos: {fleet: {a: b}, etcd2: {colour: on}, units: [{name: fleet.service, command: start}]}", "no scheduler", "no such option", "warning: coreos.units.0.name: there is no unit fleet.service"},
 	}
 }
 
@@ -108,7 +108,7 @@ func FuzzPlan(f *testing.F) {
 		var report document.Report
 		image := plan.Image{Applets: applets}
 		for _, c := range plan.Make(config.Load("f", []byte(text), config.Options{}, &report), plan.Node{System: image, Image: image}, &report).Changes {
-			if !report.Failed() && (path.Clean(c.Path) != c.Path || !strings.Contains("/etc/var/mnt/run/tmp/", (c.Path + "/....")[:5])) {
+			if !report.Failed() && (path.Clean(c.Path) != c.Path || !strings.Contains("/etc/var/mnt/run/tmp/medi", (c.Path + "/....")[:5])) {
 				t.Errorf("the plan writes %s", c.Path)
 			}
 		}
