@@ -110,7 +110,7 @@ func (p *probes) read(ctx context.Context) error {
 	if _, err := p.member.Read(ctx); err != nil {
 		return fmt.Errorf("%s", status.Convert(err).Message())
 	}
-	return nil
+	return p.member.Writable(ctx)
 }
 
 // readStale asks for nothing but this member's state, which is there without waiting.

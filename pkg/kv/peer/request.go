@@ -112,6 +112,9 @@ func do(ctx context.Context, client *http.Client, method, url string, body io.Re
 	if err != nil {
 		code = int(codes.Unknown)
 	}
+	if resp.StatusCode == http.StatusNotFound { // a route of a later release
+		code = int(codes.Unimplemented)
+	}
 	return nil, status.Error(codes.Code(code), strings.TrimSpace(string(text)))
 }
 

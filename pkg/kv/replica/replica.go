@@ -27,6 +27,9 @@ type Config struct {
 	Logger      raft.Logger
 	// KeepBytes lowers the limit on entries that stay in memory for slow members, if positive.
 	KeepBytes int
+	// Overflow takes the entries that leave memory while a member is catching up with them, up
+	// to LimitOverflow. If it is nil, that member needs a snapshot.
+	Overflow Scratch
 }
 
 // An Owner does what a round of the replica needs from outside, at the moment when it is
@@ -52,11 +55,12 @@ type Output struct {
 type Replica struct {
 	raw    *raft.RawNode
 	log    *wal.Log
-	memory *raft.MemoryStorage
+	memory *storage
 	bytes  int    // of all entries that came since the start
 	keep   int    // bytes of entries for slow members
 	marks  []mark // at each Stored whose entries are in memory, the oldest first
 
+	contact      contact
 	hard         *raftpb.HardState // the newest, whose commit index may not be on disk yet
 	applying     *raft.Ready       // returned by Next and not yet reported to raft as applied
 	appliedTerm  uint64            // of the last entry that Next returned
@@ -73,13 +77,14 @@ type mark struct {
 const (
 	maxMessage  = 1 << 20   // bytes of entries in a message; one entry may be larger
 	maxInflight = 512       // messages to a follower without an answer
+	maxUnacked  = 32 << 20  // and their bytes
 	maxWaiting  = 256 << 20 // bytes of entries that are proposed and not committed
 	maxBehind   = 128 << 20 // bytes of entries that are kept for slow members
 )
 
 // New continues from the log's content.
 func New(config Config, log *wal.Log, state wal.State) (*Replica, error) {
-	memory := raft.NewMemoryStorage()
+	memory := &storage{MemoryStorage: raft.NewMemoryStorage(), file: config.Overflow}
 	if config.Index > 0 { // else the first snapshot has yet to come from another member
 		snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: &config.Index, Term: &config.Term, ConfState: config.Members}}
 		if err := memory.ApplySnapshot(snapshot); err != nil {
@@ -99,7 +104,7 @@ func New(config Config, log *wal.Log, state wal.State) (*Replica, error) {
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID: config.ID, ElectionTick: config.ElectionTicks, HeartbeatTick: 1,
 		Storage: memory, Applied: config.Index,
-		MaxSizePerMsg: maxMessage, MaxInflightMsgs: maxInflight, MaxUncommittedEntriesSize: maxWaiting,
+		MaxSizePerMsg: maxMessage, MaxInflightMsgs: maxInflight, MaxInflightBytes: maxUnacked, MaxUncommittedEntriesSize: maxWaiting,
 		CheckQuorum: true, PreVote: config.PreVote, Logger: config.Logger,
 		// Otherwise a leader that leaves a single voter behind confirms reads without asking it.
 		StepDownOnRemoval: true,
@@ -111,12 +116,15 @@ func New(config Config, log *wal.Log, state wal.State) (*Replica, error) {
 	if config.KeepBytes > 0 {
 		keep = min(keep, config.KeepBytes)
 	}
-	return &Replica{keep: keep, raw: raw, log: log, memory: memory, hard: hard}, nil
+	heard := contact{election: uint64(config.ElectionTicks), heard: map[uint64]uint64{}}
+	return &Replica{keep: keep, raw: raw, log: log, memory: memory, hard: hard, contact: heard}, nil
 }
 
 // Tick says that one heartbeat's time has passed.
 func (r *Replica) Tick() {
+	r.contact.ticks++
 	r.raw.Tick()
+	r.forgetSilentLeader()
 	if !r.transferring {
 		return
 	}
@@ -145,6 +153,9 @@ func (r *Replica) Step(m *raftpb.Message) error {
 	if m.GetType() == raftpb.MsgReadIndex && r.newLeader() {
 		r.reads = append(r.reads, m)
 		return nil
+	}
+	if m.GetTerm() != 0 { // what has none may have been passed on
+		r.contact.heard[m.GetFrom()] = r.contact.ticks
 	}
 	r.transferring = r.transferring || m.GetType() == raftpb.MsgTransferLeader
 	err := r.raw.Step(m)
@@ -208,6 +219,8 @@ func (r *Replica) SnapshotSent(id uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {
 		status = raft.SnapshotFailure
+	} else {
+		r.contact.heard[id] = r.contact.ticks
 	}
 	r.raw.ReportSnapshot(id, status)
 }
@@ -229,10 +242,7 @@ func (r *Replica) Stored(index, behind uint64, members *raftpb.ConfState) error 
 		oldest = max(oldest, r.marks[0].index)
 		r.marks = r.marks[1:]
 	}
-	if oldest == 0 {
-		return nil
-	}
-	if err := r.memory.Compact(oldest); err != nil && !errors.Is(err, raft.ErrCompacted) {
+	if err := r.memory.compact(oldest, r.needed()); err != nil {
 		return fmt.Errorf("cannot compact the log: %w", err)
 	}
 	return nil

@@ -50,6 +50,7 @@ func (r *Replica) persist(owner Owner, ready *raft.Ready) error {
 		if err := r.log.Reset(withCommit(r.hard, ready.Snapshot.Metadata.GetIndex())); err != nil {
 			return err
 		}
+		r.memory.drop()
 		if err := r.memory.ApplySnapshot(ready.Snapshot); err != nil {
 			return fmt.Errorf("cannot apply a snapshot: %w", err)
 		}

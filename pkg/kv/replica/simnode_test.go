@@ -118,7 +118,11 @@ func (n *node) start() {
 	n.replica, err = replica.New(replica.Config{
 		ID: n.id, ElectionTicks: electionTicks, PreVote: true, Index: n.stored.index, Term: n.stored.term,
 		Members: proto.CloneOf(n.stored.conf), Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		Overflow: &scratch{},
 	}, file, content)
+	if err == nil {
+		n.replica.LimitOverflow([]int64{0, 200, 1 << 20}[n.id%3])
+	}
 	if n.survives(err) && slices.Equal(n.stored.conf.Voters, []uint64{n.id}) {
 		n.survives(n.replica.Campaign())
 	}

@@ -23,6 +23,7 @@ func (s *Server) errands() []errand {
 		{s.config.CheckHashes, false, s.verifyStore},
 		{s.config.CheckHashes, true, s.compareHashes},
 		{5 * time.Second, false, s.timePeers},
+		{partTimeout, false, s.dropAbandonedDownload},
 	}
 }
 

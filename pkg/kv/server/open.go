@@ -92,9 +92,13 @@ func (s *Server) startReplica(state wal.State) (err error) {
 	index, term := s.backend.Index()
 	s.index, s.term, s.storedIndex = index, term, index
 	s.applied.Store(index)
+	if s.overflow, err = openScratch(s.file("log.overflow")); err != nil {
+		return err
+	}
 	s.replica, err = replica.New(replica.Config{
 		ID: s.me.Member, ElectionTicks: int(s.config.Election / s.config.Heartbeat), PreVote: true,
 		Index: index, Term: term, Members: s.members, Logger: raftLog{s.config.Log}, KeepBytes: int(s.config.MemoryQuota / 8),
+		Overflow: s.overflow,
 	}, s.log, state)
 	if err != nil {
 		return err
@@ -103,6 +107,18 @@ func (s *Server) startReplica(state wal.State) (err error) {
 	s.raftTerm.Store(hard.GetTerm())
 	s.committed.Store(hard.GetCommit())
 	return nil
+}
+
+// openScratch returns a file without a name, which is gone when it is closed.
+func openScratch(path string) (*os.File, error) {
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(path); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }
 
 // writeFirst makes the state that every first member begins with, as if entry 1 had made it.

@@ -16,6 +16,9 @@ import (
 func (s *Server) routes() []peer.Route {
 	return []peer.Route{
 		{Path: "/raft/snapshot", Handler: http.HandlerFunc(s.takeSnapshot)},
+		{Path: partRoute, Handler: http.HandlerFunc(s.takePart)},
+		{Path: installRoute, Handler: http.HandlerFunc(s.installDownload)},
+		{Path: "/lease/renew-all", Handler: peer.Answer(s.RenewAll)},
 		{Path: "/lease/renew", Handler: peer.Answer(s.Renew)},
 		{Path: "/lease/left", Handler: peer.Answer(s.answerTimeToLive)},
 		{Path: "/members/promote", Handler: peer.Answer(s.answerPromote)},

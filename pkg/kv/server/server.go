@@ -9,6 +9,7 @@ package server
 import (
 	"context"
 	"errors"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,13 +30,14 @@ import (
 
 // A Server is a running member.
 type Server struct {
-	config  Config
-	me      identity
-	current atomic.Pointer[apply.Machine] // replaced when a snapshot comes
-	backend *backend.Backend
-	log     *wal.Log
-	replica *replica.Replica
-	network *peer.Network
+	config   Config
+	me       identity
+	current  atomic.Pointer[apply.Machine] // replaced when a snapshot comes
+	backend  *backend.Backend
+	log      *wal.Log
+	overflow *os.File // see replica.Config
+	replica  *replica.Replica
+	network  *peer.Network
 
 	proposals chan *proposal
 	reads     chan *read
@@ -58,6 +60,7 @@ type Server struct {
 	changed   atomic.Pointer[chan struct{}] // closed at the next change; nil while nobody waits
 	watches   *watch.Hub
 	taking    sync.Mutex // held while a snapshot comes in
+	download  *download  // nil unless a snapshot is coming in parts
 	granting  sync.Mutex // see submit
 
 	ctx        context.Context

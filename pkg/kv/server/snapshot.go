@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
@@ -23,8 +21,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/peer"
 )
 
-// A member that is too far behind for the log gets the leader's whole file: raft's message,
-// the file's bytes, and their checksum (CRC-32, big endian).
+// A member that is too far behind for the log gets the leader's whole file, in parts (upload.go).
+// Release 0.2.0 and older take and send it in one request: raft's message, the file's bytes, and
+// their checksum (CRC-32, big endian).
 
 const snapshotRate = 100 << 20 // bytes in a second, so that the network has room for others
 
@@ -32,7 +31,9 @@ const snapshotRate = 100 << 20 // bytes in a second, so that the network has roo
 func (s *Server) sendSnapshot(m *raftpb.Message) {
 	log := s.config.Log.WithField("peer", peer.Hex(m.GetTo()))
 	begin := time.Now()
-	size, err := s.uploadSnapshot(s.ctx, m)
+	ctx, cancel := s.whileLeading(m.GetTo())
+	defer cancel()
+	size, err := s.uploadSnapshot(ctx, m)
 	if err != nil {
 		log.WithError(err).Warn("cannot send a snapshot to a lagging member")
 	} else {
@@ -57,6 +58,14 @@ func (s *Server) uploadSnapshot(ctx context.Context, m *raftpb.Message) (int64, 
 	}
 	m = proto.Clone(m).(*raftpb.Message)
 	m.Snapshot.Metadata = &raftpb.SnapshotMetadata{Index: &snapshot.Index, Term: &snapshot.Term, ConfState: members}
+	err = s.uploadParts(ctx, m, snapshot)
+	if errors.Is(err, errNoParts) {
+		err = s.uploadWhole(ctx, m, snapshot)
+	}
+	return snapshot.Size, err
+}
+
+func (s *Server) uploadWhole(ctx context.Context, m *raftpb.Message, snapshot *backend.Snapshot) error {
 	in, out := io.Pipe()
 	var writing sync.WaitGroup
 	defer writing.Wait() // the snapshot must not be closed while it is read
@@ -74,9 +83,9 @@ func (s *Server) uploadSnapshot(ctx context.Context, m *raftpb.Message) (int64, 
 	})
 	answer, err := s.network.Post(ctx, m.GetTo(), "/raft/snapshot", in)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return snapshot.Size, answer.Close()
+	return answer.Close()
 }
 
 // A throttle writes no faster than snapshotRate.
@@ -104,13 +113,15 @@ type received struct {
 // beside the loop.
 func (s *Server) takeSnapshot(w http.ResponseWriter, r *http.Request) {
 	if !s.taking.TryLock() {
-		peer.Refuse(w, status.Error(codes.Unavailable, "another snapshot transfer is in progress"))
+		peer.Refuse(w, errBusy)
 		return
 	}
 	defer s.taking.Unlock()
 	s.measures.Installing.Add(1)
 	defer s.measures.Installing.Add(-1)
-	if err := s.downloadSnapshot(s.ctx, r.Body); err != nil {
+	s.dropDownload()
+	body := stallReader{r.Body, http.NewResponseController(w), 10 * s.config.Election}
+	if err := s.downloadSnapshot(s.ctx, body); err != nil {
 		s.config.Log.WithError(err).Warn("cannot receive a snapshot from the leader")
 		peer.Refuse(w, err)
 	}
@@ -128,13 +139,19 @@ func (s *Server) downloadSnapshot(ctx context.Context, body io.Reader) error {
 	if err := s.call(ctx, func() { s.level = false }); err != nil {
 		return err
 	}
-	got := &received{index: m.GetSnapshot().GetMetadata().GetIndex(), path: s.file("db.received")}
-	defer os.Remove(got.path) // unless it has been installed
+	path := s.file("db.received")
+	defer os.Remove(path) // unless it has been installed
 	begin := time.Now()
-	if err := save(got.path, in); err != nil {
+	if err := save(path, in); err != nil {
 		return fmt.Errorf("cannot save a snapshot: %w", err)
 	}
 	s.measures.SnapshotSave.Since(begin)
+	return s.offer(ctx, m, path)
+}
+
+// offer loads a snapshot's file, and gives its message to raft.
+func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) (err error) {
+	got := &received{index: m.GetSnapshot().GetMetadata().GetIndex(), path: path}
 	if got.machine, err = load(got.path, got.index); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 func (s *Server) steer() func(context.Context) error {
 	seen := map[uint64]time.Time{}
 	since := time.Now()
+	var even evenVoters
 	return func(ctx context.Context) error {
 		if s.stopping.Load() {
 			return nil // HandOver decides
@@ -23,6 +24,7 @@ func (s *Server) steer() func(context.Context) error {
 		now := time.Now()
 		if now.Sub(since) > 3*s.config.Election { // another one led meanwhile
 			clear(seen)
+			even = evenVoters{}
 		}
 		since = now
 		status, err := s.progress(ctx)
@@ -52,6 +54,9 @@ func (s *Server) steer() func(context.Context) error {
 				health[id] = h
 			}
 			steps = s.Cluster().Plan(s.config.Policy, health)
+		}
+		if len(steps) == 0 {
+			steps = even.plan(s.Cluster(), s.config, health, now)
 		}
 		if len(steps) == 0 {
 			return nil

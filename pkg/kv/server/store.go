@@ -79,7 +79,22 @@ func (s *Server) flushed(done flush) error {
 	if len(s.Members()) == 1 {
 		keep = 0
 	}
+	s.replica.LimitOverflow(s.overflowLimit())
 	return s.replica.Stored(done.index, keep, done.members)
+}
+
+// overflowLimit gives the log of members that are catching up half of the disk space that is to spare.
+func (s *Server) overflowLimit() int64 {
+	const most = 16 << 30
+	if len(s.Members()) == 1 || s.Leader() != s.ID() {
+		return 0
+	}
+	free, total, err := s.config.disk(s.config.Dir)
+	if err != nil {
+		return 0
+	}
+	spare := int64(free) + s.replica.Overflow() - 2*int64(min(diskReserve, total/10))
+	return min(spare/2, most)
 }
 
 // synced answers whoever waited for what is stored by now.
@@ -109,6 +124,10 @@ func (s *Server) closeFiles() error {
 	if s.log != nil {
 		err = s.log.Close()
 	}
+	if s.overflow != nil {
+		err = errors.Join(err, s.overflow.Close())
+	}
+	s.dropDownload()
 	if s.backend != nil {
 		err = errors.Join(err, s.backend.Close())
 	}

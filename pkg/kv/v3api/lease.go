@@ -3,7 +3,6 @@ package v3api
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -70,34 +69,6 @@ func (s *leases) LeaseKeepAlive(stream etcdserverpb.Lease_LeaseKeepAliveServer) 
 	case <-s.Done():
 		return rpctypes.ErrGRPCStopped
 	}
-}
-
-func (s *leases) keepAlive(stream etcdserverpb.Lease_LeaseKeepAliveServer) error {
-	for {
-		r, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		// The header comes first: its revision must not be newer than the lease.
-		resp := &etcdserverpb.LeaseKeepAliveResponse{Header: s.Header(s.View().Rev), ID: r.ID}
-		resp.TTL, err = s.renew(stream.Context(), r.ID)
-		if err != nil && !errors.Is(err, rpctypes.ErrGRPCLeaseNotFound) {
-			return err
-		}
-		if err := stream.Send(resp); err != nil {
-			return err
-		}
-	}
-}
-
-func (s *leases) renew(ctx context.Context, id int64) (int64, error) {
-	if err := s.mayRenew(ctx, id); err != nil {
-		return 0, err
-	}
-	return s.Renew(ctx, id)
 }
 
 func (s *leases) LeaseTimeToLive(ctx context.Context, r *etcdserverpb.LeaseTimeToLiveRequest) (*etcdserverpb.LeaseTimeToLiveResponse, error) {

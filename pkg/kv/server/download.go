@@ -1,0 +1,196 @@
+package server
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/kv/peer"
+)
+
+// A download is the receiver's side of a transfer; see upload.go. Server.taking protects it.
+type download struct {
+	transfer
+	file        *os.File
+	size        int64
+	began, last time.Time // last is when the newest part came
+}
+
+var (
+	errBusy            = status.Error(codes.Unavailable, "another snapshot transfer is in progress")
+	errUnknownTransfer = status.Error(codes.Aborted, "the member has restarted, or has started another snapshot transfer")
+)
+
+func parseTransfer(r *http.Request) (t transfer, offset int64, err error) {
+	var numbers [3]uint64
+	for i, name := range []string{"term", "id", "offset"} {
+		numbers[i], err = strconv.ParseUint(r.URL.Query().Get(name), 10, 64)
+		if err != nil {
+			return t, 0, status.Errorf(codes.InvalidArgument, "invalid %s of a snapshot transfer", name)
+		}
+	}
+	return transfer{term: numbers[0], id: numbers[1]}, int64(numbers[2]), nil
+}
+
+func (s *Server) takePart(w http.ResponseWriter, r *http.Request) {
+	t, offset, err := parseTransfer(r)
+	if err != nil {
+		peer.Refuse(w, err)
+		return
+	}
+	part, err := readPart(w, r)
+	if err == nil {
+		err = s.savePart(t, offset, part)
+	}
+	if err != nil {
+		s.config.Log.WithError(err).Warn("cannot receive a part of a snapshot")
+		peer.Refuse(w, err)
+	}
+}
+
+// readPart fails without a gRPC status, so the sender repeats the part.
+func readPart(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(partTimeout)) // TCP keepalives remain
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 2*partBytes))
+	if err != nil {
+		return nil, err
+	}
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4*partBytes))
+	if err != nil {
+		return nil, err
+	}
+	defer decoder.Close()
+	return decoder.DecodeAll(body, nil)
+}
+
+func (s *Server) savePart(t transfer, offset int64, part []byte) error {
+	if !s.taking.TryLock() {
+		if offset > 0 { // perhaps an earlier attempt at this part is still being written
+			return errors.New("the member is busy")
+		}
+		return errBusy
+	}
+	defer s.taking.Unlock()
+	if offset == 0 && !s.download.continues(t, 0) {
+		if err := s.startDownload(t); err != nil {
+			return err
+		}
+	}
+	d := s.download
+	if !d.continues(t, offset) {
+		return errUnknownTransfer
+	}
+	if _, err := d.file.WriteAt(part, offset); err != nil {
+		s.dropDownload()
+		return status.Errorf(codes.ResourceExhausted, "cannot save a snapshot: %v", err)
+	}
+	d.size, d.last = max(d.size, offset+int64(len(part))), time.Now()
+	return nil
+}
+
+func (d *download) continues(t transfer, offset int64) bool {
+	return d != nil && d.transfer == t && offset >= 0 && offset <= d.size
+}
+
+// startDownload takes the place of a transfer whose sender has given up or is gone.
+func (s *Server) startDownload(t transfer) error {
+	fromDeposedLeader := t.term < s.raftTerm.Load() || s.download != nil && t.term < s.download.term
+	if fromDeposedLeader {
+		return status.Error(codes.Aborted, "a later term has begun")
+	}
+	s.dropDownload()
+	if err := s.call(s.ctx, func() { s.level = false }); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(s.file("db.received"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return status.Errorf(codes.ResourceExhausted, "cannot save a snapshot: %v", err)
+	}
+	s.download = &download{transfer: t, file: file, began: time.Now(), last: time.Now()}
+	s.measures.Installing.Add(1)
+	return nil
+}
+
+func (s *Server) dropDownload() {
+	if s.download == nil {
+		return
+	}
+	_ = s.download.file.Close()           // it was synced, or is not wanted
+	_ = os.Remove(s.download.file.Name()) // unless it has been installed
+	s.download = nil
+	s.measures.Installing.Add(-1)
+}
+
+// dropAbandonedDownload frees the space of a transfer that nobody resumes or replaces.
+func (s *Server) dropAbandonedDownload(context.Context) error {
+	if !s.taking.TryLock() {
+		return nil
+	}
+	defer s.taking.Unlock()
+	if s.download != nil && time.Since(s.download.last) > 2*partTimeout+resumeWithin*s.config.Election {
+		s.dropDownload()
+	}
+	return nil
+}
+
+func (s *Server) installDownload(w http.ResponseWriter, r *http.Request) {
+	t, size, err := parseTransfer(r)
+	if err != nil {
+		peer.Refuse(w, err)
+		return
+	}
+	m, err := peer.ReadMessage(bufio.NewReader(http.MaxBytesReader(w, r.Body, 1<<20)))
+	if err != nil {
+		peer.Refuse(w, err)
+		return
+	}
+	_ = http.NewResponseController(w).Flush() // loading may take longer than the sender waits for headers
+	var result installResult
+	if err := s.finishDownload(t, size, m); err != nil {
+		s.config.Log.WithError(err).Warn("cannot install a snapshot from the leader")
+		result.Error = err.Error()
+	}
+	_ = json.NewEncoder(w).Encode(result) // the sender reports a lost response
+}
+
+func (s *Server) finishDownload(t transfer, size int64, m *raftpb.Message) error {
+	s.taking.Lock()
+	defer s.taking.Unlock()
+	d := s.download
+	if !d.continues(t, size) || d.size != size {
+		return errUnknownTransfer
+	}
+	defer s.dropDownload()
+	if m.GetType() != raftpb.MsgSnap || m.GetTo() != s.me.Member {
+		return errors.New("this is not a snapshot for this member")
+	}
+	if err := d.file.Sync(); err != nil {
+		return fmt.Errorf("cannot save a snapshot: %w", err)
+	}
+	s.measures.SnapshotSave.Since(d.began)
+	return s.offer(s.ctx, m, d.file.Name())
+}
+
+// A stallReader fails when a request's body delivers nothing for a time.
+type stallReader struct {
+	body       io.Reader
+	connection *http.ResponseController
+	patience   time.Duration
+}
+
+func (r stallReader) Read(p []byte) (int, error) {
+	_ = r.connection.SetReadDeadline(time.Now().Add(r.patience)) // TCP keepalives remain
+	return r.body.Read(p)
+}

@@ -1,0 +1,77 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/kv/lease"
+)
+
+// MaxRenewals is how many leases RenewAll takes at a time.
+const MaxRenewals = 1000
+
+// RenewAll is Renew for many leases, with the round trips of one. It returns their times to
+// live in the same order, 0 for a lease that is gone.
+func (s *Server) RenewAll(ctx context.Context, ids []int64) (ttls []int64, err error) {
+	if len(ids) > MaxRenewals {
+		return nil, status.Errorf(codes.InvalidArgument, "cannot renew more than %d leases at a time", MaxRenewals)
+	}
+	err = s.onLeader(ctx, "/lease/renew-all", ids, &ttls, func() error {
+		ttls, err = s.renewHere(ctx, ids)
+		return err
+	})
+	if status.Code(err) == codes.Unimplemented {
+		return s.renewEach(ctx, ids)
+	}
+	if err == nil && len(ttls) != len(ids) {
+		return nil, fmt.Errorf("the leader renewed %d of %d leases", len(ttls), len(ids))
+	}
+	return ttls, err
+}
+
+func (s *Server) renewHere(ctx context.Context, ids []int64) ([]int64, error) {
+	ttls := make([]int64, len(ids))
+	var noted []lease.Lease
+	for i, id := range ids {
+		ttl, err := s.Leases().Renew(id, time.Now())
+		if errors.Is(err, lease.ErrNotFound) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		ttls[i] = ttl
+		if s.Leases().Noted(id) {
+			noted = append(noted, lease.Lease{ID: id})
+		}
+	}
+	return ttls, s.note(ctx, noted...)
+}
+
+// renewEach is for a leader of release 0.2.0 or older, which takes one lease in a request.
+func (s *Server) renewEach(ctx context.Context, ids []int64) ([]int64, error) {
+	ttls, errs := make([]int64, len(ids)), make([]error, len(ids))
+	slots := make(chan struct{}, 32)
+	var calls sync.WaitGroup
+	for i, id := range ids {
+		slots <- struct{}{}
+		calls.Go(func() {
+			ttls[i], errs[i] = s.Renew(ctx, id)
+			<-slots
+		})
+	}
+	calls.Wait()
+	for _, err := range errs {
+		if err != nil && !errors.Is(err, rpctypes.ErrGRPCLeaseNotFound) {
+			return nil, err
+		}
+	}
+	return ttls, nil
+}

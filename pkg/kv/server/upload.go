@@ -1,0 +1,171 @@
+package server
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/peer"
+)
+
+// A snapshot travels in parts, each compressed and in a request of its own. So a broken
+// connection costs one part, and the receiver holds no lock while it waits for the network.
+
+const (
+	partRoute    = "/raft/snapshot/part"
+	installRoute = "/raft/snapshot/install"
+
+	partBytes      = 2 << 20          // before compression
+	partTimeout    = time.Minute      // for one attempt: a link needs 35 KB/s
+	installTimeout = 10 * time.Minute // for the receiver to verify and load the file
+	resumeWithin   = 30               // election timeouts without a connection
+)
+
+// A transfer names one snapshot on its way.
+type transfer struct{ term, id uint64 }
+
+func (t transfer) query(offset int64) string {
+	return "?" + url.Values{
+		"term": {strconv.FormatUint(t.term, 10)}, "id": {strconv.FormatUint(t.id, 10)}, "offset": {strconv.FormatInt(offset, 10)},
+	}.Encode()
+}
+
+// An upload is the sender's side of a transfer. Each Write sends its bytes before it returns.
+type upload struct {
+	transfer
+	ctx     context.Context
+	server  *Server
+	to      uint64
+	encoder *zstd.Encoder
+	offset  int64
+}
+
+// errNoParts says that the receiver is of release 0.2.0 or older.
+var errNoParts = errors.New("the member takes snapshots only in one piece")
+
+func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *backend.Snapshot) error {
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		return err
+	}
+	u := &upload{transfer: transfer{m.GetTerm(), rand.Uint64()}, ctx: ctx, server: s, to: m.GetTo(), encoder: encoder}
+	if err := u.send(nil); err != nil { // starts the transfer
+		return err
+	}
+	out := bufio.NewWriterSize(&throttle{w: u, begin: time.Now()}, partBytes)
+	if _, err := snapshot.WriteTo(out); err != nil {
+		return err
+	}
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	return u.install(m)
+}
+
+func (u *upload) Write(data []byte) (int, error) {
+	for part := range slices.Chunk(data, partBytes) {
+		if err := u.send(part); err != nil {
+			return 0, err
+		}
+	}
+	return len(data), nil
+}
+
+// send repeats a part until the receiver has it, refuses it, or has been away for too long.
+func (u *upload) send(part []byte) error {
+	body := u.encoder.EncodeAll(part, nil)
+	var giveUp time.Time
+	for {
+		err := u.post(body)
+		if err == nil {
+			u.offset += int64(len(part))
+			return nil
+		}
+		if status.Code(err) == codes.Unimplemented {
+			return errNoParts
+		}
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(resumeWithin * u.server.config.Election)
+		}
+		refused := status.Code(err) != codes.Unknown || errors.Is(err, peer.ErrUnknown)
+		if refused || u.offset == 0 || time.Now().After(giveUp) {
+			return err
+		}
+		select {
+		case <-time.After(u.server.config.Heartbeat):
+		case <-u.ctx.Done():
+			return context.Cause(u.ctx)
+		}
+	}
+}
+
+func (u *upload) post(body []byte) error {
+	ctx, cancel := context.WithTimeout(u.ctx, partTimeout)
+	defer cancel()
+	response, err := u.server.network.Post(ctx, u.to, partRoute+u.query(u.offset), bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	return response.Close()
+}
+
+// installResult follows the headers of the response once the receiver has loaded the file.
+type installResult struct {
+	Error string `json:"error,omitempty"`
+}
+
+func (u *upload) install(m *raftpb.Message) error {
+	ctx, cancel := context.WithTimeout(u.ctx, installTimeout)
+	defer cancel()
+	var body bytes.Buffer
+	if err := peer.WriteMessage(&body, m); err != nil {
+		return err
+	}
+	response, err := u.server.network.Post(ctx, u.to, installRoute+u.query(u.offset), &body)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = response.Close() }()
+	var result installResult
+	if err := json.NewDecoder(io.LimitReader(response, 1<<20)).Decode(&result); err != nil {
+		return fmt.Errorf("cannot learn whether the snapshot was installed: %w", err)
+	}
+	if result.Error != "" {
+		return errors.New(result.Error)
+	}
+	return nil
+}
+
+// whileLeading returns a context that ends when this member no longer leads, or the other one
+// has left the cluster. The caller cancels it.
+func (s *Server) whileLeading(member uint64) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(s.ctx)
+	s.background.Go(func() {
+		tick := time.NewTicker(s.config.Heartbeat)
+		defer tick.Stop()
+		for s.Leader() == s.ID() && s.Cluster().Member(member) != nil {
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+				return
+			}
+		}
+		cancel(errors.New("the leader or the members have changed"))
+	})
+	return ctx, func() { cancel(nil) }
+}
