@@ -27,9 +27,12 @@ func (r *reader) finish() error {
 		return errors.New("cannot determine the client URLs to advertise: --advertise-client-urls is required when --listen-client-urls is set explicitly")
 	}
 	for name, on := range r.Gates {
-		if on && name != "InitialCorruptCheck" {
+		if on && name != "InitialCorruptCheck" && name != "SetMemberLocalAddr" {
 			r.warn("the feature %s has no effect", name)
 		}
+	}
+	if r.Gates["SetMemberLocalAddr"] && r.PeerSource() == nil {
+		r.warn("the feature SetMemberLocalAddr has no effect: --initial-advertise-peer-urls has no IP address other than a loopback one")
 	}
 	var err error
 	if r.Compaction, err = parseCompaction(r.CompactionMode, r.CompactionRetention); err != nil {

@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,4 +58,22 @@ func (g *Gates) String() string {
 		}
 	}
 	return strings.Join(all, ",")
+}
+
+// PeerSource returns the address that the gate SetMemberLocalAddr has the member call its peers
+// from: the first advertised one that is no loopback address. It is nil otherwise.
+func (c *Config) PeerSource() net.IP {
+	if !c.Gates["SetMemberLocalAddr"] {
+		return nil
+	}
+	for _, text := range c.AdvertisePeer.Strings() {
+		u, err := url.Parse(text)
+		if err != nil {
+			continue
+		}
+		if ip := net.ParseIP(u.Hostname()); ip != nil && !ip.IsLoopback() && !ip.IsUnspecified() {
+			return ip
+		}
+	}
+	return nil
 }

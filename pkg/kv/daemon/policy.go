@@ -129,8 +129,9 @@ func (g *guard) rights(ctx context.Context, state *tls.ConnectionState) (context
 	if state != nil && len(state.VerifiedChains) > 0 {
 		cert = state.VerifiedChains[0][0]
 	}
-	rights, err := g.policy.Load().Rights(cert)
-	return policy.With(ctx, rights), err
+	current := func() (*policy.Rights, error) { return g.policy.Load().Rights(cert) }
+	_, err := current()
+	return policy.Following(ctx, current), err
 }
 
 func (g *guard) callRights(ctx context.Context) (context.Context, error) {

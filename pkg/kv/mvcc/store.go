@@ -22,7 +22,7 @@ type Store struct {
 // New returns an empty store. Its revision is 1, as etcd's is, so that 0 can mean "none".
 func New() *Store {
 	s := &Store{}
-	s.commit(&View{Rev: 1, floor: new(atomic.Int64)})
+	s.commit(&View{Rev: 1, floor: new(floor)})
 	return s
 }
 
@@ -30,7 +30,7 @@ func New() *Store {
 // revision rev, as a compaction at compacted left them.
 func Load(versions []*Version, rev, compacted int64) *Store {
 	s := &Store{}
-	view := &View{Rev: rev, Compacted: compacted, keys: index(versions), floor: new(atomic.Int64)}
+	view := &View{Rev: rev, Compacted: compacted, keys: index(versions), floor: new(floor)}
 	view.floor.Store(compacted)
 	s.bytes = footprint(versions)
 	i, _ := slices.BinarySearchFunc(versions, compacted, func(v *Version, rev int64) int {
@@ -40,9 +40,28 @@ func Load(versions []*Version, rev, compacted int64) *Store {
 		return 1
 	})
 	view.changes = slices.Clone(versions[i:])
+	if lacksChanges(view.changes, compacted) {
+		view.floor.incomplete = compacted
+	}
 	s.commit(view)
 	return s
 }
+
+// lacksChanges reports whether changes of revision rev, with which the list begins, are known to
+// be missing. Release 0.2.0 did not store the deletions at the revision of a compaction.
+func lacksChanges(changes []*Version, rev int64) bool {
+	count := 0
+	for count < len(changes) && changes[count].Mod == rev {
+		count++
+	}
+	if count == 0 {
+		return rev > 1 // the first revision has none
+	}
+	return int(changes[count-1].Sub) != count-1
+}
+
+// Revision returns Newest().Rev, and costs less. Only the writer may call it.
+func (s *Store) Revision() int64 { return s.newest.Rev }
 
 // Footprint estimates the bytes of memory that all versions take. Only the writer may call it.
 func (s *Store) Footprint() int64 { return s.bytes }
@@ -233,7 +252,8 @@ func (s *Store) Compact(rev int64) ([]*Version, error) {
 		for old := keep.prev.Swap(nil); old != nil; old = old.prev.Swap(nil) {
 			gone = append(gone, old)
 		}
-		if keep.Deleted() && keep == newest {
+		// A deletion at rev itself stays until the next compaction, for a watch that starts there.
+		if keep.Deleted() && keep == newest && keep.Mod < rev {
 			gone = append(gone, keep)
 			keys.Delete(keep.Key())
 		}

@@ -26,7 +26,20 @@ type View struct {
 	// floor is the store's newest compaction, which may have come after this view was made:
 	// it is set BEFORE old versions are cut off, so whoever looked for one and then finds
 	// the floor still below has seen the truth.
-	floor *atomic.Int64
+	floor *floor
+}
+
+type floor struct {
+	atomic.Int64
+	incomplete int64 // a compaction's revision of which some changes were not stored, or 0
+}
+
+// Oldest returns the first revision of which Changes has everything.
+func (v *View) Oldest() int64 {
+	if v.Compacted > 0 && v.Compacted == v.floor.incomplete {
+		return v.Compacted + 1
+	}
+	return v.Compacted
 }
 
 // check returns the revision to read at: 0 and below mean the newest.
@@ -108,7 +121,7 @@ func (v *View) Count(from, to []byte, rev int64) (int, error) {
 // Changes returns all that happened from revision rev on, in order: for a watcher. The
 // slice must not be changed. It fails with ErrCompacted when a part of it is gone.
 func (v *View) Changes(rev int64) ([]*Version, error) {
-	if rev < v.Compacted {
+	if rev < v.Oldest() {
 		return nil, ErrCompacted
 	}
 	i, _ := slices.BinarySearchFunc(v.changes, rev, func(c *Version, rev int64) int {

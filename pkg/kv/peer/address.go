@@ -26,9 +26,17 @@ func address(member, path string) string {
 // NewTransport returns the way to all other members. A connection is given up when nobody
 // answers for the time of timeout.
 func NewTransport(config *tls.Config, timeout time.Duration) *http.Transport {
+	return TransportFrom(nil, config, timeout)
+}
+
+// TransportFrom is NewTransport with a source address for TCP connections, if that is not nil.
+func TransportFrom(source net.IP, config *tls.Config, timeout time.Duration) *http.Transport {
 	dialer := &net.Dialer{Timeout: timeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: timeout, Interval: timeout / 3, Count: 3}}
 	remote := *dialer
 	remote.Control = giveUpAfter(timeout)
+	if source != nil {
+		remote.LocalAddr = &net.TCPAddr{IP: source}
+	}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(address)
 		if name, ok := strings.CutSuffix(host, socketDomain); ok {

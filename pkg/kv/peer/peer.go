@@ -9,6 +9,7 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -24,6 +25,7 @@ import (
 type Config struct {
 	Cluster, ID uint64
 	TLS         *tls.Config   // for https URLs
+	Source      net.IP        // of outgoing connections; nil leaves it to the routes
 	Timeout     time.Duration // after which a silent connection is given up
 	// Founding returns which history this member has, or 0 while it does not know. It may be nil.
 	Founding func() uint64
@@ -63,7 +65,7 @@ type Network struct {
 
 // New returns a network without others.
 func New(config Config) *Network {
-	n := &Network{config: config, client: &http.Client{Transport: NewTransport(config.TLS, config.Timeout)}, remotes: map[uint64]*remote{}, met: map[uint64][]string{}, me: Caller{ID: config.ID}}
+	n := &Network{config: config, client: &http.Client{Transport: TransportFrom(config.Source, config.TLS, config.Timeout)}, remotes: map[uint64]*remote{}, met: map[uint64][]string{}, me: Caller{ID: config.ID}}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	return n
 }

@@ -27,13 +27,31 @@ type Rights struct {
 
 type rightsKey struct{}
 
+func noRights() *Rights {
+	everything := spans{{}}
+	return &Rights{who: "this client", adminRole: "of administrators", unreadable: everything, unwritable: everything, owns: func(string) bool { return false }}
+}
+
 // With returns the context of a request by a client with these rights.
 func With(ctx context.Context, r *Rights) context.Context {
 	return context.WithValue(ctx, rightsKey{}, r)
 }
 
-// Of returns the rights that With put into ctx, or nil.
+// Following returns the context of a stream, which outlasts changes of the policy. current
+// returns the client's rights of the moment, or why it has none.
+func Following(ctx context.Context, current func() (*Rights, error)) context.Context {
+	return context.WithValue(ctx, rightsKey{}, current)
+}
+
+// Of returns the rights that With or Following put into ctx, or nil.
 func Of(ctx context.Context) *Rights {
+	if current, ok := ctx.Value(rightsKey{}).(func() (*Rights, error)); ok {
+		r, err := current()
+		if err != nil {
+			return noRights()
+		}
+		return r
+	}
 	r, _ := ctx.Value(rightsKey{}).(*Rights)
 	return r
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/tls"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -52,7 +53,9 @@ type Config struct {
 
 	// PeerTLS is how the member calls the others, for URLs with https.
 	PeerTLS *tls.Config
-	Log     *logrus.Entry
+	// PeerSource is the address that it calls them from; nil leaves that to the routes.
+	PeerSource net.IP
+	Log        *logrus.Entry
 
 	disk func(dir string) (free, total uint64, err error) // diskSpace outside of tests
 }

@@ -41,7 +41,7 @@ type seat struct {
 func (s *Server) askForSeat() (*seat, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*s.config.Election)
 	defer cancel()
-	transport := peer.NewTransport(s.config.PeerTLS, 3*s.config.Election)
+	transport := peer.TransportFrom(s.config.PeerSource, s.config.PeerTLS, 3*s.config.Election)
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport}
 	request := joinRequest{Name: s.config.Name, PeerURLs: s.config.PeerURLs}

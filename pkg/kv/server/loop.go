@@ -246,6 +246,11 @@ func (s *Server) apply(e *raftpb.Entry) error {
 	if err := proto.Unmarshal(e.Data, r); err != nil {
 		return unknownEntry(e, err)
 	}
+	if r.Compaction != nil { // watchers learn of the changes before it BEFORE those are gone
+		s.machine().Store.Publish()
+		s.watches.Publish()
+		s.machine().Store.Hold()
+	}
 	response, err := s.measures.applyRequest(s.machine(), r, time.Now())
 	if errors.Is(err, apply.ErrUnknown) {
 		return unknownEntry(e, err)

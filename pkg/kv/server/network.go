@@ -21,7 +21,7 @@ var (
 
 func (s *Server) connect() {
 	s.network = peer.New(peer.Config{
-		Cluster: s.me.Cluster, ID: s.me.Member, TLS: s.config.PeerTLS, Timeout: 3 * s.config.Election,
+		Cluster: s.me.Cluster, ID: s.me.Member, TLS: s.config.PeerTLS, Source: s.config.PeerSource, Timeout: 3 * s.config.Election,
 		Receive: s.receive, Admit: s.admit, Lost: s.unreachable, Refused: s.refused, Log: s.config.Log,
 		Founding: func() uint64 { return s.Cluster().Agreement.Founding.ID },
 	})

@@ -132,6 +132,12 @@ func compact(b *backend.Backend, machine *apply.Machine, batch *backend.Batch, b
 		}
 	}
 	if bump > 0 {
+		deletions, _ := machine.Store.View().Changes(rev) // no watch can start there any more
+		for _, v := range deletions {
+			if v.Deleted() {
+				batch.DeleteVersion(v)
+			}
+		}
 		rev += bump
 		batch.Put(backend.Keys, backend.Revision(rev, 0, false), nil) // etcd's mark: a change of no key
 	}

@@ -27,7 +27,7 @@ func (a *api) wait(w http.ResponseWriter, r *http.Request, request *request) err
 	if errors.Is(err, mvcc.ErrCompacted) {
 		return &v2store.Error{
 			Code: v2store.IndexCleared, Index: view.Rev,
-			Cause: fmt.Sprintf("the requested history has been cleared [%d/%d]", view.Compacted, from),
+			Cause: fmt.Sprintf("the requested history has been cleared [%d/%d]", view.Oldest(), from),
 		}
 	}
 	measures := a.server.Measures()
@@ -35,9 +35,8 @@ func (a *api) wait(w http.ResponseWriter, r *http.Request, request *request) err
 	measures.V2Watchers.Add(1)
 	defer measures.V2Watchers.Add(-1)
 	a.head(w, view.Rev)
-	rights := policy.Of(r.Context())
 	wanted := v2store.Watch{Path: request.path, Recursive: request.recursive}
-	if a.tell(w, wanted, rights.Changes(changes), request.stream) {
+	if a.tell(w, wanted, policy.Of(r.Context()).Changes(changes), request.stream) {
 		return nil
 	}
 
@@ -71,7 +70,7 @@ func (a *api) wait(w http.ResponseWriter, r *http.Request, request *request) err
 		if err != nil {
 			return nil // the client fell behind a compaction, and has to begin anew
 		}
-		if a.tell(w, wanted, rights.Changes(changes), request.stream) {
+		if a.tell(w, wanted, policy.Of(r.Context()).Changes(changes), request.stream) {
 			return nil
 		}
 		from = max(from, view.Rev+1)

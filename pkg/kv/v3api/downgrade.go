@@ -2,44 +2,44 @@ package v3api
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
-// downgradeTarget returns the version that the cluster may go back to, if that is the wanted
-// one: the minor version before the cluster's.
-func (s *maintenance) downgradeTarget(ctx context.Context, wanted string) (string, error) {
+// errNoDowngrade refuses what etcd would accept: kvd's releases are not etcd's.
+var errNoDowngrade = status.Error(codes.Unimplemented,
+	"kvd cannot be downgraded to a version of etcd; its own previous release needs no preparation: restart the members with it one at a time")
+
+// refuseDowngrade says why there will be no downgrade, in etcd's words if etcd refuses it too.
+func (s *maintenance) refuseDowngrade(ctx context.Context, wanted string) error {
 	target, err := semver.NewVersion(wanted)
 	if err != nil {
 		target, err = semver.NewVersion(wanted + ".0")
 	}
 	if err != nil {
-		return "", rpctypes.ErrGRPCWrongDowngradeVersionFormat
+		return rpctypes.ErrGRPCWrongDowngradeVersionFormat
 	}
 	if _, err := s.read(ctx, false); err != nil {
-		return "", err
+		return err
 	}
 	cluster := s.Cluster()
 	now, err := semver.NewVersion(cluster.Version)
 	switch {
 	case err != nil:
-		return "", rpctypes.ErrGRPCClusterVersionUnavailable
+		return rpctypes.ErrGRPCClusterVersionUnavailable
 	case target.Major != now.Major || target.Minor != now.Minor-1:
-		return "", rpctypes.ErrGRPCInvalidDowngradeTargetVersion
-	case cluster.Downgrade != "":
-		return "", rpctypes.ErrGRPCDowngradeInProcess
+		return rpctypes.ErrGRPCInvalidDowngradeTargetVersion
 	}
-	return fmt.Sprintf("%d.%d.0", target.Major, target.Minor), nil
+	return errNoDowngrade
 }
 
-// setDowngrade notes the version that the cluster goes back to, "" for none.
-func (s *maintenance) setDowngrade(ctx context.Context, target string) error {
-	_, err := s.do(ctx, &etcdserverpb.InternalRaftRequest{
-		DowngradeInfoSet: &membershippb.DowngradeInfoSetRequest{Enabled: target != "", Ver: target},
-	})
+// cancelDowngrade removes the note that an earlier release made when it accepted a downgrade.
+func (s *maintenance) cancelDowngrade(ctx context.Context) error {
+	_, err := s.do(ctx, &etcdserverpb.InternalRaftRequest{DowngradeInfoSet: &membershippb.DowngradeInfoSetRequest{}})
 	return err
 }

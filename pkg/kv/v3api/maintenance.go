@@ -154,23 +154,17 @@ func (s *maintenance) MoveLeader(ctx context.Context, r *etcdserverpb.MoveLeader
 
 var errUnknownMethod = errors.New("etcdserver: unknown method")
 
-// Downgrade notes that an older version is about to take over the cluster. etcd's members
-// then speak that version; ours need not, since it is the file that the older one reads.
+// Downgrade refuses to prepare for an older version of etcd.
 func (s *maintenance) Downgrade(ctx context.Context, r *etcdserverpb.DowngradeRequest) (*etcdserverpb.DowngradeResponse, error) {
 	if err := s.isAdmin(ctx); err != nil {
 		return nil, err
 	}
 	var err error
 	switch r.Action {
-	case etcdserverpb.DowngradeRequest_VALIDATE:
-		_, err = s.downgradeTarget(ctx, r.Version)
-	case etcdserverpb.DowngradeRequest_ENABLE:
-		var target string
-		if target, err = s.downgradeTarget(ctx, r.Version); err == nil {
-			err = s.setDowngrade(ctx, target)
-		}
+	case etcdserverpb.DowngradeRequest_VALIDATE, etcdserverpb.DowngradeRequest_ENABLE:
+		err = s.refuseDowngrade(ctx, r.Version)
 	case etcdserverpb.DowngradeRequest_CANCEL:
-		err = s.setDowngrade(ctx, "")
+		err = s.cancelDowngrade(ctx)
 	default:
 		err = errUnknownMethod
 	}

@@ -42,13 +42,15 @@ const maxWatcherBytes, watcherCost = 64 << 20, 512
 type watcher struct {
 	*watch.Watcher
 	id       int64
-	from     int64 // first revision, as the client asked; 0 for the next
-	form     int   // of the events; see encodeEvents
-	fragment bool  // large responses are to come in parts
-	progress bool  // the client wants to know how far it is
-	idle     bool  // nothing was sent since the last notification
-	filtered bool  // the access policy hides a part of its range
-	cost     int   // see maxWatcherBytes
+	from     int64          // first revision, as the client asked; 0 for the next
+	form     int            // of the events; see encodeEvents
+	fragment bool           // large responses are to come in parts
+	progress bool           // the client wants to know how far it is
+	idle     bool           // nothing was sent since the last notification
+	filtered bool           // the access policy hides a part of its range
+	rights   *policy.Rights // from which filtered follows
+	key, end []byte         // as the client asked
+	cost     int            // see maxWatcherBytes
 }
 
 // watchStream is a client's stream. Everything is sent by one goroutine, so that a watch is
@@ -182,7 +184,7 @@ func (w *watchStream) add(r *etcdserverpb.WatchCreateRequest) (*watcher, error) 
 		return nil, errDuplicateID
 	}
 	added := &watcher{id: id, from: r.StartRevision, form: form(r), fragment: r.Fragment, progress: r.ProgressNotify, idle: true}
-	added.filtered = policy.Of(w.client.Context()).Hides(r.Key, r.RangeEnd)
+	added.key, added.end = r.Key, r.RangeEnd
 	if added.cost = watcherCost + len(from) + len(to); w.cost+added.cost > maxWatcherBytes {
 		return nil, errTooManyWatchers
 	}
@@ -197,10 +199,24 @@ func (w *watchStream) cancel(id int64) error {
 	if old == nil {
 		return nil
 	}
-	w.events.Cancel(old.Watcher)
-	delete(w.watchers, id)
-	w.cost -= old.cost
+	w.forget(old)
 	return w.client.Send(&etcdserverpb.WatchResponse{Header: w.Header(w.View().Rev), WatchId: id, Canceled: true})
+}
+
+// forget ends a watcher. After the response that says so, nothing is sent for it.
+func (w *watchStream) forget(x *watcher) {
+	w.events.Cancel(x.Watcher)
+	delete(w.watchers, x.id)
+	w.cost -= x.cost
+}
+
+// authorize judges a watcher by the access policy of this moment.
+func (x *watcher) authorize(rights *policy.Rights) error {
+	if rights == x.rights {
+		return nil
+	}
+	x.rights, x.filtered = rights, rights.Hides(x.key, x.end)
+	return rights.Read(x.key, x.end)
 }
 
 // serve sends what is new and returns the revision that all watchers have got to, which is
@@ -213,6 +229,7 @@ func (w *watchStream) serve() (int64, error) {
 		w.Measures().WatchSend.Observe(took)
 		w.Measures().WatchEvent.Observe(took / time.Duration(sent))
 	}
+	w.asked = w.asked && len(w.watchers) > 0
 	if err != nil || !w.asked {
 		return rev, err
 	}
@@ -252,10 +269,15 @@ func (w *watchStream) notify() error {
 func (w *watchStream) send(to *watch.Watcher, c *watch.Changes) error {
 	x := to.Tag.(*watcher)
 	if c.Compacted != 0 {
+		w.forget(x)
 		return w.client.Send(&etcdserverpb.WatchResponse{Header: w.Header(0), WatchId: x.id, Canceled: true, CompactRevision: c.Compacted})
 	}
+	if err := x.authorize(policy.Of(w.client.Context())); err != nil {
+		w.forget(x)
+		return w.client.Send(&etcdserverpb.WatchResponse{Header: w.Header(w.View().Rev), WatchId: x.id, Canceled: true, CancelReason: err.Error()})
+	}
 	if x.filtered { // c and its encodings are shared with other clients
-		c = &watch.Changes{Versions: policy.Of(w.client.Context()).Changes(c.Versions), Rev: c.Rev}
+		c = &watch.Changes{Versions: x.rights.Changes(c.Versions), Rev: c.Rev}
 	}
 	count := 0
 	for _, v := range c.Versions {

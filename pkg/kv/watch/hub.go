@@ -26,14 +26,14 @@ type Source interface {
 type Hub struct {
 	source Source
 	mu     sync.RWMutex
-	view   *mvcc.View // the newest that the watchers were told of
+	view   *mvcc.View // the newest that the watchers were told of; nil without any, or it would pin an old store
 	ranges ranges
 	first  chan struct{} // of one: there is a watcher again
 }
 
 // New returns a hub for a store.
 func New(source Source) *Hub {
-	return &Hub{source: source, view: source.View(), ranges: ranges{keys: map[string]*group{}}, first: make(chan struct{}, 1)}
+	return &Hub{source: source, ranges: ranges{keys: map[string]*group{}}, first: make(chan struct{}, 1)}
 }
 
 // Run tells the watchers of every change until the context ends. Without any, it sleeps.
@@ -97,14 +97,17 @@ func (h *Hub) Publish() {
 func (h *Hub) tell(view *mvcc.View) (woken []*Stream) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if view.Rev < h.view.Rev {
+	if h.view == nil {
+		return nil
+	}
+	if view.Rev < h.view.Rev || view.Compacted < h.view.Compacted {
 		return nil // somebody else was faster
+	}
+	if view.Compacted > h.view.Compacted {
+		h.spare(h.view, view.Oldest())
 	}
 	since := h.view.Rev + 1
 	h.view = view
-	if h.ranges.empty() {
-		return nil
-	}
 	versions, err := view.Changes(since)
 	if err != nil {
 		// The state came from another member, without what led to it.
@@ -140,11 +143,12 @@ func (g *group) tell(changes *Changes, first, last int64, woken []*Stream) []*St
 		if last < w.start {
 			continue
 		}
+		w.last = last
 		if w.queued {
 			w.fresh = nil
 			continue
 		}
-		w.queued, w.first, w.fresh = true, first, changes
+		w.queued, w.first, w.fresh = true, max(first, w.start), changes
 		if first < w.start {
 			w.fresh = nil
 		}

@@ -66,12 +66,16 @@ type Watcher struct {
 	at     int      // in the group
 	queued bool     // in the stream's ready
 	first  int64    // when queued: the revision where the news begin
+	last   int64    // where the newest end
+	spared *history // when queued: what a compaction has taken since; see spare
 	fresh  *Changes // when queued: all of them, nil to read the history
 
 	// The stream's goroutine's:
 	next   int64       // first revision that it was not given
 	behind atomic.Bool // in the stream's behind; Slow reads it too
 	now    *Changes
+	until  int64    // last, as of the view that is being served
+	old    *history // spared, while next is in it
 }
 
 // NewStream returns a stream without watchers. The caller closes it.
@@ -97,6 +101,7 @@ func (s *Stream) Watch(from, to []byte, rev int64, tag any) *Watcher {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.ranges.empty() {
+		h.view = h.source.View()
 		select {
 		case h.first <- struct{}{}:
 		default:
@@ -110,6 +115,7 @@ func (s *Stream) Watch(from, to []byte, rev int64, tag any) *Watcher {
 	g.watchers = append(g.watchers, w)
 	s.watchers[w] = struct{}{}
 	if rev <= h.view.Rev {
+		w.last = h.view.Rev
 		w.behind.Store(true)
 		s.behind = append(s.behind, w)
 		s.wake()
@@ -137,6 +143,9 @@ func (s *Stream) cancel(w *Watcher) {
 	if len(g.watchers) == 0 {
 		s.hub.ranges.remove(g)
 	}
+	if s.hub.ranges.empty() {
+		s.hub.view = nil
+	}
 }
 
 // Close ends all watchers of the stream.
@@ -154,12 +163,19 @@ func (s *Stream) Close() {
 func (s *Stream) Serve(deliver func(*Watcher, *Changes) error) (rev int64, err error) {
 	s.hub.mu.RLock()
 	view, ready := s.hub.view, s.ready
+	if view == nil {
+		view = s.hub.source.View()
+	}
 	s.ready = nil
 	for _, w := range ready {
 		w.now, w.fresh, w.queued = w.fresh, nil, false
 		if !w.behind.Load() {
-			w.next = max(w.next, w.first)
+			w.next, w.old = max(w.next, w.first), w.spared
 		}
+		w.until, w.spared = w.last, nil
+	}
+	for _, w := range s.behind {
+		w.until = w.last
 	}
 	s.hub.mu.RUnlock()
 
@@ -198,6 +214,12 @@ func (s *Stream) serve(w *Watcher, view *mvcc.View, c *Changes, deliver func(*Wa
 		}
 	}
 	w.next = max(w.next, c.Rev+1)
+	if w.next > w.until { // nothing else has happened in its range
+		w.next = max(w.next, view.Rev+1)
+	}
+	if w.old != nil && w.next > w.old.last {
+		w.old = nil
+	}
 	if w.next <= view.Rev {
 		w.behind.Store(true)
 		s.behind = append(s.behind, w)
@@ -211,10 +233,14 @@ func (s *Stream) serve(w *Watcher, view *mvcc.View, c *Changes, deliver func(*Wa
 // read takes the next changes for w from the history.
 func (w *Watcher) read(view *mvcc.View) *Changes {
 	history, err := view.Changes(w.next)
-	if err != nil {
-		return &Changes{Compacted: view.Compacted}
-	}
 	c, size := &Changes{Rev: view.Rev}, 0
+	switch {
+	case err == nil:
+	case w.old != nil && w.next >= w.old.first:
+		history, c.Rev = w.old.since(w.next), w.old.last
+	default:
+		return &Changes{Compacted: view.Oldest()}
+	}
 	for _, v := range history {
 		if bytes.Compare(v.Key(), w.group.from) < 0 || w.group.to != nil && bytes.Compare(v.Key(), w.group.to) >= 0 {
 			continue
