@@ -41,6 +41,9 @@ func TestWaves(t *testing.T) {
 	if want := []Wave{{0, 10}, {3600, 10}, {25 * 3600, 50}}; err != nil || !slices.Equal(waves, want) {
 		t.Fatal(waves, err)
 	}
+	if got, want := FormatWaves(waves), "10%,10%@1h,50%@1d1h"; got != want {
+		t.Errorf("FormatWaves = %s, want %s", got, want)
+	}
 	r := Rollout{Start: time.Unix(1e9, 0), Waves: waves}
 	for position, want := range map[float64]time.Duration{0: 0, 0.099: 0, 0.1: time.Hour, 0.3: 13 * time.Hour} {
 		if at, ok := r.At(position); !ok || at.Sub(r.Start) != want {

@@ -91,6 +91,32 @@ func ParseWaves(text string) ([]Wave, error) {
 	return waves, validWaves(waves)
 }
 
+// FormatWaves writes a schedule as ParseWaves reads it.
+func FormatWaves(waves []Wave) string {
+	var fields []string
+	for _, w := range waves {
+		field := strconv.FormatFloat(w.Percent, 'f', -1, 64) + "%"
+		if w.Seconds > 0 {
+			field += "@" + formatSeconds(w.Seconds)
+		}
+		fields = append(fields, field)
+	}
+	return strings.Join(fields, ",")
+}
+
+func formatSeconds(seconds int64) (text string) {
+	for _, unit := range []struct {
+		suffix  string
+		seconds int64
+	}{{"d", day}, {"h", 3600}, {"m", 60}, {"s", 1}} {
+		if seconds >= unit.seconds {
+			text += strconv.FormatInt(seconds/unit.seconds, 10) + unit.suffix
+			seconds %= unit.seconds
+		}
+	}
+	return text
+}
+
 // ParseDuration is time.ParseDuration with days, as in "7d" or "1d12h", and without signs.
 func ParseDuration(text string) (time.Duration, error) {
 	count, rest, hasDays := strings.Cut(text, "d")

@@ -3,6 +3,7 @@ package release
 import (
 	"archive/tar"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -13,21 +14,24 @@ import (
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 // Bundle writes one release to a file for `updatectl apply FILE`, and returns when nodes
-// will stop accepting it. It needs no keys.
+// will stop accepting it. It needs no keys, and writes no bundle that nodes would refuse.
 func (r *Repository) Bundle(version, file string) (expires time.Time, err error) {
 	s, err := loadPublic(r.Dir)
 	if err != nil {
 		return expires, err
 	}
-	release, err := findOffered(&s.manifest, version)
+	release, err := r.findBundled(s, version)
 	if err != nil {
 		return expires, err
 	}
-	if expires = s.targets.Expires; s.root.Signed.Expires.Before(expires) {
+	expires = s.targets.Expires
+	if s.root.Signed.Expires.Before(expires) {
 		expires = s.root.Signed.Expires
 	}
 	if r.now().After(expires) {
@@ -50,7 +54,46 @@ func (r *Repository) Bundle(version, file string) (expires time.Time, err error)
 	if err != nil {
 		return expires, fmt.Errorf("cannot write %s: %w", file, err)
 	}
-	return expires, commitFile(f, file, r.archive(f, members))
+	err = r.archive(f, members)
+	if err == nil {
+		err = r.checkBundle(f.Name(), s.roots[0].data)
+	}
+	return expires, commitFile(f, file, err)
+}
+
+func (r *Repository) findBundled(s *state, version string) (listing, error) {
+	found, err := findOffered(&s.manifest, r.Platform, version)
+	if err != nil {
+		return listing{}, err
+	}
+	release := found[0]
+	if len(found) > 1 && release.platform != manifest.DefaultPlatform {
+		return listing{}, fmt.Errorf("cannot bundle %s for several platforms at once: choose one with --platform", version)
+	}
+	for channel, rollout := range release.Channels {
+		if rollout.Paused {
+			return listing{}, fmt.Errorf("cannot bundle %s: it is paused on %s, and nodes would refuse the bundle even after 'resume'", release.name(), channel)
+		}
+	}
+	for _, older := range release.siblings.Releases {
+		if older.Required && older.Withdrawn == "" && esp.CompareVersions(older.Image.Version, version) < 0 {
+			r.logf("warning: nodes older than %s refuse this bundle until they have applied one of %[1]s, which is required", older.Image.Version)
+		}
+	}
+	return release, nil
+}
+
+// checkBundle reads a bundle as the oldest node does.
+func (r *Repository) checkBundle(file string, firstRoot []byte) error {
+	client, err := fetch.OpenBundle(file, fetch.Config{Root: firstRoot, Now: r.Now})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = client.Close() }()
+	if _, err := client.Manifest(context.Background()); err != nil {
+		return fmt.Errorf("nodes would refuse it: %w", err)
+	}
+	return nil
 }
 
 type member struct {

@@ -24,53 +24,97 @@ type Schedule struct {
 	Start      time.Time       // zero for now
 	Waves      []manifest.Wave // none for every node at once
 	NewChannel bool            // an unknown channel is not a misspelling
+
+	// The following matter only to a Guarded repository.
+	StartNow         bool // the zero Start is a choice and not an omission
+	AllowDevelopment bool
 }
 
 // Promote offers a release on channels, or replaces its schedule there. A paused rollout
 // stays paused.
 func (r *Repository) Promote(version string, s Schedule) error {
-	return r.edit(func(m *manifest.Manifest) error { return promote(m, version, s, r.now()) })
-}
-
-func promote(m *manifest.Manifest, version string, s Schedule, now time.Time) error {
-	release, err := findOffered(m, version)
-	if err != nil {
-		return err
-	}
-	for _, channel := range s.Channels {
-		if err := checkChannel(m, version, channel, s.NewChannel); err != nil {
+	return r.edit(func(m *manifest.Manifest) error {
+		found, err := findOffered(m, r.Platform, version)
+		if err != nil {
 			return err
 		}
-		rollout := manifest.Rollout{Start: s.Start.UTC(), Waves: s.Waves}
-		old, replaces := release.Channels[channel]
-		if s.Start.IsZero() {
-			rollout.Start = now
-			if replaces && len(s.Waves) > 0 && s.Waves[0].Seconds > 0 { // widen from where it stands
-				rollout.Waves = slices.Concat([]manifest.Wave{{Percent: min(old.Percent(now), s.Waves[0].Percent)}}, s.Waves)
+		if err := r.checkSchedule(m, s); err != nil {
+			return err
+		}
+		for _, release := range found {
+			if err := r.promote(release, s); err != nil {
+				return err
 			}
 		}
-		if old.Paused {
-			rollout.Paused, rollout.PausedAt = true, now
+		return nil
+	})
+}
+
+// checkSchedule makes the checks that are the same for every release.
+func (r *Repository) checkSchedule(m *manifest.Manifest, s Schedule) error {
+	known := Channels()
+	for _, release := range m.All() {
+		known = slices.AppendSeq(known, maps.Keys(release.Channels))
+	}
+	for _, channel := range s.Channels {
+		if err := manifest.ValidChannel(channel); err != nil {
+			return err
 		}
-		if release.Channels == nil {
-			release.Channels = map[string]manifest.Rollout{}
+		if !s.NewChannel && !slices.Contains(known, channel) {
+			return fmt.Errorf("cannot find the channel %s: use alpha, beta or stable, or create it with --new-channel", channel)
 		}
-		release.Channels[channel] = rollout
+	}
+	if r.Guarded {
+		return s.checkIntent(r.now())
 	}
 	return nil
 }
 
-func checkChannel(m *manifest.Manifest, version, channel string, create bool) error {
-	if err := manifest.ValidChannel(channel); err != nil {
-		return err
+func (r *Repository) promote(release listing, s Schedule) error {
+	if r.Guarded && release.Development && !s.AllowDevelopment {
+		return errDevelopment(release.name())
 	}
-	onChannel := func(r manifest.Release) bool { _, ok := r.Channels[channel]; return ok }
-	if !create && !slices.Contains(Channels(), channel) && !slices.ContainsFunc(m.Releases, onChannel) {
-		return fmt.Errorf("cannot find the channel %s: use alpha, beta or stable, or create it with --new-channel", channel)
+	now := r.now()
+	for _, channel := range slices.Compact(slices.Sorted(slices.Values(s.Channels))) {
+		if err := checkPredecessors(release, channel); err != nil {
+			return err
+		}
+		old, replaces := release.Channels[channel]
+		if r.Guarded && replaces {
+			if err := s.checkReplaces(old, now); err != nil {
+				return fmt.Errorf("cannot change the rollout of %s on %s: %w", release.name(), channel, err)
+			}
+		}
+		if release.Channels == nil {
+			release.Channels = map[string]manifest.Rollout{}
+		}
+		release.Channels[channel] = s.rollout(old, replaces, now)
 	}
-	for _, r := range m.Releases {
-		if r.Required && r.Withdrawn == "" && !onChannel(r) && esp.CompareVersions(r.Image.Version, version) < 0 {
-			return fmt.Errorf("cannot promote %s to %s: nodes must pass through %s, so promote that first", version, channel, r.Image.Version)
+	return nil
+}
+
+// rollout returns the successor of old.
+func (s Schedule) rollout(old manifest.Rollout, replaces bool, now time.Time) manifest.Rollout {
+	rollout := manifest.Rollout{Start: s.Start.UTC(), Waves: s.Waves}
+	if s.Start.IsZero() {
+		rollout.Start = now
+	}
+	beginsWithRamp := len(s.Waves) > 0 && s.Waves[0].Seconds > 0
+	if s.Start.IsZero() && replaces && beginsWithRamp { // widen from where it stands
+		rollout.Waves = slices.Concat([]manifest.Wave{{Percent: min(old.Percent(now), s.Waves[0].Percent)}}, s.Waves)
+	}
+	if old.Paused {
+		rollout.Paused, rollout.PausedAt = true, now
+	}
+	return rollout
+}
+
+func checkPredecessors(release listing, channel string) error {
+	for _, r := range release.siblings.Releases {
+		_, onChannel := r.Channels[channel]
+		mustPass := r.Required && r.Withdrawn == "" && esp.CompareVersions(r.Image.Version, release.Image.Version) < 0
+		if mustPass && !onChannel {
+			return fmt.Errorf("cannot promote %s to %s: nodes must pass through %s, so promote that first", release.name(), channel, r.Image.Version)
 		}
 	}
 	return nil
@@ -96,25 +140,29 @@ func (r *Repository) Resume(version string, channels ...string) error {
 	})
 }
 
+// editRollouts fails only if NO platform has a channel: a pause must not wait for the others.
 func (r *Repository) editRollouts(version string, channels []string, change func(*manifest.Rollout)) error {
 	return r.edit(func(m *manifest.Manifest) error {
-		release, err := findOffered(m, version)
+		found, err := findOffered(m, r.Platform, version)
 		if err != nil {
 			return err
 		}
-		if len(release.Channels) == 0 {
-			return fmt.Errorf("cannot find a rollout of %s: it is on no channel", version)
-		}
-		if len(channels) == 0 {
-			channels = slices.Collect(maps.Keys(release.Channels))
+		changed := map[string]bool{}
+		for _, release := range found {
+			for channel, rollout := range release.Channels {
+				if len(channels) == 0 || slices.Contains(channels, channel) {
+					change(&rollout)
+					release.Channels[channel], changed[channel] = rollout, true
+				}
+			}
 		}
 		for _, channel := range channels {
-			rollout, ok := release.Channels[channel]
-			if !ok {
+			if !changed[channel] {
 				return fmt.Errorf("cannot find a rollout of %s on the channel %q", version, channel)
 			}
-			change(&rollout)
-			release.Channels[channel] = rollout
+		}
+		if len(changed) == 0 {
+			return fmt.Errorf("cannot find a rollout of %s: it is on no channel", version)
 		}
 		return nil
 	})
@@ -122,35 +170,26 @@ func (r *Repository) editRollouts(version string, channels []string, change func
 
 // Withdraw stops nodes from installing a release, permanently. They show the reason.
 func (r *Repository) Withdraw(version, reason string) error {
-	reason = strings.Join(strings.Fields(reason), " ")
-	if reason == "" {
-		return errors.New("cannot withdraw a release without a reason")
-	}
-	if len(reason) > maxReason || strings.ContainsFunc(reason, unicode.IsControl) {
-		return fmt.Errorf("cannot use the reason: write at most %d bytes, without control characters", maxReason)
+	reason, err := cleanReason(reason)
+	if err != nil {
+		return err
 	}
 	return r.edit(func(m *manifest.Manifest) error {
-		release, err := find(m, version)
-		if err == nil {
+		found, err := find(m, r.Platform, version)
+		for _, release := range found {
 			release.Withdrawn = reason
 		}
 		return err
 	})
 }
 
-func find(m *manifest.Manifest, version string) (*manifest.Release, error) {
-	for i, r := range m.Releases {
-		if r.Image.Version == version {
-			return &m.Releases[i], nil
-		}
+func cleanReason(reason string) (string, error) {
+	reason = strings.Join(strings.Fields(reason), " ")
+	if reason == "" {
+		return "", errors.New("cannot withdraw a release without a reason")
 	}
-	return nil, fmt.Errorf("cannot find the release %q: see 'updatectl release list'", version)
-}
-
-func findOffered(m *manifest.Manifest, version string) (*manifest.Release, error) {
-	release, err := find(m, version)
-	if err == nil && release.Withdrawn != "" {
-		return nil, fmt.Errorf("cannot use %s: it was withdrawn (%s); publish a new version", version, release.Withdrawn)
+	if len(reason) > maxReason || strings.ContainsFunc(reason, unicode.IsControl) {
+		return "", fmt.Errorf("cannot use the reason: write at most %d bytes, without control characters", maxReason)
 	}
-	return release, err
+	return reason, nil
 }

@@ -62,7 +62,14 @@ func (r *Repository) copy(name string, content io.Reader) error {
 
 // commitFile closes a temporary file and renames it to path, or removes it if writing failed.
 func commitFile(f *os.File, path string, writeErr error) error {
-	err := errors.Join(writeErr, f.Chmod(0o644), f.Sync(), f.Close())
+	err := writeErr
+	if err == nil {
+		err = f.Chmod(0o644)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	err = errors.Join(err, f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

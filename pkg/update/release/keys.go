@@ -2,21 +2,22 @@ package release
 
 import (
 	"bytes"
+	"crypto"
 	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/secure-systems-lab/go-securesystemslib/encrypted"
 	"github.com/sigstore/sigstore/pkg/signature"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
-
-	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
 
 // keyType is cosign's format: PKCS #8, encrypted with scrypt and NaCl's secretbox.
@@ -24,13 +25,14 @@ const keyType = "ENCRYPTED SIGSTORE PRIVATE KEY"
 
 const passphraseAttempts = 4
 
-// Keys are the private keys at hand: Ed25519, one encrypted file each. A key is decrypted
-// when it is first needed. Keys are not safe for concurrent use.
+// Keys are the private keys at hand, one file each: an encrypted Ed25519 key, or the command
+// that signs with an external one. A key is unlocked when it is first needed. Keys are not safe for concurrent use.
 type Keys struct {
 	// Dirs are searched in order. The first receives new keys, and holds the copy of
 	// root.json against which the repository is verified before anything is signed.
 	Dirs       []string
 	Passphrase func(Prompt) ([]byte, error)
+	Stderr     io.Writer // of external signers; may be nil
 
 	unlocked map[string]signature.Signer // by key ID
 }
@@ -66,16 +68,21 @@ func (k *Keys) signers(root *rootMetadata, role string) ([]signature.Signer, err
 		case err != nil:
 			failure = err // the remaining keys may still reach the threshold
 		default:
-			if signers = append(signers, signer); len(signers) == wanted.Threshold {
-				return signers, nil
-			}
+			signers = append(signers, signer)
+		}
+		if len(signers) == wanted.Threshold {
+			return signers, nil
 		}
 	}
 	if failure != nil {
 		return nil, failure
 	}
-	return nil, fmt.Errorf("cannot sign the %s metadata with %d of %d required keys: %w %s in %s",
+	err := fmt.Errorf("cannot sign the %s metadata with %d of %d required keys: %w %s in %s",
 		role, len(signers), wanted.Threshold, errMissingKey, strings.Join(missing, " or "), strings.Join(k.Dirs, ", "))
+	if role == metadata.ROOT {
+		return nil, fmt.Errorf("%w; for keys on other hosts, use --request", err)
+	}
+	return nil, err
 }
 
 func (k *Keys) unlock(role, id string) (signature.Signer, error) {
@@ -104,6 +111,9 @@ func (k *Keys) unlock(role, id string) (signature.Signer, error) {
 
 func (k *Keys) decrypt(data []byte, prompt Prompt) error {
 	block, _ := pem.Decode(data)
+	if block != nil && block.Type == externalKeyType {
+		return k.connect(block)
+	}
 	if block == nil || block.Type != keyType {
 		return errors.New("it is not an encrypted private key")
 	}
@@ -126,32 +136,55 @@ func (k *Keys) decrypt(data []byte, prompt Prompt) error {
 		if err != nil || !ok {
 			return errors.New("it is not an Ed25519 key")
 		}
-		_, _, err = k.remember(private)
-		return err
+		return k.rememberPrivate(private)
 	}
 	return errors.New("wrong passphrase, or the file is damaged")
 }
 
-func (k *Keys) remember(private ed25519.PrivateKey) (public *metadata.Key, id string, err error) {
-	if public, err = metadata.KeyFromPublicKey(private.Public()); err != nil {
-		return nil, "", err
+func (k *Keys) rememberPrivate(private ed25519.PrivateKey) error {
+	key, err := signature.LoadED25519Signer(private)
+	if err != nil {
+		return err
 	}
-	if id, err = public.ID(); err != nil {
-		return nil, "", err
+	return k.remember(key)
+}
+
+func (k *Keys) remember(key signature.Signer) error {
+	id, err := signerID(key)
+	if err != nil {
+		return err
 	}
 	if k.unlocked == nil {
 		k.unlocked = map[string]signature.Signer{}
 	}
-	k.unlocked[id], err = signature.LoadED25519Signer(private)
-	return public, id, err
+	k.unlocked[id] = key
+	return nil
 }
 
-// replace gives each role new keys in root: rootKeys for the root role, one for the others.
-// It writes no file before it has every passphrase.
-func (k *Keys) replace(root *rootMetadata, roles []string, rootKeys int) error {
-	files := map[string][]byte{}
+func signerID(key signature.Signer) (string, error) {
+	public, err := key.PublicKey()
+	if err != nil {
+		return "", err
+	}
+	return keyID(public)
+}
+
+// A newKey is a key file that is not written yet.
+type newKey struct {
+	file   string
+	data   []byte
+	public crypto.PublicKey
+}
+
+// replace gives each role new keys in root: those that are given, or else rootKeys generated
+// ones for the root role and one for the others. It writes no file before it has every passphrase.
+func (k *Keys) replace(root *rootMetadata, roles []string, rootKeys int, given map[string][]crypto.PublicKey) error {
+	if err := checkGiven(root, given); err != nil {
+		return err
+	}
+	var generated []newKey
 	for _, role := range roles {
-		for _, id := range root.Signed.Roles[role].KeyIDs {
+		for _, id := range slices.Clone(root.Signed.Roles[role].KeyIDs) {
 			if err := root.Signed.RevokeKey(id, role); err != nil {
 				return err
 			}
@@ -160,49 +193,72 @@ func (k *Keys) replace(root *rootMetadata, roles []string, rootKeys int) error {
 		if role == metadata.ROOT {
 			count = rootKeys
 		}
-		for range count {
-			file, data, err := k.generate(root, role)
+		publicKeys := slices.Clone(given[role])
+		for len(publicKeys) < count {
+			key, err := k.generate(role)
 			if err != nil {
 				return fmt.Errorf("cannot create a %s key: %w", role, err)
 			}
-			files[file] = data
+			generated, publicKeys = append(generated, key), append(publicKeys, key.public)
+		}
+		for _, public := range publicKeys {
+			key, err := metadata.KeyFromPublicKey(public)
+			if err != nil {
+				return err
+			}
+			if err := root.Signed.AddKey(key, role); err != nil {
+				return err
+			}
 		}
 	}
-	if err := makeDir(k.Dirs[0], 0o700); err != nil {
-		return err
-	}
-	for file, data := range files {
-		if err := atomicfile.Write(file, data, 0o600); err != nil {
-			return err
+	return k.store(generated...)
+}
+
+// checkGiven refuses a key that would count twice, or survive its own revocation. Only a root
+// key may stay, so that one holder can be replaced without the others.
+func checkGiven(root *rootMetadata, given map[string][]crypto.PublicKey) error {
+	seen := map[string]bool{}
+	for role, keys := range given {
+		for _, public := range keys {
+			id, err := keyID(public)
+			if err != nil {
+				return err
+			}
+			stays := role == metadata.ROOT && slices.Contains(root.Signed.Roles[role].KeyIDs, id)
+			inUse := root.Signed.Keys[id] != nil && !stays
+			if seen[id] || inUse {
+				return fmt.Errorf("cannot give the key %.12s to %s: it is named twice, or is in use already", id, role)
+			}
+			seen[id] = true
 		}
 	}
 	return nil
 }
 
-func (k *Keys) generate(root *rootMetadata, role string) (file string, data []byte, err error) {
-	_, private, err := ed25519.GenerateKey(nil)
+func (k *Keys) generate(role string) (newKey, error) {
+	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		return "", nil, err
+		return newKey{}, err
 	}
-	public, id, err := k.remember(private)
+	id, err := keyID(public)
 	if err != nil {
-		return "", nil, err
+		return newKey{}, err
 	}
-	file = filepath.Join(k.Dirs[0], KeyFile(role, id))
+	file := filepath.Join(k.Dirs[0], KeyFile(role, id))
 	passphrase, err := k.Passphrase(Prompt{Role: role, File: file, New: true})
 	if err != nil {
-		return "", nil, err
+		return newKey{}, err
 	}
 	if len(passphrase) == 0 {
-		return "", nil, errors.New("the passphrase is empty")
+		return newKey{}, errors.New("the passphrase is empty")
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
-		return "", nil, err
+		return newKey{}, err
 	}
 	sealed, err := encrypted.Encrypt(der, passphrase)
 	if err != nil {
-		return "", nil, err
+		return newKey{}, err
 	}
-	return file, pem.EncodeToMemory(&pem.Block{Type: keyType, Bytes: sealed}), root.Signed.AddKey(public, role)
+	return newKey{file: file, data: pem.EncodeToMemory(&pem.Block{Type: keyType, Bytes: sealed}), public: public}, k.rememberPrivate(private)
 }

@@ -1,13 +1,16 @@
 package release
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/secure-systems-lab/go-securesystemslib/cjson"
 	"github.com/sigstore/sigstore/pkg/signature"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
@@ -24,14 +27,21 @@ const (
 // signers are unlocked keys by role.
 type signers map[string][]signature.Signer
 
-func (r *Repository) unlock(root *rootMetadata, roles ...string) (keys signers, err error) {
-	keys = signers{}
+func (r *Repository) unlock(root *rootMetadata, roles ...string) (signers, error) {
+	keys := signers{}
+	return keys, r.addIncomingKeys(keys, root, roles)
+}
+
+// addIncomingKeys unlocks the keys that a root gives to roles.
+func (r *Repository) addIncomingKeys(keys signers, root *rootMetadata, roles []string) error {
 	for _, role := range roles {
-		if keys[role], err = r.Keys.signers(root, role); err != nil {
-			return nil, err
+		unlocked, err := r.Keys.signers(root, role)
+		if err != nil {
+			return err
 		}
+		keys[role] = append(keys[role], unlocked...)
 	}
-	return keys, nil
+	return nil
 }
 
 // publish signs a new snapshot and timestamp and, given its key, new targets metadata for
@@ -45,7 +55,7 @@ func (r *Repository) publish(s *state, keys signers, lifetime time.Duration) (er
 	expires := now.Add(cmp.Or(lifetime, defaultLifetime)).Truncate(time.Second)
 	// Versions follow the clock, so that a repository restored from a backup does not
 	// repeat numbers that nodes and caches have seen.
-	version := max(now.Unix(), s.timestamp.Version+1, s.snapshot.Version+1, s.targets.Version+1)
+	version := max(now.Unix(), s.timestamp.Version+1, s.snapshot.Version+1, s.targets.Version+1, s.lastVersion+1)
 	signedAt := map[string]any{fetch.SignedField: now.Format(time.RFC3339)}
 
 	snapshot := metadata.Snapshot(expires)
@@ -54,23 +64,30 @@ func (r *Repository) publish(s *state, keys signers, lifetime time.Duration) (er
 	if len(keys[metadata.TARGETS]) > 0 {
 		targets := metadata.Targets(now.Add(targetsLifetime))
 		targets.Signed.Version, targets.Signed.UnrecognizedFields = version, signedAt
-		if targets.Signed.Targets, err = r.writeManifest(s); err != nil {
+		targets.Signed.Targets, err = r.writeManifest(s)
+		if err != nil {
 			return err
 		}
-		if snapshot.Signed.Meta[targetsEntry], err = writeListed(r, metadata.TARGETS, version, targets, keys); err != nil {
+		snapshot.Signed.Meta[targetsEntry], err = writeListed(r, metadata.TARGETS, version, targets, keys)
+		if err != nil {
 			return err
 		}
 	}
 	timestamp := metadata.Timestamp(expires)
 	timestamp.Signed.Version, timestamp.Signed.UnrecognizedFields = version, signedAt
-	if timestamp.Signed.Meta[snapshotEntry], err = writeListed(r, metadata.SNAPSHOT, version, snapshot, keys); err != nil {
+	timestamp.Signed.Meta[snapshotEntry], err = writeListed(r, metadata.SNAPSHOT, version, snapshot, keys)
+	if err != nil {
 		return err
 	}
 	data, err := sign(timestamp, keys[metadata.TIMESTAMP])
 	if err != nil {
 		return err
 	}
-	return r.write(fetch.TimestampFile, data)
+	if err := r.write(fetch.TimestampFile, data); err != nil {
+		return err
+	}
+	r.remember(lastSigned{Timestamp: version, Targets: snapshot.Signed.Meta[targetsEntry].Version, Manifest: s.manifest})
+	return nil
 }
 
 // writeManifest returns the targets: the manifest and, for other TUF clients, every payload.
@@ -89,14 +106,12 @@ func (r *Repository) writeManifest(s *state) (map[string]*metadata.TargetFiles, 
 	}
 	sum := sha256.Sum256(data)
 	targets := map[string]*metadata.TargetFiles{manifest.Target: {Length: int64(len(data)), Hashes: metadata.Hashes{"sha256": sum[:]}}}
-	for _, release := range s.manifest.Releases {
-		for _, p := range release.Payloads {
-			hash, err := hex.DecodeString(p.Info.SHA256)
-			if err != nil {
-				return nil, err
-			}
-			targets[p.Path] = &metadata.TargetFiles{Length: p.Info.Size, Hashes: metadata.Hashes{"sha256": hash}}
+	for _, p := range storedPayloads(s.manifest) {
+		hash, err := hex.DecodeString(p.Info.SHA256)
+		if err != nil {
+			return nil, err
 		}
+		targets[p.Path] = &metadata.TargetFiles{Length: p.Info.Size, Hashes: metadata.Hashes{"sha256": hash}}
 	}
 	return targets, r.write(fetch.TargetFile(manifest.Target, hex.EncodeToString(sum[:])), data)
 }
@@ -115,10 +130,34 @@ func writeListed[T metadata.Roles](r *Repository, role string, version int64, m 
 func sign[T metadata.Roles](m *metadata.Metadata[T], keys []signature.Signer) ([]byte, error) {
 	m.ClearSignatures()
 	for _, key := range keys {
-		if _, err := m.Sign(key); err != nil {
-			return nil, fmt.Errorf("cannot sign metadata: %w", err)
+		if err := addSignature(m, key); err != nil {
+			return nil, err
 		}
 	}
+	return encode(m)
+}
+
+// addSignature replaces an earlier signature of the same key, since nodes refuse two. go-tuf's
+// Sign would not, and would hide why an external signer has failed.
+func addSignature[T metadata.Roles](m *metadata.Metadata[T], key signature.Signer) error {
+	id, err := signerID(key)
+	if err != nil {
+		return err
+	}
+	message, err := cjson.EncodeCanonical(m.Signed)
+	if err != nil {
+		return err
+	}
+	signed, err := key.SignMessage(bytes.NewReader(message))
+	if err != nil {
+		return fmt.Errorf("cannot sign with the key %.12s: %w", id, err)
+	}
+	m.Signatures = slices.DeleteFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id })
+	m.Signatures = append(m.Signatures, metadata.Signature{KeyID: id, Signature: signed})
+	return nil
+}
+
+func encode[T metadata.Roles](m *metadata.Metadata[T]) ([]byte, error) {
 	data, err := m.ToBytes(true)
 	return append(data, '\n'), err
 }

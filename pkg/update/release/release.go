@@ -40,6 +40,13 @@ type Repository struct {
 	Now  func() time.Time  // nil for time.Now
 	Log  func(line string) // optional; told of slow steps
 
+	// Platform limits the changes to a release, and Bundle, to one platform. For "" a change
+	// applies to every platform that has the version.
+	Platform manifest.Platform
+	// Guarded refuses what is valid but probably a slip: signing a stale copy, publishing a
+	// development image, and schedules that expose more nodes than was meant. updatectl sets it.
+	Guarded bool
+
 	beforeWrite func(name string) error // tests crash here
 }
 
@@ -65,14 +72,37 @@ func (q Quorum) orElse(previous Quorum) (Quorum, error) {
 type InitOptions struct {
 	Root     Quorum
 	Lifetime time.Duration // of the timestamp; 0 for 30 days
+	Ceremony *Ceremony
 }
 
 // Init creates the keys and a repository without releases.
 func (r *Repository) Init(o InitOptions) error {
-	quorum, err := o.Root.orElse(Quorum{Keys: 3, Threshold: 2})
-	if err := cmp.Or(err, validLifetime(o.Lifetime), r.checkKeyDirs()); err != nil {
+	quorum, err := o.Ceremony.quorum(o.Root, Quorum{Keys: 3, Threshold: 2})
+	if err != nil {
 		return err
 	}
+	if err := cmp.Or(validLifetime(o.Lifetime), o.Ceremony.check(Roles(), o.Lifetime), r.checkKeyDirs()); err != nil {
+		return err
+	}
+	return r.create(func(s *state) error {
+		s.root = metadata.Root(r.now().Add(rootLifetime))
+		s.root.Signed.Roles[metadata.ROOT].Threshold = quorum.Threshold
+		if err := r.Keys.replace(s.root, Roles(), quorum.Keys, o.Ceremony.publicKeys()); err != nil {
+			return err
+		}
+		if o.Ceremony.requests() {
+			return r.writeRequest(s.root, o.Ceremony.Request)
+		}
+		keys, err := r.unlock(s.root, Roles()...)
+		if err != nil {
+			return err
+		}
+		return r.publishRoot(s, keys, o.Lifetime)
+	})
+}
+
+// create calls use with the lock held and an empty state, which has no root yet.
+func (r *Repository) create(use func(*state) error) error {
 	if err := makeDir(r.Dir, 0o777); err != nil {
 		return err
 	}
@@ -87,16 +117,7 @@ func (r *Repository) Init(o InitOptions) error {
 	if exists(r.besideKeys(RootFile)) {
 		return fmt.Errorf("cannot create keys in %s: it holds those of another repository", r.Keys.Dirs[0])
 	}
-	s := &state{root: metadata.Root(r.now().Add(rootLifetime)), manifest: manifest.Manifest{Format: manifest.Format, Releases: []manifest.Release{}}}
-	s.root.Signed.Roles[metadata.ROOT].Threshold = quorum.Threshold
-	if err := r.Keys.replace(s.root, Roles(), quorum.Keys); err != nil {
-		return err
-	}
-	keys, err := r.unlock(s.root, Roles()...)
-	if err != nil {
-		return err
-	}
-	return r.publishRoot(s, keys, cmp.Or(o.Lifetime, defaultLifetime))
+	return use(&state{manifest: manifest.Manifest{Format: manifest.Format, Releases: []manifest.Release{}}})
 }
 
 // Roles lists TUF's roles.
@@ -104,11 +125,15 @@ func Roles() []string {
 	return []string{metadata.ROOT, metadata.TARGETS, metadata.SNAPSHOT, metadata.TIMESTAMP}
 }
 
+// onlineRoles are those that sign every change.
+func onlineRoles() []string { return []string{metadata.SNAPSHOT, metadata.TIMESTAMP} }
+
 // RefreshOptions may be zero.
 type RefreshOptions struct {
 	Lifetime time.Duration // of this and later timestamps; 0 to keep it
 	Targets  bool          // renew the targets metadata too
 	Root     bool          // renew the root too
+	Request  string        // with Root, as in a Ceremony
 }
 
 // Refresh renews the snapshot and the timestamp, which takes only their keys.
@@ -116,7 +141,10 @@ func (r *Repository) Refresh(o RefreshOptions) error {
 	if err := validLifetime(o.Lifetime); err != nil {
 		return err
 	}
-	roles := []string{metadata.SNAPSHOT, metadata.TIMESTAMP}
+	if o.Request != "" {
+		return r.requestRenewal(o)
+	}
+	roles := onlineRoles()
 	if o.Targets {
 		roles = append(roles, metadata.TARGETS)
 	}
@@ -136,6 +164,19 @@ func (r *Repository) Refresh(o RefreshOptions) error {
 	})
 }
 
+func (r *Repository) requestRenewal(o RefreshOptions) error {
+	if !o.Root || o.Targets {
+		return errors.New("cannot write a request for anything but the root: use --request with --root, and without --targets")
+	}
+	if err := (&Ceremony{Request: o.Request}).check(nil, o.Lifetime); err != nil {
+		return err
+	}
+	return r.locked(func(s *state) error {
+		s.root.Signed.Version++
+		return r.writeRequest(s.root, o.Request)
+	})
+}
+
 func validLifetime(d time.Duration) error {
 	if d != 0 && (d < time.Minute || d > targetsLifetime) {
 		return fmt.Errorf("cannot let the timestamp expire after %v: use 1m to 365d", d)
@@ -146,6 +187,23 @@ func validLifetime(d time.Duration) error {
 // locked calls use with the lock held and the repository verified. Trust starts beside the
 // keys, so that whoever can write to the served directory cannot get their files signed.
 func (r *Repository) locked(use func(*state) error) error {
+	return r.lockedEvenIfStale(func(s *state) error {
+		if !r.Guarded {
+			return use(s)
+		}
+		last, err := r.readLastSigned()
+		if err != nil {
+			return err
+		}
+		if err := last.checkCurrent(s); err != nil {
+			return fmt.Errorf("cannot sign %s: it is a stale copy; %w, which these keys have signed; use the current copy or, if that is lost, run 'updatectl release restore'", r.Dir, err)
+		}
+		s.lastVersion = last.Timestamp
+		return use(s)
+	})
+}
+
+func (r *Repository) lockedEvenIfStale(use func(*state) error) error {
 	if err := cmp.Or(r.checkKeyDirs(), isRepository(r.Dir)); err != nil {
 		return err
 	}
@@ -183,12 +241,16 @@ func (r *Repository) edit(change func(*manifest.Manifest) error) error {
 		if err := change(&s.manifest); err != nil {
 			return err
 		}
-		keys, err := r.unlock(s.root, metadata.TARGETS, metadata.SNAPSHOT, metadata.TIMESTAMP)
-		if err != nil {
-			return err
-		}
-		return r.publish(s, keys, 0)
+		return r.publishManifest(s)
 	})
+}
+
+func (r *Repository) publishManifest(s *state) error {
+	keys, err := r.unlock(s.root, metadata.TARGETS, metadata.SNAPSHOT, metadata.TIMESTAMP)
+	if err != nil {
+		return err
+	}
+	return r.publish(s, keys, 0)
 }
 
 func (r *Repository) checkKeyDirs() error {

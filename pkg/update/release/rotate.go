@@ -22,6 +22,11 @@ const nextRootFile = "next-root.json"
 // Rotate replaces the keys of roles and revokes the old ones. It takes a threshold of root
 // keys, and the snapshot and timestamp keys unless it replaces them.
 func (r *Repository) Rotate(roles []string, q Quorum) error {
+	return r.RotateWith(roles, q, nil)
+}
+
+// RotateWith is Rotate with a Ceremony, which may be nil.
+func (r *Repository) RotateWith(roles []string, q Quorum, c *Ceremony) error {
 	roles = slices.Compact(slices.Sorted(slices.Values(roles)))
 	if len(roles) == 0 || slices.ContainsFunc(roles, func(role string) bool { return !slices.Contains(Roles(), role) }) {
 		return fmt.Errorf("cannot rotate %q: the roles are root, targets, snapshot and timestamp", roles)
@@ -29,48 +34,53 @@ func (r *Repository) Rotate(roles []string, q Quorum) error {
 	if q != (Quorum{}) && !slices.Contains(roles, metadata.ROOT) {
 		return errors.New("cannot change the number or threshold of root keys without rotating root")
 	}
+	if err := c.check(roles, 0); err != nil {
+		return err
+	}
 	return r.locked(func(s *state) error {
 		rootRole := s.root.Signed.Roles[metadata.ROOT]
-		quorum, err := q.orElse(Quorum{Keys: len(rootRole.KeyIDs), Threshold: rootRole.Threshold})
+		quorum, err := c.quorum(q, Quorum{Keys: len(rootRole.KeyIDs), Threshold: rootRole.Threshold})
 		if err != nil {
 			return err
 		}
-		keys, err := r.outgoingKeys(s.root, roles)
-		if err != nil {
-			return err
+		var keys signers
+		if !c.requests() {
+			keys, err = r.outgoingKeys(s.root, roles, append(onlineRoles(), metadata.ROOT))
+			if err != nil {
+				return err
+			}
 		}
-		if err := r.Keys.replace(s.root, roles, quorum.Keys); err != nil {
+		if err := r.Keys.replace(s.root, roles, quorum.Keys, c.publicKeys()); err != nil {
 			return err
 		}
 		rootRole.Threshold = quorum.Threshold
-		incoming, err := r.unlock(s.root, roles...)
-		if err != nil {
+		s.root.Signed.Version++
+		if c.requests() {
+			return r.writeRequest(s.root, c.Request)
+		}
+		if err := r.addIncomingKeys(keys, s.root, roles); err != nil {
 			return err
 		}
-		for role, fresh := range incoming {
-			keys[role] = append(keys[role], fresh...)
-		}
-		s.root.Signed.Version++
 		return r.publishRoot(s, keys, 0)
 	})
 }
 
-// outgoingKeys unlocks the current keys for a rotation. A key that is being replaced signs
-// once more, unless it is lost, so that the new metadata is valid under both roots.
-func (r *Repository) outgoingKeys(root *rootMetadata, rotated []string) (keys signers, err error) {
+// outgoingKeys unlocks the current keys of the roles that are rotated or needed. A key that is
+// being replaced signs once more, unless it is lost, so that the new metadata is valid under
+// both roots. Nothing can stand in for the root keys.
+func (r *Repository) outgoingKeys(root *rootMetadata, rotated, needed []string) (keys signers, err error) {
 	keys = signers{}
 	for _, role := range Roles() {
 		replaced := slices.Contains(rotated, role)
-		if role == metadata.TARGETS && !replaced {
+		if !replaced && !slices.Contains(needed, role) {
 			continue
 		}
-		if keys[role], err = r.Keys.signers(root, role); err == nil {
-			continue
-		}
-		if role == metadata.ROOT || !replaced {
+		keys[role], err = r.Keys.signers(root, role)
+		switch {
+		case err == nil:
+		case role == metadata.ROOT || !replaced:
 			return nil, err
-		}
-		if !errors.Is(err, errMissingKey) {
+		case !errors.Is(err, errMissingKey):
 			return nil, fmt.Errorf("%w; move the file away to rotate without it", err)
 		}
 	}
@@ -84,6 +94,10 @@ func (r *Repository) publishRoot(s *state, keys signers, lifetime time.Duration)
 	if err != nil {
 		return err
 	}
+	return r.publishSignedRoot(s, data, keys, lifetime)
+}
+
+func (r *Repository) publishSignedRoot(s *state, data []byte, keys signers, lifetime time.Duration) error {
 	if err := atomicfile.Write(r.besideKeys(nextRootFile), data, 0o644); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
@@ -28,31 +29,53 @@ type state struct {
 	manifest  manifest.Manifest
 
 	rootData, manifestData []byte
+	roots                  []file // from the trusted one on
+	files                  []file // the timestamp, and then each file that the one before names
+	lastVersion            int64  // of any timestamp that the keys are known to have signed
+}
+
+// A file has a name in the repository.
+type file struct {
+	name string
+	data []byte
+}
+
+// hasRoot compares bytes, because anyone can add signatures to a root, and so give it other
+// predecessors.
+func (s *state) hasRoot(root []byte) bool {
+	normal := func(data []byte) []byte {
+		return bytes.Join(bytes.Fields(bytes.TrimPrefix(data, []byte("\ufeff"))), nil)
+	}
+	return slices.ContainsFunc(s.roots, func(f file) bool { return bytes.Equal(normal(f.data), normal(root)) })
 }
 
 // load verifies a repository from a trusted root. Unlike a node it accepts expired
 // metadata, which a publisher must be able to renew.
-func load(dir string, root []byte) (s *state, err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("cannot read the repository %s: %w", dir, err)
-		}
-	}()
+func load(dir string, root []byte) (*state, error) {
+	s, err := loadFrom(func(name string) ([]byte, error) { return os.ReadFile(filepath.Join(dir, name)) }, root)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the repository %s: %w", dir, err)
+	}
+	return s, nil
+}
+
+func loadFrom(read func(name string) ([]byte, error), root []byte) (s *state, err error) {
 	defer fetch.RecoverMalformed(&err)
 	t, err := trustedmetadata.New(root)
 	if err != nil {
 		return nil, fetch.Explain(RootFile, err)
 	}
 	t.RefTime = time.Time{}
-	s = &state{rootData: root}
+	s = &state{rootData: root, files: []file{{fetch.MetadataFile(metadata.ROOT, t.Root.Signed.Version), root}}}
 	verify := func(name string, check func([]byte) error) error {
-		data, err := os.ReadFile(filepath.Join(dir, name))
+		data, err := read(name)
 		if err != nil {
 			return err
 		}
 		if err := check(data); err != nil {
 			return fetch.Explain(name, err)
 		}
+		s.files = append(s.files, file{name, data})
 		return nil
 	}
 	for err == nil {
@@ -65,6 +88,7 @@ func load(dir string, root []byte) (s *state, err error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	s.roots, s.files = s.files, nil
 	if err := verify(fetch.TimestampFile, func(data []byte) error {
 		_, err := t.UpdateTimestamp(data)
 		return err

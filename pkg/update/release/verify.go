@@ -2,18 +2,14 @@ package release
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net/url"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"time"
-
-	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -38,23 +34,25 @@ func Verify(ctx context.Context, location string, o VerifyOptions) (manifest.Man
 	}
 	defer func() { _ = client.Close() }()
 	m, err := client.Manifest(ctx)
-	if ahead = o.ValidFor; err == nil && ahead > 0 {
-		if _, err = client.Manifest(ctx); err != nil {
-			err = fmt.Errorf("in %v, nodes will report: %w", ahead, err)
-		}
-	}
-	if err != nil || o.MetadataOnly {
+	if err != nil {
 		return m, err
 	}
-	v := verifier{client: client, log: o.Log, checked: map[string]bool{}}
-	for _, r := range m.Releases {
-		v.applyFrom(ctx, m, r)
+	if o.ValidFor > 0 {
+		ahead = o.ValidFor
+		if _, err := client.Manifest(ctx); err != nil {
+			return m, fmt.Errorf("in %v, nodes will report: %w", ahead, err)
+		}
 	}
-	for _, r := range m.Releases {
-		for _, p := range r.Payloads {
-			if !v.checked[p.Path] {
-				v.record(p, "matches its hash", v.hash(ctx, p))
-			}
+	if o.MetadataOnly {
+		return m, nil
+	}
+	v := verifier{client: client, log: o.Log, stored: storedPayloads(m), checked: map[string]bool{}}
+	for platform, r := range m.All() {
+		v.applyFrom(ctx, m.For(platform), *r)
+	}
+	for _, p := range v.stored {
+		if !v.checked[p.Path] {
+			v.record(p, "matches its hash", v.hash(ctx, p))
 		}
 	}
 	return m, errors.Join(v.failures...)
@@ -68,8 +66,9 @@ func openLocation(location string, cfg fetch.Config) (*fetch.Client, error) {
 		return nil, fmt.Errorf("cannot find a repository or bundle: %w", err)
 	case !isURL && info.IsDir():
 		if cfg.Root == nil {
-			if cfg.Root, err = os.ReadFile(filepath.Join(location, fetch.MetadataFile(metadata.ROOT, 1))); err != nil {
-				return nil, fmt.Errorf("cannot find a repository in %s: %w", location, err)
+			cfg.Root, err = FirstRoot(location)
+			if err != nil {
+				return nil, err
 			}
 		}
 		location = (&url.URL{Scheme: "file", Path: resolve(location)}).String()
@@ -85,6 +84,7 @@ func openLocation(location string, cfg fetch.Config) (*fetch.Client, error) {
 type verifier struct {
 	client   *fetch.Client
 	log      func(string)
+	stored   []manifest.Payload
 	checked  map[string]bool // by path
 	failures []error
 }
@@ -100,18 +100,19 @@ func (v *verifier) record(p manifest.Payload, success string, err error) {
 
 // applyFrom applies a release's full payload, and to the result every delta from it.
 func (v *verifier) applyFrom(ctx context.Context, m manifest.Manifest, source manifest.Release) {
-	full, ok := source.Payload("")
-	if !ok {
-		return // not in this bundle
+	full, _ := source.Payload("")
+	if !slices.Contains(v.stored, full) {
+		return // pruned, or not in this bundle
 	}
 	var old scratch
 	defer old.close()
 	err := v.apply(ctx, full, payload.Job{Want: source.Image}, &old)
-	if v.record(full, "installs "+source.Image.Version, err); err != nil {
+	v.record(full, "installs "+source.Image.Version, err)
+	if err != nil {
 		return
 	}
 	for _, r := range m.Releases {
-		if delta, ok := r.Payload(source.Image.RootHash); ok {
+		if delta, ok := r.Payload(source.Image.RootHash); ok && slices.Contains(v.stored, delta) {
 			var result scratch
 			v.record(delta, "updates "+source.Image.Version+" to "+r.Image.Version, v.apply(ctx, delta, payload.Job{
 				Want:    r.Image,
@@ -138,14 +139,8 @@ func (v *verifier) hash(ctx context.Context, p manifest.Payload) error {
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	hash := sha256.New()
-	if _, err := io.Copy(hash, body); err != nil {
-		return err
-	}
-	if hex.EncodeToString(hash.Sum(nil)) != p.Info.SHA256 {
-		return errors.New("it does not match its signed hash")
-	}
-	return nil
+	_, err = io.Copy(io.Discard, checkHash(body, p))
+	return err
 }
 
 // scratch is a slot in unlinked temporary files.

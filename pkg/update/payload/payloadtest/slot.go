@@ -21,8 +21,20 @@ import (
 // padded to whole blocks.
 func Slot(t testing.TB, version string, content []byte) string {
 	t.Helper()
+	return SlotWith(t, version, content, Extras{})
+}
+
+// Extras are appended to the sections of a slot's UKI.
+type Extras struct {
+	OSRelease  string // lines such as "VARIANT_ID=metal\n"; they change the root hash too
+	Parameters string // such as " corebox.dev"
+}
+
+// SlotWith is Slot for another platform, or for a development image.
+func SlotWith(t testing.TB, version string, content []byte, extras Extras) string {
+	t.Helper()
 	dir := t.TempDir()
-	root := slices.Concat(content, []byte(version))
+	root := slices.Concat(content, []byte(version+extras.OSRelease))
 	root = append(root, make([]byte, -len(root)&(verity.Block-1))...)
 	tree, err := os.Create(filepath.Join(dir, "root.verity"))
 	check(t, err)
@@ -32,8 +44,8 @@ func Slot(t testing.TB, version string, content []byte) string {
 	check(t, tree.Close())
 	program := efiProgram(t)
 	kernel, err := uki.Build(program, []uki.Section{
-		{Name: ".osrel", Data: fmt.Appendf(nil, "ID=corebox\nVERSION_ID=%s\nIMAGE_VERSION=%[1]s\n", version)},
-		{Name: ".cmdline", Data: []byte("roothash=" + hash.String())},
+		{Name: ".osrel", Data: fmt.Appendf(nil, "ID=corebox\nVERSION_ID=%s\nIMAGE_VERSION=%[1]s\n%s", version, extras.OSRelease)},
+		{Name: ".cmdline", Data: []byte("roothash=" + hash.String() + extras.Parameters)},
 		{Name: ".linux", Data: program},
 	})
 	check(t, err)

@@ -1,0 +1,21 @@
+package manifest
+
+import "slices"
+
+// A Pruned is a release whose payloads have been deleted. The record keeps its version from
+// being published again with other contents. A pruned release leaves the lists of releases,
+// unless it is withdrawn: nodes that run it must still learn of that, and of its rollback.
+type Pruned struct {
+	Platform Platform `json:"platform"`
+	Version  string   `json:"version"`
+	RootHash string   `json:"rootHash"`
+}
+
+// FindPruned returns the record of a pruned release. m must be a whole manifest.
+func (m Manifest) FindPruned(platform Platform, version string) (Pruned, bool) {
+	i := slices.IndexFunc(m.Pruned, func(p Pruned) bool { return p.Platform == platform && p.Version == version })
+	if i < 0 {
+		return Pruned{}, false
+	}
+	return m.Pruned[i], true
+}

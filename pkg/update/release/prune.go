@@ -1,0 +1,185 @@
+package release
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+)
+
+// metadataGrace is how long superseded metadata stays, for nodes and caches that are reading it.
+const metadataGrace = day
+
+// PruneOptions say what Prune keeps.
+type PruneOptions struct {
+	Keep   int  // the newest releases of each platform and of each channel; at least 1
+	DryRun bool // change nothing
+}
+
+// Removed is what was deleted, or would be.
+type Removed struct {
+	Releases []string // their names
+	Files    int
+	Bytes    int64
+}
+
+// Prune deletes old releases, and the files that the repository no longer refers to. Beyond
+// o.Keep it keeps what a node may still need: required releases, the targets of rollbacks, and
+// on each channel the newest release that reaches every node.
+func (r *Repository) Prune(o PruneOptions) (removed Removed, err error) {
+	if o.Keep < 1 {
+		return removed, errors.New("cannot keep fewer than one release")
+	}
+	err = r.locked(func(s *state) error {
+		names := prune(&s.manifest, o.Keep, r.now())
+		if len(names) > 0 && !o.DryRun {
+			if err := r.publishManifest(s); err != nil {
+				return err
+			}
+			// Files go only AFTER the manifest that lacks them is published and has been read back.
+			published, err := r.loadTrusted()
+			if err != nil {
+				return err
+			}
+			s = published
+		}
+		removed, err = r.sweep(s, o.DryRun)
+		removed.Releases = names
+		return err
+	})
+	return removed, err
+}
+
+// prune changes the manifest, and returns the names of the releases that it has pruned.
+func prune(m *manifest.Manifest, keep int, now time.Time) (names []string) {
+	for _, platform := range m.Platforms() {
+		releases := m.For(platform).Releases
+		needed := neededVersions(releases, keep, now)
+		var remaining []manifest.Release
+		for _, r := range releases {
+			version := r.Image.Version
+			if _, pruned := m.FindPruned(platform, version); pruned || needed[version] {
+				remaining = append(remaining, r)
+				continue
+			}
+			m.Pruned = append(m.Pruned, manifest.Pruned{Platform: platform, Version: version, RootHash: r.Image.RootHash})
+			names = append(names, Name(platform, version))
+			if r.Withdrawn != "" {
+				remaining = append(remaining, withoutDeltas(r))
+			}
+		}
+		setReleases(m, platform, remaining)
+	}
+	return names
+}
+
+func neededVersions(releases []manifest.Release, keep int, now time.Time) map[string]bool {
+	needed := map[string]bool{}
+	newer, newerOnChannel, settled := 0, map[string]int{}, map[string]bool{}
+	for _, r := range slices.Backward(releases) {
+		version := r.Image.Version
+		if r.Rollback != nil {
+			for _, target := range r.Rollback.To {
+				needed[target] = true
+			}
+		}
+		if r.Withdrawn != "" {
+			needed[version] = newer < keep // a source of deltas for the nodes that run it
+			continue
+		}
+		if newer < keep || r.Required {
+			needed[version] = true
+		}
+		newer++
+		for channel, rollout := range r.Channels {
+			if newerOnChannel[channel] < keep || !settled[channel] {
+				needed[version] = true
+			}
+			newerOnChannel[channel]++
+			settled[channel] = settled[channel] || reachesAll(rollout, now)
+		}
+	}
+	return needed
+}
+
+// withoutDeltas keeps the entry of the full payload, without which nodes refuse the manifest.
+func withoutDeltas(r manifest.Release) manifest.Release {
+	full, _ := r.Payload("")
+	r.Payloads = []manifest.Payload{full}
+	return r
+}
+
+// sweep deletes the payloads and superseded metadata that s does not refer to. It leaves alone
+// the roots, and every file that is not named as these are. The caller holds the lock.
+func (r *Repository) sweep(s *state, dryRun bool) (removed Removed, err error) {
+	used := map[string]bool{}
+	for _, f := range s.files {
+		used[f.name] = true
+	}
+	for _, p := range storedPayloads(s.manifest) {
+		used[fetch.TargetFile(p.Path, p.Info.SHA256)] = true
+	}
+	err = fs.WalkDir(os.DirFS(r.Dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		top, _, _ := strings.Cut(name, "/")
+		if name != "." && top != "metadata" && top != "targets" {
+			return skip(entry)
+		}
+		if err != nil || used[name] || !entry.Type().IsRegular() {
+			return err
+		}
+		info, err := entry.Info()
+		if err != nil || !isGarbage(name, r.now().Sub(info.ModTime())) {
+			return err
+		}
+		removed.Files++
+		removed.Bytes += info.Size()
+		if dryRun {
+			return nil
+		}
+		return r.remove(name)
+	})
+	if err != nil {
+		return removed, fmt.Errorf("cannot delete unused files in %s: %w", r.Dir, err)
+	}
+	return removed, nil
+}
+
+func skip(entry fs.DirEntry) error {
+	if entry.IsDir() {
+		return fs.SkipDir
+	}
+	return nil
+}
+
+// isGarbage says whether an unused file of some age is ours to delete.
+func isGarbage(name string, age time.Duration) bool {
+	prefix, kind, _ := strings.Cut(path.Base(name), ".")
+	hashed := len(prefix) == 64 && strings.Trim(prefix, "0123456789abcdef") == ""
+	numbered := prefix != "" && strings.Trim(prefix, "0123456789") == ""
+	switch kind {
+	case manifest.Target:
+		return hashed && age > metadataGrace
+	case snapshotEntry, targetsEntry:
+		return numbered && age > metadataGrace
+	}
+	return hashed && strings.HasSuffix(kind, ".payload")
+}
+
+// remove deletes a file, and the directories of a release that this leaves empty.
+func (r *Repository) remove(name string) error {
+	if err := os.Remove(filepath.Join(r.Dir, name)); err != nil {
+		return err
+	}
+	for dir := path.Dir(name); strings.Contains(dir, "/"); dir = path.Dir(dir) {
+		_ = os.Remove(filepath.Join(r.Dir, dir)) // fails while it has other files
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package release
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
+)
+
+func TestWhatPruneKeeps(t *testing.T) {
+	for _, c := range []struct {
+		name, history  string
+		keep           int
+		pruned, listed string
+	}{
+		{"the newest", "1 stable; 2 stable; 3 stable", 2, "1", "2 3"},
+		{"of each channel", "1 stable; 2 stable; 3 beta; 4 beta; 5", 1, "1 3", "2 4 5"},
+		{"one that reaches all", "1 stable; 2 stable; 3 stable:paused; 4 stable:5%", 1, "1", "2 3 4"},
+		{"required ones", "1 required stable; 2 stable; 3 stable", 1, "2", "1 3"},
+		{"a withdrawal, without payloads", "1 withdrawn stable; 2 stable", 1, "1", "1 2"},
+		{"a recent withdrawn one, which does not count", "1 stable; 2 withdrawn stable", 1, "", "1 2"},
+		{"the target of a rollback", "1 stable; 2 withdrawn stable to=1; 3 stable", 1, "2", "1 2 3"},
+	} {
+		m := history(t, c.history)
+		pruned := strings.Join(prune(&m, c.keep, time.Now()), " ")
+		var listed []string
+		for _, r := range m.Releases {
+			listed = append(listed, r.Image.Version)
+		}
+		if pruned != c.pruned || strings.Join(listed, " ") != c.listed {
+			t.Errorf("%s: pruned %q and left %q; want %q and %q", c.name, pruned, listed, c.pruned, c.listed)
+		}
+		if again := prune(&m, c.keep, time.Now()); len(again) > 0 {
+			t.Errorf("%s: a second run pruned %q", c.name, again)
+		}
+	}
+}
+
+func TestPruneDeletesOnlyItsOwnUnusedFiles(t *testing.T) {
+	r := guarded(t)
+	first := add(t, r, "1", AddOptions{Schedule: on("stable")})
+	add(t, r, "2", AddOptions{Schedule: on("stable"), Deltas: 1})
+	add(t, r, "3", AddOptions{Schedule: on("stable"), Deltas: 2})
+	must(t, r.Withdraw("2", "bad"))
+	must(t, r.Refresh(RefreshOptions{Root: true}))
+	foreign := []string{"index.html", "targets/2/notes.payload", "metadata/old.targets.json", "backup/1.targets.json"}
+	for _, name := range foreign {
+		must(t, os.MkdirAll(filepath.Dir(filepath.Join(r.Dir, name)), 0o755))
+		must(t, os.WriteFile(filepath.Join(r.Dir, name), nil, 0o644))
+	}
+	fails(t, second(r.Prune(PruneOptions{})), "fewer than one")
+
+	planned, err := r.Prune(PruneOptions{Keep: 1, DryRun: true})
+	must(t, err)
+	if m := verified(t, r); len(m.Releases) != 3 {
+		t.Fatal("a dry run has pruned")
+	}
+	removed, err := r.Prune(PruneOptions{Keep: 1})
+	must(t, err)
+	if removed.Files != 3 || planned.Files != 3 || exists(filepath.Join(r.Dir, "targets/1")) {
+		t.Errorf("planned %+v and removed %+v; want the 3 payloads of 1 and 2", planned, removed)
+	}
+	m := verified(t, r)
+	if _, ok := m.Releases[1].Payload(first.Image.RootHash); !ok || m.Releases[0].Withdrawn == "" {
+		t.Errorf("nodes on 1 lost their delta, or those on 2 the withdrawal: %+v", m)
+	}
+
+	r.Now = func() time.Time { return time.Now().Add(2 * metadataGrace) }
+	must(t, second(r.Prune(PruneOptions{Keep: 1})))
+	r.Now = nil
+	verified(t, r)
+	if left, _ := filepath.Glob(filepath.Join(r.Dir, "metadata/[0-9]*.[st]*.json")); len(left) != 2 {
+		t.Errorf("left %q", left)
+	}
+	for _, name := range append(foreign, fetch.MetadataFile("root", 1), fetch.MetadataFile("root", 2)) {
+		if !exists(filepath.Join(r.Dir, name)) {
+			t.Errorf("deleted %s", name)
+		}
+	}
+
+	fails(t, second(r.Add(t.Context(), payloadtest.Slot(t, "1", nil), AddOptions{})), "different contents")
+	add(t, r, "4", AddOptions{Deltas: 3})
+	add(t, r, "1", AddOptions{})
+	verified(t, r)
+}

@@ -1,0 +1,117 @@
+package release
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
+)
+
+// backup copies the repository, but not its keys.
+func backup(t *testing.T, r *Repository) *Repository {
+	copied := *r
+	copied.Dir = t.TempDir()
+	must(t, os.CopyFS(copied.Dir, os.DirFS(r.Dir)))
+	return &copied
+}
+
+func TestStaleCopyIsNotSigned(t *testing.T) {
+	for lacks, change := range map[string]func(*Repository) error{
+		"the withdrawal of 2": func(r *Repository) error { return r.Withdraw("2", "bad") },
+		"the change of":       func(r *Repository) error { return r.Pause("2") },
+		"the release 3":       func(r *Repository) error { return second(r.Add(t.Context(), slot(t, "3"), AddOptions{})) },
+	} {
+		t.Run(lacks, func(t *testing.T) {
+			r := guarded(t)
+			add(t, r, "1", AddOptions{Schedule: on("stable")})
+			add(t, r, "2", AddOptions{Schedule: on("stable")})
+			stale := backup(t, r)
+			must(t, change(r))
+			stale.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
+			for _, err := range []error{
+				stale.Promote("1", on("beta")),
+				stale.Refresh(RefreshOptions{}),
+				stale.Refresh(RefreshOptions{Targets: true}),
+				stale.Rotate([]string{"timestamp"}, Quorum{}),
+				stale.Rollback("2", RollbackOptions{}),
+				second(stale.Add(t.Context(), slot(t, "4"), AddOptions{})),
+				second(stale.Prune(PruneOptions{Keep: 1})),
+			} {
+				fails(t, err, "it lacks "+lacks)
+			}
+			must(t, r.Refresh(RefreshOptions{}))
+		})
+	}
+}
+
+func TestCopiesThatOtherKeysSigned(t *testing.T) {
+	r := guarded(t)
+	add(t, r, "1", AddOptions{Schedule: on("stable")})
+	add(t, r, "2", AddOptions{Schedule: on("stable")})
+	must(t, r.Withdraw("2", "bad"))
+	fork := clone(t, r)
+	fork.Now = func() time.Time { return time.Now().Add(time.Hour) }
+	must(t, fork.Promote("1", on("beta")))
+	fork.Keys, fork.Guarded = r.Keys, true
+	must(t, fork.Refresh(RefreshOptions{})) // it is ahead, and lacks nothing
+
+	other := clone(t, fork)
+	must(t, fork.Rollback("2", RollbackOptions{}))
+	other.Now = func() time.Time { return time.Now().Add(2 * time.Hour) }
+	must(t, other.Pause("1"))
+	other.Keys, other.Guarded = r.Keys, true
+	fails(t, other.Refresh(RefreshOptions{}), "lacks the rollback of 2")
+}
+
+func TestRestore(t *testing.T) {
+	r := guarded(t)
+	fails(t, r.Restore(), "cannot restore without")
+	for _, version := range []string{"1", "2", "3"} {
+		add(t, r, version, AddOptions{Schedule: on("stable")})
+	}
+	fails(t, r.Restore(), "not stale")
+	restored := backup(t, r)
+	add(t, r, "4", AddOptions{Schedule: on("stable")})
+	add(t, r, "5", AddOptions{})
+	must(t, r.Rollback("4", RollbackOptions{}))
+	must(t, r.Rollback("3", RollbackOptions{}))
+	must(t, r.Pause("1"))
+	before, err := loadPublic(r.Dir)
+	must(t, err)
+
+	must(t, restored.Restore())
+	m := verified(t, restored)
+	if target, _ := m.RollbackTarget("4", "stable"); target.Image.Version != "2" || !m.Releases[0].Channels["stable"].Paused || len(m.Releases) != 4 {
+		t.Errorf("restored %+v", m)
+	}
+	after, err := loadPublic(restored.Dir)
+	must(t, err)
+	if after.targets.Version <= before.timestamp.Version {
+		t.Errorf("nodes that saw version %d refuse version %d", before.timestamp.Version, after.targets.Version)
+	}
+	fails(t, second(restored.Add(t.Context(), payloadtest.Slot(t, "5", nil), AddOptions{})), "different contents")
+	fails(t, second(restored.Add(t.Context(), slot(t, "4"), AddOptions{})), "withdrawn")
+	add(t, restored, "5", AddOptions{})
+	verified(t, restored)
+}
+
+func TestDamagedRecord(t *testing.T) {
+	r := guarded(t)
+	must(t, os.WriteFile(r.besideKeys(lastSignedFile), []byte("{"), 0o644))
+	fails(t, r.Refresh(RefreshOptions{}), "delete that file")
+}
+
+func TestUnwritableRecordOnlyWarns(t *testing.T) {
+	r, log := guarded(t), ""
+	r.Log = func(line string) { log += line }
+	r.beforeWrite = func(string) error {
+		return os.MkdirAll(filepath.Join(r.besideKeys(lastSignedFile), "in-the-way"), 0o755)
+	}
+	must(t, r.Refresh(RefreshOptions{}))
+	if !strings.Contains(log, "cannot recognize a stale copy") {
+		t.Errorf("logged %q", log)
+	}
+}
