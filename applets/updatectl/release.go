@@ -11,6 +11,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -20,6 +21,7 @@ type releaseVerb struct {
 	least, most    int // operands
 	usage, example string
 	signs          bool
+	noRepo         bool // it takes no --repo
 	flags          []ucli.Flag
 	run            func(releaseCall) error
 }
@@ -33,20 +35,25 @@ type releaseCall struct {
 }
 
 func releaseVerbs() []releaseVerb {
-	quorum := []ucli.Flag{
+	request := &ucli.StringFlag{Name: "request", Usage: "publish nothing, and write the new root to `FILE` for 'sign' and 'accept'"}
+	newRoot := []ucli.Flag{
 		&ucli.IntFlag{Name: "root-keys", Usage: "create `N` root keys", DefaultText: "3, or as before"},
 		&ucli.IntFlag{Name: "threshold", Usage: "require `N` of them to sign", DefaultText: "a majority, or as before"},
+		&ucli.StringSliceFlag{Name: "public-key", Usage: "instead of creating a role's keys, use the one in `ROLE=FILE`, from 'key'; may be repeated"},
+		request,
 	}
+	platform := &ucli.StringFlag{Name: "platform", Usage: "only the release for `PLATFORM`, such as x86-64/metal", DefaultText: "all"}
 	expires := &ucli.StringFlag{Name: "expires", Usage: "the timestamp expires after `DURATION`", DefaultText: "30d, or as before"}
 	schedule := []ucli.Flag{
 		&ucli.StringFlag{Name: "waves", Usage: "stage the rollout by a `SCHEDULE` such as 1%@1h,25%@1d,100%@3d", DefaultText: "all at once"},
 		&ucli.StringFlag{Name: "start", Usage: "start at `TIME` (RFC 3339), or after a delay such as 12h", DefaultText: "now"},
 		&ucli.BoolFlag{Name: "new-channel", Usage: "create the channel if it does not exist"},
+		&ucli.BoolFlag{Name: "allow-development", EnvVars: []string{"COREBOX_RELEASE_ALLOW_DEVELOPMENT"}, Usage: "publish a development image, whose console needs no login"},
 	}
 	return []releaseVerb{{
 		name: "init", signs: true, run: releaseCall.create,
 		usage: "Create a repository and its signing keys", example: "--repo repository --keys keys",
-		flags: slices.Concat(quorum, []ucli.Flag{expires}),
+		flags: slices.Concat(newRoot, []ucli.Flag{expires}),
 	}, {
 		name: "add", operands: "SLOT-DIRECTORY", least: 1, most: 1, signs: true, run: releaseCall.add,
 		usage: "Publish an image, with deltas from recent releases", example: "--channel alpha build/slot",
@@ -59,17 +66,27 @@ func releaseVerbs() []releaseVerb {
 	}, {
 		name: "promote", operands: "VERSION CHANNEL...", least: 2, most: math.MaxInt, signs: true, run: releaseCall.promote,
 		usage: "Offer a release on a channel, or change its schedule there", example: "--waves 1%@1h,25%@1d,100%@3d 1.2.0 stable",
-		flags: schedule,
+		flags: slices.Concat(schedule, []ucli.Flag{platform}),
 	}, {
 		name: "pause", operands: "VERSION [CHANNEL...]", least: 1, most: math.MaxInt, signs: true, run: releaseCall.pause,
 		usage: "Pause a rollout", example: "1.2.0 stable",
+		flags: []ucli.Flag{platform},
 	}, {
 		name: "resume", operands: "VERSION [CHANNEL...]", least: 1, most: math.MaxInt, signs: true, run: releaseCall.resume,
 		usage: "Continue a paused rollout", example: "1.2.0",
+		flags: []ucli.Flag{platform},
 	}, {
 		name: "withdraw", operands: "VERSION", least: 1, most: 1, signs: true, run: releaseCall.withdraw,
 		usage: "Permanently stop nodes from installing a release", example: "--reason 'breaks bonding' 1.2.0",
-		flags: []ucli.Flag{&ucli.StringFlag{Name: "reason", Value: "withdrawn by the publisher", Usage: "`TEXT` that nodes show"}},
+		flags: []ucli.Flag{&ucli.StringFlag{Name: "reason", Value: release.DefaultReason, Usage: "`TEXT` that nodes show"}, platform},
+	}, {
+		name: "rollback", operands: "VERSION", least: 1, most: 1, signs: true, run: releaseCall.rollback,
+		usage: "Withdraw a release, and return the nodes that run it to the last good one", example: "--reason 'breaks bonding' 1.2.0",
+		flags: []ucli.Flag{
+			&ucli.StringFlag{Name: "to", Usage: "return to `VERSION`", DefaultText: "on each channel, the newest that has reached every node"},
+			&ucli.StringFlag{Name: "reason", Usage: "`TEXT` that nodes show", DefaultText: "that of the withdrawal"},
+			platform,
+		},
 	}, {
 		name: "refresh", signs: true, run: releaseCall.refresh,
 		usage: "Renew the metadata before it expires, using only the online keys", example: "--keys online-keys",
@@ -77,26 +94,61 @@ func releaseVerbs() []releaseVerb {
 			expires,
 			&ucli.BoolFlag{Name: "targets", Usage: "also renew the targets metadata, with its key"},
 			&ucli.BoolFlag{Name: "root", Usage: "also renew the root, with its keys"},
+			request,
 		},
 	}, {
 		name: "rotate", operands: "root|targets|snapshot|timestamp...", least: 1, most: 4, signs: true, run: releaseCall.rotate,
 		usage: "Replace the keys of roles and revoke the old ones", example: "--keys keys --keys /media/usb snapshot timestamp",
-		flags: quorum,
+		flags: newRoot,
 	}, {
-		name: "list", run: releaseCall.list,
-		usage: "Show releases, rollouts, keys and expiry dates", example: "-o json",
+		name: "key", operands: "root|targets|snapshot|timestamp", least: 1, most: 1, signs: true, noRepo: true, run: releaseCall.key,
+		usage: "Create a key, or register one in an HSM or KMS, and print its public key", example: "--signer /usr/local/bin/hsm-signer targets >targets.pub",
+		flags: []ucli.Flag{&ucli.StringFlag{Name: "signer", Usage: "leave the private key with `COMMAND`, a line of sh"}},
+	}, {
+		name: "sign", operands: "REQUEST", least: 1, most: 1, signs: true, noRepo: true, run: releaseCall.sign,
+		usage: "Review a requested root, and sign it with the root keys at hand", example: "--root root.json request.json",
+		flags: []ucli.Flag{
+			&ucli.StringFlag{Name: "root", Usage: "compare it with the current root in `FILE`", DefaultText: "the key directory's root.json"},
+			&ucli.BoolFlag{Name: "dry-run", Usage: "only show the request"},
+		},
+	}, {
+		name: "accept", operands: "REQUEST", least: 1, most: 1, signs: true, run: releaseCall.accept,
+		usage: "Publish a requested root that enough keys have signed", example: "request.json",
+		flags: []ucli.Flag{expires},
+	}, {
+		name: "restore", signs: true, run: releaseCall.restore,
+		usage: "Make a backup the current repository, and repeat the later withdrawals and schedules", example: "--repo restored",
+	}, {
+		name: "prune", signs: true, run: releaseCall.prune,
+		usage: "Delete old releases and unused files", example: "--keep 3 --dry-run",
+		flags: []ucli.Flag{
+			&ucli.IntFlag{Name: "keep", Value: 5, Usage: "keep the `N` newest releases of each platform and channel"},
+			&ucli.BoolFlag{Name: "dry-run", Usage: "only show what would be deleted"},
+		},
+	}, {
+		name: "mirror", operands: "DIRECTORY|URL MIRROR-DIRECTORY", least: 2, most: 2, noRepo: true, run: releaseCall.mirror,
+		usage: "Verify a repository and copy what a mirror lacks", example: "--root root.json https://updates.example.com /srv/mirror",
+		flags: []ucli.Flag{
+			&ucli.StringFlag{Name: "root", Usage: "trust the root in `FILE`", DefaultText: "the mirror's, or else the directory's own"},
+			&ucli.BoolFlag{Name: "delete", Usage: "delete the payloads and metadata that are no longer used"},
+		},
+	}, {
+		name: "list", operands: "[VERSION]", most: 1, run: releaseCall.list,
+		usage: "Show releases, their changes and rollouts, keys and expiry dates", example: "-o json",
 		flags: []ucli.Flag{&ucli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "`FORMAT`: text or json"}},
 	}, {
 		name: "verify", operands: "[DIRECTORY|URL|BUNDLE]", most: 1, run: releaseCall.verify,
 		usage: "Check the signatures and apply every payload, as nodes would", example: "--root keys/root.json https://updates.example.com",
 		flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "root", Usage: "trust the root in `FILE`", DefaultText: "the directory's own"},
+			&ucli.StringFlag{Name: "source", Usage: "fail unless it has the releases of the repository at `DIRECTORY|URL`", DefaultText: "--repo, if it is a copy of that"},
 			&ucli.StringFlag{Name: "valid-for", Usage: "fail if metadata expires within `DURATION`"},
 			&ucli.BoolFlag{Name: "metadata-only", Usage: "do not read the payloads"},
 		},
 	}, {
 		name: "bundle", operands: "VERSION FILE", least: 2, most: 2, run: releaseCall.bundle,
 		usage: "Write a release to one file, for 'updatectl apply FILE' on offline nodes", example: "1.2.0 corebox-1.2.0.bundle",
+		flags: []ucli.Flag{&ucli.StringFlag{Name: "platform", Usage: "bundle the release for `PLATFORM`", DefaultText: string(manifest.DefaultPlatform)}},
 	}}
 }
 
@@ -107,7 +159,10 @@ func releaseCommand(c *cli.Call) *ucli.Command {
 		Description: "updatectl release init\nupdatectl release add --channel alpha build/slot\nupdatectl release promote 1.2.0 stable",
 	}
 	for _, v := range releaseVerbs() {
-		flags := []ucli.Flag{&ucli.StringFlag{Name: "repo", Value: "repository", EnvVars: []string{"COREBOX_RELEASE_REPO"}, Usage: "the repository's `DIRECTORY`"}}
+		var flags []ucli.Flag
+		if !v.noRepo {
+			flags = append(flags, &ucli.StringFlag{Name: "repo", Value: "repository", EnvVars: []string{"COREBOX_RELEASE_REPO"}, Usage: "the repository's `DIRECTORY`"})
+		}
 		if v.signs {
 			flags = append(flags,
 				&ucli.StringSliceFlag{Name: "keys", EnvVars: []string{"COREBOX_RELEASE_KEYS"}, Usage: "`DIRECTORY` of private keys; may be repeated", DefaultText: "~/.config/corebox/release-keys"},
@@ -126,11 +181,24 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context) error {
 	if ctx.NArg() < v.least || ctx.NArg() > v.most {
 		return cli.Usagef("cannot read the operands: 'release %s' takes %s", v.name, cmp.Or(v.operands, "none; name the repository with --repo"))
 	}
-	if ctx.String("repo") == "" {
+	if !v.noRepo && ctx.String("repo") == "" {
 		return cli.Usagef("cannot use an empty --repo")
 	}
 	r := releaseCall{Call: c, flags: ctx, operands: ctx.Args().Slice()}
-	r.repo = &release.Repository{Dir: ctx.String("repo"), Log: func(line string) { _, _ = fmt.Fprintln(c.Err, line) }}
+	r.repo = &release.Repository{Dir: ctx.String("repo"), Guarded: true, Log: func(line string) { _, _ = fmt.Fprintln(c.Err, line) }}
+	// An unset shell variable must not turn into the default, which is often the wider choice.
+	for _, name := range []string{"platform", "to", "request", "signer", "source"} {
+		if ctx.IsSet(name) && ctx.String(name) == "" {
+			return cli.Usagef("cannot use an empty --%s", name)
+		}
+	}
+	if ctx.IsSet("platform") {
+		platform, err := manifest.ParsePlatform(ctx.String("platform"))
+		if err != nil {
+			return cli.ExitWith(cli.ExitUsage, err)
+		}
+		r.repo.Platform = platform
+	}
 	if v.signs {
 		dirs := slices.DeleteFunc(ctx.StringSlice("keys"), func(dir string) bool { return dir == "" })
 		if len(dirs) == 0 {
@@ -144,7 +212,7 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context) error {
 		if err != nil {
 			return err
 		}
-		r.repo.Keys = &release.Keys{Dirs: dirs, Passphrase: passphrases.get}
+		r.repo.Keys = &release.Keys{Dirs: dirs, Passphrase: passphrases.get, Stderr: c.Err}
 	}
 	return v.run(r)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/size"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -19,23 +20,61 @@ import (
 const (
 	releaseTimeLayout   = "2006-01-02 15:04 MST"
 	releaseExpiryNotice = 30 * 24 * time.Hour
+	// releaseDetailedChanges is how many releases of a list show their changes one by one.
+	releaseDetailedChanges = 3
 )
 
 func (r releaseCall) list() error {
-	switch format := r.flags.String("output"); format {
-	case "json":
-		return r.show(func(s release.Summary) error { return json.NewEncoder(r.Out).Encode(s) })
-	case "text":
-		return r.show(func(s release.Summary) error {
-			if err := r.printReleases(s.Manifest, s.Releases...); err != nil {
-				return err
-			}
-			r.printf("\n")
-			return r.printRoles(s)
-		})
-	default:
+	format := r.flags.String("output")
+	if format != "text" && format != "json" {
 		return cli.Usagef("cannot print the format %q: use text or json", format)
 	}
+	if format == "json" && len(r.operands) > 0 {
+		return cli.Usagef("cannot print one release as JSON: leave out the version")
+	}
+	if len(r.operands) > 0 {
+		return r.showRelease(r.operands[0], nil)
+	}
+	return r.show(func(s release.Summary) error {
+		if format == "json" {
+			return json.NewEncoder(r.Out).Encode(s)
+		}
+		return r.printAll(s)
+	})
+}
+
+func (r releaseCall) printAll(s release.Summary) error {
+	releases := listReleases(s.Manifest, "")
+	if err := r.printReleases(releases); err != nil {
+		return err
+	}
+	for i, item := range releases {
+		r.printChanges(item, i < releaseDetailedChanges)
+	}
+	r.printf("\n")
+	return r.printRoles(s)
+}
+
+// A listedRelease is a release with the manifest that its nodes see.
+type listedRelease struct {
+	manifest.Release
+	platform manifest.Platform
+	siblings manifest.Manifest
+	pruned   bool
+}
+
+func (l listedRelease) name() string { return release.Name(l.platform, l.Image.Version) }
+
+// listReleases returns the releases with a version, or for "" all of them, the newest first.
+func listReleases(m manifest.Manifest, version string) (releases []listedRelease) {
+	for platform, item := range m.All() {
+		if version == "" || version == item.Image.Version {
+			_, pruned := m.FindPruned(platform, item.Image.Version)
+			releases = append(releases, listedRelease{Release: *item, platform: platform, siblings: m.For(platform), pruned: pruned})
+		}
+	}
+	slices.SortStableFunc(releases, func(a, b listedRelease) int { return esp.CompareVersions(b.Image.Version, a.Image.Version) })
+	return releases
 }
 
 // show prints the repository as it is now. Expired metadata makes the command fail, so that
@@ -65,40 +104,94 @@ func (r releaseCall) showRelease(version string, err error) error {
 		return err
 	}
 	return r.show(func(s release.Summary) error {
-		changed, _ := s.Find(version)
-		return r.printReleases(s.Manifest, changed)
+		releases := listReleases(s.Manifest, version)
+		if len(releases) == 0 {
+			return fmt.Errorf("cannot find the release %q: see 'updatectl release list'", version)
+		}
+		if err := r.printReleases(releases); err != nil {
+			return err
+		}
+		for _, item := range releases {
+			r.printChanges(item, true)
+		}
+		for _, item := range releases {
+			r.printf("%s", describeSchedule(item, time.Now()))
+		}
+		return nil
 	})
 }
 
-func (r releaseCall) printReleases(m manifest.Manifest, releases ...manifest.Release) error {
-	rows := []string{"VERSION\tFULL\tDELTAS FROM\tCHANNELS"}
-	for _, item := range slices.Backward(releases) {
-		var deltas, channels []string
-		for _, p := range item.Payloads {
-			if p.From == "" {
-				continue
-			}
-			source := p.From[:12]
-			if i := slices.IndexFunc(m.Releases, func(r manifest.Release) bool { return r.Image.RootHash == p.From }); i >= 0 {
-				source = m.Releases[i].Image.Version
-			}
-			deltas = append(deltas, fmt.Sprintf("%s (%sB)", source, size.HumanSI(uint64(p.Info.Size))))
+// printReleases has a column for the platform only where it would not be the same in every row.
+func (r releaseCall) printReleases(releases []listedRelease) error {
+	withPlatform := slices.ContainsFunc(releases, func(l listedRelease) bool { return l.platform != manifest.DefaultPlatform })
+	row := func(version, platform string, rest ...string) string {
+		if withPlatform {
+			version += "\t" + platform
 		}
-		for _, name := range slices.Sorted(maps.Keys(item.Channels)) {
-			channels = append(channels, name+releaseProgress(item.Channels[name], time.Now()))
-		}
-		if item.Withdrawn != "" {
-			channels = []string{"withdrawn: " + item.Withdrawn}
-		}
+		return version + "\t" + strings.Join(rest, "\t")
+	}
+	rows := []string{row("VERSION", "PLATFORM", "FULL", "DELTAS FROM", "CHANNELS")}
+	for _, item := range releases {
 		version := item.Image.Version
 		if item.Required {
 			version += " (required)"
 		}
-		full, _ := item.Payload("")
-		rows = append(rows, fmt.Sprintf("%s\t%sB\t%s\t%s", version, size.HumanSI(uint64(full.Info.Size)),
-			cmp.Or(strings.Join(deltas, ", "), "-"), cmp.Or(strings.Join(channels, ", "), "-")))
+		if item.Development {
+			version += " (development)"
+		}
+		rows = append(rows, row(version, string(item.platform), item.fullSize(), item.deltas(), item.channels()))
 	}
 	return r.printTable(rows)
+}
+
+func (l listedRelease) fullSize() string {
+	if l.pruned {
+		return "pruned"
+	}
+	full, _ := l.Payload("")
+	return size.HumanSI(uint64(full.Info.Size)) + "B"
+}
+
+func (l listedRelease) deltas() string {
+	var deltas []string
+	for _, p := range l.Payloads {
+		if p.From == "" {
+			continue
+		}
+		source := p.From[:12]
+		if i := slices.IndexFunc(l.siblings.Releases, func(r manifest.Release) bool { return r.Image.RootHash == p.From }); i >= 0 {
+			source = l.siblings.Releases[i].Image.Version
+		}
+		deltas = append(deltas, fmt.Sprintf("%s (%sB)", source, size.HumanSI(uint64(p.Info.Size))))
+	}
+	return cmp.Or(strings.Join(deltas, ", "), "-")
+}
+
+func (l listedRelease) channels() string {
+	if l.Rollback != nil {
+		targets := slices.Compact(slices.Sorted(maps.Values(l.Rollback.To)))
+		return fmt.Sprintf("withdrawn: %s (rolled back to %s)", l.Withdrawn, strings.Join(targets, " and "))
+	}
+	if l.Withdrawn != "" {
+		return "withdrawn: " + l.Withdrawn
+	}
+	var channels []string
+	for _, name := range slices.Sorted(maps.Keys(l.Channels)) {
+		channels = append(channels, name+releaseProgress(l.Channels[name], time.Now()))
+	}
+	return cmp.Or(strings.Join(channels, ", "), "-")
+}
+
+func (r releaseCall) printChanges(item listedRelease, detailed bool) {
+	if item.Changes == nil {
+		return
+	}
+	r.printf("\nchanged in %s since %s: %s\n", item.name(), item.Changes.Since, item.Changes.Summary())
+	if detailed {
+		for _, change := range slices.Concat(item.Changes.Packages, item.Changes.Modules) {
+			r.printf("  %s\n", change)
+		}
+	}
 }
 
 func releaseProgress(rollout manifest.Rollout, now time.Time) string {

@@ -59,6 +59,32 @@ func TestReleaseVerbs(t *testing.T) {
 	run("verify file --root www/metadata/1.root.json", "releases: 1")
 	run("withdraw 1.1 --reason slow", "withdrawn: slow")
 	run("list -o json", `"withdrawn":"slow"`)
+
+	run("mirror www stale", "payloads copied: 3")
+	run("verify stale", "the same as in the source")
+	run("rollback 1.1", `(?s)slow \(rolled back to 1.0\).*stable: nodes that run it return to 1.0`)
+	run("! verify stale", "lacks the rollback of 1.1")
+	run("! verify --repo elsewhere --source www stale", "lacks the rollback of 1.1")
+	run("! promote --repo stale 1.0 beta", "stale copy")
+	run("restore --repo stale", "rolled back to 1.0")
+	run("mirror stale www", "payloads copied: 0")
+
+	development := payloadtest.SlotWith(t, "1.2", nil, payloadtest.Extras{OSRelease: "VARIANT_ID=metal\n", Parameters: " corebox.dev"})
+	run("! add "+development, "--allow-development")
+	run("add --allow-development --channel beta --waves 5% "+development, `(?s)1.2 \(development\) +x86-64/metal.*beta: 5% of the nodes now`)
+	run("! promote --allow-development --start now 1.2 beta", "--waves 5%")
+	run("! pause --platform x86-64/default 1.2", "cannot find the release")
+	run("! pause --platform= 1.2", "empty --platform")
+	run("list 1.2", "schedule of 1.2 for x86-64/metal")
+	run("prune --keep 1 --dry-run", "files to delete: 0")
+
+	run("refresh --root --request request", "published nothing")
+	run("sign --dry-run request", `(?s)root 3, valid until.*kept.*0 of 1 signatures`)
+	run("! accept request", "more holders")
+	run("sign request", "1 of 1 by the current")
+	run("accept request", "published the root")
+	run("key targets", "BEGIN PUBLIC KEY")
+	run("! rotate targets --public-key targets=secret", "not a PEM block")
 }
 
 func TestReleasePassphraseFromTerminal(t *testing.T) {

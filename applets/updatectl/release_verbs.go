@@ -1,36 +1,17 @@
 package updatectl
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
-
-func (r releaseCall) create() error {
-	quorum, errQuorum := r.quorum()
-	lifetime, err := r.duration("expires")
-	if err := cmp.Or(errQuorum, err); err != nil {
-		return err
-	}
-	if err := r.repo.Init(release.InitOptions{Root: quorum, Lifetime: lifetime}); err != nil {
-		return err
-	}
-	r.printf("created the repository %s; nodes must trust %s\n", r.repo.Dir, filepath.Join(r.repo.Dir, release.RootFile))
-	r.printf("created keys in %s; back them up, and move the root keys offline\n\n", r.repo.Keys.Dirs[0])
-	return r.show(r.printRoles)
-}
 
 func (r releaseCall) add() error {
 	schedule, err := r.schedule(r.flags.StringSlice("channel"))
@@ -40,17 +21,15 @@ func (r releaseCall) add() error {
 	if info, err := os.Stat(r.operands[0]); err == nil && !info.IsDir() {
 		return cli.Usagef("cannot add %s: expected a slot directory, such as build/slot", r.operands[0])
 	}
-	// An interrupt must not leave gigabytes of temporary files behind.
-	ctx, stop := signal.NotifyContext(r.flags.Context, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := r.interruptible()
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second one exits at once
 	added, err := r.repo.Add(ctx, r.operands[0], release.AddOptions{
 		Schedule: schedule, Required: r.flags.Bool("required"), Deltas: r.flags.Int("deltas"), From: r.flags.StringSlice("from"),
 	})
 	if err := r.showRelease(added.Image.Version, err); err != nil {
 		return err
 	}
-	if development(r.operands[0]) {
+	if added.Development {
 		r.printf("\nwarning: this is a development image, with console autologin and kvd open to the network\n")
 	}
 	if len(added.Channels) == 0 {
@@ -59,10 +38,11 @@ func (r releaseCall) add() error {
 	return nil
 }
 
-func development(slotDir string) bool {
-	image, _ := os.ReadFile(filepath.Join(slotDir, "corebox.efi")) // Add has validated it
-	parameters, _ := uki.Read(bytes.NewReader(image), ".cmdline")
-	return slices.Contains(strings.Fields(string(parameters)), "corebox.dev")
+// interruptible is for the verbs that must not leave gigabytes of temporary files behind.
+func (r releaseCall) interruptible() (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(r.flags.Context, os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second signal exits at once
+	return ctx, stop
 }
 
 func (r releaseCall) promote() error {
@@ -85,49 +65,9 @@ func (r releaseCall) withdraw() error {
 	return r.showRelease(r.operands[0], r.repo.Withdraw(r.operands[0], r.flags.String("reason")))
 }
 
-func (r releaseCall) refresh() error {
-	lifetime, err := r.duration("expires")
-	if err != nil {
-		return err
-	}
-	if err := r.repo.Refresh(release.RefreshOptions{Lifetime: lifetime, Targets: r.flags.Bool("targets"), Root: r.flags.Bool("root")}); err != nil {
-		return err
-	}
-	return r.show(r.printRoles)
-}
-
-func (r releaseCall) rotate() error {
-	quorum, err := r.quorum()
-	if err != nil {
-		return err
-	}
-	if err := r.repo.Rotate(r.operands, quorum); err != nil {
-		return err
-	}
-	r.printf("rotated %s; the new keys are in %s, and those not listed here are revoked\n\n", strings.Join(r.operands, ", "), r.repo.Keys.Dirs[0])
-	return r.show(r.printRoles)
-}
-
-func (r releaseCall) verify() (err error) {
-	o := release.VerifyOptions{MetadataOnly: r.flags.Bool("metadata-only"), Log: r.repo.Log}
-	if o.ValidFor, err = r.duration("valid-for"); err != nil {
-		return err
-	}
-	if r.flags.IsSet("root") {
-		if o.Root, err = os.ReadFile(r.flags.String("root")); err != nil {
-			return cli.Cannot("read", r.flags.String("root"), err)
-		}
-	}
-	m, err := release.Verify(r.flags.Context, cmp.Or(r.flags.Args().First(), r.repo.Dir), o)
-	if err != nil {
-		return err
-	}
-	checked := "metadata and payloads"
-	if o.MetadataOnly {
-		checked = "metadata"
-	}
-	r.printf("%s verified; releases: %d\n", checked, len(slices.DeleteFunc(m.Releases, func(r manifest.Release) bool { return len(r.Payloads) == 0 })))
-	return nil
+func (r releaseCall) rollback() error {
+	o := release.RollbackOptions{To: r.flags.String("to"), Reason: r.flags.String("reason")}
+	return r.showRelease(r.operands[0], r.repo.Rollback(r.operands[0], o))
 }
 
 func (r releaseCall) bundle() error {
@@ -139,15 +79,6 @@ func (r releaseCall) bundle() error {
 		r.printf("wrote %s; nodes accept it until %s\n", r.operands[1], expires.Format(releaseTimeLayout))
 	}
 	return err
-}
-
-func (r releaseCall) quorum() (release.Quorum, error) {
-	for _, name := range []string{"root-keys", "threshold"} {
-		if r.flags.IsSet(name) && r.flags.Int(name) < 1 {
-			return release.Quorum{}, cli.Usagef("cannot use --%s %d: it must be at least 1", name, r.flags.Int(name))
-		}
-	}
-	return release.Quorum{Keys: r.flags.Int("root-keys"), Threshold: r.flags.Int("threshold")}, nil
 }
 
 // duration returns 0 for an option that is not given.
@@ -163,13 +94,14 @@ func (r releaseCall) duration(name string) (time.Duration, error) {
 }
 
 func (r releaseCall) schedule(channels []string) (s release.Schedule, err error) {
-	s = release.Schedule{Channels: channels, NewChannel: r.flags.Bool("new-channel")}
+	s = release.Schedule{Channels: channels, NewChannel: r.flags.Bool("new-channel"), AllowDevelopment: r.flags.Bool("allow-development")}
+	s.StartNow = r.flags.String("start") == "now"
 	if r.flags.IsSet("waves") {
 		if s.Waves, err = manifest.ParseWaves(r.flags.String("waves")); err != nil {
 			return s, cli.ExitWith(cli.ExitUsage, err)
 		}
 	}
-	if start := r.flags.String("start"); r.flags.IsSet("start") && start != "now" {
+	if start := r.flags.String("start"); r.flags.IsSet("start") && !s.StartNow {
 		if delay, err := manifest.ParseDuration(start); err == nil {
 			s.Start = time.Now().Add(delay).Truncate(time.Second)
 		} else if s.Start, err = time.Parse(time.RFC3339, strings.Replace(start, " ", "T", 1)); err != nil {

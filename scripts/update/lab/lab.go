@@ -64,7 +64,8 @@ func (l *Lab) Command(program string, args ...string) string {
 	var messages strings.Builder
 	cmd := exec.CommandContext(l.t.Context(), program, args...)
 	cmd.Dir, cmd.Stderr = l.checkout, &messages
-	cmd.Env = append(cmd.Environ(), "COREBOX_RELEASE_REPO="+l.dir+"/repository", "COREBOX_RELEASE_KEYS="+l.dir+"/keys", "COREBOX_RELEASE_PASSPHRASE=throwaway keys")
+	cmd.Env = append(cmd.Environ(), "COREBOX_RELEASE_REPO="+l.dir+"/repository", "COREBOX_RELEASE_KEYS="+l.dir+"/keys", "COREBOX_RELEASE_PASSPHRASE=throwaway keys",
+		"COREBOX_RELEASE_ALLOW_DEVELOPMENT=true")
 	output, err := cmd.Output()
 	if err != nil {
 		l.t.Fatalf("%s %s: %v\n%s%s", program, strings.Join(args, " "), err, output, &messages)

@@ -1,0 +1,150 @@
+package updatectl
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/update/release"
+)
+
+func (r releaseCall) verify() error {
+	location := cmp.Or(r.flags.Args().First(), r.repo.Dir)
+	validFor, err := r.duration("valid-for")
+	if err != nil {
+		return err
+	}
+	root, err := r.trustedRoot()
+	if err != nil {
+		return err
+	}
+	source := r.sourceOf(location)
+	// A URL has no root of its own to offer, and a named source is trusted before its copy.
+	if root == nil && isDirectory(source) && (isURL(location) || r.flags.IsSet("source")) {
+		root, err = release.FirstRoot(source)
+		if err != nil {
+			return err
+		}
+	}
+	o := release.VerifyOptions{Root: root, ValidFor: validFor, MetadataOnly: r.flags.Bool("metadata-only"), Log: r.repo.Log}
+	m, err := release.Verify(r.flags.Context, location, o)
+	if err != nil {
+		return err
+	}
+	compared, err := r.compare(location, source, root)
+	if err != nil {
+		return err
+	}
+	checked, releases := "metadata and payloads", 0
+	if o.MetadataOnly {
+		checked = "metadata"
+	}
+	for _, item := range m.All() {
+		if len(item.Payloads) > 0 {
+			releases++
+		}
+	}
+	r.printf("%s verified%s; releases: %d\n", checked, compared, releases)
+	return nil
+}
+
+// sourceOf returns what a location should be a copy of, or "".
+func (r releaseCall) sourceOf(location string) string {
+	if r.flags.IsSet("source") {
+		return r.flags.String("source")
+	}
+	_, errNoRepository := release.FirstRoot(r.repo.Dir)
+	isCopy := isURL(location) || (isDirectory(location) && !release.Inside(r.repo.Dir, location))
+	if errNoRepository != nil || !isCopy {
+		return ""
+	}
+	return r.repo.Dir
+}
+
+// compare returns a remark for the verdict.
+func (r releaseCall) compare(mirror, source string, root []byte) (string, error) {
+	if source == "" {
+		return "", nil
+	}
+	if !isURL(mirror) && !isDirectory(mirror) {
+		return "", cli.Usagef("cannot compare a bundle with --source")
+	}
+	err := release.Compare(r.flags.Context, mirror, source, root)
+	if errors.Is(err, release.ErrOtherRepository) && !r.flags.IsSet("source") {
+		return ", and not compared with --repo, which is another repository", nil
+	}
+	return ", and the same as in the source", err
+}
+
+func isURL(location string) bool { return strings.Contains(location, "://") }
+
+func isDirectory(location string) bool {
+	info, err := os.Stat(location)
+	return err == nil && info.IsDir()
+}
+
+// trustedRoot is nil without --root.
+func (r releaseCall) trustedRoot() ([]byte, error) {
+	if !r.flags.IsSet("root") {
+		return nil, nil
+	}
+	root, err := os.ReadFile(r.flags.String("root"))
+	if err != nil {
+		return nil, cli.Cannot("read", r.flags.String("root"), err)
+	}
+	return root, nil
+}
+
+func (r releaseCall) mirror() error {
+	source, target := r.operands[0], r.operands[1]
+	if target == "" || isURL(target) {
+		return cli.Usagef("cannot mirror into %q: name a directory", target)
+	}
+	root, err := r.trustedRoot()
+	if err != nil {
+		return err
+	}
+	r.repo.Dir = target
+	ctx, stop := r.interruptible()
+	defer stop()
+	done, err := r.repo.Mirror(ctx, source, release.MirrorOptions{Root: root, Delete: r.flags.Bool("delete")})
+	if err != nil {
+		return err
+	}
+	r.printf("%s is up to date; payloads copied: %d (%sB)\n", target, done.Payloads, size.HumanSI(uint64(done.Bytes)))
+	if r.flags.Bool("delete") {
+		r.printRemoved("deleted", done.Removed)
+	}
+	return nil
+}
+
+func (r releaseCall) prune() error {
+	o := release.PruneOptions{Keep: r.flags.Int("keep"), DryRun: r.flags.Bool("dry-run")}
+	removed, err := r.repo.Prune(o)
+	if err != nil {
+		return err
+	}
+	if o.DryRun {
+		r.printRemoved("to delete", removed)
+	} else {
+		r.printRemoved("deleted", removed)
+	}
+	return nil
+}
+
+func (r releaseCall) printRemoved(what string, removed release.Removed) {
+	if len(removed.Releases) > 0 {
+		r.printf("releases %s: %s\n", what, strings.Join(removed.Releases, ", "))
+	}
+	r.printf("files %s: %d (%sB)\n", what, removed.Files, size.HumanSI(uint64(removed.Bytes)))
+}
+
+func (r releaseCall) restore() error {
+	if err := r.repo.Restore(); err != nil {
+		return err
+	}
+	return r.show(r.printAll)
+}
