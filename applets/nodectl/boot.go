@@ -58,7 +58,11 @@ func fallBack(c *cli.Call) error {
 		_, err = fmt.Fprintln(c.Out, "this node is not healthy, and a reboot would not help: it stays up; see 'nodectl health'")
 		return err
 	}
-	_, err = fmt.Fprintln(c.Out, "this version is not healthy: rebooting into the previous one")
+	message := "this version is not healthy: rebooting into the previous one"
+	if triesArguments() {
+		message = "this node is not healthy with its new kernel arguments: rebooting with the previous ones"
+	}
+	_, err = fmt.Fprintln(c.Out, message)
 	return errors.Join(err, c.Out.Flush(), gate.Reboot(context.Background()))
 }
 

@@ -46,6 +46,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 				Action: func(*ucli.Context) error { return writeResolv() },
 			},
 			reportCommand(c),
+			kernelArgumentsCommand(c),
 		},
 			provisionCommands(c, applets),
 			clusterCommands(c),
@@ -60,6 +61,9 @@ func Run(c *cli.Call, applets cli.Table) error {
 func status(c *cli.Call, format string) error {
 	s, err := slots.Read()
 	if err != nil {
+		return err
+	}
+	if s.Arguments, err = slots.ReadArguments(); err != nil {
 		return err
 	}
 	switch format {
@@ -78,6 +82,9 @@ func status(c *cli.Call, format string) error {
 	}
 	if note := s.Note(); note != "" {
 		fmt.Fprintln(c.Out, note)
+	}
+	if s.Arguments != nil {
+		return printArguments(c, *s.Arguments)
 	}
 	return nil
 }

@@ -126,6 +126,7 @@ func (c configVerbs) apply(ctx *ucli.Context, n *provision.Node) error {
 	if err != nil && changes == nil {
 		return err
 	}
+	defer noteArguments(c.Call)
 	if err = errors.Join(err, c.printChanges(ctx, changes, false)); trial > 0 {
 		_, _ = fmt.Fprintf(c.Err, "reverting in %v unless you run 'sudo nodectl config confirm'\n", trial)
 	}

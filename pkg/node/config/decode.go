@@ -28,7 +28,6 @@ func (d decoder) decodeConfig(root *node) {
 		in        *node
 		key, hint string
 	}{
-		{root, "kernelArguments", "the kernel command line is part of the image; use /etc/sysctl.d or /etc/modprobe.d"},
 		{root.Get("storage"), "luks", "the image has no LUKS tools"},
 		{root.Get("storage"), "raid", "the image has no RAID tools"},
 	} {

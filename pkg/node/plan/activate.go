@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/internal/kargs"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -112,6 +113,8 @@ func (a *activation) setting(c change.Change) {
 	case c.Path == "/etc/hostname" && Hostname(c.New.Data) != "":
 		a.run("hostname", Hostname(c.New.Data))
 		a.reload = true // units expand %H when they are loaded
+	case dir == kargs.Dir:
+		a.run("nodectl", "kernel-arguments")
 	case c.Path == "/etc/fstab":
 		a.reload, a.mounts = true, true
 		a.start = append(a.start, "remote-fs.target")

@@ -83,6 +83,7 @@ func Make(c *config.Config, node Node, report *document.Report) Plan {
 	p.units()
 	p.shareUnits()
 	p.updates()
+	p.kernelArguments()
 	p.lint()
 	if p.Group != "" {
 		p.forGroup()

@@ -74,6 +74,7 @@ func (n *Node) platformFile(file types.File, text string, directories ...types.D
 // damaged must not format disks or start services as if it were new.
 func keepAccess(c *config.Config) {
 	c.Systemd = types.Systemd{}
+	c.KernelArguments = types.KernelArguments{}
 	c.Storage = types.Storage{Files: slices.DeleteFunc(c.Storage.Files, func(f types.File) bool {
 		return !slices.ContainsFunc([]string{"/etc/hostname", "/etc/ssh/", "/etc/sudoers", "/etc/systemd/network/"}, func(prefix string) bool {
 			return strings.HasPrefix(f.Path, prefix)

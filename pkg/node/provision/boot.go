@@ -43,6 +43,8 @@ type boot struct {
 	report  document.Report
 	// admitted are the users who have the keys of a config that was refused.
 	admitted []string
+	// rebooting says that the boot ends here, for the kernel arguments of the config.
+	rebooting bool
 }
 
 func (n *Node) state() firstboot.State { return firstboot.State(n.path("/var")) }
@@ -55,6 +57,9 @@ func (n *Node) Boot(ctx context.Context) error {
 	b := &boot{Node: n}
 	err := n.locked(func() error { return b.run(ctx) })
 	n.logf("%s", &b.report)
+	if b.rebooting {
+		return err
+	}
 	if err := n.activate(b.changes, true); err != nil {
 		n.logf("warning: %v", err)
 	}
@@ -80,6 +85,10 @@ func (b *boot) run(ctx context.Context) (err error) {
 	if !b.exists(appliedFile) {
 		if err := b.provision(ctx); err != nil || b.exists(stateLost) {
 			return err
+		}
+		b.rebooting = b.rebootForArguments()
+		if b.rebooting {
+			return nil
 		}
 	}
 	return os.WriteFile(b.path(firstBootFlag), nil, 0o644)

@@ -39,6 +39,8 @@ type Node struct {
 	Log  io.Writer                     // for progress, warnings and the config's problems
 	// Output is Run for a command whose standard output is needed. If nil, no unit has a state.
 	Output func(command ...string) (string, error)
+	// StageArguments makes the next boot try new kernel arguments, if there are any. It may be nil.
+	StageArguments func() (staged bool, err error)
 
 	listCards       func() (network.Cards, error) // nil for a node that has none to look at
 	staticAddresses []netip.Addr                  // of a network that is only now coming up

@@ -29,6 +29,8 @@ type Slots struct {
 	Failed  []string `json:"failed,omitempty"` // versions whose tries ran out
 	// FellBack is the newer version that was tried and given up for this one, or "".
 	FellBack string `json:"fellBack,omitempty"`
+	// Arguments is not part of File, because it changes later; see ReadArguments.
+	Arguments *bootdisk.Arguments `json:"kernelArguments,omitempty"`
 }
 
 // Of sorts the entries of an ESP into Slots.

@@ -71,6 +71,11 @@ func rootDisk(devices []block.Device) (string, error) {
 // OpenImage opens a raw image file with 512-byte sectors as if runningVersion had been
 // booted from it.
 func OpenImage(path, runningVersion string) (*Disk, error) {
+	return OpenBootedImage(path, runningVersion, "")
+}
+
+// OpenBootedImage is OpenImage for a boot whose kernel command line matters.
+func OpenBootedImage(path, runningVersion, commandLine string) (*Disk, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the disk image: %w", err)
@@ -83,7 +88,7 @@ func OpenImage(path, runningVersion string) (*Disk, error) {
 		return nil, fmt.Errorf("cannot open the disk image: %w", err)
 	}
 	d := &Disk{
-		medium: &device{reader: f}, size: info.Size(), sector: 512,
+		medium: &device{reader: f}, size: info.Size(), sector: 512, commandLine: commandLine,
 		isRunning: func(i sdboot.Image) bool { return i.Version == runningVersion },
 	}
 	if _, err := d.State(); err != nil {

@@ -45,6 +45,9 @@ func Begin() error {
 	} else if err != nil {
 		return err
 	}
+	if err := At("/").beginArguments(); err != nil {
+		return err
+	}
 	if onTrial(state) {
 		if err := os.WriteFile(trialFile, []byte(state.Running.Version), 0o644); err != nil {
 			return err
@@ -90,8 +93,11 @@ func End(ctx context.Context) error {
 
 func (n Node) end(ctx context.Context) error {
 	state, err := n.diskState()
-	if err != nil || state.Other.Status != bootdisk.Trial {
+	if err != nil {
 		return err
+	}
+	if state.Other.Status != bootdisk.Trial {
+		return n.endArguments(ctx)
 	}
 	old, err := Load(n.path(Dir), state.Other.Version)
 	if err != nil || old.Final {
@@ -114,6 +120,9 @@ func (n Node) end(ctx context.Context) error {
 func Bless() (slots.Slots, error) {
 	s, err := slots.Bless()
 	if err != nil {
+		return s, err
+	}
+	if err := At("/").keepArguments(); err != nil {
 		return s, err
 	}
 	return s, os.WriteFile(blessedFile, nil, 0o644)
@@ -139,6 +148,9 @@ func (n Node) reject(v verdict) (reboot bool, err error) {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
+	if n.triesArguments() {
+		return true, n.rejectArguments(disk, v)
+	}
 	state, err := disk.State()
 	if err != nil || !onTrial(state) {
 		return false, err
@@ -182,6 +194,9 @@ func (n Node) watchdogTimeout() time.Duration {
 	state, err := n.diskState()
 	if err == nil {
 		b, _ = Load(n.path(Dir), state.Running.Version) // the gate reports a damaged one
+	}
+	if n.triesArguments() {
+		b, _ = Load(n.path(Dir), argumentsTrial)
 	}
 	return n.timeout(b) + maxOutageWait + max(15*time.Minute, 150*n.uptime())
 }

@@ -1,0 +1,96 @@
+package gate
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/internal/kargs"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
+)
+
+// bootAgain boots the disk of withDisk up to the gate, and returns the command line.
+func (h *host) bootAgain(n *Node) string {
+	image := filepath.Join(h.root, "disk")
+	f, err := os.OpenFile(image, os.O_RDWR, 0)
+	must(h.t, err)
+	started, err := disktest.BootUEFI(f, layout.MinDisk, 512)
+	must(h.t, err)
+	must(h.t, f.Close())
+	for _, name := range []string{trialFile, blessedFile, verdictFile} {
+		must(h.t, os.RemoveAll(n.path(name)))
+	}
+	h.write("/proc/cmdline", started.CommandLine)
+	n.Disk = func() (*bootdisk.Disk, error) {
+		return bootdisk.OpenBootedImage(image, started.Version, started.CommandLine)
+	}
+	must(h.t, n.beginArguments())
+	return started.CommandLine
+}
+
+func TestKernelArguments(t *testing.T) {
+	const file = kargs.Dir + "/50-config.json"
+	fail := func(h *host, n Node) bool {
+		h.write(verdictFile, `{"Reason": "no network"}`)
+		reboot, err := n.Fail()
+		must(h.t, err)
+		return reboot
+	}
+	pass := func(h *host, n Node) {
+		must(h.t, n.keepArguments())
+		h.write(blessedFile, "")
+	}
+	for name, test := range map[string]struct {
+		trial        func(*host, Node) (reboot bool)
+		reboot, kept bool
+		reason       string
+	}{
+		"healthy":   {trial: func(h *host, n Node) bool { pass(h, n); return fail(h, n) }, kept: true},
+		"unhealthy": {trial: fail, reboot: true, reason: "no network"},
+		"crashed":   {trial: func(*host, Node) bool { return false }, reason: "crashed"},
+		"hung":      {trial: func(h *host, n Node) bool { return n.watch(h.t.Context(), time.Minute) != nil }, reboot: true, reason: "did not finish"},
+		"withdrawn, then unhealthy": {reboot: true, trial: func(h *host, n Node) bool {
+			must(h.t, os.Remove(n.path(file)))
+			must(h.t, n.beginArguments())
+			return fail(h, n)
+		}},
+		"STATE lost afterwards": {kept: true, trial: func(h *host, n Node) bool {
+			pass(h, n)
+			must(h.t, os.Remove(n.path(file)))
+			h.write("/run/corebox/state-lost", "")
+			return false
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t)
+			n := h.withDisk(absent)
+			h.write(file, `{"add": ["nosmt"]}`)
+			h.write(blessedFile, "")
+			must(t, n.syncArguments())
+			must(t, n.end(t.Context()))
+			if line := h.bootAgain(&n); !strings.Contains(line, "nosmt") {
+				t.Fatalf("the trial boot has %s", line)
+			}
+			trial, err := n.beginTrial(t.Context())
+			if err != nil || len(trial.Works) == 0 {
+				t.Errorf("the gate has no baseline: %v", err)
+			}
+			if reboot := test.trial(h, n); reboot != test.reboot {
+				t.Errorf("reboot is %v", reboot)
+			}
+			for range 2 {
+				if line := h.bootAgain(&n); strings.Contains(line, "nosmt") != test.kept || n.triesArguments() {
+					t.Errorf("a later boot has %s", line)
+				}
+			}
+			notice, _ := os.ReadFile(n.path("/run/issue.d/50-kernel-arguments.issue"))
+			if !strings.Contains(string(notice), test.reason) || (len(notice) == 0) != (test.reason == "") {
+				t.Errorf("the console shows %q, want %q", notice, test.reason)
+			}
+		})
+	}
+}
