@@ -18,7 +18,7 @@ const Program = "qemu-system-x86_64"
 // Machine returns the arguments for a machine without disks or network. accel is "kvm", or
 // "tcg" when empty; memory is in MiB.
 func Machine(accel string, cpus, memory int) []string {
-	cpu := "max"
+	cpu := "max,svm=off" // or every guest loads KVM, which is of no use under emulation
 	if accel == "kvm" {
 		cpu = "host"
 	} else if cpus > 1 {
