@@ -27,6 +27,8 @@ type status struct {
 	Channels []string           `json:"channels"`
 	Releases []manifest.Release `json:"releases"`
 	Roles    []release.Role     `json:"roles"`
+
+	OtherPlatforms map[manifest.Platform][]manifest.Release `json:"otherPlatforms,omitempty"`
 }
 
 func (s *Server) getStatus(*http.Request) (status, error) { return s.status(), nil }
@@ -34,6 +36,7 @@ func (s *Server) getStatus(*http.Request) (status, error) { return s.status(), n
 func (s *Server) status() status {
 	published, errRead := s.repository.current()
 	result := status{AppID: omaha.DefaultAppID, Channels: channels(published.Manifest), Releases: published.Releases, Roles: published.Roles}
+	result.OtherPlatforms = published.OtherPlatforms
 	for _, err := range []error{errRead, s.flush()} {
 		if err != nil {
 			result.Warnings = append(result.Warnings, err.Error())
@@ -73,7 +76,7 @@ func (s *Server) getNodes(r *http.Request) (nodeList, error) {
 	defer s.mu.Unlock()
 	var ids []string
 	for id, n := range s.nodes {
-		if id > after && selects(group, n.Group) && slices.ContainsFunc([]string{id, n.Alias, n.Version, string(n.State)}, found) {
+		if id > after && selects(group, n.Group) && slices.ContainsFunc([]string{id, n.Alias, n.Version, string(n.State), string(n.Platform)}, found) {
 			ids = append(ids, id)
 		}
 	}

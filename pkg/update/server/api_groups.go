@@ -88,7 +88,7 @@ func decodeSettings(body []byte, settings *policy.Settings) error {
 
 func channels(m manifest.Manifest) []string {
 	names := release.Channels()
-	for _, r := range m.Releases {
+	for _, r := range m.All() {
 		names = slices.AppendSeq(names, maps.Keys(r.Channels))
 	}
 	slices.Sort(names)

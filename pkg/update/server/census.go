@@ -35,17 +35,22 @@ type groupStatus struct {
 	Reached  float64           `json:"reached"`           // percent, by that schedule
 	Halted   []string          `json:"halted,omitempty"`  // versions
 	Nodes    int               `json:"nodes"`
-	Current  int               `json:"current"` // nodes that run Target or later
+	Current  int               `json:"current"` // nodes that run their platform's target or later, unless that is withdrawn
 	Updating int               `json:"updating"`
 	Failed   int               `json:"failed"`
 	Versions map[string]int    `json:"versions"`
+
+	Withdrawn int `json:"withdrawn"` // nodes that run a withdrawn release
+	Returning int `json:"returning"` // those of them that the publisher has rolled back
+
+	running map[manifest.Platform]map[string]int // nodes by version
 }
 
 // census returns the groups, sorted by name. The caller holds mu.
 func (s *Server) census(m manifest.Manifest) []*groupStatus {
 	now, byName := s.now(), map[string]*groupStatus{}
 	for name, g := range s.groups {
-		byName[name] = &groupStatus{Group: g.Clone(), Versions: map[string]int{}}
+		byName[name] = &groupStatus{Group: g.Clone(), Versions: map[string]int{}, running: map[manifest.Platform]map[string]int{}}
 	}
 	for _, n := range s.nodes {
 		if now.Sub(n.LastSeen) > activeFor {
@@ -54,6 +59,11 @@ func (s *Server) census(m manifest.Manifest) []*groupStatus {
 		g := byName[n.Group]
 		g.Nodes++
 		g.Versions[n.Version]++
+		platform := n.ReleasePlatform()
+		if g.running[platform] == nil {
+			g.running[platform] = map[string]int{}
+		}
+		g.running[platform][n.Version]++
 		if n.State == policy.Failed {
 			g.Failed++
 		} else if n.State.Updating() {
@@ -68,25 +78,63 @@ func (s *Server) census(m manifest.Manifest) []*groupStatus {
 	return groups
 }
 
+// summarize considers the platforms of the group's nodes, or all if it has none.
 func (g *groupStatus) summarize(m manifest.Manifest, now time.Time) {
+	for _, platform := range m.Platforms() {
+		if g.Nodes > 0 && g.running[platform] == nil {
+			continue
+		}
+		target := g.addRollouts(m.For(platform), now)
+		g.addNodes(m.For(platform), target, g.running[platform])
+	}
+	g.limitVersions()
+}
+
+// addRollouts returns the newest release that the nodes of one platform may get, or "".
+func (g *groupStatus) addRollouts(m manifest.Manifest, now time.Time) (target string) {
 	// A halt matters until a later release that is open to all supersedes it.
 	superseded := false
 	for _, r := range slices.Backward(g.Releases(m)) {
 		version, rollout := r.Image.Version, r.Channels[g.Channel]
-		if g.Target == "" {
+		target = cmp.Or(target, version)
+		if g.Target == "" || esp.CompareVersions(version, g.Target) > 0 {
 			g.Target, g.Rollout, g.Reached = version, &rollout, rollout.Percent(now)
 		}
-		if g.Group.Halted(version) && (!superseded || r.Required) {
-			g.Halted = append(g.Halted, version)
+		if !superseded || r.Required {
+			g.addHalt(version)
 		}
-		superseded = superseded || !rollout.Paused && rollout.Percent(now) == 100
+		openToAll := !rollout.Paused && rollout.Percent(now) == 100
+		superseded = superseded || openToAll
 	}
+	return target
+}
+
+func (g *groupStatus) addHalt(version string) {
+	if g.Group.Halted(version) && !slices.Contains(g.Halted, version) {
+		g.Halted = append(g.Halted, version)
+	}
+}
+
+func (g *groupStatus) addNodes(m manifest.Manifest, target string, nodes map[string]int) {
+	for version, count := range nodes {
+		running, _ := m.Find(version)
+		if running.Withdrawn != "" {
+			g.Withdrawn += count
+		} else if target != "" && esp.CompareVersions(version, target) >= 0 {
+			g.Current += count
+		}
+		if previous, recalled := m.RollbackTarget(version, g.Channel); recalled {
+			g.Returning += count
+			g.addHalt(previous.Image.Version)
+		}
+	}
+}
+
+// limitVersions keeps the commonest versions and the target, and sums up the others.
+func (g *groupStatus) limitVersions() {
 	all := g.Versions
 	g.Versions = map[string]int{}
 	for i, version := range slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(all[b]-all[a], cmp.Compare(a, b)) }) {
-		if g.Target != "" && esp.CompareVersions(version, g.Target) >= 0 {
-			g.Current += all[version]
-		}
 		if i < maxVersions || version == g.Target {
 			g.Versions[version] += all[version]
 		} else {
@@ -117,6 +165,10 @@ func (s *Server) getMetrics(w http.ResponseWriter, _ *http.Request) {
 		for _, version := range slices.Sorted(maps.Keys(g.Versions)) {
 			out.Value("updateserver_nodes", float64(g.Versions[version]), "group", g.Name, "version", version)
 		}
+	}
+	out.Begin("updateserver_withdrawn_nodes", "gauge", "Nodes that run a withdrawn release.")
+	for _, g := range status.Groups {
+		out.Value("updateserver_withdrawn_nodes", float64(g.Withdrawn), "group", g.Name)
 	}
 	out.Begin("updateserver_halted_rollouts", "gauge", "Rollouts that failures have halted.")
 	for _, g := range status.Groups {

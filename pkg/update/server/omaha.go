@@ -60,7 +60,7 @@ func (s *Server) respond(app omaha.AppRequest, m manifest.Manifest, origin strin
 		reply.Status = omaha.StatusUnknownApp
 	case g == nil:
 		reply.Status = omaha.StatusUnknownGroup
-	case !isName(app.MachineID) || !isName(app.Version):
+	case !isName(app.MachineID) || !isName(app.Version) || !isPlatform(app.Platform):
 		reply.Status = omaha.StatusUnregistered
 	}
 	if reply.Status != omaha.StatusOK {
@@ -89,16 +89,23 @@ func (s *Server) respond(app omaha.AppRequest, m manifest.Manifest, origin strin
 
 func isName(text string) bool { return text != "" && text == omaha.Printable(text, maxName) }
 
+func isPlatform(text string) bool {
+	_, err := manifest.ParsePlatform(text)
+	return text == "" || err == nil
+}
+
 // register returns the node's record. When the table is full, a new node gets a temporary
 // one: a flood of invented IDs then neither displaces known nodes nor locks out real ones.
 func (s *Server) register(app omaha.AppRequest) (n *policy.Node, tracked bool) {
-	if n, tracked = s.nodes[app.MachineID]; !tracked {
+	n, tracked = s.nodes[app.MachineID]
+	if !tracked {
 		n, tracked = &policy.Node{ID: app.MachineID, State: policy.Idle}, len(s.nodes) < s.config.MaxNodes
 	}
 	if n.Group != app.Track {
 		n.Group, n.Offered = app.Track, ""
 	}
 	n.Alias, n.Version, n.LastSeen = omaha.Printable(app.Alias, maxName), omaha.FromSemver(app.Version), s.now()
+	n.Platform = manifest.Platform(app.Platform)
 	if tracked {
 		s.nodes[n.ID], s.unsaved.nodes[n.ID] = n, true
 	} else {

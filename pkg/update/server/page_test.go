@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/internal/webdriver"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
+	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
 const markup = `"><img src=x onerror=alert(1)>&amp;`
@@ -86,6 +87,14 @@ func TestPage(t *testing.T) {
 	f.admin("GET groups/stable", 200, `"timeout":"2h","paused":true`)
 	b.Click("#toggle-stable")
 	b.Sees("#group-stable", "Rolling out")
+
+	f.publishMetal("2.2.0")
+	f.must(f.repo.Rollback("2.0.0", release.RollbackOptions{Reason: markup}))
+	b.Sees("#group-stable", "Rolling back")
+	b.Sees("#group-stable", "40 on a withdrawn release · 40 to roll back")
+	b.Sees("#group-beta", "25 on a withdrawn release · 0 to roll back")
+	b.Sees("#releases:not(:has(img))", markup+" stable returns to 1.0.0")
+	b.Sees("#releases", "2.2.0 x86-64/metal")
 
 	f.web.Close()
 	b.Sees("#offline", "out of date")

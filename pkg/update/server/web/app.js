@@ -2,7 +2,7 @@
 
 import { chart, versionScale } from "./chart.js";
 import { $, html, show } from "./dom.js";
-import { eventTable, failureTable, groupCard, nodeTable, releaseTable } from "./views.js";
+import { allReleases, eventTable, failureTable, groupCard, nodeTable, releaseTable } from "./views.js";
 
 const pollInterval = 5000;
 const newGroup = { name: "", channel: "stable", percent: 100, maxVersion: "", maxFailures: 3, timeout: "6h" };
@@ -69,7 +69,7 @@ async function refresh() {
 function render(latest, timeline, { total, nodes }, failures, events) {
   status = latest;
   setSignedIn(true);
-  const scale = versionScale(status.releases);
+  const scale = versionScale(allReleases(status));
   const names = status.groups.map((group) => group.name);
   const selected = names.includes($("group").value) ? $("group").value : "";
   show("group", html("option", { value: "" }, "All groups"), names.map((name) => html("option", {}, name)));
@@ -80,7 +80,7 @@ function render(latest, timeline, { total, nodes }, failures, events) {
   show("failures", failureTable(failures));
   show("nodes", nodeTable(nodes, selected || $("search").value));
   show("events", eventTable(events));
-  show("releases", releaseTable(status.releases));
+  show("releases", releaseTable(allReleases(status)));
   $("node-count").textContent = total > nodes.length ? `${nodes.length} of ${total.toLocaleString()}` : total;
 }
 

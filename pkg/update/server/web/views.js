@@ -7,6 +7,8 @@ const tones = { completed: "good", failed: "bad", halted: "bad", paused: "warn",
 function groupBadge(group) {
   if (group.paused) return badge("Paused", "warn");
   if (group.halted) return badge("Halted", "bad");
+  if (group.returning > 0) return badge("Rolling back", "warn");
+  if (group.withdrawn > 0) return badge("Withdrawn release", "bad");
   if (!group.target) return badge("No release");
   if (group.nodes === 0) return badge("No nodes");
   if (group.current === group.nodes) return badge("Up to date", "good");
@@ -30,12 +32,15 @@ export function groupCard(group, scale) {
     html("div", {},
       html("p", {}, `${group.updating} updating · ${group.failed} failed`),
       html("p", { class: "muted" }, policy.join(" · ")),
+      group.withdrawn > 0 ? html("p", { class: "bad" }, `${group.withdrawn} on a withdrawn release · ${group.returning} to roll back`) : "",
       group.halted?.map((version) => html("p", { class: "bad" }, `Halted: ${version} failed on ${group.failures[version]} of its nodes`))),
     html("div", { class: "actions" },
       group.paused ? button("toggle", "resume", "Resume", "primary") : button("toggle", "pause", "Pause"),
       group.halted?.map((version, i) => button(`lift${i}`, `resume?version=${version}`, `Resume ${version}`)),
       button("edit", "edit", "Settings")));
 }
+
+const withPlatform = (version, platform) => (platform && platform !== "x86-64/default" ? [version, " ", muted(platform)] : version);
 
 const nodeName = (id, alias) => html("span", { title: id ?? "" }, alias ?? id);
 
@@ -51,18 +56,39 @@ export const eventTable = (events) =>
 
 export const nodeTable = (nodes, filtered) =>
   table(["Node", "Group", "Version", "Last update", "Last seen", "Waiting because"],
-    nodes.map((n) => [nodeName(n.id, n.alias), n.group, n.version, [badge(n.state, tones[n.state]), " ", n.target], formatTime(n.lastSeen), muted(n.hold)]),
+    nodes.map((n) => [nodeName(n.id, n.alias), n.group, withPlatform(n.version, n.platform), [badge(n.state, tones[n.state]), " ", n.target], formatTime(n.lastSeen), muted(n.hold)]),
     filtered ? "No node matches." : `No nodes yet. Set OMAHA_URL=${new URL("v1/update", location)} in their /etc/corebox/update.conf.`);
 
 const formatSize = ({ info: { size } }) => (size < 1e6 ? `${Math.ceil(size / 1e3)} kB` : `${(size / 1e6).toFixed(1)} MB`);
 
+function changeList(changes) {
+  if (!changes) return "";
+  const all = [...(changes.packages ?? []), ...(changes.modules ?? [])];
+  const lines = all.map((c) => `${c.name} ${c.from ?? "(added)"} → ${c.to ?? "(removed)"}`);
+  return html("span", { title: lines.join("\n") }, `${all.length} since ${changes.since}`);
+}
+
+function releaseNote(r) {
+  const returns = Object.entries(r.rollback?.to ?? {}).map(([channel, version]) => `${channel} returns to ${version}`);
+  if (r.rollback) return [badge("rolled back", "bad"), " ", r.withdrawn, " ", muted(returns.join(", "))];
+  if (r.withdrawn) return [badge("withdrawn", "bad"), " ", r.withdrawn];
+  return [r.development ? badge("development", "warn") : "", " ", r.required ? "Older nodes must pass through it" : ""];
+}
+
+// Returns the releases of all platforms, each platform's oldest first and the default one's last.
+export const allReleases = ({ releases, otherPlatforms }) => [
+  ...Object.entries(otherPlatforms ?? {}).flatMap(([platform, list]) => list.map((r) => ({ ...r, platform }))),
+  ...(releases ?? []),
+];
+
 export const releaseTable = (releases) =>
-  table(["Version", "Channels", "Full", "Deltas", "Note"],
+  table(["Version", "Channels", "Full", "Deltas", "Changes", "Note"],
     releases.toReversed().map((r) => [
-      r.image.version,
+      withPlatform(r.image.version, r.platform),
       Object.entries(r.channels ?? {}).flatMap(([name, rollout]) => [rollout.paused ? badge(`${name}: paused`, "warn") : badge(name), " "]),
       formatSize(r.payloads.find((p) => !p.from)),
       r.payloads.filter((p) => p.from).map(formatSize).join(", "),
-      r.withdrawn ? [badge("withdrawn", "bad"), " ", r.withdrawn] : r.required && "Older nodes must pass through it",
+      changeList(r.changes),
+      releaseNote(r),
     ]),
     "No releases yet. Publish one with: updatectl release add");

@@ -60,7 +60,8 @@ func (g *Group) Halted(version string) bool {
 // Resume lifts the halt of a version or, for "", the pause. A halt must be named, so that
 // a repeated or late request cannot restart a release that failed meanwhile.
 func (g *Group) Resume(version string) error {
-	switch halted := slices.DeleteFunc(slices.Sorted(maps.Keys(g.Failures)), func(v string) bool { return !g.Halted(v) }); {
+	halted := slices.DeleteFunc(slices.Sorted(maps.Keys(g.Failures)), func(v string) bool { return !g.Halted(v) })
+	switch {
 	case g.Halted(version):
 		delete(g.Failures, version)
 	case version != "":
@@ -96,18 +97,41 @@ func (g *Group) Releases(m manifest.Manifest) (releases []manifest.Release) {
 }
 
 // Offer returns the release that a node may install now, or why it may not; both are zero
-// if it is up to date. It makes the choice that the node would make from the manifest,
-// waves included, and the group can only hold that back.
+// if it is up to date. It makes the choice that the node would make from the whole manifest,
+// waves and rollbacks included, and the group can only hold that back.
 func (g *Group) Offer(m manifest.Manifest, n *Node, now time.Time) (release manifest.Release, hold string) {
+	m = m.For(n.ReleasePlatform())
+	release, hold = g.offerNewer(m, n, now)
+	target, recalled := m.RollbackTarget(n.Version, g.Channel)
+	if !recalled || release.Image.Version != "" {
+		return release, hold
+	}
+	// The percentage does not apply: it limits the nodes that try a release, not those that leave one.
+	if hold := g.stopped(target.Image.Version); hold != "" {
+		return manifest.Release{}, fmt.Sprintf("the rollback to %s waits: %s", target.Image.Version, hold)
+	}
+	return target, ""
+}
+
+// stopped says why no node of the group is offered a version, or is "".
+func (g *Group) stopped(version string) string {
+	switch {
+	case g.Paused:
+		return fmt.Sprintf("group %s is paused", g.Name)
+	case g.Halted(version):
+		return fmt.Sprintf("the rollout of %s to group %s is halted: it failed on %d of its nodes", version, g.Name, g.Failures[version])
+	}
+	return ""
+}
+
+func (g *Group) offerNewer(m manifest.Manifest, n *Node, now time.Time) (release manifest.Release, hold string) {
 	position := func(version string) float64 { return plan.Position(n.ID, version) }
 	m.Releases = g.newer(m, n.Version)
 	offer := plan.Select(m, plan.Policy{Running: n.Version, Channel: g.Channel, Now: now, Position: position})
 	switch version := offer.Version(); {
 	case version == "":
-	case g.Paused:
-		hold = fmt.Sprintf("group %s is paused", g.Name)
-	case g.Halted(version):
-		hold = fmt.Sprintf("the rollout of %s to group %s is halted: it failed on %d of its nodes", version, g.Name, g.Failures[version])
+	case g.stopped(version) != "":
+		hold = g.stopped(version)
 	case position(version) >= g.Percent/100:
 		hold = fmt.Sprintf("%s is offered to %g%% of group %s, which does not include this node", version, g.Percent, g.Name)
 	case !offer.At.IsZero():

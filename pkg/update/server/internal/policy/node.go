@@ -43,6 +43,13 @@ type Node struct {
 	Target   string    `json:"target,omitempty"`  // the version that State is about
 	Offered  string    `json:"offered,omitempty"` // the version last offered
 	Counted  string    `json:"counted,omitempty"` // the last version whose failure on it counted
+
+	Platform manifest.Platform `json:"platform,omitempty"` // "" if the node names none
+}
+
+// ReleasePlatform is the platform whose releases the node takes.
+func (n *Node) ReleasePlatform() manifest.Platform {
+	return cmp.Or(n.Platform, manifest.DefaultPlatform)
 }
 
 // Record applies a node's event, and returns false for a repetition. A failure counts
@@ -56,7 +63,8 @@ func (g *Group) Record(n *Node, e omaha.Event) bool {
 		return false
 	}
 	n.State, n.Target = state, version
-	if state == Failed && version != "" && version == n.Offered && version != n.Counted {
+	wasOffered := version != "" && version == n.Offered
+	if state == Failed && wasOffered && version != n.Counted {
 		if g.Failures == nil {
 			g.Failures = map[string]int{}
 		}
