@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/applets/dig"
 	"github.com/corebox-os/corebox/applets/getent"
 	"github.com/corebox-os/corebox/applets/getty"
+	"github.com/corebox-os/corebox/applets/guestd"
 	"github.com/corebox-os/corebox/applets/gzip"
 	"github.com/corebox-os/corebox/applets/hostname"
 	"github.com/corebox-os/corebox/applets/ip"
@@ -60,6 +61,7 @@ var Table = cli.Table{
 	{Name: "etcdutl", Group: "node", Summary: "Operate on kvd or etcd data files offline", Main: kvctl.Etcdutl},
 	{Name: "getent", Group: "system", Summary: "Look up users, groups, hosts and services", Main: getent.Main},
 	{Name: "getty", Group: "terminal", Summary: "Prompt for a login name on a terminal", Main: getty.Main},
+	{Name: "guestd", Group: "system", Summary: "Run the guest agent for QEMU, Proxmox and libvirt", Main: guestd.Main},
 	{Name: "gunzip", Group: "archives", Summary: "Decompress .gz files", Main: gzip.Gunzip},
 	{Name: "gzip", Group: "archives", Summary: "Compress files with gzip", Main: gzip.Gzip},
 	{Name: "hostname", Group: "system", Summary: "Print or set the hostname", Main: hostname.Main},
