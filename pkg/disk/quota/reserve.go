@@ -43,12 +43,15 @@ func Reserve(mountPoint string, dirs ...string) error {
 	return control(mountPoint, setLimits, 0, unsafe.Pointer(&l))
 }
 
+// ReserveSize returns how many bytes Reserve keeps free on a filesystem of size bytes.
+func ReserveSize(size uint64) uint64 { return min(size/5, maxReserve) }
+
 // unreserved returns the limits of project 0. A limit of 0 would mean none.
 func unreserved(disk unix.Statfs_t, used limits) limits {
 	size := uint64(disk.Bsize)
 	less := func(all, reserve uint64) uint64 { return all - min(all, reserve) }
 	return limits{
-		HardBlocks: max(1, less(used.Bytes+disk.Bavail*size, min(disk.Blocks*size/5, maxReserve))/blockSize),
+		HardBlocks: max(1, less(used.Bytes+disk.Bavail*size, ReserveSize(disk.Blocks*size))/blockSize),
 		HardFiles:  max(1, less(used.Files+disk.Ffree, disk.Files/50)),
 		Valid:      blockLimits | inodeLimits,
 	}
