@@ -1,11 +1,11 @@
 // Package boot is what runs between the kernel and systemd: the init of the initramfs. It
 // finds the slot that the kernel's command line names, has the kernel verify it, mounts
 // STATE at /var and the machine's configuration over /etc, and hands over to systemd. The
-// applet init calls it and nothing else does.
+// applet init calls Run. nodectl calls the rest, which repairs what a boot could not use.
 //
 // A slot that cannot be booted ends in one line on the console and a restart, so that the
 // boot counter can lead to the other slot. STATE, which both slots share, never keeps a
-// machine from booting: see docs/adr/0003-lost-state.md.
+// machine from booting: see docs/adr/0003-lost-state.md and docs/adr/0036-rescue-boot.md.
 package boot
 
 import (
@@ -25,6 +25,11 @@ type boot struct {
 	options Options
 	drivers []string // modules that may be needed to see the disk
 	slot    slot
+
+	stateless bool         // /var is in memory
+	rescue    rescueReason // noRescue in a normal boot
+	// rescueAllowed is set if STATE could be read and does not turn the rescue boot off.
+	rescueAllowed bool
 }
 
 type step struct {

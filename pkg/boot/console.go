@@ -29,6 +29,18 @@ func openConsole() *console {
 	return c
 }
 
+// notice puts a text above the login prompt of every console.
+func (c *console) notice(name, text string) {
+	const dir = "/run/issue.d/"
+	err := os.MkdirAll(dir, 0o755)
+	if err == nil {
+		err = os.WriteFile(dir+name+".issue", []byte(strings.ReplaceAll(text, `\`, `\\`)+"\n\n"), 0o644)
+	}
+	if err != nil {
+		c.say(problem, "cannot write the console message: %v", err)
+	}
+}
+
 // say writes a line to the kernel's log, and so to all consoles. A problem that those would
 // not show goes to /dev/console as well.
 func (c *console) say(level int, format string, args ...any) {

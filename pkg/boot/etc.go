@@ -25,7 +25,22 @@ const (
 )
 
 // mountEtc makes /etc: the image's defaults below, the node's changes on STATE above.
+// A STATE that is mounted and then fails is given up, since a reboot would meet it again.
 func (b *boot) mountEtc() error {
+	err := b.assembleEtc()
+	if err == nil || b.stateless {
+		return err
+	}
+	if err := unix.Unmount(varDir, unix.MNT_DETACH); err != nil {
+		return fmt.Errorf("cannot unmount STATE: %w", err)
+	}
+	if err := b.loseState(fmt.Errorf("cannot use STATE: %w; %s", err, repairHint)); err != nil {
+		return err
+	}
+	return b.assembleEtc()
+}
+
+func (b *boot) assembleEtc() error {
 	state := firstboot.State(varDir)
 	if requested, err := state.Reset(); err != nil {
 		b.say(problem, "cannot erase all of STATE: %v", err)
@@ -38,7 +53,10 @@ func (b *boot) mountEtc() error {
 	if err := os.MkdirAll(stored, 0o755); err != nil {
 		return fmt.Errorf("cannot store a configuration: %w", err)
 	}
-	if _, err := os.Lstat(machineID); errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Lstat(machineID)
+	// Without STATE the config is applied again for its accounts. A rescue boot takes only keys.
+	unprovisioned := errors.Is(err, fs.ErrNotExist) || b.stateless
+	if unprovisioned && b.rescue == noRescue {
 		if err := state.Begin(); err != nil {
 			return err
 		}
@@ -72,10 +90,7 @@ func (b *boot) mountOverlay(store etc.Store, id string) error {
 	for _, err := range problems {
 		b.say(problem, "%v", err)
 	}
-	// An update replaces the lower layer, which overlayfs allows only without these features.
-	const features = "index=off,metacopy=off,xino=off,redirect_dir=nofollow"
-	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,%s", etcDir, store.Upper(), store.Work(), features)
-	return mount("overlay", etcDir, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
+	return mount("overlay", etcDir, "overlay", unix.MS_NOSUID|unix.MS_NODEV, store.MountOptions(etcDir))
 }
 
 // bindFromVar makes a directory writable. A link would not do: mount units refuse paths with links.

@@ -2,6 +2,7 @@ package boot
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk/verity"
@@ -12,6 +13,8 @@ type Options struct {
 	Root  verity.Hash // roothash=: which slot to boot
 	Dev   bool        // corebox.dev: a development image, which may open a shell
 	Break string      // corebox.break[=STEP]: open one before this step, and when one fails
+
+	Rescue bool // corebox.rescue: a rescue boot
 }
 
 // ParseOptions reads a command line. Where a word comes twice, the last one counts, as it
@@ -28,6 +31,8 @@ func ParseOptions(commandLine string) (Options, error) {
 			o.Root, err = verity.ParseHash(value)
 		case "corebox.dev":
 			o.Dev = true
+		case "corebox.rescue":
+			o.Rescue = !slices.Contains([]string{"0", "no", "off", "false"}, value)
 		case "corebox.break":
 			if o.Break = value; value == "" {
 				o.Break = "switch"

@@ -17,25 +17,53 @@ import (
 
 const (
 	varDir = sysroot + "/var"
+	runDir = "/run/corebox"
 	// lost exists while /var is in memory; it holds the reason. The health check reads it.
-	lost = "/run/corebox/state-lost"
+	lost = runDir + "/state-lost"
+	// stateLink is a symlink to STATE's partition, mounted or not.
+	stateLink = runDir + "/state-device"
 )
 
-// mountState mounts STATE at /var. When that cannot be, the machine goes on with a /var in
-// memory: it stays within reach, and what STATE holds is not touched.
+// mountState mounts STATE at /var. When that cannot be, or in a rescue boot, the machine goes
+// on with a /var in memory: it stays within reach, and STATE is free to be repaired.
 func (b *boot) mountState() error {
-	reason := b.openState()
-	if reason == nil {
-		return nil
-	}
-	b.say(problem, "%v; continuing without STATE: /var is in memory and what is written there will be lost", reason)
-	if err := os.MkdirAll("/run/corebox", 0o755); err != nil {
+	if err := os.MkdirAll(runDir, 0o755); err != nil {
 		return err
 	}
+	if err := b.openState(); err != nil {
+		return b.loseState(err)
+	}
+	b.decideRescue(varDir)
+	if b.rescue == noRescue {
+		return nil
+	}
+	if err := unix.Unmount(varDir, 0); err != nil {
+		return fmt.Errorf("cannot unmount STATE for a rescue boot: %w", err)
+	}
+	return b.leaveState(errors.New("a rescue boot does not mount STATE"))
+}
+
+// loseState goes on without a STATE that cannot be used.
+func (b *boot) loseState(reason error) error {
+	b.say(problem, "%v; continuing without STATE: /var is in memory and what is written there will be lost", reason)
+	b.notice("10-state", fmt.Sprintf("This node runs without its data: %v.", reason))
+	return b.leaveState(reason)
+}
+
+// leaveState mounts a /var in memory, and copies there what lets the operator in.
+func (b *boot) leaveState(reason error) error {
+	b.stateless = true
 	if err := os.WriteFile(lost, []byte(reason.Error()+"\n"), 0o644); err != nil {
 		return err
 	}
-	return mount("tmpfs", varDir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=50%")
+	if err := mount("tmpfs", varDir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=50%"); err != nil {
+		return err
+	}
+	b.salvageState()
+	if b.rescue == noRescue {
+		return nil
+	}
+	return b.prepareRescue()
 }
 
 // openState makes a file system on a STATE that is empty, mounts it and grows it to the
@@ -46,6 +74,9 @@ func (b *boot) openState() error {
 		return fmt.Errorf("cannot find STATE: %s has no partition of the type %v", b.slot.path, gpt.Var)
 	}
 	path := disk.Partition(b.slot.path, p.Number)
+	if err := os.Symlink(path, stateLink); err != nil {
+		return fmt.Errorf("cannot record the device of STATE: %w", err)
+	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return fmt.Errorf("cannot open STATE: %w", err)
@@ -73,18 +104,8 @@ func (b *boot) openState() error {
 			return err
 		}
 	}
-	content, err := blkid.Probe(f)
-	if err := usable(path, content, err); err != nil {
+	if err := b.mountChecked(f); err != nil {
 		return err
-	}
-	// Containers are not bound by nodev and nosuid: overlayfs has options of its own.
-	const options = "errors=remount-ro"
-	err = mount(path, varDir, "ext4", unix.MS_NOSUID|unix.MS_NODEV, options+",prjquota")
-	if err != nil { // somebody else made it
-		err = mount(path, varDir, "ext4", unix.MS_NOSUID|unix.MS_NODEV, options)
-	}
-	if err != nil {
-		return fmt.Errorf("%w; e2fsck on another host may repair it; %s", err, giveUp(path))
 	}
 	if err := ext4.Grow(varDir, size); err != nil {
 		b.say(problem, "%v", err)

@@ -125,6 +125,21 @@ func (s Store) Commit() error {
 // CopyTo copies the current generation into an empty store.
 func (s Store) CopyTo(other Store) error { return copyTree(other.path(current), s.path(current), "") }
 
+// Copy copies a file or a tree with its owners and modes, and follows no link in it.
+func Copy(to, from string) error {
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	return copyTree(to, from, "")
+}
+
+// MountOptions returns the options of an overlay of this store over the image's /etc.
+func (s Store) MountOptions(defaults string) string {
+	// An update replaces the lower layer, which overlayfs allows only without these features.
+	const features = "index=off,metacopy=off,xino=off,redirect_dir=nofollow"
+	return fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,%s", defaults, s.Upper(), s.Work(), features)
+}
+
 // A Change is a file or link that overrides the image's /etc.
 type Change struct {
 	Path    string // begins with /etc/
