@@ -185,7 +185,7 @@ const maxIdle = 96
 func idle(t *testing.T, n *node) {
 	n.run("become systemctl is-system-running --wait")
 	// Neither the kernel's threads, in no group, nor what belongs to people. Some end meanwhile.
-	list := `cat $(grep -sLE '^0::/$|/user.slice/|getty' /proc/[0-9]*/cgroup | sed 's/cgroup$/comm/') 2> /dev/null; true`
+	list := `cat $(grep -sLE '^0::/$|/user.slice/|getty|corebox-diagnose' /proc/[0-9]*/cgroup | sed 's/cgroup$/comm/') 2> /dev/null; true`
 	var running []string
 	for name := range strings.Lines(n.run(list)) {
 		if name = strings.TrimSpace(name); !strings.HasPrefix(name, "(") { // udev's workers come and go

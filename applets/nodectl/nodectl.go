@@ -49,6 +49,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			kernelArgumentsCommand(c),
 		},
 			provisionCommands(c, applets),
+			recoveryCommands(c),
 			clusterCommands(c),
 			discoveryCommands(c),
 			groupCommands(c, applets),

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // A Section of the image, such as .linux, .initrd, .cmdline, .osrel or .uname.
@@ -86,7 +87,10 @@ func (p *image) append(s Section) error {
 	if copy(h.Name[:], s.Name) < len(s.Name) || len(s.Data) == 0 {
 		return errors.New("its name is longer than 8 bytes or it is empty")
 	}
-	for _, old := range p.sections {
+	for _, old := range slices.Backward(p.sections) {
+		if string(old.Name[:]) == ".profile" {
+			break // a profile overrides the sections before it
+		}
 		if old.Name == h.Name {
 			return errors.New("it already exists")
 		}

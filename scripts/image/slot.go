@@ -109,13 +109,13 @@ func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.
 		return fmt.Errorf("cannot add the CPU microcode: %w", err)
 	}
 	early = append(microcode, early...)
-	image, err := uki.Build(stub, []uki.Section{
+	image, err := uki.Build(stub, append([]uki.Section{
 		{Name: ".osrel", Data: release.Data},
 		{Name: ".cmdline", Data: []byte(words)},
 		{Name: ".uname", Data: []byte(s.kernel)},
 		{Name: ".initrd", Data: early},
 		{Name: ".linux", Data: kernel},
-	})
+	}, profiles(string(release.Data), words)...))
 	if err != nil {
 		return err
 	}

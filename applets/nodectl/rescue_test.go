@@ -1,0 +1,26 @@
+package nodectl
+
+import (
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+)
+
+func TestMayRearm(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		running bootdisk.Status
+		next    string
+		want    bool
+	}{
+		{"the default", bootdisk.Good, "1", true},
+		{"the fallback, or before an update", bootdisk.Good, "2", false},
+		{"on trial", bootdisk.Trial, "1", false},
+		{"failed", bootdisk.Failed, "1", false},
+	} {
+		state := bootdisk.State{Running: bootdisk.Slot{Version: "1", Status: test.running}, Next: test.next}
+		if got := mayRearm(state); got != test.want {
+			t.Errorf("%s: %v", test.name, got)
+		}
+	}
+}

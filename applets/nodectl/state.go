@@ -1,0 +1,88 @@
+package nodectl
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/diagnosis"
+	"github.com/corebox-os/corebox/pkg/boot"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/disk/ext4"
+	"github.com/corebox-os/corebox/pkg/node/health"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+func stateCommand(c configVerbs) *ucli.Command {
+	return &ucli.Command{
+		Name: "state", Usage: "Repair or trim STATE, the file system at /var", Description: "sudo nodectl state repair",
+		Subcommands: []*ucli.Command{
+			{
+				Name: "repair", Usage: "Run e2fsck and accept all of its repairs; STATE must not be in use", Description: "sudo nodectl state repair",
+				Action: c.onNode(0, c.repairState),
+			}, {
+				Name: "trim", Usage: "Discard the unused blocks (run weekly by corebox-trim.service)", Description: "sudo nodectl state trim",
+				Action: c.onNode(0, c.trimState),
+			},
+		},
+	}
+}
+
+// checkCommand is for the files of health.d.
+func checkCommand() *ucli.Command {
+	state := func(judge func(health.State) error) ucli.ActionFunc {
+		return func(*ucli.Context) error {
+			s, err := health.ReadState()
+			if err != nil {
+				return err
+			}
+			return judge(s)
+		}
+	}
+	return &ucli.Command{Name: "probe", Hidden: true, Subcommands: []*ucli.Command{
+		{Name: "state-errors", Action: state(health.State.Damaged)},
+		{Name: "state-space", Action: state(health.State.Full)},
+		{Name: "mounts", Action: checkMounts},
+	}}
+}
+
+func checkMounts(ctx *ucli.Context) error {
+	units, err := diagnosis.ReadUnits(ctx.Context)
+	if err != nil {
+		return err
+	}
+	if missing := units.MissingMounts(); len(missing) > 0 {
+		return errors.New(strings.Join(missing, "; "))
+	}
+	return nil
+}
+
+func (c configVerbs) repairState(ctx *ucli.Context, _ *provision.Node) error {
+	if err := boot.RepairState(ctx.Context, steadfast{c.Call}); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(c.Out, "STATE is clean; files that lost their names are in /var/lost+found. Run 'sudo reboot' to use it")
+	return err
+}
+
+// A steadfast writer shows output at once, and does not end a repair when its reader is gone.
+type steadfast struct{ *cli.Call }
+
+func (s steadfast) Write(p []byte) (int, error) {
+	_, _ = s.Out.Write(p)
+	_ = s.Out.Flush()
+	return len(p), nil
+}
+
+func (c configVerbs) trimState(*ucli.Context, *provision.Node) error {
+	size, err := ext4.Trim("/var")
+	switch {
+	case errors.Is(err, errors.ErrUnsupported):
+		_, err = fmt.Fprintln(c.Out, "the disk of STATE does not support discard")
+	case err == nil:
+		_, err = fmt.Fprintf(c.Out, "trimmed %d MiB of STATE\n", size>>20)
+	}
+	return err
+}
