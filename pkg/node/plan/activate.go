@@ -38,6 +38,7 @@ func Activation(changes []change.Change, booting bool) [][]string {
 	// Until the reload, any new job could pull a disabled unit in again.
 	systemctl(a.stop, "stop")
 	systemctl(a.rerun, "--no-block", "restart")
+	systemctl(a.reread, "--no-block", "try-reload-or-restart")
 	systemctl(a.restart, "--no-block", "try-restart")
 	if a.reload {
 		systemctl(a.start, "--no-block", "start")
@@ -49,7 +50,7 @@ func Activation(changes []change.Change, booting bool) [][]string {
 // template is a pattern for its instances.
 func Units(changes []change.Change) (started, stopped []string) {
 	a := newActivation(changes)
-	started = slices.DeleteFunc(slices.Concat(a.rerun, a.restart, a.start), func(u string) bool { return slices.Contains(a.stop, u) })
+	started = slices.DeleteFunc(slices.Concat(a.rerun, a.reread, a.restart, a.start), func(u string) bool { return slices.Contains(a.stop, u) })
 	return slices.Compact(slices.Sorted(slices.Values(started))), a.stop
 }
 
@@ -87,6 +88,7 @@ func quadletService(file string, e change.Entry) string {
 type activation struct {
 	reload, mounts                       bool
 	stop, rerun, restart, start, enabled []string
+	reread                               []string // daemons that are told to read their files again
 	commands                             [][]string
 }
 
@@ -97,8 +99,12 @@ func (a *activation) run(command ...string) {
 }
 
 func (a *activation) setting(c change.Change) {
+	// After a restart, networkd would take the routes of the old files for a plugin's, and keep them.
+	if within(c.Path, "/etc/systemd/network") {
+		a.reread = append(a.reread, "systemd-networkd.service")
+	}
 	for _, s := range [][2]string{
-		{"/etc/systemd/network", "systemd-networkd.service"},
+		{"/etc/systemd/networkd.conf", "systemd-networkd.service"},
 		{"/etc/systemd/journald.conf", "systemd-journald.service"},
 		{"/etc/systemd/timesyncd.conf", "systemd-timesyncd.service"},
 		{"/etc/ssh/sshd_config", "sshd.service"},

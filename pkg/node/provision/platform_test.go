@@ -61,8 +61,8 @@ func TestProxmox(t *testing.T) {
 	n.expect(keys+"pilot", publicKey, keys+"core", "absent", "/etc/group", "wheel:x:27:core,pilot", "/etc/shadow", "pilot:$5$abcdefgh$",
 		"/etc/hosts", "quay.example.test quay", "/etc/a", "<192.0.2.50>",
 		platformFile, "PermanentMACAddress=bc:24:11:00:00:01", platformFile, "Address=192.0.2.50/24", platformFile, "DNS=192.0.2.3")
-	if restarts := strings.Count(n.commands.String(), "try-restart -- systemd-networkd"); restarts != 1 {
-		t.Errorf("networkd was restarted %d times:\n%s", restarts, &n.commands)
+	if restarts := strings.Count(n.commands.String(), "try-reload-or-restart -- systemd-networkd"); restarts != 1 {
+		t.Errorf("networkd was reloaded %d times:\n%s", restarts, &n.commands)
 	}
 	n.must(n.apply(cloud+"hostname: later", 0))
 	n.expect(platformFile, "192.0.2.50")
