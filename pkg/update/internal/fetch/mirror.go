@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"cmp"
+	"compress/gzip"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -21,6 +22,9 @@ import (
 // quantum is how many bytes a server must send within the stall timeout. Requiring more
 // than one also catches a server that trickles.
 const quantum = 16 << 10
+
+// maxPacked limits the compressed size of a metadata file.
+const maxPacked = 16 << 20
 
 // A mirror is a repository on an HTTP server.
 type mirror struct {
@@ -55,7 +59,24 @@ func (m *mirror) metadata(ctx context.Context, name string) (io.ReadCloser, erro
 	if name == TimestampFile || strings.HasSuffix(name, ".root.json") {
 		header.Set("Cache-Control", "no-cache")
 	}
-	return m.get(ctx, name, header)
+	t, err := m.get(ctx, name, header)
+	if err != nil {
+		return nil, err
+	}
+	// An object store sends a file as it was uploaded, whatever the request accepts.
+	if !strings.EqualFold(t.response.Header.Get("Content-Encoding"), "gzip") {
+		return t, nil
+	}
+	// The caller limits what comes out. A stream of empty blocks has to end as well.
+	unpacked, err := gzip.NewReader(io.LimitReader(t, maxPacked))
+	if err != nil {
+		_ = t.Close()
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{unpacked, t}, nil
 }
 
 func (m *mirror) payload(ctx context.Context, name string, offset, size int64) (io.ReadCloser, error) {
@@ -156,7 +177,8 @@ func (t *transfer) Read(p []byte) (int, error) {
 	n, err := t.response.Body.Read(p[:min(len(p), quantum-t.received)])
 	t.watchdog.Stop()
 	t.waited += time.Since(start)
-	if t.received += n; t.received == quantum {
+	t.received += n
+	if t.received == quantum {
 		t.waited, t.received = 0, 0
 	}
 	if err == nil && t.limiter != nil {
