@@ -22,6 +22,7 @@ type Holder struct {
 	Name     string    `json:"name"` // hostname
 	Group    string    `json:"group"`
 	Member   uint64    `json:"member,string,omitempty"` // of the store on that node, if it has one
+	Node     string    `json:"node,omitempty"`          // its name in the cluster, if it is in one
 	Version  string    `json:"version,omitempty"`
 	Operator bool      `json:"operator,omitempty"`
 	Since    time.Time `json:"since"`
@@ -51,7 +52,7 @@ type Semaphore struct {
 
 const maxHalts = 32
 
-// Acquire adds h, or returns a Refusal. A holder may ask again, and is then checked against
+// Acquire adds h as the LAST holder, or returns a Refusal. A holder may ask again, and is then checked against
 // halts and quorum again.
 func (s *Semaphore) Acquire(h Holder, members []Member) error {
 	s.DropDeparted(members)
@@ -93,7 +94,8 @@ func quorumSurvives(h Holder, holders []Holder, members []Member) error {
 		}
 	}
 	// No amount of waiting lets a sole voter reboot without an outage.
-	if quorum := voters/2 + 1; votes && voters > 1 && remaining < quorum {
+	quorum := voters/2 + 1
+	if votes && voters > 1 && remaining < quorum {
 		return Refusal(fmt.Sprintf("a reboot would break kvd's quorum: %d of %d voters would remain, and %d are needed", remaining, voters, quorum))
 	}
 	return nil
@@ -104,6 +106,15 @@ func (s *Semaphore) DropDeparted(members []Member) {
 	s.Holders = slices.DeleteFunc(s.Holders, func(h Holder) bool {
 		return h.Member != 0 && !slices.ContainsFunc(members, func(m Member) bool { return m.ID == h.Member })
 	})
+}
+
+// Oldest returns the node that has been rebooting for longest. Operators' locks do not count.
+func (s *Semaphore) Oldest() (Holder, bool) {
+	nodes := slices.DeleteFunc(slices.Clone(s.Holders), func(h Holder) bool { return h.Operator })
+	if len(nodes) == 0 {
+		return Holder{}, false
+	}
+	return slices.MinFunc(nodes, func(a, b Holder) int { return a.Since.Compare(b.Since) }), true
 }
 
 // Release ends a node's turn, and records the halt if there is one.

@@ -43,7 +43,8 @@ func WithStore(ctx context.Context, c config.KV, use func(context.Context, Store
 	defer func() { _ = client.Close() }() // every write was acknowledged before
 	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()
-	if err = use(ctx, Store{client}); err != nil && ctx.Err() != nil {
+	err = use(ctx, Store{client})
+	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("kvd at %s (KV_ENDPOINTS) is unreachable or has no quorum: %w", strings.Join(c.Endpoints, ", "), err)
 	}
 	return err
@@ -102,11 +103,19 @@ func (s Store) Acquire(ctx context.Context, h Holder) error {
 		if err != nil {
 			return err
 		}
-		h.Member = self
-		if refusal = semaphore.Acquire(h, members); refusal != nil {
-			semaphore.Release(h.ID, nil)
+		if err := s.dropFormerNodes(ctx, semaphore); err != nil {
+			return err
 		}
-		return nil
+		h.Member = self
+		refusal = semaphore.Acquire(h, members)
+		if refusal != nil {
+			semaphore.Release(h.ID, nil)
+			return nil
+		}
+		// Only now, so that the nodes that wait do not read the whole registry at every poll.
+		own := &semaphore.Holders[len(semaphore.Holders)-1]
+		own.Node, err = s.nodeName(ctx, h.ID)
+		return err
 	})
 	if err != nil {
 		return err

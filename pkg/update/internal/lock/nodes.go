@@ -1,0 +1,80 @@
+package lock
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// nodesPrefix is where a cluster keeps its nodes by name, whether or not they have a member
+// of the store. It is layout.Nodes of pkg/cluster, which the updater must not import.
+const nodesPrefix = "/corebox/cluster/nodes/"
+
+type nodeRecord struct {
+	Name      string `json:"name"`
+	MachineID string `json:"machineID"`
+}
+
+// findNode returns the name of the record with a machine ID, or "".
+func (s Store) findNode(ctx context.Context, machineID, key string, options ...clientv3.OpOption) (string, error) {
+	reply, err := s.client.Get(ctx, key, options...)
+	if err != nil {
+		return "", fmt.Errorf("cannot read the cluster's nodes: %w", err)
+	}
+	for _, entry := range reply.Kvs {
+		var node nodeRecord
+		if json.Unmarshal(entry.Value, &node) == nil && node.MachineID == machineID {
+			return node.Name, nil
+		}
+	}
+	return "", nil
+}
+
+// nodeName returns "" for a node that is in no cluster. That includes a user of a plain etcd
+// who may read the lock and nothing else.
+func (s Store) nodeName(ctx context.Context, machineID string) (string, error) {
+	name, err := s.findNode(ctx, machineID, nodesPrefix, clientv3.WithPrefix())
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		return "", nil
+	}
+	return name, err
+}
+
+// dropFormerNodes releases the lock of every node that has left the cluster. A new node with
+// the same name does not inherit it.
+func (s Store) dropFormerNodes(ctx context.Context, semaphore *Semaphore) error {
+	var remaining []Holder
+	for _, h := range semaphore.Holders {
+		if h.Node != "" {
+			name, err := s.findNode(ctx, h.ID, nodesPrefix+h.Node)
+			if err != nil {
+				return err
+			}
+			if name == "" {
+				continue
+			}
+		}
+		remaining = append(remaining, h)
+	}
+	semaphore.Holders = remaining
+	return nil
+}
+
+// DropDeparted removes from a semaphore the holders that Acquire would: nodes that have left
+// the cluster, and removed members of the store. It writes nothing.
+func (s Store) DropDeparted(ctx context.Context, semaphore *Semaphore) error {
+	list, err := s.client.MemberList(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot list kvd's members: %w", err)
+	}
+	var members []Member
+	for _, m := range list.Members {
+		members = append(members, Member{ID: m.ID})
+	}
+	semaphore.DropDeparted(members)
+	return s.dropFormerNodes(ctx, semaphore)
+}
