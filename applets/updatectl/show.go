@@ -1,6 +1,7 @@
 package updatectl
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -46,18 +47,43 @@ func (s *session) showStatus(status control.Status) error {
 		row("next boot", status.NextBoot)
 	}
 	row("available", status.Available)
+	label := "changes"
+	for _, line := range describeChanges(status) {
+		row(label, line)
+		label = ""
+	}
 	if u := status.Update; u != nil && u.Total > 0 {
 		row("download", describeDownload(u))
 	}
 	for _, version := range slices.Sorted(maps.Keys(status.Rejected)) {
 		row("rejected", version+": "+status.Rejected[version])
 	}
+	row("platform", status.Platform)
 	row("channel", setting("CHANNEL", status.Channel))
 	row("pin", setting("PIN", status.Pin))
 	row("strategy", status.Strategy)
 	row("last check", moment(status.LastCheck))
 	row("next check", moment(status.NextCheck))
 	return emit(s, status, text.String())
+}
+
+// maxChanges is how many changed components the status lists as text.
+const maxChanges = 12
+
+func describeChanges(s control.Status) []string {
+	if s.Changes == nil {
+		return nil
+	}
+	version := cmp.Or(s.Available, s.Running.Version)
+	lines := []string{fmt.Sprintf("%s from %s to %s", s.Changes.Summary(), s.Changes.Since, version)}
+	all := slices.Concat(s.Changes.Packages, s.Changes.Modules)
+	for _, change := range all[:min(len(all), maxChanges)] {
+		lines = append(lines, change.String())
+	}
+	if len(all) > maxChanges {
+		lines = append(lines, fmt.Sprintf("and %d more, which -o json lists", len(all)-maxChanges))
+	}
+	return lines
 }
 
 func headline(s control.Status) string {

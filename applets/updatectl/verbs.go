@@ -28,7 +28,8 @@ func (s *session) send(value string) error {
 	if err == nil {
 		err = s.client.Watch(s.ctx, func(now control.Status) bool {
 			status = now
-			return now.State == control.Checking || now.State == control.Preparing
+			brief := now.State == control.Preparing && now.Reason == "" // hooks and the lock may take long
+			return now.State == control.Checking || brief
 		})
 	}
 	if err != nil {
@@ -107,7 +108,8 @@ func (s *session) follow(command control.Command) error {
 	if status.Busy() {
 		meter := newMeter(s.Err)
 		err = s.client.Watch(s.ctx, func(now control.Status) bool {
-			if status = now; now.Busy() && !s.json {
+			status = now
+			if now.Busy() && !s.json {
 				meter.show(now)
 			}
 			return now.Busy()

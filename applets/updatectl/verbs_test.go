@@ -53,9 +53,11 @@ func TestVerbs(t *testing.T) {
 		waiting   = `{"state":"waiting","reason":"locked","update":{"version":"2"},"other":{"status":"staged"}}`
 		failed    = `{"state":"idle","failed":true,"error":"bad bundle"}`
 		rebooting = `{"state":"rebooting"}`
+		changed   = `{"state":"idle","available":"2","changes":{"since":"1","packages":[{"name":"libc6","from":"u1","to":"u2"}],"modules":[{"name":"stdlib","to":"1.26"}]}}`
 	)
 	for _, test := range [][3]string{
 		{"status", idle, `idle: no wave yet\nuntil +2200.*\(in .*running +1 \(slot A, good\).*beta \(set by updatectl\)`},
+		{"status", changed, `changes +1 package and 1 Go module from 1 to 2\n +libc6 u1 -> u2\n +stdlib 1.26 \(added\)\n`},
 		{"status -o json", idle, `^ \| {"state":"idle".*<nil>`},
 		{"status -o yaml", idle, `use text or json`},
 		{"status extra", idle, `cannot use operand`},

@@ -18,9 +18,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
+	"github.com/corebox-os/corebox/pkg/update/gate"
 	"github.com/corebox-os/corebox/pkg/update/internal/config"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 // Options say where an agent runs. NodeOptions returns those of this node.
@@ -56,9 +58,16 @@ type agent struct {
 	source    source
 	exporter  exporter
 
-	checks, steps, unlocks, reports attempt
+	platform    manifest.Platform
+	zone        zone
+	withdrawals withdrawals
+	sentinelErr error
+
+	checks, steps, resumes, unlocks, reports attempt
 
 	countdown plan.Countdown
+	undrained gate.Baseline // what worked before the pre-reboot hooks
+	blocker   lock.Holder   // the oldest holder when the lock was last refused
 	validated time.Time
 	booted    bool
 	rebooting bool
@@ -83,7 +92,8 @@ func (t *attempt) done(err error, limit time.Duration) {
 // Run serves until ctx is done.
 func Run(ctx context.Context, o Options) (err error) {
 	a := &agent{Options: o, commands: make(chan request, 16), refresh: make(chan chan struct{})}
-	if a.disk, err = o.Disk(); err != nil {
+	a.disk, err = o.Disk()
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, a.disk.Close()) }()
@@ -92,7 +102,16 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	if err := errors.Join(a.load(), a.observe(ctx)); err != nil {
+	if err := a.loadPlatform(); err != nil {
+		return err
+	}
+	if err := a.load(); err != nil {
+		return err
+	}
+	if err := a.loadWithdrawals(); err != nil {
+		return err
+	}
+	if err := a.observe(ctx); err != nil {
 		return err
 	}
 	defer a.exporter.stop()
@@ -126,9 +145,12 @@ func (a *agent) loop(ctx context.Context) error {
 		if err := a.observe(ctx); err != nil {
 			return err
 		}
-		step := plan.Next(a.facts())
+		facts := a.facts()
+		step := plan.Next(facts)
 		if a.ReadOnly {
 			step = plan.Step{Action: plan.Wait}
+		} else {
+			a.keepSentinel(facts)
 		}
 		a.publish(step)
 		if published != nil {
@@ -136,13 +158,16 @@ func (a *agent) loop(ctx context.Context) error {
 			published = nil
 		}
 		// A command never acts on an update whose outcome has not been recorded.
-		if step.Action == plan.Conclude || step.Action != plan.Wait && len(a.commands) == 0 {
+		precedesCommands := step.Action == plan.Conclude
+		hasWork := step.Action != plan.Wait && len(a.commands) == 0
+		if precedesCommands || hasWork {
 			a.perform(ctx, step)
 			continue
 		}
 		select {
 		case r := <-a.commands:
-			if *r.err = a.observe(ctx); *r.err == nil {
+			*r.err = a.observe(ctx)
+			if *r.err == nil {
 				*r.err = a.obey(ctx, r.Command)
 			}
 			published = r.done
@@ -154,13 +179,23 @@ func (a *agent) loop(ctx context.Context) error {
 	return nil
 }
 
+// keepSentinel asks for a reboot only if the agent leaves it to others. Two that both reboot
+// nodes would not respect each other's lock.
+func (a *agent) keepSentinel(f plan.Facts) {
+	startsNext := f.Phase == plan.Activated && a.slots.Next == f.Version
+	a.sentinelErr = nil
+	if err := a.requireReboot(startsNext && f.LeftToOperator()); err != nil {
+		a.sentinelErr = fmt.Errorf("cannot update /%s: %w", sentinelFile, err)
+	}
+}
+
 // pause is at most a minute, so that a changed configuration or clock is noticed.
 func (a *agent) pause(wait plan.Step) time.Duration {
 	pause := time.Minute
 	if a.onTrial() || a.booting() {
 		pause = 2 * time.Second
 	}
-	for _, t := range []time.Time{wait.Until, a.checks.next, a.steps.next, a.unlocks.next, a.reports.next} {
+	for _, t := range []time.Time{wait.Until, a.checks.next, a.steps.next, a.resumes.next, a.unlocks.next, a.reports.next} {
 		// One that has only just passed was still ahead when the step was planned.
 		if left := time.Until(t); left > -time.Second {
 			pause = min(pause, max(left, 100*time.Millisecond))
@@ -171,9 +206,11 @@ func (a *agent) pause(wait plan.Step) time.Duration {
 
 // observe reads what others may have changed.
 func (a *agent) observe(ctx context.Context) (err error) {
-	if a.slots, err = a.disk.State(); err != nil {
+	a.slots, err = a.disk.State()
+	if err != nil {
 		return err
 	}
+	a.zone.follow(a.hostPath("etc/localtime"))
 	if a.booting() && !a.onTrial() {
 		a.booted = !a.Host.Booting(ctx)
 	}
@@ -190,19 +227,30 @@ func (a *agent) observe(ctx context.Context) (err error) {
 	if err != nil && a.configErr == nil {
 		a.Log.WithError(err).Error("invalid configuration")
 	}
-	if a.configErr = err; !reflect.DeepEqual(c, a.config) {
-		a.config, a.source, a.checks, a.steps, a.validated = c, source{}, attempt{}, attempt{}, time.Time{}
-		if !a.rebooting && a.phase() != plan.Tried {
-			a.abort("the configuration changed")
-		}
+	a.configErr = err
+	if !reflect.DeepEqual(c, a.config) {
+		a.reconfigure(c)
 	}
 	a.exporter.listen(c.MetricsListen, a.board.metrics)
 	return nil
 }
 
+// reconfigure forgets all that came from the previous settings.
+func (a *agent) reconfigure(c config.Config) {
+	a.config, a.source, a.validated = c, source{}, time.Time{}
+	a.checks, a.steps = attempt{}, attempt{}
+	if a.rebooting || a.phase() == plan.Tried {
+		return
+	}
+	if err := a.abort("the configuration changed"); err != nil {
+		a.steps.done(err, c.Interval)
+	}
+}
+
 // booting is false while nothing depends on it, which spares an idle node the question.
 func (a *agent) booting() bool {
-	return !a.booted && (a.record.Update != nil || len(a.record.Owed) > 0)
+	hasBusiness := a.record.Update != nil || len(a.record.Owed) > 0 || a.record.Resume != nil
+	return !a.booted && hasBusiness
 }
 
 // onTrial includes the moment between a rejection and its reboot.
@@ -210,18 +258,26 @@ func (a *agent) onTrial() bool { return a.slots.Running.Status != bootdisk.Good 
 
 func (a *agent) facts() plan.Facts {
 	f := plan.Facts{
-		Now: time.Now(), Config: a.config, Invalid: a.configErr != nil,
+		Now: a.now(), Config: a.config, Invalid: a.configErr != nil,
 		Trial: a.onTrial(), Booting: a.booting(), Rebooting: a.rebooting,
 		Offer: a.offer(), Checked: a.checked(),
 		Phase: a.phase(), Validated: !a.validated.IsZero(), Countdown: a.countdown,
 		Claimed: a.record.Claim != nil, Owed: len(a.record.Owed) > 0, Unsent: len(a.record.Outbox) > 0,
-		CheckAt: a.checks.next, RetryAt: a.steps.next, UnlockAt: a.unlocks.next, ReportAt: a.reports.next,
+		Drained: a.record.Drained, Resuming: a.record.Resume != nil,
+		CheckAt: a.checks.next, RetryAt: a.steps.next, ResumeAt: a.resumes.next, UnlockAt: a.unlocks.next, ReportAt: a.reports.next,
 	}
 	if refusal, ok := errors.AsType[lock.Refusal](a.steps.err); ok {
 		f.Refused = refusal.Error()
 	}
+	if unanswered, ok := errors.AsType[unansweredError](a.steps.err); ok {
+		f.Refused = unanswered.Error()
+	}
+	if notNow, ok := errors.AsType[deferral](a.steps.err); ok {
+		f.Deferred = notNow.Error()
+	}
 	if u := a.record.Update; u != nil {
 		f.Version, f.Requested, f.Offline, f.Urgency = u.Image.Version, u.Requested, u.offline(), u.Urgency
+		f.PostponedUntil = a.record.postponement(f.Version).Until
 	}
 	if a.Manual && f.Urgency == plan.ByStrategy {
 		f.Urgency = plan.Never

@@ -155,7 +155,7 @@ func TestValidationWindowAndUsers(t *testing.T) {
 	var fixed atomic.Bool
 	var messages transcript
 	window := func(in time.Duration) string {
-		return "REBOOT_DELAY=1h REBOOT_STRATEGY=window REBOOT_WINDOW=" + time.Now().Add(in).Format("15:04") + " 4h"
+		return "REBOOT_DELAY=1h REBOOT_STRATEGY=window REBOOT_WINDOW=" + time.Now().UTC().Add(in).Format("15:04") + " 4h"
 	}
 	n := w.node("a", window(6*time.Hour), func(h *Host) {
 		h.Broadcast = func(message string) int { messages.add(message); return 1 }
@@ -171,9 +171,9 @@ func TestValidationWindowAndUsers(t *testing.T) {
 	n.await("^waiting: outside the reboot window")
 	n.boot("1") // a staged version does not start by accident
 	n.configure(window(-2 * time.Hour))
-	n.await("^waiting: logged-in users were warned")
+	n.await("^waiting: logged-in users were warned.*next 2")
 	n.configure("REBOOT_STRATGY=off")
-	n.await("^waiting: the configuration is invalid.*update.conf:4: unknown key")
+	n.await("^waiting: the configuration is invalid.*update.conf:4: unknown key.*next 1")
 	await(t, "reboots into corebox 2.*cancelled", messages.String)
 	n.configure(window(6 * time.Hour))
 	n.do(control.Command{Verb: "reboot", Reboot: "now"}, "")

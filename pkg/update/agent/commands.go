@@ -29,7 +29,8 @@ func (a *agent) obey(ctx context.Context, c control.Command) error {
 		if err := a.usable(); err != nil {
 			return err
 		}
-		a.steps = attempt{}
+		a.steps, a.source.declined = attempt{}, nil
+		a.resumes.next = time.Time{}
 		return a.check(ctx)
 	case "channel":
 		return a.override(&a.record.Channel, c.Value, manifest.ValidChannel)
@@ -92,7 +93,9 @@ func (a *agent) pin(version string) error {
 func (a *agent) hurry(urgency plan.Urgency) error {
 	u := a.record.Update
 	u.Requested, u.Urgency = true, urgency
-	a.steps, a.countdown, a.validated, a.checks.next = attempt{}, plan.Countdown{}, time.Time{}, time.Time{}
+	a.steps, a.countdown = attempt{}, plan.Countdown{}
+	a.validated, a.checks.next, a.resumes.next = time.Time{}, time.Time{}, time.Time{}
+	a.record.Postponed.Until = time.Time{}
 	return a.save()
 }
 
@@ -102,15 +105,10 @@ func (a *agent) apply(ctx context.Context, c control.Command) error {
 	if err != nil {
 		return err
 	}
-	policy := a.policy()
-	policy.Position, policy.AllowDowngrade = nil, c.AllowDowngrade
-	if version != "" {
-		if pin := a.config.Pin; pin != "" && pin != version {
-			return fmt.Errorf("cannot apply %s: the node is pinned to %s; see 'updatectl pin'", version, pin)
-		}
-		policy = a.named(version, c.AllowDowngrade)
+	offer, err := a.requestedOffer(m, version, c.AllowDowngrade)
+	if err != nil {
+		return err
 	}
-	offer := plan.Select(m, policy)
 	switch {
 	case offer.Hold == plan.UpToDate:
 		return nil
@@ -119,7 +117,8 @@ func (a *agent) apply(ctx context.Context, c control.Command) error {
 	case version != "" && offer.Version() != version:
 		return fmt.Errorf("cannot apply %s: %s has to be installed first", version, offer.Version())
 	}
-	u.Image = offer.Release.Image
+	planned := a.updateFor(offer)
+	u.Image, u.Recall, u.Reused, u.Staged = planned.Image, planned.Recall, planned.Reused, planned.Staged
 	if current := a.record.Update; current != nil {
 		if current.Image == u.Image {
 			current.Bundle, current.Root = u.Bundle, u.Root
@@ -129,8 +128,23 @@ func (a *agent) apply(ctx context.Context, c control.Command) error {
 			return err
 		}
 	}
-	a.checks.next = time.Time{}
+	a.checks.next, a.record.Postponed.Until = time.Time{}, time.Time{}
 	return a.start(u)
+}
+
+// requestedOffer ignores the waves and the Omaha server. version is "" for the newest.
+func (a *agent) requestedOffer(m manifest.Manifest, version string, allowDowngrade bool) (plan.Offer, error) {
+	policy, pin := a.policy(), a.config.Pin
+	policy.Position, policy.AllowDowngrade = nil, allowDowngrade
+	switch {
+	case version == "" && pin == policy.Running:
+		return plan.Offer{Hold: plan.UpToDate}, nil
+	case version == "":
+		return plan.Decide(m, policy, plan.Orders{Pin: pin, Failed: a.record.Rejected}), nil
+	case pin != "" && pin != version:
+		return plan.Offer{}, fmt.Errorf("cannot apply %s: the node is pinned to %s; see 'updatectl pin'", version, pin)
+	}
+	return plan.Select(m, policy.Named(version, allowDowngrade)), nil
 }
 
 // start begins an operator's update, or nothing if it cannot be recorded.
@@ -155,17 +169,26 @@ func (a *agent) releases(ctx context.Context, u *update, version string) (manife
 	if err != nil {
 		return manifest.Manifest{}, "", err
 	}
-	m, err := bundle.Manifest(ctx)
-	for _, r := range m.Releases {
-		if len(r.Payloads) > 0 {
-			version = r.Image.Version
-		}
+	defer func() { _ = bundle.Close() }() // it is only read
+	whole, err := bundle.Manifest(ctx)
+	if err != nil {
+		return manifest.Manifest{}, "", err
 	}
-	return m, version, errors.Join(err, bundle.Close())
+	for platform, r := range whole.All() {
+		if len(r.Payloads) == 0 {
+			continue
+		}
+		if platform != a.platform {
+			return manifest.Manifest{}, "", fmt.Errorf("cannot apply %s: it is for the platform %s, and this node is %s", u.Bundle, platform, a.platform)
+		}
+		version = r.Image.Version
+	}
+	return a.ownView(whole), version, nil
 }
 
 func (a *agent) rollback(ctx context.Context, urgency plan.Urgency) error {
 	other, u := a.slots.Other, a.record.Update
+	withdrawn := a.withdrawals.known.Reason(other.RootHash)
 	switch {
 	case a.onTrial():
 		if urgency == plan.Never {
@@ -174,13 +197,16 @@ func (a *agent) rollback(ctx context.Context, urgency plan.Urgency) error {
 		if err := a.disk.Reject(); err != nil {
 			return err
 		}
-		return errors.Join(gate.Condemn(a.Dir, a.slots.Running.Version, "an operator rolled it back"), a.reboot(ctx))
+		recordErr := gate.Condemn(a.Dir, a.slots.Running.Version, "an operator rolled it back") // the reboot matters more
+		return errors.Join(recordErr, a.reboot(ctx))
 	case u != nil && u.Rollback:
 		return a.hurry(urgency)
 	case other.Version == "":
 		return fmt.Errorf("cannot roll back: slot %s holds no version; see 'updatectl apply --version V --allow-downgrade'", other.Name)
 	case other.Status != bootdisk.Good:
 		return fmt.Errorf("cannot roll back: slot %s holds %s (%s), not a version that worked; see 'updatectl apply --version V --allow-downgrade'", other.Name, other.Version, other.Status)
+	case withdrawn != "" && urgency != plan.Force:
+		return fmt.Errorf("cannot roll back: %s was withdrawn: %s; --force overrides that", other.Version, withdrawn)
 	case u != nil:
 		if err := a.cancel("superseded by a rollback"); err != nil {
 			return err

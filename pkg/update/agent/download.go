@@ -45,22 +45,50 @@ func (a *agent) download(ctx context.Context) error {
 	}
 	a.checks.next = time.Time{} // an outage shows there, and then costs no strikes
 	corrupt := errors.Is(err, payload.ErrCorrupt)
+	a.strike(corrupt, u.Checkpoint != before)
+	mirrors := len(a.config.Repositories)
+	corruptEverywhere := corrupt && u.Strikes >= mirrors
+	persistent := u.Strikes >= mirrors+2
+	isDelta := p.From != ""
+	full, _ := release.Payload("")
+	// While a repository is being copied, all payloads may be missing for a time.
+	hopeless := corruptEverywhere || (persistent && isDelta && a.arrives(ctx, full))
+	if isDelta && hopeless {
+		u.Skip, u.Strikes = append(u.Skip, p.Path), 0
+		a.note("warning", "falling back to the full payload: "+err.Error())
+		return a.save()
+	}
+	err = fmt.Errorf("cannot install %s: %w", u.Image.Version, err)
+	if persistent && !u.Reported {
+		u.Reported = true
+		a.tell(omaha.Cancelled, err.Error()) // a mirror's fault must not count against the release
+	}
+	return errors.Join(err, a.save())
+}
+
+// strike counts a failed download, unless it made progress.
+func (a *agent) strike(corrupt, progressed bool) {
+	u := a.record.Update
 	switch {
 	case corrupt:
 		u.Checkpoint = payload.Checkpoint{}
 		a.source.repository.NextMirror()
 		u.Strikes++
-	case u.Checkpoint == before:
-		u.Strikes++
-	default:
+	case progressed:
 		u.Strikes, a.steps.failures = 0, 0
+	default:
+		u.Strikes++
 	}
-	if mirrors := len(a.config.Repositories); u.Delta && (corrupt && u.Strikes >= mirrors || u.Strikes >= mirrors+2) {
-		u.Skip, u.Strikes = append(u.Skip, p.Path), 0
-		a.note("warning", "falling back to the full payload: "+err.Error())
-		return a.save()
+}
+
+// arrives says whether some mirror has a payload.
+func (a *agent) arrives(ctx context.Context, p manifest.Payload) bool {
+	r, err := a.source.repository.Open(ctx, p, 0)
+	if err != nil {
+		return false
 	}
-	return errors.Join(fmt.Errorf("cannot install %s: %w", u.Image.Version, err), a.save())
+	_ = r.Close() // nothing was read
+	return true
 }
 
 func (a *agent) installBundle(ctx context.Context) (err error) {
@@ -77,7 +105,7 @@ func (a *agent) installBundle(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	release, _ := m.Find(u.Image.Version)
+	release, _ := a.ownView(m).Find(u.Image.Version)
 	p, ok := release.Payload("")
 	if !ok || release.Image != u.Image {
 		return fmt.Errorf("cannot install %s: the file has changed", u.Bundle)
@@ -87,7 +115,9 @@ func (a *agent) installBundle(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(verify(r, p.Info.SHA256), r.Close()); err != nil {
+	err = verify(r, p.Info.SHA256)
+	_ = r.Close() // it was only read
+	if err != nil {
 		return fmt.Errorf("cannot install %s: %w", u.Bundle, err)
 	}
 	return a.install(ctx, bundle, p)
@@ -131,7 +161,8 @@ func (a *agent) install(ctx context.Context, from *fetch.Client, p manifest.Payl
 	kind := "full payload"
 	if u.Delta {
 		kind = "delta"
-		if job.OldRoot, job.OldUKI, err = a.disk.Source(); err != nil {
+		job.OldRoot, job.OldUKI, err = a.disk.Source()
+		if err != nil {
 			return err
 		}
 	}
@@ -145,7 +176,10 @@ func (a *agent) install(ctx context.Context, from *fetch.Client, p manifest.Payl
 	a.note("staged", fmt.Sprintf("slot %s, from a %s of %sB", a.slots.Other.Name, kind, size.HumanSI(uint64(u.Size))))
 	a.tell(omaha.DownloadFinished, "")
 	a.tell(omaha.Installed, "")
-	return errors.Join(a.save(), os.Remove(uki.Name()))
+	if err := a.save(); err != nil {
+		return err
+	}
+	return os.Remove(uki.Name())
 }
 
 // updateLoader installs the bootloader of a version that has proved itself.

@@ -159,5 +159,5 @@ func TestOmahaDecidesAndTUFVerifies(t *testing.T) {
 	offers.add("3.0.0")
 	n.rebootsInto("3.0.0")
 	n.failsGate("no network", "2.0.0")
-	await(t, fmt.Sprintf("^web %d.*web %d.*web %d no network", omaha.DownloadStarted, omaha.Completed, omaha.Failed), events.String)
+	await(t, fmt.Sprintf("web %d.*web %d.*web %d no network", omaha.DownloadStarted, omaha.Completed, omaha.Failed), events.String)
 }

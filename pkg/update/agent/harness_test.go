@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -44,6 +45,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	for _, override := range []string{"TZ", "SSL_CERT_DIR", "SSL_CERT_FILE"} { // of the nodes' own files
+		_ = os.Unsetenv(override)
+	}
 	dir, err := os.MkdirTemp("", "agent")
 	if err == nil {
 		template = &release.Repository{Dir: dir + "/repository", Keys: release.NewKeys(dir+"/keys", "test passphrase")}
@@ -234,6 +238,25 @@ func (n *node) failsGate(reason, previous string) {
 	n.boot(previous)
 }
 
+// write creates a file below the node's root.
+func (n *node) write(name, text string, mode os.FileMode) {
+	n.t.Helper()
+	file := filepath.Join(n.dir, name)
+	must(n.t, os.MkdirAll(filepath.Dir(file), 0o755))
+	must(n.t, atomicfile.Write(file, []byte(text), mode))
+}
+
+// read returns a file below the node's root, or "absent".
+func (n *node) read(name string) func() string {
+	return func() string {
+		text, err := os.ReadFile(filepath.Join(n.dir, name))
+		if err != nil {
+			return "absent"
+		}
+		return string(text)
+	}
+}
+
 // report is the status and the history as text.
 func (n *node) report() string {
 	s, err := n.client.Status(n.t.Context())
@@ -268,4 +291,17 @@ func (n *node) do(c control.Command, refusal string) {
 	if _, err := n.client.Do(n.t.Context(), c); !strings.Contains(fmt.Sprint(err), cmp.Or(refusal, "<nil>")) {
 		n.t.Fatalf("%+v: %v, want %q", c, err, refusal)
 	}
+}
+
+// metrics returns what Prometheus would scrape.
+func (n *node) metrics() string {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", n.client.Socket)
+	}}
+	response, err := (&http.Client{Transport: transport}).Get("http://node/metrics")
+	must(n.t, err)
+	text, err := io.ReadAll(response.Body)
+	must(n.t, err)
+	must(n.t, response.Body.Close())
+	return string(text)
 }

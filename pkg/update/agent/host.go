@@ -27,6 +27,8 @@ type Host struct {
 	Baseline          func(context.Context) (gate.Baseline, error)
 	Broadcast         func(message string) (sessions int)
 	Reboot            func(context.Context) error
+	// Systemd says that hooks run as transient units. Otherwise they are children of the agent.
+	Systemd bool
 }
 
 // NodeOptions returns the options for the node that this process runs on.
@@ -45,7 +47,7 @@ func NodeOptions(log logrus.FieldLogger) (Options, error) {
 	return Options{
 		Root: "/", Dir: gate.Dir, Socket: control.Socket, Disk: bootdisk.Open, Log: log, Ready: func() {},
 		Host: Host{
-			MachineID: ids[0], BootID: ids[1], Name: hostname,
+			MachineID: ids[0], BootID: ids[1], Name: hostname, Systemd: true,
 			Booting: gate.Booting, Validate: gate.Validate, Baseline: gate.Capture, Reboot: gate.Reboot,
 			StoreOff:  func(ctx context.Context) bool { return gate.Off(ctx, "kvd.service") },
 			Broadcast: func(message string) int { return broadcast("/dev", message) },
@@ -80,7 +82,8 @@ func terminals(dev string) []string {
 	processes, _ := filepath.Glob("/proc/[0-9]*")
 	for _, process := range processes {
 		input, _ := os.Readlink(process + "/fd/0") // the process may have exited
-		if !strings.HasPrefix(input, dev+"/tty") && !strings.HasPrefix(input, dev+"/hvc") || slices.Contains(found, input) {
+		console := strings.HasPrefix(input, dev+"/tty") || strings.HasPrefix(input, dev+"/hvc")
+		if !console || slices.Contains(found, input) {
 			continue
 		}
 		if argv, _ := os.ReadFile(process + "/cmdline"); bytes.HasPrefix(argv, []byte("-")) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/internal/config"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
@@ -17,7 +18,9 @@ import (
 // released whatever the strategy has become since.
 type claim struct {
 	FleetLock string     `json:"fleetLock,omitempty"` // URL; "" for the semaphore in kvd
+	ID        string     `json:"id,omitempty"`        // at that URL; "" for the machine ID, as in 0.2.0
 	Group     string     `json:"group"`
+	Granted   time.Time  `json:"granted,omitzero"`
 	KV        config.KV  `json:"kv,omitzero"`
 	Halt      *lock.Halt `json:"halt,omitempty"` // to record with the release
 }
@@ -30,8 +33,21 @@ func (r *record) owe(halt *lock.Halt) {
 	}
 }
 
+// An unansweredError is a request to a FleetLock server that may still be draining the node,
+// as after a proxy's timeout. Releasing the lock before the retry would undo that.
+type unansweredError struct{ error }
+
 func (a *agent) fleetLock(c claim) lock.FleetLock {
-	return lock.FleetLock{URL: c.FleetLock, ID: a.Host.MachineID, Group: c.Group, HTTP: a.client()}
+	return lock.FleetLock{URL: c.FleetLock, ID: cmp.Or(c.ID, a.Host.MachineID), Group: c.Group, HTTP: a.client()}
+}
+
+// fleetLockID is the ID for a claim. It has to be one that the next version can release.
+func (a *agent) fleetLockID() string {
+	legacy := a.record.Legacy
+	if legacy != "" && esp.CompareVersions(a.record.Update.Image.Version, legacy) <= 0 {
+		return ""
+	}
+	return lock.FleetLockID(a.Host.MachineID)
 }
 
 func holder(h Host, c config.Config) lock.Holder {
@@ -39,25 +55,44 @@ func holder(h Host, c config.Config) lock.Holder {
 }
 
 func (a *agent) acquire(ctx context.Context) (err error) {
-	defer func() { a.countdown.Locked = err == nil }()
 	c := claim{FleetLock: a.config.FleetLockURL, Group: a.config.LockGroup, KV: a.config.KV}
+	a.blocker = lock.Holder{}
 	if a.config.Strategy == config.FleetLock {
-		if err := a.stake(c); err != nil {
-			return err
-		}
-		return a.fleetLock(c).Acquire(ctx)
+		err = a.acquireFleetLock(ctx, c)
+	} else {
+		err = a.acquireSemaphore(ctx, c)
 	}
+	a.countdown.Locked = err == nil
+	staked := a.record.Claim
+	if err == nil && staked != nil && staked.Granted.IsZero() {
+		staked.Granted = time.Now()
+	}
+	return err
+}
+
+func (a *agent) acquireFleetLock(ctx context.Context, c claim) error {
+	c.ID = a.fleetLockID()
+	if err := a.stake(c); err != nil {
+		return err
+	}
+	err := a.fleetLock(*a.record.Claim).Acquire(ctx)
+	if isFault(err) {
+		return unansweredError{err}
+	}
+	return err
+}
+
+func (a *agent) acquireSemaphore(ctx context.Context, c claim) error {
 	optional := a.config.Strategy == config.Auto
-	if optional && slices.Equal(a.config.KV.Endpoints, config.Default().KV.Endpoints) && a.Host.StoreOff(ctx) {
+	ownStore := slices.Equal(a.config.KV.Endpoints, config.Default().KV.Endpoints)
+	if optional && ownStore && a.Host.StoreOff(ctx) {
 		return nil
 	}
 	return lock.WithStore(ctx, a.config.KV, func(ctx context.Context, store lock.Store) error {
 		if optional {
-			// A store that is full or closed to us must not keep a lone node from its updates.
-			if alone, err := store.Alone(ctx); err != nil {
+			needless, err := lockIsNeedless(ctx, store)
+			if needless || err != nil {
 				return err
-			} else if semaphore, _, _ := store.Read(ctx); alone && len(semaphore.Holders) == 0 {
-				return nil
 			}
 		}
 		if err := a.stake(c); err != nil {
@@ -65,8 +100,42 @@ func (a *agent) acquire(ctx context.Context) (err error) {
 		}
 		h := holder(a.Host, a.config)
 		h.Version = a.record.Update.Image.Version
-		return store.Acquire(ctx, h)
+		err := store.Acquire(ctx, h)
+		if _, refused := errors.AsType[lock.Refusal](err); refused {
+			semaphore, _, _ := store.Read(ctx) // only for the metrics
+			a.blocker, _ = semaphore.Oldest()
+		}
+		return err
 	})
+}
+
+// lockIsNeedless says whether the node is the store's only member, and nobody holds the lock.
+func lockIsNeedless(ctx context.Context, store lock.Store) (bool, error) {
+	alone, err := store.Alone(ctx)
+	if err != nil || !alone {
+		return false, err
+	}
+	// A store that is full or closed to us must not keep a lone node from its updates.
+	semaphore, _, _ := store.Read(ctx)
+	return len(semaphore.Holders) == 0, nil
+}
+
+// oldestLock returns who holds the lock that this node holds or waits for, and since when.
+// A node that never came back cannot report its own.
+func (a *agent) oldestLock() lock.Holder {
+	claims := slices.Clone(a.record.Owed)
+	if a.record.Claim != nil {
+		claims = append(claims, *a.record.Claim)
+	}
+	for _, c := range claims {
+		if !c.Granted.IsZero() {
+			return lock.Holder{Name: a.Host.Name(), Since: c.Granted}
+		}
+	}
+	if a.record.Claim == nil {
+		return lock.Holder{}
+	}
+	return a.blocker
 }
 
 // stake records a claim. A late release of the same lock would free it during the reboot.
@@ -75,7 +144,10 @@ func (a *agent) stake(c claim) error {
 		return nil
 	}
 	// A new claim on the same server replaces the old one, unless a halt has yet to reach it.
-	same := func(o claim) bool { return o.FleetLock == c.FleetLock && (c.FleetLock == "" || o.Group == c.Group) }
+	same := func(o claim) bool {
+		sameEntry := c.FleetLock == "" || (o.Group == c.Group && o.ID == c.ID)
+		return o.FleetLock == c.FleetLock && sameEntry
+	}
 	if c.FleetLock == "" && slices.ContainsFunc(a.record.Owed, func(o claim) bool { return same(o) && o.Halt != nil }) {
 		return lock.Refusal("the previous reboot lock has not been released yet")
 	}
@@ -86,30 +158,39 @@ func (a *agent) stake(c claim) error {
 
 func (a *agent) release(ctx context.Context) error {
 	var errs []error
-	a.record.Owed = slices.DeleteFunc(a.record.Owed, func(c claim) bool {
-		var err error
-		if c.FleetLock != "" {
-			err = a.fleetLock(c).Release(ctx)
-		} else {
-			release := func(s *lock.Semaphore) error {
-				s.Release(a.Host.MachineID, c.Halt)
-				return nil
-			}
-			if _, err = changeLock(ctx, c.KV, release); err != nil && !reflect.DeepEqual(c.KV, a.config.KV) {
-				_, err = changeLock(ctx, a.config.KV, release) // the store has moved, or has new credentials
-			}
-		}
-		if err != nil {
+	var remaining []claim
+	for _, c := range a.record.Owed {
+		if err := a.releaseClaim(ctx, c); err != nil {
 			errs = append(errs, fmt.Errorf("cannot release the reboot lock: %v", err))
+			remaining = append(remaining, c)
 		}
-		return err == nil
-	})
-	return errors.Join(append(errs, a.save())...)
+	}
+	a.record.Owed = remaining
+	errs = append(errs, a.save())
+	return errors.Join(errs...)
+}
+
+func (a *agent) releaseClaim(ctx context.Context, c claim) error {
+	if c.FleetLock != "" {
+		return a.fleetLock(c).Release(ctx)
+	}
+	release := func(s *lock.Semaphore) error {
+		s.Release(a.Host.MachineID, c.Halt)
+		return nil
+	}
+	_, err := changeLock(ctx, c.KV, release)
+	if err != nil && !reflect.DeepEqual(c.KV, a.config.KV) {
+		_, err = changeLock(ctx, a.config.KV, release) // the store has moved, or has new credentials
+	}
+	return err
 }
 
 func changeLock(ctx context.Context, c config.KV, edit func(*lock.Semaphore) error) (s lock.Semaphore, err error) {
 	err = lock.WithStore(ctx, c, func(ctx context.Context, store lock.Store) error {
 		s, err = store.Change(ctx, edit)
+		if err == nil {
+			_ = store.DropDeparted(ctx, &s) // for display; the next Acquire removes them for good
+		}
 		return err
 	})
 	return s, err
@@ -133,7 +214,9 @@ func EditLock(ctx context.Context, o Options, e LockEdit) (Semaphore, error) {
 	if err != nil {
 		return Semaphore{}, err
 	}
-	if (e.Block || e.Max > 0) && c.Strategy != config.Auto && c.Strategy != config.Lock {
+	restricts := e.Block || e.Max > 0
+	obeysLock := c.Strategy == config.Auto || c.Strategy == config.Lock
+	if restricts && !obeysLock {
 		return Semaphore{}, fmt.Errorf("cannot use the reboot lock: this node ignores it under REBOOT_STRATEGY=%s", c.Strategy)
 	}
 	return changeLock(ctx, c.KV, func(s *lock.Semaphore) error {

@@ -78,9 +78,15 @@ func TestRollingUpdate(t *testing.T) {
 
 	b := w.node("b", settings(1))
 	b.await("^waiting: the reboot lock is held by a")
+	const lockAge = `corebox_update_lock_age_seconds{holder="a"} \d`
+	await(t, lockAge, a.metrics)
+	await(t, `waiting_seconds{reason="lock"} [1-9].*waiting_seconds{reason="window"} 0\n.*`+lockAge, b.metrics)
 	a.configure(settings(0) + " REBOOT_STRATEGY=off UPDATES=off")
 	a.onDisk((*bootdisk.Disk).Bless)
 	b.rebootsInto("2")
+
+	b.losesTrialToOutage("kvd: no quorum", "1")
+	b.rebootsInto("2") // an outage halts nobody
 
 	c := w.node("c", settings(2))
 	b.failsGate("no network", "1")

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"time"
 
 	"golang.org/x/net/netutil"
 
 	"github.com/corebox-os/corebox/pkg/metrics"
+	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
 
 func (b *board) metrics(w http.ResponseWriter, _ *http.Request) {
@@ -25,8 +27,26 @@ func (b *board) metrics(w http.ResponseWriter, _ *http.Request) {
 		m.Gauge("corebox_update_payload_bytes", "Size of the payload in progress.", float64(u.Total))
 		m.Gauge("corebox_update_applied_bytes", "Bytes of that payload that are applied.", float64(u.Done))
 	}
+	b.readGauges().write(m, time.Now())
 	m.Process()
 	_ = m.Flush() // the client has gone
+}
+
+func (g gauges) write(m *metrics.Writer, now time.Time) {
+	m.Gauge("corebox_update_automatic", "Whether the node checks for updates by itself.", flag(g.automatic))
+	var pending time.Duration
+	if !g.waits.started.IsZero() {
+		pending = now.Sub(g.waits.started)
+	}
+	m.Gauge("corebox_update_pending_seconds", "Time since the update in progress began; 0 without one.", pending.Seconds())
+	m.Begin("corebox_update_waiting_seconds", "gauge", "Time that the update in progress has spent waiting, since updated started.")
+	for _, cause := range plan.Causes() {
+		m.Value("corebox_update_waiting_seconds", g.waits.total(cause, now).Seconds(), "reason", string(cause))
+	}
+	if !g.lock.Since.IsZero() {
+		m.Begin("corebox_update_lock_age_seconds", "gauge", "Age of the reboot lock that this node holds, or of the oldest that it waits for.")
+		m.Value("corebox_update_lock_age_seconds", now.Sub(g.lock.Since).Seconds(), "holder", printable(g.lock.Name))
+	}
 }
 
 func flag(set bool) float64 {
@@ -48,7 +68,8 @@ func (e *exporter) listen(address string, handler http.HandlerFunc) {
 		return
 	}
 	e.stop()
-	if *e = (exporter{address: address}); address == "" {
+	*e = exporter{address: address}
+	if address == "" {
 		return
 	}
 	listener, err := net.Listen("tcp", address)

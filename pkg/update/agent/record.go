@@ -27,6 +27,7 @@ const (
 	metadataDir = "metadata"
 	ukiFile     = "staged.uki"
 	loaderFile  = "staged.loader"
+	hookLogFile = "hook.log"
 )
 
 const (
@@ -47,6 +48,12 @@ type record struct {
 	Owed     []claim           `json:"owed,omitempty"`  // to be released
 	Outbox   []omaha.Event     `json:"outbox,omitempty"`
 	History  []control.Event   `json:"history,omitempty"`
+
+	Postponed postponement `json:"postponed,omitzero"`
+	Drained   bool         `json:"drained,omitempty"` // saved BEFORE the first pre-reboot hook runs
+	Resume    *resumption  `json:"resume,omitempty"`
+	// Legacy is the newest version known to have the updater of 0.2.0.
+	Legacy string `json:"legacy,omitempty"`
 }
 
 // An update is on its way into the other slot.
@@ -54,17 +61,24 @@ type update struct {
 	Image     payload.Image `json:"image"` // of a rollback, only the version
 	From      string        `json:"from"`
 	Requested bool          `json:"requested,omitempty"`
-	Rollback  bool          `json:"rollback,omitempty"`
+	Rollback  bool          `json:"rollback,omitempty"` // an operator's, to the other slot
+	Recall    bool          `json:"recall,omitempty"`   // the publisher's rollback
 	Bundle    string        `json:"bundle,omitempty"`
 	Root      string        `json:"root,omitempty"` // trusted for Bundle
 	Urgency   plan.Urgency  `json:"urgency,omitempty"`
+	Started   time.Time     `json:"started,omitzero"`
+	// Recorder is the corebox version of the updater that began it. 0.2.0 leaves it out, and
+	// drops it from a record that it rewrites.
+	Recorder string `json:"recorder,omitempty"`
 
 	Delta      bool               `json:"delta,omitempty"`
 	Size       int64              `json:"size,omitempty"`
 	Checkpoint payload.Checkpoint `json:"checkpoint,omitzero"`
-	Strikes    int                `json:"strikes,omitempty"` // failures of the current payload
-	Skip       []string           `json:"skip,omitempty"`    // payloads that were given up
+	Strikes    int                `json:"strikes,omitempty"`  // failures of the current payload
+	Skip       []string           `json:"skip,omitempty"`     // payloads that were given up
+	Reported   bool               `json:"reported,omitempty"` // the Omaha server knows that the download fails
 
+	Reused      bool   `json:"reused,omitempty"` // the other slot had the version, so nothing was downloaded
 	Staged      bool   `json:"staged,omitempty"`
 	ActivatedIn string `json:"activatedIn,omitempty"` // boot ID, saved BEFORE the ESP changes
 }
@@ -75,6 +89,8 @@ func (u *update) describe() string {
 	switch {
 	case u.Rollback:
 		return "rollback from " + u.From
+	case u.Recall:
+		return "the publisher's rollback from " + u.From
 	case u.Requested:
 		return "requested update from " + u.From
 	}
@@ -89,8 +105,9 @@ func (a *agent) phase() plan.Phase {
 	}
 	there := other.Version == u.Image.Version
 	rebooted := u.ActivatedIn != "" && u.ActivatedIn != a.Host.BootID
+	givenUp := !there || other.Status == bootdisk.Failed
 	switch {
-	case a.slots.Running.Version == u.Image.Version, rebooted && (!there || other.Status == bootdisk.Failed):
+	case a.slots.Running.Version == u.Image.Version, rebooted && givenUp:
 		return plan.Tried
 	case !u.Staged || !there:
 		return plan.Partial
@@ -104,7 +121,9 @@ func (a *agent) phase() plan.Phase {
 // only the ESP knows of.
 func (a *agent) rejected() map[string]string {
 	all := maps.Clone(a.record.Rejected)
-	if other := a.slots.Other; other.Status == bootdisk.Failed && all[other.Version] == "" {
+	other := a.slots.Other
+	postponed := other.Version == a.record.Postponed.Version
+	if other.Status == bootdisk.Failed && !postponed && all[other.Version] == "" {
 		all[other.Version] = "its slot no longer boots"
 	}
 	maps.DeleteFunc(all, func(version, _ string) bool { return esp.CompareVersions(version, a.slots.Running.Version) <= 0 })
@@ -130,9 +149,13 @@ func (a *agent) load() error {
 	}
 	if err != nil || stored.Format != recordFormat {
 		a.note("warning", file+" was damaged and is kept with the suffix .damaged; set any pin or channel again")
-		return errors.Join(os.Rename(file, file+".damaged"), a.save())
+		if err := os.Rename(file, file+".damaged"); err != nil {
+			return err
+		}
+		return a.save()
 	}
-	if a.record = stored; stored.Rejected == nil {
+	a.record = stored
+	if stored.Rejected == nil {
 		a.record.Rejected = map[string]string{}
 	}
 	return nil

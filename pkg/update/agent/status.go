@@ -3,15 +3,18 @@ package agent
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 // A board is what the loop shows to the API's goroutines. Posted values are never modified.
@@ -22,6 +25,34 @@ type board struct {
 	status  control.Status
 	history []control.Event
 	changed chan struct{} // closed when status is replaced
+	gauges  gauges
+}
+
+// gauges are what the metrics show besides the status.
+type gauges struct {
+	waits     waits
+	lock      lock.Holder // zero if the node knows of none
+	automatic bool
+}
+
+func (b *board) readGauges() gauges {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.gauges
+}
+
+func (a *agent) postGauges(step plan.Step) {
+	var started time.Time
+	if u := a.record.Update; u != nil {
+		started = u.Started
+	}
+	g := gauges{
+		waits: a.board.readGauges().waits.next(started, step.Cause, time.Now()),
+		lock:  a.oldestLock(), automatic: a.config.Automatic && a.config.Configured(),
+	}
+	a.board.mu.Lock()
+	defer a.board.mu.Unlock()
+	a.board.gauges = g
 }
 
 func (b *board) read() (control.Status, []control.Event, <-chan struct{}) {
@@ -33,7 +64,8 @@ func (b *board) read() (control.Status, []control.Event, <-chan struct{}) {
 func (b *board) post(s control.Status, history []control.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.history = history; reflect.DeepEqual(s, b.status) {
+	b.history = history
+	if reflect.DeepEqual(s, b.status) {
 		return
 	}
 	if b.changed != nil {
@@ -54,8 +86,10 @@ func (a *agent) publish(step plan.Step) {
 		Running: slot(a.slots.Running), Other: slot(a.slots.Other), NextBoot: a.slots.Next, Available: a.offer().Version(),
 		Channel: a.config.Channel, Pin: a.config.Pin, Strategy: string(a.config.Strategy),
 		Rejected: a.rejected(), LastCheck: a.source.checkedAt, Reachable: a.checked(),
+		Platform: string(a.platform),
 	}
-	if step.Action == plan.Wait {
+	s.Changes = a.changes(s.Available)
+	if step.Action == plan.Wait || step.Cause != "" {
 		s.Reason, s.Until = printable(step.Reason), step.Until
 	}
 	if a.config.Automatic {
@@ -68,11 +102,11 @@ func (a *agent) publish(step plan.Step) {
 		s.Overrides = append(s.Overrides, "PIN")
 	}
 	stepErr := a.steps.err
-	if _, refused := errors.AsType[lock.Refusal](stepErr); refused {
+	if !isFault(stepErr) {
 		stepErr = nil
 	}
 	s.Failed = stepErr != nil
-	if err := cmp.Or(a.configErr, stepErr, a.checks.err, a.unlocks.err, a.reports.err, a.exporter.err, a.stranded()); err != nil {
+	if err := cmp.Or(a.configErr, stepErr, a.resumes.err, a.checks.err, a.unlocks.err, a.reports.err, a.exporter.err, a.sentinelErr, a.stranded()); err != nil {
 		s.Error = printable(err.Error())
 	}
 	if u := a.record.Update; u != nil {
@@ -81,7 +115,22 @@ func (a *agent) publish(step plan.Step) {
 			s.Update.Done = u.Size
 		}
 	}
+	a.postGauges(step)
 	a.board.post(s, slices.Clone(a.record.History))
+}
+
+// changes returns what the available version changes, or else what the running one did.
+func (a *agent) changes(available string) *manifest.Changes {
+	m, running := a.source.manifest, a.slots.Running.Version
+	if available == "" {
+		r, _ := m.Find(running)
+		return r.Changes
+	}
+	changes, known := m.ChangesBetween(running, available)
+	if !known {
+		return nil
+	}
+	return &changes
 }
 
 // stranded reports what no retry will cure.
@@ -89,12 +138,13 @@ func (a *agent) stranded() error {
 	if !a.checked() || a.record.Update != nil {
 		return nil
 	}
-	m, running := a.source.manifest, a.slots.Running.Version
-	if r, _ := m.Find(running); r.Withdrawn != "" {
-		return errors.New("the running version was withdrawn: " + r.Withdrawn)
+	listed, _ := a.source.manifest.Find(a.slots.Running.Version)
+	withdrawn := cmp.Or(listed.Withdrawn, a.withdrawals.known.Reason(a.slots.Running.RootHash))
+	if withdrawn != "" {
+		return errors.New("the running version was withdrawn: " + withdrawn)
 	}
 	if a.offer().Unknown {
-		return errors.New("no update can arrive; check the channel and the pin")
+		return fmt.Errorf("no update can arrive for the platform %s; check the channel and the pin", a.platform)
 	}
 	return nil
 }

@@ -7,15 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/version"
 )
 
 // lockPoll is the pause between two requests for the reboot lock.
@@ -38,19 +37,27 @@ func (a *agent) perform(ctx context.Context, step plan.Step) {
 	if err != nil && ctx.Err() != nil {
 		return
 	}
-	_, refused := errors.AsType[lock.Refusal](err)
-	if err != nil && !refused {
+	if isFault(err) {
 		a.board.failures.Add(1)
 		a.Log.WithError(err).WithField("step", step.Action).Warn("update step failed")
 	}
+	after := func(pause time.Duration) time.Time {
+		return time.Now().Add(plan.Backoff(0, min(pause, a.config.Interval), rand.Float64()))
+	}
+	_, refused := errors.AsType[lock.Refusal](err)
+	_, deferred := errors.AsType[deferral](err)
 	switch {
-	case step.Action == plan.Check || step.Action == plan.Abort:
+	case step.Action == plan.Check, step.Action == plan.Abort:
+	case step.Action == plan.Resume:
+		a.resumes.done(err, min(hookRetry, a.config.Interval))
 	case step.Action == plan.Unlock:
 		a.unlocks.done(err, time.Minute)
 	case step.Action == plan.Report:
 		a.reports.done(err, a.config.Interval)
 	case refused:
-		a.steps = attempt{err: err, next: time.Now().Add(plan.Backoff(0, min(lockPoll, a.config.Interval), rand.Float64()))}
+		a.steps = attempt{err: err, next: after(lockPoll)}
+	case deferred:
+		a.steps = attempt{err: err, next: after(hookRetry)}
 	case err != nil:
 		a.steps.done(err, a.config.Interval)
 	default:
@@ -58,18 +65,27 @@ func (a *agent) perform(ctx context.Context, step plan.Step) {
 	}
 }
 
+// isFault tells an error from being told to wait.
+func isFault(err error) bool {
+	_, refused := errors.AsType[lock.Refusal](err)
+	_, deferred := errors.AsType[deferral](err)
+	return err != nil && !refused && !deferred
+}
+
 func (a *agent) execute(ctx context.Context, step plan.Step) error {
 	switch step.Action {
 	case plan.Check:
 		return a.check(ctx)
 	case plan.Begin:
-		return a.begin(&update{Image: a.offer().Release.Image})
+		return a.begin(a.updateFor(a.offer()))
 	case plan.Download:
 		return a.download(ctx)
 	case plan.Validate:
 		return a.validate(ctx)
 	case plan.Lock:
 		return a.acquire(ctx)
+	case plan.Drain:
+		return a.drain(ctx)
 	case plan.Warn:
 		a.warn()
 		return nil
@@ -78,8 +94,9 @@ func (a *agent) execute(ctx context.Context, step plan.Step) error {
 	case plan.Activate:
 		return a.activate()
 	case plan.Reboot:
-		if version := a.record.Update.Image.Version; a.slots.Next != version { // it would reboot for ever
-			return fmt.Errorf("cannot reboot into %s: the bootloader would start %s; remove the default entry from loader/loader.conf or clear it in the boot menu", version, cmp.Or(a.slots.Next, "another entry"))
+		wanted := a.record.Update.Image.Version
+		if a.slots.Next != wanted { // it would reboot for ever
+			return fmt.Errorf("cannot reboot into %s: the bootloader would start %s; remove the default entry from loader/loader.conf or clear it in the boot menu", wanted, cmp.Or(a.slots.Next, "another entry"))
 		}
 		return a.reboot(ctx)
 	case plan.Conclude:
@@ -87,10 +104,14 @@ func (a *agent) execute(ctx context.Context, step plan.Step) error {
 	case plan.Deactivate:
 		return a.deactivate()
 	case plan.Abort:
-		a.abort(step.Reason)
+		if err := a.abort(step.Reason); err != nil {
+			return err
+		}
 		return a.save()
 	case plan.Cancel:
 		return a.cancel(step.Reason)
+	case plan.Resume:
+		return a.resume(ctx)
 	case plan.Unlock:
 		return a.release(ctx)
 	case plan.Report:
@@ -99,8 +120,16 @@ func (a *agent) execute(ctx context.Context, step plan.Step) error {
 	return fmt.Errorf("cannot perform step %q", step.Action)
 }
 
+// updateFor downloads nothing for a rollback to the version that the other slot still holds.
+func (a *agent) updateFor(offer plan.Offer) *update {
+	image, other := offer.Release.Image, a.slots.Other
+	installed := other.Status == bootdisk.Good && other.RootHash == image.RootHash
+	reused := offer.Recall && installed
+	return &update{Image: image, Recall: offer.Recall, Reused: reused, Staged: reused}
+}
+
 func (a *agent) begin(u *update) error {
-	u.From = a.slots.Running.Version
+	u.From, u.Started, u.Recorder = a.slots.Running.Version, time.Now(), version.Version
 	// The slot that shows a failure is about to be overwritten. Older rejections stay, since
 	// they count again after a rollback.
 	maps.Copy(a.record.Rejected, a.rejected())
@@ -122,14 +151,16 @@ func (a *agent) validate(ctx context.Context) error {
 }
 
 func (a *agent) warn() {
-	u, now := a.record.Update, time.Now()
+	u, now := a.record.Update, a.now()
 	at := now
 	if u.Urgency == plan.ByStrategy {
 		at = now.Add(plan.Delay(a.config, now))
 	}
 	message := fmt.Sprintf("This node reboots into corebox %s at %s. See 'updatectl status'.", u.Image.Version, at.Format("15:04:05 MST"))
-	if a.countdown.RebootAt = now; a.Host.Broadcast(message) > 0 {
-		a.countdown.RebootAt = at
+	sessions := a.Host.Broadcast(message)
+	a.countdown.RebootAt = now
+	if sessions > 0 && at.After(now) {
+		a.countdown.RebootAt, a.countdown.Delayed = at, true
 	}
 }
 
@@ -145,14 +176,15 @@ func (a *agent) prepare(ctx context.Context) error {
 	}
 	u := a.record.Update
 	baseline.Works[gate.Repository] = a.checked() && !u.offline()
-	baseline.Final = !a.countdown.RebootAt.IsZero()
+	baseline.Final = !a.countdown.RebootAt.IsZero() && !a.countdown.Early()
+	baseline.Drained = a.record.Drained
+	baseline.Restore(a.undrained)
 	if err := baseline.Save(a.Dir, u.Image.Version); err != nil {
 		return err
 	}
 	if a.countdown.Locked && u.Urgency != plan.Force { // quorum may have changed during the delay
 		if err := a.acquire(ctx); err != nil {
-			a.abort(err.Error())
-			return err
+			return errors.Join(err, a.abort(err.Error()))
 		}
 	}
 	a.countdown.Prepared = true
@@ -160,11 +192,17 @@ func (a *agent) prepare(ctx context.Context) error {
 }
 
 func (a *agent) activate() error {
-	a.record.Update.ActivatedIn = a.Host.BootID
+	u := a.record.Update
+	u.ActivatedIn = a.Host.BootID
 	if err := a.save(); err != nil {
 		return err
 	}
-	return a.disk.Activate()
+	err := a.disk.Activate()
+	if err != nil && u.Reused { // the slot may have rotted, which a download repairs
+		u.Reused, u.Staged, u.ActivatedIn = false, false, ""
+		a.validated = time.Time{}
+	}
+	return err
 }
 
 func (a *agent) deactivate() error {
@@ -174,7 +212,10 @@ func (a *agent) deactivate() error {
 		}
 	}
 	a.record.Update.ActivatedIn = ""
-	return errors.Join(gate.Forget(a.Dir, a.record.Update.Image.Version), a.save())
+	if err := a.save(); err != nil {
+		return err
+	}
+	return gate.Forget(a.Dir, a.record.Update.Image.Version)
 }
 
 func (a *agent) reboot(ctx context.Context) error {
@@ -187,59 +228,34 @@ func (a *agent) reboot(ctx context.Context) error {
 	return err
 }
 
-// abort ends the countdown. The lock is released by a later step, which may need retries.
-func (a *agent) abort(reason string) {
-	if a.countdown.RebootAt.After(time.Now()) {
-		a.Host.Broadcast("The reboot is cancelled: " + printable(reason) + ".")
-	}
+// abort ends the countdown. Later steps, which may need retries, run the post-reboot hooks and
+// release the lock.
+func (a *agent) abort(reason string) error {
+	delayed := a.countdown.Delayed
 	a.countdown = plan.Countdown{}
 	a.record.owe(nil)
+	if a.record.Drained && a.record.Update != nil {
+		a.oweResumption(cancelled)
+	}
+	if !delayed {
+		return nil
+	}
+	a.Host.Broadcast("The reboot is cancelled: " + printable(reason) + ".")
+	return a.deactivate() // it was activated for the users who were warned
 }
 
 func (a *agent) cancel(reason string) error {
-	version := a.record.Update.Image.Version
-	if r, _ := a.source.manifest.Find(version); r.Withdrawn != "" {
-		reason = "withdrawn: " + r.Withdrawn
+	withdrawn := a.withdrawals.known.Reason(a.record.Update.Image.RootHash)
+	if withdrawn != "" {
+		reason = "withdrawn: " + withdrawn
 	}
 	if err := a.deactivate(); err != nil {
 		return err
 	}
-	a.abort(reason)
+	if err := a.abort(reason); err != nil {
+		return err
+	}
 	a.note("cancelled", reason)
 	a.tell(omaha.Cancelled, reason)
 	return a.finish()
-}
-
-// conclude records the outcome of a trial, in whichever version came out of it.
-func (a *agent) conclude() error {
-	u := a.record.Update
-	version := u.Image.Version
-	if a.slots.Running.Version != version {
-		baseline, _ := gate.Load(a.Dir, version) // only the verdict is of use now
-		reason := printable(cmp.Or(baseline.Verdict, fmt.Sprintf("it crashed or was reset in all of its %d boots", esp.Tries)))
-		a.record.Rejected[version] = reason
-		a.record.owe(&lock.Halt{Version: version, Node: a.Host.Name(), Reason: reason})
-		a.note("failed", reason)
-		a.tell(omaha.Failed, reason)
-		return a.finish()
-	}
-	delete(a.record.Rejected, version)
-	if u.Rollback || esp.CompareVersions(version, u.From) < 0 {
-		a.record.Rejected[u.From] = "an operator went back to " + version
-	} else if err := a.updateLoader(u); err != nil {
-		a.note("warning", "the bootloader was not updated: "+err.Error())
-	}
-	a.record.owe(nil)
-	a.note("completed", u.describe())
-	a.tell(omaha.Completed, "")
-	return a.finish()
-}
-
-func (a *agent) finish() error {
-	version := a.record.Update.Image.Version
-	a.record.Update, a.steps, a.checks.next = nil, attempt{}, time.Time{}
-	if err := a.save(); err != nil {
-		return err
-	}
-	return errors.Join(gate.Forget(a.Dir, version), os.RemoveAll(a.path(ukiFile)), os.RemoveAll(a.path(loaderFile)))
 }

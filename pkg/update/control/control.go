@@ -8,7 +8,11 @@
 //	POST /v1/command   Command, answered with Status; root only
 package control
 
-import "time"
+import (
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+)
 
 // Socket is where the daemon listens.
 const Socket = "/run/corebox/updated.sock"
@@ -43,6 +47,9 @@ type Status struct {
 	NextBoot  string  `json:"nextBoot"`
 	Available string  `json:"available,omitempty"`
 	Update    *Update `json:"update,omitempty"`
+	Platform  string  `json:"platform,omitempty"`
+	// Changes is what Available changes on this node; without one, what the running version changed.
+	Changes *manifest.Changes `json:"changes,omitempty"`
 
 	Channel  string `json:"channel"`
 	Pin      string `json:"pin,omitempty"`

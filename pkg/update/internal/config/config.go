@@ -37,8 +37,9 @@ type Config struct {
 
 	Proxy, NoProxy string
 	RateLimit      int64 // bytes per second; 0 is unlimited
+	TLS            TLS
 
-	OmahaURL, OmahaGroup, OmahaAppID string
+	OmahaURL, OmahaGroup, OmahaAppID, OmahaAlias string
 
 	Strategy     Strategy
 	Windows      Windows
@@ -49,6 +50,12 @@ type Config struct {
 
 	HealthTimeout time.Duration // 0 scales with the speed of the host
 	MetricsListen string
+}
+
+// TLS names the PEM files for the repository, the Omaha server and the FleetLock server.
+type TLS struct {
+	CACert    string // trusted in addition to the node's CAs
+	Cert, Key string // presented to a server that asks
 }
 
 // KV says how to reach the store that holds the reboot lock.
@@ -140,6 +147,8 @@ func (c Config) consistent() error {
 		{c.Strategy == FleetLock && c.FleetLockURL == "", "REBOOT_STRATEGY=fleetlock needs FLEETLOCK_URL"},
 		{c.Strategy != FleetLock && c.Strategy != Off && c.FleetLockURL != "", "FLEETLOCK_URL needs REBOOT_STRATEGY=fleetlock"},
 		{c.OmahaURL == "" && c.OmahaGroup+c.OmahaAppID != "", "OMAHA_GROUP and OMAHA_APP_ID need OMAHA_URL"},
+		{c.OmahaURL == "" && c.OmahaAlias != "", "OMAHA_ALIAS needs OMAHA_URL"},
+		{(c.TLS.Cert == "") != (c.TLS.Key == ""), "TLS_CERT and TLS_KEY must be set together"},
 		{c.OmahaURL != "" && c.Position >= 0, "WAVE_POSITION has no effect with OMAHA_URL: the server stages the rollout"},
 		{(c.KV.Cert == "") != (c.KV.Key == ""), "KV_CERT and KV_KEY must be set together"},
 	} {

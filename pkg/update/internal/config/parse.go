@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/size"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -30,7 +31,8 @@ func (c *Config) parse(file, text string) error {
 	keys := c.keys()
 	var errs []error
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' || line[0] == ';' {
 			continue
 		}
 		if err := assign(keys, line); err != nil {
@@ -67,6 +69,8 @@ func hint(keys map[string]setter, key string) string {
 	switch {
 	case key == "GROUP":
 		return "use CHANNEL, or OMAHA_GROUP"
+	case key == "MACHINE_ALIAS":
+		return "use OMAHA_ALIAS"
 	case key == "SERVER":
 		return "use REPOSITORY, and OMAHA_URL for an Omaha server"
 	case strings.Contains(key, "REBOOT_WINDOW"):
@@ -79,12 +83,15 @@ func hint(keys map[string]setter, key string) string {
 
 // unquote removes quotes and a trailing comment.
 func unquote(value string) (string, error) {
-	if value == "" || value[0] != '"' && value[0] != '\'' {
+	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
+	if !quoted {
 		value, _, _ = strings.Cut(" "+strings.ReplaceAll(value, "\t", " "), " #")
 		return strings.TrimSpace(value), nil
 	}
 	inner, rest, closed := strings.Cut(value[1:], value[:1])
-	if rest = strings.TrimSpace(rest); !closed || rest != "" && rest[0] != '#' {
+	rest = strings.TrimSpace(rest)
+	endsThere := rest == "" || rest[0] == '#'
+	if !closed || !endsThere {
 		return "", errors.New("quotes must enclose the whole value")
 	}
 	return inner, nil
@@ -102,6 +109,10 @@ func (c *Config) keys() map[string]setter {
 		"PROXY":           field(&c.Proxy, "", address("http", "https", "socks5")),
 		"NO_PROXY":        field(&c.NoProxy, "", func(v string) (string, error) { return strings.Join(split(v), ","), nil }),
 		"RATE_LIMIT":      field(&c.RateLimit, 0, rate),
+		"TLS_CACERT":      field(&c.TLS.CACert, "", path),
+		"TLS_CERT":        field(&c.TLS.Cert, "", path),
+		"TLS_KEY":         field(&c.TLS.Key, "", path),
+		"OMAHA_ALIAS":     field(&c.OmahaAlias, "", label),
 		"OMAHA_URL":       field(&c.OmahaURL, "", web),
 		"OMAHA_GROUP":     field(&c.OmahaGroup, "", name("._-")),
 		"OMAHA_APP_ID":    field(&c.OmahaAppID, "", name("._-{}")),
@@ -190,6 +201,14 @@ func name(punctuation string) func(string) (string, error) {
 	}
 }
 
+func label(v string) (string, error) {
+	unprintable := func(r rune) bool { return !unicode.IsGraphic(r) }
+	if len(v) > 64 || !utf8.ValidString(v) || strings.ContainsFunc(v, unprintable) {
+		return "", fmt.Errorf("%.80q is not up to 64 bytes of printable text", v)
+	}
+	return v, nil
+}
+
 func duration(least, most time.Duration) func(string) (time.Duration, error) {
 	return func(v string) (time.Duration, error) {
 		d, err := manifest.ParseDuration(v)
@@ -210,7 +229,8 @@ func position(v string) (float64, error) {
 
 func rate(v string) (int64, error) {
 	n, err := size.Parse(v)
-	if err != nil || n > 1<<40 || n != 0 && n < 1<<10 {
+	tooSlow := n != 0 && n < 1<<10
+	if err != nil || n > 1<<40 || tooSlow {
 		return 0, fmt.Errorf("%q is not 0 or a whole number of bytes per second from 1K to 1T, such as 1500K", v)
 	}
 	return int64(n), nil

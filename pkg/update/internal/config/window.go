@@ -20,6 +20,9 @@ type window struct {
 func ParseWindows(text string) (Windows, error) {
 	var all Windows
 	for one := range strings.SplitSeq(text, ";") {
+		if err := refuseTimeRange(one); err != nil {
+			return nil, err
+		}
 		words := strings.Fields(one)
 		if len(words) < 2 {
 			return nil, fmt.Errorf("%q is not [DAYS] HH:MM LENGTH, such as \"Sat,Sun 02:00 3h\"", one)
@@ -39,6 +42,29 @@ func ParseWindows(text string) (Windows, error) {
 		all = append(all, w)
 	}
 	return all, nil
+}
+
+// refuseTimeRange explains a window such as "Sat 02:00-05:00", which has an end for a length.
+func refuseTimeRange(window string) error {
+	dash := strings.LastIndex(window, "-")
+	if dash < 0 {
+		return nil
+	}
+	words := strings.Fields(window[:dash])
+	if len(words) == 0 {
+		return nil
+	}
+	start, errStart := time.Parse("15:04", words[len(words)-1])
+	endText := strings.Replace(strings.TrimSpace(window[dash+1:]), "24:00", "00:00", 1)
+	end, errEnd := time.Parse("15:04", endText)
+	if errStart != nil || errEnd != nil {
+		return nil
+	}
+	if !end.After(start) {
+		end = end.Add(24 * time.Hour)
+	}
+	length := strings.Replace(strings.TrimSuffix(end.Sub(start).String(), "0s"), "h0m", "h", 1)
+	return fmt.Errorf("a window has a start and a length, not an end: write %q", strings.Join(words, " ")+" "+length)
 }
 
 func parseDays(ranges []string) (days [7]bool, err error) {
@@ -78,7 +104,9 @@ func (all Windows) Next(now time.Time) (start, end time.Time) {
 			// Noon exists on every day; the start may fall into a daylight saving gap.
 			day := time.Date(now.Year(), now.Month(), now.Day()+offset, 12, 0, 0, 0, now.Location())
 			from := time.Date(day.Year(), day.Month(), day.Day(), w.hour, w.minute, 0, 0, now.Location())
-			if to := from.Add(w.length); w.days[day.Weekday()] && to.After(now) && (start.IsZero() || from.Before(start)) {
+			to := from.Add(w.length)
+			earliest := start.IsZero() || from.Before(start)
+			if w.days[day.Weekday()] && to.After(now) && earliest {
 				start, end = from, to
 			}
 		}

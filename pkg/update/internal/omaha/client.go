@@ -36,6 +36,7 @@ type Client struct {
 	Alias     string // the host name
 	Track     string // the group
 	Version   string // the running version
+	Platform  string // its architecture and flavour
 	HTTP      *http.Client
 }
 
@@ -64,7 +65,11 @@ func (c Client) Report(ctx context.Context, e Event) error {
 	if err != nil {
 		return err
 	}
-	app, err := c.post(ctx, AppRequest{Events: []EventRequest{event}})
+	request := AppRequest{Events: []EventRequest{event}}
+	if e == Declined() {
+		request.Ping = &Ping{Active: "1"} // corrects the version that Nebraska has just assumed
+	}
+	app, err := c.post(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -114,14 +119,18 @@ func (c Client) statusError(status string) error {
 	case StatusUnregistered:
 		return errors.New("cannot register with the Omaha server: it is full, or rejects this node's machine ID or version")
 	}
-	return fmt.Errorf("cannot use the Omaha server: it responds %.80q; check that it has the application %s and the group %q", status, c.appID(), c.Track)
+	hint := ""
+	if c.AppID == "" {
+		hint = "; Nebraska chooses the IDs of its applications, so it needs OMAHA_APP_ID"
+	}
+	return fmt.Errorf("cannot use the Omaha server: it responds %.80q; check that it has the application %s and the group %q%s", status, c.appID(), c.Track, hint)
 }
 
 func (c Client) appID() string { return cmp.Or(c.AppID, DefaultAppID) }
 
 func (c Client) post(ctx context.Context, app AppRequest) (AppResponse, error) {
 	app.ID, app.Version, app.Track = c.appID(), ToSemver(c.Version), c.Track
-	app.MachineID, app.BootID, app.Alias = c.MachineID, c.BootID, c.Alias
+	app.MachineID, app.BootID, app.Alias, app.Platform = c.MachineID, c.BootID, c.Alias, c.Platform
 	body, err := xml.Marshal(Request{
 		Protocol: Protocol, IsMachine: "1", Apps: []AppRequest{app},
 		OS: OS{Platform: "corebox", Arch: strings.Replace(runtime.GOARCH, "amd64", "x64", 1)},

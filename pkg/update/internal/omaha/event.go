@@ -31,6 +31,11 @@ type Event struct {
 	Reason   string // for Failed and Cancelled
 }
 
+// Declined ends a grant that the node will not use. To Nebraska every offer is a grant, and
+// one that times out or ends in an error can disable the whole group. This event is what
+// update_engine sends after every boot: a completion without versions, which blames nobody.
+func Declined() Event { return Event{Kind: Completed} }
+
 // An EventRequest is an Event on the wire.
 type EventRequest struct {
 	Type      int    `xml:"eventtype,attr"`

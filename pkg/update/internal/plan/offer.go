@@ -32,6 +32,7 @@ type Offer struct {
 	Hold    string           // why not, or not yet; "" means go ahead
 	At      time.Time        // when the hold ends, if that is known
 	Unknown bool             // the repository has no such channel or version
+	Recall  bool             // it is the publisher's rollback from the running version
 }
 
 // Version is that of the release, or "".
@@ -53,7 +54,8 @@ func Select(m manifest.Manifest, p Policy) Offer {
 		return offer
 	}
 	for _, r := range slices.Backward(releases) {
-		if r.Required && r.Withdrawn == "" && p.newer(r) && esp.CompareVersions(r.Image.Version, offer.Version()) < 0 {
+		onTheWay := p.newer(r) && esp.CompareVersions(r.Image.Version, offer.Version()) < 0
+		if r.Required && r.Withdrawn == "" && onTheWay {
 			// The destination's wave has arrived, and the only way there is through r.
 			p.Position = nil
 			step := p.consider(r)
@@ -98,7 +100,8 @@ func (p Policy) newest(releases []manifest.Release) Offer {
 	}
 	first := held[0]
 	for _, offer := range held {
-		if !offer.At.IsZero() && (first.At.IsZero() || offer.At.Before(first.At)) {
+		sooner := first.At.IsZero() || offer.At.Before(first.At)
+		if !offer.At.IsZero() && sooner {
 			first = offer
 		}
 	}
@@ -133,8 +136,10 @@ func (p Policy) consider(r manifest.Release) Offer {
 		return Offer{Hold: fmt.Sprintf("%s was rejected on this node; 'updatectl apply --version %[1]s' retries it", version)}
 	}
 	offer := Offer{Release: r}
-	for _, elsewhere := range r.Channels {
-		rollout.Paused = rollout.Paused || elsewhere.Paused && !p.inChannel(r)
+	if !p.inChannel(r) {
+		for _, elsewhere := range r.Channels {
+			rollout.Paused = rollout.Paused || elsewhere.Paused
+		}
 	}
 	if rollout.Paused {
 		offer.Hold = fmt.Sprintf("the rollout of %s is paused", version)
@@ -159,7 +164,8 @@ func Position(machineID, version string) float64 {
 // not in skip.
 func Cheapest(r manifest.Release, rootHash string, skip []string) (manifest.Payload, bool) {
 	usable := slices.DeleteFunc(slices.Clone(r.Payloads), func(p manifest.Payload) bool {
-		return p.From != "" && p.From != rootHash || slices.Contains(skip, p.Path)
+		forAnotherRoot := p.From != "" && p.From != rootHash
+		return forAnotherRoot || slices.Contains(skip, p.Path)
 	})
 	if len(usable) == 0 {
 		return manifest.Payload{}, false

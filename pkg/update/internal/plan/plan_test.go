@@ -42,8 +42,16 @@ func conditions() map[string]func(*Facts) {
 		"failed":       func(f *Facts) { f.RetryAt = later },
 		"refused":      func(f *Facts) { f.RetryAt, f.Refused, f.Claimed = later, "held by b", true },
 		"locked":       func(f *Facts) { f.Countdown.Locked, f.Claimed = true, true },
-		"users":        func(f *Facts) { f.Countdown.RebootAt = later },
-		"warned":       func(f *Facts) { f.Countdown.RebootAt = noon() },
+		"users":        func(f *Facts) { f.Countdown.RebootAt, f.Countdown.Drained, f.Countdown.Delayed = later, true, true },
+		"warned":       func(f *Facts) { f.Countdown.RebootAt, f.Countdown.Drained = noon(), true },
+		"drained":      func(f *Facts) { f.Countdown.Drained, f.Drained = true, true },
+		"undone":       func(f *Facts) { f.Drained = true },
+		"delayed":      func(f *Facts) { f.Countdown.Delayed = true },
+		"repeated":     func(f *Facts) { f.Countdown.Repeated = true },
+		"deferred":     func(f *Facts) { f.RetryAt, f.Deferred = later, "not now" },
+		"resuming":     func(f *Facts) { f.Resuming = true },
+		"unresumed":    func(f *Facts) { f.Resuming, f.ResumeAt = true, later },
+		"postponed":    func(f *Facts) { f.PostponedUntil = later },
 		"prepared":     func(f *Facts) { f.Countdown.Prepared = true },
 		"rechecked":    func(f *Facts) { f.Countdown.Prepared, f.Countdown.Rechecked = true, true },
 		"owed":         func(f *Facts) { f.Owed = true },
@@ -81,14 +89,36 @@ func TestNext(t *testing.T) {
 		"partial manual requested":     "download",
 		"partial unconfigured offline": "download",
 
-		"staged unvalidated":      "validate",
-		"staged booting":          "wait the node has not finished",
-		"staged":                  "warn",
-		"staged open":             "warn",
-		"staged closed":           "wait outside the reboot window",
-		"staged closed now":       "warn",
-		"staged users":            "wait logged-in users",
-		"staged users now":        "prepare",
+		"staged unvalidated":         "validate",
+		"staged booting":             "wait the node has not finished",
+		"staged":                     "drain",
+		"staged open":                "drain",
+		"staged drained":             "warn",
+		"staged closed":              "wait outside the reboot window",
+		"staged closed now":          "drain",
+		"staged force":               "warn",
+		"staged postponed":           "wait 2 was given up during an outage",
+		"staged postponed off":       "wait 2 was given up during an outage",
+		"staged postponed withdrawn": "cancel",
+
+		"staged users":                                "prepare",
+		"staged users rechecked":                      "activate",
+		"activated users rechecked":                   "wait logged-in users",
+		"activated users rechecked now":               "drain",
+		"activated warned delayed rechecked":          "drain",
+		"activated warned delayed repeated":           "prepare",
+		"activated warned delayed repeated rechecked": "reboot",
+
+		"staged deferred":             "wait not now",
+		"staged deferred lock locked": "abort not now",
+		"staged undone closed":        "abort outside",
+		"staged resuming owed":        "resume",
+		"staged unresumed owed":       "wait the post-reboot hooks",
+		"staged unresumed force":      "warn",
+		"staged resuming booting":     "wait the node has not finished",
+		"tried resuming trial":        "wait the running version",
+		"withdrawn unresumed owed":    "wait up to date",
+
 		"staged warned":           "prepare",
 		"staged warned prepared":  "check",
 		"staged warned rechecked": "activate",
@@ -106,7 +136,7 @@ func TestNext(t *testing.T) {
 		"staged lock closed":         "wait outside",
 		"staged lock refused":        "wait held by b",
 		"staged lock refused closed": "abort outside",
-		"staged lock locked":         "warn",
+		"staged lock locked":         "drain",
 		"staged lock locked failed":  "abort retrying",
 
 		"staged off":                "prepare",
@@ -149,6 +179,9 @@ func TestNoUnaskedRebootWithoutEveryPermission(t *testing.T) {
 		}
 		reboots++
 		start, _ := f.Config.Windows.Next(f.Now)
+		if !f.Countdown.Drained || f.Countdown.Early() || f.Resuming || f.PostponedUntil.After(f.Now) {
+			t.Fatalf("reboots without its hooks, or too soon, with %v", words)
+		}
 		if f.Trial || f.Invalid || !f.Config.Automatic || !f.Checked || !f.Validated || f.Offer.Hold != "" || f.Offer.Version() != f.Version ||
 			start.After(f.Now) || f.Config.Strategy == config.Off || f.Config.Strategy.Locks() && !f.Countdown.Locked {
 			t.Fatalf("reboots with %v", words)

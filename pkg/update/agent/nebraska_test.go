@@ -1,0 +1,114 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/update/control"
+	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
+)
+
+// A nebraska keeps the state of one instance as that server does: an offer is a grant, which
+// stays open until an event of type 3.
+type nebraska struct {
+	url                   string
+	events                transcript
+	grants, errors, pings atomic.Int32
+
+	mu            sync.Mutex
+	version       string // on offer
+	open, started bool
+}
+
+func newNebraska(w *world, version string) *nebraska {
+	s := &nebraska{version: version}
+	s.url = w.serve(s.serve)
+	return s
+}
+
+func (s *nebraska) serve(out http.ResponseWriter, r *http.Request) {
+	request, err := omaha.ReadRequest(r.Body)
+	if err != nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	app, status, check := request.Apps[0], "ok", ""
+	for _, e := range app.Events {
+		s.events.add(fmt.Sprintf("%d/%d %s", e.Type, e.Result, e.Reason))
+		s.open = s.open && e.Type != 3
+		s.started = s.open
+		if e.Result == 0 {
+			s.errors.Add(1)
+		}
+	}
+	switch {
+	case app.UpdateCheck == nil && app.Ping != nil:
+		s.pings.Add(1)
+	case app.UpdateCheck == nil:
+	case s.started:
+		status = "error-updateInProgressOnInstance"
+	case app.Version == s.version:
+		check = `<updatecheck status="noupdate"/>`
+	default:
+		s.open = true
+		s.grants.Add(1)
+		check = `<updatecheck status="ok"><manifest version="` + s.version + `"/></updatecheck>`
+	}
+	_, _ = fmt.Fprintf(out, `<response protocol="3.0"><app appid="%s" status="%s">%s</app></response>`, app.ID, status, check)
+}
+
+func (s *nebraska) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return fmt.Sprintf("%d grants, %d errors, open %v", s.grants.Load(), s.errors.Load(), s.open)
+}
+
+func (s *nebraska) awaitPings(t *testing.T, more int32) {
+	t.Helper()
+	want := s.pings.Load() + more
+	await(t, "true", func() string { return fmt.Sprint(s.pings.Load() >= want) })
+}
+
+func TestDeclinedGrantIsClosedWithoutAnError(t *testing.T) {
+	w := newWorld(t)
+	w.publish("2")
+	server := newNebraska(w, "2")
+	n := w.node("a", "OMAHA_URL="+server.url)
+	n.rebootsInto("2")
+	n.failsGate("no network", "1")
+	n.await("^idle: 2 was rejected")
+	server.awaitPings(t, 3)
+	await(t, "^2 grants, 1 errors, open false$", server.String)
+
+	server.mu.Lock()
+	server.version = "3"
+	server.mu.Unlock()
+	w.publish("3")
+	n.updatesTo("3")
+}
+
+func TestCheckByHandLeavesNoGrant(t *testing.T) {
+	w := newWorld(t)
+	w.publish("2")
+	server := newNebraska(w, "2")
+	n := w.node("a", "UPDATES=off OMAHA_URL="+server.url)
+	n.do(control.Command{Verb: "check"}, "")
+	await(t, "^1 grants, 0 errors, open false$", server.String)
+}
+
+func TestNodeStaysInTouchWithoutItsRepository(t *testing.T) {
+	w := newWorld(t)
+	down := func(out http.ResponseWriter, _ *http.Request) bool {
+		out.WriteHeader(http.StatusServiceUnavailable)
+		return true
+	}
+	w.intercept.Store(&down)
+	server := newNebraska(w, "2")
+	w.node("a", "OMAHA_URL="+server.url).await("503")
+	server.awaitPings(t, 2)
+	await(t, "^0 grants", server.String)
+}
