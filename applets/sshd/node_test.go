@@ -37,6 +37,7 @@ type node struct {
 	daemon    *exec.Cmd
 	uid, gid  int
 	publicKey string
+	reloaded  chan bool     // whether the daemon has taken the settings
 	logEnded  chan struct{} // when the daemon and the processes of all connections have ended
 }
 
@@ -88,11 +89,14 @@ func (n *node) start(options ...string) {
 	}
 	var log bytes.Buffer
 	logEnded := make(chan struct{})
-	n.logEnded = logEnded
+	n.logEnded, n.reloaded = logEnded, make(chan bool, 1)
 	go func() {
 		defer close(logEnded)
 		for lines.Scan() {
 			fmt.Fprintln(&log, lines.Text())
+			if line := lines.Text(); strings.Contains(line, "msg=reloaded") || strings.Contains(line, "cannot reload") {
+				n.reloaded <- strings.Contains(line, "msg=reloaded")
+			}
 		}
 	}()
 	t.Cleanup(func() {
@@ -186,16 +190,18 @@ func (n *node) output(command string) string {
 // dial logs in with Go's client, for what cannot be asked of OpenSSH's.
 func (n *node) dial() *ssh.Client {
 	n.t.Helper()
+	client, err := ssh.Dial("tcp", "127.0.0.1:"+n.port, n.clientConfig())
+	n.try(err)
+	n.t.Cleanup(func() { client.Close() })
+	return client
+}
+
+func (n *node) clientConfig() *ssh.ClientConfig {
 	text, err := os.ReadFile(n.dir + "/key")
 	n.try(err)
 	key, err := ssh.ParsePrivateKey(text)
 	n.try(err)
-	client, err := ssh.Dial("tcp", "127.0.0.1:"+n.port, &ssh.ClientConfig{
-		User: "tester", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
-	})
-	n.try(err)
-	n.t.Cleanup(func() { client.Close() })
-	return client
+	return &ssh.ClientConfig{User: "tester", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()}
 }
 
 func exitCode(err error) int {

@@ -3,6 +3,7 @@ package sshd
 import (
 	"bufio"
 	"cmp"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/rsa"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,10 +22,18 @@ import (
 // A scenario is a line of testdata/openssh.cases.
 type scenario map[string]string
 
+func (s scenario) has(part string) bool {
+	_, ok := s[part]
+	return ok
+}
+
 // TestSameAsOpenSSH holds that we never grant what OpenSSH refuses, and that we grant the
 // same unless a scenario says that we are stricter.
 func TestSameAsOpenSSH(t *testing.T) {
 	p := startPair(t)
+	if p == nil {
+		return
+	}
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	p.try(err)
 	key, err := ssh.NewSignerFromKey(private)
@@ -40,16 +50,16 @@ func TestSameAsOpenSSH(t *testing.T) {
 			name, value, _ := strings.Cut(part, " ")
 			s[name] = strings.NewReplacer("; ", "\n", "PORT", port).Replace(value)
 		}
-		signer := p.prepare(s, key)
-		ours, ourLog := p.grants(p.ours(), signer)
-		theirs, theirLog := p.grants(p.theirs(), signer)
-		_, stricter := s["stricter"]
+		signers := p.withOtherKeys(s, p.prepare(s, key))
+		ours, ourLog := p.grants(p.ours(), s, signers)
+		theirs, theirLog := p.grants(p.theirs(), s, signers)
+		stricter := s.has("stricter")
 		more := slices.ContainsFunc(ours, func(right string) bool { return !slices.Contains(theirs, right) })
 		if more || !stricter && len(ours) != len(theirs) {
 			t.Errorf("%scorebox grants %v\n%s\nOpenSSH grants %v\n%s", line, ours, ourLog, theirs, theirLog)
 		}
 		if want := s["grants"]; want != "" && want != strings.Join(theirs, " ") {
-			t.Fatalf("OpenSSH grants %v, want %s\n%s", theirs, want, theirLog)
+			t.Errorf("%sOpenSSH grants %v, want %s\n%s", line, theirs, want, theirLog)
 		}
 	}
 }
@@ -68,6 +78,12 @@ func (p *pair) prepare(s scenario, key ssh.Signer) ssh.Signer {
 	p.write("etc/ssh/sshd_config.d/a.conf", s["dropin"]+"\n")
 	p.write("home/.ssh/authorized_keys", s["key"]+" "+public)
 	p.write("etc/ssh/user_ca.pub", s["key"]+" "+public)
+	p.write("home/.ssh/principals", s["principals"]+"\n")
+	mode := os.FileMode(0o755)
+	if s.has("loose") {
+		mode = 0o777
+	}
+	p.try(os.Chmod(p.home+"/.ssh", mode))
 	principals, certified := s["cert"]
 	if !certified {
 		return client
@@ -84,6 +100,28 @@ func (p *pair) prepare(s scenario, key ssh.Signer) ssh.Signer {
 	signer, err := ssh.NewCertSigner(certificate, client)
 	p.try(err)
 	return signer
+}
+
+// withOtherKeys puts a scenario's wrong keys before the client's key, and a second right one behind it.
+func (p *pair) withOtherKeys(s scenario, key ssh.Signer) (signers []ssh.Signer) {
+	generate := func() ssh.Signer {
+		_, private, err := ed25519.GenerateKey(nil)
+		p.try(err)
+		signer, err := ssh.NewSignerFromKey(private)
+		p.try(err)
+		return signer
+	}
+	wrong, _ := strconv.Atoi(s["wrong"]) // 0 if absent
+	for range wrong {
+		signers = append(signers, generate())
+	}
+	signers = append(signers, key)
+	if s.has("second") {
+		second := generate()
+		p.append("home/.ssh/authorized_keys", s["second"]+" "+string(ssh.MarshalAuthorizedKey(second.PublicKey())))
+		signers = append(signers, second)
+	}
+	return signers
 }
 
 // The daemon listens where sshd_config says, and keeps the settings that it started with.

@@ -7,8 +7,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,6 +23,7 @@ type pair struct {
 	target  string // a TCP address to forward to
 }
 
+// startPair returns nil in the process that only runs the test again, in namespaces of its own.
 func startPair(t *testing.T) *pair {
 	if os.Getuid() != 0 {
 		t.Skip("OpenSSH needs root to log in other users")
@@ -33,10 +34,18 @@ func startPair(t *testing.T) *pair {
 	if err != nil {
 		t.Fatal("cannot unpack OpenSSH:", err)
 	}
+	if !inOwnNamespaces(t) {
+		return nil
+	}
 	p := &pair{node: startNode(t), openssh: strings.TrimSpace(string(dir))}
 	p.run("cp", p.openssh+"/usr/lib/openssh/sftp-server", p.dir)
 	p.write("etc/group", "root:x:0:\ntester:x:64124:\nwheel:x:64125:tester\n")
 	p.write("etc/shadow", "tester:*:::::::\n")
+	p.write("etc/ssh/empty", "")
+	p.write("etc/ssh/banner", "banner")
+	p.append("etc/passwd", "sshd:x:64126:64126::/run/sshd:/bin/false\n")
+	p.run("sh", "-ec", `mount -n -t tmpfs tmpfs /run; mkdir /run/sshd; mount -n -t tmpfs tmpfs /var/log
+		mount -n --bind "$2/usr/lib/openssh" /usr/lib/openssh; mount -n --bind "$1/etc" /etc`, "sh", p.dir, p.openssh)
 	p.target = p.listen("tcp", "127.0.0.1:0").Addr().String()
 	p.listen("unix", p.dir+"/socket")
 	p.try(os.Chmod(p.dir+"/socket", 0o777))
@@ -54,18 +63,23 @@ func (p *pair) ours() *exec.Cmd {
 	return &exec.Cmd{Path: "/proc/self/exe", Args: []string{"sshd", "-i", "--root=" + p.dir, "--host-keys=" + p.dir + "/hostkeys"}}
 }
 
-// theirs runs in a mount namespace, where the test's etc is /etc.
 func (p *pair) theirs() *exec.Cmd {
-	cmd := exec.Command("sh", "-ec", `mount -n -t tmpfs tmpfs /run; mkdir /run/sshd; mount -n --bind "$1/etc" /etc
-		mount -n -t tmpfs tmpfs /var/log; mount -n --bind "$2/usr/lib/openssh" /usr/lib/openssh
-		LD_LIBRARY_PATH=$(echo "$2"/usr/lib/*-linux-gnu) exec "$2/usr/sbin/sshd" -i -e -h "$1/hostkeys/ssh_host_ed25519_key" \
-			-o "Subsystem sftp $1/sftp-server" -o TrustedUserCAKeys=/etc/ssh/user_ca.pub`, "sh", p.dir, p.openssh)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	return p.openSSH("-i", "-e", "-o", "Subsystem sftp "+p.dir+"/sftp-server", "-o", "TrustedUserCAKeys=/etc/ssh/user_ca.pub")
+}
+
+// openSSH prepares OpenSSH's server. In the test's mount namespace, the test's etc is /etc.
+func (p *pair) openSSH(args ...string) *exec.Cmd {
+	keys := []string{"-h", p.dir + "/hostkeys/ssh_host_ed25519_key", "-h", p.dir + "/hostkeys/ssh_host_ecdsa_key"}
+	libraries, err := filepath.Glob(p.openssh + "/usr/lib/*-linux-gnu")
+	p.try(err)
+	cmd := exec.Command(p.openssh+"/usr/sbin/sshd", append(keys, args...)...)
+	cmd.Dir = "/"
+	cmd.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}
 	return cmd
 }
 
 // grants hands a server one loopback connection, and lists what it lets the key do.
-func (p *pair) grants(server *exec.Cmd, key ssh.Signer) (granted []string, log string) {
+func (p *pair) grants(server *exec.Cmd, s scenario, keys []ssh.Signer) (granted []string, log string) {
 	listener := p.listen("tcp", "127.0.0.1:0")
 	conn, err := net.Dial("tcp", listener.Addr().String())
 	p.try(err)
@@ -79,18 +93,31 @@ func (p *pair) grants(server *exec.Cmd, key ssh.Signer) (granted []string, log s
 	var stderr strings.Builder
 	server.Stdin, server.Stdout, server.Stderr, server.ExtraFiles = socket, socket, &stderr, []*os.File{report}
 	p.try(errors.Join(server.Start(), socket.Close(), accepted.Close(), report.Close(), listener.Close()))
-	c, channels, requests, err := ssh.NewClientConn(conn, "", &ssh.ClientConfig{
-		User: "tester", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
-	})
+	config := &ssh.ClientConfig{
+		User: "tester", Auth: []ssh.AuthMethod{ssh.PublicKeys(keys...)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
+		BannerCallback: func(text string) error {
+			if text == "banner" {
+				granted = append(granted, text)
+			}
+			return nil
+		},
+	}
+	if mac := s["mac"]; mac != "" {
+		config.Ciphers, config.MACs = []string{ssh.CipherAES128CTR}, []string{mac}
+	}
+	if algorithm := s["hostkey"]; algorithm != "" {
+		config.HostKeyAlgorithms = []string{algorithm}
+	}
+	c, channels, requests, err := ssh.NewClientConn(conn, "", config)
 	if err == nil {
-		granted = p.use(ssh.NewClient(c, channels, requests))
+		granted = append(granted, p.use(ssh.NewClient(c, channels, requests), s.has("files"))...)
 		_ = c.Close() // the server may have been first
 	}
 	exit := server.Wait()
 	return granted, fmt.Sprint(stderr.String(), err, exit)
 }
 
-func (p *pair) use(client *ssh.Client) []string {
+func (p *pair) use(client *ssh.Client, triesFiles bool) []string {
 	granted := []string{"login"}
 	note := func(what string, err error) {
 		if err == nil {
@@ -108,12 +135,16 @@ func (p *pair) use(client *ssh.Client) []string {
 	note("remote-socket", err)
 	if s, err := client.NewSession(); err == nil {
 		_, _ = s.SendRequest("auth-agent-req@openssh.com", true, nil) // the output tells
-		if out, err := s.Output("echo command ${SSH_AUTH_SOCK:+agent}"); err == nil {
+		_ = s.Setenv("SENT", "sent")
+		if out, err := s.Output("echo command ${SSH_AUTH_SOCK:+agent} $SENT $FIXED; test -z $SSH_USER_AUTH || cut -c-17 $SSH_USER_AUTH"); err == nil {
 			granted = append(granted, strings.Fields(string(out))...)
 		}
 	}
-	_, err = sftp.NewClient(client)
+	files, err := sftp.NewClient(client)
 	note("sftp", err)
+	if err == nil && triesFiles {
+		granted = append(granted, p.useFiles(files)...)
+	}
 	if s, err := client.NewSession(); err == nil {
 		s.Stdin = strings.NewReader("\x00\x00\x00\x05\x01\x00\x00\x00\x03") // SSH_FXP_INIT
 		if out, _ := s.Output("internal-sftp"); bytes.HasPrefix(out, []byte{0, 0}) {
@@ -122,6 +153,25 @@ func (p *pair) use(client *ssh.Client) []string {
 	}
 	if s, err := client.NewSession(); err == nil {
 		note("terminal", s.RequestPty("vt100", 24, 80, nil))
+	}
+	return granted
+}
+
+// useFiles lists what SFTP lets the user do in their home directory.
+func (p *pair) useFiles(client *sftp.Client) (granted []string) {
+	p.run("sh", "-ec", `cd "$1"; rm -rf new dir old-dir; mkdir old-dir; : >old-file`, "sh", p.home)
+	if _, err := client.Create("new"); err == nil {
+		granted = append(granted, "create")
+	}
+	_ = client.Mkdir("dir") // the directory tells
+	if info, err := os.Stat(p.home + "/dir"); err == nil {
+		granted = append(granted, fmt.Sprintf("mkdir-%o", info.Mode().Perm()))
+	}
+	if client.RemoveDirectory("old-file") == nil || client.Remove("old-file") == nil {
+		granted = append(granted, "remove")
+	}
+	if client.RemoveDirectory("old-dir") == nil {
+		granted = append(granted, "rmdir")
 	}
 	return granted
 }

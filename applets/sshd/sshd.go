@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/sirupsen/logrus"
@@ -23,16 +22,24 @@ import (
 // Main runs the daemon, or the process of one of its connections.
 func Main(c *cli.Call) error {
 	s := &sshd.Server{
-		Root: "/", HostKeys: "/var/lib/corebox/ssh", Grace: 30 * time.Second, Limit: 64,
+		Root: "/", HostKeys: "/var/lib/corebox/ssh",
 		Log: newLog(), SFTP: []string{"sftp-server"},
 	}
-	address, isConnection, test := "", false, false
-	o := c.Options("", "sshd\nsshd --listen 127.0.0.1:2222 --host-keys /tmp/keys")
+	address, isConnection, test, dump := "", false, false, false
+	var connection []string
+	addLine := func(line string) error { s.Options = append(s.Options, line); return nil }
+	o := c.Options("", "sshd -t -f new_sshd_config\nsshd -T -C user=core,addr=192.0.2.7\nsshd --listen 127.0.0.1:2222 --host-keys /tmp/keys")
 	o.Value(&address, 'l', "listen", "[HOST]:PORT", "listen address (default: as in sshd_config, or :22)")
-	o.Flag(&test, 't', "test", "check sshd_config and exit")
+	o.Flag(&test, 't', "test", "check sshd_config, and that somebody could log in with it")
+	o.Flag(&dump, 'T', "dump", "check sshd_config, and print the settings in force")
+	o.Value(&connection, 'C', "match", "user=U,addr=A,...", "with -T: apply the Match blocks for this user, addr, laddr and lport")
+	o.Value(&s.File, 'f', "config", "FILE", "read FILE instead of sshd_config and its drop-ins")
+	o.Func(addLine, 'o', "option", "KEYWORD=VALUE", "a line of sshd_config that comes before all others")
+	o.Flag(new(bool), 'D', "foreground", "stay in the foreground (always the case)")
+	o.Flag(new(bool), 'e', "stderr", "log to standard error (always the case)")
 	o.Value(&s.HostKeys, 'k', "host-keys", "DIR", "host key directory; missing keys are generated")
-	o.Value(&s.Grace, 'g', "login-grace", "TIME", "close connections that have not authenticated after this long")
-	o.Value(&s.Limit, 0, "max-startups", "NUMBER", "maximum number of unauthenticated connections")
+	o.Value(&s.Grace, 'g', "login-grace", "TIME", "close connections that have not authenticated after this long (default: LoginGraceTime)")
+	o.Value(&s.Limit, 0, "max-startups", "NUMBER", "maximum number of unauthenticated connections (default: MaxStartups)")
 	o.Flag(&s.Patient, 0, "patient", "do not block addresses after repeated failures")
 	o.Value(&s.Root, 0, "root", "DIR", "read etc/passwd, etc/shadow and etc/ssh below DIR")
 	o.Flag(&isConnection, 'i', "connection", "serve one connection on standard input (used internally)")
@@ -45,12 +52,22 @@ func Main(c *cli.Call) error {
 	}
 	// A log that nobody reads any more is no reason to end anybody's session.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	warnings, err := s.Configure()
+	if len(connection) > 0 && !dump {
+		return cli.Usagef("cannot use -C without -T")
+	}
+	configure := s.Configure
+	if test || dump {
+		configure = s.Check
+	}
+	warnings, err := configure()
 	for _, warning := range warnings {
 		s.Log.Warn(warning)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot use sshd_config: %w", err)
+	}
+	if dump {
+		return printSettings(c, s, connection)
 	}
 	if test {
 		return nil
@@ -60,26 +77,29 @@ func Main(c *cli.Call) error {
 	}
 	s.Arguments = append([]string{"sshd", "--connection"}, c.Args...)
 
-	keys, err := s.LoadHostKeys()
-	if err != nil {
+	if _, err := s.LoadHostKeys(); err != nil {
 		return cli.Cannot("prepare", "the host keys", err)
 	}
 	if _, err := os.Stat(filepath.Join(s.Root, "run/corebox/state-lost")); err == nil {
 		s.Log.Warn("the disk with the host keys is unavailable: until it is back, clients will report a changed host key")
 	}
-	listeners, err := s.Listen(address)
-	if err != nil {
-		return fmt.Errorf("cannot listen: %w", err)
-	}
-	for _, listener := range listeners {
-		s.Log.WithField("address", listener.Addr()).Info("listening")
-	}
-	announce(filepath.Join(s.Root, "run/issue.d"), keys)
-	daemon.SdNotify(false, daemon.SdNotifyReady)
-
+	reload := make(chan os.Signal, 1)
+	signal.Notify(reload, syscall.SIGHUP)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	return s.ServeAll(ctx, listeners)
+	return s.Run(ctx, address, reload, func(keys []ssh.Signer) {
+		announce(filepath.Join(s.Root, "run/issue.d"), keys)
+		daemon.SdNotify(false, daemon.SdNotifyReady)
+	})
+}
+
+func printSettings(c *cli.Call, s *sshd.Server, connection []string) error {
+	lines, err := s.Settings(connection)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(c.Out, strings.Join(lines, "\n"))
+	return err
 }
 
 // newLog leaves the time to the journal, when that is who reads.

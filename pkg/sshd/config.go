@@ -3,43 +3,87 @@ package sshd
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 
+	"github.com/sirupsen/logrus"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 )
 
-// Configure reads sshd_config below Root, and returns the settings that are not carried out.
-// In the process of a connection it takes what the daemon read.
+// Configure reads sshd_config below Root, and returns the problems with which sshd can still
+// start. In the process of a connection it takes what the daemon read.
 func (s *Server) Configure() (warnings []error, err error) {
 	if os.Getenv(handoverVariable) != "" {
 		h, err := receiveHandover()
 		s.config, s.hostKeys = h.Config, h.HostKeys
+		s.applyLogLevel(s.config.Global())
 		return nil, err
 	}
-	if s.config, warnings, err = sshconfig.Load(s.files()); err != nil {
-		return warnings, err
+	return s.load().Split(sshconfig.Fatal)
+}
+
+func (s *Server) load() (problems sshconfig.Problems) {
+	s.config, problems = s.read(s.files())
+	_, keyProblems := s.config.Global().HostKeys(s.files())
+	return slices.Concat(problems, keyProblems, s.config.CheckFiles(s.files()))
+}
+
+func (s *Server) read(files fs.FS) (sshconfig.Config, sshconfig.Problems) {
+	source := sshconfig.Source{Root: files, Options: s.Options}
+	if s.File == "" || filepath.Clean(s.File) == filepath.Join(s.Root, "etc/ssh/sshd_config") {
+		return sshconfig.Load(source)
 	}
-	if c := s.transport(); len(c.Ciphers) == 0 || len(c.KeyExchanges) == 0 {
-		return warnings, errors.New("no supported algorithm is left in Ciphers or KexAlgorithms")
+	text, err := readNamedFile(s.File)
+	if err != nil {
+		return nil, sshconfig.Problems{{Severity: sshconfig.Fatal, Text: err.Error()}}
 	}
-	return warnings, nil
+	source.File, source.Text = s.File, text
+	return sshconfig.Load(source)
+}
+
+// readNamedFile also reads a pipe, such as /dev/stdin.
+func readNamedFile(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxKeyFile+1))
+	if len(text) > maxKeyFile {
+		return "", fmt.Errorf("%s is larger than 1 MiB", path)
+	}
+	return string(text), err
+}
+
+func (s *Server) applyLogLevel(settings sshconfig.Settings) {
+	level := logrus.DebugLevel
+	switch strings.ToLower(settings.Value("loglevel")) {
+	case "quiet", "fatal":
+		level = logrus.FatalLevel
+	case "error":
+		level = logrus.ErrorLevel
+	case "info", "verbose":
+		level = logrus.InfoLevel
+	}
+	s.Log.SetLevel(level)
 }
 
 // Listen opens the configured addresses, or else the one given. An address need not be
 // assigned yet: the daemon may start before DHCP has finished.
 func (s *Server) Listen(address string) ([]net.Listener, error) {
-	endpoints, config := []sshconfig.Endpoint{{Network: "tcp", Address: address}}, net.ListenConfig{}
-	if address == "" {
-		endpoints, config.Control = s.config.Global().Endpoints(), freeBind
-	}
 	var listeners []net.Listener
 	var failures []error
-	for _, e := range endpoints {
-		if listener, err := config.Listen(context.Background(), e.Network, e.Address); err != nil {
+	for _, e := range s.endpoints(address) {
+		if listener, err := listen(e, address == ""); err != nil {
 			failures = append(failures, err)
 		} else {
 			listeners = append(listeners, listener)
@@ -52,6 +96,21 @@ func (s *Server) Listen(address string) ([]net.Listener, error) {
 		s.Log.WithError(err).Error("cannot listen")
 	}
 	return listeners, nil
+}
+
+func (s *Server) endpoints(address string) []sshconfig.Endpoint {
+	if address != "" {
+		return []sshconfig.Endpoint{{Network: "tcp", Address: address}}
+	}
+	return s.config.Global().Endpoints()
+}
+
+func listen(e sshconfig.Endpoint, mayBeUnassigned bool) (net.Listener, error) {
+	var config net.ListenConfig
+	if mayBeUnassigned {
+		config.Control = freeBind
+	}
+	return config.Listen(context.Background(), e.Network, e.Address)
 }
 
 func freeBind(_, _ string, socket syscall.RawConn) error {

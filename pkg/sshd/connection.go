@@ -1,6 +1,7 @@
 package sshd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,20 +21,21 @@ import (
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
-// Every beat the client must show that it is there; it has until the next but one.
-const beat = time.Minute
-
 // A connection is the state of the one that this process serves.
 type connection struct {
 	server   *Server
 	log      *logrus.Entry
 	from     netip.AddrPort
 	to       netip.AddrPort
+	socket   net.Conn
 	ssh      *ssh.ServerConn
 	person   session.Person
 	rights   authorized.Rights
 	settings sshconfig.Settings
-	start    chan func() // run on the thread that carries the mark of person
+	start    chan func()   // run on the thread that carries the mark of person
+	sessions chan struct{} // holds one value for each open session
+	activity activity
+	authInfo string // the file of ExposeAuthInfo
 
 	sync.Mutex
 	listeners map[string]net.Listener // forwarded ports and sockets, by what the client calls them
@@ -44,6 +46,7 @@ type connection struct {
 // report is for the daemon; see Server.Arguments.
 func (s *Server) Connect(socket, report *os.File) error {
 	defer report.Close()
+	unix.CloseOnExec(int(report.Fd())) // AuthorizedKeysCommand runs while it is open
 	conn, err := net.FileConn(socket)
 	if err != nil {
 		return fmt.Errorf("cannot use standard input as a connection: %w", err)
@@ -56,16 +59,25 @@ func (s *Server) Connect(socket, report *os.File) error {
 	c.from, c.to = addressOf(conn.RemoteAddr()), addressOf(conn.LocalAddr())
 	c.log = s.Log.WithField("from", c.from.Addr())
 
-	keys, err := parseHostKeys(s.hostKeys)
-	if s.hostKeys == nil {
-		keys, err = s.LoadHostKeys()
+	c.socket = conn
+	global := s.config.Global()
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		tcp.SetKeepAlive(global.Is("tcpkeepalive", "yes"))
 	}
+	if s.hostKeys.Private == nil {
+		if _, err := s.LoadHostKeys(); err != nil {
+			return fmt.Errorf("cannot load the host keys: %w", err)
+		}
+	}
+	door := &doorman{connection: c}
+	config, err := door.config()
 	if err != nil {
 		return fmt.Errorf("cannot load the host keys: %w", err)
 	}
-	conn.SetDeadline(time.Now().Add(s.Grace))
-	door := &doorman{connection: c}
-	server, channels, requests, err := ssh.NewServerConn(conn, door.config(keys))
+	if grace := cmp.Or(s.Grace, global.Time("logingracetime")); grace != 0 {
+		conn.SetDeadline(time.Now().Add(grace))
+	}
+	server, channels, requests, err := ssh.NewServerConn(conn, config)
 	if err != nil {
 		if door.tried > 0 {
 			report.Write([]byte{reportRefused})
@@ -82,8 +94,17 @@ func (s *Server) Connect(socket, report *os.File) error {
 	}
 	defer c.log.Info("logged out")
 
+	if c.settings.Is("exposeauthinfo", "yes") {
+		if err := c.exposeKeys(door.proven); err != nil {
+			c.log.WithError(err).Warn("cannot write the file of ExposeAuthInfo")
+		}
+		defer os.Remove(c.authInfo)
+	}
+	c.sessions = make(chan struct{}, c.settings.Number("maxsessions"))
+	c.markPackets(false)
+	c.watchActivity()
 	go c.answer(requests)
-	go c.listenForHeart()
+	go c.checkClient()
 	for channel := range channels {
 		go c.open(channel)
 	}
@@ -125,6 +146,9 @@ func (c *connection) become() error {
 	if err := scope.Enter(context.Background(), <-id, c.person.UID, "Session of "+c.person.Name+" from "+from); err != nil {
 		c.log.WithError(err).Warn("cannot create a scope; the session stays in sshd.service")
 	}
+	if dir := c.settings.Chroot(c.person.User); dir != "" {
+		return c.assumeInChroot(dir)
+	}
 	return c.person.Assume()
 }
 
@@ -151,20 +175,37 @@ func (c *connection) open(channel ssh.NewChannel) {
 	}
 }
 
-// listenForHeart closes the connection when the client has gone without a word, so that
-// its programs do not run on for nobody.
-func (c *connection) listenForHeart() {
-	for range time.Tick(beat) {
-		silence := time.AfterFunc(2*beat, func() {
-			c.log.Warn("keepalive timed out")
-			c.ssh.Close()
-		})
-		_, _, err := c.ssh.SendRequest("keepalive@openssh.com", true, nil)
-		silence.Stop()
-		if err != nil {
-			return
-		}
+// endpoints returns the addresses and ports of both ends, as SSH_CONNECTION has them.
+func (c *connection) endpoints() string {
+	return fmt.Sprintf("%s %d %s %d", c.from.Addr(), c.from.Port(), c.to.Addr(), c.to.Port())
+}
+
+// markPackets gives the connection the class of IPQoS.
+func (c *connection) markPackets(isInteractive bool) {
+	socket, ok := c.socket.(*net.TCPConn)
+	if !ok || c.settings["ipqos"] == nil {
+		return
 	}
+	level, option := unix.IPPROTO_IP, unix.IP_TOS
+	if c.to.Addr().Is6() {
+		level, option = unix.IPPROTO_IPV6, unix.IPV6_TCLASS
+	}
+	if raw, err := socket.SyscallConn(); err == nil {
+		raw.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), level, option, c.settings.TypeOfService(isInteractive)) })
+	}
+}
+
+// exposeKeys writes the file of ExposeAuthInfo.
+func (c *connection) exposeKeys(keys []ssh.PublicKey) error {
+	f, err := os.CreateTemp("", "sshauth.")
+	if err != nil {
+		return err
+	}
+	c.authInfo = f.Name()
+	for _, key := range keys {
+		fmt.Fprintf(f, "publickey %s %s\n", key.Type(), encode(key))
+	}
+	return f.Close()
 }
 
 // listen adds a listener under a name, unless the connection is over.

@@ -1,9 +1,9 @@
 package sshd
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -17,8 +17,12 @@ import (
 // A doorman checks who somebody is.
 type doorman struct {
 	*connection
-	user  string // who they last said they are
-	tried int    // keys
+	preAuth  ssh.ServerPreAuthConn
+	user     string // who they last said they are
+	tried    int    // keys
+	requests int    // for authentication that have been answered
+	failures int
+	proven   []ssh.PublicKey // keys that they have shown to have
 }
 
 // An admission is what the doorman remembers of a key that fits.
@@ -30,33 +34,65 @@ type admission struct {
 }
 
 // config allows nothing that a client of the last ten years could not do better.
-func (d *doorman) config(keys []ssh.Signer) *ssh.ServerConfig {
+func (d *doorman) config() (*ssh.ServerConfig, error) {
+	global := d.server.config.Global()
 	config := &ssh.ServerConfig{
-		Config:                    d.server.transport(),
-		MaxAuthTries:              d.server.config.Global().Number("maxauthtries", 6),
-		PublicKeyAuthAlgorithms:   signatureAlgorithms(),
+		Config:                    global.Transport(),
+		MaxAuthTries:              -1, // count does that, for each user
+		PublicKeyAuthAlgorithms:   sshconfig.SignatureAlgorithms(),
 		ServerVersion:             "SSH-2.0-corebox",
+		PreAuthConnCallback:       func(conn ssh.ServerPreAuthConn) { d.preAuth = conn },
+		BannerCallback:            d.banner,
 		PublicKeyCallback:         d.check,
 		VerifiedPublicKeyCallback: d.welcome,
+		AuthLogCallback:           d.count,
+	}
+	if global.Has("versionaddendum") {
+		config.ServerVersion += " " + global.Value("versionaddendum")
+	}
+	keys, err := d.server.hostKeys.signers(global.Algorithms("hostkeyalgorithms"))
+	if len(keys) == 0 { // which the daemon has reported
+		keys, err = d.server.hostKeys.signers(sshconfig.SignatureAlgorithms())
 	}
 	for _, key := range keys {
 		config.AddHostKey(key)
 	}
-	return config
+	return config, err
 }
 
-func (s *Server) transport() ssh.Config {
-	global := s.config.Global()
-	return ssh.Config{
-		KeyExchanges: global.Algorithms("kexalgorithms",
-			ssh.KeyExchangeMLKEM768X25519, ssh.KeyExchangeCurve25519, "curve25519-sha256@libssh.org",
-			ssh.KeyExchangeECDHP256, ssh.KeyExchangeECDHP384, ssh.KeyExchangeECDHP521,
-		),
-		Ciphers: global.Algorithms("ciphers",
-			ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherChaCha20Poly1305,
-			ssh.CipherAES128CTR, ssh.CipherAES192CTR, ssh.CipherAES256CTR,
-		),
-		MACs: global.Algorithms("macs", ssh.HMACSHA256ETM, ssh.HMACSHA512ETM),
+// settingsOf returns the settings for whom a client claims to be, who need not exist.
+func (d *doorman) settingsOf(client ssh.ConnMetadata) sshconfig.Settings {
+	login, _ := d.login(client.User()) // check reports the error
+	return d.server.config.For(login)
+}
+
+func (d *doorman) banner(client ssh.ConnMetadata) string {
+	const maxBanner = 32 << 10 // what every client takes in a packet
+	settings := d.settingsOf(client)
+	d.server.applyLogLevel(settings)
+	if !settings.Has("banner") {
+		return ""
+	}
+	text, err := fs.ReadFile(d.server.files(), sshconfig.Below(settings.Value("banner")))
+	if err != nil {
+		d.log.WithError(err).Warn("cannot read the banner")
+	}
+	return string(text[:min(len(text), maxBanner)])
+}
+
+// count ends the connection after MaxAuthTries failures. A client's first request, which asks
+// for the methods, is none.
+func (d *doorman) count(client ssh.ConnMetadata, method string, err error) {
+	d.requests++
+	_, isPartial := errors.AsType[*ssh.PartialSuccessError](err)
+	isInquiry := method == "none" && d.requests == 1
+	if err == nil || isPartial || isInquiry {
+		return
+	}
+	d.failures++
+	if d.failures >= d.settingsOf(client).Number("maxauthtries") {
+		_ = d.preAuth.SendAuthBanner("too many authentication failures\n") // the client may be gone
+		_ = d.socket.Close()
 	}
 }
 
@@ -72,19 +108,34 @@ func (d *doorman) check(client ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permis
 		}
 		return nil, err
 	}
-	login, err := d.login(person)
+	login, err := d.login(person.Name)
 	if err != nil {
 		return nil, err
 	}
 	a := admission{person: person, login: login, settings: d.server.config.For(login)}
+	if err := d.checkUnspent(key, a.settings); err != nil {
+		log.WithError(err).Warn("refused a key")
+		return nil, err
+	}
 	if certificate, ok := key.(*ssh.Certificate); ok {
-		return d.checkCertificate(client, certificate, a)
+		permissions, err := d.checkCertificate(client, certificate, a)
+		if err != nil {
+			log.WithError(err).Warn("refused a certificate")
+		}
+		return permissions, err
 	}
 	text, err := d.server.readKeys(person.User, a.settings)
 	if err != nil {
 		log.WithError(err).Warn("ignored an authorized keys file")
 	}
 	a.rights, err = authorized.Find(text, key, d.from.Addr(), time.Now())
+	if errors.Is(err, authorized.ErrUnlisted) && a.settings.Has("authorizedkeyscommand") {
+		if text, err = d.runKeyCommand("authorizedkeyscommand", a, key); err != nil {
+			log.WithError(err).Warn("cannot use AuthorizedKeysCommand")
+			return nil, err
+		}
+		a.rights, err = authorized.Find(text, key, d.from.Addr(), time.Now())
+	}
 	if err != nil {
 		if !errors.Is(err, authorized.ErrUnlisted) {
 			log.WithError(err).Warn("refused a key that is listed")
@@ -94,37 +145,27 @@ func (d *doorman) check(client ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permis
 	return admit(&ssh.Permissions{}, a), nil
 }
 
-// checkCertificate lets in whom an authority in etc/ssh/user_ca.pub has signed for.
-func (d *doorman) checkCertificate(client ssh.ConnMetadata, certificate *ssh.Certificate, a admission) (*ssh.Permissions, error) {
-	authorities, _ := fs.ReadFile(d.server.files(), a.settings.Args("trustedusercakeys", defaultUserCA)[0])
-	checker := ssh.CertChecker{
-		SupportedCriticalOptions: []string{"force-command"},
-		IsUserAuthority: func(signer ssh.PublicKey) bool {
-			for rest := authorities; ; {
-				key, _, options, more, err := ssh.ParseAuthorizedKey(rest)
-				if err != nil {
-					return false
-				}
-				if len(options) == 0 && bytes.Equal(key.Marshal(), signer.Marshal()) {
-					return true
-				}
-				rest = more
-			}
-		},
-	}
-	signed, err := checker.Authenticate(client, certificate)
+// checkUnspent refuses a key that is revoked, or that has served for this login already.
+func (d *doorman) checkUnspent(key ssh.PublicKey, settings sshconfig.Settings) error {
+	revoked, err := settings.Revoked(d.server.files())
 	if err != nil {
-		d.log.WithField("user", d.user).WithError(err).Warn("refused a certificate")
-		return nil, err
+		return err
 	}
-	may := func(extension string) bool { _, ok := signed.Extensions[extension]; return ok }
-	a.rights = authorized.Rights{
-		Command:    signed.CriticalOptions["force-command"],
-		Terminal:   may("permit-pty"),
-		Forwarding: may("permit-port-forwarding"),
-		Agent:      may("permit-agent-forwarding"),
+	if revoked.Revokes(key) {
+		return errors.New("the key is revoked")
 	}
-	return admit(signed, a), nil
+	if slices.ContainsFunc(d.proven, func(proven ssh.PublicKey) bool { return encode(plainKey(proven)) == encode(plainKey(key)) }) {
+		return errors.New("AuthenticationMethods asks for another key")
+	}
+	return nil
+}
+
+// plainKey returns a key, or the one that it certifies.
+func plainKey(key ssh.PublicKey) ssh.PublicKey {
+	if certificate, ok := key.(*ssh.Certificate); ok {
+		return certificate.Key
+	}
+	return key
 }
 
 type admissionKey struct{}
@@ -146,11 +187,19 @@ func (d *doorman) welcome(client ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Per
 		return nil, &ssh.BannerError{Err: err, Message: err.Error() + "\n"}
 	}
 	rights, err := a.permit(key, algorithm)
+	if err == nil && len(d.proven) > 0 {
+		rights, err = rights.Intersect(d.rights)
+	}
 	if err != nil {
 		log.WithError(err).Warn("refused a valid key")
 		return nil, err
 	}
 	d.person, d.rights, d.settings = a.person, rights, a.settings
+	d.proven = append(d.proven, key)
+	if len(d.proven) < a.settings.KeysNeeded() {
+		log.WithField("key", ssh.FingerprintSHA256(key)).Info("accepted one of several keys")
+		return nil, &ssh.PartialSuccessError{Next: ssh.ServerAuthCallbacks{PublicKeyCallback: d.check}}
+	}
 	d.log = log
 	log.WithField("key", ssh.FingerprintSHA256(key)).Info("logged in")
 	return p, nil

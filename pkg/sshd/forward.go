@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -30,7 +31,7 @@ func (c *connection) openPort(offered ssh.NewChannel) {
 		offered.Reject(ssh.Prohibited, "this key may not forward there")
 		return
 	}
-	c.dial(offered, "tcp", net.JoinHostPort(asked.Host, port))
+	c.dial(offered, "direct-tcpip", "tcp", net.JoinHostPort(asked.Host, port))
 }
 
 // openSocket connects the client to a unix socket of the node: ssh -L PORT:/path.
@@ -48,10 +49,10 @@ func (c *connection) openSocket(offered ssh.NewChannel) {
 		offered.Reject(ssh.Prohibited, "this key may not forward there")
 		return
 	}
-	c.dial(offered, "unix", asked.Path)
+	c.dial(offered, "direct-streamlocal@openssh.com", "unix", asked.Path)
 }
 
-func (c *connection) dial(offered ssh.NewChannel, network, address string) {
+func (c *connection) dial(offered ssh.NewChannel, kind, network, address string) {
 	conn, err := net.Dial(network, address)
 	if err != nil {
 		offered.Reject(ssh.ConnectionFailed, err.Error())
@@ -63,7 +64,7 @@ func (c *connection) dial(offered ssh.NewChannel, network, address string) {
 		return
 	}
 	go ssh.DiscardRequests(requests)
-	join(channel, conn.(stream))
+	join(c.track(channel).limit(kind), conn.(stream))
 }
 
 // A stream can say that it has no more to send and go on receiving.
@@ -134,14 +135,26 @@ func (c *connection) serveRequest(r *ssh.Request) (reply []byte, err error) {
 
 func portName(host string, port uint32) string { return host + " " + strconv.Itoa(int(port)) }
 
-// listenPort takes connections to a port of the node for the client: ssh -R. Whatever
-// address the client names, it is the loopback: opening a node to its network is for its
-// administrator (GatewayPorts no, in OpenSSH).
+// gatewayAddress returns where a forwarded port listens. It is the loopback, whatever the
+// client names, unless the administrator opens the node to its network with GatewayPorts.
+func (c *connection) gatewayAddress(asked string) string {
+	const loopback, everywhere = "127.0.0.1", ""
+	clientChooses := c.settings.Is("gatewayports", "clientspecified")
+	switch {
+	case c.settings.Is("gatewayports", "yes"), clientChooses && asked == "*":
+		return everywhere
+	case clientChooses && asked != "localhost":
+		return asked
+	}
+	return loopback
+}
+
+// listenPort takes connections to a port of the node for the client: ssh -R.
 func (c *connection) listenPort(host string, port uint32) (reply []byte, err error) {
 	if port := strconv.Itoa(int(port)); !c.rights.MayListen(host, port) || !c.settings.ForwardsPort(sshconfig.Remote, host, port) {
 		return nil, errors.New("this key may not listen there")
 	}
-	listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(port))))
+	listener, err := net.Listen("tcp", net.JoinHostPort(c.gatewayAddress(host), strconv.Itoa(int(port))))
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +185,10 @@ func (c *connection) listenSocket(path string) error {
 	listener, err := c.listen(path, func() (listener net.Listener, err error) {
 		// The umask is the whole process's: no program may be started meanwhile.
 		c.onMarkedThread(func() {
-			defer syscall.Umask(syscall.Umask(0o177))
+			defer syscall.Umask(syscall.Umask(c.settings.SocketMask()))
+			if c.settings.Is("streamlocalbindunlink", "yes") {
+				syscall.Unlink(path)
+			}
 			listener, err = net.Listen("unix", path)
 		})
 		return listener, err
@@ -200,7 +216,7 @@ func (c *connection) accept(listener net.Listener, kind string, describe func(ne
 				return
 			}
 			go ssh.DiscardRequests(requests)
-			join(channel, conn.(stream))
+			join(c.track(channel).limit(strings.Replace(kind, "auth-agent@openssh.com", "agent-connection", 1)), conn.(stream))
 		}()
 	}
 }

@@ -24,7 +24,7 @@ const (
 // file nor a failed disk locks anybody out.
 type handover struct {
 	Config   sshconfig.Config
-	HostKeys [][]byte // private keys, as in their files
+	HostKeys keyFiles
 }
 
 // file returns the handover in a file that is in memory and has no name.

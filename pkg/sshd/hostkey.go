@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 	"github.com/corebox-os/corebox/pkg/internal/standby"
 )
 
@@ -40,26 +41,28 @@ var hostKeyFiles = [...]struct {
 // there yet. A key that is there and cannot be read is an error: a new one in its place
 // would look like an attack to everybody who knows the node.
 func HostKeys(dir string) ([]ssh.Signer, error) {
-	texts, err := prepareHostKeys(standby.New("/"), dir)
+	texts, err := prepareHostKeys(standby.New("/"), dir, sshconfig.GeneratedHostKeys())
 	if err != nil {
 		return nil, err
 	}
-	return parseHostKeys(texts)
+	return keyFiles{Private: texts}.signers(nil)
 }
 
-// LoadHostKeys is HostKeys for the daemon, which gives the keys to its connections. When the
-// disk fails and there is no standby copy, it takes temporary keys: the operator must get in.
+// LoadHostKeys is HostKeys for the daemon, which gives the keys to its connections. It takes the
+// keys that sshd_config chooses. When the disk fails and there is no standby copy, it takes
+// temporary keys: the operator must get in.
 func (s *Server) LoadHostKeys() ([]ssh.Signer, error) {
-	texts, err := prepareHostKeys(s.files(), s.HostKeys)
+	chosen, _ := s.config.Global().HostKeys(s.files()) // Configure has reported the problems
+	texts, err := prepareHostKeys(s.files(), s.HostKeys, chosen.Generated)
 	if isDiskFailure(err) {
 		s.Log.WithError(err).Warn("cannot use the host keys: until the disk is repaired, clients will report a changed host key")
-		texts, err = prepareHostKeys(s.files(), filepath.Join(s.Root, temporaryHostKeys))
+		texts, err = prepareHostKeys(s.files(), filepath.Join(s.Root, temporaryHostKeys), chosen.Generated)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.hostKeys = texts
-	return parseHostKeys(texts)
+	s.hostKeys = keyFiles{append(texts, chosen.Private...), chosen.Certificates}
+	return s.hostKeys.signers(nil)
 }
 
 const temporaryHostKeys = "run/corebox/ssh"
@@ -70,8 +73,11 @@ func isDiskFailure(err error) bool {
 	return errors.As(err, &errno) && slices.Contains(failures, errno)
 }
 
-// prepareHostKeys returns the texts of the keys in dir, after making those that are missing.
-func prepareHostKeys(files standby.FS, dir string) ([][]byte, error) {
+// prepareHostKeys returns the texts of the named keys in dir, after making those that are missing.
+func prepareHostKeys(files standby.FS, dir string, names []string) ([][]byte, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return nil, err
 	}
@@ -87,13 +93,13 @@ func prepareHostKeys(files standby.FS, dir string) ([][]byte, error) {
 			return nil, err
 		}
 	}
-	return readHostKeys(files, dir)
+	return readHostKeys(files, dir, names)
 }
 
-func readHostKeys(files standby.FS, dir string) ([][]byte, error) {
+func readHostKeys(files standby.FS, dir string, names []string) ([][]byte, error) {
 	var texts [][]byte
-	for _, file := range hostKeyFiles {
-		path := filepath.Join(dir, file.name)
+	for _, name := range names {
+		path := filepath.Join(dir, name)
 		text, _, err := files.ReadPath(path, maxKeyFile)
 		if err != nil {
 			return nil, err
@@ -106,16 +112,51 @@ func readHostKeys(files standby.FS, dir string) ([][]byte, error) {
 	return texts, nil
 }
 
-func parseHostKeys(texts [][]byte) ([]ssh.Signer, error) {
-	var keys []ssh.Signer
-	for _, text := range texts {
+// keyFiles are the contents of the files with host keys and their certificates.
+type keyFiles struct{ Private, Certificates [][]byte }
+
+// signers returns the keys and certificates, for those of the algorithms that they have. Without
+// algorithms it returns the plain keys.
+func (k keyFiles) signers(algorithms []string) ([]ssh.Signer, error) {
+	var signers []ssh.Signer
+	for _, text := range k.Private {
 		key, err := ssh.ParsePrivateKey(text)
 		if err != nil {
 			return nil, err
 		}
-		keys = append(keys, key)
+		if algorithms == nil {
+			signers = append(signers, key)
+			continue
+		}
+		if plain, err := restrict(key, algorithms, func(name string) string { return name }); err == nil {
+			signers = append(signers, plain)
+		}
+		if certifying, err := restrict(key, algorithms, sshconfig.CertificateAlgorithm); err == nil {
+			signers = append(signers, k.certified(certifying)...)
+		}
 	}
-	return keys, nil
+	return signers, nil
+}
+
+// restrict returns a key that signs only with the accepted algorithms, as rename spells them. It
+// fails if none is left.
+func restrict(key ssh.Signer, accepted []string, rename func(string) string) (ssh.Signer, error) {
+	own := []string{key.PublicKey().Type()}
+	if own[0] == ssh.KeyAlgoRSA {
+		own = []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
+	}
+	own = slices.DeleteFunc(own, func(name string) bool { return !slices.Contains(accepted, rename(name)) })
+	return ssh.NewSignerWithAlgorithms(key.(ssh.AlgorithmSigner), own)
+}
+
+func (k keyFiles) certified(key ssh.Signer) (signers []ssh.Signer) {
+	for _, text := range k.Certificates {
+		parsed, _, _, _, _ := ssh.ParseAuthorizedKey(text) // checked when it was read
+		if signer, err := ssh.NewCertSigner(parsed.(*ssh.Certificate), key); err == nil {
+			signers = append(signers, signer)
+		}
+	}
+	return signers
 }
 
 func makeHostKey(path string, make func() (crypto.PrivateKey, error)) ([]byte, error) {

@@ -1,6 +1,7 @@
 package sshd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -8,13 +9,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 	"github.com/corebox-os/corebox/pkg/session"
 	"github.com/corebox-os/corebox/pkg/tty"
 )
@@ -22,7 +26,7 @@ import (
 // A job is one program that the client runs: a session channel of RFC 4254, section 6.
 type job struct {
 	*connection
-	channel  ssh.Channel
+	channel  *channel
 	environ  []string
 	terminal *terminal // nil without one
 	cmd      *exec.Cmd // nil until it is started
@@ -30,12 +34,19 @@ type job struct {
 }
 
 func (c *connection) serveSession(offered ssh.NewChannel) {
+	select {
+	case c.sessions <- struct{}{}:
+		defer func() { <-c.sessions }()
+	case <-time.After(time.Second): // for a session that the client has just closed
+		offered.Reject(ssh.Prohibited, "MaxSessions allows no further session")
+		return
+	}
 	channel, requests, err := offered.Accept()
 	if err != nil {
 		return
 	}
-	defer channel.Close()
-	j := &job{connection: c, channel: channel}
+	j := &job{connection: c, channel: c.track(channel)}
+	defer j.channel.Close()
 	defer func() {
 		if j.terminal != nil {
 			j.terminal.screen.Close() // hangs up
@@ -72,79 +83,107 @@ func (j *job) handle(r *ssh.Request) (run func(), err error) {
 	case "signal":
 		return nil, j.signal(r.Payload)
 	case "shell":
-		return j.startShell("", false)
+		return j.startShell("", "session:shell")
 	case "exec":
 		var asked struct{ Command string }
 		if err := ssh.Unmarshal(r.Payload, &asked); err != nil {
 			return nil, err
 		}
-		return j.startShell(asked.Command, false)
+		return j.startShell(asked.Command, "session:command")
 	case "subsystem":
 		var asked struct{ Name string }
 		if err := ssh.Unmarshal(r.Payload, &asked); err != nil {
 			return nil, err
 		}
-		if asked.Name != "sftp" {
-			return nil, fmt.Errorf("there is no subsystem %q", asked.Name)
-		}
-		if j.rights.Command == "" {
-			if err := j.checkSFTP(); err != nil {
-				return nil, err
-			}
-		}
-		return j.startShell(internalSFTP, true)
+		return j.startSubsystem(asked.Name)
 	}
 	return nil, errUnknown
 }
 
-// setVariable takes what says how the client wants to be spoken to, and nothing that
-// changes what a program does.
+// setVariable takes what AcceptEnv names, except what says who the user is.
 func (j *job) setVariable(payload []byte) error {
 	var asked struct{ Name, Value string }
 	if err := ssh.Unmarshal(payload, &asked); err != nil {
 		return err
 	}
-	variable := session.Harmless([]string{asked.Name + "=" + asked.Value})
-	if variable == nil || len(j.environ) >= 100 {
+	isMalformed := asked.Name == "" || strings.Contains(asked.Name, "=") || strings.Contains(asked.Name+asked.Value, "\x00")
+	isIdentity := slices.Contains([]string{"HOME", "SHELL", "USER", "LOGNAME", "PATH"}, asked.Name)
+	if isMalformed || isIdentity || !j.settings.AcceptsVariable(asked.Name) || len(j.environ) >= 100 {
 		return errors.New("this variable is not accepted")
 	}
-	j.environ = append(j.environ, variable...)
+	j.environ = append(j.environ, asked.Name+"="+asked.Value)
 	return nil
 }
 
-// internalSFTP is what a forced command says for SFTP, as in OpenSSH.
-const internalSFTP = "internal-sftp"
+var errStarted = errors.New("the session is already running a command")
 
-// startShell starts the user's shell, with a command or for a person.
-func (j *job) startShell(command string, isSubsystem bool) (run func(), err error) {
+// startSubsystem starts what sshd_config has for a subsystem, or the forced command.
+func (j *job) startSubsystem(name string) (run func(), err error) {
+	subsystem, ok := j.settings.Subsystem(name)
+	if !ok {
+		return nil, fmt.Errorf("there is no subsystem %q", name)
+	}
+	kind := "session:subsystem:" + name
+	if options, ok := sshconfig.InternalSFTP(j.rights.Command); ok {
+		return j.startSFTP(options, kind)
+	}
+	if j.rights.Command != "" || subsystem.Command != "" {
+		return j.startShell(cmp.Or(subsystem.Command, "internal-sftp"), kind)
+	}
+	if subsystem.NeedsShell {
+		if err := j.checkSFTP(); err != nil {
+			return nil, err
+		}
+	}
+	return j.startSFTP(subsystem.Options, kind)
+}
+
+func (j *job) startSFTP(options []string, kind string) (run func(), err error) {
 	if j.cmd != nil {
-		return nil, errors.New("the session is already running a command")
+		return nil, errStarted
 	}
-	original := command
-	if j.rights.Command != "" {
-		command = j.rights.Command
+	j.cmd = &exec.Cmd{Path: "/proc/self/exe", Args: slices.Concat(j.server.SFTP, options), Env: j.person.Environ()}
+	if j.settings.Chroot(j.person.User) == "" {
+		return j.startProgram(kind)
 	}
-	name := filepath.Base(j.person.Shell)
+	j.channel.limit(kind, "session")
+	return j.sftpInChroot(options)
+}
+
+// startShell starts the user's shell, with a command or for a person. kind is what
+// ChannelTimeout calls the session.
+func (j *job) startShell(original, kind string) (run func(), err error) {
+	if j.cmd != nil {
+		return nil, errStarted
+	}
+	if _, ok := sshconfig.InternalSFTP(j.rights.Command); ok {
+		return nil, errors.New("only SFTP is allowed")
+	}
+	command, name := cmp.Or(j.rights.Command, original), filepath.Base(j.person.Shell)
 	j.cmd = &exec.Cmd{Path: j.person.Shell, Args: []string{name, "-c", command}}
-	switch {
-	case command == "":
+	if command == "" {
 		j.cmd.Args = []string{"-" + name}
-		if j.terminal != nil {
+		if j.terminal != nil && j.settings.Is("printmotd", "yes") {
 			j.greeting = j.person.News(os.DirFS(j.server.Root))
 		}
-	case j.rights.Command == internalSFTP && !isSubsystem:
-		j.cmd = nil
-		return nil, errors.New("only SFTP is allowed")
-	case command == internalSFTP && isSubsystem:
-		j.cmd = &exec.Cmd{Path: "/proc/self/exe", Args: j.server.SFTP}
 	}
-	j.cmd.Env = session.Merge(j.person.Environ(), j.environ, []string{
+	assigned := slices.Clone(j.settings.Args("setenv"))
+	slices.Reverse(assigned) // the first value of a name counts
+	j.cmd.Env = session.Merge(j.person.Environ(), j.environ, assigned, []string{
 		fmt.Sprintf("SSH_CLIENT=%s %d %d", j.from.Addr(), j.from.Port(), j.to.Port()),
-		fmt.Sprintf("SSH_CONNECTION=%s %d %s %d", j.from.Addr(), j.from.Port(), j.to.Addr(), j.to.Port()),
+		"SSH_CONNECTION=" + j.endpoints(),
 	})
 	if original != "" && original != command {
 		j.cmd.Env = append(j.cmd.Env, "SSH_ORIGINAL_COMMAND="+original)
 	}
+	if j.authInfo != "" {
+		j.cmd.Env = append(j.cmd.Env, "SSH_USER_AUTH="+j.authInfo)
+	}
+	return j.startProgram(kind)
+}
+
+func (j *job) startProgram(kind string) (run func(), err error) {
+	j.channel.limit(kind, "session")
 	if j.terminal != nil {
 		return j.startOnTerminal(), nil
 	}

@@ -6,36 +6,20 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 )
 
-const (
-	maxKeyFile     = 1 << 20 // the most that a file with a user's keys may have
-	defaultKeyFile = ".ssh/authorized_keys"
-	defaultUserCA  = "etc/ssh/user_ca.pub"
-	adminKeysDir   = "etc/ssh/authorized_keys.d/"
-)
-
-// userPath returns the file that a value of AuthorizedKeysFile names for a user.
-func userPath(user account.User, name string) string {
-	tokens := strings.NewReplacer("%%", "%", "%h", user.Home, "%u", user.Name, "%U", strconv.Itoa(int(user.UID)))
-	path := tokens.Replace(strings.TrimPrefix(name, "~/"))
-	if filepath.IsAbs(path) {
-		return path
-	}
-	return filepath.Join(user.Home, path)
-}
+// maxKeyFile is the most that a file with a user's keys may have.
+const maxKeyFile = 1 << 20
 
 // readOwn reads a file in the home directory of a user, when nobody else could have
 // written it: the file and every directory up to their home must belong to them or to
 // root, and be writable by no other (StrictModes of OpenSSH).
 func (s *Server) readOwn(user account.User, name string) ([]byte, error) {
-	path, err := filepath.EvalSymlinks(userPath(user, name))
+	path, err := filepath.EvalSymlinks(name)
 	if err != nil {
 		return nil, err
 	}
@@ -43,6 +27,9 @@ func (s *Server) readOwn(user account.User, name string) ([]byte, error) {
 	text, info, err := s.files().ReadPath(path, maxKeyFile)
 	if err != nil {
 		return nil, err
+	}
+	if s.config.Global().Is("strictmodes", "no") {
+		return text, nil
 	}
 	for at := path; ; at = filepath.Dir(at) {
 		if err := isSafe(info, at, user.UID); err != nil {
@@ -73,10 +60,7 @@ func isSafe(info fs.FileInfo, path string, uid uint32) error {
 // administrator's, and what the machine was started with (systemd.system-credentials(7)).
 // The error is about files that are there and do not count.
 func (s *Server) readKeys(user account.User, settings sshconfig.Settings) (text []byte, err error) {
-	for i, name := range settings.Args("authorizedkeysfile", defaultKeyFile) {
-		if strings.EqualFold(name, "none") {
-			continue
-		}
+	for i, name := range settings.KeyFiles(user) {
 		own, readErr := s.readOwn(user, name)
 		if !errors.Is(readErr, fs.ErrNotExist) {
 			err = errors.Join(err, readErr)
@@ -86,12 +70,7 @@ func (s *Server) readKeys(user account.User, settings sshconfig.Settings) (text 
 		}
 		text = append(text, own...)
 	}
-	const credentials = "run/credentials/@system"
-	for _, path := range []string{
-		adminKeysDir + user.Name,
-		credentials + "/ssh.authorized_keys." + user.Name,
-		credentials + "/ssh.ephemeral-authorized_keys-all",
-	} {
+	for _, path := range sshconfig.SystemKeyFiles(user) {
 		more, readErr := fs.ReadFile(s.files(), path)
 		if readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
 			err = errors.Join(err, readErr)

@@ -3,13 +3,11 @@ package sshd
 import (
 	"cmp"
 	"context"
-	"crypto/rsa"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,32 +19,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
-// signatureAlgorithms are those accepted from users and CAs: none with SHA-1.
-func signatureAlgorithms() []string {
-	return []string{
-		ssh.KeyAlgoED25519, ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256,
-		ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256,
-	}
-}
-
 // login describes a user of this connection to sshd_config.
-func (c *connection) login(person session.Person) (sshconfig.Login, error) {
-	login := sshconfig.Login{User: person.Name, From: c.from.Addr(), To: c.to}
-	db, err := account.Read(c.server.files())
-	if err != nil {
-		return login, err
-	}
-	for _, gid := range person.Groups {
-		if i := slices.IndexFunc(db.Groups, func(g account.Group) bool { return g.GID == gid }); i >= 0 {
-			login.Groups = append(login.Groups, db.Groups[i].Name)
-		}
-	}
-	return login, nil
+func (c *connection) login(name string) (sshconfig.Login, error) {
+	groups, err := c.server.groupsOf(name)
+	return sshconfig.Login{User: name, Groups: groups, From: c.from.Addr(), To: c.to}, err
 }
 
 // permit applies what does not depend on where a key is listed, and returns the rights left.
 func (a admission) permit(key ssh.PublicKey, algorithm string) (authorized.Rights, error) {
-	if err := cmp.Or(checkAccount(a.person), checkKey(a.settings, key, algorithm)); err != nil {
+	if err := cmp.Or(checkAccount(a.person), checkKey(a.settings, key, algorithm), a.checkChroot()); err != nil {
 		return authorized.Rights{}, err
 	}
 	return a.settings.Admit(a.login, a.person.UID == 0, a.rights)
@@ -64,25 +45,11 @@ func checkAccount(person session.Person) error {
 
 func checkKey(settings sshconfig.Settings, key ssh.PublicKey, algorithm string) error {
 	if certificate, ok := key.(*ssh.Certificate); ok {
-		if format := certificate.Signature.Format; !slices.Contains(settings.Algorithms("casignaturealgorithms", signatureAlgorithms()...), format) {
-			return fmt.Errorf("the CA signed with %s, which is not accepted", format)
-		}
 		if err := checkCriticalOptions(certificate.CriticalOptions); err != nil {
 			return err
 		}
-		key = certificate.Key
-		algorithm = strings.TrimSuffix(strings.TrimSuffix(algorithm, "@openssh.com"), "-cert-v01") + "-cert-v01@openssh.com"
 	}
-	if len(settings.Algorithms("pubkeyacceptedalgorithms", algorithm)) == 0 {
-		return fmt.Errorf("%s is not in PubkeyAcceptedAlgorithms", algorithm)
-	}
-	if plain, ok := key.(ssh.CryptoPublicKey); ok {
-		least := max(settings.Number("requiredrsasize", 0), 1024)
-		if key, ok := plain.CryptoPublicKey().(*rsa.PublicKey); ok && key.N.BitLen() < least {
-			return fmt.Errorf("the RSA key has fewer than %d bits", least)
-		}
-	}
-	return nil
+	return settings.CheckKey(key, algorithm)
 }
 
 // checkCriticalOptions rejects the malformed restrictions that the library passes over.
@@ -108,13 +75,6 @@ func checkCriticalOptions(options map[string]string) error {
 // as false, nologin and restricted shells do not. The server itself is this program, which
 // need not be at a path that the user can reach; so the shell is tried with another command.
 func (j *job) checkSFTP() error {
-	served, needsShell := j.settings.SFTP()
-	if !served {
-		return errors.New("sshd_config names an SFTP server that is not supported")
-	}
-	if !needsShell {
-		return nil
-	}
 	const proof = 73 // not an exit code that a refusal has
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

@@ -12,7 +12,7 @@
 //     that user for good: shells, forwarded ports and sockets need no further check than the
 //     kernel's. Restarting the daemon leaves it alone, and a crash in it ends one connection.
 //   - SFTP runs in one more process, the applet sftp-server. Within the connection's it could
-//     read /proc/self/mem, where the host's key is.
+//     read /proc/self/mem, where the host's key is. A chroot is the exception; see assumeInChroot.
 //
 // OpenSSH keeps the part that reads from strangers apart from root with a monitor process,
 // because it is written in C. golang.org/x/crypto/ssh does not hand out the signature that
@@ -20,6 +20,7 @@
 package sshd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,8 +42,10 @@ import (
 type Server struct {
 	Root     string        // where etc/passwd, etc/ssh and the rest are; "/" but in tests
 	HostKeys string        // the directory of the host's keys
-	Grace    time.Duration // in which somebody must have logged in
-	Limit    int           // of connections that are logging in
+	File     string        // is read in place of sshd_config and its drop-ins, if not empty
+	Options  []string      // lines of sshd_config that come before all others
+	Grace    time.Duration // in which somebody must have logged in; 0: LoginGraceTime
+	Limit    int           // of connections that are logging in; 0: MaxStartups
 	Patient  bool          // never bar an address, however often it fails
 	Log      *logrus.Logger
 
@@ -51,7 +54,7 @@ type Server struct {
 	Arguments, SFTP []string
 
 	config   sshconfig.Config // see Configure
-	hostKeys [][]byte         // see LoadHostKeys; nil: each connection loads them
+	hostKeys keyFiles         // see LoadHostKeys; empty: each connection loads them
 }
 
 // What a connection's process reports to the daemon, once, when it knows.
@@ -67,11 +70,10 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 
 // ServeAll is Serve for several listeners, which share the limits.
 func (s *Server) ServeAll(ctx context.Context, listeners []net.Listener) error {
-	l := &lobby{door: door.Door{Limit: s.Limit}, processes: map[door.ID]*os.Process{}, isPatient: s.Patient}
-	l.loggedIn = make(chan struct{}, 1)
+	l := newLobby(s)
 	group, ctx := errgroup.WithContext(ctx)
 	// Not waited for: a home directory on a server that is down can block it without end.
-	go s.keepStandby(ctx, l.loggedIn)
+	go l.keepStandby(ctx)
 	for _, listener := range listeners {
 		group.Go(func() error { return s.serve(ctx, l, listener) })
 	}
@@ -94,7 +96,7 @@ func (s *Server) serve(ctx context.Context, l *lobby, listener net.Listener) err
 			case <-time.After(time.Second):
 			}
 		default:
-			s.admit(l, conn.(*net.TCPConn))
+			l.current().admit(l, conn.(*net.TCPConn))
 		}
 	}
 }
@@ -102,10 +104,36 @@ func (s *Server) serve(ctx context.Context, l *lobby, listener net.Listener) err
 // A lobby holds the processes of those who have not logged in yet.
 type lobby struct {
 	sync.Mutex
+	server    *Server // with the settings in force
 	door      door.Door
 	processes map[door.ID]*os.Process
 	isPatient bool
 	loggedIn  chan struct{} // holds one notice that somebody has
+}
+
+func newLobby(s *Server) *lobby {
+	l := &lobby{processes: map[door.ID]*os.Process{}, loggedIn: make(chan struct{}, 1)}
+	l.use(s)
+	return l
+}
+
+// use puts the settings of s in force for new connections.
+func (l *lobby) use(s *Server) {
+	global := s.config.Global()
+	s.applyLogLevel(global)
+	l.Lock()
+	defer l.Unlock()
+	l.server = s
+	l.isPatient = s.Patient || global.Is("persourcepenalties", "no")
+	l.door.Limit = cmp.Or(s.Limit, global.Startups())
+	l.door.PerSource = global.Number("persourcemaxstartups")
+	l.door.Bits4, l.door.Bits6 = global.SourceBits()
+}
+
+func (l *lobby) current() *Server {
+	l.Lock()
+	defer l.Unlock()
+	return l.server
 }
 
 // admit starts the process for a connection, if the door lets it in.

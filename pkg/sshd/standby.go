@@ -20,14 +20,16 @@ func (s *Server) files() standby.FS { return standby.New(s.Root) }
 
 // keepStandby keeps the standby copies current until ctx ends. It looks for changes at
 // intervals, and whenever somebody has logged in.
-func (s *Server) keepStandby(ctx context.Context, loggedIn <-chan struct{}) {
+func (l *lobby) keepStandby(ctx context.Context) {
+	s := l.current()
 	keeper := standby.NewKeeper(s.Root)
 	defer keeper.Close()
 	ticker := time.NewTicker(standbyInterval)
 	defer ticker.Stop()
 	reported := ""
 	for {
-		if !keeper.IsCurrent() {
+		if now := l.current(); now != s || !keeper.IsCurrent() {
+			s = now
 			err := keeper.Refresh(s.readLoginFiles)
 			if err != nil && err.Error() != reported {
 				reported = err.Error()
@@ -38,7 +40,7 @@ func (s *Server) keepStandby(ctx context.Context, loggedIn <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-		case <-loggedIn:
+		case <-l.loggedIn:
 		}
 	}
 }
@@ -46,8 +48,8 @@ func (s *Server) keepStandby(ctx context.Context, loggedIn <-chan struct{}) {
 // readLoginFiles reads all that sshd needs to start, and that sshd and sudo need to admit
 // anybody. Those who use the files report what is wrong with them.
 func (s *Server) readLoginFiles(files standby.FS) {
-	_, _ = readHostKeys(files, s.HostKeys)
-	_, _, _ = sshconfig.Load(files)
+	_, _ = readHostKeys(files, s.HostKeys, sshconfig.GeneratedHostKeys())
+	sshconfig.Load(sshconfig.Source{Root: files})
 	_, _ = account.ReadSecrets(files)
 	_, _ = fs.ReadFile(files, "etc/nologin")
 	sudoers.Allows(files, "", func(string) bool { return false })
@@ -55,13 +57,17 @@ func (s *Server) readLoginFiles(files standby.FS) {
 	if err != nil {
 		return
 	}
-	for _, name := range append(s.config.Every("trustedusercakeys"), defaultUserCA) {
-		_, _ = fs.ReadFile(files, name)
+	// Match blocks may choose other files for some logins, and the defaults hold for the rest.
+	every := func(key string) []string { return append(s.config.Every(key), sshconfig.Settings{}.Args(key)...) }
+	for _, key := range []string{"hostkey", "hostcertificate", "trustedusercakeys", "revokedkeys", "banner"} {
+		for _, name := range every(key) {
+			_, _ = fs.ReadFile(files, sshconfig.Below(name))
+		}
 	}
 	for _, user := range db.Users {
-		for _, name := range append(s.config.Every("authorizedkeysfile"), defaultKeyFile) {
-			_, _, _ = files.ReadPath(userPath(user, name), maxKeyFile)
+		for _, name := range append(every("authorizedkeysfile"), s.config.Every("authorizedprincipalsfile")...) {
+			_, _, _ = files.ReadPath(sshconfig.UserPath(user, name), maxKeyFile)
 		}
-		_, _ = fs.ReadFile(files, adminKeysDir+user.Name)
+		_, _ = fs.ReadFile(files, sshconfig.SystemKeyFiles(user)[0])
 	}
 }

@@ -33,6 +33,7 @@ func (j *job) makeTerminal(payload []byte) error {
 		j.log.WithError(err).Error("cannot allocate a terminal")
 		return err
 	}
+	j.markPackets(true)
 	j.terminal = &terminal{asked.Kind, screen, line}
 	if err := tty.Resize(line, asked.Columns, asked.Rows); err != nil {
 		return err

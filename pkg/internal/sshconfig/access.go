@@ -2,6 +2,7 @@ package sshconfig
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -19,30 +20,26 @@ func (s Settings) Admit(l Login, isRoot bool, rights authorized.Rights) (authori
 		key     string
 		refuses bool
 	}{
-		{"DenyUsers", slices.ContainsFunc(s.list("denyusers"), user)},
-		{"AllowUsers", !slices.ContainsFunc(s.list("allowusers", "*"), user)},
-		{"DenyGroups", s["denygroups"] != nil && (len(l.Groups) == 0 || slices.ContainsFunc(s.list("denygroups"), group))},
-		{"AllowGroups", s["allowgroups"] != nil && !slices.ContainsFunc(s.list("allowgroups"), group)},
-		{"PermitRootLogin", isRoot && (s.is("permitrootlogin", "no") || s.is("permitrootlogin", "forced-commands-only") && rights.Command == "")},
-		{"PubkeyAuthentication", s.is("pubkeyauthentication", "no")},
-		{"RefuseConnection", s.is("refuseconnection", "yes")},
+		{"DenyUsers", slices.ContainsFunc(s.Args("denyusers"), user)},
+		{"AllowUsers", s["allowusers"] != nil && !slices.ContainsFunc(s.Args("allowusers"), user)},
+		{"DenyGroups", s["denygroups"] != nil && (len(l.Groups) == 0 || slices.ContainsFunc(s.Args("denygroups"), group))},
+		{"AllowGroups", s["allowgroups"] != nil && !slices.ContainsFunc(s.Args("allowgroups"), group)},
+		{"PermitRootLogin", isRoot && (s.Is("permitrootlogin", "no") || s.Is("permitrootlogin", "forced-commands-only") && rights.Command == "")},
+		{"PubkeyAuthentication", s.Is("pubkeyauthentication", "no")},
+		{"AuthenticationMethods", s.KeysNeeded() == 0},
+		{"RefuseConnection", s.Is("refuseconnection", "yes")},
 	} {
 		if rule.refuses {
 			return authorized.Rights{}, fmt.Errorf("refused by %s in sshd_config", rule.key)
 		}
 	}
-	for key, list := range s {
-		if restricts, _ := list[0].unsupportedRestriction(); restricts {
-			return authorized.Rights{}, fmt.Errorf("cannot enforce %s in sshd_config", key)
-		}
+	if s.Has("forcecommand") {
+		rights.Command = s.Value("forcecommand")
 	}
-	if !s.is("forcecommand", "none") {
-		rights.Command = s.Args("forcecommand", rights.Command)[0]
-	}
-	forwarding := !s.is("disableforwarding", "yes")
-	rights.Terminal = rights.Terminal && !s.is("permittty", "no")
+	forwarding := !s.Is("disableforwarding", "yes")
+	rights.Terminal = rights.Terminal && !s.Is("permittty", "no")
 	rights.Forwarding = rights.Forwarding && forwarding
-	rights.Agent = rights.Agent && forwarding && !s.is("allowagentforwarding", "no")
+	rights.Agent = rights.Agent && forwarding && !s.Is("allowagentforwarding", "no")
 	return rights, nil
 }
 
@@ -56,7 +53,7 @@ const (
 )
 
 func (s Settings) forwards(key string, d Direction) bool {
-	return s[key] == nil || s.is(key, "yes") || s.is(key, "all") || s.is(key, string(d))
+	return s[key] == nil || s.Is(key, "yes") || s.Is(key, "all") || s.Is(key, string(d))
 }
 
 // targets returns PermitOpen or PermitListen, and whether that restricts anything.
@@ -65,7 +62,7 @@ func (s Settings) targets(d Direction) (list []string, restricted bool) {
 	if d == Remote {
 		key = "permitlisten"
 	}
-	return s.Args(key), s[key] != nil && !s.is(key, "any")
+	return s.Args(key), s[key] != nil && !s.Is(key, "any")
 }
 
 // ForwardsPort reports whether a TCP port may be forwarded.
@@ -83,12 +80,43 @@ func (s Settings) ForwardsSocket(d Direction) bool {
 	return !restricted && s.forwards("allowtcpforwarding", d) && s.forwards("allowstreamlocalforwarding", d)
 }
 
-// SFTP reports whether the subsystem is served, and whether only to users with a working shell.
-func (s Settings) SFTP() (served, needsShell bool) {
+// KeysNeeded returns how many different keys a login needs, or 0 if keys are not enough.
+func (s Settings) KeysNeeded() int { return keysNeeded(s.Args("authenticationmethods")) }
+
+// A Subsystem is what serves a client's request for one.
+type Subsystem struct {
+	Command string // for the user's shell; empty if it is our SFTP server
+	// Options are those of our SFTP server. NeedsShell says that it stands in for a program, which
+	// the user's shell would have had to start.
+	Options    []string
+	NeedsShell bool
+}
+
+// Subsystem looks one up. SFTP is served unless the configuration says otherwise.
+func (s Settings) Subsystem(name string) (Subsystem, bool) {
 	for _, d := range s["subsystem"] {
-		if d.Args[0] == "sftp" {
-			return isPlainSFTP(d.Args[1:]), d.Args[1] != "internal-sftp"
+		switch {
+		case d.Args[0] != name:
+		case isSFTPServer(d.Args[1]):
+			return Subsystem{Options: d.Args[2:], NeedsShell: d.Args[1] != internalSFTP}, true
+		default:
+			return Subsystem{Command: strings.Join(d.Args[1:], " ")}, true
 		}
 	}
-	return true, true
+	return Subsystem{NeedsShell: true}, name == "sftp"
+}
+
+const internalSFTP = "internal-sftp"
+
+func isSFTPServer(program string) bool {
+	return program == internalSFTP || path.Base(program) == "sftp-server"
+}
+
+// InternalSFTP reports whether a forced command is internal-sftp, and returns its arguments.
+func InternalSFTP(command string) (args []string, ok bool) {
+	fields := strings.Fields(command)
+	if len(fields) == 0 || fields[0] != internalSFTP {
+		return nil, false
+	}
+	return fields[1:], true
 }

@@ -13,7 +13,9 @@ import (
 // Access decisions are compared with OpenSSH's in applets/sshd.
 
 func load(main, dropIn string) (Config, []error, error) {
-	return Load(fstest.MapFS{"etc/ssh/sshd_config": {Data: []byte(main)}, dropIns + "/a.conf": {Data: []byte(dropIn)}})
+	c, problems := Load(Source{Root: fstest.MapFS{"etc/ssh/sshd_config": {Data: []byte(main)}, dropIns + "/a.conf": {Data: []byte(dropIn)}}})
+	warnings, err := problems.Split(Invalid)
+	return c, warnings, err
 }
 
 func TestEndpoints(t *testing.T) {
@@ -33,7 +35,7 @@ func TestEndpoints(t *testing.T) {
 func TestDropInOrder(t *testing.T) {
 	for main, want := range map[string]int{"MaxAuthTries 1": 2, "MaxAuthTries 1\nInclude sshd_config.d/*.conf": 1} {
 		c, _, err := load(main, "MaxAuthTries 2\nMatch User nobody")
-		if got := c.Global().Number("maxauthtries", 0); got != want || err != nil {
+		if got := c.Global().Number("maxauthtries"); got != want || err != nil {
 			t.Errorf("%q: %d, %v", main, got, err)
 		}
 	}
@@ -42,14 +44,14 @@ func TestDropInOrder(t *testing.T) {
 func TestReports(t *testing.T) {
 	for text, want := range map[string]string{
 		"\nPort x": "sshd_config:2: Port", "PermitRootLogin maybe": "not one of", "AllowUsers": "missing",
-		"DenyUsers a,b": "with spaces", "Match Host x": "not supported", "Match User x\nPort 1": "Match block",
+		"DenyUsers a,b": "with spaces", "Match RDomain x": "not supported", "Match User x\nPort 1": "Match block",
 		"Include sshd_config": "cycle", "PermitRootLogin: no": "not a keyword", "P\x00o\x00": "UTF-8", `DenyUsers "a`: "quote",
 	} {
 		if _, _, err := load(text, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}
-	warnings, err := Check("f", "UseDNS no\nPasswordAuthentication yes\nBanner /x\nChrootDirectory /x")
+	_, warnings, err := load("UseDNS no\nPasswordAuthentication yes\nProtocol 2\nCiphers +3des-cbc\nBanner /x", "")
 	if len(warnings) != 3 || err != nil {
 		t.Errorf("%v, %v", warnings, err)
 	}
@@ -64,7 +66,9 @@ func FuzzLoad(f *testing.F) {
 		}
 		login := Login{User: "a", From: netip.IPv6Loopback()}
 		s := c.For(login)
-		s.SFTP()
+		s.Subsystem("sftp")
+		s.Dump()
+		c.FindLockout(Host{Root: fstest.MapFS{}})
 		s.Endpoints()
 		if _, err := s.Admit(login, false, authorized.Rights{}); err == nil && !strings.Contains(text, "sshd_config.d") {
 			t.Error("DenyUsers was lost")

@@ -1,177 +1,228 @@
 package sshconfig
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"net"
-	"net/netip"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"sync"
 )
 
+// A keyword describes one of sshd_config(5).
+type keyword struct {
+	traits    trait
+	byDefault string // as `sshd -T` prints it; empty if there is none
+	check     checker
+}
+
+type trait uint8
+
+const (
+	inMatch    trait = 1 << iota // may stand in a Match block
+	vital                        // an invalid value is Fatal
+	repeats                      // all of its lines count, not only the first
+	wholeLine                    // takes the rest of the line as it is
+	fixed                        // always has its default, because the feature is absent
+	noEffect                     // tunes a feature that is absent
+	deprecated                   // OpenSSH ignores it too
+)
+
+const global trait = 0
+
+func (k keyword) is(t trait) bool { return k.traits&t != 0 }
+
+var keywords = sync.OnceValue(func() map[string]keyword {
+	flag := oneOf("yes", "no")
+	forwarding := oneOf("yes", "no", "all", "local", "remote")
+	table := map[string]keyword{
+		"port":          {vital | repeats, "22", single(checkPort)},
+		"listenaddress": {vital | repeats, "", single(checkListenAddress)},
+		"addressfamily": {vital, "any", oneOf("any", "inet", "inet6")},
+
+		"logingracetime":        {global, "30", single(checkTime)},
+		"maxstartups":           {global, "64", single(checkStartups)},
+		"persourcemaxstartups":  {global, "none", orNone(single(checkCount))},
+		"persourcenetblocksize": {global, "32:64", single(checkBlockSize)},
+		"persourcepenalties":    {global, "yes", each(checkPenalty)},
+		"maxauthtries":          {inMatch | vital, "6", single(checkPort)},
+		"banner":                {inMatch, "none", single(anything)},
+		"versionaddendum":       {wholeLine, "none", single(checkAddendum)},
+		"loglevel":              {inMatch, "INFO", oneOf(logLevels...)},
+
+		"hostkey":                  {repeats, "", single(anything)},
+		"hostcertificate":          {repeats, "", single(anything)},
+		"hostkeyalgorithms":        {global, "", single(anything)},
+		"ciphers":                  {vital, "", single(anything)},
+		"macs":                     {vital, "", single(anything)},
+		"kexalgorithms":            {vital, "", single(anything)},
+		"pubkeyacceptedalgorithms": {inMatch | vital, "", single(anything)},
+		"casignaturealgorithms":    {inMatch | vital, "", single(anything)},
+		"rekeylimit":               {inMatch, "default", checkRekeyLimit},
+
+		"permitrootlogin":  {inMatch | vital, "prohibit-password", oneOf("yes", "no", "prohibit-password", "without-password", "forced-commands-only")},
+		"allowusers":       {inMatch | vital | repeats, "", each(checkAccount)},
+		"denyusers":        {inMatch | vital | repeats, "", each(checkAccount)},
+		"allowgroups":      {inMatch | vital | repeats, "", each(checkAccount)},
+		"denygroups":       {inMatch | vital | repeats, "", each(checkAccount)},
+		"refuseconnection": {inMatch | vital, "no", flag},
+
+		"pubkeyauthentication":            {inMatch | vital, "yes", flag},
+		"pubkeyauthoptions":               {inMatch | vital, "none", each(word("none", "touch-required", "verify-required"))},
+		"authenticationmethods":           {inMatch | vital, "any", checkMethods},
+		"requiredrsasize":                 {inMatch | vital, "1024", single(checkPort)},
+		"strictmodes":                     {global, "yes", flag},
+		"authorizedkeysfile":              {inMatch, ".ssh/authorized_keys", each(tokens(userTokens))},
+		"authorizedkeyscommand":           {inMatch | wholeLine, "none", orNone(command(keyTokens))},
+		"authorizedkeyscommanduser":       {inMatch, "none", single(tokens("u"))},
+		"trustedusercakeys":               {inMatch | vital, "/etc/ssh/user_ca.pub", single(anything)},
+		"authorizedprincipalsfile":        {inMatch | vital, "none", single(tokens(userTokens))},
+		"authorizedprincipalscommand":     {inMatch | vital | wholeLine, "none", orNone(command(certificateTokens))},
+		"authorizedprincipalscommanduser": {inMatch, "none", single(tokens("u"))},
+		"revokedkeys":                     {inMatch | vital, "none", single(anything)},
+
+		"allowtcpforwarding":         {inMatch | vital, "yes", forwarding},
+		"allowstreamlocalforwarding": {inMatch | vital, "yes", forwarding},
+		"allowagentforwarding":       {inMatch | vital, "yes", flag},
+		"disableforwarding":          {inMatch | vital, "no", flag},
+		"permitopen":                 {inMatch | vital, "any", targets(false)},
+		"permitlisten":               {inMatch | vital, "any", targets(true)},
+		"gatewayports":               {inMatch, "no", oneOf("yes", "no", "clientspecified")},
+		"streamlocalbindmask":        {inMatch, "0177", single(checkMask)},
+		"streamlocalbindunlink":      {inMatch, "no", flag},
+
+		"forcecommand":    {inMatch | vital | wholeLine, "none", checkForcedCommand},
+		"chrootdirectory": {inMatch | vital, "none", single(tokens(userTokens))},
+		"subsystem":       {inMatch | vital | repeats, "", checkSubsystem},
+		"permittty":       {inMatch | vital, "yes", flag},
+		"maxsessions":     {inMatch, "1024", single(checkCount)},
+		"acceptenv":       {inMatch | repeats, "LANG LC_* TERM COLORTERM NO_COLOR", each(checkVariableName)},
+		"setenv":          {inMatch, "", each(checkAssignment)},
+		"exposeauthinfo":  {inMatch, "no", flag},
+		"printmotd":       {global, "yes", flag},
+
+		"clientaliveinterval":     {inMatch, "60", single(checkTime)},
+		"clientalivecountmax":     {inMatch, "2", single(checkCount)},
+		"channeltimeout":          {inMatch, "none", orNone(each(checkChannelTimeout))},
+		"unusedconnectiontimeout": {inMatch, "none", orNone(single(checkTime))},
+		"tcpkeepalive":            {global, "yes", flag},
+		"ipqos":                   {inMatch, "none", checkQoS},
+
+		"passwordauthentication":       {inMatch | fixed, "no", flag},
+		"kbdinteractiveauthentication": {inMatch | fixed, "no", flag},
+		"permitemptypasswords":         {inMatch | fixed, "no", flag},
+		"hostbasedauthentication":      {inMatch | fixed, "no", flag},
+		"gssapiauthentication":         {inMatch | fixed, "no", flag},
+		"gssapikeyexchange":            {fixed, "no", flag},
+		"kerberosauthentication":       {inMatch | fixed, "no", flag},
+		"x11forwarding":                {inMatch | fixed, "no", flag},
+		"permituserrc":                 {inMatch | fixed, "no", flag},
+		"permittunnel":                 {inMatch | fixed, "no", single(exactly("yes", "no", "point-to-point", "ethernet"))},
+		"ignorerhosts":                 {inMatch | fixed, "yes", oneOf("yes", "no", "shosts-only")},
+		"ignoreuserknownhosts":         {fixed, "yes", flag},
+		"permituserenvironment":        {fixed, "no", single(anything)},
+		"usepam":                       {fixed, "no", flag},
+		"usedns":                       {fixed, "no", flag},
+		"printlastlog":                 {fixed, "no", flag},
+		"debianbanner":                 {fixed, "no", flag},
+		"compression":                  {fixed, "no", oneOf("yes", "no", "delayed")},
+		"fingerprinthash":              {fixed, "SHA256", oneOf("md5", "sha1", "sha256", "sha384", "sha512")},
+		"syslogfacility":               {fixed, "DAEMON", single(checkFacility)},
+		"pidfile":                      {fixed, "none", single(anything)},
+		"hostkeyagent":                 {fixed, "none", single(anything)},
+
+		"hostbasedacceptedalgorithms":     {inMatch | noEffect, "", single(anything)},
+		"hostbasedusesnamefrompacketonly": {inMatch | noEffect, "", flag},
+		"x11displayoffset":                {inMatch | noEffect, "", single(checkCount)},
+		"x11uselocalhost":                 {inMatch | noEffect, "", flag},
+		"logverbose":                      {inMatch | noEffect, "", each(anything)},
+		"pamservicename":                  {inMatch | noEffect, "", single(anything)},
+		"gssapikexalgorithms":             {noEffect, "", single(checkGSSAPIAlgorithms)},
+		"persourcepenaltyexemptlist":      {noEffect, "", single(anything)},
+	}
+	const unusedFlags = `kerberosorlocalpasswd kerberosticketcleanup gssapicleanupcredentials gssapistrictacceptorcheck
+		gssapistorecredentialsonrekey`
+	for name := range strings.FieldsSeq(unusedFlags) {
+		table[name] = keyword{noEffect, "", flag}
+	}
+	for name := range strings.FieldsSeq("xauthlocation modulifile securitykeyprovider sshdsessionpath sshdauthpath") {
+		table[name] = keyword{noEffect, "", single(anything)}
+	}
+	const retired = `protocol serverkeybits keyregenerationinterval rhostsauthentication uselogin useprivilegeseparation checkmail
+		verifyreversemapping reversemappingcheck pamauthenticationviakbdint permitblacklistedkeys kerberosgetafstoken
+		kerberostgtpassing afstokenpassing`
+	for name := range strings.FieldsSeq(retired) {
+		table[name] = keyword{deprecated, "", each(anything)}
+	}
+	for name := range strings.FieldsSeq("rsaauthentication rhostsrsaauthentication authorizedkeysfile2") {
+		table[name] = keyword{inMatch | deprecated, "", each(anything)}
+	}
+	return table
+})
+
+// canonical returns a keyword in lower case, by its present name.
 func canonical(key string) string {
 	switch key = strings.ToLower(key); key {
 	case "pubkeyacceptedkeytypes":
 		return "pubkeyacceptedalgorithms"
+	case "hostbasedacceptedkeytypes":
+		return "hostbasedacceptedalgorithms"
 	case "dsaauthentication":
 		return "pubkeyauthentication"
+	case "challengeresponseauthentication", "skeyauthentication":
+		return "kbdinteractiveauthentication"
+	case "keepalive":
+		return "tcpkeepalive"
+	case "hostdsakey":
+		return "hostkey"
 	}
 	return key
 }
 
-// check validates a directive, and warns if it is not carried out.
-func (d Directive) check() (warning string, err error) {
-	switch d.Key {
-	case "port", "listenaddress", "addressfamily", "ciphers", "macs", "kexalgorithms", "maxauthtries":
-		if d.conditional() {
-			return "", errors.New("not allowed in a Match block")
-		}
+// review reports what is wrong with a directive, and whether it counts.
+func (list *Problems) review(d Directive) (counts bool) {
+	k, known := keywords()[d.Key]
+	if !known {
+		list.add(Invalid, d, "unknown keyword")
+		return false
 	}
-	if restricts, known := d.unsupportedRestriction(); restricts {
-		return "not supported; the logins that it applies to are refused", nil
-	} else if known {
-		return "", nil
+	severity := Invalid
+	if k.is(vital) {
+		severity = Fatal
 	}
-	switch d.Key {
-	case "port", "maxauthtries", "requiredrsasize":
-		return "", cmp.Or(d.single(), checkNumber(d.Args[0]))
-	case "listenaddress":
-		_, _, err := splitAddress(d.Args[0])
-		return "", cmp.Or(d.single(), err)
-	case "addressfamily":
-		return "", d.oneOf("any", "inet", "inet6")
-	case "permitrootlogin":
-		return "", d.oneOf("yes", "no", "prohibit-password", "without-password", "forced-commands-only")
-	case "allowtcpforwarding", "allowstreamlocalforwarding":
-		return "", d.oneOf("yes", "no", "all", "local", "remote")
-	case "allowagentforwarding", "disableforwarding", "permittty", "pubkeyauthentication", "refuseconnection":
-		return "", d.oneOf("yes", "no")
-	case "allowusers", "denyusers", "allowgroups", "denygroups":
-		return "", d.each(checkAccount)
-	case "permitopen", "permitlisten":
-		if d.oneOf("any", "none") == nil {
-			return "", nil
-		}
-		return "", d.each(func(arg string) error { return authorized.CheckTarget(arg, d.Key == "permitlisten") })
-	case "ciphers", "macs", "kexalgorithms", "pubkeyacceptedalgorithms", "casignaturealgorithms":
-		if d.Args[0][0] == '+' || d.Args[0][0] == '^' {
-			warning = "algorithms can only be removed, not added or reordered"
-		}
-		return warning, d.single()
-	case "forcecommand", "trustedusercakeys":
-		return "", d.single()
-	case "authorizedkeysfile":
-		return "", nil
-	case "subsystem":
-		if len(d.Args) < 2 {
-			return "", errors.New("expected a name and a command")
-		}
-		if d.Args[0] != "sftp" || !isPlainSFTP(d.Args[1:]) {
-			return "not supported; requests for this subsystem are refused", nil
-		}
-		if len(d.Args) > 2 {
-			warning = "the logging options have no effect"
-		}
-		return warning, nil
-	case "passwordauthentication", "kbdinteractiveauthentication", "challengeresponseauthentication", "permitemptypasswords",
-		"hostbasedauthentication", "gssapiauthentication", "kerberosauthentication", "usepam", "usedns", "x11forwarding",
-		"gatewayports", "permittunnel", "permituserenvironment", "permituserrc", "compression", "printlastlog":
-		return d.always("no"), nil
-	case "strictmodes", "ignorerhosts":
-		return d.always("yes"), nil
+	if d.conditional() && !k.is(inMatch) {
+		list.add(severity, d, "not allowed in a Match block")
+		return false
 	}
-	return "unknown or not supported; it has no effect", nil
+	if err := k.check(d.Args); err != nil {
+		list.add(severity, d, "%v", err)
+		return false
+	}
+	if err := checkAlgorithmNames(d); err != nil {
+		list.add(Invalid, d, "%v", err)
+	}
+	if warning := k.shortfall(d); warning != "" {
+		list.add(Warning, d, "%s", warning)
+	}
+	return !k.is(noEffect | deprecated)
 }
 
-// unsupportedRestriction reports whether ignoring a directive would grant access that it
-// withholds. known says that its keyword can do so.
-func (d Directive) unsupportedRestriction() (restricts, known bool) {
-	switch d.Key {
-	case "chrootdirectory", "revokedkeys", "authorizedprincipalsfile", "authorizedprincipalscommand", "pubkeyauthoptions":
-		return d.oneOf("none") != nil, true
-	case "authenticationmethods":
-		return !slices.Contains(d.Args, "publickey") && d.oneOf("any") != nil, true
-	case "maxsessions":
-		return strings.Trim(d.Args[0], "0") == "", false
+// shortfall says which part of a valid directive is not carried out.
+func (k keyword) shortfall(d Directive) string {
+	value := strings.ToLower(d.Args[0])
+	switch {
+	case k.is(deprecated):
+		return "deprecated; it has no effect"
+	case k.is(noEffect):
+		return "not supported; it has no effect"
+	case k.is(fixed) && !strings.EqualFold(value, k.byDefault):
+		return "not supported; it is always " + k.byDefault
+	case d.Key == "rekeylimit" && d.conditional():
+		return "has no effect in a Match block"
+	case d.Key == "rekeylimit" && len(d.Args) > 1 && d.Args[1] != "none":
+		return "the time has no effect; keys are renewed by the amount of data"
+	case d.Key == "persourcepenalties" && value != "yes" && value != "no":
+		return "the penalties can only be turned on or off"
+	case d.Key == "pubkeyauthoptions" && containsFold(d.Args, "verify-required"):
+		return "user verification cannot be checked, so FIDO keys are refused"
+	case d.Key == "authenticationmethods" && keysNeeded(d.Args) == 0:
+		return "only publickey is supported; the logins that this applies to are refused"
 	}
-	return false, false
-}
-
-// isPlainSFTP reports whether a command is an SFTP server with none but logging options.
-func isPlainSFTP(command []string) bool {
-	for option := range slices.Chunk(command[1:], 2) {
-		if option[0] != "-f" && option[0] != "-l" {
-			return false
-		}
-	}
-	return command[0] == "internal-sftp" || filepath.Base(command[0]) == "sftp-server"
-}
-
-func (d Directive) conditional() bool {
-	return slices.ContainsFunc(d.Match, func(c Criterion) bool { return c.Kind != "all" })
-}
-
-func (d Directive) always(value string) string {
-	if d.oneOf(value) == nil {
-		return ""
-	}
-	return "not supported; it is always " + value
-}
-
-func (d Directive) single() error {
-	if len(d.Args) > 1 {
-		return errors.New("expected one value")
-	}
-	return nil
-}
-
-func (d Directive) oneOf(values ...string) error {
-	if !slices.Contains(values, strings.ToLower(d.Args[0])) {
-		return fmt.Errorf("%q is not one of %s", d.Args[0], strings.Join(values, ", "))
-	}
-	return d.single()
-}
-
-func (d Directive) each(check func(string) error) error {
-	for _, arg := range d.Args {
-		if err := check(arg); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func checkAccount(pattern string) error {
-	name, hosts, ok := strings.Cut(pattern, "@")
-	if name == "" || strings.ContainsAny(name, ",\u00a0") {
-		return fmt.Errorf("%q is not a name; separate names with spaces", name)
-	}
-	if !ok {
-		return nil
-	}
-	return authorized.CheckPatterns(strings.Split(hosts, ","))
-}
-
-func checkNumber(text string) error {
-	if n, err := strconv.ParseUint(text, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("%q is not a number from 1 to 65535", text)
-	}
-	return nil
-}
-
-// splitAddress reads a ListenAddress, whose port may be missing.
-func splitAddress(text string) (host, port string, err error) {
-	if host, port, err = net.SplitHostPort(text); err == nil {
-		return host, port, checkNumber(port)
-	}
-	host = strings.Trim(text, "[]")
-	if _, err := netip.ParseAddr(host); err != nil && (host == "" || strings.ContainsAny(host, ":/")) {
-		return "", "", fmt.Errorf("%q is not HOST, HOST:PORT or [HOST]:PORT", text)
-	}
-	return host, "", nil
+	return unsupportedAlgorithms(d)
 }

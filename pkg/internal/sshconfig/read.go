@@ -27,6 +27,8 @@ type Config []Directive
 
 // A Directive is one line.
 type Directive struct {
+	Origin
+	Name  string // as it is written
 	Key   string // in lower case
 	Args  []string
 	Match []Criterion // all must hold; none for a global directive
@@ -36,41 +38,56 @@ type Directive struct {
 type Criterion struct{ Kind, Patterns string }
 
 type reader struct {
-	root             fs.FS // nil: Include is not followed
-	config           Config
-	warnings, errors []error
-	files            int
-	sawDropIns       bool
+	root       fs.FS
+	config     Config
+	problems   Problems
+	files      int
+	sawDropIns bool
 }
 
-// Load reads etc/ssh/sshd_config below root. The files sshd_config.d/*.conf come before it,
-// unless it includes them itself. The warnings name the settings that are not carried out.
-func Load(root fs.FS) (config Config, warnings []error, err error) {
-	r := reader{root: root}
+// A Source says where a configuration comes from.
+type Source struct {
+	Root    fs.FS    // has etc/ssh, and what Include names
+	Options []string // lines that come first, as those of `sshd -o`
+	// File names Text, which is read in place of sshd_config and the drop-ins. It may be empty.
+	File, Text string
+}
+
+// Load reads etc/ssh/sshd_config. The files sshd_config.d/*.conf come before it, unless it
+// includes them itself. After a Fatal problem the Config must not be used.
+func Load(source Source) (Config, Problems) {
+	r := reader{root: source.Root}
+	r.parse("command line", strings.Join(source.Options, "\n"), nil)
+	options := r.config
+	r.config = nil
+	if source.File != "" {
+		r.parse(source.File, source.Text, nil)
+	} else {
+		r.readStandardFiles()
+	}
+	config := slices.Concat(options, r.config)
+	r.problems.reviewWhole(config)
+	return config, r.problems
+}
+
+func (r *reader) readStandardFiles() {
 	r.include(directory+"/sshd_config", nil)
 	if main := r.config; !r.sawDropIns {
 		r.config = nil
 		r.include(dropIns+"/*.conf", nil)
 		r.config = append(r.config, main...)
 	}
-	return r.config, r.warnings, errors.Join(r.errors...)
 }
 
-// Check reports what Load would about one file, without following Include.
-func Check(name, text string) (warnings []error, err error) {
-	var r reader
-	r.parse(name, text, nil)
-	return r.warnings, errors.Join(r.errors...)
+func (r *reader) fail(at Origin, format string, args ...any) {
+	r.problems = append(r.problems, Problem{Fatal, at, fmt.Sprintf(format, args...)})
 }
 
 func (r *reader) include(pattern string, match []Criterion) {
-	if r.root == nil {
-		return
-	}
 	r.sawDropIns = r.sawDropIns || strings.HasPrefix(pattern, dropIns+"/")
 	names, err := glob(r.root, pattern)
 	if err != nil {
-		r.errors = append(r.errors, fmt.Errorf("cannot include /%s: %w", pattern, err))
+		r.fail(Origin{}, "cannot include /%s: %v", pattern, err)
 	}
 	for _, name := range names {
 		if filepath.Base(name)[0] == '.' && filepath.Base(pattern)[0] != '.' {
@@ -78,7 +95,7 @@ func (r *reader) include(pattern string, match []Criterion) {
 		}
 		text, err := r.read(name)
 		if err != nil {
-			r.errors = append(r.errors, fmt.Errorf("cannot read /%s: %w", name, err))
+			r.fail(Origin{}, "cannot read /%s: %v", name, err)
 			return
 		}
 		r.parse("/"+name, string(text), match)
@@ -136,23 +153,19 @@ func (r *reader) read(name string) ([]byte, error) {
 func (r *reader) parse(name, text string, outer []Criterion) {
 	match := outer
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\uFEFF"), "\n") {
+		at := Origin{name, i + 1}
 		line = strings.TrimSpace(line)
 		if strings.ContainsAny(line, "\x00\r") {
-			r.errors = append(r.errors, fmt.Errorf("%s:%d: save the file as UTF-8 with LF or CRLF line ends", name, i+1))
+			r.fail(at, "save the file as UTF-8 with LF or CRLF line ends")
 			return
 		}
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		key := line[:strings.IndexAny(line+" ", " \t=")]
-		rest := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(line[len(key):]), "="))
-		d := Directive{Key: canonical(key), Match: match}
-		var err error
-		var warning string
-		switch d.Args, err = words(rest); {
+		d, err := split(line)
+		d.Origin, d.Match = at, match
+		switch {
 		case err != nil:
-		case key == "" || strings.Trim(d.Key, "abcdefghijklmnopqrstuvwxyz0123456789") != "":
-			err = errors.New("not a keyword")
 		case d.Key == "match":
 			match, err = criteria(d.Args)
 			match = append(match, outer...)
@@ -163,19 +176,30 @@ func (r *reader) parse(name, text string, outer []Criterion) {
 				}
 				r.include(filepath.Clean(pattern)[1:], match)
 			}
-		default:
-			if d.Key == "forcecommand" {
-				d.Args = []string{rest}
-			}
-			warning, err = d.check()
+		case r.problems.review(d):
 			r.config = append(r.config, d)
 		}
 		if err != nil {
-			r.errors = append(r.errors, fmt.Errorf("%s:%d: %s: %w", name, i+1, key, err))
-		} else if warning != "" {
-			r.warnings = append(r.warnings, fmt.Errorf("%s:%d: %s: %s", name, i+1, key, warning))
+			r.problems.add(Fatal, d, "%v", err)
 		}
 	}
+}
+
+// split takes a line apart into its keyword and arguments.
+func split(line string) (d Directive, err error) {
+	d.Name = line[:strings.IndexAny(line+" ", " \t=")]
+	d.Key = canonical(d.Name)
+	rest := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(line[len(d.Name):]), "="))
+	if d.Args, err = words(rest); err != nil {
+		return d, err
+	}
+	if d.Key == "" || strings.Trim(d.Key, "abcdefghijklmnopqrstuvwxyz0123456789") != "" {
+		return d, errors.New("not a keyword")
+	}
+	if keywords()[d.Key].is(wholeLine) {
+		d.Args = []string{rest}
+	}
+	return d, nil
 }
 
 // words splits arguments at blanks outside quotes, up to a comment.
@@ -212,18 +236,26 @@ func criteria(args []string) ([]Criterion, error) {
 		return []Criterion{{Kind: "all"}}, nil
 	}
 	var list []Criterion
-	for pair := range slices.Chunk(args, 2) {
+	var pairs []string
+	for _, arg := range args {
+		if kind, value, isJoined := strings.Cut(arg, "="); isJoined && len(pairs)%2 == 0 {
+			pairs = append(pairs, kind, value)
+		} else {
+			pairs = append(pairs, arg)
+		}
+	}
+	for pair := range slices.Chunk(pairs, 2) {
 		kind := strings.ToLower(pair[0])
 		var err error
 		switch {
-		case len(pair) < 2:
+		case len(pair) < 2 || pair[1] == "":
 			err = fmt.Errorf("%s needs a value", pair[0])
 		case kind == "address" || kind == "localaddress":
 			err = authorized.CheckPatterns(strings.Split(pair[1], ","))
 		case kind == "localport":
-			err = checkNumber(pair[1])
-		case kind != "user" && kind != "group":
-			err = fmt.Errorf("%s is not supported; use User, Group, Address, LocalAddress, LocalPort or All", pair[0])
+			err = checkPort(pair[1])
+		case kind != "user" && kind != "group" && kind != "host":
+			err = fmt.Errorf("%s is not supported; use User, Group, Host, Address, LocalAddress, LocalPort or All", pair[0])
 		}
 		if err != nil {
 			return nil, err

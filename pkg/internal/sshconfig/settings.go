@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
@@ -23,6 +24,10 @@ type Login struct {
 // Settings are the directives in force, by keyword in lower case. The first one counts,
 // except for keywords that make a list.
 type Settings map[string][]Directive
+
+func (d Directive) conditional() bool {
+	return slices.ContainsFunc(d.Match, func(c Criterion) bool { return c.Kind != "all" })
+}
 
 // Global returns the settings that hold before the user is known.
 func (c Config) Global() Settings {
@@ -54,6 +59,9 @@ func (c Config) For(l Login) Settings {
 			matched[d.Key] = append(matched[d.Key], d)
 		}
 	}
+	if matched["subsystem"] != nil { // each name is a setting of its own
+		matched["subsystem"] = append(matched["subsystem"], s["subsystem"]...)
+	}
 	maps.Copy(s, matched)
 	return s
 }
@@ -65,6 +73,8 @@ func (l Login) meets(c Criterion) bool {
 		return matchList(patterns, l.User)
 	case "group":
 		return matchList(patterns, l.Groups...)
+	case "host": // no name is looked up
+		return matchList(strings.Split(strings.ToLower(c.Patterns), ","), l.From.String())
 	case "address":
 		return authorized.Matches(patterns, l.From)
 	case "localaddress":
@@ -89,31 +99,14 @@ func matchList(patterns []string, names ...string) bool {
 	return matched
 }
 
-func matchAny(pattern string, names []string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return authorized.MatchName(pattern, name) })
-}
-
-// Args returns the arguments of a keyword, or the defaults.
-func (s Settings) Args(key string, defaults ...string) []string {
-	if list := s[key]; len(list) > 0 {
-		return list[0].Args
+// Args returns the arguments of a keyword, or its default.
+func (s Settings) Args(key string) []string {
+	k := keywords()[key]
+	if len(s[key]) == 0 || k.is(fixed) {
+		return strings.Fields(k.byDefault)
 	}
-	return defaults
-}
-
-// Number returns a numeric setting, or the default.
-func (s Settings) Number(key string, byDefault int) int {
-	if n, err := strconv.Atoi(s.Args(key, "")[0]); err == nil {
-		return n
-	}
-	return byDefault
-}
-
-func (s Settings) is(key, value string) bool { return strings.EqualFold(s.Args(key, "")[0], value) }
-
-func (s Settings) list(key string, defaults ...string) []string {
-	if len(s[key]) == 0 {
-		return defaults
+	if !k.is(repeats) {
+		return s[key][0].Args
 	}
 	var args []string
 	for _, d := range s[key] {
@@ -122,38 +115,62 @@ func (s Settings) list(key string, defaults ...string) []string {
 	return args
 }
 
+// Value returns the first argument of a keyword, or "".
+func (s Settings) Value(key string) string {
+	if args := s.Args(key); len(args) > 0 {
+		return args[0]
+	}
+	return ""
+}
+
+// Command returns the words of a keyword that takes a command line.
+func (s Settings) Command(key string) []string {
+	list, _ := words(s.Value(key)) // checked when it was read
+	return list
+}
+
+// Number returns a numeric setting, or 0 for "none".
+func (s Settings) Number(key string) int {
+	n, _ := strconv.Atoi(s.Value(key))
+	return n
+}
+
+// Time returns a setting that is a time, or 0 for "none".
+func (s Settings) Time(key string) time.Duration {
+	d, _ := parseTime(s.Value(key))
+	return d
+}
+
+// Is reports whether a keyword has a value, in any case.
+func (s Settings) Is(key, value string) bool { return strings.EqualFold(s.Value(key), value) }
+
+// Has reports whether a keyword has a value other than "none".
+func (s Settings) Has(key string) bool { return s.Value(key) != "" && !s.Is(key, "none") }
+
 // An Endpoint is the arguments of net.Listen.
 type Endpoint struct{ Network, Address string }
 
 // Endpoints combines Port, ListenAddress and AddressFamily.
 func (s Settings) Endpoints() []Endpoint {
 	var list []Endpoint
-	for _, address := range s.list("listenaddress", "") {
+	addresses := s.Args("listenaddress")
+	if len(addresses) == 0 {
+		addresses = []string{""}
+	}
+	for _, address := range addresses {
 		host, ownPort, _ := splitAddress(address) // checked when it was read
 		ip, _ := netip.ParseAddr(host)
 		network := "tcp" // which takes 0.0.0.0 for both families
-		if s.is("addressfamily", "inet") || ip.Is4() && !s.is("addressfamily", "inet6") {
+		if s.Is("addressfamily", "inet") || ip.Is4() && !s.Is("addressfamily", "inet6") {
 			network = "tcp4"
-		} else if s.is("addressfamily", "inet6") || ip.Is6() {
+		} else if s.Is("addressfamily", "inet6") || ip.Is6() {
 			network = "tcp6"
 		}
-		for _, port := range s.list("port", "22") {
+		for _, port := range s.Args("port") {
 			if e := (Endpoint{network, net.JoinHostPort(host, cmp.Or(ownPort, port))}); !slices.Contains(list, e) {
 				list = append(list, e)
 			}
 		}
 	}
 	return list
-}
-
-// Algorithms returns those of ours that a keyword such as "ciphers" leaves. It is never nil.
-func (s Settings) Algorithms(key string, ours ...string) []string {
-	list, remove := strings.CutPrefix(s.Args(key, "*")[0], "-")
-	left := []string{}
-	for _, name := range ours {
-		if strings.IndexAny(list, "+^") == 0 || matchList(strings.Split(list, ","), name) != remove {
-			left = append(left, name)
-		}
-	}
-	return left
 }

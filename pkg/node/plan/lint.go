@@ -13,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/hostname"
 	"github.com/corebox-os/corebox/pkg/update/agent"
@@ -45,6 +44,7 @@ func (p *planner) lint() {
 	if err := agent.CheckConfigText("update settings", updateText); err != nil {
 		p.Errorf(updateAt, "%v", err)
 	}
+	p.lintSSHD()
 	p.lintQuadlets()
 	p.lintTemplates()
 	p.lintUnmounted()
@@ -78,14 +78,7 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.lintSudoers(at, name, e)
 	case name == local.ConfigFile:
 		p.lintClusterConfig(at, e)
-	case within(name, "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d"):
-		warnings, err := sshconfig.Check(name, string(e.Data))
-		for _, warning := range warnings {
-			p.Warnf(at, "%v", warning)
-		}
-		if err != nil {
-			p.Errorf(at, "%v", err)
-		}
+	case within(name, "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d"): // see lintSSHD
 	case name == daemonconfig.DefaultFile:
 		p.lintDaemonConfig(at, e.Data)
 	case strings.HasSuffix(name, "/.ssh/authorized_keys"):

@@ -37,7 +37,7 @@ func unreadRules() []unreadRule {
 		{"/etc/systemd/user /var/lib/systemd/linger /etc/systemd/logind.conf* /var/home/*/.config/systemd/user/* /var/home/*/.config/containers/systemd/*",
 			"there are no user sessions in systemd; use a system unit with User="},
 		{"/var/home/*/.ssh/authorized_keys.d/* /var/root/.ssh/authorized_keys.d/*", "list the keys in ssh_authorized_keys"},
-		{"/etc/ssh/ssh_host_*", "sshd's host keys are in /var/lib/corebox/ssh"},
+		{"/etc/ssh/ssh_host_*", "sshd's host keys are in /var/lib/corebox/ssh, unless HostKey names others"},
 		{"/etc/crypttab", "encrypted disks are not supported"},
 		{"/etc/mdadm*", "the arrays in storage.raid are assembled without it"},
 		{"/etc/rsyslog* /etc/syslog-ng /etc/logrotate* /etc/systemd/journal-upload.conf* /etc/systemd/journal-remote.conf*", "logs are in the journal; forward them from a container"},

@@ -51,19 +51,27 @@ func Find(text []byte, key ssh.PublicKey, from netip.Addr, now time.Time) (Right
 		if err != nil || !bytes.Equal(found.Marshal(), wanted) {
 			continue
 		}
-		l, err := parse(options)
-		switch {
-		case err != nil:
-			reason = fmt.Errorf("line %d: %w", number, err)
-		case l.from != nil && !Matches(l.from, from):
-			reason = fmt.Errorf("line %d does not allow the key from %s", number, from)
-		case !l.expires.IsZero() && !now.Before(l.expires):
-			reason = fmt.Errorf("line %d expired on %s", number, l.expires.Format(time.DateTime))
-		default:
-			return l.rights, nil
+		rights, err := admit(number, options, from, now)
+		if err == nil {
+			return rights, nil
 		}
+		reason = err
 	}
 	return Rights{}, reason
+}
+
+// admit returns the rights that the options of a line give to a login.
+func admit(number int, options []string, from netip.Addr, now time.Time) (Rights, error) {
+	l, err := parse(options)
+	switch {
+	case err != nil:
+		return Rights{}, fmt.Errorf("line %d: %w", number, err)
+	case l.from != nil && !Matches(l.from, from):
+		return Rights{}, fmt.Errorf("line %d does not allow the key from %s", number, from)
+	case !l.expires.IsZero() && !now.Before(l.expires):
+		return Rights{}, fmt.Errorf("line %d expired on %s", number, l.expires.Format(time.DateTime))
+	}
+	return l.rights, nil
 }
 
 func lines(text []byte) iter.Seq2[int, []byte] {

@@ -24,7 +24,10 @@ var ErrBusy = errors.New("too many connections are logging in")
 
 // A Door knows who is logging in. It is not for use by several goroutines at once.
 type Door struct {
-	Limit int // of connections that are logging in
+	Limit     int // of connections that are logging in
+	PerSource int // the same for one source; 0: no limit of its own
+	// Bits4 and Bits6 are the lengths of the prefixes that PerSource counts by.
+	Bits4, Bits6 int
 
 	last    ID
 	inside  []visitor // the longest there first
@@ -37,6 +40,7 @@ type ID int
 type visitor struct {
 	id     ID
 	source netip.Prefix
+	from   netip.Addr
 }
 
 type penalty struct {
@@ -52,6 +56,9 @@ func (d *Door) Enter(from netip.Addr, now time.Time) (id, evicted ID, err error)
 	if p := d.penalty[source]; p != nil && p.isBarred && now.Before(p.until) {
 		return 0, 0, fmt.Errorf("%s failed too often and is blocked for %s", source, p.until.Sub(now).Round(time.Second))
 	}
+	if d.PerSource > 0 && d.neighbours(from) >= d.PerSource {
+		return 0, 0, ErrBusy
+	}
 	if len(d.inside) >= d.Limit {
 		if evicted = d.greediest(source); evicted == 0 {
 			return 0, 0, ErrBusy
@@ -59,8 +66,24 @@ func (d *Door) Enter(from netip.Addr, now time.Time) (id, evicted ID, err error)
 		d.Leave(evicted)
 	}
 	d.last++
-	d.inside = append(d.inside, visitor{d.last, source})
+	d.inside = append(d.inside, visitor{d.last, source, from.Unmap().WithZone("")})
 	return d.last, evicted, nil
+}
+
+// neighbours counts those inside who are in one block of addresses with from.
+func (d *Door) neighbours(from netip.Addr) (count int) {
+	from = from.Unmap()
+	bits := d.Bits4
+	if from.Is6() {
+		bits = d.Bits6
+	}
+	block, _ := from.Prefix(bits)
+	for _, v := range d.inside {
+		if block.Contains(v.from) {
+			count++
+		}
+	}
+	return count
 }
 
 // greediest returns the oldest connection of the source with the most of them, or 0 when

@@ -1,0 +1,83 @@
+package sshconfig
+
+import (
+	"crypto/ed25519"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"golang.org/x/crypto/ssh"
+)
+
+func TestFindLockout(t *testing.T) {
+	key, err := ssh.NewPublicKey(ed25519.NewKeyFromSeed(make([]byte, 32)).Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := fstest.MapFS{
+		"etc/passwd":                     {Data: []byte("root:x:0:0::/root:/bin/sh\ncore:x:1000:1000::/home/core:/bin/sh\nops:x:1001:1001::/home/ops:/bin/sh\nkvd:x:995:995::/:/bin/false\n")},
+		"etc/group":                      {Data: []byte("wheel:x:27:core\ncore:x:1000:\nops:x:1001:\nempty:x:5:\n")},
+		"home/core/.ssh/authorized_keys": {Data: ssh.MarshalAuthorizedKey(key)},
+		"etc/ssh/revoked":                {Data: ssh.MarshalAuthorizedKey(key)},
+		"etc/ssh/ca.pub":                 {Data: ssh.MarshalAuthorizedKey(key)},
+		"open":                           {Mode: fs.ModeDir | 0o777},
+	}
+	const admits Cause = -1
+	for want, texts := range map[Cause][]string{
+		admits: {
+			"", "PermitRootLogin no", "AllowUsers c*", "AllowGroups wheel", "AllowUsers core@10.1.*", "AllowUsers core@fd00::/8",
+			"AllowUsers core@10.0.0.0/8,!10.0.0.0/9", "DenyUsers *@*,!172.16.0.?", "PubkeyAcceptedAlgorithms ssh-ed25519",
+			"PubkeyAuthentication no; Match Address 192.168.0.0/16 Group wheel; PubkeyAuthentication yes",
+			"Port 22; Port 2222; Match LocalPort 22; RefuseConnection yes", "Match User ops; AuthenticationMethods password",
+			"AuthorizedKeysFile none; TrustedUserCAKeys /etc/ssh/ca.pub", "AuthenticationMethods publickey,password publickey",
+			"AuthorizedKeysFile none; AuthorizedKeysCommand /bin/keys; AuthorizedKeysCommandUser kvd",
+		},
+		BySettings: {
+			"PubkeyAuthentication no", "AuthenticationMethods publickey,password", "DenyUsers *", "DenyGroups *", "MaxSessions 0",
+			"AllowUsers root; PermitRootLogin no", "AllowUsers core; DenyUsers core", "PubkeyAcceptedAlgorithms ssh-rsa",
+			"Match Address *; RefuseConnection yes", "PubkeyAuthentication no; Match LocalPort 2222; PubkeyAuthentication yes",
+		},
+		ByAccounts: {"AllowUsers cor", "AllowGroups empty", "AllowUsers ops; AllowGroups wheel"},
+		ByKeys: {
+			"AllowUsers ops", "AllowUsers kvd", "DenyGroups wheel", "AuthorizedKeysFile .ssh/other", "RevokedKeys /etc/ssh/revoked",
+			"PubkeyAcceptedAlgorithms rsa-sha2-512", "AuthenticationMethods publickey,publickey", "ChrootDirectory /open",
+			"AuthorizedKeysFile none; TrustedUserCAKeys /etc/ssh/ca.pub; AuthorizedPrincipalsFile /etc/ssh/principals/%u",
+		},
+	} {
+		for _, text := range texts {
+			c, _, err := load(strings.ReplaceAll(text, "; ", "\n"), "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, lockout := admits, c.FindLockout(Host{Root: root, Files: root})
+			if lockout != nil {
+				got = lockout.Cause
+			}
+			if got != want {
+				t.Errorf("%s: cause %d, want %d: %v", text, got, want, lockout)
+			}
+		}
+	}
+}
+
+// A node that is updated keeps its sshd, although `sshd -t` now refuses these.
+func TestEarlierFilesStillStart(t *testing.T) {
+	for _, text := range []string{
+		"NoSuchKeyword yes", "LoginGraceTime soon", "X11Forwarding perhaps", "MACs umac-128-etm@openssh.com", "Ciphers aes256-ctr,rot13",
+		"Match User a\nUseDNS no", "Subsystem sftp internal-sftp\nSubsystem sftp internal-sftp", "AuthorizedKeysCommand keys",
+	} {
+		c, problems := Load(Source{Root: fstest.MapFS{}, File: "f", Text: text})
+		_, fatal := problems.Split(Fatal)
+		_, invalid := problems.Split(Invalid)
+		if fatal != nil || invalid == nil {
+			t.Errorf("%q: %v", text, problems)
+		}
+		transport := c.Global().Transport()
+		usesMAC := slices.Contains(transport.Ciphers, ssh.CipherAES256CTR)
+		if len(transport.MACs) == 0 || strings.HasPrefix(text, "MACs") && usesMAC {
+			t.Errorf("%q: %+v", text, transport)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package plan
+
+import (
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
+)
+
+// lintSSHD checks sshd's configuration as a whole, as `sshd -t` will on the node, if the config
+// writes a part of it.
+func (p *planner) lintSSHD() {
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(p.origin)), func(name string) bool { return within(name, "/etc/ssh") }) {
+		return
+	}
+	files := p.plannedFiles()
+	settings, problems := sshconfig.Load(sshconfig.Source{Root: files})
+	var own []string // the files of this config that sshd reads
+	for _, name := range files.opened {
+		if _, isOwn := p.origin[name]; isOwn {
+			own = append(own, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
+		isDropIn := path.Dir(name) == "/etc/ssh/sshd_config.d" && p.wanted[name].Kind == change.File
+		if isDropIn && !slices.Contains(own, name) && !p.mentions(name, name) {
+			p.Warnf(p.origin[name], "nothing reads %s; sshd reads the files that end in .conf", name)
+		}
+	}
+	if len(own) == 0 {
+		return
+	}
+	first := p.origin[own[0]]
+	_, fatal := problems.Split(sshconfig.Fatal)
+	p.reportSSHD(problems, first, p.Errorf)
+	if fatal != nil {
+		return
+	}
+	// A group's config, or one with parts that were not fetched, sees only some of the node.
+	seesAll := p.Group == "" && !p.config.Partial
+	complain := p.Warnf
+	if seesAll {
+		complain = p.Errorf
+	}
+	_, keyProblems := settings.Global().HostKeys(files)
+	p.reportSSHD(slices.Concat(keyProblems, settings.CheckFiles(files)), first, complain)
+	// The platform may bring a key for the default user, and a unit may fetch one for anybody.
+	mayGetKey := func(user account.User) bool {
+		return len(p.config.Systemd.Units) > 0 || user.Name == config.DefaultUser && !p.InService
+	}
+	lockout := settings.FindLockout(sshconfig.Host{Root: files, Files: files, MayGetKey: mayGetKey})
+	if lockout == nil {
+		return
+	}
+	if lockout.Cause == sshconfig.BySettings {
+		complain = p.Errorf
+	}
+	complain(first, "%v", lockout)
+}
+
+// reportSSHD reports problems at the files that have them. Those in files that the config does not
+// write are not its fault, unless they keep sshd from starting.
+func (p *planner) reportSSHD(problems sshconfig.Problems, elsewhere position, complain func(position, string, ...any)) {
+	for _, problem := range problems {
+		at, isOwn := p.origin[problem.File]
+		switch {
+		case isOwn && problem.Severity == sshconfig.Warning:
+			p.Warnf(at, "%v", problem)
+		case isOwn:
+			complain(at, "%v", problem)
+		case problem.Severity == sshconfig.Fatal:
+			p.Errorf(elsewhere, "%v", problem)
+		}
+	}
+}

@@ -1,0 +1,24 @@
+package sshd
+
+import (
+	"os"
+
+	"github.com/corebox-os/corebox/pkg/internal/sftpserver"
+	"github.com/corebox-os/corebox/pkg/internal/sshconfig/sftpoptions"
+)
+
+// ServeSFTP serves one client on standard input and output. arguments are those that may follow
+// internal-sftp in sshd_config.
+func ServeSFTP(arguments []string) error {
+	options, err := sftpoptions.Parse(arguments)
+	if err != nil {
+		return err
+	}
+	session := sftpserver.Session{
+		Options: options, User: os.Getenv("USER"), Home: os.Getenv("HOME"), In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
+	}
+	return session.Serve()
+}
+
+// SFTPRequests returns the names of the requests that those arguments can allow and deny.
+func SFTPRequests() []string { return sftpoptions.Requests() }
