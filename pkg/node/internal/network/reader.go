@@ -17,9 +17,11 @@ type node = document.Node
 type reader struct {
 	*document.Report
 	config *Config
+	// tolerant makes an unknown key a warning.
+	tolerant bool
 }
 
-func newReader(report *document.Report) reader { return reader{report, new(Config)} }
+func newReader(report *document.Report) reader { return reader{Report: report, config: new(Config)} }
 
 // keys reports whether n is a map, and reports its keys that are not known.
 func (r reader) keys(n *node, known ...string) bool {
@@ -27,7 +29,11 @@ func (r reader) keys(n *node, known ...string) bool {
 		return false
 	}
 	for _, child := range n.Children {
-		if !slices.Contains(known, child.Name) && !child.Empty() {
+		switch {
+		case slices.Contains(known, child.Name) || child.Empty():
+		case r.tolerant:
+			r.Warnf(child.At, "has no effect: unknown key")
+		default:
 			r.Errorf(child.At, "unknown or unsupported key; the keys here are %s", strings.Join(known, ", "))
 		}
 	}

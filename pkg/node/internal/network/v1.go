@@ -11,7 +11,10 @@ import (
 // FromCloudInit reads cloud-init's network configuration, version 1 or 2, with or without
 // a top-level network key. root may be nil.
 func FromCloudInit(root *document.Node, report *document.Report) *Config {
-	r := newReader(report)
+	return newReader(report).cloudInit(root)
+}
+
+func (r reader) cloudInit(root *node) *Config {
 	if inner := root.Get("network"); inner != nil {
 		r.keys(root, "network")
 		root = inner

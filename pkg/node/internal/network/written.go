@@ -1,0 +1,95 @@
+package network
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	systemd "github.com/coreos/go-systemd/v22/unit"
+)
+
+// Additions are what makes the networkd files that a config writes work as on the systems that
+// they were written for. All names are relative to Dir.
+type Additions struct {
+	Files []Addition // whose Content is text
+	Links []Addition // whose Content is the target
+}
+
+// An Addition is a file or a symbolic link that a written file needs.
+type Addition struct{ Name, Content, For string }
+
+// earlyPrefix sorts just before DefaultFile.
+const earlyPrefix = "79-config-"
+
+// Complete returns the additions for a config's files in Dir, given by their relative names:
+//
+//   - A file that matches Name=eth0, or eth* and so on, gets a drop-in with the name of the card
+//     that this stands for. Nothing is renamed.
+//   - A file that sorts after DefaultFile, such as static.network, would never apply. It gets a
+//     second name that sorts before.
+func Complete(written map[string]string, cards Cards) (add Additions) {
+	names := slices.Sorted(maps.Keys(written))
+	var defined []string // the interface names that the config itself gives
+	for _, name := range names {
+		defined = slices.Concat(defined, values(written[name], "Link", "Name"), values(written[name], "NetDev", "Name"))
+	}
+	for _, name := range names {
+		if path.Ext(name) != ".network" || strings.Contains(name, "/") {
+			continue
+		}
+		text := written[name]
+		hasDropIns := false
+		for _, dropIn := range names {
+			if path.Dir(dropIn) == name+".d" {
+				text, hasDropIns = text+"\n"+written[dropIn], true
+			}
+		}
+		if lines := aliasLines(values(text, "Match", "Name"), defined, cards); lines != "" {
+			add.Files = append(add.Files, Addition{name + ".d/zz-card-names.conf", "[Match]\n" + lines, name})
+			hasDropIns = true
+		}
+		if name <= DefaultFile {
+			continue
+		}
+		add.Links = append(add.Links, Addition{earlyPrefix + name, name, name})
+		if hasDropIns {
+			add.Links = append(add.Links, Addition{earlyPrefix + name + ".d", name + ".d", name})
+		}
+	}
+	return add
+}
+
+// aliasLines returns a Name= line for each card that a list of patterns means by its alias.
+func aliasLines(lists, defined []string, cards Cards) (lines string) {
+	for _, list := range lists {
+		patterns, negated := strings.CutPrefix(list, "!")
+		for pattern := range strings.FieldsSeq(patterns) {
+			if globMatches(pattern, defined...) {
+				continue
+			}
+			for _, name := range cards.aliased(pattern) {
+				if negated {
+					name = "!" + name
+				}
+				lines += "Name=" + name + "\n"
+			}
+		}
+	}
+	return lines
+}
+
+// values returns the assignments to a key since the last empty one.
+func values(text, section, key string) (list []string) {
+	options, _ := systemd.DeserializeOptions(strings.NewReader(text)) // networkd reports syntax errors
+	for _, o := range options {
+		switch {
+		case o.Section != section || o.Name != key:
+		case o.Value == "":
+			list = nil
+		default:
+			list = append(list, o.Value)
+		}
+	}
+	return list
+}
