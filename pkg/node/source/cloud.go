@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -14,45 +13,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
 )
 
-// A platform is a cloud, with the paths of its metadata service.
-type platform struct {
-	names    []string // for ignition.platform.id=
-	detected bool
-	base     string
-
-	userData, hostname, private, public string
-
-	keys func(*session, *Data)
-}
-
-// platform identifies the cloud by a kernel parameter or by SMBIOS, never by probing: on
-// any other network, anybody could answer at the metadata address.
-func (h Host) platform() *platform {
-	dmi := func(name string) string { return h.line("sys/class/dmi/id/" + name) }
-	vendor, product := dmi("sys_vendor"), dmi("product_name")
-	isNova := func(text string) bool { return text == "OpenStack Nova" || text == "OpenStack Compute" }
-	given := h.Parameter("ignition.platform.id")
-	for _, p := range []platform{
-		{[]string{"aws", "ec2"}, vendor == "Amazon EC2" || vendor == "Xen" && strings.HasSuffix(dmi("bios_version"), ".amazon"), "/latest/",
-			"user-data", "meta-data/local-hostname", "meta-data/local-ipv4", "meta-data/public-ipv4", ec2Keys},
-		{[]string{"gcp", "gce"}, product == "Google Compute Engine", "/computeMetadata/v1/",
-			"instance/attributes/user-data", "instance/hostname", "instance/network-interfaces/0/ip", "instance/network-interfaces/0/access-configs/0/external-ip", gceKeys},
-		{[]string{"openstack"}, isNova(product) || isNova(dmi("chassis_asset_tag")), "/",
-			"openstack/latest/user_data", "", "latest/meta-data/local-ipv4", "latest/meta-data/public-ipv4", metadataAt("openstack/latest/meta_data.json")},
-		{[]string{"digitalocean"}, vendor == "DigitalOcean", "/metadata/",
-			"v1/user-data", "", "v1/interfaces/private/0/ipv4/address", "v1/interfaces/public/0/ipv4/address", metadataAt("v1.json")},
-		{[]string{"hetzner"}, vendor == "Hetzner" && product == "vServer", "/hetzner/v1/",
-			"userdata", "", "metadata/private-networks", "metadata/public-ipv4", metadataAt("metadata")},
-	} {
-		if slices.Contains(p.names, given) || given == "" && p.detected {
-			return &p
-		}
-	}
-	return nil
-}
-
 // A session makes requests to a metadata service until the first error.
 type session struct {
+	ctx    context.Context
+	name   string // of the platform
 	do     func(method, path string) ([]byte, error)
 	header http.Header
 	err    error
@@ -60,76 +24,92 @@ type session struct {
 
 func (h Host) connect(ctx context.Context, p *platform) *session {
 	h.Client.NoRedirects = true
-	s := new(session)
+	s := &session{ctx: ctx, name: p.names[0]}
 	s.do = func(method, path string) ([]byte, error) {
 		return h.Client.Do(ctx, method, config.Request{URL: h.MetadataURL + p.base + path, Header: s.header, Limit: document.MaxSize})
 	}
-	switch p.names[0] {
+	switch s.name {
 	case "gcp":
 		s.header = http.Header{"Metadata-Flavor": {"Google"}}
+	case "azure":
+		s.header = http.Header{"Metadata": {"true"}}
 	case "aws": // IMDSv2
 		s.header = http.Header{"X-Aws-Ec2-Metadata-Token-Ttl-Seconds": {"900"}}
-		s.header = http.Header{"X-Aws-Ec2-Metadata-Token": {s.request(http.MethodPut, "api/token")}}
+		s.header = http.Header{"X-Aws-Ec2-Metadata-Token": {string(s.request(http.MethodPut, "api/token"))}}
 	}
 	return s
 }
 
-// request returns "" for what the service does not have.
-func (s *session) request(method, path string) string {
-	if s.err != nil || path == "" {
-		return ""
+// request returns nil for what the service does not have.
+func (s *session) request(method, path string) []byte {
+	if s.err != nil {
+		return nil
 	}
 	body, err := s.do(method, path)
 	if !errors.Is(err, fetch.ErrNotFound) {
 		s.err = err
 	}
-	return string(body)
+	return body
 }
 
-func (s *session) get(path string) string { return strings.TrimSpace(s.request(http.MethodGet, path)) }
+func (s *session) raw(path string) []byte { return s.request(http.MethodGet, path) }
+
+func (s *session) get(path string) string { return strings.TrimSpace(string(s.raw(path))) }
+
+// tree returns a response in JSON or YAML, or nil.
+func (s *session) tree(path string) (root *document.Node) {
+	text := s.raw(path)
+	if s.err == nil {
+		name, _, _ := strings.Cut(path, "?")
+		root, s.err = parse(s.name+"/"+name, text)
+	}
+	return root
+}
 
 func (h Host) metadata(ctx context.Context, p *platform) (Data, error) {
 	s := h.connect(ctx, p)
-	data := Data{Name: p.names[0] + "/user-data", Config: []byte(s.request(http.MethodGet, p.userData)), Hostname: s.get(p.hostname)}
-	p.keys(s, &data)
+	data := Data{Name: s.name + "/user-data"}
+	p.read(s, &data)
 	data.Hostname, _, _ = strings.Cut(data.Hostname, ".") // the full name may exceed the kernel's limit
 	return data, s.err
 }
 
-func metadataAt(path string) func(*session, *Data) {
-	return func(s *session, d *Data) {
-		if text := s.get(path); s.err == nil {
-			s.err = d.readMetadata(path, []byte(text))
-		}
+// attributes are facts about an instance, by name. Each is looked up only when it is needed,
+// and is "" if the instance has none.
+type attributes map[string]func() string
+
+func (a attributes) get(name string) string {
+	if lookup := a[name]; lookup != nil {
+		return lookup()
 	}
+	return ""
 }
 
-func ec2Keys(s *session, d *Data) {
-	for _, line := range Lines(s.get("meta-data/public-keys/")) {
-		index, _, _ := strings.Cut(line, "=")
-		d.Keys = append(d.Keys, Lines(s.get("meta-data/public-keys/"+index+"/openssh-key"))...)
+// paths returns attributes that have a path each. A pair is a name, a space and the path.
+func (s *session) paths(dir string, pairs ...string) attributes {
+	all := attributes{}
+	for _, pair := range pairs {
+		name, path, _ := strings.Cut(pair, " ")
+		all[name] = func() string { return s.get(dir + path) }
 	}
+	return all
 }
 
-// gceKeys leaves out keys that expire, because keys are read only once.
-func gceKeys(s *session, d *Data) {
-	text := s.get("instance/attributes/ssh-keys")
-	if !strings.EqualFold(s.get("instance/attributes/block-project-ssh-keys"), "true") {
-		text += "\n" + s.get("project/attributes/ssh-keys")
+// Attributes returns what the cloud says about this instance, under Afterburn's names without
+// their prefix: AWS_IPV4_LOCAL and so on. It returns nil outside a cloud.
+func (h Host) Attributes(ctx context.Context) (map[string]string, error) {
+	p := h.platform()
+	if p == nil {
+		return nil, nil
 	}
-	osLogin := s.get("instance/attributes/enable-oslogin")
-	if osLogin == "" {
-		osLogin = s.get("project/attributes/enable-oslogin")
-	}
-	if strings.EqualFold(osLogin, "true") {
-		d.Warnings = append(d.Warnings, "OS Login is not supported, and it disables the keys in the metadata; put keys in the config")
-		return
-	}
-	for _, line := range Lines(text) {
-		if _, key, ok := strings.Cut(line, ":"); ok && !strings.Contains(key, `"expireOn"`) {
-			d.Keys = append(d.Keys, key)
+	s := h.connect(ctx, p)
+	values := map[string]string{}
+	for name, lookup := range p.attributes(s) {
+		if value := lookup(); value != "" {
+			values[strings.ToUpper(s.name)+"_"+name] = value
 		}
 	}
+	return values, s.err
 }
 
 // CloudAddress returns the IPv4 address that the cloud reports, or "" outside a cloud. Where
@@ -140,17 +120,18 @@ func (h Host) CloudAddress(ctx context.Context, public bool) (string, error) {
 		return "", nil
 	}
 	s, text := h.connect(ctx, p), ""
+	all := p.attributes(s)
 	if public {
-		text = s.get(p.public)
+		text = all.get(p.public)
 	}
 	if text == "" {
-		text = s.get(p.private)
+		text = all.get(p.private)
 	}
-	if networks, err := parse("", []byte(text)); err == nil && len(networks.Children) > 0 { // Hetzner's list
-		text = networks.Children[0].Get("ip").Value()
+	if s.err != nil {
+		return "", s.err
 	}
-	if address, err := netip.ParseAddr(text); s.err == nil && (err != nil || !address.Is4()) {
-		return "", fmt.Errorf("%s reports no such IPv4 address", p.names[0])
+	if address, err := netip.ParseAddr(text); err != nil || !address.Is4() {
+		return "", fmt.Errorf("%s reports no such IPv4 address", s.name)
 	}
-	return text, s.err
+	return text, nil
 }

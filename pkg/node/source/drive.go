@@ -1,19 +1,20 @@
 package source
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/iso"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
@@ -22,10 +23,17 @@ import (
 const SeedDir = "corebox-seed"
 
 // A layout names the files of a kind of config drive.
-type layout struct{ label, dir, userData, metadata string }
+type layout struct {
+	label, dir                          string
+	userData, metadata, vendor, network string
+}
 
 func layouts() []layout {
-	return []layout{{"cidata", ".", "user-data", "meta-data"}, {"config-2", "openstack/latest", "user_data", "meta_data.json"}}
+	return []layout{noCloud("cidata", "."), {"config-2", "openstack/latest", "user_data", "meta_data.json", "vendor_data.json", "network_data.json"}}
+}
+
+func noCloud(label, dir string) layout {
+	return layout{label, dir, "user-data", "meta-data", "vendor-data", "network-config"}
 }
 
 // Drives reads a filesystem labelled cidata or config-2, or else the installer's seed. A
@@ -48,46 +56,102 @@ func Drives() (Data, error) {
 	if _, missing := os.Stat(device); err != nil || missing != nil {
 		return Data{}, nil // not started from an ESP
 	}
-	return layout{"installed", SeedDir, "user-data", "meta-data"}.mountAndRead(device, "vfat")
+	return noCloud("installed", SeedDir).mountAndRead(device, "vfat")
 }
 
-func (l layout) mountAndRead(device, format string) (Data, error) {
-	const private, point = "/run/corebox/drive", "/run/corebox/drive/files" // a config holds secrets
-	if err := errors.Join(os.MkdirAll(private, 0o700), os.MkdirAll(point, 0o700)); err != nil {
-		return Data{}, err
+// AzureDisc returns ovf-env.xml from the UDF disc that has one, or nil.
+func AzureDisc() (text []byte, err error) {
+	drives, _ := filepath.Glob("/dev/sr[0-9]*") // the pattern is valid
+	for _, drive := range drives {
+		mounted := false
+		err := withMounted(drive, "udf", func(files fs.FS) (err error) {
+			mounted = true
+			text, err = readOptional(files, "ovf-env.xml")
+			return err
+		})
+		if mounted && (text != nil || err != nil) {
+			return text, err
+		}
+	}
+	return nil, nil
+}
+
+func withMounted(device, format string, read func(fs.FS) error) error {
+	const point = "/run/corebox/drive/files" // its parent is private too: a config holds secrets
+	if err := os.MkdirAll(path.Dir(point), 0o700); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(point, 0o700); err != nil {
+		return err
 	}
 	if err := unix.Mount(device, point, format, unix.MS_RDONLY|unix.MS_NODEV|unix.MS_NOSUID|unix.MS_NOEXEC|unix.MS_NOSYMFOLLOW, ""); err != nil {
-		return Data{}, fmt.Errorf("cannot mount %s to read its config: %w", device, err)
+		return fmt.Errorf("cannot mount %s to read its config: %w", device, err)
 	}
-	data, err := l.read(os.DirFS(point))
-	return data, errors.Join(err, unix.Unmount(point, 0))
+	err := read(os.DirFS(point))
+	return errors.Join(err, unix.Unmount(point, 0))
+}
+
+func (l layout) mountAndRead(device, format string) (data Data, err error) {
+	err = withMounted(device, format, func(files fs.FS) (err error) {
+		data, err = l.read(files)
+		return err
+	})
+	return data, err
 }
 
 func (l layout) read(files fs.FS) (Data, error) {
-	text, configErr := readOptional(files, path.Join(l.dir, l.userData))
-	metadata, err := readOptional(files, path.Join(l.dir, l.metadata))
-	switch err = errors.Join(configErr, err); {
-	case err != nil:
-		return Data{}, err
-	case text == nil && metadata == nil && l.dir == SeedDir:
+	texts := map[string][]byte{}
+	for _, name := range []string{l.userData, l.metadata, l.vendor, l.network} {
+		text, err := readOptional(files, path.Join(l.dir, name))
+		if err != nil {
+			return Data{}, err
+		}
+		texts[name] = text
+	}
+	switch empty := texts[l.userData] == nil && texts[l.metadata] == nil; {
+	case empty && l.dir == SeedDir:
 		return Data{}, nil
-	case text == nil && metadata == nil:
+	case empty:
 		return Data{}, fmt.Errorf("the %s drive has no file %s", l.label, path.Join(l.dir, l.userData))
 	}
-	data := Data{Name: l.label + "/" + l.userData, Config: text}
-	described, err := readOptional(files, path.Join(l.dir, "network-config"))
+	data := Data{Name: l.label + "/" + l.userData, Config: texts[l.userData], Vendor: texts[l.vendor]}
+	metadata, err := parse(l.label+"/"+l.metadata, texts[l.metadata])
 	if err != nil {
-		return Data{}, err
+		return data, err
 	}
-	data.setNetwork(l.label+"/network-config", described, network.FromCloudInit)
-	if data.Vendor, err = readOptional(files, path.Join(l.dir, "vendor-data")); err != nil {
-		return Data{}, err
+	data.takeMetadata(metadata)
+	if err := l.readInterfaces(&data, files, metadata); err != nil {
+		return data, err
 	}
-	if text, _ := readOptional(files, path.Join(l.dir, "network_data.json")); len(bytes.Trim(text, "{} \r\n")) > 0 {
-		data.unread(l.label + "/network_data.json")
+	format := network.FromCloudInit
+	if l.label == "config-2" {
+		format, data.Vendor = network.FromOpenStack, openStackVendorData(data.Vendor)
 	}
-	err = data.readMetadata(l.label+"/"+l.metadata, metadata)
-	return data, err
+	data.setNetwork(l.label+"/"+l.network, texts[l.network], format)
+	return data, nil
+}
+
+// readInterfaces takes a network in the format of interfaces(5) from the metadata, or from the
+// file that this names. A description in a newer format replaces it.
+func (l layout) readInterfaces(data *Data, files fs.FS, metadata *document.Node) error {
+	var start document.Position
+	var text string
+	if inline := metadata.Get("network-interfaces"); inline != nil {
+		start, text = inline.At, inline.Text
+		start.Line++ // of a block scalar
+	}
+	if name := metadata.Get("network_config").Get("content_path").Value(); name != "" {
+		name = path.Join("openstack", path.Clean("/"+name))
+		content, err := readOptional(files, name)
+		if err != nil {
+			return err
+		}
+		start, text = document.Start(l.label+"/"+name), string(content)
+	}
+	if text != "" {
+		data.network = func(report *document.Report) *network.Config { return network.FromInterfaces(start, text, report) }
+	}
+	return nil
 }
 
 // Metadata returns the meta-data file of a NoCloud seed with keys for the default user.

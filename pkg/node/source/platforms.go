@@ -155,7 +155,9 @@ func readHetzner(s *session, d *Data) {
 	d.Config = s.raw("userdata")
 	root := s.tree("metadata")
 	d.takeMetadata(root)
-	d.network = func(report *document.Report) *network.Config { return network.FromHetzner(root.Get("network-config"), report) }
+	d.network = func(report *document.Report) *network.Config {
+		return network.FromHetzner(root.Get("network-config"), report)
+	}
 }
 
 func hetznerAttributes(s *session) attributes {

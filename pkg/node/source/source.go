@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/node/internal/guestrpc"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
 
@@ -53,6 +54,12 @@ type Host struct {
 	Drives      func() (Data, error) // see the function Drives
 	MetadataURL string               // without a trailing slash
 	Client      fetch.Client
+
+	// GuestInfo returns a setting of a VMware VM, or "". If nil, there is none.
+	GuestInfo func(name string) (string, error)
+	// AzureDisc returns Azure's ovf-env.xml, or nil; see the function AzureDisc. It may be nil.
+	AzureDisc     func(context.Context) ([]byte, error)
+	WireServerURL string // of Azure, without a trailing slash
 }
 
 // Find returns the first source that is present. One that is present and cannot be read is
@@ -71,13 +78,24 @@ func (h Host) Find(ctx context.Context) (Data, error) {
 			return Data{Name: s[0], Config: text}, err
 		}
 	}
-	if data, err := h.Drives(); data.Name != "" || err != nil {
-		return data, err
+	var warnings []string
+	if h.GuestInfo != nil && h.onVMware() {
+		data, err := h.guestInfo()
+		if errors.Is(err, guestrpc.ErrUnavailable) { // the config may well be on a drive
+			warnings = append(warnings, err.Error())
+		} else if data.Name != "" || err != nil {
+			return data, err
+		}
 	}
-	if p := h.platform(); p != nil {
-		return h.metadata(ctx, p)
+	data, err := h.Drives()
+	if h.on("digitalocean") {
+		data.Vendor = nil // as from its metadata service
 	}
-	return Data{}, nil
+	if p := h.platform(); p != nil && data.Name == "" && err == nil {
+		data, err = h.metadata(ctx, p)
+	}
+	data.Warnings = append(warnings, data.Warnings...)
+	return data, err
 }
 
 // Parameter returns the value of the last kernel parameter with one of the names.
@@ -113,9 +131,8 @@ func readOptional(files fs.FS, name string) ([]byte, error) {
 	return text, nil
 }
 
-// readMetadata takes the host name and keys from the metadata of NoCloud or OpenStack.
-func (d *Data) readMetadata(name string, text []byte) error {
-	root, err := parse(name, text)
+// takeMetadata takes the host name and the keys, under the names of any platform.
+func (d *Data) takeMetadata(root *document.Node) {
 	for _, key := range []string{"hostname", "local-hostname"} {
 		if n := root.Get(key); n != nil {
 			d.Hostname = n.Value()
@@ -123,14 +140,6 @@ func (d *Data) readMetadata(name string, text []byte) error {
 	}
 	d.addKeys(root.Get("public-keys"))
 	d.addKeys(root.Get("public_keys"))
-	if root.Get("network-interfaces") != nil {
-		d.unread("network-interfaces in " + name)
-	}
-	return err
-}
-
-func (d *Data) unread(what string) {
-	d.Warnings = append(d.Warnings, what+" is not supported and was not applied; for addresses other than by DHCP, write /etc/systemd/network/*.network")
 }
 
 func parse(name string, text []byte) (*document.Node, error) {

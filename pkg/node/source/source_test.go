@@ -51,7 +51,7 @@ func TestClouds(t *testing.T) {
 		{files(dmi+"product_name", "OpenStack Nova\n"), "/", "", "", files("openstack/latest/user_data", "config",
 			"openstack/latest/meta_data.json", `{"hostname":"name.novalocal","public_keys":{"mine":"key"}}`, "latest/meta-data/public-ipv4", "10.0.0.1")},
 		{files("proc/cmdline", "ignition.platform.id=digitalocean"), "/metadata/", "", "", files("v1/user-data", "config",
-			"v1.json", `{"hostname":"name","public_keys":["key"]}`, "v1/interfaces/public/0/ipv4/address", "10.0.0.1")},
+			"v1.json", `{"hostname":"name","public_keys":["key"],"interfaces":{"public":[{"ipv4":{"ip_address":"10.0.0.1"}}]}}`)},
 		{files(dmi+"sys_vendor", "Hetzner\n", dmi+"product_name", "vServer\n"), "/hetzner/v1/", "", "", files("userdata", "config",
 			"metadata", "hostname: name\npublic-keys:\n- key", "metadata/private-networks", "- ip: 10.0.0.1")},
 	} {
@@ -103,7 +103,7 @@ func TestDriveLayouts(t *testing.T) {
 		files("user-data", "config", "meta-data", "local-hostname: name\r\npublic-keys: key\r\n", "network-config", "version: 2"),
 		files("openstack/latest/user_data", "config", "openstack/latest/meta_data.json", `{"hostname":"name","public_keys":{"a":"key"}}`, "openstack/latest/network_data.json", `{"links":[]}`),
 	} {
-		if data, err := layouts()[i].read(drive); summary(data, err) != "config name [key] <nil>" || len(data.Warnings) != i {
+		if data, err := layouts()[i].read(drive); summary(data, err) != "config name [key] <nil>" || data.network == nil {
 			t.Errorf("%+v, %v", data, err)
 		}
 		if _, err := layouts()[1-i].read(drive); err == nil {

@@ -2,6 +2,7 @@
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -30,9 +31,14 @@ type Client struct {
 // Do returns the body of a successful response. Errors hold neither the URL's credentials
 // nor its query, because they are shown on the console.
 func (c Client) Do(ctx context.Context, method string, r config.Request) ([]byte, error) {
+	return c.Send(ctx, method, r, nil)
+}
+
+// Send is Do for a request with a body, which it may send several times.
+func (c Client) Send(ctx context.Context, method string, r config.Request, content []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, seconds(r.Timeouts.HTTPTotal, c.Timeout))
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, r.URL, nil)
+	request, err := http.NewRequestWithContext(ctx, method, r.URL, bytes.NewReader(content))
 	if err != nil || request.URL.Host == "" || request.URL.Scheme != "http" && request.URL.Scheme != "https" {
 		return nil, errors.New("expected an http or https URL")
 	}
@@ -41,6 +47,7 @@ func (c Client) Do(ctx context.Context, method string, r config.Request) ([]byte
 	}
 	client := &http.Client{Transport: transport(r.Transport), CheckRedirect: c.redirect}
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 3*time.Second) {
+		request.Body, _ = request.GetBody() // of bytes in memory, so it cannot fail
 		body, retry, err := attempt(client, request, r.Limit)
 		if err == nil {
 			return body, nil
@@ -75,7 +82,8 @@ func attempt(client *http.Client, request *http.Request, limit int) (body []byte
 	case http.StatusNotFound:
 		return nil, false, ErrNotFound
 	default:
-		return nil, status >= 500 || status == http.StatusTooManyRequests, errors.New(response.Status)
+		restarting := status == http.StatusGone && request.Header.Get("Metadata") != "" // Azure's metadata service
+		return nil, status >= 500 || status == http.StatusTooManyRequests || restarting, errors.New(response.Status)
 	}
 }
 
