@@ -34,6 +34,7 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		// For the units of the boot.
 		{Name: "provision", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.Boot(ctx.Context) })},
 		{Name: "complete-first-boot", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.Complete() })},
+		{Name: "metadata", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.WriteMetadata(ctx.Context) })},
 		{Name: "dhcp-hostname", Hidden: true, Action: func(*ucli.Context) error { return hostname.Update() }},
 		{Name: "reserve-store", Hidden: true, Action: c.onNode(0, reserveStore)},
 		{Name: "commit-etc", Hidden: true, Action: c.onNode(0, func(*ucli.Context, *provision.Node) error { return etc.Default.Commit() })},

@@ -99,6 +99,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 			c.Appended[f.Path] = append(c.Appended[f.Path], data...)
 		}
 	}
+	l.completeNetwork(c)
 	return c
 }
 

@@ -31,6 +31,7 @@ func Links() map[string]string {
 		"/etc/localtime": "../usr/share/zoneinfo/UTC",
 
 		imageUnitDir + "default.target":      "corebox.target",
+		imageUnitDir + "afterburn.service":   "coreos-metadata.service",
 		imageUnitDir + "docker.service":      "boxd.service",
 		imageUnitDir + "docker.socket":       "boxd.socket",
 		imageUnitDir + "etcd.service":        "kvd.service",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
 )
 
 // An unreadRule names paths that mean something on other systems and nothing here.
@@ -50,6 +51,9 @@ func unreadRules() []unreadRule {
 
 // lintUnread warns of a path that nothing reads.
 func (p *planner) lintUnread(at position, name string) {
+	if config.DescribesNetwork(name) {
+		return
+	}
 	for _, rule := range unreadRules() {
 		for pattern := range strings.FieldsSeq(rule.patterns) {
 			top, covered := matchAbove(pattern, name)

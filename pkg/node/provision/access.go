@@ -75,7 +75,8 @@ func (n *Node) platformFile(file types.File, text string, directories ...types.D
 func keepAccess(c *config.Config) {
 	c.Systemd = types.Systemd{}
 	c.KernelArguments = types.KernelArguments{}
-	c.Storage = types.Storage{Files: slices.DeleteFunc(c.Storage.Files, func(f types.File) bool {
+	links := slices.DeleteFunc(c.Storage.Links, func(l types.Link) bool { return !strings.HasPrefix(l.Path, "/etc/systemd/network/") })
+	c.Storage = types.Storage{Links: links, Files: slices.DeleteFunc(c.Storage.Files, func(f types.File) bool {
 		return !slices.ContainsFunc([]string{"/etc/hostname", "/etc/ssh/", "/etc/sudoers", "/etc/systemd/network/"}, func(prefix string) bool {
 			return strings.HasPrefix(f.Path, prefix)
 		})

@@ -83,13 +83,17 @@ func (b *boot) run(ctx context.Context) (err error) {
 		return nil
 	}
 	if !b.exists(appliedFile) {
-		if err := b.provision(ctx); err != nil || b.exists(stateLost) {
+		err := b.provision(ctx)
+		b.tellPlatform(ctx, err)
+		if err != nil || b.exists(stateLost) {
 			return err
 		}
 		b.rebooting = b.rebootForArguments()
 		if b.rebooting {
 			return nil
 		}
+	} else {
+		b.tellPlatform(ctx, nil) // power may have failed before the report
 	}
 	return os.WriteFile(b.path(firstBootFlag), nil, 0o644)
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
-	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
 // Local returns the running node. It refuses any other Linux host.
 func Local(log io.Writer) (*Node, error) {
-	n := &Node{Root: "/", Run: run, Output: output, Log: log, StageArguments: stageArguments, listCards: network.LocalCards}
+	n := &Node{Root: "/", Run: run, Output: output, Log: log, StageArguments: stageArguments}
+	n.listCards = n.localCards
 	release, _ := os.ReadFile("/usr/lib/os-release")
 	if !slices.Contains(strings.Fields(string(release)), "ID=corebox") || !n.exists("/var/lib/corebox/machine-id") {
 		return nil, errors.New("cannot do this here: not a corebox node; 'nodectl config check' works on any host")
@@ -34,11 +34,8 @@ func Local(log io.Writer) (*Node, error) {
 	}
 	reported := time.Now()
 	n.Host = source.Host{
-		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254",
-		Drives: func() (source.Data, error) {
-			n.settle()
-			return source.Drives()
-		},
+		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",
+		Drives: n.localDrives, GuestInfo: n.guestInfo(), AzureDisc: n.azureDisc,
 		Client: fetch.Client{Timeout: 5 * time.Minute, Retrying: func(err error) {
 			if err = errors.Join(err, refreshDNS()); time.Since(reported) > 15*time.Second {
 				reported = time.Now()

@@ -67,7 +67,9 @@ func (n *Node) writeMetadata(values map[string]string) error {
 
 // quoteValue quotes, where needed, in a way that both systemd and a shell read as plain text.
 func quoteValue(value string) string {
-	special := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-:/", r) }
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-:/", r)
+	}
 	if !strings.ContainsFunc(value, special) {
 		return value
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"slices"
@@ -105,6 +106,18 @@ func (n *Node) networkChanges(files []network.File) (changes []change.Change, er
 	}
 	slices.SortFunc(changes, func(a, b change.Change) int { return strings.Compare(a.Path, b.Path) }) // parents first
 	return changes, nil
+}
+
+// tellPlatform reports how provisioning has ended, also if that has used up its time.
+func (b *boot) tellPlatform(ctx context.Context, failure error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	if problems := b.report.Errors(); failure != nil && len(problems) > 0 {
+		failure = fmt.Errorf("%w: %s", failure, problems[0])
+	}
+	if err := b.Host.Report(ctx, failure); err != nil {
+		b.logf("warning: %v", err)
+	}
 }
 
 // document joins the source's user data and vendor data. Vendor data that would get a valid
