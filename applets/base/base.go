@@ -90,6 +90,7 @@ var Table = cli.Table{
 	{Name: "updated", Group: "node", Summary: "Download, verify and install OS updates", Main: updated.Main},
 	{Name: "updateserver", Group: "node", Summary: "Serve releases and manage their rollout", Main: updateserver.Main},
 	{Name: "useradd", Group: "system", Summary: "Create a user", Main: useradd.Main},
+	{Name: "visudo", Group: "system", Summary: "Check or edit sudoers files", Main: become.Visudo},
 	{Name: "wget", Group: "network", Summary: "Download files over HTTP", Main: wget.Main},
 	{Name: "xz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Xz},
 	{Name: "xzcat", Group: "archives", Summary: "Decompress .xz files to standard output", Main: gzip.Xzcat},

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
+	"syscall"
 
 	"github.com/sirupsen/logrus"
 
@@ -17,7 +19,7 @@ const defaultSocket = "/run/corebox/become.sock"
 
 // Main asks for a command to be run as somebody else or, for systemd, answers that.
 func Main(c *cli.Call) error {
-	request := become.Request{User: "root", Environ: os.Environ()}
+	request := become.Request{User: "root"}
 	socket, root, group, isServer := defaultSocket, "/", "wheel", false
 	o := c.Options("[COMMAND [ARGUMENT...]]", "become\nbecome systemctl restart boxd\nbecome -u nobody id")
 	o.StopAtOperand()
@@ -44,12 +46,23 @@ func Main(c *cli.Call) error {
 		return (&become.Server{Root: session.Files(root), Group: group, Log: log}).Serve(call)
 	}
 	request.Command = operands
-	if request.Dir, err = os.Getwd(); err != nil {
-		request.Dir = "/"
-	}
-	result, err := become.Ask(socket, request)
+	result, err := ask(c, socket, request)
 	if err != nil {
 		return cli.ExitWith(max(result.Code, cli.ExitFailure), fmt.Errorf("cannot become %s: %w", request.User, err))
 	}
 	return cli.Exit(result.Code)
+}
+
+// ask sends a request with what the command inherits from this process, and prints the answer.
+func ask(c *cli.Call, socket string, request become.Request) (become.Result, error) {
+	request.Environ = os.Environ()
+	request.Dir, _ = os.Getwd() // the server takes "" as /
+	request.Umask = syscall.Umask(0o777)
+	syscall.Umask(request.Umask)
+	result, err := become.Ask(socket, request)
+	for warning := range strings.Lines(result.Warnings) {
+		fmt.Fprint(os.Stderr, "sudo: ", warning)
+	}
+	fmt.Fprint(c.Out, result.Output)
+	return result, err
 }

@@ -19,8 +19,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if os.Args[0] == "become" {
-		os.Exit(cli.Applet{Name: "become", Main: Main}.Run("become", os.Args[1:]))
+	for _, applet := range []cli.Applet{{Name: "become", Main: Main}, {Name: "sudo", Main: Sudo}, {Name: "visudo", Main: Visudo}} {
+		if os.Args[0] == applet.Name {
+			os.Exit(applet.Run(applet.Name, os.Args[1:]))
+		}
 	}
 	os.Exit(m.Run())
 }

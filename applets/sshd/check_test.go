@@ -56,7 +56,7 @@ func (p *pair) compareCheck(text string, mustPass bool) (passes bool) {
 	if ourErr != nil || theirErr != nil {
 		return ourErr == nil
 	}
-	theirs := strings.Split(string(out), "\n")
+	theirs := strings.Split(strings.ReplaceAll(string(out), " //", " /"), "\n") // of a relative path
 	for line := range strings.Lines(text) {
 		key := strings.ToLower(strings.Fields(line)[0])
 		isInForce := !strings.HasPrefix(text, "Match User other")

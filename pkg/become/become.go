@@ -25,18 +25,31 @@ import (
 // A Request is what the client wants. It is followed by single bytes, each the number of a
 // signal for the command.
 type Request struct {
-	User       string   // whom to become
+	User       string   // whom to become, by name or as #UID; empty: the default of sudoers
 	Command    []string // empty: their shell
 	Dir        string
 	Environ    []string
-	Set        []string // NAME=VALUE, passed on as given; of Environ only the harmless part is
+	Set        []string // NAME=VALUE, which sudoers must allow; of Environ only the harmless part passes
 	OnTerminal bool     // the first file is a terminal that may control the command
+
+	Group       string // the command's primary group, by name or as #GID; without User the caller stays who they are
+	Umask       int    // the caller's, which the command's never falls below unless sudoers says so
+	KeepEnviron bool   // pass on all of Environ that sudoers does not delete
+	SetHome     bool   // HOME is the target's even so
+	InHome      bool   // start in the target's home directory instead of Dir
+
+	Validate bool   // run nothing, only check that the caller may use sudo
+	List     bool   // run nothing, list the caller's rules or check Command
+	About    string // with List: another user
 }
 
 // A Result is how it ended.
 type Result struct {
 	Code  int    // exit code; 128 and the signal's number for a command that a signal ended
 	Error string // why the command did not run
+
+	Output   string `json:",omitempty"` // of List
+	Warnings string `json:",omitempty"` // about sudoers, one a line
 }
 
 // maxRequest is somewhat more than what the kernel takes as arguments and environment.

@@ -3,12 +3,13 @@ package sshd
 import (
 	"context"
 	"io/fs"
+	"os"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/become/sudoers"
 	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
 	"github.com/corebox-os/corebox/pkg/internal/standby"
+	"github.com/corebox-os/corebox/pkg/internal/sudopolicy"
 )
 
 // standbyInterval is how long a changed file may be without a copy. Should STATE fail in that
@@ -52,7 +53,8 @@ func (s *Server) readLoginFiles(files standby.FS) {
 	sshconfig.Load(sshconfig.Source{Root: files})
 	_, _ = account.ReadSecrets(files)
 	_, _ = fs.ReadFile(files, "etc/nologin")
-	sudoers.Allows(files, "", func(string) bool { return false })
+	host, _ := os.Hostname()
+	sudopolicy.Load(sudopolicy.Source{Root: files, Host: host})
 	db, err := account.Read(files)
 	if err != nil {
 		return

@@ -20,7 +20,7 @@ func families() map[string][]string {
 		"node":     inPkg("node cluster boot vm"),
 		"services": inPkg("kv box image squashfs update internal/recorddb"),
 		"tools":    inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
-		"login":    inPkg("sshd scp become session issue internal/sshconfig internal/standby internal/sftpserver"),
+		"login":    inPkg("sshd scp become session issue internal/sshconfig internal/standby internal/sudopolicy internal/sftpserver"),
 		"disk":     inPkg("disk blkid block mount uki internal/grub internal/kargs internal/toolsimage"),
 		"base": inPkg(`rpc metrics idle terminal screen tty cli version internal/webdriver
 			account archive atomicfile dropin kmod kmsg mountinfo netx owner proc realpath syslog thread tree

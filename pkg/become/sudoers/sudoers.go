@@ -1,5 +1,5 @@
-// Package sudoers reads the part of sudoers(5) that become can honour: lines that give a
-// user or a group everything without a password.
+// Package sudoers finds the lines of sudoers(5) that give a user or a group everything
+// without a password. It knows no aliases or IDs: become.IsAdministrator asks the whole policy.
 package sudoers
 
 import (

@@ -35,6 +35,8 @@ const (
 type Access struct {
 	Admin bool   // may own any name, and is authorized for every action
 	Name  string // the one name that a service account may own
+	// Reader may only ask systemd about the state of the node. It excludes the other fields.
+	Reader bool
 }
 
 // A Bus routes messages between its connections.
@@ -109,7 +111,7 @@ func (b *Bus) admit(p *peer) bool {
 	p.access = b.access(p.cred.Uid)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.users[p.cred.Uid] >= maxConnections {
+	if b.users[p.cred.Uid] >= p.access.limits().connections {
 		return false
 	}
 	b.users[p.cred.Uid]++
@@ -132,7 +134,7 @@ func (b *Bus) read(ctx context.Context, p *peer) error {
 		return err
 	}
 	for {
-		if m, err = p.receive(maxMessage); err != nil {
+		if m, err = p.receive(int64(p.access.limits().message)); err != nil {
 			return err
 		}
 		if m.Type == dbus.TypeMethodCall && m.Flags&dbus.FlagNoAutoStart == 0 {

@@ -66,7 +66,7 @@ func (p *peer) addMatch(text string) *dbus.Error {
 	if err != nil {
 		return failure("MatchRuleInvalid", err.Error())
 	}
-	if len(p.rules) >= maxMatches {
+	if len(p.rules) >= p.access.limits().matches {
 		return failure("LimitsExceeded", "this connection has too many match rules")
 	}
 	p.rules = append(p.rules, r)

@@ -1,12 +1,13 @@
 package bus
 
 import (
+	"cmp"
 	"io/fs"
 
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/become/sudoers"
+	"github.com/corebox-os/corebox/pkg/become"
 )
 
 const (
@@ -17,10 +18,11 @@ const (
 
 // ForNode returns the bus of a node. root has etc/passwd, etc/group and etc/sudoers.
 func ForNode(root fs.FS, log *logrus.Logger) *Bus {
-	return New(func(uid uint32) Access { return nodeAccess(root, uid) }, []string{systemdName, networkName, timesyncName}, log)
+	access := func(uid uint32) Access { return cmp.Or(nodeAccess(root, uid), Access{Reader: true}) }
+	return New(access, []string{systemdName, networkName, timesyncName}, log)
 }
 
-// nodeAccess admits those whom sudo admits, and systemd's own services.
+// nodeAccess returns the rights of those to whom sudo allows everything, and of systemd's own services.
 func nodeAccess(root fs.FS, uid uint32) Access {
 	if uid == 0 {
 		return Access{Admin: true}
@@ -38,6 +40,5 @@ func nodeAccess(root fs.FS, uid uint32) Access {
 	case user.Name == "systemd-timesync":
 		return Access{Name: timesyncName}
 	}
-	inGroup := func(group string) bool { return db.IsMember(user, group) }
-	return Access{Admin: inGroup("wheel") || sudoers.Allows(root, user.Name, inGroup)}
+	return Access{Admin: become.IsAdministrator(root, "wheel", db, user)}
 }

@@ -69,7 +69,7 @@ func (p *peer) Read(data []byte) (int, error) {
 		p.received = append(p.received, files...)
 	}
 	switch {
-	case err != nil, flags&unix.MSG_CTRUNC != 0, len(p.received) > maxQueuedFiles, len(p.received) > 0 && p.access == Access{}:
+	case err != nil, flags&unix.MSG_CTRUNC != 0, len(p.received) > maxQueuedFiles, len(p.received) > 0 && !p.access.Admin && p.access.Name == "":
 		return 0, fmt.Errorf("%w: too many file descriptors", errProtocol)
 	case n == 0:
 		return 0, io.EOF
@@ -102,7 +102,7 @@ func (p *peer) send(m *message) *dbus.Error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.queuedBytes+len(data) > maxQueuedBytes || p.queuedFiles+len(m.files) > maxQueuedFiles {
+	if p.queuedBytes+len(data) > p.access.limits().queue || p.queuedFiles+len(m.files) > maxQueuedFiles {
 		return failure("LimitsExceeded", "the recipient's queue is full")
 	}
 	var files []int

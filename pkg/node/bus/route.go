@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/godbus/dbus/v5"
+	"github.com/sirupsen/logrus"
 )
 
 // body is the values of a message, as godbus encodes them.
@@ -54,13 +55,19 @@ func (b *Bus) route(from *peer, m *message) {
 // sender's, and systemd acts on some of them.
 func (a Access) mayEmit(m *message) bool {
 	own := "/" + strings.ReplaceAll(a.Name, ".", "/") + "/"
-	return a.Admin || m.field(dbus.FieldDestination) == "" && strings.HasPrefix(m.field(dbus.FieldPath)+"/", own)
+	isOwnBroadcast := m.field(dbus.FieldDestination) == "" && strings.HasPrefix(m.field(dbus.FieldPath)+"/", own)
+	return a.Admin || a.Name != "" && isOwnBroadcast
 }
 
 func (b *Bus) call(from *peer, destination string, m *message) *dbus.Error {
 	to := b.owner(destination)
 	if to == nil {
 		return failure("ServiceUnknown", "no service has the name "+destination)
+	}
+	if !from.access.mayCall(b.namesOf(to), m) {
+		const reason = "only root and users who may use sudo can do that"
+		b.log.WithFields(logrus.Fields{"uid": from.cred.Uid, "pid": from.cred.Pid, "method": m.field(dbus.FieldMember)}).Warn("refused: " + reason)
+		return failure("AccessDenied", reason)
 	}
 	if len(from.pending) >= maxPending {
 		return failure("LimitsExceeded", "too many calls await a reply")

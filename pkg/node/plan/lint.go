@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/become/sudoers"
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
@@ -45,6 +44,7 @@ func (p *planner) lint() {
 		p.Errorf(updateAt, "%v", err)
 	}
 	p.lintSSHD()
+	p.lintSudoers()
 	p.lintQuadlets()
 	p.lintTemplates()
 	p.lintUnmounted()
@@ -74,8 +74,7 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		} else if host != hostname.Parse(string(e.Data)) {
 			p.Warnf(at, "systemd drops underscores from a host name, so it will be %s", host)
 		}
-	case within(name, "/etc/sudoers", "/etc/sudoers.d"):
-		p.lintSudoers(at, name, e)
+	case within(name, "/etc/sudoers", "/etc/sudoers.d"): // see lintSudoers
 	case name == local.ConfigFile:
 		p.lintClusterConfig(at, e)
 	case within(name, "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d"): // see lintSSHD
@@ -130,21 +129,3 @@ func (p *planner) lintClusterConfig(at position, e change.Entry) {
 
 // Hostname returns the name that systemd makes of the text of /etc/hostname.
 func Hostname(text []byte) string { return strings.ReplaceAll(hostname.Parse(string(text)), "_", "") }
-
-func (p *planner) lintSudoers(at position, name string, e change.Entry) {
-	if e.UID != 0 || e.Mode&0o022 != 0 {
-		p.Errorf(at, "sudo ignores a file that anybody but root can write; give it to root, with mode 0440")
-	}
-	rules, unused := sudoers.Parse(string(e.Data))
-	for _, rule := range rules {
-		if !rule.Full && !slices.Equal(rule.Subjects, []string{"root"}) {
-			p.Errorf(at, "not supported: the sudo rule %q; sudo knows only 'ALL=(ALL) NOPASSWD: ALL'", rule.Text)
-		}
-	}
-	for _, line := range unused {
-		p.Warnf(at, "nothing reads the sudoers line %q", line)
-	}
-	if sudoers.Skipped(path.Base(name)) {
-		p.Warnf(at, "nothing reads %s; sudo skips names with a dot", name)
-	}
-}

@@ -77,7 +77,7 @@ func problems(t testing.TB) [][]string {
 		{butane + "passwd: {users: [{name: a, ssh_authorized_keys: [" + publicKey + "], password_hash: $6$salt$abc...}, {name: b, password_hash: $6$salt$" + strings.Repeat("a", 86) + "}, {name: c, password_hash: $y$j9T$salt$" + strings.Repeat("a", 43) + "}]}",
 			"warning: passwd.users.0.password_hash: the hash is incomplete"},
 		{file("/etc", "x"), "is a directory"},
-		{cloud + "hostname: a b\nusers: [{name: a, sudo: 'ALL=(ALL) /bin/id'}]\nchef: {a: b}", "not a host name", "the sudo rule", "f:4:1: chef"},
+		{cloud + "hostname: a b\nusers: [{name: a, sudo: 'ALL=(ALL) /bin/id'}]\nchef: {a: b}", "not a host name", "the sudo rule needs a password", "f:4:1: chef"},
 		{cloud + "coreos: {fleet: {a: b}, etcd2: {colour: on}, units: [{name: fleet.service, command: start}]}", "no scheduler", "no such option", "warning: coreos.units.0.name: there is no unit fleet.service"},
 	}
 }

@@ -1,0 +1,255 @@
+package sudopolicy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/account"
+)
+
+// A Caller is who runs sudo, where and when.
+type Caller struct {
+	Person
+	Host        Host
+	Now         time.Time
+	HasTerminal bool
+}
+
+// A Request is a command that a caller wants to run as somebody.
+type Request struct {
+	Caller
+	Target  Person
+	Group   *account.Group // of -g, or nil
+	Command Command
+}
+
+// A Grant is a request that may go ahead.
+type Grant struct {
+	Path     string // to run
+	settings *settings
+	setenv   bool
+}
+
+// ErrPassword is the refusal by a rule that wants a password.
+var ErrPassword = errors.New("a password is required, and sudo asks for none")
+
+// rulesOf returns the rules for a caller, in order.
+func (p *Policy) rulesOf(c Caller) (rules []rule) {
+	for _, r := range p.rules {
+		isCurrent := !c.Now.Before(r.from) && (r.until.IsZero() || !c.Now.After(r.until))
+		if isCurrent && p.judge(userAlias, r.users, c.is) == allowed && p.judge(hostAlias, r.hosts, c.Host.is) == allowed {
+			rules = append(rules, r)
+		}
+	}
+	return rules
+}
+
+// Knows reports whether any rule is about a caller.
+func (p *Policy) Knows(c Caller) bool { return len(p.rulesOf(c)) > 0 }
+
+// defaultsOf returns the Defaults lines that apply, in order. Those for a command come last.
+func (p *Policy) defaultsOf(r Request) (lines []defaultsLine) {
+	var forCommand []defaultsLine
+	for _, line := range p.defaults {
+		fits := r.is
+		switch line.kind {
+		case hostAlias:
+			fits = r.Host.is
+		case runasAlias:
+			fits = func(m member) bool { return r.Target.Name != "" && r.Target.is(m) }
+		case commandAlias:
+			fits = func(m member) bool { return r.Command.runAs(m) != "" }
+		}
+		switch {
+		case line.list != nil && p.judge(line.kind, line.list, fits) != allowed:
+		case line.kind == commandAlias:
+			forCommand = append(forCommand, line)
+		default:
+			lines = append(lines, line)
+		}
+	}
+	return append(lines, forCommand...)
+}
+
+func (p *Policy) settingsOf(r Request) *settings {
+	s := newSettings()
+	for _, line := range p.defaultsOf(r) {
+		for _, one := range line.settings {
+			s.apply(one)
+		}
+	}
+	return s
+}
+
+// DefaultTarget returns whom a caller becomes without -u.
+func (p *Policy) DefaultTarget(c Caller) string {
+	return p.settingsOf(Request{Caller: c}).text("runas_default", "root")
+}
+
+// SearchPath returns where programs are looked for, or byDefault.
+func (p *Policy) SearchPath(c Caller, target Person, byDefault string) string {
+	return cmp.Or(p.settingsOf(Request{Caller: c, Target: target}).text("secure_path", ""), byDefault)
+}
+
+// Permits returns the path of a command if a rule allows it, whatever else stands in its way.
+func (p *Policy) Permits(r Request) (path string, ok bool) {
+	_, path, v := p.lastMatch(r)
+	return path, v == allowed
+}
+
+// lastMatch finds the rule that decides.
+func (p *Policy) lastMatch(r Request) (_ rule, path string, _ verdict) {
+	defaultTarget := p.DefaultTarget(r.Caller)
+	for _, candidate := range slices.Backward(p.rulesOf(r.Caller)) {
+		if !p.allowsTarget(candidate.runas, r, defaultTarget) {
+			continue
+		}
+		v := p.judge(commandAlias, []member{candidate.command}, func(m member) bool {
+			path = r.Command.runAs(m)
+			return path != ""
+		})
+		if v != unlisted {
+			return candidate, path, v
+		}
+	}
+	return rule{}, "", unlisted
+}
+
+func (p *Policy) allowsTarget(spec *runas, r Request, defaultTarget string) bool {
+	if spec == nil {
+		spec = &runas{users: []member{{name: defaultTarget, literal: true}}}
+	}
+	staysSelf := r.Target.UID == r.UID
+	user := p.judge(runasAlias, spec.users, r.Target.is)
+	changesOnlyGroup := r.Group != nil && staysSelf && spec.groups != nil
+	if user == unlisted && (changesOnlyGroup || spec.users == nil && staysSelf) {
+		user = allowed
+	}
+	if r.Group == nil {
+		return user == allowed
+	}
+	group := p.judge(runasAlias, spec.groups, func(m member) bool { return m.isAll() || names(m.name, r.Group.Name, r.Group.GID) })
+	if group == unlisted && r.Target.isIn(r.Group.GID) {
+		group = allowed
+	}
+	return user == allowed && group == allowed
+}
+
+func (p Person) isIn(gid uint32) bool {
+	return p.GID == gid || slices.ContainsFunc(p.Groups, func(g account.Group) bool { return g.GID == gid })
+}
+
+// Decide grants a request, or says why not.
+func (p *Policy) Decide(r Request) (Grant, error) {
+	s := p.settingsOf(r)
+	if err := p.admits(r.Caller, s); err != nil {
+		return Grant{}, err
+	}
+	decisive, path, v := p.lastMatch(r)
+	if v != allowed {
+		return Grant{}, fmt.Errorf("%s may not run %s as %s", r.Name, r.Command.Path, r.identity())
+	}
+	staysSelf := r.Target.UID == r.UID && (r.Group == nil || r.isIn(r.Group.GID))
+	if !staysSelf && decisive.needsPassword(r.Caller, s) {
+		return Grant{}, fmt.Errorf("%w; add NOPASSWD: at %s", ErrPassword, decisive.Origin)
+	}
+	if restriction := decisive.unenforceable(s); restriction != "" {
+		return Grant{}, fmt.Errorf("cannot enforce %s in sudoers", restriction)
+	}
+	setenv := decisive.setenv.or(decisive.command.isAll() || s.flag("setenv", false))
+	return Grant{Path: path, settings: s, setenv: setenv}, nil
+}
+
+// admits applies what does not depend on a rule.
+func (p *Policy) admits(c Caller, s *settings) error {
+	switch {
+	case p.unreadable != nil && c.UID != 0:
+		return p.unreadable
+	case c.UID == 0 && !s.flag("root_sudo", true):
+		return errors.New("sudoers does not let root use sudo")
+	case s.flag("requiretty", false) && !c.HasTerminal:
+		return errors.New("sudoers requires a terminal (requiretty)")
+	}
+	return nil
+}
+
+func (r Request) identity() string {
+	if r.Group == nil {
+		return r.Target.Name
+	}
+	return r.Target.Name + ":" + r.Group.Name
+}
+
+func (r rule) needsPassword(c Caller, s *settings) bool {
+	exempt := s.text("exempt_group", "")
+	isExempt := c.UID == 0 || exempt != "" && c.is(member{name: "%" + exempt})
+	return !isExempt && r.password.or(s.flag("authenticate", true))
+}
+
+func (r rule) unenforceable(s *settings) string {
+	return cmp.Or(r.restriction(s.flag("noexec", false), s.flag("intercept", false)), s.restriction())
+}
+
+// IsUnrestricted reports whether a caller may run every command as root, with no exception.
+func (p *Policy) IsUnrestricted(c Caller) bool {
+	root := Person{User: account.User{Name: "root"}, Groups: []account.Group{{Name: "root"}}}
+	r := Request{Caller: c, Target: root}
+	s := p.settingsOf(r)
+	if p.admits(c, s) != nil {
+		return false
+	}
+	for _, candidate := range slices.Backward(p.rulesOf(c)) {
+		if !p.allowsTarget(candidate.runas, r, p.DefaultTarget(c)) {
+			continue
+		}
+		commands := p.expand(commandAlias, candidate.command)
+		isNegated := func(m member) bool { return m.negated }
+		if slices.ContainsFunc(commands, isNegated) || candidate.needsPassword(c, s) || candidate.unenforceable(s) != "" {
+			return false
+		}
+		if slices.ContainsFunc(commands, func(m member) bool { return m.isAll() && m.digests == nil }) {
+			return true
+		}
+	}
+	return false
+}
+
+// expand replaces the aliases in a list by their members. Each alias is replaced once for each sign.
+func (p *Policy) expand(kind aliasKind, list ...member) (flat []member) {
+	type use struct {
+		name    string
+		negated bool
+	}
+	seen := map[use]bool{}
+	var walk func([]member, bool)
+	walk = func(list []member, negated bool) {
+		for _, m := range list {
+			m.negated = m.negated != negated
+			a, isAlias := p.aliases[aliasName{kind, m.name}]
+			if !isAlias || m.literal {
+				flat = append(flat, m)
+			} else if !seen[use{m.name, m.negated}] {
+				seen[use{m.name, m.negated}] = true
+				walk(a.members, m.negated)
+			}
+		}
+	}
+	walk(list, false)
+	return flat
+}
+
+// Umask returns the command's. It keeps every bit of the caller's, unless sudoers overrides that.
+func (g Grant) Umask(callers int) int {
+	mask, err := strconv.ParseUint(g.settings.text("umask", "022"), 8, 32)
+	switch {
+	case err != nil || mask == 0o777: // turned off
+		return callers
+	case g.settings.flag("umask_override", false):
+		return int(mask)
+	}
+	return callers | int(mask)
+}

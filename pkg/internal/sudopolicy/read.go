@@ -1,0 +1,274 @@
+package sudopolicy
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+const (
+	mainFile = "/etc/sudoers"
+	dropIns  = "/etc/sudoers.d"
+	maxSize  = 1 << 20 // of a file
+	maxDepth = 16      // of includes, which also ends a cycle
+	maxFiles = 4096
+)
+
+// A Source says where a policy comes from.
+type Source struct {
+	Root  fs.FS
+	Host  string // for %h in an include
+	Group string // whose members may do all, unless a rule says otherwise; may be empty
+	// File names Text, which is read in place of /etc/sudoers. It may be empty.
+	File, Text string
+}
+
+type reader struct {
+	Source
+	*Policy
+	depth      int
+	sawDropIns bool
+}
+
+// Load reads /etc/sudoers, and then /etc/sudoers.d unless that has included it.
+func Load(source Source) *Policy {
+	r := reader{Source: source, Policy: &Policy{aliases: map[aliasName]alias{}}}
+	r.grantAll("#0")
+	if source.Group != "" {
+		r.grantAll("%" + source.Group)
+	}
+	if source.File != "" {
+		r.parse(source.File, source.Text)
+	} else {
+		r.include(mainFile, Origin{})
+		if !r.sawDropIns {
+			r.includeDirectory(dropIns)
+		}
+	}
+	r.reviewAliases()
+	r.reviewRules()
+	return r.Policy
+}
+
+func (r *reader) grantAll(subject string) {
+	all := []member{{name: "ALL"}}
+	r.rules = append(r.rules, rule{
+		users: []member{{name: subject}}, hosts: all, runas: &runas{all, all}, command: all[0], password: off, startsLine: true,
+	})
+}
+
+// Skipped reports whether sudo passes over a file of this name in an included directory.
+func Skipped(name string) bool { return strings.Contains(name, ".") || strings.HasSuffix(name, "~") }
+
+func (r *reader) includeDirectory(dir string) {
+	r.sawDropIns = r.sawDropIns || dir == dropIns
+	info, err := fs.Stat(r.Root, dir[1:])
+	if err == nil && !r.trusts(dir, info) {
+		return
+	}
+	entries, err := fs.ReadDir(r.Root, dir[1:])
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		r.cannotRead(dir, err)
+	}
+	for _, entry := range entries {
+		if !Skipped(entry.Name()) && !entry.IsDir() {
+			r.include(path.Join(dir, entry.Name()), Origin{})
+		}
+	}
+}
+
+// include reads a file. It has to exist if a line names it.
+func (r *reader) include(name string, namedAt Origin) {
+	info, err := fs.Stat(r.Root, name[1:])
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		if namedAt.Line > 0 {
+			r.report(Invalid, namedAt, "%s does not exist", name)
+		}
+		return
+	case err != nil:
+	case !info.Mode().IsRegular() || !r.trusts(name, info):
+		return
+	case info.Size() > maxSize:
+		err = errors.New("it is larger than 1 MiB")
+	case r.depth == maxDepth || len(r.Files) >= maxFiles:
+		err = errors.New("too many files are included; is there a cycle?")
+	}
+	var text []byte
+	if err == nil {
+		text, err = fs.ReadFile(r.Root, name[1:])
+	}
+	if err != nil {
+		r.cannotRead(name, err)
+		return
+	}
+	r.depth++
+	r.parse(name, string(text))
+	r.depth--
+}
+
+func (r *reader) cannotRead(name string, err error) {
+	if r.unreadable == nil {
+		r.unreadable = fmt.Errorf("cannot read %s: %w", name, err)
+		r.report(Invalid, Origin{File: name}, "cannot be read: %v", err)
+	}
+}
+
+// trusts also accepts a file of this process's own user, who has all that it could grant.
+func (r *reader) trusts(name string, info fs.FileInfo) bool {
+	owner, group := 0, 0
+	if stat, known := info.Sys().(*syscall.Stat_t); known {
+		owner, group = int(stat.Uid), int(stat.Gid)
+	}
+	isForeign := owner != 0 && owner != os.Geteuid()
+	groupWrites := info.Mode()&0o020 != 0 && group != 0
+	if isForeign || groupWrites || info.Mode()&0o002 != 0 {
+		r.report(Invalid, Origin{File: name}, "sudo ignores it, because somebody other than root can write it")
+		return false
+	}
+	return true
+}
+
+func (r *reader) parse(name, text string) {
+	r.Files = append(r.Files, name)
+	text = strings.ReplaceAll(strings.TrimPrefix(text, "\uFEFF"), "\r\n", "\n")
+	s := &scanner{text: text}
+	for line := 1; s.text != ""; {
+		start, at := s.text, Origin{name, line}
+		if err := r.entry(s, at); err != nil {
+			r.report(Invalid, at, "syntax error: %v", err)
+		}
+		s.skipLine()
+		line += strings.Count(start[:len(start)-len(s.text)], "\n")
+	}
+}
+
+// entry reads one logical line. After an error nothing of it counts, as in sudo.
+func (r *reader) entry(s *scanner, at Origin) error {
+	if strings.HasPrefix(s.text, "#include") {
+		if isInclude, err := r.includeLine(s, "#", at); isInclude {
+			return err
+		}
+	}
+	if s.atEnd() {
+		return nil
+	}
+	if isInclude, err := r.includeLine(s, "@", at); isInclude {
+		return err
+	}
+	for _, kind := range []aliasKind{userAlias, runasAlias, hostAlias, commandAlias} {
+		if s.keyword(string(kind), " \t\\") || kind == commandAlias && s.keyword("Cmd_Alias", " \t\\") {
+			return r.aliasLine(s, kind, at)
+		}
+	}
+	if s.keyword("Defaults", " \t\\:@!>\n") {
+		return r.defaultsLine(s, at)
+	}
+	return r.userLine(s, at)
+}
+
+func (r *reader) includeLine(s *scanner, sign string, at Origin) (isInclude bool, err error) {
+	isDirectory := s.keyword(sign+"includedir", " \t")
+	if !isDirectory && !s.keyword(sign+"include", " \t") {
+		return false, nil
+	}
+	name, _, err := s.word(" \t\n")
+	if err != nil || !s.atEnd() {
+		return true, errors.New("expected one path")
+	}
+	shortHost, _, _ := strings.Cut(r.Host, ".")
+	name = strings.ReplaceAll(name, "%h", shortHost)
+	if !path.IsAbs(name) {
+		name = path.Join("/", path.Dir(at.File), name)
+	}
+	if isDirectory {
+		r.includeDirectory(path.Clean(name))
+	} else {
+		r.include(path.Clean(name), at)
+	}
+	return true, nil
+}
+
+// reviewAliases reports those that are undefined, and those that contain themselves.
+func (r *reader) reviewAliases() {
+	check := func(at Origin, kind aliasKind, list ...member) {
+		for _, m := range list {
+			_, isDefined := r.aliases[aliasName{kind, m.name}]
+			isRepeat := len(r.Problems) > 0 && r.Problems[len(r.Problems)-1].Origin == at
+			if m.looksLikeAlias() && !isDefined && !isRepeat {
+				r.report(Doubtful, at, "%s %s is not defined", kind, m.name)
+			}
+		}
+	}
+	for _, rule := range r.rules {
+		check(rule.Origin, userAlias, rule.users...)
+		check(rule.Origin, hostAlias, rule.hosts...)
+		check(rule.Origin, commandAlias, rule.command)
+		if rule.runas != nil {
+			check(rule.Origin, runasAlias, slices.Concat(rule.runas.users, rule.runas.groups)...)
+		}
+	}
+	for _, line := range r.defaults {
+		check(line.Origin, line.kind, line.list...)
+	}
+	names := slices.SortedFunc(maps.Keys(r.aliases), func(a, b aliasName) int { return strings.Compare(a.name, b.name) })
+	for _, name := range names {
+		a := r.aliases[name]
+		check(a.Origin, name.kind, a.members...)
+		if r.contains(name, name.name, map[string]bool{}) {
+			r.report(Doubtful, a.Origin, "%s %s contains itself", name.kind, name.name)
+		}
+	}
+}
+
+func (r *reader) contains(outer aliasName, name string, seen map[string]bool) bool {
+	if seen[outer.name] {
+		return false
+	}
+	seen[outer.name] = true
+	return slices.ContainsFunc(r.aliases[outer].members, func(m member) bool {
+		return m.name == name || r.contains(aliasName{outer.kind, m.name}, name, seen)
+	})
+}
+
+// reviewRules reports the rules that grant here less than they do elsewhere.
+func (r *reader) reviewRules() {
+	mayBeExempt := slices.ContainsFunc(r.defaults, func(line defaultsLine) bool {
+		return slices.ContainsFunc(line.settings, func(s setting) bool { return s.name == "authenticate" && s.operator == "!" || s.name == "exempt_group" })
+	})
+	var reported Origin
+	for _, rule := range r.rules {
+		isForRoot := len(rule.users) == 1 && rule.users[0].name == "root"
+		restriction := rule.restriction(false, false)
+		switch {
+		case rule.command.negated || rule.Origin == reported:
+			continue
+		case restriction != "":
+			r.report(Refuses, rule.Origin, "not supported: %s; the commands of this sudo rule are refused", restriction)
+		case rule.password.or(!mayBeExempt) && !isForRoot:
+			r.report(Refuses, rule.Origin, "not supported: the sudo rule needs a password, and sudo asks for none; add NOPASSWD:")
+		case rule.recorded == on:
+			r.report(NoEffect, rule.Origin, "LOG_INPUT, LOG_OUTPUT and MAIL have no effect; the journal has each command")
+		default:
+			continue
+		}
+		reported = rule.Origin
+	}
+}
+
+// restriction names what a rule asks for that cannot be enforced, or is "".
+func (r rule) restriction(noexecByDefault, interceptByDefault bool) string {
+	switch {
+	case r.noexec.or(noexecByDefault):
+		return "NOEXEC"
+	case r.intercept.or(interceptByDefault):
+		return "INTERCEPT"
+	}
+	return r.unsupported
+}

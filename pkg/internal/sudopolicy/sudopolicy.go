@@ -1,0 +1,135 @@
+// Package sudopolicy reads sudoers(5) and decides what it lets a user run. It is pure: files come
+// in as an fs.FS. The become service, visudo, the system bus and the provisioning checks use it.
+//
+// sudo asks for no password here, so a rule that wants one refuses. So does a rule with a
+// restriction that cannot be enforced, such as NOEXEC.
+package sudopolicy
+
+import (
+	"fmt"
+	"time"
+)
+
+// A Policy is all that the files say, in the order read.
+type Policy struct {
+	Problems []Problem
+	Files    []string // those that were read
+
+	rules    []rule
+	defaults []defaultsLine
+	aliases  map[aliasName]alias
+	// unreadable is the error of a file that exists. It may restrict anybody.
+	unreadable error
+}
+
+// A Severity says how bad a Problem is.
+type Severity int
+
+const (
+	// NoEffect is for a valid line that is not carried out, and restricts nothing.
+	NoEffect Severity = iota
+	// Doubtful is for what only `visudo -s` refuses, such as an undefined alias.
+	Doubtful
+	// Refuses is for a valid line that lets sudo run commands that we refuse.
+	Refuses
+	// Invalid is for a line or file that is skipped. Every call of sudo shows it.
+	Invalid
+)
+
+// A Problem is something wrong with a line, or with a file if Line is 0.
+type Problem struct {
+	Severity Severity
+	Origin
+	Text string
+}
+
+// An Origin is where an entry stands.
+type Origin struct {
+	File string
+	Line int
+}
+
+func (o Origin) String() string {
+	if o.Line == 0 {
+		return o.File
+	}
+	return fmt.Sprintf("%s:%d", o.File, o.Line)
+}
+
+func (p Problem) Error() string { return fmt.Sprintf("%s: %s", p.Origin, p.Text) }
+
+func (p *Policy) report(severity Severity, at Origin, format string, args ...any) {
+	p.Problems = append(p.Problems, Problem{severity, at, fmt.Sprintf(format, args...)})
+}
+
+// A member is an item of a list of users, hosts or commands.
+type member struct {
+	negated bool
+	name    string   // a command's path
+	literal bool     // the name was quoted, so it is neither ALL nor an alias
+	args    string   // of a command; empty: any
+	digests []string // of a command, each as ALGORITHM:VALUE
+}
+
+type aliasKind string
+
+const (
+	userAlias    aliasKind = "User_Alias"
+	runasAlias   aliasKind = "Runas_Alias"
+	hostAlias    aliasKind = "Host_Alias"
+	commandAlias aliasKind = "Cmnd_Alias"
+)
+
+type aliasName struct {
+	kind aliasKind
+	name string
+}
+
+type alias struct {
+	Origin
+	members []member
+}
+
+// A rule is one command of a user specification, with all that applies to it.
+type rule struct {
+	Origin
+	users, hosts []member
+	runas        *runas // nil: the default user
+	command      member
+	password     choice // PASSWD and NOPASSWD
+	setenv       choice
+	noexec       choice
+	intercept    choice
+	recorded     choice // the last of LOG_INPUT, LOG_OUTPUT and MAIL, which are not carried out
+	unsupported  string // an option, such as CHROOT, that we cannot enforce
+	from, until  time.Time
+	startsLine   bool // in `sudo -l`
+}
+
+// A runas is the part of a rule in parentheses. Without users it stands for the caller.
+type runas struct{ users, groups []member }
+
+// A choice is a tag, which may be left to the Defaults.
+type choice int
+
+const (
+	unset choice = iota
+	on
+	off
+)
+
+func (c choice) or(byDefault bool) bool { return c == on || c == unset && byDefault }
+
+// A defaultsLine holds for everybody if its list is empty.
+type defaultsLine struct {
+	Origin
+	kind     aliasKind // of the list
+	list     []member
+	settings []setting
+}
+
+type setting struct {
+	name     string
+	operator string // "", "!", "=", "+=" or "-="
+	value    string
+}

@@ -1,0 +1,71 @@
+package sudopolicy
+
+import (
+	"io/fs"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/fstest"
+
+	"github.com/corebox-os/corebox/pkg/account"
+)
+
+// Decisions about commands are compared with sudo's in applets/become.
+
+var core = Caller{Person: Person{User: account.User{Name: "core", UID: 1000}, Groups: []account.Group{{Name: "wheel", GID: 27}}}}
+
+func TestIsUnrestricted(t *testing.T) {
+	for text, want := range map[string]bool{
+		"":                                    true,
+		"ops ALL=(ALL) !ALL":                  true,
+		"core ALL=(www) /usr/bin/id":          true,
+		"core ALL=NOPASSWD: /usr/bin/id":      true,
+		"core ALL=!ALL\nALL ALL=NOPASSWD:ALL": true,
+		"core ALL=(ALL) !ALL":                 false,
+		"#1000 ALL=!/usr/bin/sh":              false,
+		"%wheel ALL=(ALL) ALL":                false,
+		"core ALL=/usr/bin/reboot":            false,
+		"Defaults noexec":                     false,
+		"Cmnd_Alias A=ALL,!/usr/bin/sh\ncore ALL=NOPASSWD:A": false,
+		"@include sudoers": false, // a cycle
+	} {
+		policy := Load(Source{Root: fstest.MapFS{"etc/sudoers": {Data: []byte(text)}}, Group: "wheel"})
+		if got := policy.IsUnrestricted(core); got != want {
+			t.Errorf("%q: %t", text, got)
+		}
+	}
+}
+
+func TestWhichFilesCount(t *testing.T) {
+	rule := []byte("core ALL=NOPASSWD:ALL")
+	for name, test := range map[string]struct {
+		file             fstest.MapFile
+		counts, isWarned bool
+	}{
+		"plain":     {fstest.MapFile{Data: rule, Mode: 0o440}, true, false},
+		"old.bak":   {fstest.MapFile{Data: rule}, false, false},
+		"open":      {fstest.MapFile{Data: rule, Mode: 0o666}, false, true},
+		"shared":    {fstest.MapFile{Data: rule, Mode: 0o660, Sys: &syscall.Stat_t{Gid: 5}}, false, true},
+		"foreign":   {fstest.MapFile{Data: rule, Sys: &syscall.Stat_t{Uid: 64999}}, false, true},
+		"directory": {fstest.MapFile{Mode: fs.ModeDir}, false, false},
+	} {
+		policy := Load(Source{Root: fstest.MapFS{"etc/sudoers.d/" + name: &test.file}})
+		if policy.IsUnrestricted(core) != test.counts || (len(policy.Problems) > 0) != test.isWarned {
+			t.Errorf("%s: %v", name, policy.Problems)
+		}
+	}
+}
+
+// FuzzLoad holds that no text crashes or hangs, or undoes a later refusal.
+func FuzzLoad(f *testing.F) {
+	f.Add("User_Alias A = a, !B : B = A\nDefaults:A env_keep += \"A B\"\nA ::1 = (ALL:#0) CWD=* NOPASSWD: ^/a$ ^b$, \\\n !/c d\\,e # f")
+	f.Fuzz(func(t *testing.T, text string) {
+		policy := Load(Source{Group: "wheel", Root: fstest.MapFS{
+			"etc/sudoers.d/a": {Data: []byte(text)}, "etc/sudoers.d/b": {Data: []byte("ALL ALL=(ALL) !ALL")},
+		}})
+		request := Request{Caller: core, Command: Command{Files: fstest.MapFS{}, Path: "/a"}}
+		if _, err := policy.Decide(request); err == nil || strings.TrimSpace(policy.List(core)) == "" {
+			t.Error("the last rule was lost")
+		}
+	})
+}
