@@ -20,6 +20,11 @@ func TestNode(t *testing.T) {
 	t.Parallel()
 	server := echoServer(t)
 	n := boot(t, vm.Config{DiskSize: "8G", Ports: map[int]int{2379: 0}, Servers: map[int]int{80: server}})
+	blocks, err := n.TranslatedBlocks()
+	if err != nil {
+		t.Error(err)
+	}
+	t.Logf("first boot: %d translated blocks from power-on to the blessing", blocks)
 
 	t.Run("console", func(t *testing.T) {
 		n := n.in(t)

@@ -34,6 +34,20 @@ func (m *Machine) Writes() (int, error) {
 	return strconv.Atoi(match[1])
 }
 
+// TranslatedBlocks returns how many blocks of code the emulator has translated since the
+// machine was switched on. Unlike a time, it hardly depends on the host's load.
+func (m *Machine) TranslatedBlocks() (int, error) {
+	text, err := m.qmp.Human("info jit")
+	if err != nil {
+		return 0, err
+	}
+	match := regexp.MustCompile(`(?m)^TB count\s+(\d+)`).FindStringSubmatch(text)
+	if match == nil {
+		return 0, fmt.Errorf("cannot find the count of blocks in %q", text)
+	}
+	return strconv.Atoi(match[1])
+}
+
 // AfterWrites waits until the machine has made a number of writes, or has printed pattern.
 func (m *Machine) AfterWrites(ctx context.Context, writes int, pattern string) error {
 	printed := make(chan error, 1)

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// byteOrderMark is what some editors put before a text.
+const byteOrderMark = "\ufeff"
+
 // A Section of a list is an unindented name and the indented lines below it.
 type Section struct {
 	Name  string
@@ -20,7 +23,7 @@ func ReadList(name string) ([]Section, error) {
 		return nil, err
 	}
 	var list []Section
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(strings.TrimPrefix(string(text), byteOrderMark)) {
 		line, _, _ = strings.Cut(line, "#")
 		entry := strings.TrimSpace(line)
 		switch {

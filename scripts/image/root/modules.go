@@ -34,7 +34,7 @@ func ChooseModules(list, kernel string) (Modules, error) {
 	var chosen Modules
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
-		line, _, _ := strings.Cut(lines.Text(), "#")
+		line, _, _ := strings.Cut(strings.TrimPrefix(lines.Text(), byteOrderMark), "#")
 		fields := strings.Fields(line)
 		if len(fields) == 0 {
 			continue

@@ -79,7 +79,7 @@ func TestUntaken(t *testing.T) {
 }
 
 func TestOmissions(t *testing.T) {
-	omissions, err := ReadOmissions(write(t, t.TempDir(), "list", "firmware: not free\n\trtl/* a.bin\n\tb.bin\n"))
+	omissions, err := ReadOmissions(write(t, t.TempDir(), "list", "\ufefffirmware: not free\r\n\trtl/* a.bin\r\n\tb.bin\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
