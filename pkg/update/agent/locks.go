@@ -64,7 +64,12 @@ func (a *agent) acquire(ctx context.Context) (err error) {
 	}
 	a.countdown.Locked = err == nil
 	staked := a.record.Claim
-	if err == nil && staked != nil && staked.Granted.IsZero() {
+	_, refused := errors.AsType[lock.Refusal](err)
+	switch {
+	case staked == nil:
+	case refused:
+		staked.Granted = time.Time{}
+	case err == nil && staked.Granted.IsZero():
 		staked.Granted = time.Now()
 	}
 	return err

@@ -91,8 +91,10 @@ func (b Baseline) Save(dir, version string) error {
 }
 
 // Load returns the baseline for the trial of a version, which is empty if none was recorded.
-func Load(dir, version string) (b Baseline, err error) {
-	data, err := os.ReadFile(baselineFile(dir, version))
+func Load(dir, version string) (Baseline, error) { return loadFile(baselineFile(dir, version)) }
+
+func loadFile(file string) (b Baseline, err error) {
+	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return b, nil
 	}

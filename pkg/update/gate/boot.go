@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -190,15 +191,14 @@ func (n Node) watch(ctx context.Context, timeout time.Duration) error {
 
 // watchdogTimeout outlasts the gate's own, which is set later in the boot and so is longer.
 func (n Node) watchdogTimeout() time.Duration {
-	var b Baseline
-	state, err := n.diskState()
-	if err == nil {
-		b, _ = Load(n.path(Dir), state.Running.Version) // the gate reports a damaged one
+	timeout := n.timeout(Baseline{})
+	// The disk, which knows the running version, may not be ready this early.
+	files, _ := filepath.Glob(baselineFile(n.path(Dir), "*")) // the pattern is valid
+	for _, file := range files {
+		b, _ := loadFile(file) // the gate reports a damaged one
+		timeout = max(timeout, n.timeout(b))
 	}
-	if n.triesArguments() {
-		b, _ = Load(n.path(Dir), argumentsTrial)
-	}
-	return n.timeout(b) + maxOutageWait + max(15*time.Minute, 150*n.uptime())
+	return timeout + maxOutageWait + max(15*time.Minute, 150*n.uptime())
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -68,26 +68,19 @@ func (n Node) bootUnits(ctx context.Context) (map[string]unit, error) {
 	return units, err
 }
 
-// surveyUnits judges the units of the baseline, and the two that every boot needs.
-func (n Node) surveyUnits(ctx context.Context, t trial) (survey, error) {
-	prefixes := map[string][]string{multiUser: {unitPrefix}, "updated.service": {unitPrefix}}
-	for _, prefix := range []string{unitPrefix, bootPrefix, systemPrefix} {
-		for _, name := range t.worked(prefix) {
-			prefixes[name] = append(prefixes[name], prefix)
-		}
+// surveyUnits judges the units that have a prefix in the baseline, and some others.
+func (n Node) surveyUnits(ctx context.Context, s survey, t trial, prefix string, others ...string) error {
+	names := append(t.worked(prefix), others...)
+	if len(names) == 0 {
+		return nil
 	}
-	units, err := n.show(ctx, slices.Sorted(maps.Keys(prefixes))...)
-	if err != nil {
-		return nil, err
-	}
-	s, now := survey{}, n.uptime()
+	units, err := n.show(ctx, names...)
+	now := n.uptime()
 	for _, u := range units {
 		lacksFile := u.skipped() && n.lacksSystemFile(u)
-		for _, prefix := range prefixes[u["Id"]] {
-			s[prefix+u["Id"]] = t.after(prefix, u, now, lacksFile)
-		}
+		s[prefix+u["Id"]] = t.after(prefix, u, now, lacksFile)
 	}
-	return s, nil
+	return err
 }
 
 // lacksSystemFile says whether a condition of a unit asks for a file that a release provides,

@@ -38,11 +38,20 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 }
 
 // compare surveys the node and judges it. The costly probes wait until systemd has started
-// what they call; but once the gate is overdue, it has to know whether there is a quorum.
+// what they call; but once the gate is overdue, it has to know of all units, and whether there
+// is a quorum.
 func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
-	s, err := n.surveyUnits(ctx, t)
-	if err != nil {
+	s := survey{}
+	if err := n.surveyUnits(ctx, s, t, unitPrefix, multiUser, "updated.service"); err != nil {
 		return verdict{Reason: err.Error()}
+	}
+	for _, prefix := range []string{bootPrefix, systemPrefix} {
+		if !overdue && !t.judge(s).passed() {
+			break
+		}
+		if err := n.surveyUnits(ctx, s, t, prefix); err != nil {
+			return verdict{Reason: err.Error()}
+		}
 	}
 	expected := func(name, unit string) bool { return t.Works[name] && !s[unitPrefix+unit].exempt }
 	unitsPassed := t.judge(s).passed()

@@ -128,6 +128,8 @@ func (u unit) before(now time.Duration) survey {
 		return survey{unitPrefix + name: running}
 	case u["LoadState"] != "loaded", u["FragmentPath"] == "": // such as a device, or a mount made by hand
 		return nil
+	case u.fromImage() && strings.HasSuffix(name, ".target"): // it cannot fail
+		return nil
 	case u.fromImage():
 		r := u.asDone(u.finished())
 		r.flapping = running.flapping

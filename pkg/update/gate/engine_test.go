@@ -1,0 +1,61 @@
+package gate
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// mockEngine serves fixed responses by path. A POST has to have the body that follows its path.
+func mockEngine(t *testing.T, responses map[string]string) engineClient {
+	socket := filepath.Join(t.TempDir(), "s")
+	listener, err := net.Listen("unix", socket)
+	must(t, err)
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		for key, text := range responses {
+			path, wantedBody, _ := strings.Cut(key, " ")
+			if path == r.URL.Path && strings.Contains(string(body), wantedBody) {
+				_, _ = io.WriteString(w, text)
+				return
+			}
+		}
+		http.NotFound(w, r)
+	})}}
+	server.Start()
+	t.Cleanup(server.Close)
+	return engineClient(socket)
+}
+
+func TestEngineClient(t *testing.T) {
+	for exitCode, want := range []string{"<nil>", "exit code 1"} {
+		engine := mockEngine(t, map[string]string{
+			"/containers/json": `[{"Id":"removed-since"},{"Id":"1"}]`,
+			"/info":            `{"Warnings":["cannot read one"]}`,
+			"/containers/1/json": `{"Id":"1","Name":"/app","RestartCount":2,"HostConfig":{"RestartPolicy":{"Name":"always"}},
+				"State":{"Status":"running","Health":{"Status":"starting"}},
+				"Config":{"Healthcheck":{"Test":["CMD-SHELL","a || b"],"StartPeriod":60000000000}}}`,
+			`/containers/1/exec "Cmd":["/bin/sh","-c","a || b"]`: `{"Id":"x"}`,
+			`/exec/x/start "Detach":true`:                        "",
+			"/exec/x/json":                                       fmt.Sprintf(`{"Running":false,"ExitCode":%d}`, exitCode),
+		})
+		state, err := engine.state(t.Context())
+		must(t, err)
+		if len(state.containers) != 1 || len(state.warnings) != 1 {
+			t.Fatalf("%+v", state)
+		}
+		c := state.containers[0]
+		if c.name != "app" || !c.policy.IsAlways() || c.restarts != 2 || c.health != "starting" || c.startPeriod != time.Minute {
+			t.Errorf("%+v", c)
+		}
+		if got := fmt.Sprint(engine.runHealthTest(t.Context(), c)); got != want {
+			t.Errorf("the health check gives %s, want %s", got, want)
+		}
+	}
+}
