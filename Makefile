@@ -12,7 +12,7 @@ export CGO_ENABLED := 1
 export PATH := $(CURDIR)/build/go/bin:$(PATH)# where scripts/install-needs puts a Go that the machine lacks
 
 .DEFAULT_GOAL := help
-.PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kv bench-box bench-cluster bench-kv build image disk lock
+.PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kv bench-box bench-cluster bench-kv build image disk lock outdated refresh
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
@@ -136,3 +136,11 @@ uninstall: ## remove what `make install` put under PREFIX
 lock: ## pin the current Debian packages for the image in rootfs/packages.lock; DOWNGRADE='NAME...' allows older ones
 	@scripts/install-needs build
 	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/image lock
+
+outdated: ## compare the lock with Debian, and run govulncheck; VULNDB=DIR|URL names a copy of its database
+	@scripts/install-needs build
+	@go run ./scripts/update/outdated -tags $(TAGS) -db '$(VULNDB)'
+
+refresh: needs-image needs-demo ## pin Debian's current packages, build, boot-test and publish a release on CHANNEL=; see docs/releases.md
+	@COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/update/refresh -channel '$(CHANNEL)' -waves '$(WAVES)' $(UPDATE) $(CONTENTS) \
+		$(if $(filter command line,$(origin VERSION)),-version '$(VERSION)')

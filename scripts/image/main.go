@@ -4,6 +4,7 @@
 //	go run ./scripts/image            what `make image` runs
 //	go run ./scripts/image -h         options: another version, a changed tree, a slot B
 //	go run ./scripts/image lock       pin the current packages: `make lock`
+//	go run ./scripts/image disk       corebox.raw around the slot that is in -out, whoever built it
 //	go run ./scripts/image sbom       describe a built image; also sizes, and notices for the binary
 //
 // Everything it makes, it makes again from the same input with the same bytes.
@@ -81,10 +82,16 @@ func (b *builder) run(args []string) error {
 	switch {
 	case len(args) == 1 && args[0] == "lock":
 		return b.lock()
+	case len(args) == 1 && args[0] == "disk":
+		s, err := b.base()
+		if err != nil {
+			return err
+		}
+		return b.disk(s)
 	case len(args) == 1 && (args[0] == "sbom" || args[0] == "sizes" || args[0] == "notices"):
 		return b.report(os.Stdout, args[0])
 	case len(args) > 0:
-		return fmt.Errorf("unknown command %q: use lock, sbom, sizes or notices, or none to build the image", args[0])
+		return fmt.Errorf("unknown command %q: use lock, disk, sbom, sizes or notices, or none to build the image", args[0])
 	}
 	return b.image()
 }

@@ -93,7 +93,7 @@ func (a *Archive) isSecurityUpdate(p Package) (bool, error) {
 	return false, nil
 }
 
-// older says whether version a precedes b. It is false if dpkg cannot tell.
-func older(a, b string) bool {
+// Older says whether version a precedes b. It is false if dpkg cannot tell.
+func Older(a, b string) bool {
 	return exec.Command("dpkg", "--compare-versions", a, "lt", b).Run() == nil
 }

@@ -58,7 +58,7 @@ func (a *Archive) substitute(pinned Package) (Package, error) {
 	if current[0] == pinned {
 		return pinned, nil
 	}
-	if !older(pinned.Version, current[0].Version) {
+	if !Older(pinned.Version, current[0].Version) {
 		return Package{}, fmt.Errorf("cannot get %s %s with its pinned SHA-256, and the archive's %s is no newer: the mirror is out of date, or the lock was edited", pinned.Name, pinned.Version, current[0].Version)
 	}
 	if os.Getenv("COREBOX_DEBIAN_EXACT") != "" {

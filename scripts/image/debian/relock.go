@@ -49,7 +49,7 @@ func (a *Archive) Updates(lock []Package) ([]Update, error) {
 		if err != nil {
 			return nil, err
 		}
-		updates = append(updates, Update{Pinned: pinned, Current: current[i], Security: security, Downgrade: !older(pinned.Version, current[i].Version)})
+		updates = append(updates, Update{Pinned: pinned, Current: current[i], Security: security, Downgrade: !Older(pinned.Version, current[i].Version)})
 	}
 	return updates, nil
 }
