@@ -20,7 +20,7 @@ func (t *tool) files() []*ucli.Command {
 		Name: "save", ArgsUsage: "FILE", Usage: "Back up a member's database to a file", Description: t.Name + " snapshot save /backup/store.db",
 		Action: t.long(operands{1, 1, "snapshot save expects one argument <filename>"}, save),
 	}}, verbs.Subcommands...)
-	return []*ucli.Command{verbs, {
+	return []*ucli.Command{verbs, t.backups(), {
 		Name: "import-etcd", ArgsUsage: "DIR", Usage: "Convert the data directory of a stopped etcd for kvd",
 		Description: t.Name + " import-etcd /var/lib/etcd --data-dir /var/lib/kvd",
 		Flags:       memberFlags(),

@@ -341,7 +341,7 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 	}
 	meta := tx.Bucket([]byte(Meta))
 	return &Snapshot{
-		tx: tx, end: end, Size: tx.Size(),
+		tx: tx, end: end, Size: tx.Size(), Revision: newestRevision(tx),
 		Index: number(meta.Get([]byte(MetaIndex))), Term: number(meta.Get([]byte(MetaTerm))),
 		ConfState: append([]byte(nil), meta.Get([]byte(MetaConfState))...),
 	}, nil
@@ -350,6 +350,7 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 // A Snapshot is the whole file as it was after the entry Index.
 type Snapshot struct {
 	Size        int64
+	Revision    int64
 	Index, Term uint64
 	ConfState   []byte // JSON
 	tx          *bbolt.Tx

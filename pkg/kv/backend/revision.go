@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -46,3 +47,15 @@ const noteField = 100
 
 // DeleteVersion takes a version out, after a compaction.
 func (b *Batch) DeleteVersion(v *mvcc.Version) { b.Delete(Keys, Revision(v.Mod, v.Sub, v.Deleted())) }
+
+// newestRevision returns the revision of the store that a transaction sees.
+func newestRevision(tx *bbolt.Tx) int64 {
+	last, _ := tx.Bucket([]byte(Keys)).Cursor().Last()
+	newest := int64(1)
+	for _, revision := range [][]byte{last, tx.Bucket([]byte(Meta)).Get([]byte(MetaFinishedCompact))} {
+		if len(revision) >= 8 {
+			newest = max(newest, int64(binary.BigEndian.Uint64(revision)))
+		}
+	}
+	return newest
+}

@@ -38,6 +38,9 @@ func (r *reader) finish() error {
 	if r.Compaction, err = parseCompaction(r.CompactionMode, r.CompactionRetention); err != nil {
 		return err
 	}
+	if err := r.checkBackup(); err != nil {
+		return err
+	}
 	if err := r.checkURLs(); err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ type Config struct {
 	InitialRetention                           time.Duration // of a cluster that this member founds
 	Discovery                                  Discovery
 	CorruptCheck                               time.Duration
+	Backup                                     Backup
+	DefragmentAbove                            int64 // free bytes in the file; 0 for never
 
 	Client, Peer           TLS
 	CipherSuites           []string
@@ -103,6 +105,7 @@ func defaults() *Config {
 		ListenClient: local("2379"), AdvertiseClient: local("2379"), ListenPeer: local("2380"), AdvertisePeer: local("2380"),
 		ClusterState: "new", ClusterToken: "etcd-cluster", StrictReconfig: true, MaxLearners: 1, ReplaceVoterAfter: 5 * time.Minute,
 		CompactionMode: "periodic", CompactionRetention: "0", CorruptCheck: time.Hour,
+		Backup: defaultBackup(), DefragmentAbove: 256 << 20,
 		Discovery:  Discovery{Dial: 2 * time.Second, Request: 5 * time.Second, Keepalive: 2 * time.Second, KeepaliveExpire: 6 * time.Second, Insecure: true},
 		MinVersion: "TLS1.2", SelfSignedYears: 1, AuthToken: "simple", BcryptCost: 10, TokenTTL: 300,
 		MaxTxnOps: 128, MaxRequestBytes: 1536 << 10, MaxStreams: math.MaxUint32,

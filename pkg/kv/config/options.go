@@ -46,6 +46,13 @@ func options(c *Config) []Option {
 		{"auto-compaction-mode", &c.CompactionMode, "unit of auto-compaction-retention: 'periodic' or 'revision'", ""},
 		{"auto-compaction-retention", &c.CompactionRetention, "history to retain, as a duration (5m) or a number of revisions; 0 keeps all", ""},
 		{"initial-compaction-retention", &c.InitialRetention, "history that a new cluster retains when auto-compaction-retention is not set; 0 keeps all", ""},
+		{"auto-defrag-threshold-bytes", &c.DefragmentAbove, "defragment when this much of the database, and two thirds of it, is unused; 0 disables", ""},
+
+		{"backup-url", &c.Backup.URL, "directory or s3://BUCKET/PREFIX for continuous backups", ""},
+		{"backup-recipients", &c.Backup.Recipients, "age public keys to encrypt backups to", ""},
+		{"backup-interval", &c.Backup.Interval, "interval between snapshots (default: 6h)", ""},
+		{"backup-log-interval", &c.Backup.LogInterval, "interval between uploads of the log (default: 5s)", ""},
+		{"backup-retention", &c.Backup.Retention, "how far back a restore stays possible; 0 keeps all (default: 7d)", ""},
 
 		{"discovery", &c.Discovery.URL, "v2 discovery URL for bootstrapping the cluster", ""},
 		{"discovery-proxy", &c.Discovery.Proxy, "HTTP proxy for v2 discovery", ""},

@@ -40,7 +40,7 @@ func (o Option) Set(text string) (err error) {
 		}
 		*v = uint32(n)
 	case *time.Duration:
-		if *v, err = time.ParseDuration(text); err != nil {
+		if *v, err = parseDuration(text); err != nil {
 			return errors.New("must be a duration, such as 500ms or 10m")
 		}
 	case interface{ Set(string) error }:
@@ -105,4 +105,14 @@ func (f fixed) Set(text string) error {
 		return fmt.Errorf("invalid value %q", text)
 	}
 	return nil
+}
+
+// parseDuration also takes a whole number of days, as in 7d.
+func parseDuration(text string) (time.Duration, error) {
+	number, inDays := strings.CutSuffix(text, "d")
+	if !inDays {
+		return time.ParseDuration(text)
+	}
+	days, err := strconv.ParseUint(number, 10, 16)
+	return time.Duration(days) * 24 * time.Hour, err
 }

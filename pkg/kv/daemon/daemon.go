@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/gateway"
 	"github.com/corebox-os/corebox/pkg/kv/identity"
+	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 	"github.com/corebox-os/corebox/pkg/rpc"
 )
@@ -33,6 +34,7 @@ type service struct {
 	security
 	clients, peers, monitors []*door
 	guard                    *guard
+	backups                  *backup.Shipper // nil without backups
 	calls                    calls
 	probes                   probes
 	callers                  *identity.Authority
@@ -114,6 +116,9 @@ func (s *service) recover(start server.Config) error {
 }
 
 func (s *service) serve(ctx context.Context) error {
+	if err := s.prepareBackups(); err != nil {
+		return err
+	}
 	if err := s.openAPI(); err != nil {
 		return err
 	}
@@ -143,6 +148,7 @@ func (s *service) serve(ctx context.Context) error {
 	}
 	daemon.SdNotify(false, daemon.SdNotifyReady)
 	go s.compact(work)
+	defer s.runBackups()()
 	err := s.wait(ctx)
 	daemon.SdNotify(false, daemon.SdNotifyStopping)
 	s.leave(web)

@@ -22,6 +22,7 @@ func (s *service) memberConfig(ctx context.Context) (server.Config, error) {
 		Existing: c.ClusterState == "existing", Token: c.ClusterToken, Heartbeat: c.Heartbeat, Election: c.Election, Quota: c.Quota, Log: s.log,
 		MaxLearners: int(c.MaxLearners), LooseMembership: !c.StrictReconfig, CheckHashes: c.CorruptCheck, CheckStart: checkStart || !gated,
 		MemoryQuota: c.MemoryQuota, Retention: c.InitialRetention, PeerSource: c.PeerSource(),
+		KeepTail: c.Backup.URL != "", DefragmentAbove: c.DefragmentAbove,
 		Policy: cluster.Policy{Voters: int(c.Voters), Away: c.ReplaceVoterAfter},
 	}
 	if s.peer != nil {
@@ -63,7 +64,7 @@ func (s *service) openAPI() (err error) {
 	}
 	s.rpc = v3api.New(s.member, v3api.Config{
 		MaxRequestBytes: int(c.MaxRequestBytes), MaxTxnOps: int(c.MaxTxnOps), Election: c.Election, ProgressNotify: c.WatchProgress,
-		Replicas: c.Voters > 0, Callers: s.callers, JSON: s.json, RPC: connections, Log: s.log,
+		Replicas: c.Voters > 0, Callers: s.callers, JSON: s.json, RPC: connections, Log: s.log, Problems: s.backupProblems,
 	})
 	s.calls.learn(s.rpc)
 	return nil

@@ -28,6 +28,7 @@ func (s *service) serveMetrics(w http.ResponseWriter, _ *http.Request) {
 	s.writeRoundTrips(out)
 	s.writeQuotas(out)
 	s.writeAlarms(out)
+	s.writeBackups(out)
 	s.calls.write(out)
 	out.Process()
 	out.Go()

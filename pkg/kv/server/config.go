@@ -38,6 +38,11 @@ type Config struct {
 	// Retention becomes cluster.Founding.Retention if this member founds the cluster.
 	Retention time.Duration
 
+	// KeepTail keeps the newest applied entries for backups; see Server.Tail.
+	KeepTail bool
+	// DefragmentAbove is how many unused bytes make the file worth defragmenting; never when zero.
+	DefragmentAbove int64
+
 	// Policy has the leader choose who votes.
 	Policy cluster.Policy
 	// MaxLearners is how many AddMember allows; no limit when zero.

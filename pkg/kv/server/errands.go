@@ -23,6 +23,8 @@ func (s *Server) errands() []errand {
 		{s.config.CheckHashes, false, s.verifyStore},
 		{s.config.CheckHashes, true, s.compareHashes},
 		{5 * time.Second, false, s.timePeers},
+		{s.config.Election, false, s.endQuotaAlarm},
+		{30 * s.config.Election, true, s.defragmentInTurn()},
 		{partTimeout, false, s.dropAbandonedDownload},
 	}
 }

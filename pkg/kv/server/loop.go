@@ -216,10 +216,12 @@ func (s *Server) lead(soft *raft.SoftState) {
 func (s *Server) applyAll(entries []*raftpb.Entry) error {
 	store := s.machine().Store
 	store.Hold()
+	now := time.Now()
 	for _, e := range entries {
 		if err := s.apply(e); err != nil {
 			return err
 		}
+		s.record(e, now)
 	}
 	store.Publish()
 	for _, a := range s.answers {

@@ -22,6 +22,7 @@ func (s *Server) routes() []peer.Route {
 		{Path: "/lease/renew", Handler: peer.Answer(s.Renew)},
 		{Path: "/lease/left", Handler: peer.Answer(s.answerTimeToLive)},
 		{Path: "/members/promote", Handler: peer.Answer(s.answerPromote)},
+		{Path: "/defragment", Handler: peer.Answer(s.answerDefragment)},
 		{Path: "/hashkv", Handler: peer.Answer(s.answerHashKV)},
 		{Path: "/verify", Handler: peer.Answer(s.answerVerify)},
 		{Path: "POST /version", Handler: peer.Answer(s.answerVersion), Open: true},

@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/peer"
 	"github.com/corebox-os/corebox/pkg/kv/replica"
@@ -48,20 +49,23 @@ type Server struct {
 
 	turn sync.Mutex // of the loop
 	loop
-	measures  *Measures
-	applied   atomic.Uint64 // index
-	committed atomic.Uint64 // index
-	raftTerm  atomic.Uint64
-	leader    atomic.Uint64                 // member id; 0 when there is none
-	alone     atomic.Bool                   // see onlyVoter
-	diskLow   atomic.Bool                   // see diskWatch
-	stopping  atomic.Bool                   // see HandOver
-	footprint atomic.Int64                  // bytes of memory that the versions take
-	changed   atomic.Pointer[chan struct{}] // closed at the next change; nil while nobody waits
-	watches   *watch.Hub
-	taking    sync.Mutex // held while a snapshot comes in
-	download  *download  // nil unless a snapshot is coming in parts
-	granting  sync.Mutex // see submit
+	measures      *Measures
+	applied       atomic.Uint64 // index
+	committed     atomic.Uint64 // index
+	raftTerm      atomic.Uint64
+	leader        atomic.Uint64                 // member id; 0 when there is none
+	alone         atomic.Bool                   // see onlyVoter
+	diskLow       atomic.Bool                   // see diskWatch
+	stopping      atomic.Bool                   // see HandOver
+	outgrew       atomic.Bool                   // see endQuotaAlarm
+	defragmenting atomic.Bool                   // at the leader's request
+	footprint     atomic.Int64                  // bytes of memory that the versions take
+	changed       atomic.Pointer[chan struct{}] // closed at the next change; nil while nobody waits
+	watches       *watch.Hub
+	tail          *tail.Tail
+	taking        sync.Mutex // held while a snapshot comes in
+	download      *download  // nil unless a snapshot is coming in parts
+	granting      sync.Mutex // see submit
 
 	ctx        context.Context
 	stop       context.CancelFunc
@@ -81,6 +85,7 @@ func Start(config Config) (*Server, error) {
 	}
 	s.turn.Lock() // for the loop
 	s.waiting = map[uint64]*proposal{}
+	s.tail = newTail(s.config)
 	if err := s.open(); err != nil {
 		return nil, errors.Join(err, s.closeFiles())
 	}

@@ -16,7 +16,7 @@ func (s *Server) hasAlarm(kind etcdserverpb.AlarmType) bool {
 }
 
 // watchQuota raises the alarm when a change of keys made the store outgrow its quota. It runs
-// in the loop, after every write of the file. People lower the alarm, as in etcd.
+// in the loop, after every write of the file. See endQuotaAlarm for its end.
 func (s *Server) watchQuota() {
 	rev := s.View().Rev
 	if rev == s.weighed {
@@ -34,7 +34,8 @@ func (s *Server) outgrown(quota string, limit int64) {
 	if s.hasAlarm(etcdserverpb.AlarmType_NOSPACE) || s.alarming != nil && len(s.alarming.result) == 0 {
 		return
 	}
-	s.config.Log.WithField(quota, limit).Warn("raising NOSPACE: the database exceeds its quota; delete keys or compact, then run 'kvctl alarm disarm'")
+	s.config.Log.WithField(quota, limit).Warn("raising NOSPACE: the database exceeds its quota; delete keys and compact")
+	s.outgrew.Store(true)
 	s.alarming = &proposal{request: noSpace(s.ID(), etcdserverpb.AlarmRequest_ACTIVATE), result: make(chan result, 1), tick: s.ticks}
 	s.proposeAll([]*proposal{s.alarming})
 }

@@ -29,7 +29,8 @@ func ImportEtcd(dir string, o Options) error {
 		return fmt.Errorf("cannot find etcd member data in %s: %w", dir, err)
 	}
 	fetch := func(db io.Writer) error { return copyUnused(db, filepath.Join(member, "snap", "db")) }
-	return o.build(fetch, func(machine *apply.Machine, index uint64) error {
+	return o.build(fetch, func(file *backend.Backend, machine *apply.Machine) error {
+		index, _ := file.Index()
 		entries, err := etcdwal.Entries(filepath.Join(member, "wal"), index)
 		if err != nil {
 			return err

@@ -35,7 +35,7 @@ func Restore(path string, o Options) error {
 
 // build makes the directory beside the place where it belongs and moves it there when it
 // is whole. fetch writes the store's file; more, if not nil, adds to what it holds.
-func (o Options) build(fetch func(db io.Writer) error, more func(*apply.Machine, uint64) error) (err error) {
+func (o Options) build(fetch func(db io.Writer) error, more func(*backend.Backend, *apply.Machine) error) (err error) {
 	target := strings.TrimRight(o.Member.Dir, "/")
 	if files, err := os.ReadDir(target); len(files) > 0 || err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("data-dir %q not empty or could not be read: stop kvd and move the directory away first", target)
@@ -80,7 +80,7 @@ func (o Options) build(fetch func(db io.Writer) error, more func(*apply.Machine,
 }
 
 // prepare leaves a file that a new cluster can begin with.
-func prepare(db string, bump int64, more func(*apply.Machine, uint64) error) (err error) {
+func prepare(db string, bump int64, more func(*backend.Backend, *apply.Machine) error) (err error) {
 	b, err := backend.Open(db)
 	if err != nil {
 		return err
@@ -91,8 +91,7 @@ func prepare(db string, bump int64, more func(*apply.Machine, uint64) error) (er
 		return err
 	}
 	if more != nil {
-		index, _ := b.Index()
-		if err := more(machine, index); err != nil {
+		if err := more(b, machine); err != nil {
 			return err
 		}
 	}

@@ -17,20 +17,20 @@ import (
 	"github.com/corebox-os/corebox/pkg/rpc"
 )
 
-type rawWatch struct {
+type watchClient struct {
 	t      *testing.T
 	stream etcdserverpb.Watch_WatchClient
 }
 
-func openWatch(t *testing.T, client *clientv3.Client) rawWatch {
+func openWatch(t *testing.T, client *clientv3.Client) watchClient {
 	stream, err := etcdserverpb.NewWatchClient(client.ActiveConnection()).Watch(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return rawWatch{t, stream}
+	return watchClient{t, stream}
 }
 
-func (w rawWatch) next() *etcdserverpb.WatchResponse {
+func (w watchClient) next() *etcdserverpb.WatchResponse {
 	w.t.Helper()
 	response, err := w.stream.Recv()
 	if err != nil {
@@ -39,7 +39,7 @@ func (w rawWatch) next() *etcdserverpb.WatchResponse {
 	return response
 }
 
-func (w rawWatch) create(r *etcdserverpb.WatchCreateRequest) {
+func (w watchClient) create(r *etcdserverpb.WatchCreateRequest) {
 	if err := w.stream.Send(&etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_CreateRequest{CreateRequest: r}}); err != nil {
 		w.t.Fatal(err)
 	}
@@ -64,13 +64,6 @@ func TestNothingIsSentForACompactedWatch(t *testing.T) {
 	}
 }
 
-type withContext struct {
-	grpc.ServerStream
-	ctx context.Context
-}
-
-func (s withContext) Context() context.Context { return s.ctx }
-
 func TestWatchesFollowThePolicy(t *testing.T) {
 	var current atomic.Pointer[policy.Policy]
 	set := func(rules string) {
@@ -85,7 +78,10 @@ func TestWatchesFollowThePolicy(t *testing.T) {
 		rights := func() (*policy.Rights, error) { return current.Load().Rights(nil) }
 		return handle(service, withContext{s, policy.Following(s.Context(), rights)})
 	}
-	_, client := start(t, Config{RPC: rpc.Config{Stream: follow}})
+	pass := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		return handle(ctx, request)
+	}
+	_, client := start(t, Config{RPC: rpc.Config{Unary: pass, Stream: follow}})
 	w := openWatch(t, client)
 	w.create(&etcdserverpb.WatchCreateRequest{Key: []byte("pay/1"), WatchId: 1})
 	w.create(&etcdserverpb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("z"), WatchId: 2})

@@ -24,6 +24,9 @@ func (s *maintenance) Status(ctx context.Context, _ *etcdserverpb.StatusRequest)
 		return nil, err
 	}
 	status, target := s.api.Status(), s.Cluster().Downgrade
+	if s.config.Problems != nil {
+		status.Errors = append(status.Errors, s.config.Problems()...)
+	}
 	return &etcdserverpb.StatusResponse{
 		Header: s.Header(s.View().Rev), Version: version.Version, StorageVersion: backend.StorageVersion,
 		Leader: status.Leader, RaftTerm: status.Term, RaftIndex: status.Committed, RaftAppliedIndex: status.Applied, IsLearner: status.IsLearner,

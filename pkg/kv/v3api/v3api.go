@@ -27,6 +27,9 @@ import (
 
 // Config says how the API behaves. The zero value is as etcd is without flags.
 type Config struct {
+	// Problems returns further errors for the status of the member. It may be nil.
+	Problems func() []string
+
 	MaxRequestBytes int           // of a change; 1.5 MiB when zero
 	MaxTxnOps       int           // compares, and operations on each side; 128 when zero
 	Election        time.Duration // what the members use; 1 s when zero

@@ -1,0 +1,65 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
+)
+
+// Backup says where the leader stores continuous backups. There are none without a URL.
+type Backup struct {
+	URL                   string
+	Recipients            []string // age's public keys
+	Interval, LogInterval time.Duration
+	Retention             time.Duration // 0 deletes nothing
+}
+
+func defaultBackup() Backup {
+	return Backup{Interval: 6 * time.Hour, LogInterval: 5 * time.Second, Retention: 7 * 24 * time.Hour}
+}
+
+// ParseRecipients returns the keys that backups are encrypted to.
+func (b Backup) ParseRecipients() ([]age.Recipient, error) {
+	var all []age.Recipient
+	for i, text := range b.Recipients {
+		parsed, err := age.ParseRecipients(strings.NewReader(text))
+		if err != nil { // it may quote the text, which may be a private key
+			return nil, fmt.Errorf("invalid --backup-recipients: entry %d is not a public key of age, which starts with age1", i+1)
+		}
+		all = append(all, parsed...)
+	}
+	return all, nil
+}
+
+func (r *reader) checkBackup() error {
+	b := r.Backup
+	if b.URL == "" {
+		for _, name := range []string{"backup-recipients", "backup-interval", "backup-log-interval", "backup-retention"} {
+			if r.isGiven(name) {
+				return fmt.Errorf("cannot use --%s without --backup-url", name)
+			}
+		}
+		return nil
+	}
+	if _, err := objects.Open(b.URL); err != nil {
+		return fmt.Errorf("invalid --backup-url: %w", err)
+	}
+	if _, err := b.ParseRecipients(); err != nil {
+		return err
+	}
+	if b.LogInterval < 100*time.Millisecond || b.Interval < b.LogInterval {
+		return errors.New("invalid backup intervals: --backup-log-interval is at least 100ms, and at most --backup-interval")
+	}
+	if b.Retention < 0 {
+		return errors.New("invalid --backup-retention: it must not be negative")
+	}
+	if len(b.Recipients) == 0 && strings.HasPrefix(b.URL, "s3:") {
+		r.warn("backups are not encrypted: set --backup-recipients")
+	}
+	return nil
+}

@@ -1,0 +1,42 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
+)
+
+func FuzzLog(f *testing.F) {
+	e := tail.Entry{Index: 7, Term: 2, Time: time.Unix(1000, 0), Revision: 5, Data: []byte("request")}
+	log := catalog.Object{Chain: catalog.ChainName(e.Time, 1), Kind: catalog.Log, First: 7, Last: 7, Revision: 5, Time: e.Time, Mark: mark(e)}
+	encoder, err := newEncoder()
+	if err != nil {
+		f.Fatal(err)
+	}
+	var sealed bytes.Buffer
+	if err := seal(&sealed, encoder, nil, header{Name: log.Name()}, func(w io.Writer) error { return writeEntries(w, []tail.Entry{e}) }); err != nil {
+		f.Fatal(err)
+	}
+	for size := range sealed.Len() + 1 {
+		f.Add(sealed.Bytes()[:size])
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var got tail.Entry
+		err := unseal(bytes.NewReader(data), log, nil, func(_ header, payload *bufio.Reader) error {
+			return readEntries(payload, log, func(e tail.Entry) error {
+				got = e
+				return nil
+			})
+		})
+		whole := bytes.Equal(data, sealed.Bytes())
+		truncated := !whole && bytes.HasPrefix(sealed.Bytes(), data)
+		if whole && err != nil || truncated && err == nil || err == nil && !bytes.Equal(got.Data, e.Data) {
+			t.Errorf("%d bytes read as %+v: %v", len(data), got, err)
+		}
+	})
+}

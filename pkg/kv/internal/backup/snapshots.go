@@ -1,0 +1,127 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
+)
+
+const (
+	pruneInterval = time.Hour
+	// stallTimeout is how long a target may take nothing of a snapshot. While one is open, the
+	// database cannot reuse its pages.
+	stallTimeout = 2 * time.Minute
+)
+
+// maintain takes the snapshots of a chain and deletes what has expired, beside the shipping of
+// logs. newest is the chain's last snapshot, or nil.
+func (s *Shipper) maintain(ctx context.Context, chain string, newest *catalog.Object) {
+	var pruned time.Time
+	pause := s.config.LogInterval
+	for {
+		due := newest == nil || time.Since(newest.Time) >= s.config.Interval && s.tail.Newest() > newest.Last
+		if due {
+			taken, err := s.takeSnapshot(ctx, chain)
+			s.report(ctx, snapshotTask, err)
+			if err == nil {
+				newest, pruned, pause = &taken, time.Time{}, s.config.LogInterval
+				s.health.snapshotTaken(taken)
+			} else {
+				pause = min(2*pause, 60*s.config.LogInterval)
+			}
+		}
+		if time.Since(pruned) >= pruneInterval {
+			pruned = time.Now()
+			s.report(ctx, pruneTask, s.prune(ctx))
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Shipper) takeSnapshot(ctx context.Context, chain string) (catalog.Object, error) {
+	snapshot, err := s.member.Snapshot(ctx)
+	if err != nil {
+		return catalog.Object{}, fmt.Errorf("cannot take a snapshot: %w", err)
+	}
+	defer func() { _ = snapshot.Close() }() // it was only read
+	o := catalog.Object{
+		Chain: chain, Kind: catalog.Snapshot, First: snapshot.Index, Last: snapshot.Index,
+		Revision: snapshot.Revision, Time: time.Now(), Encrypted: s.encrypts(),
+	}
+	if err := s.upload(ctx, o.Name(), snapshot); err != nil {
+		return o, fmt.Errorf("cannot store a snapshot: %w", err)
+	}
+	s.config.Log.WithField("object", o.Name()).WithField("took", time.Since(o.Time)).Info("stored a snapshot")
+	return o, nil
+}
+
+// upload streams a snapshot to the store. It gives up if the store stalls or the disk fills.
+func (s *Shipper) upload(parent context.Context, name string, snapshot *backend.Snapshot) error {
+	encoder, err := newEncoder()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(parent)
+	defer cancel(nil)
+	stalled := time.AfterFunc(stallTimeout, func() { cancel(errors.New("the target has stalled")) })
+	defer stalled.Stop()
+	in, out := io.Pipe()
+	stored := make(chan error, 1)
+	go func() { // a hung file system may keep it for ever, so the snapshot does not depend on it
+		err := s.config.Store.Put(ctx, name, in, -1)
+		in.CloseWithError(err)
+		stored <- err
+	}()
+	defer context.AfterFunc(ctx, func() { out.CloseWithError(context.Cause(ctx)) })()
+	wasLow := s.member.DiskLow() // then the upload is not the cause, and a backup is wanted all the more
+	watched := writerFunc(func(p []byte) (int, error) {
+		if !wasLow && s.member.DiskLow() {
+			return 0, errors.New("this member's disk has nearly filled up meanwhile")
+		}
+		stalled.Reset(stallTimeout)
+		return out.Write(p)
+	})
+	err = seal(watched, encoder, s.config.Recipients, header{Name: name}, func(w io.Writer) error {
+		_, err := snapshot.WriteTo(w)
+		return err
+	})
+	out.CloseWithError(err)
+	select {
+	case err := <-stored:
+		return cmp.Or(context.Cause(ctx), err)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+func (s *Shipper) prune(ctx context.Context) error {
+	if s.config.Retention == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pruneInterval/2)
+	defer cancel()
+	chains, err := List(ctx, s.config.Store)
+	if err != nil {
+		return err
+	}
+	for _, o := range catalog.Expired(chains, s.member.ClusterID(), time.Now().Add(-s.config.Retention)) {
+		if err := s.config.Store.Delete(ctx, o.Name()); err != nil {
+			return fmt.Errorf("cannot delete the expired %s: %w", o.Name(), err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+package catalog
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func minute(n uint64) time.Time { return time.Date(2026, 5, 1, 0, int(n), 0, 0, time.UTC) }
+
+// store reads "CLUSTER:START s10 l11-20 ...". Entry n has revision n and was applied at minute n.
+func store(t *testing.T, chains ...string) []*Chain {
+	var all []Object
+	for _, text := range chains {
+		words := strings.Fields(text)
+		var cluster, start uint64
+		if _, err := fmt.Sscanf(words[0], "%d:%d", &cluster, &start); err != nil {
+			t.Fatal(err)
+		}
+		for _, word := range words[1:] {
+			o := Object{Chain: ChainName(minute(start), cluster), Kind: Log}
+			if _, err := fmt.Sscanf(word, "s%d", &o.First); err == nil {
+				o.Kind, o.Last = Snapshot, o.First
+			} else if _, err := fmt.Sscanf(word, "l%d-%d", &o.First, &o.Last); err != nil {
+				t.Fatal(err)
+			}
+			o.Revision, o.Time = int64(o.Last), minute(o.Last)
+			all = append(all, o)
+		}
+	}
+	return Chains(all)
+}
+
+func short(objects ...Object) string {
+	var words []string
+	for _, o := range objects {
+		if o.Kind == Snapshot {
+			words = append(words, fmt.Sprintf("s%d", o.Last))
+		} else {
+			words = append(words, fmt.Sprintf("l%d-%d", o.First, o.Last))
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func TestChoose(t *testing.T) {
+	const whole = "1:5 s10 l8-12 l13-20 s20 l21-30 l31-40"
+	const broken = "1:5 s10 l8-12 l21-30 s35 l31-40"
+	for _, row := range []struct {
+		chains []string
+		point  Point
+		want   string
+	}{
+		{[]string{whole}, Point{}, "s20 l21-30 l31-40"},
+		{[]string{whole}, Point{Revision: 15}, "s10 l8-12 l13-20"},
+		{[]string{whole}, Point{Revision: 30}, "s20 l21-30 l31-40"}, // a lease may be granted before revision 31
+		{[]string{whole}, Point{Time: minute(11)}, "s10 l8-12"},
+		{[]string{whole}, Point{Revision: 9}, "no backup covers"},
+		{[]string{whole}, Point{Revision: 41}, "no backup covers"},
+		{[]string{whole}, Point{Time: minute(41)}, "no backup covers"},
+		{[]string{whole}, Point{Cluster: 2}, "there is no snapshot"},
+		{[]string{broken}, Point{Revision: 12}, "s10 l8-12"},
+		{[]string{broken}, Point{Revision: 25}, "the entries 13 to 20 are missing"},
+		{[]string{broken}, Point{}, "s35 l31-40"},
+		{[]string{"1:5 s10 l11-12 l21-30"}, Point{}, "the entries 13 to 20 are missing"},
+		{[]string{"1:5 s10 l11-12 s30"}, Point{Revision: 20}, "the entries after"},
+		{[]string{"1:5 s10 l11-15 l11-20 l16-25"}, Point{}, "s10 l11-15 l11-20 l16-25"},
+		{[]string{whole, "1:50 l50-60"}, Point{}, "s20 l21-30 l31-40"},
+		{[]string{whole, "1:50 s50 l50-60"}, Point{Revision: 45}, "no backup covers"},
+		{[]string{whole, "2:50 s50 l50-60"}, Point{}, "s50 l50-60"},
+		{[]string{whole, "2:6 s10 l11-25"}, Point{}, "the backups of the clusters 1 and 2"},
+		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22}, "the backups of the clusters 1 and 2"},
+		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22, Cluster: 1}, "s20 l21-30"},
+	} {
+		plan, err := Choose(store(t, row.chains...), row.point)
+		got := short(append([]Object{plan.Snapshot}, plan.Logs...)...)
+		refused := err != nil && strings.HasPrefix(err.Error(), row.want)
+		if !refused && (err != nil || got != row.want) {
+			t.Errorf("%q to %+v: got %q, %v; want %q", row.chains, row.point, got, err, row.want)
+		}
+	}
+}
+
+func TestExpired(t *testing.T) {
+	const whole = "1:5 s10 l8-12 l13-20 s20 l21-30 s35 l31-40"
+	for _, row := range []struct {
+		chains []string
+		cutoff uint64
+		want   string
+	}{
+		{[]string{whole}, 9, ""},
+		{[]string{whole}, 19, ""},
+		{[]string{whole}, 25, "s10 l8-12"},
+		{[]string{whole}, 999, "s10 s20 l8-12 l13-20 l21-30"},
+		{[]string{"1:5 s10 l8-12", "1:50 l50-60"}, 999, ""}, // the newer chain has no snapshot
+		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 49, ""},
+		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 50, "s10 l8-12"},
+		{[]string{"1:5 s10 l8-70", "1:50 s50 l50-60"}, 55, ""},
+		{[]string{"2:5 s10 l8-12 s20", "1:50 s50"}, 999, ""},
+	} {
+		if got := short(Expired(store(t, row.chains...), 1, minute(row.cutoff))...); got != row.want {
+			t.Errorf("%q at %d: %q expires, want %q", row.chains, row.cutoff, got, row.want)
+		}
+	}
+}
+
+func TestSpansEndAtGaps(t *testing.T) {
+	var got []Object
+	for _, span := range store(t, "1:5 s10 l8-12 s12 l21-30 s35 l31-40")[0].Spans() {
+		got = append(got, span.From, span.To)
+	}
+	if want := "s10 l8-12 s35 l31-40"; short(got...) != want {
+		t.Errorf("got %q, want %q", short(got...), want)
+	}
+}
+
+func FuzzParseName(f *testing.F) {
+	own := Object{Chain: ChainName(minute(1), 7), Kind: Log, First: 1, Last: 2, Revision: 3, Time: minute(4), Mark: 5, Encrypted: true}
+	if got, ok := ParseName(own.Name()); !ok || got != own {
+		f.Fatalf("%s reads as %+v", own.Name(), got)
+	}
+	for _, name := range []string{own.Name(), "../" + own.Name(), own.Name() + ".bak", "notes.txt"} {
+		f.Add(name)
+	}
+	f.Fuzz(func(t *testing.T, name string) {
+		if o, ok := ParseName(name); ok && (o.Name() != name || strings.Count(name, "/") != 1 || strings.Contains(name, "..")) {
+			t.Errorf("%q is taken for %+v", name, o)
+		}
+	})
+}

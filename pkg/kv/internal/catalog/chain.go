@@ -1,0 +1,117 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A Chain is the objects of one directory.
+type Chain struct {
+	Name            string
+	Cluster         uint64
+	Snapshots, Logs []Object // by index. Logs overlap where two members have both shipped them
+}
+
+// Chains sorts objects into their chains, the oldest first.
+func Chains(objects []Object) []*Chain {
+	objects = slices.Clone(objects)
+	slices.SortFunc(objects, func(a, b Object) int {
+		return cmp.Or(cmp.Compare(a.Chain, b.Chain), cmp.Compare(a.Last, b.Last), cmp.Compare(a.First, b.First))
+	})
+	var chains []*Chain
+	for _, o := range objects {
+		if len(chains) == 0 || chains[len(chains)-1].Name != o.Chain {
+			_, cluster, _ := parseChainName(o.Chain)
+			chains = append(chains, &Chain{Name: o.Chain, Cluster: cluster})
+		}
+		c := chains[len(chains)-1]
+		if o.Kind == Snapshot {
+			c.Snapshots = append(c.Snapshots, o)
+		} else {
+			c.Logs = append(c.Logs, o)
+		}
+	}
+	return chains
+}
+
+// Objects returns the snapshots and the logs.
+func (c *Chain) Objects() []Object { return slices.Concat(c.Snapshots, c.Logs) }
+
+// end returns the object that reaches furthest.
+func (c *Chain) end() Object {
+	return slices.MaxFunc(c.Objects(), func(a, b Object) int { return cmp.Or(cmp.Compare(a.Last, b.Last), a.Time.Compare(b.Time)) })
+}
+
+// start returns when the chain was begun.
+func (c *Chain) start() time.Time {
+	start, _, _ := parseChainName(c.Name)
+	return start
+}
+
+// After returns the logs that continue from an index without a gap, and the first one beyond a gap, if any.
+func (c *Chain) After(index uint64) (logs []Object, beyond *Object) {
+	for i, log := range c.Logs {
+		switch {
+		case log.Last <= index:
+		case log.First <= index+1:
+			logs, index, beyond = append(logs, log), log.Last, nil
+		case beyond == nil || log.First < beyond.First:
+			beyond = &c.Logs[i]
+		}
+	}
+	return logs, beyond
+}
+
+// A Span is a range of points, all of which can be restored.
+type Span struct {
+	From, To Object // a snapshot, and the object that the span ends with
+}
+
+// Spans returns what a chain can restore, the oldest first. There are several if logs are missing.
+func (c *Chain) Spans() []Span {
+	var spans []Span
+	for _, snapshot := range c.Snapshots {
+		if n := len(spans); n > 0 && snapshot.Last <= spans[n-1].To.Last {
+			continue
+		}
+		span := Span{From: snapshot, To: snapshot}
+		if logs, _ := c.After(snapshot.Last); len(logs) > 0 {
+			span.To = logs[len(logs)-1]
+		}
+		spans = append(spans, span)
+	}
+	return spans
+}
+
+// Expired returns the objects of a cluster that no restore to a time after cutoff needs. The
+// cluster's newest snapshot never expires, nor does anything of another cluster.
+func Expired(chains []*Chain, cluster uint64, cutoff time.Time) []Object {
+	var own []*Chain
+	var base *Object // the newest snapshot before the cutoff
+	for _, c := range chains {
+		if c.Cluster != cluster {
+			continue
+		}
+		own = append(own, c)
+		for i, snapshot := range c.Snapshots {
+			if !snapshot.Time.After(cutoff) {
+				base = &c.Snapshots[i]
+			}
+		}
+	}
+	if base == nil {
+		return nil
+	}
+	var expired []Object
+	for _, c := range own {
+		for _, o := range c.Objects() { // snapshots first, so that none is left without its logs
+			inOlderChain := c.Name < base.Chain && !c.end().Time.After(cutoff)
+			beforeBase := c.Name == base.Chain && o.Last < base.Last
+			if inOlderChain || beforeBase {
+				expired = append(expired, o)
+			}
+		}
+	}
+	return expired
+}

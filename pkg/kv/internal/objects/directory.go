@@ -1,0 +1,135 @@
+package objects
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+)
+
+// A directory stores objects as files, at most one level below its root.
+type directory struct {
+	root  string
+	space func(dir string) (free, total uint64, err error)
+}
+
+const (
+	partPrefix = ".part-"
+	// maxReserve is what stays free on a large disk: more than kvd needs to accept writes.
+	maxReserve = 1 << 30
+)
+
+func newDirectory(root string) *directory {
+	return &directory{root: filepath.Clean(root), space: diskSpace}
+}
+
+func diskSpace(dir string) (free, total uint64, err error) {
+	var stat unix.Statfs_t
+	err = unix.Statfs(dir, &stat)
+	return stat.Bavail * uint64(stat.Bsize), stat.Blocks * uint64(stat.Bsize), err
+}
+
+// Put does not create the root, which may be the mount point of a volume that is not mounted.
+func (d *directory) Put(ctx context.Context, name string, r io.Reader, _ int64) error {
+	part, err := os.CreateTemp(d.root, partPrefix)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(part.Name()) }() // it is gone if all went well
+	err = d.fill(ctx, part, r)
+	if err := errors.Join(err, part.Close()); err != nil {
+		return err
+	}
+	path := filepath.Join(d.root, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(part.Name(), path); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncDir(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(d.root)
+}
+
+// fill copies in steps, and stops before the disk is full.
+func (d *directory) fill(ctx context.Context, file *os.File, r io.Reader) error {
+	const step = 4 << 20
+	for ctx.Err() == nil {
+		free, total, err := d.space(d.root)
+		if err != nil {
+			return err
+		}
+		if reserve := min(maxReserve, total/5); free < reserve+step {
+			return fmt.Errorf("%s is nearly full: backups leave %d MiB free", d.root, reserve>>20)
+		}
+		_, err = io.CopyN(file, r, step)
+		if errors.Is(err, io.EOF) {
+			return file.Sync()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (d *directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(filepath.Join(d.root, name))
+}
+
+func (d *directory) List(context.Context) ([]Info, error) {
+	entries, err := os.ReadDir(d.root)
+	if err != nil {
+		return nil, err
+	}
+	var all []Info
+	for _, entry := range entries {
+		if !entry.IsDir() || entry.Name() == "lost+found" {
+			continue
+		}
+		files, err := os.ReadDir(filepath.Join(d.root, entry.Name()))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for _, file := range files {
+			if info, err := file.Info(); err == nil && !info.IsDir() { // or it has just been deleted
+				all = append(all, Info{Name: entry.Name() + "/" + file.Name(), Size: info.Size()})
+			}
+		}
+	}
+	return all, nil
+}
+
+func (d *directory) Delete(_ context.Context, name string) error {
+	path := filepath.Join(d.root, name)
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	_ = unix.Rmdir(filepath.Dir(path)) // it works for the last object
+	d.removeStaleParts()
+	return nil
+}
+
+// removeStaleParts cleans up after a writer that was killed. What it misses is tried again.
+func (d *directory) removeStaleParts() {
+	entries, _ := os.ReadDir(d.root)
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), partPrefix) {
+			continue
+		}
+		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > time.Hour {
+			_ = os.Remove(filepath.Join(d.root, entry.Name()))
+		}
+	}
+}

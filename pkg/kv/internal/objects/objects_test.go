@@ -1,0 +1,40 @@
+package objects
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestOpenRefuses(t *testing.T) {
+	for location, want := range map[string]string{
+		"backups":                         "absolute path",
+		"gs://bucket":                     "absolute path",
+		"s3://key:secret@bucket":          "credentials do not belong",
+		"s3://bucket?regoin=eu":           "unknown parameter regoin",
+		"s3://b":                          "invalid bucket",
+		"s3://bucket?endpoint=host:9000":  "invalid endpoint",
+		"s3://bucket?endpoint=ftp://host": "invalid endpoint",
+	} {
+		if _, err := Open(location); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", location, err)
+		}
+	}
+}
+
+func TestDirectoryLeavesFreeSpace(t *testing.T) {
+	d := newDirectory(t.TempDir())
+	free := uint64(30 << 20)
+	d.space = func(string) (uint64, uint64, error) {
+		free -= 4 << 20
+		return free, 100 << 20, nil
+	}
+	err := d.Put(t.Context(), "chain/large", bytes.NewReader(make([]byte, 20<<20)), -1)
+	if err == nil || !strings.Contains(err.Error(), "nearly full") {
+		t.Errorf("got %v", err)
+	}
+	if left, _ := os.ReadDir(d.root); len(left) > 0 {
+		t.Errorf("%v is left behind", left)
+	}
+}

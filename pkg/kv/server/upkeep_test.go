@@ -1,0 +1,81 @@
+package server
+
+import (
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func deleteAndCompact(t *testing.T, n *node) {
+	_, err := n.Do(t.Context(), &etcdserverpb.InternalRaftRequest{DeleteRange: &etcdserverpb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}})
+	check(t, err)
+	_, err = n.Do(t.Context(), &etcdserverpb.InternalRaftRequest{Compaction: &etcdserverpb.CompactionRequest{Revision: n.View().Rev}})
+	check(t, err)
+}
+
+func TestQuotaAlarmEndsByItself(t *testing.T) {
+	for name, quota := range map[string]func(*Config){
+		"database": func(c *Config) { c.Quota = 3 << 20 },
+		"memory":   func(c *Config) { c.MemoryQuota = 3 << 20 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := readyGroup(t, quota, "a")
+			a := g.members["a"]
+			g.wait("puts fail", func() bool { return a.try(t, "big", 1<<20) != nil })
+			g.wait("the cause is on the disk", func() bool { return present(a.file("quota-full")) })
+			check(t, a.halt())
+			a = g.start(a.config)
+			g.ready("a")
+			check(t, a.endQuotaAlarm(t.Context()))
+			if len(a.Alarms()) != 1 {
+				t.Fatal("the alarm ended although the store is over its quota")
+			}
+			deleteAndCompact(t, a)
+			g.write(a, "again")
+			g.wait("the cause is forgotten", func() bool { return !present(a.file("quota-full")) })
+			_, err := a.Do(t.Context(), noSpace(a.ID(), etcdserverpb.AlarmRequest_ACTIVATE))
+			check(t, err)
+			check(t, a.endQuotaAlarm(t.Context()))
+			if len(a.Alarms()) != 1 {
+				t.Error("an operator's alarm ended by itself")
+			}
+		})
+	}
+}
+
+func TestMembersDefragmentOneAtATime(t *testing.T) {
+	g := readyGroup(t, func(c *Config) { c.DefragmentAbove, c.Election = 2<<20, 2*time.Second }, "a", "b", "c")
+	leader := g.leader()
+	fill(t, leader, 6)
+	check(t, leader.Sync(t.Context()))
+	deleteAndCompact(t, leader)
+	large := func() (count int) {
+		for _, n := range g.members {
+			if size, _ := n.backend.Size(); size > 2<<20 {
+				count++
+			}
+		}
+		return count
+	}
+	var follower *node
+	for _, n := range g.members {
+		g.wait("the file is fragmented", func() bool {
+			state, _ := n.answerDefragment(t.Context(), false)
+			return state.Wanted
+		})
+		if n != leader {
+			follower = n
+		}
+	}
+	errand := leader.defragmentInTurn()
+	follower.defragmenting.Store(true)
+	check(t, errand(t.Context()))
+	for _, n := range g.members {
+		if n != follower && n.defragmenting.Load() || large() != 3 {
+			t.Fatal("a member started while another one was busy")
+		}
+	}
+	follower.defragmenting.Store(false)
+	g.wait("all files are small", func() bool { return errand(t.Context()) == nil && large() == 0 })
+}

@@ -1,0 +1,143 @@
+package snapshot
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/corebox-os/corebox/pkg/kv/apply"
+	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
+	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
+	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
+)
+
+// Backups are the continuous backups that kvd has written to its --backup-url. No method changes them.
+type Backups struct{ reader backup.Reader }
+
+// OpenBackups takes a location as --backup-url does, and files with age's private keys.
+func OpenBackups(location string, identityFiles []string) (*Backups, error) {
+	store, err := objects.Open(location)
+	if err != nil {
+		return nil, fmt.Errorf("invalid location of backups: %w", err)
+	}
+	b := &Backups{backup.Reader{Store: store}}
+	for _, path := range identityFiles {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the identity: %w", err)
+		}
+		identities, err := age.ParseIdentities(bytes.NewReader(text))
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the identity %s, which must be a file of age-keygen: %w", path, err)
+		}
+		b.reader.Identities = append(b.reader.Identities, identities...)
+	}
+	return b, nil
+}
+
+// A Moment is a state of the store.
+type Moment struct {
+	Revision int64     `json:"revision"`
+	Time     time.Time `json:"time"`
+}
+
+// A Range is a part of a cluster's history of which every moment can be restored.
+type Range struct {
+	Cluster   string `json:"cluster_id"` // in hexadecimal
+	Chain     string `json:"chain"`      // the directory of its objects
+	From      Moment `json:"from"`
+	To        Moment `json:"to"`
+	Snapshots int    `json:"snapshots"`
+	Bytes     int64  `json:"bytes"`
+	Encrypted bool   `json:"encrypted"`
+}
+
+// List returns the ranges, the oldest first. It goes by the names of the objects, and needs no key.
+func (b *Backups) List(ctx context.Context) ([]Range, error) {
+	chains, err := backup.List(ctx, b.reader.Store)
+	if err != nil {
+		return nil, err
+	}
+	ranges := []Range{}
+	for _, c := range chains {
+		for _, span := range c.Spans() {
+			ranges = append(ranges, rangeOf(c, span))
+		}
+	}
+	return ranges, nil
+}
+
+func rangeOf(c *catalog.Chain, span catalog.Span) Range {
+	r := Range{
+		Cluster: fmt.Sprintf("%x", c.Cluster), Chain: c.Name, Encrypted: span.From.Encrypted,
+		From: Moment{span.From.Revision, span.From.Time}, To: Moment{span.To.Revision, span.To.Time},
+	}
+	for _, o := range c.Objects() {
+		if o.Last < span.From.Last || o.Last > span.To.Last {
+			continue
+		}
+		r.Bytes += o.Size
+		if o.Kind == catalog.Snapshot {
+			r.Snapshots++
+		}
+	}
+	return r
+}
+
+// Verify reads all objects, and returns their number and what is missing, truncated or altered.
+func (b *Backups) Verify(ctx context.Context) (count int, problems []error, err error) {
+	chains, err := backup.List(ctx, b.reader.Store)
+	if err != nil {
+		return 0, nil, err
+	}
+	if len(chains) == 0 {
+		return 0, nil, errors.New("there are no backups")
+	}
+	for _, c := range chains {
+		found, err := b.reader.Verify(ctx, c)
+		count, problems = count+len(c.Objects()), append(problems, found...)
+		if err != nil {
+			return count, problems, err
+		}
+	}
+	return count, problems, nil
+}
+
+// A Point selects what to restore. The zero value is the newest state.
+type Point struct {
+	Revision int64     // the last state that had this revision
+	Time     time.Time // or the state at this time
+	Cluster  uint64    // if not 0, only this cluster's backups count
+}
+
+// Restore makes a data directory with the state at a point, and returns that state's revision
+// before any bump. It fails rather than restore an earlier state.
+func (b *Backups) Restore(ctx context.Context, to Point, o Options) (Moment, error) {
+	point := catalog.Point(to)
+	plan, err := b.reader.Plan(ctx, point)
+	if err != nil {
+		return Moment{}, fmt.Errorf("cannot restore: %w", err)
+	}
+	reached := Moment{plan.Snapshot.Revision, plan.Snapshot.Time}
+	fetch := func(db io.Writer) error { return b.reader.Snapshot(ctx, plan.Snapshot, db) }
+	err = o.build(fetch, func(file *backend.Backend, machine *apply.Machine) error {
+		r := replayer{file: file, machine: machine}
+		err := b.reader.Replay(ctx, plan, point, func(e tail.Entry) error {
+			reached = Moment{e.Revision, e.Time}
+			return r.apply(e)
+		})
+		if err != nil {
+			return err
+		}
+		return r.flush()
+	})
+	return reached, err
+}

@@ -1,0 +1,48 @@
+package snapshot
+
+import (
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/corebox-os/corebox/pkg/kv/apply"
+	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
+)
+
+// A replayer applies the entries of a backup as the members did.
+type replayer struct {
+	file      *backend.Backend
+	machine   *apply.Machine
+	unflushed int // bytes
+}
+
+const flushBytes = 32 << 20
+
+func (r *replayer) apply(e tail.Entry) error {
+	if len(e.Data) > 0 {
+		request := &etcdserverpb.InternalRaftRequest{}
+		if err := proto.Unmarshal(e.Data, request); err != nil {
+			return err
+		}
+		// Any other error is what the client got.
+		if _, err := r.machine.Apply(request, e.Time); errors.Is(err, apply.ErrUnknown) {
+			return fmt.Errorf("%w: use the release of kvctl that wrote it, or a later one", err)
+		}
+	}
+	if rev := r.machine.Store.Revision(); rev != e.Revision {
+		return fmt.Errorf("it leads to revision %d, but the store had %d", rev, e.Revision)
+	}
+	r.unflushed += len(e.Data) + 100
+	if r.unflushed < flushBytes {
+		return nil
+	}
+	return r.flush()
+}
+
+func (r *replayer) flush() error {
+	r.unflushed = 0
+	return r.file.Commit(r.machine.TakeBatch(), 0, 0)
+}
