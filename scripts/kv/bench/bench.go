@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
 )
@@ -36,6 +37,8 @@ type measurement struct {
 
 // A store is what is measured: the first member takes the requests.
 type store []*cluster.Member
+
+var options = flag.String("options", "", "further `flags` for kvd, such as those of backups")
 
 func main() {
 	ours := flag.String("program", "build/corebox", "kvd binary (`file`); it is run as etcd")
@@ -66,10 +69,12 @@ func bench(programs []string, dir, run string) error {
 	for _, part := range []struct {
 		title        string
 		size         int
+		relay        bool
 		measurements []measurement
 	}{
-		{"1 member", 1, slices.Concat(small, watching, million)},
-		{"3 members", 3, small},
+		{"1 member", 1, false, slices.Concat(small, watching, million)},
+		{"3 members", 3, false, slices.Concat(small, kubernetes)},
+		{"3 members 10 ms apart", 3, true, distant},
 	} {
 		for _, m := range part.measurements {
 			if !wanted.MatchString(m.name + ", " + part.title) {
@@ -78,8 +83,9 @@ func bench(programs []string, dir, run string) error {
 			var configs []cluster.Config
 			for _, program := range programs {
 				number++
-				configs = append(configs, cluster.Config{Program: program, Size: part.size, Number: number, Dir: filepath.Join(dir, fmt.Sprint(number)), Disk: true})
+				configs = append(configs, cluster.Config{Program: program, Size: part.size, Number: number, Dir: filepath.Join(dir, fmt.Sprint(number)), Disk: true, Relay: part.relay})
 			}
+			configs[1].Options = strings.Fields(*options)
 			if err := row(m, part.title, configs); err != nil {
 				return fmt.Errorf("%s, %s: %w", m.name, part.title, err)
 			}

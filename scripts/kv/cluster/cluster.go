@@ -25,6 +25,7 @@ type Config struct {
 	Number  int    // tells clusters apart that run at once
 	Dir     string // for the members' logs and, with Disk, their data
 	Disk    bool   // the data is not in memory, and Fill would fill the real disk
+	Relay   bool   // peers connect through a relay; see Member.SetDelay
 	Options []string
 }
 
@@ -56,15 +57,23 @@ func Start(c Config) ([]*Member, error) {
 		return nil, err
 	}
 	for _, m := range members {
-		client := "http://" + m.Endpoint()
+		client, listenPeer := "http://"+m.Endpoint(), m.peerURL()
+		if c.Relay {
+			listenPeer = "http://" + relayedAddress
+		}
 		m.args = append([]string{called, "--name=" + m.Name, "--data-dir=" + m.dir + "/data",
-			"--listen-client-urls=" + client, "--advertise-client-urls=" + client, "--listen-peer-urls=" + m.peerURL(),
+			"--listen-client-urls=" + client, "--advertise-client-urls=" + client, "--listen-peer-urls=" + listenPeer,
 			"--initial-advertise-peer-urls=" + m.peerURL(), "--initial-cluster=" + strings.Join(initial, ",")}, c.Options...)
 		if m.log, err = os.Create(m.dir + ".log"); err != nil {
 			return nil, err
 		}
 		if err := m.plug(); err != nil {
 			return nil, err
+		}
+		if c.Relay {
+			if err := m.startRelay(); err != nil {
+				return nil, err
+			}
 		}
 		if err := m.Start(0); err != nil {
 			return nil, err

@@ -43,3 +43,9 @@ func (m *Member) Install(program string) error {
 
 // PeerURL is where the other members reach this one.
 func (m *Member) PeerURL() string { return m.peerURL() }
+
+// DataDir is the member's data directory.
+func (m *Member) DataDir() string { return filepath.Join(m.dir, "data") }
+
+// HostAddress is where the members of a cluster reach this process.
+func HostAddress(cluster int) string { return address(cluster, clients, 254) }

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,6 +22,7 @@ type Member struct {
 	disk            bool   // dir is a file system of its own, in memory
 	args            []string
 	log             *os.File
+	delay           atomic.Int64 // of its relay
 	cmd             *exec.Cmd
 	done            chan struct{} // closed when cmd has ended
 }

@@ -15,12 +15,15 @@ import (
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
 )
 
+var distant bool
+
 func main() {
 	program := flag.String("program", "build/corebox", "kvd binary (`file`); it is run as etcd")
 	length := flag.Duration("for", time.Minute, "duration of the run")
 	seed := flag.Uint64("seed", uint64(time.Now().UnixNano()), "random seed")
 	logs := flag.String("logs", "build/faults", "`directory` for the members' logs")
 	released := flag.String("released", "", "`file` of an earlier release to upgrade from and roll back to")
+	flag.BoolVar(&distant, "distant", false, "add latency to the links between members, and faults that raise it")
 	flag.Parse()
 	err := cluster.Enter()
 	if err == nil {
@@ -34,7 +37,7 @@ func main() {
 }
 
 func prove(program, released, logs string, length time.Duration, random *rand.Rand) error {
-	config := cluster.Config{Program: released, Size: 3, Number: 1, Dir: logs, Options: []string{"--corrupt-check-time=3s"}}
+	config := cluster.Config{Program: released, Size: 3, Number: 1, Dir: logs, Relay: distant, Options: []string{"--corrupt-check-time=3s"}}
 	if released == "" { // a voter that a fault keeps away loses its vote to the fourth member
 		config.Program, config.Size = program, 4
 		config.Options = append(config.Options, "--voters=3", "--replace-voter-after=1s")
@@ -42,6 +45,12 @@ func prove(program, released, logs string, length time.Duration, random *rand.Ra
 	members, err := cluster.Start(config)
 	if err != nil {
 		return err
+	}
+	if distant {
+		faults = append(faults, fault{"delay", delay(150 * time.Millisecond), delay(usualDelay)})
+		for _, m := range members {
+			m.SetDelay(usualDelay)
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), length+5*time.Minute)
 	defer cancel()

@@ -24,12 +24,27 @@ var faults = []fault{
 	{"cut off", (*cluster.Member).Cut, (*cluster.Member).Join},
 	{"split", (*cluster.Member).Split, (*cluster.Member).Join},
 	{"fill the disk of", (*cluster.Member).Fill, (*cluster.Member).Empty},
+	{"throttle", throttle(1_000_000), throttle(0)},
 	{"set the clock ahead of", clock(1000 * time.Hour), clock(0)},
 	{"set the clock back of", clock(-1000 * time.Hour), clock(0)},
 }
 
 func clock(wrong time.Duration) func(*cluster.Member) error {
 	return func(m *cluster.Member) error { return m.SetClock(wrong) }
+}
+
+func throttle(bits int) func(*cluster.Member) error {
+	return func(m *cluster.Member) error { return m.Throttle(bits) }
+}
+
+// usualDelay is each way, with -distant.
+const usualDelay = 10 * time.Millisecond
+
+func delay(oneWay time.Duration) func(*cluster.Member) error {
+	return func(m *cluster.Member) error {
+		m.SetDelay(oneWay)
+		return nil
+	}
 }
 
 func nothing(*cluster.Member) error { return nil }

@@ -1,0 +1,87 @@
+// Disaster runs three members under steady writes, with backups to a real S3 server. It replaces
+// a member that holds a large store, kills the leader, deletes all keys by accident, and then
+// restores the cluster to the moment before. `make test-full part=kv` runs it.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/corebox-os/corebox/scripts/kv/cluster"
+)
+
+func main() {
+	d := &drill{}
+	flag.StringVar(&d.program, "program", "build/corebox", "corebox binary (`file`)")
+	flag.StringVar(&d.minio, "minio", "minio", "the S3 server (`file`)")
+	flag.StringVar(&d.dir, "dir", "build/disaster", "`directory` for data and logs; it is emptied first")
+	flag.IntVar(&d.megabytes, "megabytes", 1000, "size of the store")
+	flag.Parse()
+	err := cluster.Enter()
+	if err == nil {
+		err = d.run()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "disaster:", err)
+		os.Exit(1)
+	}
+}
+
+func (d *drill) run() (err error) {
+	if d.dir, err = filepath.Abs(d.dir); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(d.dir); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
+	defer cancel()
+	for _, step := range []struct {
+		name string
+		do   func(context.Context) error
+	}{
+		{"start the members and the S3 server", d.start},
+		{"fill the store", d.fill},
+		{"start steady writes", d.startWrites},
+		{"replace a member", d.replaceFollower},
+		{"kill the leader", d.killLeader},
+		{"delete all keys", d.deleteAll},
+		{"lose all members", d.loseAll},
+		{"restore", d.restore},
+		{"compare", d.compare},
+	} {
+		start := time.Now()
+		if err := step.do(ctx); err != nil {
+			return fmt.Errorf("cannot %s: %w", step.name, err)
+		}
+		fmt.Printf("%6.1f s: %s\n", time.Since(start).Seconds(), step.name)
+	}
+	return d.cleanUp()
+}
+
+// cleanUp leaves only the logs.
+func (d *drill) cleanUp() error {
+	for _, m := range d.members {
+		if err := m.Wipe(); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(filepath.Join(d.dir, "s3"))
+}
+
+// until repeats a check until it passes, and returns its last error when the context ends.
+func until(ctx context.Context, check func(context.Context) error) error {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, 20*time.Second)
+		err := check(attempt)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
