@@ -32,6 +32,7 @@ func Local(log io.Writer) (*Node, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("cannot do this as an ordinary user; use sudo")
 	}
+	n.grow = n.disks().GrowState
 	reported := time.Now()
 	n.Host = source.Host{
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",
