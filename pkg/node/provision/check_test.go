@@ -41,7 +41,7 @@ func problems(t testing.TB) [][]string {
 		{butane + "boot_device: {mirror: 1}\nkernel_arguments: {should_exist: [init=a]}\nstorage:\n  luks: [{}]\n  files: [{path: /lib/x}, {path: x}]",
 			"f:3:1: boot_device", "f:4:35: kernel_arguments", "f:6:3: storage.luks", "/lib is read-only", "files.1.path: path not absolute"},
 		{butane + "storage: {files: [{path: /etc/a, mode: 644, user: {name: who}}]}", "write 0644 in YAML, or 420 in JSON", "there is no user who"},
-		{butane + "storage: {files: [{path: /etc/a, contents: {source: 's3://a/b'}}, {path: /etc/a/b}]}", "s3 URLs", "/etc/a is not a directory"},
+		{butane + "storage: {files: [{path: /etc/a, contents: {source: 'tftp://a/b'}}, {path: /etc/a/b}]}", "tftp URLs", "/etc/a is not a directory"},
 		{butane + "storage: {files: [{path: /etc/a, contents: {local: a}}]}", "nodectl config bundle"},
 		{butane + "storage: {files: {path: /etc/a}}", "expected a list, found a mapping"},
 		{butane + "storage: {filesystems: [{device: /dev/disk/by-label/root, format: btrfs, wipe_filesystem: true, path: /var}]}", "boot disk", "btrfs cannot be created", "/var is in use"},

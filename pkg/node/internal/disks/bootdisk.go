@@ -9,11 +9,11 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/node/config"
 )
 
 const (
-	// bootDiskName is what Fedora CoreOS calls the boot disk while Ignition runs.
-	bootDiskName = "/dev/disk/by-id/coreos-boot-disk"
+	bootDiskName = config.BootDisk
 	// defaultState is STATE's size if another partition takes the rest, and nothing says more.
 	defaultState = 8 << 30
 	// The number of the root partition on Fedora CoreOS and on Flatcar.
@@ -68,13 +68,13 @@ func arrangeBootDisk(table *gpt.Table, stateNumber int, filesystemSize int64, wa
 		takenBySystem := slices.ContainsFunc(table.Partitions, func(p gpt.Partition) bool { return p.Number == w.Number && isSystem(p, state) })
 		switch {
 		case meansState(w):
-			askedSize = mib(w.SizeMiB)
+			askedSize = max(askedSize, mib(w.SizeMiB)) // both root and var may stand for it
 			continue
 		case takenBySystem && value(w.Label) == "":
 			return nil, fmt.Errorf("partition %d belongs to the system; give a label in place of the number", w.Number)
 		case takenBySystem:
 			renumbered = append(renumbered, *w.Label)
-			w.Number = 0
+			w.Number = otherNumber(table, slices.Concat(wanted, extras), *w.Label)
 		}
 		extras = append(extras, w)
 	}
@@ -88,6 +88,15 @@ func arrangeBootDisk(table *gpt.Table, stateNumber int, filesystemSize int64, wa
 		return nil, err
 	}
 	return renumbered, checkSystemKept(table, append(before, state), state)
+}
+
+// otherNumber returns the number of the partition with a label, or else an unused one. With a
+// number, the partition keeps its place in the order in which they are created.
+func otherNumber(table *gpt.Table, wanted []types.Partition, label string) int {
+	if i := indexOf(table, types.Partition{Label: &label}); i >= 0 {
+		return table.Partitions[i].Number
+	}
+	return unusedNumber(table, wanted)
 }
 
 // sizeState returns STATE with the size that was asked for, or else with what the new

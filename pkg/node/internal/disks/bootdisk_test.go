@@ -37,6 +37,7 @@ func TestArrangeBootDisk(t *testing.T) {
 		{`[{"label":"a"}]`, "6STATE:501+8192 7a:8693+11306 []"},
 		{`[{"label":"a","startMiB":5000}]`, "6STATE:501+4499 7a:5000+14999 []"},
 		{`[{"number":4,"label":"root","sizeMiB":2000,"resize":true},{"number":5,"label":"a","sizeMiB":0}]`, "6STATE:501+2000(fixed) 7a:2501+17498 [a]"},
+		{`[{"number":5,"label":"a","sizeMiB":5},{"number":6,"label":"b","sizeMiB":6},{"number":7,"label":"c"}]`, "7c:8704+11295 8a:8693+5 9b:8698+6 [a b]"},
 		{`[{"number":9,"sizeMiB":2000,"resize":true},{"number":10,"sizeMiB":5}]`, "6STATE:501+2000(fixed) 10:2501+5 []"},
 		{`[{"label":"ROOT","sizeMiB":1024,"wipePartitionEntry":true}]`, "6STATE:501+1024(fixed) []"},
 		{`[{"label":"root","sizeMiB":1023}]`, "its filesystem has 1024 and cannot shrink"},

@@ -53,11 +53,8 @@ func arrange(table *gpt.Table, wanted []types.Partition) error {
 		}
 	}
 	for _, w := range missing {
-		for n := 1; w.Number == 0; n++ {
-			if !slices.ContainsFunc(table.Partitions, func(p gpt.Partition) bool { return p.Number == n }) &&
-				!slices.ContainsFunc(wanted, func(p types.Partition) bool { return p.Number == n }) {
-				w.Number = n
-			}
+		if w.Number == 0 {
+			w.Number = unusedNumber(table, wanted)
 		}
 		if err := add(table, w); err != nil {
 			return err
@@ -65,6 +62,17 @@ func arrange(table *gpt.Table, wanted []types.Partition) error {
 	}
 	slices.SortFunc(table.Partitions, func(a, b gpt.Partition) int { return a.Number - b.Number })
 	return nil
+}
+
+// unusedNumber returns the lowest number that neither the table nor the config has.
+func unusedNumber(table *gpt.Table, wanted []types.Partition) int {
+	for n := 1; ; n++ {
+		inTable := slices.ContainsFunc(table.Partitions, func(p gpt.Partition) bool { return p.Number == n })
+		inConfig := slices.ContainsFunc(wanted, func(p types.Partition) bool { return p.Number == n })
+		if !inTable && !inConfig {
+			return n
+		}
+	}
 }
 
 // indexOf finds a partition by its number or, if the config gives none, by its label.

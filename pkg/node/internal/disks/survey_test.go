@@ -112,6 +112,9 @@ func TestSurveyProtectsDisks(t *testing.T) {
 	refused(t, setUp(t, h, device, "raid: [{name: a, level: raid1, devices: [DISK]}], filesystems: [{device: DISK, format: swap}]"), "listed twice")
 
 	must(t, os.WriteFile(device, memberImage(1, 4<<10, 4<<10), 0))
+	if found := probe(t, device); found.Type != "linux_raid_member" { // so mkfs.ext4 refuses it too
+		t.Errorf("blkid sees %+v", found)
+	}
 	refused(t, setUp(t, h, device, "disks: [{device: DISK, partitions: [{number: 1}]}]"), `a member of the array "data"`)
 	refused(t, setUp(t, h, device, "filesystems: [{device: DISK, format: ext4}]"), `a member of the array "data"`)
 }
