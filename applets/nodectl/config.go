@@ -48,6 +48,9 @@ func (c configVerbs) command() *ucli.Command {
 				Name: "iso", ArgsUsage: "FILE [ISO]", Usage: "Check a config and write a config drive, by default config.iso", Description: "nodectl config iso web.bu web.iso",
 				Flags: []ucli.Flag{files}, Action: c.iso,
 			}, {
+				Name: "network", ArgsUsage: "FILE", Usage: "Check a drive's network-config, and print the networkd files that it becomes",
+				Description: "nodectl config network network-config", Action: c.network,
+			}, {
 				Name: "show", Usage: "Print the applied config", Description: "sudo nodectl config show", Action: c.onNode(0, c.show),
 			}, {
 				Name: "diff", ArgsUsage: "[FILE]", Usage: "Show what applying FILE would change or, without FILE, the node's drift", Description: "sudo nodectl config diff web.bu",
@@ -105,6 +108,22 @@ func (c configVerbs) check(ctx *ucli.Context) error {
 	if _, err = fmt.Fprint(c.Err, report); err == nil && !failed {
 		_, err = fmt.Fprintf(c.Out, "%s: ok\n", d.Name)
 	}
+	return err
+}
+
+func (c configVerbs) network(ctx *ucli.Context) error {
+	d, err := readDocument(ctx, 1)
+	if err != nil {
+		return err
+	}
+	text, report := provision.PreviewNetwork(d)
+	if report.Failed() {
+		c.Fail()
+	}
+	if _, err := fmt.Fprint(c.Err, report); err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(c.Out, text)
 	return err
 }
 

@@ -142,12 +142,12 @@ func (c cloud) passwords(root, defaultUser *node) {
 
 const noRandomPassword = "random passwords; give a hash from 'openssl passwd -6'"
 
-// defines reports whether a user exists, which is an error otherwise: setting a password must
+// defines reports whether a user exists, and warns otherwise: setting a password must
 // not create an account.
 func (c cloud) defines(name *node) bool {
 	listed := slices.ContainsFunc(oneOrMore(c.out.Get("passwd").Get("users")), func(u *node) bool { return u.Get("name").Value() == name.Text })
 	if !listed && name.Text != "root" && name.Text != DefaultUser {
-		c.Errorf(name.At, "there is no user %.40s; the default user is %s, unless 'user:' names another", name.Text, DefaultUser)
+		c.Warnf(name.At, "has no effect: there is no user %.40s; the default user is %s, unless 'user:' names another", name.Text, DefaultUser)
 		return false
 	}
 	return true

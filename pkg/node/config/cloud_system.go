@@ -15,7 +15,7 @@ import (
 )
 
 const noPackages = "there is no package manager; run the software in a container, with a .container file in " +
-	"/etc/containers/systemd or 'docker run' in runcmd, and use toolbox for debugging tools"
+	"/etc/containers/systemd or 'docker run' in runcmd, and use toolbox for debugging tools; Docker's API and QEMU's guest agent are built in"
 
 // takeRefused removes the keys that a node cannot carry out, and says what to use.
 func (c cloud) takeRefused(root *node) {
@@ -24,6 +24,7 @@ func (c cloud) takeRefused(root *node) {
 		{"disk_setup fs_setup device_aliases swap", "set disks up with storage.disks and storage.filesystems of Butane"},
 		{"wireguard", "write a .netdev file to /etc/systemd/network"},
 		{"ansible chef puppet salt_minion", "run the agent in a container"},
+		{"cloud_init_modules cloud_config_modules cloud_final_modules", "there are no modules; put commands for every boot into bootcmd"},
 		{"phone_home", "call curl in runcmd"},
 	} {
 		for key := range strings.FieldsSeq(refusal.keys) {
@@ -41,7 +42,7 @@ func (c cloud) takeHarmless(root *node) {
 		c.Bool(root.Take(key))
 	}
 	for key := range strings.FieldsSeq(`final_message output repo_update repo_upgrade ssh_genkeytypes ssh_fp_console_blacklist
-		ssh_key_console_blacklist authkey_hash random_seed merge_how merge_type vendor_data`) {
+		ssh_key_console_blacklist authkey_hash ssh_publish_hostkeys disable_root_opts apt_preserve_sources_list random_seed merge_how merge_type vendor_data`) {
 		root.Take(key)
 	}
 	c.section(root.Take("ssh"), "emit_keys_to_console")
@@ -185,18 +186,31 @@ func (c cloud) mounts(root *node) {
 				c.Errorf(field.At, "expected a field of /etc/fstab")
 			}
 		}
-		device, options := fields[0], strings.Split(fields[3], ",")
-		switch hasPrefix := func(prefix string) bool { return strings.HasPrefix(device, prefix) }; {
-		case hasPrefix("ephemeral") || device == "swap":
-			c.refuse(given[0], "a cloud's names for disks; use a path in /dev/disk")
-		case slices.ContainsFunc([]string{"sd", "vd", "xvd", "nvme"}, hasPrefix) && !slices.Contains([]string{"9p", "virtiofs"}, fields[2]) && !strings.Contains(device, ":"):
-			fields[0] = "/dev/" + device
-		}
-		if !slices.Contains(options, "nofail") {
-			fields[3] += ",nofail"
-		}
-		c.file(entry.NewScalar("/etc/fstab")).Append("append", inline(entry, strings.Join(fields, " ")+"\n"))
+		c.mount(entry, fstabLine{fields[0], fields[1], fields[2], fields[3], fields[4] + " " + fields[5]})
 	}
+}
+
+type fstabLine struct{ device, where, fsType, options, numbers string }
+
+func (c cloud) mount(entry *node, m fstabLine) {
+	begins := func(prefix string) bool { return strings.HasPrefix(m.device, prefix) }
+	shared := m.fsType == "9p" || m.fsType == "virtiofs" // from the VM's host
+	remote := shared || strings.Contains(m.device, ":")
+	switch {
+	case shared && strings.HasPrefix(m.where, "/Users/"): // Lima shares the home directory of macOS by default
+		c.Warnf(entry.At, "has no effect: %s cannot be created on the read-only root; choose a mount point below /mnt", m.where)
+		return
+	case remote:
+	case begins("ephemeral") || m.device == "swap":
+		c.refuse(entry, "a cloud's names for disks; use a path in /dev/disk")
+	case slices.ContainsFunc([]string{"sd", "vd", "xvd", "nvme"}, begins):
+		m.device = "/dev/" + m.device
+	}
+	if !slices.Contains(strings.Split(m.options, ","), "nofail") {
+		m.options += ",nofail"
+	}
+	line := strings.Join([]string{m.device, m.where, m.fsType, m.options, m.numbers}, " ")
+	c.file(entry.NewScalar("/etc/fstab")).Append("append", inline(entry, line+"\n"))
 }
 
 // network reads a network configuration in user data, as LXD and people write it.

@@ -45,6 +45,18 @@ func (c cloud) user(name *node) *node { return findOrAdd(c.out, "passwd.users", 
 func (c cloud) group(name *node) { findOrAdd(c.out, "passwd.groups", "name", name) }
 
 func (c cloud) userEntry(n *node) {
+	c.underscores(n)
+	// Widely copied examples have these, and cloud-init passes over them too.
+	for _, stray := range [][2]string{
+		{"home", "the key is homedir"}, {"password", "the keys are passwd and plain_text_passwd"},
+		{"chpasswd", "it is a top-level key"}, {"ssh_pwauth", "it is a top-level key"}, {"selinux_user", "there is no SELinux"},
+	} {
+		given := n.Take(stray[0])
+		isDefaultHome := stray[0] == "home" && given.Value() == "/home/"+n.Get("name").Value()
+		if given != nil && !isDefaultHome {
+			c.Warnf(given.At, "has no effect: %s", stray[1])
+		}
+	}
 	c.section(n, "name", "gecos", "uid", "homedir", "shell", "system", "primary_group", "groups", "no_create_home", "no_user_group",
 		"no_log_init", "passwd", "hashed_passwd", "plain_text_passwd", "lock_passwd", "ssh_authorized_keys", "ssh_import_id", "coreos_ssh_import_github", "sudo")
 	if !c.require(n, "name") {

@@ -136,7 +136,10 @@ func (l *loader) split(p part, depth int) []part {
 	case p.format != formatArchive:
 		return []part{p}
 	}
-	raw = bytes.TrimLeft(bytes.TrimPrefix(raw, []byte("\ufeff")), " \r\n") // a part may be binary
+	if utf8.Valid(p.text) { // no part is binary, so line ends may be of any kind
+		raw = p.text
+	}
+	raw = bytes.TrimLeft(raw, " \r\n")
 	if bytes.HasPrefix(raw, []byte("From ")) {
 		_, raw, _ = bytes.Cut(raw, []byte("\n"))
 	}
@@ -161,7 +164,7 @@ func (l *loader) splitBody(p part, header textproto.MIMEHeader, body io.Reader, 
 	}
 	major, minor, _ := strings.Cut(mediaType, "/")
 	if major == "multipart" {
-		return l.splitMultipart(p, multipart.NewReader(body, parameters["boundary"]), depth+1)
+		return l.splitMultipart(p, body, parameters["boundary"], depth+1)
 	}
 	switch minor {
 	case "cloud-config", "x-shellscript", "cloud-boothook", "x-include-url":
@@ -192,8 +195,18 @@ func (l *loader) splitBody(p part, header textproto.MIMEHeader, body io.Reader, 
 	return l.split(p, depth+1)
 }
 
-func (l *loader) splitMultipart(archive part, r *multipart.Reader, depth int) (parts []part) {
+func (l *loader) splitMultipart(archive part, body io.Reader, boundary string, depth int) (parts []part) {
 	start := document.Start(archive.name)
+	text, err := ReadAll(body, document.MaxSize)
+	if err != nil {
+		l.Errorf(start, "cannot read the archive: %.200v", err)
+		return nil
+	}
+	// Archives that people write often end with an ordinary boundary.
+	if trimmed := bytes.TrimSpace(text); bytes.HasSuffix(trimmed, []byte("\n--"+boundary)) {
+		text = append(trimmed, "--"...)
+	}
+	r := multipart.NewReader(bytes.NewReader(text), boundary)
 	for number := 1; ; number++ {
 		entity, err := r.NextPart()
 		switch {

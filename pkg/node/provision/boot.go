@@ -151,6 +151,8 @@ func (b *boot) find(ctx context.Context) (data source.Data, err error) {
 		_ = b.Run("modprobe", "qemu_fw_cfg") // fails only where it is of no use
 	}
 	if data, err = b.Host.Find(ctx); err == nil && data.Name == "" && !b.reachable() {
+		warnings := data.Warnings
+		defer func() { data.Warnings = append(warnings, data.Warnings...) }()
 		poll(ctx, driveWait, func() bool {
 			data, err = b.Host.Drives()
 			return err != nil || data.Name != ""

@@ -3,6 +3,7 @@ package provision
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -120,29 +123,48 @@ func (b *boot) tellPlatform(ctx context.Context, failure error) {
 	}
 }
 
-// document joins the source's user data and vendor data. Vendor data that would get a valid
-// config refused is left out: the owner may have no way to change it.
+// document joins the source's user data and vendor data. If vendor data would get a valid config
+// refused, only its SSH keys are used: the owner may have no way to change it.
 func (b *boot) document(data source.Data) Document {
 	if len(bytes.TrimSpace(data.Vendor)) == 0 {
 		return Document{Name: data.Name, Text: data.Config}
 	}
-	errorsOf := func(text []byte) []document.Problem {
-		var report document.Report
-		c := config.Load(data.Name, text, config.Options{}, &report)
-		plan.Make(c, plan.Node{System: system{b.tree()}}, &report)
-		return report.Errors()
+	with := func(vendor []byte) Document {
+		return Document{Name: path.Dir(data.Name), Text: config.WithVendorData(data.Config, vendor)}
 	}
-	both := Document{Name: path.Dir(data.Name), Text: config.WithVendorData(data.Config, data.Vendor)}
-	if config.IsNative(data.Vendor) { // no provider writes that
+	both := with(data.Vendor)
+	if config.IsNative(data.Vendor) { // the owner's: no provider writes that
 		return both
 	}
-	problems := errorsOf(both.Text)
-	hasUserData := len(bytes.TrimSpace(data.Config)) > 0
-	if len(problems) == 0 || !hasUserData || len(errorsOf(data.Config)) > 0 {
+	problems := b.offlineErrors(both)
+	if len(problems) == 0 {
 		return both
 	}
-	for _, p := range problems {
-		b.logf("warning: the vendor data is left out: %s", p)
+	for _, smaller := range []Document{with(onlyLogins(data.Vendor)), with([]byte("#cloud-config"))} {
+		if len(b.offlineErrors(smaller)) > 0 {
+			continue
+		}
+		for _, p := range problems {
+			b.logf("warning: the vendor data is left out, but for its SSH keys: %s", p)
+		}
+		return smaller
 	}
-	return Document{Name: data.Name, Text: data.Config}
+	return both
+}
+
+func (n *Node) offlineErrors(d Document) []document.Problem {
+	var report document.Report
+	plan.Make(config.Load(d.Name, d.Text, config.Options{}, &report), plan.Node{System: system{n.tree()}}, &report)
+	return report.Errors()
+}
+
+// onlyLogins returns a config with the accounts and keys of another, as after a refusal.
+func onlyLogins(text []byte) []byte {
+	var kept types.Config
+	kept.Ignition.Version = types.MaxVersion.String()
+	for _, login := range admissible(config.Load("", text, config.Options{}, new(document.Report))) {
+		kept.Passwd.Users = append(kept.Passwd.Users, forms(login)[0])
+	}
+	text, _ = json.Marshal(kept) // strings and numbers always marshal
+	return text
 }

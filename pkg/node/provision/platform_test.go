@@ -153,7 +153,7 @@ func TestVendorData(t *testing.T) {
 		"not for Butane":  {butane, multipass, "", []string{keys + "ubuntu", "absent"}},
 		"Ignition in it":  {proxmoxUser, ignition, "", []string{"/etc/hostname", "ignited", keys + "pilot", publicKey}},
 		"script":          {cloud + "runcmd: [echo]", "#!/bin/sh\necho v", "", []string{"/var/lib/corebox/runcmd", "/part-1\necho\n", "/var/lib/corebox/scripts/part-1", "echo v"}},
-		"cannot be done":  {cloud + "hostname: mine", cloud + "write_files: [{path: /usr/bin/a}]", "vendor data is left out", []string{"/etc/hostname", "mine"}},
+		"cannot be done":  {cloud + "hostname: mine", multipass + "write_files: [{path: /usr/bin/a}]", "vendor data is left out", []string{"/etc/hostname", "mine", keys + "ubuntu", publicKey}},
 		"in no format":    {cloud + "hostname: mine", "colour: red", "vendor data is left out", []string{"/etc/hostname", "mine"}},
 		"has my boundary": {cloud + "write_files: [{path: /etc/a, content: '\n--corebox\n'}]", multipass, "", []string{"/etc/a", "--corebox"}},
 	} {

@@ -86,6 +86,7 @@ func (h Host) Find(ctx context.Context) (Data, error) {
 		} else if data.Name != "" || err != nil {
 			return data, err
 		}
+		warnings = append(warnings, data.Warnings...)
 	}
 	data, err := h.Drives()
 	if h.on("digitalocean") {

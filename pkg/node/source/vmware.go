@@ -112,6 +112,11 @@ func (h Host) guestInfo() (Data, error) {
 	}
 	data.Vendor = g.decoded("vendordata")
 	metadata := g.decoded("metadata")
+	for _, name := range []string{"afterburn.initrd.network-kargs", "interface.0.ip.0.address"} {
+		if g.get(name) != "" {
+			data.Warnings = append(data.Warnings, "guestinfo."+name+" is not supported and was not applied; describe the network in guestinfo.metadata or in the config")
+		}
+	}
 	if g.err != nil {
 		return Data{}, g.err
 	}

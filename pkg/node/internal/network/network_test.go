@@ -101,6 +101,10 @@ config:
 - {type: bond, name: bond0, bond_interfaces: [eth0], params: {bond-mode: 4, bond-lacp_rate: 1, xmit_hash_policy: layer3+4}}
 - {type: physical, name: eth0}`, map[string][]string{
 			"bond0.netdev": {"Mode=802.3ad LACPTransmitRate=fast TransmitHashPolicy=layer3+4"}, "bond0.5.network": {"DHCP=yes"}, "eth0.network": {"Bond=bond0"}}},
+		{"a bridge in version 1", "", v1Card + "}\n- {type: bridge, name: br0, bridge_interfaces: [eth0], params: {bridge_stp: 'off', bridge_fd: 1, bridge_pathcost: [eth0 50]}}",
+			map[string][]string{"br0.netdev": {"STP=no ForwardDelaySec=1000ms"}, "eth0.network": {"Cost=50"}}},
+		{"offloads", "", v2Card + "{generic-receive-offload: false}",
+			map[string][]string{"eth0.link": {"PermanentMACAddress=02:00:00:00:00:01", "NamePolicy=keep", "GenericReceiveOffload=no"}}},
 		{"OpenStack", "openstack", `{"links": [{"id": "tap1", "type": "ovs", "ethernet_mac_address": "02:00:00:00:00:01", "mtu": 1450, "vif_id": "x"},
   {"id": "p", "type": "phy", "ethernet_mac_address": "02:00:00:00:00:02", "mtu": null},
   {"id": "b", "type": "bond", "bond_links": ["p"], "bond_mode": "802.3ad", "bond_miimon": 100, "ethernet_mac_address": "02:00:00:00:00:02"},

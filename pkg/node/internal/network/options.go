@@ -142,6 +142,18 @@ func bridgeOptions() []option {
 	}
 }
 
+func offloadOptions() []option {
+	return []option{
+		{"receive-checksum-offload", "ReceiveChecksumOffload", boolean},
+		{"transmit-checksum-offload", "TransmitChecksumOffload", boolean},
+		{"tcp-segmentation-offload", "TCPSegmentationOffload", boolean},
+		{"tcp6-segmentation-offload", "TCP6SegmentationOffload", boolean},
+		{"generic-segmentation-offload", "GenericSegmentationOffload", boolean},
+		{"generic-receive-offload", "GenericReceiveOffload", boolean},
+		{"large-receive-offload", "LargeReceiveOffload", boolean},
+	}
+}
+
 func routeOptions() []option {
 	return []option{
 		{"metric", "Metric", unsigned},

@@ -113,7 +113,25 @@ func (r reader) v1Stack(l *link, n *node) {
 		return
 	}
 	params.Take("maxwait") // how long ifupdown would wait
+	params.Take("waitport")
+	if mac := r.mac(params.Take("hw")); mac != nil {
+		l.mac = mac
+	}
+	r.bridgePorts(l, r.v1PortValues(params.Take("pathcost")), r.v1PortValues(params.Take("portprio")))
 	l.settings = append(l.settings, r.settings(params, "Bridge", bridgeOptions())...)
+}
+
+// v1PortValues turns a list of "PORT VALUE" into a map.
+func (r reader) v1PortValues(list *node) *node {
+	if list == nil {
+		return nil
+	}
+	values := list.NewMap()
+	for _, entry := range r.Items(list) {
+		port, value, _ := strings.Cut(r.Text(entry), " ")
+		values.Set(port, entry.NewScalar(value))
+	}
+	return values
 }
 
 func (r reader) v1Subnet(l *link, n *node) {

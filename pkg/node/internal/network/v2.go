@@ -33,6 +33,9 @@ func v2Keys(k kind) []string {
 		"optional", "critical", "ignore-carrier", "activation-mode", "renderer"}
 	switch k {
 	case ethernet:
+		for _, o := range offloadOptions() {
+			common = append(common, o.names)
+		}
 		return append(common, "match", "set-name", "wakeonlan")
 	case vlan:
 		return append(common, "id", "link")
@@ -76,6 +79,11 @@ func (r reader) v2Match(l *link, n *node) {
 	l.name = r.name(n.Get("set-name"))
 	if r.Bool(n.Get("wakeonlan")) {
 		l.set(udevSection, "WakeOnLan", "magic")
+	}
+	for _, o := range offloadOptions() {
+		if value := n.Get(o.names); value != nil {
+			l.set(udevSection, o.key, o.value(r, value))
+		}
 	}
 	given := n.Get("match")
 	if !r.keys(given, "name", "macaddress", "driver") {
@@ -198,13 +206,17 @@ func (r reader) v2Stack(l *link, n *node) {
 			l.set("Bridge", "STP", "yes") // netplan's default once there are parameters
 		}
 		l.settings = append(l.settings, r.settings(parameters, "Bridge", bridgeOptions(), "path-cost", "port-priority")...)
-		r.v2Ports(l, parameters.Get("path-cost"), "Cost", between(1, 65535))
-		r.v2Ports(l, parameters.Get("port-priority"), "Priority", between(0, 63))
+		r.bridgePorts(l, parameters.Get("path-cost"), parameters.Get("port-priority"))
 	}
 }
 
-// v2Ports reads a map from the members of a bridge to a value for each.
-func (r reader) v2Ports(l *link, n *node, key string, value converter) {
+// bridgePorts reads two maps from the members of a bridge to a value for each.
+func (r reader) bridgePorts(l *link, costs, priorities *node) {
+	r.portValues(l, costs, "Cost", between(1, 65535))
+	r.portValues(l, priorities, "Priority", between(0, 63))
+}
+
+func (r reader) portValues(l *link, n *node, key string, value converter) {
 	if !r.Expect(n, document.Map) {
 		return
 	}
