@@ -23,6 +23,7 @@ func upFlags() []ucli.Flag {
 		&ucli.IntFlag{Name: "cpus", DefaultText: "1", Usage: "give each node `N` CPUs"},
 		&ucli.IntFlag{Name: "disk-size", DefaultText: "16", Usage: "size of a new node's sparse disk in `GIB`"},
 		&ucli.StringFlag{Name: "accel", DefaultText: "auto", Usage: "`ACCELERATOR`: kvm, tcg (emulation) or auto"},
+		&ucli.BoolFlag{Name: "bios", Usage: "boot with a BIOS instead of UEFI"},
 		&ucli.IntSliceFlag{Name: "publish", Usage: "forward a TCP `PORT` of each node from 127.0.0.1, besides 22, 80 and 2379"},
 		&ucli.BoolFlag{Name: "offline", Usage: "let the nodes reach only each other and --serve"},
 		&ucli.StringFlag{Name: "serve", Usage: "show `DIR` to the nodes at " + vm.ServeURL},
@@ -56,6 +57,9 @@ func override(flags *ucli.Context, s *vm.Settings) (err error) {
 	}
 	if flags.IsSet("accel") {
 		s.Accel = flags.String("accel")
+	}
+	if flags.IsSet("bios") {
+		s.BIOS = flags.Bool("bios")
 	}
 	if flags.IsSet("publish") {
 		s.Publish = slices.Compact(slices.Sorted(slices.Values(flags.IntSlice("publish"))))

@@ -42,16 +42,8 @@ func (n *Node) create(ctx context.Context, settings Settings, config []byte) (er
 	if err := grow(n.path(diskFile), int64(settings.DiskSize)<<30); err != nil {
 		return err
 	}
-	_, template, err := qemu.Firmware()
-	if err != nil {
-		return err
-	}
-	vars, err := os.ReadFile(template)
-	if err != nil {
-		return err
-	}
 	n.record.Config = digest(config)
-	if err := errors.Join(atomicfile.Write(n.path(varsFile), vars, 0o600), n.writeSeed(config)); err != nil {
+	if err := n.writeSeed(config); err != nil {
 		return err
 	}
 	return n.save()
@@ -88,8 +80,8 @@ func digest(config []byte) string {
 	return fmt.Sprintf("%x", sha256.Sum256(config))
 }
 
-// kernel reads a kernel from the EFI system partition of the node's disk.
-func (n *Node) kernel() ([]byte, error) {
+// readESP calls read with the EFI system partition of the node's disk.
+func (n *Node) readESP(read func(*fat.FS) ([]byte, error)) ([]byte, error) {
 	disk, err := os.Open(n.path(diskFile))
 	if err != nil {
 		return nil, err
@@ -111,6 +103,13 @@ func (n *Node) kernel() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return read(files)
+}
+
+// kernel reads a kernel from the node's disk.
+func (n *Node) kernel() ([]byte, error) { return n.readESP(firstKernel) }
+
+func firstKernel(files *fat.FS) ([]byte, error) {
 	entries, err := files.ReadDir(esp.Folder)
 	if err != nil {
 		return nil, err

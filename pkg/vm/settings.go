@@ -23,13 +23,15 @@ type Boot struct {
 	Memory  int    `json:"memory"` // MiB
 	CPUs    int    `json:"cpus"`
 	Accel   string `json:"accel"`             // auto, kvm or tcg
+	BIOS    bool   `json:"bios,omitempty"`    // SeaBIOS instead of UEFI
 	Offline bool   `json:"offline,omitempty"` // no connections to the host or beyond
 	Serve   string `json:"serve,omitempty"`   // directory that nodes find at ServeURL
 	Publish []int  `json:"publish,omitempty"` // TCP ports to forward besides SSH, HTTP and kvd
 }
 
 func (b Boot) equal(other Boot) bool {
-	return b.Memory == other.Memory && b.CPUs == other.CPUs && b.Accel == other.Accel && b.Offline == other.Offline && b.Serve == other.Serve && slices.Equal(b.Publish, other.Publish)
+	return b.Memory == other.Memory && b.CPUs == other.CPUs && b.Accel == other.Accel && b.BIOS == other.BIOS &&
+		b.Offline == other.Offline && b.Serve == other.Serve && slices.Equal(b.Publish, other.Publish)
 }
 
 // Settings returns those of the last `up`, or the defaults.

@@ -97,7 +97,7 @@ func (n *Node) spawn(args []string) (exited <-chan struct{}, err error) {
 
 // arguments are QEMU's. Paths are relative to the node's directory, so they need no escaping.
 func (n *Node) arguments(accel string) ([]string, error) {
-	code, _, err := qemu.Firmware()
+	firmware, err := n.firmware()
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (n *Node) arguments(accel string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(qemu.Machine(accel, n.record.Boot.CPUs, n.record.Boot.Memory), qemu.Flash(code, varsFile), qemu.Credential("ssh.authorized_keys.core", string(key)), []string{
+	return slices.Concat(qemu.Machine(accel, n.record.Boot.CPUs, n.record.Boot.Memory), firmware, qemu.Credential("ssh.authorized_keys.core", string(key)), []string{
 		"-name", n.Name, "-display", "none", "-monitor", "none",
 		"-drive", "if=none,id=disk,format=raw,discard=unmap,file=" + diskFile, "-device", "virtio-blk-pci,drive=disk,bootindex=1",
 		"-cdrom", seedFile, "-device", "virtio-rng-pci",

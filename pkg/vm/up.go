@@ -101,7 +101,9 @@ func admit(settings *Settings, last Settings, nodes []*Node) (err error) {
 			return fmt.Errorf("cannot find %s: install the package %s", need[0], need[1])
 		}
 	}
-	_, _, err = qemu.Firmware()
+	if !settings.BIOS {
+		_, _, err = qemu.Firmware()
+	}
 	return err
 }
 
