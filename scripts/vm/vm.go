@@ -1,5 +1,5 @@
 // Package vm boots a corebox image in QEMU: for the tests of the image and
-// for benchmarks. A machine here is one virtual machine with UEFI firmware, a disk that
+// for benchmarks. A machine here is one virtual machine with UEFI or a BIOS, a disk that
 // keeps its changes in an overlay, a serial console and a user-mode network.
 package vm
 
@@ -46,7 +46,19 @@ type Config struct {
 
 	DiskDevice string // QEMU's device for the disk; "virtio-blk-pci" when empty
 	NICModel   string // "virtio-net-pci" when empty
+	Controller string // the device that DiskDevice hangs on, if the machine type lacks it
+	BIOS       bool   // SeaBIOS instead of UEFI
+	// SerialPort is the number of the port that Console is on, or NoSerialPort.
+	SerialPort int
+	// Address is the guest's static address, which forwarded ports lead to; DHCP's when empty.
+	Address string
+	// Metadata is the port on 127.0.0.1 of a mock of a cloud's metadata service. The guest's
+	// network is then 169.0.0.0/8, so that QEMU itself answers at the service's address.
+	Metadata int
 }
+
+// NoSerialPort leaves the serial ports out. Console then has only the messages of QEMU.
+const NoSerialPort = -1
 
 // A Machine is a virtual machine that was started at least once.
 type Machine struct {
@@ -124,7 +136,11 @@ func (m *Machine) args() []string {
 	if c.Unplugged {
 		disk = "virtio-scsi-pci"
 	}
-	args := append(qemu.Machine(c.Accel, 1, cmp.Or(c.Memory, 1024)),
+	args := qemu.Machine(c.Accel, 1, cmp.Or(c.Memory, 1024))
+	if c.Controller != "" {
+		args = append(args, "-device", c.Controller)
+	}
+	args = append(args,
 		"-drive", "if=none,id=disk,format=qcow2,discard=unmap,file="+m.Disk,
 		"-device", disk,
 		"-nic", c.nic(),
@@ -133,15 +149,15 @@ func (m *Machine) args() []string {
 	)
 	if c.Kernel != "" {
 		args = append(args, "-kernel", c.Kernel, "-initrd", c.Initrd, "-append", c.Cmdline)
-	} else {
+	} else if !c.BIOS {
 		code, _, _ := Firmware() // New has found it
 		args = append(args, qemu.Flash(code, m.vars)...)
 	}
-	if c.Cmdline != "" && c.Kernel == "" {
-		args = append(args, "-smbios", "type=11,value=io.systemd.stub.kernel-cmdline-extra="+strings.ReplaceAll(c.Cmdline, ",", ",,"))
-	}
 	for name, secret := range c.Secrets {
 		args = append(args, qemu.Credential(name, secret)...)
+	}
+	if c.Cmdline != "" && c.Kernel == "" { // GRUB reads only the last of these strings
+		args = append(args, "-smbios", "type=11,value=io.systemd.stub.kernel-cmdline-extra="+strings.ReplaceAll(c.Cmdline, ",", ",,"))
 	}
 	return append(args, c.Args...)
 }
@@ -150,7 +166,15 @@ func (m *Machine) socket() string { return filepath.Join(m.config.Dir, "qmp.sock
 
 // Start switches on a machine that is off, with the disk as it was left.
 func (m *Machine) Start(ctx context.Context) error {
-	args := append(m.args(), "-display", "none", "-serial", "stdio", "-monitor", "none")
+	args := append(m.args(), "-display", "none", "-monitor", "none")
+	for range m.config.SerialPort {
+		args = append(args, "-serial", "null")
+	}
+	if m.config.SerialPort == NoSerialPort {
+		args = append(args, "-serial", "none")
+	} else {
+		args = append(args, "-serial", "stdio")
+	}
 	m.cmd = exec.Command("qemu-system-x86_64", args...)
 	m.Console = newConsole(m.config.Log)
 	m.cmd.Stdout, m.cmd.Stderr = m.Console, m.Console

@@ -33,8 +33,7 @@ func (p *planner) lint() {
 			p.lintLink(at, name, e)
 		case e.Kind != change.File || len(e.Data) == 0: // or remote, and not fetched
 		case within(name, "/etc/corebox/update.conf", path.Dir(updateDropIn)):
-			updateText, updateAt = updateText+string(e.Data)+"\n", at
-			if path.Ext(name) != ".conf" {
+			if updateText, updateAt = updateText+string(e.Data)+"\n", at; path.Ext(name) != ".conf" {
 				p.Errorf(at, "the updater reads only files that end in .conf")
 			}
 		default:

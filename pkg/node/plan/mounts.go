@@ -44,9 +44,7 @@ func (p *planner) filesystemPath(at position, given string) {
 	if !ok || !p.checkNotInUse(at, name) {
 		return
 	}
-	standard, _ := p.Image.Lookup(name)
-	newInEtc := within(name, "/etc") && standard.Kind == change.Absent
-	if !within(name, "/var", "/mnt", "/media") && !newInEtc {
+	if !within(name, "/var", "/mnt", "/media") {
 		p.Errorf(at, "%s is in use before other disks are mounted; choose a directory below /mnt or /var/lib", name)
 		return
 	}

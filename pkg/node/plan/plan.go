@@ -108,8 +108,7 @@ func (p *planner) undoPrevious() {
 // cut removes an appended part from a file.
 func cut(e change.Entry, part []byte) (rest change.Entry, found bool) {
 	i := bytes.LastIndex(e.Data, part)
-	found = e.Kind == change.File && i >= 0
-	if found {
+	if found = e.Kind == change.File && i >= 0; found {
 		e.Data = slices.Concat(e.Data[:i], e.Data[i+len(part):])
 	}
 	return e, found

@@ -77,7 +77,6 @@ func (n *Node) finish() error {
 	if err := n.undoLog().Commit(); err != nil {
 		return err
 	}
-	n.growState()
 	return os.RemoveAll(n.path(noticeFile))
 }
 

@@ -30,14 +30,12 @@ type Document struct {
 // which defaults to the file's directory.
 func ReadDocument(name, filesDir string) (d Document, err error) {
 	f := os.Stdin
-	d.Name = "stdin"
-	if name != "-" {
+	if d.Name = "stdin"; name != "-" {
 		if f, err = os.Open(name); err != nil {
 			return d, err
 		}
 		defer func() { _ = f.Close() }()
-		d.Name = name
-		if filesDir == "" {
+		if d.Name = name; filesDir == "" {
 			filesDir = filepath.Dir(name)
 		}
 	}

@@ -122,8 +122,7 @@ func (n *Node) awaitHealth(ctx context.Context, state trialState, settle time.Du
 		case final:
 			return problem
 		case problem != nil:
-			since = time.Time{}
-			if ctx.Err() == nil || last == nil { // a check that the deadline ended says little
+			if since = (time.Time{}); ctx.Err() == nil || last == nil { // a check that the deadline ended says little
 				last = problem
 			}
 		case since.IsZero() || starts != seen:

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/scripts/vm"
@@ -28,7 +29,8 @@ type T interface {
 
 // A Lab is a repository on loopback.
 type Lab struct {
-	Accel string // for vm.Config
+	Accel      string // for vm.Config
+	Production bool   // build production images instead of development ones
 
 	t        T
 	checkout string
@@ -95,7 +97,7 @@ func (l *Lab) build(version, formats string, files Files) string {
 			l.check(os.WriteFile(filepath.Join(over, name), []byte(text), 0o644))
 		}
 	}
-	l.Command("go", "run", "./scripts/image", "-dev", "-out", out, "-version", version, "-over", over, "-formats", formats,
+	l.Command("go", "run", "./scripts/image", "-dev="+strconv.FormatBool(!l.Production), "-out", out, "-version", version, "-over", over, "-formats", formats,
 		"-update-url", "http://"+vm.HostAddress, "-update-root", l.Root())
 	return out
 }

@@ -27,6 +27,14 @@ type Node struct {
 // Start powers a node on. Its console is logged to build/logs.
 func (l *Lab) Start(image string) *Node {
 	l.t.Helper()
+	return l.StartOn(image, func(publicKey string) vm.Config {
+		return vm.Config{Secrets: map[string]string{"ssh.authorized_keys.core": publicKey}}
+	})
+}
+
+// StartOn is Start on other hardware, whose config must let the key log in as core.
+func (l *Lab) StartOn(image string, hardware func(publicKey string) vm.Config) *Node {
+	l.t.Helper()
 	n := &Node{lab: l, dir: l.t.TempDir()}
 	l.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", n.dir+"/key")
 	public, err := os.ReadFile(n.dir + "/key.pub")
@@ -35,11 +43,11 @@ func (l *Lab) Start(image string) *Node {
 	l.check(os.MkdirAll(logs, 0o755))
 	log, err := os.Create(filepath.Join(logs, strings.ReplaceAll(l.t.Name(), "/", "-")+".log"))
 	l.check(err)
-	n.Machine, err = vm.New(l.t.Context(), vm.Config{
-		Image: image, Dir: n.dir, DiskSize: "6G", Accel: l.Accel, Log: log, Cmdline: "systemd.show_status=yes",
-		Secrets: map[string]string{"ssh.authorized_keys.core": string(public)},
-		Servers: map[int]int{80: l.server.Listener.Addr().(*net.TCPAddr).Port},
-	})
+	config := hardware(strings.TrimSpace(string(public)))
+	config.Image, config.Dir, config.DiskSize = image, n.dir, "6G"
+	config.Accel, config.Log, config.Cmdline = l.Accel, log, "systemd.show_status=yes"
+	config.Servers = map[int]int{80: l.server.Listener.Addr().(*net.TCPAddr).Port}
+	n.Machine, err = vm.New(l.t.Context(), config)
 	l.check(err)
 	l.t.Cleanup(func() {
 		n.PowerCut()
