@@ -101,7 +101,14 @@ func readOpenStack(s *session, d *Data) {
 	d.Config = s.raw(dir + "user_data")
 	d.takeMetadata(s.tree(dir + "meta_data.json"))
 	d.setNetwork("openstack/network_data.json", s.raw(dir+"network_data.json"), network.FromOpenStack)
+	if s.err != nil {
+		return
+	}
 	d.Vendor = openStackVendorData(s.raw(dir + "vendor_data.json"))
+	if s.err != nil { // the owner can neither repair it, nor does a node need it
+		d.Warnings = append(d.Warnings, "the vendor data is left out: "+s.err.Error())
+		s.err = nil
+	}
 }
 
 // openStackVendorData returns the part of vendor_data.json that is for cloud-init. Proxmox

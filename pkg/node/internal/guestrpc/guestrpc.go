@@ -31,7 +31,7 @@ const (
 )
 
 // ErrUnavailable says that the hypervisor does not take requests.
-var ErrUnavailable = errors.New("cannot reach VMware's guest RPC; the VM needs a VMCI device")
+var ErrUnavailable = errors.New("cannot read VMware's guestinfo, for which the VM needs its VMCI device")
 
 // Dial connects to the hypervisor. Errors wrap ErrUnavailable.
 func Dial() (*os.File, error) {
@@ -68,21 +68,22 @@ func connect(fd int) error {
 }
 
 // Get returns the value of a setting such as guestinfo.userdata, or "" if the VM has none.
+// Errors wrap ErrUnavailable.
 func Get(conn io.ReadWriter, name string) (string, error) {
 	if _, err := conn.Write(encode("info-get " + name)); err != nil {
-		return "", fmt.Errorf("cannot request %s: %w", name, err)
+		return "", fmt.Errorf("%w: %s: %w", ErrUnavailable, name, err)
 	}
 	response, err := receive(conn)
 	if err != nil {
-		return "", fmt.Errorf("cannot read %s: %w", name, err)
+		return "", fmt.Errorf("%w: %s: %w", ErrUnavailable, name, err)
 	}
 	if value, found := bytes.CutPrefix(response, []byte("1 ")); found {
-		return string(value), nil
+		return string(bytes.TrimRight(value, "\x00")), nil
 	}
 	if bytes.HasPrefix(response, []byte("0 No value found")) {
 		return "", nil
 	}
-	return "", fmt.Errorf("cannot read %s: the hypervisor responds %.80q", name, response)
+	return "", fmt.Errorf("%w: %s: the hypervisor responds %.80q", ErrUnavailable, name, response)
 }
 
 func encode(payload string) []byte {
