@@ -28,8 +28,9 @@ type soak struct {
 	longest    time.Duration // of a fault
 	repository *release.Repository
 	slots      string
-	version    int // the newest release
-	revision   int // of the group's config
+	updater    string // the applet
+	version    int    // the newest release
+	revision   int    // of the group's config
 }
 
 type node struct {
@@ -44,7 +45,7 @@ type node struct {
 // however short the duration. The process needs its own mount namespace.
 func Run(t *testing.T, duration time.Duration, seed uint64) {
 	t.Logf("seed %d", seed)
-	s := &soak{t: t, cluster: clustertest.New(t), random: rand.New(rand.NewPCG(seed, 0)), longest: min(max(duration/20, time.Second), 20*time.Second)}
+	s := &soak{t: t, cluster: clustertest.New(t), updater: "soak-updated", random: rand.New(rand.NewPCG(seed, 0)), longest: min(max(duration/20, time.Second), 20*time.Second)}
 	s.createRepository()
 	s.start()
 	stop := s.startWriters()

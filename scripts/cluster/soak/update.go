@@ -32,6 +32,10 @@ const (
 
 // Updated is the applet soak-updated: updated with a disk image. Its argument is the running version.
 func Updated(c *cli.Call) error {
+	return runUpdated(c, func(context.Context) (gate.Baseline, error) { return gate.Baseline{Works: map[string]bool{}}, nil })
+}
+
+func runUpdated(c *cli.Call, baseline func(context.Context) (gate.Baseline, error)) error {
 	root := local.FindRoot()
 	machine, errMachine := os.ReadFile(root.Path("/etc/machine-id"))
 	boot, errBoot := os.ReadFile(root.Path("/proc/sys/kernel/random/boot_id"))
@@ -48,7 +52,7 @@ func Updated(c *cli.Call) error {
 			MachineID: strings.TrimSpace(string(machine)), BootID: strings.TrimSpace(string(boot)), Booting: no, StoreOff: no,
 			Name:      func() string { return filepath.Base(string(root)) },
 			Validate:  func(context.Context, string) error { return nil },
-			Baseline:  func(context.Context) (gate.Baseline, error) { return gate.Baseline{Works: map[string]bool{}}, nil },
+			Baseline:  baseline,
 			Broadcast: func(string) int { return 0 },
 			Reboot:    func(context.Context) error { return os.WriteFile(root.Path(rebootRequest), nil, 0o644) },
 		},
@@ -89,7 +93,7 @@ func (s *soak) installUpdater(n *node) {
 	s.t.Cleanup(func() {
 		halt(n.updater, syscall.SIGKILL)
 		if s.t.Failed() {
-			s.t.Logf("updated on %s:\n%s", n.Name, n.Log("soak-updated"))
+			s.t.Logf("updated on %s:\n%s", n.Name, n.Log(s.updater))
 		}
 	})
 }
@@ -99,8 +103,12 @@ func (s *soak) boot(n *node) {
 	var err error
 	n.running, err = disktest.Boot(n.Root.Path(diskImage))
 	s.check(err)
-	n.updater = s.spawn(n, "soak-updated", n.running)
+	n.updater = s.spawn(n, s.updater, n.running)
 	s.cluster.AwaitVoters(n.Node, 3)
+	s.bless(n)
+}
+
+func (s *soak) bless(n *node) {
 	disk, err := bootdisk.OpenImage(n.Root.Path(diskImage), n.running)
 	s.check(err)
 	s.check(errors.Join(disk.Bless(), disk.Close()))
@@ -112,22 +120,7 @@ func (s *soak) rollOutUpdate() {
 	version := s.publish()
 	s.t.Logf("roll out release %s", version)
 	for range s.nodes {
-		var asking []*node
-		clustertest.Eventually(s.t, func() error {
-			for _, n := range s.nodes {
-				if _, err := os.Stat(n.Root.Path(rebootRequest)); err == nil {
-					asking = append(asking, n)
-				}
-			}
-			if len(asking) == 0 {
-				return errors.New("no node asks for a reboot")
-			}
-			return nil
-		})
-		n := asking[0]
-		if len(asking) > 1 {
-			s.t.Fatalf("%s and %s reboot at once", n.Name, asking[1].Name)
-		}
+		n := s.awaitRebootRequest()
 		halt(n.updater, syscall.SIGTERM)
 		halt(n.boxd, syscall.SIGTERM)
 		n.StopUnit("noded", syscall.SIGTERM)
@@ -138,4 +131,25 @@ func (s *soak) rollOutUpdate() {
 			s.t.Fatalf("%s booted %s, want %s", n.Name, n.running, version)
 		}
 	}
+}
+
+// awaitRebootRequest returns the one node whose updater asks for a reboot.
+func (s *soak) awaitRebootRequest() *node {
+	var asking []*node
+	clustertest.Eventually(s.t, func() error {
+		for _, n := range s.nodes {
+			if _, err := os.Stat(n.Root.Path(rebootRequest)); err == nil {
+				asking = append(asking, n)
+			}
+		}
+		if len(asking) == 0 {
+			return errors.New("no node asks for a reboot")
+		}
+		return nil
+	})
+	n := asking[0]
+	if len(asking) > 1 {
+		s.t.Fatalf("%s and %s reboot at once", n.Name, asking[1].Name)
+	}
+	return n
 }
