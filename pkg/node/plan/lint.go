@@ -90,6 +90,8 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		if err := discovery.CheckFile(name, string(e.Data)); err != nil {
 			p.Errorf(at, "%s: %v", name, err)
 		}
+	case within(name, "/etc/corebox/pre-reboot.d", "/etc/corebox/post-reboot.d") && e.Mode&0o100 == 0:
+		p.Errorf(at, "a hook that is not executable would hold up every update: give %s the mode 0755", name)
 	case name == kvdEnvFile:
 		p.lintKvdEnv(at, string(e.Data))
 	case name == "/etc/fstab":

@@ -154,6 +154,7 @@ func TestModelRefuses(t *testing.T) {
 		cloud + "runcmd: [reboot]": "Type=oneshot",
 		butane + "storage: {filesystems: [{device: /dev/vdb, format: ext4}]}":                    "cannot set up disks",
 		butane + oneFile("/etc/containers/systemd/a.container", "[Container]\nImage=a\nPort=80"): "Port=",
+		butane + oneFile("/etc/corebox/pre-reboot.d/drain", "true"):                              "not executable",
 		butane + oneFile("/etc/corebox/update.conf.d/a.conf", "REBOOT_STRATEGY=soon"):            "soon",
 	} {
 		var report document.Report
