@@ -40,7 +40,8 @@ func newPatient(t *testing.T) *patient {
 	p.node = start(t, vm.Config{
 		DiskSize: "6G",
 		Secrets:  map[string]string{"ssh.authorized_keys.core": "# none"},
-		Args:     append(fwCfg(p.config), "-device", "i6300esb"),
+		// Under emulation a new QEMU boots several times faster than one that resets: see restart.
+		Args: append(fwCfg(p.config), "-device", "i6300esb", "-no-reboot"),
 	})
 	p.key = p.privateKey
 	p.up()
@@ -108,8 +109,8 @@ func (p *patient) consolesShow(pattern string) {
 	p.await(fmt.Sprintf("sudo grep -a -q '%s' /dev/vcs1", firstWords))
 }
 
-// sendReboot runs a script whose last command may cut the connection.
-func (p *patient) sendReboot(script string) {
+// leaveWith runs a script whose last command may cut the connection.
+func (p *patient) leaveWith(script string) {
 	p.t.Helper()
 	const connectionLost = 255
 	output, err := p.try(script)
@@ -118,14 +119,16 @@ func (p *patient) sendReboot(script string) {
 	}
 }
 
-func (p *patient) reboot() {
-	p.sendReboot("sudo reboot")
-	p.comeBack()
+// restart runs a script that ends in a reboot, and switches the node on again.
+func (p *patient) restart(script string) {
+	p.t.Helper()
+	p.leaveWith(script)
+	p.off()
+	p.powerOn()
 }
 
-// comeBack waits for the next boot to become healthy.
-func (p *patient) comeBack() {
-	p.expect(`Welcome to `)
+func (p *patient) reboot() {
+	p.restart("sudo reboot")
 	p.up()
 }
 
@@ -163,7 +166,7 @@ func (p *patient) follow(heading string) {
 	}
 	script := fmt.Sprintf("set -e; KEY='%s'\n%s", p.publicKey(), block[1])
 	if strings.HasSuffix(block[1], "sudo reboot\n") {
-		p.sendReboot(script)
+		p.restart(script)
 		return
 	}
 	p.run(script)

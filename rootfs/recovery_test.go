@@ -30,7 +30,7 @@ type situation struct {
 
 func situations() []situation {
 	stay := func(*patient) {}
-	rebooted := (*patient).comeBack // by the procedure
+	rebooted := (*patient).up // by the procedure
 	return []situation{
 		{"running", []mistake{{
 			name:      "full STATE",
@@ -168,19 +168,19 @@ func (p *patient) diskTrouble() {
 }
 
 func (p *patient) emergency() {
-	p.sendReboot("sudo reboot")
+	p.restart("sudo reboot")
 	p.consolesShow(`(?s)in emergency mode.*none is not mounted at /mnt/data.*Log in over SSH`)
 	p.await("sudo systemctl is-active emergency.target getty@tty1.service")
 	p.run("sudo networkctl reload")
 }
 
 func (p *patient) heldUp() {
-	p.sendReboot("sudo reboot")
+	p.restart("sudo reboot")
 	p.consolesShow(`(?s)boot of this node is held up.*waiting for dev-disk-by.x2dlabel-absent`)
 }
 
 func (p *patient) softReboot() {
-	p.sendReboot("sudo systemctl soft-reboot")
+	p.leaveWith("sudo systemctl soft-reboot")
 	p.expect(`boot has left out sshd.service`)
 	p.await("sudo systemctl is-active multi-user.target")
 	p.matches("sudo systemctl show -P SoftRebootsCount; grep -c ' /\\(var\\|mnt\\|media\\) ext4 ' /proc/mounts", `^1\n3$`)
@@ -222,13 +222,13 @@ func (p *patient) chooseRescueInVain() {
 
 func (p *patient) requestRescue() {
 	p.matches("! sudo nodectl state repair", `in use as /var`)
-	p.sendReboot("sudo nodectl rescue reboot")
+	p.restart("sudo nodectl rescue reboot")
 	p.expect(`rescue boot, because 'nodectl rescue reboot' asked for it`)
 	p.await("sudo nodectl rescue mount") // the repair has to undo this
 }
 
 func (p *patient) resetThrice() {
-	p.sendReboot("sudo reboot")
+	p.restart("sudo reboot")
 	for range 3 {
 		p.expect(`Welcome to `)
 		p.PowerCut()
@@ -241,8 +241,8 @@ func (p *patient) resetThrice() {
 func (p *patient) endUnattended() {
 	p.await("systemctl is-active corebox-rescue-end.timer")
 	p.run("test ! -e /etc/systemd/system/serial-getty@.service.d")
-	p.sendReboot("systemctl start corebox-rescue-end.service")
-	p.comeBack()
+	p.restart("systemctl start corebox-rescue-end.service")
+	p.up()
 }
 
 // destroySuperblock also takes the group descriptors, and leaves the journal unfinished.
