@@ -48,7 +48,9 @@ func Diagnose(f Facts) Diagnosis {
 	case f.Units["emergency.target"].reached():
 		return f.halted("This node is in emergency mode.", f.Units.MissingMounts(), "remove the cause, and run 'sudo systemctl default'")
 	case f.Units["rescue.target"].reached():
-		return f.halted("This node is in rescue mode.", nil, "run 'sudo systemctl default' to finish the boot")
+		d := f.halted("This node is in rescue mode.", nil, "run 'sudo systemctl default' to finish the boot")
+		d.FromJournal = false // somebody asked for it
+		return d
 	case len(blockers) > 0:
 		waiting := "It is waiting for " + strings.Join(blockers, ", ") + "."
 		return f.halted("The boot of this node is held up.", []string{waiting}, "see 'sudo systemctl list-jobs'")

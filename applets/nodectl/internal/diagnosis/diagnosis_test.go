@@ -79,9 +79,18 @@ func TestMissingMounts(t *testing.T) {
 		"ActiveState=failed\nRequiredBy=db.service":                   true,
 		"ActiveState=inactive\nRequiredBy=backup.service":             false,
 	} {
-		units := parseUnits("Id=a.service\nLoadState=loaded\n" + properties + "\n\nId=a.mount\nLoadState=loaded\n" + properties + "\n")
+		units := parseUnits("Id=a.service\nLoadState=loaded\n"+properties+"\n\nId=a.mount\nLoadState=loaded\n"+properties+"\n", 0)
 		if got := units.MissingMounts(); len(got) > 1 || (len(got) == 1) != missing {
 			t.Errorf("%q: %q", properties, got)
+		}
+	}
+}
+
+func TestTried(t *testing.T) {
+	for when, want := range map[string]bool{"0": false, "99": false, "101": true} {
+		units := parseUnits("Id=a\nConditionTimestampMonotonic=0\nInactiveExitTimestampMonotonic="+when, 100)
+		if units["a"].Tried != want {
+			t.Errorf("started at %s in a boot that began at 100: Tried is %v", when, !want)
 		}
 	}
 }

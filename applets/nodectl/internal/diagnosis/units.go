@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -57,10 +58,20 @@ func ReadUnits(ctx context.Context) (Units, error) {
 	const properties = "--property=Id,LoadState,ActiveState,SubState,UnitFileState,Job,What,Where,RequiredBy,ConditionTimestampMonotonic,InactiveExitTimestampMonotonic"
 	names := append(accessUnits(), "systemd-user-sessions.service", "emergency.target", "rescue.target", "basic.target", "multi-user.target", "*.mount")
 	text, err := output(ctx, "systemctl", append([]string{"show", "--all", properties}, names...)...)
-	return parseUnits(text), err
+	if err != nil {
+		return nil, err
+	}
+	bootStart, err := output(ctx, "systemctl", "show", "--value", "--property=UserspaceTimestampMonotonic")
+	return parseUnits(text, microseconds(bootStart)), err
 }
 
-func parseUnits(text string) Units {
+func microseconds(text string) int64 {
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // 0 means never
+	return n
+}
+
+// parseUnits needs the start of this boot, because a unit's timestamps outlast a soft reboot.
+func parseUnits(text string, bootStart int64) Units {
 	units := Units{}
 	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
 		p := map[string]string{}
@@ -68,11 +79,12 @@ func parseUnits(text string) Units {
 			key, value, _ := strings.Cut(line, "=")
 			p[key] = value
 		}
+		lastTry := max(microseconds(p["ConditionTimestampMonotonic"]), microseconds(p["InactiveExitTimestampMonotonic"]))
 		units[p["Id"]] = Unit{
 			ID: p["Id"], LoadState: p["LoadState"], ActiveState: p["ActiveState"], SubState: p["SubState"],
 			UnitFileState: p["UnitFileState"], Job: p["Job"], What: p["What"], Where: p["Where"],
 			RequiredBy: strings.Fields(p["RequiredBy"]),
-			Tried:      p["ConditionTimestampMonotonic"] != "0" || p["InactiveExitTimestampMonotonic"] != "0",
+			Tried:      lastTry > bootStart,
 		}
 	}
 	return units
