@@ -33,10 +33,12 @@ func ParseWindows(text string) (Windows, error) {
 			return nil, fmt.Errorf("%q is not a time of day in [DAYS] HH:MM LENGTH", clock)
 		}
 		w := window{hour: start.Hour(), minute: start.Minute()}
-		if w.length, err = duration(5*time.Minute, 7*24*time.Hour)(length); err != nil {
+		w.length, err = duration(5*time.Minute, 7*24*time.Hour)(length)
+		if err != nil {
 			return nil, err
 		}
-		if w.days, err = parseDays(split(strings.Join(days, ","))); err != nil {
+		w.days, err = parseDays(split(strings.Join(days, ",")))
+		if err != nil {
 			return nil, err
 		}
 		all = append(all, w)

@@ -42,7 +42,8 @@ func OpenBundle(file string, cfg Config) (*Client, error) {
 		return nil, fmt.Errorf("cannot read the bundle %s: it is not a regular file", file)
 	}
 	b := &bundle{members: map[string]*io.SectionReader{}}
-	if b.file, err = os.Open(file); err != nil {
+	b.file, err = os.Open(file)
+	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
 	}
 	if err := b.index(); err != nil {

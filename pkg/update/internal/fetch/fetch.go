@@ -90,7 +90,8 @@ func newClient(cfg Config) (*Client, error) {
 
 func (c *Client) configuredRoot() (t *trustedmetadata.TrustedMetadata, err error) {
 	defer RecoverMalformed(&err)
-	if t, err = trustedmetadata.New(c.root); err != nil {
+	t, err = trustedmetadata.New(c.root)
+	if err != nil {
 		return nil, fmt.Errorf("cannot use the trusted root: %.200s; it must be the repository's root.json, unedited", err)
 	}
 	t.RefTime = c.now()

@@ -41,7 +41,7 @@ func newSource(address string, cfg Config) (source, error) {
 		return nil, fmt.Errorf("cannot use a repository URL: %w", errors.Unwrap(err))
 	case base.Scheme == "file" && base.Host == "" && base.Path != "":
 		return directory(base.Path), nil
-	case base.Scheme != "http" && base.Scheme != "https" || base.Host == "":
+	case base.Scheme != "http" && base.Scheme != "https", base.Host == "":
 		return nil, fmt.Errorf("cannot use the repository URL %q: it must begin with https://, http:// or file:///", base.Redacted())
 	}
 	m := &mirror{base: base, client: cfg.HTTP, stall: cfg.Stall}

@@ -131,7 +131,8 @@ func (c *Client) readManifest(ctx context.Context, s source, targets metadata.Ta
 		return m, nil, fmt.Errorf("it has no %s: this is not a corebox repository", manifest.Target)
 	}
 	name := TargetFile(manifest.Target, target.Hashes["sha256"].String())
-	if encoded, err = c.readListed(ctx, s, name, cachedManifest, sizeLimit(target.Length, manifest.MaxSize), target.Hashes); err != nil {
+	encoded, err = c.readListed(ctx, s, name, cachedManifest, sizeLimit(target.Length, manifest.MaxSize), target.Hashes)
+	if err != nil {
 		return m, nil, err
 	}
 	if err := target.VerifyLengthHashes(encoded); err != nil {
