@@ -1,0 +1,94 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+	"github.com/corebox-os/corebox/pkg/update/internal/config"
+	"github.com/corebox-os/corebox/pkg/update/internal/lock"
+	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+)
+
+// observe reads what others may have changed.
+func (a *agent) observe(ctx context.Context) (err error) {
+	a.slots, err = a.disk.State()
+	if err != nil {
+		return err
+	}
+	a.zone.follow(a.hostPath("etc/localtime"))
+	if a.booting() && !a.onTrial() {
+		a.booted = !a.Host.Booting(ctx)
+	}
+	c, err := config.Load(a.Root)
+	if a.record.Channel != "" {
+		c.Channel = a.record.Channel
+	}
+	if a.record.Pin != "" {
+		c.Pin = a.record.Pin
+	}
+	if a.Manual {
+		c.Automatic, c.MetricsListen = false, ""
+	}
+	if err != nil && a.configErr == nil {
+		a.Log.WithError(err).Error("invalid configuration")
+	}
+	a.configErr = err
+	if !reflect.DeepEqual(c, a.config) {
+		a.reconfigure(c)
+	}
+	a.exporter.listen(c.MetricsListen, a.board.metrics)
+	return nil
+}
+
+// reconfigure forgets all that came from the previous settings.
+func (a *agent) reconfigure(c config.Config) {
+	a.config, a.source, a.validated = c, source{}, time.Time{}
+	a.checks, a.steps = attempt{}, attempt{}
+	if a.rebooting || a.phase() == plan.Tried {
+		return
+	}
+	if err := a.abort("the configuration changed"); err != nil {
+		a.steps.done(err, c.Interval)
+	}
+}
+
+// booting is false while nothing depends on it, which spares an idle node the question.
+func (a *agent) booting() bool {
+	hasBusiness := a.record.Update != nil || len(a.record.Owed) > 0 || a.record.Resume != nil
+	return !a.booted && hasBusiness
+}
+
+// onTrial includes the moment between a rejection and its reboot.
+func (a *agent) onTrial() bool { return a.slots.Running.Status != bootdisk.Good }
+
+func (a *agent) facts() plan.Facts {
+	f := plan.Facts{
+		Now: a.now(), Config: a.config, Invalid: a.configErr != nil,
+		Trial: a.onTrial(), Booting: a.booting(), Rebooting: a.rebooting,
+		Offer: a.offer(), Checked: a.checked(),
+		Phase: a.phase(), Validated: !a.validated.IsZero(), Countdown: a.countdown,
+		Claimed: a.record.Claim != nil, Owed: len(a.record.Owed) > 0, Unsent: len(a.record.Outbox) > 0,
+		Drained: a.record.Drained, Resuming: a.record.Resume != nil,
+		CheckAt: a.checks.next, RetryAt: a.steps.next, ResumeAt: a.resumes.next, UnlockAt: a.unlocks.next, ReportAt: a.reports.next,
+	}
+	if refusal, ok := errors.AsType[lock.Refusal](a.steps.err); ok {
+		f.Refused = refusal.Error()
+	}
+	if unanswered, ok := errors.AsType[unansweredError](a.steps.err); ok {
+		f.Refused = unanswered.Error()
+	}
+	if notNow, ok := errors.AsType[deferral](a.steps.err); ok {
+		f.Deferred = notNow.Error()
+	}
+	if u := a.record.Update; u != nil {
+		f.Version, f.Requested, f.Offline, f.Urgency = u.Image.Version, u.Requested, u.offline(), u.Urgency
+		f.PostponedUntil = a.record.postponement(f.Version).Until
+	}
+	if a.Manual && f.Urgency == plan.ByStrategy {
+		f.Urgency = plan.Never
+	}
+	return f
+}
