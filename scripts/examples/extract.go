@@ -58,6 +58,14 @@ func namesVariant(line string) bool {
 	return strings.HasPrefix(line, "variant: fcos") || strings.HasPrefix(line, "variant: flatcar")
 }
 
+// isTemplate reports whether an example has a shell variable in a path, which its page tells
+// the reader to replace. No system can use it as it stands.
+func isTemplate(text string) bool {
+	return slices.ContainsFunc(strings.Split(text, "\n"), func(line string) bool {
+		return strings.HasPrefix(strings.TrimLeft(line, " -"), "path:") && strings.Contains(line, "$")
+	})
+}
+
 // complete does what a reader has to do before an example can be used. It replaces the SSH
 // keys that are abbreviated, and returns a stand-in for each local file.
 func complete(text string) (string, fstest.MapFS) {

@@ -16,6 +16,12 @@ func TestExamples(t *testing.T) {
 	}
 }
 
+func TestIsTemplate(t *testing.T) {
+	if !isTemplate("files:\n  - path: /etc/${name}") || isTemplate("- path: /etc/a\n  contents: {inline: $HOME}") {
+		t.Error("only a variable in a path makes a template")
+	}
+}
+
 func TestComplete(t *testing.T) {
 	text, files := complete(`passwd:
   users:

@@ -21,6 +21,7 @@ type counter struct {
 	verbose         bool
 
 	invalid, refused, warned, clean int
+	templates, acceptedTemplates    int // among the valid ones
 }
 
 func main() {
@@ -45,6 +46,8 @@ func main() {
 	}
 	fmt.Printf("%d of %d accepted (%.1f%%), %d of them without a warning; %d invalid ones left out\n",
 		accepted, valid, 100*float64(accepted)/float64(valid), c.clean, c.invalid)
+	accepted, valid = accepted-c.acceptedTemplates, valid-c.templates
+	fmt.Printf("%d of %d (%.1f%%) without the %d templates\n", accepted, valid, 100*float64(accepted)/float64(valid), c.templates)
 }
 
 func (c *counter) countPage(path string, entry fs.DirEntry, err error) error {
@@ -86,9 +89,16 @@ func (c *counter) count(name, text string) error {
 		}
 	}
 	output, accepted, err := run(text, c.corebox, "nodectl", "config", "check", "--files-dir", dir, "-")
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	if isTemplate(text) {
+		c.templates++
+		if accepted {
+			c.acceptedTemplates++
+		}
+	}
+	switch {
 	case !accepted:
 		c.refused++
 	case strings.Contains(output, ": warning: "):

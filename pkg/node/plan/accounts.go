@@ -48,6 +48,7 @@ func (p *planner) accounts() {
 			p.userEntry(at, u)
 		}
 	}
+	p.createFamiliarOwners()
 	for _, name := range p.Applied.Users {
 		if !slices.Contains(p.record.Users, name) && p.passwd.Find(name) != nil {
 			p.Warnf(at, "user %s is no longer listed: it loses the config's keys, and keeps its password and groups; 'should_exist: false' deletes it", name)

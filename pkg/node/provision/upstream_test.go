@@ -25,7 +25,8 @@ func TestUpstreamLeniencies(t *testing.T) {
 		"quadlets": {"variant: fcos\nversion: 1.8.0-experimental\n" +
 			`systemd: {quadlets: [{name: a.container, rootful: true, contents: "[Container]\nImage=a", dropins: [{name: b.conf, contents: "[Container]\nExec=b"}]}]}`,
 			"/etc/containers/systemd/a.container", "Image=a", "/etc/containers/systemd/a.container.d/b.conf", "Exec=b"},
-		"familiar accounts": {butane + "passwd: {users: [{name: a, groups: [plugdev], password_hash: $1$salt$hash}]}\nstorage: {files: [{path: /etc/a, user: {name: etcd}}]}",
+		"familiar accounts": {butane + "passwd: {users: [{name: a, groups: [plugdev], password_hash: $1$salt$hash}]}\nstorage: {files: [{path: /etc/a, user: {name: etcd}}, {path: /etc/b, user: {name: ntp}, group: {name: ntp}}]}",
+			"/etc/passwd", "ntp:x:501:501::/:/usr/bin/false", "/etc/b", " 501:501",
 			"/etc/group", "plugdev:x:500:a", "/etc/shadow", "a:!$1$salt$hash:", "/etc/a", " 995:0"},
 		"resolved's link": {butane + "storage: {links: [{path: /etc/resolv.conf, target: /run/systemd/resolve/resolv.conf, overwrite: true}]}",
 			"/etc/resolv.conf", "../run/corebox/resolv.conf"},
