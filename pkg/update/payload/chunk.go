@@ -40,7 +40,8 @@ func (img Image) digest() [sha256.Size]byte {
 // readChunk reads one chunk of at most limit bytes into buf, if it fits there, and
 // checks its hash. Only the bounded PatchSize is used before that.
 func readChunk(r io.Reader, buf []byte, limit int64, hash string) (h header, patch []byte, err error) {
-	if limit = min(limit, int64(len(buf))); limit < headerSize {
+	limit = min(limit, int64(len(buf)))
+	if limit < headerSize {
 		return h, nil, corrupt("it extends past the end of the payload")
 	}
 	if err := readFull(r, buf[:headerSize]); err != nil {

@@ -33,10 +33,12 @@ func create(ctx context.Context, w io.Writer, fromDir, toDir string, literals in
 	var from Image
 	var src []byte
 	if fromDir != "" {
-		if from, err = Describe(fromDir); err != nil {
+		from, err = Describe(fromDir)
+		if err != nil {
 			return Info{}, err
 		}
-		if src, err = load(fromDir, []part{{rootFile, from.Root.Size}, {ukiFile, from.UKI.Size}}); err != nil {
+		src, err = load(fromDir, []part{{rootFile, from.Root.Size}, {ukiFile, from.UKI.Size}})
+		if err != nil {
 			return Info{}, err
 		}
 		src = src[:from.Root.Size+from.UKI.Size]

@@ -56,8 +56,8 @@ func extract(ctx context.Context, file string, info Info, want Image, dir string
 			return err
 		}
 	}
-	return errors.Join(
-		os.WriteFile(filepath.Join(dir, rootHashFile), []byte(want.RootHash+"\n"), 0o666),
-		os.WriteFile(filepath.Join(dir, versionFile), []byte(want.Version+"\n"), 0o666),
-	)
+	if err := os.WriteFile(filepath.Join(dir, rootHashFile), []byte(want.RootHash+"\n"), 0o666); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, versionFile), []byte(want.Version+"\n"), 0o666)
 }

@@ -44,10 +44,12 @@ func Describe(slotDir string) (Image, error) {
 }
 
 func describe(dir string) (img Image, err error) {
-	if img.Version, err = readLine(filepath.Join(dir, versionFile)); err != nil {
+	img.Version, err = readLine(filepath.Join(dir, versionFile))
+	if err != nil {
 		return img, err
 	}
-	if img.RootHash, err = readLine(filepath.Join(dir, rootHashFile)); err != nil {
+	img.RootHash, err = readLine(filepath.Join(dir, rootHashFile))
+	if err != nil {
 		return img, err
 	}
 	var files [4]*os.File
@@ -61,7 +63,8 @@ func describe(dir string) (img Image, err error) {
 			return img, err
 		}
 		defer closeReader(files[i])
-		if *blobs[i], err = hashBlob(io.LimitReader(files[i], maxRoot+1)); err != nil {
+		*blobs[i], err = hashBlob(io.LimitReader(files[i], maxRoot+1))
+		if err != nil {
 			return img, err
 		}
 	}
@@ -79,6 +82,7 @@ func describe(dir string) (img Image, err error) {
 
 // validate checks what can be checked without the files.
 func (img Image) validate() error {
+	loaderFits := img.Loader.Size > 0 && img.Loader.Size <= maxLoader
 	switch {
 	case img.Root.Size <= 0 || img.Root.Size > maxRoot || img.Root.Size%verity.Block != 0:
 		return fmt.Errorf("the root has %d bytes, not a multiple of %d up to %d", img.Root.Size, verity.Block, maxRoot)
@@ -86,7 +90,7 @@ func (img Image) validate() error {
 		return fmt.Errorf("the hash tree has %d bytes, not %d", img.Verity.Size, verity.TreeSize(img.Root.Size))
 	case img.UKI.Size <= 0 || img.UKI.Size > maxUKI:
 		return fmt.Errorf("the UKI has %d bytes, not 1 to %d", img.UKI.Size, maxUKI)
-	case img.Loader != Blob{} && (img.Loader.Size <= 0 || img.Loader.Size > maxLoader):
+	case img.Loader != Blob{} && !loaderFits:
 		return fmt.Errorf("the bootloader has %d bytes, not 1 to %d", img.Loader.Size, maxLoader)
 	}
 	return nil

@@ -82,7 +82,8 @@ type source [2]*io.SectionReader
 func newSource(h header, root, uki *io.SectionReader) (source, error) {
 	s := source{root, uki}
 	for i, p := range []part{{"root", int64(h.OldRoot)}, {"UKI", int64(h.OldUKI)}} {
-		if p.size > 0 && (s[i] == nil || s[i].Size() < p.size) {
+		tooShort := s[i] == nil || s[i].Size() < p.size
+		if p.size > 0 && tooShort {
 			return s, corrupt("it is a delta and needs an old %s of %d bytes", p.name, p.size)
 		}
 		s[i] = io.NewSectionReader(s[i], 0, p.size)
@@ -94,7 +95,8 @@ func (s source) ReadAt(p []byte, off int64) (n int, err error) {
 	for _, r := range s {
 		if want := int(min(int64(len(p)-n), r.Size()-off)); want > 0 {
 			got, err := r.ReadAt(p[n:n+want], off)
-			if n += got; got < want {
+			n += got
+			if got < want {
 				return n, err
 			}
 		}

@@ -178,7 +178,8 @@ func (r *Repository) requestRenewal(o RefreshOptions) error {
 }
 
 func validLifetime(d time.Duration) error {
-	if d != 0 && (d < time.Minute || d > targetsLifetime) {
+	inRange := d >= time.Minute && d <= targetsLifetime
+	if d != 0 && !inRange {
 		return fmt.Errorf("cannot let the timestamp expire after %v: use 1m to 365d", d)
 	}
 	return nil

@@ -59,7 +59,8 @@ func rollbackTargets(bad listing, named string, now time.Time) (map[string]strin
 		}
 		for channel, rollout := range older.Channels {
 			chosen := version == named && !rollout.Paused
-			if chosen || (named == "" && reachesAll(rollout, now)) {
+			lastGood := named == "" && reachesAll(rollout, now)
+			if chosen || lastGood {
 				targets[channel] = version
 			}
 		}
@@ -71,7 +72,9 @@ func rollbackTargets(bad listing, named string, now time.Time) (map[string]strin
 	}
 	for channel, target := range targets {
 		err := checkRequiredBetween(bad, target, named != "")
-		if _, offered := bad.Channels[channel]; err != nil && (offered || len(bad.Channels) == 0) {
+		_, offered := bad.Channels[channel]
+		affected := offered || len(bad.Channels) == 0 // on no channel, it was applied by hand anywhere
+		if err != nil && affected {
 			return nil, err
 		}
 		if err != nil {

@@ -148,7 +148,8 @@ type scratch struct{ root, verity, uki, loader *os.File }
 
 func (s *scratch) create() (err error) {
 	for _, f := range []**os.File{&s.root, &s.verity, &s.uki, &s.loader} {
-		if *f, err = os.CreateTemp("", "corebox-verify-"); err != nil {
+		*f, err = os.CreateTemp("", "corebox-verify-")
+		if err != nil {
 			return err
 		}
 		if err := os.Remove((*f).Name()); err != nil {

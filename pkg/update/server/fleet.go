@@ -63,7 +63,8 @@ func (s *Server) takeChanges() (changes, batch) {
 		b.groups[name] = s.groups[name].Clone()
 	}
 	for id := range taken.nodes {
-		if b.nodes[id] = nil; s.nodes[id] != nil {
+		b.nodes[id] = nil
+		if s.nodes[id] != nil {
 			b.nodes[id] = new(*s.nodes[id])
 		}
 	}

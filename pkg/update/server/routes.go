@@ -133,7 +133,8 @@ func checkInput(r *http.Request, parameters []string) error {
 		if !slices.Contains(parameters, name) {
 			return fmt.Errorf("cannot use the parameter %q: this route takes %q", name, parameters)
 		}
-		if len(values) > 1 || values[0] == "" && r.Method == http.MethodPost {
+		emptyInChange := values[0] == "" && r.Method == http.MethodPost
+		if len(values) > 1 || emptyInChange {
 			return fmt.Errorf("cannot use the parameter %q: it takes one value", name)
 		}
 	}

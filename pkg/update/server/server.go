@@ -83,7 +83,8 @@ func Open(config Config) (s *Server, err error) {
 	if _, err := s.repository.current(); err != nil {
 		return nil, err
 	}
-	if s.store, err = openStore(config.StateDir); err != nil {
+	s.store, err = openStore(config.StateDir)
+	if err != nil {
 		return nil, err
 	}
 	s.groups, s.nodes, err = s.store.load()
@@ -97,7 +98,8 @@ func Open(config Config) (s *Server, err error) {
 func (c *Config) prepareTokens() (err error) {
 	if c.AdminToken == "" {
 		file := filepath.Join(c.StateDir, TokenFile)
-		if c.AdminToken, err = release.ReadSecret(file); errors.Is(err, fs.ErrNotExist) {
+		c.AdminToken, err = release.ReadSecret(file)
+		if errors.Is(err, fs.ErrNotExist) {
 			c.AdminToken = rand.Text()
 			err = atomicfile.Write(file, []byte(c.AdminToken+"\n"), 0o600)
 		}

@@ -48,7 +48,8 @@ func (d *Decoder) Decode(w io.Writer, src io.ReaderAt, patch []byte) error {
 		return fmt.Errorf("%w: cannot decompress literals: %v", ErrInvalid, err)
 	}
 	if end < len(patch) {
-		if literals, err = d.applyCopies(w, src, patch[end:], literals); err != nil {
+		literals, err = d.applyCopies(w, src, patch[end:], literals)
+		if err != nil {
 			return err
 		}
 	}

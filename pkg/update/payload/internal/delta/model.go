@@ -140,7 +140,10 @@ func isDisplacement(b []byte, at int) bool {
 		return false
 	}
 	op := b[at-1]
-	return (op&0xfe == 0xe8 || op&0xc7 == 0x05 || op&0xf0 == 0x80 && b[at-2] == 0x0f) && b[at+3]+8 < 16
+	callOrJump, ripRelative := op&0xfe == 0xe8, op&0xc7 == 0x05
+	conditionalJump := op&0xf0 == 0x80 && b[at-2] == 0x0f
+	hasDisplacement := callOrJump || ripRelative || conditionalJump
+	return hasDisplacement && b[at+3]+8 < 16
 }
 
 // span codes bytes that are not expected to change.

@@ -59,7 +59,8 @@ func (m *model) absolute(at int) uint32 {
 	next := (magnitude(before(m.src, at+8)) + 7) / 9
 	field := m.shape&0xff<<2 | next&3
 	// Small numbers and hashes mostly stay as they are, and take a shorter way.
-	if (size <= 7 || size > maxReference) && !m.coder.Bit(kindConstant, change != 0, arith.Context{
+	mostlyConstant := size <= 7 || size > maxReference
+	if mostlyConstant && !m.coder.Bit(kindConstant, change != 0, arith.Context{
 		A: size<<16 | m.moved&0x3f<<2 | min(m.misses&0xff, 1),
 		B: m.shape<<8 | size,
 		C: was<<10 | field,

@@ -283,7 +283,8 @@ func (m *matcher) boundary(s *segment, end int) int {
 	best, sum, least := first, 0, 0
 	for at := first; at < min(s.start+3, end); at++ {
 		sum += cost(at, s.before.offset) - cost(at, s.offset)
-		if sum < least || sum == least && at < s.start {
+		winsTie := sum == least && at < s.start
+		if sum < least || winsTie {
 			best, least = at+1, sum
 		}
 	}
