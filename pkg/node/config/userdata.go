@@ -18,8 +18,10 @@ import (
 )
 
 const (
-	// maxWrappers bounds layers of gzip and base64, and of archives in archives.
+	// maxWrappers bounds layers of gzip and base64, with the text inside.
 	maxWrappers = 4
+	// Limits on all archives of a config. An archive and each of its parts add a level.
+	maxParts, maxLevels = 4 * MaxDocuments, 8
 	// vendorHeader marks the part of an archive that holds vendor data.
 	vendorHeader = "X-Vendor-Data"
 )
@@ -114,8 +116,8 @@ func (l *loader) split(p part, depth int) []part {
 	}
 	l.content += len(raw)
 	l.parts++
-	if l.content > MaxContent || l.parts > MaxDocuments || depth > maxWrappers {
-		l.Errorf(start, "user data may have %d parts and %d MiB in all, in archives %d deep", MaxDocuments, MaxContent>>20, maxWrappers)
+	if l.content > MaxContent || l.parts > maxParts {
+		l.Errorf(start, "user data may have %d parts and %d MiB in all", maxParts, MaxContent>>20)
 		return nil
 	}
 	p.text = document.Normalize(raw)
@@ -197,6 +199,7 @@ func (l *loader) splitBody(p part, header textproto.MIMEHeader, body io.Reader, 
 
 func (l *loader) splitMultipart(archive part, body io.Reader, boundary string, depth int) (parts []part) {
 	start := document.Start(archive.name)
+	l.parts++
 	text, err := ReadAll(body, document.MaxSize)
 	if err != nil {
 		l.Errorf(start, "cannot read the archive: %.200v", err)
@@ -215,8 +218,8 @@ func (l *loader) splitMultipart(archive part, body io.Reader, boundary string, d
 		case err != nil:
 			l.Errorf(start, "invalid MIME archive; check its boundary lines: %.200v", err)
 			return parts
-		case number > MaxDocuments || depth > maxWrappers:
-			l.Errorf(start, "an archive may have %d parts, and be %d deep", MaxDocuments, maxWrappers)
+		case number > MaxDocuments || depth > maxLevels || l.parts > maxParts:
+			l.Errorf(start, "an archive may have %d parts, and archives may be nested %d deep", MaxDocuments, maxLevels/2)
 			return parts
 		}
 		label := cmp.Or(entity.FileName(), fmt.Sprintf("part-%d", number))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,6 +106,7 @@ func userDataProblems() [][2]string {
 		{strings.TrimSuffix(archive("text/cloud-config", "hostname: a"), "\r\n--B--\r\n"), "cut off"},
 		{archive("text/part-handler", "def a(): pass"), "not supported: parts of the type text/part-handler"},
 		{archive("text/cloud-config", "runcmd: [echo]", "text/cloud-config", "runcmd: [echo]"), "warning: runcmd: replaces what f[part-1] gives"},
+		{archive(slices.Repeat([]string{"text/plain", cloud}, 65)...), "may have 64 parts"},
 		{packed(packed(packed(cloud))), "layers of gzip and base64"},
 		{"## template: jinja\n" + cloud + "hostname: {{ v1.instance_id }}", "not supported: Jinja"},
 		{cloud + "chpasswd: {list: 'ubuntu:secret'}", "warning: chpasswd.list: has no effect: there is no user ubuntu"},
