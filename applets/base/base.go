@@ -23,9 +23,11 @@ import (
 	"github.com/corebox-os/corebox/applets/kvd"
 	"github.com/corebox-os/corebox/applets/login"
 	"github.com/corebox-os/corebox/applets/mkfs"
+	"github.com/corebox-os/corebox/applets/mountnfs"
 	"github.com/corebox-os/corebox/applets/noded"
 	"github.com/corebox-os/corebox/applets/ping"
 	"github.com/corebox-os/corebox/applets/scp"
+	"github.com/corebox-os/corebox/applets/setfacl"
 	"github.com/corebox-os/corebox/applets/ss"
 	"github.com/corebox-os/corebox/applets/sshd"
 	"github.com/corebox-os/corebox/applets/tar"
@@ -50,10 +52,12 @@ func init() {
 
 // Table is sorted by name.
 var Table = cli.Table{
+	{Name: "agetty", Group: "terminal", Summary: "Prompt for a login name on a terminal (alias of getty)", Main: getty.Main},
 	{Name: "become", Group: "system", Summary: "Run a command as root (for members of the wheel group)", Main: become.Main},
 	{Name: "boxgenerator", Group: "containers", Summary: "Generate systemd services from .container files", Main: boxgenerator.Main},
 	{Name: "boxnet", Group: "containers", Summary: "Serve container DNS and proxy IPv6 ports for boxd", Main: boxnet.Main},
 	{Name: "busd", Group: "system", Summary: "Run the D-Bus system bus", Main: busd.Main},
+	{Name: "chage", Group: "system", Summary: "Change when a password or account expires", Main: useradd.Chage},
 	{Name: "curl", Group: "network", Summary: "Transfer data over HTTP", Main: curl.Main},
 	{Name: "dig", Group: "network", Summary: "Query DNS servers", Main: dig.Main},
 	{Name: "etcd", Group: "node", Summary: "Run a member of the key-value store (alias of kvd)", Main: kvd.Main},
@@ -61,22 +65,28 @@ var Table = cli.Table{
 	{Name: "etcdutl", Group: "node", Summary: "Operate on kvd or etcd data files offline", Main: kvctl.Etcdutl},
 	{Name: "getent", Group: "system", Summary: "Look up users, groups, hosts and services", Main: getent.Main},
 	{Name: "getty", Group: "terminal", Summary: "Prompt for a login name on a terminal", Main: getty.Main},
+	{Name: "groupadd", Group: "system", Summary: "Create a group", Main: useradd.Groupadd},
+	{Name: "groupdel", Group: "system", Summary: "Delete a group", Main: useradd.Groupdel},
+	{Name: "groupmod", Group: "system", Summary: "Change a group", Main: useradd.Groupmod},
 	{Name: "guestd", Group: "system", Summary: "Run the guest agent for QEMU, Proxmox and libvirt", Main: guestd.Main},
 	{Name: "gunzip", Group: "archives", Summary: "Decompress .gz files", Main: gzip.Gunzip},
 	{Name: "gzip", Group: "archives", Summary: "Compress files with gzip", Main: gzip.Gzip},
 	{Name: "hostname", Group: "system", Summary: "Print or set the hostname", Main: hostname.Main},
+	{Name: "hostnamectl", Group: "system", Summary: "Print or set the hostname, also for later boots", Main: hostname.Hostnamectl},
 	{Name: "ip", Group: "network", Summary: "Show and change links, addresses, routes, neighbours and network namespaces", Main: ip.Main},
 	{Name: "jq", Group: "text", Summary: "Process JSON", Main: jq.Main},
 	{Name: "kvctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 	{Name: "kvd", Group: "node", Summary: "Run a member of the key-value store (etcd-compatible)", Main: kvd.Main},
 	{Name: "login", Group: "terminal", Summary: "Authenticate a user and start a login shell", Main: login.Main},
 	{Name: "mkfs.ext4", Group: "system", Summary: "Create an ext4 filesystem on a block device", Main: mkfs.Ext4},
+	{Name: "mount.nfs", Group: "disk", Summary: "Mount a directory of an NFS server (run by mount)", Main: mountnfs.Main},
 	{Name: "netstat", Group: "network", Summary: "List open sockets (net-tools syntax)", Main: ss.Netstat},
 	{Name: "noded", Group: "node", Summary: "Keep this node in its cluster", Main: noded.Main},
 	{Name: "nslookup", Group: "network", Summary: "Look up DNS names and addresses", Main: dig.Nslookup},
 	{Name: "passwd", Group: "terminal", Summary: "Change a password", Main: login.Passwd},
 	{Name: "ping", Group: "network", Summary: "Send ICMP echo requests to a host", Main: ping.Main},
 	{Name: "scp", Group: "network", Summary: "Serve the legacy SCP protocol (for scp -O clients)", Main: scp.Main},
+	{Name: "setfacl", Group: "files", Summary: "Give named users and groups access to files", Main: setfacl.Main},
 	{Name: "sftp-server", Group: "network", Summary: "Serve files to an SFTP client on standard input", Main: sshd.SFTP},
 	{Name: "ss", Group: "network", Summary: "List open sockets", Main: ss.Main},
 	{Name: "sshd", Group: "network", Summary: "Run the SSH server", Main: sshd.Main},
@@ -90,6 +100,8 @@ var Table = cli.Table{
 	{Name: "updated", Group: "node", Summary: "Download, verify and install OS updates", Main: updated.Main},
 	{Name: "updateserver", Group: "node", Summary: "Serve releases and manage their rollout", Main: updateserver.Main},
 	{Name: "useradd", Group: "system", Summary: "Create a user", Main: useradd.Main},
+	{Name: "userdel", Group: "system", Summary: "Delete a user", Main: useradd.Userdel},
+	{Name: "usermod", Group: "system", Summary: "Change a user", Main: useradd.Usermod},
 	{Name: "visudo", Group: "system", Summary: "Check or edit sudoers files", Main: become.Visudo},
 	{Name: "wget", Group: "network", Summary: "Download files over HTTP", Main: wget.Main},
 	{Name: "xz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Xz},

@@ -104,6 +104,7 @@ func ofType(list, kind string) bool {
 func (p *options) mount(c *cli.Call, r mount.Request) error {
 	var err error
 	if !p.fake {
+		r.NFS = runNFSHelper
 		err = mount.Mount(r)
 	}
 	if errors.Is(err, mount.ErrReadOnly) {

@@ -2,6 +2,7 @@ package tar
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -22,6 +23,7 @@ type options struct {
 	format                                          archive.Format
 	auto, keepOld, toStdout, touch, numeric, xattrs bool
 	follow, oneDevice, flat, wildcards, anchored    bool
+	diff, keepNewer, showStripped                   bool
 	sameModes, sameOwner                            bool
 	verbose, strip                                  int
 	exclude                                         []string
@@ -50,6 +52,8 @@ tar tvf backup.tar.gz`)
 	o.Flag(&t.extract, 'x', "extract", "extract an archive; compression is detected")
 	o.Flag(&t.extract, 0, "get", "like -x")
 	o.Flag(&t.list, 't', "list", "list the contents")
+	o.Flag(&t.diff, 'd', "diff", "compare the archive with the files; exit with 1 if they differ")
+	o.Flag(&t.diff, 0, "compare", "like -d")
 	o.Value(&t.file, 'f', "file", "FILE", "archive file; - is standard input or output (default)")
 	o.Func(func(dir string) error {
 		if !filepath.IsAbs(dir) { // each begins where the one before ended
@@ -72,6 +76,8 @@ tar tvf backup.tar.gz`)
 	}, 'T', "files-from", "FILE", "read the names from a file")
 	o.Value(&t.strip, 0, "strip-components", "N", "strip N leading components from each name")
 	o.Value(&t.strip, 0, "strip", "N", "like --strip-components")
+	o.Flag(&t.showStripped, 0, "show-transformed-names", "list names as --strip-components leaves them")
+	o.Flag(&t.keepNewer, 0, "keep-newer-files", "do not replace files that are at least as new")
 	o.Func(off(&t.keepOld), 0, "overwrite", "", "replace existing files (default)")
 	o.Flag(&t.toStdout, 'O', "to-stdout", "extract to standard output")
 	o.Flag(&t.keepOld, 'k', "keep-old-files", "do not overwrite existing files")
@@ -98,6 +104,9 @@ tar tvf backup.tar.gz`)
 	o.Flag(&t.wildcards, 0, "wildcards", "treat member names as patterns")
 	o.OnOperand(func(name string) { t.operands = append(t.operands, operand{t.dir, name}) })
 	_, err := o.Parse()
+	if len(c.Args) == 1 && c.Args[0] == "--version" { // Ansible uses only a tar that says "GNU" here
+		fmt.Fprintln(c.Out, "This is not GNU tar, but it takes the common options of GNU tar.")
+	}
 	return err
 }
 

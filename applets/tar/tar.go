@@ -27,10 +27,11 @@ type tool struct {
 	operands []operand
 	found    map[string]bool // members asked for that were there
 	failed   bool
+	differs  bool
 	width    int
 }
 
-// Main reads which of the three things is to be done, and does it.
+// Main reads which of the four things is to be done, and does it.
 func Main(c *cli.Call) error {
 	c.Args = dashed(c.Args)
 	t := &tool{call: c, found: map[string]bool{}, width: len("root/root         0")}
@@ -38,7 +39,7 @@ func Main(c *cli.Call) error {
 		return err
 	}
 	modes := 0
-	for _, on := range []bool{t.create, t.extract, t.list} {
+	for _, on := range []bool{t.create, t.extract, t.list, t.diff} {
 		if on {
 			modes++
 		}
@@ -57,6 +58,9 @@ func Main(c *cli.Call) error {
 	}
 	if t.failed {
 		return cli.Exit(exitFailure)
+	}
+	if t.differs {
+		return cli.Exit(exitDiffers)
 	}
 	return nil
 }
@@ -84,7 +88,7 @@ func dashed(args []string) []string {
 	return append(options, rest...)
 }
 
-// unpack reads the archive for -x and -t.
+// unpack reads the archive for -x, -t and -d.
 func (t *tool) unpack() error {
 	file := io.NopCloser(t.call.In)
 	if t.file != "-" {
@@ -151,7 +155,7 @@ func (t *tool) members(r *tar.Reader, into *archive.Extractor) error {
 		if h.Typeflag == tar.TypeXGlobalHeader || !t.wanted(h.Name) {
 			continue
 		}
-		if t.list {
+		if t.list && !t.showStripped {
 			t.print(h, t.verbose)
 			continue
 		}
@@ -162,10 +166,21 @@ func (t *tool) members(r *tar.Reader, into *archive.Extractor) error {
 		if h.Typeflag == tar.TypeLink {
 			h.Linkname = strip(h.Linkname, t.strip)
 		}
+		if t.list {
+			t.print(h, t.verbose)
+			continue
+		}
 		if t.verbose > 0 {
 			shown := *h
 			shown.Name = name
 			t.print(&shown, t.verbose-1)
+		}
+		if t.diff {
+			t.compare(h, r)
+			continue
+		}
+		if t.keepNewer && t.hasNewerFile(h) {
+			continue
 		}
 		if t.toStdout {
 			if _, err := io.Copy(t.call.Out, r); err != nil {

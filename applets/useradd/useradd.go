@@ -1,4 +1,4 @@
-// Package useradd is the applet useradd.
+// Package useradd holds the applets that create, change and delete users and groups.
 package useradd
 
 import (
@@ -33,6 +33,10 @@ func Main(c *cli.Call) error {
 	o.Flag(user.System, 'r', "system", "take the ID from the system range")
 	o.Func(text(&user.Shell), 's', "shell", "FILE", "login shell")
 	o.Func(func(value string) error { id, err := strconv.Atoi(value); user.UID = &id; return err }, 'u', "uid", "ID", "user ID")
+	var later userChange // what a config has no field for
+	o.Func(text(&later.expires), 'e', "expiredate", "DATE", "day from which the account is closed")
+	o.Func(text(&later.inactive), 'f', "inactive", "DAYS", "close the account this long after its password has expired")
+	o.Flag(&later.sharesID, 'o', "non-unique", "with -u: allow an ID that is in use")
 	o.Value(&root, 'R', "root", "DIR", "change the files below DIR")
 	operands, err := o.Parse()
 	if err != nil {
@@ -45,11 +49,20 @@ func Main(c *cli.Call) error {
 	for _, group := range groups {
 		user.Groups = append(user.Groups, types.Group(group))
 	}
+	t := &tool{root: root, name: user.Name}
+	if err := later.applySecret(make([]string, shadowFields)); err != nil {
+		return t.fail("add", err)
+	}
+	if later.sharesID && user.UID != nil {
+		later.uid, user.UID = new(strconv.Itoa(*user.UID)), nil
+	}
 	if err = provision.AddUser(root, user); errors.Is(err, provision.ErrUserExists) {
-		const nameInUse = 9 // useradd(8)
-		return cli.ExitWith(nameInUse, cli.Cannot("add", user.Name, err))
+		return cli.ExitWith(exitNameInUse, cli.Cannot("add", user.Name, err))
 	} else if err != nil {
 		return cli.Cannot("add", user.Name, err)
 	}
-	return nil
+	if later == (userChange{}) {
+		return nil
+	}
+	return t.fail("change the new user", t.changeUser(later))
 }

@@ -26,6 +26,8 @@ type Request struct {
 	Options Options
 
 	WriteOrFail bool // do not fall back to read-only on a medium that is write-protected
+	// NFS mounts the types nfs and nfs4, if it is not nil and no option addr= names the server.
+	NFS func(Request) error
 }
 
 // ErrReadOnly is no failure: the medium is write-protected and was mounted read-only.
@@ -116,6 +118,15 @@ func makeTarget(r Request) error {
 }
 
 func mountNew(r Request) error {
+	_, statErr := os.Stat(r.Source)
+	namesServer := strings.Contains(r.Source, ":/") && errors.Is(statErr, fs.ErrNotExist)
+	if namesServer && (r.Type == "" || r.Type == "auto") {
+		r.Type = "nfs"
+	}
+	isNFS := r.Type == "nfs" || r.Type == "nfs4"
+	if isNFS && r.NFS != nil && !strings.Contains(","+r.Options.Data, ",addr=") {
+		return r.NFS(r)
+	}
 	source, err := Resolve(r.Source)
 	if err != nil {
 		return err
