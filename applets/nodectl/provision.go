@@ -35,6 +35,7 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		{Name: "provision", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.Boot(ctx.Context) })},
 		{Name: "complete-first-boot", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.Complete() })},
 		{Name: "metadata", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.WriteMetadata(ctx.Context) })},
+		{Name: "assemble-raid", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.AssembleArrays(ctx.Context) })},
 		{Name: "dhcp-hostname", Hidden: true, Action: func(*ucli.Context) error { return hostname.Update() }},
 		{Name: "reserve-store", Hidden: true, Action: c.onNode(0, reserveStore)},
 		{Name: "commit-etc", Hidden: true, Action: c.onNode(0, func(*ucli.Context, *provision.Node) error { return etc.Default.Commit() })},

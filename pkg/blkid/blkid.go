@@ -39,6 +39,7 @@ type format struct {
 
 func formats() []format {
 	return []format{
+		{probe: raid, container: true},
 		{probe: luks, container: true},
 		{probe: verity, container: true},
 		{probe: lvm, container: true},

@@ -15,6 +15,19 @@ func luks(r reader, c *Content) bool {
 	return true
 }
 
+// raid is a member of an md array with metadata 1.1 or 1.2, which stands near the start.
+func raid(r reader, c *Content) bool {
+	for i, offset := range []int64{0, 4 << 10} {
+		header := r.at(offset, 152)
+		if le.Uint32(header) == 0xa92b4efc && le.Uint32(header[4:]) == 1 && le.Uint64(header[144:]) == uint64(offset/512) {
+			c.Type, c.Version = "linux_raid_member", fmt.Sprintf("1.%d", i+1)
+			c.UUID, c.Label = uuid(header[16:32]), text(header[32:64])
+			return true
+		}
+	}
+	return false
+}
+
 // verity is the partition that holds the hash tree of a dm-verity volume.
 func verity(r reader, c *Content) bool {
 	header := r.at(0, 512)

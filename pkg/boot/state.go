@@ -107,15 +107,18 @@ func (b *boot) openState() error {
 	if err := b.mountChecked(f); err != nil {
 		return err
 	}
-	if err := ext4.Grow(varDir, size); err != nil {
+	if err := growFilesystem(f, size); err != nil {
 		b.say(problem, "%v", err)
 	}
 	return nil
 }
 
 // growPartition extends STATE to the end of the disk, in the partition table and in the
-// kernel.
+// kernel, unless a config has set its size.
 func (b *boot) growPartition(p gpt.Partition) (gpt.Partition, error) {
+	if p.Attributes&gpt.FixedSize != 0 {
+		return p, nil
+	}
 	dev, err := disk.Open(b.slot.path, os.O_RDWR)
 	if err != nil {
 		return p, err

@@ -52,11 +52,19 @@ func (d *Disk) Reread() error {
 }
 
 // Resize tells the kernel the new size of one partition, which may be in use.
-func (d *Disk) Resize(p gpt.Partition) error {
+func (d *Disk) Resize(p gpt.Partition) error { return d.tell(unix.BLKPG_RESIZE_PARTITION, "resize", p) }
+
+// Add tells the kernel of a new partition, while others may be in use.
+func (d *Disk) Add(p gpt.Partition) error { return d.tell(unix.BLKPG_ADD_PARTITION, "add", p) }
+
+// Remove makes the kernel forget a partition, while others may be in use.
+func (d *Disk) Remove(p gpt.Partition) error { return d.tell(unix.BLKPG_DEL_PARTITION, "remove", p) }
+
+func (d *Disk) tell(operation int32, verb string, p gpt.Partition) error {
 	part := unix.BlkpgPartition{Start: p.Start, Length: p.Size, Pno: int32(p.Number)}
-	arg := unix.BlkpgIoctlArg{Op: unix.BLKPG_RESIZE_PARTITION, Datalen: int32(unsafe.Sizeof(part)), Data: (*byte)(unsafe.Pointer(&part))}
+	arg := unix.BlkpgIoctlArg{Op: operation, Datalen: int32(unsafe.Sizeof(part)), Data: (*byte)(unsafe.Pointer(&part))}
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, d.Fd(), unix.BLKPG, uintptr(unsafe.Pointer(&arg))); errno != 0 {
-		return fmt.Errorf("cannot resize partition %d of %s in the kernel: %w", p.Number, d.Name(), errno)
+		return fmt.Errorf("cannot %s partition %d of %s in the kernel: %w", verb, p.Number, d.Name(), errno)
 	}
 	return nil
 }

@@ -1,7 +1,12 @@
 package main
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
+	"math/big"
 	"path"
 	"slices"
 	"strings"
@@ -12,6 +17,13 @@ import (
 )
 
 const standInKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDrQUUe8tpojXOKy7S9TEfte+bxkcgo3hD+iWkNA57EZ"
+
+func standInCA(serial int) string {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{SerialNumber: big.NewInt(int64(serial)), IsCA: true, BasicConstraintsValid: true}
+	der, _ := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key) // the check refuses an empty one
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
 
 type example struct {
 	line int // of the opening fence
@@ -112,6 +124,8 @@ func (c completion) scalar(n *yaml.Node, keys string) {
 		add(n.Value+"/etc/stand-in", "# "+unique)
 	case strings.HasPrefix(keys, ".ignition.config.") && strings.HasSuffix(keys, ".local"):
 		add(n.Value, `{"ignition": {"version": "3.3.0"}}`+strings.Repeat(" ", n.Line))
+	case strings.HasSuffix(keys, ".certificate_authorities.local"):
+		add(n.Value, standInCA(n.Line))
 	case strings.HasSuffix(keys, ".local"), strings.HasSuffix(keys, ".contents_local"):
 		add(n.Value, "# "+unique)
 	}

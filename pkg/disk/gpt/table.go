@@ -23,6 +23,7 @@ const Align = 1 << 20
 
 // Attribute bits of a partition.
 const (
+	FixedSize      = 1 << 48 // on STATE only: a config has set its size, and it does not grow
 	GrowFileSystem = 1 << 59 // its file system is to be grown to the partition's size
 	ReadOnly       = 1 << 60
 	NoAuto         = 1 << 63 // not to be mounted because of its type alone

@@ -87,6 +87,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 	if l.documents > 1 {
 		l.validate(c) // two valid configs can merge into an invalid one
 	}
+	l.useStateForVar(c)
 	c.Partial, c.OwnsParents, c.DefaultUser = l.partial, l.ownsParents, l.defaultUser
 	if l.OnlyConfigs {
 		l.Fetch = nil

@@ -29,7 +29,6 @@ func (d decoder) decodeConfig(root *node) {
 		key, hint string
 	}{
 		{root.Get("storage"), "luks", "the image has no LUKS tools"},
-		{root.Get("storage"), "raid", "the image has no RAID tools"},
 	} {
 		d.refuse(u.in.Take(d.spell(u.key)), u.hint)
 	}

@@ -21,7 +21,9 @@ func (l *loader) mountUnits(root *node) {
 			options = append(options, option.Text)
 		}
 		list := strings.Join(options, ",")
-		if device == "" || path == "" && format != "swap" || strings.ContainsFunc(device+path+list, func(r rune) bool { return unicode.IsControl(r) || r == '\\' }) {
+		lacksPath := path == "" && format != "swap"
+		unsafe := strings.ContainsFunc(device+path+list, func(r rune) bool { return unicode.IsControl(r) || r == '\\' })
+		if device == "" || lacksPath || unsafe {
 			l.Errorf(with.At, "needs device and path, without control characters or backslashes")
 			continue
 		}

@@ -55,13 +55,21 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 	var data []byte
 	var err error
 	limit := MaxContent - l.content
-	switch scheme, _, _ := strings.Cut(*r.Source, ":"); strings.ToLower(scheme) {
+	source := *r.Source
+	scheme, _, _ := strings.Cut(source, ":")
+	switch strings.ToLower(scheme) {
 	case "":
 	case "data":
 		var url *dataurl.DataURL
-		if url, err = dataurl.DecodeString(*r.Source); err == nil {
+		if url, err = dataurl.DecodeString(source); err == nil {
 			data = url.Data
 		}
+	case "s3", "gs", "arn":
+		if source, err = publicURL(source); err != nil {
+			break
+		}
+		l.Warnf(at, "this works only if the object is public: it is fetched without credentials; otherwise use a presigned https URL")
+		fallthrough
 	case "http", "https":
 		if l.Fetch == nil {
 			l.Warnf(at, "remote content is not checked offline")
@@ -69,17 +77,18 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 		if l.Fetch == nil || l.Failed() { // a refused config is not worth waiting for
 			return nil, false
 		}
-		request := Request{URL: *r.Source, Limit: limit, Transport: l.transport}
+		request := Request{URL: source, Limit: limit, Transport: l.transport}
 		if request.Header, err = r.HTTPHeaders.Parse(); err == nil {
 			data, err = l.Fetch(request)
 		}
 	default:
-		err = fmt.Errorf("not supported: %s URLs; use https, presigned if the object is private", scheme)
+		err = fmt.Errorf("not supported: %s URLs; use https, http or data", scheme)
 	}
 	if err == nil && r.Compression != nil && *r.Compression == "gzip" {
 		data, err = gunzip(data, limit)
 	}
-	if l.content += len(data); l.content > MaxContent {
+	l.content += len(data)
+	if l.content > MaxContent {
 		err = fmt.Errorf("the config's content exceeds %d MiB in all", MaxContent>>20)
 	}
 	if err != nil {

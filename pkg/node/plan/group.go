@@ -13,12 +13,13 @@ import (
 // forGroup adapts the plan of a group's config, which shares its nodes with other configs
 // and has to leave them as it found them.
 func (p *planner) forGroup() {
-	if s := p.config.Storage; len(s.Disks)+len(s.Filesystems) > 0 {
+	if s := p.config.Storage; len(s.Disks)+len(s.Raid)+len(s.Filesystems) > 0 {
 		p.Errorf(p.config.At("storage"), "a group cannot set up disks or filesystems; use the node's first-boot config")
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
 		at, e := p.origin[name], p.wanted[name]
 		old, owned := p.record.Original[name]
+		canAppend := e.Kind == change.File && slices.Contains([]change.Kind{change.File, change.Absent}, old.Kind)
 		switch {
 		case name == "/var/lib/corebox/runcmd":
 			p.Errorf(at, "runcmd and scripts run only at the first boot, so a group cannot have them; use a unit with Type=oneshot")
@@ -27,7 +28,7 @@ func (p *planner) forGroup() {
 		case name == updateDropIn:
 			p.disown(name)
 			p.write(at, path.Dir(name)+"/60-group-"+p.Group+".conf", e)
-		case owned && path.Dir(name) == KeysDir && e.Kind == change.File && (old.Kind == change.File || old.Kind == change.Absent):
+		case owned && path.Dir(name) == KeysDir && canAppend:
 			p.disown(name)
 			p.record.Appended[name] = e.Data
 			if p.creates(at, name) {
@@ -77,7 +78,8 @@ func (p *planner) lintQuadlets() {
 			p.Errorf(at, "%v", err)
 			return
 		}
-		if files = append(files, file); len(files) == 1 {
+		files = append(files, file)
+		if len(files) == 1 {
 			first = at
 		}
 	}

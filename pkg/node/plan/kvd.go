@@ -25,7 +25,8 @@ func (p *planner) lintKvdEnv(at position, text string) {
 			continue
 		}
 		prefix, name, _ := strings.Cut(key, "_")
-		if prefix != "KVD" && prefix != "ETCD" || value == "" || strings.HasPrefix(name, "EXPERIMENTAL_") {
+		forKvd := prefix == "KVD" || prefix == "ETCD"
+		if !forKvd || value == "" || strings.HasPrefix(name, "EXPERIMENTAL_") {
 			continue
 		}
 		name, value = strings.ReplaceAll(strings.ToLower(name), "_", "-"), unquote(value)

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -32,6 +31,7 @@ func owner(layers []Layer, path string) (Layer, bool) {
 	return Layer{}, false
 }
 
+// cutParts returns an entry without what the layers have appended to it.
 func cutParts(e change.Entry, layers []Layer, path string) change.Entry {
 	for _, l := range layers {
 		e, _ = cut(e, l.Record.Appended[path])
@@ -48,7 +48,9 @@ type without struct {
 
 func (w without) Lookup(path string) (change.Entry, error) {
 	e, err := w.System.Lookup(path)
-	if l, owned := owner(w.layers, path); owned && (e.Kind != change.Symlink || within(path, "/etc/systemd/system")) {
+	l, owned := owner(w.layers, path)
+	linkStays := e.Kind == change.Symlink && !within(path, "/etc/systemd/system")
+	if owned && !linkStays {
 		return l.Record.Original[path], err
 	}
 	return cutParts(e, w.layers, path), err
@@ -57,65 +59,25 @@ func (w without) Lookup(path string) (change.Entry, error) {
 // withOthers turns a change that was planned without the other layers into one for the real
 // node. result is what the path will read back as.
 func (p *planner) withOthers(at position, c change.Change, result change.Entry) (_ change.Change, needed bool) {
-	needed = !c.Old.Equal(result)
 	if len(p.Others) == 0 {
-		return c, needed
+		return c, !c.Old.Equal(result)
 	}
-	alone := c.Old
-	c.Old, _ = p.whole.Lookup(c.Path) // p.actual has reported the error
-	_, set := p.origin[c.Path]
-	_, owns := p.record.Original[c.Path]
-	if other, taken := owner(p.Others, c.Path); taken {
-		switch {
-		case !owns:
-			return p.appendToOther(at, c, alone, other)
-		case other.Record.Written[c.Path] != result.Fingerprint():
-			p.conflict(at, c.Path, other)
-		}
-		p.record.Original[c.Path] = other.Record.Original[c.Path]
-		needed = !cutParts(c.Old, p.Others, c.Path).Equal(result)
+	s := sharedPath{
+		path: c.Path, others: p.Others, alone: c.Old, wanted: c.New, result: result,
+		part: p.record.Appended[c.Path], oldPart: p.Applied.Appended[c.Path],
 	}
-	for _, other := range p.Others {
-		part := other.Record.Appended[c.Path]
-		sum, written := other.Record.Written[c.Path]
-		created := slices.Contains(other.Record.Created, c.Path)
-		if owns && created && len(p.record.Original[c.Path].Data) == 0 {
-			p.record.Original[c.Path] = change.Entry{}
-		}
-		switch {
-		case !needed:
-		case len(part) > 0 && c.New.Kind == change.File:
-			c.New.Data = slices.Concat(c.New.Data, part)
-		case (created || len(part) > 0) && !set && c.New.Kind == change.Absent && c.Old.Kind == change.File:
-			c.New = c.Old
-			c.New.Data = part
-		case set && written && c.New.Kind != change.File && sum != result.Fingerprint():
-			p.conflict(at, c.Path, other)
-		}
-	}
-	return c, needed && !c.Old.Equal(c.New)
-}
+	s.actual, _ = p.whole.Lookup(c.Path) // p.actual has reported the error
+	_, s.sets = p.origin[c.Path]
+	s.original, s.owns = p.record.Original[c.Path]
 
-// appendToOther handles a path that only another layer owns. All that this one can do there
-// is to add and remove its appended part.
-func (p *planner) appendToOther(at position, c change.Change, alone change.Entry, other Layer) (change.Change, bool) {
-	before, part := p.Applied.Appended[c.Path], p.record.Appended[c.Path]
-	_, set := p.origin[c.Path]
-	if alone.Kind == change.Absent {
-		alone = change.NewFile(0o644, "")
-	}
-	switch {
-	case !set && c.New.Kind != change.Directory: // dropped from this config
-	case c.Old.Kind != change.File || c.New.String() != alone.String() && c.New.String() != c.Old.String(),
-		len(part) == 0 && !bytes.Equal(c.New.Data, alone.Data):
+	r := s.resolve()
+	for _, other := range r.conflicts {
 		p.conflict(at, c.Path, other)
 	}
-	if bytes.Equal(before, part) && bytes.Contains(c.Old.Data, part) {
-		return c, false
+	if s.owns {
+		p.record.Original[c.Path] = r.original
 	}
-	c.New, _ = cut(c.Old, before)
-	c.New.Data = slices.Concat(c.New.Data, part)
-	return c, !c.Old.Equal(c.New)
+	return change.Change{Path: c.Path, Old: s.actual, New: r.entry}, r.write
 }
 
 // shareUnits refuses to enable a unit that another layer disables or masks, and the reverse.
@@ -123,13 +85,17 @@ func (p *planner) appendToOther(at position, c change.Change, alone change.Entry
 func (p *planner) shareUnits() {
 	p.record.Enabled = map[string]bool{}
 	for i, u := range p.config.Systemd.Units {
-		if at := p.entry("systemd.units", i)("name"); !p.FailedAt(at) && (u.Enabled != nil || isTrue(u.Mask)) {
-			name, on := p.canonical(at, u.Name), isTrue(u.Enabled) && !isTrue(u.Mask)
-			p.record.Enabled[name] = on
-			for _, other := range p.Others {
-				if theirs, set := other.Record.Enabled[name]; set && theirs != on {
-					p.conflict(at, "the enablement of "+name, other)
-				}
+		at := p.entry("systemd.units", i)("name")
+		decides := u.Enabled != nil || isTrue(u.Mask)
+		if !decides || p.FailedAt(at) {
+			continue
+		}
+		name := p.canonical(at, u.Name)
+		on := isTrue(u.Enabled) && !isTrue(u.Mask)
+		p.record.Enabled[name] = on
+		for _, other := range p.Others {
+			if theirs, set := other.Record.Enabled[name]; set && theirs != on {
+				p.conflict(at, "the enablement of "+name, other)
 			}
 		}
 	}
@@ -146,7 +112,8 @@ func Intact(system System, layers []Layer) map[string]bool {
 		others := slices.Delete(slices.Clone(layers), i, i+1)
 		for path, sum := range l.Record.Written {
 			e, err := system.Lookup(path)
-			intact[path] = intact[path] || err == nil && cutParts(e, others, path).Fingerprint() == sum
+			asLeft := err == nil && cutParts(e, others, path).Fingerprint() == sum
+			intact[path] = intact[path] || asLeft
 		}
 	}
 	return intact

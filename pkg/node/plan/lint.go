@@ -33,7 +33,8 @@ func (p *planner) lint() {
 			p.lintLink(at, name, e)
 		case e.Kind != change.File || len(e.Data) == 0: // or remote, and not fetched
 		case within(name, "/etc/corebox/update.conf", path.Dir(updateDropIn)):
-			if updateText, updateAt = updateText+string(e.Data)+"\n", at; path.Ext(name) != ".conf" {
+			updateText, updateAt = updateText+string(e.Data)+"\n", at
+			if path.Ext(name) != ".conf" {
 				p.Errorf(at, "the updater reads only files that end in .conf")
 			}
 		default:

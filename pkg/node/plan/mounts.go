@@ -44,7 +44,9 @@ func (p *planner) filesystemPath(at position, given string) {
 	if !ok || !p.checkNotInUse(at, name) {
 		return
 	}
-	if !within(name, "/var", "/mnt", "/media") {
+	standard, _ := p.Image.Lookup(name)
+	newInEtc := within(name, "/etc") && standard.Kind == change.Absent
+	if !within(name, "/var", "/mnt", "/media") && !newInEtc {
 		p.Errorf(at, "%s is in use before other disks are mounted; choose a directory below /mnt or /var/lib", name)
 		return
 	}

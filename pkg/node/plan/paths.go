@@ -51,7 +51,8 @@ func (p *planner) resolve(at position, name string, follow bool) (string, bool) 
 			return "", false
 		case e.Kind == change.Symlink:
 			links, parts = links+1, append(strings.Split(string(e.Data), "/"), parts...)
-			if resolved = path.Dir(resolved); path.IsAbs(string(e.Data)) {
+			resolved = path.Dir(resolved)
+			if path.IsAbs(string(e.Data)) {
 				resolved = "/"
 			}
 		case len(parts) > 0 && e.Kind != change.Directory && e.Kind != change.Absent:

@@ -108,7 +108,8 @@ func (p *planner) undoPrevious() {
 // cut removes an appended part from a file.
 func cut(e change.Entry, part []byte) (rest change.Entry, found bool) {
 	i := bytes.LastIndex(e.Data, part)
-	if found = e.Kind == change.File && i >= 0; found {
+	found = e.Kind == change.File && i >= 0
+	if found {
 		e.Data = slices.Concat(e.Data[:i], e.Data[i+len(part):])
 	}
 	return e, found

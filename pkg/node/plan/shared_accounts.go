@@ -114,7 +114,9 @@ func (p *planner) completeUser(u *types.PasswdUser, others []AccountSetting) {
 	listed := len(u.Groups) > 0 || slices.Contains(p.Applied.Users, u.Name)
 	for _, entry := range p.group {
 		_, given := findSetting(others, AccountSetting{User: u.Name, Key: memberOf + entry[fieldName]})
-		if listed && (given || p.Group != "") && len(entry) > fieldMembers && slices.Contains(members(entry), u.Name) {
+		mustStay := given || p.Group != ""
+		isMember := len(entry) > fieldMembers && slices.Contains(members(entry), u.Name)
+		if listed && mustStay && isMember {
 			u.Groups = append(slices.Clip(u.Groups), types.Group(entry[fieldName]))
 		}
 	}

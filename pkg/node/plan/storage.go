@@ -12,6 +12,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
+// raidCheck looks for the underscore with which the kernel marks a missing member: [U_].
+const raidCheck = `# No RAID array lacks a disk; /proc/mdstat has the details.
+# advisory
+! grep -s -B1 '\[U*_[U_]*]' /proc/mdstat
+`
+
 // A locator returns the position of a field of one list entry.
 type locator func(field string) position
 
@@ -25,6 +31,9 @@ func (p *planner) storage() {
 		if valueOr(f.Path, "") != "" {
 			p.filesystemPath(p.entry("storage.filesystems", i)("path"), *f.Path)
 		}
+	}
+	if len(s.Raid) > 0 {
+		p.write(p.config.At("storage.raid"), "/etc/corebox/health.d/40-raid", change.NewFile(0o644, raidCheck))
 	}
 	for i, d := range s.Directories {
 		p.directory(p.entry("storage.directories", i), d)

@@ -76,8 +76,10 @@ func assignments(at position, e change.Entry) []assignment {
 	var list []assignment
 	table := ""
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "[") {
-			if table = strings.Trim(line, "[] ") + "."; strings.HasPrefix(line, "[[") {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "[") {
+			table = strings.Trim(line, "[] ") + "."
+			if strings.HasPrefix(line, "[[") {
 				list = append(list, assignment{at, table, ""})
 			}
 		} else if key, value, _ := strings.Cut(line, "="); line != "" {
@@ -97,6 +99,7 @@ func (p *planner) choose(a assignment, table map[string]string) string {
 
 func (p *planner) locksmith(s updateSettings, list []assignment) {
 	var start, length, group string
+	var alias assignment
 	for _, a := range list {
 		switch strings.Replace(a.key, "LOCKSMITHD_REBOOT", "REBOOT", 1) {
 		case "REBOOT_STRATEGY":
@@ -107,10 +110,13 @@ func (p *planner) locksmith(s updateSettings, list []assignment) {
 			length = a.value
 		case "LOCKSMITHD_GROUP":
 			s["LOCK_GROUP"] = a.value
+		case "MACHINE_ALIAS":
+			alias = a
 		case "GROUP":
 			group = a.value
 		case "SERVER":
-			if u, err := url.Parse(a.value); err == nil && (u.Host == "public.update.flatcar-linux.net" || u.Host == "public.update.core-os.net") {
+			u, err := url.Parse(a.value)
+			if err == nil && slices.Contains([]string{"public.update.flatcar-linux.net", "public.update.core-os.net"}, u.Host) {
 				p.Errorf(a.at, "SERVER: %s serves another system; remove the setting", u.Host)
 			} else if a.value == "disabled" {
 				s["UPDATES"] = "off"
@@ -125,6 +131,11 @@ func (p *planner) locksmith(s updateSettings, list []assignment) {
 		s["OMAHA_GROUP"] = group
 	} else if group != "" {
 		s["CHANNEL"] = group
+	}
+	if alias.value != "" && s["OMAHA_URL"] != "" {
+		s["OMAHA_ALIAS"] = alias.value
+	} else if alias.value != "" {
+		p.Warnf(alias.at, "MACHINE_ALIAS has no effect without SERVER: only an Omaha server is told the alias")
 	}
 	if start+length != "" {
 		s["REBOOT_WINDOW"] = start + " " + length
@@ -150,7 +161,8 @@ func (p *planner) zincati(s updateSettings, list []assignment) {
 			s["LOCK_GROUP"] = a.value
 		case "identity.rollout_wariness":
 			wariness, err := strconv.ParseFloat(a.value, 64)
-			if s["WAVE_POSITION"] = strconv.FormatFloat(100*wariness, 'g', 6, 64); err != nil {
+			s["WAVE_POSITION"] = strconv.FormatFloat(100*wariness, 'g', 6, 64)
+			if err != nil {
 				p.Errorf(a.at, "%s: expected a number from 0 to 1", a.key)
 			}
 		case "updates.periodic.time_zone":
@@ -173,7 +185,8 @@ func (p *planner) zincati(s updateSettings, list []assignment) {
 	}
 	s["REBOOT_WINDOW"] = strings.Join(texts, "; ")
 	_, local, _ := strings.Cut(string(p.lookup(list[0].at, "/etc/localtime").Data), "zoneinfo/")
-	if zone, local = cmp.Or(zone, "UTC"), cmp.Or(strings.TrimPrefix(local, "Etc/"), "UTC"); zone != "localtime" && zone != local {
+	zone, local = cmp.Or(zone, "UTC"), cmp.Or(strings.TrimPrefix(local, "Etc/"), "UTC")
+	if zone != "localtime" && zone != local {
 		p.Errorf(list[0].at, `reboot windows are in the node's time zone, %s, not %s; set updates.periodic.time_zone = "localtime"`, local, zone)
 	}
 }

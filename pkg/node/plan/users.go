@@ -61,7 +61,8 @@ func (p *planner) newUser(at locator, u types.PasswdUser) []string {
 	uid, gid := p.newID(at("uid"), p.passwd, u.UID, isTrue(u.System)), "100" // users
 	if valueOr(u.PrimaryGroup, "") == "" && !isTrue(u.NoUserGroup) {
 		if p.group.Find(u.Name) == nil {
-			if gid = uid; p.group.FindID(number(gid)) != nil {
+			gid = uid
+			if p.group.FindID(number(gid)) != nil {
 				gid = p.newID(at("uid"), p.group, nil, isTrue(u.System))
 			}
 			p.group = append(p.group, []string{u.Name, "x", gid, ""})
@@ -163,7 +164,8 @@ func (p *planner) checkKeys(at position, text string) {
 		p.Errorf(at, "empty SSH key")
 	}
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		if err := authorized.Check(line); err != nil {

@@ -77,6 +77,7 @@ func (n *Node) finish() error {
 	if err := n.undoLog().Commit(); err != nil {
 		return err
 	}
+	n.growState()
 	return os.RemoveAll(n.path(noticeFile))
 }
 

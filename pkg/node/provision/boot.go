@@ -16,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/firstboot"
-	"github.com/corebox-os/corebox/pkg/node/internal/disks"
 	"github.com/corebox-os/corebox/pkg/node/source"
 	"github.com/corebox-os/corebox/pkg/session"
 )
@@ -45,6 +44,8 @@ type boot struct {
 	admitted []string
 	// rebooting says that the boot ends here, for the kernel arguments of the config.
 	rebooting bool
+	// holdState leaves the boot disk's free space to the config of a later boot.
+	holdState bool
 }
 
 func (n *Node) state() firstboot.State { return firstboot.State(n.path("/var")) }
@@ -82,18 +83,23 @@ func (b *boot) run(ctx context.Context) (err error) {
 	if !b.state().Pending() {
 		return nil
 	}
-	if !b.exists(appliedFile) {
-		err := b.provision(ctx)
-		b.tellPlatform(ctx, err)
-		if err != nil || b.exists(stateLost) {
-			return err
-		}
+	unprovisioned := !b.exists(appliedFile)
+	if unprovisioned {
+		b.holdState = true // until a config has been read
+		err = b.provision(ctx)
+	}
+	b.tellPlatform(ctx, err) // also if it was provisioned earlier: power may have failed before the report
+	if err == nil || !b.holdState {
+		b.growState()
+	}
+	if err != nil || b.exists(stateLost) {
+		return err
+	}
+	if unprovisioned {
 		b.rebooting = b.rebootForArguments()
-		if b.rebooting {
-			return nil
-		}
-	} else {
-		b.tellPlatform(ctx, nil) // power may have failed before the report
+	}
+	if b.rebooting {
+		return nil
 	}
 	return os.WriteFile(b.path(firstBootFlag), nil, 0o644)
 }
@@ -122,13 +128,14 @@ func (b *boot) provision(ctx context.Context) error {
 		return nil
 	}
 	c := b.load(ctx, d, &b.report)
+	b.holdState = mayPartition(d, c)
 	if b.exists(stateLost) {
 		b.logf("STATE is unavailable: applying only the accounts and the access settings of the config")
 		keepAccess(c)
 	}
 	changes, err := b.plan(d, c, false, &b.report)
 	if err == nil && usesDisks(c) {
-		err = b.applyWithDisks(ctx, d, c)
+		err = b.applyWithDisks(ctx, d, c, data)
 	} else if err == nil {
 		err = b.commit(changes)
 	}
@@ -173,35 +180,6 @@ func (b *boot) commit(changes []change.Change) error {
 	return b.undoLog().Commit()
 }
 
-// applyWithDisks plans again once the filesystems are mounted, because they may hold files.
-func (b *boot) applyWithDisks(ctx context.Context, d Document, c *config.Config) (err error) {
-	b.settle()
-	poll(ctx, 20*time.Second, func() bool { // disks may still be appearing
-		var report document.Report
-		disks.Survey(c, &report)
-		return !report.Failed()
-	})
-	work := disks.Survey(c, &b.report)
-	if b.report.Failed() {
-		return ErrRefused
-	}
-	defer func() {
-		if err := work.Unmount(); err != nil {
-			b.logf("warning: cannot unmount: %v", err)
-		}
-	}()
-	if err := work.Apply(b.settle); err != nil {
-		return err
-	}
-	changes, err := b.plan(d, c, false, &b.report)
-	if errors.Is(err, ErrRefused) {
-		return errors.New("the disks are set up, but the config conflicts with files on them")
-	} else if err != nil {
-		return err
-	}
-	return b.commit(changes)
-}
-
 // notice puts the reason on every console, short enough for a screen of 25 lines.
 func (b *boot) notice(reason error) error {
 	const most = 6
@@ -215,6 +193,9 @@ func (b *boot) notice(reason error) error {
 	}
 	if len(b.admitted) > 0 {
 		text += fmt.Sprintf("The config's SSH keys are installed for: %.200s.\n", strings.Join(b.admitted, ", "))
+	}
+	if b.holdState {
+		text += "Until it is, /var does not grow to the size of the disk.\n"
 	}
 	text += "Supply a config that passes 'nodectl config check', and reboot.\n\n"
 	if err := os.MkdirAll(filepath.Dir(b.path(noticeFile)), 0o755); err != nil {

@@ -30,12 +30,14 @@ type Document struct {
 // which defaults to the file's directory.
 func ReadDocument(name, filesDir string) (d Document, err error) {
 	f := os.Stdin
-	if d.Name = "stdin"; name != "-" {
+	d.Name = "stdin"
+	if name != "-" {
 		if f, err = os.Open(name); err != nil {
 			return d, err
 		}
 		defer func() { _ = f.Close() }()
-		if d.Name = name; filesDir == "" {
+		d.Name = name
+		if filesDir == "" {
 			filesDir = filepath.Dir(name)
 		}
 	}

@@ -143,7 +143,7 @@ func (m *Model) Put(group string, d Document, report *document.Report) []change.
 	}
 	c := config.Load(d.Name, d.Text, config.Options{Files: d.Files}, report)
 	for i, f := range c.Storage.Files {
-		if url := f.Contents.Source; url != nil && strings.HasPrefix(strings.ToLower(*url), "http") {
+		if url := f.Contents.Source; url != nil && *url != "" && !strings.HasPrefix(strings.ToLower(*url), "data:") {
 			if other, known := m.remote[f.Path]; known && other != *url && m.groups[group].Digest == "" {
 				report.Errorf(c.At("storage.files.%d.path", i), "conflict: another group downloads %s from another URL", f.Path)
 			}

@@ -32,12 +32,14 @@ func Local(log io.Writer) (*Node, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("cannot do this as an ordinary user; use sudo")
 	}
+	n.grow = n.disks().GrowState
 	reported := time.Now()
 	n.Host = source.Host{
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",
 		Drives: n.localDrives, GuestInfo: n.guestInfo(), AzureDisc: n.azureDisc,
 		Client: fetch.Client{Timeout: 5 * time.Minute, Retrying: func(err error) {
-			if err = errors.Join(err, refreshDNS()); time.Since(reported) > 15*time.Second {
+			err = errors.Join(err, refreshDNS())
+			if time.Since(reported) > 15*time.Second {
 				reported = time.Now()
 				n.logf("%v; retrying", err)
 			}
@@ -55,7 +57,8 @@ func run(command ...string) error {
 	const noSuchUnit = 5 // such as a masked locksmithd
 	cmd := exec.Command(command[0], command[1:]...)
 	output, err := cmd.CombinedOutput()
-	if err == nil || command[0] == "systemctl" && cmd.ProcessState.ExitCode() == noSuchUnit {
+	unitIsAbsent := command[0] == "systemctl" && cmd.ProcessState.ExitCode() == noSuchUnit
+	if err == nil || unitIsAbsent {
 		return nil
 	}
 	return fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, bytes.TrimSpace(output))

@@ -43,6 +43,7 @@ type Node struct {
 	StageArguments func() (staged bool, err error)
 
 	listCards       func() (network.Cards, error) // nil for a node that has none to look at
+	grow            func() error                  // extends STATE's filesystem; nil for a node in a directory
 	staticAddresses []netip.Addr                  // of a network that is only now coming up
 }
 
@@ -131,7 +132,7 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 			return nil, err
 		}
 	}
-	storage, err := json.Marshal(types.Storage{Disks: c.Storage.Disks, Filesystems: c.Storage.Filesystems})
+	storage, err := json.Marshal(types.Storage{Disks: c.Storage.Disks, Raid: c.Storage.Raid, Filesystems: c.Storage.Filesystems})
 	if err != nil {
 		return nil, err
 	}
@@ -152,8 +153,6 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	text, err := json.Marshal(state)
 	return append(p.Changes, change.Change{Path: appliedFile, Old: old, New: change.NewFile(0o600, string(text))}), err
 }
-
-func usesDisks(c *config.Config) bool { return len(c.Storage.Disks)+len(c.Storage.Filesystems) > 0 }
 
 // activate goes on after an error: each command that succeeds brings the node closer to its files.
 func (n *Node) activate(changes []change.Change, booting bool) (err error) {

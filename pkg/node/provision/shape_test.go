@@ -10,12 +10,12 @@ import (
 // TestWrongShapes replaces each value of a config in turn with values of other types. Every
 // problem must have a position, and nothing may crash, Ignition's validators included.
 func TestWrongShapes(t *testing.T) {
-	const disks = `disks: [{device: /dev/x, partitions: [{label: a, number: 1}, {label: b}]}], `
+	const disks = `disks: [{device: /dev/x, partitions: [{label: a, number: 1}, {label: b}]}], raid: [{name: a, level: raid1, devices: [/dev/y], spares: 0, options: [a]}], `
 	for _, c := range [][2]string{
 		{"", butane + `ignition: {config: {merge: [{inline: "#cloud-config"}]}, security: {tls: {certificate_authorities: [{source: "data:,"}]}}}
 passwd: {users: [{name: a, groups: [b], ssh_authorized_keys_local: [a]}], groups: [{name: b}]}
-systemd: {units: [{name: a.service, enabled: true, dropins: [{name: a.conf, contents: ""}]}]}
-storage: {` + disks + `trees: [{local: a}], links: [{path: /etc/l, target: a, hard: true}], files: [{path: /etc/a, append: [{inline: a}]}],
+systemd: {quadlets: [{name: a.volume, contents: "[Volume]", dropins: [{name: a.conf}]}], units: [{name: a.service, enabled: true, dropins: [{name: a.conf, contents: ""}]}]}
+storage: {` + disks + `trees: [{local: a, user: {name: a}, dir_mode: 493}], links: [{path: /etc/l, target: a, hard: true}], files: [{path: /etc/a, append: [{inline: a}]}],
   filesystems: [{device: /dev/x1, format: ext4, path: /mnt/a, with_mount_unit: true, mount_options: [a]}]}`},
 		{"", `{ignition: {version: 2.2.0, config: {append: [{source: "data:,"}]}}, networkd: {units: [{name: a, contents: a, dropins: [{name: a}]}]},
   storage: {` + disks + `files: [{path: /etc/a, append: true, contents: {source: ""}}], filesystems: [{mount: {device: /dev/x, create: {force: true}}}]}}`},

@@ -122,7 +122,8 @@ func (n *Node) awaitHealth(ctx context.Context, state trialState, settle time.Du
 		case final:
 			return problem
 		case problem != nil:
-			if since = (time.Time{}); ctx.Err() == nil || last == nil { // a check that the deadline ended says little
+			since = time.Time{}
+			if ctx.Err() == nil || last == nil { // a check that the deadline ended says little
 				last = problem
 			}
 		case since.IsZero() || starts != seen:

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -30,7 +31,8 @@ func TestUpstreamLeniencies(t *testing.T) {
 			"/etc/group", "plugdev:x:500:a", "/etc/shadow", "a:!$1$salt$hash:", "/etc/a", " 995:0"},
 		"resolved's link": {butane + "storage: {links: [{path: /etc/resolv.conf, target: /run/systemd/resolve/resolv.conf, overwrite: true}]}",
 			"/etc/resolv.conf", "../run/corebox/resolv.conf"},
-		"absent unit": {butane + "systemd: {units: [{name: ntpd.service, enabled: true}]}", wants + "ntpd.service", "absent"},
+		"machine alias": {butane + oneFile("/etc/flatcar/update.conf", "SERVER=https://omaha.test/\nMACHINE_ALIAS=\"rack 1\""), updates, `OMAHA_ALIAS="rack 1"`},
+		"absent unit":   {butane + "systemd: {units: [{name: ntpd.service, enabled: true}]}", wants + "ntpd.service", "absent"},
 		"mount below a link": {butane + unitsOf("srv-a.mount", "[Mount]|What=/dev/vdb|Where=/srv/a",
 			"b.service", "[Unit]|Requires=srv-a.mount|RequiresMountsFor=/srv/a/b /srv/ab|Description=srv-a.mount"),
 			units + "srv-a.mount", "absent", units + "var-srv-a.mount", "Where=/var/srv/a\n",
@@ -44,6 +46,25 @@ func TestUpstreamLeniencies(t *testing.T) {
 				t.Errorf("applying it again: %v, %v\n%s", changes, err, &n.log)
 			}
 		})
+	}
+}
+
+func TestPublicObjects(t *testing.T) {
+	for source, want := range map[string]string{
+		"s3://b/dir/a%20b?versionId=1": "https://b.s3.amazonaws.com/dir/a%20b?versionId=1",
+		"arn:aws:s3:::b/a":             "https://b.s3.amazonaws.com/a",
+		"gs://b.c/a":                   "https://storage.googleapis.com/b.c/a",
+		"s3://b.c/a":                   "",
+		"gs://b":                       "",
+		"arn:aws:s3:eu-west-1:111122223333:accesspoint/p/object/a": "",
+	} {
+		var got string
+		var report document.Report
+		fetch := func(r config.Request) ([]byte, error) { got = r.URL; return nil, nil }
+		config.Load("f", []byte(butane+"storage: {files: [{path: /etc/a, contents: {source: '"+source+"'}}]}"), config.Options{Fetch: fetch}, &report)
+		if got != want || report.Failed() != (want == "") {
+			t.Errorf("%s: fetched %q, want %q\n%s", source, got, want, &report)
+		}
 	}
 }
 

@@ -2,34 +2,41 @@ package disks
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
+	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/disk/mkfs"
 )
 
-// Apply partitions and formats, and mounts the filesystems that have a path so that the
-// config's files go onto them. Call Unmount afterwards, also on an error. settle waits for
-// udev, which reads a table again, removing the partitions for a moment, after a write.
-func (w *Work) Apply(settle func()) error {
+// Apply partitions, starts the arrays and formats. It mounts the filesystems that have a path,
+// so that the config's files go onto them. Call Unmount afterwards, also on an error.
+func (w *Work) Apply(ctx context.Context) error {
 	for _, t := range w.tables {
-		if err := with(t.device, os.O_RDWR, t.write); err != nil {
+		if err := w.partition(t); err != nil {
 			return fmt.Errorf("cannot partition %s: %w", t.given, err)
 		}
-		settle()
+		w.host.Settle()
+	}
+	for i := range w.arrays {
+		if err := w.setUpArray(ctx, &w.arrays[i]); err != nil {
+			return fmt.Errorf("cannot set up the array %s: %w", w.arrays[i].Name, err)
+		}
 	}
 	slices.SortStableFunc(w.volumes, func(a, b volume) int { return cmp.Compare(value(a.Path), value(b.Path)) })
 	for _, v := range w.volumes {
-		if err := v.format(); err != nil {
-			return fmt.Errorf("cannot format %s: %w", v.Device, err)
+		if v.create {
+			if err := w.format(ctx, v); err != nil {
+				return fmt.Errorf("cannot format %s: %w", v.Device, err)
+			}
+			w.host.Settle()
 		}
 		if err := w.mount(v); err != nil {
 			return fmt.Errorf("cannot mount %s: %w", v.Device, err)
@@ -38,50 +45,102 @@ func (w *Work) Apply(settle func()) error {
 	return nil
 }
 
-func (t table) write(d *disk.Disk) error {
-	// The lock keeps udev from probing meanwhile: systemd.io/BLOCK_DEVICE_LOCKING.
-	err := unix.Flock(int(d.Fd()), unix.LOCK_EX)
-	if err == nil && t.fresh {
-		err = layout.Wipe(d, d.Size)
+func (w *Work) partition(t table) error {
+	flag := os.O_RDWR | unix.O_EXCL
+	if t.device == w.bootDisk {
+		flag = os.O_RDWR
 	}
-	if err == nil {
-		err = t.Write(d)
+	return open(t.device, flag, func(d *disk.Disk) error {
+		// The lock keeps udev from probing meanwhile: systemd.io/BLOCK_DEVICE_LOCKING.
+		if err := unix.Flock(int(d.Fd()), unix.LOCK_EX); err != nil {
+			return err
+		}
+		if t.fresh {
+			if err := layout.Wipe(d, d.Size); err != nil {
+				return err
+			}
+		}
+		if err := t.Write(d); err != nil {
+			return err
+		}
+		if t.device == w.bootDisk {
+			return w.tellKernel(d, t)
+		}
+		return d.Reread()
+	})
+}
+
+// tellKernel changes the boot disk's partitions one by one, because the kernel does not read
+// the table of a disk that is in use.
+func (w *Work) tellKernel(d *disk.Disk, t table) error {
+	isState := func(p gpt.Partition) bool { return p.Number == w.state.Partition }
+	for _, p := range t.old {
+		if isState(p) || slices.Contains(t.Partitions, p) {
+			continue
+		}
+		if err := d.Remove(p); err != nil {
+			return err
+		}
 	}
+	if err := d.Resize(t.Partitions[slices.IndexFunc(t.Partitions, isState)]); err != nil {
+		return err
+	}
+	for _, p := range t.Partitions {
+		if isState(p) || slices.Contains(t.old, p) {
+			continue
+		}
+		if err := d.Add(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setUpArray starts an array, and then decides about the filesystem on it.
+func (w *Work) setUpArray(ctx context.Context, a *array) error {
+	isNew := a.uuid == ""
+	device, err := w.start(ctx, a)
 	if err != nil {
 		return err
 	}
-	return d.Reread()
-}
-
-func (v volume) format() error {
-	options := mkfs.Options{Label: value(v.Label), UUID: guidOr(v.UUID, randomGUID())}
-	switch {
-	case !v.create:
+	w.host.Settle()
+	i := slices.IndexFunc(w.volumes, func(v volume) bool { return v.Device == arrayDir+a.Name })
+	if i < 0 {
 		return nil
-	case *v.Format == "swap":
-		return with(v.Device, os.O_RDWR, func(d *disk.Disk) error { return mkfs.Swap(d.File, d.Size, options) })
 	}
-	return mkfs.Ext4(v.Device, options)
+	found, _, err := find(device)
+	if err != nil {
+		return err
+	}
+	v := &w.volumes[i]
+	v.Device, v.size = device, found.Size
+	return v.decide(extent{device: device, disk: device, size: found.Size, wiped: isNew})
 }
 
 func (w *Work) mount(v volume) error {
-	path := value(v.Path)
-	if path == "" {
+	if value(v.Path) == "" {
 		return nil
+	}
+	if err := os.MkdirAll(*v.Path, 0o755); err != nil {
+		return err
+	}
+	path, err := filepath.EvalSymlinks(*v.Path)
+	if err != nil {
+		return err
 	}
 	options := "defaults"
 	for _, option := range v.MountOptions {
 		options += "," + string(option)
 	}
-	if err := os.MkdirAll(path, 0o755); err != nil {
+	if err := w.host.Run("mount", "-t", *v.Format, "-o", options, v.Device, path); err != nil {
 		return err
-	}
-	if output, err := exec.Command("mount", "-t", "ext4", "-o", options, v.Device, path).CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(output)))
 	}
 	w.mounted = append(w.mounted, path)
 	return nil
 }
+
+// Mounted returns the mount points of Apply, without links.
+func (w *Work) Mounted() []string { return w.mounted }
 
 // Unmount undoes Apply's mounts. From then on mount units decide what is mounted.
 func (w *Work) Unmount() (err error) {

@@ -3,7 +3,6 @@ package disks
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -32,12 +31,15 @@ func arrange(table *gpt.Table, wanted []types.Partition) error {
 	before := *table // without the deleted partitions, but with those that are replaced
 	before.Partitions = slices.Clone(table.Partitions)
 	for _, w := range wanted {
-		i := slices.IndexFunc(table.Partitions, func(p gpt.Partition) bool {
-			return p.Number == w.Number || w.Number == 0 && p.Name == value(w.Label)
-		})
+		i := indexOf(table, w)
 		switch {
 		case i < 0:
 		case shouldExist(w) && matches(&before, table.Partitions[i], w):
+			continue
+		case shouldExist(w) && value(w.Resize) && differsOnlyInSize(&before, table.Partitions[i], w):
+			if err := enlarge(table, &table.Partitions[i], mib(w.SizeMiB)); err != nil {
+				return err
+			}
 			continue
 		case value(w.WipePartitionEntry):
 			table.Partitions = slices.Delete(table.Partitions, i, i+1)
@@ -51,17 +53,55 @@ func arrange(table *gpt.Table, wanted []types.Partition) error {
 		}
 	}
 	for _, w := range missing {
-		for n := 1; w.Number == 0; n++ {
-			if !slices.ContainsFunc(table.Partitions, func(p gpt.Partition) bool { return p.Number == n }) &&
-				!slices.ContainsFunc(wanted, func(p types.Partition) bool { return p.Number == n }) {
-				w.Number = n
-			}
+		if w.Number == 0 {
+			w.Number = unusedNumber(table, wanted)
 		}
 		if err := add(table, w); err != nil {
 			return err
 		}
 	}
 	slices.SortFunc(table.Partitions, func(a, b gpt.Partition) int { return a.Number - b.Number })
+	return nil
+}
+
+// unusedNumber returns the lowest number that neither the table nor the config has.
+func unusedNumber(table *gpt.Table, wanted []types.Partition) int {
+	for n := 1; ; n++ {
+		inTable := slices.ContainsFunc(table.Partitions, func(p gpt.Partition) bool { return p.Number == n })
+		inConfig := slices.ContainsFunc(wanted, func(p types.Partition) bool { return p.Number == n })
+		if !inTable && !inConfig {
+			return n
+		}
+	}
+}
+
+// indexOf finds a partition by its number or, if the config gives none, by its label.
+func indexOf(table *gpt.Table, w types.Partition) int {
+	return slices.IndexFunc(table.Partitions, func(p gpt.Partition) bool {
+		if w.Number != 0 {
+			return p.Number == w.Number
+		}
+		return p.Name == value(w.Label)
+	})
+}
+
+func differsOnlyInSize(table *gpt.Table, p gpt.Partition, w types.Partition) bool {
+	w.SizeMiB = nil
+	return matches(table, p, w)
+}
+
+// enlarge gives a partition a size, or with 0 all the space behind it. It does not shrink
+// one, as Ignition would, because that cuts off the filesystem.
+func enlarge(table *gpt.Table, p *gpt.Partition, size int64) error {
+	most := p.Size + max(0, freeSpace(table, p.End()))
+	size = cmp.Or(size, most)
+	switch {
+	case size < p.Size:
+		return fmt.Errorf("partition %d has %d MiB and would lose data if it shrank; set wipe_partition_entry in place of resize", p.Number, p.Size>>20)
+	case size > most:
+		return fmt.Errorf("partition %d does not fit: it can grow to %d MiB", p.Number, most>>20)
+	}
+	p.Size = size
 	return nil
 }
 
@@ -91,7 +131,8 @@ func add(table *gpt.Table, w types.Partition) error {
 			}
 		}
 	}
-	if p.Size = cmp.Or(mib(w.SizeMiB), gap(p.Start)); p.Size <= 0 || p.Size > gap(p.Start) {
+	p.Size = cmp.Or(mib(w.SizeMiB), gap(p.Start))
+	if p.Size <= 0 || p.Size > gap(p.Start) {
 		return fmt.Errorf("partition %d does not fit: %d MiB are free there", p.Number, max(0, gap(p.Start))>>20)
 	}
 	table.Partitions = append(table.Partitions, p)
@@ -132,5 +173,3 @@ func value[T any](pointer *T) (v T) {
 	}
 	return v
 }
-
-var errInUse = errors.New("in use; a config cannot change the boot disk")

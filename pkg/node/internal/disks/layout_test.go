@@ -2,17 +2,14 @@ package disks
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/disk/mkfs"
 )
 
 func TestArrange(t *testing.T) {
@@ -31,6 +28,12 @@ func TestArrange(t *testing.T) {
 		{`[{"number":2,"sizeMiB":0,"wipePartitionEntry":true}]`, "1b:80+19 2:1+79 <nil>"},
 		{`[{"number":2,"sizeMiB":0},{"number":1,"sizeMiB":0}]`, "1b:80+19 2:1+79 <nil>"},
 		{`[{"number":2,"sizeMiB":0,"wipePartitionEntry":true},{"number":1,"shouldExist":false,"wipePartitionEntry":true}]`, "2:1+98 <nil>"},
+		{`[{"number":2,"sizeMiB":10,"wipePartitionEntry":true}]`, "2:1+10 <nil>"},
+		{`[{"number":2,"sizeMiB":20,"resize":true}]`, "2:1+20 <nil>"},
+		{`[{"number":2,"sizeMiB":19,"resize":true}]`, "would lose data"},
+		{`[{"number":2,"sizeMiB":99,"resize":true}]`, "it can grow to 98 MiB"},
+		{`[{"number":2,"label":"other","sizeMiB":30,"resize":true}]`, "partition 2 exists and differs"},
+		{`[{"number":2,"sizeMiB":0,"resize":true}]`, "2:1+98 <nil>"},
 		{`[{"label":"rest"},{"number":2,"sizeMiB":8,"wipePartitionEntry":true}]`, "1rest:9+90 2:1+8 <nil>"},
 	} {
 		var wanted []types.Partition
@@ -48,22 +51,26 @@ func TestArrange(t *testing.T) {
 }
 
 func TestNeedsFormat(t *testing.T) {
-	f, err := os.Create(filepath.Join(t.TempDir(), "disk"))
-	if err := errors.Join(err, mkfs.Swap(f, 4<<20, mkfs.Options{Label: "old"})); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = f.Close() }()
+	old := contents{Content: blkid.Content{Type: "xfs", Label: "old", UUID: "ab"}}
 	for _, c := range []struct {
-		format, label         string
+		held                  contents
+		format, label, uuid   string
 		wipe, create, refused bool
 	}{
-		{format: "swap"},
-		{format: "swap", label: "old"},
-		{format: "swap", label: "new", refused: true},
-		{format: "ext4", refused: true},
-		{format: "ext4", wipe: true, create: true},
+		{held: contents{}, format: "xfs", create: true},
+		{held: old, format: "xfs"},
+		{held: old, format: "xfs", label: "old", uuid: "AB"},
+		{held: old, format: "xfs", label: "new", refused: true},
+		{held: old, format: "xfs", uuid: "cd", refused: true},
+		{held: old, format: "ext4", refused: true},
+		{held: old, format: "none", refused: true},
+		{held: old, format: "ext4", wipe: true, create: true},
+		{held: contents{Content: old.Content, unfinished: true}, format: "xfs", create: true},
+		{held: contents{Content: blkid.Content{Table: "gpt"}}, format: "xfs", refused: true},
+		{held: contents{member: &member{}}, format: "xfs", refused: true},
 	} {
-		if create, err := needsFormat(f, types.Filesystem{Format: &c.format, Label: &c.label, WipeFilesystem: &c.wipe}); create != c.create || (err != nil) != c.refused {
+		create, err := needsFormat(c.held, types.Filesystem{Format: &c.format, Label: &c.label, UUID: &c.uuid, WipeFilesystem: &c.wipe})
+		if create != c.create || (err != nil) != c.refused {
 			t.Errorf("%+v: %v, %v", c, create, err)
 		}
 	}

@@ -6,13 +6,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
-	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/block"
@@ -25,30 +22,54 @@ import (
 
 // Work is what has to be done to the disks.
 type Work struct {
+	host     Host
+	state    block.Device // STATE's partition
+	bootDisk string       // "" if STATE is not mounted
+
 	tables  []table
+	arrays  []array
 	volumes []volume
+	claimed []string // devices that are a member of an array, or get a filesystem
 	mounted []string
 }
 
 type table struct {
 	*gpt.Table
 	given, device string
-	fresh         bool
+	fresh         bool            // replaces whatever the disk holds
+	old           []gpt.Partition // on the boot disk: what the kernel knows now
 }
 
-type volume struct {
-	types.Filesystem        // with Device resolved
-	disk             string // holds the volume from start on, even before it is partitioned
-	start, size      int64
-	create           bool
+// An extent is a device that may not exist yet.
+type extent struct {
+	device      string
+	disk        string // holds the extent from start on, even before it is partitioned
+	start, size int64
+	wiped       bool // wipe_table gives up what the disk holds
 }
 
 // Survey compares a config with the disks. It only reads.
-func Survey(c *config.Config, report *document.Report) *Work {
-	w := new(Work)
+func (h Host) Survey(c *config.Config, report *document.Report) *Work {
+	w := &Work{host: h}
+	if state, found := h.statePartition(); found {
+		w.state, w.bootDisk = state, diskOf(state)
+	}
 	for i, d := range c.Storage.Disks {
-		if err := w.surveyDisk(d); err != nil {
-			report.Errorf(c.At("storage.disks.%d.device", i), "%s: %v", d.Device, err)
+		at := entry(c, "disks", i)("device")
+		renumbered, err := w.surveyDisk(d)
+		if err != nil {
+			report.Errorf(at, "%s: %v", d.Device, err)
+		}
+		for _, label := range renumbered {
+			report.Warnf(at, "partition %s gets another number, because the system has that one", label)
+		}
+	}
+	if report.Failed() {
+		return w
+	}
+	for i, a := range c.Storage.Raid {
+		if err := w.surveyArray(a); err != nil {
+			report.Errorf(entry(c, "raid", i)("devices"), "%v", err)
 		}
 	}
 	if report.Failed() {
@@ -56,132 +77,218 @@ func Survey(c *config.Config, report *document.Report) *Work {
 	}
 	for i, f := range c.Storage.Filesystems {
 		if err := w.surveyVolume(f); err != nil {
-			report.Errorf(c.At("storage.filesystems.%d.device", i), "%s: %v", f.Device, err)
+			report.Errorf(entry(c, "filesystems", i)("device"), "%s: %v", f.Device, err)
 		}
 	}
 	return w
 }
 
-// with opens a device exclusively, which fails if it or a partition of it is in use.
-func with(device string, flag int, use func(*disk.Disk) error) error {
-	d, err := disk.Open(device, flag|unix.O_EXCL)
-	if errors.Is(err, unix.EBUSY) {
-		return errInUse
-	} else if err != nil {
-		return err
+func (w *Work) tableOf(device string) (table, bool) {
+	i := slices.IndexFunc(w.tables, func(t table) bool { return t.device == device })
+	if i < 0 {
+		return table{}, false
 	}
-	return errors.Join(use(d), d.Close())
+	return w.tables[i], true
 }
 
-// find returns the block device at a path, and the disk that it is on.
-func find(path string) (device block.Device, parent string, err error) {
-	resolved, _ := filepath.EvalSymlinks(path) // "" matches no device
-	all, err := block.Host().Devices()
-	i := slices.IndexFunc(all, func(d block.Device) bool { return d.Path == resolved })
-	switch {
-	case i < 0:
-		return device, "", cmp.Or(err, errors.New("no such disk or partition"))
-	case all[i].ReadOnly:
-		return device, "", errors.New("read-only")
-	case all[i].Partition > 0:
-		return all[i], "/dev/" + all[i].Parents[0], nil
+func (w *Work) surveyDisk(given types.Disk) (renumbered []string, err error) {
+	name := given.Device
+	if name == bootDiskName {
+		name = w.bootDisk
 	}
-	return all[i], resolved, nil
-}
-
-func (w *Work) partitions(device string) bool {
-	return slices.ContainsFunc(w.tables, func(t table) bool { return t.device == device && len(t.Partitions) > 0 })
-}
-
-func (w *Work) surveyDisk(given types.Disk) error {
-	device, _, err := find(given.Device)
+	device, _, err := find(name)
 	if err != nil {
+		return nil, err
+	}
+	if _, listed := w.tableOf(device.Path); listed || device.Partition > 0 {
+		return nil, errors.New("not a whole disk, or listed twice")
+	}
+	if device.Path == w.bootDisk {
+		return w.surveyBootDisk(given)
+	}
+	return nil, with(device.Path, os.O_RDONLY, func(d *disk.Disk) error { return w.surveyDataDisk(d, given) })
+}
+
+func (w *Work) surveyDataDisk(d *disk.Disk, given types.Disk) error {
+	found, err := d.Table()
+	t := table{Table: found, given: given.Device, device: d.Name()}
+	switch {
+	case value(given.WipeTable):
+		t.fresh = true
+	case len(given.Partitions) == 0:
+		return nil
+	case errors.Is(err, gpt.ErrNone):
+		held, err := examine(io.NewSectionReader(d, 0, d.Size))
+		if err != nil || !held.blank() {
+			return fmt.Errorf("holds %s; set wipe_table to erase it", cmp.Or(held.kind(), "data"))
+		}
+		t.fresh = true
+	case err != nil:
 		return err
 	}
-	if device.Partition > 0 || slices.ContainsFunc(w.tables, func(t table) bool { return t.device == device.Path }) {
-		return errors.New("not a whole disk, or listed twice")
+	if t.fresh {
+		t.Table = gpt.New(randomGUID(), d.Size, d.Sector)
 	}
-	return with(device.Path, os.O_RDONLY, func(d *disk.Disk) error {
-		t := table{given: given.Device, device: device.Path}
-		t.Table, err = d.Table()
-		switch {
-		case value(given.WipeTable):
-			t.fresh = true
-		case len(given.Partitions) == 0:
-			return nil
-		case errors.Is(err, gpt.ErrNone):
-			if content, err := blkid.Probe(d); err != nil || content.Type+content.Table != "" {
-				return fmt.Errorf("holds %s; set wipe_table to erase it", cmp.Or(content.Type, content.Table, "data"))
-			}
-			t.fresh = true
-		case err != nil:
+	if err := t.Resize(d.Size); err != nil {
+		return err
+	}
+	w.tables = append(w.tables, t)
+	return arrange(t.Table, given.Partitions)
+}
+
+func (w *Work) surveyBootDisk(given types.Disk) (renumbered []string, err error) {
+	if value(given.WipeTable) {
+		return nil, errWipeBootDisk
+	}
+	t := table{given: given.Device, device: w.bootDisk}
+	err = open(w.bootDisk, os.O_RDONLY, func(d *disk.Disk) (err error) {
+		if t.Table, err = d.Table(); err != nil {
 			return err
 		}
-		if t.fresh {
-			t.Table = gpt.New(randomGUID(), d.Size, d.Sector)
-		}
-		w.tables = append(w.tables, t)
-		return errors.Join(t.Resize(d.Size), arrange(t.Table, given.Partitions))
+		return t.Resize(d.Size)
 	})
+	if err != nil {
+		return nil, err
+	}
+	var filesystemSize int64
+	err = open(w.state.Path, os.O_RDONLY, func(d *disk.Disk) (err error) {
+		filesystemSize, err = ext4.SizeOf(d)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	t.old = slices.Clone(t.Partitions)
+	renumbered, err = arrangeBootDisk(t.Table, w.state.Partition, filesystemSize, given.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range t.old {
+		if p.Number == w.state.Partition || slices.Contains(t.Partitions, p) {
+			continue
+		}
+		if err := checkUnused(disk.Partition(w.bootDisk, p.Number)); err != nil {
+			return nil, fmt.Errorf("partition %d: %w", p.Number, err)
+		}
+	}
+	w.tables = append(w.tables, t)
+	return renumbered, nil
 }
 
-// locate finds a volume among the planned partitions, or else among the existing devices.
-func (w *Work) locate(f types.Filesystem) (volume, error) {
+// claim finds the device that is to hold a filesystem or be a member of an array.
+func (w *Work) claim(name string) (extent, error) {
+	e, planned := w.locatePlanned(name)
+	if !planned {
+		var err error
+		if e, err = w.locateExisting(name); err != nil {
+			return e, err
+		}
+	}
+	if err := w.checkNotSystem(e); err != nil {
+		return e, err
+	}
+	if slices.Contains(w.claimed, e.device) {
+		return e, errors.New("listed twice")
+	}
+	w.claimed = append(w.claimed, e.device)
+	return e, nil
+}
+
+func (w *Work) locatePlanned(name string) (extent, bool) {
 	for _, t := range w.tables {
 		for _, p := range t.Partitions {
-			names := []string{disk.Partition(t.device, p.Number), t.given + "-part" + strconv.Itoa(p.Number), "/dev/disk/by-partlabel/" + p.Name, "/dev/disk/by-partuuid/" + p.ID.String()}
-			if slices.Contains(names, f.Device) {
-				f.Device = names[0]
-				return volume{Filesystem: f, disk: t.device, start: p.Start, size: p.Size}, nil
+			device := disk.Partition(t.device, p.Number)
+			names := []string{device, t.given + "-part" + strconv.Itoa(p.Number), "/dev/disk/by-partlabel/" + p.Name, "/dev/disk/by-partuuid/" + p.ID.String()}
+			if slices.Contains(names, name) {
+				return extent{device: device, disk: t.device, start: p.Start, size: p.Size, wiped: t.fresh}, true
 			}
 		}
 	}
-	device, parent, err := find(f.Device)
-	if err != nil {
-		return volume{}, err
-	}
-	listed := slices.ContainsFunc(w.tables, func(t table) bool { return t.device == parent })
-	if w.partitions(parent) || listed && device.Partition > 0 {
-		return volume{}, fmt.Errorf("the config partitions %s; name one of those partitions by number or label", parent)
-	}
-	f.Device = device.Path
-	// The idle slot and the ESP are not in use themselves, but their disk is.
-	return volume{Filesystem: f, disk: device.Path, size: device.Size, create: listed}, with(parent, os.O_RDONLY, func(*disk.Disk) error { return nil })
+	return extent{}, false
 }
 
-func (w *Work) surveyVolume(f types.Filesystem) error {
-	v, err := w.locate(f)
+func (w *Work) locateExisting(name string) (extent, error) {
+	device, parent, err := find(name)
 	if err != nil {
-		return err
+		return extent{}, err
 	}
-	if slices.ContainsFunc(w.volumes, func(other volume) bool { return other.Device == v.Device }) {
-		return errors.New("listed twice")
+	t, listed := w.tableOf(parent)
+	isPartition := device.Partition > 0
+	if listed && (isPartition || len(t.Partitions) > 0) {
+		return extent{}, fmt.Errorf("the config partitions %s; name one of those partitions by number or label", parent)
 	}
-	return with(v.disk, os.O_RDONLY, func(d *disk.Disk) error {
-		if !v.create {
-			v.create, err = needsFormat(io.NewSectionReader(d, v.start, v.size), f)
+	// On another disk, a partition in use may belong to a system that needs the others too.
+	mustBeUnused := parent
+	if parent == w.bootDisk {
+		mustBeUnused = device.Path
+	}
+	return extent{device: device.Path, disk: device.Path, size: device.Size, wiped: t.fresh}, checkUnused(mustBeUnused)
+}
+
+// checkNotSystem protects the idle slot and the ESP, which are not in use.
+func (w *Work) checkNotSystem(e extent) error {
+	if w.bootDisk == "" {
+		return nil
+	}
+	return open(w.bootDisk, os.O_RDONLY, func(d *disk.Disk) error {
+		t, err := d.Table()
+		if err != nil {
+			return fmt.Errorf("cannot read the boot disk: %w", err)
 		}
-		if w.volumes = append(w.volumes, v); v.create && *f.Format == "ext4" && v.size < ext4.Size {
-			return fmt.Errorf("ext4 needs at least %d MiB", ext4.Size>>20)
+		i := slices.IndexFunc(t.Partitions, func(p gpt.Partition) bool { return p.Number == w.state.Partition })
+		for _, p := range t.Partitions {
+			protected := i < 0 || isSystem(p, t.Partitions[i])
+			if protected && disk.Partition(w.bootDisk, p.Number) == e.device {
+				return errors.New("a partition of the system")
+			}
 		}
-		return err
+		return nil
 	})
 }
 
-// needsFormat keeps a filesystem that matches, and refuses to erase one that does not.
-func needsFormat(r io.ReaderAt, f types.Filesystem) (bool, error) {
-	head := make([]byte, len(ext4.ClaimText))
-	if _, err := r.ReadAt(head, 0); err != nil || value(f.WipeFilesystem) || string(head) == ext4.ClaimText {
-		return true, err
+// examine reads what an extent will hold once the tables are written.
+func (e extent) examine() (held contents, err error) {
+	if e.wiped && e.device == e.disk {
+		return contents{}, nil // the new table goes over it
 	}
-	c, err := blkid.Probe(r)
-	switch {
-	case err != nil:
-		return false, err
-	case c.Type == "" && c.Table == "":
-		return true, nil
-	case c.Type == *f.Format && cmp.Or(value(f.Label), c.Label) == c.Label && strings.EqualFold(cmp.Or(value(f.UUID), c.UUID), c.UUID):
-		return false, nil
+	err = open(e.disk, os.O_RDONLY, func(d *disk.Disk) (err error) {
+		held, err = examine(io.NewSectionReader(d, e.start, e.size))
+		return err
+	})
+	return held, err
+}
+
+// contents is what a device holds.
+type contents struct {
+	blkid.Content
+	member     *member // of an array
+	unfinished bool    // a power cut interrupted mkfs
+}
+
+func (c contents) kind() string {
+	if c.member != nil {
+		return fmt.Sprintf("a member of the array %q", c.member.name)
 	}
-	return false, fmt.Errorf("holds %s with label %q and UUID %q; set wipe_filesystem to erase it", cmp.Or(c.Type, c.Table), c.Label, c.UUID)
+	return cmp.Or(c.Type, c.Table)
+}
+
+func (c contents) blank() bool { return c.kind() == "" }
+
+func examine(r *io.SectionReader) (contents, error) {
+	const xfsInProgress = 126 // sb_inprogress
+	head := make([]byte, 512)
+	if _, err := r.ReadAt(head, 0); err != nil {
+		return contents{}, err
+	}
+	m, err := readMember(r)
+	if m != nil || err != nil {
+		return contents{member: m}, err
+	}
+	claimed := string(head[:len(ext4.ClaimText)]) == ext4.ClaimText
+	halfXFS := string(head[:4]) == "XFSB" && head[xfsInProgress] != 0
+	found, err := blkid.Probe(r)
+	if claimed {
+		err = nil
+	}
+	return contents{Content: found, unfinished: claimed || halfXFS}, err
 }

@@ -1,0 +1,118 @@
+package disks
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/ext4"
+	"github.com/corebox-os/corebox/pkg/disk/quota"
+	"github.com/corebox-os/corebox/pkg/internal/toolsimage"
+)
+
+var errInUse = errors.New("in use, or on a disk that is in use")
+
+// A Host is the machine whose disks are set up.
+type Host struct {
+	// State is where STATE is mounted. The disk below it is the boot disk.
+	State string
+	// Run runs a program of the root, such as mount.
+	Run func(command ...string) error
+	// Tool runs a program of the tools image.
+	Tool func(ctx context.Context, name string, args ...string) error
+	// Settle waits for udev, which reads a table again after a write, and removes the
+	// partitions for a moment.
+	Settle func()
+}
+
+// RunTool is the Tool of a running node. The program's output becomes part of the error.
+func RunTool(ctx context.Context, name string, args ...string) error {
+	var output bytes.Buffer
+	command := toolsimage.Command{Name: name, Args: args, Stdout: &output, Stderr: &output}
+	if err := command.Run(ctx); err != nil {
+		return fmt.Errorf("%w: %.400s", err, bytes.TrimSpace(output.Bytes()))
+	}
+	return nil
+}
+
+// statePartition returns STATE's block device. There is none while /var is in memory.
+func (h Host) statePartition() (block.Device, bool) {
+	var stat unix.Stat_t
+	if err := unix.Stat(h.State, &stat); err != nil {
+		return block.Device{}, false
+	}
+	all, _ := block.Host().Devices() // find reports the error
+	for _, d := range all {
+		if unix.Mkdev(d.Major, d.Minor) == stat.Dev && d.Partition > 0 {
+			return d, true
+		}
+	}
+	return block.Device{}, false
+}
+
+// GrowState extends STATE's filesystem over its partition. init leaves that undone until the
+// first boot has had its chance to add partitions.
+func (h Host) GrowState() error {
+	state, found := h.statePartition()
+	if !found {
+		return nil
+	}
+	if err := ext4.Grow(h.State, state.Size); err != nil {
+		return err
+	}
+	if quota.Check(h.State) != nil { // made without project quotas
+		return nil
+	}
+	if err := quota.Reserve(h.State); err != nil {
+		return fmt.Errorf("cannot reserve space on %s: %w", h.State, err)
+	}
+	return nil
+}
+
+// open opens a device for one use. With unix.O_EXCL that fails if it or a partition of it is
+// in use.
+func open(device string, flag int, use func(*disk.Disk) error) error {
+	d, err := disk.Open(device, flag)
+	if errors.Is(err, unix.EBUSY) {
+		return errInUse
+	} else if err != nil {
+		return err
+	}
+	return errors.Join(use(d), d.Close())
+}
+
+// with opens a device exclusively.
+func with(device string, flag int, use func(*disk.Disk) error) error {
+	return open(device, flag|unix.O_EXCL, use)
+}
+
+func checkUnused(device string) error {
+	return with(device, os.O_RDONLY, func(*disk.Disk) error { return nil })
+}
+
+// find returns the block device at a path, and the disk that it is on.
+func find(path string) (device block.Device, parent string, err error) {
+	resolved, _ := filepath.EvalSymlinks(path) // "" matches no device
+	all, err := block.Host().Devices()
+	i := slices.IndexFunc(all, func(d block.Device) bool { return d.Path == resolved })
+	switch {
+	case i < 0:
+		return device, "", cmp.Or(err, errors.New("no such disk or partition"))
+	case all[i].ReadOnly:
+		return device, "", errors.New("read-only")
+	case all[i].Partition > 0:
+		return all[i], diskOf(all[i]), nil
+	}
+	return all[i], resolved, nil
+}
+
+func diskOf(partition block.Device) string { return "/dev/" + partition.Parents[0] }

@@ -1,0 +1,140 @@
+package provision
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/internal/disks"
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+const (
+	arraysFile = stateDir + "/raid.json" // corebox-raid.service has a condition on it
+
+	// diskWait is how long disks may take to appear. An array then starts without them.
+	diskWait = 30 * time.Second
+)
+
+func usesDisks(c *config.Config) bool {
+	return len(c.Storage.Disks)+len(c.Storage.Raid)+len(c.Storage.Filesystems) > 0
+}
+
+func (n *Node) disks() disks.Host {
+	return disks.Host{State: n.path("/var"), Run: n.Run, Tool: disks.RunTool, Settle: n.settle}
+}
+
+// applyWithDisks plans again once the filesystems are mounted, because they may hold files.
+func (b *boot) applyWithDisks(ctx context.Context, d Document, c *config.Config, data source.Data) error {
+	b.settle()
+	poll(ctx, diskWait, func() bool {
+		var report document.Report
+		b.disks().Survey(c, &report)
+		return !report.Failed()
+	})
+	work := b.disks().Survey(c, &b.report)
+	if b.report.Failed() {
+		return ErrRefused
+	}
+	defer func() {
+		if err := work.Unmount(); err != nil {
+			b.logf("warning: cannot unmount: %v", err)
+		}
+	}()
+	// Formatting a large disk is slow, and is not to be killed by the limit on downloads.
+	if err := work.Apply(context.WithoutCancel(ctx)); err != nil {
+		return err
+	}
+	if err := b.populate(work.Mounted(), data); err != nil {
+		return err
+	}
+	changes, err := b.plan(d, c, false, &b.report)
+	if errors.Is(err, ErrRefused) {
+		return errors.New("the disks are set up, but the config conflicts with files on them")
+	} else if err != nil {
+		return err
+	}
+	record, err := b.recordArrays(work.Arrays())
+	if err != nil {
+		return err
+	}
+	return b.commit(append(changes, record...))
+}
+
+// populate gives new mounts what this boot has put beneath them, such as core's home
+// directory and the platform's keys in it.
+func (b *boot) populate(mountPoints []string, data source.Data) error {
+	if len(mountPoints) == 0 {
+		return nil
+	}
+	command := []string{"systemd-tmpfiles", "--create"}
+	for _, dir := range mountPoints {
+		command = append(command, "--prefix="+dir)
+	}
+	if err := b.Run(command...); err != nil {
+		b.logf("warning: %v", err)
+	}
+	return b.commit(b.platformKeys(config.DefaultUser, data.Keys))
+}
+
+func (n *Node) recordArrays(arrays []disks.Array) ([]change.Change, error) {
+	if len(arrays) == 0 {
+		return nil, nil
+	}
+	text, err := json.Marshal(arrays)
+	if err != nil {
+		return nil, err
+	}
+	old, err := n.tree().Lookup(arraysFile)
+	return []change.Change{{Path: arraysFile, Old: old, New: change.NewFile(0o600, string(text))}}, err
+}
+
+// AssembleArrays starts the RAID arrays that the first boot set up.
+func (n *Node) AssembleArrays(ctx context.Context) error {
+	text, err := os.ReadFile(n.path(arraysFile))
+	if err != nil {
+		return err
+	}
+	var arrays []disks.Array
+	if err := json.Unmarshal(text, &arrays); err != nil {
+		return fmt.Errorf("cannot read %s: %w", arraysFile, err)
+	}
+	n.settle()
+	waiting, cancel := context.WithTimeout(ctx, diskWait)
+	defer cancel()
+	var failures []error // one array's failure does not stop the others
+	for _, a := range arrays {
+		if a.Running() {
+			continue
+		}
+		if !poll(waiting, diskWait, func() bool { return len(a.Present()) >= a.Members }) {
+			n.logf("warning: the array %s has %d of its %d disks", a.Name, len(a.Present()), a.Members)
+		}
+		failures = append(failures, n.disks().Assemble(ctx, a))
+	}
+	return errors.Join(failures...)
+}
+
+// mayPartition reports whether a config that was not applied may, once it is corrected, want
+// space on the boot disk.
+func mayPartition(d Document, c *config.Config) bool {
+	return len(c.Storage.Disks) > 0 || c.Partial || bytes.Contains(d.Text, []byte("partitions"))
+}
+
+// growState gives /var the rest of its partition. That cannot be undone, so it waits until no
+// config can ask for the space any more. A failure is no reason to refuse the config.
+func (n *Node) growState() {
+	if n.grow == nil || !n.state().Pending() {
+		return
+	}
+	if err := n.grow(); err != nil {
+		n.logf("warning: %v", err)
+	}
+}
