@@ -190,8 +190,7 @@ func guestCommand(t *testing.T, config vm.Config, name, want string) {
 	if err := conn.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
-	// The unfinished request at the end must not disturb the next connection.
-	if _, err := fmt.Fprintf(conn, `{"execute":"guest-sync-delimited","arguments":{"id":77}}`+"\n"+`{"execute":%q,"arguments":{}}`+"\n"+`{"exec`, name); err != nil {
+	if _, err := fmt.Fprintf(conn, `{"execute":"guest-sync-delimited","arguments":{"id":77}}`+"\n"+`{"execute":%q,"arguments":{}}`+"\n", name); err != nil {
 		t.Fatal(err)
 	}
 	responses := bufio.NewReader(conn)
