@@ -1,6 +1,7 @@
 package bootdisk
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/corebox-os/corebox/pkg/internal/kargs"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/amend"
@@ -92,6 +94,9 @@ func (d *Disk) ProposeArguments(edit kargs.Edit, retry bool) error {
 			v.running.record.Proposal = nil
 			return v.commit()
 		}
+		if err := d.checkNoDefault(v); err != nil {
+			return err
+		}
 		// Find out now whether KeepArguments will work.
 		image, err := edited(original, edit)
 		if err != nil {
@@ -129,7 +134,9 @@ func (d *Disk) RejectArguments(reason string) error {
 			return nil
 		}
 		const maxReason = 1000 // bytes; the records must stay within the workspace
-		v.running.record.Proposal.Reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
+		// It holds the output of health checks, and is shown on consoles.
+		words := strings.FieldsFunc(reason[:min(len(reason), maxReason)], func(r rune) bool { return !unicode.IsPrint(r) })
+		v.running.record.Proposal.Reason = cmp.Or(strings.Join(words, " "), "no reason was given")
 		return v.commit()
 	})
 }

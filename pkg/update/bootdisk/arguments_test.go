@@ -76,6 +76,7 @@ func TestRefusedArguments(t *testing.T) {
 		{"", "propose corebox.dev", "cannot change corebox.dev"},
 		{"", "propose roothash=" + all["2"].RootHash.String(), "verified root"},
 		{"", "propose" + strings.Repeat(" long", 300), "the limit is"},
+		{"write loader/loader.conf default corebox_1*", "propose a", "override boot counting"},
 		{"fill", "propose a", "not enough free space"},
 	} {
 		n := newNode(t, all, 512, "1").run(test.script)

@@ -41,13 +41,12 @@ func (v *view) storeGRUB(first, second *slot) (files []fat.Entry, err error) {
 		return nil, nil
 	}
 	state := grub.State{FirstName: first.file.Name, Tries: first.counter().Left}
-	if state.First, err = v.describeKernel(first); err != nil {
-		return nil, err
+	state.First, err = v.describeKernel(first)
+	if err == nil && second.status == Good {
+		state.Second, err = v.describeKernel(second)
 	}
-	if second.status == Good {
-		if state.Second, err = v.describeKernel(second); err != nil {
-			return nil, err
-		}
+	if err != nil {
+		return nil, err
 	}
 	if p := v.offered(); p != nil {
 		state.Proposal = p.CommandLine

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
 // grubScenarios depend on how GRUB's script chooses. TestGRUB runs them in QEMU too.
@@ -56,5 +59,22 @@ func TestVersionThatNeedsUEFI(t *testing.T) {
 func TestDegradedPowerAtAnyWriteWithBIOS(t *testing.T) {
 	if states := replay(newBIOSNode(t, newReleases(t), "1"), life, quick()); states < 300 {
 		t.Errorf("only %d states were checked", states)
+	}
+}
+
+// The installer reads a disk back with layout.Check.
+func TestInstalledDiskBootsBothWays(t *testing.T) {
+	for _, sector := range []int{512, 4096} {
+		plan := release(t, "1").Layout()
+		plan.Sector = sector
+		m := &memory{sector: sector, pages: map[int64]*[page]byte{}}
+		check(t, layout.Write(m, plan))
+		check(t, layout.Check(m, plan))
+		_, err := disktest.BootUEFI(m, plan.Size, sector)
+		check(t, err)
+		_, err = disktest.BootBIOS(m, plan.Size, sector)
+		if want := sector == 512; (err == nil) != want || plan.BootsFromBIOS() != want {
+			t.Errorf("a BIOS with %d-byte sectors: %v", sector, err)
+		}
 	}
 }

@@ -125,8 +125,8 @@ func (v *view) findKernels(slots []*slot) error {
 // isKernel includes the 8.3 alias, which is all that a torn rename may leave of a name.
 func isKernel(file fat.Entry) bool {
 	name := strings.ToLower(file.Name)
-	return !file.IsDir() && (strings.HasPrefix(name, "corebox_") || strings.HasPrefix(name, "corebo~")) &&
-		slices.Contains([]string{".efi", stagedSuffix, failedSuffix}, path.Ext(name))
+	ours := strings.HasPrefix(name, "corebox_") || strings.HasPrefix(name, "corebo~")
+	return ours && !file.IsDir() && slices.Contains([]string{".efi", stagedSuffix, failedSuffix}, path.Ext(name))
 }
 
 // progress ranks the names of one UKI. The one that counted most boots is kept.

@@ -67,7 +67,8 @@ func statuses(running, other *slot) (r, o Status) {
 	// Slots that nothing is stated about were written by the image builder or by hand.
 	// Of two bootable versions, the newer has to prove itself.
 	assume := func(s, peer *slot, peerStatus Status) Status {
-		if (peerStatus == "" || peerStatus == Good) && s.newer(peer) {
+		peerBoots := peerStatus == "" || peerStatus == Good
+		if peerBoots && s.newer(peer) {
 			return Trial
 		}
 		return Good
@@ -78,7 +79,8 @@ func statuses(running, other *slot) (r, o Status) {
 	if o == "" {
 		o = assume(other, running, r)
 	}
-	standsBy := o == Good && (other.record.Fallback || r != Good)
+	isFallback := other.record.Fallback || r != Good // then a counter at zero is no failure
+	standsBy := o == Good && isFallback
 	if other.counter().Failed() && !standsBy {
 		o = Failed
 	}
@@ -87,14 +89,17 @@ func statuses(running, other *slot) (r, o Status) {
 
 // stated returns the status that a slot's own name and record give, or "".
 func (s *slot) stated(running bool) Status {
-	switch name := strings.ToLower(s.file.Name); {
+	name := strings.ToLower(s.file.Name)
+	armed := s.file.Is(s.counter().Armed().String())
+	hasBooted := running || s.record.Status == Trial
+	switch {
 	case !s.image.Kernel:
 		return Empty
 	case strings.HasSuffix(name, stagedSuffix):
 		return Staged
 	case strings.HasSuffix(name, failedSuffix):
 		return Failed
-	case s.file.Is(s.counter().Armed().String()) && (running || s.record.Status == Trial):
+	case armed && hasBooted:
 		return Good // only a bless leaves this name, and that of 0.1.0 writes no record
 	case s.record.Status == Good || s.record.Status == Trial:
 		return s.record.Status

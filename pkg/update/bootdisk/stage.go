@@ -69,7 +69,9 @@ func (v *view) checkSpace(size, freed int64) error {
 		return err
 	}
 	for _, name := range []string{esp.Folder + "/" + reserveName, esp.Folder + "/" + recordsName, grubStateFile, esp.LastResortFile, path.Dir(esp.LastResortFile)} {
-		if file, err := v.files.Stat(name); err == nil && (file.IsDir() || file.Size() > 0) {
+		file, err := v.files.Stat(name)
+		hasClusters := file.IsDir() || file.Size() > 0
+		if err == nil && hasClusters {
 			freed += max(file.Size(), v.files.ClusterSize())
 		}
 	}

@@ -20,12 +20,8 @@ func (d *Disk) Activate() error {
 		if s.status == Empty {
 			return fmt.Errorf("slot %s is empty", s.name)
 		}
-		menu, err := d.menu(v)
-		if err != nil {
+		if err := d.checkNoDefault(v); err != nil {
 			return err
-		}
-		if len(menu.Defaults) > 0 {
-			return fmt.Errorf("the default boot entry %q would override boot counting; remove it from loader/loader.conf or clear it in the boot menu", menu.Defaults[0])
 		}
 		if err := v.checkKernel(s); err != nil {
 			return err
@@ -46,6 +42,18 @@ func (d *Disk) Activate() error {
 		s.status, s.file.Name = Trial, s.trialName()
 		return v.commit()
 	})
+}
+
+// checkNoDefault refuses a trial that systemd-boot would never start, or never give up.
+func (d *Disk) checkNoDefault(v *view) error {
+	menu, err := d.menu(v)
+	if err != nil {
+		return err
+	}
+	if len(menu.Defaults) > 0 {
+		return fmt.Errorf("the default boot entry %q would override boot counting; remove it from loader/loader.conf or clear it in the boot menu", menu.Defaults[0])
+	}
+	return nil
 }
 
 // checkKernel finds rot in a UKI, which dm-verity does not cover. Firmware that cannot load

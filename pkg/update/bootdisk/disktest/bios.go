@@ -80,7 +80,8 @@ func findKernel(files *fat.FS, want grub.Kernel) (sdboot.Image, error) {
 			return sdboot.Image{}, err
 		}
 		found, err := grub.Describe(want.Version, r)
-		if err == nil && (found.Linux != want.Linux || found.Initrd != want.Initrd) {
+		moved := found.Linux != want.Linux || found.Initrd != want.Initrd
+		if err == nil && moved {
 			err = fmt.Errorf("the sections of %s are not where GRUB reads them", file.Name)
 		}
 		return sdboot.Inspect(r), err

@@ -71,7 +71,10 @@ func BootUEFI(disk fat.Device, size int64, sector int) (Started, error) {
 		return Started{}, errors.New("cannot find a boot entry")
 	}
 	started := Started{entry.Image.Version, cmp.Or(entry.Options, entry.Image.CommandLine)}
-	if err := errors.Join(count(files, entry), start(disk, table, entry.Image)); err != nil {
+	if err := count(files, entry); err != nil {
+		return started, fmt.Errorf("cannot count the boot of %s: %w", entry.Path, err)
+	}
+	if err := start(disk, table, entry.Image); err != nil {
 		return started, fmt.Errorf("cannot boot %s: %w", entry.Path, err)
 	}
 	return started, nil
