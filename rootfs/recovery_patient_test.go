@@ -114,7 +114,9 @@ func (p *patient) leaveWith(script string) {
 	p.t.Helper()
 	const connectionLost = 255
 	output, err := p.try(script)
-	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != connectionLost) {
+	exit, exited := errors.AsType[*exec.ExitError](err)
+	cutOff := exited && exit.ExitCode() == connectionLost || strings.Contains(output, "exited without a response")
+	if err != nil && !cutOff {
 		p.t.Fatalf("on the node, %s: %v\n%s", script, err, output)
 	}
 }

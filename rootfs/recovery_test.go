@@ -241,7 +241,7 @@ func (p *patient) resetThrice() {
 func (p *patient) endUnattended() {
 	p.await("systemctl is-active corebox-rescue-end.timer")
 	p.run("test ! -e /etc/systemd/system/serial-getty@.service.d")
-	p.restart("systemctl start corebox-rescue-end.service")
+	p.restart("systemctl --no-block start corebox-rescue-end.service")
 	p.up()
 }
 

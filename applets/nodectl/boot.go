@@ -15,7 +15,7 @@ import (
 func checkHealth(c *cli.Call, wait time.Duration) error {
 	checks, err := health.Load(health.Dirs)
 	if err != nil {
-		return err
+		c.Warn(err)
 	}
 	var failures []health.Failure
 	if wait > 0 {

@@ -31,8 +31,10 @@ type Check struct {
 }
 
 // Load reads the checks of all dirs, sorted by name. A missing dir holds none; an empty
-// file takes its namesake's checks away.
+// file takes its namesake's checks away. Beside an error it returns the checks that it could
+// read, because those may explain it.
 func Load(dirs []string) ([]Check, error) {
+	var problems error
 	byName := map[string]Check{}
 	for _, dir := range dirs {
 		files, err := os.ReadDir(dir)
@@ -40,12 +42,13 @@ func Load(dirs []string) ([]Check, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cannot list the health checks: %w", err)
+			problems = errors.Join(problems, fmt.Errorf("cannot list the health checks: %w", err))
 		}
 		for _, file := range files {
 			text, err := os.ReadFile(filepath.Join(dir, file.Name()))
 			if err != nil {
-				return nil, fmt.Errorf("cannot read a health check: %w", err)
+				problems = errors.Join(problems, fmt.Errorf("cannot read a health check: %w", err))
+				continue
 			}
 			byName[file.Name()] = parse(file.Name(), string(text))
 		}
@@ -57,7 +60,7 @@ func Load(dirs []string) ([]Check, error) {
 		}
 	}
 	slices.SortFunc(checks, func(a, b Check) int { return strings.Compare(a.Name, b.Name) })
-	return checks, nil
+	return checks, problems
 }
 
 func parse(name, text string) Check {

@@ -1,6 +1,8 @@
 package health
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -53,5 +55,16 @@ func TestImageChecks(t *testing.T) {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == name && c.Advisory == advisory }) {
 			t.Errorf("there is no check %s with Advisory=%v", name, advisory)
 		}
+	}
+}
+
+func TestLoadKeepsWhatItCanRead(t *testing.T) {
+	unreadable := t.TempDir()
+	if err := os.Symlink("nowhere", filepath.Join(unreadable, "own")); err != nil {
+		t.Fatal(err)
+	}
+	checks, err := Load([]string{"../../../rootfs/usr/lib/corebox/health.d", unreadable})
+	if err == nil || len(checks) == 0 {
+		t.Errorf("%d checks, %v", len(checks), err)
 	}
 }
