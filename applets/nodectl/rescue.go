@@ -62,6 +62,9 @@ func (c configVerbs) mountNode(*ucli.Context, *provision.Node) error {
 
 // diagnose must work when /var does not, and so does not ask for a provision.Node.
 func (c configVerbs) diagnose(ctx *ucli.Context) error {
+	if _, err := os.Stat("/usr/lib/corebox/health.d"); err != nil {
+		return errors.New("cannot do this here: not a corebox node")
+	}
 	notice, err := diagnosis.Run(ctx.Context)
 	if notice != "" {
 		const warning = "<4>" // the journal's priority

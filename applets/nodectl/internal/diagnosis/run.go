@@ -74,9 +74,10 @@ func addresses() []string {
 	return found
 }
 
-// lastErrors returns this boot's last errors of systemd itself.
+// lastErrors returns this boot's last errors of systemd itself. The early ones come through the
+// kernel's log and have no _PID.
 func lastErrors(ctx context.Context) []string {
-	text, _ := output(ctx, "journalctl", "-b", "-q", "-p", "err", "-n", "3", "-o", "cat", "_PID=1") // they only add detail
+	text, _ := output(ctx, "journalctl", "-b", "-q", "-p", "err", "-n", "3", "-o", "cat", "-t", "systemd") // they only add detail
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
 }
 
