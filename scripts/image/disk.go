@@ -22,7 +22,7 @@ func (b *builder) disk(s *base) error {
 	if b.slotB != "" {
 		folders = append(folders, filepath.Join(b.slotB, "slot"))
 	}
-	d := layout.Disk{Size: layout.MinDisk, Sector: 512}
+	d := layout.Disk{Size: layout.MinDisk, Sector: 512, KernelsLast: true}
 	var kernels []fat.File
 	for _, dir := range folders {
 		slot, kernel, err := openSlot(dir)

@@ -11,8 +11,8 @@ import (
 )
 
 // erofs writes a tree as an EROFS image. It returns a hash of the tree, from which the
-// image's UUID and other identifiers are derived.
-func (s *base) erofs(tree *root.Tree, image string) (seed []byte, err error) {
+// image's UUID and other identifiers are derived. The image begins with the contents of first.
+func (s *base) erofs(tree *root.Tree, image string, first ...string) (seed []byte, err error) {
 	archive, err := os.Create(image + ".tar")
 	if err != nil {
 		return nil, err
@@ -20,13 +20,13 @@ func (s *base) erofs(tree *root.Tree, image string) (seed []byte, err error) {
 	defer func() { _ = os.Remove(archive.Name()) }()
 	defer func() { _ = archive.Close() }()
 	sum := sha256.New()
-	if err := tree.Write(io.MultiWriter(archive, sum)); err != nil {
+	if err := tree.WriteOrdered(io.MultiWriter(archive, sum), first); err != nil {
 		return nil, err
 	}
 	seed = sum.Sum(nil)
 	// Nothing compressed, and files in whole blocks of their own: a change of one file
 	// changes its blocks and few others, which keeps updates small.
 	_, err = s.tool("usr/bin/mkfs.erofs", "mkfs.erofs", "--quiet", "-b4096", "-x-1", "-Enoinline_data",
-		"-U"+layout.ID(seed, "root").String(), fmt.Sprintf("-T%d", root.Epoch.Unix()), "--tar=f", image, archive.Name())
+		"-U"+layout.ID(seed, "root").String(), fmt.Sprintf("-T%d", root.Epoch.Unix()), "--tar=f", "--sort=none", image, archive.Name())
 	return seed, err
 }

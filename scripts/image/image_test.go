@@ -13,6 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
@@ -69,6 +70,7 @@ func TestImage(t *testing.T) {
 			t.Errorf("two builds differ: %s", out)
 		}
 	}
+	testModulesAreClose(t, first)
 	// A slot is four times the size that the root may have.
 	info, err := os.Stat(filepath.Join(first.out, "slot/root.erofs"))
 	if err != nil {
@@ -78,6 +80,22 @@ func TestImage(t *testing.T) {
 	t.Logf("slot %d MiB, to download %d MiB", info.Size()>>20, download>>20)
 	if info.Size() > 256<<20 || download > 88<<20 {
 		t.Errorf("the slot has %d MiB and may have 256; %d MiB are to be downloaded, and may be 88", info.Size()>>20, download>>20)
+	}
+}
+
+// testModulesAreClose finds a module of the initramfs again in the root, within zstd's window.
+func testModulesAreClose(t *testing.T, b *builder) {
+	disk, err := os.Open(b.raw())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = disk.Close() }()
+	window := make([]byte, 128<<20) // around the end of the ESP
+	if _, err := disk.ReadAt(window, layout.ESPSize-64<<20); err != nil {
+		t.Fatal(err)
+	}
+	if copies := bytes.Count(window, []byte("\x00name=mpt3sas\x00")); copies != 2 {
+		t.Errorf("%d copies of a module are near the start of slot A, want 2: the download would be 3 MiB larger", copies)
 	}
 }
 

@@ -47,7 +47,13 @@ func (b *builder) slot(s *base) error {
 // rootImage makes root.erofs, root.verity and roothash.
 func (b *builder) rootImage(s *base, tree *root.Tree, dir string) (verity.Hash, error) {
 	image := filepath.Join(dir, "root.erofs")
-	seed, err := s.erofs(tree, image)
+	// The initramfs has copies of these modules. The download holds them once only if both are
+	// within the 128 MiB that zstd looks back; see also layout.Disk.KernelsLast.
+	var early []string
+	for _, file := range s.early {
+		early = append(early, filepath.Join("usr/lib/modules", s.kernel, file))
+	}
+	seed, err := s.erofs(tree, image, early...)
 	if err != nil {
 		return verity.Hash{}, err
 	}

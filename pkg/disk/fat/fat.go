@@ -26,10 +26,13 @@ type Volume struct {
 	Label  string // at most 11 upper-case letters
 	Serial uint32 // 7C9E-6A01 in /dev/disk/by-uuid
 	Time   time.Time
+	// LargeFilesLast puts files of a MiB or more at the end of the volume.
+	LargeFilesLast bool
 }
 
 const (
 	cluster    = 4096
+	largeFile  = 1 << 20
 	reserved   = 32 // sectors before the first table
 	endOfChain = 0x0fffffff
 	minimum    = 65525 // clusters; with fewer it would be a FAT16
@@ -65,9 +68,23 @@ func Format(w io.WriterAt, v Volume, files []File) error {
 	}
 	chains := make([]uint32, 2, 1<<16)
 	chains[0], chains[1] = 0x0ffffff8, endOfChain
-	root.place(&chains)
-	if len(chains)-2 > l.clusters {
-		return fmt.Errorf("cannot fit %d MiB into an EFI system partition of %d MiB", len(chains)*cluster>>20, v.Size>>20)
+	var last []*node
+	needed := 0
+	for _, n := range root.all() {
+		needed += n.clusters()
+		if v.LargeFilesLast && len(n.data) >= largeFile {
+			last = append(last, n)
+			continue
+		}
+		n.place(&chains)
+	}
+	if needed > l.clusters {
+		return fmt.Errorf("cannot fit %d MiB into an EFI system partition of %d MiB", (needed+2)*cluster>>20, v.Size>>20)
+	}
+	firstFree, free := len(chains), l.clusters-needed
+	chains = append(chains, make([]uint32, free)...)
+	for _, n := range last {
+		n.place(&chains)
 	}
 	// Folders and files first, then the tables that make them so.
 	data := int64(reserved+2*l.table) * int64(v.Sector)
@@ -83,7 +100,7 @@ func Format(w io.WriterAt, v Volume, files []File) error {
 			return err
 		}
 	}
-	boot, info := v.bootSector(l), v.infoSector(l, len(chains))
+	boot, info := v.bootSector(l), v.infoSector(free, firstFree)
 	for sector, b := range map[int][]byte{0: boot, 1: info, 6: boot, 7: info} {
 		if _, err := w.WriteAt(b, int64(sector*v.Sector)); err != nil {
 			return err
@@ -114,12 +131,12 @@ func (v Volume) bootSector(l layout) []byte {
 	return b
 }
 
-func (v Volume) infoSector(l layout, used int) []byte {
+func (v Volume) infoSector(free, firstFree int) []byte {
 	b := make([]byte, v.Sector)
 	copy(b, "RRaA")
 	copy(b[484:], "rrAa")
-	binary.LittleEndian.PutUint32(b[488:], uint32(l.clusters+2-used))
-	binary.LittleEndian.PutUint32(b[492:], uint32(used))
+	binary.LittleEndian.PutUint32(b[488:], uint32(free))
+	binary.LittleEndian.PutUint32(b[492:], uint32(firstFree))
 	b[510], b[511] = 0x55, 0xaa
 	return b
 }

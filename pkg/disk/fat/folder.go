@@ -106,18 +106,27 @@ func (n *node) size() int {
 	return entries * entry
 }
 
-// place gives the node and all below it their clusters, each in one piece.
-func (n *node) place(chains *[]uint32) {
-	if size := n.size(); size > 0 {
-		n.first = uint32(len(*chains))
-		for i := range (size + cluster - 1) / cluster {
-			*chains = append(*chains, n.first+uint32(i)+1)
-		}
-		(*chains)[len(*chains)-1] = endOfChain
-	}
+func (n *node) clusters() int { return (n.size() + cluster - 1) / cluster }
+
+// all returns the node and all below it, each directory before its members.
+func (n *node) all() []*node {
+	nodes := []*node{n}
 	for _, m := range n.members {
-		m.place(chains)
+		nodes = append(nodes, m.all()...)
 	}
+	return nodes
+}
+
+// place gives the node the next clusters, in one piece.
+func (n *node) place(chains *[]uint32) {
+	if n.clusters() == 0 {
+		return
+	}
+	n.first = uint32(len(*chains))
+	for i := range n.clusters() {
+		*chains = append(*chains, n.first+uint32(i)+1)
+	}
+	(*chains)[len(*chains)-1] = endOfChain
 }
 
 func (n *node) write(w io.WriterAt, data int64, v Volume) error {

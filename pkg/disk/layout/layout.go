@@ -41,6 +41,9 @@ type Disk struct {
 	ESP    []fat.File // see BootFiles
 	Slots  []Slot     // A and, when there is one, B
 	GRUB   []byte     // the file at GRUBPath; without it, only UEFI boots the disk
+	// KernelsLast puts the kernels at the end of the ESP, right before slot A. A compressor of
+	// the disk then finds the modules of the initramfs again in the root.
+	KernelsLast bool
 }
 
 // Target is what a disk is written to.

@@ -77,6 +77,7 @@ func Write(w Target, d Disk) error {
 	boot, state := table.Partitions[0], table.Partitions[len(table.Partitions)-1]
 	id := ID(d.Seed, "ESP serial")
 	volume := fat.Volume{Size: boot.Size, Sector: d.Sector, Label: "ESP", Serial: binary.LittleEndian.Uint32(id[:]), Time: Epoch}
+	volume.LargeFilesLast = d.KernelsLast
 	files, err := d.Files()
 	if err != nil {
 		return err

@@ -168,13 +168,24 @@ func (t *Tree) empty(dir string) bool {
 }
 
 // Write writes the tree as a tar archive. The same tree always gives the same bytes.
-func (t *Tree) Write(w io.Writer) error {
+func (t *Tree) Write(w io.Writer) error { return t.WriteOrdered(w, nil) }
+
+// WriteOrdered is Write with some of the tree's files, and the directories above them, first.
+func (t *Tree) WriteOrdered(w io.Writer, first []string) error {
+	isFirst := map[string]bool{}
+	for _, name := range first {
+		for ; name != "."; name = path.Dir(name) {
+			isFirst[name] = true
+		}
+	}
+	front := slices.DeleteFunc(t.Names(), func(name string) bool { return !isFirst[name] })
+	rest := slices.DeleteFunc(t.Names(), func(name string) bool { return isFirst[name] })
 	archive := tar.NewWriter(w)
 	// Without an entry, mkfs.erofs would let everybody write to the top directory.
 	if err := (File{Mode: fs.ModeDir | 0o755}).write(archive, ""); err != nil {
 		return fmt.Errorf("cannot archive the top directory: %w", err)
 	}
-	for _, name := range t.Names() {
+	for _, name := range slices.Concat(front, rest) {
 		if err := t.files[name].write(archive, name); err != nil {
 			return fmt.Errorf("cannot archive %s: %w", name, err)
 		}
