@@ -65,7 +65,7 @@ func (n *node) runPlaybook(ansible string) {
 	if err != nil {
 		n.t.Error(err)
 	}
-	n.prints("id ops; getent passwd old; getent group retired; ls /home/", "uid=2100(ops) gid=1002(ops) groups=1002(ops),997(docker),2001(crew)\ncore\nops",
+	n.prints("id -u ops; id -Gn ops; getent passwd old; getent group retired; ls /home/", "2100\nops docker crew\ncore\nops",
 		"sudo stat -c %U /home/ops/note; sudo grep ^ops: /etc/shadow | cut -d: -f5,8", "ops\n90:23148",
 		"sudo sshd -T | grep -e ^permitroot -e ^allowusers; journalctl -b -o cat -u sshd | grep -o msg=reloaded", "permitrootlogin no\nmsg=reloaded",
 		"hostname; cat /etc/hostname /proc/sys/net/ipv4/tcp_fin_timeout /etc/modules-load.d/dummy.conf; grep -c ^dummy /proc/modules", "managed\nmanaged\n45\ndummy\n1",

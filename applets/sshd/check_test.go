@@ -114,7 +114,7 @@ func TestCheckFindsLockout(t *testing.T) {
 		"RevokedKeys /etc/ssh/missing": "/dev/stdin:1: RevokedKeys: cannot read",
 		"ListenAddress 192.0.2.99":     "no ListenAddress is an address of this host",
 	} {
-		cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{"sshd", "--root=" + n.dir, "-t", "-f", "/dev/stdin"}, Stdin: strings.NewReader(text)}
+		cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{"sshd", "--root=" + n.dir, "-T", "-C", "user=root", "-C", "addr=localhost", "-f", "/dev/stdin"}, Stdin: strings.NewReader(text)}
 		out, err := cmd.CombinedOutput()
 		if (err == nil) != (want == "") || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v, %s", text, err, out)

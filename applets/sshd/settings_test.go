@@ -1,7 +1,6 @@
 package sshd
 
 import (
-	"bufio"
 	"io"
 	"net"
 	"os"
@@ -91,23 +90,23 @@ func TestTimeouts(t *testing.T) {
 			t.Errorf("%s closes nothing", what)
 		}
 	}
-	n.configure("LoginGraceTime 1", "VersionAddendum for staff")
+	n.configure("VersionAddendum for staff")
+	expect(t, "the version", string(n.dial().ServerVersion()), "SSH-2.0-corebox for staff")
+
+	n.configure("LoginGraceTime 1")
 	conn, err := net.Dial("tcp", "127.0.0.1:"+n.port)
 	n.try(err)
-	version, err := bufio.NewReader(conn).ReadString('\n')
-	n.try(err)
-	expect(t, "the version", version, "SSH-2.0-corebox for staff")
 	closes("LoginGraceTime", func() error { _, err := io.ReadAll(conn); return err })
 
-	n.configure("ChannelTimeout session:*=1", "UnusedConnectionTimeout 3")
-	client := n.dial()
-	session, err := client.NewSession()
+	n.configure("ChannelTimeout session:*=1")
+	session, err := n.dial().NewSession()
 	n.try(err)
 	_, err = session.StdinPipe()
 	n.try(err)
-	n.try(session.Start("cat"))
-	closes("ChannelTimeout", session.Wait)
-	closes("UnusedConnectionTimeout", client.Wait)
+	closes("ChannelTimeout", func() error { return session.Run("cat") })
+
+	n.configure("UnusedConnectionTimeout 1")
+	closes("UnusedConnectionTimeout", n.dial().Wait)
 
 	n.configure("ClientAliveInterval 1", "ClientAliveCountMax 1")
 	conn, err = net.Dial("tcp", "127.0.0.1:"+n.port)

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -28,7 +29,7 @@ func (t *tool) compare(h *tar.Header, content io.Reader) {
 	info, err := os.Lstat(t.pathOf(h.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		t.differs = true
-		_, _ = fmt.Fprintf(t.call.Err, "tar: %s: Warning: Cannot stat: No such file or directory\n", h.Name)
+		_, _ = fmt.Fprintf(t.call.Err, "tar: %s: Warning: Cannot stat: No such file or directory\n", strings.TrimSuffix(h.Name, "/"))
 		return
 	}
 	var differences []string
@@ -40,7 +41,7 @@ func (t *tool) compare(h *tar.Header, content io.Reader) {
 	}
 	for _, difference := range differences {
 		t.differs = true
-		_, _ = fmt.Fprintf(t.call.Out, "%s: %s\n", filepath.Clean(h.Name), difference)
+		_, _ = fmt.Fprintf(t.call.Out, "%s: %s\n", strings.TrimSuffix(h.Name, "/"), difference)
 	}
 }
 

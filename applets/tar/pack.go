@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -92,6 +93,7 @@ func (t *tool) edit(h *tar.Header) {
 	if t.gid >= 0 {
 		h.Gid, h.Gname = t.gid, t.gname
 	}
+	h.ModTime = h.ModTime.Truncate(time.Second) // package tar would round it up
 	if !t.modified.IsZero() {
 		h.ModTime = t.modified
 	}

@@ -21,8 +21,11 @@ import (
 // IsAdministrator reports whether sudo lets a user run every command as root, as it does for the
 // members of a group unless sudoers restricts them.
 func IsAdministrator(root fs.FS, group string, db *account.Database, user account.User) bool {
-	caller := describe(db, user)
-	return loadPolicy(root, group).IsUnrestricted(caller)
+	policy, caller := loadPolicy(root, group), describe(db, user)
+	// A sandbox may hide this host's addresses. A rule for any address may then restrict, and none grants.
+	anywhere := caller
+	anywhere.Host.MatchesAll = caller.Host.Addresses == nil
+	return policy.IsUnrestricted(caller) && policy.IsUnrestricted(anywhere)
 }
 
 func loadPolicy(root fs.FS, group string) *sudopolicy.Policy {

@@ -105,9 +105,9 @@ func (s *Server) describedLogin(parts []string) (login sshconfig.Login, err erro
 		case "user":
 			login.User = value
 		case "addr":
-			login.From, err = netip.ParseAddr(value)
+			login.From, err = parseAddress(value)
 		case "laddr":
-			local, err = netip.ParseAddr(value)
+			local, err = parseAddress(value)
 		case "lport":
 			port, err = strconv.ParseUint(value, 10, 16)
 		case "host": // no name is looked up, so Match Host sees the address
@@ -121,6 +121,14 @@ func (s *Server) describedLogin(parts []string) (login sshconfig.Login, err erro
 	login.To = netip.AddrPortFrom(local, uint16(port))
 	login.Groups, err = s.groupsOf(login.User)
 	return login, err
+}
+
+// parseAddress also takes the name that hardening scripts give to -C.
+func parseAddress(text string) (netip.Addr, error) {
+	if text == "localhost" {
+		text = "127.0.0.1"
+	}
+	return netip.ParseAddr(text)
 }
 
 // groupsOf returns the names of a user's groups. An unknown user has none.

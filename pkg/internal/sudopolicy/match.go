@@ -101,6 +101,8 @@ func names(word, name string, id uint32) bool {
 type Host struct {
 	Name      string
 	Addresses []netip.Prefix // with the lengths of their networks; none of the loopback
+	// MatchesAll makes every address in sudoers one of this host's, for when its own are unknown.
+	MatchesAll bool
 }
 
 func (h Host) is(m member) bool {
@@ -118,7 +120,7 @@ func (h Host) is(m member) bool {
 		bits, _ = net.IPMask(dotted.AsSlice()).Size()
 		err = nil
 	}
-	return slices.ContainsFunc(h.Addresses, func(own netip.Prefix) bool {
+	return h.MatchesAll || slices.ContainsFunc(h.Addresses, func(own netip.Prefix) bool {
 		if hasMask {
 			return err == nil && netip.PrefixFrom(address, bits).Contains(own.Addr())
 		}

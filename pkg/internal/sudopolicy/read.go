@@ -138,6 +138,9 @@ func (r *reader) trusts(name string, info fs.FileInfo) bool {
 func (r *reader) parse(name, text string) {
 	r.Files = append(r.Files, name)
 	text = strings.ReplaceAll(strings.TrimPrefix(text, "\uFEFF"), "\r\n", "\n")
+	if i := strings.IndexAny(text, "\r\x00"); i >= 0 {
+		r.report(Invalid, Origin{name, 1 + strings.Count(text[:i], "\n")}, "save the file as UTF-8 with LF or CRLF line ends")
+	}
 	s := &scanner{text: text}
 	for line := 1; s.text != ""; {
 		start, at := s.text, Origin{name, line}

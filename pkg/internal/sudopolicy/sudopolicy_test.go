@@ -43,6 +43,7 @@ func TestWhichFilesCount(t *testing.T) {
 		counts, isWarned bool
 	}{
 		"plain":     {fstest.MapFile{Data: rule, Mode: 0o440}, true, false},
+		"cr":        {fstest.MapFile{Data: append([]byte("# why\r"), rule...)}, false, true},
 		"old.bak":   {fstest.MapFile{Data: rule}, false, false},
 		"open":      {fstest.MapFile{Data: rule, Mode: 0o666}, false, true},
 		"shared":    {fstest.MapFile{Data: rule, Mode: 0o660, Sys: &syscall.Stat_t{Gid: 5}}, false, true},
