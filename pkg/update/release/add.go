@@ -91,7 +91,7 @@ func (o AddOptions) validate() error {
 	if o.Deltas < 0 {
 		return errors.New("cannot create a negative number of deltas")
 	}
-	scheduled := len(o.Waves) > 0 || !o.Start.IsZero() || o.NewChannel
+	scheduled := len(o.Waves) > 0 || !o.Start.IsZero() || o.StartNow || o.NewChannel
 	if scheduled && len(o.Channels) == 0 {
 		return errors.New("cannot schedule a rollout without a channel")
 	}
@@ -121,7 +121,7 @@ func (r *Repository) insert(m *manifest.Manifest, c candidate, o AddOptions) (li
 	m.Pruned = slices.DeleteFunc(m.Pruned, func(p manifest.Pruned) bool { return p.RootHash == c.image.RootHash })
 	release.Development = c.development
 	release.Required = release.Required || o.Required
-	if len(o.Waves) == 0 && o.Start.IsZero() { // adding again must not open a staged rollout to all
+	if len(o.Waves) == 0 && o.Start.IsZero() && !o.StartNow { // adding again must not open a staged rollout to all
 		o.Channels = slices.DeleteFunc(slices.Clone(o.Channels), func(name string) bool { _, ok := release.Channels[name]; return ok })
 	}
 	if err := r.promote(release, o.Schedule); err != nil {

@@ -25,9 +25,8 @@ type Schedule struct {
 	Waves      []manifest.Wave // none for every node at once
 	NewChannel bool            // an unknown channel is not a misspelling
 
-	// The following matter only to a Guarded repository.
 	StartNow         bool // the zero Start is a choice and not an omission
-	AllowDevelopment bool
+	AllowDevelopment bool // in a Guarded repository
 }
 
 // Promote offers a release on channels, or replaces its schedule there. A paused rollout
@@ -178,6 +177,7 @@ func (r *Repository) Withdraw(version, reason string) error {
 		found, err := find(m, r.Platform, version)
 		for _, release := range found {
 			release.Withdrawn = reason
+			r.warnOfRollbacksTo(release)
 		}
 		return err
 	})

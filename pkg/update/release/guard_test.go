@@ -102,6 +102,7 @@ func TestSlipsAreRefusedBeforeSigning(t *testing.T) {
 	fails(t, r.Promote("1", stable), "--allow-development")
 	fails(t, r.Promote("2", postponed), "drop its waves")
 	fails(t, second(r.Add(t.Context(), slot(t, "2"), AddOptions{Schedule: postponed})), "drop its waves")
+	fails(t, second(r.Add(t.Context(), slot(t, "2"), AddOptions{Schedule: Schedule{Channels: stable.Channels, StartNow: true}})), "drop its waves")
 	fails(t, r.Promote("2", unstaged), "same time")
 	fails(t, second(r.Add(t.Context(), slot(t, "3"), AddOptions{Schedule: unstaged})), "same time")
 	fails(t, checkFits(candidate{image: payload.Image{Root: payload.Blob{Size: layout.RootSize + 1}}}), "slot of a node")

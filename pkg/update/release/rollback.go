@@ -49,6 +49,18 @@ func (r *Repository) Rollback(version string, o RollbackOptions) error {
 	})
 }
 
+// warnOfRollbacksTo names the rollbacks that a withdrawal leaves without a target.
+func (r *Repository) warnOfRollbacksTo(withdrawn listing) {
+	if withdrawn.Rollback != nil {
+		return // nodes follow both decisions
+	}
+	for _, later := range withdrawn.siblings.Releases {
+		if later.Rollback != nil && slices.Contains(slices.Collect(maps.Values(later.Rollback.To)), withdrawn.Image.Version) {
+			r.logf("warning: nodes that run %s can no longer return to %s; roll back either release to give them another target", later.Image.Version, withdrawn.name())
+		}
+	}
+}
+
 // rollbackTargets returns the version that each channel returns to.
 func rollbackTargets(bad listing, named string, now time.Time) (map[string]string, error) {
 	targets := map[string]string{}

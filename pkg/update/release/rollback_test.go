@@ -83,4 +83,11 @@ func TestRollbackWithdraws(t *testing.T) {
 	if target, ok := m.RollbackTarget("2", "stable"); !ok || target.Image.Version != "1" || m.Releases[1].Withdrawn != "loses data" {
 		t.Errorf("got %+v", m)
 	}
+
+	log := ""
+	r.Log = func(line string) { log += line }
+	must(t, r.Withdraw("1", "bad too"))
+	if !strings.Contains(log, "nodes that run 2 can no longer return to 1") {
+		t.Errorf("logged %q", log)
+	}
 }
