@@ -94,7 +94,7 @@ func (v visudo) check(file, text string) (files []string, err error) {
 			return nil, err
 		}
 	}
-	files, warnings, err := become.Check{Root: os.DirFS("/"), File: file, Text: text, Strict: v.strict}.Run()
+	files, warnings, err := become.Check{Root: os.DirFS("/"), Group: "wheel", File: file, Text: text, Strict: v.strict}.Run()
 	for _, warning := range warnings {
 		if !v.quiet {
 			_, _ = fmt.Fprintf(os.Stderr, "visudo: warning: %v\n", warning)

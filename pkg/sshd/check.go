@@ -21,7 +21,7 @@ import (
 // log in.
 func (s *Server) Check() (warnings []error, err error) {
 	problems := s.load()
-	if _, err := problems.Split(sshconfig.Fatal); err == nil {
+	if _, err := problems.Split(sshconfig.Invalid); err == nil {
 		problems = append(problems, s.findLockout()...)
 	}
 	return problems.Split(sshconfig.Invalid)

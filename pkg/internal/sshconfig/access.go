@@ -27,6 +27,7 @@ func (s Settings) Admit(l Login, isRoot bool, rights authorized.Rights) (authori
 		{"PermitRootLogin", isRoot && (s.Is("permitrootlogin", "no") || s.Is("permitrootlogin", "forced-commands-only") && rights.Command == "")},
 		{"PubkeyAuthentication", s.Is("pubkeyauthentication", "no")},
 		{"AuthenticationMethods", s.KeysNeeded() == 0},
+		{"an invalid line", s[invalidKey] != nil},
 		{"RefuseConnection", s.Is("refuseconnection", "yes")},
 	} {
 		if rule.refuses {

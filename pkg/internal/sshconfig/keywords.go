@@ -12,11 +12,13 @@ type keyword struct {
 	check     checker
 }
 
-type trait uint8
+type trait uint16
 
 const (
 	inMatch    trait = 1 << iota // may stand in a Match block
 	vital                        // an invalid value is Fatal
+	closes                       // an invalid value refuses the logins that it applies to
+	failsInUse                   // an invalid value counts, and grants nothing
 	repeats                      // all of its lines count, not only the first
 	wholeLine                    // takes the rest of the line as it is
 	fixed                        // always has its default, because the feature is absent
@@ -64,18 +66,18 @@ var keywords = sync.OnceValue(func() map[string]keyword {
 		"refuseconnection": {inMatch | vital, "no", flag},
 
 		"pubkeyauthentication":            {inMatch | vital, "yes", flag},
-		"pubkeyauthoptions":               {inMatch | vital, "none", each(word("none", "touch-required", "verify-required"))},
-		"authenticationmethods":           {inMatch | vital, "any", checkMethods},
+		"pubkeyauthoptions":               {inMatch | closes, "none", each(word("none", "touch-required", "verify-required"))},
+		"authenticationmethods":           {inMatch | closes, "any", checkMethods},
 		"requiredrsasize":                 {inMatch | vital, "1024", single(checkPort)},
 		"strictmodes":                     {global, "yes", flag},
-		"authorizedkeysfile":              {inMatch, ".ssh/authorized_keys", each(tokens(userTokens))},
+		"authorizedkeysfile":              {inMatch | failsInUse, ".ssh/authorized_keys", each(tokens(userTokens))},
 		"authorizedkeyscommand":           {inMatch | wholeLine, "none", orNone(command(keyTokens))},
 		"authorizedkeyscommanduser":       {inMatch, "none", single(tokens("u"))},
 		"trustedusercakeys":               {inMatch | vital, "/etc/ssh/user_ca.pub", single(anything)},
-		"authorizedprincipalsfile":        {inMatch | vital, "none", single(tokens(userTokens))},
-		"authorizedprincipalscommand":     {inMatch | vital | wholeLine, "none", orNone(command(certificateTokens))},
+		"authorizedprincipalsfile":        {inMatch | closes, "none", single(tokens(userTokens))},
+		"authorizedprincipalscommand":     {inMatch | closes | wholeLine, "none", orNone(command(certificateTokens))},
 		"authorizedprincipalscommanduser": {inMatch, "none", single(tokens("u"))},
-		"revokedkeys":                     {inMatch | vital, "none", single(anything)},
+		"revokedkeys":                     {inMatch | closes, "none", single(anything)},
 
 		"allowtcpforwarding":         {inMatch | vital, "yes", forwarding},
 		"allowstreamlocalforwarding": {inMatch | vital, "yes", forwarding},
@@ -87,11 +89,11 @@ var keywords = sync.OnceValue(func() map[string]keyword {
 		"streamlocalbindmask":        {inMatch, "0177", single(checkMask)},
 		"streamlocalbindunlink":      {inMatch, "no", flag},
 
-		"forcecommand":    {inMatch | vital | wholeLine, "none", checkForcedCommand},
-		"chrootdirectory": {inMatch | vital, "none", single(tokens(userTokens))},
-		"subsystem":       {inMatch | vital | repeats, "", checkSubsystem},
+		"forcecommand":    {inMatch | failsInUse | wholeLine, "none", checkForcedCommand},
+		"chrootdirectory": {inMatch | closes, "none", single(tokens(userTokens))},
+		"subsystem":       {inMatch | failsInUse | repeats, "", checkSubsystem},
 		"permittty":       {inMatch | vital, "yes", flag},
-		"maxsessions":     {inMatch, "1024", single(checkCount)},
+		"maxsessions":     {inMatch | closes, "1024", single(checkCount)},
 		"acceptenv":       {inMatch | repeats, "LANG LC_* TERM COLORTERM NO_COLOR", each(checkVariableName)},
 		"setenv":          {inMatch, "", each(checkAssignment)},
 		"exposeauthinfo":  {inMatch, "no", flag},
@@ -175,24 +177,31 @@ func canonical(key string) string {
 	return key
 }
 
-// review reports what is wrong with a directive, and whether it counts.
-func (list *Problems) review(d Directive) (counts bool) {
+// invalidKey stands in for a directive whose keyword closes.
+const invalidKey = "invalid restriction"
+
+// review reports what is wrong with a directive, and returns what counts in its place, if anything.
+func (list *Problems) review(d Directive) (_ Directive, counts bool) {
 	k, known := keywords()[d.Key]
 	if !known {
 		list.add(Invalid, d, "unknown keyword")
-		return false
+		return d, false
 	}
 	severity := Invalid
-	if k.is(vital) {
+	isIncomplete := d.Key == "subsystem" && len(d.Args) < 2
+	if k.is(vital) || isIncomplete {
 		severity = Fatal
 	}
 	if d.conditional() && !k.is(inMatch) {
 		list.add(severity, d, "not allowed in a Match block")
-		return false
+		return d, false
 	}
 	if err := k.check(d.Args); err != nil {
 		list.add(severity, d, "%v", err)
-		return false
+		if k.is(closes) {
+			d.Key = invalidKey
+		}
+		return d, k.is(closes|failsInUse) && !isIncomplete
 	}
 	if err := checkAlgorithmNames(d); err != nil {
 		list.add(Invalid, d, "%v", err)
@@ -200,7 +209,7 @@ func (list *Problems) review(d Directive) (counts bool) {
 	if warning := k.shortfall(d); warning != "" {
 		list.add(Warning, d, "%s", warning)
 	}
-	return !k.is(noEffect | deprecated)
+	return d, !k.is(noEffect | deprecated)
 }
 
 // shortfall says which part of a valid directive is not carried out.

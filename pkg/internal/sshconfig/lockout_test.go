@@ -9,6 +9,8 @@ import (
 	"testing/fstest"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
 func TestFindLockout(t *testing.T) {
@@ -67,6 +69,7 @@ func TestEarlierFilesStillStart(t *testing.T) {
 	for _, text := range []string{
 		"NoSuchKeyword yes", "LoginGraceTime soon", "X11Forwarding perhaps", "MACs umac-128-etm@openssh.com", "Ciphers aes256-ctr,rot13",
 		"Match User a\nUseDNS no", "Subsystem sftp internal-sftp\nSubsystem sftp internal-sftp", "AuthorizedKeysCommand keys",
+		"Subsystem sftp internal-sftp -Z", "ForceCommand internal-sftp -Z", "AuthorizedKeysFile %x", "AuthenticationMethods otp",
 	} {
 		c, problems := Load(Source{Root: fstest.MapFS{}, File: "f", Text: text})
 		_, fatal := problems.Split(Fatal)
@@ -78,6 +81,16 @@ func TestEarlierFilesStillStart(t *testing.T) {
 		usesMAC := slices.Contains(transport.Ciphers, ssh.CipherAES256CTR)
 		if len(transport.MACs) == 0 || strings.HasPrefix(text, "MACs") && usesMAC {
 			t.Errorf("%q: %+v", text, transport)
+		}
+	}
+}
+
+func TestInvalidRestrictionRefusesItsLogins(t *testing.T) {
+	c, _ := Load(Source{Root: fstest.MapFS{}, File: "f", Text: "Match User jailed\nChrootDirectory /srv/%x"})
+	for user, isAdmitted := range map[string]bool{"jailed": false, "core": true} {
+		login := Login{User: user}
+		if _, err := c.For(login).Admit(login, false, authorized.Rights{}); (err == nil) != isAdmitted {
+			t.Errorf("%s: %v", user, err)
 		}
 	}
 }

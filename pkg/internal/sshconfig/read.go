@@ -176,8 +176,10 @@ func (r *reader) parse(name, text string, outer []Criterion) {
 				}
 				r.include(filepath.Clean(pattern)[1:], match)
 			}
-		case r.problems.review(d):
-			r.config = append(r.config, d)
+		default:
+			if reviewed, counts := r.problems.review(d); counts {
+				r.config = append(r.config, reviewed)
+			}
 		}
 		if err != nil {
 			r.problems.add(Fatal, d, "%v", err)

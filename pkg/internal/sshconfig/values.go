@@ -89,7 +89,7 @@ func containsFold(list []string, value string) bool {
 
 func targets(hostOptional bool) checker {
 	return func(args []string) error {
-		if len(args) == 1 && (args[0] == "any" || args[0] == "none") {
+		if oneOf("any", "none")(args) == nil {
 			return nil
 		}
 		return each(func(arg string) error { return authorized.CheckTarget(arg, hostOptional) })(args)

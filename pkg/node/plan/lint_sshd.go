@@ -35,9 +35,9 @@ func (p *planner) lintSSHD() {
 		return
 	}
 	first := p.origin[own[0]]
-	_, fatal := problems.Split(sshconfig.Fatal)
+	_, invalid := problems.Split(sshconfig.Invalid)
 	p.reportSSHD(problems, first, p.Errorf)
-	if fatal != nil {
+	if invalid != nil {
 		return
 	}
 	// A group's config, or one with parts that were not fetched, sees only some of the node.

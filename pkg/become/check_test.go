@@ -1,0 +1,25 @@
+package become
+
+import (
+	"testing"
+	"testing/fstest"
+)
+
+func TestCheckKeepsAnAdministrator(t *testing.T) {
+	root := fstest.MapFS{
+		"etc/passwd":  {Data: []byte("root:x:0:0::/:/\ncore:x:1:1::/:/\nops:x:2:2::/:/\n")},
+		"etc/group":   {Data: []byte("wheel:x:27:core\nsudo:x:28:ops\n")},
+		"etc/sudoers": {Data: []byte("%sudo ALL=(ALL) NOPASSWD: ALL\n")},
+	}
+	for text, passes := range map[string]bool{
+		"%wheel ALL=(ALL) ALL":        true,
+		"guest ALL=(ALL) ALL":         true,
+		"ALL ALL=(ALL) !ALL":          true, // which means the same everywhere
+		"%wheel, %sudo ALL=(ALL) ALL": false,
+		"Defaults noexec":             false,
+	} {
+		if _, _, err := (Check{Root: root, Group: "wheel", File: "new", Text: text}).Run(); (err == nil) != passes {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
