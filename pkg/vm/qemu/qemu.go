@@ -18,7 +18,9 @@ const Program = "qemu-system-x86_64"
 // Machine returns the arguments for a machine without disks or network. accel is "kvm", or
 // "tcg" when empty; memory is in MiB.
 func Machine(accel string, cpus, memory int) []string {
-	cpu := "max,svm=off" // or every guest loads KVM, which is of no use under emulation
+	// With SVM every guest loads KVM, which is of no use under emulation. Without it QEMU hides
+	// the CPUID leaf with the size of addresses, and Linux then garbles every path in /proc.
+	cpu := "max,svm=off,min-xlevel=0x8000000a"
 	if accel == "kvm" {
 		cpu = "host"
 	} else if cpus > 1 {
