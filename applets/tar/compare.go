@@ -29,7 +29,11 @@ func (t *tool) compare(h *tar.Header, content io.Reader) {
 	info, err := os.Lstat(t.pathOf(h.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		t.differs = true
-		_, _ = fmt.Fprintf(t.call.Err, "tar: %s: Warning: Cannot stat: No such file or directory\n", strings.TrimSuffix(h.Name, "/"))
+		call := "stat"
+		if h.Typeflag == tar.TypeSymlink {
+			call = "readlink"
+		}
+		_, _ = fmt.Fprintf(t.call.Err, "tar: %s: Warning: Cannot %s: No such file or directory\n", strings.TrimSuffix(h.Name, "/"), call)
 		return
 	}
 	var differences []string
