@@ -152,7 +152,7 @@ func (p *planner) lintMountType(at position, m mount) {
 	needsHelper := false
 	switch base {
 	case "nfs", "nfs4": // the kernel's client needs the helper only to find the server's address
-		needsHelper = !m.hasOption("addr")
+		needsHelper = !m.hasOption("addr") && p.lacks(at, "mount.nfs")
 	case "cifs", "smb3":
 		server, _, _ := strings.Cut(strings.TrimLeft(m.what, "/"), "/")
 		_, notAddress := netip.ParseAddr(server)

@@ -129,3 +129,10 @@ func TestLockouts(t *testing.T) {
 		t.Errorf("socket activation in place of the service gave:\n%s", report)
 	}
 }
+
+func TestNFSHasItsHelper(t *testing.T) {
+	d := Document{Text: []byte(butane + oneFile("/etc/fstab", "nas:/a /mnt/a nfs4 ro"))}
+	if problems := Check(d, []string{"mount.nfs"}).String(); problems != "" {
+		t.Error(problems)
+	}
+}
