@@ -96,7 +96,6 @@ func (m *Machine) alarmed(concerns, adds bool) error {
 
 // puts says whether a transaction could put a key.
 func puts(r *etcdserverpb.TxnRequest) bool {
-	return slices.ContainsFunc(slices.Concat(r.GetSuccess(), r.GetFailure()), func(op *etcdserverpb.RequestOp) bool {
-		return op.GetRequestPut() != nil || puts(op.GetRequestTxn())
-	})
+	couldPut := func(op *etcdserverpb.RequestOp) bool { return op.GetRequestPut() != nil || puts(op.GetRequestTxn()) }
+	return slices.ContainsFunc(r.GetSuccess(), couldPut) || slices.ContainsFunc(r.GetFailure(), couldPut)
 }

@@ -94,6 +94,9 @@ func (m *Machine) Apply(r *etcdserverpb.InternalRaftRequest, now time.Time) (res
 			return nil
 		})
 	case r.Txn != nil:
+		if puts := m.guardedPuts(r.Txn); len(puts) > 0 {
+			return m.putAll(puts)
+		}
 		err = m.change(func(txn *mvcc.Txn) error {
 			resp, err = m.txn(txn, m.Store.Newest(), r.Txn)
 			return err

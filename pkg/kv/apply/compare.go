@@ -21,20 +21,26 @@ func holds(view *mvcc.View, compares []*etcdserverpb.Compare) bool {
 }
 
 func holdsOne(view *mvcc.View, c *etcdserverpb.Compare) bool {
-	found := false
 	if len(c.RangeEnd) == 0 {
-		if v, _ := view.Get(c.Key, 0); v != nil {
-			return matches(c, v)
-		}
-	} else {
-		from, to := Bounds(c.Key, c.RangeEnd)
-		for v := range view.Range(from, to, 0) {
-			if found = true; !matches(c, v) {
-				return false
-			}
+		v, _ := view.Get(c.Key, 0)
+		return holdsFor(c, v)
+	}
+	found := false
+	from, to := Bounds(c.Key, c.RangeEnd)
+	for v := range view.Range(from, to, 0) {
+		if found = true; !matches(c, v) {
+			return false
 		}
 	}
-	return found || c.Target != etcdserverpb.Compare_VALUE && matches(c, &mvcc.Version{})
+	return found || holdsFor(c, nil)
+}
+
+// holdsFor compares with a key's version, which is nil if the key is missing.
+func holdsFor(c *etcdserverpb.Compare, v *mvcc.Version) bool {
+	if v == nil {
+		return c.Target != etcdserverpb.Compare_VALUE && matches(c, &mvcc.Version{})
+	}
+	return matches(c, v)
 }
 
 func matches(c *etcdserverpb.Compare, v *mvcc.Version) bool {

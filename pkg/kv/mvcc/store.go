@@ -103,6 +103,21 @@ func (s *Store) Newest() *View {
 	return s.newest
 }
 
+// Latest returns a key as the writer sees it, or nil. Unlike Newest, it lets the puts of a batch
+// go on sharing their edit.
+func (s *Store) Latest(key []byte) *Version {
+	var v *Version
+	if s.edit != nil {
+		v, _ = s.edit.Get(key)
+	} else {
+		v, _ = s.newest.keys.Get(key)
+	}
+	if v == nil || v.Deleted() {
+		return nil
+	}
+	return v
+}
+
 // Hold keeps what is committed from the readers until Publish. Many small transactions cost
 // less together, for nobody can look at the states in between.
 func (s *Store) Hold() { s.held = true }

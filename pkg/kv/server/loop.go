@@ -8,10 +8,8 @@ import (
 	"runtime"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/replica"
@@ -244,8 +242,8 @@ func (s *Server) apply(e *raftpb.Entry) error {
 	if len(e.Data) == 0 {
 		return nil // a new leader's first entry
 	}
-	r := &etcdserverpb.InternalRaftRequest{}
-	if err := proto.Unmarshal(e.Data, r); err != nil {
+	r, err := decodeRequest(e.Data)
+	if err != nil {
 		return unknownEntry(e, err)
 	}
 	if r.Compaction != nil { // watchers learn of the changes before it BEFORE those are gone

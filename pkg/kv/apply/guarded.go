@@ -1,0 +1,42 @@
+package apply
+
+import (
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// Kubernetes writes with transactions that compare single keys and then put. Like plain puts,
+// those of one batch share an edit of the tree, where other transactions each copy a path of it.
+
+// guardedPuts returns the puts that a transaction comes down to, or nil if it does anything else.
+func (m *Machine) guardedPuts(r *etcdserverpb.TxnRequest) []*etcdserverpb.RequestOp {
+	for _, op := range r.Success {
+		if op.GetRequestPut() == nil {
+			return nil
+		}
+	}
+	for _, c := range r.Compare {
+		if len(c.RangeEnd) > 0 || !holdsFor(c, m.Store.Latest(c.Key)) {
+			return nil
+		}
+	}
+	return r.Success
+}
+
+// putAll runs a transaction whose compares hold and whose operations are all puts.
+func (m *Machine) putAll(puts []*etcdserverpb.RequestOp) (*etcdserverpb.TxnResponse, error) {
+	txn := m.Store.BeginPut()
+	resp := &etcdserverpb.TxnResponse{Header: &etcdserverpb.ResponseHeader{Revision: txn.Rev()}, Succeeded: true}
+	for _, op := range puts {
+		put, err := m.put(txn, op.GetRequestPut())
+		if err != nil {
+			txn.Undo()
+			return nil, err
+		}
+		resp.Responses = append(resp.Responses, &etcdserverpb.ResponseOp{Response: &etcdserverpb.ResponseOp_ResponsePut{ResponsePut: put}})
+	}
+	if err := m.commit(txn); err != nil {
+		txn.Undo()
+		return nil, err
+	}
+	return resp, nil
+}
