@@ -21,6 +21,7 @@ func configure(c *cli.Call) (settings *daemonconfig.Config, validate bool, err e
 	var file string
 	settings = daemonconfig.New()
 	o := c.Options("", "boxd\nboxd -H unix:///run/docker.sock -H tcp://127.0.0.1:2375 --data-root /srv/boxd\nboxd --validate --config-file daemon.json")
+	o.ShortHelp()
 	o.Value(&file, 0, "config-file", "FILE", "configuration file (default "+daemonconfig.DefaultFile+")")
 	o.Flag(&validate, 0, "validate", "check the configuration and exit")
 	for _, f := range settings.Flags() {

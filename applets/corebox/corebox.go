@@ -16,6 +16,7 @@ func Main(c *cli.Call, table cli.Table) error {
 	var list bool
 	var dir string
 	o := c.Options("[APPLET [ARGUMENT...]]", "corebox --list\ncorebox --install /opt/corebox/bin\ncorebox vm up\ncorebox ls -l /")
+	o.ShortHelp()
 	o.Flag(&list, 0, "list", "print the applets, one group after another")
 	o.Value(&dir, 0, "install", "DIR", "make a symlink to this binary in DIR for every applet, ls and docker included")
 	operands, err := o.Parse()

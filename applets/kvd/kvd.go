@@ -49,6 +49,9 @@ func printHelp(c *cli.Call) error {
 		if option.Moot != "" {
 			option.Help = "no effect: " + option.Moot
 		}
+		if value := fmt.Sprint(option.Value()); option.Moot == "" && !slices.Contains([]string{"", "0", "0s", "false"}, value) {
+			option.Help += " (default: " + value + ")"
+		}
 		o.Explain("--"+option.Name, option.Help)
 	}
 	return o.PrintHelp()

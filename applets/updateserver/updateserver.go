@@ -39,6 +39,7 @@ func Main(c *cli.Call) error {
 		}
 	}
 	o := c.Options("", "updateserver --repo /srv/repository --state /var/lib/updateserver\nupdateserver --listen :443 --tls-cert cert.pem --tls-key key.pem")
+	o.ShortHelp()
 	o.Value(&config.Repository, 0, "repo", "DIRECTORY", "the repository to serve (default: $COREBOX_RELEASE_REPO, or repository)")
 	o.Value(&config.StateDir, 0, "state", "DIRECTORY", "where to store groups, nodes and events (default: "+config.StateDir+")")
 	o.Value(&address, 0, "listen", "ADDRESS", "[host]:port to listen on (default: "+address+")")

@@ -21,6 +21,7 @@ type Options struct {
 	example  string
 	help     []optionHelp
 	posix    bool
+	helpFlag rune
 	operand  func(string)
 }
 
@@ -77,6 +78,10 @@ type refusal struct{ error }
 // Explain adds a line to the help text, for tools that read their arguments by themselves.
 func (o *Options) Explain(names, help string) { o.help = append(o.help, optionHelp{names, help}) }
 
+// ShortHelp makes -h print the help. It is for our own commands: a script that passes -h to a
+// standard tool means something else by it.
+func (o *Options) ShortHelp() { o.helpFlag = 'h' }
+
 // StopAtOperand ends the options at the first operand, for tools such as env and
 // xargs, where what follows belongs to another program.
 func (o *Options) StopAtOperand() { o.posix = true }
@@ -108,7 +113,7 @@ func optionNames(short rune, long, arg string) string {
 // --help and --version are among them.
 func (o *Options) Parse() ([]string, error) {
 	var help, version bool
-	o.set.FlagLong(&help, "help", 0)
+	o.set.FlagLong(&help, "help", o.helpFlag)
 	o.set.FlagLong(&version, "version", 0)
 
 	var operands []string

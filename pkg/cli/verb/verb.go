@@ -6,6 +6,7 @@ package verb
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -29,19 +30,25 @@ func Run(c *cli.Call, app *ucli.App) error {
 	if app.Command("completion") == nil {
 		app.Commands = append(app.Commands, completionCommand(c, app))
 	}
+	app.Flags = withDays(app.Flags)
 	prepare(app.Commands)
 	ucli.HelpPrinter = printHelp
 
 	if len(c.Args) == 1 && c.Args[0] == "--version" {
 		return c.PrintVersion()
 	}
-	return app.Run(append([]string{c.Name}, c.Args...))
+	args := c.Args
+	if len(args) > 0 && args[0] == "help" && app.Command("help") == nil {
+		args = append(slices.Clone(args[1:]), "--help")
+	}
+	return app.Run(append([]string{c.Name}, args...))
 }
 
 func prepare(commands []*ucli.Command) {
 	for _, command := range commands {
 		command.OnUsageError = usageError
 		command.HideHelpCommand = true
+		command.Flags = withDays(command.Flags)
 		if command.Action == nil {
 			command.Action = func(ctx *ucli.Context) error { return noVerb(ctx, command.Subcommands) }
 		}
@@ -50,7 +57,7 @@ func prepare(commands []*ucli.Command) {
 }
 
 func usageError(ctx *ucli.Context, err error, _ bool) error {
-	return cli.Usagef("cannot read the options: %w; see '%s --help'", err, ctx.Command.HelpName)
+	return cli.Usagef("cannot read the options: %s; see '%s --help'", asTyped(err.Error()), ctx.Command.HelpName)
 }
 
 // noVerb answers a call that names no verb, or none that exists.

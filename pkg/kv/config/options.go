@@ -50,9 +50,9 @@ func options(c *Config) []Option {
 
 		{"backup-url", &c.Backup.URL, "directory or s3://BUCKET/PREFIX for continuous backups", ""},
 		{"backup-recipients", &c.Backup.Recipients, "age public keys to encrypt backups to", ""},
-		{"backup-interval", &c.Backup.Interval, "interval between snapshots (default: 6h)", ""},
-		{"backup-log-interval", &c.Backup.LogInterval, "interval between uploads of the log (default: 5s)", ""},
-		{"backup-retention", &c.Backup.Retention, "how far back a restore stays possible; 0 keeps all (default: 7d)", ""},
+		{"backup-interval", &c.Backup.Interval, "interval between snapshots", ""},
+		{"backup-log-interval", &c.Backup.LogInterval, "interval between uploads of the log", ""},
+		{"backup-retention", &c.Backup.Retention, "how far back a restore stays possible; 0 keeps all", ""},
 
 		{"discovery", &c.Discovery.URL, "v2 discovery URL for bootstrapping the cluster", ""},
 		{"discovery-proxy", &c.Discovery.Proxy, "HTTP proxy for v2 discovery", ""},

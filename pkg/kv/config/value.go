@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 // Set reads text into the place of the option. It makes Option a flag.Value.
@@ -40,7 +42,7 @@ func (o Option) Set(text string) (err error) {
 		}
 		*v = uint32(n)
 	case *time.Duration:
-		if *v, err = parseDuration(text); err != nil {
+		if *v, err = span.WithDays(text); err != nil {
 			return errors.New("must be a duration, such as 500ms or 10m")
 		}
 	case interface{ Set(string) error }:
@@ -105,14 +107,4 @@ func (f fixed) Set(text string) error {
 		return fmt.Errorf("invalid value %q", text)
 	}
 	return nil
-}
-
-// parseDuration also takes a whole number of days, as in 7d.
-func parseDuration(text string) (time.Duration, error) {
-	number, inDays := strings.CutSuffix(text, "d")
-	if !inDays {
-		return time.ParseDuration(text)
-	}
-	days, err := strconv.ParseUint(number, 10, 16)
-	return time.Duration(days) * 24 * time.Hour, err
 }

@@ -1,0 +1,57 @@
+package verb
+
+import (
+	"flag"
+	"strings"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/span"
+)
+
+// withDays returns flags whose durations also take days.
+func withDays(flags []ucli.Flag) []ucli.Flag {
+	var all []ucli.Flag
+	for _, f := range flags {
+		if duration, ok := f.(*ucli.DurationFlag); ok {
+			f = daysFlag{duration}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+type daysFlag struct{ *ucli.DurationFlag }
+
+func (f daysFlag) Apply(set *flag.FlagSet) error {
+	if err := f.DurationFlag.Apply(set); err != nil {
+		return err
+	}
+	for _, name := range f.Names() {
+		defined := set.Lookup(name)
+		defined.Value = daysValue{defined.Value}
+	}
+	return nil
+}
+
+type daysValue struct{ flag.Value }
+
+func (v daysValue) Set(text string) error {
+	d, err := span.WithDays(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(d.String())
+}
+
+// asTyped gives a long option in a message of package flag its second dash.
+func asTyped(message string) string {
+	for _, lead := range []string{" for flag -", " for -", "not defined: -", "needs an argument: -"} {
+		before, after, found := strings.Cut(message, lead)
+		name, _, _ := strings.Cut(after, ":")
+		if found && len(name) > 1 {
+			return before + lead + "-" + after
+		}
+	}
+	return message
+}
