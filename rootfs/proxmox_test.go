@@ -40,7 +40,7 @@ storage:
 	n.Expect("rebooting to use the kernel arguments")
 	n.Blessed("1.0.0")
 	checkGuestAgent(t, config, func() { n.Run("echo from the volume >/mnt/data/index.html; sync") })
-	n.Want("df /mnt/data", `/dev/sd[ab] .*/mnt/data`)
+	n.Want("df /mnt/data", `drive-scsi1 .*/mnt/data`)
 	n.Copy("/usr/bin/busybox", "/tmp/busybox")
 	n.Run(`tar -C /tmp -c busybox | box import - web
 box run -d --restart always --stop-signal KILL -p 8080:80 -v /mnt/data:/www:ro web /busybox httpd -f -h /www`)
