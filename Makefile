@@ -97,7 +97,7 @@ UPDATE = $(if $(UPDATE_URL),-update-url "$$UPDATE_URL") $(if $(UPDATE_ROOT),-upd
 # What goes into an image: the flavor, default or metal, and a directory of the owner's files.
 export FLAVOR := default
 export EXTRA :=
-CONTENTS = -flavor "$$FLAVOR" -extra "$$EXTRA"
+CONTENTS = $(if $(FLAVOR),-flavor "$$FLAVOR") $(if $(EXTRA),-extra "$$EXTRA")
 
 OUT := build
 build: ## build/corebox, the static binary, and build/init, its small build for the initramfs
