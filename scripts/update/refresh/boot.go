@@ -51,6 +51,6 @@ func (r *refresh) bootTest() {
 // awaitHealthy ends the run as soon as the console shows that a boot has failed.
 func awaitHealthy(node *lab.Node, version string) {
 	node.Expect(`Finished .*corebox-bless\.service|(Failed to start|Dependency failed for) .*corebox-(health|bless)`)
-	node.Want("nodectl status; updatectl history || true", `^running  `+regexp.QuoteMeta(version)+`\s`)
+	node.Want("nodectl status; updatectl history || true", `^running  `+regexp.QuoteMeta(version)+`(\s|$)`)
 	node.Want("systemctl --failed --no-legend --plain", "^$")
 }
