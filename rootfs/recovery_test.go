@@ -39,20 +39,6 @@ func situations() []situation {
 			procedure: "STATE is full",
 			repaired:  "test ! -e /var/tmp/large",
 		}}, (*patient).diskTrouble, stay},
-		{"emergency mode", []mistake{{
-			name:      "fstab line",
-			make:      "echo 'none /mnt/data nosuchfs defaults 0 0' >> /etc/fstab",
-			health:    `15-mounts.*none is not mounted at /mnt/data`,
-			procedure: "Emergency mode",
-			repaired:  "! grep /mnt/data /etc/fstab",
-		}}, (*patient).emergency, (*patient).up},
-		{"soft reboot", []mistake{{
-			name: "cycle of units",
-			make: "mkdir -p /etc/systemd/system/sshd.service.d; " +
-				`printf '[Unit]\nAfter=corebox.target\nBefore=multi-user.target\n' > /etc/systemd/system/sshd.service.d/override.conf`,
-			procedure: "An ordering cycle",
-			repaired:  "test ! -e /etc/systemd/system/sshd.service.d",
-		}}, (*patient).softReboot, stay},
 		{"boot menu", []mistake{{
 			name:      "lost key",
 			make:      "rm /etc/ssh/authorized_keys.d/core",
@@ -81,6 +67,28 @@ func situations() []situation {
 			health:    `10-state.*the superblock of STATE \(/dev/vda6\) is damaged`,
 			procedure: "STATE is not mounted",
 		}}, (*patient).destroySuperblock, rebooted},
+		{"emergency mode", []mistake{{
+			name:      "fstab line",
+			make:      "echo 'none /mnt/data nosuchfs defaults 0 0' >> /etc/fstab",
+			health:    `15-mounts.*none is not mounted at /mnt/data`,
+			procedure: "Emergency mode",
+			repaired:  "! grep /mnt/data /etc/fstab",
+		}}, (*patient).emergency, (*patient).up},
+		{"held up", []mistake{{
+			name: "required mount of an absent disk",
+			make: `printf '[Mount]\nWhat=LABEL=absent\nWhere=/media/scratch\n[Install]\nRequiredBy=local-fs.target\n' > /etc/systemd/system/media-scratch.mount; ` +
+				"systemctl enable media-scratch.mount",
+			health:    `15-mounts.* is not mounted at /media/scratch`,
+			procedure: "A boot that is held up",
+			repaired:  "test ! -e /etc/systemd/system/local-fs.target.requires/media-scratch.mount",
+		}}, (*patient).heldUp, rebooted},
+		{"soft reboot", []mistake{{
+			name: "cycle of units",
+			make: "mkdir -p /etc/systemd/system/sshd.service.d; " +
+				`printf '[Unit]\nAfter=corebox.target\nBefore=multi-user.target\n' > /etc/systemd/system/sshd.service.d/override.conf`,
+			procedure: "An ordering cycle",
+			repaired:  "test ! -e /etc/systemd/system/sshd.service.d",
+		}}, (*patient).softReboot, stay},
 		{"unsafe repair", []mistake{{
 			name:      "directory without a name",
 			make:      "mkdir /var/orphan; echo found > /var/orphan/file",
@@ -95,14 +103,6 @@ func situations() []situation {
 			procedure: "STATE has errors or is read-only",
 			repaired:  "sudo touch /var/tmp/probe",
 		}}, (*patient).diskTrouble, rebooted},
-		{"held up", []mistake{{
-			name: "required mount of an absent disk",
-			make: `printf '[Mount]\nWhat=LABEL=absent\nWhere=/media/scratch\n[Install]\nRequiredBy=local-fs.target\n' > /etc/systemd/system/media-scratch.mount; ` +
-				"systemctl enable media-scratch.mount",
-			health:    `15-mounts.* is not mounted at /media/scratch`,
-			procedure: "A boot that is held up",
-			repaired:  "test ! -e /etc/systemd/system/local-fs.target.requires/media-scratch.mount",
-		}}, (*patient).heldUp, rebooted},
 		{"failed boots", []mistake{{name: "three resets"}}, (*patient).resetThrice, (*patient).endUnattended},
 		{"requested", []mistake{{name: "no mistake", procedure: "Check STATE on demand"}}, (*patient).requestRescue, rebooted},
 		{"turned off", []mistake{{

@@ -34,7 +34,7 @@ type Diagnosis struct {
 
 const (
 	sshd      = "sshd.service"
-	rescueWay = "reboot, hold the space bar for the boot menu, and choose the rescue entry"
+	rescueWay = "reboot, hold space (BIOS: Esc) for the boot menu, and choose the rescue entry"
 )
 
 // accessUnits are what a login over SSH, sudo and systemctl need.
