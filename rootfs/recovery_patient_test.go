@@ -154,7 +154,7 @@ func (p *patient) chooseInMenu() {
 			p.t.Fatal(err)
 		}
 	}
-	p.must(p.Console.Send("2"))
+	p.must(p.Console.Send("2\r"))
 }
 
 // follow runs the commands under a heading of the manual.
