@@ -131,12 +131,19 @@ func (c configVerbs) admitConfigKeys(ctx context.Context, n *provision.Node) err
 	defer cancel()
 	_ = n.Run("modprobe", "qemu_fw_cfg") // fails only where it is of no use
 	keys, sourceErr := n.Host.AdminKeys(ctx)
-	path := filepath.Join(plan.KeysDir, "core")
-	old, _ := os.ReadFile(path) // the keys from STATE, if init found any
-	text := strings.Join(slices.Concat([]string{string(old)}, keys, []string{""}), "\n")
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+	if err := appendKeys(filepath.Join(plan.KeysDir, "core"), keys); err != nil {
 		return fmt.Errorf("cannot store the SSH keys: %w", err)
 	}
 	_, _ = fmt.Fprintf(c.Err, "SSH keys from the config sources: %d\n", len(keys))
 	return sourceErr
+}
+
+// appendKeys keeps the keys that init has copied from STATE, if it found any.
+func appendKeys(path string, keys []string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	old, _ := os.ReadFile(path)
+	text := strings.Join(slices.Concat([]string{string(old)}, keys, []string{""}), "\n")
+	return os.WriteFile(path, []byte(text), 0o644)
 }

@@ -1,6 +1,9 @@
 package nodectl
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
@@ -22,5 +25,18 @@ func TestMayRearm(t *testing.T) {
 		if got := mayRearm(state); got != test.want {
 			t.Errorf("%s: %v", test.name, got)
 		}
+	}
+}
+
+func TestAppendKeys(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "absent/core")
+	for _, key := range []string{"first", "second"} {
+		if err := appendKeys(path, []string{key}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, err := os.ReadFile(path)
+	if got := strings.Join(strings.Fields(string(text)), " "); err != nil || got != "first second" {
+		t.Errorf("%q, %v", text, err)
 	}
 }
