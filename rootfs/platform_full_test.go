@@ -32,14 +32,14 @@ func TestPlatforms(t *testing.T) {
 
 func TestSupportTable(t *testing.T) {
 	var claimed, tested []string
-	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \| (?:run|imitated) \|`).FindAllStringSubmatch(readConfig(t, "../docs/install.md"), -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \| (?:run|imitated|not yet imitated) \|`).FindAllStringSubmatch(readConfig(t, "../docs/install.md"), -1) {
 		claimed = append(claimed, row[1])
 	}
 	for _, p := range platforms() {
 		tested = append(tested, p.name)
 	}
 	if !slices.Equal(claimed, tested) {
-		t.Errorf("docs/install.md says that these were run or imitated: %q\nthe tests have: %q", claimed, tested)
+		t.Errorf("docs/install.md says that these have a VM: %q\nthe tests have: %q", claimed, tested)
 	}
 }
 
