@@ -56,7 +56,7 @@ func readNamedFile(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxKeyFile+1))
 	if len(text) > maxKeyFile {
 		return "", fmt.Errorf("%s is larger than 1 MiB", path)
