@@ -57,6 +57,28 @@ func TestReports(t *testing.T) {
 	}
 }
 
+func TestOnlyRestrictionsClose(t *testing.T) {
+	for text, admits := range map[string]bool{
+		"MaxSessions unlimited":                  true,
+		"MaxSessions -1":                         true,
+		"AuthorizedPrincipalsCommand none # off": true,
+		`AuthorizedPrincipalsCommand "None"`:     true,
+		"MaxSessions 0 please":                   false,
+		"AuthorizedPrincipalsCommand relative":   false,
+	} {
+		c, problems := Load(Source{File: "sshd_config", Text: text})
+		if _, err := problems.Split(Fatal); err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+		login := Login{User: "a", From: netip.IPv6Loopback()}
+		s := c.For(login)
+		_, err := s.Admit(login, false, authorized.Rights{})
+		if (err == nil) != admits || s.Number("maxsessions") != 1024 || s.Has("authorizedprincipalscommand") {
+			t.Errorf("%q: %v, %v", text, err, s)
+		}
+	}
+}
+
 func FuzzLoad(f *testing.F) {
 	f.Add("Match User a Address ::1\nPermitOpen a:1\nSubsystem sftp x\nAllowUsers 'a'@*\nMatch all\nCiphers -a")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -68,7 +90,7 @@ func FuzzLoad(f *testing.F) {
 		s := c.For(login)
 		s.Subsystem("sftp")
 		s.Dump()
-		c.FindLockout(Host{Root: fstest.MapFS{}})
+		_ = c.FindLockout(Host{Root: fstest.MapFS{}})
 		s.Endpoints()
 		if _, err := s.Admit(login, false, authorized.Rights{}); err == nil && !strings.Contains(text, "sshd_config.d") {
 			t.Error("DenyUsers was lost")

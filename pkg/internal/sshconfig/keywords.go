@@ -93,7 +93,7 @@ var keywords = sync.OnceValue(func() map[string]keyword {
 		"chrootdirectory": {inMatch | closes, "none", single(tokens(userTokens))},
 		"subsystem":       {inMatch | failsInUse | repeats, "", checkSubsystem},
 		"permittty":       {inMatch | vital, "yes", flag},
-		"maxsessions":     {inMatch | closes, "1024", single(checkCount)},
+		"maxsessions":     {inMatch, "1024", single(checkCount)},
 		"acceptenv":       {inMatch | repeats, "LANG LC_* TERM COLORTERM NO_COLOR", each(checkVariableName)},
 		"setenv":          {inMatch, "", each(checkAssignment)},
 		"exposeauthinfo":  {inMatch, "no", flag},
@@ -198,10 +198,12 @@ func (list *Problems) review(d Directive) (_ Directive, counts bool) {
 	}
 	if err := k.check(d.Args); err != nil {
 		list.add(severity, d, "%v", err)
-		if k.is(closes) {
+		forbidsSessions := d.Key == "maxsessions" && strings.Trim(d.Args[0], "0") == ""
+		if k.is(closes) || forbidsSessions {
 			d.Key = invalidKey
+			return d, true
 		}
-		return d, k.is(closes|failsInUse) && !isIncomplete
+		return d, k.is(failsInUse) && !isIncomplete
 	}
 	if err := checkAlgorithmNames(d); err != nil {
 		list.add(Invalid, d, "%v", err)

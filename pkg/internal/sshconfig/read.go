@@ -198,7 +198,11 @@ func split(line string) (d Directive, err error) {
 	if d.Key == "" || strings.Trim(d.Key, "abcdefghijklmnopqrstuvwxyz0123456789") != "" {
 		return d, errors.New("not a keyword")
 	}
-	if keywords()[d.Key].is(wholeLine) {
+	isKeyCommand := d.Key == "authorizedkeyscommand" || d.Key == "authorizedprincipalscommand"
+	isNone := len(d.Args) == 1 && strings.EqualFold(d.Args[0], "none")
+	if isKeyCommand && isNone { // also in quotes, or before a comment
+		d.Args = []string{"none"}
+	} else if keywords()[d.Key].is(wholeLine) {
 		d.Args = []string{rest}
 	}
 	return d, nil
