@@ -26,7 +26,8 @@ func TestLimitedCaller(t *testing.T) {
 		t.Skip("only root can be somebody else")
 	}
 	h := startHost(t)
-	h.write("etc/sudoers", "guest ALL=(root,guest) NOPASSWD: /usr/bin/true\n")
+	h.write("etc/sudoers", "guest ALL=(root,guest) NOPASSWD: /usr/bin/true, /usr/bin/test -e roots, /usr/bin/grep\n")
+	h.try(os.Symlink("/usr/bin/grep", h.dir+"/grep"))
 	h.write("roots", "")
 	h.try(os.MkdirAll(h.dir+"/closed/inner", 0o755))
 	h.try(os.Chmod(h.dir+"/closed", 0o700))
@@ -60,6 +61,14 @@ func sendOddRequests(t *testing.T, socket string) {
 		result, _ := become.Ask(socket, request) // the result has the error
 		if !strings.Contains(result.Error, want) || (want == "") != (result.Code == 0) {
 			t.Errorf("%+v: %+v, want %q", request, result, want)
+		}
+	}
+	for want, request := range map[string]become.Request{
+		"the caller's directory":      {Command: []string{"test", "-e", "roots"}, Dir: dir, InHome: true},
+		"the rule's path as its name": {Command: []string{dir + "/grep", "-qzx", "/usr/bin/gre[p]", "/proc/self/cmdline"}},
+	} {
+		if result, err := become.Ask(socket, request); err != nil || result.Code != 0 {
+			t.Errorf("%q did not get %s: %+v, %v", request.Command, want, result, err)
 		}
 	}
 }

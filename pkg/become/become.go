@@ -36,7 +36,7 @@ type Request struct {
 	Umask       int    // the caller's, which the command's never falls below unless sudoers says so
 	KeepEnviron bool   // pass on all of Environ that sudoers does not delete
 	SetHome     bool   // HOME is the target's even so
-	InHome      bool   // start in the target's home directory instead of Dir
+	InHome      bool   // start a login shell in the target's home directory instead of Dir
 
 	Validate bool   // run nothing, only check that the caller may use sudo
 	List     bool   // run nothing, list the caller's rules or check Command

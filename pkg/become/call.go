@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -135,6 +136,9 @@ func (c call) prepare(r Request, files []*os.File) (*exec.Cmd, error) {
 	} else if filepath.Base(r.Command[0]) != filepath.Base(grant.Path) {
 		// The name chooses the applet, so it must be the one that sudoers has seen.
 		return nil, fmt.Errorf("cannot run %s: %w", r.Command[0], errNoProgram)
+	} else if strings.Contains(r.Command[0], "/") {
+		// The caller's path may be a link of their own, and Python, for one, loads code from beside it.
+		cmd.Args = append([]string{grant.Path}, r.Command[1:]...)
 	}
 	if cmd.Env, err = c.environ(r, request, grant); err != nil {
 		return nil, err
@@ -175,7 +179,7 @@ func (c call) environ(r Request, request sudopolicy.Request, grant sudopolicy.Gr
 // with limited rights must be able to.
 func (c call) enter(r Request, target session.Person) error {
 	dir := filepath.Join("/", r.Dir)
-	if r.InHome {
+	if r.InHome && isLoginShell(r.Command) {
 		dir = target.Home
 	} else if !c.policy.IsUnrestricted(c.caller) {
 		if err := enterAs(c.caller.Person, dir); errors.Is(err, fs.ErrPermission) {
@@ -189,4 +193,11 @@ func (c call) enter(r Request, target session.Person) error {
 		return os.Chdir("/")
 	}
 	return nil
+}
+
+// isLoginShell reports whether a command is one that `sudo -i` sends.
+func isLoginShell(command []string) bool {
+	wrapper := []string{"sh", "-lc", `"$@"`, "sh"}
+	isWrapped := len(command) > len(wrapper) && slices.Equal(command[:len(wrapper)], wrapper)
+	return len(command) == 0 || isWrapped
 }
