@@ -97,6 +97,11 @@ func TestSameAsSudo(t *testing.T) {
 			continue
 		}
 		call, isStricter := strings.CutSuffix(call, " | stricter")
+		call, isExempt := strings.CutSuffix(call, " | exempt")
+		implied := impliedRules
+		if isExempt { // only where it matters, because sudo -l would list it
+			implied += "Defaults:%wheel !authenticate\n"
+		}
 		call, script, _ := strings.Cut(call, " | ")
 		words := strings.Fields(call)
 		uid, umask, args := map[string]uint32{"root": 0, "boss": 64123, "ops": 64124}[words[0]], 0o007, words[1:]
@@ -105,7 +110,7 @@ func TestSameAsSudo(t *testing.T) {
 		}
 		p.write("etc/sudoers", pairSudoers+rules)
 		ours, ourMessages := p.run(true, uid, umask, args...)
-		p.write("etc/sudoers", pairSudoers+impliedRules+rules)
+		p.write("etc/sudoers", pairSudoers+implied+rules)
 		theirs, theirMessages := p.run(false, uid, umask, args...)
 		if strings.HasSuffix(theirs, "(0)") {
 			granted++

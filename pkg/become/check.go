@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/internal/sudopolicy"
@@ -54,7 +55,8 @@ func (c Check) leavesNoAdministrator(host string) bool {
 			continue
 		}
 		hasAny = true
-		source := sudopolicy.Source{Root: c.Root, Host: host, Group: fmt.Sprint("#", user.GID), File: c.File, Text: c.Text}
+		text := fmt.Sprintf("#%d ALL=(ALL:ALL) NOPASSWD: ALL\n%s", user.UID, strings.TrimPrefix(c.Text, "\uFEFF"))
+		source := sudopolicy.Source{Root: c.Root, Host: host, Group: c.Group, File: c.File, Text: text}
 		if sudopolicy.Load(source).IsUnrestricted(caller) {
 			return false
 		}

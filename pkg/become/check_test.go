@@ -12,11 +12,13 @@ func TestCheckKeepsAnAdministrator(t *testing.T) {
 		"etc/sudoers": {Data: []byte("%sudo ALL=(ALL) NOPASSWD: ALL\n")},
 	}
 	for text, passes := range map[string]bool{
-		"%wheel ALL=(ALL) ALL":        true,
-		"guest ALL=(ALL) ALL":         true,
-		"ALL ALL=(ALL) !ALL":          true, // which means the same everywhere
-		"%wheel, %sudo ALL=(ALL) ALL": false,
-		"Defaults noexec":             false,
+		"%wheel ALL=(ALL) ALL":                   true,
+		"guest ALL=(ALL) ALL":                    true,
+		"ALL ALL=(ALL) !ALL":                     true, // which means the same everywhere
+		"%wheel, %sudo ALL=(ALL) ALL":            true,
+		"Defaults noexec":                        true,
+		"ALL ALL=(ALL) NOEXEC: ALL":              false,
+		"ops ALL=(ALL) ALL\ncore ALL=(ALL) !ALL": false,
 	} {
 		if _, _, err := (Check{Root: root, Group: "wheel", File: "new", Text: text}).Run(); (err == nil) != passes {
 			t.Errorf("%s: %v", text, err)

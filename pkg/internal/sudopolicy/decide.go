@@ -97,26 +97,34 @@ func (p *Policy) SearchPath(c Caller, target Person, byDefault string) string {
 
 // Permits returns the path of a command if a rule allows it, whatever else stands in its way.
 func (p *Policy) Permits(r Request) (path string, ok bool) {
-	_, path, v := p.lastMatch(r)
-	return path, v == allowed
+	found, v := p.lastMatch(r)
+	return found.path, v == allowed
+}
+
+// A match is a rule that names a command.
+type match struct {
+	rule
+	path     string // to run
+	byDigest bool
 }
 
 // lastMatch finds the rule that decides.
-func (p *Policy) lastMatch(r Request) (_ rule, path string, _ verdict) {
+func (p *Policy) lastMatch(r Request) (match, verdict) {
 	defaultTarget := p.DefaultTarget(r.Caller)
 	for _, candidate := range slices.Backward(p.rulesOf(r.Caller)) {
 		if !p.allowsTarget(candidate.runas, r, defaultTarget) {
 			continue
 		}
+		found := match{rule: candidate}
 		v := p.judge(commandAlias, []member{candidate.command}, func(m member) bool {
-			path = r.Command.runAs(m)
-			return path != ""
+			found.path, found.byDigest = r.Command.runAs(m), m.digests != nil
+			return found.path != ""
 		})
 		if v != unlisted {
-			return candidate, path, v
+			return found, v
 		}
 	}
-	return rule{}, "", unlisted
+	return match{}, unlisted
 }
 
 func (p *Policy) allowsTarget(spec *runas, r Request, defaultTarget string) bool {
@@ -149,19 +157,24 @@ func (p *Policy) Decide(r Request) (Grant, error) {
 	if err := p.admits(r.Caller, s); err != nil {
 		return Grant{}, err
 	}
-	decisive, path, v := p.lastMatch(r)
+	decisive, v := p.lastMatch(r)
 	if v != allowed {
 		return Grant{}, fmt.Errorf("%s may not run %s as %s", r.Name, r.Command.Path, r.identity())
 	}
 	staysSelf := r.Target.UID == r.UID && (r.Group == nil || r.isIn(r.Group.GID))
-	if !staysSelf && decisive.needsPassword(r.Caller, s) {
+	if !staysSelf && p.needsPassword(decisive.rule, r.Caller, s) {
 		return Grant{}, fmt.Errorf("%w; add NOPASSWD: at %s", ErrPassword, decisive.Origin)
 	}
-	if restriction := decisive.unenforceable(s); restriction != "" {
+	if restriction := p.unenforceable(decisive.rule, r, s); restriction != "" {
 		return Grant{}, fmt.Errorf("cannot enforce %s in sudoers", restriction)
 	}
+	if decisive.byDigest {
+		if err := checkOnlyRootChanges(r.Command.Files, decisive.path); err != nil {
+			return Grant{}, fmt.Errorf("cannot rely on the digest of %s: %w", decisive.path, err)
+		}
+	}
 	setenv := decisive.setenv.or(decisive.command.isAll() || s.flag("setenv", false))
-	return Grant{Path: path, settings: s, setenv: setenv}, nil
+	return Grant{Path: decisive.path, settings: s, setenv: setenv}, nil
 }
 
 // admits applies what does not depend on a rule.
@@ -184,10 +197,34 @@ func (r Request) identity() string {
 	return r.Target.Name + ":" + r.Group.Name
 }
 
-func (r rule) needsPassword(c Caller, s *settings) bool {
+// isOperator reports whether a caller is in the group that may do all without a rule.
+func (p *Policy) isOperator(c Caller) bool { return p.group != "" && c.is(member{name: "%" + p.group}) }
+
+func (p *Policy) needsPassword(r rule, c Caller, s *settings) bool {
 	exempt := s.text("exempt_group", "")
-	isExempt := c.UID == 0 || exempt != "" && c.is(member{name: "%" + exempt})
+	isInExemptGroup := exempt != "" && c.is(member{name: "%" + exempt})
+	isExempt := c.UID == 0 || p.isOperator(c) || isInExemptGroup
 	return !isExempt && r.password.or(s.flag("authenticate", true))
+}
+
+// unenforceable names the restriction that refuses a rule's command, or is "". Defaults for
+// everybody do not take ALL from an operator, since nobody would be left to correct them.
+func (p *Policy) unenforceable(decisive rule, r Request, s *settings) string {
+	restriction := decisive.unenforceable(s)
+	isSpared := p.isOperator(r.Caller) && decisive.command.isAll()
+	if restriction == "" || !isSpared {
+		return restriction
+	}
+	specific := newSettings()
+	for _, line := range p.defaultsOf(r) {
+		if line.list == nil {
+			continue
+		}
+		for _, one := range line.settings {
+			specific.apply(one)
+		}
+	}
+	return decisive.unenforceable(specific)
 }
 
 func (r rule) unenforceable(s *settings) string {
@@ -208,7 +245,7 @@ func (p *Policy) IsUnrestricted(c Caller) bool {
 		}
 		commands := p.expand(commandAlias, candidate.command)
 		isNegated := func(m member) bool { return m.negated }
-		if slices.ContainsFunc(commands, isNegated) || candidate.needsPassword(c, s) || candidate.unenforceable(s) != "" {
+		if slices.ContainsFunc(commands, isNegated) || p.needsPassword(candidate, c, s) || p.unenforceable(candidate, r, s) != "" {
 			return false
 		}
 		if slices.ContainsFunc(commands, func(m member) bool { return m.isAll() && m.digests == nil }) {

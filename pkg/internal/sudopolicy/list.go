@@ -13,7 +13,7 @@ func (p *Policy) Validate(c Caller) error {
 		return err
 	}
 	rules := p.rulesOf(c)
-	if !slices.ContainsFunc(rules, func(r rule) bool { return !r.needsPassword(c, s) }) {
+	if !slices.ContainsFunc(rules, func(r rule) bool { return !p.needsPassword(r, c, s) }) {
 		return ErrPassword
 	}
 	return nil

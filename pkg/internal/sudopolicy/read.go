@@ -16,7 +16,7 @@ const (
 	mainFile = "/etc/sudoers"
 	dropIns  = "/etc/sudoers.d"
 	maxSize  = 1 << 20 // of a file
-	maxDepth = 16      // of includes, which also ends a cycle
+	maxDepth = 16      // of includes
 	maxFiles = 4096
 )
 
@@ -32,13 +32,13 @@ type Source struct {
 type reader struct {
 	Source
 	*Policy
-	depth      int
+	reading    []string // the file being read, after those that include it
 	sawDropIns bool
 }
 
 // Load reads /etc/sudoers, and then /etc/sudoers.d unless that has included it.
 func Load(source Source) *Policy {
-	r := reader{Source: source, Policy: &Policy{aliases: map[aliasName]alias{}}}
+	r := reader{Source: source, Policy: &Policy{group: source.Group, aliases: map[aliasName]alias{}}}
 	r.grantAll("#0")
 	if source.Group != "" {
 		r.grantAll("%" + source.Group)
@@ -95,10 +95,13 @@ func (r *reader) include(name string, namedAt Origin) {
 	case err != nil:
 	case !info.Mode().IsRegular() || !r.trusts(name, info):
 		return
+	case slices.Contains(r.reading, name): // all of its lines count already
+		r.report(Invalid, Origin{File: name}, "it includes itself; the cycle is skipped")
+		return
 	case info.Size() > maxSize:
 		err = errors.New("it is larger than 1 MiB")
-	case r.depth == maxDepth || len(r.Files) >= maxFiles:
-		err = errors.New("too many files are included; is there a cycle?")
+	case len(r.reading) > maxDepth || len(r.Files) >= maxFiles:
+		err = errors.New("too many files are included")
 	}
 	var text []byte
 	if err == nil {
@@ -108,9 +111,7 @@ func (r *reader) include(name string, namedAt Origin) {
 		r.cannotRead(name, err)
 		return
 	}
-	r.depth++
 	r.parse(name, string(text))
-	r.depth--
 }
 
 func (r *reader) cannotRead(name string, err error) {
@@ -137,6 +138,8 @@ func (r *reader) trusts(name string, info fs.FileInfo) bool {
 
 func (r *reader) parse(name, text string) {
 	r.Files = append(r.Files, name)
+	r.reading = append(r.reading, name)
+	defer func() { r.reading = r.reading[:len(r.reading)-1] }()
 	text = strings.ReplaceAll(strings.TrimPrefix(text, "\uFEFF"), "\r\n", "\n")
 	if i := strings.IndexAny(text, "\r\x00"); i >= 0 {
 		r.report(Invalid, Origin{name, 1 + strings.Count(text[:i], "\n")}, "save the file as UTF-8 with LF or CRLF line ends")

@@ -2,7 +2,8 @@
 // in as an fs.FS. The become service, visudo, the system bus and the provisioning checks use it.
 //
 // sudo asks for no password here, so a rule that wants one refuses. So does a rule with a
-// restriction that cannot be enforced, such as NOEXEC.
+// restriction that cannot be enforced, such as NOEXEC. The members of Source.Group need no
+// password, and Defaults for everybody that cannot be enforced do not take ALL from them.
 package sudopolicy
 
 import (
@@ -15,6 +16,7 @@ type Policy struct {
 	Problems []Problem
 	Files    []string // those that were read
 
+	group    string // of Source
 	rules    []rule
 	defaults []defaultsLine
 	aliases  map[aliasName]alias

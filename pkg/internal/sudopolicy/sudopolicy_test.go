@@ -1,6 +1,8 @@
 package sudopolicy
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"io/fs"
 	"strings"
 	"syscall"
@@ -16,22 +18,62 @@ var core = Caller{Person: Person{User: account.User{Name: "core", UID: 1000}, Gr
 
 func TestIsUnrestricted(t *testing.T) {
 	for text, want := range map[string]bool{
-		"":                                    true,
-		"ops ALL=(ALL) !ALL":                  true,
-		"core ALL=(www) /usr/bin/id":          true,
-		"core ALL=NOPASSWD: /usr/bin/id":      true,
-		"core ALL=!ALL\nALL ALL=NOPASSWD:ALL": true,
-		"core ALL=(ALL) !ALL":                 false,
-		"#1000 ALL=!/usr/bin/sh":              false,
-		"%wheel ALL=(ALL) ALL":                false,
-		"core ALL=/usr/bin/reboot":            false,
-		"Defaults noexec":                     false,
+		"":                                                   true,
+		"ops ALL=(ALL) !ALL":                                 true,
+		"core ALL=(www) /usr/bin/id":                         true,
+		"core ALL=NOPASSWD: /usr/bin/id":                     true,
+		"core ALL=!ALL\nALL ALL=NOPASSWD:ALL":                true,
+		"core ALL=(ALL) !ALL":                                false,
+		"#1000 ALL=!/usr/bin/sh":                             false,
+		"%wheel ALL=(ALL) ALL":                               true,
+		"core ALL=(ALL) ALL":                                 true,
+		"core ALL=/usr/bin/reboot":                           true,
+		"core ALL=(ALL) ALL, !/usr/bin/sh":                   false,
+		"core ALL=(ALL) NOEXEC: ALL":                         false,
+		"Defaults noexec":                                    true,
+		"Defaults:core noexec":                               false,
+		"@include sudoers\ncore ALL=(ALL) !ALL":              false,
 		"Cmnd_Alias A=ALL,!/usr/bin/sh\ncore ALL=NOPASSWD:A": false,
-		"@include sudoers": false, // a cycle
+		"@include sudoers":                                   true, // a cycle
 	} {
 		policy := Load(Source{Root: fstest.MapFS{"etc/sudoers": {Data: []byte(text)}}, Group: "wheel"})
 		if got := policy.IsUnrestricted(core); got != want {
 			t.Errorf("%q: %t", text, got)
+		}
+	}
+}
+
+func TestOnlyOperatorsAreSpared(t *testing.T) {
+	guest := Caller{Person: Person{User: account.User{Name: "guest", UID: 1001}}}
+	for _, text := range []string{"ALL ALL=(ALL) ALL", "Defaults noexec\nALL ALL=(ALL) NOPASSWD: ALL"} {
+		policy := Load(Source{File: "sudoers", Text: text, Group: "wheel"})
+		for _, caller := range []Caller{core, guest} {
+			_, err := policy.Decide(Request{Caller: caller, Command: Command{Path: "/a"}})
+			if (err == nil) != (caller.Name == "core") {
+				t.Errorf("%q, %s: %v", text, caller.Name, err)
+			}
+		}
+	}
+}
+
+func TestDigestNeedsPathOfRoot(t *testing.T) {
+	link := func(target string) *fstest.MapFile {
+		return &fstest.MapFile{Mode: fs.ModeSymlink | 0o777, Data: []byte(target)}
+	}
+	files := fstest.MapFS{
+		"bin/own": {Mode: 0o755}, "bin/shared": {Mode: 0o775}, "bin/foreign": {Sys: &syscall.Stat_t{Uid: 1000}},
+		"tmp": {Mode: fs.ModeDir | 0o777}, "tmp/own": {Mode: 0o755}, "tmp/link": link("../bin/own"),
+		"bin/link": link("../bin/own"), "bin/out": link("../tmp/own"), "bin/detour": link("../tmp/link"),
+	}
+	text := fmt.Sprintf("core ALL=(ALL) NOPASSWD: sha256:%x ALL", sha256.Sum256(nil))
+	policy := Load(Source{File: "sudoers", Text: text})
+	for name, runs := range map[string]bool{
+		"/bin/own": true, "/bin/link": true,
+		"/bin/shared": false, "/bin/foreign": false, "/tmp/own": false, "/tmp/link": false, "/bin/out": false, "/bin/detour": false,
+	} {
+		_, err := policy.Decide(Request{Caller: core, Command: Command{Files: files, Path: name}})
+		if (err == nil) != runs || err != nil && !strings.Contains(err.Error(), "must belong to root") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
