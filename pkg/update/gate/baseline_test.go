@@ -78,6 +78,16 @@ func TestBaselineForAnEarlierRelease(t *testing.T) {
 	}
 }
 
+// 0.2.0 knows no advisory checks, and skips only those that its baseline has as not working.
+func TestAdvisoryCheckIsRecordedAsNotWorking(t *testing.T) {
+	h := newHost(t)
+	h.write("/etc/corebox/health.d/space", "# advisory\nfalse")
+	works, known := h.capture().Works[checkPrefix+"space"]
+	if works || !known {
+		t.Errorf("works: %v, known: %v", works, known)
+	}
+}
+
 func TestDrainedWorkloadsThatStartByThemselvesStillCount(t *testing.T) {
 	h := newHost(t)
 	h.enable("web.service", "")

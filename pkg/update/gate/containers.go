@@ -71,7 +71,8 @@ func (n Node) captureContainers(ctx context.Context, s survey, units map[string]
 		if prefix == "" {
 			continue
 		}
-		r := n.containerResult(ctx, c, container.Starting)
+		// The engine still says "healthy" for a while after a hook has failed the check.
+		r := n.containerResult(ctx, c, container.Starting, container.Healthy)
 		// Draining may have failed its check on purpose, until the hooks after the gate.
 		r.exempt = r.problem != "" && c.status == container.StateRunning
 		s[prefix+c.name] = r

@@ -33,6 +33,7 @@ func (n Node) Pass(ctx context.Context, timeout time.Duration) error {
 	if t.awaitsBoot() {
 		n.joinBoot(ctx, timeout)
 	}
+	extended := false // for an outage, from which workloads also need time to recover
 	for pause := time.Second; ; pause = min(pause+time.Second, 10*time.Second) {
 		now := n.uptime()
 		overdue := now > deadline
@@ -40,8 +41,12 @@ func (n Node) Pass(ctx context.Context, timeout time.Duration) error {
 		if v.passed() {
 			return nil
 		}
-		waitsForOutage := v.Outage && now <= outageDeadline
+		if overdue && v.Outage {
+			extended = true
+		}
+		waitsForOutage := extended && now <= outageDeadline
 		if overdue && !waitsForOutage {
+			v.Outage = extended
 			return n.giveUp(ctx, v)
 		}
 		if err := n.sleep(ctx, pause); err != nil {

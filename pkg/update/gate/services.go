@@ -72,6 +72,10 @@ func (v service) comesBack(s survey, units map[string]unit, declared bool) bool 
 	if isContainer {
 		_, byPolicy := s[containerPrefix+owner]
 		_, byUnit := s[managedPrefix+owner]
+		drained := s[containerPrefix+owner].exempt || s[managedPrefix+owner].exempt
+		if drained {
+			return false // noded may not have noticed yet
+		}
 		coveredByContainer := v.Check == "container" // and noded would wait for the engine's interval
 		return (byPolicy || byUnit) && !coveredByContainer
 	}

@@ -26,6 +26,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	}
 	maps.Copy(s, n.network())
 	n.surveyChecks(ctx, s, Baseline{})
+	n.captureAdvisoryChecks(s)
 	if s.active("kvd.service") {
 		n.surveyStore(ctx, s)
 	}
@@ -74,13 +75,28 @@ func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
 	return t.judge(s)
 }
 
-// surveyChecks runs the health.d files, except those that failed before.
-func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
+func (n Node) loadChecks() ([]health.Check, error) {
 	var dirs []string
 	for _, dir := range health.Dirs {
 		dirs = append(dirs, n.path(dir))
 	}
-	checks, err := health.Load(dirs)
+	return health.Load(dirs)
+}
+
+// captureAdvisoryChecks records them as not working, because the gate of 0.2.0 requires every
+// check that its baseline does not know.
+func (n Node) captureAdvisoryChecks(s survey) {
+	checks, _ := n.loadChecks() // surveyChecks reports the error
+	for _, check := range checks {
+		if check.Advisory {
+			s[checkPrefix+check.Name] = result{problem: "advisory"}
+		}
+	}
+}
+
+// surveyChecks runs the health.d files, except those that failed before.
+func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
+	checks, err := n.loadChecks()
 	s["health checks"] = result{problem: problem(err), required: true}
 	for _, check := range health.Binding(checks) {
 		name := checkPrefix + check.Name

@@ -180,6 +180,10 @@ func TestContainers(t *testing.T) {
 		{"keeps crashing", runs("always", ""), func(h *host) { h.change("app", func(c *containerState) { c.age = 0 }) }, "rejected: container app: has not stayed up for 10s"},
 		{"unhealthy", runs("always", container.Healthy), sick(container.Unhealthy), "rejected: " + unhealthy},
 		{"unhealthy before", runs("always", container.Unhealthy), sick(container.Unhealthy), kept},
+		{"drained a moment before", func(h *host) {
+			h.run("app", "always", container.Healthy)
+			h.sick["app"] = true
+		}, sick(container.Unhealthy), kept},
 		{"long interval, healthy", runs("always", container.Healthy), runs("always", container.Starting), kept},
 		{"long interval, not healthy", runs("always", container.Healthy), sick(container.Starting), "rejected: " + unhealthy},
 		{"long interval, never checked before", runs("always", container.Starting), sick(container.Starting), "rejected: " + unhealthy},
@@ -239,6 +243,11 @@ func TestServices(t *testing.T) {
 		{"registered by its unit", registered("nodectl services register db"), fails, "rejected: service db: connection refused"},
 		{"registered by hand", registered(""), fails, kept},
 		{"of a container", published("always", "tcp"), fails, "rejected: service www of app: connection refused"},
+		{"of a container drained a moment before", func(h *host) {
+			published("always", "http")(h)
+			h.run("app", "always", container.Healthy)
+			h.sick["app"] = true
+		}, fails, kept},
 		{"on another random port", published("always", "tcp"), func(h *host) { h.register(service{Name: "www", ID: "app:40000", Passing: true}) }, kept},
 		{"of a container that stays down", published("no", "tcp"), fails, kept},
 		{"waits for the container's interval", published("always", "container"), fails, kept},
@@ -253,6 +262,7 @@ func TestChecks(t *testing.T) {
 		{"failed before", check("false"), nothing, kept},
 		{"is dropped", check("true"), check(""), kept},
 		{"is new and fails", nothing, check("exit 3"), "rejected: check shop: exit status 3"},
+		{"becomes advisory", check("true"), check("# advisory\nfalse"), kept},
 		{"is advisory", check("# advisory\ntrue"), check("# advisory\nfalse"), kept},
 	})
 }
@@ -275,6 +285,15 @@ func TestOutages(t *testing.T) {
 		{"no quorum before", noQuorum, nothing, kept},
 		{"quorum returns after the deadline", nothing, both(noQuorum, ends), kept},
 		{"no quorum, which a workload needs", web, both(noQuorum, becomes("web.service", failed)), "postponed: kvd: no quorum; unit web.service: failed"},
+		{"workload recovers after the quorum", web, func(h *host) {
+			noQuorum(h)
+			h.set("web.service", failed)
+			h.at(8*time.Minute, func() {
+				h.storeErr = nil
+				h.at(11*time.Minute, func() { h.set("web.service", "ActiveState=active SubState=running") })
+			})
+		}, kept},
+		{"workload stays down after the quorum", web, both(both(noQuorum, ends), becomes("web.service", failed)), "postponed: unit web.service: failed"},
 		{"no quorum and no sshd", nothing, both(noQuorum, becomes("sshd.service", failed)), "rejected: kvd: no quorum; unit sshd.service: failed"},
 		{"no quorum for want of an address", nothing, both(noQuorum, noAddress), "rejected: IPv4 address: missing; kvd: no quorum"},
 		{"no repository", nothing, noRepository, "postponed: update repository: 503"},
