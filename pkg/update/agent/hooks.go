@@ -37,8 +37,25 @@ type deferral string
 
 func (d deferral) Error() string { return string(d) }
 
+// checkHooksCanBeUndone defers a fleet rollback that would leave every node drained.
+func (a *agent) checkHooksCanBeUndone() error {
+	u := a.record.Update
+	unattendedRecall := u.Recall && !u.Requested
+	if !unattendedRecall || !a.slots.Other.Legacy {
+		return nil
+	}
+	hooks, err := hook.List(a.Root, hook.PreReboot)
+	if err != nil || len(hooks) == 0 {
+		return err
+	}
+	return deferral(fmt.Sprintf("the rollback to %s would leave this node drained, because that version runs no post-reboot hooks; run 'updatectl reboot', and then undo the pre-reboot hooks by hand", u.Image.Version))
+}
+
 // drain runs the pre-reboot hooks.
 func (a *agent) drain(ctx context.Context) error {
+	if err := a.checkHooksCanBeUndone(); err != nil {
+		return err
+	}
 	hooks, err := hook.List(a.Root, hook.PreReboot)
 	if err != nil {
 		return err

@@ -44,7 +44,8 @@ func (a *agent) fleetLock(c claim) lock.FleetLock {
 // fleetLockID is the ID for a claim. It has to be one that the next version can release.
 func (a *agent) fleetLockID() string {
 	legacy := a.record.Legacy
-	if legacy != "" && esp.CompareVersions(a.record.Update.Image.Version, legacy) <= 0 {
+	knownAsLegacy := legacy != "" && esp.CompareVersions(a.record.Update.Image.Version, legacy) <= 0
+	if knownAsLegacy || a.slots.Other.Legacy {
 		return ""
 	}
 	return lock.FleetLockID(a.Host.MachineID)

@@ -67,8 +67,8 @@ func TestFleetRollback(t *testing.T) {
 	n.await("^idle: 3 was rolled back to 2, which was rejected on this node.*error: the running version was withdrawn")
 
 	w.intercept.Store(nil)
-	w.rollBack("3", "1")
 	w.sign(func() error { return w.repo.Withdraw("2", "no network") })
+	w.rollBack("3", "1")
 	n.updatesTo("1")
 	n.await("^idle: up to date\nerror: \n.*1 completed the publisher's rollback from 3")
 	n.do(control.Command{Verb: "rollback"}, "3 was withdrawn: it loses data")

@@ -83,6 +83,9 @@ func (a *agent) execute(ctx context.Context, step plan.Step) error {
 	case plan.Validate:
 		return a.validate(ctx)
 	case plan.Lock:
+		if err := a.checkHooksCanBeUndone(); err != nil { // a FleetLock server would drain the node for nothing
+			return err
+		}
 		return a.acquire(ctx)
 	case plan.Drain:
 		return a.drain(ctx)

@@ -40,7 +40,8 @@ func (s *slot) describe() Slot {
 	if s.status == Empty {
 		return Slot{Name: s.name, Status: Empty}
 	}
-	return Slot{Name: s.name, Version: s.image.Version, RootHash: s.image.RootHash.String(), Status: s.status}
+	legacy := !s.image.BIOS // every image since 0.3.0 declares it
+	return Slot{Name: s.name, Version: s.image.Version, RootHash: s.image.RootHash.String(), Status: s.status, Legacy: legacy}
 }
 
 func (s *slot) counter() esp.Entry {
