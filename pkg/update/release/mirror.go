@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -125,13 +126,34 @@ func (r *Repository) checkAdvancesTo(source *state) error {
 	}
 	current, err := loadPublic(r.Dir)
 	if err != nil {
-		return nil // new, interrupted or damaged: copying repairs it
+		return r.checkTimestampAdvancesTo(source) // new, interrupted or damaged: copying repairs it
 	}
 	// After a rotation versions may fall, which is how TUF undoes what a thief has signed.
 	sameRoot := current.root.Signed.Version == source.root.Signed.Version
 	older := source.timestamp.Version < current.timestamp.Version || source.targets.Version < current.targets.Version
 	if sameRoot && older {
 		return errors.New("it is newer than the source")
+	}
+	return nil
+}
+
+// checkTimestampAdvancesTo compares what can still be compared of a repository that does not load.
+func (r *Repository) checkTimestampAdvancesTo(source *state) error {
+	data, err := os.ReadFile(filepath.Join(r.Dir, fetch.TimestampFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var timestamp struct{ Signed struct{ Version int64 } }
+	if json.Unmarshal(data, &timestamp) != nil {
+		return nil // it is what is damaged
+	}
+	rootVersion := source.root.Signed.Version
+	rotated := rootVersion > 1 && !exists(filepath.Join(r.Dir, fetch.MetadataFile(metadata.ROOT, rootVersion)))
+	if !rotated && source.timestamp.Version < timestamp.Signed.Version {
+		return errors.New("it is damaged, but newer than the source: repair it from a source that is up to date")
 	}
 	return nil
 }

@@ -94,6 +94,31 @@ func TestMirrorRefusals(t *testing.T) {
 	fails(t, Compare(t.Context(), mirror.Dir, other.Dir, nil), ErrOtherRepository.Error())
 }
 
+func TestDamagedMirrorDoesNotGoBack(t *testing.T) {
+	source, mirror := guarded(t), &Repository{Dir: t.TempDir()}
+	add(t, source, "1", AddOptions{Schedule: on("stable")})
+	lagging := backup(t, source)
+	newer := add(t, source, "2", AddOptions{Schedule: on("stable")})
+	copyFrom := func(r *Repository) error {
+		return second(mirror.Mirror(t.Context(), r.Dir, MirrorOptions{Delete: true}))
+	}
+	must(t, copyFrom(source))
+	s, err := loadPublic(mirror.Dir)
+	must(t, err)
+	must(t, os.Remove(filepath.Join(mirror.Dir, s.manifestFile())))
+
+	fails(t, copyFrom(lagging), "newer than the source")
+	if !mirror.hasPayload(newer.Payloads[0]) {
+		t.Error("the newer payload is gone")
+	}
+	must(t, copyFrom(source))
+	verified(t, mirror)
+
+	must(t, os.WriteFile(filepath.Join(mirror.Dir, fetch.TimestampFile), []byte("{"), 0o644))
+	must(t, copyFrom(source))
+	verified(t, mirror)
+}
+
 func TestCompare(t *testing.T) {
 	source := guarded(t)
 	add(t, source, "1", AddOptions{Schedule: on("stable")})

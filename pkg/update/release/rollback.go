@@ -92,6 +92,12 @@ func rollbackTargets(bad listing, named string, now time.Time) (map[string]strin
 		if err != nil {
 			delete(targets, channel)
 		}
+		if named == "" || !affected {
+			continue
+		}
+		if err := checkOfferedBetween(bad, target, channel); err != nil {
+			return nil, err
+		}
 	}
 	return targets, nil
 }
@@ -121,6 +127,20 @@ func checkRequiredBetween(bad listing, target string, named bool) error {
 		}
 		if !named {
 			return fmt.Errorf("%s is required, so it may have migrated data; if %s can still read that data, pass --to %[2]s", version, target)
+		}
+	}
+	return nil
+}
+
+// checkOfferedBetween refuses a target that the nodes of a channel would leave again at once.
+func checkOfferedBetween(bad listing, target, channel string) error {
+	for _, r := range bad.siblings.Releases {
+		version := r.Image.Version
+		between := esp.CompareVersions(target, version) < 0 && esp.CompareVersions(version, bad.Image.Version) < 0
+		rollout, promoted := r.Channels[channel]
+		offered := promoted && !rollout.Paused && r.Withdrawn == ""
+		if between && offered {
+			return fmt.Errorf("nodes would go on from %s to %s, which %s still offers; withdraw or pause %[2]s first", target, version, channel)
 		}
 	}
 	return nil
