@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -40,7 +41,7 @@ func (t *tool) backups() *ucli.Command {
 				Flags: append(memberFlags(), identity(),
 					&ucli.Int64Flag{Name: "to-revision", Usage: "restore the last state that had this `REVISION` (default: the newest)"},
 					&ucli.StringFlag{Name: "to-time", Usage: "restore the state at this `TIME`, such as 2026-05-01T12:00:00Z"},
-					&ucli.StringFlag{Name: "cluster-id", Usage: "use only the backups of the cluster with this `ID`"},
+					&ucli.StringFlag{Name: "store-id", Usage: "use only the backups of the store with this `ID`"},
 					&ucli.Int64Flag{Name: "bump-revision", Value: 1_000_000_000, Usage: "raise the revision by `NUMBER` and compact, so that watchers start over; 0 keeps the history"}),
 				Action: offline(location, t.restoreBackup),
 			},
@@ -80,11 +81,14 @@ func (t *tool) listBackups(flags *ucli.Context) error {
 	if format == "json" {
 		return json.NewEncoder(t.Out).Encode(ranges)
 	}
+	if len(ranges) == 0 {
+		return errors.New("there are no backups that can be restored")
+	}
 	var table strings.Builder
-	table.WriteString("CLUSTER ID\tREVISIONS\tFROM\tTO\tSNAPSHOTS\tSIZE\tENCRYPTED\n")
+	table.WriteString("STORE ID\tREVISIONS\tFROM\tTO\tSNAPSHOTS\tSIZE\tENCRYPTED\n")
 	for _, r := range ranges {
 		fmt.Fprintf(&table, "%s\t%d-%d\t%s\t%s\t%d\t%s\t%t\n",
-			r.Cluster, r.From.Revision, r.To.Revision, stamp(r.From.Time), stamp(r.To.Time), r.Snapshots, printer.Bytes(r.Bytes), r.Encrypted)
+			r.Store, r.From.Revision, r.To.Revision, stamp(r.From.Time), stamp(r.To.Time), r.Snapshots, printer.Bytes(r.Bytes), r.Encrypted)
 	}
 	out := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	if _, err := out.Write([]byte(table.String())); err != nil {
@@ -122,16 +126,19 @@ func restorePoint(flags *ucli.Context) (p snapshot.Point, err error) {
 	if flags.IsSet("to-revision") && p.Revision < 1 {
 		return p, exitcode.Errorf(exitcode.BadArgs, "invalid --to-revision: revisions start at 1")
 	}
+	if flags.IsSet("to-time") && strings.TrimSpace(flags.String("to-time")) == "" {
+		return p, exitcode.Errorf(exitcode.BadArgs, "invalid --to-time: it is empty")
+	}
 	if flags.IsSet("to-time") {
 		p.Time, err = date.Parse(flags.String("to-time"), time.Now())
 		if err != nil {
 			return p, exitcode.Errorf(exitcode.BadArgs, "invalid --to-time: %v", err)
 		}
 	}
-	if flags.IsSet("cluster-id") {
-		p.Cluster, err = strconv.ParseUint(flags.String("cluster-id"), 16, 64)
-		if err != nil || p.Cluster == 0 {
-			return p, exitcode.Errorf(exitcode.BadArgs, "invalid --cluster-id: expected an ID as 'backup list' prints it")
+	if flags.IsSet("store-id") {
+		p.Store, err = strconv.ParseUint(flags.String("store-id"), 16, 64)
+		if err != nil || p.Store == 0 {
+			return p, exitcode.Errorf(exitcode.BadArgs, "invalid --store-id: expected an ID as 'backup list' prints it")
 		}
 	}
 	return p, nil
@@ -159,6 +166,6 @@ func (t *tool) restoreBackup(flags *ucli.Context) error {
 		return err
 	}
 	_, err = fmt.Fprintf(t.Out, "Restored revision %d of %s into %s; the store continues at revision %d\n",
-		reached.Revision, stamp(reached.Time), member.Dir, reached.Revision+bump)
+		reached.Revision, stamp(reached.Time), member.Dir, reached.Continues)
 	return err
 }

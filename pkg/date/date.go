@@ -60,7 +60,7 @@ func (p *parser) result() (time.Time, error) {
 	case p.hasDate, p.hasClock, p.hasWeek:
 		t = time.Date(p.year, p.month, p.day, 0, 0, 0, 0, time.UTC)
 		if _, month, day := t.Date(); month != p.month || day != p.day {
-			return t, fmt.Errorf("there is no %d %s %d", p.day, p.month, p.year)
+			return t, fmt.Errorf("there is no date %d-%02d-%02d", p.year, int(p.month), p.day)
 		}
 		t = p.at(p.year, p.month, p.day, p.clock)
 		_, offset := t.Zone()

@@ -80,6 +80,11 @@ func (r *remote) request(ctx context.Context, method, path string, body io.Reade
 		urls = slices.Concat(urls, *said)
 	}
 	for _, url := range urls {
+		if again, ok := body.(io.Seeker); ok { // the URL before may have taken a part of it
+			if _, err := again.Seek(0, io.SeekStart); err != nil {
+				return nil, err
+			}
+		}
 		var resp *http.Response
 		resp, err = do(ctx, r.network.client, method, address(url, path), body, header)
 		if err == nil {

@@ -127,7 +127,10 @@ func (s *Server) closeFiles() error {
 	if s.overflow != nil {
 		err = errors.Join(err, s.overflow.Close())
 	}
-	s.dropDownload()
+	if s.taking.TryLock() { // otherwise the next start removes the file
+		s.dropDownload()
+		s.taking.Unlock()
+	}
 	if s.backend != nil {
 		err = errors.Join(err, s.backend.Close())
 	}

@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/corebox-os/corebox/pkg/kv/cluster"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
 
@@ -33,6 +34,16 @@ func (s *Server) record(e *raftpb.Entry, now time.Time) {
 		entry.Data = e.Data
 	}
 	s.tail.Append(entry)
+}
+
+// StoreID names the history of this store in its backups, or is 0 before the cluster has a founding.
+// The cluster ID alone would not do: a store that starts again empty has the same one.
+func (s *Server) StoreID() uint64 {
+	founding := s.Cluster().Agreement.Founding.ID
+	if founding == 0 {
+		return 0
+	}
+	return cluster.ID([]uint64{s.ClusterID(), founding})
 }
 
 // DiskLow reports whether the member's disk is nearly full.

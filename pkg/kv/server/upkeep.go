@@ -21,7 +21,14 @@ func (s *Server) endQuotaAlarm(ctx context.Context) error {
 	if !present(mark) || !s.withinQuotas() || s.diskLow.Load() {
 		return nil
 	}
-	s.outgrew.Store(false)
+	rising := false
+	err := s.call(ctx, func() {
+		rising = s.alarming != nil && len(s.alarming.result) == 0
+		s.outgrew.Store(rising)
+	})
+	if err != nil || rising {
+		return err
+	}
 	if _, err := s.Read(ctx); err != nil { // to judge by the newest alarms
 		return err
 	}

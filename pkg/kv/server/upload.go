@@ -136,7 +136,7 @@ func (u *upload) install(m *raftpb.Message) error {
 	if err := peer.WriteMessage(&body, m); err != nil {
 		return err
 	}
-	response, err := u.server.network.Post(ctx, u.to, installRoute+u.query(u.offset), &body)
+	response, err := u.server.network.Post(ctx, u.to, installRoute+u.query(u.offset), bytes.NewReader(body.Bytes()))
 	if err != nil {
 		return err
 	}

@@ -51,8 +51,8 @@ type Moment struct {
 
 // A Range is a part of a cluster's history of which every moment can be restored.
 type Range struct {
-	Cluster   string `json:"cluster_id"` // in hexadecimal
-	Chain     string `json:"chain"`      // the directory of its objects
+	Store     string `json:"store_id"` // in hexadecimal; a store that is restored or starts empty has a new one
+	Chain     string `json:"chain"`    // the directory of its objects
 	From      Moment `json:"from"`
 	To        Moment `json:"to"`
 	Snapshots int    `json:"snapshots"`
@@ -77,7 +77,7 @@ func (b *Backups) List(ctx context.Context) ([]Range, error) {
 
 func rangeOf(c *catalog.Chain, span catalog.Span) Range {
 	r := Range{
-		Cluster: fmt.Sprintf("%x", c.Cluster), Chain: c.Name, Encrypted: span.From.Encrypted,
+		Store: fmt.Sprintf("%x", c.Store), Chain: c.Name, Encrypted: span.From.Encrypted,
 		From: Moment{span.From.Revision, span.From.Time}, To: Moment{span.To.Revision, span.To.Time},
 	}
 	for _, o := range c.Objects() {
@@ -115,16 +115,26 @@ func (b *Backups) Verify(ctx context.Context) (count int, problems []error, err 
 type Point struct {
 	Revision int64     // the last state that had this revision
 	Time     time.Time // or the state at this time
-	Cluster  uint64    // if not 0, only this cluster's backups count
+	Store    uint64    // if not 0, only this store's backups count
 }
 
-// Restore makes a data directory with the state at a point, and returns that state's revision
-// before any bump. It fails rather than restore an earlier state.
-func (b *Backups) Restore(ctx context.Context, to Point, o Options) (Moment, error) {
+// Restored says what a restore has made.
+type Restored struct {
+	Moment          // of the old store
+	Continues int64 // the revision of the new one
+}
+
+// Restore makes a data directory with the state at a point. It fails rather than restore an
+// earlier state. o.Bump is added as often as it takes to get well beyond every revision in the
+// backups, among them those of a store that was restored before.
+func (b *Backups) Restore(ctx context.Context, to Point, o Options) (Restored, error) {
 	point := catalog.Point(to)
 	plan, err := b.reader.Plan(ctx, point)
 	if err != nil {
-		return Moment{}, fmt.Errorf("cannot restore: %w", err)
+		return Restored{}, fmt.Errorf("cannot restore: %w", err)
+	}
+	if o.Bump > 0 {
+		o.Bump *= (plan.Highest-plan.Snapshot.Revision+o.Bump/2)/o.Bump + 1
 	}
 	reached := Moment{plan.Snapshot.Revision, plan.Snapshot.Time}
 	fetch := func(db io.Writer) error { return b.reader.Snapshot(ctx, plan.Snapshot, db) }
@@ -139,5 +149,5 @@ func (b *Backups) Restore(ctx context.Context, to Point, o Options) (Moment, err
 		}
 		return r.flush()
 	})
-	return reached, err
+	return Restored{reached, reached.Revision + o.Bump}, err
 }

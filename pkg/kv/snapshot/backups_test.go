@@ -187,3 +187,54 @@ func TestRetentionLeavesARestorableBackup(t *testing.T) {
 		t.Errorf("restored as\n%s\nwant\n%s", got, want)
 	}
 }
+
+// A store that has lost its disk starts again empty, with the same cluster ID and target.
+func TestEmptySuccessorLeavesTheBackupsAlone(t *testing.T) {
+	s := startShipping(t, 20*time.Millisecond, time.Nanosecond)
+	s.put("precious", 1)
+	s.stop()
+	lost, want := s.member, stateOf(s.member)
+	s.member = quietMember(t, server.Config{Dir: t.TempDir(), KeepTail: true})
+	if s.member.ClusterID() != lost.ClusterID() {
+		t.Fatal("the successor has another cluster ID")
+	}
+	s.takeOver()
+	s.caughtUp()
+	first := s.files(fmt.Sprintf("*-%016x/snapshot-*", s.member.StoreID()))[0]
+	s.wait("the successor prunes", func() bool {
+		s.put("other", 1)
+		_, err := os.Stat(first)
+		return os.IsNotExist(err)
+	})
+	s.stop()
+	_, err := s.open().Restore(t.Context(), Point{}, Options{Member: server.Config{Dir: filepath.Join(t.TempDir(), "data")}})
+	if err == nil || !strings.Contains(err.Error(), "--store-id") {
+		t.Errorf("a restore that does not name the store: %v", err)
+	}
+	if got := s.restored(Point{Store: lost.StoreID()}); got != want {
+		t.Errorf("restored as\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestSecondRestoreGoesBeyondTheFirst(t *testing.T) {
+	s := startShipping(t, time.Hour, 0)
+	s.put("key", 1)
+	s.stop()
+	for _, want := range []int64{1002, 2002} {
+		config := server.Config{Dir: filepath.Join(t.TempDir(), "data"), KeepTail: true}
+		restored, err := s.open().Restore(t.Context(), Point{Revision: 2}, Options{Member: config, Bump: 1000})
+		if err != nil || restored.Continues != want {
+			t.Fatalf("restored %+v, want to continue at %d: %v", restored, want, err)
+		}
+		s.member = quietMember(t, config)
+		s.takeOver()
+		s.caughtUp()
+		s.stop()
+	}
+}
+
+func TestEmptiedTargetGetsANewSnapshot(t *testing.T) {
+	s := startShipping(t, time.Hour, 0)
+	noError(t, os.Remove(s.files("*/snapshot-*")[0]))
+	s.wait("there is a snapshot again", func() bool { return len(s.files("*/snapshot-*")) == 1 })
+}

@@ -115,6 +115,7 @@ func (r Reader) Replay(ctx context.Context, plan catalog.Plan, p catalog.Point, 
 // Verify reads every object of a chain, and returns what is wrong with it. It stops early if
 // there is no key, which says nothing about the objects.
 func (r Reader) Verify(ctx context.Context, c *catalog.Chain) (problems []error, err error) {
+	otherKey := 0
 	for _, o := range c.Objects() {
 		err := r.read(ctx, o, func(_ header, payload *bufio.Reader) error {
 			if o.Kind == catalog.Snapshot {
@@ -128,6 +129,12 @@ func (r Reader) Verify(ctx context.Context, c *catalog.Chain) (problems []error,
 		if err != nil {
 			problems = append(problems, err)
 		}
+		if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
+			otherKey++
+		}
+	}
+	if otherKey == len(c.Objects()) {
+		return nil, fmt.Errorf("cannot read %s: it is encrypted to another key", c.Name)
 	}
 	if len(c.Snapshots) == 0 {
 		return append(problems, fmt.Errorf("%s has no snapshot: it is missing, or its upload has not finished", c.Name)), nil

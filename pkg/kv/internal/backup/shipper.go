@@ -3,9 +3,11 @@ package backup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"filippo.io/age"
@@ -22,7 +24,7 @@ import (
 type Member interface {
 	ID() uint64
 	Leader() uint64
-	ClusterID() uint64
+	StoreID() uint64 // 0 while the members have not agreed on it
 	DiskLow() bool
 	Snapshot(context.Context) (*backend.Snapshot, error)
 }
@@ -52,6 +54,8 @@ type Shipper struct {
 	encoder *zstd.Encoder // for logs; made on first use
 	session *session      // nil while another member leads
 	health  health
+
+	uploading atomic.Bool // a snapshot
 }
 
 // A session is this member's work on one chain.
@@ -104,7 +108,13 @@ func (s *Shipper) step(ctx context.Context) {
 }
 
 func (s *Shipper) ship(ctx context.Context) error {
+	if s.member.StoreID() == 0 {
+		return nil // the status shows the lag if this lasts
+	}
 	if s.session != nil && !s.has(s.session.next) {
+		if s.uploading.Load() { // or no snapshot would ever finish while the writes go on
+			return errors.New("the target is too slow for the writes")
+		}
 		s.config.Log.Warn("the backup has fallen too far behind: it starts a new chain with a snapshot")
 		s.endSession()
 	}
@@ -121,7 +131,7 @@ func (s *Shipper) has(index uint64) bool {
 	return ok
 }
 
-// startSession continues the cluster's newest chain if that ends with an entry that this member
+// startSession continues the store's newest chain if that ends with an entry that this member
 // has, and otherwise starts a new one.
 func (s *Shipper) startSession(ctx context.Context) error {
 	listing, cancel := context.WithTimeout(ctx, listTimeout)
@@ -130,7 +140,10 @@ func (s *Shipper) startSession(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	next := &session{chain: catalog.ChainName(time.Now(), s.member.ClusterID()), next: s.tail.Newest()}
+	if s.member.Leader() != s.member.ID() {
+		return errors.New("this member is no longer the leader")
+	}
+	next := &session{chain: catalog.ChainName(time.Now(), s.member.StoreID()), next: s.tail.Newest()}
 	var snapshot *catalog.Object
 	if c := s.continuable(chains); c != nil {
 		last := c.Logs[len(c.Logs)-1]
@@ -150,11 +163,12 @@ func (s *Shipper) startSession(ctx context.Context) error {
 func (s *Shipper) continuable(chains []*catalog.Chain) *catalog.Chain {
 	var newest *catalog.Chain
 	for _, c := range chains {
-		if c.Cluster == s.member.ClusterID() {
+		hasLaterLog := len(c.Logs) > 0 && (newest == nil || c.Logs[len(c.Logs)-1].Last >= newest.Logs[len(newest.Logs)-1].Last)
+		if c.Store == s.member.StoreID() && hasLaterLog {
 			newest = c
 		}
 	}
-	if newest == nil || len(newest.Logs) == 0 || len(newest.Snapshots) == 0 {
+	if newest == nil || len(newest.Snapshots) == 0 {
 		return nil
 	}
 	last := newest.Logs[len(newest.Logs)-1]

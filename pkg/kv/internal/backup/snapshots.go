@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
+	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
 )
 
 const (
@@ -23,8 +25,17 @@ const (
 // logs. newest is the chain's last snapshot, or nil.
 func (s *Shipper) maintain(ctx context.Context, chain string, newest *catalog.Object) {
 	var pruned time.Time
+	looked := time.Now()
 	pause := s.config.LogInterval
 	for {
+		if newest != nil && time.Since(looked) >= 12*s.config.LogInterval {
+			looked = time.Now()
+			if s.vanished(ctx, *newest) {
+				s.config.Log.WithField("object", newest.Name()).Warn("the newest snapshot has been deleted from the target")
+				newest = nil
+				s.health.begin(nil)
+			}
+		}
 		due := newest == nil || time.Since(newest.Time) >= s.config.Interval && s.tail.Newest() > newest.Last
 		if due {
 			taken, err := s.takeSnapshot(ctx, chain)
@@ -48,7 +59,21 @@ func (s *Shipper) maintain(ctx context.Context, chain string, newest *catalog.Ob
 	}
 }
 
+// vanished reports whether the target answers and lacks an object.
+func (s *Shipper) vanished(ctx context.Context, o catalog.Object) bool {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	if body, err := s.config.Store.Get(ctx, o.Name()); err == nil {
+		_ = body.Close() // nothing was read
+		return false
+	}
+	all, err := s.config.Store.List(ctx)
+	return err == nil && !slices.ContainsFunc(all, func(info objects.Info) bool { return info.Name == o.Name() })
+}
+
 func (s *Shipper) takeSnapshot(ctx context.Context, chain string) (catalog.Object, error) {
+	s.uploading.Store(true)
+	defer s.uploading.Store(false)
 	snapshot, err := s.member.Snapshot(ctx)
 	if err != nil {
 		return catalog.Object{}, fmt.Errorf("cannot take a snapshot: %w", err)
@@ -118,7 +143,7 @@ func (s *Shipper) prune(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range catalog.Expired(chains, s.member.ClusterID(), time.Now().Add(-s.config.Retention)) {
+	for _, o := range catalog.Expired(chains, s.member.StoreID(), time.Now().Add(-s.config.Retention)) {
 		if err := s.config.Store.Delete(ctx, o.Name()); err != nil {
 			return fmt.Errorf("cannot delete the expired %s: %w", o.Name(), err)
 		}

@@ -59,19 +59,21 @@ func TestChoose(t *testing.T) {
 		{[]string{whole}, Point{Revision: 9}, "no backup covers"},
 		{[]string{whole}, Point{Revision: 41}, "no backup covers"},
 		{[]string{whole}, Point{Time: minute(41)}, "no backup covers"},
-		{[]string{whole}, Point{Cluster: 2}, "there is no snapshot"},
+		{[]string{whole}, Point{Store: 2}, "there are no such backups"},
 		{[]string{broken}, Point{Revision: 12}, "s10 l8-12"},
 		{[]string{broken}, Point{Revision: 25}, "the entries 13 to 20 are missing"},
 		{[]string{broken}, Point{}, "s35 l31-40"},
 		{[]string{"1:5 s10 l11-12 l21-30"}, Point{}, "the entries 13 to 20 are missing"},
 		{[]string{"1:5 s10 l11-12 s30"}, Point{Revision: 20}, "the entries after"},
 		{[]string{"1:5 s10 l11-15 l11-20 l16-25"}, Point{}, "s10 l11-15 l11-20 l16-25"},
-		{[]string{whole, "1:50 l50-60"}, Point{}, "s20 l21-30 l31-40"},
+		{[]string{whole, "1:50 l50-60"}, Point{}, "the snapshot of"},
+		{[]string{whole, "1:6 s10"}, Point{}, "s20 l21-30 l31-40"},
 		{[]string{whole, "1:50 s50 l50-60"}, Point{Revision: 45}, "no backup covers"},
-		{[]string{whole, "2:50 s50 l50-60"}, Point{}, "s50 l50-60"},
-		{[]string{whole, "2:6 s10 l11-25"}, Point{}, "the backups of the clusters 1 and 2"},
-		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22}, "the backups of the clusters 1 and 2"},
-		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22, Cluster: 1}, "s20 l21-30"},
+		{[]string{whole, "2:50 s50 l50-60"}, Point{}, "the backups of the stores"},
+		{[]string{whole, "2:50 s50 l50-60"}, Point{Store: 2}, "s50 l50-60"},
+		{[]string{whole, "2:6 s10 l11-25"}, Point{}, "the backups of the stores"},
+		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22}, "the backups of the stores"},
+		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22, Store: 1}, "s20 l21-30"},
 	} {
 		plan, err := Choose(store(t, row.chains...), row.point)
 		got := short(append([]Object{plan.Snapshot}, plan.Logs...)...)
@@ -93,7 +95,8 @@ func TestExpired(t *testing.T) {
 		{[]string{whole}, 19, ""},
 		{[]string{whole}, 25, "s10 l8-12"},
 		{[]string{whole}, 999, "s10 s20 l8-12 l13-20 l21-30"},
-		{[]string{"1:5 s10 l8-12", "1:50 l50-60"}, 999, ""}, // the newer chain has no snapshot
+		{[]string{"1:5 s10 l8-12", "1:50 l50-60"}, 999, "l50-60"}, // which is of no use
+		{[]string{"1:5 s10 l8-40", "1:6 s11"}, 999, ""},
 		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 49, ""},
 		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 50, "s10 l8-12"},
 		{[]string{"1:5 s10 l8-70", "1:50 s50 l50-60"}, 55, ""},

@@ -9,7 +9,7 @@ import (
 // A Chain is the objects of one directory.
 type Chain struct {
 	Name            string
-	Cluster         uint64
+	Store           uint64
 	Snapshots, Logs []Object // by index. Logs overlap where two members have both shipped them
 }
 
@@ -22,8 +22,8 @@ func Chains(objects []Object) []*Chain {
 	var chains []*Chain
 	for _, o := range objects {
 		if len(chains) == 0 || chains[len(chains)-1].Name != o.Chain {
-			_, cluster, _ := parseChainName(o.Chain)
-			chains = append(chains, &Chain{Name: o.Chain, Cluster: cluster})
+			_, store, _ := parseChainName(o.Chain)
+			chains = append(chains, &Chain{Name: o.Chain, Store: store})
 		}
 		c := chains[len(chains)-1]
 		if o.Kind == Snapshot {
@@ -41,12 +41,6 @@ func (c *Chain) Objects() []Object { return slices.Concat(c.Snapshots, c.Logs) }
 // end returns the object that reaches furthest.
 func (c *Chain) end() Object {
 	return slices.MaxFunc(c.Objects(), func(a, b Object) int { return cmp.Or(cmp.Compare(a.Last, b.Last), a.Time.Compare(b.Time)) })
-}
-
-// start returns when the chain was begun.
-func (c *Chain) start() time.Time {
-	start, _, _ := parseChainName(c.Name)
-	return start
 }
 
 // After returns the logs that continue from an index without a gap, and the first one beyond a gap, if any.
@@ -84,31 +78,31 @@ func (c *Chain) Spans() []Span {
 	return spans
 }
 
-// Expired returns the objects of a cluster that no restore to a time after cutoff needs. The
-// cluster's newest snapshot never expires, nor does anything of another cluster.
-func Expired(chains []*Chain, cluster uint64, cutoff time.Time) []Object {
+// Expired returns the objects of a store that no restore to a time after cutoff needs. The
+// store's newest snapshot never expires, nor does anything of another store.
+func Expired(chains []*Chain, store uint64, cutoff time.Time) []Object {
 	var own []*Chain
 	var base *Object // the newest snapshot before the cutoff
+	var baseEnd time.Time
 	for _, c := range chains {
-		if c.Cluster != cluster {
+		if c.Store != store {
 			continue
 		}
 		own = append(own, c)
 		for i, snapshot := range c.Snapshots {
-			if !snapshot.Time.After(cutoff) {
-				base = &c.Snapshots[i]
+			if !snapshot.Time.After(cutoff) && (base == nil || snapshot.Time.After(base.Time)) {
+				base, baseEnd = &c.Snapshots[i], c.end().Time
 			}
 		}
 	}
-	if base == nil {
-		return nil
-	}
 	var expired []Object
 	for _, c := range own {
+		end := c.end().Time
+		superseded := len(c.Snapshots) == 0 || end.Before(baseEnd)
+		wholeChain := superseded && !end.After(cutoff)
 		for _, o := range c.Objects() { // snapshots first, so that none is left without its logs
-			inOlderChain := c.Name < base.Chain && !c.end().Time.After(cutoff)
-			beforeBase := c.Name == base.Chain && o.Last < base.Last
-			if inOlderChain || beforeBase {
+			beforeBase := base != nil && c.Name == base.Chain && o.Last < base.Last
+			if wholeChain || beforeBase {
 				expired = append(expired, o)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 type Point struct {
 	Revision int64     // if not 0, the last state that had this revision
 	Time     time.Time // if not zero, the state at this time
-	Cluster  uint64    // if not 0, only this cluster's backups count
+	Store    uint64    // if not 0, only this store's backups count
 }
 
 // Includes reports whether something that left the store at a revision, at a time, is not after the point.
@@ -42,6 +42,7 @@ func (p Point) newest() bool { return p.Revision == 0 && p.Time.IsZero() }
 type Plan struct {
 	Snapshot Object
 	Logs     []Object
+	Highest  int64 // revision in any backup at the same place
 }
 
 // A GapError says that a log is missing. The one after it names it in its header.
@@ -60,7 +61,7 @@ func Choose(chains []*Chain, p Point) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	var plan Plan
+	plan := Plan{Highest: highest(chains)}
 	for _, snapshot := range c.Snapshots {
 		if p.Includes(snapshot.Revision, snapshot.Time) {
 			plan.Snapshot = snapshot
@@ -83,31 +84,50 @@ func Choose(chains []*Chain, p Point) (Plan, error) {
 	return plan, nil
 }
 
-// chainFor returns the newest chain that has a snapshot before the point and goes on to it.
+// chainFor returns the chain that reaches furthest among those that have a snapshot before the
+// point and go on to it. It does not choose between stores: the newer one may be an empty successor.
 func chainFor(chains []*Chain, p Point) (*Chain, error) {
-	usable := slices.DeleteFunc(slices.Clone(chains), func(c *Chain) bool {
-		return len(c.Snapshots) == 0 || p.Cluster != 0 && c.Cluster != p.Cluster
-	})
-	if len(usable) == 0 {
-		return nil, errors.New("there is no snapshot")
+	chains = slices.DeleteFunc(slices.Clone(chains), func(c *Chain) bool { return p.Store != 0 && c.Store != p.Store })
+	slices.SortStableFunc(chains, func(a, b *Chain) int { return a.end().Time.Compare(b.end().Time) })
+	if len(chains) == 0 {
+		return nil, errors.New("there are no such backups; 'kvctl backup list' shows what there is")
 	}
-	last := usable[len(usable)-1]
-	covering := slices.DeleteFunc(usable, func(c *Chain) bool {
-		if p.newest() {
-			return c.end().Time.Before(last.start()) && c != last
-		}
-		first := c.Snapshots[0]
-		return !p.Includes(first.Revision, first.Time) || !p.reachedBy(c.end())
-	})
+	covering := slices.DeleteFunc(slices.Clone(chains), func(c *Chain) bool { return !p.newest() && !c.covers(p) })
 	if len(covering) == 0 {
-		end := last.end()
-		return nil, fmt.Errorf("no backup covers that point; the newest ends with revision %d, at %s", end.Revision, end.Time.UTC().Format(time.RFC3339Nano))
+		end := chains[len(chains)-1].end()
+		return nil, fmt.Errorf("no backup covers %v; the last write in them is revision %d, at %s, which a restore without a point gives. See 'kvctl backup list'",
+			p, end.Revision, end.Time.UTC().Format(time.RFC3339Nano))
 	}
 	chosen := covering[len(covering)-1]
 	for _, other := range covering {
-		if other.Cluster != chosen.Cluster {
-			return nil, fmt.Errorf("the backups of the clusters %x and %x both have that point: choose one with --cluster-id", other.Cluster, chosen.Cluster)
+		if other.Store != chosen.Store {
+			return nil, fmt.Errorf("the backups of the stores %x and %x both have %v: see 'kvctl backup list', and choose one with --store-id", other.Store, chosen.Store, p)
 		}
 	}
+	if len(chosen.Snapshots) == 0 {
+		return nil, fmt.Errorf("the snapshot of %s is missing or unfinished: choose an earlier point from 'kvctl backup list'", chosen.Name)
+	}
 	return chosen, nil
+}
+
+func (c *Chain) covers(p Point) bool {
+	return len(c.Snapshots) > 0 && p.Includes(c.Snapshots[0].Revision, c.Snapshots[0].Time) && p.reachedBy(c.end())
+}
+
+func (p Point) String() string {
+	switch {
+	case p.Revision != 0:
+		return fmt.Sprint("revision ", p.Revision)
+	case !p.Time.IsZero():
+		return p.Time.UTC().Format(time.RFC3339Nano)
+	}
+	return "a newest state"
+}
+
+// highest returns the highest revision in any backup.
+func highest(chains []*Chain) (revision int64) {
+	for _, c := range chains {
+		revision = max(revision, c.end().Revision)
+	}
+	return revision
 }

@@ -2,7 +2,7 @@
 // from which objects, and which objects have expired. It is pure. All that it needs is in the
 // names, so a member that holds only public keys can continue and prune a backup.
 //
-// A chain is a directory. Its logs are consecutive entries of one cluster's Raft log, and each
+// A chain is a directory. Its logs are consecutive entries of one store's Raft log, and each
 // of its snapshots is the whole store after one of those entries.
 package catalog
 
@@ -37,15 +37,15 @@ type Object struct {
 const timeLayout = "20060102T150405.000000000Z"
 
 // ChainName names a new chain. Chains sort by the time of their start.
-func ChainName(start time.Time, cluster uint64) string {
-	return fmt.Sprintf("%s-%016x", start.UTC().Format(timeLayout), cluster)
+func ChainName(start time.Time, store uint64) string {
+	return fmt.Sprintf("%s-%016x", start.UTC().Format(timeLayout), store)
 }
 
-func parseChainName(name string) (start time.Time, cluster uint64, ok bool) {
+func parseChainName(name string) (start time.Time, store uint64, ok bool) {
 	stamp, id, _ := strings.Cut(name, "-")
-	start, _ = time.Parse(timeLayout, stamp)   // the comparison below covers
-	cluster, _ = strconv.ParseUint(id, 16, 64) // both errors
-	return start, cluster, ChainName(start, cluster) == name
+	start, _ = time.Parse(timeLayout, stamp) // the comparison below covers
+	store, _ = strconv.ParseUint(id, 16, 64) // both errors
+	return start, store, ChainName(start, store) == name
 }
 
 // Name returns the object's name in its store.
