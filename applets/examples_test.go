@@ -7,7 +7,7 @@ import (
 )
 
 func TestExampleConfigs(t *testing.T) {
-	files, err := filepath.Glob("../docs/examples/*")
+	files, err := filepath.Glob("../docs/examples/*.*") // the signer, which is no config, has no extension
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no examples: %v", err)
 	}

@@ -12,7 +12,8 @@ silent() {
 	"$@" >out 2>&1 && [ ! -s out ] || { echo "$*:"; cat out; exit 1; }
 }
 
-ours configuration/Configuration.1
+nodectl config check --strict --files-dir .ssh configuration/Configuration.1
+ours configuration/Configuration.2
 . ./install/Images.1
 for block in 'QEMU and libvirt.2' VirtualBox.1; do
 	ours "install/$block"
