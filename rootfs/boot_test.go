@@ -201,10 +201,9 @@ func idle(t *testing.T, n *node) {
 	if !slices.Equal(running, services) {
 		t.Errorf("these processes run: %q\nand these are to:    %q", running, services)
 	}
-	memory := strings.Fields(n.run("free -m | grep Mem:"))
-	used, err := strconv.Atoi(memory[2])
-	if err != nil || used > maxIdle {
-		t.Errorf("an idle node uses %d MiB, %v; it may use %d", used, err, maxIdle)
+	used := n.settledMemory(maxIdle)
+	if used > maxIdle {
+		t.Errorf("an idle node uses %d MiB; it may use %d", used, maxIdle)
 	}
 	prompt, err := strconv.Atoi(n.run("become systemctl show --value -P ActiveEnterTimestampMonotonic serial-getty@ttyS0.service"))
 	if err != nil {
