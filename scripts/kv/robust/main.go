@@ -35,7 +35,10 @@ func scenarios() []scenario {
 
 // wrapper is what the suite starts as etcd. The suite's data directory gets only the WAL. kvd has
 // its own, which is a new one whenever the suite has wiped a member.
+// The suite passes no environment on, so the script finds the rest from its own path.
 const wrapper = `#!/bin/sh
+RUN=${0%/bin/etcd}
+PROGRAM=$RUN/bin/corebox
 for arg; do
 	shift
 	case $arg in
@@ -69,6 +72,9 @@ func main() {
 func runAll(program, dir, only string) error {
 	wanted, err := regexp.Compile(only)
 	if err != nil {
+		return err
+	}
+	if err := serveFailpoints(); err != nil {
 		return err
 	}
 	var failures []error
@@ -115,6 +121,9 @@ func (s scenario) run(program, dir string) error {
 		return err
 	}
 	conversion := <-converted
+	if bytes.Contains(output, []byte("--- SKIP")) {
+		return errors.New("the suite skipped the test")
+	}
 	if failure == nil && !bytes.Contains(output, []byte("ClusterOfSize3/"+s.fault)) {
 		return errNotPicked
 	}
@@ -152,9 +161,12 @@ func (s scenario) prepare(program, dir string) (*exec.Cmd, error) {
 	if err := os.WriteFile(filepath.Join(dir, "bin/etcd"), []byte(wrapper), 0o755); err != nil {
 		return nil, err
 	}
+	if err := os.Symlink(absolute(program), filepath.Join(dir, "bin/corebox")); err != nil {
+		return nil, err
+	}
 	cmd := exec.Command(absolute("build/peers/robustness.test"), "-bin-dir="+filepath.Join(dir, "bin"), "-test.v", "-test.timeout=15m",
 		"-test.run=^TestRobustnessExploratory$/^"+s.traffic+"$/^ClusterOfSize3$/^"+s.fault+"$")
 	cmd.Dir = "build/peers/tests/robustness"
-	cmd.Env = append(os.Environ(), "PROGRAM="+absolute(program), "RUN="+dir, "RESULTS_DIR="+filepath.Join(dir, "reports"))
+	cmd.Env = append(os.Environ(), "RESULTS_DIR="+filepath.Join(dir, "reports"))
 	return cmd, nil
 }
