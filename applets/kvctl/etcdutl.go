@@ -36,7 +36,7 @@ func Etcdutl(c *cli.Call) error {
 			Action: offline(operands{0, 0, "defrag takes no arguments"}, t.defragFile),
 		}),
 	}
-	c.Args = verb.Cobra(app, c.Args)
+	c.Args = verb.Cobra(app, verb.HelpAsOption(app, c.Args))
 	return t.end(verb.Run(c, app))
 }
 

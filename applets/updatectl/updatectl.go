@@ -17,7 +17,7 @@ func Main(c *cli.Call) error {
 		Description: "updatectl status\nupdatectl apply --reboot\nupdatectl rollback",
 		Commands:    append(nodeCommands(c), releaseCommand(c), bootCommand()),
 	}
-	c.Args = verb.Cobra(app, c.Args)
+	c.Args = verb.Cobra(app, verb.HelpAsOption(app, c.Args))
 	return verb.Run(c, app)
 }
 

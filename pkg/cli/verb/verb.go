@@ -37,11 +37,16 @@ func Run(c *cli.Call, app *ucli.App) error {
 	if len(c.Args) == 1 && c.Args[0] == "--version" {
 		return c.PrintVersion()
 	}
-	args := c.Args
-	if len(args) > 0 && args[0] == "help" && app.Command("help") == nil {
-		args = append(slices.Clone(args[1:]), "--help")
+	return app.Run(append([]string{c.Name}, HelpAsOption(app, c.Args)...))
+}
+
+// HelpAsOption turns "help VERB" into "VERB --help", unless app has a help verb of its own.
+// Run does so itself, but Cobra would first make "help" an operand.
+func HelpAsOption(app *ucli.App, args []string) []string {
+	if len(args) == 0 || args[0] != "help" || app.Command("help") != nil {
+		return args
 	}
-	return app.Run(append([]string{c.Name}, args...))
+	return append(slices.Clone(args[1:]), "--help")
 }
 
 func prepare(commands []*ucli.Command) {
