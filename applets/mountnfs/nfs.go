@@ -73,7 +73,8 @@ func (c nfsClient) serverOf(source string, options nfsOptions) (usable []netip.A
 	}
 	transport, isChosen := options.value("proto")
 	for _, address := range addresses {
-		if address = address.Unmap(); !isChosen || address.Is6() == strings.HasSuffix(transport, "6") {
+		address = address.Unmap()
+		if !isChosen || address.Is6() == strings.HasSuffix(transport, "6") {
 			usable = append(usable, address)
 		}
 	}

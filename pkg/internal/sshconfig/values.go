@@ -195,7 +195,11 @@ func checkStartups(text string) error {
 		return fmt.Errorf("%q is not NUMBER or START:RATE:FULL", text)
 	}
 	start, _ := strconv.Atoi(parts[0]) // checked below
-	return errors.Join(checkRange(parts[0], 1, math.MaxInt32), checkRange(parts[1], 1, 100), checkRange(parts[2], start, math.MaxInt32))
+	return errors.Join(
+		checkRange(parts[0], 1, math.MaxInt32),
+		checkRange(parts[1], 1, 100),
+		checkRange(parts[2], start, math.MaxInt32),
+	)
 }
 
 func checkBlockSize(text string) error {

@@ -97,7 +97,8 @@ func (s *scanner) negations() (negated bool) {
 
 // word reads a quoted text, or one up to a character of ends, and removes its backslashes.
 func (s *scanner) word(ends string) (word string, quoted bool, err error) {
-	if quoted = s.take(`"`); quoted {
+	quoted = s.take(`"`)
+	if quoted {
 		ends = "\"\n"
 	}
 	var text []byte

@@ -28,7 +28,8 @@ func holdsOne(view *mvcc.View, c *etcdserverpb.Compare) bool {
 	found := false
 	from, to := Bounds(c.Key, c.RangeEnd)
 	for v := range view.Range(from, to, 0) {
-		if found = true; !matches(c, v) {
+		found = true
+		if !matches(c, v) {
 			return false
 		}
 	}

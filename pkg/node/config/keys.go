@@ -24,7 +24,8 @@ func (c *Config) Logins() (logins []Login) {
 		var valid []types.SSHAuthorizedKey
 		for _, text := range u.SSHAuthorizedKeys {
 			for line := range strings.Lines(string(text)) {
-				if line = strings.TrimSpace(line); authorized.Check(line) == nil {
+				line = strings.TrimSpace(line)
+				if authorized.Check(line) == nil {
 					valid = append(valid, types.SSHAuthorizedKey(line))
 				}
 			}
