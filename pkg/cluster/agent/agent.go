@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 type agent struct {
@@ -124,6 +125,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Store: store, Access: access, Log: a.Log,
 		node: newCell(s.Node), session: newCell[*Session](nil), problems: newCell(map[string]string{}),
 		state: newCell(s), update: newCell(""), absent: newCell(absence{}),
+		observations: newCell(registry.Observations{}),
 	}
 	k := &keeper{agent: a, env: env, stored: newCell[*stored](nil)}
 	ctx, cancel := context.WithCancel(ctx)

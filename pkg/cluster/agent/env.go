@@ -32,6 +32,8 @@ type Env struct {
 	state    *cell[local.State]
 	update   *cell[string] // updated's state
 	absent   *cell[absence]
+
+	observations *cell[registry.Observations]
 }
 
 // Node returns this node's record, from disk while the store is unreachable, and a channel that

@@ -80,6 +80,7 @@ func (a *agent) session(ctx context.Context, env *Env) error {
 		_, problems := env.problems.get()
 		_, update := env.update.get()
 		_, state := env.state.get()
+		_, observations := env.observations.get()
 		var retry <-chan time.Time
 		if value := status(env, bootID); value != written {
 			call, cancel := context.WithTimeout(alive, callTimeout)
@@ -97,6 +98,7 @@ func (a *agent) session(ctx context.Context, env *Env) error {
 		case <-problems:
 		case <-update:
 		case <-state:
+		case <-observations:
 		case <-retry:
 		}
 	}
@@ -133,6 +135,7 @@ func status(env *Env, bootID string) string {
 	state, _ := env.state.get()
 	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: state.Trust.Serial}
 	s.Update, _ = env.update.get()
+	s.Observations, _ = env.observations.get()
 	for _, topic := range slices.Sorted(maps.Keys(problems)) {
 		text := topic + ": " + problems[topic]
 		s.Problems = append(s.Problems, strings.ToValidUTF8(text[:min(len(text), maxProblem)], ""))

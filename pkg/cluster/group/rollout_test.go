@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 func TestRollout(t *testing.T) {
@@ -62,7 +64,21 @@ func TestRollout(t *testing.T) {
 func TestRolloutReachesAWatcher(t *testing.T) {
 	t.Parallel()
 	c, nodes := startCluster(t, 1)
-	nodes = append(nodes, addNode(t, c, "join", nodes[0].MustRun("nodectl", "ticket", "--watcher")))
+	watcher := addNode(t, c, "join", nodes[0].MustRun("nodectl", "ticket", "--watcher"))
+	nodes = append(nodes, watcher)
+	record, _, err := registry.Get(t.Context(), nodes[0].Store(), watcher.Name)
+	must(t, err)
+	if record.Replica || watcher.Pid("kvd") != 0 {
+		t.Fatalf("the second node has a replica: %+v, and kvd has the PID %d", record, watcher.Pid("kvd"))
+	}
+	for _, file := range []string{local.OperatorFile, local.SignerFile} {
+		if _, err := os.Stat(watcher.Root.Path(file)); err == nil {
+			t.Fatalf("the watcher has %s", file)
+		}
+	}
+	watcher.write("own")
+	watcher.group("set web -f web.bu", "exit status 1", "needs the role operator")
+
 	nodes[0].set("one", "", "revision 1 is on 2 of 2 nodes")
 	allRun(nodes, "one")
 }

@@ -21,6 +21,11 @@ const (
 	Credentials = Root + "credentials/" // + ID: who got a client certificate
 	Rollouts    = Root + "rollouts/"    // written by the coordinator, a replica; but see Progress
 
+	// LastSeen + NODE is when a node that is down was last live. Everybody reads it; replicas write it.
+	LastSeen = Root + "last-seen/"
+	// Drains + NODE is a registry.DrainOrder. Everybody reads it; a node writes its own.
+	Drains = Root + "drains/"
+
 	// Everybody reads these; a node writes those with its own name.
 	Live     = Root + "live/"      // + NODE: registry.Status, under the node's lease
 	Services = Root + "services/"  // + NAME/NODE/ID: service.Instance

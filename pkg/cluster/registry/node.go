@@ -34,6 +34,8 @@ type Status struct {
 	Problems []string `json:"problems,omitempty"` // empty when healthy
 	Update   string   `json:"update,omitempty"`   // updated's state
 	Trust    int64    `json:"trust"`              // the Trust.Serial that it has installed
+
+	Observations
 }
 
 // An Entry is a node with its status, which is nil while the node is down or cut off.

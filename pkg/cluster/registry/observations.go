@@ -1,0 +1,34 @@
+package registry
+
+import (
+	"net/netip"
+	"time"
+)
+
+// Observations are the parts of a Status that a node of 0.2.0 does not report.
+type Observations struct {
+	Drain Drain `json:"drain,omitzero"`
+	// Unreachable lists the nodes that this one, a replica, cannot connect to.
+	Unreachable []Unreachable `json:"unreachable,omitempty"`
+}
+
+// A Drain says why a node keeps its services out of DNS and templates.
+type Drain struct {
+	By []string `json:"by,omitempty"` // sorted: operator, rollout, shutdown or update
+	// Done says that the services have left the store, and that their clients have had their time.
+	Done bool `json:"done,omitempty"`
+}
+
+// Unreachable is a live node that does not respond at the address that it advertises.
+type Unreachable struct {
+	Node    string     `json:"node"`
+	Address netip.Addr `json:"address"`
+	Reason  string     `json:"reason"`
+}
+
+// A DrainOrder is the value of a key below layout.Drains, which `nodectl drain` writes.
+type DrainOrder struct {
+	ID     string    `json:"id"` // the node's, so that a later node of the same name is not drained
+	Author string    `json:"author"`
+	Time   time.Time `json:"time"`
+}
