@@ -85,7 +85,10 @@ func Probe(r io.ReaderAt) (Content, error) {
 		}
 		c.Table, c.TableUUID = table.Type, table.UUID
 	}
-	return c, nil
+	if c.Type == "" && c.Table == "" {
+		c.Type = foreign(src)
+	}
+	return c, *src.err
 }
 
 // reader reads small pieces of a medium that may be shorter than a format needs.
