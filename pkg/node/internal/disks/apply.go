@@ -13,7 +13,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/disk/layout"
 )
 
 // Apply partitions, starts the arrays and formats. It mounts the filesystems that have a path,
@@ -56,7 +55,7 @@ func (w *Work) partition(t table) error {
 			return err
 		}
 		if t.fresh {
-			if err := layout.Wipe(d, d.Size); err != nil {
+			if err := wipeAround(d, t.Table); err != nil {
 				return err
 			}
 		}

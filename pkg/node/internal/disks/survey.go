@@ -125,6 +125,10 @@ func (w *Work) surveyDataDisk(d *disk.Disk, given types.Disk) error {
 		t.fresh = true
 	case err != nil:
 		return err
+	default:
+		if err := checkNotStale(d, found); err != nil {
+			return err
+		}
 	}
 	if t.fresh {
 		t.Table = gpt.New(randomGUID(), d.Size, d.Sector)
@@ -133,7 +137,13 @@ func (w *Work) surveyDataDisk(d *disk.Disk, given types.Disk) error {
 		return err
 	}
 	w.tables = append(w.tables, t)
-	return arrange(t.Table, given.Partitions)
+	if err := arrange(t.Table, given.Partitions); err != nil {
+		return err
+	}
+	if t.fresh && found != nil {
+		keepEnd(t.Table, found)
+	}
+	return t.Check()
 }
 
 func (w *Work) surveyBootDisk(given types.Disk) (renumbered []string, err error) {
@@ -263,6 +273,7 @@ type contents struct {
 	blkid.Content
 	member     *member // of an array
 	unfinished bool    // a power cut interrupted mkfs
+	size       int64   // that the filesystem claims; 0 if that is not known
 }
 
 func (c contents) kind() string {
@@ -290,5 +301,9 @@ func examine(r *io.SectionReader) (contents, error) {
 	if claimed {
 		err = nil
 	}
-	return contents{Content: found, unfinished: claimed || halfXFS}, err
+	held := contents{Content: found, unfinished: claimed || halfXFS}
+	if err == nil && !held.unfinished {
+		held.size, err = claimedSize(r, found.Type)
+	}
+	return held, err
 }

@@ -47,13 +47,15 @@ func testHost(state, device string) Host {
 	return Host{State: state, Run: run, Tool: tool, Settle: settle}
 }
 
-func loopDisk(t *testing.T, mib int64) string {
+func loopDisk(t *testing.T, mib int64) string { return loopDiskOf(t, mib<<20) }
+
+func loopDiskOf(t *testing.T, size int64) string {
 	if os.Geteuid() != 0 {
 		t.Skip("loop devices need root")
 	}
 	file := filepath.Join(t.TempDir(), "disk")
 	must(t, os.WriteFile(file, nil, 0o600))
-	must(t, os.Truncate(file, mib<<20))
+	must(t, os.Truncate(file, size))
 	output, err := exec.Command("losetup", "--find", "--show", "--partscan", file).Output()
 	if err != nil {
 		t.Skipf("no loop device: %v", err)

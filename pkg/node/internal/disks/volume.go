@@ -64,6 +64,9 @@ func (v *volume) decide(e extent) error {
 		return fmt.Errorf("holds no %s, and that cannot be created; use ext4 or xfs", *v.Format)
 	case v.create && e.size < least:
 		return fmt.Errorf("%s needs at least %d MiB", *v.Format, least>>20)
+	case !v.create && held.size > e.size:
+		return fmt.Errorf("holds %s of %d MiB, which does not fit into %d; make the partition larger, or set wipe_filesystem to erase it",
+			held.Type, (held.size+1<<20-1)>>20, e.size>>20)
 	}
 	return nil
 }
