@@ -167,6 +167,23 @@ func TestFreeze(t *testing.T) {
 }
 
 // Whatever came before, a client can synchronize. The fuzzer runs no command but that one.
+// A file system whose disk has failed cannot be opened.
+func TestBrokenFileSystem(t *testing.T) {
+	a, _ := newAgent(t)
+	mountExt4(t, a)
+	expect(t, a, "fsfreeze-freeze", `{"return":1}`)
+	working := a.mounts
+	a.mounts = func() ([]mountinfo.Mount, error) {
+		mounts, err := working()
+		return slices.Insert(mounts, 0, mountinfo.Mount{Source: "/dev/broken", SuperOptions: "rw", Path: "/dev/null/broken"}), err
+	}
+	expect(t, a, "fsfreeze-thaw", `{"return":1}`)
+	expect(t, a, "fsfreeze-freeze", "cannot open /dev/null/broken")
+	expect(t, a, "fsfreeze-status", "thawed")
+	expect(t, a, "get-fsinfo", `"type":"ext4"`)
+	a.mounts = working
+}
+
 func FuzzMessage(f *testing.F) {
 	f.Add([]byte(`{"execute":"guest-ping","id":{"a":"\\"}}`))
 	f.Add([]byte(`{{"\`))

@@ -32,13 +32,15 @@ type fileSystem struct {
 }
 
 // withFileSystems calls use with each such file system once, in the order of their mounts. If
-// paths is not nil, only those that are mounted at one of them count.
-func (a *Agent) withFileSystems(paths []string, use func([]fileSystem) error) error {
+// paths is not nil, only those that are mounted at one of them count. Those that cannot be
+// opened, as after a disk has failed, are left out, and unopened says why.
+func (a *Agent) withFileSystems(paths []string, use func(all []fileSystem, unopened error) error) error {
 	mounts, err := a.mounts()
 	if err != nil {
 		return err
 	}
 	var found []fileSystem
+	var unopened error
 	for _, m := range mounts {
 		writable := strings.HasPrefix(m.Source, "/dev/") && slices.Contains(strings.Split(m.SuperOptions, ","), "rw")
 		wanted := paths == nil || slices.Contains(paths, m.Path)
@@ -48,14 +50,14 @@ func (a *Agent) withFileSystems(paths []string, use func([]fileSystem) error) er
 		}
 		fd, visible, err := openMount(m)
 		if err != nil {
-			return fmt.Errorf("cannot open %s: %w", m.Path, err)
+			unopened = errors.Join(unopened, fmt.Errorf("cannot open %s: %w", m.Path, err))
 		}
 		if visible {
 			defer func() { _ = unix.Close(fd) }()
 			found = append(found, fileSystem{m, fd})
 		}
 	}
-	return use(found)
+	return use(found, unopened)
 }
 
 // openMount opens a mounted directory, unless it is gone or another mount hides it.
@@ -93,7 +95,10 @@ func (a *Agent) freeze(list freezeList) (count int, err error) {
 	if err := os.WriteFile(filepath.Join(a.root, frozenFile), nil, 0o600); err != nil {
 		return 0, err
 	}
-	err = a.withFileSystems(list.MountPoints, func(all []fileSystem) error {
+	err = a.withFileSystems(list.MountPoints, func(all []fileSystem, unopened error) error {
+		if unopened != nil {
+			return unopened
+		}
 		// One on a loop device must write its data out before the one below it freezes.
 		for _, f := range slices.Backward(all) {
 			err := unix.IoctlSetInt(f.fd, freezeRequest, 0)
@@ -117,7 +122,7 @@ func (a *Agent) freeze(list freezeList) (count int, err error) {
 func (a *Agent) thawCommand(none) (int, error) { return a.thaw() }
 
 func (a *Agent) thaw() (count int, err error) {
-	err = a.withFileSystems(nil, func(all []fileSystem) (failures error) {
+	err = a.withFileSystems(nil, func(all []fileSystem, _ error) (failures error) {
 		for _, f := range all {
 			err := unix.IoctlSetInt(f.fd, thawRequest, 0)
 			notFrozen := errors.Is(err, unix.EINVAL)
@@ -164,7 +169,7 @@ type trimmedPath struct {
 
 func (a *Agent) trim(arguments trimArguments) (trimResult, error) {
 	result := trimResult{Paths: []trimmedPath{}}
-	err := a.withFileSystems(nil, func(all []fileSystem) error {
+	err := a.withFileSystems(nil, func(all []fileSystem, _ error) error {
 		for _, f := range all {
 			span := &struct{ start, length, minimum uint64 }{length: math.MaxUint64, minimum: arguments.Minimum}
 			path := trimmedPath{Path: f.Path, Trimmed: &span.length, Minimum: &span.minimum}
@@ -189,7 +194,7 @@ type fileSystemInfo struct {
 
 func (a *Agent) fileSystemInfo(none) ([]fileSystemInfo, error) {
 	list := []fileSystemInfo{}
-	err := a.withFileSystems(nil, func(all []fileSystem) error {
+	err := a.withFileSystems(nil, func(all []fileSystem, _ error) error {
 		for _, f := range all {
 			var stat unix.Statfs_t
 			if err := unix.Fstatfs(f.fd, &stat); err != nil {

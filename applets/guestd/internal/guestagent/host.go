@@ -2,6 +2,7 @@ package guestagent
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -50,12 +51,13 @@ type statistics struct {
 }
 
 func interfaces(none) ([]networkInterface, error) {
+	// A list that containers have changed meanwhile is still a good answer.
 	links, err := netlink.LinkList()
-	if err != nil {
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return nil, fmt.Errorf("cannot list the network interfaces: %w", err)
 	}
 	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
-	if err != nil {
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return nil, fmt.Errorf("cannot list the addresses: %w", err)
 	}
 	list := []networkInterface{}
