@@ -19,8 +19,6 @@ const (
 	azureInstance = "instance?api-version=2021-02-01"
 )
 
-// readAzure prefers user data, which the metadata service has, to custom data, which is on a
-// disc that Azure attaches until the VM has reported that it is provisioned.
 func (h Host) readAzure(s *session, d *Data) {
 	compute := s.tree(azureInstance).Get("compute")
 	if s.err != nil {
@@ -32,9 +30,17 @@ func (h Host) readAzure(s *session, d *Data) {
 		// Azure keeps the line breaks of a key that was pasted with some.
 		d.Keys = append(d.Keys, strings.NewReplacer("\r", "", "\n", "").Replace(key.Get("keyData").Value()))
 	}
-	if admin := profile.Get("adminUsername").Value(); admin != "" && admin != config.DefaultUser {
+	h.readAzureConfig(s, d, compute)
+	// An account alone is no config: nobody could log in to it.
+	usable := len(d.Keys) > 0 || len(d.Config) > 0
+	if admin := profile.Get("adminUsername").Value(); usable && admin != "" && admin != config.DefaultUser {
 		d.Vendor = []byte("#cloud-config\nuser: " + strconv.Quote(admin) + "\n")
 	}
+}
+
+// readAzureConfig prefers user data, which the metadata service has, to custom data, which is on
+// a disc that Azure attaches until the VM has reported that it is provisioned.
+func (h Host) readAzureConfig(s *session, d *Data, compute *document.Node) {
 	d.Config, s.err = fromBase64("Azure's user data", compute.Get("userData").Value())
 	if s.err != nil || len(d.Config) > 0 || h.AzureDisc == nil {
 		return

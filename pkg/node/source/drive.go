@@ -120,6 +120,9 @@ func (l layout) read(files fs.FS) (Data, error) {
 		return data, err
 	}
 	data.takeMetadata(metadata)
+	if metadata.Get("seedfrom") != nil {
+		data.Warnings = append(data.Warnings, "seedfrom in the metadata is not supported and was not read; put '#include URL' into the user data")
+	}
 	if err := l.readInterfaces(&data, files, metadata); err != nil {
 		return data, err
 	}

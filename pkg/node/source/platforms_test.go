@@ -122,6 +122,23 @@ func TestAzure(t *testing.T) {
 	}
 }
 
+// With an account, the node would count as provisioned, and tell Azure that it is ready.
+func TestAzureWithOnlyAPassword(t *testing.T) {
+	h := host(t, files(dmi+"chassis_asset_tag", azureAssetTag), func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"compute":{"osProfile":{"computerName":"quay","adminUsername":"azureuser"},"publicKeys":[]}}`)
+	})
+	if data, err := h.Find(t.Context()); err != nil || data.Vendor != nil {
+		t.Errorf("vendor data %q, %v", data.Vendor, err)
+	}
+}
+
+func TestSeedFromIsReported(t *testing.T) {
+	data, err := NoCloud(files("meta-data", "seedfrom: http://seed.test/", "user-data", ""))
+	if err != nil || len(data.Warnings) != 1 || !strings.Contains(data.Warnings[0], "seedfrom") {
+		t.Errorf("%q, %v", data.Warnings, err)
+	}
+}
+
 func TestReport(t *testing.T) {
 	const identity = "<GoalStateIncarnation>3</GoalStateIncarnation><Container><ContainerId>c</ContainerId><RoleInstanceList><Role><InstanceId>i</InstanceId><Health>"
 	for _, c := range []struct {
