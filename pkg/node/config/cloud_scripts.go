@@ -109,8 +109,9 @@ func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'",
 
 // programs stores scripts, and returns the commands that run them.
 func (c cloud) programs(prefix string, texts []*node) (lines []*node) {
-	for i, text := range texts {
-		name := fmt.Sprintf("%s/%s-%d", scriptDir, prefix, i+1)
+	for _, text := range texts {
+		c.scripts++
+		name := fmt.Sprintf("%s/%s-%d", scriptDir, prefix, c.scripts)
 		addFile(c.out, text, name, text.Text).Set("mode", text.NewScalar("0700"))
 		lines = append(lines, text.NewScalar(name))
 	}

@@ -74,9 +74,9 @@ type loader struct {
 	partial   bool
 	transport Transport
 
-	parts, plainPasswords int // of user data, so far
-	ownsParents           []string
-	defaultUser           string
+	parts, scripts, plainPasswords int // of user data, so far
+	ownsParents                    []string
+	defaultUser                    string
 }
 
 // Load reads a document and adds its problems to report. It returns as much as it

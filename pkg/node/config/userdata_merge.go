@@ -16,7 +16,9 @@ func (l *loader) userData(name string, text []byte) *Config {
 	l.Files = nil // a bundle could not stand for the whole
 	parts := l.split(part{name: name, text: text}, 0)
 	start := document.Start(name)
-	if len(parts) == 1 && parts[0].format == formatScript && !parts[0].vendor {
+	// Merged with other documents, a script needs a file of its own.
+	alone := len(parts) == 1 && l.documents <= 1
+	if alone && parts[0].format == formatScript && !parts[0].vendor {
 		return l.fromTree(name, userScript(start, scriptText(parts[0])))
 	}
 	var user, vendor bundle

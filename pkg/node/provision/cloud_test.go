@@ -58,11 +58,13 @@ func userDataSamples() map[string][]string {
 	return map[string][]string{
 		"Terraform": {packed(archive("text/cloud-config", "hostname: a\nruncmd: [echo 1]", "text/x-shellscript", "#!/bin/sh\r\necho 0", adding, "hostname: b\nruncmd: [echo 2]")),
 			"/etc/hostname", "<a\n", runcmd, "scripts/part-1\necho 1\necho 2\n", "/var/lib/corebox/scripts/part-1", "0700 0:0 <#!/bin/sh\necho 0\n>"},
-		"a later part wins":       {archive("text/plain", cloud+"hostname: a", "text/cloud-config\r\nContent-Transfer-Encoding: base64", packed("hostname: b")), "/etc/hostname", "<b\n"},
-		"Butane in an archive":    {archive("text/plain", butane+"storage: {files: [{path: /etc/a}]}", "text/cloud-config", "hostname: b"), "/etc/a", "file", "/etc/hostname", "<b\n"},
-		"an archive by hand":      {"MIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=\"//\"\n\n--//\r\nContent-Type: text/cloud-config\n\nhostname: b\n--//\n", "/etc/hostname", "<b\n"},
-		"base64":                  {base64.StdEncoding.EncodeToString([]byte(withKey)) + "\n", keys + "core", publicKey},
-		"include":                 {"#include\ndata:,%23cloud-config%0Ahostname%3A%20there\n", "/etc/hostname", "there"},
+		"a later part wins":    {archive("text/plain", cloud+"hostname: a", "text/cloud-config\r\nContent-Transfer-Encoding: base64", packed("hostname: b")), "/etc/hostname", "<b\n"},
+		"Butane in an archive": {archive("text/plain", butane+"storage: {files: [{path: /etc/a}]}", "text/cloud-config", "hostname: b"), "/etc/a", "file", "/etc/hostname", "<b\n"},
+		"an archive by hand":   {"MIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=\"//\"\n\n--//\r\nContent-Type: text/cloud-config\n\nhostname: b\n--//\n", "/etc/hostname", "<b\n"},
+		"base64":               {base64.StdEncoding.EncodeToString([]byte(withKey)) + "\n", keys + "core", publicKey},
+		"include":              {"#include\ndata:,%23cloud-config%0Ahostname%3A%20there\n", "/etc/hostname", "there"},
+		"included scripts": {"#include\ndata:,%23!/bin/sh%0Aecho%201\ndata:,%23!/bin/sh%0Aecho%202\ndata:,%23cloud-config%0Aruncmd%3A%20%5Becho%203%5D\n",
+			runcmd, "scripts/part-1\n/var/lib/corebox/scripts/part-2\necho 3\n", "/var/lib/corebox/scripts/part-1", "echo 1", "/var/lib/corebox/scripts/part-2", "echo 2"},
 		"a template without any":  {"## template: jinja\n" + withKey, keys + "core", publicKey},
 		"boot hook":               {"#cloud-boothook\n#!/bin/sh\necho", "/var/lib/corebox/bootcmd", "scripts/boot-1", wants + "bootcmd.service", "symlink"},
 		"Proxmox's root":          {withKey + "user: root\ndisable_root: False", keys + "root", publicKey, keys + "core", ""},
@@ -79,8 +81,8 @@ func userDataSamples() map[string][]string {
 		"network in user data":    {cloud + "network: {version: 2, ethernets: {eth1: {dhcp4: true}}}", network.Dir + "60-config-eth1.network", "Name=eth1 ens19"},
 		"netplan":                 {file("/etc/netplan/50-a.yaml", "network: {ethernets: {ens18: {addresses: [192.0.2.5/24]}}}"), network.Dir + "60-netplan-ens18.network", "Address=192.0.2.5/24"},
 		"keyfile":                 {file("/etc/NetworkManager/system-connections/a.nmconnection", "[connection]\r\ntype=ethernet\r\ninterface-name=ens19\r\n"), network.Dir + "60-keyfile-ens19.network", "DHCP=ipv4"},
-		"eth0, in a late file":    {file(network.Dir+"static.network", "[Match]\nName=eth0"), network.Dir + "static.network.d/zz-card-names.conf", "Name=ens18", network.Dir + "79-config-static.network", "<static.network>", network.Dir + "79-config-static.network.d", "<static.network.d>"},
-		"a real name, early file": {file(network.Dir+"00-a.network", "[Match]\nName=ens18"), network.Dir + "00-a.network.d", "", network.Dir + "79-config-00-a.network", ""},
+		"eth0, in a late file":    {file(network.Dir+"static.network", "[Match]\nName=eth0"), network.Dir + "static.network.d/zz-card-names.conf", "Name=ens18", network.Dir + "69-config-static.network", "<static.network>", network.Dir + "69-config-static.network.d", "<static.network.d>"},
+		"a real name, early file": {file(network.Dir+"00-a.network", "[Match]\nName=ens18"), network.Dir + "00-a.network.d", "", network.Dir + "69-config-00-a.network", ""},
 	}
 }
 

@@ -3,6 +3,7 @@ package network
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -30,7 +31,7 @@ type Cards []Card
 
 // LocalCards lists the cards of this host. udev must have settled.
 func LocalCards() (Cards, error) {
-	links, err := netlink.LinkList()
+	links, err := wholeList(netlink.LinkList)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the network cards: %w", err)
 	}
@@ -52,6 +53,17 @@ func LocalCards() (Cards, error) {
 	}
 	slices.SortStableFunc(cards, func(a, b Card) int { return comparePlaces(places[a.Name], places[b.Name]) })
 	return cards, nil
+}
+
+// wholeList asks again if an interface came or went meanwhile, as those of containers do.
+func wholeList(list func() ([]netlink.Link, error)) (links []netlink.Link, err error) {
+	for range 100 {
+		links, err = list()
+		if !errors.Is(err, netlink.ErrDumpInterrupted) {
+			break
+		}
+	}
+	return links, err
 }
 
 // comparePlaces orders sysfs paths. USB comes last, because a server's BMC has a card there.

@@ -30,9 +30,14 @@ type File struct {
 func (c *Config) Files(prefix string, cards Cards, report *document.Report) (files []File) {
 	c.checkCards(cards, report)
 	for i, l := range c.links {
-		stem := prefix + l.id
-		if !validName(l.id) {
-			stem = prefix + strconv.Itoa(i) // which is not a valid name, so no other link has it
+		stem := prefix
+		if l.isPattern() {
+			stem += "zz-" // networkd takes the first file that matches a card
+		}
+		if validName(l.id) {
+			stem += l.id
+		} else {
+			stem += strconv.Itoa(i) // which is not a valid name, so no other link has it
 		}
 		add := func(extension string, u unit) {
 			files = append(files, File{stem + extension, u.String(), l.at})
@@ -56,6 +61,7 @@ func (c *Config) Files(prefix string, cards Cards, report *document.Report) (fil
 }
 
 func (c *Config) checkCards(cards Cards, report *document.Report) {
+	describedBy := map[string]*link{}
 	for _, l := range c.links {
 		if l.kind != ethernet || cards == nil {
 			continue
@@ -65,8 +71,28 @@ func (c *Config) checkCards(cards Cards, report *document.Report) {
 			report.Errorf(l.at, "no network card matches %s; the node has: %s", l.match, cards)
 		case len(found) > 1 && l.name != "" && l.match.mac == nil:
 			report.Errorf(l.at, "cannot give the name %s to several cards: %s", l.name, found)
+		case len(found) > 0 && !l.isPattern():
+			checkSame(describedBy[found[0].Name], l, found[0], report)
+			describedBy[found[0].Name] = l
 		}
 	}
+}
+
+// checkSame reports a card that has two descriptions. Optional ones may be meant for different nodes.
+func checkSame(earlier, l *link, card Card, report *document.Report) {
+	const problem = "%s and %s both describe the card %s, and only one of them can apply"
+	switch {
+	case earlier == nil:
+	case earlier.optional || l.optional:
+		report.Warnf(l.at, problem, l.id, earlier.id, card.Name)
+	default:
+		report.Errorf(l.at, problem, l.id, earlier.id, card.Name)
+	}
+}
+
+// isPattern reports whether a link stands for any number of cards.
+func (l *link) isPattern() bool {
+	return l.kind == ethernet && l.name == "" && l.match.mac == nil && !validName(l.match.name)
 }
 
 func (m match) String() string {
@@ -173,9 +199,13 @@ func (c *Config) hardwareAddress(l *link, cards Cards) net.HardwareAddr {
 		return l.match.mac
 	}
 	for _, member := range c.links {
-		if member.master == l {
-			return c.hardwareAddress(member, cards)
+		if member.master != l {
+			continue
 		}
+		for member.mac == nil && member.parent != nil { // a VLAN has its parent's
+			member = member.parent
+		}
+		return c.hardwareAddress(member, cards)
 	}
 	return nil
 }
@@ -189,6 +219,9 @@ func (c *Config) networkFile(l *link, cards Cards) (u unit) {
 	}
 	if l.mtu != 0 {
 		u.set("Link", "MTUBytes", strconv.Itoa(l.mtu))
+	}
+	if l.kind == bridge && len(l.addresses) > 0 { // it may get its ports later, from containers or VMs
+		u.set("Network", "ConfigureWithoutCarrier", "yes")
 	}
 	if l.manual {
 		u.set("Link", "ActivationPolicy", "manual")
@@ -220,12 +253,14 @@ func (c *Config) networkFile(l *link, cards Cards) (u unit) {
 // optional ones must count, or the target is never reached.
 func (l *link) required() bool { return l.addressed() && !l.optional }
 
+func (l *link) linkLocal6() bool { return l.master == nil && !l.noLinkLocal }
+
+func (l *link) acceptsRA() bool { return l.linkLocal6() && !l.noRA }
+
 func (u *unit) addAutomatic(l *link) {
-	linkLocal6 := l.master == nil && !l.noLinkLocal
-	acceptRA := linkLocal6 && !l.noRA
 	u.set("Network", "DHCP", families(l.dhcp4, l.dhcp6))
-	u.set("Network", "LinkLocalAddressing", families(l.linkLocal4, linkLocal6))
-	u.set("Network", "IPv6AcceptRA", yesNo(acceptRA))
+	u.set("Network", "LinkLocalAddressing", families(l.linkLocal4, l.linkLocal6()))
+	u.set("Network", "IPv6AcceptRA", yesNo(l.acceptsRA()))
 	if l.dhcp4 {
 		u.set("DHCPv4", "UseDomains", "yes")
 		u.set("DHCPv4", "UseMTU", yesNo(l.mtu == 0))
@@ -234,7 +269,7 @@ func (u *unit) addAutomatic(l *link) {
 		u.set("DHCPv6", "UseDomains", "yes")
 		u.set("DHCPv6", "WithoutRA", "solicit")
 	}
-	if acceptRA {
+	if l.acceptsRA() {
 		u.set("IPv6AcceptRA", "UseDomains", "yes")
 	}
 }

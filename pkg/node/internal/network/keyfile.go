@@ -38,6 +38,7 @@ func FromKeyfiles(files []Keyfile, report *document.Report) *Config {
 	for _, p := range profiles {
 		r.parameters(p)
 	}
+	r.config.completeMetrics(keyfileMetrics, true)
 	return r.finish()
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vishvananda/netlink"
+
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -74,16 +76,16 @@ func samples() []sample {
 			"eth0.network": {"PermanentMACAddress=02:00:00:00:00:01", "-Name=", "MTUBytes=1400", "DHCP=no", "DNS=192.0.2.3 Domains=example.test", "Address=192.0.2.5/24", "Address=2001:db8::5/64",
 				"Destination=0.0.0.0/0 Gateway=192.0.2.1", "Destination=::/0 Gateway=fe80::1", "Destination=10.0.0.0/8 Gateway=192.0.2.2 Metric=7", "198.51.100.0/24 Gateway=192.0.2.9", "-OnLink"},
 			"eth0.link": {"Name=eth0"}, "eth0.keep.link": {"OriginalName=eth*", "- Name=", "-\nNamePolicy"}}},
-		{"eth1 is the second card", "", "version: 2\nethernets: {eth1: {dhcp4: true}}", map[string][]string{"eth1.network": {"Name=eth1 ens19", "DHCP=ipv4", "UseMTU=yes"}}},
+		{"eth1 is the second card", "", "version: 2\nethernets: {eth1: {dhcp4: true}}", map[string][]string{"eth1.network": {"Name=eth1 ens19", "DHCP=ipv4", "UseMTU=yes", "-Metric"}}},
 		{"a pattern takes no veth", "", "network: {version: 2, ethernets: {all: {match: {name: 'e*'}, dhcp4: yes, optional: true}}}",
-			map[string][]string{"0.network": {"Name=e* Type=ether Kind=!*", "-RequiredForOnline"}}},
+			map[string][]string{"zz-0.network": {"Name=e* Type=ether Kind=!*", "-RequiredForOnline"}}},
 		{"a gateway outside the subnet", "", v2Card + "{addresses: [192.0.2.5/32], routes: [{to: default, via: 172.31.1.1}]}",
 			map[string][]string{"eth0.network": {"Destination=0.0.0.0/0 Gateway=172.31.1.1 GatewayOnLink=yes"}}},
 		{"Multipass", "", `version: 2
 ethernets:
   eth0: {match: {macaddress: "02:00:00:00:00:01"}, dhcp4: true, dhcp-identifier: mac, set-name: eth0}
   eth1: {match: {macaddress: "02:00:00:00:00:09"}, dhcp4: true, dhcp4-overrides: {route-metric: 200}, optional: true, set-name: eth1}`,
-			map[string][]string{"eth0.network": {"ClientIdentifier=mac"}, "eth1.network": {"RouteMetric=200", "RequiredForOnline=no"}}},
+			map[string][]string{"eth0.network": {"ClientIdentifier=mac RouteMetric=100", "-UseDomains=yes RouteMetric"}, "eth1.network": {"RouteMetric=200", "RequiredForOnline=no"}}},
 		{"policy routing", "", v2Card + `{addresses: [192.0.2.5/24, {192.0.2.6/24: {label: "eth0:a"}}], routes: [{to: 0.0.0.0/0, via: 192.0.2.1, table: 7}, {to: 10.0.0.1}],
     routing-policy: [{from: 192.0.2.0/24, table: 7, priority: 9}], link-local: [], nameservers: {addresses: [192.0.2.3]}}`,
 			map[string][]string{"eth0.network": {"Label=eth0:a", "Table=7", "Destination=10.0.0.1/32 Scope=link", "From=192.0.2.0/24 Table=7 Priority=9", "LinkLocalAddressing=no IPv6AcceptRA=no"}}},
@@ -94,7 +96,7 @@ vlans: {vlan7: {id: 7, link: bond0}}
 bridges: {br0: {interfaces: [vlan7], dhcp4: true, parameters: {stp: false, forward-delay: 4, path-cost: {vlan7: 50}}}}`, map[string][]string{
 			"a.link": {"PermanentMACAddress=02:00:00:00:00:01", "Name=lan0"}, "a.network": {"Bond=bond0", "LinkLocalAddressing=no"}, "ens19.network": {"PrimarySlave=yes"},
 			"bond0.netdev": {"MACAddress=02:00:00:00:00:01", "Mode=active-backup MIIMonitorSec=100ms"}, "bond0.network": {"VLAN=vlan7"},
-			"vlan7.netdev": {"Id=7"}, "vlan7.network": {"Bridge=br0", "[Bridge] Cost=50"}, "br0.netdev": {"STP=no ForwardDelaySec=4000ms"}}},
+			"vlan7.netdev": {"Id=7", "-MAC"}, "vlan7.network": {"Bridge=br0", "[Bridge] Cost=50"}, "br0.netdev": {"MACAddress=02:00:00:00:00:01", "STP=no ForwardDelaySec=4000ms"}}},
 		{"version 1 in any order", "", `version: 1
 config:
 - {type: vlan, name: bond0.5, vlan_link: bond0, vlan_id: 5, subnets: [{type: dhcp}, {type: dhcp6}]}
@@ -103,6 +105,15 @@ config:
 			"bond0.netdev": {"Mode=802.3ad LACPTransmitRate=fast TransmitHashPolicy=layer3+4"}, "bond0.5.network": {"DHCP=yes"}, "eth0.network": {"Bond=bond0"}}},
 		{"a bridge in version 1", "", v1Card + "}\n- {type: bridge, name: br0, bridge_interfaces: [eth0], params: {bridge_stp: 'off', bridge_fd: 1, bridge_pathcost: [eth0 50]}}",
 			map[string][]string{"br0.netdev": {"STP=no ForwardDelaySec=1000ms"}, "eth0.network": {"Cost=50"}}},
+		{"a bridge without members", "", "version: 2\nbridges: {br0: {addresses: [192.0.2.5/24]}}", map[string][]string{"br0.network": {"ConfigureWithoutCarrier=yes"}}},
+		{"a VLAN with jumbo frames", "", v2Card + "{}\nvlans: {v: {id: 7, link: eth0, mtu: 9000}}", map[string][]string{"eth0.network": {"MTUBytes=9000"}}},
+		{"a static backup route", "", v2Card + "{dhcp4: true}\n  eth1: {addresses: [192.0.2.5/24], routes: [{to: default, via: 192.0.2.1, metric: 200}]}",
+			map[string][]string{"eth0.network": {"RouteMetric=100"}}},
+		{"one manual subnet", "", v1Card + "subnets: [{type: dhcp}, {type: static, address: 192.0.2.5/24, control: manual}]}",
+			map[string][]string{"eth0.network": {"DHCP=ipv4", "-ActivationPolicy"}}},
+		{"only manual subnets", "", v1Card + "subnets: [{type: dhcp, control: manual}]}", map[string][]string{"eth0.network": {"ActivationPolicy=manual"}}},
+		{"settings of subnets", "", v1Card + "subnets: [{type: dhcp, mtu: 9000}, {type: dhcp6, mtu: 1400, metric: 7}]}",
+			map[string][]string{"eth0.network": {"[Link] MTUBytes=9000", "IPv6MTUBytes=1400", "[IPv6AcceptRA] UseDomains=yes RouteMetric=7"}}},
 		{"offloads", "", v2Card + "{generic-receive-offload: false}",
 			map[string][]string{"eth0.link": {"PermanentMACAddress=02:00:00:00:00:01", "NamePolicy=keep", "GenericReceiveOffload=no"}}},
 		{"OpenStack", "openstack", `{"links": [{"id": "tap1", "type": "ovs", "ethernet_mac_address": "02:00:00:00:00:01", "mtu": 1450, "vif_id": "x"},
@@ -136,6 +147,11 @@ config:
 			map[string][]string{"bond0.7.netdev": {"Id=7"}, "bond0.7.network": {"DHCP=ipv4"}, "bond0.network": {"VLAN=bond0.7 DHCP=no"},
 				"bond0.netdev": {"MIIMonitorSec=100ms Mode=active-backup"}, "eth0.network": {"Bond=bond0", "PrimarySlave=yes", "DHCP=no"}}},
 		{"a VLAN's card keeps DHCP", "keyfile", "[connection]\ntype=vlan\n[vlan]\nid=7\nparent=ens19\n", map[string][]string{"ens19.network": {"VLAN=ens19.7 DHCP=ipv4"}}},
+		{"a preferred keyfile", "keyfile", keyfileCard + "[ipv4]\naddress1=192.0.2.5/24,192.0.2.1\n--\n" +
+			"[connection]\ntype=ethernet\ninterface-name=eth1\n[ipv4]\naddress1=198.51.100.5/24,198.51.100.1\nroute-metric=50\n",
+			map[string][]string{"eth0.network": {"Gateway=192.0.2.1 Metric=100"}}},
+		{"a keyfile for all other cards", "keyfile", "[connection]\ntype=ethernet\n--\n" + keyfileCard + "[ipv4]\naddress1=192.0.2.5/24\n",
+			map[string][]string{"zz-a.nmconnection.network": {"DHCP=ipv4"}, "eth0.network": {"Address=192.0.2.5/24"}}},
 		{"a team is a bond", "keyfile", "[connection]\ntype=team\ninterface-name=team0\n[team]\nconfig={\"runner\": {\"name\": \"activebackup\"}}\n--\n" + keyfileCard + "master=team0\n",
 			map[string][]string{"team0.netdev": {"Kind=bond", "Mode=active-backup"}}},
 	}
@@ -178,6 +194,7 @@ func mistakes() [][3]string {
 		{"", "version: 2\nbridges: {b: {interfaces: [v]}}\nvlans: {v: {id: 1, link: b}}", "built on itself"},
 		{"", "version: 2\nbridges: {../b: {}}", "not an interface name"},
 		{"", v1Card + "mac_address: '02:00:00:00:00:07'}", "no network card matches 02:00:00:00:00:07"},
+		{"", v2Card + "{dhcp4: true}\n  ens18: {addresses: [192.0.2.5/24]}", "ens18 and eth0 both describe the card ens18"},
 		{"", v1Card + "subnets: [{type: static}]}", "address is missing"},
 		{"", v1Card + "mtu: 9}", "from 68 to 65535"},
 		{"", "version: 1\nconfig: [{type: route, destination: 10.0.0.0/8, gateway: 192.0.2.1}]", "cannot tell which interface"},
@@ -236,6 +253,42 @@ func TestComplete(t *testing.T) {
 		if got != c.want {
 			t.Errorf("Name=%s beside %q adds %q, want %q", c.match, c.beside, got, c.want)
 		}
+	}
+}
+
+// A platform's files begin with 70, and the image's default with 80.
+func TestLateFilesComeFirst(t *testing.T) {
+	for _, c := range [][3]string{
+		{"static.network", "Name=eth0", "69-config-static.network"},
+		{"75-a.network", "MACAddress=02:00:00:00:00:01", "69-config-75-a.network"},
+		{"static.network", "Name=en*\n[Network]\nAddress=192.0.2.5/24", "69-config-static.network"},
+		{"ports.network", "Name=en*\n[Network]\nBond=bond0", "69-config-ports.network"},
+		{"zz-default.network", "Name=*\n[Network]\nDHCP=yes", "79-config-zz-default.network"},
+		{"75-dhcp.network", "Name=en*", ""},
+		{DefaultFile, "Type=ether", ""},
+		{"10-a.network", "Name=eth0", ""},
+	} {
+		got := ""
+		for _, link := range Complete(map[string]string{c[0]: "[Match]\n" + c[1] + "\n"}, nil).Links {
+			got += link.Name
+		}
+		if got != c[2] {
+			t.Errorf("%s with %q gets the name %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+}
+
+func TestInterruptedListIsRepeated(t *testing.T) {
+	calls := 0
+	links, err := wholeList(func() ([]netlink.Link, error) {
+		calls++
+		if calls < 3 {
+			return nil, netlink.ErrDumpInterrupted
+		}
+		return []netlink.Link{new(netlink.Device)}, nil
+	})
+	if len(links) != 1 || err != nil {
+		t.Errorf("%v, %v", links, err)
 	}
 }
 

@@ -58,6 +58,8 @@ func TestNetworkd(t *testing.T) {
 		"static version 1":             {"ens18 *inet 192.0.2.5/24", "default via 192.0.2.1", "10.0.0.0/8 via 192.0.2.2 .*metric 7", "default via fe80::1", "mtu 1400", "DOMAINS=example.test"},
 		"a gateway outside the subnet": {"default via 172.31.1.1 dev ens18"},
 		"policy routing":               {"192.0.2.6/24 .*eth0:a", "default via 192.0.2.1 dev ens18 table 7", "9:.from 192.0.2.0/24 lookup 7", "10.0.0.1 dev ens18 .*scope link"},
+		"a bridge without members":     {"br0 *inet 192.0.2.5/24"},
+		"a preferred keyfile":          {"default via 192.0.2.1 .*metric 100", "default via 198.51.100.1 .*metric 50"},
 		"OpenStack":                    {"ens18.*mtu 1450"},
 		"DigitalOcean":                 {"ens18 *inet 10.17.0.9/16", "ens19 *inet 10.1.0.5/16", "default via 192.0.2.1", "default via 2001:db8::1", "DNS=192.0.2.3"},
 		"Hetzner":                      {"inet6 2001:db8::1/64", "default via fe80::1"},

@@ -267,9 +267,23 @@ func (r reader) finish() *Config {
 		if l.master != nil && l.addressed() {
 			r.Errorf(l.at, "%s is a member of %s, so it cannot have addresses; give them to %[2]s", l.id, l.master.id)
 		}
+		r.fitParent(l)
 	}
 	r.checkLoops()
 	return r.config
+}
+
+// fitParent makes a VLAN's parent carry its MTU, which the kernel would refuse otherwise.
+func (r reader) fitParent(l *link) {
+	const defaultMTU = 1500
+	switch {
+	case l.parent == nil:
+	case l.parent.mtu == 0 && l.mtu > defaultMTU:
+		l.parent.mtu = l.mtu
+		r.fitParent(l.parent)
+	case l.parent.mtu != 0 && l.mtu > l.parent.mtu:
+		r.Warnf(l.at, "the MTU of %s has no effect: it exceeds that of %s", l.id, l.parent.id)
+	}
 }
 
 // checkLoops removes links from the bottom up. Those that remain stand on each other.

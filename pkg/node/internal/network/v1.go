@@ -30,6 +30,7 @@ func (r reader) cloudInit(root *node) *Config {
 	default:
 		r.Errorf(cmp.Or(version, root).At, "expected version: 1 or version: 2")
 	}
+	r.config.completeMetrics(netplanMetrics, false)
 	return r.finish()
 }
 
@@ -76,10 +77,38 @@ func (r reader) v1Link(n *node, k kind) *link {
 	if r.Bool(n.Get("keep_configuration")) {
 		l.set("Network", "KeepConfiguration", "yes")
 	}
-	for _, subnet := range r.Items(n.Get("subnets")) {
+	subnets := r.Items(n.Get("subnets"))
+	for _, subnet := range subnets {
 		r.v1Subnet(l, subnet)
 	}
+	r.v1Control(l, subnets)
 	return l
+}
+
+// v1Control brings a link up if any of its subnets asks for that.
+func (r reader) v1Control(l *link, subnets []*node) {
+	var controls []string
+	for _, subnet := range subnets {
+		control := cmp.Or(subnet.Get("control"), subnet.NewScalar("auto"))
+		controls = append(controls, oneOf("auto", "hotplug", "manual")(r, control))
+	}
+	l.optional = len(controls) > 0 && !slices.Contains(controls, "auto")
+	l.manual = l.optional && !slices.Contains(controls, "hotplug")
+}
+
+// v1SubnetMTU reads the MTU of a subnet, which IPv6 can have apart from the link's.
+func (r reader) v1SubnetMTU(l *link, n *node) {
+	given := n.Get("mtu")
+	isIPv6 := strings.Contains(n.Get("type").Value(), "6") || strings.Contains(n.Get("address").Value(), ":")
+	switch mtu := r.mtu(given); {
+	case mtu == 0:
+	case isIPv6:
+		l.set("Network", "IPv6MTUBytes", between(1280, 65535)(r, given))
+	case l.mtu == 0:
+		l.mtu = mtu
+	case l.mtu != mtu:
+		r.Warnf(given.At, "has no effect: the interface has the MTU %d", l.mtu)
+	}
 }
 
 // v1Card finds a card by its MAC address and names it, or else finds it by its name.
@@ -135,7 +164,7 @@ func (r reader) v1PortValues(list *node) *node {
 }
 
 func (r reader) v1Subnet(l *link, n *node) {
-	if !r.keys(n, "type", "control", "address", "netmask", "prefix", "broadcast", "gateway", "metric", "routes", "dns_nameservers", "dns_search", "ipv4", "ipv6") {
+	if !r.keys(n, "type", "control", "address", "netmask", "prefix", "broadcast", "gateway", "metric", "mtu", "routes", "dns_nameservers", "dns_search", "ipv4", "ipv6") {
 		return
 	}
 	k := n.Get("type")
@@ -146,21 +175,19 @@ func (r reader) v1Subnet(l *link, n *node) {
 	switch r.Text(k) {
 	case "dhcp", "dhcp4":
 		l.dhcp4 = true
-		if metric := n.Get("metric"); metric != nil {
-			l.set("DHCPv4", "RouteMetric", unsigned(r, metric))
-		}
+		r.learnedMetric(l, familyIPv4, n.Get("metric"))
 	case "dhcp6", "ipv6_dhcpv6-stateful":
 		l.dhcp6 = true
-	case "ipv6_slaac", "ipv6_dhcpv6-stateless", "manual": // router advertisements do it
+		r.learnedMetric(l, familyIPv6, n.Get("metric"))
+	case "ipv6_slaac", "ipv6_dhcpv6-stateless": // router advertisements do it
+		r.learnedMetric(l, familyIPv6, n.Get("metric"))
+	case "manual":
 	case "", "static", "static6":
 		r.need(n, "address")
 	default:
 		r.Errorf(k.At, "expected dhcp4, dhcp6, static, static6, ipv6_slaac, ipv6_dhcpv6-stateful, ipv6_dhcpv6-stateless or manual")
 	}
-	if control := n.Get("control"); control != nil {
-		l.manual = oneOf("auto", "hotplug", "manual")(r, control) == "manual"
-		l.optional = control.Text != "auto"
-	}
+	r.v1SubnetMTU(l, n)
 	var settings []setting
 	if broadcast := n.Get("broadcast"); broadcast != nil {
 		settings = append(settings, setting{"Address", "Broadcast", oneIP(r, broadcast)})

@@ -19,15 +19,19 @@ type Additions struct {
 // An Addition is a file or a symbolic link that a written file needs.
 type Addition struct{ Name, Content, For string }
 
-// earlyPrefix sorts just before DefaultFile.
-const earlyPrefix = "79-config-"
+const (
+	// earlyPrefix sorts just before a platform's files, which begin with 70.
+	earlyPrefix = "69-config-"
+	// fallbackPrefix sorts between those and DefaultFile.
+	fallbackPrefix = "79-config-"
+)
 
 // Complete returns the additions for a config's files in Dir, given by their relative names:
 //
 //   - A file that matches Name=eth0, or eth* and so on, gets a drop-in with the name of the card
 //     that this stands for. Nothing is renamed.
-//   - A file that sorts after DefaultFile, such as static.network, would never apply. It gets a
-//     second name that sorts before.
+//   - A file such as static.network sorts after a platform's files and DefaultFile, and would
+//     never apply. It gets a second name that sorts before.
 func Complete(written map[string]string, cards Cards) (add Additions) {
 	names := slices.Sorted(maps.Keys(written))
 	var defined []string // the interface names that the config itself gives
@@ -49,15 +53,30 @@ func Complete(written map[string]string, cards Cards) (add Additions) {
 			add.Files = append(add.Files, Addition{name + ".d/zz-card-names.conf", "[Match]\n" + lines, name})
 			hasDropIns = true
 		}
-		if name <= DefaultFile {
+		prefix, lastInPlace := earlyPrefix, earlyPrefix
+		if isFallback(text) {
+			prefix, lastInPlace = fallbackPrefix, DefaultFile
+		}
+		if name <= lastInPlace {
 			continue
 		}
-		add.Links = append(add.Links, Addition{earlyPrefix + name, name, name})
+		add.Links = append(add.Links, Addition{prefix + name, name, name})
 		if hasDropIns {
-			add.Links = append(add.Links, Addition{earlyPrefix + name + ".d", name + ".d", name})
+			add.Links = append(add.Links, Addition{prefix + name + ".d", name + ".d", name})
 		}
 	}
 	return add
+}
+
+// isFallback reports whether a .network file is a default for whatever cards there are. That
+// must not take a card's static address from it.
+func isFallback(text string) bool {
+	has := func(section, key string) bool { return len(values(text, section, key)) > 0 }
+	byName := has("Match", "Name") && !strings.ContainsAny(strings.Join(values(text, "Match", "Name"), " "), "*?[!")
+	byAddress := has("Match", "MACAddress") || has("Match", "PermanentMACAddress")
+	static := has("Network", "Address") || has("Address", "Address")
+	port := has("Network", "Bond") || has("Network", "Bridge")
+	return !byName && !byAddress && !static && !port
 }
 
 // aliasLines returns a Name= line for each card that a list of patterns means by its alias.
