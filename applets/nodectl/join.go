@@ -45,6 +45,7 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 				&ucli.DurationFlag{Name: "ttl", Value: time.Hour, DefaultText: "1h; 24h with --new", Usage: "the token expires after `DURATION`, such as 168h for 7 days"},
 				&ucli.IntFlag{Name: "uses", Value: 1, DefaultText: "1; one for each peer with --new", Usage: "`NUMBER` of nodes that may join"},
 				&ucli.BoolFlag{Name: "watcher", Usage: "its nodes never get a replica, and so never the CA's key"},
+				&ucli.StringSliceFlag{Name: "label", Usage: "grant its nodes the label `KEY=VALUE`, and so the secrets for that label; may be repeated"},
 				&ucli.BoolFlag{Name: "new", Usage: "make a token for a cluster that does not exist yet; the first of --peers starts it"},
 				&ucli.StringSliceFlag{Name: "peers", Usage: "`ADDRESSES` of the first nodes, for --new"},
 				&ucli.BoolFlag{Name: "list", Usage: "list the tokens"},
@@ -163,7 +164,11 @@ func (c clusterVerbs) join(ctx *ucli.Context) error {
 
 func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 	ttl, uses := ctx.Duration("ttl"), ctx.Int("uses")
-	err := cmp.Or(wantOperands(ctx, 0, 0), exclusive(ctx, "new", "watcher", "list", "revoke"),
+	labels, err := registry.ParseLabels(strings.Join(ctx.StringSlice("label"), ","))
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	err = cmp.Or(wantOperands(ctx, 0, 0), exclusive(ctx, "new", "watcher", "list", "revoke"), exclusive(ctx, "label", "new", "list", "revoke"),
 		exclusive(ctx, "list", "ttl", "uses", "watcher", "revoke"), exclusive(ctx, "revoke", "ttl", "uses", "watcher", "output"))
 	switch {
 	case err != nil:
@@ -194,13 +199,13 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{"ID", "EXPIRES", "USED"}}
+			rows := [][]string{{"ID", "EXPIRES", "USED", "LABELS"}}
 			for _, t := range tickets {
-				rows = append(rows, []string{t.ID, t.Expires.Format(time.RFC3339), fmt.Sprintf("%d/%d", t.Used, t.Uses)})
+				rows = append(rows, []string{t.ID, t.Expires.Format(time.RFC3339), fmt.Sprintf("%d/%d", t.Used, t.Uses), t.Labels.String()})
 			}
 			return printRows(c.Out, ctx, tickets, rows)
 		}
-		t, err := a.NewToken(call, ttl, uses, ctx.Bool("watcher"))
+		t, err := a.NewLabeledToken(call, ttl, uses, ctx.Bool("watcher"), labels)
 		if err != nil {
 			return err
 		}

@@ -53,6 +53,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			clusterCommands(c),
 			discoveryCommands(c),
 			groupCommands(c, applets),
+			secretCommands(c),
 		),
 	}
 	c.Args = optionsAnywhere(app, c.Args)

@@ -202,14 +202,7 @@ func (c clusterVerbs) label(ctx *ucli.Context) error {
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		_, err := registry.Change(call, a.Store, ctx.Args().First(), func(n *registry.Node) error {
-			labels := registry.Labels{}
-			maps.Copy(labels, n.Labels)
-			for _, key := range unset {
-				delete(labels, key)
-			}
-			maps.Copy(labels, set)
-			n.Labels = labels
-			return labels.Check()
+			return n.Grant(set, unset)
 		})
 		return err
 	})

@@ -39,6 +39,9 @@ func Run(ctx context.Context, root local.Root, log *logrus.Entry) error {
 			return err
 		}
 		if s.Expelled != "" {
+			if err := a.Root.RemoveSecrets(); err != nil {
+				a.Log.WithError(err).Warn("cannot remove the secrets")
+			}
 			a.report(local.Expelled, s.Expelled)
 			if _, err := a.Update(ctx, nil); err != nil {
 				return err
@@ -126,6 +129,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		node: newCell(s.Node), session: newCell[*Session](nil), problems: newCell(map[string]string{}),
 		state: newCell(s), update: newCell(""), absent: newCell(absence{}),
 		observations: newCell(registry.Observations{}),
+		secrets:      newCell(map[string]bool{}),
 	}
 	k := &keeper{agent: a, env: env, stored: newCell[*stored](nil)}
 	ctx, cancel := context.WithCancel(ctx)

@@ -24,6 +24,7 @@ func components() []component {
 		{"groups", runGroups},
 		{"health", runHealth},
 		{"rollouts", runRollouts},
+		{"secrets", runSecrets},
 		{"updates", runUpdates},
 	}
 }

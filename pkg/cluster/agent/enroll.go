@@ -28,7 +28,7 @@ func runEnroll(ctx context.Context, env *Env) error {
 	if err != nil {
 		return err
 	}
-	return enroll.Server{Authority: authority.New(store), Log: env.Log, Certificate: func() (*tls.Certificate, error) {
+	return enroll.Server{Authority: authority.New(store), Log: env.Log, Secrets: secretServer(env, store), Certificate: func() (*tls.Certificate, error) {
 		pair, err := env.Root.Access(local.ReplicaFile).Certificate()
 		if err != nil {
 			return nil, err

@@ -34,6 +34,7 @@ type Env struct {
 	absent   *cell[absence]
 
 	observations *cell[registry.Observations]
+	secrets      *cell[map[string]bool] // see registry.Status
 }
 
 // Node returns this node's record, from disk while the store is unreachable, and a channel that

@@ -81,6 +81,7 @@ func (a *agent) session(ctx context.Context, env *Env) error {
 		_, update := env.update.get()
 		_, state := env.state.get()
 		_, observations := env.observations.get()
+		_, secrets := env.secrets.get()
 		var retry <-chan time.Time
 		if value := status(env, bootID); value != written {
 			call, cancel := context.WithTimeout(alive, callTimeout)
@@ -99,6 +100,7 @@ func (a *agent) session(ctx context.Context, env *Env) error {
 		case <-update:
 		case <-state:
 		case <-observations:
+		case <-secrets:
 		case <-retry:
 		}
 	}
@@ -136,6 +138,7 @@ func status(env *Env, bootID string) string {
 	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: state.Trust.Serial}
 	s.Update, _ = env.update.get()
 	s.Observations, _ = env.observations.get()
+	s.Secrets, _ = env.secrets.get()
 	for _, topic := range slices.Sorted(maps.Keys(problems)) {
 		text := topic + ": " + problems[topic]
 		s.Problems = append(s.Problems, strings.ToValidUTF8(text[:min(len(text), maxProblem)], ""))

@@ -209,6 +209,9 @@ func (a Authority) admit(ctx context.Context, c *change, r Request, id string, b
 	g.Node = registry.Node{
 		Name: name, Labels: r.Labels, Joined: a.Now().UTC().Truncate(time.Second), ID: id, MachineID: r.MachineID, WatchOnly: ticket.WatchOnly,
 	}
+	if err := g.Node.Grant(ticket.Labels, nil); err != nil {
+		return g, false, refuse(Denied, "%v", err)
+	}
 	return g, false, nil
 }
 

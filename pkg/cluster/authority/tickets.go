@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 )
 
@@ -21,6 +22,8 @@ type Ticket struct {
 	Uses      int       `json:"uses"`
 	Used      int       `json:"used"`
 	WatchOnly bool      `json:"watchOnly,omitempty"` // its nodes never get a replica
+
+	Labels registry.Labels `json:"labels,omitempty"` // granted to its nodes
 }
 
 // TicketOf returns the record of an unused token.
@@ -36,6 +39,11 @@ const maxPruned = 64
 
 // NewToken returns a token for so many nodes.
 func (a Authority) NewToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool) (t token.Token, err error) {
+	return a.NewLabeledToken(ctx, ttl, uses, watchOnly, nil)
+}
+
+// NewLabeledToken is NewToken for nodes that are granted labels when they join.
+func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool, labels registry.Labels) (t token.Token, err error) {
 	_, err = a.update(ctx, func(s *snapshot, c *change) error {
 		var peers []string
 		for _, name := range slices.Sorted(maps.Keys(s.settings.Replicas)) {
@@ -53,6 +61,7 @@ func (a Authority) NewToken(ctx context.Context, ttl time.Duration, uses int, wa
 		}
 		ticket := TicketOf(t)
 		ticket.WatchOnly = watchOnly
+		ticket.Labels = labels
 		put(c, layout.Tokens+ticket.ID, ticket)
 		return err
 	})

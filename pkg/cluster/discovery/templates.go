@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/render"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
 const maxTemplates = 64
@@ -36,7 +37,7 @@ func (d *daemon) renderTemplates(ctx context.Context) {
 	}
 	jobs := map[string]running{} // by path
 	dirs, owners := []string{d.Root.Path(TemplatesDir)}, templater.Owners{Root: d.Root}
-	dirwatch.Run(ctx, dirs, func() {
+	dirwatch.Run(ctx, append(dirs, d.Root.Path(local.SecretsDir)), func() {
 		wanted, writers, invalid := map[string]templater.Job{}, map[string]string{}, problems{}
 		for _, f := range dirwatch.Files(dirs, settings.MaxSize, ".tmpl") {
 			job, err := d.loadJob(f)
@@ -49,6 +50,7 @@ func (d *daemon) renderTemplates(ctx context.Context) {
 			if job.Destination == "" {
 				continue
 			}
+			job.Secrets.Refresh() // a change restarts the job
 			switch other, owned := writers[job.Destination], owners.Check(job.Destination); {
 			case owned != nil:
 				invalid[f.Path] = owned
@@ -105,5 +107,8 @@ func (d *daemon) loadJob(f dirwatch.File) (job templater.Job, err error) {
 	if job.Text == "" { // as after a redirection has truncated it
 		return job, fmt.Errorf("%s is empty", job.Source)
 	}
-	return job, render.Check(filepath.Base(job.Source), job.Text)
+	if err := render.Check(filepath.Base(job.Source), job.Text); err != nil {
+		return job, err
+	}
+	return job, job.AllowSecrets(d.Root)
 }

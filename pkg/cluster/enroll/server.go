@@ -44,12 +44,17 @@ type Server struct {
 	// Certificate returns a replica's certificate, followed by its chain and its CA.
 	Certificate func() (*tls.Certificate, error)
 	Log         *logrus.Entry
+	// Secrets, if set, serves /v1/secrets. It must verify the client's certificate itself.
+	Secrets http.Handler
 }
 
 // Serve runs until ctx ends.
 func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+path, s.enroll)
+	if s.Secrets != nil {
+		mux.Handle("POST /v1/secrets", s.Secrets)
+	}
 	server := &http.Server{
 		Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: 2 * decideTime, MaxHeaderBytes: 4 << 10, ErrorLog: log.New(io.Discard, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },

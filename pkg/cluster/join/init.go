@@ -76,7 +76,7 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 		return err
 	}
 	g := authority.Grant{Settings: settings, Trust: registry.Trust{Serial: 1, CAs: pki.Encode(ca.Cert)}, Node: registry.Node{
-		Name: cmp.Or(o.Name, h.defaultName()), Address: own.address, Labels: o.Labels, Replica: true,
+		Name: cmp.Or(o.Name, h.defaultName()), Address: own.address, Labels: o.Labels, Granted: o.Labels, Replica: true,
 		Joined: time.Now().UTC().Truncate(time.Second), MachineID: h.machineID(),
 	}}
 	g.Settings.Replicas = map[string]netip.Addr{g.Node.Name: own.address}
@@ -134,6 +134,9 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 		}
 		s.Expelled = cmp.Or(s.Expelled, "this node has begun to leave the cluster")
 		if err := errors.Join(h.save(s), h.systemctl(ctx, "stop", "noded.service")); err != nil {
+			return err
+		}
+		if err := h.Root.RemoveSecrets(); err != nil {
 			return err
 		}
 		if err := h.setStoreAside(ctx, "before-leave"); err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -158,7 +157,7 @@ func (h Host) repeat(ctx context.Context, s local.State, o Options) error {
 		return fmt.Errorf("%s; run 'sudo nodectl leave' first", s.Expelled)
 	case o.Name != "" && o.Name != s.Node.Name:
 		return fmt.Errorf("this node is already in the cluster as %s", s.Node.Name)
-	case len(o.Labels) > 0 && !maps.Equal(o.Labels, s.Node.Labels):
+	case !s.Node.Labels.Contains(o.Labels):
 		return errors.New("this node is already in the cluster with other labels; 'nodectl label' changes them")
 	}
 	if o.Subnet.IsValid() && o.Subnet != s.Subnet {

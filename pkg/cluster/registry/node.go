@@ -24,6 +24,10 @@ type Node struct {
 	Moves     int  `json:"moves,omitempty"`
 	WatchOnly bool `json:"watchOnly,omitempty"` // it never gets a replica
 	Leaving   bool `json:"leaving,omitempty"`   // its removal has begun
+
+	// Granted are those of Labels that an operator chose, and not the node when it joined.
+	// Only they earn it a secret.
+	Granted Labels `json:"granted,omitempty"`
 }
 
 // A Status is what a running node reports. It is rewritten only when it changes, and
@@ -36,6 +40,10 @@ type Status struct {
 	Trust    int64    `json:"trust"`              // the Trust.Serial that it has installed
 
 	Observations
+
+	// Secrets has the versions of secrets that the node was given: true if it is in use, false if
+	// the node failed to write it or to restart its users. It is nil on release 0.2.0.
+	Secrets map[string]bool `json:"secrets,omitzero"`
 }
 
 // An Entry is a node with its status, which is nil while the node is down or cut off.

@@ -18,6 +18,8 @@ type functions struct {
 	source Source
 	self   string
 	work   int
+	// sawSecret says that any value, and so any error, may now contain a secret.
+	sawSecret bool
 }
 
 // recordCost is what an instance, a node or a key counts towards maxWork, besides its text.
@@ -28,7 +30,8 @@ func (f *functions) table() template.FuncMap {
 	return template.FuncMap{
 		"service": f.service, "services": f.services, "nodes": f.nodes, "self": func() string { return f.self },
 		"key": f.key, "keyOrDefault": f.keyOrDefault, "tree": f.tree, "ls": f.ls,
-		"trim": strings.TrimSpace,
+		"secret": f.secret,
+		"trim":   strings.TrimSpace,
 		"split": func(separator, text string) ([]string, error) {
 			if err := f.spend(len(text) + 16*(1+strings.Count(text, separator))); err != nil {
 				return nil, err

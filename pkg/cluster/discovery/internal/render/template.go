@@ -42,7 +42,7 @@ func Expand(name, text, self string, source Source) ([]byte, error) {
 	}
 	var out output
 	if err := t.Execute(&out, struct{}{}); err != nil {
-		return nil, err
+		return nil, f.withoutSecrets(err, text)
 	}
 	return out.text.Bytes(), nil
 }

@@ -37,6 +37,7 @@ type Job struct {
 	Text string
 	// Pending is a file that exists while a reload is owed, so that a restart of noded loses none.
 	Pending string
+	Secrets Secrets
 }
 
 // Run keeps the job's destination up to date until ctx ends, and reports each outcome. After
@@ -44,7 +45,7 @@ type Job struct {
 func (j Job) Run(ctx context.Context, client *clientv3.Client, node string, log *logrus.Entry, report func(error)) {
 	for delay := time.Second; ; {
 		snapshot := NewSnapshot(ctx, client)
-		content, err := render.Expand(filepath.Base(j.Source), j.Text, node, snapshot)
+		content, err := render.Expand(filepath.Base(j.Source), j.Text, node, withSecrets{snapshot, j.Secrets})
 		retry, gap := false, renderGap
 		if err == nil {
 			var reloaded bool

@@ -1,0 +1,189 @@
+package nodectl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	"golang.org/x/term"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+func secretSetFlags() []ucli.Flag {
+	return []ucli.Flag{
+		&ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(onePath), Usage: "read the value from `FILE` (default: standard input)"},
+		&ucli.BoolFlag{Name: "keep-value", Usage: "read no value, and change only the settings"},
+		&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "the nodes, by `LABELS` that an operator granted, such as role=db; may be repeated (default: as before)"},
+		&ucli.BoolFlag{Name: "all", Usage: "give the secret to every node, also to those that join later"},
+		&ucli.StringFlag{Name: "owner", Usage: "the file's `USER[:GROUP]`, by name or number", DefaultText: "as before, or root"},
+		&ucli.StringFlag{Name: "mode", Usage: "the file's `MODE`: 0400, 0440, 0600 or 0640", DefaultText: "as before, or 0400"},
+		&ucli.StringSliceFlag{Name: "restart", Usage: "restart `UNIT` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
+		&ucli.StringSliceFlag{Name: "restart-container", Usage: "restart the container `NAME` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
+		&ucli.BoolFlag{Name: "no-wait", Usage: "return when the store has the secret"},
+		credentialsFlag(), timeoutFlag(2 * time.Minute),
+	}
+}
+
+func (c secretVerbs) set(ctx *ucli.Context) error {
+	if ctx.NArg() > 1 {
+		return cli.Usagef("too many operands; give the value on standard input or with --file, because every user can see a command's arguments")
+	}
+	name, err := secretName(ctx)
+	if err != nil {
+		return err
+	}
+	configure, err := secretSettings(ctx)
+	if err != nil {
+		return err
+	}
+	var value []byte
+	if !ctx.Bool("keep-value") {
+		value, err = c.readValue(ctx.String("file"))
+		if err != nil {
+			return err
+		}
+	}
+	edit := func(s *authority.Secret) error {
+		isNew := s.Version == ""
+		hasScope := ctx.IsSet("selector") || ctx.Bool("all")
+		switch {
+		case isNew && ctx.Bool("keep-value"):
+			return fmt.Errorf("no secret is named %q, so there is no value to keep", name)
+		case isNew && !hasScope:
+			return cli.Usagef("a new secret needs --selector, or --all for every node")
+		case !ctx.Bool("keep-value"):
+			s.Value = value
+		}
+		configure(&s.Spec)
+		return nil
+	}
+	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+		spec, err := a.SetSecret(call, name, edit)
+		if err != nil || ctx.Bool("no-wait") {
+			return err
+		}
+		return c.awaitDelivery(call, a, spec)
+	})
+}
+
+// secretSettings checks the options, and returns a function that applies those that were given.
+func secretSettings(ctx *ucli.Context) (func(*authority.SecretSpec), error) {
+	if err := cmp.Or(exclusive(ctx, "all", "selector"), exclusive(ctx, "keep-value", "file")); err != nil {
+		return nil, err
+	}
+	selector, err := rollout.ParseSelector(ctx.String("selector"))
+	if err != nil {
+		return nil, cli.Usagef("%w", err)
+	}
+	if ctx.IsSet("selector") && len(selector) == 0 { // as from a variable that is not set
+		return nil, cli.Usagef("the selector is empty; use --all to give the secret to every node")
+	}
+	mode, err := strconv.ParseUint(ctx.String("mode"), 8, 12)
+	if ctx.IsSet("mode") && err != nil {
+		return nil, cli.Usagef("invalid mode %.20q: use an octal number such as 0440", ctx.String("mode"))
+	}
+	names := func(option string) []string {
+		given := slices.Sorted(slices.Values(ctx.StringSlice(option)))
+		return slices.DeleteFunc(slices.Compact(given), func(name string) bool { return name == "" })
+	}
+	return func(s *authority.SecretSpec) {
+		if ctx.IsSet("selector") || ctx.Bool("all") {
+			s.Selector = selector
+		}
+		if ctx.IsSet("owner") {
+			s.Owner = ctx.String("owner")
+		}
+		if ctx.IsSet("mode") {
+			s.Mode = fs.FileMode(mode)
+		}
+		if ctx.IsSet("restart") {
+			s.Restart.Units = names("restart")
+		}
+		if ctx.IsSet("restart-container") {
+			s.Restart.Containers = names("restart-container")
+		}
+	}, nil
+}
+
+// readValue reads one byte more than a secret may have. On a terminal it reads a line, without echo.
+func (c secretVerbs) readValue(path string) ([]byte, error) {
+	var source io.Reader = c.In
+	switch {
+	case path != "" && path != "-":
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, cli.Cannot("read", path, err)
+		}
+		defer func() { _ = file.Close() }() // it was only read
+		source = file
+	case term.IsTerminal(int(os.Stdin.Fd())):
+		_, _ = fmt.Fprint(c.Err, "Value: ")           // only a prompt
+		defer func() { _, _ = fmt.Fprintln(c.Err) }() // the same
+		return term.ReadPassword(int(os.Stdin.Fd()))
+	}
+	value, err := io.ReadAll(io.LimitReader(source, authority.MaxSecretSize+1))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the value: %w", err)
+	}
+	return value, nil
+}
+
+// awaitDelivery waits for the nodes that are running and can take the secret.
+func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, spec authority.SecretSpec) error {
+	var nodes []registry.Entry
+	for delay := 50 * time.Millisecond; ctx.Err() == nil; delay = min(2*delay, time.Second) {
+		latest, _, err := registry.List(ctx, a.Store)
+		if err == nil {
+			nodes = latest
+			pending := nodesIn(authority.SecretProgress(spec, nodes), authority.SecretPending)
+			if len(pending) == 0 {
+				break
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(delay):
+		}
+	}
+	if nodes == nil {
+		return fmt.Errorf("%s is stored, but the store then stopped responding; 'nodectl secret list' shows its delivery", spec.Name)
+	}
+
+	states := authority.SecretProgress(spec, nodes)
+	_, _ = fmt.Fprintf(c.Out, "%s: delivered to %s nodes\n", spec.Name, deliveredShare(states)) // Flush reports the error
+	if err := c.Out.Flush(); err != nil {
+		return err
+	}
+	notes := secretNotes(spec, states)
+	lacking := slices.Concat(nodesIn(states, authority.SecretFailed), nodesIn(states, authority.SecretPending))
+	for _, n := range nodes {
+		if !slices.Contains(lacking, n.Name) {
+			continue
+		}
+		for _, problem := range n.Status.Problems {
+			if strings.HasPrefix(problem, "secrets: ") {
+				notes = append(notes, n.Name+": "+problem)
+			}
+		}
+	}
+	for _, note := range notes {
+		_, _ = fmt.Fprintln(c.Err, oneLine(note)) // only a note
+	}
+	if len(lacking) > 0 {
+		return errors.New("the secret is stored, but not all running nodes use it; they keep trying")
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package delivery
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+const restartTime = 3 * time.Minute
+
+// A Restarter restarts the users of secrets. One that is stopped or does not exist needs no
+// restart, and is no error.
+type Restarter interface {
+	RestartUnit(ctx context.Context, name string) error
+	RestartContainer(ctx context.Context, name string) error
+}
+
+// System is the Restarter of a real node.
+type System struct{ Root local.Root }
+
+// RestartUnit also starts a unit that has failed: the old value may have been the cause.
+func (System) RestartUnit(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, restartTime)
+	defer cancel()
+	state, err := systemctl(ctx, "show", "--property=ActiveState", "--value", name)
+	if err != nil {
+		return err
+	}
+	switch state {
+	case "inactive":
+	case "failed":
+		_, err = systemctl(ctx, "reset-failed", name) // or its start limit would refuse
+		if err == nil {
+			_, err = systemctl(ctx, "restart", name)
+		}
+	case "activating": // it may be waiting for another secret, which must not wait for it
+		_, err = systemctl(ctx, "try-restart", "--no-block", name)
+	default:
+		_, err = systemctl(ctx, "try-restart", name)
+	}
+	return err
+}
+
+func systemctl(ctx context.Context, args ...string) (string, error) {
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, "systemctl", args...)
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
+	output, err := cmd.Output()
+	if err != nil {
+		reason, _, _ := strings.Cut(stderr.String(), "\n")
+		return "", fmt.Errorf("systemctl %s: %w: %.200s", args[0], err, reason)
+	}
+	return strings.TrimSpace(string(output)), nil
+}
+
+// RestartContainer restarts a running container, which binds its mounts anew.
+func (s System) RestartContainer(ctx context.Context, name string) error {
+	if !engine.InUse(s.Root) {
+		return nil
+	}
+	boxd, err := engine.Client(s.Root)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = boxd.Close() }() // idle connections
+	ctx, cancel := context.WithTimeout(ctx, restartTime)
+	defer cancel()
+	found, err := boxd.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+	if errdefs.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	c := found.Container
+	named := c.Name == "/"+name // the engine also takes "db" for the start of an ID
+	running := c.State != nil && c.State.Running
+	if !named || !running {
+		return nil
+	}
+	_, err = boxd.ContainerRestart(ctx, c.ID, client.ContainerRestartOptions{})
+	return err
+}

@@ -1,0 +1,36 @@
+// Package engine connects noded to the boxd of its node, without starting one that is not running.
+package engine
+
+import (
+	"os"
+
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+const (
+	socket     = "/run/docker.sock"
+	marker     = "/run/corebox/boxd.running" // kept by a drop-in of boxd.service
+	database   = "/var/lib/boxd/box.db"
+	config     = "/etc/docker/daemon.json"
+	apiVersion = "1.44"
+)
+
+// InUse reports whether boxd runs or may have containers. Connecting at any other time would start it
+// for nothing, through its socket unit.
+func InUse(root local.Root) bool {
+	exists := func(path string) bool {
+		_, err := os.Stat(root.Path(path))
+		return err == nil
+	}
+	if !exists("/run/systemd/system") { // sd_booted(3)
+		return exists(socket)
+	}
+	return exists(marker) || exists(database) || exists(config) // the last two as in boxd.path
+}
+
+// Client returns a client, which connects at its first call. The caller closes it.
+func Client(root local.Root) (*client.Client, error) {
+	return client.New(client.WithHost("unix://"+root.Path(socket)), client.WithAPIVersion(apiVersion))
+}

@@ -1,0 +1,118 @@
+package secret
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// A request is a JSON list of names, sent to path on layout.JoinPort with the node's certificate.
+// The response lists those of the secrets that exist and that the node earns.
+const (
+	path        = "/v1/secrets"
+	maxBatch    = 32 // names in a request
+	maxRequest  = 2 * maxBatch * maxName
+	requestTime = 10 * time.Second
+)
+
+// A Server gives nodes their secrets, on a replica.
+type Server struct {
+	Store clientv3.KV // with the role operator
+	// Trust returns the replica's own, which after a restore may be ahead of the store's.
+	Trust func() registry.Trust
+	Log   *logrus.Entry
+}
+
+func (s Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	refuse := func(err error) {
+		s.Log.WithError(err).WithField("from", r.RemoteAddr).Warn("refused a request for secrets")
+		http.Error(w, err.Error(), http.StatusForbidden)
+	}
+	chain := r.TLS.PeerCertificates
+	if err := caller.Verify(chain, layout.Node, s.Trust(), time.Now()); err != nil {
+		refuse(err)
+		return
+	}
+	var names []string
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&names)
+	if err != nil || len(names) > maxBatch {
+		http.Error(w, fmt.Sprintf("expected a JSON list of up to %d names", maxBatch), http.StatusBadRequest)
+		return
+	}
+	stored, err := s.read(r.Context(), chain[0], names)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	if err := authenticate(chain, stored.node, stored.trust, time.Now()); err != nil {
+		refuse(err)
+		return
+	}
+	earned := []Secret{}
+	for _, one := range stored.secrets {
+		log := s.Log.WithFields(logrus.Fields{"node": stored.node.Name, "name": one.Name, "version": one.Version})
+		if !Earns(stored.node, one.Selector) {
+			log.Warn("refused a secret to a node that does not match its selector")
+			continue
+		}
+		log.Info("sent a secret")
+		earned = append(earned, one)
+	}
+	_ = json.NewEncoder(w).Encode(earned) // the node asks again
+}
+
+// A snapshot is what one request depends on.
+type snapshot struct {
+	node    registry.Node
+	trust   registry.Trust
+	secrets []Secret
+}
+
+// read needs no quorum, so that nodes can boot without one. It reads ONE revision: a replica that
+// is behind gives a node only values that the node has earned at some time.
+func (s Server) read(ctx context.Context, leaf *x509.Certificate, names []string) (snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	get := func(key string) clientv3.Op { return clientv3.OpGet(key, clientv3.WithSerializable()) }
+	reads := []clientv3.Op{get(layout.Nodes + leaf.Subject.CommonName), get(layout.Trust)}
+	for _, name := range names {
+		reads = append(reads, get(layout.SecretValues+name))
+	}
+	var stored snapshot
+	reply, err := s.Store.Txn(ctx).Then(reads...).Commit()
+	if err != nil {
+		return stored, fmt.Errorf("cannot read the store: %w", err)
+	}
+	node, trust, values := reply.Responses[0], reply.Responses[1], reply.Responses[2:]
+	for _, kv := range node.GetResponseRange().Kvs {
+		if err := json.Unmarshal(kv.Value, &stored.node); err != nil {
+			return stored, fmt.Errorf("cannot decode %s: %w", kv.Key, err)
+		}
+	}
+	for _, kv := range trust.GetResponseRange().Kvs {
+		if err := json.Unmarshal(kv.Value, &stored.trust); err != nil {
+			return stored, fmt.Errorf("cannot decode %s: %w", kv.Key, err)
+		}
+	}
+	for _, response := range values {
+		for _, kv := range response.GetResponseRange().Kvs {
+			one, err := decode(kv)
+			if err != nil { // it must not hold up the others
+				s.Log.WithError(err).Warn("skipped a secret")
+				continue
+			}
+			stored.secrets = append(stored.secrets, one)
+		}
+	}
+	return stored, nil
+}

@@ -1,0 +1,10 @@
+package layout
+
+// The keys of the secrets that operators give to nodes.
+const (
+	// SecretValues lies below Secrets so that replicas of release 0.2.0 hide it too.
+	SecretValues = Secrets + "values/" // + NAME
+	// SecretIndex tells nodes when to ask a replica for a value. Everybody reads it, so it has
+	// only a selector and a random version.
+	SecretIndex = Root + "secret-index/" // + NAME
+)
