@@ -112,13 +112,27 @@ func (n *Node) address(ctx context.Context, public bool) (string, error) {
 
 func interfaceAddresses() (list []netip.Addr) {
 	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V4) // the caller tries again
+	links, _ := netlink.LinkList()
+	outward := outwardLinks(links)
 	for _, a := range addresses {
-		link, err := netlink.LinkByIndex(a.LinkIndex)
-		if ip, ok := netip.AddrFromSlice(a.IP); ok && err == nil && slices.Contains([]string{"device", "bond", "vlan"}, link.Type()) {
+		if ip, ok := netip.AddrFromSlice(a.IP); ok && outward[a.LinkIndex] {
 			list = append(list, ip.Unmap())
 		}
 	}
 	return list
+}
+
+// outwardLinks returns the indexes of cards, bonds and VLANs, and of the bridges that have one
+// of those as a port. The bridges of containers have none.
+func outwardLinks(links []netlink.Link) map[int]bool {
+	outward := map[int]bool{}
+	for _, link := range links {
+		if slices.Contains([]string{"device", "bond", "vlan"}, link.Type()) {
+			outward[link.Attrs().Index] = true
+			outward[link.Attrs().MasterIndex] = true // 0 is no link's index
+		}
+	}
+	return outward
 }
 
 // choose returns the first IPv4 address of the requested kind, or else the first of all.
