@@ -118,19 +118,18 @@ func (a *agent) enter(ctx context.Context) error {
 
 // serve runs a member until its address or its part in the cluster changes.
 func (a *agent) serve(ctx context.Context, s local.State) error {
-	access := a.Root.Access(local.NodeFile)
-	store, err := access.Dial()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = store.Close() }() // nothing uses it any more
 	env := &Env{
-		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Store: store, Access: access, Log: a.Log,
+		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Access: a.Root.Access(local.NodeFile), Log: a.Log,
 		node: newCell(s.Node), session: newCell[*Session](nil), problems: newCell(map[string]string{}),
 		state: newCell(s), update: newCell(""), absent: newCell(absence{}),
 		observations: newCell(registry.Observations{}),
 		secrets:      newCell(map[string]bool{}),
 	}
+	env.second = newCell(join.SecondAddress(s))
+	if err := env.connect(); err != nil {
+		return err
+	}
+	defer func() { _ = env.link.Close() }() // nothing uses it any more
 	k := &keeper{agent: a, env: env, stored: newCell[*stored](nil)}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -140,6 +139,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		running.Go(func() { supervise(ctx, env, c) })
 	}
 	running.Go(func() { supervise(ctx, env, component{"watch", k.follow}) })
+	running.Go(func() { env.link.Run(ctx) })
 	running.Go(func() { a.stayLive(ctx, env) })
 	running.Go(func() { a.reportPhase(ctx, env) })
 	k.run(ctx)
@@ -148,16 +148,19 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 
 // An absence is why the node has no session.
 type absence struct {
-	store string // what its own replica said
+	store string // what the replica in use said
 	peers string // what the other replicas said
-	lost  int    // how many sessions have failed
 }
 
 func (a *agent) reportPhase(ctx context.Context, env *Env) {
 	for {
 		session, sessionChanged := env.session.get()
 		why, whyChanged := env.absent.get()
+		link, linkChanged := env.linked.get()
+		detour := env.detour(link)
 		switch {
+		case session != nil && detour != nil:
+			a.report(local.Connected, detour.Error())
 		case session != nil:
 			a.report(local.Connected, "")
 		case why.store == "":
@@ -172,6 +175,7 @@ func (a *agent) reportPhase(ctx context.Context, env *Env) {
 			return
 		case <-sessionChanged:
 		case <-whyChanged:
+		case <-linkChanged:
 		}
 	}
 }

@@ -17,6 +17,7 @@ type component struct {
 func components() []component {
 	return []component{
 		// One line each, sorted by name.
+		{"address", runAddress},
 		{"discovery", runDiscovery},
 		{"docker", runDocker},
 		{"enroll", runEnroll},

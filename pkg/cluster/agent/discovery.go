@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"net/netip"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -11,6 +12,14 @@ import (
 func runDiscovery(ctx context.Context, env *Env) error {
 	return discovery.Run(ctx, discovery.Config{
 		Root: env.Root, Node: env.Name, Address: env.Address, Store: env.Store, Log: env.Log, Report: env.Report,
+		SecondAddress: func() netip.Addr {
+			second, _ := env.second.get()
+			return second
+		},
+		Session: func(ctx context.Context) (clientv3.LeaseID, <-chan struct{}, error) {
+			session, err := env.Session(ctx)
+			return session.Lease, session.Done, err
+		},
 		DialReplicas: func() (*clientv3.Client, error) {
 			state, _ := env.state.get()
 			access := env.Access

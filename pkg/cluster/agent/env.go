@@ -10,6 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -19,13 +20,17 @@ type Env struct {
 	Root    local.Root // every path of the node goes through Root.Path
 	Name    string
 	Address netip.Addr
-	// Store has the node role. On a replica it talks to the local kvd, so serializable reads and
-	// watches work without quorum. Calls wait while kvd is unreachable: give them a deadline.
+	// Store has the node role. It talks to a replica that is ready, the node's own if it can.
+	// Without a quorum it stays with one, so serializable reads and watches work. Calls wait
+	// while no replica is reachable, and fail at a switch: give them a deadline, and repeat them.
 	Store *clientv3.Client
 	// Access names the node's certificate, which is valid for Name, Address and loopback.
 	Access local.Access
 	Log    *logrus.Entry
 
+	link     *uplink.Link
+	linked   *cell[uplink.State]
+	second   *cell[netip.Addr] // the node's address of the other family, if it has one
 	node     *cell[registry.Node]
 	session  *cell[*Session]
 	problems *cell[map[string]string]
@@ -41,17 +46,26 @@ type Env struct {
 // is closed when the record changes. The caller must not modify the labels.
 func (e *Env) Node() (registry.Node, <-chan struct{}) { return e.node.get() }
 
-// A Session is the lease that says that this node is alive.
+// A Session is a time in which the node holds its lease, which carries its status and its services.
 type Session struct {
 	Lease clientv3.LeaseID
-	Done  <-chan struct{} // closed when the lease is lost; its keys have to be written again
+	Done  <-chan struct{} // closed when it ends; if the next has another lease, write the keys again
+}
+
+func (s *Session) ended() bool {
+	select {
+	case <-s.Done:
+		return true
+	default:
+		return false
+	}
 }
 
 // Session waits until the node has a lease.
 func (e *Env) Session(ctx context.Context) (Session, error) {
 	for {
 		s, changed := e.session.get()
-		if s != nil {
+		if s != nil && !s.ended() {
 			return *s, nil
 		}
 		select {

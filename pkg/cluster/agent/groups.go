@@ -9,7 +9,7 @@ import (
 
 // runGroups applies the configs of the node's groups.
 func runGroups(ctx context.Context, env *Env) error {
-	group.Follow(ctx, env.Store, env.Name, group.Helper(env.Root), env.Log)
+	group.Follow(ctx, env.Store, env.Name, sparingReplica(env, group.Helper(env.Root)), env.Log)
 	return nil
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// leaseTTL is how long a node counts as alive after its last keepalive.
+	// leaseTTL is that of the rollouts' coordinator. A node's follows from registry.Settings.
 	leaseTTL    = 7 * time.Second
 	callTimeout = 5 * time.Second
 	maxProblem  = 300 // bytes
@@ -26,57 +26,50 @@ const (
 
 var errNoQuorum = errors.New("this node reaches no quorum of the store")
 
-// stayLive keeps the node's status in the store, under one lease after another.
+// stayLive keeps the node's status in the store whenever the link has a lease.
 func (a *agent) stayLive(ctx context.Context, env *Env) {
-	for {
-		err := a.session(ctx, env)
+	for ctx.Err() == nil {
+		link, changed := env.linked.get()
+		err := link.Err
+		var retry <-chan time.Time
+		if link.Lease != 0 {
+			err = a.session(ctx, env, link.Lease)
+			if err == nil {
+				continue
+			}
+			retry = time.After(500 * time.Millisecond)
+		}
 		if local.NoQuorum(err) {
 			err = errNoQuorum
 		}
-		if ctx.Err() != nil {
-			return
+		if err != nil && ctx.Err() == nil {
+			env.absent.update(func(why absence) absence { return absence{store: err.Error(), peers: why.peers} })
 		}
-		env.absent.update(func(why absence) absence {
-			if why.store = err.Error(); errors.Is(err, errNoQuorum) {
-				why.lost++
-			}
-			return why
-		})
-		if !sleep(ctx, 500*time.Millisecond) {
-			return
+		env.session.set(nil)
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-retry:
 		}
 	}
 }
 
-func (a *agent) session(ctx context.Context, env *Env) error {
+// session returns nil when the link no longer has the lease, or ctx has ended.
+func (a *agent) session(ctx context.Context, env *Env, lease clientv3.LeaseID) error {
 	key, bootID := layout.Live+env.Name, a.BootID()
-	lease, err := claim(ctx, env, key, bootID)
-	if err != nil {
+	written := status(env, bootID)
+	if err := claim(ctx, env, lease, bootID, written); err != nil {
 		return err
 	}
 	alive, end := context.WithCancel(ctx)
-	defer func() {
-		env.session.set(nil)
-		end()
-		if ctx.Err() != nil { // others need not wait for the TTL
-			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-			defer cancel()
-			_, _ = env.Store.Revoke(last, lease) // it expires otherwise
-		}
-	}()
-	renewals, err := env.Store.KeepAlive(alive, lease)
-	if err != nil {
-		return err
-	}
-	go func() {
-		defer end()
-		for range renewals { // until the lease is lost
-			continue
-		}
-	}()
-	env.absent.update(func(why absence) absence { return absence{lost: why.lost} })
+	defer end()
 	env.session.set(&Session{Lease: lease, Done: alive.Done()})
-	for written := ""; ; {
+	env.absent.set(absence{})
+	for {
+		link, linkChanged := env.linked.get()
+		if link.Lease != lease {
+			return nil
+		}
 		_, problems := env.problems.get()
 		_, update := env.update.get()
 		_, state := env.state.get()
@@ -94,8 +87,10 @@ func (a *agent) session(ctx context.Context, env *Env) error {
 			}
 		}
 		select {
-		case <-alive.Done():
-			return errNoQuorum
+		case <-ctx.Done():
+			signOff(ctx, env, lease)
+			return nil
+		case <-linkChanged:
 		case <-problems:
 		case <-update:
 		case <-state:
@@ -106,30 +101,38 @@ func (a *agent) session(ctx context.Context, env *Env) error {
 	}
 }
 
-// claim writes the node's status under a new lease, unless another boot holds the key.
-func claim(ctx context.Context, env *Env, key, bootID string) (clientv3.LeaseID, error) {
+// claim writes the node's status under its lease, unless another boot holds the key.
+func claim(ctx context.Context, env *Env, lease clientv3.LeaseID, bootID, value string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	key := layout.Live + env.Name
 	held, err := env.Store.Get(ctx, key)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	var revision int64
 	for _, kv := range held.Kvs {
 		var other registry.Status
 		if revision = kv.ModRevision; json.Unmarshal(kv.Value, &other) == nil && other.BootID != bootID && kv.Lease != 0 {
-			return 0, fmt.Errorf("%s is live under another boot ID: that was its last boot, or else this node is a clone", env.Name)
+			return fmt.Errorf("%s is live under another boot ID: that was its last boot, or else this node is a clone", env.Name)
 		}
 	}
-	lease, err := env.Store.Grant(ctx, int64(leaseTTL/time.Second))
-	if err != nil {
-		return 0, err
-	}
-	reply, err := env.Store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(clientv3.OpPut(key, status(env, bootID), clientv3.WithLease(lease.ID))).Commit()
+	reply, err := env.Store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(clientv3.OpPut(key, value, clientv3.WithLease(lease))).Commit()
 	if err == nil && !reply.Succeeded {
 		err = errors.New("this node's status changed while it registered")
 	}
-	return lease.ID, err
+	return err
+}
+
+// signOff shows the node as down at once. Its services stay for a whole TTL, in which a noded
+// that was only restarted takes them over.
+func signOff(ctx context.Context, env *Env, lease clientv3.LeaseID) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	key := layout.Live + env.Name
+	ours := clientv3.Compare(clientv3.LeaseValue(key), "=", lease)
+	_, _ = env.Store.Txn(ctx).If(ours).Then(clientv3.OpDelete(key)).Commit() // it expires otherwise
+	_, _ = env.Store.KeepAliveOnce(ctx, lease)                               // or they go a little sooner
 }
 
 func status(env *Env, bootID string) string {

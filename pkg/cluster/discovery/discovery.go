@@ -41,6 +41,11 @@ type Config struct {
 	Address netip.Addr
 	Store   *clientv3.Client
 	Log     *logrus.Entry
+	// SecondAddress returns the node's address of the other family, or the zero value. It may be nil.
+	SecondAddress func() netip.Addr
+	// Session waits until the node has a lease, which the services then share. done is closed when
+	// that may have changed. When Session is nil, they get a lease of their own.
+	Session func(context.Context) (lease clientv3.LeaseID, done <-chan struct{}, err error)
 	// DialReplicas connects to all replicas, for when the one behind Store is stopping too.
 	DialReplicas func() (*clientv3.Client, error)
 	// Report takes what makes the node unhealthy, and nil when that is over.
@@ -70,6 +75,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 	d := &daemon{Config: c, engine: engine, publisher: registrar.NewPublisher(c.Store), server: &nameserver.Server{}, board: newBoard(c.Log)}
 	d.registrar = &registrar.Registrar{Node: c.Node, Address: c.Address, Engine: engine, Publisher: d.publisher, Log: c.Log, Changed: d.board.touch}
+	d.registrar.Second = c.SecondAddress
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context){d.serveDNS, d.followServices, d.followNodes, d.watchFiles, d.watchContainers, d.publish, d.renderTemplates, d.writeStatus} {
 		tasks.Go(func() { task(ctx) })
@@ -81,7 +87,13 @@ func Run(ctx context.Context, c Config) error {
 }
 
 func (d *daemon) publish(ctx context.Context) {
-	d.publisher.Run(ctx, func(err error) { d.board.set("store", problems{"store": err}) })
+	session := d.Session
+	if session == nil {
+		own := &ownLease{store: d.Store}
+		defer own.stop()
+		session = own.session
+	}
+	d.publisher.Run(ctx, session, func(err error) { d.board.set("store", problems{"store": err}) })
 }
 
 // withdrawAtShutdown spares clients the seconds until the lease expires.

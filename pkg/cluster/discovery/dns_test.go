@@ -87,7 +87,8 @@ func TestDig(t *testing.T) {
 		"web.service.corebox +header-only":          `status: FORMERR`,
 		"web.service.corebox CH TXT":                `status: REFUSED`,
 		"big.service.corebox +noedns +ignore":       `qr aa tc rd ra;.*rcvd: (4\d\d|50\d|51[0-2])\n`,
-		"big.service.corebox +bufsize=4096 +ignore": `qr aa tc rd ra;.*rcvd: 12[0-3]\d\n`,
+		"big.service.corebox +bufsize=4096 +ignore": `qr aa rd ra;.*ANSWER: 100,`,
+		"big.service.corebox +bufsize=1400 +ignore": `qr aa tc rd ra;.*rcvd: 1(3[89]\d|400)\n`,
 		"big.service.corebox":                       `Truncated, retrying in TCP.*ANSWER: 100,`,
 		"some.service.corebox SRV +ignore":          `qr aa rd ra;.*ANSWER: 20,`, // only addresses are left out
 		"www.example +short":                        `^10\.77\.0\.1\n$`,
@@ -145,6 +146,8 @@ func TestForwardingIsForLocalClientsOnly(t *testing.T) {
 	expect("status: REFUSED", nodeAddress, "n1.node.corebox")
 	n.write(DNSFile, "ALLOW=10.77.0.0/24\n")
 	expect(`qr aa rd;.*ANSWER: 1`, nodeAddress, "n1.node.corebox")
+	n.large(100)
+	expect(`qr aa tc rd;.*rcvd: 12[0-3]\d\n`, nodeAddress, "big.service.corebox", "+bufsize=4096", "+ignore") // no fragments on the network
 	expect("status: REFUSED", nodeAddress, "www.example")
 	expect("status: REFUSED", nodeAddress, "www.example", "+tcp")
 

@@ -64,6 +64,9 @@ func (d *daemon) followNodes(ctx context.Context) {
 		var n registry.Node
 		if delete(nodes, name); json.Unmarshal(kv.Value, &n) == nil && n.Address.IsValid() && registry.CheckName(name) == nil {
 			nodes[name] = []netip.Addr{n.Address}
+			if n.SecondAddress.IsValid() {
+				nodes[name] = append(nodes[name], n.SecondAddress)
+			}
 		}
 	}
 	mirror.Follow(ctx, d.Store, mirror.Prefix(layout.Nodes), mirror.Follower{

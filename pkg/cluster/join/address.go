@@ -6,18 +6,25 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"reflect"
 	"slices"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
 
 // An assigned address is one that other nodes could reach.
 type assigned struct {
-	address netip.Addr
-	link    netlink.Link
+	address    netip.Addr
+	link       string
+	index      int  // of the link
+	hostPrefix bool // a /32 or a /128
+	alias      bool // it has a label such as eth0:1
+	leased     bool // it has a lifetime, as from DHCP or a router advertisement
 }
 
 // addresses lists them, IPv4 first.
@@ -37,7 +44,12 @@ func addresses() ([]assigned, error) {
 			address, _ := netip.AddrFromSlice(a.IP)
 			passing := family == netlink.FAMILY_V6 && a.Flags&(unix.IFA_F_TEMPORARY|unix.IFA_F_DEPRECATED|unix.IFA_F_TENTATIVE) != 0
 			if i >= 0 && a.Scope == unix.RT_SCOPE_UNIVERSE && address.IsGlobalUnicast() && !passing {
-				all = append(all, assigned{address.Unmap(), links[i]})
+				link := links[i].Attrs().Name
+				ones, bits := a.Mask.Size()
+				all = append(all, assigned{
+					address: address.Unmap(), link: link, index: a.LinkIndex,
+					hostPrefix: ones == bits, alias: a.Label != "" && a.Label != link, leased: a.Flags&unix.IFA_F_PERMANENT == 0,
+				})
 			}
 		}
 	}
@@ -45,12 +57,13 @@ func addresses() ([]assigned, error) {
 }
 
 // chooseAddress returns the address in subnet; or else the one that routes to the peers use; or
-// else that of the default route; or else the only one.
+// else that of the default route; or else the only one. Floating addresses come last.
 func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 	all, err := addresses()
 	if err != nil {
 		return assigned{}, err
 	}
+	all = ownFirst(all)
 	tests := []func(assigned) bool{func(a assigned) bool { return subnet.Contains(a.address) }}
 	if !subnet.IsValid() {
 		for _, peer := range peers {
@@ -61,7 +74,7 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 		routes, _ := netlink.RouteList(nil, netlink.FAMILY_ALL) // without routes, the last rule remains
 		for _, r := range routes {
 			if r.Dst == nil || r.Dst.IP.IsUnspecified() {
-				tests = append(tests, func(a assigned) bool { return a.link.Attrs().Index == r.LinkIndex })
+				tests = append(tests, func(a assigned) bool { return a.index == r.LinkIndex })
 			}
 		}
 		tests = append(tests, func(assigned) bool { return len(all) == 1 })
@@ -81,20 +94,59 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 }
 
 // CurrentAddress returns the address that a member should have now. It keeps the recorded one
-// while that is assigned, or while there is no other in its subnet or on its interface.
+// while that is assigned, or while its subnet or interface has only floating ones.
 func CurrentAddress(s local.State) netip.Addr {
 	all, _ := addresses() // it is asked again soon
-	all = slices.DeleteFunc(all, func(a assigned) bool {
-		if s.Subnet.IsValid() {
-			return !s.Subnet.Contains(a.address)
-		}
-		return a.address != s.Node.Address && (a.link.Attrs().Name != s.Interface || a.address.Is4() != s.Node.Address.Is4())
-	})
-	if len(all) == 0 || slices.ContainsFunc(all, func(a assigned) bool { return a.address == s.Node.Address }) {
-		return s.Node.Address
-	}
-	return all[0].address
+	return currentAddress(s, all, time.Now())
 }
+
+// SecondAddress returns a member's address of the other family, on the same interface, or the zero value.
+func SecondAddress(s local.State) netip.Addr {
+	all, err := addresses()
+	if err != nil {
+		return s.Node.SecondAddress
+	}
+	return secondAddress(s, all)
+}
+
+// CheckAddress fails if a member has lost its address, and has none to take instead.
+func CheckAddress(s local.State) error {
+	if isOwn(CurrentAddress(s)) {
+		return nil
+	}
+	return fmt.Errorf("%s is no longer assigned to this node; to advertise another address, run 'sudo nodectl init --subnet ADDRESS/%d' on it",
+		s.Node.Address, s.Node.Address.BitLen())
+}
+
+// ObserveAddresses records which of the node's addresses are floating, and returns the state.
+func (h Host) ObserveAddresses(ctx context.Context) (s local.State, err error) {
+	all, err := addresses()
+	if err != nil {
+		return s, err
+	}
+	err = h.locked(ctx, func() error {
+		s, err = h.Root.State()
+		if err != nil {
+			return err
+		}
+		history := observe(s, all, time.Now())
+		if reflect.DeepEqual(history, s.Addresses) {
+			return nil
+		}
+		s.Addresses = history
+		return h.save(s)
+	})
+	return s, err
+}
+
+// advertisesCurrent reports whether the cluster knows the address that the node should have.
+func (h Host) advertisesCurrent() bool {
+	s, err := h.Root.State()
+	return err == nil && CurrentAddress(s) == s.Node.Address
+}
+
+// releaseResolver takes noded's DNS out of resolv.conf.
+func (h Host) releaseResolver() error { return resolv.UseLocal(string(h.Root), false) }
 
 // resolve returns the addresses of a token's peer; none if it cannot be resolved yet.
 func resolve(ctx context.Context, peer string) []netip.Addr {

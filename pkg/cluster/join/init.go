@@ -91,7 +91,7 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 	if err := h.write(foundingFile, string(pending), 0o600); err != nil {
 		return err
 	}
-	s := local.State{Subnet: o.Subnet, Interface: own.link.Attrs().Name}
+	s := local.State{Subnet: o.Subnet, Interface: own.link}
 	if ticket != nil {
 		s.Token = ticket.ID
 	}
@@ -140,6 +140,9 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 			return err
 		}
 		if err := h.setStoreAside(ctx, "before-leave"); err != nil {
+			return err
+		}
+		if err := h.releaseResolver(); err != nil {
 			return err
 		}
 		if h.exists(local.ConfigFile) { // noded would join again

@@ -112,7 +112,7 @@ func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip
 	if err := h.remove(foundingFile); err != nil { // of an init that did not commit
 		return err
 	}
-	s, err := h.accept(local.State{Subnet: o.Subnet, Interface: own.link.Attrs().Name, Token: t.ID()}, grant)
+	s, err := h.accept(local.State{Subnet: o.Subnet, Interface: own.link, Token: t.ID()}, grant)
 	if err != nil {
 		return err
 	}
@@ -217,10 +217,14 @@ func (h Host) StartAgent(ctx context.Context) error {
 	}
 	for {
 		report := h.Root.Report()
-		if report.Phase == local.Connected {
+		ready := report.Phase == local.Connected && report.Reason == "" // with a reason, its own kvd is not ready
+		if ready && h.advertisesCurrent() {
 			return nil
 		}
 		if report.Phase == local.Expelled || !sleep(ctx, 50*time.Millisecond) {
+			if ready {
+				return errors.New("the cluster has not accepted this node's new address yet; see 'nodectl nodes'")
+			}
 			return fmt.Errorf("this node is a member, but is %s: %s; see 'journalctl -u noded -u kvd'", report.Phase, report.Reason)
 		}
 	}

@@ -23,6 +23,8 @@ type State struct {
 	// Interface is where the address is looked for when there is no Subnet.
 	Interface string `json:"interface,omitempty"`
 	Token     string `json:"token,omitempty"` // the ID of the token that it joined with
+	// Addresses tells the node's own address from floating ones.
+	Addresses AddressHistory `json:"addresses,omitzero"`
 	registry.Settings
 	Trust registry.Trust `json:"trust"`
 	// Expelled says why the node takes no part any more: it was removed, or it is a clone.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"time"
@@ -10,6 +11,8 @@ import (
 type Settings struct {
 	MaxReplicas  int           `json:"maxReplicas"`
 	CertLifetime time.Duration `json:"certLifetime"` // of nodes' certificates
+	// Heartbeat is the time between the renewals of a node's lease; 0 is DefaultHeartbeat.
+	Heartbeat time.Duration `json:"heartbeat,omitempty"`
 	// Replicas are the addresses of the nodes that run kvd, by name.
 	Replicas map[string]netip.Addr `json:"replicas"`
 }
@@ -18,7 +21,23 @@ type Settings struct {
 const (
 	DefaultReplicas     = 7
 	DefaultCertLifetime = 30 * 24 * time.Hour
+	// With this, an election plus a lease's TTL stays under 10 s.
+	DefaultHeartbeat = 2 * time.Second
 )
+
+// HeartbeatOrDefault returns the heartbeat in effect.
+func (s Settings) HeartbeatOrDefault() time.Duration { return cmp.Or(s.Heartbeat, DefaultHeartbeat) }
+
+// LeaseTTL returns how long a node and its services count as alive after its last heartbeat.
+func (s Settings) LeaseTTL() time.Duration { return 3 * s.HeartbeatOrDefault() }
+
+// CheckHeartbeat enforces the limits of Settings.Heartbeat.
+func CheckHeartbeat(heartbeat time.Duration) error {
+	if heartbeat < time.Second || heartbeat > time.Minute || heartbeat%time.Second != 0 {
+		return fmt.Errorf("the heartbeat is a whole number of seconds from 1s to 1m, not %v", heartbeat)
+	}
+	return nil
+}
 
 // Check enforces the limits.
 func (s Settings) Check() error {
@@ -28,7 +47,7 @@ func (s Settings) Check() error {
 	if s.CertLifetime < 10*time.Second || s.CertLifetime > 366*24*time.Hour {
 		return fmt.Errorf("certificates last from 10s to 8784h, not %v", s.CertLifetime)
 	}
-	return nil
+	return CheckHeartbeat(s.HeartbeatOrDefault())
 }
 
 // Trust is the value of layout.Trust.

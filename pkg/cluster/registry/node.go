@@ -18,6 +18,9 @@ type Node struct {
 	Replica bool       `json:"replica"` // it runs kvd; otherwise it is a watcher
 	Joined  time.Time  `json:"joined"`
 
+	// SecondAddress is its address of the other family, on a dual stack. Only DNS uses it.
+	SecondAddress netip.Addr `json:"secondAddress,omitzero"`
+
 	ID        string `json:"id"` // of its public key; see pki.KeyID
 	MachineID string `json:"machineID"`
 	// Moves counts address changes. A copy of the node's disk falls behind in it.

@@ -18,8 +18,10 @@ import (
 )
 
 const (
-	udpSize        = 1232 // avoids IP fragmentation
-	maxConnections = 256  // for each address
+	udpSize        = 1232  // avoids IP fragmentation
+	localUDPSize   = 65507 // the largest datagram: fragments are safe within the node, and HAProxy never retries over TCP
+	maxConnections = 256   // for each address
+	unlimited      = -1    // queries on a connection, which may be pipelined (RFC 7766, section 6.2.1.1)
 )
 
 // Access is what a client may ask for.
@@ -67,7 +69,7 @@ func (s *Server) Serve(ctx context.Context, address netip.AddrPort, listening fu
 	listening()
 
 	ended := make(chan error)
-	servers := []*dns.Server{{PacketConn: packets, UDPSize: udpSize}, {Listener: netutil.LimitListener(stream, maxConnections)}}
+	servers := []*dns.Server{{PacketConn: packets, UDPSize: udpSize}, {Listener: netutil.LimitListener(stream, maxConnections), MaxTCPQueries: unlimited}}
 	for _, server := range servers {
 		server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.respond(ctx, w, q) })
 		// Shutdown works only on a server that has started.
@@ -87,12 +89,16 @@ func (s *Server) respond(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) 
 	case *net.UDPAddr:
 		client, network, limit = remote.AddrPort(), "udp", dns.MinMsgSize
 		if edns := q.IsEdns0(); edns != nil {
-			limit = min(int(edns.UDPSize()), udpSize)
+			limit = min(int(edns.UDPSize()), localUDPSize)
 		}
 	case *net.TCPAddr:
 		client = remote.AddrPort()
 	}
-	reply := s.reply(ctx, q, network, s.Access(client.Addr().Unmap()))
+	access := s.Access(client.Addr().Unmap())
+	if network == "udp" && access != Everything {
+		limit = min(limit, udpSize)
+	}
+	reply := s.reply(ctx, q, network, access)
 	answers, truncated := len(reply.Answer), reply.Truncated
 	reply.Truncate(limit)
 	if answers > 0 && len(reply.Answer) == answers {

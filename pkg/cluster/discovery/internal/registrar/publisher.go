@@ -8,22 +8,24 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
 
 const (
-	// TTL is the lease's, in seconds. If the dead node led the store, an election comes first and
-	// restarts the lease; the sum has to stay under 10 s.
-	TTL        = 6
-	renewEvery = TTL * time.Second / 4
-	maxOps     = 100 // in a transaction; kvd takes 128
+	retryEvery   = 1500 * time.Millisecond
+	writeTimeout = 6 * time.Second
+	maxOps       = 100 // in a transaction; kvd takes 128
 )
 
-// A Publisher makes the store hold a set of instances. It writes only what changes, and holds
-// a lease only while the set is not empty.
+var errNoLease = errors.New("cannot register services: this node is not connected; see 'nodectl cluster'")
+
+// A Session waits until the node has a lease. done is closed when that may have changed.
+type Session func(context.Context) (lease clientv3.LeaseID, done <-chan struct{}, err error)
+
+// A Publisher makes the store hold a set of instances, under the node's lease. It writes only
+// what changes.
 //
 // It leaves its keys behind when it stops. Its successor moves the healthy ones to a new lease
 // and the others expire, so a restart of noded removes nothing from DNS.
@@ -48,9 +50,22 @@ func (p *Publisher) Add(i service.Instance) { p.set(i.Key(), i.Encode()) }
 // Remove deregisters an instance.
 func (p *Publisher) Remove(i service.Instance) { p.set(i.Key(), "") }
 
+// Update replaces an instance, if it is registered.
+func (p *Publisher) Update(i service.Instance) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, registered := p.wanted[i.Key()]; registered {
+		p.setLocked(i.Key(), i.Encode())
+	}
+}
+
 func (p *Publisher) set(key, value string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.setLocked(key, value)
+}
+
+func (p *Publisher) setLocked(key, value string) {
 	if p.wanted[key] == value {
 		return
 	}
@@ -64,7 +79,7 @@ func (p *Publisher) set(key, value string) {
 }
 
 // Observe takes a key as the store has it, with no value if it was deleted. A difference is
-// repaired with the next renewal: somebody edited the key, or a write that timed out came late.
+// repaired within retryEvery: somebody edited the key, or a write that timed out came late.
 func (p *Publisher) Observe(kv *mvccpb.KeyValue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,87 +101,57 @@ func (p *Publisher) ObserveMissing(found func(key string) bool) {
 }
 
 // Run publishes until ctx ends, and reports the outcome of each attempt.
-func (p *Publisher) Run(ctx context.Context, report func(error)) {
-	var renewing sync.WaitGroup
-	defer renewing.Wait()
-	renewed := make(chan error)
-	renewing.Go(func() { // apart, so that a slow write does not cost the lease
-		for tick := time.Tick(renewEvery); ctx.Err() == nil; {
-			select {
-			case <-ctx.Done():
-			case <-tick:
-				select {
-				case renewed <- p.renew(ctx):
-				default:
-				}
-			}
-		}
-	})
-	for {
-		var err error
-		select {
-		case <-ctx.Done():
-			return
-		case <-p.wake:
-		case err = <-renewed:
-		}
+func (p *Publisher) Run(ctx context.Context, session Session, report func(error)) {
+	tick := time.Tick(retryEvery)
+	for ctx.Err() == nil {
+		done, err := p.attach(ctx, session)
 		if err == nil {
 			err = p.flush(ctx)
 		}
 		if ctx.Err() == nil {
 			report(err)
 		}
-	}
-}
-
-// renew gives up a lease only when the store says that it has expired. Without quorum nothing
-// expires, and a new leader restarts every lease.
-func (p *Publisher) renew(ctx context.Context) error {
-	p.mu.Lock()
-	if len(p.wanted)+len(p.dirty) == 0 {
-		p.lease = 0
-	}
-	lease := p.lease
-	p.mu.Unlock()
-	if lease == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*renewEvery)
-	defer cancel()
-	if _, err := p.client.KeepAliveOnce(ctx, lease); err != nil && !p.expired(lease, err) {
-		return fmt.Errorf("cannot renew the lease: %w", err)
-	}
-	return nil
-}
-
-func (p *Publisher) expired(lease clientv3.LeaseID, err error) bool {
-	if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-		return false
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.lease == lease {
-		p.lease = 0
-		for key := range p.wanted {
-			p.dirty[key] = true
+		select {
+		case <-ctx.Done():
+		case <-done:
+		case <-p.wake:
+		case <-tick:
 		}
 	}
-	return true
+}
+
+// attach takes the node's lease. All instances have to move if that is a new one.
+func (p *Publisher) attach(ctx context.Context, session Session) (<-chan struct{}, error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	lease, done, err := session(ctx)
+	if err != nil {
+		return nil, errNoLease
+	}
+	p.use(lease)
+	return done, nil
+}
+
+func (p *Publisher) use(lease clientv3.LeaseID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if lease == p.lease {
+		return
+	}
+	p.lease = lease
+	for key := range p.wanted {
+		p.dirty[key] = true
+	}
 }
 
 func (p *Publisher) flush(ctx context.Context) error {
 	for {
-		ops, lease, needLease := p.take()
-		if len(ops) == 0 && !needLease {
+		ops := p.take()
+		if len(ops) == 0 {
 			return nil
 		}
-		limited, cancel := context.WithTimeout(ctx, TTL*time.Second)
-		var err error
-		if needLease {
-			err = p.grant(limited)
-		} else {
-			_, err = p.client.Txn(limited).Then(ops...).Commit()
-		}
+		limited, cancel := context.WithTimeout(ctx, writeTimeout)
+		_, err := p.client.Txn(limited).Then(ops...).Commit()
 		cancel()
 		if err != nil {
 			p.mu.Lock()
@@ -174,19 +159,15 @@ func (p *Publisher) flush(ctx context.Context) error {
 				p.dirty[string(op.KeyBytes())] = true
 			}
 			p.mu.Unlock()
-			p.expired(lease, err)
 			return fmt.Errorf("cannot register services: %w", err)
 		}
 	}
 }
 
-// take returns the next writes and marks their keys clean, unless a lease has to come first.
-func (p *Publisher) take() (ops []clientv3.Op, lease clientv3.LeaseID, needLease bool) {
+// take returns the next writes and marks their keys clean.
+func (p *Publisher) take() (ops []clientv3.Op) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.lease == 0 && len(p.wanted) > 0 {
-		return nil, 0, true
-	}
 	for key := range p.dirty {
 		if len(ops) == maxOps {
 			break
@@ -198,20 +179,10 @@ func (p *Publisher) take() (ops []clientv3.Op, lease clientv3.LeaseID, needLease
 		}
 		delete(p.dirty, key)
 	}
-	return ops, p.lease, false
+	return ops
 }
 
-func (p *Publisher) grant(ctx context.Context) error {
-	granted, err := p.client.Grant(ctx, TTL)
-	if err == nil {
-		p.mu.Lock()
-		p.lease = granted.ID
-		p.mu.Unlock()
-	}
-	return err
-}
-
-// Withdraw removes all instances at once. Call it AFTER Run has returned.
+// Withdraw removes all instances at once, by revoking the node's lease. Call it AFTER Run has returned.
 func (p *Publisher) Withdraw(ctx context.Context, store clientv3.Lease) error {
 	p.mu.Lock()
 	lease := p.lease

@@ -25,6 +25,7 @@ const MaxServices = 1024
 type Registrar struct {
 	Node      string
 	Address   netip.Addr
+	Second    func() netip.Addr // of the other family, or the zero value; may be nil
 	Engine    probe.Engine
 	Publisher *Publisher
 	Log       *logrus.Entry
@@ -96,8 +97,8 @@ func (r *Registrar) start(ctx context.Context, source string, d service.Definiti
 	if len(r.monitors) >= MaxServices {
 		return fmt.Errorf("a node can have %d services", MaxServices)
 	}
-	instance, err := d.Instance(r.Node, []netip.Addr{r.Address})
-	if err != nil {
+	instance, err := d.Instance(r.Node, r.own())
+	if err != nil && len(instance.Addresses) > 0 { // otherwise its check fails until the node has one
 		return err
 	}
 	m := &monitor{source: source, definition: d, instance: instance, recheck: make(chan struct{}, 1), problem: "not checked yet"}
@@ -112,7 +113,7 @@ func (r *Registrar) start(ctx context.Context, source string, d service.Definiti
 func (r *Registrar) watch(ctx context.Context, m *monitor) {
 	began, starting := time.Now(), true
 	for {
-		err := probe.Check(ctx, m.definition, m.instance.Endpoint(), r.Engine)
+		err := r.check(ctx, m)
 		r.record(ctx, m, err)
 		pause := m.definition.Check.Interval
 		if starting = starting && err != nil; starting {

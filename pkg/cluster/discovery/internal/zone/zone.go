@@ -118,9 +118,11 @@ func (z *Zone) lookup(reply *dns.Msg, q dns.Question, labels []string, turn uint
 	var addresses []netip.Addr
 	switch {
 	case len(labels) == 0:
-		return kind == "service" || kind == "node" || kind == "addr"
+		return kind == "service" || kind == "any" || kind == "node" || kind == "addr"
 	case kind == "service":
 		return z.lookupService(reply, q, labels, turn)
+	case kind == "any" && len(labels) == 1:
+		return lookupAny(reply, q, z.Services[labels[0]], turn)
 	case kind == "node" && len(labels) == 1:
 		addresses = z.Nodes[labels[0]]
 	case kind == "addr" && len(labels) == 1:
@@ -150,6 +152,18 @@ func (z *Zone) lookupService(reply *dns.Msg, q dns.Question, labels []string, tu
 		z.answerSRV(reply, q.Name, instances, turn)
 	} else if len(labels) == 1 {
 		answerAddresses(reply, q, instances, turn)
+	}
+	return len(instances) > 0
+}
+
+// lookupAny answers with one instance. It spreads clients that sort the addresses, as
+// getaddrinfo(3) does, and would all choose the same from a full answer.
+func lookupAny(reply *dns.Msg, q dns.Question, instances []service.Instance, turn uint32) bool {
+	eligible := slices.DeleteFunc(slices.Clone(instances), func(i service.Instance) bool {
+		return !slices.ContainsFunc(i.Addresses, func(address netip.Addr) bool { return matches(q.Qtype, address) })
+	})
+	if len(eligible) > 0 {
+		reply.Answer = addressRecords(nil, q.Name, q.Qtype, eligible[turn%uint32(len(eligible))].Addresses)
 	}
 	return len(instances) > 0
 }

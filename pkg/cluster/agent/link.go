@@ -1,0 +1,93 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// connect gives env its link to the store, which the caller runs and closes.
+func (e *Env) connect() error {
+	e.linked = newCell(uplink.State{})
+	config := uplink.Config{Access: e.Access, Others: e.otherReplicas, Changed: e.linkChanged, Heartbeat: func() time.Duration {
+		state, _ := e.state.get()
+		return state.HeartbeatOrDefault()
+	}}
+	if node, _ := e.Node(); node.Replica {
+		config.Own = netip.MustParseAddrPort(local.Loopback)
+	}
+	link, err := uplink.New(config)
+	if err != nil {
+		return err
+	}
+	e.link, e.Store = link, link.Store
+	return nil
+}
+
+func (e *Env) otherReplicas() (others []netip.AddrPort) {
+	state, _ := e.state.get()
+	for name, address := range state.Replicas {
+		if name != e.Name {
+			others = append(others, netip.AddrPortFrom(address, layout.ClientPort))
+		}
+	}
+	return others
+}
+
+func (e *Env) linkChanged(s uplink.State) {
+	e.Report("replica", e.detour(s))
+	e.linked.set(s)
+}
+
+// detour returns the problem of a node that has a replica, and has to use another one.
+func (e *Env) detour(s uplink.State) error {
+	node, _ := e.Node()
+	if !node.Replica || s.Replica.Addr().IsLoopback() {
+		return nil
+	}
+	return fmt.Errorf("this node's kvd is stopped or has no quorum, so noded uses the replica at %s", s.Replica.Addr())
+}
+
+// ownReplicaReady reports whether the node is connected through its own kvd.
+func (e *Env) ownReplicaReady() bool { return e.Connected() && e.link.AtOwn() }
+
+// sparingReplica fails a config that cuts the node's own replica off. The follower would not
+// notice, since noded goes on through another replica.
+func sparingReplica(env *Env, machine group.Machine) group.Machine {
+	return func(ctx context.Context, request group.Request) (group.Reply, error) {
+		readyBefore := env.ownReplicaReady()
+		reply, err := machine(ctx, request)
+		applied := request.Verb == group.Try && err == nil && reply.Failure == ""
+		if !applied || !readyBefore {
+			return reply, err
+		}
+		limit := rollout.Turn{Timeout: request.Trial.Timeout}.Reach()
+		if err := awaitOwnReplica(ctx, env, limit); err != nil {
+			reply.Failure = fmt.Sprintf("cut off: with the new config the node's replica could not reach a quorum of the store for %v", limit)
+		}
+		return reply, ctx.Err()
+	}
+}
+
+func awaitOwnReplica(ctx context.Context, env *Env, limit time.Duration) error {
+	store, err := env.Access.Dial()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = store.Close() }() // it only reads
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		_, err := store.Get(ctx, layout.FormatKey)
+		if err == nil || !sleep(ctx, 200*time.Millisecond) {
+			return err
+		}
+	}
+}

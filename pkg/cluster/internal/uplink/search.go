@@ -1,0 +1,108 @@
+package uplink
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// search renews the lease through all replicas at once, and switches to the first that responds.
+// The replica in use gets a little longer, because all of them are late during an election, and
+// a switch closes the connections of the node's applications.
+func (h *heart) search(ctx context.Context, heartbeat time.Duration) (renewal, error) {
+	limit := max(callTimeout, heartbeat)
+	if left := time.Until(h.validUntil); left > 0 {
+		limit = min(limit, left) // the loss of the lease is reported on time
+	}
+	from, lease, grace := h.current(), h.lease, h.patience(heartbeat)/2
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	var first sync.Once
+	var ready netip.AddrPort
+	var elsewhere renewal
+	for _, replica := range h.config.Others() {
+		if replica == from.replica {
+			continue
+		}
+		probes.Go(func() {
+			last, err := h.probe(ctx, replica, lease)
+			if err != nil {
+				return
+			}
+			first.Do(func() {
+				ready, elsewhere = replica, last
+				sleep(ctx, grace)
+				cancel()
+			})
+		})
+	}
+	last, err := persist(ctx, h.renew)
+	cancel()
+	probes.Wait()
+	if err == nil || !ready.IsValid() {
+		return last, err
+	}
+	h.leave(from, ready)
+	h.Store.ActiveConnection().ResetConnectBackoff()
+	return elsewhere, nil
+}
+
+// probe renews a lease over a connection of its own, as soon as the replica is ready.
+func (l *Link) probe(ctx context.Context, replica netip.AddrPort, lease clientv3.LeaseID) (renewal, error) {
+	client, err := l.client(func(ctx context.Context) (net.Conn, error) { return l.config.Dial(ctx, "tcp", replica.String()) })
+	if err != nil {
+		return renewal{}, err
+	}
+	defer func() { _ = client.Close() }() // it has written nothing
+	return persist(ctx, func(ctx context.Context) (renewal, error) {
+		stream, err := openRenewals(ctx, client)
+		if err != nil {
+			return renewal{}, err
+		}
+		defer stream.close()
+		return stream.renew(ctx, lease)
+	})
+}
+
+// persist repeats renew until it succeeds or ctx ends. It prefers the store's own error to ctx's.
+func persist(ctx context.Context, renew func(context.Context) (renewal, error)) (renewal, error) {
+	var reason error
+	for {
+		last, err := renew(ctx)
+		if err == nil {
+			return last, nil
+		}
+		if reason == nil || ctx.Err() == nil {
+			reason = err
+		}
+		if !sleep(ctx, retryDelay) {
+			return renewal{}, reason
+		}
+	}
+}
+
+// returnToOwn switches back whenever the node's own replica is ready again.
+func (l *Link) returnToOwn(ctx context.Context) {
+	for ctx.Err() == nil {
+		r := l.current()
+		if r.replica == l.config.Own {
+			select {
+			case <-ctx.Done():
+			case <-r.inUse.Done():
+			}
+			continue
+		}
+		if _, err := l.probe(ctx, l.config.Own, 0); err != nil {
+			sleep(ctx, time.Second)
+			continue
+		}
+		l.leave(l.current(), l.config.Own)
+	}
+}
