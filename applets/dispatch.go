@@ -26,6 +26,9 @@ func Table() cli.Table {
 func Main(argv []string) int {
 	table := Table()
 	name, args := cli.Called(argv)
+	if name == "help" && len(args) <= 1 { // corebox help [APPLET]
+		name, args = append(args, "corebox")[0], []string{"--help"}
+	}
 	applet, ok := table.Find(name)
 	if !ok && len(argv) > 0 {
 		applet, ok = table.FollowLinks(argv[0])

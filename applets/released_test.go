@@ -48,7 +48,7 @@ func TestReleasedCommands(t *testing.T) {
 			for _, name := range sub.Aliases {
 				if current, ok := now.Find(name); ok {
 					compare(sub, current, inherited)
-				} else {
+				} else if !isHidden(now, name) {
 					t.Errorf("%s has lost the released command %s: keep it as an alias", old, name)
 				}
 			}
@@ -69,6 +69,13 @@ func TestReleasedCommands(t *testing.T) {
 	if commands < 300 || flags < 2000 {
 		t.Error("the release has more than that: is its help still parsed?")
 	}
+}
+
+// isHidden reports whether parent has a command that its help leaves out.
+func isHidden(parent checks.Command, name string) bool {
+	argv := slices.Concat(parent.Path, []string{name})
+	help, err := exec.Command(argv[0], append(argv[1:], "--help")...).Output()
+	return err == nil && strings.HasPrefix(string(help), "Usage: "+strings.Join(argv, " "))
 }
 
 // What the daemons of the last release stored opens whole in this version.

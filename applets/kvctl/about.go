@@ -16,14 +16,14 @@ func (t *tool) about() []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "version", Usage: "Print the client and API versions", Description: t.Name + " version",
-			Action: func(*ucli.Context) error {
+			Action: offline(operands{0, 0, "version takes no arguments"}, func(*ucli.Context) error {
 				own := version.Version
 				if t.Name != "kvctl" { // scripts look for the etcd that it is as good as
 					own = etcd.Version
 				}
 				fmt.Fprintf(t.Out, "%s version: %s\nAPI version: %s\n", t.Name, own, etcd.APIVersion)
 				return nil
-			},
+			}),
 		}, {
 			Name: "completion", ArgsUsage: "bash|zsh|fish", Usage: "Print a shell completion script",
 			Description: "source <(" + t.Name + " completion bash)",
@@ -37,7 +37,7 @@ func (t *tool) about() []*ucli.Command {
 			},
 		}, {
 			Name: "options", Usage: "Print the global options", Description: t.Name + " options",
-			Action: func(flags *ucli.Context) error { return ucli.ShowAppHelp(flags) },
+			Action: offline(operands{0, 0, "options takes no arguments"}, ucli.ShowAppHelp),
 		},
 	}
 }

@@ -16,7 +16,7 @@ import (
 func connectionFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringSliceFlag{Name: "endpoints", EnvVars: env("ENDPOINTS"), Value: ucli.NewStringSlice("127.0.0.1:2379"), Usage: "comma-separated member `ADDRESSES`"},
-		&ucli.StringFlag{Name: "write-out", Aliases: []string{"w"}, EnvVars: env("WRITE_OUT"), Value: "simple", Usage: "output `FORMAT`: fields, json, protobuf, simple or table"},
+		&ucli.StringFlag{Name: "write-out", Aliases: []string{"w", "output", "o"}, EnvVars: env("WRITE_OUT"), Value: "simple", Usage: "output `FORMAT`: fields, json, protobuf, simple or table"},
 		&ucli.BoolFlag{Name: "hex", EnvVars: env("HEX"), Usage: "print keys, values and member IDs in hexadecimal"},
 		&ucli.DurationFlag{Name: "command-timeout", EnvVars: env("COMMAND_TIMEOUT"), Value: 5 * time.Second, Usage: "command timeout (`DURATION`); watch and copy commands have none"},
 		&ucli.DurationFlag{Name: "dial-timeout", EnvVars: env("DIAL_TIMEOUT"), Value: 2 * time.Second, Usage: "timeout for connecting and authenticating (`DURATION`)"},

@@ -24,7 +24,7 @@ func Etcdutl(c *cli.Call) error {
 		Usage:       "Operate on kvd or etcd data files offline",
 		Description: c.Name + " snapshot status /backup/store.db",
 		Flags: []ucli.Flag{
-			&ucli.StringFlag{Name: "write-out", Aliases: []string{"w"}, Value: "simple", Usage: "output `FORMAT`: fields, json, simple or table"},
+			&ucli.StringFlag{Name: "write-out", Aliases: []string{"w", "output", "o"}, Value: "simple", Usage: "output `FORMAT`: fields, json, simple or table"},
 		},
 		Commands: append(t.about(), t.snapshotFiles(), &ucli.Command{
 			Name: "hashkv", ArgsUsage: "FILE", Usage: "Print the hash of the key-value history of a database file", Description: c.Name + " hashkv /var/lib/kvd/db",

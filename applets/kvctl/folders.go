@@ -13,13 +13,19 @@ import (
 
 // folders are the verbs for people who look around.
 func (t *tool) folders() []*ucli.Command {
-	one := operands{0, 1, "export takes at most one prefix"}
+	one := operands{0, 1, "too many arguments: give at most one prefix"}
 	return []*ucli.Command{
 		{
 			Name: "ls", ArgsUsage: "[PREFIX]", Usage: "List keys like files, with slashes separating directories",
 			Description: t.Name + " ls /\n" + t.Name + " ls /web/",
 			Action: t.connected(one, func(ctx context.Context, r *request) error {
-				return folder.Each(ctx, timed{r.store, r}, r.Args().First(), func(path string) error {
+				each := func(visit func(string) error) error {
+					return folder.Each(ctx, timed{r.store, r}, r.Args().First(), visit)
+				}
+				if r.wantsJSON() {
+					return r.printNames(each)
+				}
+				return each(func(path string) error {
 					_, err := fmt.Fprintln(t.Out, path)
 					return err
 				})
@@ -27,13 +33,19 @@ func (t *tool) folders() []*ucli.Command {
 		}, {
 			Name: "tree", ArgsUsage: "[PREFIX]", Usage: "List keys as a directory tree", Description: t.Name + " tree /web/",
 			Action: t.connected(one, func(ctx context.Context, r *request) error {
+				each := func(visit func(string) error) error {
+					return r.eachKey(ctx, r.Args().First(), func(kv *mvccpb.KeyValue) error { return visit(string(kv.GetKey())) }, clientv3.WithKeysOnly())
+				}
+				if r.wantsJSON() {
+					return r.printNames(each)
+				}
 				var drawer folder.Drawer
-				return r.eachKey(ctx, r.Args().First(), func(kv *mvccpb.KeyValue) error {
-					for _, line := range drawer.Lines(string(kv.GetKey())) {
+				return each(func(key string) error {
+					for _, line := range drawer.Lines(key) {
 						fmt.Fprintln(t.Out, line)
 					}
 					return nil
-				}, clientv3.WithKeysOnly())
+				})
 			}),
 		},
 	}

@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -69,6 +70,7 @@ func quotaList(ctx context.Context, r *request) error {
 	if err != nil {
 		return err
 	}
+	rows := []quotaRow{}
 	for _, kv := range limits.Kvs {
 		prefix := strings.TrimPrefix(string(kv.GetKey()), quota.Space)
 		limit, err := quota.ParseLimit(string(kv.GetValue()))
@@ -81,7 +83,13 @@ func quotaList(ctx context.Context, r *request) error {
 				return err
 			}
 		}
-		fmt.Fprintf(r.tool.Out, "%s\t%v, used keys=%.0f bytes=%.0f\n", prefix, limit, used[0], used[1])
+		rows = append(rows, quotaRow{Prefix: prefix, Keys: limit.Keys, Bytes: limit.Bytes, UsedKeys: int64(used[0]), UsedBytes: int64(used[1])})
+		if !r.wantsJSON() {
+			fmt.Fprintf(r.tool.Out, "%s\t%v, used keys=%.0f bytes=%.0f\n", prefix, limit, used[0], used[1])
+		}
+	}
+	if r.wantsJSON() {
+		return json.NewEncoder(r.tool.Out).Encode(rows)
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cli/verb"
 	"github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/daemon"
 )
@@ -28,11 +29,11 @@ func Main(c *cli.Call) error {
 		return printVersion(c)
 	}
 	conf, err := config.Read(c.Args, os.Environ())
-	if errors.Is(err, config.ErrHelp) {
+	if errors.Is(err, config.ErrHelp) || slices.Equal(c.Args, []string{"help"}) {
 		return printHelp(c)
 	}
 	if err != nil {
-		return cli.Usagef("%w; see '%s --help'", err, c.Name)
+		return cli.Usagef("%s; see '%s --help'", verb.AsTyped(err.Error()), c.Name)
 	}
 	log, err := daemon.NewLog(conf)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/gate"
 )
 
-func checkHealth(c *cli.Call, wait time.Duration) error {
+func checkHealth(c *cli.Call, wait time.Duration, format string) error {
 	checks, err := health.Load(health.Dirs)
 	if err != nil {
 		c.Warn(err)
@@ -24,6 +24,9 @@ func checkHealth(c *cli.Call, wait time.Duration) error {
 		failures = health.Wait(ctx, checks, time.Second)
 	} else {
 		failures = health.Run(context.Background(), checks)
+	}
+	if format == "json" {
+		return printHealth(c, checks, failures)
 	}
 	for _, failure := range failures {
 		c.Warn(failure)

@@ -18,7 +18,6 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -29,15 +28,6 @@ type clusterVerbs struct{ *cli.Call }
 func clusterCommands(call *cli.Call) []*ucli.Command {
 	c := clusterVerbs{call}
 	return slices.Concat(c.joinCommands(), c.nodeCommands(), c.trustCommands())
-}
-
-// optionsAnywhere lets options follow operands. It leaves abbreviated commands alone, and config,
-// which has its own rule.
-func optionsAnywhere(app *ucli.App, args []string) []string {
-	if len(args) == 0 || args[0] == "config" || app.Command(args[0]) == nil {
-		return args
-	}
-	return verb.Cobra(app, args)
 }
 
 // wantOperands checks their number.

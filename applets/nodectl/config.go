@@ -68,15 +68,8 @@ func (c configVerbs) command() *ucli.Command {
 	}
 }
 
-// operands refuses extra arguments. An option after FILE would otherwise be dropped.
-func operands(ctx *ucli.Context, most int) error {
-	for i, arg := range ctx.Args().Slice() {
-		if i >= most || i > 0 && strings.HasPrefix(arg, "-") {
-			return cli.Usagef("cannot use the argument %s; options go before FILE; see '%s --help'", arg, ctx.Command.HelpName)
-		}
-	}
-	return nil
-}
+// operands refuses extra arguments.
+func operands(ctx *ucli.Context, most int) error { return wantOperands(ctx, 0, most) }
 
 func readDocument(ctx *ucli.Context, most int) (provision.Document, error) {
 	if !ctx.Args().Present() {

@@ -42,7 +42,7 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 		}, {
 			Name: "ticket", Usage: "Print a join token", Description: "sudo nodectl ticket --uses 2\nnodectl ticket --new --peers 10.0.0.1,10.0.0.2,10.0.0.3",
 			Flags: []ucli.Flag{
-				&ucli.DurationFlag{Name: "ttl", Value: time.Hour, DefaultText: "1h; 24h with --new", Usage: "the token expires after `DURATION`, such as 168h for 7 days"},
+				&ucli.DurationFlag{Name: "ttl", Value: time.Hour, DefaultText: "1h; 24h with --new", Usage: "the token expires after `DURATION`, such as 7d"},
 				&ucli.IntFlag{Name: "uses", Value: 1, DefaultText: "1; one for each peer with --new", Usage: "`NUMBER` of nodes that may join"},
 				&ucli.BoolFlag{Name: "watcher", Usage: "its nodes never get a replica, and so never the CA's key"},
 				&ucli.StringSliceFlag{Name: "label", Usage: "grant its nodes the label `KEY=VALUE`, and so the secrets for that label; may be repeated"},

@@ -21,43 +21,70 @@ func Main(c *cli.Call) error { return Run(c, nil) }
 // Run is Main with the applets of the image, which `config check` needs to know.
 func Run(c *cli.Call, applets cli.Table) error {
 	app := &ucli.App{
-		Usage:       "Inspect and manage this node",
-		Description: "nodectl status\nnodectl health --wait 1m",
-		Commands: slices.Concat([]*ucli.Command{
-			{
-				Name: "status", Usage: "Show the running version and the other boot entries", Description: "nodectl status -o json",
-				Flags:  []ucli.Flag{&ucli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "output `FORMAT`: text or json"}},
-				Action: func(ctx *ucli.Context) error { return status(c, ctx.String("output")) },
-			}, {
-				Name: "health", Usage: "Run the health checks; fails if any check fails", Description: "nodectl health --wait 5m",
-				Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "wait", Usage: "retry until all checks pass or `DURATION` has elapsed"}},
-				Action: func(ctx *ucli.Context) error { return checkHealth(c, ctx.Duration("wait")) },
-			}, {
-				Name: "bless", Usage: "Mark this boot as good (run by corebox-bless.service)", Description: "nodectl bless",
-				Action: func(*ucli.Context) error { return bless(c) },
-			}, {
-				Name: "fallback", Usage: "Roll back from an unhealthy slot, if a reboot can help (run by corebox-fallback.service)", Description: "nodectl fallback",
-				Action: func(*ucli.Context) error { return fallBack(c) },
-			}, {
-				Name: "scrub", Usage: "Read the whole root file system so that dm-verity verifies every block", Description: "nodectl scrub",
-				Action: func(*ucli.Context) error { return scrubRoot(c) },
-			}, {
-				Name: "resolv", Usage: "Write resolv.conf from the network's DNS servers (run by corebox-resolv.service)", Description: "nodectl resolv",
-				Action: func(*ucli.Context) error { return writeResolv() },
-			},
-			reportCommand(c),
-			kernelArgumentsCommand(c),
-		},
-			provisionCommands(c, applets),
-			recoveryCommands(c),
-			clusterCommands(c),
-			discoveryCommands(c),
-			groupCommands(c, applets),
-			secretCommands(c),
+		Usage:       "Inspect and manage this node and its cluster",
+		Description: "nodectl status\nnodectl health --wait 1m\nnodectl nodes -o json",
+		Commands: slices.Concat(
+			section("This node",
+				statusCommands(c),
+				provisionCommands(c, applets),
+				[]*ucli.Command{kernelArgumentsCommand(c)},
+			),
+			section("Recovery",
+				recoveryCommands(c),
+				[]*ucli.Command{scrubCommand(c), reportCommand(c)},
+			),
+			section("Cluster",
+				clusterCommands(c),
+			),
+			section("Workloads",
+				groupCommands(c, applets),
+				discoveryCommands(c),
+				secretCommands(c),
+			),
+			unitCommands(c),
 		),
 	}
-	c.Args = optionsAnywhere(app, c.Args)
-	return verb.Run(c, app)
+	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")
+	refuseOperands(app.Commands)
+	c.Args = verb.OptionsAnywhere(app, c.Args)
+	return explainHost(verb.Run(c, app))
+}
+
+func statusCommands(c *cli.Call) []*ucli.Command {
+	return []*ucli.Command{
+		{
+			Name: "status", Usage: "Show the running version and the other boot entries", Description: "nodectl status -o json",
+			Flags:  []ucli.Flag{formatFlag()},
+			Action: func(ctx *ucli.Context) error { return status(c, ctx.String("output")) },
+		}, {
+			Name: "health", Usage: "Run the health checks; fails if any check fails", Description: "nodectl health --wait 5m",
+			Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "wait", Usage: "retry until all checks pass or `DURATION` has elapsed"}, formatFlag()},
+			Action: func(ctx *ucli.Context) error { return checkHealth(c, ctx.Duration("wait"), ctx.String("output")) },
+		},
+	}
+}
+
+func scrubCommand(c *cli.Call) *ucli.Command {
+	return &ucli.Command{
+		Name: "scrub", Usage: "Read the whole root file system so that dm-verity verifies every block", Description: "nodectl scrub",
+		Action: func(*ucli.Context) error { return scrubRoot(c) },
+	}
+}
+
+// unitCommands are left out of the help, because only the image's units run them.
+func unitCommands(c *cli.Call) []*ucli.Command {
+	return []*ucli.Command{
+		{
+			Name: "bless", Hidden: true, Usage: "Mark this boot as good (run by corebox-bless.service)", Description: "nodectl bless",
+			Action: func(*ucli.Context) error { return bless(c) },
+		}, {
+			Name: "fallback", Hidden: true, Usage: "Roll back from an unhealthy slot, if a reboot can help (run by corebox-fallback.service)", Description: "nodectl fallback",
+			Action: func(*ucli.Context) error { return fallBack(c) },
+		}, {
+			Name: "resolv", Hidden: true, Usage: "Write resolv.conf from the network's DNS servers (run by corebox-resolv.service)", Description: "nodectl resolv",
+			Action: func(*ucli.Context) error { return writeResolv() },
+		},
+	}
 }
 
 func status(c *cli.Call, format string) error {
@@ -68,12 +95,8 @@ func status(c *cli.Call, format string) error {
 	if s.Arguments, err = slots.ReadArguments(); err != nil {
 		return err
 	}
-	switch format {
-	case "json":
+	if format == "json" {
 		return json.NewEncoder(c.Out).Encode(s)
-	case "text":
-	default:
-		return cli.Usagef("unknown output format %q: use text or json", format)
 	}
 	fmt.Fprintf(c.Out, "running  %s\n", s.Running)
 	for _, version := range s.Others {

@@ -27,7 +27,7 @@ func writeReport(c *cli.Call, ctx *ucli.Context) error {
 	name := ctx.Args().First()
 	switch {
 	case ctx.NArg() > 1:
-		return cli.Usagef("unexpected argument %q; options go before FILE", ctx.Args().Get(1))
+		return cli.Usagef("unexpected argument %q: name one file", ctx.Args().Get(1))
 	case ctx.Duration("timeout") <= 0:
 		return cli.Usagef("--timeout must be greater than 0")
 	case name == "-" && term.IsTerminal(int(os.Stdout.Fd())):

@@ -21,7 +21,7 @@ func (c clusterVerbs) trustCommands() []*ucli.Command {
 			Description: "ssh core@node1 sudo nodectl credentials alice --dir - | tar x\nsudo nodectl credentials shop --role application --dir /etc/shop/kv",
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "role", Value: string(layout.Operator), Usage: "`ROLE`: operator, reader or application"},
-				&ucli.DurationFlag{Name: "ttl", Value: 30 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`, such as 2160h for 90 days"},
+				&ucli.DurationFlag{Name: "ttl", Value: 30 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`, such as 90d"},
 				&ucli.StringFlag{Name: "dir", DefaultText: "NAME", Usage: "write the files to `DIR`; - writes a tar archive of NAME/ to standard output"},
 				&ucli.BoolFlag{Name: "revoke", Usage: "revoke the credentials with this name or ID instead"},
 				&ucli.BoolFlag{Name: "list", Usage: "list the credentials instead"},

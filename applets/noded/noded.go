@@ -24,6 +24,7 @@ const exitAlone = 3
 func Main(c *cli.Call) error {
 	var check, verbose bool
 	o := c.Options("[FILE]", "noded\nnoded --check-config cluster.conf")
+	o.ShortHelp()
 	o.Flag(&check, 0, "check-config", "validate FILE, or this node's cluster.conf, and exit")
 	o.Flag(&verbose, 0, "debug", "log debug messages")
 	operands, err := o.Parse()

@@ -18,6 +18,7 @@ import (
 func Main(c *cli.Call) error {
 	var check bool
 	o := c.Options("[FILE]", "updated\nupdated --check-config update.conf")
+	o.ShortHelp()
 	o.Flag(&check, 0, "check-config", "validate FILE, or this node's update settings, and exit")
 	operands, err := o.Parse()
 	switch {

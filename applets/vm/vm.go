@@ -39,7 +39,7 @@ func Main(c *cli.Call, applets cli.Table) error {
 	defer stop()
 	v := verbs{c, ctx, applets}
 	dir := &ucli.StringFlag{Name: "dir", EnvVars: []string{dirVariable}, Usage: "`DIR` that holds the nodes", DefaultText: "~/.local/state/corebox/vm"}
-	return verb.Run(c, &ucli.App{
+	app := &ucli.App{
 		Usage:       "Run corebox nodes in QEMU on this host, without root",
 		Description: "corebox vm up --nodes 3\ncorebox vm ssh node2 nodectl nodes\ncorebox vm destroy",
 		Commands: []*ucli.Command{
@@ -67,16 +67,14 @@ func Main(c *cli.Call, applets cli.Table) error {
 			{Name: "supervise", Hidden: true, SkipFlagParsing: true, Action: v.supervise},
 			{Name: "serve", Hidden: true, Action: func(*ucli.Context) error { return vm.Serve() }},
 		},
-	})
+	}
+	c.Args = verb.OptionsAnywhere(app, c.Args, "ssh", "supervise")
+	return verb.Run(c, app)
 }
 
 // with gives an action the set that --dir names.
 func (v verbs) with(action func(*ucli.Context, *vm.Set) error) ucli.ActionFunc {
 	return func(flags *ucli.Context) (err error) {
-		option := slices.IndexFunc(flags.Args().Slice(), func(arg string) bool { return strings.HasPrefix(arg, "-") })
-		if option >= 0 && flags.Command.Name != "ssh" {
-			return cli.Usagef("cannot use %s here: options go before the names of nodes", flags.Args().Get(option))
-		}
 		dir := flags.String("dir")
 		switch {
 		case dir != "":

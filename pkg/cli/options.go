@@ -78,7 +78,7 @@ type refusal struct{ error }
 // Explain adds a line to the help text, for tools that read their arguments by themselves.
 func (o *Options) Explain(names, help string) { o.help = append(o.help, optionHelp{names, help}) }
 
-// ShortHelp makes -h print the help. It is for our own commands: a script that passes -h to a
+// ShortHelp makes -h and a lone "help" print the help. It is for our own commands: a script that passes -h to a
 // standard tool means something else by it.
 func (o *Options) ShortHelp() { o.helpFlag = 'h' }
 
@@ -139,7 +139,8 @@ func (o *Options) Parse() ([]string, error) {
 		operands = append(operands, rest[0])
 		rest = rest[1:]
 	}
-	if help {
+	helpVerb := o.helpFlag != 0 && len(o.call.Args) == 1 && o.call.Args[0] == "help"
+	if help || helpVerb {
 		return nil, o.PrintHelp()
 	}
 	if version {

@@ -24,3 +24,18 @@ func WithDays(text string) (time.Duration, error) {
 	}
 	return total, nil
 }
+
+// Format writes a duration as a person would type it for WithDays: 30d, 1h30m or 5s.
+func Format(d time.Duration) string {
+	const day = 24 * time.Hour
+	if d > day && d%day == 0 {
+		return fmt.Sprintf("%dd", d/day)
+	}
+	text := d.String()
+	for _, zero := range []string{"m0s", "h0m"} {
+		if strings.HasSuffix(text, zero) {
+			text = text[:len(text)-len("0s")]
+		}
+	}
+	return text
+}

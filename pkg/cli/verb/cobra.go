@@ -26,6 +26,9 @@ func Cobra(app *ucli.App, args []string) []string {
 			operands = append(operands, arg)
 		}
 	}
+	if levels[len(levels)-1].wantsHelp() { // urfave/cli would take an operand for the topic
+		operands = nil
+	}
 	var line []string
 	for _, l := range levels {
 		if l.name != "" {
@@ -57,7 +60,7 @@ func verbs(app *ucli.App, args []string) (levels []level, rest []string) {
 		if command == nil {
 			return levels, append(rest, args[i:]...)
 		}
-		levels = append(levels, level{name: command.Name, flags: command.Flags})
+		levels = append(levels, level{name: command.Name, flags: command.Flags, leaf: len(command.Subcommands) == 0})
 		commands = command.Subcommands
 	}
 	return levels, rest
@@ -96,6 +99,11 @@ type level struct {
 	name    string
 	flags   []ucli.Flag
 	options []string
+	leaf    bool // it has no verbs below it
+}
+
+func (l level) wantsHelp() bool {
+	return l.leaf && (slices.Contains(l.options, "--help") || slices.Contains(l.options, "-h"))
 }
 
 func (l level) flag(name string) ucli.Flag {

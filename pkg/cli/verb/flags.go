@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"cmp"
 	"flag"
 	"strings"
 
@@ -14,6 +15,7 @@ func withDays(flags []ucli.Flag) []ucli.Flag {
 	var all []ucli.Flag
 	for _, f := range flags {
 		if duration, ok := f.(*ucli.DurationFlag); ok {
+			duration.DefaultText = cmp.Or(duration.DefaultText, span.Format(duration.Value))
 			f = daysFlag{duration}
 		}
 		all = append(all, f)
@@ -44,8 +46,8 @@ func (v daysValue) Set(text string) error {
 	return v.Value.Set(d.String())
 }
 
-// asTyped gives a long option in a message of package flag its second dash.
-func asTyped(message string) string {
+// AsTyped gives a long option in a message of package flag its second dash.
+func AsTyped(message string) string {
 	for _, lead := range []string{" for flag -", " for -", "not defined: -", "needs an argument: -"} {
 		before, after, found := strings.Cut(message, lead)
 		name, _, _ := strings.Cut(after, ":")

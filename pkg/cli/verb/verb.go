@@ -4,6 +4,7 @@
 package verb
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -40,13 +41,14 @@ func Run(c *cli.Call, app *ucli.App) error {
 	return app.Run(append([]string{c.Name}, HelpAsOption(app, c.Args)...))
 }
 
-// HelpAsOption turns "help VERB" into "VERB --help", unless app has a help verb of its own.
-// Run does so itself, but Cobra would first make "help" an operand.
+// HelpAsOption turns "help VERB" and "VERB help" into "VERB --help", unless there is a verb
+// called help. Run does so itself, but Cobra would first make "help" an operand.
 func HelpAsOption(app *ucli.App, args []string) []string {
-	if len(args) == 0 || args[0] != "help" || app.Command("help") != nil {
+	at := helpVerbAt(app.Commands, args)
+	if at < 0 {
 		return args
 	}
-	return append(slices.Clone(args[1:]), "--help")
+	return slices.Concat(args[:at], args[at+1:], []string{"--help"})
 }
 
 func prepare(commands []*ucli.Command) {
@@ -62,7 +64,7 @@ func prepare(commands []*ucli.Command) {
 }
 
 func usageError(ctx *ucli.Context, err error, _ bool) error {
-	return cli.Usagef("cannot read the options: %s; see '%s --help'", asTyped(err.Error()), ctx.Command.HelpName)
+	return cli.Usagef("cannot read the options: %s; see '%s --help'", AsTyped(err.Error()), ctx.Command.HelpName)
 }
 
 // noVerb answers a call that names no verb, or none that exists.
@@ -73,7 +75,9 @@ func noVerb(ctx *ucli.Context, commands []*ucli.Command) error {
 	}
 	var table cli.Table
 	for _, command := range commands {
-		table = append(table, cli.Applet{Name: command.Name})
+		if !command.Hidden {
+			table = append(table, cli.Applet{Name: command.Name})
+		}
 	}
 	hint := fmt.Sprintf("'%s --help' lists the commands", name)
 	if near := table.Nearest(ctx.Args().First()); near != "" {
@@ -106,20 +110,21 @@ func printHelp(w io.Writer, _ string, data any) {
 		usage += " " + operands
 	}
 	fmt.Fprintf(w, "Usage: %s\n%s.\n", usage, summary)
-	if len(commands) > 0 {
-		fmt.Fprintf(w, "\nCommands (see '%s COMMAND --help'):\n", name)
-		for _, command := range commands {
+	for i, section := range sections(commands) {
+		heading := cmp.Or(section[0].Category, "Commands")
+		if i == 0 {
+			heading += fmt.Sprintf(" (see '%s COMMAND --help')", name)
+		}
+		fmt.Fprintf(w, "\n%s:\n", heading)
+		for _, command := range section {
 			fmt.Fprintf(w, "  %-16s %s\n", strings.Join(command.Names(), ", "), command.Usage)
 		}
 	}
 	if len(flags) > 0 {
 		fmt.Fprintln(w, "\nOptions:")
 		for _, flag := range flags {
-			names, text, _ := strings.Cut(fmt.Sprint(flag), "\t")
-			if first, _, several := strings.Cut(text, ", $"); several { // one variable is enough
-				text = first + "]"
-			}
-			fmt.Fprintf(w, "  %-28s %s\n", names, strings.Replace(text, " (default: false)", "", 1))
+			names, text := describe(flag)
+			fmt.Fprintf(w, "  %-28s %s\n", names, text)
 		}
 	}
 	if example != "" {

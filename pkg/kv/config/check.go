@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 // finish derives what was not given and refuses what cannot be.
@@ -103,10 +105,10 @@ func parseCompaction(mode, text string) (c Compaction, err error) {
 		hours, err := strconv.ParseUint(text, 10, 16)
 		c.Keep = time.Duration(hours) * time.Hour
 		if err != nil {
-			c.Keep, err = time.ParseDuration(text)
+			c.Keep, err = span.WithDays(text)
 		}
 		if err != nil || c.Keep < 0 {
-			return c, fmt.Errorf("invalid retention %q: --auto-compaction-retention must be a duration, such as 5m", text)
+			return c, fmt.Errorf("invalid retention %q: --auto-compaction-retention must be a duration, such as 5m or 7d", text)
 		}
 	default:
 		return c, fmt.Errorf("invalid compaction mode %q: --auto-compaction-mode must be 'periodic' or 'revision'", mode)
