@@ -52,7 +52,7 @@ fuzz: ## run every fuzz target for time=10s each; run=REGEXP and skip=REGEXP sel
 	@scripts/install-needs build tests
 	@scripts/fuzz '$(time)' '$(run)' '$(skip)'
 
-reference: ## regenerate docs/commands.md from the applets' help
+reference: ## regenerate docs/commands*.md from the applets' help
 	go test -count=1 -run '^TestReferenceIsCurrent$$' ./applets -update-reference
 
 compat-box: needs build ## run the moby, Kubernetes and OCI test suites against boxd
@@ -125,7 +125,7 @@ release: needs-image build ## images, packages, SBOM, checksums and an update re
 PREFIX := /usr/local
 # The shell leaves a ~ alone in PREFIX=~/.local unless it is bash.
 DESTINATION = $(DESTDIR)$(if $(filter ~/%,$(firstword $(PREFIX))),$(HOME)$(PREFIX:~/%=/%),$(PREFIX))
-install: needs-image build ## install our own commands, their completions and an image for `corebox vm` under PREFIX=/usr/local
+install: needs-image build ## install our own commands, their man pages and completions, and an image for `corebox vm` under PREFIX=/usr/local
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out build/install -formats qcow2 $(CONTENTS)
 	@scripts/restore-owner
 	scripts/release/install "$(DESTINATION)" build/install/corebox.qcow2

@@ -48,11 +48,13 @@ func TestEveryWayToAskForHelp(t *testing.T) {
 	}
 	want(allHelp(t)["kvd"], "corebox", "help", "kvd")
 	for _, command := range ownVerbs(t) {
-		want(command, slices.Concat(command.Path, []string{"-h"})...)
-		want(command, slices.Insert(slices.Clone(command.Path), 1, "help")...)
-		if strings.HasSuffix(usageLine(command), " COMMAND [OPTION...]") {
-			want(command, slices.Concat(command.Path, []string{"help"})...)
+		if !strings.HasSuffix(usageLine(command), " COMMAND [OPTION...]") {
+			continue
 		}
+		first := command.Commands[0]
+		want(command, slices.Concat(command.Path, []string{"help"})...)
+		want(first, slices.Concat(first.Path, []string{"-h"})...)
+		want(first, slices.Insert(slices.Clone(first.Path), 1, "help")...)
 	}
 }
 

@@ -25,7 +25,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	call := regexp.MustCompile(`(?m)(?:^ *(?:\$ )?|sudo |become |core@\w+ |=\+?|\$\(|[|;&] |build/)(` + strings.Join(append(programs(), others...), "|") + `) ([^|;&)#\n]*)`)
 	calls := 0
 	for _, page := range append(pages, "../README.md") {
-		if filepath.Base(page) == "commands.md" {
+		if strings.HasPrefix(filepath.Base(page), "commands") {
 			continue
 		}
 		for _, m := range code.FindAllStringSubmatch(readPage(t, page), -1) {

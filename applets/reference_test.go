@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
-var updateReference = flag.Bool("update-reference", false, "rewrite docs/commands.md")
+var updateReference = flag.Bool("update-reference", false, "rewrite docs/commands.md and docs/commands-box.md")
 
 // programs are the applets that docs/commands.md describes in full. The others mirror well-known tools.
 func programs() []string {
@@ -29,37 +29,69 @@ func TestHelpUsesStandardTerms(t *testing.T) {
 }
 
 func TestReferenceIsCurrent(t *testing.T) {
-	const page = "../docs/commands.md"
-	want := reference(allHelp(t))
-	if *updateReference {
-		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
+	for page, want := range map[string]string{"docs/commands.md": reference(t), "docs/commands-box.md": boxReference(t)} {
+		if *updateReference {
+			if err := os.WriteFile("../"+page, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if got, err := os.ReadFile(page); err != nil || string(got) != want {
-		t.Error("docs/commands.md differs from the applets' help: run `make reference` and commit the page")
+		if got, err := os.ReadFile("../" + page); err != nil || string(got) != want {
+			t.Errorf("%s differs from the applets' help: run `make reference` and commit the page", page)
+		}
 	}
 }
 
-func reference(help map[string]checks.Command) string {
-	cell := strings.NewReplacer("|", `\|`, "<", `\<`).Replace
+const generated = "`make reference` writes this page from the commands' `--help`, which is also the source of the man pages.\n"
+
+// describe gives a program and each of its subcommands a section.
+func describe(page *strings.Builder, title string, program checks.Command) {
+	for _, topic := range checks.Topics(title, program) {
+		fmt.Fprintf(page, "\n%s %s\n\n", strings.Repeat("#", 2+min(topic.Depth, 2)), topic.Title)
+		if topic.SameAs != "" {
+			fmt.Fprintf(page, "The same as [%s](#%s).\n", topic.SameAs, anchor(topic.SameAs))
+		} else {
+			fmt.Fprintf(page, "```text\n%s```\n", topic.Help)
+		}
+	}
+}
+
+func anchor(title string) string { return strings.ReplaceAll(title, " ", "-") }
+
+func boxReference(t *testing.T) string {
 	var page strings.Builder
-	page.WriteString("# Command reference\n\nGenerated from the applet table by `make reference`. An applet runs through a symlink to `corebox`, or as\n" +
-		"`corebox APPLET`. Every applet and subcommand prints its options and an example with `--help`.\n")
+	page.WriteString("# Command reference: box\n\n`box` is Docker's client with [a few more commands](containers.md), and on a node it is also called `docker`.\n" +
+		"`box compose --help` describes Compose, and [commands.md](commands.md) the other programs.\n\n" + generated)
+	describe(&page, "box", allHelp(t)["box"])
+	return page.String()
+}
+
+const habits = `
+The commands share these habits:
+
+- ~-h~, ~--help~ and ~help~ print the options with their defaults, and an example.
+- ~-o json~ prints a list as JSON. It may stand before or after the verb.
+- A duration is written like ~90s~, ~12h~ or ~7d~. Docker's own options in ~box~ take no days.
+- An operand that a command has no use for is an error.
+- Every applet also runs as ~corebox APPLET~.
+`
+
+func reference(t *testing.T) string {
+	cell := strings.NewReplacer("|", `\|`, "<", `\<`).Replace
+	vm, err := checks.ReadHelp("corebox", "vm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var contents, page strings.Builder
 	for _, name := range programs() {
-		applet, ok := help[name]
-		if !ok {
+		if name == "box" {
+			contents.WriteString("[box](commands-box.md) ·\n")
 			continue
 		}
-		fmt.Fprintf(&page, "\n## %s\n\n```\n%s```\n", name, applet.Help)
-		var nested []string
-		for _, command := range applet.All() {
-			if len(command.Path) > 2 && name != "box" { // Docker documents those
-				nested = append(nested, fmt.Sprintf("| `%s` | %s |\n", command, cell(command.Summary)))
-			}
-		}
-		if len(nested) > 0 {
-			page.WriteString("\n| Subcommand | Summary |\n|---|---|\n" + strings.Join(nested, ""))
+		fmt.Fprintf(&contents, "[%s](#%[1]s) ·\n", name)
+		describe(&page, name, allHelp(t)[name])
+		if name == "corebox" {
+			contents.WriteString("[corebox vm](#corebox-vm) ·\n")
+			describe(&page, "corebox vm", vm)
 		}
 	}
 	page.WriteString("\n## All applets\n")
@@ -76,5 +108,5 @@ func reference(help map[string]checks.Command) string {
 			}
 		}
 	}
-	return page.String()
+	return "# Command reference\n\n" + contents.String() + "[all applets](#all-applets)\n" + strings.ReplaceAll(habits, "~", "`") + "\n" + generated + page.String()
 }

@@ -65,6 +65,7 @@ func runWith(c *cli.Call, extra func(command.Cli) *cobra.Command) error {
 	}
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	options, _ := docker.SetupRootCommand(root)
+	root.PersistentFlags().Lookup("help").ShorthandDeprecated = "" // -h is help in all of corebox
 	addCommands(root, client)
 	builder := &bakingCli{Cli: client}
 	defer builder.cleanUp()

@@ -16,7 +16,7 @@ func (t *tool) about() []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "version", Usage: "Print the client and API versions", Description: t.Name + " version",
-			Action: offline(operands{0, 0, "version takes no arguments"}, func(*ucli.Context) error {
+			Action: offline(noOperands(), func(*ucli.Context) error {
 				own := version.Version
 				if t.Name != "kvctl" { // scripts look for the etcd that it is as good as
 					own = etcd.Version
@@ -37,7 +37,7 @@ func (t *tool) about() []*ucli.Command {
 			},
 		}, {
 			Name: "options", Usage: "Print the global options", Description: t.Name + " options",
-			Action: offline(operands{0, 0, "options takes no arguments"}, ucli.ShowAppHelp),
+			Action: offline(noOperands(), ucli.ShowAppHelp),
 		},
 	}
 }

@@ -28,10 +28,10 @@ func (t *tool) check() *ucli.Command {
 		Subcommands: []*ucli.Command{
 			{
 				Name: "perf", Usage: "Measure write throughput and latency for one minute", Description: name + "perf --load m",
-				Flags: flags("/etcdctl-check-perf/"), Action: t.long(operands{0, -1, ""}, checkPerf),
+				Flags: flags("/etcdctl-check-perf/"), Action: t.long(noOperands(), checkPerf),
 			}, {
 				Name: "datascale", Usage: "Measure memory usage for a number of keys", Description: name + "datascale --load s",
-				Flags: flags("/etcdctl-check-datascale/"), Action: t.long(operands{0, -1, ""}, checkDatascale),
+				Flags: flags("/etcdctl-check-datascale/"), Action: t.long(noOperands(), checkDatascale),
 			},
 		},
 	}

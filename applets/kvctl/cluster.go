@@ -56,7 +56,7 @@ func (t *tool) defrag() *ucli.Command {
 	return &ucli.Command{
 		Name: "defrag", Usage: "Defragment the database to free disk space", Description: t.Name + " defrag --cluster",
 		Flags: []ucli.Flag{clusterFlag()},
-		Action: t.connected(operands{0, -1, ""}, func(ctx context.Context, r *request) error {
+		Action: t.connected(noOperands(), func(ctx context.Context, r *request) error {
 			endpoints, err := r.endpoints(ctx)
 			if err != nil {
 				return err
@@ -156,7 +156,7 @@ func (t *tool) downgrade() *ucli.Command {
 		Subcommands: []*ucli.Command{
 			verb("validate", "Check whether the cluster can be downgraded", clientv3.DowngradeValidate, one),
 			verb("enable", "Start the downgrade", clientv3.DowngradeEnable, one),
-			verb("cancel", "Cancel the downgrade", clientv3.DowngradeCancel, operands{0, -1, ""}),
+			verb("cancel", "Cancel the downgrade", clientv3.DowngradeCancel, noOperands()),
 		},
 	}
 }

@@ -28,10 +28,10 @@ func (t *tool) endpoint() *ucli.Command {
 		Subcommands: []*ucli.Command{
 			{
 				Name: "health", Usage: "Check endpoint health; fails if any is unhealthy", Description: name + "health --cluster",
-				Action: t.connected(operands{0, -1, ""}, health),
+				Action: t.connected(noOperands(), health),
 			}, {
 				Name: "status", Usage: "Print version, database size, leader and Raft status", Description: name + "status --cluster -w table",
-				Action: t.connected(operands{0, -1, ""}, func(ctx context.Context, r *request) error {
+				Action: t.connected(noOperands(), func(ctx context.Context, r *request) error {
 					var all []printer.Status
 					asked := false
 					err := r.eachEndpoint(ctx, "status", func(ctx context.Context, c *clientv3.Client, endpoint string) error {
@@ -50,7 +50,7 @@ func (t *tool) endpoint() *ucli.Command {
 			}, {
 				Name: "hashkv", Usage: "Print the hash of the key-value history, for comparing members", Description: name + "hashkv --cluster --rev 1000",
 				Flags: []ucli.Flag{&ucli.Int64Flag{Name: "rev", Usage: "hash up to `REVISION` (default: latest)"}},
-				Action: t.connected(operands{0, -1, ""}, func(ctx context.Context, r *request) error {
+				Action: t.connected(noOperands(), func(ctx context.Context, r *request) error {
 					var all []printer.Hash
 					err := r.eachEndpoint(ctx, "hash", func(ctx context.Context, c *clientv3.Client, endpoint string) error {
 						hash, err := c.HashKV(ctx, endpoint, r.Int64("rev"))

@@ -29,7 +29,7 @@ func (t *tool) lease() *ucli.Command {
 				Action: t.short(operands{1, 1, "lease timetolive command needs lease ID as argument"}, leaseTimeToLive),
 			}, {
 				Name: "list", Usage: "List the leases", Description: name + "list",
-				Action: t.short(operands{0, -1, ""}, leaseList),
+				Action: t.short(noOperands(), leaseList),
 			}, {
 				Name: "keep-alive", ArgsUsage: "ID", Usage: "Keep a lease alive until interrupted", Description: name + "keep-alive 694d5765fc71500b",
 				Flags:  []ucli.Flag{&ucli.BoolFlag{Name: "once", Usage: "renew the lease once and exit"}},

@@ -27,7 +27,7 @@ func (t *tool) member() *ucli.Command {
 			{
 				Name: "list", Usage: "List the members", Description: name + "list -w table",
 				Flags:  []ucli.Flag{&ucli.StringFlag{Name: "consistency", Value: "l", Usage: "l (linearizable) or s (serializable, this member's view)"}},
-				Action: t.short(operands{0, -1, ""}, memberList),
+				Action: t.short(noOperands(), memberList),
 			}, {
 				Name: "add", ArgsUsage: "NAME", Usage: "Add a member; do this before starting it", Description: name + "add m4 --peer-urls https://10.0.0.4:2380",
 				Flags:  []ucli.Flag{urls, &ucli.BoolFlag{Name: "learner", Usage: "add it as a non-voting learner"}},

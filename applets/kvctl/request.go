@@ -40,6 +40,8 @@ type operands struct {
 	wrong    string
 }
 
+func noOperands() operands { return operands{0, 0, "this command takes no arguments"} }
+
 func (o operands) check(args []string) error {
 	if len(args) < o.min || o.max >= 0 && len(args) > o.max {
 		return exitcode.Errorf(exitcode.BadArgs, "%s", o.wrong)

@@ -193,7 +193,7 @@ func (o *Options) PrintHelp() error {
 		fmt.Fprintln(w)
 	}
 	for _, line := range o.help {
-		fmt.Fprintf(w, "  %-24s %s\n", line.names, line.text)
+		fmt.Fprintf(w, "  %-23s  %s\n", line.names, line.text)
 	}
 	fmt.Fprintf(w, "\nExample:\n  %s\n", strings.ReplaceAll(strings.TrimSpace(o.example), "\n", "\n  "))
 	return errHelp

@@ -4,6 +4,7 @@ package checks
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -63,7 +64,9 @@ func (r helpReader) read(c Command, parentHelp string) (Command, error) {
 	if r.binary != "" {
 		argv = slices.Insert(argv, 0, r.binary)
 	}
-	out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Env = append(os.Environ(), "DOCKER_HOST=unix:///nonexistent/docker.sock") // box hides the options that an engine lacks
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return c, fmt.Errorf("%s --help: %w\n%s", c, err, out)
 	}

@@ -76,6 +76,7 @@ func (h host) user(script, pattern string) string {
 func (h host) tools() {
 	h.t.Helper()
 	h.user("echo $(ls prefix/bin)", ownNames)
+	h.user("echo $(ls prefix/share/man/man1)", "^box.1 boxd.1 corebox-vm.1 corebox.1 kvctl.1 kvd.1 nodectl.1 updatectl.1 updateserver.1$")
 	h.user("grep '^==> ' prefix/share/doc/corebox/copyright", "(?s)go.etcd.io/bbolt.*libc6-dev.*libseccomp-dev.*LGPL-2.1")
 	h.user(`mkdir store; cd store
 		kvd --listen-client-urls unix://client:1 --advertise-client-urls unix://client:1 --listen-peer-urls unix://peer:1 >log 2>&1 &
@@ -157,4 +158,16 @@ func TestInstall(t *testing.T) {
 	h.build(`cd "$1/clone"; cp -a ../prefix ../copy; make -s uninstall PREFIX="$1/copy"; cd ..; rm -rf clone; find copy ! -type d -o -name corebox`, "^$")
 	h.tools()
 	t.Run("boot", func(t *testing.T) { host{t, h.home}.boots("") })
+}
+
+// TestAptInstallsThePackage installs, uses and purges the .deb in a new Debian 12.
+func TestAptInstallsThePackage(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("a Debian root needs root")
+	}
+	h := newHost(t)
+	h.build(`make build; scripts/release/install "$1/prefix"; scripts/release/deb "$1/prefix" "$(cat VERSION)" "$1/corebox.deb"`, "")
+	h.build(`TMPDIR=$1 unshare --mount mmdebstrap --variant=apt --include=man-db --dpkgopt=force-unsafe-io \
+		--customize-hook="copy-in $1/corebox.deb scripts/release/testdata/apt.sh /" \
+		--customize-hook='chroot "$1" sh -eux /apt.sh' bookworm /dev/null`, "(?m)^installed and purged$")
 }

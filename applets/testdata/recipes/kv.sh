@@ -41,6 +41,7 @@ value() { [ "$(kvctl get key --print-value-only)" = "$1" ]; }
 
 ip link set lo up
 export KVCTL_COMMAND_TIMEOUT=60s KVCTL_DIAL_TIMEOUT=60s
+. './kv/On another host.1'
 . './kv/Operating kvd.1'
 kill $!
 wait $!

@@ -117,14 +117,14 @@ func printHelp(w io.Writer, _ string, data any) {
 		}
 		fmt.Fprintf(w, "\n%s:\n", heading)
 		for _, command := range section {
-			fmt.Fprintf(w, "  %-16s %s\n", strings.Join(command.Names(), ", "), command.Usage)
+			fmt.Fprintf(w, "  %-15s  %s\n", strings.Join(command.Names(), ", "), command.Usage)
 		}
 	}
 	if len(flags) > 0 {
 		fmt.Fprintln(w, "\nOptions:")
 		for _, flag := range flags {
 			names, text := describe(flag)
-			fmt.Fprintf(w, "  %-28s %s\n", names, text)
+			fmt.Fprintf(w, "  %-27s  %s\n", names, text)
 		}
 	}
 	if example != "" {
