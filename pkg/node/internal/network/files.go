@@ -220,7 +220,8 @@ func (c *Config) networkFile(l *link, cards Cards) (u unit) {
 	if l.mtu != 0 {
 		u.set("Link", "MTUBytes", strconv.Itoa(l.mtu))
 	}
-	if l.kind == bridge && len(l.addresses) > 0 { // it may get its ports later, from containers or VMs
+	hasMembers := slices.ContainsFunc(c.links, func(other *link) bool { return other.master == l })
+	if l.kind == bridge && !hasMembers { // it gets its ports later, from containers or VMs
 		u.set("Network", "ConfigureWithoutCarrier", "yes")
 	}
 	if l.manual {
