@@ -168,13 +168,56 @@ func (p *Policy) Decide(r Request) (Grant, error) {
 	if restriction := p.unenforceable(decisive.rule, r, s); restriction != "" {
 		return Grant{}, fmt.Errorf("cannot enforce %s in sudoers", restriction)
 	}
-	if decisive.byDigest {
-		if err := checkOnlyRootChanges(r.Command.Files, decisive.path); err != nil {
-			return Grant{}, fmt.Errorf("cannot rely on the digest of %s: %w", decisive.path, err)
-		}
+	program, err := p.programOf(decisive, r.Command)
+	if err != nil {
+		return Grant{}, err
 	}
 	setenv := decisive.setenv.or(decisive.command.isAll() || s.flag("setenv", false))
-	return Grant{Path: decisive.path, settings: s, setenv: setenv}, nil
+	return Grant{Path: program, settings: s, setenv: setenv}, nil
+}
+
+// programOf returns the path to run for a command that a rule allows. Defaults for a command can
+// grant as much as a rule, so the caller must not be able to swap the program that they named.
+func (p *Policy) programOf(decisive match, c Command) (string, error) {
+	program := decisive.path
+	var hashed []string
+	if decisive.byDigest {
+		hashed = append(hashed, program)
+	}
+	for _, m := range p.commandsWithDefaults() {
+		named := c.runAs(m)
+		if named == "" {
+			continue
+		}
+		if m.digests != nil {
+			hashed = append(hashed, named)
+		}
+		// A rule with ALL leaves the path to the caller, who may have made it a link.
+		isCallersPath := program == c.Path && named != c.Path
+		if isCallersPath && checkOnlyRootChanges(c.Files, named) == nil {
+			program = named
+		}
+	}
+	if len(hashed) == 0 {
+		return program, nil
+	}
+	for _, name := range append(hashed, program) {
+		if err := checkOnlyRootChanges(c.Files, name); err != nil {
+			return "", fmt.Errorf("cannot rely on the digest of %s: %w", name, err)
+		}
+	}
+	return program, nil
+}
+
+// commandsWithDefaults returns the commands that Defaults lines name, also as exceptions.
+func (p *Policy) commandsWithDefaults() []member {
+	var list []member
+	for _, line := range p.defaults {
+		if line.kind == commandAlias {
+			list = append(list, line.list...)
+		}
+	}
+	return p.expand(commandAlias, list...)
 }
 
 // admits applies what does not depend on a rule.

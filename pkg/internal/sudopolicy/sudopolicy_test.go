@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -65,15 +66,46 @@ func TestDigestNeedsPathOfRoot(t *testing.T) {
 		"tmp": {Mode: fs.ModeDir | 0o777}, "tmp/own": {Mode: 0o755}, "tmp/link": link("../bin/own"),
 		"bin/link": link("../bin/own"), "bin/out": link("../tmp/own"), "bin/detour": link("../tmp/link"),
 	}
-	text := fmt.Sprintf("core ALL=(ALL) NOPASSWD: sha256:%x ALL", sha256.Sum256(nil))
-	policy := Load(Source{File: "sudoers", Text: text})
-	for name, runs := range map[string]bool{
-		"/bin/own": true, "/bin/link": true,
-		"/bin/shared": false, "/bin/foreign": false, "/tmp/own": false, "/tmp/link": false, "/bin/out": false, "/bin/detour": false,
+	for _, text := range []string{
+		"core ALL=(ALL) NOPASSWD: KNOWN",
+		"core ALL=(ALL) ALL\nDefaults!KNOWN !authenticate",
+		"core ALL=(ALL) NOPASSWD: ALL\nDefaults!ALL,!KNOWN authenticate",
 	} {
-		_, err := policy.Decide(Request{Caller: core, Command: Command{Files: files, Path: name}})
-		if (err == nil) != runs || err != nil && !strings.Contains(err.Error(), "must belong to root") {
-			t.Errorf("%s: %v", name, err)
+		policy := Load(Source{File: "sudoers", Text: fmt.Sprintf("Cmnd_Alias KNOWN = sha256:%x ALL\n%s", sha256.Sum256(nil), text)})
+		for name, runs := range map[string]bool{
+			"/bin/own": true, "/bin/link": true,
+			"/bin/shared": false, "/bin/foreign": false, "/tmp/own": false, "/tmp/link": false, "/bin/out": false, "/bin/detour": false,
+		} {
+			_, err := policy.Decide(Request{Caller: core, Command: Command{Files: files, Path: name}})
+			if (err == nil) != runs || err != nil && !strings.Contains(err.Error(), "must belong to root") {
+				t.Errorf("%q, %s: %v", text, name, err)
+			}
+		}
+	}
+}
+
+// The caller could point a link elsewhere between the decision and the start of the command.
+func TestDefaultsRunThePathThatTheyName(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("the program must belong to root")
+	}
+	dir := t.TempDir()
+	for _, err := range []error{
+		os.Mkdir(dir+"/bin", 0o755), os.WriteFile(dir+"/bin/id", nil, 0o755),
+		os.Mkdir(dir+"/home", 0o755), os.Symlink("../bin/id", dir+"/home/id"), os.Chown(dir+"/home", 1000, 1000),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, test := range []struct{ text, called string }{
+		{"core ALL=(ALL) ALL\nDefaults!/bin/id !authenticate", "/home/id"},
+		{"core ALL=(ALL) NOPASSWD: /bin/id\nDefaults!/home/id umask=077", "/bin/id"},
+	} {
+		policy := Load(Source{File: "sudoers", Text: test.text})
+		grant, err := policy.Decide(Request{Caller: core, Command: Command{Files: os.DirFS(dir), Path: test.called}})
+		if err != nil || grant.Path != "/bin/id" {
+			t.Errorf("%q runs %q: %v", test.text, grant.Path, err)
 		}
 	}
 }
