@@ -70,6 +70,7 @@ func TestEarlierFilesStillStart(t *testing.T) {
 		"NoSuchKeyword yes", "LoginGraceTime soon", "X11Forwarding perhaps", "MACs umac-128-etm@openssh.com", "Ciphers aes256-ctr,rot13",
 		"Match User a\nUseDNS no", "Subsystem sftp internal-sftp\nSubsystem sftp internal-sftp", "AuthorizedKeysCommand keys",
 		"Subsystem sftp internal-sftp -Z", "ForceCommand internal-sftp -Z", "AuthorizedKeysFile %x", "AuthenticationMethods otp",
+		"AuthenticationMethods publickey\nAuthenticationMethods any",
 	} {
 		c, problems := Load(Source{Root: fstest.MapFS{}, File: "f", Text: text})
 		_, fatal := problems.Split(Fatal)

@@ -28,6 +28,7 @@ func (list *Problems) reviewWhole(c Config) {
 	}
 	list.reviewListeners(global)
 	list.reviewSubsystems(global)
+	list.reviewMethods(c)
 	if d := global["authenticationmethods"]; d != nil && !global.hasEnabledMethods() {
 		list.add(Invalid, d[0], "every list has a method that is turned off")
 	}
@@ -57,6 +58,20 @@ func (list *Problems) reviewSubsystems(global Settings) {
 			list.add(Invalid, d, "%s is already defined", d.Args[0])
 		}
 		seen[d.Args[0]] = true
+	}
+}
+
+// reviewMethods refuses an "any" that follows other global AuthenticationMethods, which it cannot undo.
+func (list *Problems) reviewMethods(c Config) {
+	isSet := false
+	for _, d := range c {
+		if d.Key != "authenticationmethods" || len(d.Match) > 0 {
+			continue
+		}
+		if isSet && slices.Contains(d.Args, "any") {
+			list.add(Invalid, d, `"any" must be the only value, and an earlier line has set one`)
+		}
+		isSet = true
 	}
 }
 
