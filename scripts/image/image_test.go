@@ -130,6 +130,7 @@ func TestSystem(t *testing.T) {
 	t.Run("programs and links", func(t *testing.T) { testPrograms(t, s, tree) })
 	t.Run("complete", func(t *testing.T) { testComplete(t, s, tree) })
 	t.Run("extra files", func(t *testing.T) { testExtra(t, *b, s) })
+	t.Run("directives of systemd", func(t *testing.T) { testDirectives(t, tree) })
 	t.Run("licences", func(t *testing.T) { testLicences(t, tree) })
 	t.Run("exposure of units", func(t *testing.T) { testExposure(t, s, tree) })
 }

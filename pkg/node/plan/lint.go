@@ -44,6 +44,7 @@ func (p *planner) lint() {
 	if err := agent.CheckConfigText("update settings", updateText); err != nil {
 		p.Errorf(updateAt, "%v", err)
 	}
+	p.lintSystemd()
 	p.lintSSHD()
 	p.lintSudoers()
 	p.lintQuadlets()
@@ -99,6 +100,14 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.lintFstab(at, e)
 	case path.Dir(name) == "/etc/modules-load.d":
 		p.lintModules(at, e)
+	case name == "/etc/sysctl.conf", path.Dir(name) == "/etc/sysctl.d":
+		p.lintSysctl(at, name, e)
+	case path.Dir(name) == "/etc/tmpfiles.d":
+		p.lintTmpfiles(at, e)
+	case path.Dir(name) == "/etc/ssl/certs":
+		p.lintCertificate(at, name, e)
+	case name == "/etc/passwd", name == "/etc/group":
+		p.lintAccountFile(at, name, e)
 	case strings.HasPrefix(name, quadletDir):
 		p.lintNeeds(at, name, e)
 	case strings.HasPrefix(name, unitDir) && isMountUnit(name):

@@ -4,6 +4,9 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
+
+	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -13,6 +16,7 @@ import (
 // nothing about logins is not reported, because the platform may supply a key.
 func (p *planner) lintLockout() {
 	p.lintSSHUnits()
+	p.lintWayIn()
 	p.lintLoginDirectories()
 	users := p.config.Passwd.Users
 	var keyed, withPassword, deleted []int
@@ -87,6 +91,24 @@ func (p *planner) lintSSHUnits() {
 	}
 }
 
+// lintWayIn warns of a config that turns off sshd or the network, and opens no console.
+func (p *planner) lintWayIn() {
+	hasPassword := slices.ContainsFunc(p.shadow, func(entry []string) bool {
+		return len(entry) > fieldHash && strings.HasPrefix(entry[fieldHash], "$")
+	})
+	usesSocket := p.record.Enabled["sshd.socket"] // see lintSSHUnits
+	if hasPassword || usesSocket || p.mentions("--autologin", "/var") {
+		return
+	}
+	for i, u := range p.config.Systemd.Units {
+		on, set := p.record.Enabled[u.Name]
+		isNeeded := u.Name == "sshd.service" || u.Name == "systemd-networkd.service"
+		if isNeeded && set && !on {
+			p.Warnf(p.entry("systemd.units", i)("name"), "nobody can log in: %s is turned off, and no user has a password for the console", u.Name)
+		}
+	}
+}
+
 // lintLoginDirectories checks the owner and mode of what sshd and a user's shell have to pass.
 func (p *planner) lintLoginDirectories() {
 	for _, dir := range []string{"/etc", "/etc/ssh", KeysDir, "/var", "/var/home"} {
@@ -125,5 +147,21 @@ func (p *planner) lintFlatcarOwner(at position, name string, e change.Entry) {
 	const flatcarCore = 500
 	if e.UID == flatcarCore && within(name, coreHome) && p.passwd.FindID(flatcarCore) == nil {
 		p.Warnf(at, "no user has ID %d; give the owner as 'name: core'", flatcarCore)
+	}
+}
+
+// lintKeySources warns of a host name in the option from= of a valid key.
+func (p *planner) lintKeySources(at position, line string) {
+	_, _, options, _, _ := ssh.ParseAuthorizedKey([]byte(line))
+	for _, option := range options {
+		patterns, isFrom := strings.CutPrefix(strings.ToLower(option), "from=")
+		if !isFrom {
+			continue
+		}
+		for pattern := range strings.SplitSeq(strings.Trim(patterns, `"`), ",") {
+			if !strings.Contains(pattern, ":") && strings.ContainsFunc(pattern, unicode.IsLetter) {
+				p.Warnf(at, "from=%.80s never matches, because sshd looks up no host names; use addresses", pattern)
+			}
+		}
 	}
 }

@@ -67,7 +67,7 @@ func (p *planner) checkNotInUse(at position, name string) bool {
 	return false
 }
 
-// lintUnmounted warns of files that go to a filesystem which nothing mounts afterwards.
+// lintUnmounted warns of a filesystem with a path that nothing mounts after provisioning.
 func (p *planner) lintUnmounted() {
 	for i, f := range p.config.Storage.Filesystems {
 		where, ok := p.resolveQuietly(valueOr(f.Path, ""), true)
@@ -75,12 +75,7 @@ func (p *planner) lintUnmounted() {
 		if !ok || p.FailedAt(at) || p.hasUnit(at, mountUnitName(where, ".mount")) || p.mentions(path.Clean(*f.Path), where) {
 			continue
 		}
-		for name := range p.origin {
-			if within(name, where) {
-				p.Warnf(at, "the config's files in %s will be out of sight, because nothing mounts it; add 'with_mount_unit: true'", *f.Path)
-				break
-			}
-		}
+		p.Warnf(at, "%s will not be on %s, because nothing mounts it; add 'with_mount_unit: true'", *f.Path, f.Device)
 	}
 }
 

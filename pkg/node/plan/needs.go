@@ -31,6 +31,10 @@ func (p *planner) lintNeeds(at position, name string, e change.Entry) {
 			p.lintAccount(at, "user", p.passwd, o.Value)
 		case o.Name == "Group" && ownsAccounts:
 			p.lintAccount(at, "group", p.group, o.Value)
+		case o.Name == "SupplementaryGroups" && o.Section == "Service":
+			for group := range strings.FieldsSeq(o.Value) {
+				p.lintAccount(at, "group", p.group, group)
+			}
 		}
 	}
 }

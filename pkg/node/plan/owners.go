@@ -9,7 +9,7 @@ import (
 
 // familiarUsers are system accounts of Fedora CoreOS or Flatcar. Configs give files to them
 // without defining them.
-const familiarUsers = "bin chrony daemon dnsmasq nfsnobody ntp polkitd sshd tcpdump tss"
+const familiarUsers = "bin chrony daemon dnsmasq nfsnobody ntp polkitd sshd tcpdump tss zincati"
 
 // createFamiliarOwners adds those of familiarUsers that own a file of the config, as system
 // accounts that cannot log in.

@@ -63,6 +63,7 @@ type planner struct {
 
 	mentioned map[[2]string]bool // remembers searches of the config's files
 	quadlets  map[string]string  // remembers generatedServices
+	words     map[string]int     // remembers countWords
 
 	passwd, group, shadow account.Table
 }

@@ -67,10 +67,7 @@ func (p *planner) lintUnit(at position, name string, e change.Entry) {
 			}
 		case o.Name == "Requires", o.Name == "BindsTo", o.Name == "Requisite":
 			for _, unit := range words {
-				checkable := slices.Contains([]string{".service", ".socket", ".timer", ".path", ".target"}, path.Ext(unit))
-				if checkable && unitName().MatchString(unit) && !p.hasUnit(at, unit) {
-					p.Warnf(at, "requires %s, which neither the image nor the config defines", unit)
-				}
+				p.lintRequired(at, unit)
 			}
 		case o.Name == "Environment" && within(name, unitDir+"docker.service.d") && strings.Contains(o.Value, "DOCKER_OPT"):
 			p.Warnf(at, "nothing reads DOCKER_OPTS; override ExecStart= with boxd's flags")
@@ -79,6 +76,17 @@ func (p *planner) lintUnit(at position, name string, e change.Entry) {
 				p.Warnf(at, "kvd reads neither ETCD_OPTS nor ETCD_DATA_DIR; set a variable for each option, such as ETCD_NAME")
 			}
 		}
+	}
+}
+
+func (p *planner) lintRequired(at position, unit string) {
+	checkable := slices.Contains([]string{".service", ".socket", ".timer", ".path", ".target"}, path.Ext(unit))
+	switch {
+	case !checkable || !unitName().MatchString(unit):
+	case !p.hasUnit(at, unit):
+		p.Warnf(at, "requires %s, which neither the image nor the config defines", unit)
+	case isMask(p.lookup(at, unitDir+p.canonical(at, unit))):
+		p.Warnf(at, "the unit will not start: it requires %s, which is masked", unit)
 	}
 }
 
@@ -104,6 +112,7 @@ func (p *planner) lintScript(at position, text []byte) {
 		if path.Base(word) != "env" && word[0] != '-' {
 			p.lintProgram(at, word)
 			if isShell(word) {
+				p.lintSyntax(at, text)
 				p.lintShell(at, text)
 			}
 			return
@@ -114,9 +123,21 @@ func (p *planner) lintScript(at position, text []byte) {
 const builtins = `. : [ alias bg break builtin cd command continue dirs disown echo eval exec exit false fg getopts hash jobs kill
 mapfile popd printf pushd pwd read readarray return set shift shopt source test times trap true type ulimit umask unalias unset wait`
 
+const maxScript = 64 << 10 // bounds the shell parser's recursion
+
+// lintSyntax warns of a script that the shell cannot read. What follows an exit may be a payload.
+func (p *planner) lintSyntax(at position, text []byte) {
+	mayHavePayload := bytes.Contains(text, []byte("\nexit")) || bytes.Contains(text, []byte("\nexec "))
+	if len(text) > maxScript || mayHavePayload {
+		return
+	}
+	if _, err := syntax.NewParser().Parse(bytes.NewReader(text), ""); err != nil {
+		p.Warnf(at, "the script has a syntax error at %v", err)
+	}
+}
+
 // lintShell checks the commands that a script names literally.
 func (p *planner) lintShell(at position, text []byte) {
-	const maxScript = 64 << 10 // bounds the parser's recursion
 	if len(text) > maxScript {
 		return
 	}

@@ -28,6 +28,8 @@ func unreadRules() []unreadRule {
 		{"/etc/wireguard", "use a .netdev file in /etc/systemd/network"},
 		{"/etc/userdb /etc/sysusers.d", "list users and their groups in the config"},
 		{"/etc/profile.env /etc/environment.d /etc/bashrc /etc/bash.bashrc", "use a file in /etc/profile.d"},
+		{"/etc/environment", "use a file in /etc/profile.d for logins, and EnvironmentFile= in units"},
+		{"/var/home/*/.bashrc /var/home/*/.bash_profile /var/root/.bashrc /var/root/.bash_profile", "a login shell reads ~/.profile"},
 		{"/etc/cron* /etc/anacrontab /var/spool/cron", "use a timer unit"},
 		{"/etc/rc.local /etc/rc.d /etc/init.d", "use a service unit"},
 		{"/etc/systemd/system-preset", "enable units in the config"},
@@ -82,6 +84,9 @@ func (p *planner) isUsed(top, name string) bool {
 	if within(name, "/var/lib") {
 		return p.mentions(top+":", top) // the source of a volume
 	}
+	if path.Base(top) == ".bashrc" { // as ~/.bashrc or $HOME/.bashrc
+		return p.mentions("/.bashrc", top)
+	}
 	return p.mentions(top, top)
 }
 
@@ -114,6 +119,8 @@ func (p *planner) lintSuffix(at position, name string) {
 		suffixes = []string{".network", ".netdev", ".link"}
 	case dir == "/etc/udev/rules.d":
 		suffixes = []string{".rules"}
+	case dir == "/etc/extensions":
+		suffixes = []string{".raw"}
 	case dir == "/etc/profile.d":
 		suffixes = []string{".sh"}
 	default:

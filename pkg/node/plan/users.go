@@ -172,5 +172,6 @@ func (p *planner) checkKeys(at position, text string) {
 			p.Errorf(at, "malformed SSH key: %v; expected the whole line of a .pub file", err)
 			return
 		}
+		p.lintKeySources(at, line)
 	}
 }

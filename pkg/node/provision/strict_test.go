@@ -75,7 +75,7 @@ func TestUnitsThatCannotStart(t *testing.T) {
 		{unitsOf("a.service", "[Service]|User=app|DynamicUser=yes", "b.service", "[Service]|User=123"), ""},
 		{unitsOf("a.service", "[Service]|ExecStart=/opt/bin/a") + oneFile("/opt/bin/a", "x"), "not executable"},
 		{unitsOf("a.service", "[Unit]|Requires=docker.socket iscsid.socket"), "requires iscsid.socket"},
-		{`systemd: {units: [{name: a.service, enabled: true, contents: "[Install]\nWantedBy=graphical.target"}]}`, "there is no graphical.target"},
+		{`systemd: {units: [{name: a.service, enabled: true, contents: "[Service]\nExecStart=sh\n[Install]\nWantedBy=graphical.target"}]}`, "there is no graphical.target"},
 		{"systemd: {units: [{name: containerd.service, enabled: true}]}", "boxd runs containers"},
 		{"storage: {links: [{path: " + wants + "a.service, target: /usr/lib/systemd/system/a.service}]}", "there is no unit a.service"},
 		{oneFile("/etc/containers/systemd/a.volume", "[Volume]") + unitsOf("b.service", "[Unit]|Requires=a-volume.service"), ""},
