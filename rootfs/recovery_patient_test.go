@@ -40,8 +40,7 @@ func newPatient(t *testing.T) *patient {
 	p.node = start(t, vm.Config{
 		DiskSize: "6G",
 		Secrets:  map[string]string{"ssh.authorized_keys.core": "# none"},
-		// Under emulation a new QEMU boots several times faster than one that resets: see restart.
-		Args: append(fwCfg(p.config), "-device", "i6300esb", "-no-reboot"),
+		Args:     append(fwCfg(p.config), "-device", "i6300esb", "-no-reboot"),
 	})
 	p.key = p.privateKey
 	p.up()

@@ -2,6 +2,6 @@ package vm
 
 // PressPowerButton asks the guest to shut down, as a hypervisor does.
 func (m *Machine) PressPowerButton() error {
-	_, err := m.qmp.Human("system_powerdown")
+	_, err := m.human("system_powerdown")
 	return err
 }

@@ -10,7 +10,7 @@ import (
 
 // Port returns the port on 127.0.0.1 that QEMU forwards to the given TCP port of the guest.
 func (m *Machine) Port(guest int) (int, error) {
-	text, err := m.qmp.Human("info usernet")
+	text, err := m.human("info usernet")
 	if err != nil {
 		return 0, err
 	}
@@ -21,9 +21,9 @@ func (m *Machine) Port(guest int) (int, error) {
 	return strconv.Atoi(match[1])
 }
 
-// Writes returns how many writes the machine has made to its disk since it was switched on.
+// Writes returns how many writes the machine has made to its disk since it last started.
 func (m *Machine) Writes() (int, error) {
-	text, err := m.qmp.Human("info blockstats")
+	text, err := m.human("info blockstats")
 	if err != nil {
 		return 0, err
 	}
@@ -35,9 +35,9 @@ func (m *Machine) Writes() (int, error) {
 }
 
 // TranslatedBlocks returns how many blocks of code the emulator has translated since the
-// machine was switched on. Unlike a time, it hardly depends on the host's load.
+// machine last started. Unlike a time, it hardly depends on the host's load.
 func (m *Machine) TranslatedBlocks() (int, error) {
-	text, err := m.qmp.Human("info jit")
+	text, err := m.human("info jit")
 	if err != nil {
 		return 0, err
 	}

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
@@ -66,11 +67,10 @@ type Machine struct {
 	Disk    string // the overlay
 	config  Config
 	vars    string
-	cmd     *exec.Cmd
-	stdin   io.WriteCloser
-	qmp     *qemu.Monitor
-	ended   chan struct{} // closed when the process has ended
-	err     error         // of the process; valid after ended
+	process atomic.Pointer[process]
+	cut     context.CancelFunc // kills the process and its successors
+	ended   chan struct{}      // closed when the machine is off
+	err     error              // of the last process; valid after ended
 }
 
 // New prepares the disk and the firmware of a machine, and starts it on a restricted network.
@@ -164,58 +164,15 @@ func (m *Machine) args() []string {
 
 func (m *Machine) socket() string { return filepath.Join(m.config.Dir, "qmp.sock") }
 
-// Start switches on a machine that is off, with the disk as it was left.
-func (m *Machine) Start(ctx context.Context) error {
-	args := append(m.args(), "-display", "none", "-monitor", "none")
-	for range m.config.SerialPort {
-		args = append(args, "-serial", "null")
-	}
-	if m.config.SerialPort == NoSerialPort {
-		args = append(args, "-serial", "none")
-	} else {
-		args = append(args, "-serial", "stdio")
-	}
-	m.cmd = exec.Command("qemu-system-x86_64", args...)
-	m.Console = newConsole(m.config.Log)
-	m.cmd.Stdout, m.cmd.Stderr = m.Console, m.Console
-	var err error
-	if m.stdin, err = m.cmd.StdinPipe(); err != nil {
-		return fmt.Errorf("cannot start QEMU: %w", err)
-	}
-	m.Console.in = m.stdin
-	if err := m.cmd.Start(); err != nil {
-		return fmt.Errorf("cannot start QEMU: %w", err)
-	}
-	m.ended = make(chan struct{})
-	go func() {
-		m.err = m.cmd.Wait()
-		m.Console.close()
-		close(m.ended)
-	}()
-	m.qmp, err = qemu.Dial(ctx, m.socket(), m.ended)
-	if err != nil {
-		m.PowerCut()
-		return fmt.Errorf("cannot connect to QEMU's monitor: %w; its output: %s", err, m.Console.String())
-	}
-	return nil
-}
-
-// PowerCut ends the machine at once, as if its plug had been pulled. What the guest had
-// synced is on the disk, for QEMU writes through its host's page cache, which lives on.
-func (m *Machine) PowerCut() {
-	m.cmd.Process.Kill()
-	<-m.ended
-}
-
 // Reset presses the reset button.
 func (m *Machine) Reset() error {
-	_, err := m.qmp.Human("system_reset")
+	_, err := m.human("system_reset")
 	return err
 }
 
 // PlugDisk attaches the disk of a machine that was started Unplugged, as a SCSI disk.
 func (m *Machine) PlugDisk() error {
-	refusal, err := m.qmp.Human("device_add scsi-hd,drive=disk")
+	refusal, err := m.human("device_add scsi-hd,drive=disk")
 	if refusal != "" {
 		return fmt.Errorf("cannot hot-plug the disk: %s", refusal)
 	}
@@ -244,7 +201,7 @@ func (m *Machine) Running() bool {
 
 // Screenshot writes what the VGA console shows to path, as PNG.
 func (m *Machine) Screenshot(path string) error {
-	_, err := m.qmp.Execute("screendump", map[string]string{"filename": path, "format": "png"})
+	_, err := m.process.Load().qmp.Execute("screendump", map[string]string{"filename": path, "format": "png"})
 	return err
 }
 

@@ -1,6 +1,7 @@
 package qemu
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,15 @@ type Monitor struct {
 	mu      sync.Mutex
 	conn    net.Conn
 	replies *json.Decoder
+	reset   bool // QEMU has announced that it exits in place of a reset
+}
+
+// A message is an event, or the reply to a command.
+type message struct {
+	Event  string
+	Data   struct{ Reason json.RawMessage }
+	Return json.RawMessage
+	Error  *struct{ Desc string }
 }
 
 // ErrExited means that QEMU exited before its monitor answered.
@@ -69,12 +79,8 @@ func (m *Monitor) Execute(command string, arguments map[string]string) (json.Raw
 		return nil, err
 	}
 	for {
-		var reply struct {
-			Event  string
-			Return json.RawMessage
-			Error  *struct{ Desc string }
-		}
-		if err := m.replies.Decode(&reply); err != nil {
+		reply, err := m.receive()
+		if err != nil {
 			return nil, err
 		}
 		switch {
@@ -82,6 +88,26 @@ func (m *Monitor) Execute(command string, arguments map[string]string) (json.Raw
 			return nil, fmt.Errorf("QEMU refuses %s: %s", command, reply.Error.Desc)
 		case reply.Event == "":
 			return reply.Return, nil
+		}
+	}
+}
+
+func (m *Monitor) receive() (message, error) {
+	var next message
+	err := m.replies.Decode(&next)
+	if next.Event == "SHUTDOWN" {
+		m.reset = bytes.Contains(next.Data.Reason, []byte("-reset"))
+	}
+	return next, err
+}
+
+// ExitedForReset waits until QEMU has exited, and reports whether -no-reboot made it do so.
+func (m *Monitor) ExitedForReset() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for {
+		if _, err := m.receive(); err != nil {
+			return m.reset
 		}
 	}
 }

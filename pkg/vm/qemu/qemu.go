@@ -20,7 +20,9 @@ const Program = "qemu-system-x86_64"
 func Machine(accel string, cpus, memory int) []string {
 	// With SVM every guest loads KVM, which is of no use under emulation. Without it QEMU hides
 	// the CPUID leaf with the size of addresses, and Linux then garbles every path in /proc.
-	cpu := "max,svm=off,min-xlevel=0x8000000a"
+	// With ERMS, Linux clears and copies memory with instructions that QEMU runs byte by byte, and
+	// LA57 adds a level to every walk of the page tables.
+	cpu := "max,svm=off,min-xlevel=0x8000000a,erms=off,la57=off"
 	if accel == "kvm" {
 		cpu = "host"
 	} else if cpus > 1 {
