@@ -30,7 +30,10 @@ type patientFacts struct {
 	stateOffset int64
 }
 
-const identityCommand = "cat /etc/machine-id /run/issue.d/50-sshd.issue"
+const (
+	hostKeysCommand = "cat /run/issue.d/50-sshd.issue"
+	identityCommand = "cat /etc/machine-id; " + hostKeysCommand
+)
 
 func newPatient(t *testing.T) *patient {
 	dir := t.TempDir()
@@ -75,6 +78,14 @@ func (p *patient) sameIdentity() {
 	p.t.Helper()
 	if now := p.run(identityCommand); now != p.identity {
 		p.t.Errorf("the machine ID and host keys were\n%s\nand are\n%s", p.identity, now)
+	}
+}
+
+// sameHostKeys is the part of sameIdentity that holds while STATE cannot be read.
+func (p *patient) sameHostKeys() {
+	p.t.Helper()
+	if now := p.run(hostKeysCommand); now == "" || !strings.HasSuffix(p.identity, now) {
+		p.t.Errorf("the machine ID and host keys were\n%s\nand the keys are\n%s", p.identity, now)
 	}
 }
 

@@ -144,7 +144,7 @@ func (s situation) run(p *patient) {
 	p.pipe([]byte(script), "sudo sh -e")
 	s.enter(p)
 	p.await("true")
-	p.sameIdentity()
+	p.sameHostKeys()
 	for _, m := range made {
 		if m.health != "" {
 			p.matches("! sudo nodectl health", m.health)
