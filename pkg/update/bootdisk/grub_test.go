@@ -24,6 +24,38 @@ import (
 // TestGRUB runs scenarios with SeaBIOS and the image's GRUB, and compares every boot with the
 // model. It needs `make disk`.
 func TestGRUB(t *testing.T) {
+	all := reportingReleases(t)
+	for _, s := range grubScenarios() {
+		t.Run(s.name, func(t *testing.T) {
+			n := newBIOSNode(t, all, strings.Fields(s.installed)...)
+			n.copyGRUB("../../../build/corebox.raw")
+			n.firmware = (*node).bootGRUBAndCompare
+			n.run(s.script).run("repair").fsck()
+		})
+	}
+}
+
+// TestGRUBRescue holds the rescue entry's key. That starts the version of a normal boot.
+func TestGRUBRescue(t *testing.T) {
+	all := reportingReleases(t)
+	for _, c := range []struct{ name, script, version string }{
+		{"on trial", "boot 2", "2"},
+		{"out of tries", "boot 2 2 2", "1"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			n := newBIOSNode(t, all, "1", "2")
+			n.copyGRUB("../../../build/corebox.raw")
+			n.run(c.script)
+			image := n.memory.export(t, 0, layout.MinDisk)
+			if got := n.bootGRUB(image, strings.Repeat("r", 1<<16), c.version); !slices.Contains(got, "corebox.rescue") {
+				t.Errorf("the command line is %q", got)
+			}
+		})
+	}
+}
+
+// reportingReleases returns releases with a reportingKernel each.
+func reportingReleases(t *testing.T) releases {
 	all := newReleases(t)
 	for version, r := range all {
 		var sections []uki.Section
@@ -37,14 +69,7 @@ func TestGRUB(t *testing.T) {
 		check(t, err)
 		all[version] = r
 	}
-	for _, s := range grubScenarios() {
-		t.Run(s.name, func(t *testing.T) {
-			n := newBIOSNode(t, all, strings.Fields(s.installed)...)
-			n.copyGRUB("../../../build/corebox.raw")
-			n.firmware = (*node).bootGRUBAndCompare
-			n.run(s.script).run("repair").fsck()
-		})
-	}
+	return all
 }
 
 // reportingKernel returns a bzImage that writes its command line to QEMU's debug console and
@@ -82,23 +107,31 @@ func (n *node) copyGRUB(image string) {
 	check(n.t, err)
 }
 
-func (n *node) bootGRUBAndCompare() disktest.Started {
-	model := n.with(n.memory.clone())
-	want := model.simulate()
-	image, reported := n.memory.export(n.t, 0, layout.MinDisk), n.t.TempDir()+"/cmdline"
+// bootGRUB boots a disk while keys are typed, and returns the command line of the version that has to start.
+func (n *node) bootGRUB(image, keys, version string) []string {
+	reported := n.t.TempDir() + "/cmdline"
 	ctx, cancel := context.WithTimeout(n.t.Context(), 5*time.Minute)
 	defer cancel()
-	qemu := exec.CommandContext(ctx, "qemu-system-x86_64", "-machine", "pc", "-accel", "tcg", "-m", "128", "-nodefaults",
+	// Without graphics, SeaBIOS takes the serial port for its keyboard.
+	qemu := exec.CommandContext(ctx, "qemu-system-x86_64", "-machine", "pc,graphics=off", "-accel", "tcg", "-m", "128", "-nodefaults",
 		"-display", "none", "-serial", "stdio", "-no-reboot", "-device", "isa-debug-exit,iobase=0xf4", "-debugcon", "file:"+reported,
 		"-smbios", "type=11,value=other,value=io.systemd.stub.kernel-cmdline-extra=corebox.one corebox.two",
 		"-drive", "if=none,id=disk,format=raw,file="+image, "-device", "virtio-scsi-pci", "-device", "scsi-hd,drive=disk,bootindex=1")
+	qemu.Stdin = strings.NewReader(keys)
 	output, err := qemu.CombinedOutput()
-	if code := qemu.ProcessState.ExitCode(); code != 2*int(want.Version[0]-'0')+1 {
-		n.t.Fatalf("GRUB did not start version %s: %v\n%q", want.Version, err, output)
+	if code := qemu.ProcessState.ExitCode(); code != 2*int(version[0]-'0')+1 {
+		n.t.Fatalf("GRUB did not start version %s: %v\n%q", version, err, output)
 	}
 	text, err := os.ReadFile(reported)
 	check(n.t, err)
-	got := strings.Fields(strings.TrimSuffix(string(text), "\x00"))[1:] // GRUB puts BOOT_IMAGE= first
+	return strings.Fields(strings.TrimSuffix(string(text), "\x00"))[1:] // GRUB puts BOOT_IMAGE= first
+}
+
+func (n *node) bootGRUBAndCompare() disktest.Started {
+	model := n.with(n.memory.clone())
+	want := model.simulate()
+	image := n.memory.export(n.t, 0, layout.MinDisk)
+	got := n.bootGRUB(image, "", want.Version)
 	partition := "corebox.esp=" + layout.ID(nil, "ESP").String()
 	if want := append(strings.Fields(want.CommandLine), partition, "corebox.one", "corebox.two"); !slices.Equal(got, want) {
 		n.t.Fatalf("the command line is %q, want %q", got, want)
