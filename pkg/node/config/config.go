@@ -88,6 +88,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 		l.validate(c) // two valid configs can merge into an invalid one
 	}
 	l.useStateForVar(c)
+	l.useStateForRoot(c)
 	c.Partial, c.OwnsParents, c.DefaultUser = l.partial, l.ownsParents, l.defaultUser
 	if l.OnlyConfigs {
 		l.Fetch = nil

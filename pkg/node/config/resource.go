@@ -22,6 +22,7 @@ type Request struct {
 	URL    string
 	Header http.Header
 	Limit  int // bytes
+	Object Object
 	Transport
 }
 
@@ -54,6 +55,7 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 	}
 	var data []byte
 	var err error
+	var object Object
 	limit := MaxContent - l.content
 	source := *r.Source
 	scheme, _, _ := strings.Cut(source, ":")
@@ -65,10 +67,10 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 			data = url.Data
 		}
 	case "s3", "gs", "arn":
-		if source, err = publicURL(source); err != nil {
+		source, object, err = objectURL(source)
+		if err != nil {
 			break
 		}
-		l.Warnf(at, "this works only if the object is public: it is fetched without credentials; otherwise use a presigned https URL")
 		fallthrough
 	case "http", "https":
 		if l.Fetch == nil {
@@ -77,7 +79,7 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 		if l.Fetch == nil || l.Failed() { // a refused config is not worth waiting for
 			return nil, false
 		}
-		request := Request{URL: source, Limit: limit, Transport: l.transport}
+		request := Request{URL: source, Limit: limit, Object: object, Transport: l.transport}
 		if request.Header, err = r.HTTPHeaders.Parse(); err == nil {
 			data, err = l.Fetch(request)
 		}

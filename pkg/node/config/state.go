@@ -49,6 +49,21 @@ func (l *loader) useStateForVar(c *Config) {
 	}
 }
 
+// useStateForRoot handles a config that formats the root partition to have ext4 in place of
+// another system's default. STATE stands for that partition, and is a new ext4 filesystem.
+func (l *loader) useStateForRoot(c *Config) {
+	f := slices.IndexFunc(c.Storage.Filesystems, func(f types.Filesystem) bool {
+		isRoot := strings.EqualFold(f.Device, "/dev/disk/by-partlabel/root") || strings.EqualFold(f.Device, "/dev/disk/by-label/root")
+		return isRoot && f.Path == nil && likeState(f)
+	})
+	if f < 0 {
+		return
+	}
+	l.Warnf(c.At("storage.filesystems.%d.device", f), "the partition STATE serves as root: it is ext4 already, is not erased, and keeps its own label")
+	c.Storage.Filesystems = slices.Delete(c.Storage.Filesystems, f, f+1)
+	c.forget("storage.filesystems", f)
+}
+
 func likeState(f types.Filesystem) bool {
 	otherMountOption := slices.ContainsFunc(f.MountOptions, func(o types.MountOption) bool { return o != "defaults" && o != "prjquota" })
 	return f.Format != nil && *f.Format == "ext4" && f.UUID == nil && len(f.Options) == 0 && !otherMountOption

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -102,7 +101,7 @@ func (n *Node) load(ctx context.Context, d Document, report *document.Report) *c
 	c := config.Load(d.Name, d.Text, config.Options{
 		Files:   d.Files,
 		Cards:   n.cards,
-		Fetch:   func(r config.Request) ([]byte, error) { return n.Host.Client.Do(ctx, http.MethodGet, r) },
+		Fetch:   func(r config.Request) ([]byte, error) { return n.Host.Fetch(ctx, r) },
 		Address: func(public bool) (string, error) { return n.address(ctx, public) },
 	}, report)
 	disks.Check(c, report)

@@ -53,6 +53,8 @@ func TestMountsThatCannotWork(t *testing.T) {
 		{fstab("//nas/a /mnt/a cifs guest"), "no mount.cifs"},
 		{fstab("//10.0.0.1/a /mnt/a cifs credentials=/etc/a"), "no mount.cifs"},
 		{fstab("//10.0.0.1/a /mnt/a cifs guest\n//nas/b /mnt/b cifs ip=10.0.0.1"), ""},
+		{"storage: {filesystems: [{device: /dev/disk/by-partlabel/root, format: ext4, label: root, wipe_filesystem: true}]}", "STATE serves as root"},
+		{"storage: {filesystems: [{device: /dev/disk/by-partlabel/root, format: xfs, label: root, wipe_filesystem: true}]}", "error: cannot be formatted"},
 		{fstab("pool/a /mnt/a zfs nofail"), "no driver for zfs"},
 		{"storage: {filesystems: [{device: /dev/vdb, format: ext4, path: /srv/a}], files: [{path: /srv/a/b}]}", "nothing mounts it"},
 		{"storage: {filesystems: [{device: /dev/vdb, format: ext4, path: /srv/a, with_mount_unit: true}], files: [{path: /srv/a/b}]}", ""},

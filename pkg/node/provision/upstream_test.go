@@ -49,14 +49,15 @@ func TestUpstreamLeniencies(t *testing.T) {
 	}
 }
 
-func TestPublicObjects(t *testing.T) {
+func TestObjectURLs(t *testing.T) {
 	for source, want := range map[string]string{
 		"s3://b/dir/a%20b?versionId=1": "https://b.s3.amazonaws.com/dir/a%20b?versionId=1",
 		"arn:aws:s3:::b/a":             "https://b.s3.amazonaws.com/a",
 		"gs://b.c/a":                   "https://storage.googleapis.com/b.c/a",
 		"s3://b.c/a":                   "",
 		"gs://b":                       "",
-		"arn:aws:s3:eu-west-1:111122223333:accesspoint/p/object/a": "",
+		"arn:aws:s3:eu-west-1:111122223333:accesspoint/p/object/a": "https://p-111122223333.s3-accesspoint.eu-west-1.amazonaws.com/a",
+		"arn:aws-cn:s3:::b/a": "",
 	} {
 		var got string
 		var report document.Report

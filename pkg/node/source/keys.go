@@ -2,7 +2,6 @@ package source
 
 import (
 	"context"
-	"net/http"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -17,7 +16,7 @@ import (
 func (h Host) AdminKeys(ctx context.Context) ([]string, error) {
 	data, err := h.Find(ctx)
 	keys := slices.DeleteFunc(data.Keys, func(key string) bool { return authorized.Check(key) != nil })
-	options := config.Options{OnlyConfigs: true, Fetch: func(r config.Request) ([]byte, error) { return h.Client.Do(ctx, http.MethodGet, r) }}
+	options := config.Options{OnlyConfigs: true, Fetch: func(r config.Request) ([]byte, error) { return h.Fetch(ctx, r) }}
 	c := config.Load(data.Name, config.WithVendorData(data.Config, data.Vendor), options, new(document.Report))
 	for _, login := range c.Logins() {
 		for _, key := range login.User.SSHAuthorizedKeys {

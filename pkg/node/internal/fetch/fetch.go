@@ -21,6 +21,9 @@ import (
 // ErrNotFound is HTTP status 404.
 var ErrNotFound = errors.New("404 Not Found")
 
+// ErrForbidden is HTTP status 403.
+var ErrForbidden = errors.New("403 Forbidden")
+
 // A Client retries network errors and server errors until its timeout.
 type Client struct {
 	Timeout     time.Duration // for one download, unless the request has its own
@@ -67,6 +70,22 @@ func (c Client) Send(ctx context.Context, method string, r config.Request, conte
 	}
 }
 
+// Head returns the header of a response of any status. It tries once and follows no redirect.
+func (c Client) Head(ctx context.Context, r config.Request) (http.Header, error) {
+	ctx, cancel := context.WithTimeout(ctx, seconds(r.Timeouts.HTTPTotal, c.Timeout))
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodHead, r.URL, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := transport(r.Transport).RoundTrip(request)
+	if err != nil {
+		return nil, fmt.Errorf("cannot reach %s: %w", request.URL.Host, err)
+	}
+	_ = response.Body.Close()
+	return response.Header, nil
+}
+
 func attempt(client *http.Client, request *http.Request, limit int) (body []byte, retry bool, err error) {
 	response, err := client.Do(request)
 	if err != nil {
@@ -81,6 +100,8 @@ func attempt(client *http.Client, request *http.Request, limit int) (body []byte
 		return body, len(body) <= limit, err
 	case http.StatusNotFound:
 		return nil, false, ErrNotFound
+	case http.StatusForbidden:
+		return nil, false, ErrForbidden
 	default:
 		restarting := status == http.StatusGone && request.Header.Get("Metadata") != "" // Azure's metadata service
 		return nil, status >= 500 || status == http.StatusTooManyRequests || restarting, errors.New(response.Status)
