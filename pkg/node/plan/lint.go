@@ -27,6 +27,7 @@ func (p *planner) lint() {
 		p.lintFlatcarOwner(at, name, e)
 		if e.Kind == change.File {
 			p.lintSuffix(at, name)
+			p.lintSetuid(at, name, e)
 		}
 		switch {
 		case e.Kind == change.Symlink:

@@ -3,7 +3,10 @@ package plan
 import (
 	"bytes"
 	"path"
+	"slices"
 	"strings"
+
+	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -74,5 +77,21 @@ func (p *planner) lintAccountFile(at position, name string, e change.Entry) {
 			p.Warnf(at, "this replaces %s, which loses %s; list accounts in the config's passwd section", name, entry[fieldName])
 			return
 		}
+	}
+}
+
+// lintSetuid warns of a program that would not get its owner's rights. Other disks have mount
+// options of their own.
+func (p *planner) lintSetuid(at position, name string, e change.Entry) {
+	const setuidOrSetgid = 0o6000
+	if e.Mode&setuidOrSetgid == 0 {
+		return
+	}
+	onOtherDisk := slices.ContainsFunc(p.config.Storage.Filesystems, func(f types.Filesystem) bool {
+		where, ok := p.resolveQuietly(valueOr(f.Path, ""), true)
+		return ok && within(name, where)
+	})
+	if !onOtherDisk {
+		p.Warnf(at, "setuid and setgid have no effect on %s, because its filesystem is mounted nosuid; use a rule in /etc/sudoers.d", name)
 	}
 }

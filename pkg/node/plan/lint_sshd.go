@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
@@ -40,6 +41,7 @@ func (p *planner) lintSSHD() {
 	if invalid != nil {
 		return
 	}
+	p.lintSSHDPrograms(settings)
 	// A group's config, or one with parts that were not fetched, sees only some of the node.
 	seesAll := p.Group == "" && !p.config.Partial
 	complain := p.Warnf
@@ -60,6 +62,28 @@ func (p *planner) lintSSHD() {
 		complain = p.Errorf
 	}
 	complain(first, "%v", lockout)
+}
+
+// lintSSHDPrograms warns of the programs that the config's settings name and the node lacks.
+func (p *planner) lintSSHDPrograms(settings sshconfig.Config) {
+	for _, d := range settings {
+		at, isOwn := p.origin[d.File]
+		command := strings.Fields(strings.Join(d.Args, " "))
+		switch d.Key {
+		case "authorizedkeyscommand", "authorizedprincipalscommand", "forcecommand":
+		case "subsystem":
+			command = command[min(1, len(command)):]
+		default:
+			continue
+		}
+		if !isOwn || len(command) == 0 {
+			continue
+		}
+		isBuiltIn := slices.Contains([]string{"none", "internal-sftp", "sftp-server"}, path.Base(command[0]))
+		if !isBuiltIn {
+			p.lintShell(at, []byte(strings.Join(command, " ")))
+		}
+	}
 }
 
 // reportSSHD reports problems at the files that have them. Those in files that the config does not

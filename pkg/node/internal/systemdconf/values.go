@@ -28,6 +28,10 @@ func checkValue(program Program, s Setting) string {
 	if s.Value == "" || strings.Contains(s.Value, "%") { // a reset, or a specifier
 		return ""
 	}
+	_, notBare := netip.ParseAddr(s.Value)
+	if s.Section == "Network" && s.Key == "Address" && notBare == nil {
+		return fmt.Sprintf("Address=%s has no prefix length, so the node gets no route to its subnet; add one such as /24", s.Value)
+	}
 	expected := ""
 	switch program {
 	case Manager:
@@ -73,8 +77,7 @@ func expectedOfNetwork(s Setting) string {
 	case "Network.Address", "Address.Address":
 		_, err := netip.ParsePrefix(s.Value)
 		_, notBare := netip.ParseAddr(s.Value)
-		mayHavePeer := s.Section == "Address" && notBare == nil
-		return unless(err == nil || mayHavePeer, "one address with a prefix length, such as 192.0.2.5/24")
+		return unless(err == nil || notBare == nil, "one address with a prefix length, such as 192.0.2.5/24")
 	case "Network.Gateway", "Route.Gateway":
 		_, err := netip.ParseAddr(s.Value)
 		return unless(err == nil || isAmong(s.Value, "_dhcp _dhcp4 _ipv6ra"), "one IP address")
