@@ -42,8 +42,9 @@ func TestBoot(t *testing.T) {
 		"anchors and modes": {butane + "x-base: &b {mode: 0o640, contents: {inline: 010}}\n" +
 			"storage: {files: [{<<: *b, path: /etc/a}, {<<: *b, path: /etc/b, mode: 0x180}, {path: /etc/c, mode: '640'}], links: [{path: /etc/0, target: a, hard: true}], directories: [{path: /mnt/t, mode: 01777}]}",
 			"/etc/a", "0640 0:0 <010>", "/etc/b", "0600", "/etc/c", "0640", "/etc/0", "file 0640", "/mnt/t", "1777"},
-		"unusual modes": {cloud + "write_files: [{path: /etc/a, permissions: '604'}, {path: /etc/b, permissions: 705}, {path: /etc/c, permissions: '1733'}, {path: /etc/d, permissions: 1517}]",
-			"/etc/a", "file 0604", "/etc/b", "file 0705", "/etc/c", "file 1733", "/etc/d", "file 2755"},
+		"unusual modes": {cloud + "write_files: [{path: /etc/a, permissions: '604'}, {path: /etc/b, permissions: 705}, {path: /etc/c, permissions: '1733'}, {path: /etc/d, permissions: 1005}]",
+			"/etc/a", "file 0604", "/etc/b", "file 0705", "/etc/c", "file 1733", "/etc/d", "file 1755"},
+		"setgid": {butane + "storage: {directories: [{path: /etc/d, mode: 1517}]}", "/etc/d", " 2755"},
 		"cloud modes": {cloud + "write-files: [{path: /etc/a, permissions: 640}, {path: /etc/b, permissions: 416}, {path: /etc/c, content: '\\$public_ipv4'}, {path: /etc/c, append: yes, content: x}]",
 			"/etc/a", "0640", "/etc/b", "0640", "/etc/c", "<$public_ipv4x>"},
 		"runcmd": {cloud + `runcmd: ["echo a | sh", [echo, "it's $HOME"]]`,
