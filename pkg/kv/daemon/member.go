@@ -22,7 +22,7 @@ func (s *service) memberConfig(ctx context.Context) (server.Config, error) {
 		Existing: c.ClusterState == "existing", Token: c.ClusterToken, Heartbeat: c.Heartbeat, Election: c.Election, Quota: c.Quota, Log: s.log,
 		MaxLearners: int(c.MaxLearners), LooseMembership: !c.StrictReconfig, CheckHashes: c.CorruptCheck, CheckStart: checkStart || !gated,
 		MemoryQuota: c.MemoryQuota, Retention: c.InitialRetention, PeerSource: c.PeerSource(),
-		KeepTail: c.Backup.URL != "", DefragmentAbove: c.DefragmentAbove,
+		KeepTail: c.Backup.URL != "", DefragmentAbove: c.DefragmentAbove, Reserve: c.AccessPolicy != "",
 		Policy: cluster.Policy{Voters: int(c.Voters), Away: c.ReplaceVoterAfter},
 	}
 	if s.peer != nil {

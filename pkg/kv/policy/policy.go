@@ -90,6 +90,9 @@ func (p *Policy) Rights(cert *x509.Certificate) (*Rights, error) {
 	if has(p.Trusted) {
 		r.leases = leaseRange(name)
 	}
+	if r.admin || r.Trusted() {
+		r.protected = p.protected()
+	}
 	if !r.admin {
 		r.unreadable = p.denied(name, func(rule Rule, _ string) bool { return has(rule.Read) })
 		r.unwritable = p.denied(name, func(rule Rule, key string) bool {

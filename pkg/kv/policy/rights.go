@@ -22,6 +22,7 @@ type Rights struct {
 	writer                 bool  // of any key
 	leases                 int64 // the first ID of its range, or 0 unless it is trusted
 	unreadable, unwritable spans
+	protected              spans                 // see Essential
 	owns                   func(key string) bool // exempts single keys from unwritable
 }
 

@@ -35,6 +35,8 @@ type Config struct {
 	// MemoryQuota is how many bytes of memory the keys and their history may take. It follows from
 	// the host's memory and the cgroup's limit when zero; no limit when negative.
 	MemoryQuota int64
+	// Reserve lets a full store go on taking the requests that policy.Rights.Essential names.
+	Reserve bool
 	// Retention becomes cluster.Founding.Retention if this member founds the cluster.
 	Retention time.Duration
 

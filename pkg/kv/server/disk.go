@@ -56,6 +56,7 @@ func (w *diskWatch) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	w.diskCritical.Store(free < reserve/2)
 	low := free < reserve || (w.diskLow.Load() || w.raised) && free <= reserve+reserve/4
 	if w.diskLow.Swap(low) != low && low {
 		w.config.Log.WithField("free", free).Warn(diskLowText)
@@ -80,7 +81,7 @@ func (w *diskWatch) check(ctx context.Context) error {
 		w.config.Log.WithField("free", free).Warn("raising NOSPACE: the store accepts no writes until disk space is freed")
 		w.raised = true
 		marked := atomicfile.Write(w.mark(), nil, 0o600) // the disk may be too full even for this
-		_, err := w.Do(ctx, noSpace(w.ID(), etcdserverpb.AlarmRequest_ACTIVATE))
+		_, err := w.do(ctx, w.spaceAlarm())
 		w.unsure = err != nil
 		return errors.Join(marked, err)
 	}

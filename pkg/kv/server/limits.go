@@ -23,6 +23,9 @@ func (s *Server) submit(ctx context.Context, r *etcdserverpb.InternalRaftRequest
 		}
 		ctx = context.WithoutCancel(ctx)
 	}
+	if err := s.checkReserve(ctx, r); err != nil {
+		return nil, err
+	}
 	if err := s.machine().Check(r); err != nil {
 		return nil, err
 	}

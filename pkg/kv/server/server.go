@@ -56,6 +56,7 @@ type Server struct {
 	leader        atomic.Uint64                 // member id; 0 when there is none
 	alone         atomic.Bool                   // see onlyVoter
 	diskLow       atomic.Bool                   // see diskWatch
+	diskCritical  atomic.Bool                   // half of the disk's reserve is gone too
 	stopping      atomic.Bool                   // see HandOver
 	outgrew       atomic.Bool                   // see endQuotaAlarm
 	defragmenting atomic.Bool                   // at the leader's request
@@ -127,6 +128,9 @@ func (s *Server) View() *mvcc.View { return s.machine().Store.View() }
 // Do has all members apply a request and returns this member's response. When the context
 // ends first, the request may or may not be applied.
 func (s *Server) Do(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (proto.Message, error) {
+	if r.Alarm != nil {
+		return s.doAlarm(ctx, r)
+	}
 	if r.Compaction != nil {
 		if err := s.approach(ctx, r); err != nil {
 			return nil, err

@@ -36,7 +36,7 @@ func (s *Server) outgrown(quota string, limit int64) {
 	}
 	s.config.Log.WithField(quota, limit).Warn("raising NOSPACE: the database exceeds its quota; delete keys and compact")
 	s.outgrew.Store(true)
-	s.alarming = &proposal{request: noSpace(s.ID(), etcdserverpb.AlarmRequest_ACTIVATE), result: make(chan result, 1), tick: s.ticks}
+	s.alarming = &proposal{request: s.spaceAlarm(), result: make(chan result, 1), tick: s.ticks}
 	s.proposeAll([]*proposal{s.alarming})
 }
 

@@ -91,7 +91,7 @@ func (s *Server) Leases() *lease.Leases { return s.machine().Leases }
 func (s *Server) Auth() *auth.Store { return s.machine().Auth }
 
 // Alarms returns the alarms that are raised. They must not be changed.
-func (s *Server) Alarms() []*etcdserverpb.AlarmMember { return s.machine().Alarms() }
+func (s *Server) Alarms() []*etcdserverpb.AlarmMember { return shown(s.machine().Alarms()) }
 
 // Quotas returns the limits of what clients may store. They must not be changed.
 func (s *Server) Quotas() quota.Uses { return s.machine().Quotas() }

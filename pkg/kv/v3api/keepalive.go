@@ -64,7 +64,7 @@ func (s *leases) renew(ctx context.Context, stream etcdserverpb.Lease_LeaseKeepA
 	}
 	// The header comes first: its revision must not be newer than the leases.
 	header := s.Header(s.View().Rev)
-	ttls, err := s.RenewAll(ctx, ids)
+	ttls, err := s.renewLeases(ctx, ids)
 	if err != nil {
 		return err
 	}

@@ -50,10 +50,11 @@ const overhead = 512 << 10
 
 type api struct {
 	*server.Server
-	config    Config
-	timeout   time.Duration // of a request without an answer, as when there is no leader
-	leaders   leaders
-	responses *semaphore.Weighted // see responseBudget
+	config     Config
+	timeout    time.Duration // of a request without an answer, as when there is no leader
+	leaders    leaders
+	heartbeats heartbeats
+	responses  *semaphore.Weighted // see responseBudget
 }
 
 // New returns a gRPC server with all services of the API. It lives as long as the member.
