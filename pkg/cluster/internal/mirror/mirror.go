@@ -31,23 +31,31 @@ func Prefix(prefix string) Range { return Range{prefix, clientv3.GetPrefixRangeE
 // Read calls each for the keys of a range, in order, as they were at a revision; 0 is the
 // latest. It returns that revision.
 func Read(ctx context.Context, client *clientv3.Client, r Range, revision int64, each func(*mvccpb.KeyValue) error) (int64, error) {
+	mark, err := read(ctx, client, r, revision, each)
+	return mark.revision, err
+}
+
+func read(ctx context.Context, client *clientv3.Client, r Range, revision int64, each func(*mvccpb.KeyValue) error) (bookmark, error) {
+	var mark bookmark
 	for from := r.Key; ; {
 		limited, cancel := context.WithTimeout(ctx, readTimeout)
 		got, err := client.Get(limited, from, clientv3.WithRange(r.End), clientv3.WithSerializable(), clientv3.WithRev(revision), clientv3.WithLimit(page))
 		cancel()
 		if err != nil {
-			return 0, fmt.Errorf("cannot read %s: %w", r.Key, err)
+			return bookmark{}, fmt.Errorf("cannot read %s: %w", r.Key, err)
 		}
 		if revision == 0 {
 			revision = got.Header.Revision
 		}
 		for _, kv := range got.Kvs {
+			mark.load(kv)
 			if err := each(kv); err != nil {
-				return 0, err
+				return bookmark{}, err
 			}
 		}
 		if !got.More || len(got.Kvs) == 0 {
-			return revision, nil
+			mark.cluster, mark.revision = got.Header.ClusterId, revision
+			return mark, nil
 		}
 		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
 	}
@@ -116,13 +124,16 @@ type Follower struct {
 // Follow runs f until ctx ends.
 func Follow(ctx context.Context, client *clientv3.Client, r Range, f Follower) {
 	const shortest, longest = 100 * time.Millisecond, 5 * time.Second
+	var mark bookmark
 	for pause := shortest; ; pause = min(2*pause, longest) {
-		each, commit := f.Load()
-		revision, err := Read(ctx, client, r, 0, func(kv *mvccpb.KeyValue) error { each(kv); return nil })
+		err := f.position(ctx, client, r, &mark)
 		if err == nil {
-			commit()
 			began := time.Now()
-			err = Watch(ctx, client, []Range{r}, revision, func(events []*mvccpb.Event) bool { f.Change(events); return true })
+			err = Watch(ctx, client, []Range{r}, mark.revision, func(events []*mvccpb.Event) bool {
+				mark.advance(events)
+				f.Change(events)
+				return true
+			})
 			if time.Since(began) > longest {
 				pause = shortest
 			}
@@ -139,4 +150,18 @@ func Follow(ctx context.Context, client *clientv3.Client, r Range, f Follower) {
 		case <-time.After(pause/2 + rand.N(pause/2)):
 		}
 	}
+}
+
+// position makes the copy one that the store has at mark.revision. It reads the range only if it must.
+func (f Follower) position(ctx context.Context, client *clientv3.Client, r Range, mark *bookmark) error {
+	resumed, err := mark.resume(ctx, client, r)
+	if resumed || err != nil {
+		return err
+	}
+	each, commit := f.Load()
+	*mark, err = read(ctx, client, r, 0, func(kv *mvccpb.KeyValue) error { each(kv); return nil })
+	if err == nil {
+		commit()
+	}
+	return err
 }
