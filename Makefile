@@ -74,7 +74,7 @@ bench-box: needs build ## benchmark containers against Docker, podman, runc and 
 	@scripts/box/peers/runc/build
 	go test -timeout 30m -run '^$$' -bench . -benchtime 1x ./scripts/box/same -focus '$(run)'
 
-bench-cluster: needs build ## benchmark DNS against CoreDNS, and clusters of 5 and 50 nodes; run=Rate selects benchmarks
+bench-cluster: needs build ## benchmark DNS against CoreDNS, 200 real nodes and 5,000 simulated ones; run=Rate selects benchmarks
 	scripts/cluster/bench/run '$(run)'
 
 bench-kv: needs build ## benchmark kvd against etcd; run='put.*1 member' selects benchmarks

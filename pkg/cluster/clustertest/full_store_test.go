@@ -11,15 +11,16 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
-func TestFullStoreKeepsDNSAndMembership(t *testing.T) {
-	t.Parallel()
+const noSpace = "database space exceeded"
+
+// fullStore returns a cluster of one, whose store an application has filled with /blob.
+func fullStore(t *testing.T) *clustertest.Cluster {
 	c := clustertest.New(t)
 	a := c.Add()
 	a.WriteFile("/etc/corebox/kvd.env", "KVD_QUOTA_BACKEND_BYTES=4000000\n")
 	a.PowerOn()
 	a.MustRun("nodectl", "init", "--replicas", "1")
 	application := a.Client(local.Access{Endpoints: []string{"http://" + local.Loopback}})
-	const noSpace = "database space exceeded"
 	for {
 		_, err := application.Put(deadline(t), "/blob", strings.Repeat("x", 500_000))
 		if err != nil && strings.Contains(err.Error(), noSpace) {
@@ -28,8 +29,13 @@ func TestFullStoreKeepsDNSAndMembership(t *testing.T) {
 		must(t, err)
 	}
 	await(t, a, "alarm:NOSPACE", "kvctl", "alarm", "list")
+	return c
+}
 
-	b := add(c)
+func TestFullStoreKeepsDNSAndMembership(t *testing.T) {
+	t.Parallel()
+	c := fullStore(t)
+	a, b := c.Nodes[0], add(c)
 	b.MustRun("nodectl", "join", a.MustRun("nodectl", "ticket"))
 	a.MustRun("systemctl", "restart", "noded")
 	for _, n := range c.Nodes {
@@ -48,9 +54,9 @@ func TestFullStoreKeepsDNSAndMembership(t *testing.T) {
 		t.Errorf("a transaction with an application's key: %v", err)
 	}
 
-	deleted, err := application.Delete(deadline(t), "/blob")
+	deleted, err := a.Store().Delete(deadline(t), "/blob")
 	must(t, err)
-	_, err = application.Compact(deadline(t), deleted.Header.Revision)
+	_, err = a.Store().Compact(deadline(t), deleted.Header.Revision)
 	must(t, err)
 	put(t, b, "/more", "x")
 	if alarms := a.MustRun("kvctl", "alarm", "list"); alarms != "" {

@@ -30,6 +30,8 @@ type Node struct {
 	Address netip.Addr
 	Root    local.Root
 	Env     []string // more variables for its processes
+	// Programs is a directory whose programs take the place of those on PATH, such as another release's.
+	Programs string
 	// Systemctl answers calls about units other than kvd and noded. When nil, they succeed.
 	Systemctl func(args []string) (output string, ok bool)
 
@@ -140,7 +142,11 @@ func (n *Node) Store() *clientv3.Client { return n.Client(n.Root.Access(local.Op
 
 // Command prepares a program for Start.
 func (n *Node) Command(args ...string) *exec.Cmd {
-	cmd := exec.Command(args[0], args[1:]...)
+	program := args[0]
+	if _, err := os.Stat(filepath.Join(n.Programs, program)); err == nil && n.Programs != "" {
+		program = filepath.Join(n.Programs, program)
+	}
+	cmd := exec.Command(program, args[1:]...)
 	cmd.Dir = string(n.Root)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + cmd.Dir, "COREBOX_ROOT=" + cmd.Dir}, n.Env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 )
 
@@ -50,16 +49,16 @@ func change(b *testing.B, nodes []*node, changes int) (times []time.Duration) {
 	return times
 }
 
-func reportPropagation(nodes int, times []time.Duration) {
+func reportPropagation(nodes int, times []time.Duration, target time.Duration) {
 	const unit = 100 * time.Microsecond
 	p99 := times[(len(times)*99+99)/100-1]
 	report(fmt.Sprintf("a change in DNS on all %d nodes, median of %d", nodes, len(times)), times[len(times)/2].Round(unit).String())
-	reportTarget(fmt.Sprintf("a change in DNS on all %d nodes, p99", nodes), p99.Round(unit).String(), "100ms", p99 <= 100*time.Millisecond)
+	reportTarget(fmt.Sprintf("a change in DNS on all %d nodes, p99", nodes), p99.Round(unit).String(), target.String(), p99 <= target)
 }
 
 func BenchmarkPropagation(b *testing.B) {
 	c := start(b, 5)
-	reportPropagation(5, change(b, c.Nodes, samples(1000)))
+	reportPropagation(5, change(b, c.Nodes, samples(1000)), 100*time.Millisecond)
 	reportMemory(b, "largest of 5 after these changes", c.Nodes)
 }
 
@@ -67,7 +66,7 @@ func BenchmarkPropagation(b *testing.B) {
 func BenchmarkDeadNode(b *testing.B) {
 	c := start(b, 5)
 	for round, role := range []string{"follower", "leader"} {
-		victim := find(b, c, role == "leader")
+		victim := find(b, c.Nodes, role == "leader")
 		conns := dialAll(b, slices.DeleteFunc(slices.Clone(c.Nodes), func(n *node) bool { return n == victim }))
 		name := fmt.Sprint("victim", round)
 		register(b, victim, name)
@@ -84,10 +83,10 @@ func BenchmarkDeadNode(b *testing.B) {
 	}
 }
 
-func find(b *testing.B, c *clustertest.Cluster, leader bool) *node {
+func find(b *testing.B, replicas []*node, leader bool) *node {
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
-	for _, n := range c.Nodes {
+	for _, n := range replicas {
 		store := n.Store()
 		status, err := store.Status(ctx, store.Endpoints()[0])
 		if must(b, err); status.Leader == status.Header.MemberId == leader {

@@ -41,8 +41,8 @@ func must(b *testing.B, err error) {
 	}
 }
 
-// start returns a cluster that runs build/corebox, with the catalog in its store.
-func start(b *testing.B, nodes int) *clustertest.Cluster {
+// useBuild has the nodes run build/corebox.
+func useBuild(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Fatal("network namespaces need root")
 	}
@@ -55,6 +55,11 @@ func start(b *testing.B, nodes int) *clustertest.Cluster {
 		must(b, os.Symlink(program, filepath.Join(bin, name)))
 	}
 	b.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+}
+
+// start returns a cluster with the catalog in its store.
+func start(b *testing.B, nodes int) *clustertest.Cluster {
+	useBuild(b)
 	c := clustertest.Start(b, nodes, "--replicas", "5")
 	c.AwaitVoters(c.Nodes[0], min(nodes, 5))
 	putAll(b, c.Nodes[0].Store(), func(i int) (string, string) {
