@@ -161,7 +161,7 @@ func (t *tool) restoreBackup(flags *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	reached, err := backups.Restore(flags.Context, point, snapshot.Options{Member: member, Bump: bump})
+	reached, err := backups.Restore(flags.Context, point, snapshot.Options{Member: member, Bump: bump, Inspect: t.warnOfExposure})
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,9 @@ func (t *tool) del() *ucli.Command {
 			if err != nil {
 				return err
 			}
+			if err := r.guardDeletions(ctx, op); err != nil {
+				return err
+			}
 			if len(r.args) > 1 && !r.Bool("range") {
 				fmt.Fprintf(t.Err, "Warning: Keys between %q and %q will be deleted. Please interrupt the command within next 2 seconds to cancel. "+
 					"You can provide `--range` flag to avoid the delay.\n", r.args[0], r.args[1])

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/record"
 )
@@ -39,6 +40,7 @@ func (t *tool) exports() []*ucli.Command {
 			}),
 		}, {
 			Name: "import", Usage: "Import keys from standard input, in the format of export", Description: t.Name + " import <web.json",
+			Flags:  []ucli.Flag{&ucli.BoolFlag{Name: "cluster-keys", Usage: "also replace a cluster's own keys, which are those below " + layout.Reserved}},
 			Action: t.long(operands{0, 0, "import reads standard input and takes no arguments"}, importRecords),
 		},
 	}
@@ -63,6 +65,8 @@ func importRecords(ctx context.Context, r *request) error {
 		clear(keys)
 		return nil
 	}
+	guard := clusterGuard{store: timed{r.store, r}}
+	defer guard.report(r.tool, "; --cluster-keys imports them")
 	for {
 		one, err := in.Next()
 		if errors.Is(err, io.EOF) {
@@ -73,6 +77,15 @@ func importRecords(ctx context.Context, r *request) error {
 			return errors.Join(exitcode.With(exitcode.InvalidInput, fmt.Errorf("%w (%d keys before it were imported)", err, total)), failed)
 		}
 		key := string(one.Key)
+		if !r.Bool("cluster-keys") {
+			skip, err := guard.skips(ctx, key)
+			if err != nil {
+				return fmt.Errorf("cannot import after %d keys: %w", total, err)
+			}
+			if skip {
+				continue
+			}
+		}
 		if len(ops) == group || size+len(one.Key)+len(one.Value) > bytes || keys[key] {
 			if err := write(); err != nil {
 				return err

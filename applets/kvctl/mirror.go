@@ -52,6 +52,11 @@ func makeMirror(ctx context.Context, r *request) error {
 		return err
 	}
 	defer m.To.Close()
+	if !namesClusterKeys(m.Instead) {
+		guard := clusterGuard{store: timed{m.To, r}}
+		defer guard.report(r.tool, "")
+		m.Skip = guard.skips
+	}
 
 	done := make(chan error, 1)
 	go func() { done <- m.Run(ctx) }()

@@ -114,7 +114,7 @@ func (t *tool) restore(flags *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	err = snapshot.Restore(flags.Args().First(), snapshot.Options{Member: member, SkipHash: flags.Bool("skip-hash-check"), Bump: bump, AcceptDamage: flags.Bool("accept-damage")})
+	err = snapshot.Restore(flags.Args().First(), snapshot.Options{Member: member, SkipHash: flags.Bool("skip-hash-check"), Bump: bump, AcceptDamage: flags.Bool("accept-damage"), Inspect: t.warnOfExposure})
 	if err != nil {
 		return err
 	}

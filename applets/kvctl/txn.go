@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -54,6 +55,9 @@ func txn(ctx context.Context, r *request) error {
 	ask("failure requests (get, put, del):")
 	failure, err := paragraph(in, parseOp)
 	if err != nil {
+		return err
+	}
+	if err := r.guardDeletions(ctx, slices.Concat(success, failure)...); err != nil {
 		return err
 	}
 	ctx, cancel := r.within(ctx)

@@ -27,7 +27,12 @@ type clusterVerbs struct{ *cli.Call }
 
 func clusterCommands(call *cli.Call) []*ucli.Command {
 	c := clusterVerbs{call}
-	return slices.Concat(c.joinCommands(), c.nodeCommands(), c.trustCommands())
+	return slices.Concat(c.joinCommands(), c.nodeCommands(), c.membershipCommands(), c.trustCommands())
+}
+
+// note tells the operator something beside the result.
+func (c clusterVerbs) note(format string, args ...any) {
+	_, _ = fmt.Fprintf(c.Err, format+"\n", args...) // there is nowhere else to say it
 }
 
 // wantOperands checks their number.

@@ -33,11 +33,12 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 	}
 	return []*ucli.Command{
 		{
-			Name: "init", Usage: "Start a cluster on this node, keeping the keys of its store", Description: "sudo nodectl init --subnet 10.0.0.0/24",
-			Flags: entering(
+			Name: "init", Usage: "Start a cluster on this node, or restore one from a backup",
+			Description: "sudo nodectl init --subnet 10.0.0.0/24\nsudo nodectl init --from-backup s3://backups/kvd --identity key.txt",
+			Flags: append(entering(
 				&ucli.IntFlag{Name: "replicas", Value: registry.DefaultReplicas, Usage: "`NUMBER` of nodes that hold a replica of the store; later ones only watch"},
 				&ucli.DurationFlag{Name: "cert-lifetime", Value: registry.DefaultCertLifetime, Usage: "`DURATION` of nodes' certificates, which are renewed after half of it"},
-			),
+			), restoreFlags()...),
 			Action: c.init,
 		}, {
 			Name: "ticket", Usage: "Print a join token", Description: "sudo nodectl ticket --uses 2\nnodectl ticket --new --peers 10.0.0.1,10.0.0.2,10.0.0.3",
@@ -96,18 +97,24 @@ func (c clusterVerbs) enter(ctx *ucli.Context, step func(context.Context, join.H
 		return cli.Usagef("%w", err)
 	}
 	host := c.host()
-	call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
+	call, cancel := context.WithTimeout(ctx.Context, timeoutOf(ctx))
 	defer cancel()
 	if err := step(call, host, o); err != nil {
 		return err
 	}
+	call, cancel = context.WithTimeout(call, ctx.Duration("timeout"))
+	defer cancel()
 	if err := host.StartAgent(call); err != nil {
 		return err
 	}
 	s, err := host.Root.State()
-	if err == nil {
-		_, err = fmt.Fprintf(c.Out, "%s is in the cluster, at %s\n", s.Node.Name, s.Node.Address)
+	if err != nil {
+		return err
 	}
+	if ctx.Command.Name == "join" && s.Node.Replica {
+		c.note("%s has a replica of the store, and so the CA's key: root on it is root on every node", s.Node.Name)
+	}
+	_, err = fmt.Fprintf(c.Out, "%s is in the cluster, at %s\n", s.Node.Name, s.Node.Address)
 	return err
 }
 
@@ -115,6 +122,14 @@ func (c clusterVerbs) init(ctx *ucli.Context) error {
 	settings := registry.Settings{MaxReplicas: ctx.Int("replicas"), CertLifetime: ctx.Duration("cert-lifetime")}
 	if err := errors.Join(wantOperands(ctx, 0, 0), settings.Check()); err != nil {
 		return cli.Usagef("%w", err)
+	}
+	if ctx.IsSet("from-backup") {
+		return c.restore(ctx)
+	}
+	for _, flag := range restoreFlags() {
+		if name := flag.Names()[0]; ctx.IsSet(name) {
+			return cli.Usagef("--%s needs --from-backup", name)
+		}
 	}
 	if !ctx.IsSet("replicas") {
 		settings.MaxReplicas = 0
@@ -208,6 +223,9 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 		t, err := a.NewLabeledToken(call, ttl, uses, ctx.Bool("watcher"), labels)
 		if err != nil {
 			return err
+		}
+		if !ctx.Bool("watcher") {
+			c.note("a node that joins with this token may get a replica, and so the CA's key; --watcher rules that out")
 		}
 		return c.printToken(ctx, t)
 	})

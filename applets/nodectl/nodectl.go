@@ -44,7 +44,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			unitCommands(c),
 		),
 	}
-	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")
+	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "recover", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")
 	refuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args)
 	return explainHost(verb.Run(c, app))

@@ -83,6 +83,11 @@ func listNodes(ctx *ucli.Context, store *clientv3.Client) ([]nodeRow, error) {
 	if stale != nil && !local.NoQuorum(stale) {
 		return nil, stale
 	}
+	if stale == nil {
+		if err := registry.CheckKeys(call, store); errors.As(err, new(*registry.DamageError)) {
+			return nil, err
+		}
+	}
 	call, cancel = context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 	defer cancel()
 	members, err := store.MemberList(call, clientv3.WithSerializable())

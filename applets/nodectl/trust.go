@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,13 +35,13 @@ func (c clusterVerbs) trustCommands() []*ucli.Command {
 				{
 					Name: "rotate", Usage: "Make a new CA, and wait until the nodes use it; join tokens end", Description: "sudo nodectl ca rotate",
 					Flags: []ucli.Flag{
-						&ucli.BoolFlag{Name: "retire", Usage: "stop trusting the previous CAs at once; the store is unavailable for some seconds"},
+						&ucli.BoolFlag{Name: "retire", Usage: "after a leak: also replace the nodes' keys, lock out nodes that are down, and stop trusting the previous CAs at once"},
 						credentialsFlag(), timeoutFlag(2 * time.Minute),
 					},
 					Action: c.rotate,
 				}, {
 					Name: "retire", Usage: "Stop trusting previous CAs, and with them all credentials issued before the rotation", Description: "sudo nodectl ca retire",
-					Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(2 * time.Minute)}, Action: c.rotate,
+					Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(2 * time.Minute)}, Action: c.retire,
 				},
 			},
 		},
@@ -93,29 +94,54 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 	})
 }
 
-// rotate is both `ca rotate` and `ca retire`.
 func (c clusterVerbs) rotate(ctx *ucli.Context) error {
 	if err := wantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
-	retires := ctx.Command.Name == "retire" || ctx.Bool("retire")
+	leaked := ctx.Bool("retire")
 	return asOperator(ctx, func(call context.Context, a authority.Authority) (err error) {
-		var serial int64
-		if ctx.Command.Name == "retire" {
-			serial, err = a.Retire(call)
-		} else {
-			serial, err = a.Rotate(call, retires)
+		var lockedOut []string
+		if leaked {
+			lockedOut, err = a.Rekey(call)
+			if err != nil {
+				return err
+			}
 		}
-		if err == nil && retires {
-			_, _ = fmt.Fprintln(c.Err, "credentials of previous CAs stop working within seconds; 'nodectl credentials --list' shows them") // only a note
-		}
-		if err != nil || retires && ctx.String("credentials") != "" { // which may have just ended
+		serial, err := a.Rotate(call, leaked)
+		if err != nil {
 			return err
 		}
-		down, err := a.AwaitTrust(call, serial)
-		if len(down) > 0 {
-			_, _ = fmt.Fprintf(c.Err, "these nodes are down, and will follow when they return: %s\n", strings.Join(down, " ")) // only a note
+		if len(lockedOut) > 0 {
+			c.note("these nodes are down, and locked out until you run 'sudo nodectl join TOKEN' on them: %s", strings.Join(lockedOut, " "))
 		}
-		return err
+		return c.awaitTrust(call, ctx, a, serial, lockedOut)
 	})
+}
+
+func (c clusterVerbs) retire(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 0, 0); err != nil {
+		return err
+	}
+	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+		serial, err := a.Retire(call)
+		if err != nil {
+			return err
+		}
+		return c.awaitTrust(call, ctx, a, serial, nil)
+	})
+}
+
+func (c clusterVerbs) awaitTrust(call context.Context, ctx *ucli.Context, a authority.Authority, serial int64, lockedOut []string) error {
+	if ctx.Command.Name == "retire" || ctx.Bool("retire") {
+		c.note("credentials of previous CAs stop working within seconds; 'nodectl credentials --list' shows them")
+		if ctx.String("credentials") != "" { // which may have just ended
+			return nil
+		}
+	}
+	down, err := a.AwaitTrust(call, serial)
+	down = slices.DeleteFunc(down, func(name string) bool { return slices.Contains(lockedOut, name) })
+	if len(down) > 0 {
+		c.note("these nodes are down, and will follow when they return: %s", strings.Join(down, " "))
+	}
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -125,6 +126,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		observations: newCell(registry.Observations{}),
 		secrets:      newCell(map[string]bool{}),
 	}
+	env.callers = newCell[[]netip.Addr](nil)
 	env.second = newCell(join.SecondAddress(s))
 	if err := env.connect(); err != nil {
 		return err
@@ -158,7 +160,10 @@ func (a *agent) reportPhase(ctx context.Context, env *Env) {
 		why, whyChanged := env.absent.get()
 		link, linkChanged := env.linked.get()
 		detour := env.detour(link)
+		problems, problemsChanged := env.problems.get()
 		switch {
+		case damage(problems) != "":
+			a.report(local.Damaged, damage(problems))
 		case session != nil && detour != nil:
 			a.report(local.Connected, detour.Error())
 		case session != nil:
@@ -175,6 +180,7 @@ func (a *agent) reportPhase(ctx context.Context, env *Env) {
 			return
 		case <-sessionChanged:
 		case <-whyChanged:
+		case <-problemsChanged:
 		case <-linkChanged:
 		}
 	}

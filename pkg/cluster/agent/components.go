@@ -27,6 +27,7 @@ func components() []component {
 		{"rollouts", runRollouts},
 		{"secrets", runSecrets},
 		{"updates", runUpdates},
+		{"upkeep", runUpkeep},
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
+	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -16,8 +17,7 @@ import (
 // runEnroll admits nodes and renews their certificates, on a replica.
 func runEnroll(ctx context.Context, env *Env) error {
 	if node, _ := env.Node(); !node.Replica {
-		<-ctx.Done()
-		return nil
+		return awaitCalls(ctx, env)
 	}
 	store, err := env.Root.Access(local.OperatorFile).Dial()
 	if err != nil {
@@ -28,7 +28,9 @@ func runEnroll(ctx context.Context, env *Env) error {
 	if err != nil {
 		return err
 	}
-	return enroll.Server{Authority: authority.New(store), Log: env.Log, Secrets: secretServer(env, store), Certificate: func() (*tls.Certificate, error) {
+	decider := authority.New(store)
+	decider.Own = join.Host{Root: env.Root, Log: env.Log}.Testimony
+	return enroll.Server{Authority: decider, Log: env.Log, Secrets: secretServer(env, store), Certificate: func() (*tls.Certificate, error) {
 		pair, err := env.Root.Access(local.ReplicaFile).Certificate()
 		if err != nil {
 			return nil, err

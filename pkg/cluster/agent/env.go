@@ -37,6 +37,7 @@ type Env struct {
 	state    *cell[local.State]
 	update   *cell[string] // updated's state
 	absent   *cell[absence]
+	callers  *cell[[]netip.Addr] // see awaitCalls
 
 	observations *cell[registry.Observations]
 	secrets      *cell[map[string]bool] // see registry.Status

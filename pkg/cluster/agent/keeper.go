@@ -1,34 +1,28 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
-// stored is what the store says about this node. A missing key leaves a zero value.
-type stored struct {
-	node     registry.Node
-	settings registry.Settings
-	trust    registry.Trust
-}
-
-// A keeper keeps the node's state, certificates and address in line with the cluster.
+// A keeper keeps the node's state, certificates and address in line with the cluster. It does the
+// I/O for the decisions in standing.go.
 type keeper struct {
 	*agent
 	env    *Env
@@ -41,7 +35,15 @@ type keeper struct {
 	inUseSince time.Time
 }
 
-// follow watches the three keys that concern this node, so an idle cluster costs the store nothing.
+// The topics under which a store without the cluster's keys is reported.
+const (
+	keysTopic = "store keys"
+	caTopic   = "CA key"
+)
+
+func damage(problems map[string]string) string { return cmp.Or(problems[keysTopic], problems[caTopic]) }
+
+// follow watches the keys that concern this node, so an idle cluster costs the store nothing.
 func (k *keeper) follow(ctx context.Context, env *Env) error {
 	for {
 		if err := k.followOnce(ctx, env); err != nil {
@@ -63,23 +65,52 @@ func (k *keeper) followOnce(ctx context.Context, env *Env) error {
 	if err != nil {
 		return nil //nolint:nilerr // the session reports an unreachable store
 	}
-	value := func(i int) []byte {
-		for _, kv := range reply.Responses[i].GetResponseRange().Kvs {
-			return kv.Value
+	own, _ := env.state.get()
+	seen, err := decodeStored(registry.Values(reply), own)
+	switch {
+	case errors.As(err, new(*registry.DamageError)):
+		if !upToDate(ctx, env, reply.Header.Revision) {
+			return nil // a new replica is empty at first
 		}
-		return []byte("null")
+		k.stored.set(nil)
+		env.Report(keysTopic, err)
+	case err != nil:
+		return err
+	default:
+		k.stored.set(seen)
+		env.Report(keysTopic, nil)
 	}
-	if format := string(value(3)); format == layout.Format {
-		s := &stored{}
-		if err := errors.Join(json.Unmarshal(value(0), &s.node), json.Unmarshal(value(1), &s.settings), json.Unmarshal(value(2), &s.trust)); err != nil {
-			return err
-		}
-		k.stored.set(s)
-	} else if format != "null" {
-		return fmt.Errorf("the cluster has format %.20q, which this release does not support", format)
-	}
-	_ = mirror.Await(ctx, env.Store, reply.Header.Revision, keys[:3]...) // the session reports an unreachable store
+	_ = mirror.Await(ctx, env.Store, reply.Header.Revision, keys...) // the session reports an unreachable store
 	return nil
+}
+
+func decodeStored(values map[string][]byte, own local.State) (*stored, error) {
+	keys, err := registry.DecodeKeys(values)
+	if err != nil {
+		return nil, err
+	}
+	if trust.Foreign(keys.Trust, own.Trust) {
+		return nil, &registry.DamageError{Key: layout.Trust, Problem: "is another cluster's"}
+	}
+	s := &stored{settings: keys.Settings, trust: keys.Trust}
+	if record, ok := values[layout.Nodes+own.Node.Name]; ok {
+		if err := json.Unmarshal(record, &s.node); err != nil {
+			return nil, fmt.Errorf("cannot decode this node's record: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// upToDate reports whether a quorum confirms that the cluster's keys have not changed since a revision.
+func upToDate(ctx context.Context, env *Env, revision int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var unchanged []clientv3.Cmp
+	for _, key := range []string{layout.Settings, layout.Trust, layout.FormatKey} {
+		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(key), "<", revision+1))
+	}
+	reply, err := env.Store.Txn(ctx).If(unchanged...).Then(clientv3.OpGet(layout.FormatKey)).Commit()
+	return err == nil && reply.Succeeded
 }
 
 // run returns when ctx ends, or when the components have to start anew.
@@ -88,9 +119,11 @@ func (k *keeper) run(ctx context.Context) {
 	k.next = time.Now().Add(2 * time.Second) // for the session to begin
 	for {
 		seen, changed := k.stored.get()
+		_, called := k.env.callers.get()
 		s, err := k.apply(ctx, seen)
 		k.env.Report("membership", errors.Join(err, k.Conflict()))
-		if s.Expelled != "" || s.Node.Address != first.Node.Address || s.Node.Replica != first.Node.Replica {
+		otherPart := s.Node.Address != first.Node.Address || s.Node.Replica != first.Node.Replica
+		if otherPart || s.Expelled != "" {
 			return
 		}
 		k.env.node.set(s.Node)
@@ -98,105 +131,94 @@ func (k *keeper) run(ctx context.Context) {
 			k.applied = seen
 			k.env.state.set(s)
 		}
-		if !k.needsGrant(s, seen) {
-			k.delay, k.inUseSince = 0, time.Time{}
-			k.env.Report("renewal", nil)
-		} else if time.Now().After(k.next) && k.renew(ctx, s, seen) {
+		if k.tend(ctx, s, seen) {
 			continue
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
+		case <-called:
+			k.next = time.Time{}
 		case <-time.After(min(3*time.Second, s.CertLifetime/10)):
 		}
 	}
 }
 
-// apply takes over from the store what needs no new grant, and makes the node match its state.
+// apply takes over from the store what needs no grant, and makes the node match its state.
 func (k *keeper) apply(ctx context.Context, seen *stored) (local.State, error) {
-	adopt := func(s *local.State) {
-		if seen == nil || seen == k.applied || !sameNode(s.Node, seen.node) || seen.trust.Serial < s.Trust.Serial || seen.settings.Check() != nil {
-			return
-		}
-		if s.Node, s.Settings = seen.node, seen.settings; signer(seen.trust) == signer(s.Trust) {
-			s.Trust = seen.trust
-		}
-	}
 	s, err := k.Root.State()
 	if err != nil {
 		s, _ = k.env.state.get()
 		return s, err
 	}
-	after := s
-	if adopt(&after); reflect.DeepEqual(after, s) {
-		adopt = nil
+	var edit func(*local.State)
+	fresh := seen != nil && seen != k.applied
+	if fresh && !reflect.DeepEqual(adopt(s, *seen, time.Now()), s) {
+		edit = func(s *local.State) { *s = adopt(*s, *seen, time.Now()) }
 	}
-	if after, err = k.Update(ctx, adopt); after.Node.ID == "" {
+	after, err := k.Update(ctx, edit)
+	if after.Node.ID == "" {
 		return s, err
 	}
 	return after, err
 }
 
-func sameNode(a, b registry.Node) bool {
-	return a.ID == b.ID && a.Address == b.Address && a.Replica == b.Replica && a.Moves == b.Moves
-}
-
-func signer(t registry.Trust) string {
-	first, _, _ := strings.Cut(t.CAs, "-----END")
-	return first
-}
-
-func (k *keeper) needsGrant(s local.State, seen *stored) bool {
-	vacancy := !s.Node.Replica && !s.Node.WatchOnly && len(s.Replicas) < s.MaxReplicas
-	return !k.env.Connected() || vacancy || k.Due(s) || join.CurrentAddress(s) != s.Node.Address ||
-		seen != nil && (!sameNode(s.Node, seen.node) || seen.trust.Serial > s.Trust.Serial)
-}
-
 const maxRenewDelay = 10 * time.Second
 
-// renew asks for a grant, and reports whether the state may have changed. A node without a session
-// asks too: it may have missed a rotation or its own removal, and the response says what is wrong.
-func (k *keeper) renew(ctx context.Context, s local.State, seen *stored) bool {
-	var peers []string
-	for name, address := range s.Replicas {
-		if name != s.Node.Name {
-			peers = append(peers, address.String())
-		}
+// tend asks for a grant if the node needs one, and reports whether the state may have changed.
+func (k *keeper) tend(ctx context.Context, s local.State, seen *stored) bool {
+	now := standing{state: s, seen: seen, connected: k.env.Connected(), expiring: k.Due(s), address: join.CurrentAddress(s), now: time.Now()}
+	why := now.need()
+	if why == needsNothing {
+		k.next, k.delay, k.inUseSince = time.Time{}, 0, time.Time{}
+		k.env.Report("renewal", nil)
+		return false
 	}
-	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if s.Node.Replica && (k.env.Connected() || seen != nil && seen.trust.Serial > s.Trust.Serial) {
-		at := 0
-		if join.CurrentAddress(s) != s.Node.Address {
-			at = len(peers) // a clone must hear the others first
-		}
-		peers = slices.Insert(peers, at, "127.0.0.1")
+	if now.now.Before(k.next) {
+		return false
 	}
+	callers, _ := k.env.callers.get()
+	peers := now.peers(callers, k.delay == 0, func(list []string) {
+		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	})
+	k.Log.WithField("reason", why).Debug("asking for a grant")
 	err := k.Renew(ctx, s, peers)
 	k.delay = min(2*k.delay+time.Second/2, maxRenewDelay)
 	k.next = time.Now().Add(k.delay)
 	if ctx.Err() != nil {
 		return false
 	}
+	k.reportRenewal(err, len(peers) > 0)
+	return err == nil || k.expelled(ctx, err, s.LeaseTTL())
+}
+
+func (k *keeper) reportRenewal(err error, asked bool) {
 	if k.env.Connected() || err == nil {
 		k.env.Report("renewal", err)
 	}
 	k.env.absent.update(func(why absence) absence {
-		if why.peers = ""; err != nil && len(peers) > 0 {
+		why.peers = ""
+		if err != nil && asked {
 			why.peers = err.Error()
 		}
 		return why
 	})
-	refusal := &authority.Refusal{}
-	if !errors.As(err, &refusal) || refusal.Kind != authority.InUse {
+	refusal, refused := errors.AsType[*authority.Refusal](err)
+	switch {
+	case !refused || refusal.Kind != authority.InUse:
 		k.inUseSince = time.Time{}
-	} else if k.inUseSince.IsZero() {
+	case k.inUseSince.IsZero():
 		k.inUseSince = time.Now()
-	} else if time.Since(k.inUseSince) > 3*leaseTTL { // so it is not the lease of this node's last boot
-		refusal.Kind = authority.Expelled
 	}
-	if refusal.Kind == authority.Expelled {
-		_, err = k.Update(ctx, func(s *local.State) { s.Expelled = refusal.Reason })
+}
+
+// expelled records a failure that is final, and reports whether it did.
+func (k *keeper) expelled(ctx context.Context, failure error, ttl time.Duration) bool {
+	refusal, _ := errors.AsType[*authority.Refusal](failure)
+	if !expels(refusal, time.Since(k.inUseSince), ttl) {
+		return false
 	}
+	_, err := k.Update(ctx, func(s *local.State) { s.Expelled = refusal.Reason })
 	return err == nil
 }

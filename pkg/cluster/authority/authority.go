@@ -8,11 +8,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -23,6 +23,9 @@ import (
 type Authority struct {
 	Store *clientv3.Client
 	Now   func() time.Time
+	// Own returns what the replica that runs this has on its disk. If it is set, Enroll and Remind
+	// first bring a restored store up to date with that.
+	Own func() (Testimony, error)
 }
 
 // New returns the authority of a store.
@@ -37,27 +40,12 @@ type snapshot struct {
 }
 
 func (a Authority) read(ctx context.Context, options ...clientv3.OpOption) (snapshot, error) {
-	var s snapshot
-	var values [4][]byte
-	for i, key := range []string{layout.CAKeys, layout.FormatKey, layout.Settings, layout.Trust} {
-		reply, err := a.Store.Get(ctx, key, options...)
-		if err != nil {
-			return s, err
-		}
-		if len(reply.Kvs) == 0 {
-			return s, fmt.Errorf("the store has no key %s: it is not a cluster's store", key)
-		}
-		if values[i] = reply.Kvs[0].Value; i == 0 {
-			s.revision = reply.Header.Revision
-			options = []clientv3.OpOption{clientv3.WithRev(s.revision), clientv3.WithSerializable()}
-		}
+	keys, err := registry.ReadKeys(ctx, a.Store, options...)
+	if err != nil {
+		return snapshot{}, err
 	}
-	if string(values[1]) != layout.Format {
-		return s, fmt.Errorf("the cluster has format %.20q, which this release does not support", values[1])
-	}
-	var err error
-	s.ca, err = pki.ParseCA(string(values[0]))
-	return s, errors.Join(err, json.Unmarshal(values[2], &s.settings), json.Unmarshal(values[3], &s.trust))
+	ca, err := registry.ReadCA(ctx, a.Store, clientv3.WithRev(keys.Revision), clientv3.WithSerializable())
+	return snapshot{revision: keys.Revision, settings: keys.Settings, trust: keys.Trust, ca: ca}, err
 }
 
 // A change collects the writes of a transaction.
@@ -76,6 +64,13 @@ func (c *change) putCA(ca *pki.CA) {
 	c.ops, c.err = append(c.ops, clientv3.OpPut(layout.CAKeys, text)), errors.Join(c.err, err)
 }
 
+// putTrust seals s.trust with s.ca, and writes it. A transaction may do that once.
+func (c *change) putTrust(s *snapshot) {
+	sealed, err := trust.Seal(s.trust, s.ca)
+	s.trust, c.err = sealed, errors.Join(c.err, err)
+	put(c, layout.Trust, sealed)
+}
+
 func (c *change) delete(key string, options ...clientv3.OpOption) {
 	c.ops = append(c.ops, clientv3.OpDelete(key, options...))
 }
@@ -88,8 +83,11 @@ func (a Authority) update(ctx context.Context, decide func(*snapshot, *change) e
 			return s, err
 		}
 		var c change
-		if err := errors.Join(decide(&s, &c), c.err); err != nil || len(c.ops) == 0 {
+		if err := decide(&s, &c); err != nil {
 			return s, err
+		}
+		if c.err != nil || len(c.ops) == 0 {
+			return s, c.err
 		}
 		var unchanged []clientv3.Cmp
 		for _, prefix := range []string{layout.Settings, layout.Trust, layout.Nodes, layout.Credentials, layout.Secrets} {
@@ -124,15 +122,15 @@ func (a Authority) Found(ctx context.Context, ca *pki.CA, g Grant, ticket *Ticke
 		return err
 	}
 	stored, err := a.Store.Get(ctx, layout.CAKeys)
-	if err != nil || len(stored.Kvs) > 0 && string(stored.Kvs[0].Value) == secret {
-		return err
-	}
-	members, err := a.Store.MemberList(ctx)
 	if err != nil {
 		return err
 	}
-	if len(members.Members) != 1 {
-		return fmt.Errorf("the store has %d members; remove the others with 'sudo kvctl member remove'", len(members.Members))
+	founded := len(stored.Kvs) > 0 && string(stored.Kvs[0].Value) == secret
+	if founded {
+		return nil
+	}
+	if err := a.placeOnlyMember(ctx, g.Node.Address); err != nil {
+		return err
 	}
 	// Until the policy took effect, anybody could write these.
 	var stale change
@@ -143,11 +141,6 @@ func (a Authority) Found(ctx context.Context, ca *pki.CA, g Grant, ticket *Ticke
 	}
 	if _, err := a.Store.Txn(ctx).Then(stale.ops...).Commit(); err != nil {
 		return err
-	}
-	if url := peerURL(g.Node.Address); !slices.Equal(members.Members[0].PeerURLs, []string{url}) {
-		if _, err := a.Store.MemberUpdate(ctx, members.Members[0].ID, []string{url}); err != nil {
-			return err
-		}
 	}
 	c := change{ops: []clientv3.Op{clientv3.OpPut(layout.FormatKey, layout.Format)}}
 	c.putCA(ca)

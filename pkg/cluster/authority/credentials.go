@@ -3,13 +3,9 @@ package authority
 import (
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -38,8 +34,11 @@ func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl
 	if ttl < time.Second || ttl > MaxCredentialTTL {
 		return b, fmt.Errorf("credentials last from 1s to %v, not %v", MaxCredentialTTL, ttl)
 	}
+	if err := registry.CheckName(name); err != nil {
+		return b, err
+	}
 	key, err := pki.NewKey()
-	if err := errors.Join(err, registry.CheckName(name)); err != nil {
+	if err != nil {
 		return b, err
 	}
 	record := Credential{Name: name, Role: role, Expires: a.Now().Add(ttl).UTC().Truncate(time.Second)}
@@ -80,6 +79,7 @@ func (a Authority) Review(ctx context.Context) ([]Credential, error) {
 		return nil, err
 	}
 	all, err := a.Credentials(ctx)
+	all = slices.DeleteFunc(all, func(c Credential) bool { return s.revokes(c.ID) }) // a restore brings their records back
 	trusted := pki.Certificates(s.trust.CAs)
 	for i, c := range all {
 		switch {
@@ -110,7 +110,7 @@ func (a Authority) Revoke(ctx context.Context, which string) (total int, err err
 				}
 			}
 			if count > 0 {
-				put(c, layout.Trust, s.trust)
+				c.putTrust(s)
 			}
 			return err
 		})
@@ -122,66 +122,4 @@ func (a Authority) Revoke(ctx context.Context, which string) (total int, err err
 		return 0, fmt.Errorf("no credentials have the name or ID %.80q; 'nodectl credentials --list' shows them", which)
 	}
 	return total, nil
-}
-
-// Rotate makes a new CA the signer and ends all tokens. Earlier CAs stay trusted unless retire
-// is set. It returns the serial of the new trust.
-func (a Authority) Rotate(ctx context.Context, retire bool) (int64, error) {
-	s, err := a.update(ctx, func(s *snapshot, c *change) error {
-		ca, err := pki.NewCA(s.ca)
-		if err != nil {
-			return err
-		}
-		if retire {
-			s.trust.CAs = ""
-		}
-		s.trust.CAs = pki.Encode(ca.Cert) + s.trust.CAs
-		a.advance(s)
-		c.putCA(ca)
-		put(c, layout.Trust, s.trust)
-		c.delete(layout.Tokens, clientv3.WithPrefix())
-		return nil
-	})
-	return s.trust.Serial, err
-}
-
-// Retire stops trusting all CAs but the signer, and returns the serial of the new trust.
-func (a Authority) Retire(ctx context.Context) (int64, error) {
-	s, err := a.update(ctx, func(s *snapshot, c *change) error {
-		if only := pki.Encode(s.ca.Cert); s.trust.CAs != only {
-			s.trust.CAs = only
-			a.advance(s)
-			put(c, layout.Trust, s.trust)
-		}
-		return nil
-	})
-	return s.trust.Serial, err
-}
-
-// AwaitTrust waits until every live node has installed the trust with a serial, and returns the
-// names of the others.
-func (a Authority) AwaitTrust(ctx context.Context, serial int64) (down []string, err error) {
-	for behind := []string{"all"}; ; {
-		call, cancel := context.WithTimeout(ctx, quorumWait)
-		entries, _, err := registry.List(call, a.Store)
-		cancel()
-		if err == nil { // otherwise the replicas may be changing their certificates
-			behind, down = nil, nil
-		}
-		for _, e := range entries {
-			if e.Status == nil {
-				down = append(down, e.Name)
-			} else if e.Status.Trust < serial {
-				behind = append(behind, e.Name)
-			}
-		}
-		if len(behind) == 0 {
-			return down, nil
-		}
-		select {
-		case <-ctx.Done():
-			return down, fmt.Errorf("the CA has changed, but these nodes have not followed yet: %s", strings.Join(behind, " "))
-		case <-time.After(500 * time.Millisecond):
-		}
-	}
 }

@@ -3,16 +3,16 @@ package authority
 import (
 	"context"
 	"crypto/ecdsa"
-	"crypto/hmac"
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
+	"reflect"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -31,6 +31,19 @@ type Request struct {
 	Time      time.Time       `json:"time"`
 	Token     string          `json:"token,omitempty"` // its ID
 	Proof     []byte          `json:"proof,omitempty"`
+
+	// Replica says that the node has a replica's data. If the cluster has it as a watcher, that
+	// data is of no use any more, and the node gets no new replica before it has set it aside.
+	Replica bool `json:"replica,omitempty"`
+	// Certificate is the member's current one, as PEM. It stands in for a record that a restore has lost.
+	Certificate string   `json:"certificate,omitempty"`
+	Next        *NextKey `json:"next,omitempty"`
+}
+
+// A NextKey is what a node offers in place of its key. The cluster takes it if it has asked for one.
+type NextKey struct {
+	Public    []byte `json:"public"`    // PKIX, DER
+	Signature []byte `json:"signature"` // of the TLS connection's binding, by this key
 }
 
 // A Grant is everything that a node needs.
@@ -43,6 +56,8 @@ type Grant struct {
 	CA              string `json:"ca,omitempty"`
 	NodeCert        string `json:"nodeCert,omitempty"`
 	ApplicationCert string `json:"applicationCert,omitempty"`
+	// Current says that a quorum has decided this. Otherwise it may come from a replica that is behind.
+	Current bool `json:"current,omitempty"`
 }
 
 // The sides of token.Key.Prove.
@@ -76,54 +91,106 @@ func refuse(kind Kind, format string, args ...any) error {
 // quorumWait is how long a renewal waits for a quorum before it uses the local replica.
 const quorumWait = 3 * time.Second
 
+// An enrollment is one attempt to decide on a request. Its steps are in admit.go, keys.go and place.go.
+type enrollment struct {
+	Authority
+	request Request
+	binding []byte
+	holder  holder
+	s       *snapshot
+	c       *change
+
+	ticket  *Ticket          // nil without a token
+	proof   []byte           // that the cluster knows the token
+	stored  registry.Node    // zero if the node has no record
+	node    registry.Node    // as it will be
+	entries []registry.Entry // see others
+
+	settingsChanged, trustChanged bool
+}
+
 // Enroll answers the holder of key, on the TLS connection that binding identifies. The same
 // request may come any number of times: a token is spent once for each key.
 func (a Authority) Enroll(ctx context.Context, r Request, key *ecdsa.PublicKey, binding []byte) (Grant, error) {
-	id, err := pki.KeyID(key)
-	if err := errors.Join(err, r.check(a.Now())); err != nil {
+	if err := r.check(a.Now()); err != nil {
 		return Grant{}, refuse(Denied, "%v", err)
 	}
-	var g Grant
-	var s snapshot
+	who, err := identify(key, r.Next, binding)
+	if err != nil {
+		return Grant{}, refuse(Denied, "%v", err)
+	}
 	if r.Token == "" && !a.hasQuorum(ctx) {
-		// Certificates must not wait for a quorum that may be waiting for them.
-		if s, err = a.read(ctx, clientv3.WithSerializable()); err != nil {
-			return Grant{}, err
-		}
-		g.Node, _, err = registry.Get(ctx, a.Store, r.Name, clientv3.WithSerializable())
-		if _, revoked := s.trust.Revoked[id]; revoked {
-			return Grant{}, errRemoved(r.Name)
-		}
-		if err != nil || g.Node.ID != id || g.Node.Address != r.Address {
-			return Grant{}, errors.New("the cluster has no quorum")
-		}
-		return a.certify(s, g, key)
+		return a.renewWithoutQuorum(ctx, r, who)
 	}
-	var before netip.Addr
-	s, err = a.update(ctx, func(s *snapshot, c *change) (err error) {
-		if _, revoked := s.trust.Revoked[id]; revoked {
-			return errRemoved(r.Name)
-		}
-		var known bool
-		if r.Token != "" {
-			g, known, err = a.admit(ctx, c, r, id, binding)
-		} else {
-			g.Node, err = a.recognize(ctx, r.Name, id)
-			known = true
-		}
-		if err != nil {
-			return err
-		}
-		before = g.Node.Address
-		return a.place(ctx, s, c, r, &g.Node, known)
+	if err := a.reconcileOwn(ctx); err != nil {
+		return Grant{}, err
+	}
+	var e *enrollment
+	s, err := a.update(ctx, func(s *snapshot, c *change) error {
+		e = &enrollment{Authority: a, request: r, binding: binding, holder: who, s: s, c: c}
+		return e.decide(ctx)
 	})
-	if err == nil && g.Node.Replica {
-		err = a.ensureMember(ctx, g.Node, before)
-	}
 	if err != nil {
 		return Grant{}, err
 	}
-	return a.certify(s, g, key)
+	beingDemoted := e.node.WatchOnly
+	if e.node.Replica && !beingDemoted {
+		if err := a.ensureMember(ctx, e.node, e.stored.Address); err != nil {
+			return Grant{}, err
+		}
+	}
+	return a.certify(s, Grant{Node: e.node, Proof: e.proof, Current: true}, who.keyOf(e.node.ID))
+}
+
+func (e *enrollment) decide(ctx context.Context) error {
+	if e.s.revokes(e.holder.id) || e.s.revokes(e.holder.nextID) {
+		return errRemoved(e.request.Name)
+	}
+	for _, step := range []func(context.Context) error{e.checkToken, e.admit, e.checkKey, e.checkAddress, e.place} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	if !reflect.DeepEqual(e.node, e.stored) {
+		put(e.c, layout.Nodes+e.node.Name, e.node)
+	}
+	if e.settingsChanged {
+		put(e.c, layout.Settings, e.s.settings)
+	}
+	if e.trustChanged || e.s.trust.Seal == nil {
+		e.c.putTrust(e.s)
+	}
+	return nil
+}
+
+var errNoQuorum = errors.New("the cluster has no quorum")
+
+// renewWithoutQuorum decides from the local replica, and changes nothing: certificates must not
+// wait for a quorum that may be waiting for them.
+func (a Authority) renewWithoutQuorum(ctx context.Context, r Request, who holder) (Grant, error) {
+	s, err := a.read(ctx, clientv3.WithSerializable())
+	if err != nil {
+		return Grant{}, err
+	}
+	if s.revokes(who.id) {
+		return Grant{}, errRemoved(r.Name)
+	}
+	if a.Own != nil {
+		own, err := a.Own()
+		if err != nil {
+			return Grant{}, err
+		}
+		if trust.Forgets(s.trust, own.Trust, a.Now()) {
+			return Grant{}, errNoQuorum
+		}
+	}
+	n, _, err := registry.Get(ctx, a.Store, r.Name, clientv3.WithSerializable())
+	unchanged := err == nil && n.ID == who.id && n.Address == r.Address
+	lockedOut := n.KeySerial < s.trust.Lockout
+	if !unchanged || lockedOut || n.Leaving {
+		return Grant{}, errNoQuorum
+	}
+	return a.certify(s, Grant{Node: n}, who.key)
 }
 
 func errRemoved(name string) error {
@@ -151,125 +218,14 @@ func (a Authority) hasQuorum(ctx context.Context) bool {
 	return err == nil
 }
 
-func (a Authority) recognize(ctx context.Context, name, id string) (registry.Node, error) {
-	n, _, err := registry.Get(ctx, a.Store, name)
-	if errors.As(err, new(registry.UnknownError)) || err == nil && n.ID != id {
-		return n, errRemoved(name)
-	}
-	return n, err
-}
-
-// admit checks a token, and returns the node that has the key, or a new one.
-func (a Authority) admit(ctx context.Context, c *change, r Request, id string, binding []byte) (g Grant, known bool, err error) {
-	ticket, err := a.ticket(ctx, r.Token)
-	switch {
-	case err != nil:
-		return g, false, err
-	case ticket == nil:
-		return g, false, refuse(Denied, "the cluster does not know this token: it was altered, is another cluster's, or is long expired")
-	case ticket.Key == nil:
-		return g, false, refuse(Denied, "the token was revoked")
-	case !hmac.Equal(r.Proof, ticket.Key.Prove(NodeSide, binding)):
-		return g, false, refuse(Denied, "the token was altered")
-	}
-	g.Proof = ticket.Key.Prove(ClusterSide, binding)
-	nodes, err := list[registry.Node](ctx, a.Store, layout.Nodes)
-	if err != nil {
-		return g, false, err
-	}
-	if i := slices.IndexFunc(nodes, func(n registry.Node) bool { return n.ID == id }); i >= 0 {
-		g.Node = nodes[i]
-		return g, true, nil
-	}
-	if r.Member {
-		return g, false, refuse(Denied, "the token's cluster does not know this node")
-	}
-	if a.Now().After(ticket.Expires) {
-		return g, false, refuse(Denied, "the token expired at %s", ticket.Expires.Format(time.RFC3339))
-	}
-	if ticket.Used >= ticket.Uses {
-		return g, false, refuse(Denied, "the token is spent: it was for %d node(s)", ticket.Uses)
-	}
-	if i := slices.IndexFunc(nodes, func(n registry.Node) bool { return n.MachineID == r.MachineID }); i >= 0 {
-		return g, false, refuse(Denied, "node %s has the same machine ID: if this node is a clone of it, run 'sudo nodectl reset' here; "+
-			"if it is the same node, run 'sudo nodectl remove %[1]s' in the cluster", nodes[i].Name)
-	}
-	taken := func(name string) bool {
-		return slices.ContainsFunc(nodes, func(n registry.Node) bool { return n.Name == name })
-	}
-	name := r.Name
-	if r.Rename && taken(name) {
-		name = name[:min(len(name), 54)] + "-" + r.MachineID[:8]
-	}
-	if taken(name) {
-		return g, false, refuse(Denied, "the name %s is taken: choose another, or run 'sudo nodectl remove %[1]s' in the cluster", name)
-	}
-	ticket.Used++
-	put(c, layout.Tokens+ticket.ID, ticket)
-	g.Node = registry.Node{
-		Name: name, Labels: r.Labels, Joined: a.Now().UTC().Truncate(time.Second), ID: id, MachineID: r.MachineID, WatchOnly: ticket.WatchOnly,
-	}
-	if err := g.Node.Grant(ticket.Labels, nil); err != nil {
-		return g, false, refuse(Denied, "%v", err)
-	}
-	return g, false, nil
-}
-
-// place gives a node the address that it asks for, and a replica if the cluster lacks one.
-func (a Authority) place(ctx context.Context, s *snapshot, c *change, r Request, n *registry.Node, known bool) error {
-	if n.Leaving {
-		return refuse(Denied, "node %s is being removed", n.Name)
-	}
-	moved := n.Address != r.Address
-	if moved {
-		if err := a.checkMove(ctx, r, *n, known); err != nil {
-			return err
-		}
-		if n.Address = r.Address; known {
-			n.Moves++
-		}
-	}
-	promoted := !n.Replica && !n.WatchOnly && len(s.settings.Replicas) < s.settings.MaxReplicas
-	if !moved && !promoted {
-		return nil
-	}
-	if n.Replica = n.Replica || promoted; n.Replica {
-		s.settings.Replicas[n.Name] = n.Address
-		put(c, layout.Settings, s.settings)
-	}
-	put(c, layout.Nodes+n.Name, n)
-	return nil
-}
-
-func (a Authority) checkMove(ctx context.Context, r Request, n registry.Node, known bool) error {
-	if known && r.Member && r.Moves < n.Moves {
-		return refuse(Expelled, "cloned identity: a copy of this node's disk has taken over as %s at %s", n.Name, n.Address)
-	}
-	entries, _, err := registry.List(ctx, a.Store)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		switch {
-		case e.ID == n.ID && e.Status != nil && e.Status.BootID != r.BootID:
-			return refuse(InUse, "cloned identity: %s is running at %s", n.Name, n.Address)
-		case e.ID == n.ID || e.Address != r.Address:
-		case !known:
-			return refuse(Denied, "the address %s belongs to node %s: run 'sudo nodectl remove %[2]s' in the cluster, or choose a subnet", r.Address, e.Name)
-		case e.Replica && n.Replica: // a peer URL is unique; otherwise two nodes may swap addresses
-			return refuse(Denied, "the address %s belongs to the replica %s", r.Address, e.Name)
-		}
-	}
-	return nil
-}
-
 func (a Authority) certify(s snapshot, g Grant, key *ecdsa.PublicKey) (_ Grant, err error) {
 	g.Settings, g.Trust = s.settings, s.trust
 	if g.Node.Replica {
 		g.CA, err = s.ca.Encode()
 		return g, err
 	}
-	if g.NodeCert, err = s.ca.Issue(Subject(g.Node, layout.Node), key, a.Now(), s.settings.CertLifetime); err != nil {
+	g.NodeCert, err = s.ca.Issue(Subject(g.Node, layout.Node), key, a.Now(), s.settings.CertLifetime)
+	if err != nil {
 		return g, err
 	}
 	g.ApplicationCert, err = s.ca.Issue(Subject(g.Node, layout.Application), key, a.Now(), s.settings.CertLifetime)

@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -49,52 +49,97 @@ func (a Authority) ensureMember(ctx context.Context, n registry.Node, before net
 // Avoid points the client at the replicas other than a node's.
 func (a Authority) Avoid(ctx context.Context, name string) error {
 	s, err := a.read(ctx)
-	if _, replica := s.settings.Replicas[name]; err == nil && replica && len(s.settings.Replicas) > 1 {
+	if err != nil {
+		return err
+	}
+	_, replica := s.settings.Replicas[name]
+	if replica && len(s.settings.Replicas) > 1 {
 		delete(s.settings.Replicas, name)
 		a.Store.SetEndpoints(local.State{Settings: s.settings}.Endpoints()...)
 	}
-	return err
+	return nil
 }
 
 // Remove takes a node out of the cluster and revokes its certificates; call Avoid first.
 // An interrupted removal is finished by repeating it.
-func (a Authority) Remove(ctx context.Context, name string) (n registry.Node, err error) {
-	// First, so that the node does not add its member again.
+func (a Authority) Remove(ctx context.Context, name string) (registry.Node, error) {
+	n, err := a.unseat(ctx, name, func(n *registry.Node, begun bool) { n.Leaving = begun })
+	if err != nil {
+		return n, err
+	}
 	_, err = a.update(ctx, func(s *snapshot, c *change) error {
-		if n, _, err = registry.Get(ctx, a.Store, name); err != nil {
+		a.evict(s, c, n)
+		put(c, layout.Settings, s.settings)
+		c.putTrust(s)
+		return nil
+	})
+	return n, err
+}
+
+// unseat removes a node's member of the store, if it has one. It marks the record first, so that
+// the node does not add its member again, and takes the mark back if the store refuses.
+func (a Authority) unseat(ctx context.Context, name string, mark func(n *registry.Node, begun bool)) (n registry.Node, err error) {
+	_, err = a.update(ctx, func(s *snapshot, c *change) error {
+		n, _, err = registry.Get(ctx, a.Store, name)
+		if err != nil {
 			return err
 		}
 		if n.Replica && len(s.settings.Replicas) == 1 {
 			return fmt.Errorf("%s holds the only replica of the store", name)
 		}
-		n.Leaving = true
+		mark(&n, true)
 		put(c, layout.Nodes+name, n)
 		return nil
 	})
 	if err != nil {
 		return n, err
 	}
-	if err := a.removeMember(ctx, n); err != nil {
-		if errors.Is(err, errNeeded) {
-			_, undo := registry.Change(ctx, a.Store, name, func(n *registry.Node) error { n.Leaving = false; return nil })
-			err = errors.Join(err, undo)
-		}
+	err = a.removeMember(ctx, n)
+	if !errors.Is(err, errNeeded) {
 		return n, err
 	}
-	_, err = a.update(ctx, func(s *snapshot, c *change) error {
-		until := a.Now().Add(s.settings.CertLifetime)
-		if n.Replica {
-			until = time.Time{} // it renews its own certificates
-			delete(s.settings.Replicas, name)
-			put(c, layout.Settings, s.settings)
-		}
-		a.revoke(s, n.ID, until)
-		put(c, layout.Trust, s.trust)
-		c.delete(layout.Nodes + name)
-		c.delete(layout.Live + name)
+	_, undo := registry.Change(ctx, a.Store, name, func(n *registry.Node) error {
+		mark(n, false)
 		return nil
 	})
-	return n, err
+	return n, errors.Join(err, undo)
+}
+
+// evict deletes a node's keys and revokes its certificates. The caller writes the settings and the trust.
+func (a Authority) evict(s *snapshot, c *change, n registry.Node) {
+	a.dismiss(s, n)
+	c.delete(layout.Nodes + n.Name)
+	c.delete(layout.Live + n.Name)
+}
+
+// dismiss is evict for a node whose record is about to be overwritten.
+func (a Authority) dismiss(s *snapshot, n registry.Node) {
+	until := a.Now().Add(s.settings.CertLifetime)
+	if n.Replica || s.settings.Reserved[n.Name] == registry.Lost {
+		until = time.Time{} // it renews its own certificates
+	}
+	for _, id := range append([]string{n.ID}, n.FormerIDs...) {
+		a.revoke(s, id, until)
+	}
+	delete(s.settings.Replicas, n.Name)
+	delete(s.settings.Reserved, n.Name)
+}
+
+// placeOnlyMember gives the one member of a new or restored store its peer URL.
+func (a Authority) placeOnlyMember(ctx context.Context, address netip.Addr) error {
+	reply, err := a.Store.MemberList(ctx)
+	if err != nil {
+		return err
+	}
+	if len(reply.Members) != 1 {
+		return fmt.Errorf("the store has %d members; remove the others with 'sudo kvctl member remove'", len(reply.Members))
+	}
+	member, urls := reply.Members[0], []string{peerURL(address)}
+	if slices.Equal(member.PeerURLs, urls) {
+		return nil
+	}
+	_, err = a.Store.MemberUpdate(ctx, member.ID, urls)
+	return err
 }
 
 var errNeeded = errors.New("the other replicas would have no quorum; bring them back or remove the ones that are down first")
@@ -119,7 +164,8 @@ func (a Authority) removeMember(ctx context.Context, n registry.Node) error {
 				}
 			}
 		}
-		if _, err = a.Store.MemberRemove(ctx, m.ID); err == nil {
+		_, err = a.Store.MemberRemove(ctx, m.ID)
+		if err == nil {
 			break
 		}
 		if time.Since(began) > settleTime {
@@ -139,14 +185,13 @@ func (a Authority) removeMember(ctx context.Context, n registry.Node) error {
 
 // revoke adds an ID to s.trust, and forgets those whose certificates have expired.
 func (a Authority) revoke(s *snapshot, id string, until time.Time) {
-	revoked := map[string]time.Time{id: until.UTC().Truncate(time.Second)}
-	for old, end := range s.trust.Revoked {
-		if end.IsZero() || a.Now().Before(end.Add(2*pki.MaxSkew)) {
-			revoked[old] = end
-		}
-	}
-	s.trust.Revoked = revoked
+	s.trust.Revoked = trust.Revocations(a.Now(), s.trust.Revoked, map[string]time.Time{id: until.UTC().Truncate(time.Second)})
 	a.advance(s)
+}
+
+func (s *snapshot) revokes(id string) bool {
+	_, revoked := s.trust.Revoked[id]
+	return revoked
 }
 
 // advance gives s.trust its next serial. Nodes ignore one below their own, and after a restore

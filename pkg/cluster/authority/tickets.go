@@ -89,7 +89,7 @@ func (a Authority) ticket(ctx context.Context, id string) (*Ticket, error) {
 
 // RevokeToken ends a token now.
 func (a Authority) RevokeToken(ctx context.Context, id string) error {
-	_, err := a.update(ctx, func(_ *snapshot, c *change) error {
+	_, err := a.update(ctx, func(s *snapshot, c *change) error {
 		ticket, err := a.ticket(ctx, id)
 		if err != nil {
 			return err
@@ -97,6 +97,8 @@ func (a Authority) RevokeToken(ctx context.Context, id string) error {
 		if ticket == nil {
 			return fmt.Errorf("no token has the ID %.40q; 'nodectl ticket --list' shows them", id)
 		}
+		a.revoke(s, id, ticket.Expires) // so that the nodes remember it for a restored store
+		c.putTrust(s)
 		ticket.Key = nil // a write, unlike a deletion, fails a join that is under way
 		ticket.Expires = a.Now().UTC().Truncate(time.Second)
 		put(c, layout.Tokens+id, ticket)

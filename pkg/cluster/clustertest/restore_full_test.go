@@ -44,6 +44,9 @@ func TestRestore(t *testing.T) {
 	a.MustRun("nodectl", "credentials", "alice", "--revoke")
 	await(t, a, "alice was revoked", shell(dirs["alice"], "nodectl nodes")...)
 	labelled("new")
+	for _, name := range []string{"bob", "carol"} {
+		await(t, a, name+" was revoked", shell(dirs[name], "nodectl nodes")...)
+	}
 	await(t, a, "n2 10.77.0.2 healthy watcher", "nodectl", "nodes")
 	if now := [2]int{a.Pid("noded"), c.Nodes[1].Pid("noded")}; now != daemons {
 		t.Errorf("noded was restarted: %v, then %v", daemons, now)

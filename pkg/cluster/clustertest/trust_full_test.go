@@ -90,10 +90,20 @@ func TestCARotation(t *testing.T) {
 	newcomer := add(c)
 	refused(t, newcomer, "older than the last CA rotation", "nodectl", "join", token)
 
+	for _, n := range []*node{offReplica, offWatcher} { // they follow a routine rotation by themselves
+		n.PowerOn()
+		awaitPhase(t, n, "connected")
+		n.PowerOff()
+		await(t, a, n.Name+" "+n.Address.String()+" down", "nodectl", "nodes")
+	}
+
 	a.MustRun("nodectl", "ca", "rotate", "--retire")
 	await(t, a, "unknown certificate authority", shell(fresh, "nodectl nodes --timeout 1s")...)
-	offReplica.PowerOn()
-	offWatcher.PowerOn()
+	for _, n := range []*node{offReplica, offWatcher} { // each might be a copy of a leaked disk
+		n.PowerOn()
+		await(t, n, "missed 'ca rotate --retire'", "nodectl", "cluster")
+		n.MustRun("nodectl", "join", a.MustRun("nodectl", "ticket"))
+	}
 	c.AwaitVoters(offWatcher, 3)
 	newcomer.MustRun("nodectl", "join", offReplica.MustRun("nodectl", "ticket"))
 	for _, n := range c.Nodes {

@@ -52,6 +52,7 @@ type Server struct {
 func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+path, s.enroll)
+	mux.HandleFunc("POST "+remindPath, s.remind)
 	if s.Secrets != nil {
 		mux.Handle("POST /v1/secrets", s.Secrets)
 	}
@@ -91,7 +92,10 @@ func (s Server) enroll(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
 		if request.Token != "" {
-			entry.WithFields(logrus.Fields{"node": grant.Node.Name, "token": request.Token}).Info("admitted a node")
+			entry.WithFields(logrus.Fields{"node": grant.Node.Name, "token": request.Token, "replica": grant.Node.Replica}).Info("admitted a node")
+		}
+		if grant.Node.Replica && !request.Replica {
+			entry.WithField("node", grant.Node.Name).Info("gave a node a replica and the CA's key")
 		}
 		_ = json.NewEncoder(w).Encode(grant) // the same
 	}

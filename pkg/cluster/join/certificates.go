@@ -13,17 +13,20 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 )
 
 // key returns the node's identity, which it makes the first time.
-func (h Host) key() (*ecdsa.PrivateKey, error) {
-	if h.exists(local.KeyFile) {
-		key, err := pki.ParseKey(h.read(local.KeyFile))
+func (h Host) key() (*ecdsa.PrivateKey, error) { return h.keyIn(local.KeyFile) }
+
+func (h Host) keyIn(file string) (*ecdsa.PrivateKey, error) {
+	if h.exists(file) {
+		key, err := pki.ParseKey(h.read(file))
 		if err != nil {
-			return nil, fmt.Errorf("cannot read %s: %w", local.KeyFile, err)
+			return nil, fmt.Errorf("cannot read %s: %w", file, err)
 		}
 		return key, nil
 	}
@@ -35,26 +38,90 @@ func (h Host) key() (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, h.write(local.KeyFile, text, 0o600)
+	return key, h.write(file, text, 0o600)
 }
 
-// accept stores a grant.
-func (h Host) accept(s local.State, g authority.Grant) (local.State, error) {
-	if g.Trust.Serial < s.Trust.Serial || g.Node.Moves < s.Node.Moves || s.Node.Replica && !g.Node.Replica {
-		return s, errors.New("the replica that responded is behind this node")
-	}
-	s.Node, s.Settings, s.Trust = g.Node, g.Settings, g.Trust
-	var err error
-	if g.Node.Replica {
-		err = h.write(local.SignerFile, g.CA, 0o600)
-	} else {
-		key := h.read(local.KeyFile)
-		err = errors.Join(h.write(local.NodeFile, key+g.NodeCert, 0o600), h.write(local.ApplicationFile, key+g.ApplicationCert, 0o600))
-	}
+// idOf returns the ID of the key in a file, or "".
+func (h Host) idOf(file string) string {
+	key, err := pki.ParseKey(h.read(file))
 	if err != nil {
+		return ""
+	}
+	id, _ := pki.KeyID(&key.PublicKey) // it was just decoded
+	return id
+}
+
+var errBehind = errors.New("the replica that responded is behind this node")
+
+// behind reports whether a grant would take a node back to an earlier state.
+func behind(s local.State, g authority.Grant, now time.Time) bool {
+	if trust.Forgets(g.Trust, s.Trust, now) {
+		return true
+	}
+	demoted := s.Node.Replica && !g.Node.Replica
+	outdated := demoted || g.Node.Moves < s.Node.Moves
+	return outdated && !g.Current
+}
+
+// accept stores a grant, unless it is behind.
+func (h Host) accept(s local.State, g authority.Grant) (local.State, error) {
+	if behind(s, g, time.Now()) {
+		return s, errBehind
+	}
+	return h.install(s, g)
+}
+
+func (h Host) install(s local.State, g authority.Grant) (local.State, error) {
+	if err := h.settleKey(g); err != nil {
 		return s, err
 	}
+	if err := h.writeGranted(g); err != nil {
+		return s, err
+	}
+	s.Node, s.Settings, s.Trust = g.Node, g.Settings, g.Trust
 	return s, h.save(s)
+}
+
+// settleKey switches to the next key if the cluster has taken it, and discards it if that has not.
+func (h Host) settleKey(g authority.Grant) error {
+	if g.Node.ID == h.idOf(local.NextKeyFile) {
+		if err := h.write(local.KeyFile, h.read(local.NextKeyFile), 0o600); err != nil {
+			return err
+		}
+		return h.remove(local.NextKeyFile)
+	}
+	if g.Node.ID != h.idOf(local.KeyFile) {
+		return errBehind
+	}
+	if g.Current {
+		return h.remove(local.NextKeyFile)
+	}
+	return nil
+}
+
+func (h Host) writeGranted(g authority.Grant) error {
+	if g.Node.Replica {
+		return h.write(local.SignerFile, g.CA, 0o600)
+	}
+	key := h.read(local.KeyFile)
+	if err := h.write(local.NodeFile, key+g.NodeCert, 0o600); err != nil {
+		return err
+	}
+	return h.write(local.ApplicationFile, key+g.ApplicationCert, 0o600)
+}
+
+// Testimony returns what this node knows about CAs and revocations.
+func (h Host) Testimony() (authority.Testimony, error) {
+	s, err := h.Root.State()
+	if err != nil {
+		return authority.Testimony{}, err
+	}
+	ca, err := pki.ParseCA(h.read(local.SignerFile))
+	// The file is written before the state, and a watcher has none.
+	if err != nil || trust.Name(ca.Cert) != trust.Signer(s.Trust) {
+		ca = nil
+	}
+	return authority.Testimony{Trust: s.Trust, CA: ca}, nil
 }
 
 func (h Host) save(s local.State) error {
@@ -70,14 +137,20 @@ func (h Host) due(s local.State, file string) bool {
 		return true
 	}
 	cert := certs[0]
-	return time.Until(cert.NotAfter) < s.CertLifetime/2 || time.Now().Before(cert.NotBefore) ||
-		cert.Issuer.CommonName != cas[0].Subject.CommonName || cert.Subject.SerialNumber != s.Node.ID ||
-		len(cert.IPAddresses) > 0 && !cert.IPAddresses[0].Equal(s.Node.Address.AsSlice())
+	aged := time.Until(cert.NotAfter) < s.CertLifetime/2
+	early := time.Now().Before(cert.NotBefore)
+	otherCA := cert.Issuer.CommonName != trust.Name(cas[0])
+	otherKey := cert.Subject.SerialNumber != s.Node.ID
+	otherAddress := len(cert.IPAddresses) > 0 && !cert.IPAddresses[0].Equal(s.Node.Address.AsSlice())
+	return aged || early || otherCA || otherKey || otherAddress
 }
 
 // Due reports whether the node needs a new grant for its certificates.
 func (h Host) Due(s local.State) bool {
-	return h.due(s, local.NodeFile) || !s.Node.Replica && h.due(s, local.ApplicationFile)
+	if h.due(s, local.NodeFile) {
+		return true
+	}
+	return !s.Node.Replica && h.due(s, local.ApplicationFile)
 }
 
 // issue renews a replica's certificates. It needs no store, so a cluster that was off past
@@ -139,5 +212,8 @@ func (h Host) writeTrust(s local.State) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(h.write(local.CAFile, s.Trust.CAs, 0o644), h.write(local.PolicyFile, string(policy)+"\n", 0o644))
+	if err := h.write(local.PolicyFile, string(policy)+"\n", 0o644); err != nil {
+		return err
+	}
+	return h.write(local.CAFile, s.Trust.CAs, 0o644)
 }

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -23,11 +24,19 @@ import (
 // founding token, or null.
 const foundingFile = local.Dir + "/founding.json"
 
-// Founding reports whether the store may still hold keys that anybody wrote before the cluster began.
-func (h Host) Founding() bool { return h.exists(foundingFile) }
+// Founding reports whether the store may still hold keys that anybody wrote before the cluster
+// began, or those from before a restore.
+func (h Host) Founding() bool { return h.exists(foundingFile) || h.exists(takeoverFile) }
 
 // earliestYear is before this code was written: a clock that says less was never set.
 const earliestYear = 2025
+
+func checkClock() error {
+	if now := time.Now().UTC(); now.Year() < earliestYear {
+		return fmt.Errorf("the clock says %s: set it first", now.Format(time.RFC3339))
+	}
+	return nil
+}
 
 // Init makes the node's own store that of a new cluster. On a member it only finishes an
 // earlier attempt. Zero settings mean the defaults.
@@ -50,17 +59,18 @@ func (h Host) Init(ctx context.Context, o Options, settings registry.Settings) e
 }
 
 func (h Host) found(ctx context.Context, o Options, settings registry.Settings, toward []netip.Addr, ticket *authority.Ticket) error {
-	if now := time.Now().UTC(); now.Year() < earliestYear {
-		return fmt.Errorf("the clock says %s: set it first", now.Format(time.RFC3339))
+	if err := cmp.Or(checkClock(), settings.Check()); err != nil {
+		return err
 	}
 	own, err := chooseAddress(o.Subnet, toward)
-	if err := errors.Join(err, settings.Check()); err != nil {
+	if err != nil {
 		return err
 	}
 	err = h.inspectStore(ctx, func(ctx context.Context, store *clientv3.Client) error {
 		n, err := count(ctx, store, layout.Root)
 		if n > 0 {
-			return fmt.Errorf("this node's store has %d key(s) under %s, where the cluster keeps its own: move or delete them first", n, layout.Root)
+			return fmt.Errorf("this node's store has %d key(s) under %s, where the cluster keeps its own: move or delete them first; "+
+				"to restore a cluster, use 'sudo nodectl init --from-backup'", n, layout.Root)
 		}
 		return err
 	})
@@ -80,12 +90,23 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 		Joined: time.Now().UTC().Truncate(time.Second), MachineID: h.machineID(),
 	}}
 	g.Settings.Replicas = map[string]netip.Addr{g.Node.Name: own.address}
-	var errs [3]error
-	var pending []byte
-	g.Node.ID, errs[0] = pki.KeyID(&key.PublicKey)
-	g.CA, errs[1] = ca.Encode()
-	pending, errs[2] = json.Marshal(ticket)
-	if err := errors.Join(errs[:]...); err != nil {
+	g.Node.ID, err = pki.KeyID(&key.PublicKey)
+	if err != nil {
+		return err
+	}
+	g.CA, err = ca.Encode()
+	if err != nil {
+		return err
+	}
+	g.Trust, err = trust.Seal(g.Trust, ca)
+	if err != nil {
+		return err
+	}
+	pending, err := json.Marshal(ticket)
+	if err != nil {
+		return err
+	}
+	if err := h.remove(takeoverFile); err != nil { // of a restore that did not commit
 		return err
 	}
 	if err := h.write(foundingFile, string(pending), 0o600); err != nil {
@@ -95,7 +116,8 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 	if ticket != nil {
 		s.Token = ticket.ID
 	}
-	if s, err = h.accept(s, g); err != nil {
+	s, err = h.accept(s, g)
+	if err != nil {
 		return err
 	}
 	return h.finish(ctx, s)
@@ -103,8 +125,11 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 
 func (h Host) finishFounding(ctx context.Context, s local.State) error {
 	var ticket *authority.Ticket
+	if err := json.Unmarshal([]byte(h.read(foundingFile)), &ticket); err != nil {
+		return err
+	}
 	ca, err := pki.ParseCA(h.read(local.SignerFile))
-	if err := errors.Join(err, json.Unmarshal([]byte(h.read(foundingFile)), &ticket)); err != nil {
+	if err != nil {
 		return err
 	}
 	store, err := h.Root.Access(local.OperatorFile).Dial()
@@ -129,11 +154,15 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 		if errors.Is(err, local.ErrAlone) {
 			return errors.New("this node is not in a cluster")
 		}
-		if !force && (err != nil || s.Expelled == "") {
+		removed := err == nil && s.Expelled != ""
+		if !force && !removed {
 			return errors.Join(err, fmt.Errorf("this node is still a member: run 'sudo nodectl remove %s' first, or use --force if the cluster is gone", s.Node.Name))
 		}
 		s.Expelled = cmp.Or(s.Expelled, "this node has begun to leave the cluster")
-		if err := errors.Join(h.save(s), h.systemctl(ctx, "stop", "noded.service")); err != nil {
+		if err := h.save(s); err != nil {
+			return err
+		}
+		if err := h.systemctl(ctx, "stop", "noded.service"); err != nil {
 			return err
 		}
 		if err := h.Root.RemoveSecrets(); err != nil {
@@ -150,7 +179,7 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 				return err
 			}
 		}
-		err = h.remove(updateDropIn, foundingFile, local.StoreEnvFile, local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile,
+		err = h.remove(updateDropIn, foundingFile, takeoverFile, local.NextKeyFile, local.StoreEnvFile, local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile,
 			local.ApplicationFile, local.NodeFile, local.KeyFile, local.CAFile, local.PolicyFile, local.NoStoreFile, local.StateFile)
 		if err != nil {
 			return err

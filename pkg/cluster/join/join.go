@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -63,20 +64,15 @@ func (h Host) Join(ctx context.Context, t token.Token, o Options) error {
 }
 
 func listens(ctx context.Context, peer netip.Addr) bool {
-	conn, err := (&net.Dialer{Timeout: enroll.DialTimeout}).DialContext(ctx, "tcp", joinPort(peer.String()))
-	return err == nil && conn.Close() == nil
+	return accepts(ctx, netip.AddrPortFrom(peer, layout.JoinPort))
 }
 
 func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip.Addr) error {
 	err := h.inspectStore(ctx, func(ctx context.Context, store *clientv3.Client) error {
-		all, err := count(ctx, store, "")
-		if err != nil {
-			return err
-		}
-		lock, err := count(ctx, store, layout.Updates)
-		if err == nil && all > lock && !o.SetAside {
+		n, err := countOwn(ctx, store)
+		if n > 0 && !o.SetAside {
 			return fmt.Errorf("this node's store has %d key(s), and the cluster's store will replace it: to take them along, run "+
-				"'kvctl export' now and 'kvctl import' afterwards; then join with --set-aside, which keeps the old store on disk", all-lock)
+				"'kvctl export' now and 'kvctl import' afterwards; then join with --set-aside, which keeps the old store on disk", n)
 		}
 		return err
 	})
@@ -109,7 +105,7 @@ func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip
 		return err
 	}
 	h.Log.Debug("was admitted")
-	if err := h.remove(foundingFile); err != nil { // of an init that did not commit
+	if err := h.remove(foundingFile, takeoverFile); err != nil { // of an init that did not commit
 		return err
 	}
 	s, err := h.accept(local.State{Subnet: o.Subnet, Interface: own.link, Token: t.ID()}, grant)
@@ -122,36 +118,90 @@ func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip
 // rejoin handles a token on a member. One that is cut off may know only former addresses or CAs,
 // and learns the current ones from the token's peers.
 func (h Host) rejoin(ctx context.Context, s local.State, t token.Token, o Options) error {
-	ours := slices.ContainsFunc(pki.Certificates(s.Trust.CAs), t.Names) || s.Token == t.ID()
-	if s.Expelled == "" && (!ours || h.Root.Report().Phase != local.Connected) && !h.exists(foundingFile) {
-		grant, err := h.ask(ctx, s, &t, t.Peers)
-		if err == nil {
-			s, err = h.accept(s, grant)
-		}
-		if err != nil && !ours {
-			return fmt.Errorf("this node is in a cluster, and the token is not that cluster's (%w); see 'nodectl leave --help'", err)
-		}
+	joinedWithIt := s.Token == t.ID()
+	ours := joinedWithIt || slices.ContainsFunc(pki.Certificates(s.Trust.CAs), t.Names)
+	settled := ours && h.Root.Report().Phase == local.Connected
+	if settled || s.Expelled != "" || h.Founding() {
+		return h.repeat(ctx, s, o)
+	}
+	if err := checkRepeat(s, o); err != nil {
+		return err
+	}
+	moving := s
+	moving.Subnet = cmp.Or(o.Subnet, s.Subnet)
+	grant, err := h.askWithToken(ctx, moving, t)
+	if err == nil {
+		s, err = h.accept(moving, grant)
+	}
+	refused := errors.As(err, new(*authority.Refusal))
+	switch {
+	case err == nil:
+	case !ours:
+		return fmt.Errorf("this node is in a cluster, and the token is not that cluster's (%w); see 'nodectl leave --help'", err)
+	case refused && !joinedWithIt:
+		return err
 	}
 	return h.repeat(ctx, s, o)
 }
 
-// ask requests a grant for a member, at its current address. The token may be nil.
-func (h Host) ask(ctx context.Context, s local.State, t *token.Token, peers []string) (authority.Grant, error) {
+// askWithToken always offers a next key: a node does not know that it is locked out.
+func (h Host) askWithToken(ctx context.Context, s local.State, t token.Token) (authority.Grant, error) {
+	client, err := h.client(s, true)
+	if err != nil {
+		return authority.Grant{}, err
+	}
+	client.Token = &t
+	return h.ask(ctx, client, s, t.Peers)
+}
+
+// client needs the lock, since it may make the next key.
+func (h Host) client(s local.State, rekey bool) (enroll.Client, error) {
 	key, err := pki.ParseKey(h.read(local.KeyFile))
 	if err != nil {
-		return authority.Grant{}, fmt.Errorf("cannot read %s: %w", local.KeyFile, err)
+		return enroll.Client{}, fmt.Errorf("cannot read %s: %w", local.KeyFile, err)
 	}
+	client := enroll.Client{Key: key, CAs: pki.Certificates(s.Trust.CAs), Now: time.Now}
+	if h.idOf(local.NextKeyFile) == h.idOf(local.KeyFile) { // settleKey was interrupted
+		if err := h.remove(local.NextKeyFile); err != nil {
+			return client, err
+		}
+	}
+	if rekey || h.exists(local.NextKeyFile) {
+		client.Next, err = h.keyIn(local.NextKeyFile)
+	}
+	return client, err
+}
+
+// ask requests a grant for a member, at its current address. A refusal or an outdated grant may
+// come from a restored store, so the node tells that what it knows before it believes them.
+func (h Host) ask(ctx context.Context, client enroll.Client, s local.State, peers []string) (authority.Grant, error) {
 	var hosts []string
 	for _, peer := range peers {
 		hosts = append(hosts, joinPort(peer))
 	}
-	return enroll.Client{Key: key, Token: t, CAs: pki.Certificates(s.Trust.CAs), Now: time.Now}.Ask(ctx, hosts, authority.Request{
-		Name: s.Node.Name, Address: CurrentAddress(s), MachineID: s.Node.MachineID, BootID: h.BootID(), Member: true, Moves: s.Node.Moves,
-	})
+	certificate := local.NodeFile
+	if s.Node.Replica {
+		certificate = local.ReplicaFile
+	}
+	request := authority.Request{
+		Name: s.Node.Name, Address: CurrentAddress(s), Labels: s.Node.Labels, MachineID: s.Node.MachineID, BootID: h.BootID(), Member: true, Moves: s.Node.Moves,
+		Replica: s.Node.Replica || h.exists(local.StoreEnvFile), Certificate: pki.Encode(pki.Certificates(h.read(certificate))...),
+	}
+	grant, err := client.Ask(ctx, hosts, request)
+	refused := errors.As(err, new(*authority.Refusal))
+	outdated := err == nil && trust.Lacks(grant.Trust, s.Trust, time.Now())
+	if !refused && !outdated {
+		return grant, err
+	}
+	forgotten := s.Trust.Seal != nil && client.Remind(ctx, hosts, s.Trust)
+	if forgotten {
+		h.Log.Warn("told the cluster about revocations or CA rotations that its restored store had forgotten")
+	}
+	// Even otherwise: another node may have told it meanwhile.
+	return client.Ask(ctx, hosts, request)
 }
 
-// repeat handles init or join on a member.
-func (h Host) repeat(ctx context.Context, s local.State, o Options) error {
+func checkRepeat(s local.State, o Options) error {
 	switch {
 	case s.Expelled != "":
 		return fmt.Errorf("%s; run 'sudo nodectl leave' first", s.Expelled)
@@ -159,11 +209,19 @@ func (h Host) repeat(ctx context.Context, s local.State, o Options) error {
 		return fmt.Errorf("this node is already in the cluster as %s", s.Node.Name)
 	case !s.Node.Labels.Contains(o.Labels):
 		return errors.New("this node is already in the cluster with other labels; 'nodectl label' changes them")
+	case !o.Subnet.IsValid():
+		return nil
+	}
+	_, err := chooseAddress(o.Subnet, nil)
+	return err
+}
+
+// repeat handles init or join on a member.
+func (h Host) repeat(ctx context.Context, s local.State, o Options) error {
+	if err := checkRepeat(s, o); err != nil {
+		return err
 	}
 	if o.Subnet.IsValid() && o.Subnet != s.Subnet {
-		if _, err := chooseAddress(o.Subnet, nil); err != nil {
-			return err
-		}
 		s.Subnet = o.Subnet
 		if err := h.save(s); err != nil {
 			return err
@@ -173,20 +231,33 @@ func (h Host) repeat(ctx context.Context, s local.State, o Options) error {
 }
 
 func (h Host) finish(ctx context.Context, s local.State) error {
-	if err := h.converge(ctx, s); err != nil || !h.exists(foundingFile) {
+	if h.exists(takeoverFile) && s.Expelled == "" {
+		return h.finishTakeover(ctx, s)
+	}
+	if err := h.converge(ctx, s); err != nil {
 		return err
 	}
-	return h.finishFounding(ctx, s)
+	if h.exists(foundingFile) {
+		return h.finishFounding(ctx, s)
+	}
+	return nil
 }
 
 // Update changes the state with edit, which may be nil, and makes the node match the result.
 func (h Host) Update(ctx context.Context, edit func(*local.State)) (s local.State, err error) {
 	err = h.locked(ctx, func() error {
-		if s, err = h.Root.State(); err != nil {
+		s, err = h.Root.State()
+		if err != nil {
 			return err
 		}
 		if edit != nil {
+			before := s.Trust.Rekey
 			edit(&s)
+			if s.Trust.Rekey > before { // a key from before may be on the leaked disk
+				if err := h.remove(local.NextKeyFile); err != nil {
+					return err
+				}
+			}
 			if err := h.save(s); err != nil {
 				return err
 			}
@@ -198,14 +269,24 @@ func (h Host) Update(ctx context.Context, edit func(*local.State)) (s local.Stat
 
 // Renew asks peers for a new grant, at the node's current address. Update applies it.
 func (h Host) Renew(ctx context.Context, s local.State, peers []string) error {
-	grant, err := h.ask(ctx, s, nil, peers)
+	var client enroll.Client
+	err := h.locked(ctx, func() (err error) {
+		client, err = h.client(s, s.Node.KeySerial < s.Trust.Rekey)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	grant, err := h.ask(ctx, client, s, peers)
 	if err != nil {
 		return err
 	}
 	return h.locked(ctx, func() error {
-		if s, err = h.Root.State(); err == nil {
-			_, err = h.accept(s, grant)
+		now, err := h.Root.State()
+		if err != nil {
+			return err
 		}
+		_, err = h.accept(now, grant)
 		return err
 	})
 }

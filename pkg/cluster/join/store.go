@@ -21,6 +21,7 @@ import (
 
 const (
 	dataDir      = "/var/lib/kvd"
+	backupDir    = "/var/lib/kvd-backups"
 	ownEnvFile   = "/etc/corebox/kvd.env"
 	restartFile  = local.Dir + "/restart-kvd" // kvd has not read its current settings yet
 	updateDropIn = "/etc/corebox/update.conf.d/00-cluster.conf"
@@ -46,6 +47,7 @@ func (h Host) storeEnv(s local.State) []string {
 		"KVD_PEER_SKIP_CLIENT_SAN_VERIFICATION=true", // a node may have several addresses
 		"KVD_ACCESS_POLICY_FILE=" + h.Root.Path(local.PolicyFile),
 		fmt.Sprintf("KVD_VOTERS=%d", maxVoters),
+		"KVD_DEFAULT_BACKUP_URL=" + h.Root.Path(backupDir),
 		"KVD_INITIAL_CLUSTER_STATE=existing",
 		"KVD_INITIAL_CLUSTER=" + strings.Join(members, ","),
 	}
@@ -64,8 +66,13 @@ func (h Host) converge(ctx context.Context, s local.State) error {
 	if err := h.writeTrust(s); err != nil {
 		return err
 	}
+	if !s.Node.Replica && h.exists(local.StoreEnvFile) {
+		if err := h.dropReplica(ctx); err != nil {
+			return err
+		}
+	}
 	// Until the settings are written, the data directory is that of the node's own store.
-	if !h.exists(local.StoreEnvFile) && !h.exists(foundingFile) {
+	if !h.exists(local.StoreEnvFile) && !h.Founding() {
 		if err := h.setStoreAside(ctx, "before-join"); err != nil {
 			return err
 		}
@@ -78,10 +85,21 @@ func (h Host) converge(ctx context.Context, s local.State) error {
 	return h.pointUpdater(s)
 }
 
+// dropReplica makes a demoted node a watcher. The settings go last, so that it can be repeated.
+func (h Host) dropReplica(ctx context.Context) error {
+	if err := h.setStoreAside(ctx, "before-demotion"); err != nil {
+		return err
+	}
+	return h.remove(local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile, local.StoreEnvFile)
+}
+
 // disableStore stops kvd, and keeps it from starting.
 func (h Host) disableStore(ctx context.Context) error {
 	if !h.exists(local.NoStoreFile) {
-		if err := errors.Join(h.write(restartFile, "", 0o644), h.write(local.NoStoreFile, "", 0o644)); err != nil {
+		if err := h.write(restartFile, "", 0o644); err != nil {
+			return err
+		}
+		if err := h.write(local.NoStoreFile, "", 0o644); err != nil {
 			return err
 		}
 	}
@@ -119,6 +137,9 @@ func (h Host) enableStore(ctx context.Context, s local.State) error {
 		return err
 	}
 	if err := h.remove(local.NoStoreFile, local.ApplicationFile); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(h.Root.Path(backupDir), 0o700); err != nil { // kvd.service gives it to its user
 		return err
 	}
 	if err := h.systemctl(ctx, "restart", "--no-block", "kvd.service"); err != nil {
@@ -189,6 +210,19 @@ func (h Host) inspectStore(ctx context.Context, look func(context.Context, *clie
 		return fmt.Errorf("this node's store is one of %d members: remove the others, or this one, with 'kvctl member remove' first", len(members.Members))
 	}
 	return look(ctx, store)
+}
+
+// countOwn leaves out the reboot lock, which every node has.
+func countOwn(ctx context.Context, store *clientv3.Client) (int64, error) {
+	all, err := count(ctx, store, "")
+	if err != nil {
+		return 0, err
+	}
+	lock, err := count(ctx, store, layout.Updates)
+	if err != nil {
+		return 0, err
+	}
+	return all - lock, nil
 }
 
 func count(ctx context.Context, store *clientv3.Client, prefix string) (int64, error) {

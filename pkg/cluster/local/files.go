@@ -22,12 +22,13 @@ const (
 	ConfigFile = "/etc/corebox/cluster.conf"
 	ReportFile = "/run/corebox/noded.json"
 
-	Dir        = "/var/lib/corebox/cluster"
-	StateFile  = Dir + "/state.json"
-	KeyFile    = Dir + "/node.key"
-	CAFile     = Dir + "/ca.crt"
-	NodeFile   = Dir + "/node.pem"
-	PolicyFile = Dir + "/policy.json"
+	Dir         = "/var/lib/corebox/cluster"
+	StateFile   = Dir + "/state.json"
+	KeyFile     = Dir + "/node.key"
+	NextKeyFile = Dir + "/next.key" // replaces KeyFile once the cluster has accepted it
+	CAFile      = Dir + "/ca.crt"
+	NodeFile    = Dir + "/node.pem"
+	PolicyFile  = Dir + "/policy.json"
 
 	// On replicas only.
 	SignerFile   = Dir + "/signer.pem"

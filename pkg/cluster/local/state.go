@@ -74,6 +74,7 @@ const (
 	Joining     Phase = "joining"
 	Connected   Phase = "connected"
 	Partitioned Phase = "partitioned" // it reaches no quorum
+	Damaged     Phase = "damaged"     // the store has lost the cluster's keys
 	Expelled    Phase = "expelled"
 	Stopped     Phase = "stopped" // noded is not running
 )

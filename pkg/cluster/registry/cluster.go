@@ -15,6 +15,10 @@ type Settings struct {
 	Heartbeat time.Duration `json:"heartbeat,omitempty"`
 	// Replicas are the addresses of the nodes that run kvd, by name.
 	Replicas map[string]netip.Addr `json:"replicas"`
+	// Reserved names the watchers for which a replica's seat is kept. They count towards MaxReplicas.
+	Reserved map[string]Reservation `json:"reserved,omitempty"`
+	// ReapAfter is how long a watcher may be down before it is removed; zero is for ever.
+	ReapAfter time.Duration `json:"reapAfter,omitempty"`
 }
 
 // The defaults of a new cluster.
@@ -47,6 +51,9 @@ func (s Settings) Check() error {
 	if s.CertLifetime < 10*time.Second || s.CertLifetime > 366*24*time.Hour {
 		return fmt.Errorf("certificates last from 10s to 8784h, not %v", s.CertLifetime)
 	}
+	if s.ReapAfter != 0 && s.ReapAfter < MinReapAfter {
+		return fmt.Errorf("watchers are reaped after at least %v, not %v; 0 turns reaping off", MinReapAfter, s.ReapAfter)
+	}
 	return CheckHeartbeat(s.HeartbeatOrDefault())
 }
 
@@ -56,4 +63,19 @@ type Trust struct {
 	CAs    string `json:"cas"`    // PEM; the first one signs
 	// Revoked maps IDs to the time when their certificates have all expired; zero is never.
 	Revoked map[string]time.Time `json:"revoked,omitempty"`
+	// Retired has the common names of the CAs that must never be trusted again.
+	Retired []string `json:"retired,omitempty"`
+	// A node whose KeySerial is below Rekey has to replace its key. Below Lockout it has missed
+	// that, and its key alone no longer gets it anything.
+	Rekey   int64 `json:"rekey,omitempty"`
+	Lockout int64 `json:"lockout,omitempty"`
+	// Seal is nil if 0.2.0 made the last change.
+	Seal *Seal `json:"seal,omitempty"`
+}
+
+// A Seal is the signing CA's signature of a Trust. With it, any node can tell a restored store
+// what that has forgotten.
+type Seal struct {
+	Signature []byte `json:"signature"`
+	Chain     string `json:"chain,omitempty"` // PEM: the CA as its predecessors signed it
 }

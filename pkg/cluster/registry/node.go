@@ -31,6 +31,13 @@ type Node struct {
 	// Granted are those of Labels that an operator chose, and not the node when it joined.
 	// Only they earn it a secret.
 	Granted Labels `json:"granted,omitempty"`
+
+	// KeySerial is the Trust.Serial at which the cluster accepted its key.
+	KeySerial int64 `json:"keySerial,omitempty"`
+	// FormerIDs are those of its earlier keys, while their certificates may still be valid.
+	FormerIDs []string `json:"formerIDs,omitempty"`
+	// DownSince is kept for watchers, and only while Settings.ReapAfter is set.
+	DownSince time.Time `json:"downSince,omitzero"`
 }
 
 // A Status is what a running node reports. It is rewritten only when it changes, and

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,10 +15,14 @@ import (
 // Backup says where the leader stores continuous backups. There are none without a URL.
 type Backup struct {
 	URL                   string
+	DefaultURL            string   // stands in for a URL that is not set
 	Recipients            []string // age's public keys
 	Interval, LogInterval time.Duration
 	Retention             time.Duration // 0 deletes nothing
 }
+
+// noBackups is the URL that overrides a default.
+const noBackups = "none"
 
 func defaultBackup() Backup {
 	return Backup{Interval: 6 * time.Hour, LogInterval: 5 * time.Second, Retention: 7 * 24 * time.Hour}
@@ -37,6 +42,10 @@ func (b Backup) ParseRecipients() ([]age.Recipient, error) {
 }
 
 func (r *reader) checkBackup() error {
+	r.Backup.URL = cmp.Or(r.Backup.URL, r.Backup.DefaultURL)
+	if r.Backup.URL == noBackups {
+		r.Backup.URL = ""
+	}
 	b := r.Backup
 	if b.URL == "" {
 		for _, name := range []string{"backup-recipients", "backup-interval", "backup-log-interval", "backup-retention"} {

@@ -48,7 +48,8 @@ func options(c *Config) []Option {
 		{"initial-compaction-retention", &c.InitialRetention, "history that a new cluster retains when auto-compaction-retention is not set; 0 keeps all", ""},
 		{"auto-defrag-threshold-bytes", &c.DefragmentAbove, "defragment when this much of the database, and two thirds of it, is unused; 0 disables", ""},
 
-		{"backup-url", &c.Backup.URL, "directory or s3://BUCKET/PREFIX for continuous backups", ""},
+		{"backup-url", &c.Backup.URL, "directory or s3://BUCKET/PREFIX for continuous backups, or none", ""},
+		{"default-backup-url", &c.Backup.DefaultURL, "backup-url when that is not set", ""},
 		{"backup-recipients", &c.Backup.Recipients, "age public keys to encrypt backups to", ""},
 		{"backup-interval", &c.Backup.Interval, "interval between snapshots", ""},
 		{"backup-log-interval", &c.Backup.LogInterval, "interval between uploads of the log", ""},

@@ -26,6 +26,8 @@ type Options struct {
 	Bump int64
 	// AcceptDamage takes a store whose records do not match their checksum, as a last resort.
 	AcceptDamage bool
+	// Inspect, if it is set, sees the restored keys before the directory appears. An error ends the restore.
+	Inspect func(Keys) error
 }
 
 // Restore makes a data directory from a snapshot file, of kvd or of etcd 3.
@@ -63,7 +65,7 @@ func (o Options) build(fetch func(db io.Writer) error, more func(*backend.Backen
 			return err
 		}
 	}
-	if err := prepare(db, o.Bump, more); err != nil {
+	if err := prepare(db, o.Bump, o.inspectAfter(more)); err != nil {
 		return err
 	}
 	o.Member.Dir = dir

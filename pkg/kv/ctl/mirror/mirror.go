@@ -23,6 +23,8 @@ type Mirror struct {
 	Instead  string // what stands in its place in the copy
 	Rev      int64  // begin with the changes of this revision; 0: with all keys
 	MaxOps   int    // of a transaction
+	// Skip, if it is set, names keys of the copy that must stay as they are.
+	Skip func(ctx context.Context, key string) (bool, error)
 
 	copied atomic.Int64
 }
@@ -102,7 +104,28 @@ func (m *Mirror) follow(ctx context.Context, events []*clientv3.Event) error {
 	return nil
 }
 
+func (m *Mirror) withoutSkipped(ctx context.Context, ops []clientv3.Op) ([]clientv3.Op, error) {
+	if m.Skip == nil {
+		return ops, nil
+	}
+	var kept []clientv3.Op
+	for _, op := range ops {
+		skip, err := m.Skip(ctx, string(op.KeyBytes()))
+		if err != nil {
+			return nil, err
+		}
+		if !skip {
+			kept = append(kept, op)
+		}
+	}
+	return kept, nil
+}
+
 func (m *Mirror) commit(ctx context.Context, ops []clientv3.Op) error {
+	ops, err := m.withoutSkipped(ctx, ops)
+	if err != nil {
+		return err
+	}
 	for len(ops) > 0 {
 		n := min(len(ops), max(m.MaxOps, 1))
 		if _, err := m.To.Txn(ctx).Then(ops[:n]...).Commit(); err != nil {

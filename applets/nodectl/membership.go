@@ -1,0 +1,120 @@
+package nodectl
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+func (c clusterVerbs) membershipCommands() []*ucli.Command {
+	return []*ucli.Command{
+		{
+			Name: "promote", Usage: "Give a watcher a replica of the store, and with it the CA's key", ArgsUsage: "NODE", Description: "sudo nodectl promote web1",
+			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(2 * time.Minute)}, Action: c.promote,
+		}, {
+			Name: "demote", Usage: "Take a node's replica away, and keep it a watcher", ArgsUsage: "NODE", Description: "sudo nodectl demote web1",
+			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(time.Minute)}, Action: c.demote,
+		}, {
+			Name: "settings", Usage: "Show or change the cluster's settings", Description: "nodectl settings\nsudo nodectl settings --replicas 5 --reap-after 30d",
+			Flags: []ucli.Flag{
+				&ucli.IntFlag{Name: "replicas", DefaultText: "unchanged", Usage: "`NUMBER` of nodes that hold a replica of the store, and so the CA's key"},
+				&ucli.DurationFlag{Name: "reap-after", DefaultText: "unchanged", Usage: "remove watchers that have been down for `DURATION`; 0 never does"},
+				formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second),
+			},
+			Action: c.settings,
+		}, {
+			Name: "recover", Usage: "Make this replica the only one, after the quorum was lost for good or all addresses have changed", Description: "sudo nodectl recover",
+			Flags: []ucli.Flag{
+				&ucli.StringFlag{Name: "subnet", Usage: "advertise the node's address in `CIDR`"},
+				&ucli.BoolFlag{Name: "yes", Usage: "do not prompt for confirmation"},
+				timeoutFlag(5 * time.Minute),
+			},
+			Action: c.recover,
+		},
+	}
+}
+
+func (c clusterVerbs) promote(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 1, 1); err != nil {
+		return err
+	}
+	name := ctx.Args().First()
+	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+		if err := a.Promote(call, name); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(c.Out, "%s has a replica of the store, and so the CA's key: root on it is root on every node\n", name)
+		return err
+	})
+}
+
+func (c clusterVerbs) demote(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 1, 1); err != nil {
+		return err
+	}
+	name := ctx.Args().First()
+	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+		if err := a.Avoid(call, name); err != nil {
+			return err
+		}
+		hadReplica, err := a.Demote(call, name)
+		if err != nil {
+			return err
+		}
+		if hadReplica {
+			c.note("%s held the CA's key; unless you trust its disk, run 'sudo nodectl ca rotate --retire'", name)
+		}
+		_, err = fmt.Fprintf(c.Out, "%s is a watcher, and stays one until it is promoted\n", name)
+		return err
+	})
+}
+
+func (c clusterVerbs) settings(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 0, 0); err != nil {
+		return err
+	}
+	edit := func(s *registry.Settings) {
+		if ctx.IsSet("replicas") {
+			s.MaxReplicas = ctx.Int("replicas")
+		}
+		if ctx.IsSet("reap-after") {
+			s.ReapAfter = ctx.Duration("reap-after")
+		}
+	}
+	changes := ctx.IsSet("replicas") || ctx.IsSet("reap-after")
+	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+		before, err := registry.ReadKeys(call, a.Store)
+		if err != nil {
+			return err
+		}
+		s := before.Settings
+		if changes {
+			s, err = a.Configure(call, edit)
+			if err != nil {
+				return err
+			}
+		}
+		if s.MaxReplicas > before.Settings.MaxReplicas {
+			c.note("up to %d watcher(s) will get a replica, and so the CA's key; those that were demoted or joined with a --watcher token will not", s.MaxReplicas-s.Seats())
+		}
+		return c.printSettings(ctx, s)
+	})
+}
+
+func (c clusterVerbs) printSettings(ctx *ucli.Context, s registry.Settings) error {
+	reapAfter := "never"
+	if s.ReapAfter > 0 {
+		reapAfter = s.ReapAfter.String()
+	}
+	return printRows(c.Out, ctx, s, [][]string{
+		{"replicas", strconv.Itoa(s.MaxReplicas)},
+		{"cert-lifetime", s.CertLifetime.String()},
+		{"reap-after", reapAfter},
+	})
+}

@@ -1,0 +1,100 @@
+package authority
+
+import (
+	"context"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// A fate is what reaping does with a node.
+type fate int
+
+const (
+	spared  fate = iota
+	marked       // DownSince begins
+	cleared      // DownSince ends
+	reaped
+)
+
+func fateOf(e registry.Entry, settings registry.Settings, now time.Time) fate {
+	_, reserved := settings.Reserved[e.Name]
+	reapable := settings.ReapAfter > 0 && !e.Replica && !reserved
+	down := reapable && e.Status == nil
+	switch {
+	case !down && e.DownSince.IsZero():
+		return spared
+	case !down:
+		return cleared
+	case e.DownSince.IsZero():
+		return marked
+	case now.Sub(e.DownSince) >= settings.ReapAfter:
+		return reaped
+	}
+	return spared
+}
+
+// Reap notes which watchers are down, and removes those that have been for Settings.ReapAfter. It
+// returns their names. The caller must have given the nodes time to connect to the store.
+func (a Authority) Reap(ctx context.Context) (removed []string, err error) {
+	keys, err := registry.ReadKeys(ctx, a.Store)
+	if err != nil {
+		return nil, err
+	}
+	entries, _, err := registry.List(ctx, a.Store)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if fateOf(e, keys.Settings, a.Now()) == spared {
+			continue
+		}
+		decided, err := a.reap(ctx, e.Name)
+		if err != nil {
+			return removed, err
+		}
+		if decided == reaped {
+			removed = append(removed, e.Name)
+		}
+	}
+	return removed, nil
+}
+
+// reap decides again, in a transaction: the node may have returned, or another replica been faster.
+func (a Authority) reap(ctx context.Context, name string) (decided fate, err error) {
+	_, err = a.update(ctx, func(s *snapshot, c *change) error {
+		decided = spared
+		n, _, err := registry.Get(ctx, a.Store, name)
+		if err == registry.UnknownError(name) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		live, err := a.Store.Get(ctx, layout.Live+name, clientv3.WithCountOnly())
+		if err != nil {
+			return err
+		}
+		e := registry.Entry{Node: n}
+		if live.Count > 0 {
+			e.Status = &registry.Status{}
+		}
+		decided = fateOf(e, s.settings, a.Now())
+		switch decided {
+		case marked:
+			n.DownSince = a.Now().UTC()
+			put(c, layout.Nodes+name, n)
+		case cleared:
+			n.DownSince = time.Time{}
+			put(c, layout.Nodes+name, n)
+		case reaped:
+			a.evict(s, c, n)
+			c.putTrust(s)
+		}
+		return nil
+	})
+	return decided, err
+}

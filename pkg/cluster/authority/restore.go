@@ -1,0 +1,218 @@
+package authority
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// A Testimony is what a store or a node knows about CAs and revocations.
+type Testimony struct {
+	Trust registry.Trust
+	CA    *pki.CA // the signer; nil for a watcher
+}
+
+// sealed completes a trust that 0.2.0 has written.
+func (t Testimony) sealed() (_ Testimony, err error) {
+	if t.Trust.Seal == nil && t.CA != nil {
+		t.Trust, err = trust.Seal(t.Trust, t.CA)
+	}
+	return t, err
+}
+
+// Merge returns stored with everything that known adds to it, and whether there was any. The
+// caller must have reason to believe known. If that has replaced the signer but lacks the
+// successor's key, the result has a new CA.
+func Merge(stored, known Testimony, now time.Time) (merged Testimony, changed bool, err error) {
+	stored, err = stored.sealed()
+	if err != nil {
+		return stored, false, err
+	}
+	known, err = known.sealed()
+	if err != nil {
+		return stored, false, err
+	}
+	if trust.Foreign(stored.Trust, known.Trust) {
+		return stored, false, &registry.DamageError{Key: layout.Trust, Problem: "is another cluster's"}
+	}
+	if !trust.Lacks(stored.Trust, known.Trust, now) {
+		return stored, false, nil
+	}
+	t := registry.Trust{
+		Serial:  max(stored.Trust.Serial+1, known.Trust.Serial+1, now.UnixMilli()),
+		Revoked: trust.Revocations(now, stored.Trust.Revoked, known.Trust.Revoked),
+		Retired: trust.Union(stored.Trust.Retired, known.Trust.Retired),
+		Rekey:   max(stored.Trust.Rekey, known.Trust.Rekey),
+		Lockout: max(stored.Trust.Lockout, known.Trust.Lockout),
+	}
+	hasSuccessor := known.CA != nil && !slices.Contains(t.Retired, trust.Name(known.CA.Cert))
+	signer := stored.CA
+	switch {
+	case !trust.Superseded(stored.Trust, known.Trust):
+	case hasSuccessor:
+		signer = known.CA
+	default:
+		signer, err = pki.NewCA(stored.CA)
+		if err != nil {
+			return stored, false, err
+		}
+	}
+	t.CAs = pki.Encode(signer.Cert)
+	for _, ca := range pki.Certificates(stored.Trust.CAs + known.Trust.CAs) {
+		name := trust.Name(ca)
+		if !slices.Contains(t.Retired, name) && !slices.Contains(trust.Trusted(t), name) {
+			t.CAs += pki.Encode(ca)
+		}
+	}
+	t, err = trust.Seal(t, signer)
+	return Testimony{Trust: t, CA: signer}, true, err
+}
+
+// Remind tells the store what any node knows. It is believed only with the seal of a CA that the
+// store trusts, or of a successor. The result says whether the store had forgotten anything.
+func (a Authority) Remind(ctx context.Context, known registry.Trust) (bool, error) {
+	if err := a.reconcileOwn(ctx); err != nil {
+		return false, err
+	}
+	return a.reconcile(ctx, Testimony{Trust: known}, func(stored registry.Trust) bool { return trust.Vouches(stored, known) })
+}
+
+func (a Authority) reconcileOwn(ctx context.Context) error {
+	if a.Own == nil {
+		return nil
+	}
+	own, err := a.Own()
+	if err != nil {
+		return err
+	}
+	_, err = a.reconcile(ctx, own, func(registry.Trust) bool { return true })
+	return err
+}
+
+func (a Authority) reconcile(ctx context.Context, known Testimony, credible func(stored registry.Trust) bool) (changed bool, err error) {
+	s, err := a.update(ctx, func(s *snapshot, c *change) error {
+		if !credible(s.trust) {
+			return refuse(Denied, "no CA that the cluster trusts has signed this")
+		}
+		var merged Testimony
+		merged, changed, err = Merge(Testimony{Trust: s.trust, CA: s.ca}, known, a.Now())
+		if err != nil || !changed {
+			return err
+		}
+		if merged.CA != s.ca { // as in a rotation
+			c.putCA(merged.CA)
+			c.delete(layout.Tokens, clientv3.WithPrefix())
+		}
+		s.ca, s.trust = merged.CA, merged.Trust
+		put(c, layout.Trust, s.trust)
+		return nil
+	})
+	if err != nil || !changed {
+		return false, err
+	}
+	return true, a.removeRevoked(ctx, s)
+}
+
+// removeRevoked repeats the removals that came after the backup.
+func (a Authority) removeRevoked(ctx context.Context, s snapshot) error {
+	nodes, err := list[registry.Node](ctx, a.Store, layout.Nodes)
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, n := range nodes {
+		onlyReplica := n.Replica && len(s.settings.Replicas) == 1 // its successor has yet to be readmitted
+		if !s.revokes(n.ID) || onlyReplica {
+			continue
+		}
+		if _, err := a.Remove(ctx, n.Name); err != nil {
+			failures = append(failures, fmt.Errorf("cannot remove %s again: %w", n.Name, err))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+// TakeOver makes heir the only replica of a cluster whose store it has restored or recovered, and
+// ends all tokens. The other replicas become registry.Lost, and one with heir's name or address is
+// removed. It returns the store's state after that, and may be repeated.
+func (a Authority) TakeOver(ctx context.Context, heir registry.Node, known Testimony) (Grant, error) {
+	if err := a.placeOnlyMember(ctx, heir.Address); err != nil {
+		return Grant{}, err
+	}
+	s, err := a.update(ctx, func(s *snapshot, c *change) error {
+		merged, _, err := Merge(Testimony{Trust: s.trust, CA: s.ca}, known, a.Now())
+		if err != nil {
+			return err
+		}
+		s.ca, s.trust = merged.CA, merged.Trust
+		nodes, err := list[registry.Node](ctx, a.Store, layout.Nodes)
+		if err != nil {
+			return err
+		}
+		for _, n := range nodes {
+			a.succeed(s, c, n, heir)
+		}
+		s.settings.Replicas = map[string]netip.Addr{heir.Name: heir.Address}
+		delete(s.settings.Reserved, heir.Name)
+		for _, name := range s.settings.LostReplicas() {
+			if s.settings.Seats() > s.settings.MaxReplicas {
+				delete(s.settings.Reserved, name)
+			}
+		}
+		a.advance(s)
+		put(c, layout.Nodes+heir.Name, heir)
+		put(c, layout.Settings, s.settings)
+		c.putCA(s.ca)
+		c.putTrust(s)
+		c.delete(layout.Tokens, clientv3.WithPrefix()) // the store has forgotten which were spent
+		return nil
+	})
+	if err != nil {
+		return Grant{}, err
+	}
+	if err := a.removeRevoked(ctx, s); err != nil {
+		return Grant{}, err
+	}
+	s, err = a.read(ctx)
+	if err != nil {
+		return Grant{}, err
+	}
+	return a.certify(s, Grant{Node: heir, Current: true}, nil)
+}
+
+// succeed decides what becomes of a node of the old store.
+func (a Authority) succeed(s *snapshot, c *change, n, heir registry.Node) {
+	wasReplica := n.Replica || s.settings.Reserved[n.Name] == registry.Lost
+	switch {
+	case n.ID == heir.ID:
+	case n.Name == heir.Name:
+		a.dismiss(s, n)
+		c.delete(layout.Live + n.Name)
+	case wasReplica && n.Address == heir.Address:
+		a.evict(s, c, n)
+	case n.Replica:
+		beingDemoted := n.WatchOnly
+		if !beingDemoted {
+			s.reserve(n.Name, registry.Lost)
+		}
+		n.Replica = false
+		put(c, layout.Nodes+n.Name, n)
+	}
+}
+
+func (s *snapshot) reserve(name string, why registry.Reservation) {
+	if s.settings.Reserved == nil {
+		s.settings.Reserved = map[string]registry.Reservation{}
+	}
+	s.settings.Reserved[name] = why
+}

@@ -1,0 +1,102 @@
+package authority
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// Configure changes the cluster's settings with edit, and returns them.
+func (a Authority) Configure(ctx context.Context, edit func(*registry.Settings)) (registry.Settings, error) {
+	s, err := a.update(ctx, func(s *snapshot, c *change) error {
+		edit(&s.settings)
+		if err := s.settings.Check(); err != nil {
+			return err
+		}
+		if seats := s.settings.Seats(); seats > s.settings.MaxReplicas {
+			return fmt.Errorf("%d nodes have or are due a replica: choose which of them lose it, with 'sudo nodectl demote NODE'", seats)
+		}
+		put(c, layout.Settings, s.settings)
+		return nil
+	})
+	return s.settings, err
+}
+
+// Promote reserves a replica for a running watcher, and waits until the node has taken it. It
+// raises the number of replicas if all are taken.
+func (a Authority) Promote(ctx context.Context, name string) error {
+	_, err := a.update(ctx, func(s *snapshot, c *change) error {
+		n, _, err := registry.Get(ctx, a.Store, name)
+		if err != nil {
+			return err
+		}
+		live, err := a.Store.Get(ctx, layout.Live+name)
+		switch {
+		case err != nil:
+			return err
+		case n.Leaving:
+			return fmt.Errorf("%s is being removed", name)
+		case n.Replica && n.WatchOnly:
+			return fmt.Errorf("the demotion of %s is unfinished: repeat 'sudo nodectl demote %[1]s' first", name)
+		case n.Replica:
+			return nil
+		case len(live.Kvs) == 0:
+			return fmt.Errorf("%s is down", name)
+		}
+		n.WatchOnly = false
+		s.reserve(name, registry.Promoted)
+		s.settings.MaxReplicas = max(s.settings.MaxReplicas, s.settings.Seats())
+		put(c, layout.Nodes+name, n)
+		put(c, layout.Settings, s.settings)
+		return s.settings.Check()
+	})
+	if err != nil {
+		return err
+	}
+	err = a.await(ctx, func(ctx context.Context, entries []registry.Entry) bool {
+		i := slices.IndexFunc(entries, func(e registry.Entry) bool { return e.Name == name && e.Replica && e.Status != nil })
+		members, err := a.Store.MemberList(ctx)
+		if i < 0 || err != nil {
+			return false
+		}
+		m := MemberOf(members.Members, name, entries[i].Address)
+		return m != nil && m.Name != "" // it has run
+	})
+	if err != nil {
+		return fmt.Errorf("%s is due a replica, but does not run it yet; see 'nodectl cluster' there, or undo this with 'sudo nodectl demote %[1]s'", name)
+	}
+	return nil
+}
+
+// Demote makes a node a watcher for good, and reports whether it had a replica; call Avoid first.
+// If all replicas were taken it lowers their number, so that no other node gets the CA's key in
+// passing. An interrupted demotion is finished by repeating it.
+func (a Authority) Demote(ctx context.Context, name string) (hadReplica bool, err error) {
+	before, err := a.unseat(ctx, name, func(n *registry.Node, begun bool) { n.WatchOnly = begun })
+	if err != nil {
+		return false, err
+	}
+	_, err = a.update(ctx, func(s *snapshot, c *change) error {
+		n, _, err := registry.Get(ctx, a.Store, name)
+		if err != nil {
+			return err
+		}
+		wasFull := s.settings.Seats() >= s.settings.MaxReplicas
+		delete(s.settings.Replicas, name)
+		delete(s.settings.Reserved, name)
+		if len(s.settings.Replicas) == 0 {
+			return fmt.Errorf("%s holds the only replica of the store", name)
+		}
+		if wasFull {
+			s.settings.MaxReplicas = s.settings.Seats()
+		}
+		n.Replica = false
+		put(c, layout.Nodes+name, n)
+		put(c, layout.Settings, s.settings)
+		return nil
+	})
+	return before.Replica, err
+}

@@ -1,0 +1,163 @@
+// Package trust compares and combines what a store and a node know about CAs and revocations. A
+// restored store knows less than the nodes that survived; they refuse to follow it back, and
+// tell it the rest (docs/adr/0045-restoring-a-cluster.md). It does no I/O and has no clock.
+package trust
+
+import (
+	"crypto/ecdsa"
+	"crypto/x509"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// Name is how Trust.Retired refers to a CA. It follows from the CA's key.
+func Name(ca *x509.Certificate) string { return ca.Subject.CommonName }
+
+// Trusted returns the names of the CAs; the first one signs.
+func Trusted(t registry.Trust) (names []string) {
+	for _, ca := range pki.Certificates(t.CAs) {
+		names = append(names, Name(ca))
+	}
+	return names
+}
+
+// Signer returns the name of the CA that signs, or "".
+func Signer(t registry.Trust) string {
+	names := Trusted(t)
+	if len(names) == 0 {
+		return ""
+	}
+	return names[0]
+}
+
+// Seal signs t with its signer. It adds the signer's untrusted predecessors to Retired, since 0.2.0 kept no list.
+func Seal(t registry.Trust, signer *pki.CA) (registry.Trust, error) {
+	trusted := Trusted(t)
+	var predecessors []string
+	for _, cross := range signer.Cross() {
+		if !slices.Contains(trusted, cross.Issuer.CommonName) {
+			predecessors = append(predecessors, cross.Issuer.CommonName)
+		}
+	}
+	t.Retired = Union(t.Retired, predecessors)
+	signature, err := signer.Sign(pki.TrustPurpose, sealed(t))
+	t.Seal = &registry.Seal{Signature: signature, Chain: pki.Encode(signer.Cross()...)}
+	return t, err
+}
+
+// sealed returns what a seal signs. It lists the fields, so that a later release can add some.
+func sealed(t registry.Trust) []byte {
+	data, _ := json.Marshal(registry.Trust{ // strings, numbers and times that were JSON before
+		Serial: t.Serial, CAs: t.CAs, Revoked: t.Revoked, Retired: t.Retired, Rekey: t.Rekey, Lockout: t.Lockout,
+	})
+	return data
+}
+
+// Vouches reports whether t was sealed by a CA that judge trusts, or by a successor of one.
+func Vouches(judge, t registry.Trust) bool {
+	cas := pki.Certificates(t.CAs)
+	if t.Seal == nil || len(cas) == 0 {
+		return false
+	}
+	key, ok := cas[0].PublicKey.(*ecdsa.PublicKey)
+	if !ok || !pki.TrustPurpose.Verify(key, sealed(t), t.Seal.Signature) {
+		return false
+	}
+	roots := pki.Certificates(judge.CAs)
+	if slices.ContainsFunc(roots, cas[0].Equal) {
+		return true
+	}
+	chain := pki.Certificates(t.Seal.Chain)
+	if len(chain) == 0 || !chain[0].IsCA || !key.Equal(chain[0].PublicKey) {
+		return false
+	}
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: pki.Pool(roots), Intermediates: pki.Pool(chain[1:]), CurrentTime: chain[0].NotBefore,
+	})
+	return err == nil
+}
+
+// Foreign reports whether two trusts are those of different clusters. Without seals it cannot tell.
+func Foreign(a, b registry.Trust) bool {
+	if a.Seal == nil || b.Seal == nil {
+		return false
+	}
+	return !overlap(Union(Trusted(a), a.Retired), Union(Trusted(b), b.Retired))
+}
+
+// Superseded reports whether stored signs with a CA that known has replaced.
+func Superseded(stored, known registry.Trust) bool {
+	signer := Signer(stored)
+	earlier := slices.Index(Trusted(known), signer) > 0
+	return earlier || slices.Contains(known.Retired, signer)
+}
+
+// Lacks reports whether known has something that stored has not.
+func Lacks(stored, known registry.Trust, now time.Time) bool {
+	missesRekey := stored.Rekey < known.Rekey || stored.Lockout < known.Lockout
+	return goesBack(stored, known) || missesRekey || missesRevocation(stored, known, now)
+}
+
+// Forgets reports whether a node that has known must not replace it with stored. That is less
+// often than Lacks, so that no node waits for a store that cannot be told.
+func Forgets(stored, known registry.Trust, now time.Time) bool {
+	if goesBack(stored, known) {
+		return true
+	}
+	return missesRevocation(stored, known, now) && Vouches(stored, known)
+}
+
+func goesBack(stored, known registry.Trust) bool {
+	revivesCA := overlap(Trusted(stored), known.Retired)
+	return stored.Serial < known.Serial || revivesCA || Superseded(stored, known)
+}
+
+func missesRevocation(stored, known registry.Trust, now time.Time) bool {
+	for id, until := range known.Revoked {
+		_, has := stored.Revoked[id]
+		matters := until.IsZero() || now.Before(until)
+		if matters && !has {
+			return true
+		}
+	}
+	return false
+}
+
+// Revocations returns those of both maps, with the later end of each, and without those whose
+// certificates have expired by every node's clock.
+func Revocations(now time.Time, a, b map[string]time.Time) map[string]time.Time {
+	all := map[string]time.Time{}
+	for _, revoked := range []map[string]time.Time{a, b} {
+		for id, until := range revoked {
+			other, twice := all[id]
+			otherLastsLonger := twice && lastsLonger(other, until)
+			if !otherLastsLonger && lastsLonger(until, now.Add(-2*pki.MaxSkew)) {
+				all[id] = until
+			}
+		}
+	}
+	return all
+}
+
+// lastsLonger compares ends, of which zero is never.
+func lastsLonger(a, b time.Time) bool {
+	if a.IsZero() || b.IsZero() {
+		return a.IsZero()
+	}
+	return a.After(b)
+}
+
+// Union returns the names in either list, sorted.
+func Union(a, b []string) []string {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
+}

@@ -1,0 +1,39 @@
+package registry
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// MinReapAfter is the least Settings.ReapAfter.
+const MinReapAfter = 10 * time.Second
+
+// A Reservation says why a watcher is due a replica.
+type Reservation string
+
+// The reservations.
+const (
+	Promoted Reservation = "promoted"
+	// Lost is a node that had a replica before the store was restored or recovered. It gets a new
+	// one if it returns, unless a new node has taken its place.
+	Lost Reservation = "lost"
+)
+
+// Seats returns how many replicas there are or are reserved.
+func (s Settings) Seats() int { return len(s.Replicas) + len(s.Reserved) }
+
+// HasSeatFor reports whether a node is to get a replica, and with it the CA's key.
+func (s Settings) HasSeatFor(n Node) bool {
+	if n.Replica || n.WatchOnly {
+		return false
+	}
+	_, reserved := s.Reserved[n.Name]
+	return reserved || s.Seats() < s.MaxReplicas
+}
+
+// LostReplicas returns the names of the Lost nodes, sorted.
+func (s Settings) LostReplicas() []string {
+	names := slices.Sorted(maps.Keys(s.Reserved))
+	return slices.DeleteFunc(names, func(name string) bool { return s.Reserved[name] != Lost })
+}
