@@ -35,7 +35,7 @@ func (k killer) Fire(e *logrus.Entry) error {
 	return nil
 }
 
-// dying is `dying WHEN init|TOKEN`. It dies at step number WHEN or, if that is "new", at the first
+// dying is `dying WHEN init|TOKEN|SNAPSHOT.db`. It dies at step number WHEN or, if that is "new", at the first
 // step at which it has not died before.
 func dying(c *cli.Call) error {
 	root, log := local.FindRoot(), logrus.New()
@@ -51,6 +51,9 @@ func dying(c *cli.Call) error {
 	host := join.Host{Root: root, Log: logrus.NewEntry(log)}
 	if c.Args[1] == "init" {
 		return host.Init(context.Background(), join.Options{}, registry.Settings{})
+	}
+	if strings.HasSuffix(c.Args[1], ".db") {
+		return host.Restore(context.Background(), join.Backup{Location: c.Args[1]}, join.Options{})
 	}
 	t, err := token.Parse(c.Args[1])
 	if err != nil {
