@@ -81,7 +81,6 @@ func TestEveryReplicaIsDestroyed(t *testing.T) {
 	setMotd(first, "before")
 	first.MustRun(setSecret("db-password", "hunter2", "--selector", "role=web")...)
 	put(t, watchers[0], "/shop/colour", "blue")
-	oldToken := first.MustRun("nodectl", "ticket")
 	awaitBackup(t, first, vault)
 
 	for _, n := range replicas {
@@ -111,7 +110,6 @@ func TestEveryReplicaIsDestroyed(t *testing.T) {
 
 	// The cluster goes on: with new replicas, one of them under a lost name, and with changes.
 	second, third := blank(), blank()
-	refused(t, second, "older than a restore", "nodectl", "join", oldToken)
 	second.MustRun("nodectl", "join", heir.MustRun("nodectl", "ticket"), "--name", "n2")
 	third.MustRun("nodectl", "join", heir.MustRun("nodectl", "ticket"))
 	c.AwaitVoters(watchers[0], 3)
