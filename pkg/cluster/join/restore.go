@@ -33,8 +33,8 @@ const (
 )
 
 // Restore makes this node the only replica of the cluster in a backup. A member of that cluster
-// keeps its identity, and needs o.SetAside. After an interruption it finishes the earlier attempt,
-// if that had been committed.
+// keeps its identity, and needs o.SetAside. Without that, it finishes an interrupted
+// attempt that had been committed.
 func (h Host) Restore(ctx context.Context, b Backup, o Options) error {
 	return h.locked(ctx, func() error {
 		s, err := h.Root.State()
@@ -42,7 +42,7 @@ func (h Host) Restore(ctx context.Context, b Backup, o Options) error {
 		case errors.Is(err, local.ErrAlone):
 			err = h.checkOwnStore(ctx, o)
 		case err != nil:
-		case h.exists(takeoverFile):
+		case h.exists(takeoverFile) && !o.SetAside:
 			h.Log.Warn("finishing an earlier restore")
 			return h.repeat(ctx, s, o)
 		case !o.SetAside:

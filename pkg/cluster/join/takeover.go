@@ -32,7 +32,8 @@ const takeoverFile = local.Dir + "/takeover.json"
 // A takeover makes this node the only replica of its cluster.
 type takeover struct {
 	Grant authority.Grant `json:"grant"` // as which kvd starts
-	// Recover says that the data is the node's own replica, and not that in restoredDir.
+	// Recover says that the node's own replica has yet to drop the other members. Otherwise the data
+	// is in restoredDir, or in place already.
 	Recover bool `json:"recover,omitempty"`
 }
 
@@ -54,6 +55,9 @@ func (h Host) Recover(ctx context.Context, subnet netip.Prefix) error {
 			return errors.New("this node has no replica of the store: recover on one that has, or use 'sudo nodectl init --from-backup'")
 		}
 		if err := checkStopped(ctx, s.Replicas); err != nil {
+			return err
+		}
+		if err := h.discardRestored(); err != nil {
 			return err
 		}
 		known, err := h.Testimony()
@@ -124,20 +128,24 @@ func soleGrant(heir registry.Node, settings registry.Settings, known authority.T
 
 // takeOver commits a takeover and carries it out. s has the node's choice of address.
 func (h Host) takeOver(ctx context.Context, s local.State, t takeover) error {
-	text, err := json.Marshal(t)
-	if err != nil {
-		return err
-	}
 	if err := h.remove(foundingFile); err != nil {
 		return err
 	}
-	if err := h.write(takeoverFile, string(text), 0o600); err != nil {
+	if err := h.saveTakeover(t); err != nil {
 		return err
 	}
 	if err := h.systemctl(ctx, "stop", "noded.service"); err != nil {
 		return err
 	}
 	return h.finishTakeover(ctx, s)
+}
+
+func (h Host) saveTakeover(t takeover) error {
+	text, err := json.Marshal(t)
+	if err != nil {
+		return err
+	}
+	return h.write(takeoverFile, string(text), 0o600)
 }
 
 // finishTakeover can be repeated from any point. The state comes first, so that kvd never serves
@@ -152,7 +160,7 @@ func (h Host) finishTakeover(ctx context.Context, s local.State) error {
 		return err
 	}
 	if t.Recover {
-		err = h.recoverStore(ctx, s)
+		err = h.recoverStore(ctx, t.Grant)
 	} else {
 		err = h.swapStore(ctx)
 	}
@@ -190,7 +198,7 @@ func (h Host) swapStore(ctx context.Context) error {
 	return atomicfile.SyncDir(filepath.Dir(h.Root.Path(dataDir)))
 }
 
-func (h Host) recoverStore(ctx context.Context, s local.State) error {
+func (h Host) recoverStore(ctx context.Context, g authority.Grant) error {
 	if err := h.disableStore(ctx); err != nil {
 		return err
 	}
@@ -199,14 +207,14 @@ func (h Host) recoverStore(ctx context.Context, s local.State) error {
 	if err := os.Chown(dir, os.Geteuid(), os.Getegid()); err != nil {
 		return err
 	}
-	loss, err := server.Recover(server.Config{Dir: dir, PeerURLs: []string{local.URL(s.Node.Address, layout.PeerPort)}})
+	loss, err := server.Recover(server.Config{Dir: dir, PeerURLs: []string{local.URL(g.Node.Address, layout.PeerPort)}})
 	if err != nil {
 		return err
 	}
 	if len(loss.Gone) > 0 {
 		h.Log.Warnf("kept the store up to entry %d of term %d; later writes that only other replicas had are lost", loss.Index, loss.Term)
 	}
-	return nil
+	return h.saveTakeover(takeover{Grant: g}) // so that another attempt does not restart kvd
 }
 
 // announce writes the takeover into the store.
@@ -220,7 +228,11 @@ func (h Host) announce(ctx context.Context, g authority.Grant) (authority.Grant,
 		return g, err
 	}
 	defer func() { _ = store.Close() }()                    // every write was acknowledged before
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // for kvd to load a large store
+	limit := 10 * time.Minute // for kvd to load a large store
+	if _, interactive := ctx.Deadline(); !interactive {
+		limit = 30 * time.Second // noded tries again, and must not keep nodectl from the lock
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
 		grant, err := authority.New(store).TakeOver(ctx, g.Node, authority.Testimony{Trust: g.Trust, CA: ca})
