@@ -73,7 +73,7 @@ func situations() []situation {
 			health:    `15-mounts.*none is not mounted at /mnt/data`,
 			procedure: "Emergency mode",
 			repaired:  "! grep /mnt/data /etc/fstab",
-		}}, (*patient).emergency, (*patient).up},
+		}}, (*patient).emergency, (*patient).awaitBlessed}, // the console no longer shows the boot's progress
 		{"held up", []mistake{{
 			name: "required mount of an absent disk",
 			make: `printf '[Mount]\nWhat=LABEL=absent\nWhere=/media/scratch\n[Install]\nRequiredBy=local-fs.target\n' > /etc/systemd/system/media-scratch.mount; ` +

@@ -203,4 +203,7 @@ func TestMetadataFiles(t *testing.T) {
 	if own["CUSTOM_PRIVATE_IPV4"] != "10.0.0.5" || own["CUSTOM_PUBLIC_IPV4"] != "192.0.2.5" {
 		t.Error(own)
 	}
+	if own["PROXMOXVE_IPV4"] != "10.0.0.5" {
+		t.Errorf("without the cloud-init drive, Proxmox's names are gone: %v", own)
+	}
 }

@@ -29,15 +29,15 @@ func (n *Node) WriteMetadata(ctx context.Context) error {
 }
 
 // ownAttributes describes a node outside a cloud, with the names that Afterburn leaves to other
-// providers. On a NoCloud drive, which is what Proxmox has, its names for Proxmox are set too.
+// providers. Its names for Proxmox are set on every such node, because only the cloud-init drive
+// identifies Proxmox, and under OVMF that drive is not visible after the first boot.
 func (n *Node) ownAttributes(addresses []netip.Addr) map[string]string {
 	hostname, _ := os.ReadFile(n.path("/proc/sys/kernel/hostname")) // an attribute may be missing
 	values := map[string]string{
 		"CUSTOM_HOSTNAME": strings.TrimSpace(string(hostname)), "CUSTOM_PRIVATE_IPV4": choose(addresses, false), "CUSTOM_PUBLIC_IPV4": choose(addresses, true),
 	}
-	if n.exists("/dev/disk/by-label/cidata") {
-		values["PROXMOXVE_HOSTNAME"], values["PROXMOXVE_IPV4"] = values["CUSTOM_HOSTNAME"], values["CUSTOM_PRIVATE_IPV4"]
-	}
+	values["PROXMOXVE_HOSTNAME"] = values["CUSTOM_HOSTNAME"]
+	values["PROXMOXVE_IPV4"] = values["CUSTOM_PRIVATE_IPV4"]
 	return values
 }
 
