@@ -177,6 +177,7 @@ func (p *patient) emergency() {
 func (p *patient) heldUp() {
 	p.restart("sudo reboot")
 	p.consolesShow(`(?s)boot of this node is held up.*waiting for dev-disk-by.x2dlabel-absent`)
+	p.matches("cat /proc/self/cgroup", `/session-\d+\.scope$`) // the login did not wait for the boot, and give up
 }
 
 func (p *patient) softReboot() {

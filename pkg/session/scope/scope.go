@@ -15,7 +15,10 @@ import (
 	godbus "github.com/godbus/dbus/v5"
 )
 
-const socket = "/run/systemd/private"
+const (
+	socket       = "/run/systemd/private"
+	userSessions = "systemd-user-sessions.service"
+)
 
 // Enter moves this process into session-ID.scope below the slice of a user and returns
 // when it is there. Without systemd it does nothing. id is the kernel's number of the
@@ -36,15 +39,19 @@ func Enter(ctx context.Context, id, uid uint32, description string) error {
 	if id == 0 {
 		name = fmt.Sprintf("session-p%d.scope", os.Getpid())
 	}
-	done := make(chan string, 1)
-	_, err = systemd.StartTransientUnitContext(ctx, name, "fail", []dbus.Property{
+	properties := []dbus.Property{
 		dbus.PropDescription(description),
 		dbus.PropSlice(fmt.Sprintf("user-%d.slice", uid)),
 		dbus.PropPids(uint32(os.Getpid())),
-		dbus.PropAfter("systemd-user-sessions.service"),
 		{Name: "SendSIGHUP", Value: godbus.MakeVariant(true)}, // shells ignore SIGTERM
 		{Name: "CollectMode", Value: godbus.MakeVariant("inactive-or-failed")},
-	}, done)
+	}
+	// The order ends sessions first at a shutdown. In a boot that is held up it would hold up the login too.
+	if isActive(ctx, systemd, userSessions) {
+		properties = append(properties, dbus.PropAfter(userSessions))
+	}
+	done := make(chan string, 1)
+	_, err = systemd.StartTransientUnitContext(ctx, name, "fail", properties, done)
 	if err != nil {
 		return fmt.Errorf("cannot start %s: %w", name, err)
 	}
@@ -57,4 +64,9 @@ func Enter(ctx context.Context, id, uid uint32, description string) error {
 	case <-ctx.Done():
 		return fmt.Errorf("cannot start %s: %w", name, ctx.Err())
 	}
+}
+
+func isActive(ctx context.Context, systemd *dbus.Conn, unit string) bool {
+	state, err := systemd.GetUnitPropertyContext(ctx, unit, "ActiveState")
+	return err == nil && state.Value.Value() == "active"
 }
