@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,7 +54,7 @@ func Load(ctx context.Context, store *image.Store, r io.Reader) (images []*image
 		return l.docker(ctx)
 	}
 	if l.has("index.json") {
-		if images, err = l.layout(ctx, "index.json", map[string]bool{}); err == nil && len(images) == 0 {
+		if images, err = l.layout(ctx); err == nil && len(images) == 0 {
 			err = fmt.Errorf("cannot load the archive: it has no image for %s; save one with --platform", image.Platform())
 		}
 		return images, err
@@ -135,7 +136,22 @@ func (l *loader) docker(ctx context.Context) (images []*image.Image, err error) 
 	if err := l.json(manifestFile, &list); err != nil {
 		return nil, err
 	}
+	candidates, err := l.savedCandidates(list)
+	if err != nil {
+		return nil, err
+	}
+	next := 0
 	for _, entry := range list {
+		var tags []string // of those that several platforms share, the host's gets them
+		for _, c := range candidates[next : next+len(entry.RepoTags)] {
+			if !c.beaten(candidates) {
+				tags = append(tags, c.name)
+			}
+		}
+		next += len(entry.RepoTags)
+		if len(tags) == 0 && len(entry.RepoTags) > 0 {
+			continue
+		}
 		config, err := l.find(entry.Config)
 		if err != nil {
 			return images, err
@@ -144,7 +160,7 @@ func (l *loader) docker(ctx context.Context) (images []*image.Image, err error) 
 		if err != nil {
 			return images, err
 		}
-		names, err := parse(entry.RepoTags)
+		names, err := parse(tags)
 		if err != nil {
 			return images, err
 		}
@@ -187,51 +203,75 @@ func (l *loader) layerType(digest v1.Hash) (types.MediaType, error) {
 	return types.OCIUncompressedLayer, nil
 }
 
-// layout reads an OCI layout: an index, which may hold others. Each is read once: a hostile one
-// holds another a thousand times, and that one a third.
-func (l *loader) layout(ctx context.Context, file string, seen map[string]bool) (images []*image.Image, err error) {
-	if seen[file] {
-		return nil, nil
-	}
-	seen[file] = true
-	var index v1.IndexManifest
-	if err := l.json(file, &index); err != nil {
+// layout loads the images of an OCI layout that suit the host best.
+func (l *loader) layout(ctx context.Context) (images []*image.Image, err error) {
+	candidates, err := l.index("index.json", "", map[candidate]bool{})
+	if err != nil {
 		return nil, err
 	}
-	for _, d := range index.Manifests {
-		part := blobPath(d.Digest)
-		if l.has(part) && l.files[part].Digest != d.Digest { // so none can hold itself
-			return images, fmt.Errorf("cannot load %s: %w", part, blob.ErrDigest)
-		}
-		if d.MediaType.IsIndex() {
-			below, err := l.layout(ctx, part, seen)
-			if images = append(images, below...); err != nil {
-				return images, err
-			}
+	for _, c := range candidates {
+		if c.beaten(candidates) {
 			continue
-		}
-		if !d.MediaType.IsImage() || d.Platform != nil && !image.Fits(*d.Platform) || !l.has(part) {
-			continue
-		}
-		tag := d.Annotations[refName]
-		if short := d.Annotations["org.opencontainers.image.ref.name"]; tag == "" && strings.Contains(short, ":") {
-			tag = short
 		}
 		var tags []string
-		if tag != "" {
-			tags = []string{tag}
+		if c.name != "" {
+			tags = []string{c.name}
 		}
 		names, err := parse(tags)
 		if err != nil {
 			return images, err
 		}
-		loaded, err := l.store.Add(ctx, l.files[part].Digest, "", names...)
+		loaded, err := l.store.Add(ctx, c.manifest, "", names...)
 		if err != nil {
 			return images, err
 		}
 		images = append(images, as(loaded, names))
 	}
 	return images, nil
+}
+
+// index returns the images that the host can run in an index, which may hold others. They
+// inherit the name that the top one gives them. Each index is read once for a name: a hostile one
+// holds another a thousand times, and that one a third.
+func (l *loader) index(file, inherited string, seen map[candidate]bool) (all []candidate, err error) {
+	var index v1.IndexManifest
+	if err := l.json(file, &index); err != nil {
+		return nil, err
+	}
+	host := image.Match(image.Platform())
+	for _, d := range index.Manifests {
+		part := blobPath(d.Digest)
+		if l.has(part) && l.files[part].Digest != d.Digest { // so none can hold itself
+			return nil, fmt.Errorf("cannot load %s: %w", part, blob.ErrDigest)
+		}
+		c := candidate{name: cmp.Or(inherited, nameOf(d)), manifest: d.Digest}
+		if d.MediaType.IsIndex() && !seen[c] {
+			seen[c] = true
+			if len(seen) > maxCandidates {
+				return nil, errTooMany
+			}
+			below, err := l.index(part, c.name, seen)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, below...)
+		}
+		if d.MediaType.IsImage() && host.Accepts(d.Platform) && l.has(part) {
+			c.platform = d.Platform
+			all = append(all, c)
+		}
+		if len(all) > maxCandidates {
+			return nil, errTooMany
+		}
+	}
+	return all, nil
+}
+
+func nameOf(d v1.Descriptor) string {
+	if short := d.Annotations["org.opencontainers.image.ref.name"]; strings.Contains(short, ":") {
+		return cmp.Or(d.Annotations[refName], short)
+	}
+	return d.Annotations[refName]
 }
 
 // as returns an image without the names that it had before.

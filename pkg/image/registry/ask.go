@@ -42,7 +42,7 @@ func (c *Client) Login(ctx context.Context, host string, auth authn.Authenticato
 	if err != nil {
 		return err
 	}
-	response, err := get(ctx, t, on.Context().Scheme()+"://"+host+"/v2/")
+	response, err := get(ctx, t, on.Context().Scheme()+"://"+apiHost(host)+"/v2/")
 	if err != nil {
 		return fmt.Errorf("cannot log in to %s: %w", host, err)
 	}
@@ -128,7 +128,11 @@ func (c *Client) Search(ctx context.Context, term string, limit int, auth authn.
 	if err != nil {
 		return nil, err
 	}
-	t, err := c.authenticate(ctx, on.Context().Registry, auth, "registry:catalog:search")
+	at := on.Context().Registry
+	if host == name.DefaultRegistry { // the search is not part of the distribution API
+		at = ref.Registry
+	}
+	t, err := c.authenticate(ctx, at, auth, "registry:catalog:search")
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -37,16 +36,15 @@ func (c *Client) PullUnnamed(ctx context.Context, ref name.Reference, auth authn
 // pullAnywhere tries the mirrors, then the registry itself.
 func (c *Client) pullAnywhere(ctx context.Context, ref name.Reference, auth authn.Authenticator, platform v1.Platform, named bool, report func(Progress)) (*image.Image, error) {
 	var failed error
-	if ref.Context().RegistryStr() == name.DefaultRegistry {
+	for _, mirror := range c.mirrorsOf(ref.Context().RegistryStr()) {
 		hasty := *c // the next host is a better bet than a long wait
 		hasty.Attempts = min(cmp.Or(c.Attempts, tries), mirrorAttempts)
-		for _, mirror := range c.Mirrors {
-			got, err := hasty.pull(ctx, mirror, ref, nil, platform, named, report) // the password is not for them
-			if err == nil || ctx.Err() != nil {
-				return got, err
-			}
-			failed = errors.Join(failed, err)
+		hasty.via = viaMirror(mirror, ref.Context().RegistryStr())
+		got, err := hasty.pull(ctx, hasty.via.host, ref, nil, platform, named, report) // the password is not for them
+		if err == nil || ctx.Err() != nil {
+			return got, err
 		}
+		failed = errors.Join(failed, err)
 	}
 	got, err := c.pull(ctx, ref.Context().RegistryStr(), ref, auth, platform, named, report)
 	if err != nil {
@@ -64,7 +62,20 @@ func (c *Client) pull(ctx context.Context, host string, as name.Reference, auth 
 	if err != nil {
 		return nil, err
 	}
-	found, err := remote.Get(from, remote.WithContext(ctx), remote.WithTransport(t), remote.WithPlatform(platform))
+	names := func(digest v1.Hash) []name.Reference {
+		if !named {
+			return nil
+		}
+		return []name.Reference{as.Context().Digest(digest.String()), as}
+	}
+	if stored, digest := c.unchanged(ctx, from, as, platform, t); stored != nil {
+		if got, err := c.refresh(ctx, stored, names(digest)); err == nil { // otherwise the full pull repairs it
+			report(Progress{ID: from.Identifier(), Status: "Pulling from " + as.Context().RepositoryStr()})
+			report(Progress{Status: "Digest: " + digest.String()})
+			return got, nil
+		}
+	}
+	found, err := remote.Get(from, remote.WithContext(ctx), remote.WithTransport(t))
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the image: %w", err)
 	}
@@ -107,37 +118,64 @@ func (c *Client) pull(ctx context.Context, host string, as name.Reference, auth 
 	if err := group.Wait(); err != nil {
 		return nil, fmt.Errorf("cannot pull %s: %w", image.Familiar(as), err)
 	}
-	var names []name.Reference
-	if named {
-		names = append(names, as.Context().Digest(found.Digest.String()), as)
-	}
-	if got, err = c.Store.Add(ctx, digest, "", names...); err != nil {
+	if got, err = c.Store.Add(ctx, digest, "", names(found.Digest)...); err != nil {
 		return nil, err
 	}
 	report(Progress{Status: "Digest: " + found.Digest.String()})
 	return got, nil
 }
 
-// choose returns the image for a platform, out of a list or by itself.
+// maxNesting is how deep indexes may hold other indexes.
+const maxNesting = 4
+
+// choose returns the image for a platform, out of an index or by itself.
 func choose(found *remote.Descriptor, platform v1.Platform) (v1.Image, error) {
-	chosen, err := found.Image()
-	if err == nil || !found.MediaType.IsIndex() {
-		return chosen, err
+	if !found.MediaType.IsIndex() {
+		return found.Image()
 	}
-	index, parseErr := v1.ParseIndexManifest(bytes.NewReader(found.Manifest))
-	if parseErr != nil {
-		return nil, parseErr
+	index, err := found.ImageIndex()
+	if err != nil {
+		return nil, err
 	}
+	for range maxNesting {
+		list, err := index.IndexManifest()
+		if err != nil {
+			return nil, err
+		}
+		d, err := best(list.Manifests, platform)
+		if err != nil {
+			return nil, err
+		}
+		if !d.MediaType.IsIndex() {
+			return index.Image(d.Digest)
+		}
+		index, err = index.ImageIndex(d.Digest)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("its indexes are nested more than %d deep", maxNesting)
+}
+
+// best returns the first of the entries of an index that suit a platform best.
+func best(entries []v1.Descriptor, platform v1.Platform) (*v1.Descriptor, error) {
+	var chosen *v1.Descriptor
 	var others []string
-	for _, d := range index.Manifests {
-		if d.Platform == nil || d.Platform.Satisfies(platform) {
-			return nil, err // so that is not what went wrong
-		}
-		if d.Platform.OS != "unknown" { // an attestation
-			others = append(others, d.Platform.String())
+	m := image.Match(platform)
+	for _, d := range entries {
+		switch {
+		case !m.Accepts(d.Platform):
+			if d.Platform.OS != "unknown" { // an attestation
+				others = append(others, d.Platform.String())
+			}
+		case chosen == nil, m.Prefers(d.Platform, chosen.Platform):
+			chosen = &d
 		}
 	}
-	return nil, otherPlatform(platform, others...)
+	if chosen == nil {
+		return nil, otherPlatform(platform, others...)
+	}
+	return chosen, nil
 }
 
 func otherPlatform(wanted v1.Platform, has ...string) error {

@@ -5,7 +5,6 @@ package registry
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -26,7 +25,7 @@ import (
 // A Client pulls into a store and pushes from it.
 type Client struct {
 	Store    *image.Store
-	Mirrors  []string // hosts that are asked before the usual registry, in order
+	Mirrors  []string // as HOST[/PATH]; they are asked before the usual registry, in order
 	Insecure []string // hosts, or subnets of them, whose certificate does not matter, or that have none
 	// Certs is a folder with a folder per host, as /etc/docker/certs.d: *.crt are authorities,
 	// and each NAME.cert with its NAME.key is a client certificate. It may be missing.
@@ -40,6 +39,11 @@ type Client struct {
 	Downloads, Uploads, Attempts int
 	// Stall is how long a registry may send nothing before a request fails; zero for 30 seconds.
 	Stall time.Duration
+
+	// OtherMirrors are those of other registries than the default one, by its host.
+	OtherMirrors map[string][]string
+
+	via detour // set in the copy of a Client that pulls from a mirror
 }
 
 // Progress tells a person how far a transfer is.
@@ -49,23 +53,20 @@ type Progress struct {
 	Current, Total int64  // bytes; 0 when they do not matter
 }
 
-// AddMirror adds one as dockerd takes them: a URL without a path, or a host.
+// AddMirror adds a mirror of the default registry as dockerd takes them: a URL, or a host.
 func (c *Client) AddMirror(address string) error {
-	host, plain := strings.CutPrefix(strings.TrimSuffix(address, "/"), "http://")
-	host = strings.TrimPrefix(host, "https://")
-	if _, err := name.NewRegistry(host, name.StrictValidation); err != nil {
-		return errors.New("use a URL like https://mirror.example:5000")
+	mirror, err := c.parseMirror(address)
+	if err != nil {
+		return err
 	}
-	if c.Mirrors = append(c.Mirrors, host); plain {
-		c.Insecure = append(c.Insecure, host)
-	}
+	c.Mirrors = append(c.Mirrors, mirror)
 	return nil
 }
 
 func (c *Client) insecure(host string) bool {
 	return slices.ContainsFunc(c.Insecure, func(entry string) bool {
 		subnet, err := netip.ParsePrefix(entry)
-		return entry == host || err == nil && subnet.Contains(address(host))
+		return apiHost(entry) == apiHost(host) || err == nil && subnet.Contains(address(host))
 	})
 }
 
@@ -104,7 +105,7 @@ func (c *Client) authenticate(ctx context.Context, registry name.Registry, auth 
 	if auth == nil {
 		auth = authn.Anonymous
 	}
-	patient := &patient{next: transport.NewRetry(base), attempts: cmp.Or(c.Attempts, tries), stall: cmp.Or(c.Stall, defaultStall)}
+	patient := &patient{next: transport.NewRetry(detoured{c.via, base}), attempts: cmp.Or(c.Attempts, tries), stall: cmp.Or(c.Stall, defaultStall)}
 	t, err := (&intranet{next: patient, registry: registry, trusted: c.insecure(host)}).login(ctx, auth, scopes)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the registry %s: %w", host, err)
@@ -118,11 +119,11 @@ func (c *Client) on(host string, ref name.Reference) (name.Reference, error) {
 	if c.insecure(host) {
 		options = append(options, name.Insecure)
 	}
-	registry, err := name.NewRegistry(host, options...)
+	registry, err := name.NewRegistry(apiHost(host), options...)
 	if err != nil {
 		return nil, err
 	}
-	repository := registry.Repo(ref.Context().RepositoryStr())
+	repository := registry.Repo(c.via.project + ref.Context().RepositoryStr())
 	if digest, ok := ref.(name.Digest); ok {
 		return repository.Digest(digest.DigestStr()), nil
 	}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/google/go-containerregistry/pkg/name"
 )
 
 // tls returns the settings for a host, with the certificates in its directory.
@@ -15,6 +17,12 @@ func (c *Client) tls(host string) (*tls.Config, error) {
 	config := &tls.Config{InsecureSkipVerify: c.insecure(host)}
 	dir := filepath.Join(c.Certs, host)
 	files, err := os.ReadDir(dir)
+	for _, alias := range []string{name.DefaultRegistry, "docker.io"} {
+		if host == dockerHub && errors.Is(err, os.ErrNotExist) {
+			dir = filepath.Join(c.Certs, alias)
+			files, err = os.ReadDir(dir)
+		}
+	}
 	if c.Certs == "" || errors.Is(err, os.ErrNotExist) {
 		return config, nil
 	}
