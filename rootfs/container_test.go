@@ -62,7 +62,8 @@ func (n *node) page(t *testing.T) {
 const pod = `set -e
 cat >crictl && chmod +x crictl
 pods() { ./crictl -r unix:///run/boxd/cri.sock -t 5m "$@"; }
-echo '{"metadata": {"name": "web", "namespace": "default", "uid": "1"}, "linux": {}}' >pod.json
+echo '{"metadata": {"name": "web", "namespace": "default", "uid": "1"},
+	"linux": {"security_context": {"namespace_options": {"network": 2}}}}' >pod.json # the node's: there is no CNI
 echo '{"metadata": {"name": "web"}, "image": {"image": "web"}, "command": ["/busybox", "httpd", "-f", "-h", "/"],
 	"linux": {"resources": {"memory_limit_in_bytes": 67108864, "unified": {"memory.high": "33554432"}}}}' >web.json
 id=$(pods run --no-pull web.json pod.json 2>log) || { cat log; exit 1; }

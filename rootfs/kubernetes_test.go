@@ -41,6 +41,7 @@ func TestKubeletNode(t *testing.T) {
 	}
 	// kubeadm and the kubelet take the node's address from a default route, which an offline node lacks.
 	root("", `ip route add default via 10.0.2.2
+		mkdir -p /etc/docker; echo "{\"cri-default-bridge\": true}" >/etc/docker/daemon.json; systemctl restart boxd
 		curl -fsS http://10.0.2.100/web.tar | box import - web:1
 		for image in $(kubeadm config images list --config /etc/kubernetes/kubeadm.yaml); do box tag web:1 $image; done`)
 	t.Log(root("", `kubeadm init --config /etc/kubernetes/kubeadm.yaml \

@@ -49,6 +49,7 @@ func Main(c *cli.Call) error {
 	}
 	config.Log = logrus.NewEntry(log)
 	network := &cri.CNI{Config: "/etc/cni/net.d", Programs: []string{"/opt/cni/bin", "/usr/lib/cni"}, Cache: filepath.Join(config.Root, "cni")}
+	network.Required = !settings.CRIBridge
 	config.Outside = network
 
 	listeners, err := l.open()
@@ -71,6 +72,9 @@ func Main(c *cli.Call) error {
 		return errors.Join(err, e.Close())
 	}
 	defer removePID()
+	if err := linkDataRoot(settings.RootLink, config.Root); err != nil {
+		log.WithError(err).Warn("tools that expect dockerd's data root will not find it")
+	}
 	client.Store = e.Images
 	builds := filepath.Join(config.Root, "build")
 	if err := build.Tidy(builds); err != nil { // not before: they might have been another engine's

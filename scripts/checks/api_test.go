@@ -38,6 +38,7 @@ func TestReleasedAPI(t *testing.T) {
 	}
 	// These changes break no program: nothing can import a command, and the search path only gained a directory.
 	harmless := []string{`./pkg/session.Path: value changed`}
+	harmless = append(harmless, `./pkg/box/api.Oldest: value changed`) // more versions are served
 	for command := range strings.FieldsSeq(run(t, source, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")) {
 		harmless = append(harmless, "package "+command+": removed")
 	}

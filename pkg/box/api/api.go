@@ -35,7 +35,7 @@ import (
 // Versions of the API that clients may ask for.
 const (
 	Newest = "1.51"
-	Oldest = "1.40"
+	Oldest = "1.24"
 )
 
 // An API answers requests.

@@ -32,7 +32,7 @@ func TestRefused(t *testing.T) {
 		{create, "application/json", `{"Image": "missing"}`, 404, "No such image: missing:latest"},
 		{create + "?platform=linux/arm64", "application/json", `{"Image": "busybox"}`, 404, "does not match the specified platform (linux/arm64)"},
 		{"/v1.43" + create, "application/json", `{"Image": "busybox", "NetworkingConfig": {"EndpointsConfig": {"a": {}, "b": {}}}}`, 400, "multiple network endpoints: a, b"},
-		{"/v1.39" + create, "application/json", "{}", 400, "client version 1.39 is too old"},
+		{"/v1.23" + create, "application/json", "{}", 400, "client version 1.23 is too old"},
 		{"/containers/x/resize?h=1", "", "", 400, `invalid resize width \"\": invalid syntax`},
 		{"/containers/x/resize?h=-1&w=1", "", "", 400, `invalid resize height \"-1\": value out of range`},
 		{"/containers/x/kill?signal=0", "", "", 400, "Invalid signal: 0"},

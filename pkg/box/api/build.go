@@ -77,7 +77,11 @@ func (a *API) buildClassic(w http.ResponseWriter, r *http.Request) error {
 	if len(o.CacheFrom) > 0 {
 		o.Warnings = "[Warning] the classic builder ignores --cache-from; BuildKit supports it\n"
 	}
-	o.Built = func(i *image.Image) { p.message(map[string]any{"aux": build.Result{ID: i.ID.String()}}) }
+	o.Built = func(i *image.Image) {
+		if !older(r, 30) {
+			p.message(map[string]any{"aux": build.Result{ID: i.ID.String()}})
+		}
+	}
 	made, err := b.Run(r.Context(), *o, r.Body, out)
 	if err != nil {
 		if held.Len() > 0 {

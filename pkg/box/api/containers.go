@@ -56,6 +56,7 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	warnings := slices.Concat(unknownFields(raw), misplacedFields(raw), a.Engine.Ignored(ask))
+	adaptHostConfig(r, &ask)
 	c, err := a.Engine.Create(strings.TrimPrefix(r.FormValue("name"), "/"), ask)
 	if err != nil {
 		return err
@@ -201,15 +202,17 @@ func (a *API) removeContainer(w http.ResponseWriter, r *http.Request) error {
 
 func (a *API) waitContainer(w http.ResponseWriter, r *http.Request) error {
 	return a.named(r, func(c *engine.Container) error {
-		condition := cmp.Or(container.WaitCondition(r.FormValue("condition")), container.WaitConditionNotRunning)
+		condition := waitCondition(r)
 		if !slices.Contains([]container.WaitCondition{container.WaitConditionNotRunning, container.WaitConditionNextExit, container.WaitConditionRemoved}, condition) {
 			return invalid("invalid condition: %q", condition)
 		}
 		since := c.Record().FinishedAt
 		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(http.StatusOK)
-		if err := http.NewResponseController(w).Flush(); err != nil { // the client starts the container when it has seen this
-			return nil
+		if !older(r, 30) { // older clients take the header for the exit
+			w.WriteHeader(http.StatusOK)
+			if err := http.NewResponseController(w).Flush(); err != nil { // the client starts the container when it has seen this
+				return nil
+			}
 		}
 		code, err := a.Engine.WaitSince(r.Context(), c, condition, since)
 		answer := container.WaitResponse{StatusCode: int64(code)}

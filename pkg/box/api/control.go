@@ -33,6 +33,9 @@ func (a *API) updateContainer(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if older(r, 40) { // such clients always send 0, which would lift the limit
+		ask.PidsLimit = nil
+	}
 	return a.named(r, func(c *engine.Container) error {
 		if err := a.Engine.Update(c, ask); err != nil {
 			return err

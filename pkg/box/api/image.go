@@ -219,12 +219,26 @@ func (a *API) tagImage(w http.ResponseWriter, r *http.Request, what string) erro
 	if err != nil {
 		return invalid("%v", err)
 	}
+	if _, ok := ref.(name.Digest); ok { // a pull trusts these names
+		return invalid("refusing to create a tag with a digest reference")
+	}
 	if err := a.Engine.Images.Tag(i.ID, ref); err != nil {
 		return err
 	}
 	a.Engine.Events.Tell(events.ImageEventType, events.ActionTag, i.ID.String(), map[string]string{"name": image.Familiar(ref)})
 	w.WriteHeader(http.StatusCreated)
 	return nil
+}
+
+// A pushMessage ends the push of a tag. SDKs take the digest from it.
+type pushMessage struct {
+	Progress struct{}   `json:"progressDetail"`
+	Aux      pushResult `json:"aux"`
+}
+
+type pushResult struct {
+	Tag, Digest string
+	Size        int64 // of the manifest
 }
 
 // pushImage brings one tag of a repository to its registry, or all that are here.
@@ -260,9 +274,11 @@ func (a *API) pushImage(w http.ResponseWriter, r *http.Request, what string) err
 		if err := checkPlatforms(r, "image "+image.Familiar(tag), i.Config.Platform()); err != nil {
 			return p.fail(err)
 		}
-		if _, err := a.Registry.Push(r.Context(), i, tag, auth, p.report); err != nil {
+		pushed, err := a.Registry.PushManifest(r.Context(), i, tag, auth, p.report)
+		if err != nil {
 			return p.fail(err)
 		}
+		p.message(pushMessage{Aux: pushResult{tag.TagStr(), pushed.Digest.String(), pushed.Size}})
 		a.Engine.Events.Tell(events.ImageEventType, events.ActionPush, image.Familiar(tag), map[string]string{"name": image.Repository(tag)})
 	}
 	return nil

@@ -42,9 +42,13 @@ func (a *API) listImages(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	newer, older, err := a.between(wanted)
+	since, until, err := a.between(wanted)
 	if err != nil {
 		return err
+	}
+	patterns := wanted["reference"]
+	if pattern := r.FormValue("filter"); pattern != "" && older(r, 41) {
+		patterns = append(patterns, pattern)
 	}
 	var layers *layerUsage
 	if flag(r, "shared-size") {
@@ -56,11 +60,12 @@ func (a *API) listImages(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		created := i.Config.Created.Time
-		if only && dangling != (len(i.Names) == 0) || !wanted.labels(i.Config.Config.Labels) || !newer.IsZero() && !created.After(newer) || !before(created, older) {
+		if only && dangling != (len(i.Names) == 0) || !wanted.labels(i.Config.Config.Labels) || !since.IsZero() && !created.After(since) || !before(created, until) {
 			continue
 		}
-		if patterns := wanted["reference"]; len(patterns) > 0 {
-			if i.Names = matching(i.Names, patterns); len(i.Names) == 0 {
+		if len(patterns) > 0 {
+			i.Names, i.Digests = matching(i.Names, patterns), matching(i.Digests, patterns) // clients print a row for each repository
+			if len(i.Names)+len(i.Digests) == 0 {
 				continue
 			}
 		}
@@ -103,7 +108,7 @@ func (a *API) between(wanted filters) (newer, older time.Time, err error) {
 // matching returns the names of images that fit a pattern, with or without a tag in it.
 func matching(names, patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		repository := name[:strings.LastIndexByte(name, ':')]
+		repository, _, _ := strings.Cut(name[:strings.LastIndexByte(name, ':')], "@")
 		return !slices.ContainsFunc(patterns, func(pattern string) bool {
 			whole, _ := path.Match(pattern, name)
 			untagged, _ := path.Match(pattern, repository)

@@ -62,11 +62,12 @@ func (a *API) describe(c *engine.Container) inspection {
 			StartedAt: r.StartedAt.Format(time.RFC3339Nano), FinishedAt: r.FinishedAt.Format(time.RFC3339Nano),
 		},
 	}
-	if len(r.Host.Links) > 0 {
-		host := *r.Host
+	host := *r.Host
+	host.LogConfig = r.EffectiveLogConfig()
+	if len(host.Links) > 0 {
 		host.Links = a.Engine.Links(&r)
-		i.HostConfig = &host
 	}
+	i.HostConfig = &host
 	i.State.Health = c.Health()
 	i.LogPath, i.ResolvConfPath, i.HostnamePath, i.HostsPath = a.Engine.Files(r.ID)
 	n := networkSettings{Ports: ports(&r), Networks: r.Networks}

@@ -4,8 +4,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -82,21 +80,9 @@ func (a *API) logs(w http.ResponseWriter, r *http.Request) error {
 
 // details returns the labels and variables that a container's log options name, as "a=1,b=2".
 func details(r engine.Record) string {
-	env := map[string]string{}
-	for _, line := range r.Config.Env {
-		key, value, _ := strings.Cut(line, "=")
-		env[key] = value
+	found := url.Values{}
+	for key, value := range r.LogAttributes() {
+		found.Set(key, value)
 	}
-	found, options := url.Values{}, r.Host.LogConfig.Config
-	pick := func(option string, all map[string]string) {
-		pattern := options[option+"-regex"]
-		for key, value := range all {
-			if fits, _ := regexp.MatchString(pattern, key); fits && pattern != "" || slices.Contains(strings.Split(options[option], ","), key) {
-				found.Set(key, value)
-			}
-		}
-	}
-	pick("labels", r.Config.Labels)
-	pick("env", env)
 	return strings.ReplaceAll(found.Encode(), "&", ",")
 }

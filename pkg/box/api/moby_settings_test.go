@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -89,7 +88,9 @@ func (m *moby) settings(t *testing.T) {
 		id := m.create(t, "set-"+test.name, test.see, func(o *client.ContainerCreateOptions) {
 			o.HostConfig, o.Config.Tty = &test.host, test.host.ConsoleSize[0] > 0
 		})
-		test.host.LogConfig.Type = cmp.Or(test.host.LogConfig.Type, "json-file") // the engine names its default
+		if test.host.LogConfig.Type == "" { // the engine names its defaults
+			test.host.LogConfig = container.LogConfig{Type: "json-file", Config: map[string]string{"max-size": "10m", "max-file": "3"}}
+		}
 		given, told := inWords(t, test.host), inWords(t, m.inspect(t, id).HostConfig)
 		for name, value := range given {
 			if asked[name] = value; name != "Links" && !reflect.DeepEqual(told[name], value) { // links are told with both names

@@ -22,7 +22,7 @@ func (m *moby) system(t *testing.T) {
 	if code, body := m.ask(t, http.MethodGet, "/_ping"); code != http.StatusOK || body != "OK" {
 		t.Errorf("ping: %d %q", code, body)
 	}
-	if v := need(m.ServerVersion(ctx, client.ServerVersionOptions{}))(t); v.Version != version.Version || v.APIVersion != Newest || v.MinAPIVersion != Oldest || len(v.Components) == 0 {
+	if v := need(m.ServerVersion(ctx, client.ServerVersionOptions{}))(t); v.Version != dockerVersion || v.APIVersion != Newest || v.MinAPIVersion != Oldest || len(v.Components) != 2 || v.Components[1].Version != version.Version {
 		t.Errorf("version: %+v", v)
 	}
 

@@ -26,16 +26,23 @@ func (a *API) listNetworks(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	needed := a.neededNetworks()
-	list := []network.Summary{}
+	list := []network.Inspect{}
 	for _, n := range a.Engine.Networks.List() {
 		if wanted.matches("name", n.Name) && wanted.any("id", func(v string) bool { return strings.HasPrefix(n.ID, v) }) &&
 			wanted.any("driver", func(v string) bool { return n.Driver == v }) && wanted.any("scope", func(v string) bool { return n.Scope == v }) &&
 			wanted.any("type", func(v string) bool { return predefined(n) == v }) && wanted.labels(n.Labels) &&
 			(!only || dangling != (needed[n.Name] || needed[n.ID])) {
-			list = append(list, network.Summary{Network: *n})
+			list = append(list, network.Inspect{Network: *n, Containers: a.Engine.Networks.Members(n.ID)})
 		}
 	}
-	return reply(w, http.StatusOK, list)
+	if older(r, 28) {
+		return reply(w, http.StatusOK, list)
+	}
+	summaries := []network.Summary{}
+	for _, n := range list {
+		summaries = append(summaries, network.Summary{Network: n.Network})
+	}
+	return reply(w, http.StatusOK, summaries)
 }
 
 func (a *API) inspectNetwork(w http.ResponseWriter, r *http.Request) error {

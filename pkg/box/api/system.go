@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/spec"
 	"github.com/corebox-os/corebox/pkg/version"
 )
 
@@ -45,12 +47,12 @@ func kernel() string {
 
 func (a *API) version(w http.ResponseWriter, r *http.Request) error {
 	v := system.VersionResponse{
-		Platform: system.PlatformInfo{Name: "corebox"}, Version: version.Version, APIVersion: Newest, MinAPIVersion: Oldest,
+		Platform: system.PlatformInfo{Name: "corebox"}, Version: dockerVersion, APIVersion: Newest, MinAPIVersion: Oldest,
 		Os: runtime.GOOS, Arch: runtime.GOARCH, GoVersion: runtime.Version(), KernelVersion: kernel(),
 	}
 	v.Components = []system.ComponentVersion{{Name: "Engine", Version: v.Version, Details: map[string]string{
 		"ApiVersion": Newest, "MinAPIVersion": Oldest, "Os": v.Os, "Arch": v.Arch, "GoVersion": v.GoVersion, "KernelVersion": v.KernelVersion,
-	}}}
+	}}, {Name: "corebox", Version: version.Version}}
 	return reply(w, http.StatusOK, v)
 }
 
@@ -70,22 +72,30 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 	machineID, _ := os.ReadFile("/etc/machine-id") // not every machine has one
 	i := system.Info{
 		ID: fmt.Sprintf("%.16x", sha256.Sum256(append(machineID, a.Engine.Root()...))), Labels: a.Engine.Labels(), DriverStatus: [][2]string{},
-		Name: hostname, Images: len(images), Driver: driver, ServerVersion: version.Version, KernelVersion: kernel(), OSType: "linux",
+		Name: hostname, Images: len(images), Driver: driver, ServerVersion: dockerVersion, KernelVersion: kernel(), OSType: "linux",
 		Architecture: machineName(), NCPU: runtime.NumCPU(), MemTotal: int64(machine.Totalram) * int64(machine.Unit), OperatingSystem: "corebox",
 		SystemTime: time.Now().Format(time.RFC3339Nano), LoggingDriver: a.Engine.LogDriver(), CgroupDriver: "cgroupfs", CgroupVersion: engine.CgroupVersion(), LiveRestoreEnabled: true, DockerRootDir: a.Engine.Root(), NGoroutines: runtime.NumGoroutine(),
-		DefaultRuntime: "runc", Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: a.Engine.Security(),
-		Plugins:    system.PluginsInfo{Volume: []string{"local"}, Network: []string{"bridge", "host", "macvlan", "null"}, Log: []string{"journald", "json-file", "local", "none"}},
+		DefaultRuntime: "runc", Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: securityOptions(r, a.Engine.Security()),
+		Plugins:    system.PluginsInfo{Volume: []string{"local"}, Network: []string{"bridge", "host", "macvlan", "null"}, Log: spec.LogDrivers()},
 		InitBinary: "docker-init", IndexServerAddress: "https://index.docker.io/v1/", Swarm: swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive},
 		MemoryLimit: true, SwapLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true, IPv4Forwarding: true, OomKillDisable: engine.CgroupVersion() == "1",
 	}
-	i.Warnings = a.Engine.Warnings()
-	usual := registry.IndexInfo{Name: "docker.io", Mirrors: a.Registry.Mirrors, Secure: true, Official: true}
+	devices, warnings := a.Engine.CDIDevices()
+	i.CDISpecDirs, i.Warnings = a.Engine.CDIDirs(), slices.Concat(a.Engine.Warnings(), warnings)
+	for _, name := range devices {
+		i.DiscoveredDevices = append(i.DiscoveredDevices, system.DeviceInfo{Source: "cdi", ID: name})
+	}
+	usual := registry.IndexInfo{Name: "docker.io", Mirrors: a.Registry.MirrorURLs("docker.io"), Secure: true, Official: true}
 	i.RegistryConfig = &registry.ServiceConfig{
-		Mirrors: a.Registry.Mirrors, IndexConfigs: map[string]*registry.IndexInfo{usual.Name: &usual},
+		Mirrors: usual.Mirrors, IndexConfigs: map[string]*registry.IndexInfo{usual.Name: &usual},
 		InsecureRegistryCIDRs: []netip.Prefix{netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("127.0.0.0/8")},
 	}
 	for _, host := range a.Registry.Insecure {
 		i.RegistryConfig.IndexConfigs[host] = &registry.IndexInfo{Name: host}
+	}
+	for host := range a.Registry.OtherMirrors {
+		secure := i.RegistryConfig.IndexConfigs[host] == nil
+		i.RegistryConfig.IndexConfigs[host] = &registry.IndexInfo{Name: host, Mirrors: a.Registry.MirrorURLs(host), Secure: secure}
 	}
 	for _, c := range a.Engine.List() {
 		i.Containers++

@@ -35,6 +35,9 @@ func (b *Builder) addExecutor(opt *base.WorkerOpt) (err error) {
 	opt.NetworkProviders = map[pb.NetMode]network.Provider{
 		pb.NetMode_UNSET: bridge{b.engine}, pb.NetMode_HOST: network.NewHostProvider(), pb.NetMode_NONE: network.NewNoneProvider(),
 	}
+	for mode, provider := range opt.NetworkProviders {
+		opt.NetworkProviders[mode] = withDefaults{provider, &config}
+	}
 	opt.Executor, err = runcexecutor.New(runcexecutor.Opt{
 		Root: b.bundles(), CommandCandidates: []string{runc}, DefaultCgroupParent: config.Cgroup, ResourceMonitor: opt.ResourceMonitor,
 		OOMScoreAdj: new(0), // not the engine's, which the kernel spares

@@ -27,6 +27,10 @@ type CNI struct {
 	Config   string   // folder; the first file counts
 	Programs []string // folders
 	Cache    string   // folder for what the programs have answered
+
+	// Required says that the network is not ready until it is configured. Otherwise pods are on
+	// the engine's bridge until then.
+	Required bool
 }
 
 // device is what pods call theirs.
@@ -42,10 +46,18 @@ func (n *CNI) list() (*libcni.NetworkConfigList, error) {
 		return nil, err
 	}
 	slices.Sort(files)
-	if strings.HasSuffix(files[0], ".conflist") {
-		return libcni.ConfListFromFile(files[0])
+	list, err := readList(files[0])
+	if err != nil {
+		return nil, err
 	}
-	one, err := libcni.ConfFromFile(files[0])
+	return runnable(list)
+}
+
+func readList(file string) (*libcni.NetworkConfigList, error) {
+	if strings.HasSuffix(file, ".conflist") {
+		return libcni.ConfListFromFile(file)
+	}
+	one, err := libcni.ConfFromFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -70,17 +82,9 @@ func (n *CNI) Plug(r *engine.Record, namespace string) (*network.EndpointSetting
 		return nil, errors.New("the CNI configuration is no longer in " + n.Config)
 	}
 	pod := ask.GetConfig().GetMetadata()
-	type mapping struct {
-		HostPort      int32  `json:"hostPort"`
-		ContainerPort int32  `json:"containerPort"`
-		Protocol      string `json:"protocol"`
-		HostIP        string `json:"hostIP"`
-	}
-	ports := []mapping{}
-	for _, p := range ask.GetConfig().GetPortMappings() {
-		if p.GetHostPort() > 0 {
-			ports = append(ports, mapping{p.GetHostPort(), p.GetContainerPort(), strings.ToLower(p.GetProtocol().String()), p.GetHostIp()})
-		}
+	args, err := capabilityArgs(ask.GetConfig())
+	if err != nil {
+		return nil, err
 	}
 	if err := os.WriteFile(begun(namespace), list.Bytes, 0o600); err != nil {
 		return nil, err
@@ -88,7 +92,7 @@ func (n *CNI) Plug(r *engine.Record, namespace string) (*network.EndpointSetting
 	ctx, cancel := context.WithTimeout(context.Background(), pluginTime)
 	defer cancel()
 	answer, err := n.programs().AddNetworkList(ctx, list, &libcni.RuntimeConf{
-		ContainerID: r.ID, NetNS: namespace, IfName: device, CapabilityArgs: map[string]any{"portMappings": ports},
+		ContainerID: r.ID, NetNS: namespace, IfName: device, CapabilityArgs: args,
 		Args: [][2]string{
 			{"IgnoreUnknown", "1"}, {"K8S_POD_NAMESPACE", pod.GetNamespace()}, {"K8S_POD_NAME", pod.GetName()},
 			{"K8S_POD_INFRA_CONTAINER_ID", r.ID}, {"K8S_POD_UID", pod.GetUid()},
@@ -103,6 +107,11 @@ func (n *CNI) Plug(r *engine.Record, namespace string) (*network.EndpointSetting
 	}
 	settings := &network.EndpointSettings{}
 	for _, ip := range result.IPs {
+		if i := ip.Interface; i != nil && *i >= 0 && *i < len(result.Interfaces) {
+			if on := result.Interfaces[*i]; on.Sandbox != "" && on.Name != device { // lo, or a secondary network
+				continue
+			}
+		}
 		address, _ := netip.AddrFromSlice(ip.Address.IP)
 		address = address.Unmap()
 		bits, _ := ip.Address.Mask.Size()

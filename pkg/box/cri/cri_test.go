@@ -212,11 +212,11 @@ func TestRefused(t *testing.T) {
 		err  error
 		want codes.Code
 	}{
-		"a pod twice":                {again(), codes.AlreadyExists},
-		"a pod that is not there":    {absent(), codes.NotFound},
-		"an image that is not there": {create(func(c *runtime.ContainerConfig) { c.Image.Image = "absent" }), codes.NotFound},
-		"a group without a user":     {create(func(c *runtime.ContainerConfig) { c.Linux.SecurityContext.RunAsGroup = &runtime.Int64Value{Value: 7} }), codes.InvalidArgument},
-		"a device of CDI":            {create(func(c *runtime.ContainerConfig) { c.CDIDevices = []*runtime.CDIDevice{{Name: "vendor.example/gpu=0"}} }), codes.Unimplemented},
+		"a pod twice":                 {again(), codes.AlreadyExists},
+		"a pod that is not there":     {absent(), codes.NotFound},
+		"an image that is not there":  {create(func(c *runtime.ContainerConfig) { c.Image.Image = "absent" }), codes.NotFound},
+		"a group without a user":      {create(func(c *runtime.ContainerConfig) { c.Linux.SecurityContext.RunAsGroup = &runtime.Int64Value{Value: 7} }), codes.InvalidArgument},
+		"a CDI device without a kind": {create(func(c *runtime.ContainerConfig) { c.CDIDevices = []*runtime.CDIDevice{{Name: "gpu0"}} }), codes.InvalidArgument},
 		"a seccomp profile that is gone": {create(func(c *runtime.ContainerConfig) {
 			c.Linux.SecurityContext.Seccomp = &runtime.SecurityProfile{ProfileType: runtime.SecurityProfile_Localhost, LocalhostRef: "/absent"}
 		}), codes.InvalidArgument},

@@ -94,12 +94,15 @@ func (s *Server) RunPodSandbox(_ context.Context, ask *runtime.RunPodSandboxRequ
 	if more.Users, err = users(config.GetLinux().GetSecurityContext().GetNamespaceOptions()); err != nil {
 		return nil, err
 	}
-	if s.Network != nil && !host.NetworkMode.IsHost() {
-		list, err := s.Network.list()
+	if !host.NetworkMode.IsHost() {
+		list, err := s.podNetwork()
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the CNI configuration: %w", err)
+			return nil, errdefs.ErrFailedPrecondition.WithMessage("cannot set up the pod's network: " + err.Error())
 		}
 		more.Outside = list != nil
+		if more.Outside && mapsPorts(list) {
+			host.PortBindings = nil
+		}
 	}
 	c, err := s.Engine.CreateMore(engineName("POD", config.GetMetadata(), config.GetMetadata().GetAttempt()), container.CreateRequest{Config: run, HostConfig: host}, more)
 	if err != nil {

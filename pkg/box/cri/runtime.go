@@ -3,6 +3,7 @@ package cri
 import (
 	"context"
 	"encoding/json"
+	"errors"
 
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -21,9 +22,10 @@ const handler = "runc"
 // Status says whether pods can run.
 func (s *Server) Status(_ context.Context, ask *runtime.StatusRequest) (*runtime.StatusResponse, error) {
 	network := &runtime.RuntimeCondition{Type: runtime.NetworkReady, Status: true}
-	if s.Network != nil {
-		if _, err := s.Network.list(); err != nil {
-			network.Status, network.Reason, network.Message = false, "NetworkConfigurationInvalid", err.Error()
+	if _, err := s.podNetwork(); err != nil {
+		network.Status, network.Reason, network.Message = false, "NetworkConfigurationInvalid", err.Error()
+		if errors.Is(err, errNoNetwork) {
+			network.Reason = "NetworkPluginNotReady"
 		}
 	}
 	answer := &runtime.StatusResponse{

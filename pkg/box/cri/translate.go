@@ -29,11 +29,11 @@ func (s *Server) translate(p *pod, config *runtime.ContainerConfig) (*container.
 		run.StopSignal = signalName(signal)
 	}
 	host := &container.HostConfig{
-		CapAdd: security.GetCapabilities().GetAddCapabilities(), CapDrop: security.GetCapabilities().GetDropCapabilities(),
 		Privileged: security.GetPrivileged(), ReadonlyRootfs: security.GetReadonlyRootfs(), Resources: limits(config.GetLinux().GetResources()),
 		OomScoreAdj: engine.OOMScore(int(config.GetLinux().GetResources().GetOomScoreAdj())),
 		MaskedPaths: append([]string{}, security.GetMaskedPaths()...), ReadonlyPaths: append([]string{}, security.GetReadonlyPaths()...),
 	}
+	host.CapAdd, host.CapDrop = s.capabilities(security.GetCapabilities())
 	host.CgroupParent = p.GetConfig().GetLinux().GetCgroupParent()
 	more, err := user(run, host, security)
 	if more.Users = p.More.Users; more.Users != nil {
@@ -52,8 +52,8 @@ func (s *Server) translate(p *pod, config *runtime.ContainerConfig) (*container.
 	if err == nil {
 		err = confine(host, security)
 	}
-	if cdi := config.GetCDIDevices(); len(cdi) > 0 && err == nil {
-		err = errdefs.ErrNotImplemented.WithMessage(fmt.Sprintf("cannot give the container %s: CDI devices are not supported; list their device nodes instead", cdi[0].GetName()))
+	if err == nil {
+		err = addCDIDevices(host, config)
 	}
 	for _, d := range config.GetDevices() {
 		host.Devices = append(host.Devices, container.DeviceMapping{PathOnHost: d.GetHostPath(), PathInContainer: d.GetContainerPath(), CgroupPermissions: d.GetPermissions()})

@@ -30,6 +30,8 @@ type Config struct {
 	Hosts      []string // unix://, tcp:// or fd://
 	Group      string   // of unix sockets
 	CRIAddress string
+	CRIBridge  bool   // pods use the default bridge while no CNI is configured
+	RootLink   string // a symbolic link to the data root; "" for none
 	TLS        TLS
 
 	LogLevel string

@@ -75,7 +75,7 @@ func TestBadFiles(t *testing.T) {
 		`{"dns": ["resolver"]}`:           `invalid value "resolver"`,
 		`{"dns-search": ["a\nb"]}`:        "one word",
 		`{"bip": "fd00::1/64"}`:           "bip: fd00::1/64 is not",
-		`{"log-driver": "gelf"}`:          `f:1:2: "log-driver": invalid value "gelf": it must be json-file or`,
+		`{"log-driver": "gelf"}`:          `f:1:2: "log-driver": invalid value "gelf": it must be fluentd or`,
 		`{"log-level": "loud"}`:           `invalid log-level "loud"`,
 		`{"log-opts": {"max-file": 3}}`:   "string values",
 		`{"log-opts": {"maxsize": "1m"}}`: "unknown log opt 'maxsize'",

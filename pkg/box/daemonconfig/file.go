@@ -199,6 +199,17 @@ func ulimits() decoder {
 	})
 }
 
+func mirrors() decoder {
+	return decodeAs(`an object like {"ghcr.io": ["https://mirror.example"]}`, func(m map[string][]string) (all []string) {
+		for _, registry := range slices.Sorted(maps.Keys(m)) {
+			for _, address := range m[registry] {
+				all = append(all, registry+"="+address)
+			}
+		}
+		return all
+	})
+}
+
 func networkOptions() decoder {
 	return decodeAs(`an object like {"bridge": {"OPTION": "VALUE"}}`, func(m map[string]map[string]string) (all []string) {
 		for _, driver := range slices.Sorted(maps.Keys(m)) {

@@ -2,10 +2,13 @@ package daemonconfig
 
 import (
 	"net/netip"
+	"path/filepath"
 	"slices"
 
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/box/spec"
 )
 
 // A setting is one that takes effect.
@@ -35,12 +38,14 @@ func (c *Config) daemonSettings() []setting {
 		{"hosts", hosts(), "host", "ADDRESS", c.addHost, "listen on unix://PATH, tcp://HOST:PORT or fd:// (socket activation); repeatable"},
 		{"group", text(), "group", "GROUP", store(&c.Group), "group of the unix socket"},
 		{"cri-address", text(), "cri-address", "PATH", store(&c.CRIAddress), "CRI socket (default cri.sock in --exec-root)"},
+		{"cri-default-bridge", boolean(), "cri-default-bridge", toggle, on(&c.CRIBridge), "put pods on the default bridge while no CNI network is configured"},
 		{"tls", boolean(), "tls", toggle, on(&c.TLS.Enabled), "use TLS on TCP; implied by --tlsverify"},
 		{"tlsverify", boolean(), "tlsverify", toggle, toggled(c.TLS.setVerify), "use TLS on TCP and verify client certificates"},
 		{"tlscacert", text(), "tlscacert", "FILE", store(&c.TLS.CA), "trusted client CA"},
 		{"tlscert", text(), "tlscert", "FILE", store(&c.TLS.Cert), "server certificate"},
 		{"tlskey", text(), "tlskey", "FILE", store(&c.TLS.Key), "server private key"},
 		{"data-root", text(), "data-root", "DIR", store(&e.Root), "persistent state directory (default /var/lib/boxd)"},
+		{"", nil, "data-root-link", "PATH", store(&c.RootLink), "make PATH a symbolic link to the data root"},
 		{"exec-root", text(), "exec-root", "DIR", store(&e.Run), "runtime state directory (default /run/boxd)"},
 		{"pidfile", text(), "pidfile", "FILE", store(&c.PIDFile), "write the daemon's PID to FILE"},
 		{"labels", list(), "label", "KEY=VALUE", c.addLabel, "daemon label, shown by 'box info'; repeatable"},
@@ -55,7 +60,7 @@ func (c *Config) containerSettings() []setting {
 	return []setting{
 		{"cgroup-parent", text(), "cgroup-parent", "PATH", store(&e.Cgroup), "parent cgroup of all containers"},
 		{"log-driver", text(), "log-driver", "DRIVER",
-			oneOf(func(s string) { d.LogConfig.Type = s }, "json-file", "local", "journald", "none"), "default log driver: json-file, local, journald or none"},
+			oneOf(func(s string) { d.LogConfig.Type = s }, spec.LogDrivers()...), "default log driver: json-file, local, journald, syslog, fluentd or none"},
 		{"log-opts", object(), "log-opt", "KEY=VALUE", assign(&d.LogConfig.Config), "default log driver option; repeatable"},
 		{"default-ulimits", ulimits(), "default-ulimit", "NAME=SOFT[:HARD]", collect(&d.Ulimits, units.ParseUlimit), "default ulimit; repeatable"},
 		{"default-shm-size", size, "default-shm-size", "SIZE", parse(&d.ShmSize, units.RAMInBytes), "default size of /dev/shm, such as 64m"},
@@ -66,6 +71,7 @@ func (c *Config) containerSettings() []setting {
 		{"userns-remap", text(), "userns-remap", "USER", func(owner string) error { return c.remapUsers("/etc", owner) }, "run containers in a user namespace with USER's range in /etc/subuid, or 'default'"},
 		{"no-new-privileges", boolean(), "no-new-privileges", toggle, toggled(c.setNoNewPrivileges), "set no-new-privileges on containers by default"},
 		{"seccomp-profile", text(), "seccomp-profile", "FILE", parse(&e.Seccomp, seccompProfile), "default seccomp profile, 'builtin' or 'unconfined'"},
+		{"cdi-spec-dirs", list(), "cdi-spec-dir", "DIR", collect(&e.CDIDirs, filepath.Abs), "directory of CDI specifications (default /etc/cdi and /var/run/cdi); repeatable"},
 		{"init", boolean(), "init", toggle, toggled(func(b bool) { d.Init = &b }), "run an init in containers that forwards signals and reaps zombies"},
 	}
 }
@@ -99,6 +105,7 @@ func (c *Config) registrySettings() []setting {
 	r := &c.Registry
 	return []setting{
 		{"registry-mirrors", list(), "registry-mirror", "URL", r.AddMirror, "mirror of the default registry; repeatable"},
+		{"registry-mirrors-for", mirrors(), "registry-mirror-for", "REGISTRY=URL", r.AddMirrorFor, "mirror of any registry; repeatable"},
 		{"insecure-registries", list(), "insecure-registry", "HOST", collect(&r.Insecure, registryHost), "allow plain HTTP and unverified TLS for a registry or subnet; repeatable"},
 		{"certs-dir", text(), "certs-dir", "DIR", store(&r.Certs), "directory of registry certificates (default /etc/docker/certs.d)"},
 		{"signature-policy", text(), "signature-policy", "FILE", store(&r.Policy), "image signature policy (default /etc/containers/policy.json)"},

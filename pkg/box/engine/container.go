@@ -79,6 +79,9 @@ type More struct {
 	Origin []byte
 }
 
+// ofPod reports whether the container is a pod's, not one of Docker's API.
+func (m *More) ofPod() bool { return m.Pause || len(m.Origin) > 0 }
+
 // Running says whether the container has processes.
 func (r *Record) Running() bool {
 	return r.Status == container.StateRunning || r.Status == container.StatePaused

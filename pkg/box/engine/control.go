@@ -115,7 +115,11 @@ func (e *Engine) Update(c *Container, ask container.UpdateConfig) error {
 	if err := checkProcessors(&ask.Resources); err != nil {
 		return err
 	}
-	limits, err := spec.Resources(&host.Resources, unified())
+	translate := spec.Resources
+	if r.More.ofPod() {
+		translate = spec.PodResources
+	}
+	limits, err := translate(&host.Resources, unified())
 	if err != nil {
 		return err
 	}

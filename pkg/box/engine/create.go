@@ -80,6 +80,7 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if ask.Config.NetworkDisabled {
 		host.NetworkMode = "none"
 	}
+	host.LogConfig = e.logConfig(host.LogConfig) // its options depend on the driver
 	if err := spec.Check(ask.Config, host); err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	// What is wrong with the request shows now, not when the container starts.
 	now := *host
 	now.Devices = nil // they may still come
-	if _, err := spec.Make(spec.Input{ID: r.ID, Config: config, Host: &now, Args: args, Allowed: bounding()}); err != nil {
+	if _, err := spec.Make(spec.Input{ID: r.ID, Config: config, Host: &now, Args: args, Allowed: bounding(), Pod: more.ofPod()}); err != nil {
 		return nil, err
 	}
 	var err error
@@ -141,7 +142,13 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if err := e.claim(c, &r); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(e.dir(r.ID)))
 	}
-	if err := e.update(c, func(to *Record) { *to = r }); err != nil {
+	if host.LogConfig.Type != "none" {
+		_, err = logSource(&r).Tag() // not before: it may use the name
+	}
+	if err == nil {
+		err = e.update(c, func(to *Record) { *to = r })
+	}
+	if err != nil {
 		e.mu.Lock()
 		delete(e.containers, r.ID)
 		e.mu.Unlock()
@@ -205,12 +212,14 @@ func (e *Engine) complete(host *container.HostConfig, more *More) error {
 	}
 	defaults := &e.config.Defaults
 	host.IpcMode = cmp.Or(host.IpcMode, defaults.IpcMode, container.IPCModePrivate)
-	host.LogConfig = e.logConfig(host.LogConfig)
 	host.Runtime = cmp.Or(host.Runtime, "runc")
 	host.ShmSize = cmp.Or(host.ShmSize, defaults.ShmSize, spec.DefaultShm)
-	system, pod := spec.IsSystem(host), more.Pause || len(more.Origin) > 0
+	system, pod := spec.IsSystem(host), more.ofPod()
 	if system { // its init must be PID 1, and the root of its cgroups
 		host.CgroupnsMode = cmp.Or(host.CgroupnsMode, container.CgroupnsModePrivate)
+	}
+	if pod && host.Privileged { // node agents read the cgroups of other pods (KEP-2254)
+		host.CgroupnsMode = cmp.Or(host.CgroupnsMode, container.CgroupnsModeHost)
 	}
 	if host.CgroupnsMode == "" && host.Privileged && !unified() {
 		host.CgroupnsMode = container.CgroupnsModeHost
@@ -281,7 +290,11 @@ func Merge(asked *container.Config, from v1.Config) (*container.Config, []string
 	}
 	ports := network.PortSet{}
 	for port := range from.ExposedPorts {
-		if parsed, err := network.ParsePort(port); err == nil {
+		span, err := network.ParsePortRange(port)
+		if err != nil {
+			continue
+		}
+		for parsed := range span.All() {
 			ports[parsed] = struct{}{}
 		}
 	}

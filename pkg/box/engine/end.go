@@ -126,12 +126,11 @@ func (e *Engine) restartLater(c *Container, lasted time.Duration) {
 		return // a person was quicker, or the machine ends
 	}
 	err := e.update(c, func(r *Record) { r.Restarts++ })
-	if err == nil {
-		err = e.start(c)
-	}
 	if err != nil {
 		e.config.Log.WithError(err).WithField("container", c.Record().ID).Error("cannot restart the container")
+		return
 	}
+	e.startByPolicy(c)
 }
 
 // adopt finds out what became of a container while there was no engine.
@@ -171,8 +170,11 @@ func (e *Engine) adopt(c *Container) {
 	if r.Status == container.StateRestarting || policy.IsAlways() && r.Status == container.StateExited || policy.IsUnlessStopped() && !r.Stopped && r.Status == container.StateExited {
 		e.tasks.Go(func() {
 			e.awaitOthers(c)
-			if err := e.Start(c); err != nil {
-				e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot restart the container")
+			c.work.Lock()
+			defer c.work.Unlock()
+			now := c.Record()
+			if now.Status == r.Status && now.Stopped == r.Stopped { // or a person was quicker
+				e.startByPolicy(c)
 			}
 		})
 	}

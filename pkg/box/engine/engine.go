@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	_ "github.com/corebox-os/corebox/pkg/box/internal/pid1" // the program is also the init of containers
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/volume"
@@ -44,6 +45,8 @@ type Config struct {
 	// Network has the other network settings; Bridge and Open take precedence.
 	Network network.Config
 	Seccomp string // the default seccomp profile as JSON, or "unconfined"; "" for the built-in one
+
+	CDIDirs []string // with CDI specifications, later ones first in rank; nil for /etc/cdi and /var/run/cdi
 
 	Labels   []string // of the daemon, as KEY=VALUE
 	Warnings []string // about its settings; Engine.Warnings repeats them

@@ -57,7 +57,7 @@ func either(d, otherwise time.Duration) time.Duration {
 	return otherwise
 }
 
-// check looks again and again whether a container that was just started is well, until the
+// check looks again and again whether a container is healthy, until the
 // context ends.
 func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 	r := c.Record()
@@ -66,14 +66,13 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 	if retries == 0 {
 		retries = checkRetries
 	}
-	c.setHealth(&container.Health{Status: container.Starting})
-	for {
+	for overdue := sinceLastProbe(c.Health()); ; overdue = 0 {
 		every := either(h.Interval, checkEvery)
 		if early := time.Since(r.StartedAt) < h.StartPeriod; early && c.Health().Status == container.Starting {
 			every = either(h.StartInterval, min(every, checkEarly))
 		}
 		select {
-		case <-time.After(every):
+		case <-time.After(every - overdue):
 		case <-ctx.Done():
 			return
 		}
@@ -96,7 +95,7 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 				now.Status = container.Unhealthy
 			}
 		}
-		c.setHealth(now)
+		e.saveHealth(ctx, c, now)
 		if now.Status != before {
 			e.Events.Container(events.Action("health_status: "+string(now.Status)), &r, nil)
 		}

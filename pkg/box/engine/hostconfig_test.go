@@ -173,7 +173,7 @@ func TestSettingsThatDependOnOthers(t *testing.T) {
 		`"IpcMode": "host", "ShmSize": 4096`:                                                  "ShmSize is ignored",
 		`"NetworkMode": "container:other", "Dns": ["192.0.2.53"]`:                             "Dns is ignored",
 		`"PortBindings": {"80/tcp": [{}]}`:                                                    "PortBindings",
-		`"LogConfig": {"Config": {"mode": "non-blocking"}}`:                                   "mode is ignored",
+		`"LogConfig": {"Config": {"compress": "true"}}`:                                       "compress is ignored",
 		`"LogConfig": {"Config": {"max_size": "1m"}}`:                                         "unknown log opt 'max_size'",
 		`"LogConfig": {"Type": "journald", "Config": {"tag": "{{.Nmae}}"}}`:                   "Nmae",
 		`"Mounts": [{"Type": "volume", "Target": "/a", "TmpfsOptions": {"SizeBytes": 1}}]`:    "TmpfsOptions must not",

@@ -135,7 +135,10 @@ func logLimits(c container.LogConfig) (size int64, files int) {
 		}
 		files = 1
 	}
-	if n, err := strconv.Atoi(c.Config["max-file"]); err == nil && n > 0 {
+	if parsed, err := parseSize(c.Config["cache-max-size"]); err == nil {
+		size = parsed
+	}
+	if n, err := strconv.Atoi(cmp.Or(c.Config["cache-max-file"], c.Config["max-file"])); err == nil && n > 0 {
 		files = n
 	}
 	return size, files

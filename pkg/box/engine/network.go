@@ -36,6 +36,9 @@ type Outsider interface {
 	Unplug(id, namespace string) error
 }
 
+// outsideNetwork is what a record calls the network of an Outsider.
+const outsideNetwork = "outside"
+
 // named says whether the engine is a container's name server: to find others, on all networks but
 // the usual one, and there when the machine's servers are out of a container's reach.
 func named(r *Record) bool {
@@ -98,8 +101,11 @@ func (e *Engine) plugIn(r *Record) error {
 		if err != nil {
 			return err
 		}
-		r.Networks = map[string]*api.EndpointSettings{"outside": settings}
-		return nil
+		r.Networks = map[string]*api.EndpointSettings{outsideNetwork: settings}
+		if len(r.Host.PortBindings) > 0 {
+			r.Ports, err = e.Networks.PublishOutside(r.ID, r.Name, settings, r.Host.PortBindings)
+		}
+		return err
 	}
 	plugs := maps.Clone(r.Networks)
 	for _, name := range inOrder(r) {
@@ -127,7 +133,7 @@ func (e *Engine) plugIn(r *Record) error {
 	return e.relink(r)
 }
 
-// inOrder returns the names of a container's networks. The first is eth0, and its way out.
+// inOrder returns the names of a container's networks. The first is eth0.
 func inOrder(r *Record) []string {
 	return slices.SortedFunc(maps.Keys(r.Networks), func(a, b string) int {
 		return cmp.Or(cmp.Compare(wanted(r.Networks[b]).GwPriority, wanted(r.Networks[a]).GwPriority), cmp.Compare(a, b))
@@ -198,6 +204,11 @@ func bindings(r *Record) api.PortMap {
 
 // plugInAgain takes up a container that ran on while there was no engine.
 func (e *Engine) plugInAgain(r *Record) {
+	if s := r.Networks[outsideNetwork]; r.More.Outside && s != nil && published(r.Ports) {
+		if _, err := e.Networks.PublishOutside(r.ID, r.Name, s, r.Ports); err != nil {
+			e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot restore the pod's host ports")
+		}
+	}
 	if !plugged(r) || r.More.Outside {
 		return
 	}
@@ -252,6 +263,9 @@ func (e *Engine) Connect(c *Container, name string, ask *api.EndpointSettings) e
 	}
 	mac := settings.MacAddress
 	if r.Running() {
+		if r.Config.Hostname != "" {
+			settings.DNSNames = []string{r.Config.Hostname}
+		}
 		var err error
 		if settings, err = e.Networks.Join(r.ID, r.Name, e.namespacePath(r.ID), name, settings); err != nil {
 			return err
@@ -315,7 +329,9 @@ func (e *Engine) Disconnect(c *Container, name string) error {
 	before := named(e.withDNS(&r))
 	r.Networks = maps.Clone(r.Networks)
 	delete(r.Networks, name)
-	err := e.update(c, func(to *Record) { to.Networks = r.Networks })
+	r.MACs = maps.Clone(r.MACs)
+	delete(r.MACs, name)
+	err := e.update(c, func(to *Record) { to.Networks, to.MACs = r.Networks, r.MACs })
 	if err == nil && r.Running() && before && !named(e.withDNS(&r)) { // the next engine would not answer it
 		err = e.writeResolver(&r)
 	}

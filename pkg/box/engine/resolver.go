@@ -18,8 +18,10 @@ type resolvConf struct {
 	search, options []string
 }
 
+var hostResolvConf = "/etc/resolv.conf" // tests have their own
+
 func machineResolver() resolvConf {
-	text, _ := os.ReadFile("/etc/resolv.conf") // without one there are no servers
+	text, _ := os.ReadFile(hostResolvConf) // without one there are no servers
 	return parseResolver(string(text))
 }
 

@@ -138,10 +138,17 @@ func (e *Engine) prepare(r *Record) error {
 			return err
 		}
 	}
+	early := machineResolver().incomplete() // BEFORE the container's is written
 	if err := e.plugIn(r); err != nil {
 		return err
 	}
-	return e.bundle(r)
+	if err := e.bundle(r); err != nil {
+		return err
+	}
+	if early {
+		return e.markEarlyResolver(r)
+	}
+	return nil
 }
 
 // shimConfig returns how a shim starts the process of a container.
@@ -159,13 +166,8 @@ func (e *Engine) shimConfig(r *Record) shim.Config {
 	} else if r.Host.LogConfig.Type != "none" {
 		s.Log = e.logPath(r.ID)
 	}
-	if r.Host.LogConfig.Type == "journald" {
-		image := strings.TrimPrefix(r.ImageID, "sha256:")
-		tag, _ := spec.LogTag(r.Host.LogConfig, spec.LogInfo{ // after an error it is the default
-			ID: r.ID[:12], FullID: r.ID, Name: r.Name, ImageID: image[:min(12, len(image))], ImageFullID: r.ImageID, ImageName: r.Config.Image, DaemonName: "boxd",
-		})
-		s.Journal = shim.JournalFields("CONTAINER_ID", r.ID[:12], "CONTAINER_ID_FULL", r.ID, "CONTAINER_NAME", r.Name, "IMAGE_NAME", r.Config.Image,
-			"CONTAINER_TAG", tag, "SYSLOG_IDENTIFIER", tag) // as Docker's
+	if !r.More.ofPod() || r.Host.LogConfig.Type == "journald" { // pods do not depend on a log server
+		configureLogDriver(&s, r)
 	}
 	return s
 }
@@ -191,7 +193,7 @@ func (e *Engine) bundle(r *Record) error {
 	in := spec.Input{
 		ID: r.ID, Config: r.Config, Host: r.Host, Args: r.Args, Rootfs: root, Hostname: hostname, User: user, Ambient: r.More.Ambient,
 		Mounts: slices.Concat(own, memory, e.volumeMounts(r)), Cgroup: e.cgroup(r), CgroupV2: unified(), Allowed: bounding(),
-		Seccomp: e.config.Seccomp, UserNamespace: r.More.Users != nil,
+		Seccomp: e.config.Seccomp, UserNamespace: r.More.Users != nil, Pod: r.More.ofPod(),
 	}
 	if r.Host.Init != nil && *r.Host.Init {
 		const place = "/sbin/docker-init"
@@ -224,6 +226,9 @@ func (e *Engine) bundle(r *Record) error {
 		if err := e.shift(r, s); err != nil {
 			return err
 		}
+	}
+	if err := e.injectDevices(s, r.Host.DeviceRequests); err != nil {
+		return err
 	}
 	s.Linux.Resources.Unified = r.More.Unified
 	for size, limit := range r.More.Hugepages {

@@ -17,7 +17,11 @@ func (e *Engine) watch(c *Container, shimPID int) {
 	ctx, stop := context.WithCancel(e.ctx)
 	r := c.Record()
 	if command := healthCommand(&r); command != nil {
+		c.setHealth(e.savedHealth(r.ID))
 		e.tasks.Go(func() { e.check(ctx, c, command) })
+	}
+	if written, err := os.ReadFile(e.earlyResolverPath(r.ID)); err == nil {
+		e.tasks.Go(func() { e.completeResolver(ctx, c, written) })
 	}
 	var memory sync.WaitGroup
 	if r.Host.Memory > 0 {

@@ -14,7 +14,7 @@ import (
 )
 
 // table is what the engine's rules stand in, one for IPv4 and one for IPv6. Nobody else's
-// rules are touched.
+// rules are touched, except for the forwarding policy: see policy.go.
 const table = "corebox-box"
 
 // A wall is what the rules are made of. All rules are made anew at every change, in one
@@ -23,8 +23,12 @@ type wall struct {
 	bridges []bridge
 	ports   []forward
 
-	blocked  families // no routing between other interfaces
-	switches []string // other bridges, whose own traffic passes
+	hairpins []hairpin
+
+	blocked    families // no routing between other interfaces
+	wasBlocked families // by the rules that these replace
+	policy     families // boxd has set the policy that blocks it; apply updates this
+	switches   []string // other bridges, whose own traffic passes
 }
 
 type bridge struct {
@@ -52,10 +56,13 @@ func (w *wall) apply() error {
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
 		r := newRuler(conn, family)
-		r.guarding(w)
+		r.guarding()
 		r.forwarding(w)
 		r.incoming(w)
 		r.outgoing(w)
+		if err := r.policing(w); err != nil {
+			return err
+		}
 	}
 	if err := conn.Flush(); err != nil {
 		return fmt.Errorf("cannot update the nftables rules: %w", err)
@@ -110,15 +117,13 @@ func (r ruler) rule(c *nftables.Chain, parts ...[]expr.Any) {
 
 // guarding keeps 127.0.0.0/8 to this machine. The kernel would, but a published port changes a
 // neighbour's packet before it looks, and on our bridges it is told not to (CVE-2020-8558).
-func (r ruler) guarding(w *wall) {
+func (r ruler) guarding() {
 	if r.v6 {
 		return
 	}
 	c := r.chain("guard", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw)
 	r.rule(c, r.address(offsetTo(false), loopback(), true), iface(expr.MetaKeyIIFNAME, "lo", false), verdict(expr.VerdictDrop))
-	for _, b := range w.bridges {
-		r.rule(c, r.address(offsetFrom(false), loopback(), true), iface(expr.MetaKeyIIFNAME, b.name, true), verdict(expr.VerdictDrop))
-	}
+	r.rule(c, r.address(offsetFrom(false), loopback(), true), iface(expr.MetaKeyIIFNAME, "lo", false), verdict(expr.VerdictDrop))
 }
 
 func loopback() netip.Prefix { return netip.PrefixFrom(netip.AddrFrom4([4]byte{127}), 8) }
@@ -143,18 +148,6 @@ func (r ruler) forwarding(w *wall) {
 	for _, b := range w.bridges {
 		r.rule(c, iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictDrop))
 	}
-	if !w.blocked.of(r.v6) {
-		return
-	}
-	others := r.chain(noRouting, "", nil, nil)
-	for _, b := range w.bridges {
-		r.rule(others, iface(expr.MetaKeyIIFNAME, b.name, true), verdict(expr.VerdictAccept))
-	}
-	for _, name := range w.switches {
-		r.rule(others, iface(expr.MetaKeyIIFNAME, name, true), iface(expr.MetaKeyOIFNAME, name, true), verdict(expr.VerdictAccept))
-	}
-	r.rule(others, verdict(expr.VerdictDrop))
-	r.rule(c, []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: noRouting}})
 }
 
 // incoming leads published ports to their containers, also for who asks from this machine.
@@ -164,15 +157,12 @@ func (r ruler) incoming(w *wall) {
 		r.rule(ports, r.address(offsetTo(true), netip.PrefixFrom(netip.IPv6Loopback(), 128), true), verdict(expr.VerdictReturn))
 		r.rule(ports, r.address(offsetFrom(true), netip.MustParsePrefix("fe80::/10"), true), verdict(expr.VerdictReturn))
 	}
+	r.marking(ports, w)
 	for _, f := range w.ports {
 		if f.to.Addr().Is6() != r.v6 || f.host.Addr().Is6() != r.v6 {
 			continue
 		}
-		var to []expr.Any
-		if host := f.host.Addr(); !host.IsUnspecified() {
-			to = r.address(offsetTo(r.v6), netip.PrefixFrom(host, host.BitLen()), true)
-		}
-		r.rule(ports, to, port(f.udp, f.host.Port()), r.dnat(f.to))
+		r.rule(ports, r.destination(f), r.dnat(f.to))
 	}
 	for _, hook := range []struct {
 		name string
@@ -183,11 +173,22 @@ func (r ruler) incoming(w *wall) {
 	}
 }
 
+// destination matches packets to the host's side of a forward.
+func (r ruler) destination(f forward) (match []expr.Any) {
+	if host := f.host.Addr(); !host.IsUnspecified() {
+		match = r.address(offsetTo(r.v6), netip.PrefixFrom(host, host.BitLen()), true)
+	}
+	return append(match, port(f.udp, f.host.Port())...)
+}
+
 // outgoing gives packets of containers the machine's address when they leave their bridge,
 // and those that come back to it through a published port.
 func (r ruler) outgoing(w *wall) {
 	c := r.chain("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource)
 	masquerade := []expr.Any{&expr.Masq{}}
+	if len(w.hairpins) > 0 {
+		r.rule(c, marked(), natted(), masquerade)
+	}
 	for _, b := range w.bridges {
 		for _, subnet := range b.subnets {
 			if subnet.Addr().Is6() != r.v6 {

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 
 	"github.com/containerd/errdefs"
 	api "github.com/moby/moby/api/types/network"
@@ -19,6 +19,7 @@ type member struct {
 	dns       *dnsConfig                       // how it finds others; may be nil
 	plugs     map[string]*api.EndpointSettings // by network
 	published []*published
+	outside   *outsider // in place of plugs
 }
 
 // Join puts a container, whose network namespace is at the path, on a network, and returns
@@ -47,7 +48,17 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 			return nil, err
 		}
 	}
+	if one.Driver == "bridge" {
+		if err := n.announcer.announce(p); err != nil {
+			n.log.WithError(err).WithField("container", id).Warn("cannot announce the container's MAC address; others may not reach it for a minute")
+		}
+	}
+	before := n.preferredGateways(m)
 	m.plugs[one.ID] = settings
+	if err := reroute(namespace, before, n.preferredGateways(m)); err != nil {
+		delete(m.plugs, one.ID)
+		return nil, errors.Join(err, disconnect(namespace, settings))
+	}
 	return settings, n.follow(m)
 }
 
@@ -63,19 +74,12 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 	p := &plug{parent: Device(one), macvlan: one.Driver == "macvlan", isolated: off(one, optionICC), mtu: endpointMTU(one), mac: net.HardwareAddr(s.MacAddress)}
 	p.mode, p.prefix = cmp.Or(macvlanMode(one.Options[optionMacvlan]), macvlanMode("")), cmp.Or(one.Options[optionPrefix], "eth")
 	p.name, p.sysctls = s.DriverOpts[endpointName], s.DriverOpts[endpointSysctls]
-	for _, config := range one.IPAM.Config {
-		v6 := config.Subnet.Addr().Is6()
-		var wanted netip.Addr
-		if s.IPAMConfig != nil {
-			wanted = s.IPAMConfig.IPv4Address
-			if v6 {
-				wanted = s.IPAMConfig.IPv6Address
-			}
-		}
-		address, err := n.choose(one.ID, config, wanted)
-		if err != nil {
-			return nil, nil, err
-		}
+	allocations, err := n.allocate(one, s.IPAMConfig)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, a := range allocations {
+		address, config, v6 := a.address, a.config, a.address.Is6()
 		p.addresses = append(p.addresses, netip.PrefixFrom(address, config.Subnet.Bits()))
 		if v6 {
 			s.GlobalIPv6Address, s.GlobalIPv6PrefixLen = address, config.Subnet.Bits()
@@ -92,11 +96,6 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 			s.Gateway = config.Gateway
 		}
 	}
-	if len(p.mac) == 0 && s.IPAddress.Is4() { // as Docker's: who gets the address next is found at once
-		ip := s.IPAddress.As4()
-		p.mac = append(net.HardwareAddr{0x02, 0x42}, ip[:]...)
-		s.MacAddress = api.HardwareAddr(p.mac)
-	}
 	if s.IPAMConfig != nil {
 		for _, address := range s.IPAMConfig.LinkLocalIPs {
 			if !address.IsLinkLocalUnicast() {
@@ -106,7 +105,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 		}
 	}
 	if len(p.mac) == 0 && len(p.addresses) > 0 {
-		p.mac = randomMAC()
+		p.mac = randomMAC() // one made from the IP address would collide once a recreated container keeps it
 		s.MacAddress = api.HardwareAddr(p.mac)
 	}
 	return s, p, nil
@@ -130,10 +129,8 @@ func (n *Networks) choose(network string, config api.IPAMConfig, wanted netip.Ad
 		return false
 	}
 	if wanted.IsValid() {
-		if !config.Subnet.Contains(wanted) {
-			return wanted, wrong("no configured subnet contains IP address %s", wanted)
-		}
-		if used(wanted) {
+		broadcast := wanted.Is4() && !config.Subnet.Contains(wanted.Next())
+		if used(wanted) || wanted == config.Subnet.Addr() || broadcast {
 			return wanted, errdefs.ErrPermissionDenied.WithMessage("Address already in use")
 		}
 		return wanted, nil
@@ -161,23 +158,14 @@ func (n *Networks) Leave(id, namespace, what string) error {
 	if m == nil || m.plugs[one.ID] == nil {
 		return errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("container %s is not connected to network %s", id, one.Name))
 	}
-	if mac := m.plugs[one.ID].MacAddress; len(mac) > 0 {
-		if err := disconnect(namespace, net.HardwareAddr(mac), m.gateways(one.ID)); err != nil {
-			return fmt.Errorf("cannot disconnect the container: %w", err)
-		}
+	if err := disconnect(namespace, m.plugs[one.ID]); err != nil {
+		return fmt.Errorf("cannot disconnect the container: %w", err)
 	}
 	delete(m.plugs, one.ID)
-	return n.follow(m)
-}
-
-// gateways returns those of all networks of a container but one.
-func (m *member) gateways(but string) (all []netip.Addr) {
-	for network, s := range m.plugs {
-		if network != but {
-			all = append(all, s.Gateway, s.IPv6Gateway)
-		}
+	if err := restoreRoutes(namespace, n.preferredGateways(m)); err != nil {
+		n.log.WithError(err).WithField("container", id).Warn("cannot restore the container's default route")
 	}
-	return slices.DeleteFunc(all, func(a netip.Addr) bool { return !a.IsValid() })
+	return n.follow(m)
 }
 
 // End forgets a container: its devices have gone with its namespace.
@@ -273,6 +261,7 @@ func (n *Networks) Close() {
 	members := n.members
 	n.members, n.restored = map[string]*member{}, false
 	n.disconnect()
+	n.announcer.close()
 	n.mu.Unlock()
 	for _, m := range members {
 		for _, p := range m.published {

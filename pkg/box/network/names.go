@@ -77,26 +77,59 @@ func (s *service) neighbours(network string) iter.Seq2[*host, endpoint] {
 	}
 }
 
-// lookup finds the containers that a name means for a member: those on its networks that are
-// called so, there or everywhere.
-func (s *service) lookup(who *host, name string) (found []netip.Addr) {
-	for _, own := range who.Endpoints {
-		if own.Network == "bridge" { // Docker resolves no names there
-			continue
-		}
-		name := name
-		for _, link := range own.Links {
-			if other, alias, ok := strings.Cut(link, ":"); ok && alias == name {
-				name = other
+// lookup finds the containers that a name means for a member. They are all on ONE network, the
+// first that has the name: the same name on another may belong to another project. As in dockerd,
+// a link's alias comes before a name, and that before NAME.NETWORK.
+func (s *service) lookup(who *host, name string) []netip.Addr {
+	for _, meaning := range []func(endpoint, string) string{linkTarget, plainName, unqualified} {
+		for _, own := range who.Endpoints {
+			if own.Network == "bridge" { // Docker resolves no names there
+				continue
+			}
+			if found := s.named(own.NetworkID, meaning(own, name)); len(found) > 0 {
+				return found
 			}
 		}
-		is := func(other string) bool {
-			return strings.EqualFold(other, name) || strings.EqualFold(other+"."+own.Network, name)
+	}
+	return nil
+}
+
+// linkTarget returns the container that an alias stands for, or "".
+func linkTarget(own endpoint, name string) string {
+	for _, link := range own.Links {
+		if other, alias, _ := strings.Cut(link, ":"); strings.EqualFold(alias, name) {
+			return other
 		}
-		for h, e := range s.neighbours(own.NetworkID) {
-			if is(h.Name) || slices.ContainsFunc(e.Names, is) {
-				found = append(found, e.Addresses...)
-			}
+	}
+	return ""
+}
+
+// plainName returns the name, unless an alias hides it.
+func plainName(own endpoint, name string) string {
+	if linkTarget(own, name) != "" {
+		return ""
+	}
+	return name
+}
+
+// unqualified returns NAME for NAME.NETWORK, or "".
+func unqualified(own endpoint, name string) string {
+	short, ok := strings.CutSuffix(strings.ToLower(name), "."+strings.ToLower(own.Network))
+	if !ok {
+		return ""
+	}
+	return short
+}
+
+// named returns the addresses of the containers that have a name on a network.
+func (s *service) named(network, name string) (found []netip.Addr) {
+	if name == "" {
+		return nil
+	}
+	is := func(other string) bool { return strings.EqualFold(other, name) }
+	for h, e := range s.neighbours(network) {
+		if is(h.Name) || slices.ContainsFunc(e.Names, is) {
+			found = append(found, e.Addresses...)
 		}
 	}
 	return found

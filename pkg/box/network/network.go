@@ -55,6 +55,9 @@ type Networks struct {
 	restored bool                    // all are known: until then the rules of the last engine stay
 	backend  backend                 // nil until a container needs it
 	blocked  families                // for which boxd has enabled forwarding
+	policy   families                // for which it has set the forwarding policy
+
+	announcer announcer
 }
 
 // Open reads the networks and makes those that every machine has: bridge, host and none. It
@@ -71,7 +74,10 @@ func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error)
 	n := &Networks{db: db, config: config, walled: !config.NoFirewall, log: log, all: map[string]*api.Network{}, members: map[string]*member{}}
 	if n.walled {
 		var err error
-		if n.blocked, err = blockedBefore(); err != nil {
+		if n.blocked, err = markedBefore(noRouting); err != nil {
+			return nil, err
+		}
+		if n.policy, err = markedBefore(policySet); err != nil {
 			return nil, err
 		}
 	}
@@ -247,13 +253,16 @@ func (n *Networks) create(ask api.CreateRequest) (*api.Network, error) {
 func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
 	used := n.used()
 	if ask != nil {
+		taken := n.subnets()
 		for _, config := range ask.Config {
 			if !config.Subnet.IsValid() {
 				continue
 			}
-			if config.Subnet = config.Subnet.Masked(); overlapsAny(config.Subnet, n.subnets()) {
+			config.Subnet, config.IPRange = config.Subnet.Masked(), config.IPRange.Masked()
+			if overlapsAny(config.Subnet, taken) {
 				return errdefs.ErrPermissionDenied.WithMessage("invalid pool request: Pool overlaps with other one on this address space")
 			}
+			taken = append(taken, config.Subnet)
 			one.IPAM.Config = append(one.IPAM.Config, config)
 		}
 		one.IPAM.Options = ask.Options
@@ -284,7 +293,7 @@ func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
 	}
 	for i, config := range one.IPAM.Config {
 		if !config.Gateway.IsValid() {
-			one.IPAM.Config[i].Gateway = config.Subnet.Addr().Next()
+			one.IPAM.Config[i].Gateway = defaultGateway(config)
 		}
 	}
 	if one.Name == "bridge" { // in one order, for configureBridge to compare
@@ -419,8 +428,12 @@ func (n *Networks) wall() *wall {
 	}
 	for _, m := range n.members {
 		for _, p := range m.published {
-			if p.to.IsValid() {
-				w.ports = append(w.ports, p.forward)
+			if !p.to.IsValid() {
+				continue
+			}
+			w.ports = append(w.ports, p.forward)
+			if m.outside != nil {
+				w.hairpins = append(w.hairpins, m.outside.hairpins(p.forward)...)
 			}
 		}
 	}

@@ -163,7 +163,7 @@ func (n *Networks) CheckEndpoint(network string, ask *api.EndpointSettings) erro
 	}
 	if one, err := n.Find(network); err == nil && ask.IPAMConfig != nil {
 		for _, a := range []netip.Addr{ask.IPAMConfig.IPv4Address, ask.IPAMConfig.IPv6Address} {
-			if a.IsValid() && !slices.ContainsFunc(one.IPAM.Config, func(c api.IPAMConfig) bool { return c.Subnet.Addr().Is6() == a.Is6() }) {
+			if a.IsValid() && !slices.ContainsFunc(one.IPAM.Config, func(c api.IPAMConfig) bool { return c.Subnet.Contains(a) }) {
 				return wrong("no configured subnet contains IP address %s", a)
 			}
 		}

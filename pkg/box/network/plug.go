@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 
+	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"github.com/vishvananda/netns"
@@ -29,6 +30,8 @@ type plug struct {
 	mode         netlink.MacvlanMode
 	name, prefix string // of the interface: the name if one is given, else the prefix and a number
 	sysctls      string
+
+	port string // the host's end of the veth pair, once it is made
 }
 
 // inside calls do with a network namespace and a handle of it.
@@ -72,6 +75,9 @@ func (p *plug) connect(namespace string) error {
 		if err := p.make(ours, parent.Attrs().Index, ns, name); err != nil {
 			return fmt.Errorf("cannot create the container's interface: %w", err)
 		}
+		if p.macvlan {
+			_ = setSysctls(ns, notifySysctls(p.addresses), name) // without them, neighbours' caches expire
+		}
 		if err := errors.Join(p.configure(theirs, name), setSysctls(ns, p.sysctls, name)); err != nil {
 			// A running container would stay on the network, with an address that counts as free.
 			return errors.Join(err, removeLink(theirs, name))
@@ -95,7 +101,8 @@ func (p *plug) make(h *netlink.Handle, parent int, ns netlink.NsFd, name string)
 		attributes.Name, attributes.HardwareAddr, attributes.ParentIndex, attributes.Namespace = name, p.mac, parent, ns
 		return h.LinkAdd(&netlink.Macvlan{LinkAttrs: attributes, Mode: p.mode})
 	}
-	attributes.Name, attributes.MasterIndex = hostName(), parent
+	p.port = hostName()
+	attributes.Name, attributes.MasterIndex = p.port, parent
 	end := &netlink.Veth{LinkAttrs: attributes, PeerName: name, PeerHardwareAddr: p.mac, PeerNamespace: ns}
 	if err := h.LinkAdd(end); err != nil {
 		return err
@@ -163,21 +170,36 @@ func route(h *netlink.Handle, device int, gateways []netip.Addr) error {
 	return nil
 }
 
-// disconnect removes a container's device, found by its hardware address. If that was its way
-// out, one of the other gateways is from now on.
-func disconnect(namespace string, mac net.HardwareAddr, others []netip.Addr) error {
+// disconnect removes a container's interface on a network. Two may have the same MAC address.
+func disconnect(namespace string, s *api.EndpointSettings) error {
+	if len(s.MacAddress) == 0 {
+		return nil
+	}
+	isOurs := func(a netlink.Addr) bool { return a.IP.Equal(cmp.Or(s.IPAddress, s.GlobalIPv6Address).AsSlice()) }
 	return inside(namespace, func(_ netlink.NsFd, h *netlink.Handle) error {
 		links, err := h.LinkList()
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(links, func(l netlink.Link) bool { return slices.Equal(l.Attrs().HardwareAddr, mac) })
-		if at < 0 {
+		var found netlink.Link
+		for _, link := range links {
+			if !slices.Equal(link.Attrs().HardwareAddr, net.HardwareAddr(s.MacAddress)) {
+				continue
+			}
+			addresses, _ := h.AddrList(link, netlink.FAMILY_ALL) // the container may have changed them
+			if found == nil || slices.ContainsFunc(addresses, isOurs) {
+				found = link
+			}
+		}
+		if found == nil {
 			return nil
 		}
-		if err := h.LinkDel(links[at]); err != nil {
-			return err
-		}
-		return route(h, 0, others)
+		return h.LinkDel(found)
 	})
+}
+
+// restoreRoutes adds the default routes that went with an interface.
+func restoreRoutes(namespace string, g defaultGateways) error {
+	gateways := slices.DeleteFunc([]netip.Addr{g.v4, g.v6}, func(a netip.Addr) bool { return !a.IsValid() })
+	return inside(namespace, func(_ netlink.NsFd, h *netlink.Handle) error { return route(h, 0, gateways) })
 }

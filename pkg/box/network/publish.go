@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -67,13 +66,12 @@ func (n *Networks) Publish(id string, ports api.PortMap) (api.PortMap, error) {
 	return chosen, errors.Join(n.sync(id), n.lead(m))
 }
 
-// follow leads a container's ports to an address that it still has, or nowhere, after it has
-// joined or left a network.
+// follow leads a container's ports to its preferred network, or nowhere, after it has joined or
+// left one.
 func (n *Networks) follow(m *member) error {
 	moved := false
 	for _, p := range m.published {
-		if !m.has(p.to.Addr()) {
-			to, _ := n.target(m, p.host.Addr())
+		if to, _ := n.target(m, p.host.Addr()); to != p.to.Addr() {
 			p.to, moved = netip.AddrPortFrom(to, p.to.Port()), true
 		}
 	}
@@ -81,15 +79,6 @@ func (n *Networks) follow(m *member) error {
 		return n.sync(m.id)
 	}
 	return errors.Join(n.sync(m.id), n.lead(m))
-}
-
-func (m *member) has(address netip.Addr) bool {
-	for _, s := range m.plugs {
-		if address.IsValid() && (s.IPAddress == address || s.GlobalIPv6Address == address) {
-			return true
-		}
-	}
-	return false
 }
 
 // lead writes the rules after a container's ports have changed. The kernel asks them only for the
@@ -139,7 +128,7 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 		return nil, errdefs.ErrNotImplemented.WithMessage("SCTP ports cannot be published; use --network host")
 	}
 	networks := n.waysIn(m)
-	if len(networks) == 0 {
+	if len(networks) == 0 && m.outside == nil {
 		return nil, nil
 	}
 	for _, network := range networks {
@@ -237,16 +226,19 @@ func (n *Networks) target(m *member, host netip.Addr) (netip.Addr, bool) {
 	return to, ok
 }
 
-// waysIn returns the IDs of a container's networks that can carry published ports, sorted so
-// that the next daemon chooses the same. The host cannot reach its own macvlan interfaces.
+// waysIn returns the IDs of a container's networks that can carry published ports, that of its
+// default route first. The host cannot reach its own macvlan interfaces.
 func (n *Networks) waysIn(m *member) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.plugs)), func(id string) bool {
+	return slices.DeleteFunc(n.ordered(m), func(id string) bool {
 		return n.all[id].Driver != "bridge" || n.all[id].Internal
 	})
 }
 
 // address returns an address of the container on a network with a way in.
 func (n *Networks) address(m *member, v6 bool) (netip.Addr, bool) {
+	if m.outside != nil {
+		return m.outside.prefix(v6).Addr(), m.outside.prefix(v6).IsValid()
+	}
 	for _, network := range n.waysIn(m) {
 		s := m.plugs[network]
 		if v6 && s.GlobalIPv6Address.IsValid() && s.IPv6Gateway.IsValid() {

@@ -13,7 +13,7 @@ import (
 // the one to enable it, the firewall drops forwarded packets that are not from or for a
 // container. A host that was a router before stays one.
 
-// noRouting is the chain with that rule. Its presence also tells the next boxd who enabled
+// noRouting is an empty chain. Its presence tells the next boxd who enabled
 // forwarding: like the sysctl, it lasts as long as the network namespace.
 const noRouting = "no-routing"
 
@@ -21,6 +21,14 @@ const noRouting = "no-routing"
 type families struct{ v4, v6 bool }
 
 func (f families) of(v6 bool) bool { return v6 && f.v6 || !v6 && f.v4 }
+
+func (f *families) set(v6, to bool) {
+	if v6 {
+		f.v6 = to
+	} else {
+		f.v4 = to
+	}
+}
 
 const (
 	forwardIPv4 = "ipv4/ip_forward"
@@ -42,16 +50,15 @@ func enable(sysctl string) error {
 	return nil
 }
 
-// blockedBefore returns the families for which an earlier boxd has blocked routing.
-func blockedBefore() (f families, err error) {
+// markedBefore returns the families for which an earlier boxd has left a chain.
+func markedBefore(chain string) (f families, err error) {
 	chains, err := new(nftables.Conn).ListChains()
 	if err != nil {
 		return f, fmt.Errorf("cannot read the nftables rules: %w", err)
 	}
 	for _, c := range chains {
-		if c.Table.Name == table && c.Name == noRouting {
-			f.v4 = f.v4 || c.Table.Family == nftables.TableFamilyIPv4
-			f.v6 = f.v6 || c.Table.Family == nftables.TableFamilyIPv6
+		if c.Table.Name == table && c.Name == chain {
+			f.set(c.Table.Family == nftables.TableFamilyIPv6, true)
 		}
 	}
 	return f, nil
@@ -80,9 +87,11 @@ func (n *Networks) protect() error {
 		if w.blocked != (families{}) {
 			w.switches = filteredBridges(w.bridges)
 		}
+		w.wasBlocked, w.policy = n.blocked, n.policy
 		if err := w.apply(); err != nil {
 			return err
 		}
+		n.blocked, n.policy = w.blocked, w.policy
 	} else if turnOn != (families{}) && !n.config.Routing {
 		n.log.Warn("enabling IP forwarding without firewall rules: the host will route between all its interfaces; set ip-forward to false to prevent that")
 	}

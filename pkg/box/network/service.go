@@ -24,7 +24,7 @@ type update struct {
 // A host is a running container, as far as DNS and port proxies need to know it.
 type host struct {
 	Name      string
-	Endpoints []endpoint
+	Endpoints []endpoint // in the order in which names are looked up
 	DNS       *dnsConfig // nil if it does not use the embedded server
 	Proxies   []proxyConfig
 	Confined  bool // all its networks are internal

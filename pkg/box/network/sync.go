@@ -17,8 +17,9 @@ func (n *Networks) describe(id string) *host {
 	if m == nil {
 		return nil
 	}
-	h := &host{Name: m.name, DNS: m.dns, Confined: len(m.gateways("")) == 0}
-	for network, s := range m.plugs {
+	h := &host{Name: m.name, DNS: m.dns, Confined: n.preferredGateways(m) == defaultGateways{}}
+	for _, network := range n.ordered(m) {
+		s := m.plugs[network]
 		addresses := slices.DeleteFunc([]netip.Addr{s.IPAddress, s.GlobalIPv6Address}, func(a netip.Addr) bool { return !a.IsValid() })
 		h.Endpoints = append(h.Endpoints, endpoint{
 			NetworkID: network, Network: n.all[network].Name, Addresses: addresses, Links: s.Links,

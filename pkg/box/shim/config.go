@@ -25,6 +25,8 @@ type Config struct {
 	LogSize       int64  // bytes until the log is put aside; 0 for never
 	LogFiles      int    // how many are kept, with the current one
 	Journal       string // systemd's log gets each line, too, with these fields: NAME=VALUE, a line each
+
+	Logging *Logging // nil for nothing more
 }
 
 // Names of the files in a shim's folder.

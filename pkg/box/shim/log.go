@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 	"unicode/utf8"
+
+	"github.com/corebox-os/corebox/pkg/box/internal/logdriver"
 )
 
 // maxLine is how many bytes of a line go into one record, as in Docker's.
@@ -23,7 +25,11 @@ type logger struct {
 	limit int64
 	files int
 
-	journal *journal // nil without
+	attrs      []byte                // a JSON object for each record; may be empty
+	remote     *logdriver.Sender     // nil without
+	forward    func(logdriver.Entry) // to the journal or the server; nil without
+	forwarding sync.Mutex
+	queues     []*logdriver.Queue // of all destinations, if the process must not wait for them
 
 	mu     sync.Mutex
 	file   *os.File
@@ -88,17 +94,25 @@ func (l *logger) flush(s *stream, now time.Time) error {
 }
 
 func (l *logger) add(stream string, line []byte, now time.Time) error {
+	more := len(line) == maxLine && line[maxLine-1] != '\n'
+	return l.dispatch(logdriver.Entry{Stream: stream, Line: line, More: more, Time: now})
+}
+
+// store writes an entry to the file.
+func (l *logger) store(e logdriver.Entry) error {
+	stream, line, now := e.Stream, e.Line, e.Time
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.journal != nil {
-		l.journal.add(stream, line)
-	}
 	if l.plain {
 		l.record = appendPlain(l.record[:0], stream, line, now)
 	} else {
 		l.record = appendString(append(l.record[:0], `{"log":`...), line)
 		l.record = append(append(l.record, `,"stream":"`...), stream...)
-		l.record = now.UTC().AppendFormat(append(l.record, `","time":"`...), time.RFC3339Nano)
+		l.record = append(l.record, '"')
+		if len(l.attrs) > 0 {
+			l.record = append(append(l.record, `,"attrs":`...), l.attrs...)
+		}
+		l.record = now.UTC().AppendFormat(append(l.record, `,"time":"`...), time.RFC3339Nano)
 		l.record = append(l.record, "\"}\n"...)
 	}
 	if l.limit > 0 && l.size > 0 && l.size+int64(len(l.record)) > l.limit {

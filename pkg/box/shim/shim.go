@@ -69,6 +69,7 @@ func (s *shim) run(in io.ReadCloser, out io.WriteCloser) error {
 	ended := time.Now()
 	s.held.release()
 	s.clients.hurry()
+	s.log.hurry()
 	wait := lastWords
 	if s.Exec != nil && s.screen == nil {
 		wait = execLastWords
@@ -77,6 +78,7 @@ func (s *shim) run(in io.ReadCloser, out io.WriteCloser) error {
 		out.file.SetReadDeadline(time.Now().Add(wait))
 	}
 	s.copying.Wait()
+	s.log.drain()
 	line := fmt.Sprintf("%d %d\n", exitCode(status), ended.UnixNano())
 	err = os.WriteFile(filepath.Join(s.dir, exitFile), []byte(line), 0o600) // read when the shim is gone, and never after a power cut
 	s.clients.close()
@@ -92,10 +94,8 @@ func (s *shim) start() (p runtime.Process, err error) {
 		if s.log, err = openLog(s.Log, s.LogPlain, s.LogSize, s.LogFiles); err != nil {
 			return p, err
 		}
-		if s.Journal != "" {
-			if s.log.journal, err = openJournal(journalSocket, s.Journal); err != nil {
-				return p, err
-			}
+		if err := s.log.configure(&s.Config); err != nil {
+			return p, err
 		}
 	}
 	// What the process leaves is ours then, not the machine's first process's.

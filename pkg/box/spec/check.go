@@ -125,15 +125,12 @@ func checkDrivers(host *container.HostConfig) error {
 		return invalid("unknown or invalid runtime name: %s", host.Runtime)
 	case host.VolumeDriver != "" && host.VolumeDriver != "local":
 		return invalid("plugin %q not found: the only volume driver is local", host.VolumeDriver)
-	case !slices.Contains([]string{"", "json-file", "local", "journald", "none"}, host.LogConfig.Type):
+	case host.LogConfig.Type != "" && !slices.Contains(LogDrivers(), host.LogConfig.Type):
 		return invalid("logger: no log driver named '%s' is registered", host.LogConfig.Type)
 	case !host.Isolation.IsDefault():
 		return invalid("invalid isolation: %q - linux only supports 'default'", host.Isolation)
 	}
-	for _, r := range host.DeviceRequests {
-		return invalid("could not select device driver %q with capabilities: %v; use --device with a path", r.Driver, r.Capabilities)
-	}
-	return nil
+	return checkDeviceRequests(host.DeviceRequests)
 }
 
 // checkPlaces looks at paths, ports and addresses.

@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-	"text/template"
 
+	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/box/internal/logdriver"
 )
 
 // LogInfo is what the template of the log option "tag" can use. The names are Docker's.
@@ -17,63 +21,105 @@ type LogInfo struct {
 	ImageID, ImageFullID, ImageName, DaemonName string
 }
 
-// LogTag returns the tag of a container's journal entries.
+// LogTag returns the tag of a container's log entries. LogSource offers templates more.
 func LogTag(c container.LogConfig, info LogInfo) (string, error) {
-	if c.Config["tag"] == "" {
-		return info.ID, nil
-	}
-	var tag strings.Builder
-	t, err := template.New("tag").Parse(c.Config["tag"])
-	if err == nil {
-		err = t.Execute(&tag, info)
-	}
-	if err != nil {
-		return info.ID, invalid("invalid log opt 'tag': %v", err)
-	}
-	return tag.String(), nil
+	return LogSource{LogInfo: info, Config: c.Config}.Tag()
 }
 
-// logOption says whether Docker has an option, and why it has no effect if it has none.
-func logOption(driver, name, value string) (known bool, ignored string) {
-	switch {
-	case driver == "none":
-		return true, "the log driver is none"
-	case name == "max-size", name == "max-file", name == "tag" && driver == "journald":
-		return true, ""
-	case name == "mode" && value == "blocking", name == "compress" && value == "false":
-		return true, ""
-	case name == "mode", name == "max-buffer-size":
-		return true, "logging is always blocking"
-	case name == "compress":
-		return true, "rotated logs are not compressed"
-	case slices.Contains([]string{"labels", "labels-regex", "env", "env-regex"}, name):
-		if driver != "journald" {
-			return true, "" // 'docker logs --details' shows them
-		}
-		return true, "journal entries carry no extra fields"
-	case name == "tag":
-		return true, "only journal entries have a tag"
+// logOptions returns the names of a driver's options.
+func logOptions(driver string) []string {
+	names := "max-size max-file compress mode max-buffer-size tag labels labels-regex env env-regex"
+	const cache = " cache-max-size cache-max-file cache-compress cache-disabled"
+	switch driver {
+	case "journald":
+		names += cache
+	case "syslog":
+		names += cache + ` syslog-address syslog-facility syslog-format
+			syslog-tls-ca-cert syslog-tls-cert syslog-tls-key syslog-tls-skip-verify`
+	case "fluentd":
+		names += cache + ` fluentd-address fluentd-async fluentd-async-connect fluentd-async-reconnect-interval fluentd-buffer-limit
+			fluentd-max-retries fluentd-request-ack fluentd-retry-wait fluentd-sub-second-precision`
 	}
-	return false, ""
+	return strings.Fields(names)
+}
+
+// whyIgnored says why a valid option has no effect, or "".
+func whyIgnored(c container.LogConfig, name string) string {
+	on := func(name string) bool { on, _ := strconv.ParseBool(c.Config[name]); return on }
+	if c.Type == "none" {
+		return "the log driver is none"
+	}
+	switch name {
+	case "compress", "cache-compress":
+		if on(name) {
+			return "rotated logs are not compressed"
+		}
+	case "cache-disabled":
+		if on(name) {
+			return "the local copy is always written; limit it with cache-max-size"
+		}
+	case "max-buffer-size":
+		if LogBuffer(c) == 0 {
+			return "it needs mode=non-blocking"
+		}
+	case "fluentd-buffer-limit":
+		if !on("fluentd-async") && !on("fluentd-async-connect") {
+			return "it needs fluentd-async"
+		}
+	}
+	return ""
 }
 
 func checkLogOptions(c container.LogConfig) error {
-	for name, value := range c.Config {
-		if known, _ := logOption(c.Type, name, value); !known {
-			return invalid("unknown log opt '%s' for %s log driver", name, cmp.Or(c.Type, "json-file"))
-		}
-	}
-	if c.Type != "journald" {
+	if c.Type == "none" {
 		return nil
 	}
-	_, err := LogTag(c, LogInfo{})
-	return err
+	known := logOptions(c.Type)
+	for name, value := range c.Config {
+		if !slices.Contains(known, name) {
+			return invalid("unknown log opt '%s' for %s log driver", name, cmp.Or(c.Type, "json-file"))
+		}
+		if want := wantedLogValue(name, value); want != "" {
+			return invalid("invalid log opt %s=%q: use %s", name, value, want)
+		}
+	}
+	if err := logdriver.Check(c.Type, c.Config); err != nil {
+		return invalid("%v", err)
+	}
+	return checkTag(c)
+}
+
+// wantedLogValue describes the valid values of an option if this is none of them.
+func wantedLogValue(name, value string) string {
+	switch name {
+	case "mode":
+		if !slices.Contains([]string{"", "blocking", "non-blocking"}, value) {
+			return "blocking or non-blocking"
+		}
+	case "max-buffer-size", "cache-max-size":
+		if size, err := units.RAMInBytes(value); err != nil || size <= 0 {
+			return "a size like 10m"
+		}
+	case "cache-max-file":
+		if n, err := strconv.Atoi(value); err != nil || n < 1 {
+			return "1 or more"
+		}
+	case "compress", "cache-compress", "cache-disabled":
+		if _, err := strconv.ParseBool(value); err != nil {
+			return "true or false"
+		}
+	case "labels-regex", "env-regex":
+		if _, err := regexp.Compile(value); err != nil {
+			return "a regular expression"
+		}
+	}
+	return ""
 }
 
 // IgnoredLogOptions returns a warning for each valid option that has no effect.
 func IgnoredLogOptions(c container.LogConfig) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.Config)) {
-		if _, why := logOption(c.Type, name, c.Config[name]); why != "" {
+		if why := whyIgnored(c, name); why != "" {
 			warnings = append(warnings, fmt.Sprintf("the log option %s is ignored: %s", name, why))
 		}
 	}

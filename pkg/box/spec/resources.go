@@ -22,11 +22,16 @@ const minMemory = 6 << 20
 // Resources returns limits in the runtime's words. v2 says that the machine has the unified
 // cgroup hierarchy, which has no swappiness and cannot do without the OOM killer.
 func Resources(r *container.Resources, v2 bool) (*specs.LinuxResources, error) {
-	if err := checkLists(r); err != nil {
-		return nil, err
-	}
 	if r.Memory != 0 && r.Memory < minMemory {
 		return nil, invalid("Minimum memory limit allowed is 6MB")
+	}
+	return PodResources(r, v2)
+}
+
+// PodResources is Resources without Docker's minimum for memory, which Kubernetes does not have.
+func PodResources(r *container.Resources, v2 bool) (*specs.LinuxResources, error) {
+	if err := checkLists(r); err != nil {
+		return nil, err
 	}
 	if r.MemorySwap > 0 && r.Memory == 0 {
 		return nil, invalid("You should always set the Memory limit when using Memoryswap limit, see usage")

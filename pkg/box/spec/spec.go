@@ -38,6 +38,7 @@ type Input struct {
 	Seccomp  string   // default profile, as in --security-opt seccomp=; "" for the built-in one
 
 	UserNamespace bool // the engine adds one, so capabilities do not reach the host
+	Pod           bool // the container is a pod's; see PodResources
 }
 
 func invalid(format string, args ...any) error {
@@ -85,15 +86,11 @@ func Make(in Input) (*specs.Spec, error) {
 	if in.UTS != "host" {
 		s.Hostname = in.Hostname
 	}
-	if in.User.UID != 0 { // as the kernel would have it after a change of the user
-		s.Process.Capabilities.Effective, s.Process.Capabilities.Permitted = nil, nil
-	}
+	// Users other than root lose the permitted set at execve. Until then it must be there, or
+	// no-new-privileges would keep file capabilities from them.
 	for _, name := range in.Ambient {
 		if c := s.Process.Capabilities; slices.Contains(capabilities, name) {
 			c.Ambient, c.Inheritable = append(c.Ambient, name), append(c.Inheritable, name)
-			if in.User.UID != 0 {
-				c.Effective, c.Permitted = append(c.Effective, name), append(c.Permitted, name)
-			}
 		}
 	}
 	if in.Host.OomScoreAdj != 0 {
@@ -107,7 +104,11 @@ func Make(in Input) (*specs.Spec, error) {
 	}
 	s.Linux.RootfsPropagation = propagation(s.Mounts)
 	s.Linux.MaskedPaths, s.Linux.ReadonlyPaths = Paths(in.Host)
-	if s.Linux.Resources, err = Resources(&in.Host.Resources, in.CgroupV2); err != nil {
+	translate := Resources
+	if in.Pod {
+		translate = PodResources
+	}
+	if s.Linux.Resources, err = translate(&in.Host.Resources, in.CgroupV2); err != nil {
 		return nil, err
 	}
 	if pids := s.Linux.Resources.Pids; pids != nil && *pids.Limit < 0 {

@@ -18,7 +18,7 @@ func TestCrictl(t *testing.T) {
 	if _, err := os.Stat(crictl); err != nil {
 		t.Fatalf("%v: scripts/box/peers/cri/build makes it", err)
 	}
-	s := startBoxd(t, "crictl", boxAsDocker(t))
+	s := startBoxd(t, "crictl", boxAsDocker(t), "--cri-default-bridge")
 	s.path = s.dir + ":" + s.path
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o755); err != nil {

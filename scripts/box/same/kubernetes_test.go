@@ -103,7 +103,7 @@ func withBoxd(t *testing.T, name, script string, arguments ...string) (dir, outp
 	if err := os.WriteFile(filepath.Join(s.dir, "hosts"), []byte("127.0.0.1 localhost "+strings.Join(hosts, " ")+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	engine := corebox + " boxd -H unix://$PWD/docker.sock --data-root root --exec-root run --cri-address cri.sock --insecure-registry " + strings.Join(hosts, " --insecure-registry ")
+	engine := corebox + " boxd -H unix://$PWD/docker.sock --data-root root --exec-root run --cri-address cri.sock --cri-default-bridge --insecure-registry " + strings.Join(hosts, " --insecure-registry ")
 	if *peer {
 		start, err := filepath.Abs("testdata/containerd")
 		if err != nil {
