@@ -110,7 +110,8 @@ func printRows[T any](out io.Writer, ctx *ucli.Context, value T, rows [][]string
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		for i, cell := range row {
-			if row[i] = oneLine(cell); cell == "" {
+			row[i] = oneLine(cell)
+			if cell == "" {
 				row[i] = "-"
 			}
 		}

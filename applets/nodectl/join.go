@@ -147,7 +147,8 @@ func (c clusterVerbs) join(ctx *ucli.Context) error {
 	text := strings.Join(ctx.Args().Slice(), "\n") // a pasted token may be wrapped
 	if text == "-" {
 		data, err := io.ReadAll(io.LimitReader(c.In, 64<<10))
-		if text = string(data); err != nil {
+		text = string(data)
+		if err != nil {
 			return err
 		}
 	}
@@ -159,7 +160,9 @@ func (c clusterVerbs) join(ctx *ucli.Context) error {
 		var last error
 		for {
 			err := h.Join(ctx, t, o)
-			if !errors.As(err, new(join.UnreachableError)) && (ctx.Err() == nil || last == nil) {
+			unreachable := errors.As(err, new(join.UnreachableError))
+			cutShort := ctx.Err() != nil && last != nil // the last attempt's error says more
+			if !unreachable && !cutShort {
 				return err
 			}
 			if ctx.Err() != nil {

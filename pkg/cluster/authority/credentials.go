@@ -42,7 +42,8 @@ func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl
 		return b, err
 	}
 	record := Credential{Name: name, Role: role, Expires: a.Now().Add(ttl).UTC().Truncate(time.Second)}
-	if record.ID, err = pki.KeyID(&key.PublicKey); err != nil {
+	record.ID, err = pki.KeyID(&key.PublicKey)
+	if err != nil {
 		return b, err
 	}
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {
@@ -60,7 +61,8 @@ func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl
 		return b, err
 	}
 	b.CAs, b.Endpoints = s.trust.CAs, local.State{Settings: s.settings}.Endpoints()
-	if b.Key, err = pki.EncodeKey(key); err != nil {
+	b.Key, err = pki.EncodeKey(key)
+	if err != nil {
 		return b, err
 	}
 	b.Cert, err = s.ca.Issue(pki.Subject{Name: name, Role: role, ID: record.ID}, &key.PublicKey, a.Now(), ttl)
@@ -103,7 +105,8 @@ func (a Authority) Revoke(ctx context.Context, which string) (total int, err err
 			all, err := a.Credentials(ctx)
 			count = 0
 			for _, record := range all {
-				if (record.Name == which || record.ID == which) && count < maxPruned {
+				meant := record.Name == which || record.ID == which
+				if meant && count < maxPruned {
 					a.revoke(s, record.ID, record.Expires)
 					c.delete(layout.Credentials + record.ID)
 					count++

@@ -49,7 +49,8 @@ func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses 
 		for _, name := range slices.Sorted(maps.Keys(s.settings.Replicas)) {
 			peers = append(peers, s.settings.Replicas[name].String())
 		}
-		if t, err = token.Founding(peers, uses, a.Now().Add(ttl)); err != nil {
+		t, err = token.Founding(peers, uses, a.Now().Add(ttl))
+		if err != nil {
 			return err
 		}
 		t.CA = sha256.Sum256(s.ca.Cert.Raw)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"syscall"
 	"testing"
 
 	"filippo.io/age"
@@ -133,6 +134,14 @@ func TestKvctlSparesTheClustersKeys(t *testing.T) {
 	refused(t, a, "the cluster's own keys", "sh", "-c", `printf '\n\ndel --prefix /\n\n' | kvctl txn`)
 	a.WriteFile("/keys", `{"key":"`+ca+`","value":"other"}`+"\n"+`{"key":"/app/imported","value":"yes"}`+"\n")
 	await(t, a, "skipped 1 key(s)", "sh", "-c", "kvctl import <keys 2>&1")
+	mirror := a.Command("kvctl", "make-mirror", "--prefix", "/other", "--no-dest-prefix", "--dest-cacert", a.Root.Path(local.CAFile),
+		"--dest-cert", a.Root.Path(local.OperatorFile), "--dest-key", a.Root.Path(local.OperatorFile), "https://127.0.0.1:2379")
+	put(t, a, "/other"+ca, "other")
+	put(t, a, "/other/zone", "mirrored")
+	must(t, a.Start(mirror))
+	await(t, a, "mirrored", "kvctl", "get", "/zone")
+	must(t, mirror.Process.Signal(syscall.SIGTERM))
+	must(t, mirror.Wait())
 	await(t, a, "2", "kvctl", "del", "--prefix", "/app/")
 	if after := a.MustRun("kvctl", "get", ca); after != before {
 		t.Fatal("the CA was replaced")

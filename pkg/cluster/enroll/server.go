@@ -81,12 +81,13 @@ func (s Server) enroll(w http.ResponseWriter, r *http.Request) {
 	grant, err := s.Authority.Enroll(ctx, request, key, bound)
 	entry := s.Log.WithField("from", r.RemoteAddr)
 	var refusal *authority.Refusal
+	timedOut := ctx.Err() != nil || local.NoQuorum(err)
 	switch {
 	case errors.As(err, &refusal):
 		entry.WithError(err).Warn("refused a node")
 		w.WriteHeader(http.StatusForbidden)
 		_ = json.NewEncoder(w).Encode(refusal) // the node asks again
-	case err != nil && (ctx.Err() != nil || local.NoQuorum(err)):
+	case err != nil && timedOut:
 		http.Error(w, "the cluster has no quorum", http.StatusServiceUnavailable)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)

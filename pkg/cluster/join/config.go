@@ -37,12 +37,14 @@ func ParseConfig(text string) (Config, error) {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, "\ufeff"))
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#") // no value has one
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 		key, value, ok := strings.Cut(line, "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
+		quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
+		if n := len(value); quoted && n >= 2 && value[0] == value[n-1] {
 			value = value[1 : n-1]
 		}
 		var err error
@@ -62,7 +64,8 @@ func ParseConfig(text string) (Config, error) {
 		default:
 			err = fmt.Errorf("unknown key %.12q: use TOKEN, NAME, LABELS or SUBNET", key)
 		}
-		if seen[key] = true; err != nil {
+		seen[key] = true
+		if err != nil {
 			return c, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}

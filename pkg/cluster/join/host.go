@@ -51,7 +51,10 @@ func (h Host) locked(ctx context.Context, work func() error) error {
 		}
 	}
 	// kvd needs the way in, whatever the umask.
-	if err := errors.Join(os.Chmod(dir, 0o755), atomicfile.SyncDir(filepath.Dir(dir))); err != nil {
+	if err := os.Chmod(dir, 0o755); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
 	return work()
@@ -94,7 +97,10 @@ func (h Host) remove(paths ...string) error {
 		if !h.exists(path) {
 			continue
 		}
-		if err := errors.Join(os.Remove(h.Root.Path(path)), atomicfile.SyncDir(filepath.Dir(h.Root.Path(path)))); err != nil {
+		if err := os.Remove(h.Root.Path(path)); err != nil {
+			return err
+		}
+		if err := atomicfile.SyncDir(filepath.Dir(h.Root.Path(path))); err != nil {
 			return err
 		}
 		h.Log.WithField("file", path).Debug("removed")
@@ -120,12 +126,14 @@ func (h Host) machineID() string { return strings.TrimSpace(h.read("/etc/machine
 func (h Host) defaultName() string {
 	first, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(h.read("/proc/sys/kernel/hostname"))), ".")
 	name := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+		letter, digit := r >= 'a' && r <= 'z', r >= '0' && r <= '9'
+		if letter || digit {
 			return r
 		}
 		return '-'
 	}, first)
-	if name = strings.Trim(name[:min(len(name), 63)], "-"); name == "" {
+	name = strings.Trim(name[:min(len(name), 63)], "-")
+	if name == "" {
 		return "node"
 	}
 	return name

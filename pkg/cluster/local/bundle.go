@@ -84,13 +84,19 @@ func (b Bundle) WriteDir(dir string) error {
 // WriteTar writes the files as an archive of the directory dir.
 func (b Bundle) WriteTar(w io.Writer, dir string) error {
 	archive := tar.NewWriter(w)
-	err := archive.WriteHeader(&tar.Header{Name: dir + "/", Typeflag: tar.TypeDir, Mode: 0o700, ModTime: time.Unix(0, 0)})
-	for _, f := range b.files() {
-		err = errors.Join(err, archive.WriteHeader(&tar.Header{Name: dir + "/" + f[0], Mode: 0o600, Size: int64(len(f[1])), ModTime: time.Unix(0, 0)}))
-		_, failed := io.WriteString(archive, f[1])
-		err = errors.Join(err, failed)
+	if err := archive.WriteHeader(&tar.Header{Name: dir + "/", Typeflag: tar.TypeDir, Mode: 0o700, ModTime: time.Unix(0, 0)}); err != nil {
+		return err
 	}
-	return errors.Join(err, archive.Close())
+	for _, f := range b.files() {
+		name, content := f[0], f[1]
+		if err := archive.WriteHeader(&tar.Header{Name: dir + "/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: time.Unix(0, 0)}); err != nil {
+			return err
+		}
+		if _, err := io.WriteString(archive, content); err != nil {
+			return err
+		}
+	}
+	return archive.Close()
 }
 
 // Diagnose says why a call with a certificate timed out. gRPC keeps TLS errors to itself.
@@ -105,7 +111,8 @@ func (a Access) Diagnose(ctx context.Context) error {
 	}
 	var failures []string
 	for _, endpoint := range a.Endpoints {
-		if err = a.probe(ctx, endpoint); err == nil {
+		err = a.probe(ctx, endpoint)
+		if err == nil {
 			return errors.New("the store has no quorum, or did not respond in time")
 		}
 		failures = append(failures, fmt.Sprintf("%s: %v", endpoint, err))

@@ -147,5 +147,6 @@ func (a Access) Dial(options ...grpc.DialOption) (*clientv3.Client, error) {
 // NoQuorum reports whether a call failed because the store did not respond, or has no leader.
 func NoQuorum(err error) bool {
 	var known rpctypes.EtcdError
-	return errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.Unavailable || errors.As(err, &known) && known.Code() == codes.Unavailable
+	noLeader := errors.As(err, &known) && known.Code() == codes.Unavailable
+	return noLeader || errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.Unavailable
 }

@@ -124,7 +124,8 @@ func NewCA(previous *CA) (*CA, error) {
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	ca := &CA{key: key}
-	if ca.Cert, err = sign(template, template, &key.PublicKey, key); err != nil || previous == nil {
+	ca.Cert, err = sign(template, template, &key.PublicKey, key)
+	if err != nil || previous == nil {
 		return ca, err
 	}
 	cross, err := sign(template, previous.Cert, &key.PublicKey, previous.key)
@@ -149,12 +150,12 @@ func (ca *CA) Encode() (string, error) {
 // ParseCA reads what Encode returned.
 func ParseCA(text string) (*CA, error) {
 	key, err := ParseKey(text)
-	certs := Certificates(text)
-	if err == nil && (len(certs) == 0 || !key.PublicKey.Equal(certs[0].PublicKey)) {
-		err = errors.New("no certificate for the key")
-	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the CA: %w", err)
+	}
+	certs := Certificates(text)
+	if len(certs) == 0 || !key.PublicKey.Equal(certs[0].PublicKey) {
+		return nil, errors.New("cannot read the CA: no certificate for the key")
 	}
 	return &CA{Cert: certs[0], key: key, cross: certs[1:]}, nil
 }

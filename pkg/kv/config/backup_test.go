@@ -34,3 +34,17 @@ func TestPeerSource(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultBackupURL(t *testing.T) {
+	for own, want := range map[string]string{
+		"":                               "/local",
+		"KVD_BACKUP_URL=s3://bucket/kvd": "s3://bucket/kvd",
+		"ETCD_BACKUP_URL=/elsewhere":     "/elsewhere",
+		"KVD_BACKUP_URL=none":            "",
+	} {
+		c, err := Read(nil, []string{own, "KVD_DEFAULT_BACKUP_URL=/local"})
+		if err != nil || c.Backup.URL != want {
+			t.Errorf("%q: got %+v, %v; want %q", own, c, err, want)
+		}
+	}
+}
