@@ -221,7 +221,7 @@ func TestPromoteDemoteAndReap(t *testing.T) {
 	await(t, b, "n3 10.77.0.3 healthy watcher", "nodectl", "nodes")
 	b.MustRun("nodectl", "settings", "--reap-after", "10s")
 	d.PowerOff()
-	await(t, b, `no node is named "n3"`, "nodectl", "promote", "n3")
+	await(t, b, `no node is named "n3"`, "nodectl", "label", "n3", "a=b")
 	d.PowerOn()
 	await(t, d, "state expelled", "nodectl", "cluster")
 }

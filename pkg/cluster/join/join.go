@@ -267,24 +267,42 @@ func (h Host) Update(ctx context.Context, edit func(*local.State)) (s local.Stat
 	return s, err
 }
 
+// An identity is that by which the cluster tells a node from the copies of its disk.
+type identity struct {
+	key, nextKey string
+	moves        int
+}
+
+func (h Host) identity(s local.State) identity {
+	return identity{h.idOf(local.KeyFile), h.idOf(local.NextKeyFile), s.Node.Moves}
+}
+
+var errOvertaken = errors.New("this node's key or address changed during the request")
+
 // Renew asks peers for a new grant, at the node's current address. Update applies it.
 func (h Host) Renew(ctx context.Context, s local.State, peers []string) error {
 	var client enroll.Client
+	var asked identity
 	err := h.locked(ctx, func() (err error) {
 		client, err = h.client(s, s.Node.KeySerial < s.Trust.Rekey)
+		asked = h.identity(s)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	grant, err := h.ask(ctx, client, s, peers)
-	if err != nil {
-		return err
-	}
+	grant, failure := h.ask(ctx, client, s, peers)
 	return h.locked(ctx, func() error {
 		now, err := h.Root.State()
 		if err != nil {
 			return err
+		}
+		// `nodectl join` has been faster. To the cluster, the request came from an earlier copy of this node.
+		if h.identity(now) != asked {
+			return errOvertaken
+		}
+		if failure != nil {
+			return failure
 		}
 		_, err = h.accept(now, grant)
 		return err

@@ -227,8 +227,8 @@ func (h Host) announce(ctx context.Context, g authority.Grant) (authority.Grant,
 	if err != nil {
 		return g, err
 	}
-	defer func() { _ = store.Close() }()                    // every write was acknowledged before
-	limit := 10 * time.Minute // for kvd to load a large store
+	defer func() { _ = store.Close() }() // every write was acknowledged before
+	limit := 10 * time.Minute            // for kvd to load a large store
 	if _, interactive := ctx.Deadline(); !interactive {
 		limit = 30 * time.Second // noded tries again, and must not keep nodectl from the lock
 	}
