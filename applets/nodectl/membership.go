@@ -8,6 +8,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -25,6 +26,7 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.IntFlag{Name: "replicas", DefaultText: "unchanged", Usage: "`NUMBER` of nodes that hold a replica of the store, and so the CA's key"},
 				&ucli.DurationFlag{Name: "reap-after", DefaultText: "unchanged", Usage: "remove watchers that have been down for `DURATION`; 0 never does"},
+				&ucli.DurationFlag{Name: "heartbeat", DefaultText: "unchanged", Usage: "nodes renew their lease every `DURATION`, and count as down after three"},
 				formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second),
 			},
 			Action: c.settings,
@@ -79,7 +81,15 @@ func (c clusterVerbs) settings(ctx *ucli.Context) error {
 	if err := wantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
+	if ctx.IsSet("heartbeat") {
+		if err := registry.CheckHeartbeat(ctx.Duration("heartbeat")); err != nil {
+			return cli.Usagef("%w", err)
+		}
+	}
 	edit := func(s *registry.Settings) {
+		if ctx.IsSet("heartbeat") {
+			s.Heartbeat = ctx.Duration("heartbeat")
+		}
 		if ctx.IsSet("replicas") {
 			s.MaxReplicas = ctx.Int("replicas")
 		}
@@ -87,7 +97,7 @@ func (c clusterVerbs) settings(ctx *ucli.Context) error {
 			s.ReapAfter = ctx.Duration("reap-after")
 		}
 	}
-	changes := ctx.IsSet("replicas") || ctx.IsSet("reap-after")
+	changes := ctx.IsSet("replicas") || ctx.IsSet("reap-after") || ctx.IsSet("heartbeat")
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		before, err := registry.ReadKeys(call, a.Store)
 		if err != nil {
@@ -116,5 +126,6 @@ func (c clusterVerbs) printSettings(ctx *ucli.Context, s registry.Settings) erro
 		{"replicas", strconv.Itoa(s.MaxReplicas)},
 		{"cert-lifetime", s.CertLifetime.String()},
 		{"reap-after", reapAfter},
+		{"heartbeat", s.HeartbeatOrDefault().String()},
 	})
 }

@@ -169,6 +169,7 @@ const maxRenewDelay = 10 * time.Second
 // tend asks for a grant if the node needs one, and reports whether the state may have changed.
 func (k *keeper) tend(ctx context.Context, s local.State, seen *stored) bool {
 	now := standing{state: s, seen: seen, connected: k.env.Connected(), expiring: k.Due(s), address: join.CurrentAddress(s), now: time.Now()}
+	now.second, _ = k.env.second.get()
 	why := now.need()
 	if why == needsNothing {
 		k.next, k.delay, k.inUseSince = time.Time{}, 0, time.Time{}

@@ -43,6 +43,7 @@ type standing struct {
 	connected bool       // it has a session
 	expiring  bool       // its certificates are due
 	address   netip.Addr // that it should have
+	second    netip.Addr // and of the other family
 	now       time.Time
 }
 
@@ -54,6 +55,7 @@ const (
 	// A node without a session may have missed a rotation or its own removal; the response says what is wrong.
 	needsSession     need = "it has no session"
 	needsAddress     need = "its address has changed"
+	needsSecond      need = "its address of the other family has changed"
 	needsCertificate need = "its certificates are due"
 	needsKey         need = "it has to replace its key"
 	needsReplica     need = "it is due a replica"
@@ -83,6 +85,8 @@ func (s standing) need() need {
 		return needsTrust
 	case own.Node.Replica && s.seen.trust.Seal == nil:
 		return needsSeal
+	case s.second != own.Node.SecondAddress:
+		return needsSecond
 	}
 	return needsNothing
 }

@@ -51,7 +51,9 @@ func (a Authority) read(ctx context.Context, options ...clientv3.OpOption) (snap
 // A change collects the writes of a transaction.
 type change struct {
 	ops []clientv3.Op
-	err error
+	// guards, if set, take the place of the condition that no record of the cluster has changed.
+	guards []clientv3.Cmp
+	err    error
 }
 
 func put[T any](c *change, key string, value T) {
@@ -92,6 +94,9 @@ func (a Authority) update(ctx context.Context, decide func(*snapshot, *change) e
 		var unchanged []clientv3.Cmp
 		for _, prefix := range []string{layout.Settings, layout.Trust, layout.Nodes, layout.Credentials, layout.Secrets} {
 			unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(prefix).WithPrefix(), "<", s.revision+1))
+		}
+		if c.guards != nil {
+			unchanged = c.guards
 		}
 		reply, err := a.Store.Txn(ctx).If(unchanged...).Then(c.ops...).Commit()
 		if err != nil || reply.Succeeded {

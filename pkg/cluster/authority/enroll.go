@@ -32,6 +32,8 @@ type Request struct {
 	Token     string          `json:"token,omitempty"` // its ID
 	Proof     []byte          `json:"proof,omitempty"`
 
+	// SecondAddress is the node's address of the other family, if it has one.
+	SecondAddress netip.Addr `json:"secondAddress,omitzero"`
 	// Replica says that the node has a replica's data. If the cluster has it as a watcher, that
 	// data is of no use any more, and the node gets no new replica before it has set it aside.
 	Replica bool `json:"replica,omitempty"`
@@ -160,6 +162,7 @@ func (e *enrollment) decide(ctx context.Context) error {
 	if e.trustChanged || e.s.trust.Seal == nil {
 		e.c.putTrust(e.s)
 	}
+	e.claim()
 	return nil
 }
 

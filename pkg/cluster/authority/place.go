@@ -3,6 +3,7 @@ package authority
 import (
 	"context"
 	"encoding/json"
+	"net/netip"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -78,6 +79,7 @@ func (e *enrollment) place(ctx context.Context) error {
 		n.Moves++
 	}
 	n.Address, n.DownSince = r.Address, time.Time{}
+	n.SecondAddress = r.second()
 
 	promoted := !r.Replica && settings.HasSeatFor(*n)
 	runs, err := e.runsReplica(ctx)
@@ -94,6 +96,15 @@ func (e *enrollment) place(ctx context.Context) error {
 		e.settingsChanged = true
 	}
 	return nil
+}
+
+// second returns SecondAddress, or the zero value if DNS has no use for it.
+func (r Request) second() netip.Addr {
+	a := r.SecondAddress.Unmap()
+	if !a.IsGlobalUnicast() || a.Zone() != "" || a.Is4() == r.Address.Is4() {
+		return netip.Addr{}
+	}
+	return a
 }
 
 // runsReplica reports whether a node that the records have as a watcher runs a member of the store,

@@ -3,11 +3,12 @@ package authority
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -24,6 +25,10 @@ type Ticket struct {
 	WatchOnly bool      `json:"watchOnly,omitempty"` // its nodes never get a replica
 
 	Labels registry.Labels `json:"labels,omitempty"` // granted to its nodes
+
+	// As it was read; see spendable.
+	spentAt int64  // the version of its key after the last use
+	terms   string // its value, up to Used
 }
 
 // TicketOf returns the record of an unused token.
@@ -71,11 +76,20 @@ func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses 
 
 // Tickets lists the tokens, without their keys.
 func (a Authority) Tickets(ctx context.Context) ([]Ticket, error) {
-	tickets, err := list[Ticket](ctx, a.Store, layout.Tokens)
-	for i := range tickets {
-		tickets[i].Key = nil
+	reply, err := a.Store.Get(ctx, layout.Tokens, clientv3.WithPrefix())
+	if err != nil {
+		return nil, err
 	}
-	return tickets, err
+	tickets := []Ticket{}
+	for _, kv := range reply.Kvs {
+		ticket, err := decodeTicket(kv)
+		if err != nil {
+			return nil, err
+		}
+		ticket.Key, ticket.terms = nil, ""
+		tickets = append(tickets, *ticket)
+	}
+	return tickets, nil
 }
 
 // ticket returns nil for a token that the cluster does not know.
@@ -84,8 +98,7 @@ func (a Authority) ticket(ctx context.Context, id string) (*Ticket, error) {
 	if err != nil || len(reply.Kvs) == 0 {
 		return nil, err
 	}
-	ticket := &Ticket{}
-	return ticket, json.Unmarshal(reply.Kvs[0].Value, ticket)
+	return decodeTicket(reply.Kvs[0])
 }
 
 // RevokeToken ends a token now.

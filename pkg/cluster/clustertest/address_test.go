@@ -33,7 +33,7 @@ func TestDualStack(t *testing.T) {
 	await(t, n, "no address on which the service listens", "nodectl", "services", "--local")
 
 	n.MustRun("ip", "address", "add", "fd77::1/64", "dev", "eth0", "nodad")
-	for _, name := range []string{"both.service", "six.service"} {
+	for _, name := range []string{"both.service", "six.service", "n1.node"} {
 		await(t, n, "fd77::1", lookup("AAAA", name)...)
 	}
 	n.WriteFile("/etc/corebox/services.d/later.conf", "PORT=8000\n")

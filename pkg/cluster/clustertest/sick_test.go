@@ -1,18 +1,15 @@
 package clustertest_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"syscall"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // A sickness befalls one replica, until cure is called.
@@ -42,15 +39,8 @@ func threeAndAWatcher(t *testing.T) (*clustertest.Cluster, *node) {
 	c := clustertest.Start(t, 4, "--replicas", "3")
 	c.AwaitVoters(c.Nodes[0], 3)
 	store := c.Nodes[0].Store()
-	reply, err := store.Get(deadline(t), layout.Settings)
-	must(t, err)
-	var settings registry.Settings
-	must(t, json.Unmarshal(reply.Kvs[0].Value, &settings))
-	settings.Heartbeat = 5 * time.Second
-	text, err := json.Marshal(settings)
-	must(t, err)
-	_, err = store.Put(deadline(t), layout.Settings, string(text))
-	must(t, err)
+	refused(t, c.Nodes[0], "a whole number of seconds from 1s to 1m", "nodectl", "settings", "--heartbeat", "1500ms")
+	await(t, c.Nodes[0], "heartbeat 5s", "nodectl", "settings", "--heartbeat", "5s")
 	for _, n := range c.Nodes {
 		n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\n")
 	}

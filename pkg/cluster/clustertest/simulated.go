@@ -213,6 +213,7 @@ func (s *Simulated) Follow(ctx context.Context, seen func(key []byte, exists boo
 func ownKeys(name string) [][]string {
 	return [][]string{
 		{layout.Nodes + name, layout.Settings, layout.Trust},
+		{layout.Nodes + name, layout.SecretIndex},
 	}
 }
 

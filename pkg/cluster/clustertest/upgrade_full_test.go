@@ -104,6 +104,7 @@ func TestUpgradeNodeByNodeAndRollBack(t *testing.T) {
 		}
 	}
 	addWith(c, earlier).MustRun("nodectl", "join", token) // and the reverse
+	first.MustRun("nodectl", "settings", "--heartbeat", "3s")
 	first.MustRun("nodectl", "label", "n4", "after=upgrade")
 	checkMixed(t, c, "after")
 

@@ -186,6 +186,7 @@ func (h Host) ask(ctx context.Context, client enroll.Client, s local.State, peer
 	request := authority.Request{
 		Name: s.Node.Name, Address: CurrentAddress(s), Labels: s.Node.Labels, MachineID: s.Node.MachineID, BootID: h.BootID(), Member: true, Moves: s.Node.Moves,
 		Replica: s.Node.Replica || h.exists(local.StoreEnvFile), Certificate: pki.Encode(pki.Certificates(h.read(certificate))...),
+		SecondAddress: SecondAddress(s),
 	}
 	grant, err := client.Ask(ctx, hosts, request)
 	refused := errors.As(err, new(*authority.Refusal))

@@ -31,6 +31,9 @@ const (
 	Services = Root + "services/"  // + NAME/NODE/ID: service.Instance
 	Progress = Rollouts + "nodes/" // + NODE: rollout.Progress
 
+	// Claims has empty keys, through which joins for one address, machine ID or key conflict.
+	Claims = Root + "claims/"
+
 	// Updates holds the reboot lock. Everybody reads it; every node writes it.
 	Updates = Reserved + "update/"
 
