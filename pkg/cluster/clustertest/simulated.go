@@ -3,6 +3,7 @@
 package clustertest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 	"github.com/corebox-os/corebox/pkg/version"
 )
+
+const namePrefix = "simulated"
 
 // A Simulated watcher is what the replicas see of a node. It joins with a key of its own, has its
 // own TLS connection and lease, one service, and noded's watches, and it runs noded's code for the
@@ -76,7 +79,7 @@ func (s *Simulated) join(n *Node, t token.Token, number int) (access local.Acces
 		peers = append(peers, fmt.Sprint(peer, ":", layout.JoinPort))
 	}
 	request := authority.Request{
-		Name: fmt.Sprint("simulated", number), Address: netip.AddrFrom4([4]byte{10, 128, byte(number >> 8), byte(number)}),
+		Name: fmt.Sprint(namePrefix, number), Address: netip.AddrFrom4([4]byte{10, 128, byte(number >> 8), byte(number)}),
 		MachineID: strings.TrimSpace(randomID()), BootID: "simulated",
 	}
 	err = n.Do(func() (err error) {
@@ -173,24 +176,13 @@ func (s *Simulated) publish(lease clientv3.LeaseID) error {
 }
 
 // Follow starts noded's watches, and returns when the services and the nodes have been read.
-// seen gets every service's key that is read, put or deleted.
-func (s *Simulated) Follow(ctx context.Context, seen func(key []byte, exists bool)) error {
+// seen gets each service of a real node that appears or goes.
+func (s *Simulated) Follow(ctx context.Context, seen func(service string, exists bool)) error {
 	store, name := s.link.Store, s.grant.Node.Name
 	loaded := make(chan struct{}, 2)
-	for prefix, seen := range map[string]func([]byte, bool){layout.Services: seen, layout.Nodes: func([]byte, bool) {}} {
-		each := func(kv *mvccpb.KeyValue) { seen(kv.Key, kv.Version != 0) }
-		commit := sync.OnceFunc(func() { loaded <- struct{}{} })
-		s.running.Go(func() {
-			mirror.Follow(s.ctx, store, mirror.Prefix(prefix), mirror.Follower{
-				Load: func() (func(*mvccpb.KeyValue), func()) { return each, commit },
-				Change: func(events []*mvccpb.Event) {
-					for _, event := range events {
-						each(event.Kv)
-					}
-				},
-				Failed: func(error) {},
-			})
-		})
+	for prefix, seen := range map[string]func(string, bool){layout.Services: seen, layout.Nodes: func(string, bool) {}} {
+		follower := realNames(prefix, seen, sync.OnceFunc(func() { loaded <- struct{}{} }))
+		s.running.Go(func() { mirror.Follow(s.ctx, store, mirror.Prefix(prefix), follower) })
 	}
 	for _, keys := range ownKeys(name) {
 		s.running.Go(func() { s.await(keys) })
@@ -209,11 +201,43 @@ func (s *Simulated) Follow(ctx context.Context, seen func(key []byte, exists boo
 	return nil
 }
 
+// realNames follows the names directly below a prefix, other than those of simulated watchers.
+func realNames(prefix string, seen func(name string, exists bool), loaded func()) mirror.Follower {
+	known := map[string]bool{}
+	take := func(kv *mvccpb.KeyValue) {
+		name, _, _ := bytes.Cut(kv.Key[len(prefix):], []byte("/"))
+		if !bytes.HasPrefix(name, []byte(namePrefix)) {
+			known[string(name)] = kv.Version != 0
+			seen(string(name), kv.Version != 0)
+		}
+	}
+	return mirror.Follower{
+		Load: func() (func(*mvccpb.KeyValue), func()) {
+			for name := range known {
+				known[name] = false
+			}
+			return take, func() {
+				for name, exists := range known {
+					seen(name, exists)
+				}
+				loaded()
+			}
+		},
+		Change: func(events []*mvccpb.Event) {
+			for _, event := range events {
+				take(event.Kv)
+			}
+		},
+		Failed: func(error) {},
+	}
+}
+
 // ownKeys returns the keys of noded's small watches, one list for each stream.
 func ownKeys(name string) [][]string {
 	return [][]string{
 		{layout.Nodes + name, layout.Settings, layout.Trust},
 		{layout.Nodes + name, layout.SecretIndex},
+		{layout.Root + "drains/" + name},
 	}
 }
 

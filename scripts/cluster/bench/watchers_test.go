@@ -3,7 +3,6 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 )
 
@@ -30,21 +28,16 @@ type sightings struct {
 	holders map[string]map[int]bool // by service
 }
 
-func (s *sightings) see(watcher int, key []byte, exists bool) {
-	rest := key[len(layout.Services):]
-	if bytes.HasPrefix(rest, []byte("simulated")) {
-		return
-	}
-	name, _, _ := bytes.Cut(rest, []byte("/"))
+func (s *sightings) see(watcher int, name string, exists bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.holders[string(name)] == nil {
-		s.holders[string(name)] = map[int]bool{}
+	if s.holders[name] == nil {
+		s.holders[name] = map[int]bool{}
 	}
 	if exists {
-		s.holders[string(name)][watcher] = true
+		s.holders[name][watcher] = true
 	} else {
-		delete(s.holders[string(name)], watcher)
+		delete(s.holders[name], watcher)
 	}
 }
 
@@ -84,7 +77,7 @@ func BenchmarkWatchers(b *testing.B) {
 	})
 	f.step("register", 16, func(ctx context.Context, i int) error { return watchers[i].Register(ctx) })
 	f.step("read all nodes and services", 4, func(ctx context.Context, i int) error {
-		return watchers[i].Follow(ctx, func(key []byte, exists bool) { seen.see(i, key, exists) })
+		return watchers[i].Follow(ctx, func(name string, exists bool) { seen.see(i, name, exists) })
 	})
 	f.await = func(name string, exists bool) {
 		want := 0
