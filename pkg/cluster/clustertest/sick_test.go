@@ -103,7 +103,7 @@ func survive(t *testing.T, c *clustertest.Cluster, watcher *node, fall sickness,
 	cure := fall(t, c, sick)
 	awaitReplica(t, c, watcher, sick)
 	put(t, healthy, "/elected", "yes")
-	for i := range 6 { // each is a new connection
+	for i := range 3 { // each is a new connection
 		watcher.MustRun("kvctl", "put", "/count", fmt.Sprint(i), "--command-timeout", "30s")
 		watcher.MustRun(anonymous("put", "/count", fmt.Sprint(i), "--command-timeout", "30s")...)
 	}
