@@ -1,0 +1,169 @@
+// Package fanout sends one request to the noded of many nodes, for nodectl logs and nodectl ps.
+// pkg/cluster/internal/inspect is the server.
+package fanout
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+const (
+	// MaxFollowed is how many nodes a request that follows may go to.
+	MaxFollowed = 256
+	parallel    = 64
+	dialTime    = 5 * time.Second
+	maxObject   = 256 << 10
+	// maxObjects bounds what is kept in memory for one node.
+	maxObjects = 20_000
+)
+
+// ErrNotFound says that a node does not have what was asked for.
+var ErrNotFound = errors.New("not found")
+
+// A Request is the same for every node.
+type Request struct {
+	Access local.Access // an operator's
+	Path   string       // with its query
+	// Timeout is for each node's whole response or, with Follow, for its start.
+	Timeout time.Duration
+	Follow  bool
+}
+
+// A Handler gets the results, one call at a time.
+type Handler[T any] struct {
+	Object func(node string, value T)
+	End    func(node string, err error) // once for each node
+}
+
+// Run returns when the responses of all nodes have ended.
+func Run[T any](ctx context.Context, r Request, nodes []registry.Node, h Handler[T]) {
+	slots := make(chan struct{}, parallel)
+	if r.Follow {
+		slots = make(chan struct{}, len(nodes))
+	}
+	var handling sync.Mutex
+	var requests sync.WaitGroup
+	for _, n := range nodes {
+		slots <- struct{}{}
+		requests.Go(func() {
+			defer func() { <-slots }()
+			err := get(ctx, r, n, func(value T) {
+				handling.Lock()
+				defer handling.Unlock()
+				h.Object(n.Name, value)
+			})
+			handling.Lock()
+			defer handling.Unlock()
+			h.End(n.Name, err)
+		})
+	}
+	requests.Wait()
+}
+
+func get[T any](ctx context.Context, r Request, n registry.Node, each func(T)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	limit := time.AfterFunc(r.Timeout, func() { cancel(fmt.Errorf("no complete response within %v", r.Timeout)) })
+	defer limit.Stop()
+	body, err := open(ctx, r, n)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	if r.Follow {
+		limit.Stop()
+		return decode(body, math.MaxInt, each)
+	}
+	return decode(body, maxObjects, each)
+}
+
+func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, local.URL(n.Address, layout.InspectPort)+r.Path, nil)
+	if err != nil {
+		return nil, err
+	}
+	config := r.Access.TLS()
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		roots, err := r.Access.Roots()
+		if err != nil {
+			return err
+		}
+		return verifyNode(state.PeerCertificates, roots, n)
+	}
+	// No proxy, and no redirect.
+	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: dialTime}).DialContext}
+	response, err := transport.RoundTrip(request)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped, or older than release 0.3.0", layout.InspectPort)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode == http.StatusOK {
+		return response.Body, nil
+	}
+	reason, _ := io.ReadAll(io.LimitReader(response.Body, 300)) // as much as there is
+	_ = response.Body.Close()                                   // it was only read
+	if response.StatusCode == http.StatusNotFound {
+		return nil, ErrNotFound
+	}
+	return nil, errors.New(string(bytes.TrimSpace(reason)))
+}
+
+// verifyNode accepts only the node itself, so that no other can supply its logs.
+func verifyNode(chain []*x509.Certificate, roots *x509.CertPool, n registry.Node) error {
+	leaf := chain[0]
+	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: pki.Pool(chain[1:])}); err != nil {
+		return err
+	}
+	sameNode := leaf.Subject.CommonName == n.Name && leaf.Subject.SerialNumber == n.ID
+	if !sameNode || !pki.HasRole(leaf, layout.Node) {
+		return fmt.Errorf("another node responded at %s, with a certificate for %s", n.Address, leaf.Subject.CommonName)
+	}
+	return nil
+}
+
+// decode reads one object a line. One with the field "error" ends the response.
+func decode[T any](body io.Reader, most int, each func(T)) error {
+	lines := bufio.NewScanner(body)
+	lines.Buffer(nil, maxObject)
+	for count := 0; lines.Scan(); count++ {
+		var failure struct {
+			Error string `json:"error"`
+		}
+		var value T
+		err := cmp.Or(json.Unmarshal(lines.Bytes(), &failure), json.Unmarshal(lines.Bytes(), &value))
+		switch {
+		case err != nil:
+			return fmt.Errorf("cannot read the response: %w", cmp.Or(lines.Err(), err))
+		case failure.Error != "":
+			return errors.New(failure.Error)
+		case count == most:
+			return fmt.Errorf("the response has more than %d lines", most)
+		}
+		each(value)
+	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("cannot read the response: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+package nodectl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+)
+
+// maxLogLines is the most that a node sends.
+const maxLogLines = 10_000
+
+func logsFlags() []ucli.Flag {
+	return []ucli.Flag{
+		&ucli.StringSliceFlag{Name: "unit", Aliases: []string{"u"}, Usage: "only the messages of `UNIT`; may be repeated"},
+		&ucli.StringFlag{Name: "container", Aliases: []string{"c"}, Usage: "the logs of the container `NAME` instead of the journal"},
+		&ucli.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: 100, DefaultText: "100; 10000 with --since", Usage: "the newest `NUMBER` of messages of each node, up to 10000"},
+		&ucli.DurationFlag{Name: "since", Usage: "only the messages of the last `DURATION`", DefaultText: "no limit"},
+		&ucli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing messages as they arrive"},
+	}
+}
+
+// A logEntry is a message of `nodectl logs`.
+type logEntry struct {
+	Time    time.Time `json:"time"`
+	Node    string    `json:"node"`
+	Source  string    `json:"source"`
+	Message string    `json:"message"`
+}
+
+func logsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
+	if err := cmp.Or(wantOperands(ctx, 0, 0), exclusive(ctx, "container", "unit")); err != nil {
+		return nil, err
+	}
+	query := url.Values{"follow": {strconv.FormatBool(ctx.Bool("follow"))}}
+	for _, unit := range ctx.StringSlice("unit") {
+		if err := service.CheckUnit(unit); err != nil {
+			return nil, cli.Usagef("%w", err)
+		}
+		query.Add("unit", unit)
+	}
+	lines := ctx.Int("lines")
+	switch {
+	case lines < 0 || lines > maxLogLines:
+		return nil, cli.Usagef("--lines must be from 0 to %d", maxLogLines)
+	case ctx.IsSet("since") && ctx.Duration("since") <= 0:
+		return nil, cli.Usagef("--since must be greater than 0")
+	case ctx.IsSet("container") && ctx.String("container") == "":
+		return nil, cli.Usagef("--container needs a name")
+	case ctx.IsSet("since") && !ctx.IsSet("lines"):
+		lines = maxLogLines
+	}
+	query.Set("lines", strconv.Itoa(lines))
+	if ctx.IsSet("since") {
+		query.Set("since", now.Add(-ctx.Duration("since")).UTC().Format(time.RFC3339Nano))
+	}
+	if ctx.IsSet("container") {
+		query.Set("container", ctx.String("container"))
+	}
+	return query, nil
+}
+
+func (c inspectVerbs) logs(ctx *ucli.Context) error {
+	query, err := logsQuery(ctx, time.Now())
+	if err != nil {
+		return err
+	}
+	request, nodes, err := targets(ctx, "/v1/logs?"+query.Encode())
+	if err != nil {
+		return err
+	}
+	request.Follow = ctx.Bool("follow")
+	if request.Follow && len(nodes) > fanout.MaxFollowed {
+		return fmt.Errorf("cannot follow %d nodes: choose up to %d with --selector or --node", len(nodes), fanout.MaxFollowed)
+	}
+
+	call, cancel := context.WithCancelCause(ctx.Context)
+	defer cancel(nil)
+	var entries []logEntry
+	counts := map[string]int{}
+	ends := tally{call: c.Call}
+	fanout.Run(call, request, nodes, fanout.Handler[logEntry]{
+		Object: func(node string, e logEntry) {
+			e.Node = node
+			if !request.Follow {
+				entries = append(entries, e)
+				counts[node]++
+			} else if err := c.printEntries(ctx, e); err != nil {
+				cancel(err)
+			}
+		},
+		End: func(node string, err error) {
+			if call.Err() == nil {
+				ends.end(node, err)
+			}
+			if counts[node] == maxLogLines && !ctx.IsSet("lines") {
+				_, _ = fmt.Fprintf(c.Err, "%s: %s: only the newest %d messages are shown\n", c.Name, node, maxLogLines) // only a note
+			}
+		},
+	})
+	if call.Err() != nil {
+		return context.Cause(call)
+	}
+	slices.SortStableFunc(entries, func(a, b logEntry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) })
+	if err := c.printEntries(ctx, entries...); err != nil {
+		return err
+	}
+	if ends.notFound == len(nodes) {
+		return fmt.Errorf("none of the nodes has a container named %q; 'nodectl ps --all' lists them", ctx.String("container"))
+	}
+	return ends.err()
+}
+
+// printEntries starts every line with its node, so that a message cannot pose as another node's.
+func (c inspectVerbs) printEntries(ctx *ucli.Context, entries ...logEntry) error {
+	asJSON := ctx.String("output") == "json"
+	for _, e := range entries {
+		if asJSON {
+			_ = json.NewEncoder(c.Out).Encode(e) // Flush reports the error
+			continue
+		}
+		stamp := e.Time.UTC().Format("2006-01-02T15:04:05.000Z")
+		for line := range strings.SplitSeq(strings.TrimRight(e.Message, "\n"), "\n") {
+			_, _ = fmt.Fprintln(c.Out, stamp, oneLine(e.Node+" "+e.Source+": "+line)) // the same
+		}
+	}
+	return c.Out.Flush()
+}

@@ -1,0 +1,25 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"syscall"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/inspect"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+)
+
+// runInspect shows the node's logs and containers to operators.
+func runInspect(ctx context.Context, env *Env) error {
+	listener, err := net.Listen("tcp", fmt.Sprintf(":%d", layout.InspectPort))
+	if errors.Is(err, syscall.EADDRINUSE) { // a program of the node's owner, which is no fault
+		env.Log.WithError(err).Warn("not serving nodectl logs and nodectl ps")
+		<-ctx.Done()
+	}
+	if err != nil {
+		return err
+	}
+	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log}.Serve(ctx, listener)
+}

@@ -1,0 +1,121 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/pkg/stdcopy"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+)
+
+// A summary describes a container, without its command and environment, where people put passwords.
+type summary struct {
+	ID      string    `json:"id"`
+	Name    string    `json:"name"`
+	Image   string    `json:"image"`
+	State   string    `json:"state"`
+	Status  string    `json:"status"`
+	Created time.Time `json:"created"`
+	Ports   []string  `json:"ports"` // those that are published, as docker ps shows them
+}
+
+func (s Server) containers(ctx context.Context, values url.Values, out *response[summary]) error {
+	if !engine.InUse(s.Root) {
+		return nil
+	}
+	boxd, err := engine.Client(s.Root)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = boxd.Close() }() // idle connections
+	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: values.Get("all") == "true"})
+	if err != nil {
+		return fmt.Errorf("cannot list the containers: %w", err)
+	}
+	for _, c := range list.Items {
+		if err := out.send(summarize(c)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func summarize(c container.Summary) summary {
+	s := summary{ID: c.ID, Image: c.Image, State: string(c.State), Status: c.Status, Created: time.Unix(c.Created, 0).UTC(), Ports: []string{}}
+	if len(c.Names) > 0 {
+		s.Name = strings.TrimPrefix(c.Names[0], "/")
+	}
+	for _, p := range c.Ports {
+		if p.PublicPort != 0 {
+			s.Ports = append(s.Ports, fmt.Sprintf("%s->%d/%s", netip.AddrPortFrom(p.IP, p.PublicPort), p.PrivatePort, p.Type))
+		}
+	}
+	slices.Sort(s.Ports)
+	return s
+}
+
+// openContainerLog fails with the status 404 if the node has no container of that name.
+func (s Server) openContainerLog(ctx context.Context, q query) (logSource, error) {
+	missing := statusError{http.StatusNotFound, fmt.Errorf("no container is named %q", q.container)}
+	if !engine.InUse(s.Root) {
+		return logSource{}, missing
+	}
+	boxd, err := engine.Client(s.Root)
+	if err != nil {
+		return logSource{}, err
+	}
+	context.AfterFunc(ctx, func() { _ = boxd.Close() }) // idle connections
+	found, err := boxd.ContainerInspect(ctx, q.container, client.ContainerInspectOptions{})
+	if errdefs.IsNotFound(err) {
+		return logSource{}, missing
+	}
+	if err != nil {
+		return logSource{}, fmt.Errorf("cannot find the container: %w", err)
+	}
+	c := found.Container
+	if c.Name != "/"+q.container { // the engine also takes "db" for the start of an ID
+		return logSource{}, missing
+	}
+	raw, err := boxd.ContainerLogs(ctx, c.ID, client.ContainerLogsOptions{
+		ShowStdout: true, ShowStderr: true, Timestamps: true, Tail: strconv.Itoa(q.lines), Follow: q.follow,
+	})
+	if err != nil {
+		return logSource{}, fmt.Errorf("cannot read the container's log: %w", err)
+	}
+	parse := func(line []byte) entry {
+		stamp, message, _ := strings.Cut(string(line), " ")
+		at, err := time.Parse(time.RFC3339Nano, stamp)
+		if err != nil {
+			at, message = time.Now(), string(line)
+		}
+		return entry{Time: at.UTC(), Source: q.container, Message: message}
+	}
+	if c.Config != nil && c.Config.Tty {
+		return logSource{raw, parse}, nil
+	}
+	return logSource{demultiplex(raw), parse}, nil
+}
+
+// demultiplex joins standard output and standard error. It closes raw when that ends, which it
+// does with the request, or when the result is closed.
+func demultiplex(raw io.ReadCloser) io.ReadCloser {
+	reader, writer := io.Pipe()
+	go func() {
+		_, err := stdcopy.StdCopy(writer, writer, raw)
+		_ = raw.Close() // it was only read
+		writer.CloseWithError(err)
+	}()
+	return reader
+}

@@ -1,0 +1,163 @@
+package inspect
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+)
+
+const (
+	defaultLines = 100
+	maxLines     = 10_000
+	maxUnits     = 16
+	maxMessage   = 16 << 10 // bytes that are sent of a message
+	maxLine      = 1 << 20  // bytes that are read of an entry
+)
+
+// An entry is one message of a log.
+type entry struct {
+	Time    time.Time `json:"time"`
+	Source  string    `json:"source"` // a program, or a container
+	Message string    `json:"message"`
+}
+
+// A query selects entries of the journal or, if it names one, of a container.
+type query struct {
+	units     []string
+	container string
+	lines     int // how many of the newest
+	since     time.Time
+	follow    bool
+}
+
+func parseQuery(values url.Values) (q query, err error) {
+	q.lines = defaultLines
+	for key := range values {
+		value := values.Get(key)
+		switch key {
+		case "unit":
+			q.units = values[key]
+		case "container":
+			q.container = value
+		case "lines":
+			q.lines, err = strconv.Atoi(value)
+		case "since":
+			q.since, err = time.Parse(time.RFC3339Nano, value)
+		case "follow":
+			q.follow, err = strconv.ParseBool(value)
+		default:
+			return q, invalid("unknown parameter %.40q", key)
+		}
+		if err != nil || value == "" {
+			return q, invalid("invalid %s %.80q", key, value)
+		}
+	}
+	for _, unit := range q.units {
+		if err := service.CheckUnit(unit); err != nil {
+			return q, invalid("%w", err)
+		}
+	}
+	switch {
+	case q.lines < 0 || q.lines > maxLines:
+		return q, invalid("a node sends 0 to %d lines, not %d", maxLines, q.lines)
+	case len(q.units) > maxUnits:
+		return q, invalid("a request can name %d units", maxUnits)
+	case len(q.units) > 0 && q.container != "":
+		return q, invalid("a request names units or a container, not both")
+	case strings.ContainsAny(q.container, "/?#%"):
+		return q, invalid("%.80q is not the name of a container", q.container)
+	}
+	return q, nil
+}
+
+func (s Server) logs(ctx context.Context, values url.Values, out *response[entry]) error {
+	q, err := parseQuery(values)
+	if err != nil {
+		return err
+	}
+	open := openJournal
+	if q.container != "" {
+		open = s.openContainerLog
+	}
+	source, err := open(ctx, q)
+	if err != nil {
+		return err
+	}
+	if err := s.copyEntries(source, q.since, out); err != nil {
+		_ = source.Close() // it reports that it was cut short
+		return err
+	}
+	return source.Close()
+}
+
+// A logSource has an entry on each line. Close reports whether it was complete.
+type logSource struct {
+	io.ReadCloser
+	parse func(line []byte) entry
+}
+
+func (s Server) copyEntries(source logSource, since time.Time, out *response[entry]) error {
+	if err := out.start(); err != nil {
+		return err
+	}
+	var redactor *strings.Replacer
+	var secretsRead time.Time
+	for lines := bufio.NewReader(source); ; {
+		line, err := readLine(lines)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		e := source.parse(line)
+		if e.Time.Before(since) {
+			continue
+		}
+		if changed := s.secretsChanged(); redactor == nil || !changed.Equal(secretsRead) {
+			redactor, secretsRead = s.Root.SecretRedactor(), changed
+		}
+		e.Message = redactor.Replace(e.Message)
+		if len(e.Message) > maxMessage {
+			e.Message = e.Message[:maxMessage] + " [truncated]"
+		}
+		if err := out.send(e); err != nil {
+			return err
+		}
+	}
+}
+
+// secretsChanged returns when a secret last arrived or went.
+func (s Server) secretsChanged() time.Time {
+	info, err := os.Stat(s.Root.Path(local.SecretsDir))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// readLine returns the first maxLine bytes of the next line, and io.EOF after the last.
+func readLine(r *bufio.Reader) ([]byte, error) {
+	var line []byte
+	for {
+		part, err := r.ReadSlice('\n')
+		line = append(line, part[:min(len(part), maxLine-len(line))]...)
+		if errors.Is(err, bufio.ErrBufferFull) {
+			continue
+		}
+		if errors.Is(err, io.EOF) && len(line) > 0 {
+			return line, nil
+		}
+		return bytes.TrimRight(line, "\r\n"), err
+	}
+}

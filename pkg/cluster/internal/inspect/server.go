@@ -1,0 +1,150 @@
+// Package inspect is the part of noded that shows a node's logs and containers to operators, for
+// nodectl logs and nodectl ps. It changes nothing on the node.
+//
+// GET /v1/logs and GET /v1/containers respond with one JSON object a line. An object with the field
+// "error" is the last, and says why the response ended early.
+package inspect
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	"golang.org/x/net/netutil"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+const (
+	maxConnections = 64
+	maxRequests    = 16 // each may run a journalctl
+	// recheck is how often the certificate of a running request is verified again.
+	recheck = time.Second
+)
+
+// A Server serves one node.
+type Server struct {
+	Root        local.Root
+	Certificate func() (*tls.Certificate, error) // the node's
+	Trust       func() registry.Trust
+	Log         *logrus.Entry
+}
+
+// Serve runs until ctx ends.
+func (s Server) Serve(ctx context.Context, listener net.Listener) error {
+	slots := make(chan struct{}, maxRequests)
+	mux := http.NewServeMux()
+	mux.Handle("GET /v1/logs", stream(s.logs))
+	mux.Handle("GET /v1/containers", stream(s.containers))
+	server := &http.Server{
+		Handler: s.forOperators(slots, mux), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
+		BaseContext: func(net.Listener) context.Context { return ctx },
+	}
+	server.SetKeepAlivesEnabled(false)
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })() // Serve returns the result
+	return server.Serve(tls.NewListener(netutil.LimitListener(listener, maxConnections), &tls.Config{
+		// forOperators verifies the certificate, and can tell the client why it refuses.
+		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.Certificate() },
+	}))
+}
+
+// forOperators refuses everybody else, and ends a request whose certificate is revoked or expires.
+func (s Server) forOperators(slots chan struct{}, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		verify := func() error { return caller.Verify(r.TLS.PeerCertificates, layout.Operator, s.Trust(), time.Now()) }
+		if err := verify(); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		default:
+			http.Error(w, fmt.Sprintf("the node is serving its limit of %d requests", maxRequests), http.StatusServiceUnavailable)
+			return
+		}
+		s.Log.WithFields(logrus.Fields{"user": r.TLS.PeerCertificates[0].Subject.CommonName, "request": r.URL.RequestURI()}).Debug("serving an operator")
+
+		ctx, cancel := context.WithCancelCause(r.Context())
+		defer cancel(nil)
+		go func() {
+			for ctx.Err() == nil {
+				select {
+				case <-ctx.Done():
+				case <-time.After(recheck):
+					if err := verify(); err != nil {
+						cancel(err)
+					}
+				}
+			}
+		}()
+		next.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// A statusError is a failure that has an HTTP status of its own.
+type statusError struct {
+	status int
+	error
+}
+
+func invalid(format string, args ...any) error {
+	return statusError{http.StatusBadRequest, fmt.Errorf(format, args...)}
+}
+
+// A response sends objects as they come.
+type response[T any] struct {
+	w       http.ResponseWriter
+	started bool
+}
+
+// start tells the client that its request is valid, before there is anything to send.
+func (r *response[T]) start() error {
+	r.started = true
+	return http.NewResponseController(r.w).Flush()
+}
+
+func (r *response[T]) send(value T) error {
+	if err := json.NewEncoder(r.w).Encode(value); err != nil {
+		return err
+	}
+	return r.start()
+}
+
+// stream reports the error of produce by the status or, if that has been sent, as the last object.
+func stream[T any](produce func(context.Context, url.Values, *response[T]) error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/x-ndjson")
+		out := &response[T]{w: w}
+		err := produce(r.Context(), r.URL.Query(), out)
+		if r.Context().Err() != nil {
+			err = context.Cause(r.Context())
+		}
+		if errors.Is(err, context.Canceled) {
+			err = errors.New("noded is stopping")
+		}
+		known, hasStatus := errors.AsType[statusError](err)
+		switch {
+		case err == nil:
+		case out.started:
+			_ = json.NewEncoder(w).Encode(map[string]string{"error": err.Error()}) // the client may be gone
+		case hasStatus:
+			http.Error(w, err.Error(), known.status)
+		default:
+			http.Error(w, err.Error(), http.StatusBadGateway)
+		}
+	})
+}
