@@ -40,6 +40,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 				groupCommands(c, applets),
 				discoveryCommands(c),
 				secretCommands(c),
+				inspectCommands(c),
 			),
 			unitCommands(c),
 		),

@@ -35,7 +35,8 @@ func writeReport(c *cli.Call, ctx *ucli.Context) error {
 	case name == "":
 		name = time.Now().UTC().Format("corebox-report-20060102-150405.tar.gz")
 	}
-	collector := report.Collector{Root: string(local.FindRoot()), Timeout: ctx.Duration("timeout")}
+	root := local.FindRoot()
+	collector := report.Collector{Root: string(root), Timeout: ctx.Duration("timeout"), Known: root.SecretRedactor()}
 	sources := report.Sources()
 	if name == "-" {
 		_, err := collector.Write(ctx.Context, c.Out, sources)

@@ -24,6 +24,7 @@ func components() []component {
 		{"forward", runForward},
 		{"groups", runGroups},
 		{"health", runHealth},
+		{"inspect", runInspect},
 		{"rollouts", runRollouts},
 		{"secrets", runSecrets},
 		{"updates", runUpdates},

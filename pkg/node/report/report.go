@@ -44,6 +44,8 @@ func (s Source) String() string {
 type Collector struct {
 	Root    string        // the directory that stands for / in the paths of files
 	Timeout time.Duration // for each command
+	// Known, if set, replaces secrets that the caller knows of, and that Redact may not recognize.
+	Known *strings.Replacer
 }
 
 // Write writes a bundle of the sources to w and returns how many of them failed. A failed source
@@ -60,6 +62,9 @@ func (c Collector) Write(ctx context.Context, w io.Writer, sources []Source) (fa
 		result := "ok"
 		if err != nil {
 			failed, result = failed+1, err.Error()
+		}
+		if c.Known != nil {
+			text, result = c.Known.Replace(text), c.Known.Replace(result)
 		}
 		fmt.Fprintf(&manifest, "%s\t%s\t%s\n", s.Name, s, result)
 		if err := add(archive, s.Name, text); err != nil {

@@ -15,8 +15,11 @@ type SecretSource interface {
 	Secret(name string) (string, error)
 }
 
-// UsesSecrets reports whether a template that passes Check calls the function secret anywhere.
+// UsesSecrets reports whether a template is valid, and calls the function secret anywhere.
 func UsesSecrets(text string) bool {
+	if Check("", text) != nil {
+		return false
+	}
 	others := (&functions{}).table()
 	delete(others, "secret")
 	_, err := template.New("").Funcs(others).Parse(text)

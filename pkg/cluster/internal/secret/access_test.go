@@ -1,0 +1,118 @@
+package secret
+
+import (
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func selector(t *testing.T, text string) rollout.Selector {
+	t.Helper()
+	s, err := rollout.ParseSelector(text)
+	must(t, err)
+	return s
+}
+
+// labeled returns a node that joined with its own labels, and was then granted others.
+func labeled(t *testing.T, own, granted string) registry.Node {
+	t.Helper()
+	labels, err := registry.ParseLabels(own)
+	must(t, err)
+	given, err := registry.ParseLabels(granted)
+	must(t, err)
+	n := registry.Node{Labels: labels}
+	must(t, n.Grant(given, nil))
+	return n
+}
+
+func TestEarns(t *testing.T) {
+	for _, c := range []struct {
+		selector, own, granted string
+		want                   bool
+	}{
+		{"", "", "", true},
+		{"role=db", "", "role=db", true},
+		{"role=db", "role=db", "", false},
+		{"role=db", "role=db", "zone=a", false},
+		{"role=db", "role=db", "role=web", false},
+		{"role=db", "role=web", "role=db", true},
+		{"role", "role=db", "", false},
+		{"role", "", "role=", true},
+		{"role=db,zone=a", "zone=a", "role=db", false},
+		{"role=db,zone!=a", "", "role=db", true},
+		{"role=db,zone!=a", "zone=a", "role=db", false},
+		{"role=db,zone!=a", "zone=b", "role=db,zone=a", false},
+		{"role=db,!canary", "canary=", "role=db", false},
+	} {
+		for _, replica := range []bool{false, true} {
+			n := labeled(t, c.own, c.granted)
+			n.Replica = replica
+			if got := Earns(n, selector(t, c.selector)); got != c.want {
+				t.Errorf("%+v, replica %v: got %v", c, replica, got)
+			}
+		}
+	}
+}
+
+func TestOwnLabelsEarnNothing(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	some := func(choices ...string) string { return choices[random.IntN(len(choices))] }
+	join := func(terms ...string) string { return strings.Join(strings.Fields(strings.Join(terms, " ")), ",") }
+	labels := func() string { return join(some("", "a=1", "a=2"), some("", "b=1", "b=2")) }
+	earned := 0
+	for range 2000 {
+		s := selector(t, join(some("", "a", "!a", "a=1", "a!=1"), some("", "b", "!b", "b=1", "b!=1")))
+		own, granted := labels(), labels()
+		if !Earns(labeled(t, own, granted), s) {
+			continue
+		}
+		earned++
+		if !Earns(labeled(t, "", granted), s) {
+			t.Fatalf("a node that was granted %q earns %q by joining with %q", granted, s, own)
+		}
+	}
+	if earned < 100 {
+		t.Errorf("only %d nodes earned a secret", earned)
+	}
+}
+
+func TestProgress(t *testing.T) {
+	entry := func(name, own, granted string, status *registry.Status) registry.Entry {
+		n := labeled(t, own, granted)
+		n.Name = name
+		return registry.Entry{Node: n, Status: status}
+	}
+	has := func(versions map[string]bool) *registry.Status { return &registry.Status{Secrets: versions} }
+	got := Progress(Spec{Version: "new", Selector: selector(t, "role=db")}, []registry.Entry{
+		entry("done", "", "role=db", has(map[string]bool{"new": true})),
+		entry("behind", "", "role=db", has(map[string]bool{"old": true})),
+		entry("broken", "", "role=db", has(map[string]bool{"new": false})),
+		entry("off", "", "role=db", nil),
+		entry("older", "", "role=db", has(nil)),
+		entry("claiming", "role=db", "", has(map[string]bool{"new": true})),
+		entry("other", "", "role=web", has(map[string]bool{})),
+	})
+	want := map[string]State{"done": Delivered, "behind": Pending, "broken": Failed, "off": Down, "older": Unsupported, "claiming": Withheld}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v", got)
+	}
+}
+
+// Release 0.2.0 has no rule of its own for these keys, and hides this prefix.
+func TestValuesLieWhereEveryReleaseHidesThem(t *testing.T) {
+	if !strings.HasPrefix(layout.SecretValues, "/corebox/cluster/secrets/") {
+		t.Errorf("the values are in %s", layout.SecretValues)
+	}
+}
