@@ -43,7 +43,10 @@ func copyEntry(to, from string) error {
 		if err != nil {
 			return err
 		}
-		return errors.Join(os.Symlink(target, to), os.Lchown(to, int(stat.Uid), int(stat.Gid)))
+		if err := os.Symlink(target, to); err != nil {
+			return err
+		}
+		return os.Lchown(to, int(stat.Uid), int(stat.Gid))
 	case unix.S_IFDIR:
 		err = os.MkdirAll(to, 0o700)
 	case unix.S_IFREG:
@@ -54,8 +57,17 @@ func copyEntry(to, from string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.Lchown(to, int(stat.Uid), int(stat.Gid)), unix.Chmod(to, stat.Mode&0o7777),
-		copyAttributes(to, from), unix.UtimesNano(to, []unix.Timespec{stat.Atim, stat.Mtim}))
+	// The mode and the capabilities are meant for this owner. A set-user-ID file must not become root's.
+	if err := os.Lchown(to, int(stat.Uid), int(stat.Gid)); err != nil {
+		return err
+	}
+	if err := unix.Chmod(to, stat.Mode&0o7777); err != nil {
+		return &fs.PathError{Op: "chmod", Path: to, Err: err}
+	}
+	if err := copyAttributes(to, from); err != nil {
+		return err
+	}
+	return unix.UtimesNano(to, []unix.Timespec{stat.Atim, stat.Mtim})
 }
 
 func copyFile(to, from string) error {
