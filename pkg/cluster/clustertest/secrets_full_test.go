@@ -50,17 +50,27 @@ func TestContainersAcrossNodes(t *testing.T) {
 	await(t, b, "Server", "box", "version")
 	b.MustRun("sh", "-ec", "mkdir -p fs/bin; for t in sh sleep cat; do cp /bin/busybox fs/bin/$t; done; tar -C fs -c . | box import - busybox")
 
-	// It starts before its secret arrives, as at a boot.
-	b.MustRun("box", "run", "-d", "--name", "db", "--network", "none", "--stop-signal", "KILL", "-v", b.Root.Path(local.SecretsDir+"/db")+":/run/secrets/db:ro",
+	a.MustRun(setSecret("db", "first-value", "--all")...)
+	b.MustRun("box", "run", "-d", "--name", "db", "--network", "none", "--stop-signal", "KILL",
+		"--mount", "type=bind,readonly,target=/run/secrets/db,source="+b.Root.Path(local.SecretsDir+"/db"),
 		"busybox", "sh", "-c", `echo "using $(cat /run/secrets/db)" >&2; exec sleep 1000`)
 	b.MustRun("box", "create", "--name", "stopped", "--network", "none", "busybox", "sleep", "1000")
 	b.MustRun("box", "run", "-d", "-t", "--name", "terminal", "--network", "none", "busybox", "sh", "-c", "echo typed")
-	for _, value := range []string{"first-value", "second-value"} {
+	change := func(value string) {
+		t.Helper()
 		a.MustRun(setSecret("db", value, "--all", "--restart-container", "db,stopped,absent")...)
 		if got := b.MustRun("box", "exec", "db", "cat", "/run/secrets/db"); got != value {
 			t.Errorf("the container has %q, want %q", got, value)
 		}
 	}
+	change("second-value")
+
+	// It is started before its secret arrives, as at a boot.
+	a.MustRun("nodectl", "secret", "delete", "db")
+	awaitSecret(t, b, "db", "")
+	refused(t, b, "secrets/db", "box", "restart", "db")
+	change("third-value")
+
 	await(t, a, "n2 db: using [redacted]", "nodectl", "logs", "--container", "db", "-n", "1")
 	await(t, a, `"source":"terminal","message":"typed"}`, "nodectl", "logs", "--container", "terminal", "--follow", "-o", "json")
 	await(t, a, "n2 stopped busybox Created", "nodectl", "ps", "--all")

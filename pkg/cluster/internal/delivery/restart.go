@@ -62,7 +62,8 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 	return strings.TrimSpace(string(output)), nil
 }
 
-// RestartContainer restarts a running container, which binds its mounts anew.
+// RestartContainer restarts a running container, which binds its mounts anew. It also starts one
+// whose last start failed, as it does after a boot while the secret is missing.
 func (s System) RestartContainer(ctx context.Context, name string) error {
 	if !engine.InUse(s.Root) {
 		return nil
@@ -83,8 +84,11 @@ func (s System) RestartContainer(ctx context.Context, name string) error {
 	}
 	c := found.Container
 	named := c.Name == "/"+name // the engine also takes "db" for the start of an ID
-	running := c.State != nil && c.State.Running
-	if !named || !running {
+	if !named || c.State == nil {
+		return nil
+	}
+	stopped := !c.State.Running && c.State.Error == ""
+	if stopped {
 		return nil
 	}
 	_, err = boxd.ContainerRestart(ctx, c.ID, client.ContainerRestartOptions{})
