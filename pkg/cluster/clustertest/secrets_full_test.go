@@ -118,3 +118,29 @@ func TestEarlierNodesLeakNoSecret(t *testing.T) {
 	}
 	refused(t, replica, "n3: nothing listens on port 2382", "nodectl", "ps")
 }
+
+func TestSecretsSurviveARotationAndARestore(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 2, "--replicas", "1")
+	a, b := c.Nodes[0], c.Nodes[1]
+	a.MustRun("nodectl", "label", "n2", "role=db")
+	a.MustRun(setSecret("db", "before", "--selector", "role=db")...)
+
+	a.MustRun("nodectl", "ca", "rotate", "--retire")
+	powerCycleAll(b)
+	awaitSecret(t, b, "db", "before")
+
+	await(t, a, "Snapshot saved", "kvctl", "snapshot", "save", "store.db")
+	a.MustRun(setSecret("db", "after")...)
+	a.MustRun(setSecret("later", "after", "--all")...)
+	awaitSecret(t, b, "later", "after")
+	a.PowerOff()
+	blank := add(c)
+	blank.MustRun("nodectl", "init", "--from-backup", a.Root.Path("store.db"))
+	awaitSecret(t, b, "db", "before")
+	awaitSecret(t, b, "later", "")
+	await(t, blank, "db role=db 1/1", "nodectl", "secret", "list")
+
+	b.MustRun("nodectl", "leave", "--force")
+	awaitSecret(t, b, "db", "")
+}
