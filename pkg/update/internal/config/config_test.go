@@ -121,6 +121,34 @@ func TestWindows(t *testing.T) {
 	}
 }
 
+func TestWindowNeverOpensBeforeASkippedStart(t *testing.T) {
+	for _, test := range []struct{ zone, windows, now, start string }{
+		{"America/New_York", "Sun 02:00 30m", "2026-03-07 12:00:00", "2026-03-08 03:00:00"},
+		{"America/New_York", "Sun 01:30 30m", "2026-03-07 12:00:00", "2026-03-08 01:30:00"},
+		{"America/Havana", "Sun 00:30 1h", "2026-03-07 12:00:00", "2026-03-08 01:30:00"},
+	} {
+		zone, err := time.LoadLocation(test.zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		windows, err := ParseWindows(test.windows)
+		now, _ := time.ParseInLocation(time.DateTime, test.now, zone)
+		start, _ := windows.Next(now)
+		if err != nil || start.Format(time.DateTime) != test.start {
+			t.Errorf("%q in %s: %v, %v", test.windows, test.zone, start, err)
+		}
+	}
+}
+
+func TestWindowWithATimeZoneIsExplained(t *testing.T) {
+	for _, text := range []string{"Sat 02:00 3h Europe/Berlin", "02:00 3h UTC"} {
+		_, err := ParseWindows(text)
+		if err == nil || !strings.Contains(err.Error(), "node's time zone") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestEveryKeyIsDocumented(t *testing.T) {
 	manual, err := os.ReadFile("../../../../docs/updates.md")
 	if err != nil {

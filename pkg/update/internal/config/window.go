@@ -28,6 +28,9 @@ func ParseWindows(text string) (Windows, error) {
 			return nil, fmt.Errorf("%q is not [DAYS] HH:MM LENGTH, such as \"Sat,Sun 02:00 3h\"", one)
 		}
 		days, clock, length := words[:len(words)-2], words[len(words)-2], words[len(words)-1]
+		if length == "UTC" || strings.Contains(length, "/") {
+			return nil, fmt.Errorf("a window is in the node's time zone, which /etc/localtime sets: leave out %q", length)
+		}
 		start, err := time.Parse("15:04", clock)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a time of day in [DAYS] HH:MM LENGTH", clock)
@@ -105,7 +108,7 @@ func (all Windows) Next(now time.Time) (start, end time.Time) {
 		for offset := -8; offset <= 7; offset++ {
 			// Noon exists on every day; the start may fall into a daylight saving gap.
 			day := time.Date(now.Year(), now.Month(), now.Day()+offset, 12, 0, 0, 0, now.Location())
-			from := time.Date(day.Year(), day.Month(), day.Day(), w.hour, w.minute, 0, 0, now.Location())
+			from := w.startOn(day)
 			to := from.Add(w.length)
 			earliest := start.IsZero() || from.Before(start)
 			if w.days[day.Weekday()] && to.After(now) && earliest {
@@ -114,4 +117,13 @@ func (all Windows) Next(now time.Time) (start, end time.Time) {
 		}
 	}
 	return start, end
+}
+
+// startOn moves a start that daylight saving time skips to AFTER the gap. West of UTC,
+// time.Date would put it before, and the node would reboot earlier than it was allowed to.
+func (w window) startOn(day time.Time) time.Time {
+	start := time.Date(day.Year(), day.Month(), day.Day(), w.hour, w.minute, 0, 0, day.Location())
+	wanted := time.Date(day.Year(), day.Month(), day.Day(), w.hour, w.minute, 0, 0, time.UTC)
+	onTheClock := time.Date(start.Year(), start.Month(), start.Day(), start.Hour(), start.Minute(), 0, 0, time.UTC)
+	return start.Add(max(0, wanted.Sub(onTheClock)))
 }
