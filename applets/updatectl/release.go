@@ -148,7 +148,10 @@ func releaseVerbs() []releaseVerb {
 	}, {
 		name: "bundle", operands: "VERSION FILE", least: 2, most: 2, run: releaseCall.bundle,
 		usage: "Write a release to one file, for 'updatectl apply FILE' on offline nodes", example: "1.2.0 corebox-1.2.0.bundle",
-		flags: []ucli.Flag{&ucli.StringFlag{Name: "platform", Usage: "bundle the release for `PLATFORM`", DefaultText: string(manifest.DefaultPlatform)}},
+		flags: []ucli.Flag{
+			&ucli.StringFlag{Name: "platform", Usage: "bundle the release for `PLATFORM`", DefaultText: string(manifest.DefaultPlatform)},
+			keysFlag("refuse a copy that is older than what the keys in `DIRECTORY` last signed"),
+		},
 	}}
 }
 
@@ -165,7 +168,7 @@ func releaseCommand(c *cli.Call) *ucli.Command {
 		}
 		if v.signs {
 			flags = append(flags,
-				&ucli.StringSliceFlag{Name: "keys", EnvVars: []string{"COREBOX_RELEASE_KEYS"}, Usage: "`DIRECTORY` of private keys; may be repeated", DefaultText: "~/.config/corebox/release-keys"},
+				keysFlag("`DIRECTORY` of private keys; may be repeated"),
 				&ucli.StringSliceFlag{Name: "passphrase-file", Usage: "read the passphrase of all keys, or of one role's, from `[ROLE=]FILE`", DefaultText: "$" + releasePassphraseVariable + ", or ask"})
 		}
 		command.Subcommands = append(command.Subcommands, &ucli.Command{
@@ -200,13 +203,9 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context) error {
 		r.repo.Platform = platform
 	}
 	if v.signs {
-		dirs := slices.DeleteFunc(ctx.StringSlice("keys"), func(dir string) bool { return dir == "" })
-		if len(dirs) == 0 {
-			config, err := os.UserConfigDir()
-			if err != nil {
-				return cli.Usagef("cannot find the key directory: %w; name it with --keys", err)
-			}
-			dirs = []string{filepath.Join(config, "corebox", "release-keys")}
+		dirs, err := keyDirs(ctx)
+		if err != nil {
+			return err
 		}
 		passphrases, err := newReleasePassphrases(c, ctx.StringSlice("passphrase-file"))
 		if err != nil {
@@ -215,4 +214,21 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context) error {
 		r.repo.Keys = &release.Keys{Dirs: dirs, Passphrase: passphrases.get, Stderr: c.Err}
 	}
 	return v.run(r)
+}
+
+func keysFlag(usage string) ucli.Flag {
+	return &ucli.StringSliceFlag{Name: "keys", EnvVars: []string{"COREBOX_RELEASE_KEYS"}, Usage: usage, DefaultText: "~/.config/corebox/release-keys"}
+}
+
+// keyDirs returns the directories of keysFlag, or the default one.
+func keyDirs(ctx *ucli.Context) ([]string, error) {
+	dirs := slices.DeleteFunc(ctx.StringSlice("keys"), func(dir string) bool { return dir == "" })
+	if len(dirs) > 0 {
+		return dirs, nil
+	}
+	config, err := os.UserConfigDir()
+	if err != nil {
+		return nil, cli.Usagef("cannot find the key directory: %w; name it with --keys", err)
+	}
+	return []string{filepath.Join(config, "corebox", "release-keys")}, nil
 }

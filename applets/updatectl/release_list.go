@@ -167,9 +167,25 @@ func (l listedRelease) deltas() string {
 	return cmp.Or(strings.Join(deltas, ", "), "-")
 }
 
+// rollbackTargets returns where the release's nodes go now: a target may have been withdrawn since.
+func (l listedRelease) rollbackTargets() []string {
+	if l.Rollback == nil {
+		return nil
+	}
+	var versions []string
+	for channel := range l.Rollback.To {
+		target, found := l.siblings.RollbackTarget(l.Image.Version, channel)
+		if found {
+			versions = append(versions, target.Image.Version)
+		}
+	}
+	slices.SortFunc(versions, esp.CompareVersions)
+	return slices.Compact(versions)
+}
+
 func (l listedRelease) channels() string {
-	if l.Rollback != nil {
-		targets := slices.Compact(slices.Sorted(maps.Values(l.Rollback.To)))
+	targets := l.rollbackTargets()
+	if len(targets) > 0 {
 		return fmt.Sprintf("withdrawn: %s (rolled back to %s)", l.Withdrawn, strings.Join(targets, " and "))
 	}
 	if l.Withdrawn != "" {

@@ -41,6 +41,9 @@ func describeWithdrawal(item listedRelease, channel string) string {
 // describeRollout returns a line for the present, and one for each wave that is still to come.
 func describeRollout(rollout manifest.Rollout, now time.Time) []string {
 	reached := rollout.Percent(now)
+	if rollout.Paused && reached == 100 {
+		return []string{"paused, until 'resume' opens it to every node"}
+	}
 	if rollout.Paused {
 		return []string{fmt.Sprintf("paused at %s, until 'resume'", shareOfNodes(reached))}
 	}

@@ -66,6 +66,8 @@ func TestReleaseVerbs(t *testing.T) {
 	run("! verify stale", "lacks the rollback of 1.1")
 	run("! verify --repo elsewhere --source www stale", "lacks the rollback of 1.1")
 	run("! promote --repo stale 1.0 beta", "stale copy")
+	run("! bundle --repo stale 1.0 old", "stale copy")
+	run("! mirror www keys", "holds the key")
 	run("restore --repo stale", "rolled back to 1.0")
 	run("mirror stale www", "payloads copied: 0")
 

@@ -74,6 +74,8 @@ func (r releaseCall) bundle() error {
 	if _, err := os.Lstat(r.operands[1]); err == nil {
 		return cli.Cannot("write", r.operands[1], os.ErrExist)
 	}
+	dirs, _ := keyDirs(r.flags) // a bundle needs no keys
+	r.repo.Keys = &release.Keys{Dirs: dirs}
 	expires, err := r.repo.Bundle(r.operands[0], r.operands[1])
 	if err == nil {
 		r.printf("wrote %s; nodes accept it until %s\n", r.operands[1], expires.Format(releaseTimeLayout))

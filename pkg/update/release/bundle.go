@@ -22,7 +22,7 @@ import (
 // Bundle writes one release to a file for `updatectl apply FILE`, and returns when nodes
 // will stop accepting it. It needs no keys, and writes no bundle that nodes would refuse.
 func (r *Repository) Bundle(version, file string) (expires time.Time, err error) {
-	s, err := loadPublic(r.Dir)
+	s, err := r.loadUnlessStale()
 	if err != nil {
 		return expires, err
 	}

@@ -30,7 +30,7 @@ type Schedule struct {
 }
 
 // Promote offers a release on channels, or replaces its schedule there. A paused rollout
-// stays paused.
+// stays paused. In a Guarded repository, so does a paused release on a further channel.
 func (r *Repository) Promote(version string, s Schedule) error {
 	return r.edit(func(m *manifest.Manifest) error {
 		found, err := findOffered(m, r.Platform, version)
@@ -74,6 +74,7 @@ func (r *Repository) promote(release listing, s Schedule) error {
 		return errDevelopment(release.name())
 	}
 	now := r.now()
+	pausedOn := pausedChannel(release.Channels)
 	for _, channel := range slices.Compact(slices.Sorted(slices.Values(s.Channels))) {
 		if err := checkPredecessors(release, channel); err != nil {
 			return err
@@ -84,12 +85,26 @@ func (r *Repository) promote(release listing, s Schedule) error {
 				return fmt.Errorf("cannot change the rollout of %s on %s: %w", release.name(), channel, err)
 			}
 		}
+		if r.Guarded && !replaces && pausedOn != "" {
+			old.Paused = true
+			r.logf("warning: %s is paused on %s, so it starts paused on %s too; 'updatectl release resume %s %[3]s' opens it there", release.name(), pausedOn, channel, release.Image.Version)
+		}
 		if release.Channels == nil {
 			release.Channels = map[string]manifest.Rollout{}
 		}
 		release.Channels[channel] = s.rollout(old, replaces, now)
 	}
 	return nil
+}
+
+// pausedChannel returns the first channel whose rollout is paused, or "".
+func pausedChannel(rollouts map[string]manifest.Rollout) string {
+	for _, channel := range slices.Sorted(maps.Keys(rollouts)) {
+		if rollouts[channel].Paused {
+			return channel
+		}
+	}
+	return ""
 }
 
 // rollout returns the successor of old.

@@ -122,3 +122,27 @@ func TestBundlesThatNodesWouldRefuse(t *testing.T) {
 		t.Errorf("a refusal left %v, %v", left, err)
 	}
 }
+
+func TestPausedReleaseReachesNoFurtherChannel(t *testing.T) {
+	r := guarded(t)
+	add(t, r, "1", AddOptions{Schedule: on("beta")})
+	paused := func(want string) {
+		t.Helper()
+		got := ""
+		for _, channel := range Channels() {
+			if verified(t, r).Releases[0].Channels[channel].Paused {
+				got += channel + " "
+			}
+		}
+		if got != want {
+			t.Errorf("paused on %q, want %q", got, want)
+		}
+	}
+	must(t, r.Pause("1"))
+	must(t, r.Promote("1", on("stable")))
+	add(t, r, "1", AddOptions{Schedule: on("alpha")})
+	paused("alpha beta stable ")
+	must(t, r.Resume("1", "alpha"))
+	must(t, r.Promote("1", on("alpha")))
+	paused("beta stable ")
+}

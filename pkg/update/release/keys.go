@@ -99,7 +99,7 @@ func (k *Keys) unlock(role, id string) (signature.Signer, error) {
 			err = k.decrypt(data, Prompt{Role: role, File: file})
 		}
 		if err == nil && k.unlocked[id] == nil {
-			err = errors.New("it holds another key than its name says")
+			err = errors.New("it holds another key than its name says, or its signer now has another key")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot unlock %s: %w", file, err)

@@ -41,6 +41,9 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 	if Inside(source, r.Dir) {
 		return done, fmt.Errorf("cannot mirror %s into itself", source)
 	}
+	if key := findKey(r.Dir); key != "" {
+		return done, fmt.Errorf("cannot mirror into %s: it holds the key %s, which would be served too", r.Dir, key)
+	}
 	if o.Root == nil {
 		o.Root, err = os.ReadFile(filepath.Join(r.Dir, fetch.MetadataFile(metadata.ROOT, 1)))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -89,6 +92,19 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 		done.Removed, err = r.sweep(s, false)
 	}
 	return done, err
+}
+
+// findKey returns a key file in a directory or one level below it, or "".
+func findKey(dir string) string {
+	for _, below := range []string{"", "*/"} {
+		for _, role := range Roles() {
+			keys, _ := fs.Glob(os.DirFS(dir), below+role+"-*.key") // the pattern is valid
+			if len(keys) > 0 {
+				return keys[0]
+			}
+		}
+	}
+	return ""
 }
 
 // loadWhole reads a repository from its FIRST root, and checks that the chain has the trusted

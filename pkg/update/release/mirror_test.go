@@ -139,3 +139,14 @@ func TestCompare(t *testing.T) {
 		outcome(t, Compare(t.Context(), mirror.Dir, source.Dir, nil), c.difference)
 	}
 }
+
+func TestMirrorIsNotMadeAroundKeys(t *testing.T) {
+	source := guarded(t)
+	for _, key := range []string{KeyFile("timestamp", "0123456789abcdef"), "keys/" + KeyFile("root", "0123456789abcdef")} {
+		mirror := &Repository{Dir: t.TempDir()}
+		must(t, os.Mkdir(mirror.Dir+"/keys", 0o700))
+		must(t, os.WriteFile(filepath.Join(mirror.Dir, key), nil, 0o600))
+		mirror.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
+		fails(t, second(mirror.Mirror(t.Context(), source.Dir, MirrorOptions{})), "holds the key "+key)
+	}
+}

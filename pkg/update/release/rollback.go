@@ -44,6 +44,8 @@ func (r *Repository) Rollback(version string, o RollbackOptions) error {
 			if o.Reason != "" || bad.Withdrawn == "" {
 				bad.Withdrawn = reason
 			}
+			r.warnOfChannelsLeftBehind(bad)
+			r.warnOfRollbacksTo(bad)
 		}
 		return nil
 	})
@@ -51,12 +53,24 @@ func (r *Repository) Rollback(version string, o RollbackOptions) error {
 
 // warnOfRollbacksTo names the rollbacks that a withdrawal leaves without a target.
 func (r *Repository) warnOfRollbacksTo(withdrawn listing) {
-	if withdrawn.Rollback != nil {
-		return // nodes follow both decisions
-	}
 	for _, later := range withdrawn.siblings.Releases {
-		if later.Rollback != nil && slices.Contains(slices.Collect(maps.Values(later.Rollback.To)), withdrawn.Image.Version) {
-			r.logf("warning: nodes that run %s can no longer return to %s; roll back either release to give them another target", later.Image.Version, withdrawn.name())
+		if later.Rollback == nil {
+			continue
+		}
+		for _, channel := range slices.Sorted(maps.Keys(later.Rollback.To)) {
+			_, goesFurther := withdrawn.siblings.RollbackTarget(later.Image.Version, channel)
+			if later.Rollback.To[channel] == withdrawn.Image.Version && !goesFurther {
+				r.logf("warning: nodes that run %s can no longer return to %s on %s; roll back either release to give them another target", later.Image.Version, withdrawn.name(), channel)
+			}
+		}
+	}
+}
+
+// warnOfChannelsLeftBehind names the channels of a rolled back release that have no target.
+func (r *Repository) warnOfChannelsLeftBehind(bad listing) {
+	for _, channel := range slices.Sorted(maps.Keys(bad.Channels)) {
+		if bad.Rollback.To[channel] == "" {
+			r.logf("warning: nodes on %s stay on %s; promote the release to return to on %[1]s, and roll back again", channel, bad.name())
 		}
 	}
 }

@@ -95,3 +95,21 @@ func TestRollbackWithdraws(t *testing.T) {
 		t.Errorf("logged %q", log)
 	}
 }
+
+func TestRollbackNamesTheNodesThatStay(t *testing.T) {
+	r, log := guarded(t), ""
+	add(t, r, "1", AddOptions{Schedule: on("stable")})
+	add(t, r, "2", AddOptions{Schedule: on("beta", "stable")})
+	add(t, r, "3", AddOptions{Schedule: on("beta", "stable")})
+	r.Log = func(line string) {
+		warning, _, _ := strings.Cut(line, ";")
+		log += warning + "\n"
+	}
+	must(t, r.Rollback("3", RollbackOptions{}))
+	must(t, r.Rollback("2", RollbackOptions{}))
+	must(t, r.Promote("1", on("beta")))
+	must(t, r.Rollback("2", RollbackOptions{}))
+	if log != "warning: nodes on beta stay on 2\nwarning: nodes that run 3 can no longer return to 2 on beta\n" {
+		t.Errorf("logged %q", log)
+	}
+}

@@ -77,6 +77,30 @@ func (last lastSigned) checkCurrent(s *state) error {
 	return nil
 }
 
+// loadUnlessStale is loadPublic for a bundle, whose node may never learn of a later withdrawal.
+// It can recognize a stale copy only where the key directory of this repository is at hand.
+func (r *Repository) loadUnlessStale() (*state, error) {
+	if !r.Guarded || r.checkKeyDirs() != nil {
+		return loadPublic(r.Dir)
+	}
+	root, err := os.ReadFile(r.besideKeys(RootFile))
+	if err != nil {
+		return loadPublic(r.Dir)
+	}
+	last, errLast := r.readLastSigned() // BEFORE the repository, which may be signed meanwhile
+	s, err := loadPublic(r.Dir)
+	if err != nil || !s.hasRoot(root) {
+		return s, err
+	}
+	if errLast != nil {
+		return nil, errLast
+	}
+	if err := last.checkCurrent(s); err != nil {
+		return nil, fmt.Errorf("cannot bundle from %s: it is a stale copy; %w; use the current copy", r.Dir, err)
+	}
+	return s, nil
+}
+
 // restore repeats in the manifest of a backup what was decided later, and returns the names of
 // the releases that are lost. Those count as pruned, so only the same image can be added again.
 func (last lastSigned) restore(m *manifest.Manifest) (lost []string) {

@@ -115,3 +115,20 @@ func TestUnwritableRecordOnlyWarns(t *testing.T) {
 		t.Errorf("logged %q", log)
 	}
 }
+
+func TestStaleCopyIsNotBundled(t *testing.T) {
+	r, file := guarded(t), filepath.Join(t.TempDir(), "bundle")
+	add(t, r, "1", AddOptions{Schedule: on("stable")})
+	stale := backup(t, r)
+	must(t, second(stale.Bundle("1", file)))
+	must(t, r.Withdraw("1", "bad"))
+	fails(t, second(stale.Bundle("1", file)), "it lacks the withdrawal of 1")
+
+	// Neither the keys of another repository nor missing ones are an obstacle.
+	must(t, os.WriteFile(r.besideKeys(RootFile), []byte("{}"), 0o644))
+	must(t, second(stale.Bundle("1", file)))
+	for _, keys := range []*Keys{nil, {Dirs: []string{t.TempDir()}}} {
+		stale.Keys = keys
+		must(t, second(stale.Bundle("1", file)))
+	}
+}
