@@ -40,6 +40,9 @@ func (a *agent) download(ctx context.Context) error {
 	}
 	before := u.Checkpoint
 	err := a.install(ctx, a.source.repository, p)
+	if err == nil && u.Reported {
+		a.checks.next, a.source.declined = time.Time{}, nil // the reboot needs a new grant
+	}
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -62,6 +65,7 @@ func (a *agent) download(ctx context.Context) error {
 	if persistent && !u.Reported {
 		u.Reported = true
 		a.tell(omaha.Cancelled, err.Error()) // a mirror's fault must not count against the release
+		a.stopAsking()
 	}
 	return errors.Join(err, a.save())
 }

@@ -37,16 +37,20 @@ type deferral string
 
 func (d deferral) Error() string { return string(d) }
 
-// checkHooksCanBeUndone defers a fleet rollback that would leave every node drained.
+// checkHooksCanBeUndone finds what would leave the node drained: a hook of either kind that
+// cannot run, or a fleet rollback to a version without hooks, which it defers.
 func (a *agent) checkHooksCanBeUndone() error {
+	hooks, err := hook.List(a.Root, hook.PreReboot)
+	if err != nil {
+		return err
+	}
+	if _, err := hook.List(a.Root, hook.PostReboot); err != nil {
+		return err
+	}
 	u := a.record.Update
 	unattendedRecall := u.Recall && !u.Requested
-	if !unattendedRecall || !a.slots.Other.Legacy {
+	if !unattendedRecall || !a.slots.Other.Legacy || len(hooks) == 0 {
 		return nil
-	}
-	hooks, err := hook.List(a.Root, hook.PreReboot)
-	if err != nil || len(hooks) == 0 {
-		return err
 	}
 	return deferral(fmt.Sprintf("the rollback to %s would leave this node drained, because that version runs no post-reboot hooks; run 'updatectl reboot', and then undo the pre-reboot hooks by hand", u.Image.Version))
 }

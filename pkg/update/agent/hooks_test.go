@@ -70,6 +70,26 @@ func TestForceSkipsABrokenHook(t *testing.T) {
 	n.updatesTo("2")
 }
 
+func TestHookThatCannotRunDrainsNothing(t *testing.T) {
+	for _, hook := range []string{"pre-reboot.d/drain", "post-reboot.d/undrain"} {
+		t.Run(path.Base(hook), func(t *testing.T) {
+			w := newWorld(t)
+			var requests atomic.Int32
+			server := w.serve(func(http.ResponseWriter, *http.Request) { requests.Add(1) })
+			n := w.node("a", "REBOOT_STRATEGY=fleetlock FLEETLOCK_URL="+server)
+			n.addHooks()
+			must(t, os.Chmod(n.dir+"/etc/corebox/"+hook, 0o644))
+			w.publish("2")
+			n.await("^waiting.*error: cannot run the hook .*" + hook + ": it is not executable")
+			if calls := n.read("calls")(); calls != "absent" || requests.Load() > 0 {
+				t.Errorf("after %d requests for the lock, the hooks ran as %q", requests.Load(), calls)
+			}
+			n.addHooks()
+			n.rebootsInto("2")
+		})
+	}
+}
+
 func TestWarnedUserRebootsIntoTheUpdate(t *testing.T) {
 	w := newWorld(t)
 	var n *node

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 )
@@ -51,11 +52,13 @@ func (s *nebraska) serve(out http.ResponseWriter, r *http.Request) {
 	case app.UpdateCheck == nil:
 	case s.started:
 		status = "error-updateInProgressOnInstance"
-	case app.Version == s.version:
+	case esp.CompareVersions(app.Version, s.version) >= 0:
 		check = `<updatecheck status="noupdate"/>`
 	default:
+		if !s.open {
+			s.grants.Add(1)
+		}
 		s.open = true
-		s.grants.Add(1)
 		check = `<updatecheck status="ok"><manifest version="` + s.version + `"/></updatecheck>`
 	}
 	_, _ = fmt.Fprintf(out, `<response protocol="3.0"><app appid="%s" status="%s">%s</app></response>`, app.ID, status, check)
@@ -67,13 +70,19 @@ func (s *nebraska) String() string {
 	return fmt.Sprintf("%d grants, %d errors, open %v", s.grants.Load(), s.errors.Load(), s.open)
 }
 
+func (s *nebraska) offer(version string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.version = version
+}
+
 func (s *nebraska) awaitPings(t *testing.T, more int32) {
 	t.Helper()
 	want := s.pings.Load() + more
 	await(t, "true", func() string { return fmt.Sprint(s.pings.Load() >= want) })
 }
 
-func TestDeclinedGrantIsClosedWithoutAnError(t *testing.T) {
+func TestFallbackIsTheLastThatTheServerHears(t *testing.T) {
 	w := newWorld(t)
 	w.publish("2")
 	server := newNebraska(w, "2")
@@ -82,13 +91,43 @@ func TestDeclinedGrantIsClosedWithoutAnError(t *testing.T) {
 	n.failsGate("no network", "1")
 	n.await("^idle: 2 was rejected")
 	server.awaitPings(t, 3)
-	await(t, "^2 grants, 1 errors, open false$", server.String)
+	await(t, "^1 grants, 1 errors, open false$", server.String)
+	await(t, `3/0 no network\s*$`, server.events.String)
 
-	server.mu.Lock()
-	server.version = "3"
-	server.mu.Unlock()
+	server.offer("3")
 	w.publish("3")
 	n.updatesTo("3")
+}
+
+func TestOfferDuringARollbackIsDeclined(t *testing.T) {
+	w := newWorld(t)
+	w.publish("2")
+	server := newNebraska(w, "2")
+	n := w.node("a", "OMAHA_URL="+server.url)
+	n.updatesTo("2")
+	n.configure("REBOOT_STRATEGY=off OMAHA_URL=" + server.url)
+	w.rollBack("2", "")
+	n.await("^waiting: 1 starts at the next reboot")
+	server.offer("3") // which is not published
+	server.awaitPings(t, 3)
+	await(t, "^2 grants, 0 errors, open false$", server.String)
+	n.await("^waiting: 1 starts at the next reboot")
+}
+
+func TestFailingDownloadLeavesNoGrantOpen(t *testing.T) {
+	w := newWorld(t)
+	w.spoil(1<<30, damages()["missing"])
+	w.publish("2")
+	server := newNebraska(w, "2")
+	n := w.node("a", "OMAHA_URL="+server.url)
+	for _, reports := range []int32{1, 2} { // the second grant follows after declinedChecks
+		await(t, "true", func() string { return fmt.Sprint(server.errors.Load() >= reports) })
+		await(t, "open false$", server.String)
+	}
+	server.awaitPings(t, 1)
+	w.intercept.Store(nil)
+	n.updatesTo("2")
+	await(t, `3/2\s*$`, server.events.String)
 }
 
 func TestCheckByHandLeavesNoGrant(t *testing.T) {

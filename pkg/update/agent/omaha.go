@@ -14,7 +14,7 @@ import (
 // declinedChecks is for how many check intervals a node that has declined an offer only pings.
 const declinedChecks = 8
 
-// A decline is the circumstances in which the node refused the Omaha server's offer.
+// A decline is the circumstances in which the node gave the Omaha server's offer back.
 type decline struct {
 	acceptable []string // the versions that it would have taken
 	at         time.Time
@@ -61,8 +61,14 @@ func (a *agent) askOmaha(ctx context.Context) error {
 		return nil
 	}
 	acceptable := plan.Acceptable(a.source.manifest, a.policy())
-	stillDeclined := u == nil && a.source.declined.stands(acceptable, a.config.Interval)
+	stillDeclined := !a.holdsGrant() && a.source.declined.stands(acceptable, a.config.Interval)
 	if a.onTrial() || stillDeclined {
+		return a.pingOmaha(ctx)
+	}
+	rejected := a.rejectedRelease()
+	if u == nil && len(acceptable) == 0 && rejected != "" {
+		// Declining it would replace the node's error in Nebraska with a completed update.
+		a.source.granted, a.source.held = rejected, ""
 		return a.pingOmaha(ctx)
 	}
 	granted, err := a.omaha().Check(ctx)
@@ -81,11 +87,47 @@ func (a *agent) askOmaha(ctx context.Context) error {
 	if forgotten && len(a.record.Outbox) == 0 {
 		a.queue(omaha.Event{Kind: omaha.Cancelled, Previous: a.slots.Running.Version})
 	}
-	if granted != "" && u == nil && !a.takes(granted) {
-		a.source.declined = &decline{acceptable: acceptable, at: time.Now()}
+	switch {
+	case granted == "" || a.holdsGrant():
+	case !a.takes(granted):
+		a.stopAsking()
 		a.queue(omaha.Declined())
+	case u != nil && u.Reported: // the next failure has to end this grant too, before it times out
+		u.Reported, a.steps.next = false, time.Time{}
 	}
 	return nil
+}
+
+// holdsGrant says whether the server's offers belong to the update in progress, whose end will
+// end the grant. A rollback needs none, and reporting a failing download has ended it.
+func (a *agent) holdsGrant() bool {
+	u := a.record.Update
+	if u == nil || u.Recall {
+		return false
+	}
+	return u.Staged || !u.Reported
+}
+
+// stopAsking makes the next checks only ping, since each offer would open another grant.
+func (a *agent) stopAsking() {
+	a.source.declined = &decline{acceptable: plan.Acceptable(a.source.manifest, a.policy()), at: time.Now()}
+}
+
+// rejectedRelease returns the newest release that is still offered and has failed on this node.
+// It is "" if there is none, or if the node has to ask whether it may roll back.
+func (a *agent) rejectedRelease() string {
+	m, rejected := a.source.manifest, a.rejected()
+	if _, recalled := m.RollbackTarget(a.slots.Running.Version, a.config.Channel); recalled {
+		return ""
+	}
+	for _, r := range slices.Backward(m.Releases) {
+		_, inChannel := r.Channels[a.config.Channel]
+		_, failed := rejected[r.Image.Version]
+		if failed && inChannel && r.Withdrawn == "" {
+			return r.Image.Version
+		}
+	}
+	return ""
 }
 
 // takes says whether the node is about to start on the version that it was granted, or on a

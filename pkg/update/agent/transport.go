@@ -24,13 +24,20 @@ func (a *agent) client() *http.Client {
 	if a.source.http != nil {
 		return a.source.http
 	}
-	proxy := httpproxy.FromEnvironment()
-	if a.config.Proxy != "" {
-		proxy.HTTPProxy, proxy.HTTPSProxy = a.config.Proxy, a.config.Proxy
-	}
-	proxy.NoProxy = cmp.Or(a.config.NoProxy, proxy.NoProxy)
-	a.source.http = &http.Client{Transport: &transport{proxy: proxy.ProxyFunc(), files: a.config.TLS, caDir: a.hostPath("etc/ssl/certs")}}
+	proxy := proxies(a.config, os.Getenv).ProxyFunc()
+	a.source.http = &http.Client{Transport: &transport{proxy: proxy, files: a.config.TLS, caDir: a.hostPath("etc/ssl/certs")}}
 	return a.source.http
+}
+
+// proxies prefers the settings to the environment. Unlike Go's own rules it knows ALL_PROXY, which
+// is how update_engine and curl are given one proxy for everything.
+func proxies(c config.Config, getenv func(string) string) *httpproxy.Config {
+	variable := func(name string) string { return cmp.Or(getenv(name), getenv(strings.ToLower(name))) }
+	return &httpproxy.Config{
+		HTTPProxy:  cmp.Or(c.Proxy, variable("HTTP_PROXY"), variable("ALL_PROXY")),
+		HTTPSProxy: cmp.Or(c.Proxy, variable("HTTPS_PROXY"), variable("ALL_PROXY")),
+		NoProxy:    cmp.Or(c.NoProxy, variable("NO_PROXY")),
+	}
 }
 
 // A transport follows changes of the certificate files. Go reads the system's CAs only once in

@@ -17,9 +17,7 @@ func TestDegradedBadRelease(t *testing.T) {
 		n := w.node(name, setting)
 		n.rebootsInto("2.0.0")
 		n.failsGate("no network", "1")
-		if name == "c" {
-			n.await("halted: it failed on 3")
-		}
+		n.await("^idle: 2.0.0 was rejected")
 	}
 	n := w.node("d", setting)
 	n.await("halted: it failed on 3")
