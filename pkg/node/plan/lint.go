@@ -116,7 +116,7 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.lintMountUnit(at, name, e)
 	case strings.HasPrefix(name, unitDir):
 		p.lintUnit(at, name, e)
-	default:
+	case !p.isInVolume(name): // a container has programs of its own
 		p.lintScript(at, e.Data)
 	}
 }

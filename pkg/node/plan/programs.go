@@ -99,6 +99,18 @@ func unquote(word string) string {
 
 func isShell(program string) bool { return path.Base(program) == "sh" || path.Base(program) == "bash" }
 
+// isInVolume reports whether a Quadlet file mounts this file into a container, by itself or with
+// its directory. A top-level directory, or one such as /var/opt, has the node's scripts too.
+func (p *planner) isInVolume(name string) bool {
+	for source := name; strings.Count(source, "/") > 2; source = path.Dir(source) {
+		byLink := strings.TrimPrefix(source, "/var") // /srv for /var/srv
+		if p.mentions("Volume="+source+":", name) || p.mentions("Volume="+byLink+":", name) {
+			return true
+		}
+	}
+	return false
+}
+
 func (p *planner) lintScript(at position, text []byte) {
 	if !bytes.HasPrefix(text, []byte("#!")) {
 		return

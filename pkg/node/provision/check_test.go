@@ -16,6 +16,10 @@ func problems(t testing.TB) [][]string {
 	file := func(path, text string) string {
 		return fmt.Sprintf(butane+"storage: {files: [{path: %s, contents: {inline: %q}}]}", path, text)
 	}
+	scriptAndVolume := func(script, volume string) string {
+		return fmt.Sprintf(butane+`storage: {files: [{path: %s, contents: {inline: "#!/bin/sh\npsql"}}, `+
+			`{path: /etc/containers/systemd/a.container, contents: {inline: "[Container]\nImage=a\nVolume=%s:/a"}}]}`, script, volume)
+	}
 	bomb := "x-0: &a0 [a, a, a, a]\n"
 	for i := range 12 {
 		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%[2]d, *a%[2]d, *a%[2]d, *a%[2]d]\n", i+1, i)
@@ -77,6 +81,10 @@ func problems(t testing.TB) [][]string {
 		{butane + "passwd: {users: [{name: a, ssh_authorized_keys: [" + publicKey + "], password_hash: $6$salt$abc...}, {name: b, password_hash: $6$salt$" + strings.Repeat("a", 86) + "}, {name: c, password_hash: $y$j9T$salt$" + strings.Repeat("a", 43) + "}]}",
 			"warning: passwd.users.0.password_hash: the hash is incomplete"},
 		{file("/etc", "x"), "is a directory"},
+		{scriptAndVolume("/srv/www/cgi-bin/a", "/srv/www")},
+		{scriptAndVolume("/srv/www/a", "/var/srv/www/a")},
+		{scriptAndVolume("/srv/www2/a", "/srv/www"), "warning: storage.files.0.path: the image has no program psql"},
+		{scriptAndVolume("/opt/bin/a", "/opt"), "warning: storage.files.0.path: the image has no program psql"},
 		{cloud + "hostname: a b\nusers: [{name: a, sudo: 'ALL=(ALL) /bin/id'}]\nchef: {a: b}", "not a host name", "the sudo rule needs a password", "f:4:1: chef"},
 		{cloud + "coreos: {fleet: {a: b}, etcd2: {colour: on}, units: [{name: fleet.service, command: start}]}", "no scheduler", "no such option", "warning: coreos.units.0.name: there is no unit fleet.service"},
 	}
