@@ -16,9 +16,16 @@ import (
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
-func releasedBinary(t *testing.T) string {
+// eachRelease runs a test with the binary of every release.
+func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
+	for _, version := range checks.Releases() {
+		t.Run(version, func(t *testing.T) { test(t, releasedBinary(t, version)) })
+	}
+}
+
+func releasedBinary(t *testing.T, version string) string {
 	t.Helper()
-	build := exec.Command("../scripts/released", "binary")
+	build := exec.Command("../scripts/released", "binary", version)
 	_, hostPath, _ := strings.Cut(os.Getenv("PATH"), ":") // without the applets
 	build.Env, build.Stderr = append(os.Environ(), "PATH="+hostPath), t.Output()
 	dir, err := build.Output()
@@ -28,9 +35,10 @@ func releasedBinary(t *testing.T) string {
 	return filepath.Join(strings.TrimSpace(string(dir)), "corebox")
 }
 
-// Every applet, subcommand and flag in the help of the last release is still there.
-func TestReleasedCommands(t *testing.T) {
-	binary := releasedBinary(t)
+// Every applet, subcommand and flag in the help of a release is still there.
+func TestReleasedCommands(t *testing.T) { eachRelease(t, checkCommands) }
+
+func checkCommands(t *testing.T, binary string) {
 	list, err := exec.Command(binary, "--list").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -78,15 +86,16 @@ func isHidden(parent checks.Command, name string) bool {
 	return err == nil && strings.HasPrefix(string(help), "Usage: "+strings.Join(argv, " "))
 }
 
-// What the daemons of the last release stored opens whole in this version.
-func TestReleasedData(t *testing.T) {
+// What the daemons of a release stored opens whole in this version.
+func TestReleasedData(t *testing.T) { eachRelease(t, checkData) }
+
+func checkData(t *testing.T, released string) {
 	for _, daemon := range []string{"kvd", "boxd"} {
 		t.Run(daemon, func(t *testing.T) {
 			script, err := filepath.Abs("testdata/released/" + daemon + ".sh")
 			if err != nil {
 				t.Fatal(err)
 			}
-			released := releasedBinary(t)
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, "/usr/bin/unshare", "--net", "--mount", "/bin/sh", "-eux", script)

@@ -28,9 +28,10 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// Every HTTP route and gRPC method that the last release serves to clients is still served.
-func TestReleasedRoutes(t *testing.T) {
-	released := releasedBinary(t)
+// Every HTTP route and gRPC method that a release serves to clients is still served.
+func TestReleasedRoutes(t *testing.T) { eachRelease(t, checkRoutes) }
+
+func checkRoutes(t *testing.T, released string) {
 	source := filepath.Join(filepath.Dir(released), "..")
 	t.Run("kvd", func(t *testing.T) {
 		args := strings.Fields("kvd --enable-v2 --enable-pprof --data-dir data --listen-client-urls unix://api:1 --advertise-client-urls unix://api:1")

@@ -25,13 +25,19 @@ func run(t *testing.T, dir string, argv ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// A Go program that compiles against the last release compiles against this one.
+// A Go program that compiles against a release compiles against this version.
 func TestReleasedAPI(t *testing.T) {
+	for _, version := range Releases() {
+		t.Run(version, func(t *testing.T) { checkAPI(t, version) })
+	}
+}
+
+func checkAPI(t *testing.T, version string) {
 	work := t.TempDir()
 	t.Setenv("GOBIN", work)
 	run(t, work, "go", "install", apidiff)
 	tool, export := filepath.Join(work, "apidiff"), filepath.Join(work, "released.export")
-	source := filepath.Dir(run(t, "../..", "scripts/released", "binary"))
+	source := filepath.Dir(run(t, "../..", "scripts/released", "binary", version))
 	run(t, source, tool, "-m", "-w", export, module)
 	if info, err := os.Stat(export); err != nil || info.Size() == 0 {
 		t.Fatalf("apidiff found no API in the release: %v", err)
@@ -50,19 +56,25 @@ func TestReleasedAPI(t *testing.T) {
 	}
 }
 
+func releasedFile(t *testing.T, version, name string) string {
+	commit := run(t, "../..", "scripts/released", "commit", version)
+	return run(t, "../..", "git", "show", commit+":"+name)
+}
+
 func TestReleasedMakeTargets(t *testing.T) {
-	released := run(t, "../..", "git", "show", run(t, "../..", "scripts/released", "commit")+":Makefile")
-	for _, target := range regexp.MustCompile(`(?m)^[a-z-]+:`).FindAllString(released, -1) {
-		if !strings.Contains(read(t, "Makefile"), "\n"+target) {
-			t.Errorf("the Makefile has lost the released target %s keep it as an alias", target)
+	targets := regexp.MustCompile(`(?m)^[a-z-]+:`)
+	for _, version := range Releases() {
+		for _, target := range targets.FindAllString(releasedFile(t, version, "Makefile"), -1) {
+			if !strings.Contains(read(t, "Makefile"), "\n"+target) {
+				t.Errorf("the Makefile has lost the target %s of %s: keep it as an alias", strings.TrimSuffix(target, ":"), version)
+			}
 		}
 	}
 }
 
 // A node refuses an update to the version that it runs.
 func TestVersionIsNew(t *testing.T) {
-	released := run(t, "../..", "git", "show", run(t, "../..", "scripts/released", "commit")+":VERSION")
-	if strings.TrimSpace(read(t, "VERSION")) == released {
-		t.Errorf("version %s is released: raise the one in VERSION", released)
+	if version := strings.TrimSpace(read(t, "VERSION")); slices.Contains(Releases(), version) {
+		t.Errorf("version %s is released: raise the one in VERSION", version)
 	}
 }
