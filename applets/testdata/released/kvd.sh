@@ -8,7 +8,7 @@ start() {
 	tail log; exit 1
 }
 crash() { kill -9 $pid; wait $pid || true; }
-ctl() { kvctl --command-timeout 60s --user root:secret "$@"; }
+ctl() { kvctl --dial-timeout 60s --command-timeout 60s --user root:secret "$@"; }
 dump() {
 	ctl get '' --prefix -w json | jq -c '.header.revision, .kvs[]'
 	ctl get /history --rev "$kept"
@@ -21,7 +21,7 @@ dump() {
 }
 
 start "$OLD" kvd
-old() { "$OLD" kvctl --command-timeout 60s "$@"; }
+old() { "$OLD" kvctl --dial-timeout 60s --command-timeout 60s "$@"; }
 for i in 1 2 3 4 5; do old put /history "$i"; done
 kept=5
 old compaction 4
@@ -49,7 +49,7 @@ echo 'the data directory, as a crash left it'
 start kvd
 dump >got
 cmp want got
-kvctl --command-timeout 60s --user alice:password put /web/new 1
+kvctl --dial-timeout 60s --command-timeout 60s --user alice:password put /web/new 1
 dump >want-after
 crash
 
