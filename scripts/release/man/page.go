@@ -77,9 +77,9 @@ func (r *roff) body(h help) {
 		tag, description, twoColumns := strings.Cut(text, "  ")
 		switch {
 		case text == "":
+			r.request("PP", "")
 		case indent == 0 && strings.HasSuffix(text, ":"):
 			inExample = strings.HasPrefix(text, "Example")
-			r.request("PP", "")
 			r.request("B", escape(text))
 		case indent == 0, indent > deepestRow:
 			r.text(text)

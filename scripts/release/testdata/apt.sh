@@ -2,7 +2,7 @@
 export DEBIAN_FRONTEND=noninteractive
 names='box boxd corebox kvctl kvd nodectl updatectl updateserver'
 
-apt-get install --simulate /corebox.deb | grep -q '^Inst qemu-system-x86 ' # what it recommends exists
+apt-get install --simulate --install-recommends /corebox.deb | grep -q '^Inst qemu-system-x86 ' # what it recommends exists
 apt-get install --yes --no-install-recommends /corebox.deb
 [ -z "$(dpkg --verify corebox)" ]
 for name in $names; do
