@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 		log.Fatal(syscall.Exec("/usr/bin/unshare", append([]string{"unshare", "--mount"}, os.Args...), append(os.Environ(), marker+"=1")))
 	}
 	table := slices.DeleteFunc(applets.Table(), func(a cli.Applet) bool {
-		return !slices.Contains([]string{"box", "boxd", "kvctl", "kvd", "nodectl", "noded"}, a.Name)
+		return !slices.Contains([]string{"box", "boxd", "boxgenerator", "corebox", "kvctl", "kvd", "nodectl", "noded", "updatectl"}, a.Name)
 	})
 	clustertest.Main(m, append(table,
 		cli.Applet{Name: "soak-updated", Main: Updated}, cli.Applet{Name: "gated-updated", Main: gatedUpdated}, cli.Applet{Name: "gate", Main: passGate}))
