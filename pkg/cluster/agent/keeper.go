@@ -170,6 +170,8 @@ const maxRenewDelay = 10 * time.Second
 func (k *keeper) tend(ctx context.Context, s local.State, seen *stored) bool {
 	now := standing{state: s, seen: seen, connected: k.env.Connected(), expiring: k.Due(s), address: join.CurrentAddress(s), now: time.Now()}
 	now.second, _ = k.env.second.get()
+	link, _ := k.env.linked.get()
+	now.detoured = k.env.detour(link) != nil
 	why := now.need()
 	if why == needsNothing {
 		k.next, k.delay, k.inUseSince = time.Time{}, 0, time.Time{}

@@ -41,6 +41,7 @@ type standing struct {
 	state     local.State
 	seen      *stored    // nil until the store has responded
 	connected bool       // it has a session
+	detoured  bool       // it is a replica, and uses another one because its own is not ready
 	expiring  bool       // its certificates are due
 	address   netip.Addr // that it should have
 	second    netip.Addr // and of the other family
@@ -57,6 +58,7 @@ const (
 	needsAddress     need = "its address has changed"
 	needsSecond      need = "its address of the other family has changed"
 	needsCertificate need = "its certificates are due"
+	needsMember      need = "its kvd is not ready, and may no longer be a member"
 	needsKey         need = "it has to replace its key"
 	needsReplica     need = "it is due a replica"
 	needsRecord      need = "the store has another record of it"
@@ -71,6 +73,8 @@ func (s standing) need() need {
 		return needsSession
 	case s.address != own.Node.Address:
 		return needsAddress
+	case s.detoured:
+		return needsMember
 	case s.expiring:
 		return needsCertificate
 	case own.Node.KeySerial < own.Trust.Rekey:
@@ -119,7 +123,8 @@ func (s standing) peers(callers []netip.Addr, firstAttempt bool, shuffle func([]
 	peers = append(peers, replicas...)
 
 	// Otherwise its own replica would only confirm what the node has.
-	storeHasNews := s.connected || s.trustDiffers()
+	ownIsReady := s.connected && !s.detoured
+	storeHasNews := ownIsReady || s.trustDiffers()
 	if !s.state.Node.Replica || !storeHasNews {
 		return peers
 	}
