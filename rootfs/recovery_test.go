@@ -87,7 +87,7 @@ func situations() []situation {
 			make: "mkdir -p /etc/systemd/system/sshd.service.d; " +
 				`printf '[Unit]\nAfter=corebox.target\nBefore=multi-user.target\n' > /etc/systemd/system/sshd.service.d/override.conf`,
 			procedure: "An ordering cycle",
-			repaired:  "test ! -e /etc/systemd/system/sshd.service.d",
+			repaired:  "test ! -e /etc/systemd/system/sshd.service.d && systemctl is-active 'corebox-power-button@*.socket' | grep -x active",
 		}}, (*patient).softReboot, stay},
 		{"unsafe repair", []mistake{{
 			name:      "directory without a name",
