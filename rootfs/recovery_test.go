@@ -99,7 +99,7 @@ func situations() []situation {
 		{"read-only", []mistake{{
 			name:      "remounted",
 			make:      "echo u > /proc/sysrq-trigger; while touch /var/tmp/probe 2> /dev/null; do sleep 1; done",
-			health:    `11-state-errors.*cannot be written to`,
+			health:    `11-state-errors.*(cannot be written to|has file system errors)`, // writes in flight become errors
 			procedure: "STATE has errors or is read-only",
 			repaired:  "sudo touch /var/tmp/probe",
 		}}, (*patient).diskTrouble, rebooted},
