@@ -31,7 +31,7 @@ func (c *Client) mountSources(i *image.Image, as name.Tag, to name.Repository) m
 		before := len(sources)
 		for _, l := range layers {
 			if wanted[l.Digest] && sources[l.Digest] == nil {
-				sources[l.Digest] = to.Registry.Repo(source.Context().RepositoryStr()).Digest(source.Identifier())
+				sources[l.Digest] = to.Repo(source.Context().RepositoryStr()).Digest(source.Identifier())
 			}
 		}
 		if len(sources) > before {

@@ -161,7 +161,7 @@ func TestPushMountsLayers(t *testing.T) {
 	pulled, err := c.Pull(t.Context(), tag, nil, image.Platform(), silent)
 	succeed(t, err)
 	var last string
-	pushed, err := c.PushManifest(t.Context(), pulled, tag.Registry.Repo("other").Tag("2"), nil, func(p Progress) { last = p.Status })
+	pushed, err := c.PushManifest(t.Context(), pulled, tag.Repo("other").Tag("2"), nil, func(p Progress) { last = p.Status })
 	succeed(t, err)
 	if n := log.take("POST", "from=tools%2Fhello"); n != len(pulled.Config.RootFS.DiffIDs) {
 		t.Errorf("%d layers were to be mounted", n)
