@@ -153,6 +153,9 @@ func (e *enrollment) readmit(named registry.Node) error {
 	case cert != nil && named.ID == "":
 		// The store no longer knows its token, which may have been a watcher's.
 		e.node = e.newNode(e.request.Name, !pki.HasRole(cert, layout.Replica))
+	case cert != nil && e.s.revokes(named.ID):
+		// Not Expelled: another node's reminder has revoked that key, and is about to remove its record.
+		return refuse(Denied, "the restored store still has the record of an earlier node %s: if this lasts, run 'sudo nodectl remove %[1]s' in the cluster", named.Name)
 	case cert != nil && replacedItsKey:
 		e.stored, e.node = named, named
 		e.replaceKey(e.holder.id)

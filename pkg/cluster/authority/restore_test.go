@@ -45,6 +45,22 @@ func TestSurvivorsRemindARestoredStore(t *testing.T) {
 			f.refused(f.ask(watcher, nil), Expelled, "was removed")
 			f.refused(f.ask(f.newMember(), t), Denied, "was revoked")
 		},
+		"a removed node's successor waits until the record is gone": func(f *fixture) {
+			f.join(forWatchers)
+			restore := f.backup()
+			get(f.Remove(f.ctx, "n2"))
+			f.nodes--
+			successor := f.join(forWatchers)
+			restore()
+			s := get(f.update(f.ctx, func(s *snapshot, c *change) error { // another node's reminder has come this far
+				s.trust = successor.grant.Trust
+				c.putTrust(s)
+				return nil
+			}))
+			f.refused(f.ask(successor, nil), Denied, "an earlier node n2")
+			f.must(f.removeRevoked(f.ctx, s))
+			f.isWatcher(successor)
+		},
 		"of a rotation whose key is lost": func(f *fixture) {
 			restore, first := f.backup(), trust.Signer(f.state().trust)
 			get(f.Rotate(f.ctx, false))
