@@ -22,6 +22,10 @@ func (a Authority) Configure(ctx context.Context, edit func(*registry.Settings))
 		put(c, layout.Settings, s.settings)
 		return nil
 	})
+	if err == nil && s.settings.ReapAfter == 0 {
+		// This only ends every DownSince. No replica will look at them until reaping is on again.
+		_, err = a.Reap(ctx)
+	}
 	return s.settings, err
 }
 

@@ -71,6 +71,18 @@ func TestSeats(t *testing.T) {
 			f.refused(f.ask(dead, nil), Expelled, "was removed")
 			after(time.Minute, "n4")
 		},
+		"turning reaping off forgets who was down": func(f *fixture) {
+			reapAfter := func(d time.Duration) {
+				get(f.Configure(f.ctx, func(s *registry.Settings) { s.ReapAfter = d }))
+			}
+			f.join(forWatchers)
+			reapAfter(time.Minute)
+			get(f.Reap(f.ctx))
+			reapAfter(0)
+			f.now = f.now.Add(time.Hour) // in which nobody looks whether it runs
+			reapAfter(time.Minute)
+			f.check(len(get(f.Reap(f.ctx))) == 0, "it was reaped at the first look")
+		},
 	})
 }
 
