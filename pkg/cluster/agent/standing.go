@@ -25,7 +25,9 @@ type stored struct {
 // left to a replica, which checks the node's key and hands out the certificates or the CA.
 func adopt(s local.State, seen stored, now time.Time) local.State {
 	otherSigner := trust.Signer(seen.trust) != trust.Signer(s.Trust)
-	if otherSigner || !sameNode(s.Node, seen.node) || trust.Forgets(seen.trust, s.Trust, now) {
+	// Release 0.2.0 drops the lockout when it writes the trust. A replica that still knows it puts it back.
+	endsLockout := seen.trust.Lockout < s.Trust.Lockout
+	if otherSigner || endsLockout || !sameNode(s.Node, seen.node) || trust.Forgets(seen.trust, s.Trust, now) {
 		return s
 	}
 	s.Node, s.Settings, s.Trust = seen.node, seen.settings, seen.trust
