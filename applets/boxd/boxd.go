@@ -48,6 +48,7 @@ func Main(c *cli.Call) error {
 		return err
 	}
 	config.Log = logrus.NewEntry(log)
+	config.Drain = engine.DrainByNoded
 	network := &cri.CNI{Config: "/etc/cni/net.d", Programs: []string{"/opt/cni/bin", "/usr/lib/cni"}, Cache: filepath.Join(config.Root, "cni")}
 	network.Required = !settings.CRIBridge
 	config.Outside = network

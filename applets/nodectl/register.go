@@ -30,6 +30,7 @@ func registerCommands(c *cli.Call) []*ucli.Command {
 			text(&r.Interval, "interval", "`DURATION` between checks (default: 5s)"),
 			text(&r.Timeout, "timeout", "`DURATION` that a check may take (default: 5s)"),
 			text(&r.Failures, "failures", "deregister after `N` failures in a row (default: 2)"),
+			text(&r.Drain, "drain", "`DURATION` that clients get to notice a withdrawal (default: 5s)"),
 			text(&r.Unit, "unit", "register only while `UNIT` is active"),
 		},
 		Action: func(ctx *ucli.Context) error {

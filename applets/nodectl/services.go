@@ -105,6 +105,9 @@ func printLocalServices(out io.Writer, ctx *ucli.Context) error {
 		if s.Passing {
 			state = "healthy"
 		}
+		if s.Drained {
+			state += ", drained"
+		}
 		if s.Problem != "" {
 			state += ": " + s.Problem
 		}

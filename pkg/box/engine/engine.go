@@ -55,6 +55,10 @@ type Config struct {
 	// Init, SecurityOpt, Ulimits, LogConfig, DNS, DNSSearch and DNSOptions.
 	Defaults container.HostConfig
 	Log      *logrus.Entry
+
+	// Drain, if not nil, is called BEFORE a container is asked to stop, and may take as long as
+	// the container's clients need to turn elsewhere. Its error does not prevent the stop.
+	Drain func(ctx context.Context, container string) error
 }
 
 // An Engine is a running one. Its methods may be called from several goroutines.

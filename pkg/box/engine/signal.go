@@ -148,6 +148,9 @@ func (e *Engine) stop(c *Container, how Halt) error {
 	if how.Wait != nil {
 		limit = *how.Wait
 	}
+	if limit != 0 && e.drain(c) {
+		return nil
+	}
 	ctx, cancel := e.ctx, func() {}
 	if limit >= 0 {
 		ctx, cancel = context.WithTimeout(e.ctx, limit)

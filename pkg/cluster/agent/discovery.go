@@ -7,9 +7,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 func runDiscovery(ctx context.Context, env *Env) error {
+	node, _ := env.Node()
 	return discovery.Run(ctx, discovery.Config{
 		Root: env.Root, Node: env.Name, Address: env.Address, Store: env.Store, Log: env.Log, Report: env.Report,
 		SecondAddress: func() netip.Addr {
@@ -19,6 +21,13 @@ func runDiscovery(ctx context.Context, env *Env) error {
 		Session: func(ctx context.Context) (clientv3.LeaseID, <-chan struct{}, error) {
 			session, err := env.Session(ctx)
 			return session.Lease, session.Done, err
+		},
+		Joined: node.Joined,
+		Drained: func(drain registry.Drain) {
+			env.observations.update(func(o registry.Observations) registry.Observations {
+				o.Drain = drain
+				return o
+			})
 		},
 		DialReplicas: func() (*clientv3.Client, error) {
 			state, _ := env.state.get()

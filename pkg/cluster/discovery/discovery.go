@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // The files of service discovery on a node.
@@ -50,6 +51,10 @@ type Config struct {
 	DialReplicas func() (*clientv3.Client, error)
 	// Report takes what makes the node unhealthy, and nil when that is over.
 	Report func(topic string, problem error)
+	// Joined is from the node's record. An order to drain it has to name that time.
+	Joined time.Time
+	// Drained, if not nil, takes each change of the node's drain.
+	Drained func(registry.Drain)
 }
 
 // A daemon is one run of service discovery.
@@ -60,6 +65,10 @@ type daemon struct {
 	registrar *registrar.Registrar
 	server    *nameserver.Server
 	board     *board
+
+	files      serviceFiles
+	renderings renderings
+	drains     drains
 }
 
 // Run works until ctx ends. It needs neither quorum nor a reachable store to start.
@@ -76,7 +85,12 @@ func Run(ctx context.Context, c Config) error {
 	d := &daemon{Config: c, engine: engine, publisher: registrar.NewPublisher(c.Store), server: &nameserver.Server{}, board: newBoard(c.Log)}
 	d.registrar = &registrar.Registrar{Node: c.Node, Address: c.Address, Engine: engine, Publisher: d.publisher, Log: c.Log, Changed: d.board.touch}
 	d.registrar.Second = c.SecondAddress
+	d.drains.changed = make(chan struct{}, 1)
+	d.applyHolds() // BEFORE any service can be published
 	var tasks sync.WaitGroup
+	for _, task := range []func(context.Context){d.followOrder, d.reportDrains, d.serveSocket} {
+		tasks.Go(func() { task(ctx) })
+	}
 	for _, task := range []func(context.Context){d.serveDNS, d.followServices, d.followNodes, d.watchFiles, d.watchContainers, d.publish, d.renderTemplates, d.writeStatus} {
 		tasks.Go(func() { task(ctx) })
 	}

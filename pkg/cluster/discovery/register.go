@@ -22,6 +22,7 @@ type Registration struct {
 	Name, Port, Protocol, Address      string
 	Check, Interval, Timeout, Failures string
 	Unit                               string
+	Drain                              string
 	PID                                int // the service ends with this process
 }
 
@@ -37,7 +38,7 @@ func (r Registration) file() (string, error) {
 	var text strings.Builder
 	for _, line := range [][2]string{
 		{"NAME", r.Name}, {"PORT", r.Port}, {"PROTOCOL", r.Protocol}, {"ADDRESS", r.Address}, {"CHECK", r.Check},
-		{"INTERVAL", r.Interval}, {"TIMEOUT", r.Timeout}, {"FAILURES", r.Failures}, {"UNIT", r.Unit}, {"PROCESS", process},
+		{"INTERVAL", r.Interval}, {"TIMEOUT", r.Timeout}, {"FAILURES", r.Failures}, {"UNIT", r.Unit}, {"DRAIN", r.Drain}, {"PROCESS", process},
 	} {
 		if strings.ContainsAny(line[1], "\r\n") {
 			return "", fmt.Errorf("%s contains a line break", line[0])

@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"context"
+	"sync"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
@@ -9,34 +10,46 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
 
-// watchFiles declares the services of services.d. A file that becomes invalid keeps its last
-// valid definition.
+// serviceFiles holds the last valid definition of each file, by path.
+type serviceFiles struct {
+	mu   sync.Mutex
+	last map[string]service.Definition
+}
+
+func (d *daemon) serviceDirs() []string {
+	return []string{d.Root.Path(ServicesDir), d.Root.Path(runServicesDir)}
+}
+
 func (d *daemon) watchFiles(ctx context.Context) {
-	dirs := []string{d.Root.Path(ServicesDir), d.Root.Path(runServicesDir)}
-	var last map[string]service.Definition // by path
-	dirwatch.Run(ctx, dirs, func() {
-		now, paths, invalid := map[string]service.Definition{}, map[string]string{}, problems{}
-		var definitions []service.Definition
-		for _, f := range dirwatch.Files(dirs, settings.MaxSize) {
-			definition, err := service.Definition{}, f.Err
-			if err == nil {
-				definition, err = service.Parse(f.ID, f.Text)
-			}
-			if err != nil {
-				invalid[f.Path], definition = err, last[f.Path]
-			}
-			if definition.ID != "" && !exited(definition) {
-				now[f.Path], paths[f.ID] = definition, f.Path
-				definitions = append(definitions, definition)
-			}
+	dirwatch.Run(ctx, d.serviceDirs(), func() { d.scanFiles(ctx) })
+}
+
+// scanFiles declares the services of services.d, whose checks run until ctx ends. A file that
+// becomes invalid keeps its last valid definition.
+func (d *daemon) scanFiles(ctx context.Context) {
+	d.files.mu.Lock()
+	defer d.files.mu.Unlock()
+	now, paths, invalid := map[string]service.Definition{}, map[string]string{}, problems{}
+	var definitions []service.Definition
+	for _, f := range dirwatch.Files(d.serviceDirs(), settings.MaxSize) {
+		definition, err := service.Definition{}, f.Err
+		if err == nil {
+			definition, err = service.Parse(f.ID, f.Text)
 		}
-		last = now
-		for id, err := range d.registrar.Set(ctx, "files", definitions) {
-			invalid[paths[id]] = err
+		if err != nil {
+			invalid[f.Path], definition = err, d.files.last[f.Path]
 		}
-		d.board.set("files", invalid)
-		d.Report("services", invalid.first())
-	})
+		if definition.ID != "" && !exited(definition) {
+			now[f.Path], paths[f.ID] = definition, f.Path
+			definitions = append(definitions, definition)
+		}
+	}
+	d.files.last = now
+	for id, err := range d.registrar.Set(ctx, "files", definitions) {
+		invalid[paths[id]] = err
+	}
+	d.board.set("files", invalid)
+	d.Report("services", invalid.first())
 }
 
 func exited(d service.Definition) bool { return d.Process.PID != 0 && !probe.Running(d.Process) }

@@ -99,6 +99,13 @@ func (b *board) set(part string, all problems) {
 	}
 }
 
+// part returns the problems of one part, by source.
+func (b *board) part(name string) map[string]string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.parts[name] // set replaces the map, and never changes it
+}
+
 func (b *board) list() []Problem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -112,11 +119,16 @@ func (b *board) list() []Problem {
 	return list
 }
 
-// writeStatus keeps the status file, for as long as it runs.
+// writeStatus keeps the status file and the failures in the node's status, for as long as it runs.
 func (d *daemon) writeStatus(ctx context.Context) {
 	path := d.Root.Path(statusFile)
 	defer func() { _ = os.Remove(path) }()
+	var reported problems
+	defer func() { d.replaceReports(reported, nil) }()
 	for {
+		failures := d.failures()
+		d.replaceReports(reported, failures)
+		reported = failures
 		data, err := json.Marshal(Status{Services: d.registrar.States(), Problems: d.board.list()})
 		if err == nil {
 			err = atomicfile.Write(path, data, 0o644)

@@ -72,7 +72,11 @@ func (d *daemon) renderTemplates(ctx context.Context) {
 			if _, found := jobs[path]; !found {
 				jobs[path] = running{job, start(ctx, func(ctx context.Context) {
 					defer d.board.set(path, nil)
-					job.Run(ctx, d.Store, d.Node, d.Log, func(err error) { d.board.set(path, problems{path: err}) })
+					defer d.renderings.forget(path)
+					job.Run(ctx, d.Store, d.Node, d.Log, func(err error) {
+						d.renderings.set(path, job, err)
+						d.board.set(path, problems{path: err})
+					})
 				})}
 			}
 		}

@@ -91,7 +91,11 @@ func (f *follower) step(ctx context.Context) error {
 		}
 	}
 	if f.held == nil {
-		reply, err := f.machine(ctx, Request{Verb: Revert, Reason: failure})
+		last := Request{Verb: Revert, Reason: failure, Resume: true}
+		if turn != nil {
+			last.Trial = provision.Trial{ID: turn.ID, Timeout: turn.Reach()}
+		}
+		reply, err := f.machine(ctx, last)
 		if err != nil {
 			return err
 		} else if reply.Failure != "" {

@@ -32,6 +32,8 @@ type Request struct {
 	Verb   Verb            `json:"verb"`
 	Trial  provision.Trial `json:"trial"`
 	Reason string          `json:"reason,omitempty"` // for Revert
+	// Resume makes Revert also end the drain. It waits for the services of Trial.ID for at most Trial.Timeout.
+	Resume bool `json:"resume,omitempty"`
 }
 
 // A Reply is a Machine's answer.
@@ -92,6 +94,9 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 		err = node.ConfirmGroups(request.Trial.ID)
 	case Revert:
 		reply.Held, err = node.RevertGroups(request.Reason)
+		if request.Resume {
+			node.ResumeServices(ctx, request.Trial.ID, request.Trial.Timeout)
+		}
 	default:
 		return fmt.Errorf("unknown verb %q", request.Verb)
 	}

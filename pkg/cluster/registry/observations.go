@@ -12,6 +12,9 @@ type Observations struct {
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
 }
 
+// ByOperator is in Drain.By while the node follows a DrainOrder.
+const ByOperator = "operator"
+
 // A Drain says why a node keeps its services out of DNS and templates.
 type Drain struct {
 	By []string `json:"by,omitempty"` // sorted: operator, rollout, shutdown or update
@@ -28,7 +31,7 @@ type Unreachable struct {
 
 // A DrainOrder is the value of a key below layout.Drains, which `nodectl drain` writes.
 type DrainOrder struct {
-	ID     string    `json:"id"` // the node's, so that a later node of the same name is not drained
+	Joined time.Time `json:"joined"` // the node's, so that a later node of the same name is not drained
 	Author string    `json:"author"`
 	Time   time.Time `json:"time"`
 }

@@ -62,7 +62,7 @@ func (c Container) Definitions() ([]Definition, error) {
 		}
 		d := Definition{
 			ID: id, Name: cmp.Or(l.values[0]["name"], c.defaultName()), Port: b.Host.Port(), Protocol: b.Protocol,
-			Addresses: []netip.Addr{b.Host.Addr()}, Check: defaultCheck(), Container: c.Run, Process: c.Process,
+			Addresses: []netip.Addr{b.Host.Addr()}, Check: defaultCheck(), Drain: defaultDrain, Container: c.Run, Process: c.Process,
 		}
 		if b.Port != main {
 			d.Name += "-" + strconv.Itoa(int(b.Port))
@@ -157,7 +157,7 @@ func (l *labels) add(key, value string) (err error) {
 			err = fmt.Errorf("%q is neither true nor false", value)
 		}
 	case set == nil:
-		err = errors.New("unknown label; valid are name, ignore, port, check, interval, timeout and failures")
+		err = errors.New("unknown label; valid are name, ignore, port, check, interval, timeout, failures and drain")
 	default:
 		if l.values[port] == nil {
 			l.values[port] = map[string]string{}
@@ -171,6 +171,7 @@ func labelSetters(d *Definition) map[string]func(string) error {
 	return map[string]func(string) error{
 		"name":  func(v string) error { d.Name = v; return CheckName(v) },
 		"check": d.Check.set, "interval": d.Check.setInterval, "timeout": d.Check.setTimeout, "failures": d.Check.setFailures,
+		"drain": d.setDrain,
 	}
 }
 

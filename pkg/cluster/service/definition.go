@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 )
@@ -20,6 +21,8 @@ type Definition struct {
 	// addresses of that family, and none for all of them.
 	Addresses []netip.Addr
 	Check     Check
+	// Drain is how long clients need to notice that the service was withdrawn.
+	Drain time.Duration
 
 	// The service exists only while each of these that is set runs.
 	Unit      string
@@ -61,7 +64,7 @@ func (d Definition) Instance(node string, own []netip.Addr) (Instance, error) {
 
 // Parse reads the service file ID.conf.
 func Parse(id, text string) (Definition, error) {
-	d := Definition{ID: id, Name: id, Protocol: TCP, Check: defaultCheck()}
+	d := Definition{ID: id, Name: id, Protocol: TCP, Check: defaultCheck(), Drain: defaultDrain}
 	if err := CheckID(id); err != nil {
 		return d, err
 	}
@@ -74,6 +77,7 @@ func Parse(id, text string) (Definition, error) {
 		"INTERVAL": d.Check.setInterval,
 		"TIMEOUT":  d.Check.setTimeout,
 		"FAILURES": d.Check.setFailures,
+		"DRAIN":    d.setDrain,
 		"UNIT":     func(v string) error { d.Unit = v; return CheckUnit(v) },
 		"PROCESS":  d.setProcess,
 	})
@@ -116,6 +120,22 @@ func (d *Definition) chooseCheck(hasOwn bool) {
 	default:
 		d.Check.Kind = CheckNone
 	}
+}
+
+const (
+	// defaultDrain covers a template's pause between reloads, and the reload.
+	defaultDrain = 5 * time.Second
+	// maxDrain leaves a container time to stop within systemd's 90 s.
+	maxDrain = time.Minute
+)
+
+func (d *Definition) setDrain(text string) error {
+	drain, err := time.ParseDuration(text)
+	if err != nil || drain < 0 || drain > maxDrain {
+		return fmt.Errorf("%q is not a duration from 0s to 1m", text)
+	}
+	d.Drain = drain
+	return nil
 }
 
 func (d *Definition) setProtocol(text string) error {

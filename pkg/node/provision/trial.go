@@ -40,6 +40,8 @@ type trialState struct {
 	Units    []string `json:"units,omitempty"`   // to watch
 	Running  []string `json:"running,omitempty"` // of the units concerned, those that ran before
 	Failure  string   `json:"failure,omitempty"`
+
+	Services serviceGate `json:"services,omitzero"`
 }
 
 // inPlace reports whether the trial with this ID has written all its files, and told systemd.
@@ -137,6 +139,10 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 			state.Running = append(state.Running, u.name)
 		}
 	}
+	state.Services, err = n.prepareServices(ctx, changes, before)
+	if err != nil && !t.Restore {
+		return state, err
+	}
 	if err := n.armTrial(state, t.Expiry); err != nil {
 		return state, err
 	}
@@ -170,6 +176,9 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 		return nil, nil
 	}
 	state, err := n.trialState()
+	if state.Active {
+		n.drainBeforeRevert(state.Services)
+	}
 	state.Active, state.Failure = false, cmp.Or(state.Failure, reason)
 	// Neither a damaged record nor a full disk may prevent the revert.
 	if err != nil {

@@ -17,17 +17,20 @@ import (
 // A unit is what systemd says about one.
 type unit struct {
 	name, load, state, sub, result string
-	kind                           string // a service's Type=
-	invocation                     string // changes at each start
-	queued                         bool   // it has a job
-	mayRest                        bool   // a condition keeps it from running, or a socket or timer starts it on demand
+	kind                           string   // a service's Type=
+	invocation                     string   // changes at each start
+	queued                         bool     // it has a job
+	mayRest                        bool     // a condition keeps it from running, or a socket or timer starts it on demand
+	dependents                     []string // stop and restart with it
 }
+
+func (u unit) mayRun() bool { return u.state != "inactive" && u.state != "failed" }
 
 func (n *Node) units(names []string) (units []unit, err error) {
 	if len(names) == 0 || n.Output == nil {
 		return nil, nil
 	}
-	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,Job,ConditionResult,TriggeredBy", "--"}, names)...)
+	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,Job,ConditionResult,TriggeredBy,RequiredBy,BoundBy,ConsistsOf", "--"}, names)...)
 	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
 		p := map[string]string{}
 		for line := range strings.Lines(block) {
@@ -38,6 +41,7 @@ func (n *Node) units(names []string) (units []unit, err error) {
 			units = append(units, unit{
 				name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
 				invocation: p["InvocationID"], queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "",
+				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
 			})
 		}
 	}
@@ -107,11 +111,18 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 	if failures := health.Run(ctx, health.Binding(checks)); len(failures) > 0 {
 		err = failures[0]
 	}
-	return starts, false, err
+	if err != nil {
+		return starts, false, err
+	}
+	services, err := n.checkServices(ctx)
+	if err != nil {
+		return starts, false, err
+	}
+	return starts, false, state.Services.judge(services)
 }
 
-// awaitHealth waits until the changed units and the node's health checks have been healthy,
-// with no restart, for the settle time.
+// awaitHealth waits until the changed units, the node's health checks, its services and its
+// templates have been healthy, with no restart, for the settle time.
 func (n *Node) awaitHealth(ctx context.Context, state trialState, settle time.Duration) error {
 	var since time.Time
 	var seen string

@@ -55,7 +55,7 @@ func (a *agent) checkHooksCanBeUndone() error {
 	return deferral(fmt.Sprintf("the rollback to %s would leave this node drained, because that version runs no post-reboot hooks; run 'updatectl reboot', and then undo the pre-reboot hooks by hand", u.Image.Version))
 }
 
-// drain runs the pre-reboot hooks.
+// drain withdraws the node's services, and runs the pre-reboot hooks.
 func (a *agent) drain(ctx context.Context) error {
 	if err := a.checkHooksCanBeUndone(); err != nil {
 		return err
@@ -64,11 +64,13 @@ func (a *agent) drain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(hooks) > 0 && !a.record.Drained {
+	needsUndoing := len(hooks) > 0 || a.noded().InCluster()
+	if needsUndoing && !a.record.Drained {
 		if err := a.beginDraining(ctx); err != nil {
 			return err
 		}
 	}
+	a.withdrawServices(ctx)
 	u := a.record.Update
 	err = a.runHooks(ctx, hooks, "UPDATE_FROM="+u.From, "UPDATE_TO="+u.Image.Version)
 	if refusal, ok := errors.AsType[hook.Failure](err); ok {
@@ -106,7 +108,7 @@ func (a *agent) oweResumption(o outcome) {
 	a.resumes = attempt{}
 }
 
-// resume runs the post-reboot hooks.
+// resume runs the post-reboot hooks, and registers the node's services again.
 func (a *agent) resume(ctx context.Context) error {
 	hooks, err := hook.List(a.Root, hook.PostReboot)
 	if err != nil {
@@ -115,6 +117,9 @@ func (a *agent) resume(ctx context.Context) error {
 	r := a.record.Resume
 	err = a.runHooks(ctx, hooks, "UPDATE_FROM="+r.From, "UPDATE_TO="+r.To, "UPDATE_OUTCOME="+string(r.Outcome))
 	if err != nil {
+		return err
+	}
+	if err := a.restoreServices(ctx); err != nil {
 		return err
 	}
 	a.record.Resume = nil

@@ -1,10 +1,13 @@
 package gate
 
 import (
+	"context"
 	"cmp"
 	"encoding/json"
 	"os"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/noded"
 )
 
 // The files of noded's service discovery.
@@ -32,12 +35,25 @@ func (v service) name() string {
 	return servicePrefix + v.Name + " of " + owner
 }
 
-// services returns none if noded does not run.
-func (n Node) services() []service {
+// services returns none if noded does not run. It has noded run the checks now, because a hook
+// may just have made one fail, and the next regular run may be an hour away.
+func (n Node) services(ctx context.Context) []service {
+	results, _ := noded.Client{Root: n.root}.Check(ctx) // without them, the last results stand
+	problems := map[string]string{}
+	for _, r := range results {
+		if r.Kind == noded.Service {
+			problems[r.ID] = r.Problem
+		}
+	}
 	var status struct{ Services []service }
 	text, err := os.ReadFile(n.path(discoveryFile))
 	if err != nil || json.Unmarshal(text, &status) != nil {
 		return nil
+	}
+	for i, v := range status.Services {
+		if problem, checked := problems[v.ID]; checked {
+			status.Services[i].Passing, status.Services[i].Problem = problem == "", problem
+		}
 	}
 	return status.Services
 }
@@ -52,9 +68,9 @@ func (s survey) add(v service) {
 }
 
 // captureServices surveys the services that will be registered again. s has the containers.
-func (n Node) captureServices(s survey, units map[string]unit) {
+func (n Node) captureServices(ctx context.Context, s survey, units map[string]unit) {
 	registered := survey{}
-	for _, v := range n.services() {
+	for _, v := range n.services(ctx) {
 		declared := n.exists(servicesDir + "/" + v.ID + ".conf")
 		if v.comesBack(s, units, declared) {
 			registered.add(v)
@@ -88,9 +104,9 @@ func (v service) comesBack(s survey, units map[string]unit, declared bool) bool 
 }
 
 // surveyServices looks for the services of the baseline.
-func (n Node) surveyServices(s survey, b Baseline) {
+func (n Node) surveyServices(ctx context.Context, s survey, b Baseline) {
 	registered := survey{}
-	for _, v := range n.services() {
+	for _, v := range n.services(ctx) {
 		registered.add(v)
 	}
 	for _, name := range b.worked(servicePrefix) {

@@ -33,7 +33,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	if s.active("boxd.service") { // a request would start it
 		b.StartPeriod = n.captureContainers(ctx, s, units)
 	}
-	n.captureServices(s, units)
+	n.captureServices(ctx, s, units)
 	b.Works = s.works()
 	return b, ctx.Err()
 }
@@ -67,7 +67,7 @@ func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
 	if expected(engineName, "boxd.service") {
 		n.surveyContainers(ctx, s, t.Baseline)
 	}
-	n.surveyServices(s, t.Baseline)
+	n.surveyServices(ctx, s, t.Baseline)
 	needsUpdater := t.newVersion && !s[unitPrefix+"updated.service"].exempt
 	if needsUpdater && t.judge(s).passed() {
 		n.surveyUpdater(ctx, s, t.Baseline)

@@ -29,7 +29,8 @@ const (
 // A Watcher knows the containers as the engine last described them. It forgets nothing while
 // the engine is down, because containers outlive it.
 type Watcher struct {
-	client *client.Client
+	client  *client.Client
+	reloads chan chan struct{} // follow closes each when it has read all containers again
 
 	mu         sync.Mutex
 	connected  bool
@@ -44,7 +45,7 @@ type known struct {
 // New returns a watcher of the engine at a unix socket. It does not connect yet.
 func New(socket string) (*Watcher, error) {
 	c, err := client.New(client.WithHost("unix://"+socket), client.WithAPIVersion(apiVersion))
-	return &Watcher{client: c, containers: map[string]known{}}, err
+	return &Watcher{client: c, reloads: make(chan chan struct{}), containers: map[string]known{}}, err
 }
 
 // Run connects to the engine, again after each failure, until ctx ends. It calls changed with
@@ -88,6 +89,12 @@ func (w *Watcher) follow(ctx context.Context, changed func([]service.Container))
 			if err := w.load(ctx); err != nil {
 				return err
 			}
+		case done := <-w.reloads:
+			if err := w.load(ctx); err != nil {
+				return err
+			}
+			changed(w.list())
+			close(done)
 		case err := <-stream.Err:
 			return err
 		case event := <-stream.Messages:
@@ -96,6 +103,23 @@ func (w *Watcher) follow(ctx context.Context, changed func([]service.Container))
 			}
 		}
 	}
+}
+
+// Reload returns after Run has read the containers again and passed them on. It returns false
+// if the engine is not connected.
+func (w *Watcher) Reload(ctx context.Context) bool {
+	done := make(chan struct{})
+	request := w.reloads
+	for w.isConnected() && ctx.Err() == nil {
+		select {
+		case request <- done:
+			request = nil
+		case <-done:
+			return true
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	return false
 }
 
 func (w *Watcher) load(ctx context.Context) error {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/noded"
 )
 
 // MaxServices is how many services a node checks.
@@ -34,6 +35,7 @@ type Registrar struct {
 	mu       sync.Mutex
 	monitors map[string]*monitor // by ID
 	running  sync.WaitGroup
+	hold     noded.Scope
 }
 
 // A State is a declared service with its health.
@@ -45,6 +47,7 @@ type State struct {
 	Check   service.CheckKind `json:"check"`
 	Passing bool              `json:"passing"`
 	Problem string            `json:"problem,omitempty"` // the last check's error
+	Drained bool              `json:"drained,omitempty"` // it stays out of the store even while it passes
 }
 
 type monitor struct {
@@ -55,6 +58,8 @@ type monitor struct {
 	recheck    chan struct{}
 	health     service.Health
 	problem    string
+	presence
+	trouble
 }
 
 // Set replaces the services of one source, whose checks run until ctx ends. It returns why
@@ -102,6 +107,7 @@ func (r *Registrar) start(ctx context.Context, source string, d service.Definiti
 		return err
 	}
 	m := &monitor{source: source, definition: d, instance: instance, recheck: make(chan struct{}, 1), problem: "not checked yet"}
+	m.declared = time.Now()
 	ctx, m.stop = context.WithCancel(ctx)
 	r.monitors[d.ID] = m
 	r.running.Go(func() { r.watch(ctx, m) })
@@ -147,15 +153,15 @@ func (r *Registrar) record(ctx context.Context, m *monitor, err error) {
 	case health.Passing == m.health.Passing:
 	case health.Passing:
 		log.Info("service is healthy")
-		r.Publisher.Add(m.instance)
 	default:
 		log.WithError(err).Warn("service is unhealthy")
-		r.Publisher.Remove(m.instance)
 	}
 	if health.Passing != m.health.Passing || problem != m.problem {
 		r.Changed()
 	}
 	m.health, m.problem = health, problem
+	r.publish(m)
+	r.noteTrouble(m, err)
 }
 
 // States returns the declared services, sorted by name and ID.
@@ -170,7 +176,7 @@ func (r *Registrar) States() []State {
 	states := []State{}
 	for _, m := range monitors {
 		d := m.definition
-		states = append(states, State{ID: d.ID, Name: d.Name, Port: d.Port, Unit: d.Unit, Check: d.Check.Kind, Passing: m.health.Passing, Problem: m.problem})
+		states = append(states, State{ID: d.ID, Name: d.Name, Port: d.Port, Unit: d.Unit, Check: d.Check.Kind, Passing: m.health.Passing, Problem: m.problem, Drained: r.held(m)})
 	}
 	return states
 }

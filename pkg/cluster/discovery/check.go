@@ -1,0 +1,102 @@
+package discovery
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
+	"github.com/corebox-os/corebox/pkg/internal/noded"
+)
+
+// check says how the services and templates that the node declares NOW are doing. No result is
+// about an earlier version of a file or container.
+func (d *daemon) check(ctx context.Context) []noded.Result {
+	ctx, cancel := context.WithTimeout(ctx, noded.CheckTimeout)
+	defer cancel()
+	var results []noded.Result
+	connected := d.engine.Reload(ctx)
+	if !connected && exists(d.Root.Path(engineMarker)) {
+		results = append(results, noded.Result{Kind: noded.Invalid, ID: "boxd", Problem: "noded cannot list its containers"})
+	}
+	results = slices.Concat(results, d.checkServices(ctx), d.checkTemplates())
+	for _, part := range []string{"files", "containers", "templates", "dns"} {
+		for source, text := range d.board.part(part) {
+			results = append(results, noded.Result{Kind: noded.Invalid, ID: source, Version: text, Problem: text})
+		}
+	}
+	return results
+}
+
+func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {
+	for _, v := range d.registrar.CheckNow(ctx) {
+		results = append(results, noded.Result{
+			Kind: noded.Service, ID: v.ID, Version: fingerprint(fmt.Sprintf("%+v", v.Definition)), Problem: v.Problem,
+			Name: v.Name, Unit: v.Unit, Container: v.Container.ID != "", Process: v.Process.PID != 0,
+		})
+	}
+	return results
+}
+
+func (d *daemon) checkTemplates() (results []noded.Result) {
+	for _, f := range dirwatch.Files([]string{d.Root.Path(TemplatesDir)}, settings.MaxSize, ".tmpl") {
+		job, err := d.loadJob(f)
+		if err == nil {
+			err = d.renderings.outcome(f.Path, job)
+		}
+		result := noded.Result{Kind: noded.Template, ID: f.Path, Version: fingerprint(f.Text + "\x00" + job.Text)}
+		if err != nil {
+			result.Problem = err.Error()
+		}
+		results = append(results, result)
+	}
+	return results
+}
+
+func fingerprint(text string) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(text))) }
+
+// renderings holds the last outcome of each running template, by the path of its .conf file.
+type renderings struct {
+	mu     sync.Mutex
+	byPath map[string]rendering
+}
+
+type rendering struct {
+	job templater.Job
+	err error
+}
+
+func (r *renderings) set(path string, job templater.Job, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPath == nil {
+		r.byPath = map[string]rendering{}
+	}
+	r.byPath[path] = rendering{job, err}
+}
+
+func (r *renderings) forget(path string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.byPath, path)
+}
+
+func (r *renderings) all() map[string]rendering {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.byPath)
+}
+
+func (r *renderings) outcome(path string, job templater.Job) error {
+	last, found := r.all()[path]
+	if !found || last.job != job {
+		return errors.New("it has not been rendered yet")
+	}
+	return last.err
+}

@@ -1,0 +1,234 @@
+package discovery
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/noded"
+)
+
+const (
+	holdRescan  = 5 * time.Second // for a holder that could not tell noded
+	maxReads    = 100             // in a transaction; kvd takes 128
+	readTimeout = 3 * time.Second
+)
+
+// drains is what noded knows of the operator's order for this node.
+type drains struct {
+	changed chan struct{}
+
+	mu      sync.Mutex
+	known   bool // the order has been read since noded started
+	ordered bool
+}
+
+func (s *drains) touch() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// followOrder reads through a quorum: a node that was drained while it was off must not publish
+// its services on the word of a stale replica. Publishing needs a quorum anyway.
+func (d *daemon) followOrder(ctx context.Context) {
+	key := layout.Drains + d.Node
+	for ctx.Err() == nil {
+		limited, cancel := context.WithTimeout(ctx, readTimeout)
+		reply, err := d.Store.Get(limited, key)
+		cancel()
+		if err == nil {
+			var order registry.DrainOrder
+			ordered := len(reply.Kvs) > 0 && json.Unmarshal(reply.Kvs[0].Value, &order) == nil && order.Joined.Equal(d.Joined)
+			d.setOrder(ordered)
+			err = mirror.Await(ctx, d.Store, reply.Header.Revision, key)
+		}
+		if err != nil {
+			pause(ctx, 200*time.Millisecond+rand.N(time.Second))
+		}
+	}
+}
+
+func (d *daemon) setOrder(ordered bool) {
+	d.drains.mu.Lock()
+	d.drains.known, d.drains.ordered = true, ordered
+	d.drains.mu.Unlock()
+	d.applyHolds()
+	d.drains.touch()
+}
+
+// applyHolds tells the registrar which services to keep out of the store, and returns who wants that.
+func (d *daemon) applyHolds() (by []string) {
+	d.drains.mu.Lock()
+	defer d.drains.mu.Unlock()
+	scope := noded.Scope{All: d.drains.ordered || !d.drains.known}
+	if d.drains.ordered {
+		by = append(by, registry.ByOperator)
+	}
+	for _, holder := range []noded.Holder{noded.Rollout, noded.Shutdown, noded.Update} {
+		held, holds := noded.Client{Root: string(d.Root)}.Held(holder)
+		if holds {
+			scope = scope.With(held)
+			by = append(by, string(holder))
+		}
+	}
+	d.registrar.Hold(scope)
+	return by
+}
+
+// reportDrains keeps the node's status in step with the holds. A drain is done when its wait is
+// over, and it ends when the services are back.
+func (d *daemon) reportDrains(ctx context.Context) {
+	var shown registry.Drain
+	show := func(now registry.Drain) {
+		if !slices.Equal(now.By, shown.By) {
+			d.Log.WithField("by", now.By).Info("the drain of this node's services has changed")
+		}
+		shown = now
+		if d.Drained != nil {
+			d.Drained(now)
+		}
+	}
+	defer show(registry.Drain{})
+	for ctx.Err() == nil {
+		by, next := d.applyHolds(), holdRescan
+		draining := len(by) > 0
+		changed := !slices.Equal(by, shown.By)
+		if changed && draining {
+			show(registry.Drain{By: by})
+		}
+		if changed || draining != shown.Done {
+			remaining, err := d.settle(ctx, "")
+			next = min(next, max(remaining, time.Second))
+			if err == nil && remaining == 0 {
+				show(registry.Drain{By: by, Done: draining})
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-d.drains.changed:
+		case <-time.After(next):
+		}
+	}
+}
+
+// settle waits until the store has the published services and lacks the held ones, of one
+// container or, for "", of the whole node. It returns how long the clients of the held ones
+// still need.
+func (d *daemon) settle(ctx context.Context, container string) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, noded.SettleTimeout)
+	defer cancel()
+	lastSeen := map[string]time.Time{} // by key; a deletion may come long after the decision
+	for {
+		expected := slices.DeleteFunc(d.registrar.Expectations(), func(e registrar.Expectation) bool {
+			return container != "" && e.Container != container
+		})
+		agrees, err := d.compareWithStore(ctx, expected, lastSeen)
+		if agrees {
+			return d.remaining(ctx, expected, lastSeen, container != ""), nil
+		}
+		if ctx.Err() != nil {
+			return 0, settleError(err)
+		}
+		pause(ctx, 50*time.Millisecond)
+	}
+}
+
+func settleError(cause error) error {
+	if cause != nil {
+		return fmt.Errorf("cannot reach a quorum of the store to change this node's services: %w", cause)
+	}
+	return fmt.Errorf("the store has not taken the change of this node's services within %v", noded.SettleTimeout)
+}
+
+func (d *daemon) compareWithStore(ctx context.Context, expected []registrar.Expectation, lastSeen map[string]time.Time) (agrees bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	agrees = true
+	for batch := range slices.Chunk(expected, maxReads) {
+		var reads []clientv3.Op
+		for _, e := range batch {
+			reads = append(reads, clientv3.OpGet(e.Instance.Key(), clientv3.WithCountOnly()))
+		}
+		reply, err := d.Store.Txn(ctx).Then(reads...).Commit()
+		if err != nil {
+			return false, err
+		}
+		for i, e := range batch {
+			present := reply.Responses[i].GetResponseRange().Count > 0
+			if present {
+				lastSeen[e.Instance.Key()] = time.Now()
+			}
+			agrees = agrees && present == e.Present
+		}
+	}
+	return agrees, nil
+}
+
+// remaining is the longest wait among the withdrawn services. With spareLast, a service that has
+// no instance left does not count: its clients have nowhere to go, and a wait would only make
+// its restart longer.
+func (d *daemon) remaining(ctx context.Context, expected []registrar.Expectation, lastSeen map[string]time.Time, spareLast bool) (longest time.Duration) {
+	for _, e := range expected {
+		left := max(time.Until(e.Withdrawn.Add(e.Drain)), time.Until(lastSeen[e.Instance.Key()].Add(e.Drain)))
+		if e.Present || left <= longest {
+			continue
+		}
+		if spareLast {
+			instances, err := d.count(ctx, service.KeyPrefix(e.Instance.Service))
+			if err == nil && instances == 0 {
+				continue
+			}
+		}
+		longest = left
+	}
+	return longest
+}
+
+// redundant returns the services of which another node has a healthy instance.
+func (d *daemon) redundant(ctx context.Context) (scope noded.Scope, err error) {
+	ctx, cancel := context.WithTimeout(ctx, noded.SettleTimeout)
+	defer cancel()
+	for _, s := range d.registrar.States() {
+		all, err := d.count(ctx, service.KeyPrefix(s.Name))
+		if err != nil {
+			return scope, err
+		}
+		own, err := d.count(ctx, service.KeyPrefix(s.Name)+d.Node+"/")
+		if err != nil {
+			return scope, err
+		}
+		if all > own {
+			scope.IDs = append(scope.IDs, s.ID)
+		}
+	}
+	return scope, nil
+}
+
+// count returns the number of keys with a prefix, as the nearest replica has them.
+func (d *daemon) count(ctx context.Context, prefix string) (int64, error) {
+	reply, err := d.Store.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	if err != nil {
+		return 0, fmt.Errorf("cannot count the instances of a service: %w", err)
+	}
+	return reply.Count, nil
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,79 @@
+package registrar
+
+import (
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/noded"
+)
+
+// presence is the part of a monitor that says whether its service belongs in the store.
+type presence struct {
+	published bool
+	withdrawn time.Time // when it last stopped being published
+	stopping  bool      // its container is about to stop
+}
+
+// held reports whether a service stays out of the store even while it is healthy.
+func (r *Registrar) held(m *monitor) bool { return m.stopping || r.hold.Covers(m.definition.ID) }
+
+// publish makes the store follow a service's health and the holds. The caller has the lock.
+func (r *Registrar) publish(m *monitor) {
+	declared := r.monitors[m.definition.ID] == m
+	wanted := m.health.Passing && !r.held(m)
+	if !declared || wanted == m.published {
+		return
+	}
+	m.published = wanted
+	if wanted {
+		r.Publisher.Add(m.instance)
+	} else {
+		r.Publisher.Remove(m.instance)
+		m.withdrawn = time.Now()
+	}
+	r.Changed()
+}
+
+// Hold replaces the set of services that stay out of the store. Their checks go on.
+func (r *Registrar) Hold(scope noded.Scope) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.hold = scope
+	for _, m := range r.monitors {
+		r.publish(m)
+	}
+}
+
+// Stopping holds the services of a container. Its next start declares them anew.
+func (r *Registrar) Stopping(container string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range r.monitors {
+		if m.definition.Container.ID == container {
+			m.stopping = true
+			r.publish(m)
+		}
+	}
+}
+
+// An Expectation says that a service has to be in the store, or must not be.
+type Expectation struct {
+	Instance  service.Instance
+	Container string // its ID, if it is a container's service
+	Present   bool
+	Drain     time.Duration // how long its clients need to notice a withdrawal
+	Withdrawn time.Time
+}
+
+// Expectations returns one for each service that is published or held.
+func (r *Registrar) Expectations() []Expectation {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var all []Expectation
+	for _, m := range r.monitors {
+		if m.published || r.held(m) {
+			all = append(all, Expectation{m.instance, m.definition.Container.ID, m.published, m.definition.Drain, m.withdrawn})
+		}
+	}
+	return all
+}

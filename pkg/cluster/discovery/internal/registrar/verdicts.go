@@ -1,0 +1,119 @@
+package registrar
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os/exec"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+)
+
+const (
+	// startGrace is how long a new service may fail before that is the node's problem.
+	startGrace = 5 * time.Second
+	// rewordEvery limits writes to the store: an error may differ each time, in a port number.
+	rewordEvery    = time.Minute
+	parallelChecks = 16
+)
+
+// trouble is the part of a monitor that the node's status shows.
+type trouble struct {
+	declared  time.Time
+	hasPassed bool
+	failure   string // empty unless the service counts as failing
+	worded    time.Time
+}
+
+// noteTrouble takes the error of a check AFTER the monitor has its new health.
+func (r *Registrar) noteTrouble(m *monitor, err error) {
+	m.hasPassed = m.hasPassed || m.health.Passing
+	starting := !m.hasPassed && time.Since(m.declared) < startGrace
+	process := m.definition.Process
+	failure := m.failure
+	switch {
+	case m.health.Passing, m.stopping, starting:
+		failure = ""
+	case process.PID != 0 && !probe.Running(process): // the service has ended with it
+		failure = ""
+	case errors.Is(err, probe.ErrUnknown):
+	case failure == "" || time.Since(m.worded) > rewordEvery:
+		failure, m.worded = withoutOutput(m.definition, err).Error(), time.Now()
+	}
+	if failure != m.failure {
+		m.failure = failure
+		r.Changed()
+	}
+}
+
+// withoutOutput drops what a command printed: it may hold a secret, and every role reads a status.
+func withoutOutput(d service.Definition, err error) error {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exit
+	}
+	if inner := errors.Unwrap(err); inner != nil && d.Check.Kind == service.CheckExec {
+		return inner
+	}
+	return err
+}
+
+// A Verdict is a service with the reason why it is unhealthy, or "".
+type Verdict struct {
+	service.Definition
+	Problem string
+}
+
+// Failing returns the unhealthy services, except those that are starting or stopping.
+func (r *Registrar) Failing() []Verdict {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var failing []Verdict
+	for _, m := range r.monitors {
+		if m.failure != "" {
+			failing = append(failing, Verdict{m.definition, m.failure})
+		}
+	}
+	return failing
+}
+
+// CheckNow runs every check once, and returns the results sorted by ID.
+func (r *Registrar) CheckNow(ctx context.Context) []Verdict {
+	r.mu.Lock()
+	monitors := maps.Clone(r.monitors)
+	r.mu.Unlock()
+	verdicts := make([]Verdict, len(monitors))
+	slots := make(chan struct{}, parallelChecks)
+	var checks sync.WaitGroup
+	for i, id := range slices.Sorted(maps.Keys(monitors)) {
+		slots <- struct{}{}
+		checks.Go(func() {
+			verdicts[i] = r.checkOnce(ctx, monitors[id])
+			<-slots
+		})
+	}
+	checks.Wait()
+	return verdicts
+}
+
+// checkOnce does not count a failure towards FAILURES, which assumes the service's own interval.
+func (r *Registrar) checkOnce(ctx context.Context, m *monitor) Verdict {
+	err := probe.Check(ctx, m.definition, m.instance.Endpoint(), r.Engine)
+	r.mu.Lock()
+	passing, held := m.health.Passing, r.held(m)
+	r.mu.Unlock()
+	unknown := errors.Is(err, probe.ErrUnknown)
+	switch {
+	case err == nil:
+		r.record(ctx, m, nil)
+		return Verdict{Definition: m.definition}
+	case unknown && passing:
+		return Verdict{Definition: m.definition}
+	case held && !unknown: // or the end of the hold would publish it
+		r.record(ctx, m, probe.Down(withoutOutput(m.definition, err).Error()))
+	}
+	return Verdict{m.definition, err.Error()}
+}

@@ -1,0 +1,131 @@
+package provision
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/internal/noded"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// A serviceGate decides what a trial means for the node's registered services and templates.
+// It does no I/O.
+type serviceGate struct {
+	Before []noded.Result `json:"before,omitempty"`
+	// Units are started, restarted or stopped by the trial, by name or by a pattern.
+	Units []string `json:"units,omitempty"`
+	// Interrupts says that one of Units may have been running.
+	Interrupts bool `json:"interrupts,omitempty"`
+	// Files are the IDs of the service files that the trial changes.
+	Files []string `json:"files,omitempty"`
+}
+
+// newServiceGate takes what systemd says about the units concerned and their dependents.
+func newServiceGate(changes []change.Change, known []unit) serviceGate {
+	started, stopped := plan.Units(changes)
+	g := serviceGate{Units: slices.Concat(started, stopped)}
+	statesUnknown := len(known) == 0 && len(g.Units) > 0
+	g.Interrupts = statesUnknown || slices.ContainsFunc(known, unit.mayRun)
+	for _, u := range known {
+		if !slices.Contains(g.Units, u.name) {
+			g.Units = append(g.Units, u.name)
+		}
+	}
+	for _, c := range changes {
+		if path.Dir(c.Path) == discovery.ServicesDir {
+			g.Files = append(g.Files, strings.TrimSuffix(path.Base(c.Path), ".conf"))
+		}
+	}
+	return g
+}
+
+// concerns takes a service's UNIT, which may lack the suffix, as it may for systemctl.
+func (g serviceGate) concerns(unit string) bool {
+	return unit != "" && slices.ContainsFunc(g.Units, func(pattern string) bool {
+		prefix, suffix, isPattern := strings.Cut(pattern, "*")
+		matches := func(name string) bool {
+			if isPattern {
+				return strings.HasPrefix(name, prefix) && strings.HasSuffix(name, suffix)
+			}
+			return name == pattern
+		}
+		return matches(unit) || matches(unit+".service")
+	})
+}
+
+// interrupted returns the IDs of the services that the trial may stop. A container's are left
+// out: boxd drains them if it is told to stop that container.
+func (g serviceGate) interrupted(results []noded.Result) (ids []string) {
+	for _, r := range results {
+		if r.Kind != noded.Service || r.Container {
+			continue
+		}
+		ownerUnknown := r.Unit == "" && g.Interrupts
+		if ownerUnknown || g.concerns(r.Unit) {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
+// judge returns the first reason not to keep the trial's config.
+func (g serviceGate) judge(now []noded.Result) error {
+	for _, r := range now {
+		old, existed := find(g.Before, r)
+		// Otherwise one broken service would block every revision, also those of other groups.
+		brokenBefore := existed && old.Problem != ""
+		untouched := old.Version == r.Version && !g.concerns(r.Unit)
+		exempt := brokenBefore && untouched
+		if r.Problem != "" && !exempt {
+			return describe(r)
+		}
+	}
+	for _, old := range g.Before {
+		_, exists := find(now, old)
+		worked := old.Kind == noded.Service && old.Problem == ""
+		if worked && !exists && !g.mayRemove(old) {
+			return fmt.Errorf("service %s is no longer registered", old.Name)
+		}
+	}
+	return nil
+}
+
+// mayRemove reports whether the trial can have taken a service away on purpose. If a unit has
+// failed instead, the check of the units says so.
+func (g serviceGate) mayRemove(service noded.Result) bool {
+	endsWithUnit := (service.Container || service.Process || g.concerns(service.Unit)) && g.Interrupts
+	return endsWithUnit || slices.Contains(g.Files, service.ID)
+}
+
+// regression returns the first service or template that worked before the trial, and fails now.
+func (g serviceGate) regression(now []noded.Result) error {
+	for _, r := range now {
+		old, existed := find(g.Before, r)
+		if existed && old.Problem == "" && r.Problem != "" {
+			return describe(r)
+		}
+	}
+	return nil
+}
+
+func find(results []noded.Result, like noded.Result) (noded.Result, bool) {
+	i := slices.IndexFunc(results, func(r noded.Result) bool { return r.Kind == like.Kind && r.ID == like.ID })
+	if i < 0 {
+		return noded.Result{}, false
+	}
+	return results[i], true
+}
+
+func describe(r noded.Result) error {
+	switch r.Kind {
+	case noded.Service:
+		return fmt.Errorf("service %s fails its check: %s", r.Name, r.Problem)
+	case noded.Template:
+		return fmt.Errorf("template %s: %s", strings.TrimSuffix(path.Base(r.ID), ".conf"), r.Problem)
+	}
+	return fmt.Errorf("%s: %s", r.ID, r.Problem)
+}
