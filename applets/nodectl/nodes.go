@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -68,20 +69,13 @@ func (c clusterVerbs) cluster(ctx *ucli.Context) error {
 	return err
 }
 
-// A nodeRow is a line of `nodectl nodes`.
-type nodeRow struct {
-	registry.Entry
-	Health string `json:"health"` // healthy, unhealthy, down, or unknown without a quorum
-	Store  string `json:"store"`  // voter, learner, watcher, or none
-}
-
 // listNodes falls back to one replica's copy. It returns that together with the error.
-func listNodes(ctx *ucli.Context, store *clientv3.Client) ([]nodeRow, error) {
+func listNodes(ctx *ucli.Context, store *clientv3.Client) ([]overview.Node, error) {
 	call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 	defer cancel()
-	entries, _, stale := registry.List(call, store)
-	if stale != nil && !local.NoQuorum(stale) {
-		return nil, stale
+	cluster, stale := overview.Read(call, store)
+	if !local.NoQuorum(stale) {
+		return cluster.Nodes, stale
 	}
 	if stale == nil {
 		if err := registry.CheckKeys(call, store); errors.As(err, new(*registry.DamageError)) {
@@ -90,60 +84,55 @@ func listNodes(ctx *ucli.Context, store *clientv3.Client) ([]nodeRow, error) {
 	}
 	call, cancel = context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 	defer cancel()
-	members, err := store.MemberList(call, clientv3.WithSerializable())
-	if err == nil && stale != nil {
-		entries, _, err = registry.List(call, store, clientv3.WithSerializable())
-	}
+	cluster, err := overview.ReadCopy(call, store, false)
 	if err != nil {
 		return nil, err
 	}
-	rows := []nodeRow{}
-	for _, e := range entries {
-		row := nodeRow{Entry: e, Health: "healthy", Store: "voter"}
-		switch {
-		case stale != nil:
-			row.Health = "unknown"
-		case e.Status == nil:
-			row.Health = "down"
-		case len(e.Status.Problems) > 0:
-			row.Health = "unhealthy"
-		}
-		switch m := authority.MemberOf(members.Members, e.Name, e.Address); {
-		case !e.Replica:
-			row.Store = "watcher"
-		case m == nil:
-			row.Store = "none"
-		case m.IsLearner:
-			row.Store = "learner"
-		}
-		rows = append(rows, row)
-	}
-	return rows, stale
+	return cluster.Nodes, stale
 }
 
-func renderNodes(ctx *ucli.Context, nodes []nodeRow) (string, error) {
+// nodeNotes returns the lines about a node that follow the table.
+func nodeNotes(n overview.Node) (notes []string) {
+	if n.Status != nil {
+		notes = slices.Clone(n.Status.Problems)
+	}
+	if !n.LastSeen.IsZero() {
+		notes = append(notes, "last seen "+n.LastSeen.UTC().Format(time.RFC3339))
+	}
+	for _, by := range n.DrainedBy {
+		if by == registry.ByOperator {
+			notes = append(notes, n.Drain+" until 'nodectl undrain "+n.Name+"'")
+		} else {
+			notes = append(notes, n.Drain+" for its "+by)
+		}
+	}
+	if n.Leaving {
+		notes = append(notes, "its removal is unfinished; repeat 'nodectl remove'")
+	}
+	return notes
+}
+
+func renderNodes(ctx *ucli.Context, nodes []overview.Node) (string, error) {
 	if nodes == nil {
 		return "", nil
 	}
 	rows := [][]string{{"NAME", "ADDRESS", "STATUS", "STORE", "VERSION", "UPDATE", "LABELS"}}
-	var notes string
+	var notes strings.Builder
 	for _, n := range nodes {
 		var s registry.Status
 		if n.Status != nil {
 			s = *n.Status
 		}
-		rows = append(rows, []string{n.Name, n.Address.String(), n.Health, n.Store, s.Version, s.Update, n.Labels.String()})
-		for _, problem := range s.Problems {
-			notes += oneLine(n.Name+": "+problem) + "\n"
-		}
-		if n.Leaving {
-			notes += oneLine(n.Name+": its removal is unfinished; repeat 'nodectl remove'") + "\n"
+		state := strings.TrimSuffix(string(n.Health)+","+n.Drain, ",")
+		rows = append(rows, []string{n.Name, n.Address.String(), state, string(n.Store), s.Version, s.Update, n.Labels.String()})
+		for _, note := range nodeNotes(n) {
+			notes.WriteString(oneLine(n.Name+": "+note) + "\n")
 		}
 	}
 	var text bytes.Buffer
 	err := printRows(&text, ctx, nodes, rows)
-	if notes != "" && ctx.String("output") != "json" {
-		text.WriteString("\n" + notes)
+	if notes.Len() > 0 && ctx.String("output") != "json" {
+		text.WriteString("\n" + notes.String())
 	}
 	return text.String(), err
 }
@@ -180,7 +169,7 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 			select {
 			case _, open = <-nodesChanged:
 			case _, open = <-liveChanged:
-			case <-time.After(5 * time.Second): // promotions and a lost quorum change no key
+			case <-time.After(5 * time.Second): // promotions, alarms and a lost quorum change no key
 			}
 			if !open {
 				nodesChanged = nil

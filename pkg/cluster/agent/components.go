@@ -25,8 +25,11 @@ func components() []component {
 		{"groups", runGroups},
 		{"health", runHealth},
 		{"inspect", runInspect},
+		{"metrics", runMetrics},
+		{"peers", runPeers},
 		{"rollouts", runRollouts},
 		{"secrets", runSecrets},
+		{"store status", runStoreStatus},
 		{"updates", runUpdates},
 		{"upkeep", runUpkeep},
 	}

@@ -24,10 +24,7 @@ func runDiscovery(ctx context.Context, env *Env) error {
 		},
 		Joined: node.Joined,
 		Drained: func(drain registry.Drain) {
-			env.observations.update(func(o registry.Observations) registry.Observations {
-				o.Drain = drain
-				return o
-			})
+			env.observe(func(o *registry.Observations) { o.Drain = drain })
 		},
 		DialReplicas: func() (*clientv3.Client, error) {
 			state, _ := env.state.get()

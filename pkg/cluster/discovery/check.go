@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
@@ -63,6 +65,8 @@ func fingerprint(text string) string { return fmt.Sprintf("%.12x", sha256.Sum256
 
 // renderings holds the last outcome of each running template, by the path of its .conf file.
 type renderings struct {
+	changed func() // states has changed; must not block
+
 	mu     sync.Mutex
 	byPath map[string]rendering
 }
@@ -78,6 +82,9 @@ func (r *renderings) set(path string, job templater.Job, err error) {
 	if r.byPath == nil {
 		r.byPath = map[string]rendering{}
 	}
+	if _, known := r.byPath[path]; !known {
+		r.changed() // the board announces any change of the error
+	}
 	r.byPath[path] = rendering{job, err}
 }
 
@@ -85,6 +92,7 @@ func (r *renderings) forget(path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.byPath, path)
+	r.changed()
 }
 
 func (r *renderings) all() map[string]rendering {
@@ -92,6 +100,16 @@ func (r *renderings) all() map[string]rendering {
 	defer r.mu.Unlock()
 	return maps.Clone(r.byPath)
 }
+
+func (r *renderings) states() (states []TemplateState) {
+	all := r.all()
+	for _, path := range slices.Sorted(maps.Keys(all)) {
+		states = append(states, TemplateState{templateName(path), all[path].err == nil})
+	}
+	return states
+}
+
+func templateName(path string) string { return strings.TrimSuffix(filepath.Base(path), ".conf") }
 
 func (r *renderings) outcome(path string, job templater.Job) error {
 	last, found := r.all()[path]

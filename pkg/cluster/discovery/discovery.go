@@ -86,6 +86,7 @@ func Run(ctx context.Context, c Config) error {
 	d.registrar = &registrar.Registrar{Node: c.Node, Address: c.Address, Engine: engine, Publisher: d.publisher, Log: c.Log, Changed: d.board.touch}
 	d.registrar.Second = c.SecondAddress
 	d.drains.changed = make(chan struct{}, 1)
+	d.renderings.changed = d.board.touch
 	d.applyHolds() // BEFORE any service can be published
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context){d.followOrder, d.reportDrains, d.serveSocket} {

@@ -7,15 +7,23 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/render"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodedconf"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
+
+// SettingsFile has noded's settings.
+const SettingsFile = nodedconf.File
 
 // CheckFile returns what noded would report about a file with this path and text. It accepts
 // any file that noded does not read.
 func CheckFile(path, text string) (err error) {
 	if path == DNSFile {
 		_, err = parseDNSConfig(text)
+		return err
+	}
+	if path == SettingsFile {
+		_, err = nodedconf.Parse(text)
 		return err
 	}
 	name, isService := strings.CutPrefix(path, ServicesDir+"/")

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // maxReported keeps a node's status small; every replica holds it, and every list reads it.
@@ -24,7 +22,7 @@ func (d *daemon) failures() problems {
 	}
 	for path, r := range d.renderings.all() {
 		if r.err != nil {
-			all["template "+strings.TrimSuffix(filepath.Base(path), ".conf")] = r.err
+			all["template "+templateName(path)] = r.err
 		}
 	}
 	for container, text := range d.board.part("containers") {

@@ -24,6 +24,14 @@ import (
 type Status struct {
 	Services []registrar.State `json:"services"`
 	Problems []Problem         `json:"problems"`
+	// Templates are those that have been rendered, or tried.
+	Templates []TemplateState `json:"templates,omitempty"`
+}
+
+// A TemplateState says whether a template's last rendering, check and reload succeeded.
+type TemplateState struct {
+	Name     string `json:"template"`
+	Rendered bool   `json:"rendered"`
 }
 
 // A Problem is an error with the file, container or part that it concerns.
@@ -129,7 +137,7 @@ func (d *daemon) writeStatus(ctx context.Context) {
 		failures := d.failures()
 		d.replaceReports(reported, failures)
 		reported = failures
-		data, err := json.Marshal(Status{Services: d.registrar.States(), Problems: d.board.list()})
+		data, err := json.Marshal(Status{Services: d.registrar.States(), Problems: d.board.list(), Templates: d.renderings.states()})
 		if err == nil {
 			err = atomicfile.Write(path, data, 0o644)
 		}

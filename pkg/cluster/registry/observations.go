@@ -10,6 +10,14 @@ type Observations struct {
 	Drain Drain `json:"drain,omitzero"`
 	// Unreachable lists the nodes that this one, a replica, cannot connect to.
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
+	Backup      Backup        `json:"backup,omitzero"` // of the replica that leads the store
+}
+
+// Backup is how far the store's scheduled backups have come.
+type Backup struct {
+	Snapshot time.Time `json:"snapshot,omitzero"` // the newest; the log of later writes follows it
+	// MissingSince is the time of the oldest write that is in no backup, once that is a minute ago.
+	MissingSince time.Time `json:"missingSince,omitzero"`
 }
 
 // ByOperator is in Drain.By while the node follows a DrainOrder.

@@ -89,7 +89,7 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.Errorf(at, "not supported: %s files; use .container files that share a .network", path.Ext(name))
 	case within(name, quadletDir+"users"):
 		p.Warnf(at, "there are no rootless containers: this one runs as a system service")
-	case within(name, discovery.DNSFile, discovery.ServicesDir, discovery.TemplatesDir):
+	case within(name, discovery.DNSFile, discovery.SettingsFile, discovery.ServicesDir, discovery.TemplatesDir):
 		if err := discovery.CheckFile(name, string(e.Data)); err != nil {
 			p.Errorf(at, "%s: %v", name, err)
 		}

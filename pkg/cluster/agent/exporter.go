@@ -1,0 +1,90 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodedconf"
+)
+
+const (
+	settingsInterval = 3 * time.Second
+	maxScrapers      = 16
+)
+
+// runMetrics serves Prometheus at the address in noded.conf, and follows that file. While it is
+// invalid, its last valid content holds.
+func runMetrics(ctx context.Context, env *Env) error {
+	var wanted, serving string
+	stop := func() {}
+	defer func() { stop() }()
+	for {
+		settings, err := readSettings(env)
+		env.Report(nodedconf.File, err)
+		if err == nil {
+			wanted = settings.MetricsListen
+		}
+		if wanted != serving {
+			stop()
+			serving = ""
+			stop, err = serveMetrics(ctx, env, wanted)
+			if err == nil {
+				serving = wanted
+			}
+			env.Report("METRICS_LISTEN", err)
+		} else {
+			env.Report("METRICS_LISTEN", nil)
+		}
+		if !sleep(ctx, settingsInterval) {
+			return nil
+		}
+	}
+}
+
+func readSettings(env *Env) (nodedconf.Settings, error) {
+	path := env.Root.Path(nodedconf.File)
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nodedconf.Settings{}, nil
+	case err != nil:
+		return nodedconf.Settings{}, err
+	case !info.Mode().IsRegular() || info.Size() > nodedconf.MaxSize:
+		return nodedconf.Settings{}, errors.New("it is not a regular file of up to 64 KiB")
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nodedconf.Settings{}, err
+	}
+	return nodedconf.Parse(string(text))
+}
+
+// serveMetrics always returns a function that stops it.
+func serveMetrics(ctx context.Context, env *Env, address string) (stop func(), err error) {
+	if address == "" {
+		return func() {}, nil
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return func() {}, err
+	}
+	routes := http.NewServeMux()
+	routes.Handle("GET /metrics", &exporter{ctx: ctx, env: env})
+	server := &http.Server{Handler: routes, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = server.Serve(netutil.LimitListener(listener, maxScrapers)) // it retries whatever can pass
+	}()
+	return func() {
+		_ = server.Close() // nothing is lost with a scrape
+		<-ended
+	}, nil
+}

@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// sightings are the times at which a replica last saw each node live. They go to the store only
+// for nodes that are down, so a healthy cluster writes nothing.
+type sightings map[string]time.Time
+
+// update takes the nodes, and the names that have a time in the store. It returns the times to
+// store and the names to delete. A node that this replica never saw gets no time.
+func (s *sightings) update(entries []registry.Entry, stored []string, now time.Time) (put sightings, remove []string) {
+	next, down := sightings{}, map[string]bool{}
+	for _, e := range entries {
+		last, seen := (*s)[e.Name]
+		switch {
+		case e.Status != nil:
+			next[e.Name] = now
+		case seen:
+			next[e.Name] = last
+		}
+		down[e.Name] = e.Status == nil
+	}
+	*s, put = next, sightings{}
+	for name, last := range next {
+		if down[name] {
+			put[name] = last
+		}
+	}
+	for _, name := range stored {
+		delete(put, name)
+		if !down[name] {
+			remove = append(remove, name)
+		}
+	}
+	return put, remove
+}
+
+func (s *sightings) record(ctx context.Context, env *Env, entries []registry.Entry) error {
+	ctx, cancel := context.WithTimeout(ctx, peerInterval)
+	defer cancel()
+	reply, err := env.Store.Get(ctx, layout.LastSeen, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithSerializable())
+	if err != nil {
+		return err
+	}
+	var stored []string
+	for _, kv := range reply.Kvs {
+		stored = append(stored, strings.TrimPrefix(string(kv.Key), layout.LastSeen))
+	}
+	put, remove := s.update(entries, stored, time.Now().Truncate(time.Second).UTC())
+	var writes []clientv3.Op
+	for name, last := range put {
+		value, _ := json.Marshal(last) // the present is a valid time
+		writes = append(writes, clientv3.OpPut(layout.LastSeen+name, string(value)))
+	}
+	for _, name := range remove {
+		writes = append(writes, clientv3.OpDelete(layout.LastSeen+name))
+	}
+	return writeAsOperator(ctx, env, writes)
+}
+
+// writeAsOperator needs no conditions: replicas agree to within a round, and the next one
+// removes a time that was written too late.
+func writeAsOperator(ctx context.Context, env *Env, writes []clientv3.Op) error {
+	if len(writes) == 0 {
+		return nil
+	}
+	store, err := env.Root.Access(local.OperatorFile).Dial()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = store.Close() }() // every write was acknowledged before
+	const maxOps = 100                   // kvd takes 128
+	for batch := range slices.Chunk(writes, maxOps) {
+		if _, err := store.Txn(ctx).Then(batch...).Commit(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+const (
+	storeInterval = 10 * time.Second
+	// backupInterval is longer, because kvd's metrics cost more than its status.
+	backupInterval = time.Minute
+)
+
+// runStoreStatus puts the alarms, errors and backups of a replica's own kvd in the node's status.
+// It does not use env.Store, which may lead to another replica.
+func runStoreStatus(ctx context.Context, env *Env) error {
+	if node, _ := env.Node(); !node.Replica {
+		<-ctx.Done()
+		return nil
+	}
+	if _, err := env.Session(ctx); err != nil { // kvd may be starting
+		return err
+	}
+	kvd := &http.Transport{DisableCompression: true}
+	defer kvd.CloseIdleConnections()
+	var reported map[string]string
+	var backup registry.Backup
+	var backupRead time.Time
+	for {
+		status, err := readKVDStatus(ctx, kvd)
+		if err == nil { // otherwise the session says that kvd is not ready
+			problems := overview.StoreProblems(status.Errors)
+			replaceProblems(env, reported, problems)
+			reported = problems
+		}
+		switch {
+		case err != nil || status.Leader != status.Header.MemberID: // only the leader takes backups
+			backup = registry.Backup{}
+		case backup.Snapshot.IsZero() || time.Since(backupRead) >= backupInterval:
+			backupRead = time.Now()
+			page, err := askKVD(ctx, kvd, http.MethodGet, "/metrics")
+			if err == nil {
+				backup = parseBackup(string(page), backup, time.Now())
+			}
+		}
+		env.observe(func(o *registry.Observations) { o.Backup = backup })
+		if !sleep(ctx, storeInterval) {
+			return nil
+		}
+	}
+}
+
+// observe changes a part of the node's status. That costs a write only if it then differs.
+func (e *Env) observe(change func(*registry.Observations)) {
+	e.observations.update(func(o registry.Observations) registry.Observations {
+		change(&o)
+		return o
+	})
+}
+
+func replaceProblems(env *Env, old, now map[string]string) {
+	for topic := range old {
+		if _, lasts := now[topic]; !lasts {
+			env.Report(topic, nil)
+		}
+	}
+	for topic, text := range now {
+		env.Report(topic, errors.New(text))
+	}
+}
+
+// kvdStatus is a part of etcd's StatusResponse, as its JSON gateway writes it.
+type kvdStatus struct {
+	Header struct {
+		MemberID string `json:"member_id"`
+	} `json:"header"`
+	Leader string   `json:"leader"`
+	Errors []string `json:"errors"`
+}
+
+func readKVDStatus(ctx context.Context, kvd *http.Transport) (status kvdStatus, err error) {
+	text, err := askKVD(ctx, kvd, http.MethodPost, "/v3/maintenance/status")
+	if err != nil {
+		return status, err
+	}
+	err = json.Unmarshal(text, &status)
+	return status, err
+}
+
+func askKVD(ctx context.Context, kvd *http.Transport, method, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+local.Loopback+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := kvd.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }() // it was only read
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: status %d", path, response.StatusCode)
+	}
+	return io.ReadAll(response.Body)
+}
+
+// parseBackup reads kvd's metrics. Its result stays the same while the backups keep up, or stay
+// stuck: each change of the status is a write, which has to be backed up in turn.
+func parseBackup(page string, last registry.Backup, now time.Time) (b registry.Backup) {
+	seconds := func(metric string) int64 {
+		_, rest, _ := strings.Cut(page, "\n"+metric+" ")
+		text, _, _ := strings.Cut(rest, "\n")
+		value, _ := strconv.ParseFloat(text, 64) // absent without backups
+		return int64(math.Round(value))
+	}
+	if snapshot := seconds("kvd_backup_snapshot_timestamp_seconds"); snapshot > 0 {
+		b.Snapshot = time.Unix(snapshot, 0).UTC()
+	}
+	lag := time.Duration(seconds("kvd_backup_lag_seconds")) * time.Second
+	if lag < backupInterval {
+		return b
+	}
+	b.MissingSince = now.Add(-lag).Truncate(time.Second).UTC()
+	if b.MissingSince.Sub(last.MissingSince).Abs() < storeInterval {
+		b.MissingSince = last.MissingSince
+	}
+	return b
+}

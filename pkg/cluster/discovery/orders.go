@@ -1,0 +1,88 @@
+package discovery
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/noded"
+)
+
+// Drain orders a node to keep its services out of DNS and templates until Undrain. It needs the
+// role operator, or that node's own certificate.
+func Drain(ctx context.Context, store clientv3.KV, name, author string) error {
+	node, _, err := registry.Get(ctx, store, name)
+	if err != nil {
+		return err
+	}
+	order, err := json.Marshal(registry.DrainOrder{Joined: node.Joined, Author: author, Time: time.Now().UTC()})
+	if err != nil {
+		return err
+	}
+	if _, err := store.Put(ctx, layout.Drains+name, string(order)); err != nil {
+		return fmt.Errorf("cannot drain %s: %w", name, err)
+	}
+	return nil
+}
+
+// Undrain takes the order of Drain back.
+func Undrain(ctx context.Context, store clientv3.KV, name string) error {
+	if _, _, err := registry.Get(ctx, store, name); err != nil {
+		return err
+	}
+	if _, err := store.Delete(ctx, layout.Drains+name); err != nil {
+		return fmt.Errorf("cannot undrain %s: %w", name, err)
+	}
+	return nil
+}
+
+// AwaitDrain waits until a node has carried out Drain or, if drained is false, Undrain. It
+// returns the node's status, which is nil if the node is down.
+func AwaitDrain(ctx context.Context, store clientv3.KV, name string, drained bool) (*registry.Status, error) {
+	for {
+		reply, err := store.Get(ctx, layout.Live+name)
+		if err != nil {
+			return nil, err
+		}
+		if len(reply.Kvs) == 0 {
+			return nil, nil
+		}
+		status := &registry.Status{}
+		if err := json.Unmarshal(reply.Kvs[0].Value, status); err != nil {
+			return nil, fmt.Errorf("cannot decode the status of %s: %w", name, err)
+		}
+		follows := slices.Contains(status.Drain.By, registry.ByOperator)
+		settled := status.Drain.Done || len(status.Drain.By) == 0
+		if follows == drained && settled {
+			return status, nil
+		}
+		pause(ctx, 100*time.Millisecond)
+		if ctx.Err() != nil {
+			return status, ctx.Err()
+		}
+	}
+}
+
+// DrainForShutdown withdraws this node's services that other nodes also have, until the next
+// boot, and waits for their clients.
+func DrainForShutdown(ctx context.Context, root local.Root) error {
+	return noded.Client{Root: string(root)}.DrainRedundant(ctx, noded.Shutdown)
+}
+
+// EndLocalDrains ends the drains of an update and of a shutdown on this node, for when the program
+// that began them does not.
+func EndLocalDrains(ctx context.Context, root local.Root) error {
+	for _, holder := range []noded.Holder{noded.Update, noded.Shutdown} {
+		if err := (noded.Client{Root: string(root)}).Undrain(ctx, holder); err != nil {
+			return needRoot(err)
+		}
+	}
+	return nil
+}

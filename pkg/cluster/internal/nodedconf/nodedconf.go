@@ -1,0 +1,40 @@
+// Package nodedconf parses noded's optional settings, for noded and for the check of configs.
+package nodedconf
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
+)
+
+// File holds the settings, in up to MaxSize bytes.
+const (
+	File    = "/etc/corebox/noded.conf"
+	MaxSize = settings.MaxSize
+)
+
+// Settings is the content of File.
+type Settings struct {
+	MetricsListen string // for net.Listen; empty for no metrics
+}
+
+// Parse reads the text of File.
+func Parse(text string) (s Settings, err error) {
+	err = settings.Parse(text, settings.Keys{"METRICS_LISTEN": s.setMetricsListen})
+	return s, err
+}
+
+func (s *Settings) setMetricsListen(text string) error {
+	host, portText, splitErr := net.SplitHostPort(text)
+	port, portErr := strconv.ParseUint(portText, 10, 16)
+	_, addressErr := netip.ParseAddr(host)
+	validHost := host == "" || host == "localhost" || addressErr == nil
+	if splitErr != nil || portErr != nil || port == 0 || !validHost {
+		return fmt.Errorf("%q is not [ADDRESS]:PORT, such as :9111 or 10.0.0.1:9111", text)
+	}
+	s.MetricsListen = text
+	return nil
+}

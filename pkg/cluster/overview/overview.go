@@ -1,0 +1,204 @@
+// Package overview says how a cluster is doing. `nodectl nodes`, the dashboard and noded's
+// metrics all show its result, so they cannot disagree. It needs only the role reader.
+// See docs/adr/0050-node-problems.md.
+package overview
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// Health is a node's state in a word.
+type Health string
+
+// The states.
+const (
+	Healthy   Health = "healthy"
+	Unhealthy Health = "unhealthy" // it has a problem
+	Down      Health = "down"      // or cut off
+	Unknown   Health = "unknown"   // the store has no quorum
+)
+
+// A Part is what a node does for the store.
+type Part string
+
+// The parts.
+const (
+	Voter   Part = "voter"
+	Learner Part = "learner"
+	Watcher Part = "watcher"
+	NoPart  Part = "none" // a replica that is no member yet
+)
+
+// The values of Node.Drain.
+const (
+	Draining = "draining"
+	Drained  = "drained"
+)
+
+// A Node is a member with all that is known of it. Its Status.Problems include those that only
+// others can see.
+type Node struct {
+	registry.Entry
+	Health    Health    `json:"health"`
+	Store     Part      `json:"store"`
+	Leader    bool      `json:"leader,omitempty"`
+	Drain     string    `json:"drain,omitempty"`
+	DrainedBy []string  `json:"drainedBy,omitempty"`
+	LastSeen  time.Time `json:"lastSeen,omitzero"` // of a node that is down, if a replica saw it go
+}
+
+// Store is the state of the store as a whole.
+type Store struct {
+	Quorum     bool            `json:"quorum"`
+	Leader     string          `json:"leader,omitempty"` // a node's name
+	Voters     int             `json:"voters"`
+	LiveVoters int             `json:"liveVoters"`
+	Alarms     []string        `json:"alarms,omitempty"`
+	Backup     registry.Backup `json:"backup,omitzero"`
+}
+
+// A Cluster is the result of Read.
+type Cluster struct {
+	Nodes    []Node
+	Store    Store
+	Revision int64
+}
+
+// facts are what Read has found in the store.
+type facts struct {
+	quorum   bool
+	entries  []registry.Entry
+	members  []*pb.Member
+	leader   uint64
+	errors   []string // of the replica that responded
+	orders   map[string]registry.DrainOrder
+	lastSeen map[string]time.Time
+}
+
+func (f facts) cluster() Cluster {
+	c := Cluster{Nodes: []Node{}, Store: Store{Quorum: f.quorum, Alarms: alarms(f.errors)}}
+	unreachable := f.unreachable()
+	for _, m := range f.members {
+		if !m.IsLearner {
+			c.Store.Voters++
+		}
+	}
+	for _, e := range f.entries {
+		n := f.node(e, c.Store.Alarms, unreachable)
+		if n.Leader {
+			c.Store.Leader = n.Name
+		}
+		if n.Store == Voter && n.runsKVD() {
+			c.Store.LiveVoters++
+		}
+		if n.Replica && n.Status != nil && n.Status.Backup.Snapshot.After(c.Store.Backup.Snapshot) {
+			c.Store.Backup = n.Status.Backup
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+	return c
+}
+
+// runsKVD relies on noded, which reports the topic "store" while its own kvd is not ready.
+func (n Node) runsKVD() bool {
+	live := n.Health == Healthy || n.Health == Unhealthy
+	return live && !slices.ContainsFunc(n.Status.Problems, func(p string) bool { return strings.HasPrefix(p, "store: ") })
+}
+
+// AddressTopic begins the problem of a node that a replica cannot connect to.
+const AddressTopic = "address: "
+
+type endpoint struct {
+	node    string
+	address netip.Addr
+}
+
+// unreachable believes replicas only, so that a watcher cannot make other nodes look unhealthy.
+func (f facts) unreachable() map[endpoint]string {
+	problems := map[endpoint]string{}
+	for _, e := range f.entries {
+		if !e.Replica || e.Status == nil {
+			continue
+		}
+		for _, u := range e.Status.Unreachable {
+			port := netip.AddrPortFrom(u.Address, layout.EnginePort)
+			problems[endpoint{u.Node, u.Address}] = fmt.Sprintf("%s%s cannot reach it at %s (%s); check its subnet and the firewalls", AddressTopic, e.Name, port, u.Reason)
+		}
+	}
+	return problems
+}
+
+func (f facts) node(e registry.Entry, alarms []string, unreachable map[endpoint]string) Node {
+	n := Node{Entry: e, Store: Watcher}
+	if e.Status != nil {
+		status := *e.Status
+		status.Problems = slices.Clone(status.Problems)
+		if problem, found := unreachable[endpoint{e.Name, e.Address}]; found {
+			status.Problems = append(status.Problems, problem)
+		}
+		for _, alarm := range alarms { // an alarm may keep the replica from writing its own report
+			topic, advice := describeAlarm(alarm)
+			if problem := topic + ": " + advice; e.Replica && !slices.Contains(status.Problems, problem) {
+				status.Problems = append(status.Problems, problem)
+			}
+		}
+		n.Status = &status
+	}
+	switch {
+	case !f.quorum:
+		n.Health = Unknown
+	case n.Status == nil:
+		n.Health = Down
+	case len(n.Status.Problems) > 0:
+		n.Health = Unhealthy
+	default:
+		n.Health = Healthy
+	}
+	if n.Status == nil {
+		n.LastSeen = f.lastSeen[e.Name]
+	}
+	if e.Replica {
+		n.Store, n.Leader = f.part(e.Node)
+	}
+	n.Drain, n.DrainedBy = f.drain(e)
+	return n
+}
+
+func (f facts) part(n registry.Node) (part Part, leads bool) {
+	m := authority.MemberOf(f.members, n.Name, n.Address)
+	switch {
+	case m == nil:
+		return NoPart, false
+	case m.IsLearner:
+		return Learner, false
+	}
+	return Voter, f.quorum && m.ID == f.leader
+}
+
+func (f facts) drain(e registry.Entry) (state string, by []string) {
+	order, found := f.orders[e.Name]
+	ordered := found && order.Joined.Equal(e.Joined)
+	switch {
+	case ordered && e.Status == nil:
+		return Drained, []string{registry.ByOperator}
+	case e.Status == nil:
+		return "", nil
+	case ordered && !slices.Contains(e.Status.Drain.By, registry.ByOperator):
+		return Draining, append([]string{registry.ByOperator}, e.Status.Drain.By...)
+	case len(e.Status.Drain.By) == 0:
+		return "", nil
+	case e.Status.Drain.Done:
+		return Drained, e.Status.Drain.By
+	}
+	return Draining, e.Status.Drain.By
+}

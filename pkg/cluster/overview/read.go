@@ -1,0 +1,73 @@
+package overview
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// Prefixes returns the keys that a Cluster is made of. The store's members, leader and alarms
+// change without a key.
+func Prefixes() []string { return []string{layout.Nodes, layout.Live, layout.Drains, layout.LastSeen} }
+
+// Read needs a quorum.
+func Read(ctx context.Context, store *clientv3.Client) (Cluster, error) {
+	return read(ctx, store, true)
+}
+
+// ReadCopy returns one replica's copy. Unless the caller knows of a quorum, every node's health is Unknown.
+func ReadCopy(ctx context.Context, store *clientv3.Client, quorum bool) (Cluster, error) {
+	return read(ctx, store, quorum, clientv3.WithSerializable())
+}
+
+func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...clientv3.OpOption) (Cluster, error) {
+	entries, revision, err := registry.List(ctx, store, options...)
+	if err != nil {
+		return Cluster{}, err
+	}
+	members, err := store.MemberList(ctx, clientv3.WithSerializable())
+	if err != nil {
+		return Cluster{}, fmt.Errorf("cannot list the store's members: %w", err)
+	}
+	// clientv3's Status would open a connection of its own.
+	status, err := pb.NewMaintenanceClient(store.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return Cluster{}, fmt.Errorf("cannot read the store's status: %w", err)
+	}
+	f := facts{quorum: quorum, entries: entries, members: members.Members, leader: status.Leader, errors: status.Errors}
+	f.orders, err = readAll[registry.DrainOrder](ctx, store, layout.Drains, options)
+	if err != nil {
+		return Cluster{}, err
+	}
+	f.lastSeen, err = readAll[time.Time](ctx, store, layout.LastSeen, options)
+	if err != nil {
+		return Cluster{}, err
+	}
+	c := f.cluster()
+	c.Revision = revision
+	return c, nil
+}
+
+// readAll returns the values below a prefix by node, without those that it cannot decode.
+func readAll[T registry.DrainOrder | time.Time](ctx context.Context, store clientv3.KV, prefix string, options []clientv3.OpOption) (map[string]T, error) {
+	reply, err := store.Get(ctx, prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", prefix, err)
+	}
+	values := map[string]T{}
+	for _, kv := range reply.Kvs {
+		var value T
+		if json.Unmarshal(kv.Value, &value) == nil {
+			values[strings.TrimPrefix(string(kv.Key), prefix)] = value
+		}
+	}
+	return values, nil
+}
