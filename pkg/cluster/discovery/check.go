@@ -50,6 +50,7 @@ func (d *daemon) checkTemplates() (results []noded.Result) {
 	for _, f := range dirwatch.Files([]string{d.Root.Path(TemplatesDir)}, settings.MaxSize, ".tmpl") {
 		job, err := d.loadJob(f)
 		if err == nil {
+			job.Secrets.Refresh()
 			err = d.renderings.outcome(f.Path, job)
 		}
 		result := noded.Result{Kind: noded.Template, ID: f.Path, Version: fingerprint(f.Text + "\x00" + job.Text)}

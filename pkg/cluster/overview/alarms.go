@@ -7,6 +7,9 @@ import (
 
 // parseAlarm reads an error of a member's status such as `memberID:1 alarm:NOSPACE`.
 func parseAlarm(text string) (name string, ok bool) {
+	if !strings.HasPrefix(text, "memberID:") {
+		return "", false
+	}
 	for word := range strings.FieldsSeq(text) {
 		if name, ok := strings.CutPrefix(word, "alarm:"); ok && name != "" {
 			return name, true

@@ -99,7 +99,7 @@ func (s *soak) followRollout(version, history string) {
 			s.t.Fatalf("%s reboots, and the pool has:\n%s", n.Name, serving)
 		}
 		s.checkBaseline(n, version)
-		s.rebootThroughGate(n, version)
+		s.rebootThroughGate(n, version, "web", "worker", "sick")
 	}
 	s.awaitOutput(s.nodes[0], 3, "completed", "kvctl", "get", "--prefix", pool)
 	s.awaitServices()
@@ -124,10 +124,10 @@ func (s *soak) checkBaseline(n *node, version string) {
 }
 
 // rebootThroughGate stops everything on a node, and does what the boot units would.
-func (s *soak) rebootThroughGate(n *node, version string) {
+func (s *soak) rebootThroughGate(n *node, version string, containers ...string) {
 	halt(n.updater, syscall.SIGTERM)
 	n.StopUnit("noded", syscall.SIGTERM)
-	n.MustRun("box", "stop", "--time", "0", "web", "worker", "sick")
+	n.MustRun(append([]string{"box", "stop", "--time", "0"}, containers...)...)
 	halt(n.boxd, syscall.SIGTERM)
 	n.StopUnit("kvd", syscall.SIGTERM)
 

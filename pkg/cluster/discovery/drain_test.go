@@ -1,0 +1,92 @@
+package discovery
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/noded"
+	"github.com/corebox-os/corebox/pkg/update/gate"
+)
+
+func TestStoppingContainerIsWithdrawnFirst(t *testing.T) {
+	n := newNode(t)
+	b := newBoxd(n)
+	b.close()
+	const drain = 700 * time.Millisecond
+	var registered string
+	var waited time.Duration
+	b.config.Drain = func(ctx context.Context, id string) error { // the container has had no signal when this returns
+		began := time.Now()
+		err := noded.Client{Root: string(n.root)}.Stopping(ctx, id)
+		waited = time.Since(began)
+		registered, _ = n.history("")
+		return err
+	}
+	b.open()
+	n.putInstance("web", "n2", "10.77.0.2", 80)
+	b.create("web", 8001, nil, "drain="+drain.String())
+	b.create("sole", 8002, nil, "drain=1m")
+	n.awaitServices("sole:8002 web:8001 web:80")
+	second := 1
+	stop := func(name string) {
+		_, err := b.docker.ContainerStop(t.Context(), name, client.ContainerStopOptions{Timeout: &second})
+		must(t, err)
+	}
+
+	stop("web")
+	if strings.Contains(registered, "/web/n1/") || !strings.Contains(registered, "/sole/n1/") || waited < drain {
+		t.Errorf("the signal came after %v, when the store had:\n%s", waited, registered)
+	}
+	stop("sole")
+	if strings.Contains(registered, "/sole/") || waited >= time.Minute {
+		t.Errorf("the last instance of a service got its signal after %v, when the store had:\n%s", waited, registered)
+	}
+	_, err := b.docker.ContainerStart(t.Context(), "web", client.ContainerStartOptions{})
+	must(t, err)
+	n.awaitServices("web:8001 web:80")
+}
+
+// A hook that fails a check on purpose must not make the health gate wait for that service.
+func TestHealthGateSeesFreshChecks(t *testing.T) {
+	n := newNode(t)
+	n.systemctl(`test "$1" = show && echo Id=multi-user.target; true`)
+	n.write(ServicesDir+"/web.conf", "PORT=1\nINTERVAL=1h\nCHECK=exec test ! -e "+n.root.Path("/maintenance"))
+	n.await(`"passing":true`, n.status)
+	for _, want := range []bool{true, false} {
+		baseline, err := gate.At(string(n.root)).Capture(t.Context())
+		must(t, err)
+		if baseline.Works["service web"] != want {
+			t.Errorf("the service should count as working: %v; the baseline is %v", want, baseline.Works)
+		}
+		n.write("/maintenance", "")
+	}
+}
+
+func TestHoldOutlastsNodedAndEndsWithoutIt(t *testing.T) {
+	n := newNode(t)
+	n.write(local.StateFile, "{}")
+	daemon := noded.Client{Root: string(n.root)}
+	n.write(ServicesDir+"/db.conf", "PORT=1\nCHECK=none")
+	n.write(ServicesDir+"/web.conf", "PORT=2\nCHECK=none\nDRAIN=0s")
+	n.awaitServices("db:1 web:2")
+	if info, err := os.Stat(n.root.Path(noded.Socket)); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("others than root can use the socket: %v, %v", info, err)
+	}
+	must(t, daemon.Drain(t.Context(), noded.Update, noded.Scope{IDs: []string{"web"}}))
+	n.stop()
+	n.start()
+	n.write(ServicesDir+"/later.conf", "PORT=3\nCHECK=none")
+	n.await(`"id":"web"[^}]*"passing":true,"drained":true`, n.status)
+	n.awaitServices("db:1 later:3")
+
+	n.stop()
+	must(t, daemon.Undrain(t.Context(), noded.Update))
+	n.start()
+	n.awaitServices("db:1 later:3 web:2")
+}

@@ -1,0 +1,88 @@
+package provision
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/noded"
+	"github.com/corebox-os/corebox/pkg/node/change"
+)
+
+func TestServiceGateJudges(t *testing.T) {
+	web := noded.Result{Kind: noded.Service, ID: "web", Name: "web", Version: "1", Unit: "web.service"}
+	app := noded.Result{Kind: noded.Service, ID: "app:80", Name: "app", Version: "1", Container: true}
+	proxy := noded.Result{Kind: noded.Template, ID: "/t/proxy.conf", Version: "1"}
+	invalid := noded.Result{Kind: noded.Invalid, ID: "container app", Version: "label", Problem: "label"}
+	failing := func(r noded.Result) noded.Result { r.Problem = "refused"; return r }
+	changed := func(r noded.Result) noded.Result { r.Version = "2"; return r }
+	type results = []noded.Result
+	restartsWeb := serviceGate{Units: []string{"web.service"}, Interrupts: true}
+	for name, test := range map[string]struct {
+		gate        serviceGate
+		before, now results
+		want        string // empty to keep the config
+	}{
+		"all pass":                        {before: results{web, proxy}, now: results{web, proxy, app}},
+		"a service breaks":                {before: results{web}, now: results{failing(web)}, want: "service web fails its check: refused"},
+		"a new service fails":             {now: results{failing(web)}, want: "service web fails"},
+		"a template breaks":               {before: results{proxy}, now: results{failing(proxy)}, want: "template proxy: refused"},
+		"a new template fails":            {now: results{failing(proxy)}, want: "template proxy"},
+		"new labels are invalid":          {now: results{invalid}, want: "container app: label"},
+		"what was broken stays so":        {before: results{failing(web), failing(proxy), invalid}, now: results{failing(web), failing(proxy), invalid}},
+		"an exemption hides nothing else": {before: results{failing(web), app}, now: results{failing(web), failing(app)}, want: "service app"},
+		"a changed service still fails":   {before: results{failing(web)}, now: results{failing(changed(web))}, want: "service web"},
+		"a changed template still fails":  {before: results{failing(proxy)}, now: results{failing(changed(proxy))}, want: "template proxy"},
+		"a restarted unit still fails":    {gate: restartsWeb, before: results{failing(web)}, now: results{failing(web)}, want: "service web"},
+		"a container vanishes":            {before: results{app}, want: "service app is no longer registered"},
+		"a broken container vanishes":     {before: results{failing(app)}},
+		"a container's unit is removed":   {gate: restartsWeb, before: results{app}},
+		"a service's file is removed":     {gate: serviceGate{Files: []string{"web"}}, before: results{web}},
+		"another service's file is":       {gate: serviceGate{Files: []string{"db"}}, before: results{web}, want: "no longer registered"},
+		"a template is removed":           {before: results{proxy}},
+	} {
+		test.gate.Before = test.before
+		err := test.gate.judge(test.now)
+		if (err == nil) != (test.want == "") || !strings.Contains(fmt.Sprint(err), test.want) {
+			t.Errorf("%s: got %v, want %q", name, err, test.want)
+		}
+	}
+}
+
+func TestServiceGateDrains(t *testing.T) {
+	services := []noded.Result{
+		{Kind: noded.Service, ID: "web", Unit: "web.service"}, {Kind: noded.Service, ID: "short", Unit: "web"},
+		{Kind: noded.Service, ID: "front", Unit: "front.service"}, {Kind: noded.Service, ID: "worker", Unit: "worker@1.service"},
+		{Kind: noded.Service, ID: "unowned"}, {Kind: noded.Service, ID: "app:80", Container: true}, {Kind: noded.Template, ID: "proxy"},
+	}
+	for name, test := range map[string]struct {
+		path  string
+		known []unit
+		want  []string
+	}{
+		"no unit changes":        {"/etc/motd", nil, nil},
+		"a running unit":         {"/etc/systemd/system/web.service", []unit{{name: "web.service", state: "active"}}, []string{"web", "short", "unowned"}},
+		"with its dependent":     {"/etc/systemd/system/db.service", []unit{{name: "db.service", state: "active"}, {name: "front.service", state: "active"}}, []string{"front", "unowned"}},
+		"a unit that is new":     {"/etc/systemd/system/db.service", []unit{{name: "db.service", state: "inactive"}}, nil},
+		"a template's instances": {"/etc/systemd/system/worker@.service", nil, []string{"worker", "unowned"}},
+	} {
+		changes := []change.Change{{Path: test.path, Old: change.NewFile(0o644, "old"), New: change.NewFile(0o644, "new")}}
+		if got := newServiceGate(changes, test.known).interrupted(services); !slices.Equal(got, test.want) {
+			t.Errorf("%s: drains %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestDependentsAreFoundThroughACycle(t *testing.T) {
+	n := &Node{Output: func(command ...string) (string, error) {
+		return map[string]string{
+			"web.service":   "Id=web.service\nActiveState=active\nRequiredBy=db.service\nConsistsOf=cache.service\n",
+			"cache.service": "Id=cache.service\nActiveState=inactive\nBoundBy=idle.service\n",
+		}[command[len(command)-1]], nil
+	}}
+	units, err := n.withDependents([]unit{{name: "db.service", state: "active", dependents: []string{"web.service"}}})
+	if err != nil || len(units) != 3 || units[2].name != "cache.service" {
+		t.Errorf("%+v, %v", units, err)
+	}
+}
