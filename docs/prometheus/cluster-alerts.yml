@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: "The latest revision of {{ $labels.group }} has failed; see 'nodectl group status {{ $labels.group }}'"
 
-      # Raise the threshold if KVD_BACKUP_INTERVAL is longer than a day.
+      # A snapshot is due every 6 hours by default.
       - alert: CoreboxBackupMissing
         expr: time() - max by (job) (corebox_cluster_backup_snapshot_timestamp_seconds) > 2 * 86400
         for: 1h

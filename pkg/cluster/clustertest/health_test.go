@@ -74,7 +74,7 @@ func TestUnreachableAddressAndLastSeen(t *testing.T) {
 	}))
 	n2.MustRun("nodectl", "join", n1.MustRun("nodectl", "ticket", "--watcher"), "--subnet", "10.88.0.0/24")
 	await(t, n1, "n2 10.88.0.2 unhealthy watcher", "nodectl", "nodes")
-	await(t, n1, "n2: address: n1 cannot reach it at 10.88.0.2:2376 (no response)", "nodectl", "nodes")
+	await(t, n1, "n2: unreachable: n1 cannot connect to 10.88.0.2:2376 (no response)", "nodectl", "nodes")
 
 	must(t, n1.Do(func() error {
 		return netlink.RouteAdd(&netlink.Route{Dst: &net.IPNet{IP: hidden.IP, Mask: net.CIDRMask(32, 32)}, Gw: n2.Address.AsSlice()})

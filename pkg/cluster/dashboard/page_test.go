@@ -36,7 +36,7 @@ func (f *fixture) populate() {
 	for i, name := range []string{"db-1", "db-2", "web-1", "web-2", "web-3", "web-4"} {
 		role, _, _ := strings.Cut(name, "-")
 		address := netip.AddrFrom4([4]byte{10, 0, 0, byte(11 + i)})
-		putJSON(f, layout.Nodes+name, registry.Node{Name: name, Address: address, Replica: true, Labels: registry.Labels{"role": role, "zone": string("abc"[i%3])}})
+		putJSON(f, layout.Nodes+name, registry.Node{Name: name, Address: address, Replica: i == 0, Labels: registry.Labels{"role": role, "zone": string("abc"[i%3])}})
 		progress := rollout.Progress{Held: map[string]string{"base": "b3", role: role + "-old"}}
 		switch name {
 		case "web-1", "web-2":
@@ -47,9 +47,9 @@ func (f *fixture) populate() {
 		if putJSON(f, layout.Rollouts+"nodes/"+name, progress); name == "web-4" {
 			continue
 		}
-		status := registry.Status{Version: "0.2.0", Update: "idle"}
+		status := registry.Status{Version: "0.3.0", Update: "idle"}
 		if name == "db-2" {
-			status = registry.Status{Version: "0.1.0", Update: "downloading"}
+			status = registry.Status{Version: "0.2.0", Update: "downloading:0.3.0"}
 		}
 		putJSON(f, layout.Live+name, status)
 		for _, s := range []service.Instance{{Service: map[string]string{"db": "postgres", "web": "web"}[role], Port: map[string]uint16{"db": 5432, "web": 80}[role]}, {Service: "cache", Port: 6379}} {
@@ -87,12 +87,13 @@ func TestPage(t *testing.T) {
 	}
 	f.must(b.Send("POST", "/refresh", webdriver.Object{}, nil))
 	b.Sees("#figure-nodes", "5 of 6 healthy")
-	b.Sees("#figure-versions", "4 on 0.2.0, 1 on 0.1.0")
+	b.Sees("#figure-versions", "4 on 0.3.0, 1 on 0.2.0")
 	b.Sees("#group-web", "Revision 8 is on 2 of 4 nodes")
 	b.Sees("#group-db", "postgres.service failed")
 	b.Sees("#services", "db-2:5432")
 	b.Sees("#keys", "Hello from corebox")
-	b.Screenshot("dashboard")
+	b.Sees("#group-db:not(:has(.good)) .chip.bad", "db-1 failed")
+	b.Sees("#figure-backup", "None known")
 
 	b.Click("#keys details:last-child summary")
 	f.put("/db/primary", "db-2")

@@ -8,17 +8,15 @@ import (
 	"errors"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
@@ -36,7 +34,8 @@ type message struct {
 }
 
 type snapshot struct {
-	Nodes    []registry.Entry   `json:"nodes"`
+	Nodes    []overview.Node    `json:"nodes"`
+	Store    overview.Store     `json:"store"`
 	Groups   []groupStatus      `json:"groups"`
 	Services []service.Instance `json:"services"`
 	Keys     page               `json:"keys"`
@@ -49,13 +48,14 @@ type groupStatus struct {
 }
 
 // read needs no quorum, so the page still shows a cluster that has lost it.
-func (s *Server) read(ctx context.Context, keys *browser) (_ *snapshot, revision int64, err error) {
+func (s *Server) read(ctx context.Context, keys *browser, quorum bool) (_ *snapshot, revision int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	now := &snapshot{Groups: []groupStatus{}}
-	if now.Nodes, revision, err = registry.List(ctx, s.store, clientv3.WithSerializable()); err != nil {
+	cluster, err := overview.ReadCopy(ctx, s.store, quorum)
+	if err != nil {
 		return nil, 0, err
 	}
+	now := &snapshot{Nodes: cluster.Nodes, Store: cluster.Store, Groups: []groupStatus{}}
 	groups, groupsErr := group.List(ctx, s.store)
 	for _, g := range groups {
 		if !g.Gone() {
@@ -65,7 +65,7 @@ func (s *Server) read(ctx context.Context, keys *browser) (_ *snapshot, revision
 	var servicesErr error
 	now.Services, servicesErr = discovery.List(ctx, s.store, "")
 	now.Keys, err = keys.read(ctx, s.store)
-	return now, revision, errors.Join(groupsErr, servicesErr, err)
+	return now, cluster.Revision, errors.Join(groupsErr, servicesErr, err)
 }
 
 // stream sends a message after each change, and at least every probeEvery.
@@ -94,7 +94,8 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 // follow returns when a read, a watch or the browser fails.
 func (s *Server) follow(ctx context.Context, keys *browser, send func(message) error) error {
 	keys.shown = nil // a restored store gives its revisions to other values
-	now, revision, err := s.read(ctx, keys)
+	problem := s.checkQuorum(ctx)
+	now, revision, err := s.read(ctx, keys, problem == "")
 	if err != nil {
 		return err
 	}
@@ -102,16 +103,10 @@ func (s *Server) follow(ctx context.Context, keys *browser, send func(message) e
 	defer watcher.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var dirty atomic.Bool
 	wake, ended := make(chan struct{}, 1), make(chan struct{})
-	ranges := []mirror.Range{mirror.Prefix(layout.Nodes), mirror.Prefix(layout.Live), mirror.Prefix(layout.Rollouts), mirror.Prefix(layout.Services)}
-	for _, span := range keys.spans() {
-		ranges = append(ranges, mirror.Range{Key: span.start, End: span.end})
-	}
 	watcher.Go(func() {
 		defer close(ended)
-		_ = mirror.Watch(ctx, s.store, ranges, revision, func([]*mvccpb.Event) bool { // the next read says what is wrong
-			dirty.Store(true)
+		_ = mirror.Watch(ctx, s.store, watched(keys), revision, func([]*mvccpb.Event) bool { // the next read says what is wrong
 			select {
 			case wake <- struct{}{}:
 			default:
@@ -122,14 +117,11 @@ func (s *Server) follow(ctx context.Context, keys *browser, send func(message) e
 	probe := time.NewTicker(probeEvery)
 	defer probe.Stop()
 	var sent []byte
-	for m, probing := (message{Snapshot: now}), true; ; {
-		if text, _ := json.Marshal(m.Snapshot); m.Snapshot == nil || bytes.Equal(text, sent) {
-			m.Snapshot = nil
-		} else {
-			sent = text
-		}
-		if probing {
-			m.Problem = s.checkQuorum(ctx)
+	for {
+		m := message{Problem: problem}
+		text, _ := json.Marshal(now) // send reports the error
+		if !bytes.Equal(text, sent) {
+			m.Snapshot, sent = now, text
 		}
 		if err := send(m); err != nil {
 			return err
@@ -138,17 +130,26 @@ func (s *Server) follow(ctx context.Context, keys *browser, send func(message) e
 		select {
 		case <-ended:
 			return nil
-		case <-probe.C:
-			probing = true
+		case <-probe.C: // the quorum, the leader and the alarms change without a key
+			problem = s.checkQuorum(ctx)
 		case <-wake:
-			probing = false
 		}
-		if m.Snapshot = nil; dirty.Swap(false) {
-			if m.Snapshot, _, err = s.read(ctx, keys); err != nil {
-				return err
-			}
+		now, _, err = s.read(ctx, keys, problem == "")
+		if err != nil {
+			return err
 		}
 	}
+}
+
+// watched returns the ranges that the page shows.
+func watched(keys *browser) (ranges []mirror.Range) {
+	for _, prefix := range append(overview.Prefixes(), layout.Rollouts, layout.Services) {
+		ranges = append(ranges, mirror.Prefix(prefix))
+	}
+	for _, span := range keys.spans() {
+		ranges = append(ranges, mirror.Range{Key: span.start, End: span.end})
+	}
+	return ranges
 }
 
 func (s *Server) checkQuorum(ctx context.Context) (problem string) {

@@ -53,7 +53,7 @@ func StoreProblems(errors []string) map[string]string {
 			topic, advice := describeAlarm(alarm)
 			problems[topic] = advice
 		case text != "etcdserver: no leader":
-			problems["store replica"] = text
+			problems["store error"] = text
 		}
 	}
 	return problems

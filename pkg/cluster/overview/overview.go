@@ -109,14 +109,14 @@ func (f facts) cluster() Cluster {
 	return c
 }
 
-// runsKVD relies on noded, which reports the topic "store" while its own kvd is not ready.
+// runsKVD relies on noded, which reports the topic "replica" while its own kvd is not ready.
 func (n Node) runsKVD() bool {
 	live := n.Health == Healthy || n.Health == Unhealthy
-	return live && !slices.ContainsFunc(n.Status.Problems, func(p string) bool { return strings.HasPrefix(p, "store: ") })
+	return live && !slices.ContainsFunc(n.Status.Problems, func(p string) bool { return strings.HasPrefix(p, "replica: ") })
 }
 
 // AddressTopic begins the problem of a node that a replica cannot connect to.
-const AddressTopic = "address: "
+const AddressTopic = "unreachable: "
 
 type endpoint struct {
 	node    string
@@ -132,7 +132,7 @@ func (f facts) unreachable() map[endpoint]string {
 		}
 		for _, u := range e.Status.Unreachable {
 			port := netip.AddrPortFrom(u.Address, layout.EnginePort)
-			problems[endpoint{u.Node, u.Address}] = fmt.Sprintf("%s%s cannot reach it at %s (%s); check its subnet and the firewalls", AddressTopic, e.Name, port, u.Reason)
+			problems[endpoint{u.Node, u.Address}] = fmt.Sprintf("%s%s cannot connect to %s (%s); check its subnet and the firewalls", AddressTopic, e.Name, port, u.Reason)
 		}
 	}
 	return problems

@@ -41,7 +41,7 @@ func TestCluster(t *testing.T) {
 		"healthy":   {func(*facts) {}, allWell},
 		"no quorum": {func(f *facts) { f.quorum = false }, "unknown unknown unknown unknown;  leads, 0 of 3"},
 		"down":      {func(f *facts) { f.entries[2].Status = nil }, "healthy healthy down healthy; n1 leads, 2 of 3"},
-		"its kvd is down": {func(f *facts) { f.entries[1].Status.Problems = []string{"store: not ready"} },
+		"its kvd is down": {func(f *facts) { f.entries[1].Status.Problems = []string{"replica: not ready"} },
 			"healthy unhealthy healthy healthy; n1 leads, 2 of 3"},
 		"an alarm that no replica could report": {func(f *facts) { f.errors = []string{nospace} }, "unhealthy unhealthy unhealthy healthy; n1 leads, 3 of 3"},
 		"unreachable":                           {func(f *facts) { blame(f, 0, "10.0.0.2") }, "healthy unhealthy healthy healthy; n1 leads, 3 of 3"},
@@ -70,7 +70,7 @@ func TestAnAlarmIsListedOnce(t *testing.T) {
 	f := healthy()
 	f.errors = []string{"memberID:1 alarm:CORRUPT ", "memberID:2  alarm:CORRUPT", "etcdserver: no leader", "backup: alarm:clock", "the disk is nearly full"}
 	problems := StoreProblems(f.errors)
-	if got := slices.Sorted(maps.Keys(problems)); !slices.Equal(got, []string{"store alarm CORRUPT", "store backup", "store replica"}) {
+	if got := slices.Sorted(maps.Keys(problems)); !slices.Equal(got, []string{"store alarm CORRUPT", "store backup", "store error"}) {
 		t.Errorf("the topics are %q", got)
 	}
 	f.entries[0].Status.Problems = []string{"store alarm CORRUPT: " + problems["store alarm CORRUPT"]}

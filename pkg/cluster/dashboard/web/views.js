@@ -10,10 +10,11 @@ const empty = (...text) => html("p", { class: "muted" }, ...text);
 
 const beyond = (list, noun) => (list.length > maxRows ? [empty(`and ${count(list.length - maxRows, `more ${noun}`)}`)] : []);
 
-function health({ status }) {
-  if (!status) return ["down", "bad"];
-  return status.problems?.length ? ["unhealthy", "warn"] : ["healthy", "good"];
-}
+const healthTones = { healthy: "good", unhealthy: "warn", down: "bad", unknown: "idle" };
+
+const timeFormat = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" });
+
+const when = (time) => timeFormat.format(new Date(time));
 
 const tones = { current: "good", applying: "busy", failed: "bad", offline: "warn", waiting: "idle" };
 
@@ -23,16 +24,37 @@ const bar = (parts) =>
 const figure = (title, value, note, parts) =>
   html("section", { class: "card", id: `figure-${title.toLowerCase()}` }, muted(title), html("p", { class: "figure" }, value), bar(parts), muted(note));
 
-export function figures({ nodes, groups, services }) {
-  const by = (state) => nodes.filter((node) => health(node)[0] === state).length;
+function storeFigure({ quorum, leader, voters, liveVoters, alarms }) {
+  if (!quorum) return figure("Store", html("span", { class: "bad" }, "No quorum"), `it needs ${Math.floor(voters / 2) + 1} of ${count(voters, "voter")}`, [[1, "bad"]]);
+  const value = alarms ? html("span", { class: "bad" }, alarms.join(", ")) : "Has quorum";
+  return figure("Store", value, `${liveVoters} of ${count(voters, "voter")} up, leader ${leader ?? "unknown"}`,
+    [[liveVoters, alarms ? "bad" : "good"], [voters - liveVoters, "bad"]]);
+}
+
+function backupFigure({ quorum, backup }, nodes) {
+  if (!backup?.snapshot) return figure("Backup", html("span", { class: "warn" }, "None known"), "the leader reports no snapshot", [[1, "warn"]]);
+  const fails = nodes.some((node) => node.status?.problems?.some((problem) => problem.startsWith("store backup: ")));
+  let [note, tone] = ["last snapshot; the log follows", "good"];
+  if (backup.missingSince) [note, tone] = [`lacks writes since ${when(backup.missingSince)}`, "bad"];
+  else if (fails) [note, tone] = ["last snapshot; backups fail", "bad"];
+  else if (!quorum) [note, tone] = ["last known snapshot", "idle"];
+  return figure("Backup", when(backup.snapshot), note, [[1, tone]]);
+}
+
+export function figures({ nodes, store, groups, services }) {
+  const by = (state) => nodes.filter((node) => node.health === state).length;
+  const drained = nodes.filter((node) => node.drain).length;
   const versions = [...Map.groupBy(nodes.filter((node) => node.status), (node) => node.status.version)]
     .sort(([a], [b]) => b.localeCompare(a, "en", { numeric: true }));
   const phase = (...phases) => groups.filter((group) => phases.includes(group.phase)).length;
   const [done, rolling, halted] = [phase("done"), phase("rolling"), phase("reverting", "reverted")];
   const names = Map.groupBy(services, (instance) => instance.service);
   return [
-    figure("Nodes", `${by("healthy")} of ${nodes.length} healthy`, `${by("unhealthy")} unhealthy, ${by("down")} down`,
-      [[by("healthy"), "good"], [by("unhealthy"), "warn"], [by("down"), "bad"]]),
+    figure("Nodes", store.quorum ? `${by("healthy")} of ${nodes.length} healthy` : count(nodes.length, "node"),
+      store.quorum ? `${by("unhealthy")} unhealthy, ${by("down")} down, ${drained} drained` : "their health is unknown",
+      Object.entries(healthTones).map(([state, tone]) => [by(state), tone])),
+    storeFigure(store),
+    backupFigure(store, nodes),
     figure("Versions", versions[0]?.[0] ?? "none", versions.map(([version, list]) => `${list.length} on ${version}`).join(", "),
       versions.map(([, list], i) => [list.length, i === 0 ? "busy" : "idle"])),
     figure("Rollouts", count(groups.length, "group"), `${rolling} rolling out, ${halted} halted`, [[done, "good"], [rolling, "busy"], [halted, "bad"]]),
@@ -42,33 +64,52 @@ export function figures({ nodes, groups, services }) {
 
 const labels = (node) => Object.entries(node.labels ?? {}).map(([key, value]) => `${key}=${value}`);
 
+function lastSeen(node) {
+  if (node.status) return node.health === "unknown" ? muted("unknown") : "now";
+  return node.lastSeen ? when(node.lastSeen) : muted("unknown");
+}
+
+// Nodes with a problem come first, so that none hides beyond maxRows.
+const needsAttention = (node) => node.health === "unhealthy" || node.health === "down";
+
 export function nodes({ nodes }, filter) {
-  const text = (node) => [node.name, node.address, health(node)[0], node.status?.version, ...labels(node)].join(" ").toLowerCase();
+  const text = (node) => [node.name, node.address, node.health, node.drain, node.store, node.status?.version, ...labels(node)].join(" ").toLowerCase();
   const found = nodes.filter((node) => text(node).includes(filter.trim().toLowerCase()));
   if (found.length === 0) return [empty("No node matches.")];
+  if (found.length > maxRows) found.sort((a, b) => needsAttention(b) - needsAttention(a));
   const rows = found.slice(0, maxRows).map((node) => [
-    html("strong", {}, node.name), badge(...health(node)), code(node.address), node.replica ? "replica" : "watcher",
+    html("strong", {}, node.name),
+    [badge(node.health, healthTones[node.health]), node.drain && " ", node.drain && badge(node.drain, "busy")],
+    lastSeen(node), code(node.address), node.leader ? html("strong", {}, "leader") : node.store,
     node.status?.version, node.status?.update, labels(node).map((label) => html("span", { class: "chip" }, label)),
     (node.status?.problems ?? []).map((problem) => html("p", { class: "warn" }, problem)),
   ]);
-  return [table(["Name", "Status", "Address", "Store", "Version", "Update", "Labels", "Problems"], rows), ...beyond(found, "node")];
+  return [table(["Name", "Status", "Last seen", "Address", "Store", "Version", "Update", "Labels", "Problems"], rows), ...beyond(found, "node")];
 }
 
-const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Reverting", "warn"], reverted: ["Halted and reverted", "bad"] };
+const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Halted, reverting", "bad"], reverted: ["Halted and reverted", "bad"] };
 
-const timeFormat = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" });
+// A node's place with respect to the LATEST revision. After a halt, "current" means back on the earlier one.
+function standing(group, { node, state, selected, revision }) {
+  const halted = group.phase === "reverting" || group.phase === "reverted";
+  if (halted && node === group.failure?.node) return { node, text: "failed", tone: "bad" };
+  if (halted && state === "current") return { node, text: `on revision ${revision}`, tone: "idle" };
+  if (state === "applying" && !selected) return { node, text: "removing", tone: "busy" };
+  return { node, text: state === "current" ? "" : state, tone: tones[state] };
+}
 
 function groupCard(group) {
   const failures = group.nodes.filter((member) => member.reason && member.node !== group.failure?.node).slice(0, 3);
   if (group.failure) failures.unshift(group.failure);
-  const member = ({ node, state }) => html("span", { class: `chip ${tones[state]}`, title: state }, state === "current" ? node : `${node} ${state}`);
-  const shown = group.nodes.length > 24 ? group.nodes.filter(({ state }) => state !== "current" && state !== "waiting").slice(0, 24) : group.nodes;
+  const members = group.nodes.map((member) => standing(group, member));
+  const chip = ({ node, text, tone }) => html("span", { class: `chip ${tone}` }, `${node} ${text}`.trim());
+  const shown = members.length > 24 ? members.filter(({ tone }) => tone !== "good" && tone !== "idle").slice(0, 24) : members;
   return html("article", { class: "card", id: `group-${group.name}` },
     html("div", { class: "row" }, html("h3", {}, group.name, " ", muted(group.limits.selector || "all nodes")), badge(...(Object.hasOwn(phases, group.phase) ? phases[group.phase] : [group.phase]))),
-    bar(Object.entries(tones).map(([state, tone]) => [group.nodes.filter((m) => m.state === state).length, tone])),
+    bar(Object.values(tones).map((tone) => [members.filter((member) => member.tone === tone).length, tone])),
     html("p", {}, group.summary[0].toUpperCase() + group.summary.slice(1)),
-    html("div", {}, shown.map(member), failures.map(({ node, reason }) => html("p", { class: "reason bad" }, `${node}: ${reason}`))),
-    muted(`Revision ${group.target.number} by ${group.target.author}, ${timeFormat.format(new Date(group.target.time))}; ${group.limits.parallel} at a time`));
+    html("div", {}, shown.map(chip), failures.map(({ node, reason }) => html("p", { class: "reason bad" }, `${node}: ${reason}`))),
+    muted(`Revision ${group.target.number} by ${group.target.author}, ${when(group.target.time)}; ${group.limits.parallel} at a time`));
 }
 
 export function groups({ groups }) {

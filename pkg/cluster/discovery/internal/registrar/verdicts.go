@@ -101,7 +101,7 @@ func (r *Registrar) CheckNow(ctx context.Context) []Verdict {
 
 // checkOnce does not count a failure towards FAILURES, which assumes the service's own interval.
 func (r *Registrar) checkOnce(ctx context.Context, m *monitor) Verdict {
-	err := probe.Check(ctx, m.definition, m.instance.Endpoint(), r.Engine)
+	err := r.check(ctx, m)
 	r.mu.Lock()
 	passing, held := m.health.Passing, r.held(m)
 	r.mu.Unlock()
