@@ -74,13 +74,13 @@ func listNodes(ctx *ucli.Context, store *clientv3.Client) ([]overview.Node, erro
 	call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 	defer cancel()
 	cluster, stale := overview.Read(call, store)
-	if !local.NoQuorum(stale) {
-		return cluster.Nodes, stale
-	}
 	if stale == nil {
 		if err := registry.CheckKeys(call, store); errors.As(err, new(*registry.DamageError)) {
 			return nil, err
 		}
+	}
+	if !local.NoQuorum(stale) {
+		return cluster.Nodes, stale
 	}
 	call, cancel = context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 	defer cancel()
