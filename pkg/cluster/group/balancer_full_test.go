@@ -57,7 +57,7 @@ func TestNoRequestFailsInARollout(t *testing.T) {
 	a.set("one", "--selector role=web")
 	for _, n := range nodes {
 		n.serveWeb()
-		n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nUNIT=web.service\nCHECK=http /\n")
+		n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nUNIT=web.service\nTIMEOUT=1m\nCHECK=http /\n")
 	}
 	proxy := addNode(t, c, "join", a.MustRun("nodectl", "ticket", "--watcher"))
 	balancer := clustertest.StartBalancer(proxy.Node, "web", "/", a.Node, b.Node)

@@ -25,7 +25,7 @@ func TestDashboardOfARealCluster(t *testing.T) {
 		if name[0] == 'd' {
 			n.WriteFile("/etc/corebox/services.d/postgres.conf", "PORT=5432\nCHECK=none\n")
 		} else {
-			n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\nUNIT=web.service\nDRAIN=0s\n")
+			n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\nUNIT=web.service\nTIMEOUT=1m\nDRAIN=0s\n")
 		}
 		n.MustRun("systemctl", "restart", "noded")
 	}

@@ -69,10 +69,10 @@ func TestTurnDrainsTheServicesOfItsUnits(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	a.set("one", "")
 	for _, n := range nodes {
-		n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\nUNIT=web.service\nDRAIN=100ms\n")
-		n.WriteFile("/etc/corebox/services.d/db.conf", "PORT=81\nCHECK=none\nUNIT=db.service\n")
+		n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\nUNIT=web.service\nTIMEOUT=1m\nDRAIN=100ms\n")
+		n.WriteFile("/etc/corebox/services.d/db.conf", "PORT=81\nCHECK=none\nUNIT=db.service\nTIMEOUT=1m\n")
 	}
-	a.WriteFile("/etc/corebox/services.d/sole.conf", "PORT=82\nCHECK=none\nUNIT=web.service\n")
+	a.WriteFile("/etc/corebox/services.d/sole.conf", "PORT=82\nCHECK=none\nUNIT=web.service\nTIMEOUT=1m\n")
 	a.awaitServices("web", 2)
 	a.awaitServices("db", 2)
 	a.awaitServices("sole", 1)
