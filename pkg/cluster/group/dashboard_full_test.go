@@ -29,7 +29,8 @@ func TestDashboardOfARealCluster(t *testing.T) {
 		}
 		n.MustRun("systemctl", "restart", "noded")
 	}
-	db1.awaitServices("", 6)
+	db1.awaitServices("postgres", 3)
+	db1.awaitServices("web", 3)
 	c.AwaitVoters(db1.Node, 3)
 	db1.WriteFile("/base.yaml", "#cloud-config\nwrite_files: [{path: /etc/motd, content: hello}]\n")
 	db1.group("set base -f base.yaml --parallel 2 --settle 0s")
