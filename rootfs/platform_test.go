@@ -71,6 +71,9 @@ func (p platform) run(t *testing.T, image string) {
 		fmt.Sprintf(driver, "/sys/class/net/e*/device"), p.nic,
 		"udevadm info -a $(grep ' /var ' /proc/mounts | cut -d' ' -f1) | grep -o -m 1 '\""+p.disk+"\"'", `"`+p.disk+`"`,
 	)
+	if config.SerialPort == vm.NoSerialPort {
+		n.prints("systemctl show -P ActiveState,NRestarts serial-getty@ttyS0 | sort", "0\ninactive")
+	}
 	if p.more == nil {
 		n.prints("pidof guestd || echo none", "none")
 		return

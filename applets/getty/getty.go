@@ -47,6 +47,9 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
+	if g.lacksUART(line) {
+		return cli.ExitWith(exitNoPort, fmt.Errorf("this host has no serial port at %s", line))
+	}
 	if line != "-" {
 		path := line
 		if !filepath.IsAbs(path) {
@@ -65,6 +68,16 @@ func Main(c *cli.Call) error {
 		term = terminalType(os.Getenv("TERM"))
 	}
 	return g.ask(strings.TrimPrefix(line, "/dev/"), term)
+}
+
+// exitNoPort tells serial-getty@.service that there is nothing to restart.
+const exitNoPort = 6
+
+// lacksUART recognises a ttyS device that Linux creates although no hardware is behind it.
+func (g *getty) lacksUART(line string) bool {
+	const unknownPort = "0"
+	kind, err := os.ReadFile(filepath.Join(g.root, "sys/class/tty", filepath.Base(line), "type"))
+	return err == nil && strings.TrimSpace(string(kind)) == unknownPort
 }
 
 // arrange sorts the operands out: the speed may stand before the terminal, as in
