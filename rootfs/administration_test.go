@@ -71,7 +71,7 @@ func (n *node) runPlaybook(ansible string) {
 		"hostname; cat /etc/hostname /proc/sys/net/ipv4/tcp_fin_timeout /etc/modules-load.d/dummy.conf; grep -c ^dummy /proc/modules", "managed\nmanaged\n45\ndummy\n1",
 		"cat /mnt/scratch/www/index; grep -c /mnt/scratch /etc/fstab /proc/mounts; systemctl is-enabled node-exporter", "page\n/etc/fstab:1\n/proc/mounts:1\nenabled")
 	output, _ = n.client("ssh", "-l", "ops", "corebox", "sudo id -u; sudo true").CombinedOutput() // the second is refused
-	if string(output) != "0\nsudo: ops may not run /usr/sbin/true as root\n" { // sbin comes first in the path
+	if string(output) != "0\nsudo: ops may not run /usr/sbin/true as root\n" {                    // sbin comes first in the path
 		n.t.Errorf("as ops: %s", output)
 	}
 }

@@ -1,8 +1,8 @@
 package gate
 
 import (
-	"context"
 	"cmp"
+	"context"
 	"encoding/json"
 	"os"
 	"strings"
