@@ -120,7 +120,7 @@ func secretSettings(ctx *ucli.Context) (func(*authority.SecretSpec), error) {
 
 // readValue reads one byte more than a secret may have. On a terminal it reads a line, without echo.
 func (c secretVerbs) readValue(path string) ([]byte, error) {
-	var source io.Reader = c.In
+	source := c.In
 	switch {
 	case path != "" && path != "-":
 		file, err := os.Open(path)
