@@ -29,6 +29,19 @@ func (n *Node) checkServices(ctx context.Context) ([]noded.Result, error) {
 	return results, nil
 }
 
+// checkServicesInFull may outlast ctx's deadline by a few seconds. On a slow node the change can
+// use up the timeout, and the verdict must still be about the services, not about noded.
+func (n *Node) checkServicesInFull(ctx context.Context) ([]noded.Result, error) {
+	const leastTime = 10 * time.Second // a turn's deadline has 15 s to spare
+	deadline, limited := ctx.Deadline()
+	if !limited || time.Until(deadline) >= leastTime {
+		return n.checkServices(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leastTime)
+	defer cancel()
+	return n.checkServices(ctx)
+}
+
 // persist repeats an attempt until it succeeds or ctx ends: noded may be starting, and the store
 // electing a leader.
 func persist(ctx context.Context, attempt func() error) error {

@@ -114,7 +114,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 	if err != nil {
 		return starts, false, err
 	}
-	services, err := n.checkServices(ctx)
+	services, err := n.checkServicesInFull(ctx)
 	if err != nil {
 		return starts, false, err
 	}
