@@ -148,7 +148,7 @@ func (e *enrollment) decide(ctx context.Context) error {
 	if e.s.revokes(e.holder.id) || e.s.revokes(e.holder.nextID) {
 		return errRemoved(e.request.Name)
 	}
-	for _, step := range []func(context.Context) error{e.checkToken, e.admit, e.checkKey, e.checkAddress, e.place} {
+	for _, step := range []func(context.Context) error{e.checkToken, e.admit, e.checkKey, e.checkDemotion, e.checkAddress, e.place} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -190,7 +190,7 @@ func (a Authority) renewWithoutQuorum(ctx context.Context, r Request, who holder
 	n, _, err := registry.Get(ctx, a.Store, r.Name, clientv3.WithSerializable())
 	unchanged := err == nil && n.ID == who.id && n.Address == r.Address
 	lockedOut := n.KeySerial < s.trust.Lockout
-	if !unchanged || lockedOut || n.Leaving {
+	if !unchanged || lockedOut || n.Leaving || s.awaitsDemotion(n) {
 		return Grant{}, errNoQuorum
 	}
 	return a.certify(s, Grant{Node: n}, who.key)

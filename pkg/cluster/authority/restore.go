@@ -54,6 +54,7 @@ func Merge(stored, known Testimony, now time.Time) (merged Testimony, changed bo
 		Retired: trust.Union(stored.Trust.Retired, known.Trust.Retired),
 		Rekey:   max(stored.Trust.Rekey, known.Trust.Rekey),
 		Lockout: max(stored.Trust.Lockout, known.Trust.Lockout),
+		Seats:   trust.SeatChanges(stored.Trust.Seats, known.Trust.Seats),
 	}
 	hasSuccessor := known.CA != nil && !slices.Contains(t.Retired, trust.Name(known.CA.Cert))
 	signer := stored.CA
@@ -120,23 +121,27 @@ func (a Authority) reconcile(ctx context.Context, known Testimony, credible func
 	if err != nil || !changed {
 		return false, err
 	}
-	return true, a.removeRevoked(ctx, s)
+	return true, a.repeatChanges(ctx, s)
 }
 
-// removeRevoked repeats the removals that came after the backup.
-func (a Authority) removeRevoked(ctx context.Context, s snapshot) error {
+// repeatChanges repeats the removals and demotions that came after the backup.
+func (a Authority) repeatChanges(ctx context.Context, s snapshot) error {
 	nodes, err := list[registry.Node](ctx, a.Store, layout.Nodes)
 	if err != nil {
 		return err
 	}
 	var failures []error
 	for _, n := range nodes {
-		onlyReplica := n.Replica && len(s.settings.Replicas) == 1 // its successor has yet to be readmitted
-		if !s.revokes(n.ID) || onlyReplica {
-			continue
-		}
-		if _, err := a.Remove(ctx, n.Name); err != nil {
-			failures = append(failures, fmt.Errorf("cannot remove %s again: %w", n.Name, err))
+		switch {
+		case s.onlyReplica(n): // its successor has yet to be readmitted
+		case s.revokes(n.ID):
+			if _, err := a.Remove(ctx, n.Name); err != nil {
+				failures = append(failures, fmt.Errorf("cannot remove %s again: %w", n.Name, err))
+			}
+		case s.awaitsDemotion(n):
+			if _, err := a.Demote(ctx, n.Name); err != nil {
+				failures = append(failures, fmt.Errorf("cannot demote %s again: %w", n.Name, err))
+			}
 		}
 	}
 	return errors.Join(failures...)
@@ -169,7 +174,7 @@ func (a Authority) TakeOver(ctx context.Context, heir registry.Node, known Testi
 				delete(s.settings.Reserved, name)
 			}
 		}
-		a.advance(s)
+		a.recordSeat(s, heir, registry.SeatChange{})
 		put(c, layout.Nodes+heir.Name, heir)
 		put(c, layout.Settings, s.settings)
 		c.putCA(s.ca)
@@ -180,7 +185,7 @@ func (a Authority) TakeOver(ctx context.Context, heir registry.Node, known Testi
 	if err != nil {
 		return Grant{}, err
 	}
-	if err := a.removeRevoked(ctx, s); err != nil {
+	if err := a.repeatChanges(ctx, s); err != nil {
 		return Grant{}, err
 	}
 	s, err = a.read(ctx)

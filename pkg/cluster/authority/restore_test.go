@@ -58,7 +58,7 @@ func TestSurvivorsRemindARestoredStore(t *testing.T) {
 				return nil
 			}))
 			f.refused(f.ask(successor, nil), Denied, "an earlier node n2")
-			f.must(f.removeRevoked(f.ctx, s))
+			f.must(f.repeatChanges(f.ctx, s))
 			f.isWatcher(successor)
 		},
 		"of a rotation whose key is lost": func(f *fixture) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -55,6 +56,8 @@ func (a Authority) Promote(ctx context.Context, name string) error {
 		s.settings.MaxReplicas = max(s.settings.MaxReplicas, s.settings.Seats())
 		put(c, layout.Nodes+name, n)
 		put(c, layout.Settings, s.settings)
+		a.recordSeat(s, n, registry.SeatChange{})
+		c.putTrust(s)
 		return s.settings.Check()
 	})
 	if err != nil {
@@ -100,7 +103,34 @@ func (a Authority) Demote(ctx context.Context, name string) (hadReplica bool, er
 		n.Replica = false
 		put(c, layout.Nodes+name, n)
 		put(c, layout.Settings, s.settings)
+		a.recordSeat(s, n, registry.SeatChange{Demoted: true})
+		c.putTrust(s)
 		return nil
 	})
 	return before.Replica, err
+}
+
+// recordSeat adds a change to s.trust, under its next serial. Survivors tell a restored store of it.
+func (a Authority) recordSeat(s *snapshot, n registry.Node, change registry.SeatChange) {
+	a.advance(s)
+	change.Serial = s.trust.Serial
+	s.trust.Seats = trust.SeatChanges(s.trust.Seats, map[string]registry.SeatChange{n.SeatKey(): change})
+}
+
+func (s *snapshot) onlyReplica(n registry.Node) bool {
+	return n.Replica && len(s.settings.Replicas) == 1
+}
+
+// awaitsDemotion reports whether a restore has set a record back to before the node's demotion.
+func (s *snapshot) awaitsDemotion(n registry.Node) bool {
+	done := n.WatchOnly && !n.Replica
+	return s.trust.Seats[n.SeatKey()].Demoted && !done && !s.onlyReplica(n)
+}
+
+// checkDemotion keeps the CA's key from a node until its demotion has been repeated.
+func (e *enrollment) checkDemotion(context.Context) error {
+	if e.s.awaitsDemotion(e.node) {
+		return refuse(Denied, "node %s was demoted after the backup of the restored store: if this lasts, run 'sudo nodectl demote %[1]s' in the cluster", e.node.Name)
+	}
+	return nil
 }

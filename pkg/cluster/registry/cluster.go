@@ -69,6 +69,8 @@ type Trust struct {
 	// that, and its key alone no longer gets it anything.
 	Rekey   int64 `json:"rekey,omitempty"`
 	Lockout int64 `json:"lockout,omitempty"`
+	// Seats has the last promotion or demotion of each node that had one, by Node.SeatKey.
+	Seats map[string]SeatChange `json:"seats,omitempty"`
 	// Seal is nil if 0.2.0 made the last change.
 	Seal *Seal `json:"seal,omitempty"`
 }

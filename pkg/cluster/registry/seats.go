@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -37,3 +38,13 @@ func (s Settings) LostReplicas() []string {
 	names := slices.Sorted(maps.Keys(s.Reserved))
 	return slices.DeleteFunc(names, func(name string) bool { return s.Reserved[name] != Lost })
 }
+
+// A SeatChange is an operator's decision on whether a node may have a replica.
+type SeatChange struct {
+	Serial  int64 `json:"serial"` // of the trust that first had it
+	Demoted bool  `json:"demoted,omitempty"`
+}
+
+// SeatKey identifies a node in Trust.Seats. Unlike the ID it outlasts a change of the node's key,
+// and unlike the name it does not pass to a later node.
+func (n Node) SeatKey() string { return fmt.Sprintf("%s@%d", n.Name, n.Joined.Unix()) }

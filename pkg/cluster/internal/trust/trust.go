@@ -7,6 +7,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/x509"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -52,7 +53,7 @@ func Seal(t registry.Trust, signer *pki.CA) (registry.Trust, error) {
 // sealed returns what a seal signs. It lists the fields, so that a later release can add some.
 func sealed(t registry.Trust) []byte {
 	data, _ := json.Marshal(registry.Trust{ // strings, numbers and times that were JSON before
-		Serial: t.Serial, CAs: t.CAs, Revoked: t.Revoked, Retired: t.Retired, Rekey: t.Rekey, Lockout: t.Lockout,
+		Serial: t.Serial, CAs: t.CAs, Revoked: t.Revoked, Retired: t.Retired, Rekey: t.Rekey, Lockout: t.Lockout, Seats: t.Seats,
 	})
 	return data
 }
@@ -99,7 +100,7 @@ func Superseded(stored, known registry.Trust) bool {
 // Lacks reports whether known has something that stored has not.
 func Lacks(stored, known registry.Trust, now time.Time) bool {
 	missesRekey := stored.Rekey < known.Rekey || stored.Lockout < known.Lockout
-	return goesBack(stored, known) || missesRekey || missesRevocation(stored, known, now)
+	return goesBack(stored, known) || missesRekey || missesRevocation(stored, known, now) || missesSeatChange(stored, known)
 }
 
 // Forgets reports whether a node that has known must not replace it with stored. That is less
@@ -108,7 +109,10 @@ func Forgets(stored, known registry.Trust, now time.Time) bool {
 	if goesBack(stored, known) {
 		return true
 	}
-	return missesRevocation(stored, known, now) && Vouches(stored, known)
+	// Release 0.2.0 drops these when it writes the trust, and cannot be told.
+	missesHistory := stored.Seal != nil && missesSeatChange(stored, known)
+	misses := missesHistory || missesRevocation(stored, known, now)
+	return misses && Vouches(stored, known)
 }
 
 func goesBack(stored, known registry.Trust) bool {
@@ -125,6 +129,27 @@ func missesRevocation(stored, known registry.Trust, now time.Time) bool {
 		}
 	}
 	return false
+}
+
+func missesSeatChange(stored, known registry.Trust) bool {
+	for key, change := range known.Seats {
+		if stored.Seats[key].Serial < change.Serial {
+			return true
+		}
+	}
+	return false
+}
+
+// SeatChanges returns those of both maps, and the later one for a node that is in both.
+func SeatChanges(a, b map[string]registry.SeatChange) map[string]registry.SeatChange {
+	all := map[string]registry.SeatChange{}
+	maps.Copy(all, a)
+	for key, change := range b {
+		if all[key].Serial < change.Serial {
+			all[key] = change
+		}
+	}
+	return all
 }
 
 // Revocations returns those of both maps, with the later end of each, and without those whose
