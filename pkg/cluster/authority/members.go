@@ -183,7 +183,7 @@ func (a Authority) removeMember(ctx context.Context, n registry.Node) error {
 	return nil
 }
 
-// revoke adds an ID to s.trust, and forgets those whose certificates have expired.
+// revoke adds an ID to s.trust, and forgets the oldest ones if there are many.
 func (a Authority) revoke(s *snapshot, id string, until time.Time) {
 	s.trust.Revoked = trust.Revocations(a.Now(), s.trust.Revoked, map[string]time.Time{id: until.UTC().Truncate(time.Second)})
 	a.advance(s)

@@ -260,3 +260,21 @@ func TestLostKeysAreNamed(t *testing.T) {
 	}
 	each(t, 1, cases)
 }
+
+func TestARemovalOutlastsTheNodesCertificates(t *testing.T) {
+	t.Parallel()
+	each(t, 1, map[string]func(*fixture){"in an old backup": func(f *fixture) {
+		m, _ := f.join(forWatchers), f.join(forWatchers)
+		restore := f.backup()
+		get(f.Remove(f.ctx, "n2"))
+		f.now = f.now.Add(1000 * time.Hour)
+		get(f.Remove(f.ctx, "n3"))
+		f.now = f.now.Add(1000 * time.Hour)
+		known := f.state().trust
+		restore()
+		f.check(trust.Forgets(f.state().trust, known, f.now), "a survivor would follow the store")
+		get(f.Remind(f.ctx, known))
+		f.remembers(known)
+		f.refused(f.ask(m, nil), Expelled, "was removed")
+	}})
+}

@@ -100,7 +100,7 @@ func Superseded(stored, known registry.Trust) bool {
 // Lacks reports whether known has something that stored has not.
 func Lacks(stored, known registry.Trust, now time.Time) bool {
 	missesRekey := stored.Rekey < known.Rekey || stored.Lockout < known.Lockout
-	return goesBack(stored, known) || missesRekey || missesRevocation(stored, known, now) || missesSeatChange(stored, known)
+	return goesBack(stored, known) || missesRekey || missesRevocation(stored, known, now) || missesHistory(stored, known)
 }
 
 // Forgets reports whether a node that has known must not replace it with stored. That is less
@@ -109,9 +109,9 @@ func Forgets(stored, known registry.Trust, now time.Time) bool {
 	if goesBack(stored, known) {
 		return true
 	}
-	// Release 0.2.0 drops these when it writes the trust, and cannot be told.
-	missesHistory := stored.Seal != nil && missesSeatChange(stored, known)
-	misses := missesHistory || missesRevocation(stored, known, now)
+	keepsHistory := stored.Seal != nil // release 0.2.0 does not, and cannot be told
+	lostHistory := keepsHistory && missesHistory(stored, known)
+	misses := lostHistory || missesRevocation(stored, known, now)
 	return misses && Vouches(stored, known)
 }
 
@@ -131,7 +131,16 @@ func missesRevocation(stored, known registry.Trust, now time.Time) bool {
 	return false
 }
 
-func missesSeatChange(stored, known registry.Trust) bool {
+// missesHistory looks at what release 0.2.0 drops: seat changes, and revocations that have ended.
+// It needs no clock, so a node and a replica always agree.
+func missesHistory(stored, known registry.Trust) bool {
+	oldest := oldestKept(stored.Revoked)
+	for id, until := range known.Revoked {
+		_, has := stored.Revoked[id]
+		if !has && !until.Before(oldest) {
+			return true
+		}
+	}
 	for key, change := range known.Seats {
 		if stored.Seats[key].Serial < change.Serial {
 			return true
@@ -152,19 +161,36 @@ func SeatChanges(a, b map[string]registry.SeatChange) map[string]registry.SeatCh
 	return all
 }
 
-// Revocations returns those of both maps, with the later end of each, and without those whose
-// certificates have expired by every node's clock.
+// keptRevocations is how many revocations stay although they have ended. A node's key outlasts its
+// certificates: it gets new ones from a restored store, or from a replica that is cut off. So many
+// take under a third of the 1 MiB that a node may send to a restored store.
+const keptRevocations = 5000
+
+// oldestKept returns the earliest of the keptRevocations latest ends, or zero if there are fewer.
+func oldestKept(revoked map[string]time.Time) time.Time {
+	if len(revoked) < keptRevocations {
+		return time.Time{}
+	}
+	ends := slices.SortedFunc(maps.Values(revoked), time.Time.Compare) // those that never end come first
+	return ends[len(ends)-keptRevocations]
+}
+
+// Revocations returns those of both maps, with the later end of each. Beyond keptRevocations it
+// drops the oldest of those whose certificates have expired by every node's clock.
 func Revocations(now time.Time, a, b map[string]time.Time) map[string]time.Time {
 	all := map[string]time.Time{}
-	for _, revoked := range []map[string]time.Time{a, b} {
-		for id, until := range revoked {
-			other, twice := all[id]
-			otherLastsLonger := twice && lastsLonger(other, until)
-			if !otherLastsLonger && lastsLonger(until, now.Add(-2*pki.MaxSkew)) {
-				all[id] = until
-			}
+	maps.Copy(all, a)
+	for id, until := range b {
+		other, twice := all[id]
+		if !twice || lastsLonger(until, other) {
+			all[id] = until
 		}
 	}
+	oldest := oldestKept(all)
+	maps.DeleteFunc(all, func(_ string, until time.Time) bool {
+		ended := !lastsLonger(until, now.Add(-2*pki.MaxSkew))
+		return ended && until.Before(oldest)
+	})
 	return all
 }
 
