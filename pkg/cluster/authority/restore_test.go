@@ -278,3 +278,17 @@ func TestARemovalOutlastsTheNodesCertificates(t *testing.T) {
 		f.refused(f.ask(m, nil), Expelled, "was removed")
 	}})
 }
+
+func TestALateRenewalDoesNotReadmit(t *testing.T) {
+	t.Parallel()
+	each(t, 1, map[string]func(*fixture){"by a replica that is cut off": func(f *fixture) {
+		m, _ := f.join(forWatchers), f.join(forWatchers)
+		cutOff := f.state()
+		get(f.Remove(f.ctx, "n2"))
+		f.now = f.now.Add(50 * time.Minute)
+		m.request.Certificate = get(f.certify(cutOff, Grant{Node: m.grant.Node}, &m.key.PublicKey)).NodeCert
+		f.now = f.now.Add(40 * time.Minute)
+		get(f.Remove(f.ctx, "n3"))
+		f.refused(f.ask(m, nil), Expelled, "was removed")
+	}})
+}
