@@ -63,11 +63,34 @@ func (a Authority) Avoid(ctx context.Context, name string) error {
 // Remove takes a node out of the cluster and revokes its certificates; call Avoid first.
 // An interrupted removal is finished by repeating it.
 func (a Authority) Remove(ctx context.Context, name string) (registry.Node, error) {
-	n, err := a.unseat(ctx, name, func(n *registry.Node, begun bool) { n.Leaving = begun })
+	return a.remove(ctx, target{name: name})
+}
+
+// A target is the node with a name and, unless that is empty, with an ID.
+type target struct{ name, id string }
+
+func (a Authority) find(ctx context.Context, t target) (registry.Node, error) {
+	n, _, err := registry.Get(ctx, a.Store, t.name)
+	if err == nil && t.id != "" && n.ID != t.id {
+		return registry.Node{}, registry.UnknownError(t.name)
+	}
+	return n, err
+}
+
+func (a Authority) remove(ctx context.Context, t target) (registry.Node, error) {
+	n, err := a.unseat(ctx, t, func(n *registry.Node, begun bool) { n.Leaving = begun })
 	if err != nil {
 		return n, err
 	}
 	_, err = a.update(ctx, func(s *snapshot, c *change) error {
+		_, err := a.find(ctx, target{n.Name, n.ID})
+		gone := errors.Is(err, registry.UnknownError(n.Name))
+		if gone && s.revokes(n.ID) {
+			return nil // another removal was faster, and the name may be a new node's
+		}
+		if err != nil && !gone {
+			return err
+		}
 		a.evict(s, c, n)
 		put(c, layout.Settings, s.settings)
 		c.putTrust(s)
@@ -78,9 +101,10 @@ func (a Authority) Remove(ctx context.Context, name string) (registry.Node, erro
 
 // unseat removes a node's member of the store, if it has one. It marks the record first, so that
 // the node does not add its member again, and takes the mark back if the store refuses.
-func (a Authority) unseat(ctx context.Context, name string, mark func(n *registry.Node, begun bool)) (n registry.Node, err error) {
+func (a Authority) unseat(ctx context.Context, t target, mark func(n *registry.Node, begun bool)) (n registry.Node, err error) {
+	name := t.name
 	_, err = a.update(ctx, func(s *snapshot, c *change) error {
-		n, _, err = registry.Get(ctx, a.Store, name)
+		n, err = a.find(ctx, t)
 		if err != nil {
 			return err
 		}

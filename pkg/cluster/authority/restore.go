@@ -85,7 +85,15 @@ func (a Authority) Remind(ctx context.Context, known registry.Trust) (bool, erro
 	if err := a.reconcileOwn(ctx); err != nil {
 		return false, err
 	}
-	return a.reconcile(ctx, Testimony{Trust: known}, func(stored registry.Trust) bool { return trust.Vouches(stored, known) })
+	changed, err := a.reconcile(ctx, Testimony{Trust: known}, func(stored registry.Trust) bool { return trust.Vouches(stored, known) })
+	if err != nil || changed {
+		return changed, err
+	}
+	s, err := a.read(ctx)
+	if err != nil {
+		return false, err
+	}
+	return false, a.repeatChanges(ctx, s) // an earlier reminder may have been cut short
 }
 
 func (a Authority) reconcileOwn(ctx context.Context) error {
@@ -121,8 +129,14 @@ func (a Authority) reconcile(ctx context.Context, known Testimony, credible func
 	if err != nil || !changed {
 		return false, err
 	}
+	// The caller may be the last node that had anything to tell, so this does not end with its request.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), repeatTime)
+	defer cancel()
 	return true, a.repeatChanges(ctx, s)
 }
+
+// repeatTime limits the removals and demotions that follow from a reminder.
+const repeatTime = time.Minute
 
 // repeatChanges repeats the removals and demotions that came after the backup.
 func (a Authority) repeatChanges(ctx context.Context, s snapshot) error {
@@ -132,16 +146,17 @@ func (a Authority) repeatChanges(ctx context.Context, s snapshot) error {
 	}
 	var failures []error
 	for _, n := range nodes {
+		var err error
 		switch {
 		case s.onlyReplica(n): // its successor has yet to be readmitted
 		case s.revokes(n.ID):
-			if _, err := a.Remove(ctx, n.Name); err != nil {
-				failures = append(failures, fmt.Errorf("cannot remove %s again: %w", n.Name, err))
-			}
+			_, err = a.remove(ctx, target{n.Name, n.ID})
 		case s.awaitsDemotion(n):
-			if _, err := a.Demote(ctx, n.Name); err != nil {
-				failures = append(failures, fmt.Errorf("cannot demote %s again: %w", n.Name, err))
-			}
+			_, err = a.demote(ctx, target{n.Name, n.ID})
+		}
+		gone := errors.Is(err, registry.UnknownError(n.Name)) // another reminder was faster
+		if err != nil && !gone {
+			failures = append(failures, fmt.Errorf("cannot repeat the removal or demotion of %s: %w", n.Name, err))
 		}
 	}
 	return errors.Join(failures...)

@@ -1,10 +1,13 @@
 package authority
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -291,4 +294,73 @@ func TestALateRenewalDoesNotReadmit(t *testing.T) {
 		get(f.Remove(f.ctx, "n3"))
 		f.refused(f.ask(m, nil), Expelled, "was removed")
 	}})
+}
+
+// nodeLister calls listed after each listing of the nodes.
+type nodeLister struct {
+	clientv3.KV
+	listed func()
+}
+
+func (l nodeLister) Get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	reply, err := l.KV.Get(ctx, key, options...)
+	if key == layout.Nodes {
+		l.listed()
+	}
+	return reply, err
+}
+
+// afterListing runs step once, when the nodes have next been listed.
+func (f *fixture) afterListing(step func()) {
+	plain := f.Store.KV
+	f.Store.KV = nodeLister{plain, func() {
+		f.Store.KV = plain
+		step()
+	}}
+}
+
+func TestRepeatedRemovals(t *testing.T) {
+	t.Parallel()
+	restored := func(run func(*fixture, registry.Trust)) func(*fixture) {
+		return func(f *fixture) {
+			f.join(forReplicas)
+			restore := f.backup()
+			get(f.Remove(f.ctx, "n2"))
+			known := f.state().trust
+			restore()
+			run(f, known)
+		}
+	}
+	each(t, 2, map[string]func(*fixture){
+		"a later reminder finishes them": restored(func(f *fixture, known registry.Trust) {
+			get(f.update(f.ctx, func(s *snapshot, c *change) error { // the first one came this far
+				s.trust = known
+				c.putTrust(s)
+				return nil
+			}))
+			f.remembers(known)
+			f.check(!f.has("n2") && f.state().settings.Seats() == 1, "the record or its seat is left")
+		}),
+		"they go on when the client has gone": restored(func(f *fixture, known registry.Trust) {
+			ctx, disconnect := context.WithCancel(f.ctx)
+			defer disconnect()
+			f.afterListing(disconnect)
+			f.must(errOf(f.Remind(ctx, known)))
+			f.check(!f.has("n2"), "the record is left")
+		}),
+		"another reminder is faster": restored(func(f *fixture, known registry.Trust) {
+			f.afterListing(func() { get(f.Remove(f.ctx, "n2")) })
+			f.must(errOf(f.Remind(f.ctx, known)))
+		}),
+		"they spare a new node of that name": restored(func(f *fixture, known registry.Trust) {
+			var successor *member
+			f.afterListing(func() {
+				get(f.Remove(f.ctx, "n2"))
+				f.nodes--
+				successor = f.join(forWatchers)
+			})
+			f.must(errOf(f.Remind(f.ctx, known)))
+			f.isWatcher(successor)
+		}),
+	})
 }

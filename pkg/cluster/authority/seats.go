@@ -82,12 +82,17 @@ func (a Authority) Promote(ctx context.Context, name string) error {
 // If all replicas were taken it lowers their number, so that no other node gets the CA's key in
 // passing. An interrupted demotion is finished by repeating it.
 func (a Authority) Demote(ctx context.Context, name string) (hadReplica bool, err error) {
-	before, err := a.unseat(ctx, name, func(n *registry.Node, begun bool) { n.WatchOnly = begun })
+	return a.demote(ctx, target{name: name})
+}
+
+func (a Authority) demote(ctx context.Context, t target) (hadReplica bool, err error) {
+	name := t.name
+	before, err := a.unseat(ctx, t, func(n *registry.Node, begun bool) { n.WatchOnly = begun })
 	if err != nil {
 		return false, err
 	}
 	_, err = a.update(ctx, func(s *snapshot, c *change) error {
-		n, _, err := registry.Get(ctx, a.Store, name)
+		n, err := a.find(ctx, t)
 		if err != nil {
 			return err
 		}

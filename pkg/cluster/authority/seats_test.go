@@ -40,7 +40,7 @@ func TestSeats(t *testing.T) {
 		},
 		"a node does not undo its demotion": func(f *fixture) {
 			m := f.join(forReplicas)
-			get(f.unseat(f.ctx, "n2", func(n *registry.Node, begun bool) { n.WatchOnly = begun }))
+			get(f.unseat(f.ctx, target{name: "n2"}, func(n *registry.Node, begun bool) { n.WatchOnly = begun }))
 			f.must(f.ask(m, nil))
 			f.check(len(f.members.list) == 1, "it has added its member again")
 			f.fails(f.Promote(f.ctx, "n2"), "is unfinished")
