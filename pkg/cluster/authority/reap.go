@@ -31,7 +31,7 @@ func fateOf(e registry.Entry, settings registry.Settings, now time.Time) fate {
 		return cleared
 	case e.DownSince.IsZero():
 		return marked
-	case now.Sub(e.DownSince) >= settings.ReapAfter:
+	case min(now.Sub(e.DownSince), now.Sub(settings.TakenOver)) >= settings.ReapAfter:
 		return reaped
 	}
 	return spared

@@ -183,6 +183,7 @@ func (a Authority) TakeOver(ctx context.Context, heir registry.Node, known Testi
 			a.succeed(s, c, n, heir)
 		}
 		s.settings.Replicas = map[string]netip.Addr{heir.Name: heir.Address}
+		s.settings.TakenOver = a.Now().UTC()
 		delete(s.settings.Reserved, heir.Name)
 		for _, name := range s.settings.LostReplicas() {
 			if s.settings.Seats() > s.settings.MaxReplicas {

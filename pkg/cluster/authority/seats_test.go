@@ -115,3 +115,18 @@ func TestFate(t *testing.T) {
 		}
 	}
 }
+
+func TestReapingStartsOverAfterATakeover(t *testing.T) {
+	t.Parallel()
+	each(t, 1, map[string]func(*fixture){"a watcher was down in the backup": func(f *fixture) {
+		f.join(forWatchers)
+		get(f.Configure(f.ctx, func(s *registry.Settings) { s.ReapAfter = time.Hour }))
+		get(f.Reap(f.ctx))
+		f.now = f.now.Add(2 * time.Hour)
+		f.takeOver(f.first)
+		f.now = f.now.Add(59 * time.Minute)
+		f.check(len(get(f.Reap(f.ctx))) == 0, "the time before the takeover counted")
+		f.now = f.now.Add(time.Minute)
+		f.check(slices.Equal(get(f.Reap(f.ctx)), []string{"n2"}), "it was not reaped in time")
+	}})
+}

@@ -19,6 +19,8 @@ type Settings struct {
 	Reserved map[string]Reservation `json:"reserved,omitempty"`
 	// ReapAfter is how long a watcher may be down before it is removed; zero is for ever.
 	ReapAfter time.Duration `json:"reapAfter,omitempty"`
+	// TakenOver is when the store was last restored or recovered. Time before that does not count as down.
+	TakenOver time.Time `json:"takenOver,omitzero"`
 }
 
 // The defaults of a new cluster.
