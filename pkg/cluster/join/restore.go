@@ -16,6 +16,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -28,6 +29,8 @@ import (
 const (
 	// restoredDir is where a restored store waits until the node has the cluster's policy.
 	restoredDir = dataDir + ".restored"
+	// unpackedDir is where it is until it is complete. Nothing depends on what is there.
+	unpackedDir = dataDir + ".unpacked"
 	// revisionBump makes the watches of the survivors start over.
 	revisionBump = 1_000_000_000
 )
@@ -70,16 +73,17 @@ func (h Host) checkOwnStore(ctx context.Context, o Options) error {
 	})
 }
 
-// restore takes the state of a member, or the zero state.
+// restore takes the state of a member, or the zero state. An interrupted attempt may have made
+// that state depend on restoredDir, so it stays until the backup has been read.
 func (h Host) restore(ctx context.Context, s local.State, b Backup, o Options) error {
-	if err := h.discardRestored(); err != nil {
+	if err := h.removeDirs(unpackedDir); err != nil {
 		return err
 	}
 	var grant authority.Grant
 	peers := []string{"https://localhost:2380"} // until the takeover
 	restored, err := b.restore(ctx, snapshot.Options{
 		Member: server.Config{
-			Dir: h.Root.Path(restoredDir), Name: "restored", PeerURLs: peers, InitialCluster: map[string][]string{"restored": peers},
+			Dir: h.Root.Path(unpackedDir), Name: "restored", PeerURLs: peers, InitialCluster: map[string][]string{"restored": peers},
 			Token: rand.Text(), // for a cluster ID that no earlier replica has
 		},
 		Bump: revisionBump,
@@ -95,6 +99,15 @@ func (h Host) restore(ctx context.Context, s local.State, b Backup, o Options) e
 	if err != nil {
 		return err
 	}
+	if err := h.discardRestored(); err != nil {
+		return err
+	}
+	if err := os.Rename(h.Root.Path(unpackedDir), h.Root.Path(restoredDir)); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncDir(filepath.Dir(h.Root.Path(restoredDir))); err != nil {
+		return err
+	}
 	h.Log.Info("restored " + restored)
 	return h.takeOver(ctx, s, takeover{Grant: grant})
 }
@@ -104,7 +117,12 @@ func (h Host) discardRestored() error {
 	if err := h.remove(takeoverFile); err != nil {
 		return err
 	}
-	left, _ := filepath.Glob(h.Root.Path(restoredDir) + "*") // the pattern is valid
+	return h.removeDirs(restoredDir)
+}
+
+// removeDirs removes the directories whose paths begin with prefix.
+func (h Host) removeDirs(prefix string) error {
+	left, _ := filepath.Glob(h.Root.Path(prefix) + "*") // the pattern is valid
 	for _, dir := range left {
 		if err := os.RemoveAll(dir); err != nil {
 			return err

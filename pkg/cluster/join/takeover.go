@@ -60,6 +60,9 @@ func (h Host) Recover(ctx context.Context, subnet netip.Prefix) error {
 		if err := h.discardRestored(); err != nil {
 			return err
 		}
+		if err := h.removeDirs(unpackedDir); err != nil {
+			return err
+		}
 		known, err := h.Testimony()
 		if err != nil {
 			return err
