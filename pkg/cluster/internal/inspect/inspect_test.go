@@ -45,7 +45,7 @@ cat "${0%/*}/journal" || exit
 case "$*" in *--follow*) exec sleep 600; esac
 `
 
-func newFixture(t *testing.T, journal string) *fixture {
+func newFixture(t *testing.T, journal string, edits ...func(*Server)) *fixture {
 	f := &fixture{Cluster: callertest.New(t), t: t, root: local.Root(t.TempDir())}
 	f.trust.Store(&f.Trust)
 	must(t, os.WriteFile(f.root.Path("journalctl"), []byte(journalctl), 0o755))
@@ -58,6 +58,9 @@ func newFixture(t *testing.T, journal string) *fixture {
 	s := Server{
 		Root: f.root, Log: logrus.NewEntry(logrus.New()),
 		Certificate: func() (*tls.Certificate, error) { return own, nil }, Trust: func() registry.Trust { return *f.trust.Load() },
+	}
+	for _, edit := range edits {
+		edit(&s)
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = s.Serve(t.Context(), listener) })
@@ -119,6 +122,28 @@ func TestARevocationEndsAFollower(t *testing.T) {
 		t.Errorf("got %q, %v", lines.Text(), lines.Err())
 	}
 	must(t, response.Body.Close())
+}
+
+func TestAClientThatStopsReadingLosesItsSlot(t *testing.T) {
+	f := newFixture(t, message(1, strings.Repeat("x", maxMessage)), func(s *Server) { s.stall = 3 * time.Second })
+	endless := "#!/bin/sh\nexec yes \"$(cat \"${0%/*}/journal\")\"\n"
+	must(t, os.WriteFile(f.root.Path("journalctl"), []byte(endless), 0o755))
+	operator := f.operator()
+	for range maxRequests {
+		response := f.open(operator, "/v1/logs?follow=true")
+		t.Cleanup(func() { _ = response.Body.Close() }) // the server has cut it off
+		if response.StatusCode != http.StatusOK {
+			t.Fatal(response.Status)
+		}
+	}
+	poll, deadline := time.Tick(200*time.Millisecond), time.After(time.Minute)
+	for !strings.HasPrefix(f.get(operator, "/v1/containers"), "200") {
+		select {
+		case <-poll:
+		case <-deadline:
+			t.Fatal("all slots are still taken")
+		}
+	}
 }
 
 func TestLogs(t *testing.T) {

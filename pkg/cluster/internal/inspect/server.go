@@ -6,6 +6,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -32,6 +33,8 @@ const (
 	maxRequests    = 16 // each may run a journalctl
 	// recheck is how often the certificate of a running request is verified again.
 	recheck = time.Second
+	// maxStall is how long a client may keep its slot without reading.
+	maxStall = time.Minute
 )
 
 // A Server serves one node.
@@ -40,14 +43,17 @@ type Server struct {
 	Certificate func() (*tls.Certificate, error) // the node's
 	Trust       func() registry.Trust
 	Log         *logrus.Entry
+
+	stall time.Duration // zero is maxStall
 }
 
 // Serve runs until ctx ends.
 func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	slots := make(chan struct{}, maxRequests)
+	stall := cmp.Or(s.stall, maxStall)
 	mux := http.NewServeMux()
-	mux.Handle("GET /v1/logs", stream(s.logs))
-	mux.Handle("GET /v1/containers", stream(s.containers))
+	mux.Handle("GET /v1/logs", stream(stall, s.logs))
+	mux.Handle("GET /v1/containers", stream(stall, s.containers))
 	server := &http.Server{
 		Handler: s.forOperators(slots, mux), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },
@@ -108,7 +114,13 @@ func invalid(format string, args ...any) error {
 // A response sends objects as they come.
 type response[T any] struct {
 	w       http.ResponseWriter
+	stall   time.Duration
 	started bool
+}
+
+// limitWrites gives the client r.stall to take what is written next.
+func (r *response[T]) limitWrites() error {
+	return http.NewResponseController(r.w).SetWriteDeadline(time.Now().Add(r.stall))
 }
 
 // start tells the client that its request is valid, before there is anything to send.
@@ -118,18 +130,26 @@ func (r *response[T]) start() error {
 }
 
 func (r *response[T]) send(value T) error {
+	if err := r.limitWrites(); err != nil {
+		return err
+	}
 	if err := json.NewEncoder(r.w).Encode(value); err != nil {
 		return err
 	}
-	return r.start()
+	if err := r.start(); err != nil {
+		return err
+	}
+	// A follower may have nothing to send for long, and a deadline that has passed cannot be extended.
+	return http.NewResponseController(r.w).SetWriteDeadline(time.Time{})
 }
 
 // stream reports the error of produce by the status or, if that has been sent, as the last object.
-func stream[T any](produce func(context.Context, url.Values, *response[T]) error) http.Handler {
+func stream[T any](stall time.Duration, produce func(context.Context, url.Values, *response[T]) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/x-ndjson")
-		out := &response[T]{w: w}
+		out := &response[T]{w: w, stall: stall}
 		err := produce(r.Context(), r.URL.Query(), out)
+		_ = out.limitWrites() // for the end of the response; it fails if the client is gone
 		if r.Context().Err() != nil {
 			err = context.Cause(r.Context())
 		}
