@@ -32,7 +32,7 @@ func TestPlatforms(t *testing.T) {
 
 func TestSupportTable(t *testing.T) {
 	var claimed, tested []string
-	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \| (?:run|imitated|not yet imitated) \|`).FindAllStringSubmatch(readConfig(t, "../docs/install.md"), -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\| ([^|]+) \| (?:run|imitated) \|`).FindAllStringSubmatch(readConfig(t, "../docs/install.md"), -1) {
 		claimed = append(claimed, row[1])
 	}
 	for _, p := range platforms() {
