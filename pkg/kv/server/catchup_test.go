@@ -18,6 +18,21 @@ func startsTransfer(r *http.Request) bool {
 	return r.URL.Path == partRoute && r.URL.Query().Get("offset") == "0" && r.ContentLength < 32
 }
 
+func (n *node) writeInParallel(t *testing.T, writes, size int) {
+	const clients = 50
+	var writers sync.WaitGroup
+	for range clients {
+		writers.Go(func() {
+			for range writes / clients {
+				if err := n.try(t, "key", size); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+}
+
 func TestLogOutlastsASnapshot(t *testing.T) {
 	for name, load := range map[string]struct{ writes, size int }{"entries": {2 * behind, 1}, "bytes": {100, 200 << 10}} {
 		t.Run(name, func(t *testing.T) {
@@ -33,17 +48,11 @@ func TestLogOutlastsASnapshot(t *testing.T) {
 				return true
 			})
 			<-arrived
-			var writers sync.WaitGroup
-			for range 50 {
-				writers.Go(func() {
-					for range load.writes / 50 {
-						if err := a.try(t, "key", load.size); err != nil {
-							t.Error(err)
-						}
-					}
-				})
+			// The log leaves memory in whole flushes, so each half gets at least one of its own.
+			for range 2 {
+				a.writeInParallel(t, load.writes/2, load.size)
+				check(t, a.Sync(t.Context()))
 			}
-			writers.Wait()
 			g.write(a, "last")
 			check(t, a.Sync(t.Context()))
 			overflow := func() (bytes int64) {
