@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -120,12 +121,30 @@ func (n *Node) Do(work func() error) error {
 }
 
 // Dial connects from the node to an IP address and port.
-func (n *Node) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
-	err = n.Do(func() error {
-		conn, err = (&net.Dialer{}).DialContext(ctx, network, address)
+// Only its socket is made in the namespace, so a dial that hangs does not occupy a thread.
+func (n *Node) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	replace := func(_, _ string, raw syscall.RawConn) (err error) {
+		controlErr := raw.Control(func(fd uintptr) { err = n.Do(func() error { return replaceSocket(int(fd)) }) })
+		return cmp.Or(controlErr, err)
+	}
+	return (&net.Dialer{Control: replace}).DialContext(ctx, network, address)
+}
+
+// replaceSocket puts a socket of this thread's network namespace in the place of an unused one.
+func replaceSocket(fd int) error {
+	domain, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DOMAIN)
+	if err != nil {
 		return err
-	})
-	return conn, err
+	}
+	kind, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TYPE)
+	if err != nil {
+		return err
+	}
+	replacement, err := unix.Socket(domain, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Dup3(replacement, fd, unix.O_CLOEXEC), unix.Close(replacement))
 }
 
 // Client connects from the node to the store, until the test ends.
