@@ -2,15 +2,18 @@ package uplink
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// search renews the lease through all replicas at once, and switches to the first that responds.
+// search renews the lease through the other replicas, and switches to the first that responds.
+// It starts on one after the other, since thousands of nodes search when a replica dies.
 // The replica in use gets a little longer, because all of them are late during an election, and
 // a switch closes the connections of the node's applications.
 func (h *heart) search(ctx context.Context, heartbeat time.Duration) (renewal, error) {
@@ -23,21 +26,24 @@ func (h *heart) search(ctx context.Context, heartbeat time.Duration) (renewal, e
 	defer probes.Wait()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	searching, found := context.WithCancel(ctx)
+	defer found()
 
 	var first sync.Once
 	var ready netip.AddrPort
 	var elsewhere renewal
-	for _, replica := range h.config.Others() {
-		if replica == from.replica {
-			continue
-		}
+	for turn, replica := range h.alternatives(from.replica) {
 		probes.Go(func() {
-			last, err := h.probe(ctx, replica, lease)
+			if !sleep(searching, time.Duration(turn)*grace/2) {
+				return
+			}
+			last, err := h.probe(searching, replica, lease)
 			if err != nil {
 				return
 			}
 			first.Do(func() {
 				ready, elsewhere = replica, last
+				found()
 				sleep(ctx, grace)
 				cancel()
 			})
@@ -52,6 +58,13 @@ func (h *heart) search(ctx context.Context, heartbeat time.Duration) (renewal, e
 	h.leave(from, ready)
 	h.Store.ActiveConnection().ResetConnectBackoff()
 	return elsewhere, nil
+}
+
+// alternatives returns the replicas other than one, in random order.
+func (l *Link) alternatives(inUse netip.AddrPort) []netip.AddrPort {
+	others := slices.DeleteFunc(l.config.Others(), func(replica netip.AddrPort) bool { return replica == inUse })
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return others
 }
 
 // probe renews a lease over a connection of its own, as soon as the replica is ready.
