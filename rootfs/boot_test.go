@@ -210,6 +210,9 @@ func idle(t *testing.T, n *node) {
 		t.Error(err)
 	}
 	t.Logf("an idle node has %d processes and uses %d MiB; from the kernel's start to a login it took %.1f s", len(running), used, float64(prompt)/1e6)
+	if slack := n.run("cat /proc/self/timerslack_ns"); slack != "50000" {
+		t.Errorf("a session's timers may be %s ns late: it has inherited that from init", slack)
+	}
 	n.logBootCost()
 	t.Logf("what took longest:\n%s", n.run("become systemd-analyze blame | head -12"))
 }

@@ -79,6 +79,7 @@ func (b *boot) run() (err error) {
 	if err != nil {
 		return err
 	}
+	calmRuntime()
 	line, err := os.ReadFile("/proc/cmdline")
 	if err != nil {
 		return fmt.Errorf("cannot read the kernel's command line: %w", err)

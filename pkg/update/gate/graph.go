@@ -9,12 +9,15 @@ import (
 	"strings"
 )
 
-// walk returns, by name, the units that can be reached from one through some properties. It
+// walk returns, by name, the units that can be reached from some through some properties. It
 // leaves out, and does not pass through, those that keep refuses.
-func (n Node) walk(ctx context.Context, from string, properties []string, keep func(unit) bool) (map[string]unit, error) {
+func (n Node) walk(ctx context.Context, from, properties []string, keep func(unit) bool) (map[string]unit, error) {
 	found := map[string]unit{}
-	seen := map[string]bool{from: true}
-	for level := []string{from}; len(level) > 0; {
+	seen := map[string]bool{}
+	for _, name := range from {
+		seen[name] = true
+	}
+	for level := from; len(level) > 0; {
 		units, err := n.show(ctx, level...)
 		if err != nil {
 			return nil, err
@@ -42,12 +45,17 @@ func (n Node) walk(ctx context.Context, from string, properties []string, keep f
 // path starts on demand is not among them.
 func (n Node) reachedUnits(ctx context.Context) (map[string]unit, error) {
 	pulls := []string{"Wants", "Requires", "BindsTo", "Upholds"}
-	return n.walk(ctx, "default.target", pulls, func(u unit) bool { return u.fromImage() || !u.volatile() })
+	return n.walk(ctx, []string{"default.target"}, pulls, func(u unit) bool { return u.fromImage() || !u.volatile() })
 }
 
 // unitsAfterGate returns the units that are ordered after the gate. Waiting for one would be a deadlock.
 func (n Node) unitsAfterGate(ctx context.Context) (map[string]unit, error) {
-	return n.walk(ctx, "corebox-health.service", []string{"Before"}, func(u unit) bool { return u["Id"] != "shutdown.target" })
+	// Each level of the walk starts systemctl, so it begins with all that every node has there.
+	known := []string{
+		"corebox-health.service", "boot-complete.target", "corebox-etc-commit.service", "corebox-bless.service",
+		"corebox.target", "shutdown.target",
+	}
+	return n.walk(ctx, known, []string{"Before"}, func(u unit) bool { return u["Id"] != "shutdown.target" })
 }
 
 // bootUnits returns the core units, and the others that start before the gate decides.
