@@ -198,7 +198,8 @@ func (a *agent) rollback(ctx context.Context, urgency plan.Urgency) error {
 			return err
 		}
 		recordErr := gate.Condemn(a.Dir, a.slots.Running.Version, "an operator rolled it back") // the reboot matters more
-		return errors.Join(recordErr, a.reboot(ctx))
+		rebootErr := a.reboot(ctx)
+		return errors.Join(recordErr, rebootErr)
 	case u != nil && u.Rollback:
 		return a.hurry(urgency)
 	case other.Version == "":

@@ -115,5 +115,6 @@ func (a *agent) finish() error {
 	if err := a.save(); err != nil {
 		return err
 	}
-	return errors.Join(gate.Forget(a.Dir, version), os.RemoveAll(a.path(ukiFile)), os.RemoveAll(a.path(loaderFile)))
+	forgetErr := gate.Forget(a.Dir, version) // the downloads go in any case
+	return errors.Join(forgetErr, os.RemoveAll(a.path(ukiFile)), os.RemoveAll(a.path(loaderFile)))
 }

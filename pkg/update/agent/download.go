@@ -55,7 +55,10 @@ func (a *agent) download(ctx context.Context) error {
 	isDelta := p.From != ""
 	full, _ := release.Payload("")
 	// While a repository is being copied, all payloads may be missing for a time.
-	hopeless := corruptEverywhere || (persistent && isDelta && a.arrives(ctx, full))
+	hopeless := corruptEverywhere
+	if !hopeless && persistent && isDelta {
+		hopeless = a.arrives(ctx, full)
+	}
 	if isDelta && hopeless {
 		u.Skip, u.Strikes = append(u.Skip, p.Path), 0
 		a.note("warning", "falling back to the full payload: "+err.Error())

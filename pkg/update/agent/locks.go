@@ -151,7 +151,8 @@ func (a *agent) stake(c claim) error {
 	}
 	// A new claim on the same server replaces the old one, unless a halt has yet to reach it.
 	same := func(o claim) bool {
-		sameEntry := c.FleetLock == "" || (o.Group == c.Group && o.ID == c.ID)
+		sameHolder := o.Group == c.Group && o.ID == c.ID
+		sameEntry := c.FleetLock == "" || sameHolder
 		return o.FleetLock == c.FleetLock && sameEntry
 	}
 	if c.FleetLock == "" && slices.ContainsFunc(a.record.Owed, func(o claim) bool { return same(o) && o.Halt != nil }) {

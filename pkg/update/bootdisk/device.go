@@ -40,7 +40,8 @@ func (d *device) WriteAt(b []byte, at int64) (n int, err error) {
 		return 0, os.ErrClosed
 	}
 	if d.writer == nil {
-		if d.writer, err = os.OpenFile(d.reader.Name(), os.O_WRONLY, 0); err != nil {
+		d.writer, err = os.OpenFile(d.reader.Name(), os.O_WRONLY, 0)
+		if err != nil {
 			return 0, err
 		}
 	}

@@ -45,7 +45,8 @@ func (d *Disk) scan() (*view, error) {
 		return nil, err
 	}
 	v, watched := &view{table: table}, &watchedFile{File: d.medium}
-	if v.files, err = region.ESP(watched, table); err != nil {
+	v.files, err = region.ESP(watched, table)
+	if err != nil {
 		return nil, err
 	}
 	if err := v.findKernels(slots); err != nil {

@@ -122,6 +122,6 @@ func (b Baseline) regression(name string, r result) string {
 // operator's may be waiting for the store, and hold up the boot with it.
 func (s survey) excuses(name string) bool {
 	mayNeedStore := isWorkload(name) || strings.HasPrefix(name, checkPrefix) || name == unitPrefix+multiUser
-	quorumLost := s[storeName].outage
-	return s[name].outage || (quorumLost && mayNeedStore)
+	waitsForQuorum := s[storeName].outage && mayNeedStore
+	return s[name].outage || waitsForQuorum
 }

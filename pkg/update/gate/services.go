@@ -93,7 +93,8 @@ func (v service) comesBack(s survey, units map[string]unit, declared bool) bool 
 			return false // noded may not have noticed yet
 		}
 		coveredByContainer := v.Check == "container" // and noded would wait for the engine's interval
-		return (byPolicy || byUnit) && !coveredByContainer
+		startsAgain := byPolicy || byUnit
+		return startsAgain && !coveredByContainer
 	}
 	u, unitStarts := units[v.Unit]
 	if declared {

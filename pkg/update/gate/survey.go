@@ -56,7 +56,8 @@ func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
 	}
 	expected := func(name, unit string) bool { return t.Works[name] && !s[unitPrefix+unit].exempt }
 	unitsPassed := t.judge(s).passed()
-	if expected(storeName, "kvd.service") && (unitsPassed || overdue) {
+	worthProbing := unitsPassed || overdue
+	if expected(storeName, "kvd.service") && worthProbing {
 		n.surveyStore(ctx, s)
 	}
 	if !unitsPassed {

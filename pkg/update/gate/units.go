@@ -51,7 +51,8 @@ func (u unit) state() string {
 // skipped says whether a condition kept the unit from starting.
 func (u unit) skipped() bool {
 	failedCondition := u["ConditionResult"] == "no" && u.time("Condition") != 0
-	return !u.active() && (failedCondition || u["Result"] == "exec-condition")
+	heldBack := failedCondition || u["Result"] == "exec-condition"
+	return !u.active() && heldBack
 }
 
 // finished says whether the unit ran in this boot and ended well.
@@ -68,7 +69,8 @@ func (u unit) finishedByItself() bool {
 	}
 	exited := u["ExecMainCode"] == "1" // and was not killed
 	brief := u.time("InactiveEnter")-u.time("ActiveEnter") < steady
-	return u["Type"] == "oneshot" || (exited && brief)
+	ranToItsEnd := exited && brief
+	return u["Type"] == "oneshot" || ranToItsEnd
 }
 
 // volatile says whether the unit, or the link that enables it, is gone after a reboot.

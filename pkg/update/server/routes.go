@@ -139,7 +139,8 @@ func checkInput(r *http.Request, parameters []string) error {
 		}
 	}
 	if r.Method != http.MethodPut && r.Method != http.MethodPatch {
-		if n, _ := io.CopyN(io.Discard, r.Body, 1); n > 0 {
+		extra, _ := io.CopyN(io.Discard, r.Body, 1)
+		if extra > 0 {
 			return errors.New("cannot use a request body on this route: parameters go in the URL")
 		}
 	}

@@ -88,7 +88,10 @@ func Open(config Config) (s *Server, err error) {
 		return nil, err
 	}
 	s.groups, s.nodes, err = s.store.load()
-	if err := cmp.Or(err, s.config.prepareTokens()); err != nil {
+	if err == nil {
+		err = s.config.prepareTokens()
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.store.db.Close())
 	}
 	s.routes = s.newRoutes()
@@ -152,4 +155,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener, tlsConfig *tl
 }
 
 // Close stores what is not stored yet.
-func (s *Server) Close() error { return errors.Join(s.flush(), s.store.db.Close()) }
+func (s *Server) Close() error {
+	err := s.flush()
+	return errors.Join(err, s.store.db.Close())
+}

@@ -61,7 +61,11 @@ func openStore(dir string) (*store, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot open %s: %w", file, err)
 	}
-	if err := cmp.Or(db.Update(prepareStore), atomicfile.SyncDir(dir)); err != nil {
+	err = db.Update(prepareStore)
+	if err == nil {
+		err = atomicfile.SyncDir(dir)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("cannot open %s: %w", file, errors.Join(err, db.Close()))
 	}
 	return &store{db}, nil
@@ -83,13 +87,19 @@ func prepareStore(tx *bolt.Tx) error {
 	for _, channel := range release.Channels() {
 		groups[channel] = policy.NewGroup(channel, channel)
 	}
-	return cmp.Or(putAll(tx, groupsBucket, groups), tx.Bucket([]byte(metaBucket)).Put([]byte("format"), []byte(storeFormat)))
+	if err := putAll(tx, groupsBucket, groups); err != nil {
+		return err
+	}
+	return tx.Bucket([]byte(metaBucket)).Put([]byte("format"), []byte(storeFormat))
 }
 
 func (s *store) load() (groups map[string]*policy.Group, nodes map[string]*policy.Node, err error) {
 	groups, nodes = map[string]*policy.Group{}, map[string]*policy.Node{}
 	return groups, nodes, s.db.View(func(tx *bolt.Tx) error {
-		return cmp.Or(getAll(tx, groupsBucket, groups), getAll(tx, nodesBucket, nodes))
+		if err := getAll(tx, groupsBucket, groups); err != nil {
+			return err
+		}
+		return getAll(tx, nodesBucket, nodes)
 	})
 }
 
@@ -101,10 +111,19 @@ func (s *store) write(b batch) error {
 		}
 	}
 	return s.db.Update(func(tx *bolt.Tx) error {
-		return cmp.Or(
-			putAll(tx, groupsBucket, b.groups), putAll(tx, nodesBucket, b.nodes),
-			appendLog(tx, eventsBucket, maxEvents, b.events), appendLog(tx, failuresBucket, maxFailures, failures),
-			appendLog(tx, samplesBucket, maxSamples, b.samples))
+		if err := putAll(tx, groupsBucket, b.groups); err != nil {
+			return err
+		}
+		if err := putAll(tx, nodesBucket, b.nodes); err != nil {
+			return err
+		}
+		if err := appendLog(tx, eventsBucket, maxEvents, b.events); err != nil {
+			return err
+		}
+		if err := appendLog(tx, failuresBucket, maxFailures, failures); err != nil {
+			return err
+		}
+		return appendLog(tx, samplesBucket, maxSamples, b.samples)
 	})
 }
 
@@ -142,7 +161,10 @@ func appendLog[T event | sample](tx *bolt.Tx, bucket string, keep uint64, entrie
 	for _, entry := range entries {
 		n, errSequence := b.NextSequence()
 		data, err := json.Marshal(entry)
-		if err := cmp.Or(errSequence, err, b.Put(key(n), data)); err != nil {
+		if err := cmp.Or(errSequence, err); err != nil {
+			return err
+		}
+		if err := b.Put(key(n), data); err != nil {
 			return err
 		}
 		if n > keep {

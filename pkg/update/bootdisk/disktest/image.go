@@ -26,7 +26,8 @@ func ReadSlot(dir string) (r Release, err error) {
 	for name, data := range map[string]*[]byte{
 		"version": &version, "roothash": &hash, "root.erofs": &r.Root, "root.verity": &r.Verity, "corebox.efi": &r.UKI, "loader.efi": &r.Loader,
 	} {
-		if *data, err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+		*data, err = os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
 			return r, err
 		}
 	}
@@ -60,7 +61,8 @@ func (r Release) WriteImage(image string) error {
 	if err != nil {
 		return err
 	}
-	if err = f.Truncate(layout.MinDisk); err == nil {
+	err = f.Truncate(layout.MinDisk)
+	if err == nil {
 		err = layout.Write(f, r.Layout())
 	}
 	return errors.Join(err, f.Close())

@@ -132,7 +132,8 @@ func (e statusError) Error() string {
 
 // Is counts 403 as missing, which is how S3 responds when listing is not allowed.
 func (e statusError) Is(target error) bool {
-	return target == fs.ErrNotExist && (e == http.StatusNotFound || e == http.StatusForbidden)
+	missing := e == http.StatusNotFound || e == http.StatusForbidden
+	return target == fs.ErrNotExist && missing
 }
 
 // A transfer is a response body with a stall timeout. Only time spent waiting for the server
@@ -155,7 +156,8 @@ func (t *transfer) skipTo(offset, size int64) error {
 		var end int64
 		text := t.response.Header.Get("Content-Range")
 		total = -1 // stays so for "/*"
-		if n, _ := fmt.Sscanf(text, "bytes %d-%d/%d", &start, &end, &total); n < 2 || start < 0 || start > offset {
+		n, _ := fmt.Sscanf(text, "bytes %d-%d/%d", &start, &end, &total)
+		if n < 2 || start < 0 || start > offset {
 			return fmt.Errorf("the server sends the range %.60q when asked for byte %d", text, offset)
 		}
 	}

@@ -97,6 +97,7 @@ func (c *Client) verifyMirror(ctx context.Context, root *trustedmetadata.Trusted
 	if err != nil {
 		return nil, err
 	}
+	// Each file is a floor of its own, so all are stored even if one cannot be.
 	return &verified{list.Signed.Version, m}, cmp.Or(
 		c.cache.put(metadata.TIMESTAMP, timestamp), c.cache.put(metadata.SNAPSHOT, snapshot),
 		c.cache.put(metadata.TARGETS, targets), c.cache.put(cachedManifest, encoded))

@@ -23,7 +23,8 @@ func Probe(ctx context.Context, c config.KV) error {
 		_, _, err = store.Read(ctx)
 		return err
 	})
-	if err != nil && (hasPeers || elsewhere) {
+	dependsOnOthers := hasPeers || elsewhere
+	if err != nil && dependsOnOthers {
 		return fmt.Errorf("%w: %w", ErrOutage, err)
 	}
 	return err

@@ -38,7 +38,8 @@ func (f Facts) due(t time.Time) bool { return !f.Now.Before(t) }
 // polls says whether the node contacts the repository by itself.
 func (f Facts) polls() bool {
 	requestedOnline := f.Requested && !f.Offline
-	return !f.Invalid && f.Config.Configured() && (f.Config.Automatic || requestedOnline)
+	hasReason := f.Config.Automatic || requestedOnline
+	return !f.Invalid && f.Config.Configured() && hasReason
 }
 
 // LeftToOperator says whether somebody else reboots the node into its update.
@@ -90,8 +91,9 @@ func (f Facts) updating() Step {
 	// A pin needs no repository. A version below it may be a required step.
 	beyondPin := !f.Requested && f.Config.Pin != "" && esp.CompareVersions(f.Version, f.Config.Pin) > 0
 	offerIsCurrent := f.Checked && !f.Invalid && !f.Offline
+	nothingToAwait := f.Checked || !f.polls()
 	// An outage or a typing error is no decision against an update that is already activated.
-	blockedOnPurpose := blocked && !f.Invalid && (f.Checked || !f.polls())
+	blockedOnPurpose := blocked && !f.Invalid && nothingToAwait
 	windowOpens, _ := f.Config.Windows.Next(f.Now)
 	switch {
 	case !f.due(f.RetryAt) && f.Refused == "":
@@ -149,7 +151,8 @@ func (f Facts) countDown() Step {
 	needsLock := !c.Locked && !forced && f.Config.Strategy.Locks()
 	usersHaveTime := f.Urgency == ByStrategy && !f.due(c.RebootAt)
 	needsRepeating := c.Early() && !usersHaveTime
-	needsHooks := !forced && (!c.Drained || needsRepeating)
+	hooksDue := !c.Drained || needsRepeating
+	needsHooks := !forced && hooksDue
 	switch {
 	case needsLock && !f.due(f.RetryAt):
 		return waitFor(ForLock, f.Refused, time.Time{})

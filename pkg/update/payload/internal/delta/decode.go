@@ -79,11 +79,13 @@ func (d *Decoder) applyCopies(w io.Writer, src io.ReaderAt, stream, literals []b
 			return nil, fmt.Errorf("%w: a copy of %d bytes after %d of %d literals", ErrInvalid, c.Len, gap, len(literals))
 		}
 		was, is := d.src[:c.Len], d.dst[:c.Len]
-		if n, err := src.ReadAt(was, int64(c.From)); n < c.Len {
+		n, err := src.ReadAt(was, int64(c.From))
+		if n < c.Len {
 			return nil, fmt.Errorf("%w: cannot read the source: %v", ErrInvalid, err)
 		}
 		copy(is, was)
-		if m.correct(c, was, is); m.coder.Overrun() {
+		m.correct(c, was, is)
+		if m.coder.Overrun() {
 			break
 		}
 		if _, err := w.Write(literals[:gap]); err != nil {
