@@ -106,7 +106,8 @@ func (a *agent) enter(ctx context.Context) error {
 			if a.reported.Phase == "" {
 				a.report(local.Joining, "")
 			}
-			if err = a.Join(ctx, c.Token, c.Options); err == nil {
+			err = a.Join(ctx, c.Token, c.Options)
+			if err == nil {
 				continue
 			}
 		}
@@ -202,7 +203,13 @@ func (a *agent) report(phase local.Phase, reason string) {
 	}
 	path := a.Root.Path(local.ReportFile)
 	data, err := json.Marshal(report)
-	if err := errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o755), atomicfile.Write(path, data, 0o644)); err != nil {
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(path), 0o755)
+	}
+	if err == nil {
+		err = atomicfile.Write(path, data, 0o644)
+	}
+	if err != nil {
 		a.Log.WithError(err).Warn("cannot write the report")
 	}
 }

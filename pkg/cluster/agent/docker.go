@@ -40,7 +40,10 @@ func runDocker(ctx context.Context, env *Env) error {
 	}}
 	return accept(ctx, listener, func(ctx context.Context, plain net.Conn) {
 		client := tls.Server(plain, config)
-		if errors.Join(plain.SetDeadline(time.Now().Add(10*time.Second)), client.HandshakeContext(ctx)) != nil {
+		if err := plain.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+			return
+		}
+		if err := client.HandshakeContext(ctx); err != nil {
 			return
 		}
 		defer func() { _ = client.CloseWrite() }() // accept closes the rest

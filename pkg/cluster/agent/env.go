@@ -88,7 +88,8 @@ func (e *Env) Report(topic string, problem error) {
 	e.problems.update(func(old map[string]string) map[string]string {
 		now := map[string]string{}
 		maps.Copy(now, old)
-		if delete(now, topic); problem != nil {
+		delete(now, topic)
+		if problem != nil {
 			now[topic] = problem.Error()
 		}
 		return now

@@ -36,7 +36,12 @@ func splice(ctx context.Context, client net.Conn, fromClient io.Reader, server n
 	context.AfterFunc(ctx, func() { _ = server.Close() }) // the server sees the result
 	go func() {
 		_, err := io.Copy(server, fromClient)
-		if half, ok := server.(interface{ CloseWrite() error }); err != nil || !ok || half.CloseWrite() != nil {
+		half, ok := server.(interface{ CloseWrite() error })
+		if err != nil || !ok {
+			cancel()
+			return
+		}
+		if err := half.CloseWrite(); err != nil {
 			cancel()
 		}
 	}()

@@ -80,7 +80,8 @@ func (a *agent) session(ctx context.Context, env *Env, lease clientv3.LeaseID) e
 			call, cancel := context.WithTimeout(alive, callTimeout)
 			reply, err := env.Store.Txn(call).If(clientv3.Compare(clientv3.LeaseValue(key), "=", lease)).Then(clientv3.OpPut(key, value, clientv3.WithLease(lease))).Commit()
 			cancel()
-			if written = value; err != nil {
+			written = value
+			if err != nil {
 				written, retry = "", time.After(time.Second)
 			} else if !reply.Succeeded {
 				return errors.New("this node's status was deleted from the store")
@@ -113,7 +114,9 @@ func claim(ctx context.Context, env *Env, lease clientv3.LeaseID, bootID, value 
 	var revision int64
 	for _, kv := range held.Kvs {
 		var other registry.Status
-		if revision = kv.ModRevision; json.Unmarshal(kv.Value, &other) == nil && other.BootID != bootID && kv.Lease != 0 {
+		revision = kv.ModRevision
+		err := json.Unmarshal(kv.Value, &other)
+		if err == nil && other.BootID != bootID && kv.Lease != 0 {
 			return fmt.Errorf("%s is live under another boot ID: that was its last boot, or else this node is a clone", env.Name)
 		}
 	}

@@ -49,7 +49,8 @@ func runHealth(ctx context.Context, env *Env) error {
 		if len(names) > 0 {
 			err, interval = errors.New(strings.Join(names, ", ")), unhealthyInterval
 		}
-		if env.Report("failed health checks", err); !sleep(ctx, interval) {
+		env.Report("failed health checks", err)
+		if !sleep(ctx, interval) {
 			return nil
 		}
 	}
@@ -69,7 +70,8 @@ func runUpdates(ctx context.Context, env *Env) error {
 			}
 			return true
 		}) // updated may be off
-		if env.update.set(""); !sleep(ctx, 5*time.Second) {
+		env.update.set("")
+		if !sleep(ctx, 5*time.Second) {
 			return nil
 		}
 	}

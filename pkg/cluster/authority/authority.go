@@ -58,18 +58,21 @@ type change struct {
 
 func put[T any](c *change, key string, value T) {
 	data, err := json.Marshal(value)
-	c.ops, c.err = append(c.ops, clientv3.OpPut(key, string(data))), errors.Join(c.err, err)
+	c.ops = append(c.ops, clientv3.OpPut(key, string(data)))
+	c.err = errors.Join(c.err, err)
 }
 
 func (c *change) putCA(ca *pki.CA) {
 	text, err := ca.Encode()
-	c.ops, c.err = append(c.ops, clientv3.OpPut(layout.CAKeys, text)), errors.Join(c.err, err)
+	c.ops = append(c.ops, clientv3.OpPut(layout.CAKeys, text))
+	c.err = errors.Join(c.err, err)
 }
 
 // putTrust seals s.trust with s.ca, and writes it. A transaction may do that once.
 func (c *change) putTrust(s *snapshot) {
 	sealed, err := trust.Seal(s.trust, s.ca)
-	s.trust, c.err = sealed, errors.Join(c.err, err)
+	s.trust = sealed
+	c.err = errors.Join(c.err, err)
 	put(c, layout.Trust, sealed)
 }
 

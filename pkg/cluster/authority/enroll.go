@@ -211,7 +211,8 @@ func (r Request) check(now time.Time) error {
 	if len(r.MachineID) != 32 || strings.Trim(r.MachineID, "0123456789abcdef") != "" {
 		return fmt.Errorf("invalid machine ID %.40q", r.MachineID)
 	}
-	return errors.Join(registry.CheckName(r.Name), r.Labels.Check())
+	nameErr := registry.CheckName(r.Name)
+	return errors.Join(nameErr, r.Labels.Check())
 }
 
 func (a Authority) hasQuorum(ctx context.Context) bool {

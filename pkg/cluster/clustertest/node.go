@@ -65,9 +65,9 @@ func (c *Cluster) Add() *Node {
 			PeerName:  "eth0", PeerNamespace: netlink.NsFd(own.Fd()), PeerTxQLen: -1,
 		})
 	}))
-	c.check(errors.Join(own.Close(), n.Do(func() error {
-		return errors.Join(withLink("lo", netlink.LinkSetUp), withLink("eth0", netlink.LinkSetUp))
-	})))
+	c.check(own.Close())
+	c.check(n.Do(func() error { return withLink("lo", netlink.LinkSetUp) }))
+	c.check(n.Do(func() error { return withLink("eth0", netlink.LinkSetUp) }))
 	n.SetAddress(Address(number))
 	n.serveSystemctl()
 	c.t.Cleanup(func() {
@@ -99,7 +99,8 @@ func withLink(name string, use func(netlink.Link) error) error {
 // WriteFile writes a file below the node's root.
 func (n *Node) WriteFile(path, content string) {
 	n.c.t.Helper()
-	n.c.check(errors.Join(os.MkdirAll(filepath.Dir(n.Root.Path(path)), 0o755), os.WriteFile(n.Root.Path(path), []byte(content), 0o644)))
+	n.c.check(os.MkdirAll(filepath.Dir(n.Root.Path(path)), 0o755))
+	n.c.check(os.WriteFile(n.Root.Path(path), []byte(content), 0o644))
 }
 
 // Do calls work in the node's network namespace. Sockets that it opens stay there.
@@ -211,7 +212,10 @@ func (n *Node) SetAddress(address netip.Addr) {
 			if n.Address.IsValid() {
 				err = netlink.AddrDel(link, assigned(n.Address))
 			}
-			return errors.Join(err, netlink.AddrAdd(link, assigned(address)))
+			if err != nil {
+				return err
+			}
+			return netlink.AddrAdd(link, assigned(address))
 		})
 	}))
 	n.Address = address

@@ -34,7 +34,11 @@ func systemctl(c *cli.Call) error {
 		return err
 	}
 	var reply systemctlReply
-	if err := errors.Join(json.NewEncoder(conn).Encode(c.Args), json.NewDecoder(conn).Decode(&reply), conn.Close()); err != nil {
+	err = json.NewEncoder(conn).Encode(c.Args)
+	if err == nil {
+		err = json.NewDecoder(conn).Decode(&reply)
+	}
+	if err := errors.Join(err, conn.Close()); err != nil {
 		return err
 	}
 	if _, err := io.WriteString(c.Out, reply.Output); err != nil || reply.OK {
@@ -73,7 +77,8 @@ func (n *Node) control(args []string) (reply systemctlReply) {
 			return systemctlReply{OK: true}
 		}
 	}
-	if reply.OK = true; n.Systemctl != nil {
+	reply.OK = true
+	if n.Systemctl != nil {
 		reply.Output, reply.OK = n.Systemctl(args)
 	}
 	return reply
@@ -89,7 +94,8 @@ type unit struct {
 // PowerOn boots the node: a new boot ID, an empty /run, and the units whose conditions hold.
 func (n *Node) PowerOn() {
 	n.c.t.Helper()
-	n.c.check(errors.Join(os.RemoveAll(n.Root.Path("/run")), os.MkdirAll(n.Root.Path("/run/corebox"), 0o755)))
+	n.c.check(os.RemoveAll(n.Root.Path("/run")))
+	n.c.check(os.MkdirAll(n.Root.Path("/run/corebox"), 0o755))
 	n.WriteFile("/proc/sys/kernel/random/boot_id", randomID())
 	n.mu.Lock()
 	n.on = true

@@ -68,7 +68,8 @@ func (b *browser) read(ctx context.Context, store clientv3.KV) (page, error) {
 	var found []*mvccpb.KeyValue
 	for _, s := range b.spans() {
 		ops := []clientv3.Op{clientv3.OpGet(s.start, clientv3.WithRange(s.end), clientv3.WithSerializable(), clientv3.WithCountOnly())}
-		if s.start = max(s.start, b.from); !s.empty() {
+		s.start = max(s.start, b.from)
+		if !s.empty() {
 			ops = append(ops, clientv3.OpGet(s.start, clientv3.WithRange(s.end), clientv3.WithSerializable(), clientv3.WithKeysOnly(), clientv3.WithLimit(pageSize+1)))
 		}
 		reply, err := store.Txn(ctx).Then(ops...).Commit()

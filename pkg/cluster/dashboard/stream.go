@@ -78,10 +78,17 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	keys := &browser{prefix: r.FormValue("prefix"), from: string(from)}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	send := func(m message) error {
-		return errors.Join(json.NewEncoder(w).Encode(m), http.NewResponseController(w).Flush())
+		if err := json.NewEncoder(w).Encode(m); err != nil {
+			return err
+		}
+		return http.NewResponseController(w).Flush()
 	}
 	for r.Context().Err() == nil {
-		if err := s.follow(r.Context(), keys, send); err != nil && send(message{Problem: "Cannot read the store: " + err.Error()}) != nil {
+		err := s.follow(r.Context(), keys, send)
+		if err != nil {
+			err = send(message{Problem: "Cannot read the store: " + err.Error()})
+		}
+		if err != nil {
 			return
 		}
 		select {

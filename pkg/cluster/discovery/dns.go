@@ -103,7 +103,9 @@ func (d *daemon) serveDNS(ctx context.Context) {
 		invalid := problems{d.Root.Path(DNSFile): err}
 		d.board.set("dns", invalid)
 		d.Report("dns", invalid.first())
-		if old := current.Load(); old == nil || err == nil && !reflect.DeepEqual(c, *old) {
+		old := current.Load()
+		edited := old != nil && err == nil && !reflect.DeepEqual(c, *old)
+		if old == nil || edited {
 			stop()
 			current.Store(&c)
 			stop = start(ctx, func(ctx context.Context) { d.listen(ctx, c) })

@@ -48,7 +48,8 @@ func (d *daemon) followServices(ctx context.Context) {
 func applyService(services zone.Services, kv *mvccpb.KeyValue) (err error) {
 	if kv.Version != 0 {
 		var i service.Instance
-		if i, err = service.Decode(kv.Key, kv.Value); err == nil {
+		i, err = service.Decode(kv.Key, kv.Value)
+		if err == nil {
 			services.Put(i)
 			return nil
 		}
@@ -62,7 +63,9 @@ func (d *daemon) followNodes(ctx context.Context) {
 	apply := func(nodes zone.Nodes, kv *mvccpb.KeyValue) {
 		name := strings.TrimPrefix(string(kv.Key), layout.Nodes)
 		var n registry.Node
-		if delete(nodes, name); json.Unmarshal(kv.Value, &n) == nil && n.Address.IsValid() && registry.CheckName(name) == nil {
+		delete(nodes, name)
+		err := json.Unmarshal(kv.Value, &n)
+		if err == nil && n.Address.IsValid() && registry.CheckName(name) == nil {
 			nodes[name] = []netip.Addr{n.Address}
 			if n.SecondAddress.IsValid() {
 				nodes[name] = append(nodes[name], n.SecondAddress)

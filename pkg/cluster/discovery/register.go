@@ -79,7 +79,10 @@ func Register(root local.Root, r Registration) error {
 
 // Deregister undoes Register for a service's port, or for all its ports if that is 0.
 func Deregister(root local.Root, name string, port uint16) error {
-	removed, err := removeRegistrations(root, func(d service.Definition) bool { return d.Name == name && (port == 0 || d.Port == port) })
+	removed, err := removeRegistrations(root, func(d service.Definition) bool {
+		portMatches := port == 0 || d.Port == port
+		return d.Name == name && portMatches
+	})
 	if err == nil && removed == 0 {
 		err = fmt.Errorf("%q was not registered by 'nodectl services register' on this node; for other services, remove the file in %s or stop the container", name, ServicesDir)
 	}

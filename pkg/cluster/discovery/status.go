@@ -95,14 +95,16 @@ func (b *board) set(part string, all problems) {
 		if err == nil {
 			continue
 		}
-		if now[source] = err.Error(); b.parts[part][source] != now[source] {
+		now[source] = err.Error()
+		if b.parts[part][source] != now[source] {
 			b.log.WithError(err).WithField("source", source).Warn("service discovery has a problem")
 		}
 	}
 	if !maps.Equal(now, b.parts[part]) {
 		b.touch()
 	}
-	if b.parts[part] = now; len(now) == 0 {
+	b.parts[part] = now
+	if len(now) == 0 {
 		delete(b.parts, part)
 	}
 }

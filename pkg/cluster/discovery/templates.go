@@ -100,12 +100,14 @@ func (d *daemon) loadJob(f dirwatch.File) (job templater.Job, err error) {
 	if f.Err != nil {
 		return job, f.Err
 	}
-	if job.Spec, err = templater.ParseSpec(filepath.Join(TemplatesDir, f.ID+".conf"), f.Text); err != nil {
+	job.Spec, err = templater.ParseSpec(filepath.Join(TemplatesDir, f.ID+".conf"), f.Text)
+	if err != nil {
 		return job, err
 	}
 	job.Source, job.Destination = d.Root.Path(job.Source), d.Root.Path(job.Destination)
 	job.Pending = filepath.Join(d.Root.Path(pendingDir), f.ID)
-	if job.Text, err = dirwatch.Read(job.Source, render.MaxSource); err != nil {
+	job.Text, err = dirwatch.Read(job.Source, render.MaxSource)
+	if err != nil {
 		return job, err
 	}
 	if job.Text == "" { // as after a redirection has truncated it

@@ -117,7 +117,8 @@ func (m *cache) put(key string, value []byte, revision int64, deleted bool) {
 func decode[T any](into map[string]T, prefix, key string, value []byte) {
 	if name, ok := strings.CutPrefix(key, prefix); ok {
 		var decoded T
-		if delete(into, name); json.Unmarshal(value, &decoded) == nil {
+		delete(into, name)
+		if err := json.Unmarshal(value, &decoded); err == nil {
 			into[name] = decoded
 		}
 	}

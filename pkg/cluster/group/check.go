@@ -34,7 +34,10 @@ func Bundle(name string, d provision.Document, applets []string, problems io.Wri
 func (c *Catalog) inUse(name string) []rollout.Revision {
 	r := c.rollouts[name]
 	return slices.DeleteFunc(slices.Clone(c.groups[name].Revisions), func(v rollout.Revision) bool {
-		return v.Digest == "" || !v.Is(r.Stable) && (v.Number < r.Target.Number || v.Is(r.Target) && r.Halted())
+		halted := v.Is(r.Target) && r.Halted()
+		passed := v.Number < r.Target.Number || halted
+		abandoned := passed && !v.Is(r.Stable)
+		return v.Digest == "" || abandoned
 	})
 }
 

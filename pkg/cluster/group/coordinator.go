@@ -25,7 +25,8 @@ func Coordinate(ctx context.Context, store *clientv3.Client, node string, ttl ti
 		}
 		var seen int64
 		for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-			if seen = kv.ModRevision; string(kv.Value) != node && kv.Lease != 0 {
+			seen = kv.ModRevision
+			if string(kv.Value) != node && kv.Lease != 0 {
 				return mirror.Await(ctx, store, reply.Header.Revision, coordinatorKey)
 			}
 		}
@@ -96,7 +97,8 @@ func (c coordinator) work(ctx context.Context) (poll bool, err error) {
 			}
 			key, value = progressPrefix+step.Node, encode(step.Progress)
 		}
-		if written, err := c.write(ctx, clientv3.OpPut(key, value)); !written {
+		written, err := c.write(ctx, clientv3.OpPut(key, value))
+		if !written {
 			return true, err
 		}
 		if step.Node == "" {

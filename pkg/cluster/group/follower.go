@@ -57,7 +57,9 @@ func (f *follower) read(ctx context.Context) (r reading, err error) {
 	}
 	r.at = reply.Header.Revision
 	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		if r.modified, r.valid = kv.ModRevision, json.Unmarshal(kv.Value, &r.Progress) == nil; !r.valid {
+		err := json.Unmarshal(kv.Value, &r.Progress)
+		r.modified, r.valid = kv.ModRevision, err == nil
+		if !r.valid {
 			r.Progress = rollout.Progress{}
 		}
 	}
@@ -86,7 +88,8 @@ func (f *follower) step(ctx context.Context) error {
 	turn, failure := r.Turn, ""
 	if turn != nil && !turn.Cancelled {
 		f.held = nil
-		if failure, err = f.take(ctx, *turn); err != nil {
+		failure, err = f.take(ctx, *turn)
+		if err != nil {
 			return err
 		}
 	}
@@ -106,7 +109,8 @@ func (f *follower) step(ctx context.Context) error {
 	}
 	if turn != nil {
 		f.logEnd(*turn, failure)
-		if r, err = f.read(ctx); err != nil || !r.has(*turn) {
+		r, err = f.read(ctx)
+		if err != nil || !r.has(*turn) {
 			return err
 		}
 	} else if r.valid && maps.Equal(r.Held, f.held) {
@@ -133,7 +137,8 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 	for _, group := range slices.Sorted(maps.Keys(turn.Moves)) {
 		d := provision.GroupDocument{Group: group, Digest: turn.Moves[group].Digest}
 		if d.Digest != "" {
-			if d.Text, err = f.fetch(ctx, group, d.Digest); err != nil {
+			d.Text, err = f.fetch(ctx, group, d.Digest)
+			if err != nil {
 				return "", err
 			} else if d.Text == nil {
 				return "the store has no such config of group " + group, nil
@@ -146,10 +151,12 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 	watcher.Go(func() { f.interruptIfWithdrawn(trying, turn) })
 	reply, err := f.machine(ctx, Request{Verb: Try, Trial: trial})
 	tried()
-	if watcher.Wait(); err != nil || reply.Failure != "" {
+	watcher.Wait()
+	if err != nil || reply.Failure != "" {
 		return reply.Failure, err
 	}
-	if failure = f.reach(ctx, turn); failure != "" || ctx.Err() != nil {
+	failure = f.reach(ctx, turn)
+	if failure != "" || ctx.Err() != nil {
 		return failure, ctx.Err()
 	}
 	reply, err = f.machine(ctx, Request{Verb: Confirm, Trial: provision.Trial{ID: turn.ID}})
@@ -203,7 +210,8 @@ func (f *follower) reach(ctx context.Context, turn rollout.Turn) (failure string
 	for ; ctx.Err() == nil; pause(ctx, 200*time.Millisecond) {
 		attempt, cancel := context.WithTimeout(ctx, max(turn.Reach()/4, time.Second)) // a request to a lost leader is never answered
 		r, err := f.read(attempt)
-		if cancel(); err == nil && r.permits(turn) {
+		cancel()
+		if err == nil && r.permits(turn) {
 			return ""
 		} else if err == nil {
 			return withdrawn

@@ -125,7 +125,8 @@ func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft,
 			return Draft{}, fmt.Errorf("revision %d of group %s is %s already; name a revision with --to", r.Target.Number, name, r.Phase)
 		}
 		for _, earlier := range group.Revisions {
-			if !earlier.Is(group.Latest()) && (earlier.Is(r.Stable) || r.Earlier[earlier.Number] == rollout.Done) {
+			completed := earlier.Is(r.Stable) || r.Earlier[earlier.Number] == rollout.Done
+			if !earlier.Is(group.Latest()) && completed {
 				number = earlier.Number
 			}
 		}
@@ -205,6 +206,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string) (_ rollout.Re
 func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
 	status := c.state().Status(d.Group)
 	failed := status.Halted() || slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
-	return last.Number != 0 && (!failed || !status.Target.Is(last)) && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
+	retries := failed && status.Target.Is(last)
+	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
 		d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
 }

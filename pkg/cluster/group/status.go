@@ -56,10 +56,12 @@ func Wait(ctx context.Context, store *clientv3.Client, name string, revision int
 			return err
 		}
 		return m.follow(ctx, store, func() (bool, error) {
-			if status = m.state().Status(name); status.Target.Number < revision {
+			status = m.state().Status(name)
+			if status.Target.Number < revision {
 				return false, nil
 			} else if status.Target.Number == revision {
-				if changed(status); !status.Settled() {
+				changed(status)
+				if !status.Settled() {
 					return false, nil
 				}
 			}

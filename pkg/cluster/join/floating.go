@@ -20,7 +20,8 @@ const (
 // looksFloating reports whether an address has a form that keepalived, kube-vip and Pacemaker give
 // theirs. Some clouds give the node's own address a host prefix too.
 func (a assigned) looksFloating(ownHasHostPrefix bool) bool {
-	return a.alias || a.hostPrefix && !ownHasHostPrefix
+	oddPrefix := a.hostPrefix && !ownHasHostPrefix
+	return a.alias || oddPrefix
 }
 
 // floating reports whether an address may move to another host.

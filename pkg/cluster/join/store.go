@@ -56,7 +56,8 @@ func (h Host) storeEnv(s local.State) []string {
 // converge makes the node match its state.
 func (h Host) converge(ctx context.Context, s local.State) error {
 	if s.Expelled != "" {
-		return errors.Join(h.disableStore(ctx), h.remove(local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile))
+		stopErr := h.disableStore(ctx) // the keys go even if kvd does not stop
+		return errors.Join(stopErr, h.remove(local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile))
 	}
 	if s.Node.Replica {
 		if err := h.issue(s); err != nil {

@@ -43,7 +43,9 @@ func (s State) Next() (Step, bool) {
 		if !n.Online || n.Progress == nil || n.Progress.Turn != nil {
 			continue
 		}
-		if next := *n.Progress; s.grant(&next, n, groups, busy) {
+		next := *n.Progress
+		granted := s.grant(&next, n, groups, busy)
+		if granted {
 			return Step{Node: n.Name, Progress: next}, true
 		}
 	}
@@ -95,7 +97,8 @@ func (r Rollout) begin(group Group) Rollout {
 		case phase == "":
 			phase = Superseded
 		}
-		if next.Earlier[earlier.Number] = phase; earlier.Is(r.Stable) {
+		next.Earlier[earlier.Number] = phase
+		if earlier.Is(r.Stable) {
 			next.Stable = earlier
 		}
 	}
@@ -119,7 +122,9 @@ func (s State) supervise(n Node) (Progress, bool) {
 		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline())), true
 	}
 	for group, move := range turn.Moves {
-		if _, exists := s.Groups[group]; !turn.Cancelled && (!exists || move.Digest != s.Rollouts[group].Goal().For(n.Labels)) {
+		_, exists := s.Groups[group]
+		outdated := !exists || move.Digest != s.Rollouts[group].Goal().For(n.Labels)
+		if outdated && !turn.Cancelled {
 			turn.Cancelled, p.Turn = true, &turn
 			return p, true
 		}
@@ -164,7 +169,8 @@ func (s State) grant(p *Progress, n Node, groups []string, busy map[string]int) 
 		r := s.Rollouts[name]
 		p.Turn.Moves[name] = Move{r.Target.Number, r.Goal().For(n.Labels)}
 		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.Limits().Timeout), max(p.Turn.Settle, r.Limits().Settle)
-		p.Turn.Restore = p.Turn.Restore && r.Halted() && p.Held[name] == r.Target.For(n.Labels) && (p.Held[name] != "" || r.Phase == Reverting)
+		hasChange := p.Held[name] != "" || r.Phase == Reverting
+		p.Turn.Restore = p.Turn.Restore && r.Halted() && p.Held[name] == r.Target.For(n.Labels) && hasChange
 	}
 	return true
 }

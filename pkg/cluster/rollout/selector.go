@@ -30,7 +30,8 @@ func ParseSelector(text string) (Selector, error) {
 		var t term
 		key, value, compares := strings.Cut(strings.TrimSpace(part), "=")
 		if compares {
-			if key, t.negated = strings.CutSuffix(key, "!"); !t.negated {
+			key, t.negated = strings.CutSuffix(key, "!")
+			if !t.negated {
 				value = strings.TrimPrefix(value, "=")
 			}
 		} else {
@@ -82,7 +83,8 @@ func (s *Selector) UnmarshalText(text []byte) (err error) {
 func (s Selector) Matches(labels registry.Labels) bool {
 	return !slices.ContainsFunc(s, func(t term) bool {
 		value, has := labels[t.key]
-		return (has && (t.anyValue || value == t.value)) == t.negated
+		valueMatches := t.anyValue || value == t.value
+		return (has && valueMatches) == t.negated
 	})
 }
 

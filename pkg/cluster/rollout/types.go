@@ -143,7 +143,8 @@ func (p Progress) End(node string, held map[string]string, reason string) Progre
 	}
 	for group, move := range p.Turn.Moves {
 		last := next.Failures[group]
-		if delete(next.Failures, group); reason == "" {
+		delete(next.Failures, group)
+		if reason == "" {
 			continue
 		}
 		if last.Revision != move.Revision || last.Digest != move.Digest {

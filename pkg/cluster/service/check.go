@@ -68,14 +68,16 @@ func (c *Check) setInterval(text string) error { return setDuration(&c.Interval,
 func (c *Check) setTimeout(text string) error { return setDuration(&c.Timeout, text) }
 
 func (c *Check) setFailures(text string) (err error) {
-	if c.Failures, err = strconv.Atoi(text); err != nil || c.Failures < 1 || c.Failures > 100 {
+	c.Failures, err = strconv.Atoi(text)
+	if err != nil || c.Failures < 1 || c.Failures > 100 {
 		return fmt.Errorf("%q is not a number from 1 to 100", text)
 	}
 	return nil
 }
 
 func setDuration(to *time.Duration, text string) (err error) {
-	if *to, err = time.ParseDuration(text); err != nil || *to < 100*time.Millisecond || *to > time.Hour {
+	*to, err = time.ParseDuration(text)
+	if err != nil || *to < 100*time.Millisecond || *to > time.Hour {
 		return fmt.Errorf("%q is not a duration from 100ms to 1h", text)
 	}
 	return nil

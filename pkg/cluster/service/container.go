@@ -71,7 +71,8 @@ func (c Container) Definitions() ([]Definition, error) {
 		if err := l.apply(&d, b.Port, b.Port == main, hasTCP); err != nil {
 			return nil, err
 		}
-		if d.chooseCheck(c.HasCheck); d.Check.Kind == CheckContainer && !c.HasCheck {
+		d.chooseCheck(c.HasCheck)
+		if d.Check.Kind == CheckContainer && !c.HasCheck {
 			return nil, errors.New("the check is container, but the container has no HEALTHCHECK")
 		}
 		all = append(all, d)
@@ -91,7 +92,8 @@ func (c Container) candidates(l labels) ([]Binding, error) {
 		}
 	}
 	bindings = slices.DeleteFunc(bindings, func(b Binding) bool {
-		return l.ignored[b.Port] || !reachable(b.Host.Addr()) || b.Protocol != TCP && b.Protocol != UDP
+		otherProtocol := b.Protocol != TCP && b.Protocol != UDP
+		return l.ignored[b.Port] || !reachable(b.Host.Addr()) || otherProtocol
 	})
 	for _, port := range named {
 		if !slices.ContainsFunc(bindings, func(b Binding) bool { return b.Port == port }) {
@@ -143,7 +145,8 @@ func parseLabels(all map[string]string) (labels, error) {
 func (l *labels) add(key, value string) (err error) {
 	var port uint16
 	if first, rest, found := strings.Cut(key, "."); found {
-		if port, err = parsePort(first); err != nil {
+		port, err = parsePort(first)
+		if err != nil {
 			return err
 		}
 		key = rest
@@ -153,7 +156,8 @@ func (l *labels) add(key, value string) (err error) {
 	case key == "port" && port == 0:
 		l.main, err = parsePort(value)
 	case key == "ignore":
-		if l.ignored[port], err = strconv.ParseBool(value); err != nil {
+		l.ignored[port], err = strconv.ParseBool(value)
+		if err != nil {
 			err = fmt.Errorf("%q is neither true nor false", value)
 		}
 	case set == nil:
@@ -189,10 +193,12 @@ func (l labels) apply(d *Definition, port uint16, main, hasTCP bool) error {
 			}
 		}
 		connects := d.Check.Kind == CheckTCP || d.Check.Kind == CheckHTTP || d.Check.Kind == CheckHTTPS
-		if connects && !hasTCP && (main || scope != 0) {
+		forThisPort := main || scope != 0
+		if connects && !hasTCP && forThisPort {
 			return fmt.Errorf("the check %s needs a TCP port, and %d is UDP", d.Check.Kind, port)
 		}
-		if connects && (d.Protocol == UDP || scope == 0 && !main) {
+		applies := d.Protocol != UDP && forThisPort
+		if connects && !applies {
 			d.Check.Kind, d.Check.Argument = "", ""
 		}
 	}

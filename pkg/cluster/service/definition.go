@@ -139,7 +139,8 @@ func (d *Definition) setDrain(text string) error {
 }
 
 func (d *Definition) setProtocol(text string) error {
-	if d.Protocol = Protocol(strings.ToLower(text)); d.Protocol != TCP && d.Protocol != UDP {
+	d.Protocol = Protocol(strings.ToLower(text))
+	if d.Protocol != TCP && d.Protocol != UDP {
 		return fmt.Errorf("%q is neither tcp nor udp", text)
 	}
 	return nil
@@ -151,7 +152,8 @@ func (d *Definition) setAddresses(text string) error {
 		if err != nil {
 			return fmt.Errorf("%q is not an IP address", word)
 		}
-		if address = address.Unmap(); !reachable(address) {
+		address = address.Unmap()
+		if !reachable(address) {
 			return fmt.Errorf("other nodes cannot reach %s", word)
 		}
 		d.Addresses = append(d.Addresses, address)
@@ -163,7 +165,8 @@ func (d *Definition) setAddresses(text string) error {
 }
 
 func reachable(a netip.Addr) bool {
-	return a.Zone() == "" && (a.IsUnspecified() || a.IsGlobalUnicast())
+	routable := a.IsUnspecified() || a.IsGlobalUnicast()
+	return a.Zone() == "" && routable
 }
 
 func (d *Definition) setProcess(text string) error {

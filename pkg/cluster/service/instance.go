@@ -113,9 +113,11 @@ func CheckName(name string) error {
 	return nil
 }
 
-func lowerOrDigit(r rune) bool { return 'a' <= r && r <= 'z' || '0' <= r && r <= '9' }
+func between(r, first, last rune) bool { return first <= r && r <= last }
 
-func alphanumeric(r rune) bool { return lowerOrDigit(r) || 'A' <= r && r <= 'Z' }
+func lowerOrDigit(r rune) bool { return between(r, 'a', 'z') || between(r, '0', '9') }
+
+func alphanumeric(r rune) bool { return lowerOrDigit(r) || between(r, 'A', 'Z') }
 
 func validID(id string) bool {
 	return id != "" && len(id) <= maxID && alphanumeric(rune(id[0])) &&

@@ -38,7 +38,8 @@ func Parse(text string, keys Keys) error {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, "\ufeff"))
 	seen := map[string]bool{}
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' || line[0] == ';' {
 			continue
 		}
 		key, value, found := strings.Cut(line, "=")
@@ -56,7 +57,8 @@ func Parse(text string, keys Keys) error {
 		case strings.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }):
 			err = fmt.Errorf("%s contains a control character", key)
 		default:
-			if err = set(value); err != nil {
+			err = set(value)
+			if err != nil {
 				err = fmt.Errorf("%s: %w", key, err)
 			}
 		}
@@ -70,7 +72,8 @@ func Parse(text string, keys Keys) error {
 
 // unquote removes one pair of quotes that encloses the whole value.
 func unquote(value string) string {
-	if len(value) >= 2 && (value[0] == '"' || value[0] == '\'') && strings.IndexByte(value[1:], value[0]) == len(value)-2 {
+	opens := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
+	if opens && len(value) >= 2 && strings.IndexByte(value[1:], value[0]) == len(value)-2 {
 		return value[1 : len(value)-1]
 	}
 	return value

@@ -75,7 +75,8 @@ func (s *Store) Backup() (restore func()) {
 	s.start()
 	return func() {
 		s.Stop()
-		s.check(errors.Join(os.RemoveAll(s.dir), os.CopyFS(s.dir, os.DirFS(backup))))
+		s.check(os.RemoveAll(s.dir))
+		s.check(os.CopyFS(s.dir, os.DirFS(backup)))
 		s.start()
 	}
 }

@@ -68,8 +68,11 @@ func (l *Locals) lookup(client netip.Addr) (bool, error) {
 		return false, nil
 	}
 	link, err := netlink.LinkByIndex(route.LinkIndex)
-	if err != nil || link.Type() != "veth" && link.Type() != "bridge" {
+	if err != nil {
 		return false, err
+	}
+	if link.Type() != "veth" && link.Type() != "bridge" {
+		return false, nil
 	}
 	addresses, err := netlink.AddrList(link, netlink.FAMILY_ALL)
 	if err != nil {

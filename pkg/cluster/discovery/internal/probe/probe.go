@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -74,7 +75,8 @@ func check(ctx context.Context, d service.Definition, endpoint netip.AddrPort, e
 // Identify returns the running process with a PID.
 func Identify(pid int) (service.Process, error) {
 	p, err := proc.Root.Process(pid)
-	if err != nil || p.State == 'Z' && p.Threads <= 1 {
+	exited := err == nil && p.State == 'Z' && p.Threads <= 1
+	if err != nil || exited {
 		return service.Process{}, fmt.Errorf("no process has the PID %d", pid)
 	}
 	return service.Process{PID: pid, Start: uint64(p.Start)}, nil
@@ -91,7 +93,8 @@ func checkUnit(ctx context.Context, unit string) error {
 		return nil
 	}
 	err := Run(ctx, nil, "systemctl", "is-active", unit)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == 3 || exit.ExitCode() == 4) {
+	const inactive, noSuchUnit = 3, 4
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && slices.Contains([]int{inactive, noSuchUnit}, exit.ExitCode()) {
 		return Down(unit + " is not active")
 	}
 	return err

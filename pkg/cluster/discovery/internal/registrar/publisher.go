@@ -69,7 +69,8 @@ func (p *Publisher) setLocked(key, value string) {
 	if p.wanted[key] == value {
 		return
 	}
-	if p.wanted[key], p.dirty[key] = value, true; value == "" {
+	p.wanted[key], p.dirty[key] = value, true
+	if value == "" {
 		delete(p.wanted, key)
 	}
 	select {
@@ -84,7 +85,11 @@ func (p *Publisher) Observe(kv *mvccpb.KeyValue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	ours := kv.Lease != 0 && kv.Lease == int64(p.lease)
-	if value, wanted := p.wanted[string(kv.Key)]; wanted && (!ours || value != string(kv.Value)) || !wanted && ours {
+	value, wanted := p.wanted[string(kv.Key)]
+	asWanted := ours && value == string(kv.Value)
+	wrong := wanted && !asWanted
+	leftOver := !wanted && ours
+	if wrong || leftOver {
 		p.dirty[string(kv.Key)] = true
 	}
 }

@@ -122,7 +122,8 @@ func (r *Registrar) watch(ctx context.Context, m *monitor) {
 		err := r.check(ctx, m)
 		r.record(ctx, m, err)
 		pause := m.definition.Check.Interval
-		if starting = starting && err != nil; starting {
+		starting = starting && err != nil
+		if starting {
 			pause = min(pause, 20*time.Millisecond+time.Since(began)/2)
 		}
 		select {

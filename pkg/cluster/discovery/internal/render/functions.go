@@ -51,7 +51,8 @@ func (f *functions) table() template.FuncMap {
 }
 
 func (f *functions) spend(bytes int) error {
-	if f.work += bytes; f.work > maxWork {
+	f.work += bytes
+	if f.work > maxWork {
 		return fmt.Errorf("the template handles more than %d MiB of data", maxWork>>20)
 	}
 	return nil

@@ -85,7 +85,10 @@ func countIterations(list *parse.ListNode) error {
 		default:
 			continue
 		}
-		if err := errors.Join(countIterations(branch.List), countIterations(branch.ElseList)); err != nil {
+		if err := countIterations(branch.List); err != nil {
+			return err
+		}
+		if err := countIterations(branch.ElseList); err != nil {
 			return err
 		}
 	}

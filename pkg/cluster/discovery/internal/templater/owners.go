@@ -58,13 +58,18 @@ func (o *Owners) refresh() error {
 		now[i], _ = os.Stat(o.Root.Path(path)) // readRecord reports the error
 	}
 	if o.paths != nil && slices.EqualFunc(now[:], o.read[:], func(a, b fs.FileInfo) bool {
-		return a == nil && b == nil || os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
+		bothAbsent := a == nil && b == nil
+		unchanged := os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
+		return bothAbsent || unchanged
 	}) {
 		return nil
 	}
 	var own applied
 	var groups map[string]applied
-	if err := errors.Join(readRecord(o.Root.Path(ownRecord), &own), readRecord(o.Root.Path(groupRecords), &groups)); err != nil {
+	if err := readRecord(o.Root.Path(ownRecord), &own); err != nil {
+		return err
+	}
+	if err := readRecord(o.Root.Path(groupRecords), &groups); err != nil {
 		return err
 	}
 	o.read, o.paths = now, map[string]string{}

@@ -54,7 +54,8 @@ func (s *Snapshot) Keys(key string, prefix bool) ([]render.Pair, error) {
 		return nil, fmt.Errorf("the template reads more than %d different keys and services", maxRanges)
 	}
 	revision, err := mirror.Read(s.ctx, s.client, r, s.revision, func(kv *mvccpb.KeyValue) error {
-		if s.size += len(kv.Key) + len(kv.Value); s.size > maxRead {
+		s.size += len(kv.Key) + len(kv.Value)
+		if s.size > maxRead {
 			return fmt.Errorf("the template reads more than %d MiB", maxRead>>20)
 		}
 		pairs = append(pairs, render.Pair{Key: string(kv.Key), Value: string(kv.Value)})

@@ -29,14 +29,16 @@ func ParseSpec(path, text string) (Spec, error) {
 	err := settings.Parse(text, settings.Keys{
 		"SOURCE": settings.Text(&s.Source), "OWNER": settings.Text(&s.Owner), "CHECK": settings.Text(&s.Check),
 		"DESTINATION": func(v string) error {
-			if s.Destination = filepath.Clean(v); !filepath.IsAbs(v) || strings.HasSuffix(v, "/") {
+			s.Destination = filepath.Clean(v)
+			if !filepath.IsAbs(v) || strings.HasSuffix(v, "/") {
 				return fmt.Errorf("%q is not the absolute path of a file", v)
 			}
 			return nil
 		},
 		"MODE": func(v string) error {
 			mode, err := strconv.ParseUint(v, 8, 9)
-			if s.Mode = fs.FileMode(mode); err != nil {
+			s.Mode = fs.FileMode(mode)
+			if err != nil {
 				return fmt.Errorf("%q is not an octal mode up to 0777", v)
 			}
 			return nil
@@ -54,7 +56,8 @@ func ParseSpec(path, text string) (Spec, error) {
 	if !filepath.IsAbs(s.Source) {
 		s.Source = filepath.Join(filepath.Dir(path), s.Source)
 	}
-	switch s.Source = filepath.Clean(s.Source); {
+	s.Source = filepath.Clean(s.Source)
+	switch {
 	case err != nil:
 	case s.Destination == "":
 		err = errors.New("DESTINATION is missing")

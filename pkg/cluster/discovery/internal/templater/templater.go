@@ -49,7 +49,8 @@ func (j Job) Run(ctx context.Context, client *clientv3.Client, node string, log 
 		retry, gap := false, renderGap
 		if err == nil {
 			var reloaded bool
-			if reloaded, err = j.apply(ctx, content, log); reloaded {
+			reloaded, err = j.apply(ctx, content, log)
+			if reloaded {
 				gap = reloadGap
 			}
 			retry = err != nil
@@ -79,7 +80,8 @@ func (j Job) Run(ctx context.Context, client *clientv3.Client, node string, log 
 func (j Job) apply(ctx context.Context, content []byte, log *logrus.Entry) (reloaded bool, err error) {
 	uid, gid := owner.None, owner.None
 	if j.Owner != "" {
-		if uid, gid, err = owner.Parse(j.Owner); err != nil {
+		uid, gid, err = owner.Parse(j.Owner)
+		if err != nil {
 			return false, fmt.Errorf("OWNER: %w", err)
 		}
 	}
@@ -107,7 +109,10 @@ func (j Job) current(content []byte, uid, gid uint32) bool {
 	if err != nil || info.Mode() != j.Mode || info.Size() != int64(len(content)) {
 		return false
 	}
-	if stat := info.Sys().(*syscall.Stat_t); uid != owner.None && stat.Uid != uid || gid != owner.None && stat.Gid != gid {
+	stat := info.Sys().(*syscall.Stat_t)
+	otherUser := uid != owner.None && stat.Uid != uid
+	otherGroup := gid != owner.None && stat.Gid != gid
+	if otherUser || otherGroup {
 		return false
 	}
 	old, err := os.ReadFile(j.Destination)
@@ -128,7 +133,16 @@ func (j Job) install(ctx context.Context, content []byte, uid, gid uint32) error
 	}
 	defer func() { _ = os.Remove(staged) }()
 	_, err = file.Write(content)
-	if err := errors.Join(err, file.Chown(int(int32(uid)), int(int32(gid))), file.Chmod(j.Mode), file.Sync(), file.Close()); err != nil {
+	if err == nil {
+		err = file.Chown(int(int32(uid)), int(int32(gid)))
+	}
+	if err == nil {
+		err = file.Chmod(j.Mode)
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
 		return err
 	}
 	if j.Check != "" {

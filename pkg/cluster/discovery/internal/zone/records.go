@@ -19,7 +19,13 @@ func soa(name string) dns.RR {
 }
 
 func matches(kind uint16, address netip.Addr) bool {
-	return kind == dns.TypeANY || kind == dns.TypeA && address.Is4() || kind == dns.TypeAAAA && address.Is6()
+	switch kind {
+	case dns.TypeA:
+		return address.Is4()
+	case dns.TypeAAAA:
+		return address.Is6()
+	}
+	return kind == dns.TypeANY
 }
 
 func addressRecords(to []dns.RR, name string, kind uint16, addresses []netip.Addr) []dns.RR {
