@@ -17,7 +17,8 @@ var errDenied = errors.New("only root and users who may use sudo have access to 
 
 // authenticate runs the server's side of SASL EXTERNAL: a client is who the kernel says.
 func (p *peer) authenticate(id string) error {
-	if first, err := p.in.ReadByte(); err != nil {
+	first, err := p.in.ReadByte()
+	if err != nil {
 		return err
 	} else if first != 0 {
 		return fmt.Errorf("%w: the first byte is not zero", errProtocol)
@@ -32,6 +33,7 @@ func (p *peer) authenticate(id string) error {
 			return err
 		}
 		command, reply := strings.TrimRight(string(line), " \r\n"), "ERROR"
+		namesSelf := command == "DATA" || command == "DATA "+self
 		switch verb, _, _ := strings.Cut(command, " "); {
 		case command == "BEGIN" && accepted:
 			return nil
@@ -39,7 +41,7 @@ func (p *peer) authenticate(id string) error {
 			p.passesFiles, reply = true, "AGREE_UNIX_FD"
 		case command == "AUTH EXTERNAL":
 			asked, accepted, reply = true, false, "DATA"
-		case command == "AUTH EXTERNAL "+self, asked && (command == "DATA" || command == "DATA "+self):
+		case command == "AUTH EXTERNAL "+self, asked && namesSelf:
 			asked, accepted, reply = false, true, "OK "+id
 		case verb == "AUTH", verb == "DATA", verb == "CANCEL", verb == "ERROR":
 			asked, accepted, reply = false, false, "REJECTED EXTERNAL"

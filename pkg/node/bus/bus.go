@@ -130,11 +130,15 @@ func (b *Bus) read(ctx context.Context, p *peer) error {
 		return err
 	}
 	m.closeFiles()
-	if err := errors.Join(b.hello(p, m), p.conn.SetReadDeadline(time.Time{})); err != nil {
+	if err := b.hello(p, m); err != nil {
+		return err
+	}
+	if err := p.conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
 	for {
-		if m, err = p.receive(int64(p.access.limits().message)); err != nil {
+		m, err = p.receive(int64(p.access.limits().message))
+		if err != nil {
 			return err
 		}
 		if m.Type == dbus.TypeMethodCall && m.Flags&dbus.FlagNoAutoStart == 0 {

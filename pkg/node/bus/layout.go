@@ -21,7 +21,8 @@ func wellFormed(data []byte, order binary.ByteOrder) bool {
 	s.array(8, func() {
 		s.take(8, 0)
 		field := s.number(1)
-		if kind := s.signature(); kind == "g" && field == int(dbus.FieldSignature) {
+		kind := s.signature()
+		if kind == "g" && field == int(dbus.FieldSignature) {
 			signature = s.signature()
 		} else {
 			s.variant(kind, 0)
@@ -81,7 +82,8 @@ type scanner struct {
 
 func (s *scanner) take(align, size int) []byte {
 	start := (s.at + align - 1) &^ (align - 1)
-	if s.failed = s.failed || size < 0 || size > len(s.data)-start; s.failed {
+	s.failed = s.failed || size < 0 || size > len(s.data)-start
+	if s.failed {
 		return nil
 	}
 	s.at = start + size
@@ -90,7 +92,8 @@ func (s *scanner) take(align, size int) []byte {
 
 // number reads a byte or a uint32.
 func (s *scanner) number(size int) int {
-	switch data := s.take(size, size); len(data) {
+	data := s.take(size, size)
+	switch len(data) {
 	case 1:
 		return int(data[0])
 	case 4:
@@ -126,7 +129,8 @@ func (s *scanner) variant(signature string, depth int) {
 func (s *scanner) values(signature string, depth int) {
 	for !s.failed && signature != "" {
 		n := typeLength(signature)
-		if s.failed = n == 0 || depth > maxDepth; !s.failed {
+		s.failed = n == 0 || depth > maxDepth
+		if !s.failed {
 			s.value(signature[:n], depth)
 		}
 		signature = signature[n:]

@@ -33,7 +33,8 @@ func parseRule(text string) (rule, error) {
 		if !ok || !known {
 			return nil, fmt.Errorf("unsupported key %q in a match rule", key)
 		}
-		if c.value, text, ok = cutValue(rest); !ok {
+		c.value, text, ok = cutValue(rest)
+		if !ok {
 			return nil, errors.New("unbalanced quotes in a match rule")
 		}
 		r = append(r, c)
@@ -49,7 +50,9 @@ func parseKey(key string) (condition, bool) {
 	}
 	kind := strings.TrimLeft(rest, "0123456789")
 	index, err := strconv.Atoi(strings.TrimSuffix(rest, kind))
-	return condition{key: "arg" + kind, index: index}, err == nil && index < 64 && (kind == "" || kind == "path" || kind == "namespace" && index == 0)
+	isNamespace := kind == "namespace" && index == 0
+	knownKind := kind == "" || kind == "path" || isNamespace
+	return condition{key: "arg" + kind, index: index}, err == nil && index < 64 && knownKind
 }
 
 // cutValue reads up to the first comma outside quotes, where \' is an apostrophe.
@@ -106,7 +109,8 @@ func (c condition) holds(m *message, resolve func(name string) string) bool {
 			arg, ok = string(path), true
 		}
 		below := func(dir, path string) bool { return strings.HasSuffix(dir, "/") && strings.HasPrefix(path, dir) }
-		return ok && (arg == c.value || below(arg, c.value) || below(c.value, arg))
+		related := arg == c.value || below(arg, c.value) || below(c.value, arg)
+		return ok && related
 	}
 	return ok && arg == c.value
 }

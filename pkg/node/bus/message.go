@@ -57,7 +57,8 @@ func readMessage(r io.Reader, limit int64) (*message, error) {
 		return nil, fmt.Errorf("%w: a message has an invalid signature, or does not match it", errProtocol)
 	}
 	m.raw = data.Bytes()[header:]
-	if m.Message, err = dbus.DecodeMessage(&data); err != nil {
+	m.Message, err = dbus.DecodeMessage(&data)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errProtocol, err)
 	}
 	// A client library would take these for the end of its own connection.

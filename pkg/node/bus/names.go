@@ -40,7 +40,8 @@ func isWellKnown(name string) bool {
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 	parts := strings.Split(name, ".")
 	return len(name) <= 255 && len(parts) > 1 && name != driverName && !slices.ContainsFunc(parts, func(part string) bool {
-		return part == "" || part[0] >= '0' && part[0] <= '9' || strings.Trim(part, allowed) != ""
+		startsWithDigit := strings.IndexAny(part, "0123456789") == 0
+		return part == "" || startsWithDigit || strings.Trim(part, allowed) != ""
 	})
 }
 
@@ -59,7 +60,8 @@ func (b *Bus) request(p *peer, name string, flags dbus.RequestNameFlags) (dbus.R
 	}
 	old := b.owner(name)
 	queue = slices.DeleteFunc(queue, func(c claim) bool { return c.peer == p })
-	if old != nil && (flags&dbus.NameFlagReplaceExisting == 0 || queue[0].flags&dbus.NameFlagAllowReplacement == 0) {
+	replaces := old != nil && flags&dbus.NameFlagReplaceExisting != 0 && queue[0].flags&dbus.NameFlagAllowReplacement != 0
+	if old != nil && !replaces {
 		if flags&dbus.NameFlagDoNotQueue != 0 {
 			b.claims[name] = queue
 			return dbus.RequestNameReplyExists, nil
@@ -83,7 +85,8 @@ func (b *Bus) release(p *peer, name string) dbus.ReleaseNameReply {
 	} else if place < 0 {
 		return dbus.ReleaseNameReplyNotOwner
 	}
-	if b.claims[name] = slices.Delete(queue, place, place+1); len(queue) == 1 {
+	b.claims[name] = slices.Delete(queue, place, place+1)
+	if len(queue) == 1 {
 		delete(b.claims, name)
 	}
 	if place == 0 {

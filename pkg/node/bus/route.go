@@ -41,7 +41,8 @@ func (b *Bus) route(from *peer, m *message) {
 	case destination == driverName || destination == "":
 		reply, err = b.drive(from, m)
 	default:
-		if err = b.call(from, destination, m); err == nil {
+		err = b.call(from, destination, m)
+		if err == nil {
 			return
 		}
 	}
@@ -55,8 +56,8 @@ func (b *Bus) route(from *peer, m *message) {
 // sender's, and systemd acts on some of them.
 func (a Access) mayEmit(m *message) bool {
 	own := "/" + strings.ReplaceAll(a.Name, ".", "/") + "/"
-	isOwnBroadcast := m.field(dbus.FieldDestination) == "" && strings.HasPrefix(m.field(dbus.FieldPath)+"/", own)
-	return a.Admin || a.Name != "" && isOwnBroadcast
+	isOwnBroadcast := a.Name != "" && m.field(dbus.FieldDestination) == "" && strings.HasPrefix(m.field(dbus.FieldPath)+"/", own)
+	return a.Admin || isOwnBroadcast
 }
 
 func (b *Bus) call(from *peer, destination string, m *message) *dbus.Error {

@@ -52,7 +52,8 @@ func (b *Bus) Provide(ctx context.Context) error {
 		{"hostname1", "", "", methods{"SetHostname": s.setHostname}},
 	} {
 		name := "org.freedesktop." + o.name
-		if err = conn.ExportMethodTable(o.methods, dbus.ObjectPath("/org/freedesktop/"+o.name+o.path), name+o.face); err == nil {
+		err = conn.ExportMethodTable(o.methods, dbus.ObjectPath("/org/freedesktop/"+o.name+o.path), name+o.face)
+		if err == nil {
 			_, err = conn.RequestName(name, dbus.NameFlagDoNotQueue)
 		}
 		if err != nil {

@@ -32,7 +32,8 @@ func (t Tree) inParent(name string, use func(dir int, base string) error) error 
 		Flags: unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_SYMLINKS,
 	})
 	if err == nil {
-		err = errors.Join(use(dir, path.Base(name)), unix.Close(dir))
+		err = use(dir, path.Base(name))
+		err = errors.Join(err, unix.Close(dir))
 	}
 	return errors.Join(err, unix.Close(root))
 }
@@ -108,7 +109,8 @@ func (t Tree) put(name string, e Entry) error {
 func remove(dir int, base string) error {
 	err := unix.Unlinkat(dir, base, 0)
 	if errors.Is(err, unix.EISDIR) {
-		if err = unix.Unlinkat(dir, base, unix.AT_REMOVEDIR); errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EBUSY) {
+		err = unix.Unlinkat(dir, base, unix.AT_REMOVEDIR)
+		if errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EBUSY) {
 			return nil
 		}
 	}
@@ -132,7 +134,8 @@ func (t Tree) replace(dir int, base string, e Entry) error {
 	switch {
 	case err != nil:
 	case e.Kind == Symlink:
-		if err = unix.Symlinkat(string(e.Data), dir, temporary); err == nil {
+		err = unix.Symlinkat(string(e.Data), dir, temporary)
+		if err == nil {
 			err = unix.Fchownat(dir, temporary, e.UID, e.GID, unix.AT_SYMLINK_NOFOLLOW)
 		}
 	case e.Kind == HardLink:
@@ -148,8 +151,10 @@ func (t Tree) replace(dir int, base string, e Entry) error {
 	if err != nil {
 		return err
 	}
-	if err = unix.Renameat(dir, temporary, dir, base); errors.Is(err, unix.EISDIR) {
-		if err = unix.Unlinkat(dir, base, unix.AT_REMOVEDIR); err == nil {
+	err = unix.Renameat(dir, temporary, dir, base)
+	if errors.Is(err, unix.EISDIR) {
+		err = unix.Unlinkat(dir, base, unix.AT_REMOVEDIR)
+		if err == nil {
 			err = unix.Renameat(dir, temporary, dir, base)
 		}
 	}

@@ -41,7 +41,8 @@ func (l *loader) butaneHeader(root *node) {
 // expandShorthands rewrites Butane's additions to an Ignition type, and returns their keys.
 func (l *loader) expandShorthands(n *node, t reflect.Type) []string {
 	replace := func(shorthand, key string, value func(*node) string) {
-		if given := n.Take(shorthand); given != nil && n.Get(key) != nil {
+		given := n.Take(shorthand)
+		if given != nil && n.Get(key) != nil {
 			l.Errorf(given.At, "conflicts with %s; keep one", n.Get(key).At.Key)
 		} else if given != nil {
 			n.Set(key, given.NewScalar(value(given)))
@@ -91,7 +92,9 @@ func (l *loader) local(n *node) string {
 	if !ok {
 		return ""
 	}
-	if info, err := fs.Stat(l.Files, name); err == nil && (!info.Mode().IsRegular() || info.Size() > int64(document.MaxSize-l.content)) {
+	info, err := fs.Stat(l.Files, name)
+	fits := err == nil && info.Mode().IsRegular() && info.Size() <= int64(document.MaxSize-l.content)
+	if err == nil && !fits {
 		l.Errorf(n.At, "cannot embed %s: local files must be regular files of %d MiB in all", name, document.MaxSize>>20)
 		return ""
 	}

@@ -97,7 +97,10 @@ func (c cloud) hostname(root *node) {
 		static = cmp.Or(fqdn, name)
 	}
 	addFile(c.out, static, "/etc/hostname", c.Text(static)+"\n")
-	if manage := root.Get("manage_etc_hosts"); manage.Value() == "localhost" || manage.Value() == "template" || c.Bool(manage) || manage == nil && fqdn != nil {
+	manage := root.Get("manage_etc_hosts")
+	asked := manage.Value() == "localhost" || manage.Value() == "template" || c.Bool(manage)
+	implied := manage == nil && fqdn != nil
+	if asked || implied {
 		line := "127.0.1.1 " + strings.Join(strings.Fields(c.Text(fqdn)+" "+name.Text), " ") + "\n"
 		c.file(name.NewScalar("/etc/hosts")).Append("append", inline(name, line))
 	}
@@ -165,7 +168,8 @@ func (c cloud) fileContent(n *node) *node {
 			compression = from.NewScalar("gzip")
 		case "b64", "base64":
 			data, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(text), ""))
-			if text = string(data); err != nil {
+			text = string(data)
+			if err != nil {
 				c.Errorf(from.At, "%v", err)
 			}
 		default:

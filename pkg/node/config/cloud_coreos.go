@@ -47,7 +47,8 @@ func (c cloud) unit(n *node) {
 	c.Bool(n.Get("runtime"))
 	name := n.Get("name").Text
 	if slices.Contains([]string{".network", ".netdev", ".link"}, path.Ext(name)) {
-		if c.networkUnit(c.out, n, "content", "drop_ins"); c.Bool(n.Get("mask")) {
+		c.networkUnit(c.out, n, "content", "drop_ins")
+		if c.Bool(n.Get("mask")) {
 			addLink(c.out, n, "/etc/systemd/network/"+name, "/dev/null")
 		}
 		return
@@ -85,7 +86,8 @@ func (c cloud) etcd(n *node) {
 		{"addr", "advertise_client_urls", "listen_client_urls"},
 		{"peer_addr", "initial_advertise_peer_urls", "listen_peer_urls"},
 	} {
-		if address := n.Take(old[0]); address != nil {
+		address := n.Take(old[0])
+		if address != nil {
 			port := address.Text[strings.LastIndexByte(address.Text, ':')+1:]
 			n.Set(old[1], address.NewScalar("http://"+c.Text(address)))
 			if n.Get(old[2]) == nil {

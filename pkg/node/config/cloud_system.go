@@ -47,33 +47,39 @@ func (c cloud) takeHarmless(root *node) {
 	}
 	c.section(root.Take("ssh"), "emit_keys_to_console")
 	const alwaysGrows = "has no effect: /var grows to fill the boot disk"
-	if n := root.Take("resize_rootfs"); n != nil && n.Text != "noblock" && !c.Bool(n) {
-		c.Warnf(n.At, alwaysGrows)
+	resize := root.Take("resize_rootfs")
+	if resize != nil && resize.Text != "noblock" && !c.Bool(resize) {
+		c.Warnf(resize.At, alwaysGrows)
 	}
-	if n := root.Take("growpart"); c.section(n, "mode", "devices", "ignore_growroot_disabled") {
-		if mode := n.Get("mode"); slices.Contains([]string{"off", "false"}, strings.ToLower(c.Text(mode))) {
+	grow := root.Take("growpart")
+	if c.section(grow, "mode", "devices", "ignore_growroot_disabled") {
+		if mode := grow.Get("mode"); slices.Contains([]string{"off", "false"}, strings.ToLower(c.Text(mode))) {
 			c.Warnf(mode.At, alwaysGrows)
 		}
-		for _, device := range c.Items(n.Get("devices")) {
+		for _, device := range c.Items(grow.Get("devices")) {
 			if c.Text(device) != "/" && device.Text != "/var" {
 				c.Warnf(device.At, "has no effect: only /var grows")
 			}
 		}
 	}
-	if n := root.Take("locale"); n != nil {
-		language, _, _ := strings.Cut(c.Text(n), ".")
+	locale := root.Take("locale")
+	if locale != nil {
+		language, _, _ := strings.Cut(c.Text(locale), ".")
 		if !slices.Contains([]string{"C", "POSIX", "en_US", "false", "true"}, language) {
-			c.Warnf(n.At, "has no effect: the node's tools always use English and UTF-8")
+			c.Warnf(locale.At, "has no effect: the node's tools always use English and UTF-8")
 		}
 	}
-	if n := root.Take("keyboard"); n != nil && n.Get("layout").Value() != "us" {
-		c.Warnf(n.At, "has no effect: the console has the US layout")
+	keyboard := root.Take("keyboard")
+	if keyboard != nil && keyboard.Get("layout").Value() != "us" {
+		c.Warnf(keyboard.At, "has no effect: the console has the US layout")
 	}
-	if n := root.Take("ssh_pwauth"); n.Value() != "unchanged" && c.Bool(n) {
-		c.Warnf(n.At, "has no effect: SSH takes only keys, and a password works only on the console")
+	passwords := root.Take("ssh_pwauth")
+	if passwords.Value() != "unchanged" && c.Bool(passwords) {
+		c.Warnf(passwords.At, "has no effect: SSH takes only keys, and a password works only on the console")
 	}
-	if n := root.Take("disable_ec2_metadata"); c.Bool(n) {
-		c.refuse(n, "add a blackhole route in bootcmd")
+	noMetadata := root.Take("disable_ec2_metadata")
+	if c.Bool(noMetadata) {
+		c.refuse(noMetadata, "add a blackhole route in bootcmd")
 	}
 }
 
@@ -262,9 +268,11 @@ func (c cloud) hostKeys(n *node) {
 		return
 	}
 	for _, key := range n.Children {
-		switch kind, part, _ := strings.Cut(key.Name, "_"); {
+		kind, part, _ := strings.Cut(key.Name, "_")
+		supported := kind == "ed25519" || kind == "ecdsa"
+		switch {
 		case part == "public": // follows from the private key
-		case part == "private" && (kind == "ed25519" || kind == "ecdsa"):
+		case part == "private" && supported:
 			addFile(c.out, key, path.Join(hostKeyDir, "ssh_host_"+kind+"_key"), c.Text(key)).Set("mode", key.NewScalar("0600"))
 		case part == "private" || part == "certificate":
 			c.Warnf(key.At, "has no effect: sshd has an Ed25519 and an ECDSA host key, without certificates")

@@ -15,7 +15,8 @@ func (c cloud) accounts(root *node) {
 	defaultUser := c.defaultAccount(root)
 	for _, n := range names(root.Get("users")) {
 		if n.Kind == document.Map {
-			if onlyKeys := len(n.Children) == 1 && strings.HasSuffix(n.Children[0].Name, "keys"); onlyKeys || n.Get("name").Value() == "default" {
+			onlyKeys := len(n.Children) == 1 && strings.HasSuffix(n.Children[0].Name, "keys")
+			if onlyKeys || n.Get("name").Value() == "default" {
 				n.Set("name", n.NewScalar(defaultUser.Text)) // as virt-install writes it
 			}
 			c.userEntry(n)

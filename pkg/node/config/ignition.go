@@ -10,7 +10,8 @@ import (
 // ignitionHeader checks and removes the version. Each 3.x spec is a subset of the next, so
 // one set of types reads them all.
 func (l *loader) ignitionHeader(root *node) {
-	switch version := root.Get("ignition").Take("version"); version.Text {
+	version := root.Get("ignition").Take("version")
+	switch version.Text {
 	case "3.0.0", "3.1.0", "3.2.0", "3.3.0", "3.4.0", "3.5.0", "3.6.0":
 	case "2.0.0", "2.1.0", "2.2.0", "2.3.0", "2.4.0":
 		l.upgradeSpec2(root)
@@ -43,14 +44,16 @@ func (l *loader) upgradeSpec2(root *node) {
 		if file.Get("contents").Get("source").Value() == "" {
 			file.Set("contents", inline(file, ""))
 		}
-		if l.Bool(file.Take("append")) {
+		appends := l.Bool(file.Take("append"))
+		if appends {
 			file.Append("append", file.Take("contents"))
 		} else if file.Get("overwrite") == nil {
 			file.Set("overwrite", file.NewScalar("true"))
 		}
 	}
 	for _, unit := range l.Items(root.Get("systemd").Get("units")) {
-		if enable := unit.Take("enable"); l.Bool(enable) && unit.Get("enabled") == nil {
+		enable := unit.Take("enable")
+		if l.Bool(enable) && unit.Get("enabled") == nil {
 			unit.Set("enabled", enable)
 		}
 	}
@@ -60,7 +63,8 @@ func (l *loader) upgradeSpec2(root *node) {
 	for _, filesystem := range l.Items(storage.Get("filesystems")) {
 		filesystem.Take("name") // only files refer to it
 	}
-	if networkd := root.Take("networkd"); l.Expect(networkd, document.Map) {
+	networkd := root.Take("networkd")
+	if l.Expect(networkd, document.Map) {
 		l.onlyKeys(networkd, "units")
 		for _, unit := range l.Items(networkd.Get("units")) {
 			l.onlyKeys(unit, "name", "contents", "dropins")
@@ -72,7 +76,8 @@ func (l *loader) upgradeSpec2(root *node) {
 
 // flatten moves the keys of a nested map into its parent.
 func (l *loader) flatten(n *node, key string) {
-	if nested := n.Take(key); l.Expect(nested, document.Map) {
+	nested := n.Take(key)
+	if l.Expect(nested, document.Map) {
 		for _, field := range nested.Children {
 			n.Set(field.Name, field)
 		}

@@ -63,7 +63,8 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 	case "":
 	case "data":
 		var url *dataurl.DataURL
-		if url, err = dataurl.DecodeString(source); err == nil {
+		url, err = dataurl.DecodeString(source)
+		if err == nil {
 			data = url.Data
 		}
 	case "s3", "gs", "arn":
@@ -80,7 +81,8 @@ func (l *loader) resource(c *Config, r types.Resource, path string) ([]byte, boo
 			return nil, false
 		}
 		request := Request{URL: source, Limit: limit, Object: object, Transport: l.transport}
-		if request.Header, err = r.HTTPHeaders.Parse(); err == nil {
+		request.Header, err = r.HTTPHeaders.Parse()
+		if err == nil {
 			data, err = l.Fetch(request)
 		}
 	default:

@@ -125,7 +125,8 @@ func (l *loader) dropUnsupported(settings *node) {
 	}
 	for _, problem := range failed() {
 		key, _, _ := strings.Cut(problem.Key, ".")
-		if n := settings.Take(strings.ReplaceAll(key, "-", "_")); n != nil {
+		n := settings.Take(strings.ReplaceAll(key, "-", "_"))
+		if n != nil {
 			l.Warnf(n.At, "left out of the vendor data: %s", problem.Message)
 		}
 	}

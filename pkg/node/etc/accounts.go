@@ -13,7 +13,8 @@ import (
 // mergeAccounts adds the image's system users and groups to the node's own account files.
 // shadow needs no merge: a user without an entry there has no password.
 func (s Store) mergeAccounts(defaults string) error {
-	return errors.Join(s.mergeFile(defaults, "group"), s.mergeFile(defaults, "passwd"))
+	groupErr := s.mergeFile(defaults, "group") // one group's conflict must not cost every service its user
+	return errors.Join(groupErr, s.mergeFile(defaults, "passwd"))
 }
 
 func (s Store) mergeFile(defaults, name string) error {

@@ -31,7 +31,10 @@ func copyEntry(to, from string) error {
 		return &fs.PathError{Op: "lstat", Path: from, Err: err}
 	}
 	kind := stat.Mode & unix.S_IFMT
-	if there, err := os.Lstat(to); err == nil && (!there.IsDir() || kind != unix.S_IFDIR) {
+	there, statErr := os.Lstat(to)
+	exists := statErr == nil
+	merges := exists && there.IsDir() && kind == unix.S_IFDIR
+	if exists && !merges {
 		if err := os.RemoveAll(to); err != nil {
 			return err
 		}

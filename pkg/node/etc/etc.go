@@ -55,7 +55,7 @@ func (s Store) Prepare(b Boot) (restored bool, problems []error) {
 	}
 	restored, err := s.restore(b.Slot)
 	check("restore /etc from before the update", err)
-	check("create the layer of /etc", errors.Join(os.MkdirAll(string(s), 0o700), os.MkdirAll(s.Upper(), 0o755), os.MkdirAll(s.Work(), 0o700)))
+	check("create the layer of /etc", s.create())
 	if last := s.slot(current); last != "" && last != b.Slot {
 		check("keep a copy of /etc for a fallback", s.save())
 	}
@@ -92,7 +92,9 @@ func (s Store) save() error {
 func (s Store) restore(slot string) (bool, error) {
 	_, err := os.Lstat(s.path(current))
 	interrupted := errors.Is(err, fs.ErrNotExist)
-	if saved := s.slot(previous); saved == "" || saved != slot && !interrupted {
+	saved := s.slot(previous)
+	due := saved == slot || interrupted
+	if saved == "" || !due {
 		return false, nil
 	}
 	if !interrupted {
@@ -164,4 +166,14 @@ func update(path, text string, mode fs.FileMode) error {
 		return nil
 	}
 	return atomicfile.Write(path, []byte(text), mode)
+}
+
+func (s Store) create() error {
+	if err := os.MkdirAll(string(s), 0o700); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.Upper(), 0o755); err != nil {
+		return err
+	}
+	return os.MkdirAll(s.Work(), 0o700)
 }

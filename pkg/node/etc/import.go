@@ -26,7 +26,8 @@ func (s Store) importTree(tree string) error {
 	now := map[string]string{}
 	var problems []error
 	err = filepath.WalkDir(tree, func(path string, _ fs.DirEntry, err error) error {
-		if path == tree && (err == nil || errors.Is(err, fs.ErrNotExist)) {
+		readableOrAbsent := err == nil || errors.Is(err, fs.ErrNotExist)
+		if path == tree && readableOrAbsent {
 			return nil
 		} else if err != nil {
 			return err
@@ -56,7 +57,8 @@ func (s Store) importTree(tree string) error {
 			}
 		}
 	}
-	if err = atomicfile.SyncAll(string(s)); err == nil {
+	err = atomicfile.SyncAll(string(s))
+	if err == nil {
 		err = writeRecord(record, now)
 	}
 	return errors.Join(append(problems, err)...)

@@ -55,7 +55,8 @@ func (s State) Reset() (requested bool, err error) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(string(s), name)))
 		}
 	}
-	return true, errors.Join(err, atomicfile.SyncAll(string(s)), remove(request))
+	err = errors.Join(err, atomicfile.SyncAll(string(s)))
+	return true, errors.Join(err, remove(request))
 }
 
 func remove(path string) error {

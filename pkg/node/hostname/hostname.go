@@ -22,7 +22,8 @@ const (
 // Parse returns the name in the text of /etc/hostname, or "".
 func Parse(text string) string {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			return line
 		}
 	}
@@ -72,10 +73,12 @@ func usesHostname(root fs.FS, index string) bool {
 		section := ""
 		for line := range strings.Lines(read(root, strings.TrimPrefix(file, "/"))) {
 			key, value, _ := strings.Cut(line, "=")
-			switch key = strings.TrimSpace(key); {
+			inDHCP := section == "[DHCPv4]" || section == "[DHCP]"
+			key = strings.TrimSpace(key)
+			switch {
 			case strings.HasPrefix(key, "["):
 				section = key
-			case key == "UseHostname" && (section == "[DHCPv4]" || section == "[DHCP]"):
+			case key == "UseHostname" && inDHCP:
 				use = !slices.Contains([]string{"0", "no", "n", "false", "f", "off"}, strings.ToLower(strings.TrimSpace(value)))
 			}
 		}

@@ -23,7 +23,8 @@ func Activation(changes []change.Change, booting bool) [][]string {
 	}
 	var commands [][]string
 	systemctl := func(units []string, args ...string) {
-		if units = slices.Sorted(slices.Values(units)); len(units) > 0 {
+		units = slices.Sorted(slices.Values(units))
+		if len(units) > 0 {
 			commands = append(commands, slices.Concat([]string{"systemctl"}, args, []string{"--"}, slices.Compact(units)))
 		}
 	}
@@ -159,6 +160,7 @@ func (a *activation) unit(c change.Change) {
 	dir, name := path.Split(c.Path)
 	gone := c.New.Kind == change.Absent || isMask(c.New)
 	parent := path.Base(dir)
+	hidImageUnit := dir == unitDir || isMask(c.Old)
 	switch {
 	case dir == quadletDir && path.Ext(name) == ".container":
 		old := quadletService(name, c.Old)
@@ -173,7 +175,7 @@ func (a *activation) unit(c change.Change) {
 		name, gone = strings.TrimSuffix(parent, ".container.d")+".service", false
 	case !strings.HasPrefix(dir, unitDir):
 		return
-	case c.New.Kind == change.Absent && inImage(name) && (dir == unitDir || isMask(c.Old)):
+	case c.New.Kind == change.Absent && inImage(name) && hidImageUnit:
 		// An override or a mask is gone, and the image's own unit is back.
 		gone = false
 		if isMask(c.Old) && startsAtBoot(name) {

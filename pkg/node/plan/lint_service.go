@@ -26,7 +26,8 @@ func (p *planner) permits(user string, e change.Entry, permission uint32) bool {
 		return true
 	}
 	group := p.group.FindID(e.GID)
-	isMember := e.GID == number(account[fieldGID]) || group != nil && slices.Contains(members(group), user)
+	isListed := group != nil && slices.Contains(members(group), user)
+	isMember := e.GID == number(account[fieldGID]) || isListed
 	switch {
 	case e.UID == number(account[fieldID]):
 		permission <<= 6
@@ -121,7 +122,8 @@ func (p *planner) countWords() map[string]int {
 	}
 	for name := range p.origin {
 		e := p.wanted[name]
-		isOpaque := e.Kind == change.File && (len(e.Data) == 0 || len(e.Data) > maxText || !utf8.Valid(e.Data))
+		isText := len(e.Data) > 0 && len(e.Data) <= maxText && utf8.Valid(e.Data)
+		isOpaque := e.Kind == change.File && !isText
 		if isOpaque || within(name, "/etc/extensions") {
 			words[unseenWord]++
 			continue

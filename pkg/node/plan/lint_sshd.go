@@ -52,7 +52,8 @@ func (p *planner) lintSSHD() {
 	p.reportSSHD(slices.Concat(keyProblems, settings.CheckFiles(files)), first, complain)
 	// The platform may bring a key for the default user, and a unit may fetch one for anybody.
 	mayGetKey := func(user account.User) bool {
-		return len(p.config.Systemd.Units) > 0 || user.Name == config.DefaultUser && !p.InService
+		fromPlatform := user.Name == config.DefaultUser && !p.InService
+		return len(p.config.Systemd.Units) > 0 || fromPlatform
 	}
 	lockout := settings.FindLockout(sshconfig.Host{Root: files, Files: files, MayGetKey: mayGetKey})
 	if lockout == nil {

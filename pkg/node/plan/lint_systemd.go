@@ -28,7 +28,7 @@ func readerOf(name string) systemdconf.Program {
 	switch {
 	case dir+"/" == unitDir && slices.Contains(strings.Fields(unitSuffixes), suffix):
 		return systemdconf.Manager
-	case dir == networkDir && (suffix == ".network" || suffix == ".netdev"):
+	case dir == networkDir && suffix == ".network", dir == networkDir && suffix == ".netdev":
 		return systemdconf.Networkd
 	case dir == networkDir && suffix == ".link":
 		return systemdconf.Udevd
@@ -101,8 +101,9 @@ func (p *planner) lintWholeNetwork(at position, main string, files []string) {
 	}
 	all := p.settingsOf(at, files...)
 	isDevice := path.Ext(main) == ".netdev"
+	incomplete := all.Last("NetDev", "Name") == "" || all.Last("NetDev", "Kind") == ""
 	switch {
-	case isDevice && (all.Last("NetDev", "Name") == "" || all.Last("NetDev", "Kind") == ""):
+	case isDevice && incomplete:
 		p.Warnf(at, "%s has no effect without Name= and Kind= in [NetDev]", path.Base(main))
 	case !isDevice && len(all) > 0 && !all.Has("Match"):
 		p.Warnf(at, "%s has no effect without a [Match] section that names a card", path.Base(main))

@@ -136,7 +136,8 @@ func (p *planner) lintHome(user string, uid int, home string) {
 		at, set := p.origin[name]
 		e := p.wanted[name]
 		foreign := e.UID != 0 && e.UID != uid
-		if set && (foreign || e.Mode&0o022 != 0) {
+		othersCanWrite := foreign || e.Mode&0o022 != 0
+		if set && othersCanWrite {
 			p.Warnf(at, "sshd ignores the keys in %s: somebody other than %s can write to %s", keys, user, name)
 		}
 	}

@@ -45,8 +45,10 @@ func (p *planner) resolve(at position, name string, follow bool) (string, bool) 
 		if len(parts) == 0 && !follow {
 			break
 		}
-		switch e := p.lookup(at, resolved); {
-		case e.Kind == change.Symlink && (e.UID != 0 || links == maxLinks):
+		e := p.lookup(at, resolved)
+		mayFollow := e.UID == 0 && links != maxLinks
+		switch {
+		case e.Kind == change.Symlink && !mayFollow:
 			p.Errorf(at, "cannot follow %s: the link loops or does not belong to root", resolved)
 			return "", false
 		case e.Kind == change.Symlink:

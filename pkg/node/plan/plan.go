@@ -132,8 +132,9 @@ func (p *planner) changes() []change.Change {
 		if set {
 			p.record.Written[path] = result.Fingerprint()
 		}
-		if c, needed := p.withOthers(at, c, result); needed {
-			*list = append(*list, c)
+		shared, needed := p.withOthers(at, c, result)
+		if needed {
+			*list = append(*list, shared)
 		}
 	}
 	return append(changes, hardLinks...)

@@ -31,7 +31,8 @@ func (f *plannedFiles) find(name string) (string, change.Entry, error) {
 		resolved, parts = path.Join(resolved, parts[0]), parts[1:]
 		var isPlanned bool
 		var err error
-		if e, isPlanned = f.p.wanted[resolved]; !isPlanned {
+		e, isPlanned = f.p.wanted[resolved]
+		if !isPlanned {
 			e, err = f.p.whole.Lookup(resolved)
 		}
 		switch {

@@ -73,7 +73,8 @@ func (p *planner) othersTemplates() map[string]string {
 
 // template returns the resolved paths in a template's .conf file.
 func (p *planner) template(name string, e change.Entry) (source, destination string, ok bool) {
-	if source, destination, ok = discovery.TemplatePaths(name, string(e.Data)); !ok || e.Kind != change.File {
+	source, destination, ok = discovery.TemplatePaths(name, string(e.Data))
+	if !ok || e.Kind != change.File {
 		return "", "", false
 	}
 	quiet := *p

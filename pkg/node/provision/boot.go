@@ -74,7 +74,8 @@ func (n *Node) Boot(ctx context.Context) error {
 }
 
 func (b *boot) run(ctx context.Context) (err error) {
-	if b.changes, err = b.undoLog().Rollback(); err != nil {
+	b.changes, err = b.undoLog().Rollback()
+	if err != nil {
 		return err
 	}
 	if len(b.changes) > 0 {
@@ -150,7 +151,8 @@ func (b *boot) find(ctx context.Context) (data source.Data, err error) {
 	if !b.exists("/sys/firmware/qemu_fw_cfg") {
 		_ = b.Run("modprobe", "qemu_fw_cfg") // fails only where it is of no use
 	}
-	if data, err = b.Host.Find(ctx); err == nil && data.Name == "" && !b.reachable() {
+	data, err = b.Host.Find(ctx)
+	if err == nil && data.Name == "" && !b.reachable() {
 		warnings := data.Warnings
 		defer func() { data.Warnings = append(warnings, data.Warnings...) }()
 		poll(ctx, driveWait, func() bool {

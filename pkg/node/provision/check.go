@@ -32,7 +32,8 @@ func ReadDocument(name, filesDir string) (d Document, err error) {
 	f := os.Stdin
 	d.Name = "stdin"
 	if name != "-" {
-		if f, err = os.Open(name); err != nil {
+		f, err = os.Open(name)
+		if err != nil {
 			return d, err
 		}
 		defer func() { _ = f.Close() }()
@@ -44,7 +45,8 @@ func ReadDocument(name, filesDir string) (d Document, err error) {
 	if filesDir != "" {
 		d.Files = os.DirFS(filesDir)
 	}
-	if d.Text, err = config.ReadAll(f, document.MaxSize); err != nil {
+	d.Text, err = config.ReadAll(f, document.MaxSize)
+	if err != nil {
 		return d, &fs.PathError{Op: "read", Path: name, Err: err}
 	}
 	return d, nil

@@ -40,8 +40,10 @@ func (g appliedGroups) layers() (layers []plan.Layer) {
 
 func (n *Node) groups() (groups appliedGroups, file change.Entry, err error) {
 	groups = appliedGroups{}
-	if file, err = n.tree().Lookup(groupsFile); err == nil && file.Kind != change.Absent {
-		if err = json.Unmarshal(file.Data, &groups); err != nil {
+	file, err = n.tree().Lookup(groupsFile)
+	if err == nil && file.Kind != change.Absent {
+		err = json.Unmarshal(file.Data, &groups)
+		if err != nil {
 			err = fmt.Errorf("cannot read %s: %w", groupsFile, err)
 		}
 	}
@@ -64,7 +66,8 @@ func (s *stack) put(d GroupDocument, c *config.Config, report *document.Report) 
 		System: &s.Overlay, Image: s.image, Applied: previous, InService: true,
 		Group: d.Group, Others: append(s.groups.layers(), plan.Layer{Record: s.own}),
 	}, report)
-	if s.Add(p.Changes); d.Digest != "" {
+	s.Add(p.Changes)
+	if d.Digest != "" {
 		s.groups[d.Group] = appliedGroup{d.Digest, p.Record}
 	}
 	return p.Changes
@@ -83,7 +86,8 @@ func (n *Node) planGroups(ctx context.Context, documents []GroupDocument) ([]cha
 	var report document.Report
 	configs := make([]*config.Config, len(documents))
 	for i, d := range documents {
-		if configs[i] = new(config.Config); d.Digest != "" {
+		configs[i] = new(config.Config)
+		if d.Digest != "" {
 			configs[i] = n.load(ctx, Document{Name: d.Group, Text: d.Text}, &report)
 		}
 	}

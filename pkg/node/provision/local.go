@@ -104,7 +104,11 @@ func (n *Node) address(ctx context.Context, public bool) (string, error) {
 	if address != "" {
 		return address, nil
 	}
-	if !poll(ctx, 2*time.Minute, func() bool { address = choose(interfaceAddresses(), public); return address != "" }) {
+	found := poll(ctx, 2*time.Minute, func() bool {
+		address = choose(interfaceAddresses(), public)
+		return address != ""
+	})
+	if !found {
 		return "", errors.New("no network card has an IPv4 address")
 	}
 	return address, nil

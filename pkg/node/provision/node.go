@@ -89,8 +89,10 @@ func (n *Node) locked(work func() error) error {
 }
 
 func (n *Node) applied() (a applied, file change.Entry, err error) {
-	if file, err = n.tree().Lookup(appliedFile); err == nil && file.Kind != change.Absent {
-		if err = json.Unmarshal(file.Data, &a); err != nil {
+	file, err = n.tree().Lookup(appliedFile)
+	if err == nil && file.Kind != change.Absent {
+		err = json.Unmarshal(file.Data, &a)
+		if err != nil {
 			err = fmt.Errorf("cannot read %s: %w", appliedFile, err)
 		}
 	}
@@ -127,7 +129,8 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 		return nil, err
 	}
 	if old.Kind == change.Absent {
-		if state.Record, _, err = n.refusedRecord(); err != nil {
+		state.Record, _, err = n.refusedRecord()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -97,7 +97,8 @@ func (g serviceGate) judge(now []noded.Result) error {
 // mayRemove reports whether the trial can have taken a service away on purpose. If a unit has
 // failed instead, the check of the units says so.
 func (g serviceGate) mayRemove(service noded.Result) bool {
-	endsWithUnit := (service.Container || service.Process || g.concerns(service.Unit)) && g.Interrupts
+	mayHangOnUnit := service.Container || service.Process || g.concerns(service.Unit)
+	endsWithUnit := mayHangOnUnit && g.Interrupts
 	return endsWithUnit || slices.Contains(g.Files, service.ID)
 }
 

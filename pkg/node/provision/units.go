@@ -83,7 +83,9 @@ func (u unit) problem(ranBefore bool) (final bool, problem error) {
 
 // checkHealth runs one round of checks. starts changes whenever a service has started anew.
 func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string, final bool, problem error) {
-	if now, err := n.trialState(); err == nil && (now.ID != state.ID || !now.Active) {
+	now, err := n.trialState()
+	stillOnTrial := now.ID == state.ID && now.Active
+	if err == nil && !stillOnTrial {
 		return "", true, errors.New(cmp.Or(now.Failure, "another process reverted the config"))
 	}
 	units, err := n.units(state.Units)

@@ -71,7 +71,13 @@ func (c Collector) Write(ctx context.Context, w io.Writer, sources []Source) (fa
 			return failed, err
 		}
 	}
-	return failed, errors.Join(add(archive, Manifest, manifest.String()), archive.Close(), compressed.Close())
+	if err := add(archive, Manifest, manifest.String()); err != nil {
+		return failed, err
+	}
+	if err := archive.Close(); err != nil {
+		return failed, err
+	}
+	return failed, compressed.Close()
 }
 
 func add(archive *tar.Writer, name, text string) error {

@@ -25,7 +25,10 @@ func UseLocal(root string, use bool) error {
 	var err error
 	if use {
 		err = atomicfile.Write(path, nil, 0o644)
-	} else if err = os.Remove(path); errors.Is(err, fs.ErrNotExist) {
+	} else {
+		err = os.Remove(path)
+	}
+	if !use && errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {

@@ -50,7 +50,8 @@ func SyncArguments(d *bootdisk.Disk, root string, retry bool) (bootdisk.Argument
 		if err := d.ProposeArguments(wanted, retry); err != nil {
 			return a, errors.Join(err, publishArguments(root, a))
 		}
-		if a, err = d.Arguments(); err != nil {
+		a, err = d.Arguments()
+		if err != nil {
 			return a, err
 		}
 	}

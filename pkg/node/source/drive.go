@@ -69,7 +69,8 @@ func AzureDisc() (text []byte, err error) {
 			text, err = readOptional(files, "ovf-env.xml")
 			return err
 		})
-		if mounted && (text != nil || err != nil) {
+		hasFile := text != nil || err != nil
+		if mounted && hasFile {
 			return text, err
 		}
 	}

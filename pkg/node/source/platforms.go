@@ -42,7 +42,8 @@ func (h Host) platform() *platform {
 		{[]string{"hetzner"}, vendor == "Hetzner" && product == "vServer", "/hetzner/v1/", readHetzner, hetznerAttributes, "PRIVATE_IPV4_0", "PUBLIC_IPV4"},
 	} {
 		chosen := slices.Contains(p.names, given)
-		if chosen || (given == "" && p.detected) {
+		guessed := given == "" && p.detected
+		if chosen || guessed {
 			return &p
 		}
 	}

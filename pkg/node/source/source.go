@@ -126,7 +126,7 @@ func readOptional(files fs.FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	text, err := config.ReadAll(f, document.MaxSize)
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", name, err)
 	}
 	return text, nil
@@ -166,7 +166,8 @@ func (d *Data) addKeys(n *document.Node) {
 // Lines returns the lines of a text that are neither blank nor comments.
 func Lines(text string) (lines []string) {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			lines = append(lines, line)
 		}
 	}

@@ -38,7 +38,8 @@ func (p *parser) jsonNode(d *json.Decoder, at Position, depth int) *Node {
 	case json.Number, bool:
 		n.Kind, n.Text = Plain, fmt.Sprint(token)
 	case json.Delim:
-		if n.Kind = List; token == '{' {
+		n.Kind = List
+		if token == '{' {
 			n.Kind = Map
 		}
 		for i := 0; !p.stopped && d.More(); i++ {

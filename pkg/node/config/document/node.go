@@ -40,7 +40,10 @@ type Node struct {
 
 // Empty reports whether a node is absent, null, or a collection without elements.
 func (n *Node) Empty() bool {
-	return n == nil || n.Kind == Null || n.Kind >= List && len(n.Children) == 0
+	if n == nil || n.Kind == Null {
+		return true
+	}
+	return n.Kind >= List && len(n.Children) == 0
 }
 
 // Value returns the text of a scalar, or "".

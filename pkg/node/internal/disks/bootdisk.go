@@ -28,7 +28,8 @@ func meansState(w types.Partition) bool {
 	if label := value(w.Label); label != "" {
 		return label == "STATE" || strings.EqualFold(label, "root")
 	}
-	return value(w.Resize) && (w.Number == fcosRoot || w.Number == flatcarRoot)
+	isTheirRoot := w.Number == fcosRoot || w.Number == flatcarRoot
+	return value(w.Resize) && isTheirRoot
 }
 
 // checkOnBootDisk refuses what no boot disk allows.

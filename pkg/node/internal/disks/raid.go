@@ -88,7 +88,8 @@ func (w *Work) surveyArray(given types.Raid) error {
 		candidates = append(candidates, candidate{string(name), held, e.wiped})
 	}
 	var err error
-	if a.uuid, err = reusableArray(given, candidates); err != nil {
+	a.uuid, err = reusableArray(given, candidates)
+	if err != nil {
 		return err
 	}
 	w.arrays = append(w.arrays, a)

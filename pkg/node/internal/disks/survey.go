@@ -152,7 +152,8 @@ func (w *Work) surveyBootDisk(given types.Disk) (renumbered []string, err error)
 	}
 	t := table{given: given.Device, device: w.bootDisk}
 	err = open(w.bootDisk, os.O_RDONLY, func(d *disk.Disk) (err error) {
-		if t.Table, err = d.Table(); err != nil {
+		t.Table, err = d.Table()
+		if err != nil {
 			return err
 		}
 		return t.Resize(d.Size)
@@ -190,7 +191,8 @@ func (w *Work) claim(name string) (extent, error) {
 	e, planned := w.locatePlanned(name)
 	if !planned {
 		var err error
-		if e, err = w.locateExisting(name); err != nil {
+		e, err = w.locateExisting(name)
+		if err != nil {
 			return e, err
 		}
 	}
@@ -224,7 +226,8 @@ func (w *Work) locateExisting(name string) (extent, error) {
 	}
 	t, listed := w.tableOf(parent)
 	isPartition := device.Partition > 0
-	if listed && (isPartition || len(t.Partitions) > 0) {
+	partitioned := isPartition || len(t.Partitions) > 0
+	if listed && partitioned {
 		return extent{}, fmt.Errorf("the config partitions %s; name one of those partitions by number or label", parent)
 	}
 	// On another disk, a partition in use may belong to a system that needs the others too.

@@ -51,11 +51,13 @@ func (v *volume) decide(e extent) error {
 	var held contents
 	var err error
 	if !value(v.WipeFilesystem) {
-		if held, err = e.examine(); err != nil {
+		held, err = e.examine()
+		if err != nil {
 			return err
 		}
 	}
-	if v.create, err = needsFormat(held, v.Filesystem); err != nil {
+	v.create, err = needsFormat(held, v.Filesystem)
+	if err != nil {
 		return err
 	}
 	least := map[string]int64{"xfs": 300 << 20}[*v.Format]

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
@@ -42,7 +43,7 @@ func (c Client) Send(ctx context.Context, method string, r config.Request, conte
 	ctx, cancel := context.WithTimeout(ctx, seconds(r.Timeouts.HTTPTotal, c.Timeout))
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, r.URL, bytes.NewReader(content))
-	if err != nil || request.URL.Host == "" || request.URL.Scheme != "http" && request.URL.Scheme != "https" {
+	if err != nil || request.URL.Host == "" || !slices.Contains([]string{"http", "https"}, request.URL.Scheme) {
 		return nil, errors.New("expected an http or https URL")
 	}
 	if r.Header != nil {
@@ -110,7 +111,8 @@ func attempt(client *http.Client, request *http.Request, limit int) (body []byte
 
 // redirect drops the config's headers, as Ignition does, and never leaves TLS.
 func (c Client) redirect(next *http.Request, via []*http.Request) error {
-	if c.NoRedirects || len(via) >= 10 || via[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
+	leavesTLS := via[0].URL.Scheme == "https" && next.URL.Scheme != "https"
+	if c.NoRedirects || len(via) >= 10 || leavesTLS {
 		return http.ErrUseLastResponse
 	}
 	clear(next.Header)
@@ -130,7 +132,8 @@ func transport(t config.Transport) *http.Transport {
 	}
 	var roots *x509.CertPool
 	if len(t.CAs) > 0 {
-		if roots, _ = x509.SystemCertPool(); roots == nil {
+		roots, _ = x509.SystemCertPool()
+		if roots == nil {
 			roots = x509.NewCertPool()
 		}
 		roots.AppendCertsFromPEM(t.CAs)

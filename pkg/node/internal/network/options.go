@@ -21,8 +21,10 @@ type option struct {
 type converter func(reader, *node) string
 
 func boolean(r reader, n *node) string {
-	on := n.Value() == "1" || n.Value() != "0" && r.Bool(n)
-	return yesNo(on)
+	if n.Value() == "0" || n.Value() == "1" {
+		return yesNo(n.Value() == "1")
+	}
+	return yesNo(r.Bool(n))
 }
 
 func yesNo(on bool) string {

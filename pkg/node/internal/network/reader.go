@@ -234,7 +234,9 @@ func (r reader) name(n *node) string {
 }
 
 func (r reader) glob(n *node) string {
-	if r.Expect(n, document.String) && (n.Text == "" || !madeOf(n.Text, "._-*?[]")) {
+	isString := r.Expect(n, document.String)
+	isPattern := isString && n.Text != "" && madeOf(n.Text, "._-*?[]")
+	if isString && !isPattern {
 		r.Errorf(n.At, "expected a name or a pattern such as en*, found %.40q", n.Text)
 		return ""
 	}

@@ -143,7 +143,8 @@ func (r reader) v1Stack(l *link, n *node) {
 	}
 	params.Take("maxwait") // how long ifupdown would wait
 	params.Take("waitport")
-	if mac := r.mac(params.Take("hw")); mac != nil {
+	mac := r.mac(params.Take("hw"))
+	if mac != nil {
 		l.mac = mac
 	}
 	r.bridgePorts(l, r.v1PortValues(params.Take("pathcost")), r.v1PortValues(params.Take("portprio")))

@@ -39,9 +39,11 @@ func (list Settings) hasKeyLike(section, prefix string) bool {
 func unloadableService(all Settings) string {
 	starts, kind := len(all.Values("Service", "ExecStart")), all.Last("Service", "Type")
 	onlyStops := all.Last("Service", "ExecStop") != "" || all.Last("Unit", "SuccessAction") != ""
-	isOneshot := kind == "oneshot" || kind == "" && starts == 0
+	impliesOneshot := kind == "" && starts == 0
+	isOneshot := kind == "oneshot" || impliesOneshot
+	mayLackStart := onlyStops && isOneshot
 	switch {
-	case starts == 0 && (!onlyStops || !isOneshot):
+	case starts == 0 && !mayLackStart:
 		return "it has no ExecStart="
 	case starts > 1 && !isOneshot:
 		return "it has more than one ExecStart=; use Type=oneshot or, in a drop-in, put an empty ExecStart= first"
