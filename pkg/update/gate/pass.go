@@ -28,25 +28,19 @@ func (n Node) Pass(ctx context.Context, timeout time.Duration) error {
 	if timeout == 0 {
 		timeout = n.timeout(t.Baseline)
 	}
-	deadline := n.uptime() + timeout
-	outageDeadline := deadline + min(timeout, maxOutageWait)
+	wait := newPatience(n.uptime(), timeout)
 	if t.awaitsBoot() {
 		n.joinBoot(ctx, timeout)
 	}
-	extended := false // for an outage, from which workloads also need time to recover
 	for pause := time.Second; ; pause = min(pause+time.Second, 10*time.Second) {
 		now := n.uptime()
-		overdue := now > deadline
-		v := n.compare(ctx, t, overdue)
+		v := n.compare(ctx, t, wait.overdue(now))
 		if v.passed() {
 			return nil
 		}
-		if overdue && v.Outage {
-			extended = true
-		}
-		waitsForOutage := extended && now <= outageDeadline
-		if overdue && !waitsForOutage {
-			v.Outage = extended
+		wait = wait.after(v, now)
+		if wait.exhausted(now) {
+			v.Outage = wait.extended
 			return n.giveUp(ctx, v)
 		}
 		if err := n.sleep(ctx, pause); err != nil {
