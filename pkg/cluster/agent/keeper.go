@@ -22,17 +22,14 @@ import (
 )
 
 // A keeper keeps the node's state, certificates and address in line with the cluster. It does the
-// I/O for the decisions in standing.go.
+// I/O for the decisions in standing.go and attempts.go.
 type keeper struct {
 	*agent
 	env    *Env
 	stored *cell[*stored]
 	// applied is not applied again: a grant since then is newer.
-	applied *stored
-
-	next       time.Time // of a renewal, after one that did not help
-	delay      time.Duration
-	inUseSince time.Time
+	applied  *stored
+	attempts attempts
 }
 
 // The topics under which a store without the cluster's keys is reported.
@@ -116,14 +113,13 @@ func upToDate(ctx context.Context, env *Env, revision int64) bool {
 // run returns when ctx ends, or when the components have to start anew.
 func (k *keeper) run(ctx context.Context) {
 	first, _ := k.env.state.get()
-	k.next = time.Now().Add(2 * time.Second) // for the session to begin
+	k.attempts.next = time.Now().Add(2 * time.Second) // for the session to begin
 	for {
 		seen, changed := k.stored.get()
 		_, called := k.env.callers.get()
 		s, err := k.apply(ctx, seen)
 		k.env.Report("membership", errors.Join(err, k.Conflict()))
-		otherPart := s.Node.Address != first.Node.Address || s.Node.Replica != first.Node.Replica
-		if otherPart || s.Expelled != "" {
+		if startsAnew(first, s) {
 			return
 		}
 		k.env.node.set(s.Node)
@@ -139,7 +135,7 @@ func (k *keeper) run(ctx context.Context) {
 			return
 		case <-changed:
 		case <-called:
-			k.next = time.Time{}
+			k.attempts.next = time.Time{}
 		case <-time.After(min(3*time.Second, s.CertLifetime/10)):
 		}
 	}
@@ -164,36 +160,47 @@ func (k *keeper) apply(ctx context.Context, seen *stored) (local.State, error) {
 	return after, err
 }
 
-const maxRenewDelay = 10 * time.Second
+// observe gathers what the decisions in standing.go need.
+func (k *keeper) observe(s local.State, seen *stored) standing {
+	second, _ := k.env.second.get()
+	link, _ := k.env.linked.get()
+	return standing{
+		state: s, seen: seen, now: time.Now(),
+		connected: k.env.Connected(), detoured: k.env.detour(link) != nil,
+		expiring: k.Due(s), address: join.CurrentAddress(s), second: second,
+	}
+}
 
 // tend asks for a grant if the node needs one, and reports whether the state may have changed.
 func (k *keeper) tend(ctx context.Context, s local.State, seen *stored) bool {
-	now := standing{state: s, seen: seen, connected: k.env.Connected(), expiring: k.Due(s), address: join.CurrentAddress(s), now: time.Now()}
-	now.second, _ = k.env.second.get()
-	link, _ := k.env.linked.get()
-	now.detoured = k.env.detour(link) != nil
-	why := now.need()
+	current := k.observe(s, seen)
+	why := current.need()
 	if why == needsNothing {
-		k.next, k.delay, k.inUseSince = time.Time{}, 0, time.Time{}
+		k.attempts = attempts{}
 		k.env.Report("renewal", nil)
 		return false
 	}
-	if now.now.Before(k.next) {
+	if current.now.Before(k.attempts.next) {
 		return false
 	}
 	callers, _ := k.env.callers.get()
-	peers := now.peers(callers, k.delay == 0, func(list []string) {
-		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	})
+	peers := current.peers(callers, k.attempts.none(), shuffle)
 	k.Log.WithField("reason", why).Debug("asking for a grant")
 	err := k.Renew(ctx, s, peers)
-	k.delay = min(2*k.delay+time.Second/2, maxRenewDelay)
-	k.next = time.Now().Add(k.delay)
+	refusal, _ := errors.AsType[*authority.Refusal](err)
+	k.attempts = k.attempts.after(refusal, time.Now())
 	if ctx.Err() != nil {
 		return false
 	}
 	k.reportRenewal(err, len(peers) > 0)
-	return err == nil || k.expelled(ctx, err, s.LeaseTTL())
+	if expels(refusal, time.Since(k.attempts.inUseSince), s.LeaseTTL()) {
+		_, err = k.Update(ctx, func(s *local.State) { s.Expelled = refusal.Reason })
+	}
+	return err == nil
+}
+
+func shuffle(list []string) {
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 }
 
 func (k *keeper) reportRenewal(err error, asked bool) {
@@ -207,21 +214,4 @@ func (k *keeper) reportRenewal(err error, asked bool) {
 		}
 		return why
 	})
-	refusal, refused := errors.AsType[*authority.Refusal](err)
-	switch {
-	case !refused || refusal.Kind != authority.InUse:
-		k.inUseSince = time.Time{}
-	case k.inUseSince.IsZero():
-		k.inUseSince = time.Now()
-	}
-}
-
-// expelled records a failure that is final, and reports whether it did.
-func (k *keeper) expelled(ctx context.Context, failure error, ttl time.Duration) bool {
-	refusal, _ := errors.AsType[*authority.Refusal](failure)
-	if !expels(refusal, time.Since(k.inUseSince), ttl) {
-		return false
-	}
-	_, err := k.Update(ctx, func(s *local.State) { s.Expelled = refusal.Reason })
-	return err == nil
 }

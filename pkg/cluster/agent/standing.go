@@ -38,6 +38,13 @@ func sameNode(a, b registry.Node) bool {
 	return a.ID == b.ID && a.Address == b.Address && a.Replica == b.Replica && a.Moves == b.Moves
 }
 
+// startsAnew reports whether the components, which were started for one state, are wrong for another.
+func startsAnew(started, now local.State) bool {
+	moved := now.Node.Address != started.Node.Address
+	otherPart := now.Node.Replica != started.Node.Replica
+	return moved || otherPart || now.Expelled != ""
+}
+
 // A standing is what the keeper knows about its node at one moment.
 type standing struct {
 	state     local.State
