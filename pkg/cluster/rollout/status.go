@@ -82,7 +82,8 @@ func (s Status) Busy() bool {
 func (s Status) Count() (current, selected int) {
 	for _, m := range s.Members {
 		if m.Selected {
-			if selected++; m.Standing == Current {
+			selected++
+			if m.Standing == Current {
 				current++
 			}
 		}

@@ -174,7 +174,8 @@ func (b *Bus) await(ctx context.Context, name string) {
 func (b *Bus) remove(p *peer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.users[p.cred.Uid]--; b.users[p.cred.Uid] == 0 {
+	b.users[p.cred.Uid]--
+	if b.users[p.cred.Uid] == 0 {
 		delete(b.users, p.cred.Uid)
 	}
 	if p.name == "" {

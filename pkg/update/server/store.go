@@ -181,7 +181,8 @@ func readLog[T event | sample](s *store, bucket string, stride int, visit func(T
 	return s.db.View(func(tx *bolt.Tx) error {
 		cursor, i := tx.Bucket([]byte(bucket)).Cursor(), -1
 		for key, data := cursor.Last(); key != nil; key, data = cursor.Prev() {
-			if i++; i%stride != 0 {
+			i++
+			if i%stride != 0 {
 				continue
 			}
 			var entry T

@@ -41,7 +41,8 @@ func (p *parser) yaml() *Node {
 func syntaxHint(text string, failed int) string {
 	number := 0
 	for line := range strings.Lines(text) {
-		if number++; number < failed-1 || number > failed+1 {
+		number++
+		if number < failed-1 || number > failed+1 {
 			continue
 		}
 		switch content := strings.TrimLeft(line, " "); {

@@ -101,7 +101,8 @@ type output struct {
 }
 
 func (o *output) Write(p []byte) (int, error) {
-	if o.steps++; o.steps > maxSteps {
+	o.steps++
+	if o.steps > maxSteps {
 		return 0, fmt.Errorf("the template takes more than %d steps", maxSteps)
 	}
 	if o.text.Len()+len(p) > MaxOutput {
