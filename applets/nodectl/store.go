@@ -19,10 +19,5 @@ func withStore(ctx *ucli.Context, use func(*clientv3.Client) error) error {
 	if err != nil {
 		return err
 	}
-	store, err := access.Dial()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = store.Close() }() // every write was acknowledged before
-	return use(store)
+	return access.Use(ctx.Context, use)
 }

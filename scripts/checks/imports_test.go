@@ -18,7 +18,7 @@ func inPkg(names string) (dirs []string) {
 func families() map[string][]string {
 	return map[string][]string{
 		"node":     inPkg("node cluster boot vm"),
-		"services": inPkg("kv box image squashfs update internal/recorddb"),
+		"services": inPkg("kv box image squashfs update internal/quorum internal/recorddb"),
 		"tools":    inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
 		"login":    inPkg("sshd scp become session issue internal/sshconfig internal/standby internal/sudopolicy internal/sftpserver"),
 		"disk":     inPkg("disk blkid block mount uki internal/grub internal/kargs internal/toolsimage"),

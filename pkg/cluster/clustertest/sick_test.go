@@ -133,5 +133,11 @@ func TestSickReplicaHarmsNobody(t *testing.T) {
 			t.Errorf("%s had lease %x, and has %x", n.Name, before[i], after)
 		}
 	}
-	survive(t, c, watcher, isolated, func(_, _ *node) {})
+	viewer := credentials(c.Nodes[0], "viewer", "reader")
+	survive(t, c, watcher, isolated, func(_, _ *node) { // each command sends more requests than there are replicas
+		for range 3 {
+			watcher.MustRun("rebootlock", watcher.Name)
+			watcher.MustRun("nodectl", "nodes", "--credentials", viewer, "--timeout", "30s")
+		}
+	})
 }

@@ -25,6 +25,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/internal/quorum"
 )
 
 // Loopback is where a node's own processes reach the store, with or without TLS.
@@ -142,6 +143,19 @@ func (a Access) Dial(options ...grpc.DialOption) (*clientv3.Client, error) {
 		return nil, fmt.Errorf("cannot connect to the store at %s: %w", strings.Join(a.Endpoints, ", "), err)
 	}
 	return client, nil
+}
+
+// Use connects for the duration of use. Among several endpoints, the client has those that
+// reach a quorum.
+func (a Access) Use(ctx context.Context, use func(*clientv3.Client) error) error {
+	client, err := a.Dial()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = client.Close() }() // every write was acknowledged before
+	stop := quorum.Follow(ctx, client, layout.FormatKey)
+	defer stop()
+	return use(client)
 }
 
 // NoQuorum reports whether a call failed because the store did not respond, or has no leader.

@@ -24,7 +24,7 @@ func (s Store) Alone(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("cannot list kvd's members: %w", err)
 	}
-	return len(list.Members) == 1 && local(ctx, s.client.Endpoints()[0]), nil
+	return len(list.Members) == 1 && local(ctx, s.endpoints[0]), nil
 }
 
 // members returns the cluster with the health of its voters, and the ID of the member that
@@ -49,7 +49,7 @@ func (s Store) members(ctx context.Context) ([]Member, uint64, error) {
 
 // self finds this node's member behind a local endpoint, or else by its peer URL.
 func (s Store) self(ctx context.Context, members []*etcdserverpb.Member) (id, committed uint64) {
-	for _, endpoint := range s.client.Endpoints() {
+	for _, endpoint := range s.endpoints {
 		if local(ctx, endpoint) {
 			if status, err := s.status(ctx, endpoint); err == nil {
 				return status.Header.MemberId, status.RaftIndex

@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/internal/quorum"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/remote"
 	"github.com/corebox-os/corebox/pkg/update/internal/config"
 )
@@ -24,7 +25,10 @@ const (
 )
 
 // A Store is a connection to kvd or etcd.
-type Store struct{ client *clientv3.Client }
+type Store struct {
+	client    *clientv3.Client // it uses those of the endpoints that were ready
+	endpoints []string
+}
 
 // WithStore connects for the duration of use, whose context has a deadline.
 func WithStore(ctx context.Context, c config.KV, use func(context.Context, Store) error) error {
@@ -43,7 +47,9 @@ func WithStore(ctx context.Context, c config.KV, use func(context.Context, Store
 	defer func() { _ = client.Close() }() // every write was acknowledged before
 	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()
-	err = use(ctx, Store{client})
+	store := Store{client, client.Endpoints()}
+	quorum.Narrow(ctx, client, Key)
+	err = use(ctx, store)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("kvd at %s (KV_ENDPOINTS) is unreachable or has no quorum: %w", strings.Join(c.Endpoints, ", "), err)
 	}
