@@ -27,6 +27,9 @@ func (d *daemon) check(ctx context.Context) []noded.Result {
 	if !connected && exists(d.Root.Path(engineMarker)) {
 		results = append(results, noded.Result{Kind: noded.Invalid, ID: "boxd", Problem: "noded cannot list its containers"})
 	}
+	for _, c := range d.engine.List() {
+		results = append(results, noded.Result{Kind: noded.Container, ID: c.Name})
+	}
 	results = slices.Concat(results, d.checkServices(ctx), d.checkTemplates())
 	for _, part := range []string{"files", "containers", "templates", "dns"} {
 		for source, text := range d.board.part(part) {

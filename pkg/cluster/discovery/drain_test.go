@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,6 +34,11 @@ func TestStoppingContainerIsWithdrawnFirst(t *testing.T) {
 	b.create("web", 8001, nil, "drain="+drain.String())
 	b.create("sole", 8002, nil, "drain=1m")
 	n.awaitServices("sole:8002 web:8001 web:80")
+	results, err := noded.Client{Root: string(n.root)}.Check(t.Context())
+	must(t, err)
+	if !slices.Contains(results, noded.Result{Kind: noded.Container, ID: "web"}) {
+		t.Errorf("a rollout's gate would not know that the container runs: %+v", results)
+	}
 	second := 1
 	stop := func(name string) {
 		_, err := b.docker.ContainerStop(t.Context(), name, client.ContainerStopOptions{Timeout: &second})
@@ -47,7 +53,7 @@ func TestStoppingContainerIsWithdrawnFirst(t *testing.T) {
 	if strings.Contains(registered, "/sole/") || waited >= time.Minute {
 		t.Errorf("the last instance of a service got its signal after %v, when the store had:\n%s", waited, registered)
 	}
-	_, err := b.docker.ContainerStart(t.Context(), "web", client.ContainerStartOptions{})
+	_, err = b.docker.ContainerStart(t.Context(), "web", client.ContainerStartOptions{})
 	must(t, err)
 	n.awaitServices("web:8001 web:80")
 }

@@ -63,6 +63,8 @@ const (
 	Service  Kind = "service"
 	Template Kind = "template"
 	Invalid  Kind = "invalid" // a file or a container's labels that noded cannot use
+	// Container is one that runs, with or without services. It never has a problem.
+	Container Kind = "container"
 )
 
 // A Result says whether a service or a template works now.

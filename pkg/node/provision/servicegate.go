@@ -20,6 +20,8 @@ type serviceGate struct {
 	Units []string `json:"units,omitempty"`
 	// Interrupts says that one of Units may have been running.
 	Interrupts bool `json:"interrupts,omitempty"`
+	// Removes says that one of Units is stopped for good.
+	Removes bool `json:"removes,omitempty"`
 	// Files are the IDs of the service files that the trial changes.
 	Files []string `json:"files,omitempty"`
 }
@@ -27,7 +29,7 @@ type serviceGate struct {
 // newServiceGate takes what systemd says about the units concerned and their dependents.
 func newServiceGate(changes []change.Change, known []unit) serviceGate {
 	started, stopped := plan.Units(changes)
-	g := serviceGate{Units: slices.Concat(started, stopped)}
+	g := serviceGate{Units: slices.Concat(started, stopped), Removes: len(stopped) > 0}
 	statesUnknown := len(known) == 0 && len(g.Units) > 0
 	g.Interrupts = statesUnknown || slices.ContainsFunc(known, unit.mayRun)
 	for _, u := range known {
@@ -87,7 +89,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 	for _, old := range g.Before {
 		_, exists := find(now, old)
 		worked := old.Kind == noded.Service && old.Problem == ""
-		if worked && !exists && !g.mayRemove(old) {
+		if worked && !exists && !g.mayRemove(old, now) {
 			return fmt.Errorf("service %s is no longer registered", old.Name)
 		}
 	}
@@ -96,10 +98,32 @@ func (g serviceGate) judge(now []noded.Result) error {
 
 // mayRemove reports whether the trial can have taken a service away on purpose. If a unit has
 // failed instead, the check of the units says so.
-func (g serviceGate) mayRemove(service noded.Result) bool {
-	mayHangOnUnit := service.Container || service.Process || g.concerns(service.Unit)
-	endsWithUnit := mayHangOnUnit && g.Interrupts
-	return endsWithUnit || slices.Contains(g.Files, service.ID)
+func (g serviceGate) mayRemove(service noded.Result, now []noded.Result) bool {
+	switch {
+	case slices.Contains(g.Files, service.ID):
+		return true
+	case !g.Interrupts:
+		return false
+	case service.Container:
+		return g.Removes || g.hasSuccessor(service, now)
+	}
+	return service.Process || g.concerns(service.Unit)
+}
+
+// hasSuccessor reports whether something has taken the place of a container's service. Until
+// then a unit with `docker run` is active, but may still be pulling its image.
+func (g serviceGate) hasSuccessor(service noded.Result, now []noded.Result) bool {
+	container, _, _ := strings.Cut(service.ID, ":")
+	return slices.ContainsFunc(now, func(r noded.Result) bool {
+		_, existed := find(g.Before, r)
+		switch r.Kind {
+		case noded.Container:
+			return r.ID == container || !existed
+		case noded.Service:
+			return r.Name == service.Name && !existed
+		}
+		return false
+	})
 }
 
 // regression returns the first service or template that worked before the trial, and fails now.

@@ -17,7 +17,11 @@ func TestServiceGateJudges(t *testing.T) {
 	invalid := noded.Result{Kind: noded.Invalid, ID: "container app", Version: "label", Problem: "label"}
 	failing := func(r noded.Result) noded.Result { r.Problem = "refused"; return r }
 	changed := func(r noded.Result) noded.Result { r.Version = "2"; return r }
+	running := func(name string) noded.Result { return noded.Result{Kind: noded.Container, ID: name} }
+	native := noded.Result{Kind: noded.Service, ID: "app", Name: "app"}
 	type results = []noded.Result
+	unitFile := change.Change{Path: "/etc/systemd/system/web.service", Old: change.NewFile(0o644, "old")}
+	removesWeb := newServiceGate([]change.Change{unitFile}, nil)
 	restartsWeb := serviceGate{Units: []string{"web.service"}, Interrupts: true}
 	for name, test := range map[string]struct {
 		gate        serviceGate
@@ -37,7 +41,12 @@ func TestServiceGateJudges(t *testing.T) {
 		"a restarted unit still fails":    {gate: restartsWeb, before: results{failing(web)}, now: results{failing(web)}, want: "service web"},
 		"a container vanishes":            {before: results{app}, want: "service app is no longer registered"},
 		"a broken container vanishes":     {before: results{failing(app)}},
-		"a container's unit is removed":   {gate: restartsWeb, before: results{app}},
+		"a container's unit is removed":   {gate: removesWeb, before: results{app}},
+		"its unit is pulling the image": {gate: restartsWeb, before: results{app, running("app"), running("db")}, now: results{running("db")},
+			want: "service app is no longer registered"},
+		"it no longer publishes the port": {gate: restartsWeb, before: results{app, running("app")}, now: results{running("app")}},
+		"it has another name":             {gate: restartsWeb, before: results{app, running("app")}, now: results{running("shop")}},
+		"a program takes its place":       {gate: restartsWeb, before: results{app, running("app")}, now: results{native}},
 		"a service's file is removed":     {gate: serviceGate{Files: []string{"web"}}, before: results{web}},
 		"another service's file is":       {gate: serviceGate{Files: []string{"db"}}, before: results{web}, want: "no longer registered"},
 		"a template is removed":           {before: results{proxy}},

@@ -83,7 +83,7 @@ func (w *Watcher) follow(ctx context.Context, changed func([]service.Container))
 	tick := time.NewTicker(resync)
 	defer tick.Stop()
 	for {
-		changed(w.list())
+		changed(w.List())
 		select {
 		case <-tick.C:
 			if err := w.load(ctx); err != nil {
@@ -93,7 +93,7 @@ func (w *Watcher) follow(ctx context.Context, changed func([]service.Container))
 			if err := w.load(ctx); err != nil {
 				return err
 			}
-			changed(w.list())
+			changed(w.List())
 			close(done)
 		case err := <-stream.Err:
 			return err
@@ -188,7 +188,8 @@ func describe(c container.InspectResponse) known {
 	return k
 }
 
-func (w *Watcher) list() []service.Container {
+// List returns the running containers.
+func (w *Watcher) List() []service.Container {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var all []service.Container
