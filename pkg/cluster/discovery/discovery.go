@@ -85,6 +85,7 @@ func Run(ctx context.Context, c Config) error {
 	d := &daemon{Config: c, engine: engine, publisher: registrar.NewPublisher(c.Store), server: &nameserver.Server{}, board: newBoard(c.Log)}
 	d.registrar = &registrar.Registrar{Node: c.Node, Address: c.Address, Engine: engine, Publisher: d.publisher, Log: c.Log, Changed: d.board.touch}
 	d.registrar.Second = c.SecondAddress
+	d.registrar.Redact = d.redact
 	d.drains.changed = make(chan struct{}, 1)
 	d.renderings.changed = d.board.touch
 	d.applyHolds() // BEFORE any service can be published

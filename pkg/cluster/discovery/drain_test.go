@@ -96,3 +96,22 @@ func TestHoldOutlastsNodedAndEndsWithoutIt(t *testing.T) {
 	n.start()
 	n.awaitServices("db:1 later:3 web:2")
 }
+
+// Every user reads the status file, and every role the reason why a rollout has halted.
+func TestOutputOfChecksKeepsSecrets(t *testing.T) {
+	n := newNode(t)
+	n.write(local.SecretsDir+"/db", `hunter"2`)
+	leak := "echo denied; cat " + n.root.Path(local.SecretsDir+"/db") + "; false"
+	n.write(ServicesDir+"/db.conf", "PORT=1\nCHECK=exec "+leak)
+	n.write(TemplatesDir+"/proxy.tmpl", "text")
+	n.write(TemplatesDir+"/proxy.conf", "DESTINATION=/proxy.cfg\nCHECK="+leak)
+	n.await(`"services":.*denied.*"problems":.*denied`, n.status)
+	if status := n.status(); strings.Contains(status, "hunter") {
+		t.Errorf("the status has the secret: %s", status)
+	}
+	results, err := noded.Client{Root: string(n.root)}.Check(t.Context())
+	must(t, err)
+	if len(results) != 2 || results[0].Problem != "exit status 1" || strings.Contains(results[1].Problem, "hunter") {
+		t.Errorf("a gate gets %+v", results)
+	}
+}

@@ -48,3 +48,6 @@ func (d *daemon) replaceReports(old, now problems) {
 		}
 	}
 }
+
+// redact takes the node's secrets out of an error that has the output of a command.
+func (d *daemon) redact(text string) string { return d.Root.SecretRedactor().Replace(text) }

@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -74,6 +75,9 @@ func (d *daemon) renderTemplates(ctx context.Context) {
 					defer d.board.set(path, nil)
 					defer d.renderings.forget(path)
 					job.Run(ctx, d.Store, d.Node, d.Log, func(err error) {
+						if err != nil {
+							err = errors.New(d.redact(err.Error()))
+						}
 						d.renderings.set(path, job, err)
 						d.board.set(path, problems{path: err})
 					})

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -23,7 +24,8 @@ func (r Root) RemoveSecrets() error {
 const minRedacted = 6
 
 // SecretRedactor returns what replaces this node's secrets in a text that a program may have
-// printed them into. It looks for each line of a value, because logs split values into lines.
+// printed them into. It looks for each line of a value, because logs split values into lines,
+// and also for the form that it has between quotes.
 func (r Root) SecretRedactor() *strings.Replacer {
 	var lines []string
 	entries, _ := os.ReadDir(r.Path(SecretsDir)) // it is missing until a secret arrives
@@ -32,7 +34,8 @@ func (r Root) SecretRedactor() *strings.Replacer {
 		for line := range strings.Lines(string(value)) {
 			line = strings.TrimSpace(line)
 			if len(line) >= minRedacted {
-				lines = append(lines, line)
+				quoted := strconv.Quote(line)
+				lines = append(lines, line, quoted[1:len(quoted)-1])
 			}
 		}
 	}

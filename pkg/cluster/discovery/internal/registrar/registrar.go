@@ -31,6 +31,8 @@ type Registrar struct {
 	Publisher *Publisher
 	Log       *logrus.Entry
 	Changed   func() // States has changed; must not block
+	// Redact takes the node's secrets out of a check's error, for the log and for States.
+	Redact func(string) string
 
 	mu       sync.Mutex
 	monitors map[string]*monitor // by ID
@@ -143,7 +145,7 @@ func (r *Registrar) record(ctx context.Context, m *monitor, err error) {
 	}
 	health, problem := m.health, ""
 	if err != nil {
-		problem = err.Error()
+		problem = r.Redact(err.Error())
 	}
 	if _, down := errors.AsType[probe.Down](err); down {
 		health = service.Health{}
@@ -155,7 +157,7 @@ func (r *Registrar) record(ctx context.Context, m *monitor, err error) {
 	case health.Passing:
 		log.Info("service is healthy")
 	default:
-		log.WithError(err).Warn("service is unhealthy")
+		log.WithField("error", problem).Warn("service is unhealthy")
 	}
 	if health.Passing != m.health.Passing || problem != m.problem {
 		r.Changed()

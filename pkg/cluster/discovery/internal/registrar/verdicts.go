@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
@@ -44,13 +46,17 @@ func (r *Registrar) noteTrouble(m *monitor, err error) {
 	case failure == "" || time.Since(m.worded) > rewordEvery:
 		failure, m.worded = withoutOutput(m.definition, err).Error(), time.Now()
 	}
+	if failure != "" && m.failure == "" && !m.hasPassed { // after a revert, only the log has the output
+		r.Log.WithFields(logrus.Fields{"service": m.instance.Service, "id": m.instance.ID, "error": m.problem}).Warn("service has not become healthy")
+	}
 	if failure != m.failure {
 		m.failure = failure
 		r.Changed()
 	}
 }
 
-// withoutOutput drops what a command printed: it may hold a secret, and every role reads a status.
+// withoutOutput drops what a command printed: it may hold a secret, and every role reads a node's
+// status, and the reason why a rollout or an update has failed.
 func withoutOutput(d service.Definition, err error) error {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exit
@@ -115,5 +121,5 @@ func (r *Registrar) checkOnce(ctx context.Context, m *monitor) Verdict {
 	case held && !unknown: // or the end of the hold would publish it
 		r.record(ctx, m, probe.Down(withoutOutput(m.definition, err).Error()))
 	}
-	return Verdict{m.definition, err.Error()}
+	return Verdict{m.definition, withoutOutput(m.definition, err).Error()}
 }
