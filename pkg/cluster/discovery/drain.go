@@ -130,7 +130,7 @@ func (d *daemon) reportDrains(ctx context.Context) {
 func (d *daemon) settle(ctx context.Context, container string) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, noded.SettleTimeout)
 	defer cancel()
-	lastSeen := map[string]time.Time{} // by key; a deletion may come long after the decision
+	lastSeen := map[string]time.Time{} // by key, for those that an earlier noded has left to expire
 	for {
 		expected := slices.DeleteFunc(d.registrar.Expectations(), func(e registrar.Expectation) bool {
 			return container != "" && e.Container != container

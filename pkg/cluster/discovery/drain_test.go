@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/client"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/noded"
@@ -114,4 +115,38 @@ func TestOutputOfChecksKeepsSecrets(t *testing.T) {
 	if len(results) != 2 || results[0].Problem != "exit status 1" || strings.Contains(results[1].Problem, "hunter") {
 		t.Errorf("a gate gets %+v", results)
 	}
+}
+
+func TestWaitBeginsWhenTheStoreTakesTheWithdrawal(t *testing.T) {
+	n := newNode(t)
+	n.write(local.StateFile, "{}")
+	const drain = 500 * time.Millisecond
+	n.write(ServicesDir+"/web.conf", "PORT=1\nCHECK=none\nDRAIN="+drain.String())
+	n.awaitServices("web:1")
+	alarm := func(action pb.AlarmRequest_AlarmAction) { // CORRUPT makes the store refuse all writes
+		_, err := pb.NewMaintenanceClient(n.store.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{Action: action, MemberID: 1, Alarm: pb.AlarmType_CORRUPT})
+		must(t, err)
+	}
+	daemon, web := noded.Client{Root: string(n.root)}, noded.Scope{IDs: []string{"web"}}
+	alarm(pb.AlarmRequest_ACTIVATE)
+	if err := daemon.Drain(t.Context(), noded.Rollout, web); err == nil {
+		t.Fatal("the drain succeeded although the service is still in the store")
+	}
+	n.await("cannot register services", n.report("registration"))
+
+	listed := time.Now()
+	alarm(pb.AlarmRequest_DEACTIVATE)
+	n.await("^$", func() string {
+		asked := time.Now()
+		keys, _ := n.history("web")
+		if keys != "" {
+			listed = asked
+		}
+		return keys
+	})
+	must(t, daemon.Drain(t.Context(), noded.Rollout, web))
+	if waited := time.Since(listed); waited < drain {
+		t.Errorf("the drain ended %v after the service was last listed", waited)
+	}
+	n.await("<nil>", n.report("registration"))
 }

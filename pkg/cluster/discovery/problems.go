@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 )
 
 // maxReported keeps a node's status small; every replica holds it, and every list reads it.
@@ -33,6 +35,9 @@ func (d *daemon) failures() problems {
 			delete(all, topic)
 		}
 		all["further services and templates"] = fmt.Errorf("%d more fail; see 'nodectl services --local' on the node", len(topics)-maxReported)
+	}
+	if text, fails := d.board.part("store")["store"]; fails && text != registrar.ErrNoLease.Error() { // then the node is down
+		all["registration"] = errors.New(text)
 	}
 	return all
 }

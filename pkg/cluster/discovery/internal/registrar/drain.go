@@ -10,8 +10,7 @@ import (
 // presence is the part of a monitor that says whether its service belongs in the store.
 type presence struct {
 	published bool
-	withdrawn time.Time // when it last stopped being published
-	stopping  bool      // its container is about to stop
+	stopping  bool // its container is about to stop
 }
 
 // held reports whether a service stays out of the store even while it is healthy.
@@ -29,7 +28,6 @@ func (r *Registrar) publish(m *monitor) {
 		r.Publisher.Add(m.instance)
 	} else {
 		r.Publisher.Remove(m.instance)
-		m.withdrawn = time.Now()
 	}
 	r.Changed()
 }
@@ -62,7 +60,7 @@ type Expectation struct {
 	Container string // its ID, if it is a container's service
 	Present   bool
 	Drain     time.Duration // how long its clients need to notice a withdrawal
-	Withdrawn time.Time
+	Withdrawn time.Time     // when it left the store, which may be long after the decision
 }
 
 // Expectations returns one for each service that is published or held.
@@ -72,7 +70,7 @@ func (r *Registrar) Expectations() []Expectation {
 	var all []Expectation
 	for _, m := range r.monitors {
 		if m.published || r.held(m) {
-			all = append(all, Expectation{m.instance, m.definition.Container.ID, m.published, m.definition.Drain, m.withdrawn})
+			all = append(all, Expectation{m.instance, m.definition.Container.ID, m.published, m.definition.Drain, r.Publisher.lastListed(m.instance)})
 		}
 	}
 	return all

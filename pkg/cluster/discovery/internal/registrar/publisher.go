@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -16,10 +17,12 @@ import (
 const (
 	retryEvery   = 1500 * time.Millisecond
 	writeTimeout = 6 * time.Second
-	maxOps       = 100 // in a transaction; kvd takes 128
+	longestDrain = time.Minute // that a service may ask for
+	maxOps       = 100         // in a transaction; kvd takes 128
 )
 
-var errNoLease = errors.New("cannot register services: this node is not connected; see 'nodectl cluster'")
+// ErrNoLease is what Run reports while the node has no session.
+var ErrNoLease = errors.New("cannot register services: this node is not connected; see 'nodectl cluster'")
 
 // A Session waits until the node has a lease. done is closed when that may have changed.
 type Session func(context.Context) (lease clientv3.LeaseID, done <-chan struct{}, err error)
@@ -37,11 +40,13 @@ type Publisher struct {
 	wanted map[string]string
 	dirty  map[string]bool // keys that may differ in the store
 	lease  clientv3.LeaseID
+	// deleted is when the store acknowledged the deletion of a key, or zero until it has.
+	deleted map[string]time.Time
 }
 
 // NewPublisher returns a publisher with no instances.
 func NewPublisher(client *clientv3.Client) *Publisher {
-	return &Publisher{client: client, wake: make(chan struct{}, 1), wanted: map[string]string{}, dirty: map[string]bool{}}
+	return &Publisher{client: client, wake: make(chan struct{}, 1), wanted: map[string]string{}, dirty: map[string]bool{}, deleted: map[string]time.Time{}}
 }
 
 // Add registers an instance.
@@ -69,9 +74,13 @@ func (p *Publisher) setLocked(key, value string) {
 	if p.wanted[key] == value {
 		return
 	}
-	p.wanted[key], p.dirty[key] = value, true
+	p.dirty[key] = true
 	if value == "" {
 		delete(p.wanted, key)
+		p.deleted[key] = time.Time{}
+	} else {
+		p.wanted[key] = value
+		delete(p.deleted, key)
 	}
 	select {
 	case p.wake <- struct{}{}:
@@ -131,7 +140,7 @@ func (p *Publisher) attach(ctx context.Context, session Session) (<-chan struct{
 	defer cancel()
 	lease, done, err := session(ctx)
 	if err != nil {
-		return nil, errNoLease
+		return nil, ErrNoLease
 	}
 	p.use(lease)
 	return done, nil
@@ -166,7 +175,33 @@ func (p *Publisher) flush(ctx context.Context) error {
 			p.mu.Unlock()
 			return fmt.Errorf("cannot register services: %w", err)
 		}
+		p.noteDeletions(ops)
 	}
+}
+
+// noteDeletions takes acknowledged writes, and forgets the deletions that no drain waits for any more.
+func (p *Publisher) noteDeletions(ops []clientv3.Op) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.deleted, func(_ string, at time.Time) bool { return !at.IsZero() && time.Since(at) > longestDrain })
+	for _, op := range ops {
+		key := string(op.KeyBytes())
+		if _, wanted := p.wanted[key]; op.IsDelete() && !wanted {
+			p.deleted[key] = time.Now()
+		}
+	}
+}
+
+// lastListed returns the latest time at which clients may have found a removed instance in the
+// store. It is zero if that was long ago, or never.
+func (p *Publisher) lastListed(i service.Instance) time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at, removed := p.deleted[i.Key()]
+	if removed && at.IsZero() {
+		return time.Now()
+	}
+	return at
 }
 
 // take returns the next writes and marks their keys clean.
