@@ -74,11 +74,14 @@ func onNode(action func(nodeCall) error) ucli.ActionFunc {
 
 func (n nodeCall) await(drained bool) (*registry.Status, error) {
 	status, err := discovery.AwaitDrain(n, n.store, n.name, drained)
-	if errors.Is(err, context.DeadlineExceeded) && status != nil {
-		return nil, fmt.Errorf("%s has not finished within %v, and the order stands; it runs version %s, and 0.2.0 cannot drain",
-			n.name, n.options.Duration("timeout"), oneLine(status.Version))
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return status, err
 	}
-	return status, err
+	hint := "'nodectl nodes' shows how far it is"
+	if status != nil && status.Version == "0.2.0" {
+		hint = "it runs version 0.2.0, which cannot drain"
+	}
+	return nil, fmt.Errorf("%s has not finished within %v, and the order stands; %s", n.name, n.options.Duration("timeout"), hint)
 }
 
 func (c clusterVerbs) drain(n nodeCall) error {

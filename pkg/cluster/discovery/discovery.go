@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"time"
 
@@ -114,13 +115,9 @@ func (d *daemon) publish(ctx context.Context) {
 
 // withdrawAtShutdown spares clients the seconds until the lease expires.
 func (d *daemon) withdrawAtShutdown() {
-	if !d.hasSystemd() {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // fails in this state
-	if string(state) != "stopping\n" {
+	if systemState(ctx, d.Root) != "stopping" {
 		return
 	}
 	// systemd stops kvd at the same time: ordering the units would make noded wait for kvd at boot.
@@ -134,7 +131,16 @@ func (d *daemon) withdrawAtShutdown() {
 	}
 }
 
-func (d *daemon) hasSystemd() bool { return exists(d.Root.Path("/run/systemd/system")) } // sd_booted(3)
+// systemState returns what `systemctl is-system-running` prints, or "" without systemd.
+func systemState(ctx context.Context, root local.Root) string {
+	if !hasSystemd(root) {
+		return ""
+	}
+	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // it fails in all states but one
+	return strings.TrimSpace(string(state))
+}
+
+func hasSystemd(root local.Root) bool { return exists(root.Path("/run/systemd/system")) } // sd_booted(3)
 
 func exists(path string) bool {
 	_, err := os.Stat(path)

@@ -150,3 +150,33 @@ func TestWaitBeginsWhenTheStoreTakesTheWithdrawal(t *testing.T) {
 	}
 	n.await("<nil>", n.report("registration"))
 }
+
+func TestOnlyAShutdownDrainsUntilTheNextBoot(t *testing.T) {
+	n := newNode(t)
+	n.write(local.StateFile, "{}")
+	n.putInstance("web", "n2", "10.77.0.2", 80)
+	n.write(ServicesDir+"/web.conf", "PORT=1\nCHECK=none\nDRAIN=0s")
+	n.awaitServices("web:1 web:80")
+	must(t, os.MkdirAll(n.root.Path("/run/systemd/system"), 0o755))
+	for _, state := range []string{"running", "degraded", "stopping"} {
+		n.systemctl("echo " + state)
+		must(t, DrainForShutdown(t.Context(), n.root))
+		if keys, _ := n.history("web/n1/"); (keys == "") != (state == "stopping") {
+			t.Errorf("while the system is %s, the store has %q", state, keys)
+		}
+	}
+}
+
+// A stopped noded has no status, but its services last as long as its lease.
+func TestDrainOfAStoppedNodeWaitsForItsServices(t *testing.T) {
+	n := newNode(t)
+	n.putInstance("web", "n2", "10.77.0.2", 80)
+	if _, err := AwaitDrain(t.Context(), n.store, "n3", true); err != nil {
+		t.Errorf("a node without services: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	if _, err := AwaitDrain(ctx, n.store, "n2", true); err == nil {
+		t.Error("a node counts as drained while its service is in DNS")
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/noded"
 )
 
@@ -44,17 +45,20 @@ func Undrain(ctx context.Context, store clientv3.KV, name string) error {
 }
 
 // AwaitDrain waits until a node has carried out Drain or, if drained is false, Undrain. It
-// returns the node's status, which is nil if the node is down.
-func AwaitDrain(ctx context.Context, store clientv3.KV, name string, drained bool) (*registry.Status, error) {
-	for {
+// returns the node's last status, also with an error. That is nil if the node is down.
+func AwaitDrain(ctx context.Context, store *clientv3.Client, name string, drained bool) (status *registry.Status, err error) {
+	for ; ; pause(ctx, 100*time.Millisecond) {
 		reply, err := store.Get(ctx, layout.Live+name)
 		if err != nil {
-			return nil, err
+			return status, err
+		}
+		if len(reply.Kvs) == 0 && drained {
+			return nil, awaitExpiry(ctx, store, name)
 		}
 		if len(reply.Kvs) == 0 {
 			return nil, nil
 		}
-		status := &registry.Status{}
+		status = &registry.Status{}
 		if err := json.Unmarshal(reply.Kvs[0].Value, status); err != nil {
 			return nil, fmt.Errorf("cannot decode the status of %s: %w", name, err)
 		}
@@ -63,16 +67,35 @@ func AwaitDrain(ctx context.Context, store clientv3.KV, name string, drained boo
 		if follows == drained && settled {
 			return status, nil
 		}
-		pause(ctx, 100*time.Millisecond)
-		if ctx.Err() != nil {
-			return status, ctx.Err()
+	}
+}
+
+// awaitExpiry waits for the services that a stopped noded has left to its lease, and then for
+// their clients. The store does not know their DRAIN, so those get the default.
+func awaitExpiry(ctx context.Context, store *clientv3.Client, node string) error {
+	var wait time.Duration
+	for {
+		instances, err := List(ctx, store, "")
+		if err != nil {
+			return err
 		}
+		if !slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Node == node }) {
+			pause(ctx, wait)
+			return ctx.Err()
+		}
+		wait = service.DefaultDrain
+		pause(ctx, time.Second)
 	}
 }
 
 // DrainForShutdown withdraws this node's services that other nodes also have, until the next
-// boot, and waits for their clients.
+// boot, and waits for their clients. It does nothing if no boot will follow, as when
+// `systemctl isolate` has stopped its unit.
 func DrainForShutdown(ctx context.Context, root local.Root) error {
+	switch systemState(ctx, root) {
+	case "running", "degraded", "maintenance":
+		return nil
+	}
 	return noded.Client{Root: string(root)}.DrainRedundant(ctx, noded.Shutdown)
 }
 

@@ -59,7 +59,7 @@ func exited(d service.Definition) bool { return d.Process.PID != 0 && !probe.Run
 func (d *daemon) watchContainers(ctx context.Context) {
 	var stop func()
 	dirwatch.Run(ctx, []string{d.Root.Path(runDir)}, func() {
-		switch running := exists(d.Root.Path(engineMarker)) || !d.hasSystemd(); {
+		switch running := exists(d.Root.Path(engineMarker)) || !hasSystemd(d.Root); {
 		case running && stop == nil:
 			stop = start(ctx, func(connection context.Context) {
 				d.engine.Run(connection, d.Log, func(containers []service.Container) { d.declareContainers(ctx, containers) })

@@ -62,7 +62,7 @@ func (c Container) Definitions() ([]Definition, error) {
 		}
 		d := Definition{
 			ID: id, Name: cmp.Or(l.values[0]["name"], c.defaultName()), Port: b.Host.Port(), Protocol: b.Protocol,
-			Addresses: []netip.Addr{b.Host.Addr()}, Check: defaultCheck(), Drain: defaultDrain, Container: c.Run, Process: c.Process,
+			Addresses: []netip.Addr{b.Host.Addr()}, Check: defaultCheck(), Drain: DefaultDrain, Container: c.Run, Process: c.Process,
 		}
 		if b.Port != main {
 			d.Name += "-" + strconv.Itoa(int(b.Port))

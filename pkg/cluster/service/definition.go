@@ -64,7 +64,7 @@ func (d Definition) Instance(node string, own []netip.Addr) (Instance, error) {
 
 // Parse reads the service file ID.conf.
 func Parse(id, text string) (Definition, error) {
-	d := Definition{ID: id, Name: id, Protocol: TCP, Check: defaultCheck(), Drain: defaultDrain}
+	d := Definition{ID: id, Name: id, Protocol: TCP, Check: defaultCheck(), Drain: DefaultDrain}
 	if err := CheckID(id); err != nil {
 		return d, err
 	}
@@ -123,15 +123,15 @@ func (d *Definition) chooseCheck(hasOwn bool) {
 }
 
 const (
-	// defaultDrain covers a template's pause between reloads, and the reload.
-	defaultDrain = 5 * time.Second
-	// maxDrain leaves a container time to stop within systemd's 90 s.
-	maxDrain = time.Minute
+	// DefaultDrain covers a template's pause between reloads, and the reload.
+	DefaultDrain = 5 * time.Second
+	// MaxDrain leaves a container time to stop within systemd's 90 s.
+	MaxDrain = time.Minute
 )
 
 func (d *Definition) setDrain(text string) error {
 	drain, err := time.ParseDuration(text)
-	if err != nil || drain < 0 || drain > maxDrain {
+	if err != nil || drain < 0 || drain > MaxDrain {
 		return fmt.Errorf("%q is not a duration from 0s to 1m", text)
 	}
 	d.Drain = drain

@@ -17,8 +17,7 @@ import (
 const (
 	retryEvery   = 1500 * time.Millisecond
 	writeTimeout = 6 * time.Second
-	longestDrain = time.Minute // that a service may ask for
-	maxOps       = 100         // in a transaction; kvd takes 128
+	maxOps       = 100 // in a transaction; kvd takes 128
 )
 
 // ErrNoLease is what Run reports while the node has no session.
@@ -183,7 +182,7 @@ func (p *Publisher) flush(ctx context.Context) error {
 func (p *Publisher) noteDeletions(ops []clientv3.Op) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.deleted, func(_ string, at time.Time) bool { return !at.IsZero() && time.Since(at) > longestDrain })
+	maps.DeleteFunc(p.deleted, func(_ string, at time.Time) bool { return !at.IsZero() && time.Since(at) > service.MaxDrain })
 	for _, op := range ops {
 		key := string(op.KeyBytes())
 		if _, wanted := p.wanted[key]; op.IsDelete() && !wanted {
