@@ -121,6 +121,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer stop()
 	o.Ready()
+	a.endForgottenDrain(ctx)
 	return a.loop(ctx)
 }
 

@@ -30,3 +30,14 @@ func (a *agent) restoreServices(ctx context.Context) error {
 	}
 	return nil
 }
+
+// endForgottenDrain registers the services if the record knows nothing of their withdrawal. The
+// record was damaged then, or rewritten by 0.2.0 after a rollback.
+func (a *agent) endForgottenDrain(ctx context.Context) {
+	if a.ReadOnly || a.record.Drained || a.record.Resume != nil {
+		return
+	}
+	if err := a.noded().Undrain(ctx, noded.Update); err != nil {
+		a.Log.WithError(err).Warn("cannot register this node's services again")
+	}
+}
