@@ -15,6 +15,30 @@ tests:
           - exp_labels: {severity: critical, job: a}
             exp_annotations: {summary: "The store of a has no quorum; see 'nodectl nodes'"}
 
+  - name: every replica is destroyed, in a cluster with a watcher and in one without
+    interval: 1m
+    input_series:
+      - {series: 'corebox_cluster_quorum{job="a",instance="n1"}', values: 1x5 stale}
+      - {series: 'corebox_node_connected{job="a",instance="n1"}', values: 1x5 stale}
+      - {series: 'corebox_node_connected{job="a",instance="n2"}', values: 1x5 0x20}
+      - {series: 'corebox_node_info{job="a",instance="n2"}', values: 1x25}
+      - {series: 'up{job="a",instance="n1"}', values: 1x5 0x20}
+      - {series: 'up{job="a",instance="n2"}', values: 1x25}
+      - {series: 'corebox_node_info{job="b",instance="m1"}', values: 1x5 stale}
+      - {series: 'up{job="b",instance="m1"}', values: 1x5 0x20}
+      - {series: 'up{job="no-cluster",instance="x"}', values: 0x25}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: CoreboxQuorumLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations: {summary: "The store of a has no quorum; see 'nodectl nodes'"}
+      - eval_time: 20m
+        alertname: CoreboxClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: b}
+            exp_annotations: {summary: "No node of b responds to Prometheus"}
+
   - name: a lost voter is a risk among three, but not among five, and a sole voter raises no alert
     interval: 1m
     input_series:

@@ -5,12 +5,21 @@ groups:
   # Every replica reports these, so they are grouped by job.
   - name: corebox-cluster
     rules:
+      # When all replicas are down, only the watchers can tell.
       - alert: CoreboxQuorumLost
-        expr: max by (job) (corebox_cluster_quorum) == 0
+        expr: max by (job) (corebox_cluster_quorum or corebox_node_connected) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The store of {{ $labels.job }} has no quorum; see 'nodectl nodes'"
+
+      # No other rule can fire then.
+      - alert: CoreboxClusterDown
+        expr: max by (job) (up) == 0 and max by (job) (last_over_time(corebox_node_info[1d]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} responds to Prometheus"
 
       # A reboot for an update takes less than this.
       - alert: CoreboxQuorumAtRisk
