@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -49,7 +50,31 @@ func (c containerState) prefix(units map[string]unit) string {
 // runsContainer recognises the units that Quadlet generates, and those that people write.
 func (u unit) runsContainer(name string) bool {
 	command := strings.ReplaceAll(u["ExecStart"], "--name=", "--name ")
-	return strings.Contains(command, " --name "+name+" ")
+	if strings.Contains(command, " --name "+name+" ") {
+		return true
+	}
+	// systemctl prints each command as "{ path=... ; argv[]=WORD... ; ... }".
+	for field := range strings.SplitSeq(command, " ; ") {
+		words, isCommand := strings.CutPrefix(field, "argv[]=")
+		if isCommand && staysWith(strings.Fields(words), name) {
+			return true
+		}
+	}
+	return false
+}
+
+// staysWith says whether a command starts a container that exists already, or waits for it.
+func staysWith(command []string, name string) bool {
+	if len(command) < 3 {
+		return false
+	}
+	program, arguments := filepath.Base(command[0]), command[1:]
+	if arguments[0] == "container" {
+		arguments = arguments[1:]
+	}
+	isClient := program == "box" || program == "docker"
+	stays := slices.Contains([]string{"follow", "start", "attach", "wait"}, arguments[0])
+	return isClient && stays && slices.Contains(arguments[1:], name)
 }
 
 // surveyEngine returns the containers, and false if boxd does not respond.

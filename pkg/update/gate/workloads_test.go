@@ -158,11 +158,11 @@ func TestContainers(t *testing.T) {
 			h.sick["app"] = true
 		}
 	}
-	byUnit := func(install func(h *host, name, changes string), option string) func(*host) {
+	byUnit := func(install func(h *host, name, changes string), command string) func(*host) {
 		return func(h *host) {
 			h.run("app", "no", container.Healthy)
 			install(h, "app.service", "")
-			h.units["app.service"]["ExecStart"] = "{ path=/usr/bin/box ; argv[]=/usr/bin/box run " + option + " image ; }"
+			h.units["app.service"]["ExecStart"] = "{ path=/usr/bin/box ; argv[]=/usr/bin/" + command + " ; ignore_errors=no }"
 		}
 	}
 	const died, unhealthy = "container app: exited with exit code 2", "container app: its health check fails: exit code 1"
@@ -195,10 +195,14 @@ func TestContainers(t *testing.T) {
 			sick(container.Starting)(h)
 			h.at(25*time.Minute, func() { clear(h.sick) })
 		}, kept},
-		{"Quadlet", byUnit((*host).enable, "--name app"), sick(container.Unhealthy), "rejected: managed " + unhealthy},
-		{"unit written by hand", byUnit((*host).enable, "--name=app"), exits, "rejected: managed " + died},
-		{"unit of another container", byUnit((*host).enable, "--name app2"), exits, kept},
-		{"unit that is not enabled", byUnit((*host).set, "--name app"), exits, kept},
+		{"Quadlet", byUnit((*host).enable, "box follow app"), sick(container.Unhealthy), "rejected: managed " + unhealthy},
+		{"unit written by hand", byUnit((*host).enable, "docker run --name=app image"), exits, "rejected: managed " + died},
+		{"unit that attaches", byUnit((*host).enable, "docker container start -a app"), exits, "rejected: managed " + died},
+		{"unit that follows another container", byUnit((*host).enable, "box follow app2"), exits, kept},
+		{"unit that only looks at it", byUnit((*host).enable, "docker logs -f app"), exits, kept},
+		{"unit of another program", byUnit((*host).enable, "systemctl start app"), exits, kept},
+		{"unit of another container", byUnit((*host).enable, "box run --name app2 image"), exits, kept},
+		{"unit that is not enabled", byUnit((*host).set, "box run --name app image"), exits, kept},
 		{"engine does not respond", nothing, func(h *host) { h.engineErr = errors.New("EOF") }, "rejected: boxd: EOF"},
 		{"engine loses records", nothing, func(h *host) { h.warnings = []string{"cannot read one"} }, "rejected: boxd records: cannot read one"},
 	})
