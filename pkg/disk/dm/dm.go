@@ -1,5 +1,5 @@
-// Package dm maps a verified root through the kernel's device mapper, over its ioctls:
-// what `veritysetup open` does. init is its only caller.
+// Package dm maps a verified root and encrypted volumes through the kernel's device mapper,
+// over its ioctls: what `veritysetup open` and `cryptsetup open` do, for init and provisioning.
 package dm
 
 import (
@@ -98,11 +98,17 @@ func encodeTarget(kind string, sectors int64, params string) []byte {
 
 // call does one ioctl on the device name. A target makes it one that loads a table.
 func call(f *os.File, command uint, name string, flags uint32, target []byte) (dev uint64, err error) {
+	return callWithUUID(f, command, name, "", flags, target)
+}
+
+// callWithUUID is call for DM_DEV_CREATE, the only request that takes both a name and a UUID.
+func callWithUUID(f *os.File, command uint, name, uuid string, flags uint32, target []byte) (dev uint64, err error) {
 	b := make([]byte, unix.SizeofDmIoctl+max(len(target), answerRoom))
 	h := (*unix.DmIoctl)(unsafe.Pointer(unsafe.SliceData(b)))
 	h.Version = [3]uint32{4}
 	h.Data_size, h.Data_start, h.Flags = uint32(len(b)), unix.SizeofDmIoctl, flags
 	copy(h.Name[:], name)
+	copy(h.Uuid[:], uuid)
 	if target != nil {
 		h.Target_count = 1
 		copy(b[unix.SizeofDmIoctl:], target)

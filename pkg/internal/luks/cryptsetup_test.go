@@ -1,0 +1,157 @@
+//go:build full
+
+package luks
+
+import (
+	"bytes"
+	"crypto/aes"
+	"encoding/hex"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/crypto/xts"
+
+	"github.com/corebox-os/corebox/pkg/disk/dm"
+)
+
+const quickPBKDF2 = " --pbkdf pbkdf2 --pbkdf-force-iterations 1000"
+
+// A peer runs Debian's cryptsetup in a directory with the files disk, key and other.
+type peer struct {
+	t   *testing.T
+	dir string
+}
+
+func newPeer(t *testing.T, disk []byte) peer {
+	p := peer{t, t.TempDir()}
+	for name, data := range map[string][]byte{"disk": disk, "key": []byte(testKey), "other": []byte("other")} {
+		must(t, os.WriteFile(filepath.Join(p.dir, name), data, 0o600))
+	}
+	return p
+}
+
+func (p peer) try(args string) (string, error) {
+	program, err := exec.LookPath("cryptsetup")
+	if err != nil {
+		program = "/sbin/cryptsetup" // not on an ordinary user's PATH
+	}
+	cmd := exec.Command(program, strings.Fields("--batch-mode "+args)...)
+	cmd.Dir = p.dir
+	output, err := cmd.CombinedOutput()
+	return string(output), err
+}
+
+func (p peer) run(args string) string {
+	p.t.Helper()
+	output, err := p.try(args)
+	if err != nil {
+		p.t.Fatalf("cryptsetup %s: %v\n%s", args, err, output)
+	}
+	return output
+}
+
+func (p peer) disk() []byte {
+	data, err := os.ReadFile(filepath.Join(p.dir, "disk"))
+	must(p.t, err)
+	return data
+}
+
+// agree unlocks the disk, and compares the volume key with the one that cryptsetup finds.
+func (p peer) agree(keyFile, key string) (*Header, dm.Crypt) {
+	p.t.Helper()
+	r := section(p.disk())
+	h, err := Read(r)
+	must(p.t, err)
+	c, err := h.Unlock(r, []byte(key), 128<<20)
+	must(p.t, err)
+	_, dump, _ := strings.Cut(p.run("luksDump --dump-volume-key --key-file "+keyFile+" disk"), "MK dump:")
+	if want := strings.Join(strings.Fields(dump), ""); hex.EncodeToString(c.Key) != want {
+		p.t.Errorf("the volume key is %x, and for cryptsetup %s", c.Key, want)
+	}
+	return h, c
+}
+
+func TestCryptsetupOpensOurs(t *testing.T) {
+	for _, o := range []Options{
+		{UUID: testUUID, Label: "my data", SectorSize: 4096, Discard: true},
+		{UUID: testUUID, SectorSize: 512, RandomKey: true},
+	} {
+		made := formatted(t, o).data
+		p := newPeer(t, made)
+		p.run("open --test-passphrase --key-file key disk")
+		dump := p.run("luksDump disk")
+		for want, present := range map[string]bool{testUUID: true, "my data": o.Label != "", discardFlag: o.Discard, "argon2id": !o.RandomKey} {
+			if strings.Contains(dump, want) != present {
+				t.Errorf("%q should be there: %t\n%s", want, present, dump)
+			}
+		}
+		if !bytes.Equal(p.disk(), made) {
+			t.Error("cryptsetup has repaired the header")
+		}
+		p.run("luksAddKey --key-file key disk other" + quickPBKDF2)
+		p.run("luksKillSlot disk 0")
+		p.agree("other", "other")
+		if _, err := p.try("open --test-passphrase --key-file key disk"); err == nil {
+			t.Error("the removed key still opens the volume")
+		}
+	}
+}
+
+// TestCryptsetupDecryptsOurData has cryptsetup move the data to another volume key. The
+// zeros come back only if it agrees with us on the cipher, the IVs and the offset.
+func TestCryptsetupDecryptsOurData(t *testing.T) {
+	for _, sector := range []int{512, 4096} {
+		uuid := testUUID[:24] + hex.EncodeToString(random(6)) // cryptsetup locks it for the whole host
+		p := newPeer(t, formatted(t, Options{UUID: uuid, SectorSize: sector, RandomKey: true}).data)
+		_, before := p.agree("key", testKey)
+		p.run("reencrypt --force-offline-reencrypt --key-file key disk" + quickPBKDF2)
+		_, after := p.agree("key", testKey)
+		if bytes.Equal(before.Key, after.Key) {
+			t.Fatal("the volume key has not changed")
+		}
+		cipher, err := xts.NewCipher(aes.NewCipher, after.Key)
+		must(t, err)
+		plain := p.disk()[after.Offset:]
+		eachSector(cipher.Decrypt, plain, 0, sector)
+		if !bytes.Equal(plain, make([]byte, 2*blankSize)) {
+			t.Errorf("with sectors of %d bytes, the data begins with %x", sector, plain[:16])
+		}
+	}
+}
+
+func TestWeOpenCryptsetups(t *testing.T) {
+	const argon2 = " --pbkdf-memory 2048 --pbkdf-force-iterations 4"
+	for _, options := range []string{
+		"--pbkdf argon2id" + argon2,
+		"--pbkdf argon2i --key-size 256 --hash sha1" + argon2,
+		"--hash sha512 --key-slot 11 --luks2-metadata-size 64k --offset 8192" + quickPBKDF2,
+	} {
+		p := newPeer(t, make([]byte, MinSize))
+		p.run("luksFormat --type luks2 --sector-size 4096 --label theirs --uuid " + testUUID + " disk key " + options)
+		h, c := p.agree("key", testKey)
+		rest := c.Offset+c.Size == MinSize && slices.Equal(c.Options, []string{"sector_size:4096"})
+		if h.Label != "theirs" || h.UUID != testUUID || h.single || !rest {
+			t.Errorf("%s: label %q, UUID %s, %d bytes from %d on, %q", options, h.Label, h.UUID, c.Size, c.Offset, c.Options)
+		}
+		data := p.disk()
+		if err := unlock(data, strings.TrimSpace(testKey)); !errors.Is(err, ErrWrongKey) {
+			t.Errorf("%s: a wrong key gives %v", options, err)
+		}
+		clear(data[:binarySize])
+		must(t, unlock(data, testKey))
+	}
+}
+
+func TestVolumesThatWeCannotOpen(t *testing.T) {
+	p := newPeer(t, make([]byte, MinSize))
+	p.run("luksFormat --type luks2 disk key" + quickPBKDF2)
+	p.run("reencrypt --init-only --force-offline-reencrypt --key-file key disk" + quickPBKDF2)
+	refused(t, unlock(p.disk(), testKey), "let cryptsetup finish")
+	p.run("luksFormat --type luks1 disk key" + quickPBKDF2)
+	refused(t, unlock(p.disk(), testKey), "LUKS1")
+}
