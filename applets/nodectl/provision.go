@@ -36,6 +36,7 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		{Name: "complete-first-boot", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.Complete() })},
 		{Name: "metadata", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.WriteMetadata(ctx.Context) })},
 		{Name: "assemble-raid", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.AssembleArrays(ctx.Context) })},
+		{Name: "unlock-volumes", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.UnlockVolumes(ctx.Context) })},
 		{Name: "dhcp-hostname", Hidden: true, Action: func(*ucli.Context) error { return hostname.Update() }},
 		{Name: "reserve-store", Hidden: true, Action: c.onNode(0, reserveStore)},
 		{Name: "commit-etc", Hidden: true, Action: c.onNode(0, func(*ucli.Context, *provision.Node) error { return etc.Default.Commit() })},
@@ -72,7 +73,7 @@ func reset(ctx *ucli.Context, n *provision.Node) error {
 		return err
 	}
 	if ctx.String("confirm") != name {
-		return cli.Usagef("cannot reset without --confirm %s: it erases all containers, volumes, kvd's data, homes and SSH keys", name)
+		return cli.Usagef("cannot reset without --confirm %s: it erases all containers, volumes, kvd's data, homes, SSH keys and the keys of encrypted disks", name)
 	}
 	return n.Reset()
 }

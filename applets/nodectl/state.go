@@ -53,7 +53,8 @@ func checkMounts(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	if missing := units.MissingMounts(); len(missing) > 0 {
+	node := provision.Node{Root: "/"}
+	if missing := append(node.LockedVolumes(), units.MissingMounts()...); len(missing) > 0 {
 		return errors.New(strings.Join(missing, "; "))
 	}
 	return nil

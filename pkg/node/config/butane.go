@@ -32,7 +32,7 @@ func (l *loader) butaneHeader(root *node) {
 	if bootDevice.Get("layout").Value() == "x86_64" {
 		bootDevice.Take("layout")
 	}
-	l.refuse(bootDevice, "the system's partitions cannot be mirrored or encrypted; data disks can have storage.raid")
+	l.refuse(bootDevice, "the system's partitions cannot be mirrored or encrypted; data disks can have storage.raid and storage.luks")
 	l.refuse(root.Take("grub"), "the boot menu has no users or passwords")
 	l.mountUnits(root)
 	l.quadlets(root)

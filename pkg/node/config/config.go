@@ -44,6 +44,8 @@ type Config struct {
 	types.Config
 	// Contents and Appended hold the verified, uncompressed data of each file, by path.
 	Contents, Appended map[string][]byte
+	// VolumeKeys holds the key files of storage.luks, by the name of the volume.
+	VolumeKeys map[string][]byte
 	// Partial is set if a remote config was not fetched, so that names may be undefined.
 	Partial bool
 	// OwnsParents lists the files whose owner also gets the directories that are made for them.
@@ -101,6 +103,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 			c.Appended[f.Path] = append(c.Appended[f.Path], data...)
 		}
 	}
+	c.VolumeKeys = l.volumeKeys(c)
 	l.completeNetwork(c)
 	return c
 }

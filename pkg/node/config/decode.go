@@ -24,14 +24,6 @@ type decoder struct {
 }
 
 func (d decoder) decodeConfig(root *node) {
-	for _, u := range []struct {
-		in        *node
-		key, hint string
-	}{
-		{root.Get("storage"), "luks", "the image has no LUKS tools"},
-	} {
-		d.refuse(u.in.Take(d.spell(u.key)), u.hint)
-	}
 	d.decode(root, reflect.ValueOf(&d.config.Config).Elem(), "")
 }
 

@@ -41,7 +41,7 @@ func unreadRules() []unreadRule {
 			"there are no user sessions in systemd; use a system unit with User="},
 		{"/var/home/*/.ssh/authorized_keys.d/* /var/root/.ssh/authorized_keys.d/*", "list the keys in ssh_authorized_keys"},
 		{"/etc/ssh/ssh_host_*", "sshd's host keys are in /var/lib/corebox/ssh, unless HostKey names others"},
-		{"/etc/crypttab", "encrypted disks are not supported"},
+		{"/etc/crypttab", "list encrypted volumes in storage.luks"},
 		{"/etc/mdadm*", "the arrays in storage.raid are assembled without it"},
 		{"/etc/rsyslog* /etc/syslog-ng /etc/logrotate* /etc/systemd/journal-upload.conf* /etc/systemd/journal-remote.conf*", "logs are in the journal; forward them from a container"},
 		{"/etc/selinux /etc/apparmor.d /etc/pam.d /etc/security /etc/polkit-1 /etc/dbus-1 /etc/audit /etc/sssd /etc/krb5.conf* /etc/fail2ban /etc/system-fips /etc/crypto-policies " +

@@ -134,7 +134,7 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 			return nil, err
 		}
 	}
-	storage, err := json.Marshal(types.Storage{Disks: c.Storage.Disks, Raid: c.Storage.Raid, Filesystems: c.Storage.Filesystems})
+	storage, err := json.Marshal(types.Storage{Disks: c.Storage.Disks, Raid: c.Storage.Raid, Luks: c.Storage.Luks, Filesystems: c.Storage.Filesystems})
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ func TestWrongShapes(t *testing.T) {
 		{"", butane + `ignition: {config: {merge: [{inline: "#cloud-config"}]}, security: {tls: {certificate_authorities: [{source: "data:,"}]}}}
 passwd: {users: [{name: a, groups: [b], ssh_authorized_keys_local: [a]}], groups: [{name: b}]}
 systemd: {quadlets: [{name: a.volume, contents: "[Volume]", dropins: [{name: a.conf}]}], units: [{name: a.service, enabled: true, dropins: [{name: a.conf, contents: ""}]}]}
-storage: {` + disks + `trees: [{local: a, user: {name: a}, dir_mode: 493}], links: [{path: /etc/l, target: a, hard: true}], files: [{path: /etc/a, append: [{inline: a}]}],
+storage: {` + disks + `luks: [{name: a, device: /dev/z, uuid: a, key_file: {inline: a, verification: {hash: a}}, clevis: {tang: [{url: a}]}}], trees: [{local: a, user: {name: a}, dir_mode: 493}], links: [{path: /etc/l, target: a, hard: true}], files: [{path: /etc/a, append: [{inline: a}]}],
   filesystems: [{device: /dev/x1, format: ext4, path: /mnt/a, with_mount_unit: true, mount_options: [a]}]}`},
 		{"", `{ignition: {version: 2.2.0, config: {append: [{source: "data:,"}]}}, networkd: {units: [{name: a, contents: a, dropins: [{name: a}]}]},
   storage: {` + disks + `files: [{path: /etc/a, append: true, contents: {source: ""}}], filesystems: [{mount: {device: /dev/x, create: {force: true}}}]}}`},

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -24,11 +26,11 @@ const (
 )
 
 func usesDisks(c *config.Config) bool {
-	return len(c.Storage.Disks)+len(c.Storage.Raid)+len(c.Storage.Filesystems) > 0
+	return len(c.Storage.Disks)+len(c.Storage.Raid)+len(c.Storage.Luks)+len(c.Storage.Filesystems) > 0
 }
 
 func (n *Node) disks() disks.Host {
-	return disks.Host{State: n.path("/var"), Run: n.Run, Tool: disks.RunTool, Settle: n.settle}
+	return disks.Host{State: n.path("/var"), Run: n.Run, Tool: disks.RunTool, Settle: n.settle, Keys: n.path(keysDir), OpenCrypt: dm.OpenCrypt}
 }
 
 // applyWithDisks plans again once the filesystems are mounted, because they may hold files.
@@ -40,6 +42,7 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c *config.Config,
 		return !report.Failed()
 	})
 	work := b.disks().Survey(c, &b.report)
+	defer func() { b.noteLocked(work.VolumeError()) }()
 	if b.report.Failed() {
 		return ErrRefused
 	}
@@ -65,7 +68,12 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c *config.Config,
 	if err != nil {
 		return err
 	}
-	return b.commit(append(changes, record...))
+	volumes, err := b.recordVolumes(work.Encrypted())
+	if err != nil {
+		return err
+	}
+	// The volumes come BEFORE their mount units: see unlockVolumes.
+	return b.commit(slices.Concat(volumes, changes, record))
 }
 
 // populate gives new mounts what this boot has put beneath them, such as core's home
@@ -98,6 +106,9 @@ func (n *Node) recordArrays(arrays []disks.Array) ([]change.Change, error) {
 
 // AssembleArrays starts the RAID arrays that the first boot set up.
 func (n *Node) AssembleArrays(ctx context.Context) error {
+	if n.undoLog().Touches(arraysFile) { // the first boot starts again, and needs the disks unused
+		return nil
+	}
 	text, err := os.ReadFile(n.path(arraysFile))
 	if err != nil {
 		return err

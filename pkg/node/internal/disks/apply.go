@@ -15,8 +15,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
 
-// Apply partitions, starts the arrays and formats. It mounts the filesystems that have a path,
-// so that the config's files go onto them. Call Unmount afterwards, also on an error.
+// Apply partitions, starts the arrays, opens the encrypted volumes and formats. It mounts the
+// filesystems that have a path, so that the config's files go onto them. Call Unmount
+// afterwards, also on an error.
 func (w *Work) Apply(ctx context.Context) error {
 	for _, t := range w.tables {
 		if err := w.partition(t); err != nil {
@@ -27,6 +28,11 @@ func (w *Work) Apply(ctx context.Context) error {
 	for i := range w.arrays {
 		if err := w.setUpArray(ctx, &w.arrays[i]); err != nil {
 			return fmt.Errorf("cannot set up the array %s: %w", w.arrays[i].Name, err)
+		}
+	}
+	for _, v := range w.encrypted {
+		if err := w.setUpEncrypted(v); err != nil {
+			return w.fail(v, err)
 		}
 	}
 	slices.SortStableFunc(w.volumes, func(a, b volume) int { return cmp.Compare(value(a.Path), value(b.Path)) })
@@ -95,7 +101,7 @@ func (w *Work) tellKernel(d *disk.Disk, t table) error {
 	return nil
 }
 
-// setUpArray starts an array, and then decides about the filesystem on it.
+// setUpArray starts an array, and then decides about the filesystem or LUKS volume on it.
 func (w *Work) setUpArray(ctx context.Context, a *array) error {
 	isNew := a.uuid == ""
 	device, err := w.start(ctx, a)
@@ -103,17 +109,21 @@ func (w *Work) setUpArray(ctx context.Context, a *array) error {
 		return err
 	}
 	w.host.Settle()
-	i := slices.IndexFunc(w.volumes, func(v volume) bool { return v.Device == arrayDir+a.Name })
-	if i < 0 {
+	if !slices.Contains(w.claimed, arrayDir+a.Name) {
 		return nil
 	}
 	found, _, err := find(device)
 	if err != nil {
 		return err
 	}
+	whole := extent{device: device, disk: device, size: found.Size, wiped: isNew}
+	i := slices.IndexFunc(w.volumes, func(v volume) bool { return v.Device == arrayDir+a.Name })
+	if i < 0 {
+		return w.decideOnArray(a.Name, whole)
+	}
 	v := &w.volumes[i]
 	v.Device, v.size = device, found.Size
-	return v.decide(extent{device: device, disk: device, size: found.Size, wiped: isNew})
+	return v.decide(whole)
 }
 
 func (w *Work) mount(v volume) error {

@@ -1,4 +1,4 @@
-// Package disks carries out storage.disks, storage.raid and storage.filesystems. Survey
+// Package disks carries out storage.disks, raid, luks and filesystems. Survey
 // decides what it can before Apply writes anything, and both can be run again after a power
 // cut. On the boot disk only the space behind STATE's filesystem is ever given away; see
 // docs/adr/0035-boot-disk-partitions.md.
@@ -32,11 +32,15 @@ func Check(c *config.Config, report *document.Report) {
 	for i, a := range c.Storage.Raid {
 		checkArray(entry(c, "raid", i), a, report)
 	}
+	for i := range c.Storage.Luks {
+		checkLUKS(entry(c, "luks", i), c.Storage, i, report)
+	}
+	checkNotOnLUKS(c, report)
 	for i, f := range c.Storage.Filesystems {
 		at := entry(c, "filesystems", i)
 		checkDevice(at("device"), f.Device, report)
 		checkFormat(at, f, isNew(c.Storage, f.Device), report)
-		checkRoot(at, f, report)
+		checkRoot(at, f, c.Storage, report)
 	}
 }
 
@@ -60,7 +64,7 @@ func checkDisk(at locator, d types.Disk, report *document.Report) {
 }
 
 func checkArray(at locator, a types.Raid, report *document.Report) {
-	if !validArrayName(a.Name) {
+	if !validName(a.Name, maxArrayName) {
 		report.Errorf(at("name"), "expected up to %d letters, digits, '_', '.' and '-' that begin with a letter or a digit", maxArrayName)
 	}
 	level, known := raidLevel(value(a.Level))
@@ -95,14 +99,18 @@ func checkDevice(at document.Position, name string, report *document.Report) {
 	isSystem := label == "STATE" || strings.EqualFold(label, "root") || strings.EqualFold(label, "oem")
 	switch {
 	case byLabel && isSystem:
-		report.Errorf(at, "not supported: the system's partitions on the boot disk cannot be formatted or mounted elsewhere; add a partition, or use another disk")
+		report.Errorf(at, "not supported: the system's partitions on the boot disk cannot be formatted, encrypted or mounted elsewhere; add a partition, or use another disk")
 	case strings.HasPrefix(name, bootDiskName):
 		report.Errorf(at, "only storage.disks knows the boot disk by this name; label the partition, and use /dev/disk/by-partlabel")
 	}
 }
 
-// isNew reports whether a device is a partition or an array that the config itself lists.
+// isNew reports whether a device is a partition or an array that the config itself lists, or
+// an encrypted volume that cannot be an existing one.
 func isNew(s types.Storage, device string) bool {
+	if l, found := luksEntry(s, device); found {
+		return value(l.WipeVolume) || !hasKeyFile(l)
+	}
 	for _, d := range s.Disks {
 		for _, p := range d.Partitions {
 			if device == "/dev/disk/by-partlabel/"+value(p.Label) {
@@ -140,13 +148,17 @@ func checkFormat(at locator, f types.Filesystem, onNewDevice bool, report *docum
 }
 
 // checkRoot catches the label by which Fedora CoreOS and Flatcar move their root filesystem.
-func checkRoot(at locator, f types.Filesystem, report *document.Report) {
+func checkRoot(at locator, f types.Filesystem, s types.Storage, report *document.Report) {
 	if !strings.EqualFold(value(f.Label), "root") || f.Path != nil || report.FailedAt(at("device")) {
 		return
 	}
-	if strings.HasPrefix(f.Device, arrayDir) {
+	_, isEncrypted := luksEntry(s, f.Device)
+	switch {
+	case isEncrypted:
+		report.Errorf(at("label"), "not supported: the root filesystem stays on the boot disk, unencrypted; mount the volume below /var")
+	case strings.HasPrefix(f.Device, arrayDir):
 		report.Errorf(at("label"), "not supported: the root filesystem stays on the boot disk; mount the array below /var")
-	} else {
+	default:
 		report.Warnf(at("label"), "this does not become the root filesystem, which stays on the boot disk")
 	}
 }

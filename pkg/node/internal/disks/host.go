@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
 	"github.com/corebox-os/corebox/pkg/internal/toolsimage"
@@ -32,6 +33,10 @@ type Host struct {
 	// Settle waits for udev, which reads a table again after a write, and removes the
 	// partitions for a moment.
 	Settle func()
+	// Keys is the directory on STATE that has the key of each encrypted volume.
+	Keys string
+	// OpenCrypt is dm.OpenCrypt.
+	OpenCrypt func(dm.Crypt) (string, error)
 }
 
 // RunTool is the Tool of a running node. The program's output becomes part of the error.

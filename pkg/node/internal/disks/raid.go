@@ -39,9 +39,9 @@ type array struct {
 	uuid    string // "" until it is created
 }
 
-func validArrayName(name string) bool {
+func validName(name string, limit int) bool {
 	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-	return name != "" && len(name) <= maxArrayName && strings.Contains(alphanumeric, name[:1]) && strings.Trim(name, alphanumeric+"_.-") == ""
+	return name != "" && len(name) <= limit && strings.Contains(alphanumeric, name[:1]) && strings.Trim(name, alphanumeric+"_.-") == ""
 }
 
 func raidLevel(name string) (level int, known bool) {

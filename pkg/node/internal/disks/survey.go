@@ -31,6 +31,9 @@ type Work struct {
 	volumes []volume
 	claimed []string // devices that are a member of an array, or get a filesystem
 	mounted []string
+
+	encrypted   []*encrypted
+	volumeError error
 }
 
 type table struct {
@@ -74,6 +77,13 @@ func (h Host) Survey(c *config.Config, report *document.Report) *Work {
 	}
 	if report.Failed() {
 		return w
+	}
+	for i, l := range c.Storage.Luks {
+		v := &encrypted{Luks: l, key: c.VolumeKeys[l.Name]}
+		w.encrypted = append(w.encrypted, v)
+		if err := w.surveyEncrypted(v); err != nil {
+			report.Errorf(entry(c, "luks", i)("device"), "%v", w.fail(v, err))
+		}
 	}
 	for i, f := range c.Storage.Filesystems {
 		if err := w.surveyVolume(f); err != nil {
@@ -186,7 +196,7 @@ func (w *Work) surveyBootDisk(given types.Disk) (renumbered []string, err error)
 	return renumbered, nil
 }
 
-// claim finds the device that is to hold a filesystem or be a member of an array.
+// claim finds the device that is to hold a filesystem or a LUKS volume, or be a member of an array.
 func (w *Work) claim(name string) (extent, error) {
 	e, planned := w.locatePlanned(name)
 	if !planned {
@@ -199,11 +209,15 @@ func (w *Work) claim(name string) (extent, error) {
 	if err := w.checkNotSystem(e); err != nil {
 		return e, err
 	}
-	if slices.Contains(w.claimed, e.device) {
-		return e, errors.New("listed twice")
+	return e, w.claimOnce(e.device)
+}
+
+func (w *Work) claimOnce(device string) error {
+	if slices.Contains(w.claimed, device) {
+		return errors.New("listed twice")
 	}
-	w.claimed = append(w.claimed, e.device)
-	return e, nil
+	w.claimed = append(w.claimed, device)
+	return nil
 }
 
 func (w *Work) locatePlanned(name string) (extent, bool) {
@@ -226,8 +240,9 @@ func (w *Work) locateExisting(name string) (extent, error) {
 	}
 	t, listed := w.tableOf(parent)
 	isPartition := device.Partition > 0
-	partitioned := isPartition || len(t.Partitions) > 0
-	if listed && partitioned {
+	getsPartitions := listed && len(t.Partitions) > 0 // there is no table unless it is listed
+	inNewTable := listed && isPartition
+	if getsPartitions || inNewTable {
 		return extent{}, fmt.Errorf("the config partitions %s; name one of those partitions by number or label", parent)
 	}
 	// On another disk, a partition in use may belong to a system that needs the others too.
@@ -307,6 +322,9 @@ func examine(r *io.SectionReader) (contents, error) {
 	held := contents{Content: found, unfinished: claimed || halfXFS}
 	if err == nil && !held.unfinished {
 		held.size, err = claimedSize(r, found.Type)
+	}
+	if err == nil && held.blank() {
+		held.Type, err = luksBySecondHeader(r)
 	}
 	return held, err
 }

@@ -19,8 +19,8 @@ import (
 
 // A volume is an entry of storage.filesystems.
 type volume struct {
-	types.Filesystem       // with Device resolved, unless that is an array
-	size             int64 // 0 on an array
+	types.Filesystem       // with Device resolved, unless that appears later
+	size             int64 // 0 until the device appears
 	create           bool
 }
 
@@ -29,9 +29,9 @@ func canCreate(format string) bool {
 }
 
 func (w *Work) surveyVolume(f types.Filesystem) error {
-	if slices.ContainsFunc(w.arrays, func(a array) bool { return arrayDir+a.Name == f.Device }) {
-		w.volumes = append(w.volumes, volume{Filesystem: f}) // can be read only once it runs
-		return nil
+	if name, later := w.appearsLater(f.Device); later {
+		w.volumes = append(w.volumes, volume{Filesystem: f})
+		return w.claimOnce(name)
 	}
 	e, err := w.claim(f.Device)
 	if err != nil {
@@ -44,6 +44,17 @@ func (w *Work) surveyVolume(f types.Filesystem) error {
 	}
 	w.volumes = append(w.volumes, v)
 	return nil
+}
+
+// appearsLater reports whether a device is an array or an encrypted volume of the config, which
+// can be read only once Apply has started it. It returns the same name for all links to it.
+func (w *Work) appearsLater(device string) (string, bool) {
+	for _, v := range w.encrypted {
+		if links := mappedNames(v.Name); slices.Contains(links, device) {
+			return links[0], true
+		}
+	}
+	return device, slices.ContainsFunc(w.arrays, func(a array) bool { return arrayDir+a.Name == device })
 }
 
 // decide sets whether the volume is formatted.

@@ -1,0 +1,113 @@
+package provision
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	systemdunit "github.com/coreos/go-systemd/v22/unit"
+
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/disks"
+)
+
+const (
+	volumesFile = stateDir + "/luks.json" // corebox-luks.service has a condition on it
+	keysDir     = stateDir + "/luks"
+	// lockedFile says why encrypted volumes are not open. Every user may read it.
+	lockedFile = "/run/corebox/luks-locked"
+)
+
+func (n *Node) recordVolumes(volumes []disks.Encrypted) ([]change.Change, error) {
+	if len(volumes) == 0 {
+		return nil, nil
+	}
+	text, err := json.Marshal(volumes)
+	if err != nil {
+		return nil, err
+	}
+	old, err := n.tree().Lookup(volumesFile)
+	return []change.Change{{Path: volumesFile, Old: old, New: change.NewFile(0o600, string(text))}}, err
+}
+
+// UnlockVolumes opens the encrypted volumes that the first boot set up.
+func (n *Node) UnlockVolumes(ctx context.Context) error {
+	err := n.unlockVolumes(ctx)
+	n.noteLocked(err)
+	return err
+}
+
+func (n *Node) unlockVolumes(ctx context.Context) error {
+	text, err := os.ReadFile(n.path(volumesFile))
+	if err != nil {
+		return err
+	}
+	var volumes []disks.Encrypted
+	if err := json.Unmarshal(text, &volumes); err != nil {
+		return fmt.Errorf("cannot read %s: %w", volumesFile, err)
+	}
+	if n.undoLog().Touches(volumesFile) { // the first boot starts again, and needs the disks unused
+		for _, v := range volumes {
+			n.stopWaitingFor(v)
+		}
+		return nil
+	}
+	n.settle()
+	waiting, cancel := context.WithTimeout(ctx, diskWait)
+	defer cancel()
+	var failures []error // one volume's failure does not stop the others
+	for _, v := range volumes {
+		if v.IsOpen() {
+			continue
+		}
+		var present []string
+		poll(waiting, diskWait, func() bool {
+			present = v.Present()
+			return len(present) > 0
+		})
+		if err := n.disks().Unlock(v, present); err != nil {
+			failures = append(failures, fmt.Errorf("cannot open the encrypted volume %s: %w", v.Name, err))
+			n.stopWaitingFor(v)
+		}
+	}
+	return errors.Join(failures...)
+}
+
+// stopWaitingFor cancels the jobs that need a volume, which would hold up sshd for minutes.
+func (n *Node) stopWaitingFor(v disks.Encrypted) {
+	command := []string{"systemctl", "--no-block", "stop", "--"}
+	for _, link := range v.Links() {
+		command = append(command, systemdunit.UnitNamePathEscape(link)+".device")
+	}
+	if err := n.Run(command...); err != nil {
+		n.logf("warning: %v", err)
+	}
+}
+
+// noteLocked leaves a reason for LockedVolumes, or removes it.
+func (n *Node) noteLocked(reason error) {
+	if err := writeReason(n.path(lockedFile), reason); err != nil {
+		n.logf("warning: %v", err)
+	}
+}
+
+func writeReason(file string, reason error) error {
+	if reason == nil {
+		return os.RemoveAll(file)
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(reason.Error()+"\n"), 0o644)
+}
+
+// LockedVolumes returns, for each encrypted volume that this boot could not open, the reason.
+// It needs no privileges.
+func (n *Node) LockedVolumes() []string {
+	text, _ := os.ReadFile(n.path(lockedFile)) // absent if all are open
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+}
