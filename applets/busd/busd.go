@@ -20,11 +20,17 @@ import (
 
 // Main serves the socket that systemd passes, until it is signalled.
 func Main(c *cli.Call) error {
-	operands, err := c.Options("", "systemctl start dbus.service").Parse()
+	var prepare bool
+	o := c.Options("", "systemctl start dbus.service")
+	o.Flag(&prepare, 0, "prepare-for-shutdown", "announce a shutdown on the running bus, and wait for its inhibitor locks (run by corebox-inhibitors.service)")
+	operands, err := o.Parse()
 	if err != nil {
 		return err
 	} else if len(operands) > 0 {
 		return cli.Usagef("cannot use operand %q; see '%s --help'", operands[0], c.Name)
+	}
+	if prepare {
+		return bus.PrepareForShutdown(context.Background(), bus.SystemAddress)
 	}
 	var listener *net.UnixListener
 	if listeners, err := activation.Listeners(); err == nil && len(listeners) == 1 {

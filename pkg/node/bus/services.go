@@ -23,6 +23,8 @@ const (
 type services struct {
 	bus  *Bus
 	conn *dbus.Conn
+
+	inhibitors *inhibitors
 }
 
 type methods = map[string]any
@@ -33,15 +35,19 @@ func (b *Bus) Provide(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot connect to the bus: %w", err)
 	}
-	s := services{b, conn}
+	s := services{b, conn, newInhibitors(ctx)}
 	login := methods{"SetWallMessage": func(string, bool) *dbus.Error { return nil }} // precedes every shutdown
 	// After any other error, some versions of systemctl shut down at once.
 	login["ScheduleShutdown"] = func(string, uint64) *dbus.Error {
 		return failure("NotSupported", "use a timer, as in 'systemd-run --on-active=5m systemctl reboot'")
 	}
+	login["Inhibit"], login["ListInhibitors"] = s.inhibit, s.listInhibitors
 	for _, verb := range []string{"Reboot", "PowerOff", "Halt"} {
 		login[verb] = func(caller dbus.Sender, _ bool) *dbus.Error { return s.shutDown(caller, verb, 0) }
 		login[verb+"WithFlags"] = func(caller dbus.Sender, flags uint64) *dbus.Error { return s.shutDown(caller, verb, flags) }
+	}
+	if err := s.exportShutdown(); err != nil {
+		return fmt.Errorf("cannot provide %s: %w", loginName, err)
 	}
 	for _, o := range []struct {
 		name, path, face string
@@ -132,7 +138,7 @@ func (s services) shutDown(caller dbus.Sender, verb string, flags uint64) *dbus.
 		target = "kexec"
 	}
 	log.WithField("target", target).Info("shutdown requested")
-	return s.start(target+".target", "replace-irreversibly")
+	return s.startShutdown(target + ".target")
 }
 
 // setHostname serves networkd, which passes the name in a lease. The unit reads it there,
