@@ -34,7 +34,7 @@ func TestWhoMayUseDocker(t *testing.T) {
 	now := time.Now()
 	for role, allowed := range map[layout.Role]bool{
 		layout.Operator: true, layout.Engine: true,
-		layout.Node: false, layout.Application: false, layout.Reader: false, layout.Replica: false,
+		layout.Node: false, layout.Application: false, layout.Reader: false, layout.Replica: false, layout.Kubernetes: false,
 		"": false, "Operator": false, "operators": false,
 	} {
 		err := mayUseDocker(env, issue(trusted, role, "valid", now))

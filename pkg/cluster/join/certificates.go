@@ -164,6 +164,7 @@ func (h Host) issue(s local.State) error {
 		{local.ReplicaFile, layout.Replica, "kvd"},
 		{local.OperatorFile, layout.Operator, ""},
 		{local.EngineFile, layout.Engine, "docker"},
+		{local.KubernetesFile, layout.Kubernetes, ""},
 		{local.NodeFile, layout.Node, ""},
 	} {
 		if h.due(s, c.file) {
@@ -183,7 +184,7 @@ func (h Host) issue(s local.State) error {
 			return err
 		}
 	}
-	return nil
+	return h.write(local.KubernetesCAFile, s.Trust.CAs, 0o644)
 }
 
 // share lets a group read a file, if the node has that group.

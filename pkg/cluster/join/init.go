@@ -180,7 +180,7 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 			}
 		}
 		err = h.remove(updateDropIn, foundingFile, takeoverFile, local.NextKeyFile, local.StoreEnvFile, local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile,
-			local.ApplicationFile, local.NodeFile, local.KeyFile, local.CAFile, local.PolicyFile, local.NoStoreFile, local.StateFile)
+			local.KubernetesFile, local.KubernetesCAFile, local.ApplicationFile, local.NodeFile, local.KeyFile, local.CAFile, local.PolicyFile, local.NoStoreFile, local.StateFile)
 		if err != nil {
 			return err
 		}

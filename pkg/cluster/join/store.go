@@ -57,7 +57,7 @@ func (h Host) storeEnv(s local.State) []string {
 func (h Host) converge(ctx context.Context, s local.State) error {
 	if s.Expelled != "" {
 		stopErr := h.disableStore(ctx) // the keys go even if kvd does not stop
-		return errors.Join(stopErr, h.remove(local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile))
+		return errors.Join(stopErr, h.remove(local.SignerFile, local.OperatorFile, local.EngineFile, local.KubernetesFile, local.ReplicaFile))
 	}
 	if s.Node.Replica {
 		if err := h.issue(s); err != nil {
@@ -91,7 +91,7 @@ func (h Host) dropReplica(ctx context.Context) error {
 	if err := h.setStoreAside(ctx, "before-demotion"); err != nil {
 		return err
 	}
-	return h.remove(local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile, local.StoreEnvFile)
+	return h.remove(local.SignerFile, local.OperatorFile, local.EngineFile, local.KubernetesFile, local.ReplicaFile, local.StoreEnvFile)
 }
 
 // disableStore stops kvd, and keeps it from starting.

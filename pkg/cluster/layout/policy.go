@@ -7,6 +7,7 @@ func Policy(revoked []string) *policy.Policy {
 	nodes := []string{string(Node)}
 	writers := []string{string(Node), string(Application)}
 	everybody := []string{string(Node), string(Application), string(Reader)}
+	kubernetes := []string{string(Kubernetes)}
 	return &policy.Policy{
 		Format: 1, Admin: string(Operator), Anonymous: string(Application), Trusted: nodes, Revoked: revoked,
 		Rules: []policy.Rule{
@@ -19,6 +20,7 @@ func Policy(revoked []string) *policy.Policy {
 			{Prefix: Updates, Read: everybody, Write: nodes},
 			{Prefix: Groups, Read: nodes},
 			{Prefix: Secrets},
+			{Prefix: KubernetesKeys, Read: kubernetes, Write: kubernetes},
 		},
 	}
 }

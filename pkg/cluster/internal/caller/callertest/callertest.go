@@ -87,7 +87,7 @@ func (c *Cluster) Callers(role layout.Role) map[string]Caller {
 		"expired":        {Certificate: c.issue(c.current, Name, ID, role, now.Add(-2*time.Hour))},
 		"not yet valid":  {Certificate: c.issue(c.current, Name, ID, role, now.Add(2*time.Hour))},
 	}
-	for _, other := range []layout.Role{layout.Operator, layout.Node, layout.Application, layout.Reader, layout.Replica, layout.Engine} {
+	for _, other := range []layout.Role{layout.Operator, layout.Node, layout.Application, layout.Reader, layout.Replica, layout.Engine, layout.Kubernetes} {
 		callers["role "+string(other)] = Caller{Certificate: c.Issue(Name, ID, other), Allowed: other == role}
 	}
 	return callers
