@@ -1,72 +1,182 @@
 //go:build full
 
-// Package kubernetes tests docs/kubernetes.md with the real Kubernetes, in namespaces.
 package kubernetes
 
 import (
-	"context"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// excerpt returns the first group of a pattern in a file of docs.
-func excerpt(t *testing.T, file, pattern string) string {
-	t.Helper()
-	text, err := os.ReadFile("../../docs/" + file)
-	match := regexp.MustCompile(pattern).FindSubmatch(text)
-	if match == nil {
-		t.Fatalf("cannot find %q in %s: %v", pattern, file, err)
-	}
-	return string(match[1])
+// TestKubernetesCluster takes one cluster through all steps, because starting it is the expensive part.
+func TestKubernetesCluster(t *testing.T) {
+	c := newCluster(t)
+	c.step("group config", c.installKubernetes)
+	c.step("Services and DNS", c.checkServices)
+	c.step("keys", c.checkKeys)
+	c.step("StatefulSet", c.checkStatefulSet)
+	c.step("graceful shutdown", c.checkGracefulShutdown)
+	c.step("rolling update", c.checkRollingUpdate)
+	c.step("loss of a control-plane node", c.checkLoss)
 }
 
-func TestDeploymentOnTwoNodes(t *testing.T) {
-	fetch := exec.Command("./fetch")
-	fetch.Stderr = t.Output()
-	programs, err := fetch.Output()
-	if err != nil {
-		t.Fatal(err)
+const inShop = "kubectl exec deployment/shop -- "
+
+func (c *cluster) checkServices() {
+	first := c.nodes[0]
+	first.apply("shop.yaml")
+	first.await("3/3", "kubectl get deployment shop")
+	first.await("serving", "kubectl logs deployment/shop")
+	clusterIP := first.run("kubectl get service stock -o 'jsonpath={.spec.clusterIP}'")
+	for _, n := range c.nodes {
+		c.await("the NodePort of "+n.name+" serves", func() error { return order(n.address) })
+		n.await("served by shop-", "curl -fsS -m 20 http://"+clusterIP)
 	}
-	here, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
+	// A pod on one node reaches those on the others, the nodes' DNS, and other hosts through NAT.
+	for pod := range strings.FieldsSeq(first.run("kubectl get pods -l app=shop -o 'jsonpath={.items[*].status.podIP}'")) {
+		first.await("served by shop-", inShop+"timeout 20 wget -qO- http://"+pod)
 	}
-	dir := t.TempDir()
-	const indent = "\n          "
-	for name, text := range map[string]string{
-		"kubeadm.yaml":  strings.ReplaceAll(excerpt(t, "kubernetes.bu", `kubeadm.yaml\n.*\n.*inline: \|((?:`+indent+`.*)+)`), indent, "\n"),
-		"pods.conflist": excerpt(t, "kubernetes.md", "(?s)```json\n(.*?)```"),
+	first.await(c.nodes[3].address, inShop+"nslookup -type=a node4.node.corebox.")
+	first.await(subnet, inShop+"timeout 20 wget -qO- http://"+gateway+"/client")
+}
+
+// checkKeys tries a real Secret. TestKubernetesKeys in pkg/cluster/clustertest has every role and request.
+func (c *cluster) checkKeys() {
+	const key = "/corebox/cluster/kubernetes/secrets/default/password"
+	first, worker := c.nodes[0], c.nodes[3]
+	first.run("kubectl create secret generic password --from-literal password=hunter2")
+	for _, n := range c.nodes[:3] {
+		n.await("hunter2", "kvctl get "+key)
+	}
+	for _, refused := range []struct {
+		n      *node
+		script string
+	}{
+		{first, "sudo -u core kvctl get " + key},
+		{first, "sudo -u core kvctl put " + key + " x"},
+		{first, "sudo -u core cat /var/lib/corebox/cluster/kubernetes/client.pem"},
+		{worker, "kvctl get " + key},
+		{worker, "kvctl del " + key},
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+		output, err := refused.n.try(refused.script)
+		if err == nil || !strings.Contains(strings.ToLower(output), "permission denied") {
+			c.t.Errorf("%s on %s was not refused: %s", refused.script, refused.n.name, output)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-		"sh", here+"/testdata/cluster.sh", here+"/../../build/corebox", strings.TrimSpace(string(programs)), here+"/testdata")
-	cmd.Dir, cmd.Stderr = dir, t.Output()
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "KUBELET_EXEC_START=" + excerpt(t, "kubernetes.bu", `ExecStart=((?:.*\\\n)*.*)`)}
-	output, err := cmd.Output()
-	want := regexp.MustCompile(`^node/node1 condition met
-node/node2 condition met
-node1 runs corebox://.*
-node2 runs corebox://.*
-deployment.apps/web created
-deployment "web" successfully rolled out
-from node1: hello from node2
-log: serving
-in kvd: /registry/deployments/default/web
-deployment.apps "web" deleted.*
-left on node2: 0
-$`)
-	if err != nil || !want.Match(output) {
-		logs, _ := exec.Command("sh", "-c", `cd "$0"; tail -n 20 *.log node*/log/*.log node*/log/pods/*/*/*.log`, dir).CombinedOutput()
-		t.Errorf("%v; got:\n%s\nwant:\n%s\n%s", err, output, want, logs)
+	first.run(`kubectl run reader --image busybox:test --restart Never --overrides '{"spec": {"hostNetwork": true, "nodeName": "node1"}}' -- wget -qO- http://127.0.0.1:2379/v2/keys` + key)
+	first.await("server returned error: HTTP/1.1 40", "kubectl logs reader")
+	first.run("kubectl delete pod reader")
+}
+
+// awaitLedger waits until the StatefulSet's volume has recorded so many starts.
+func (c *cluster) awaitLedger(starts int) {
+	c.t.Helper()
+	c.nodes[0].await(strings.TrimSpace(strings.Repeat("start\n", starts)), inShop+"timeout 20 wget -qO- http://ledger-0.ledger/")
+}
+
+func (c *cluster) checkStatefulSet() {
+	c.nodes[0].apply("ledger.yaml")
+	c.awaitLedger(1)
+	c.nodes[0].run("kubectl delete pod ledger-0")
+	c.awaitLedger(2)
+}
+
+// checkGracefulShutdown begins one shutdown through logind's interface, and one as the updater and the power button do.
+func (c *cluster) checkGracefulShutdown() {
+	first, worker := c.nodes[0], c.nodes[3]
+	for i, command := range []string{"reboot", "systemctl start --no-block poweroff.target"} {
+		first.apply("slow.yaml")
+		first.await("Running", "kubectl get pod slow")
+		worker.run("rm -f /var/log/slow")
+		_, _ = worker.try(command) // the shutdown may kill it
+		c.awaitShutdown(worker)
+		if log := c.read(worker.dir + "/var/log/slow"); log != "preStop\nstopped\n" {
+			c.t.Errorf("after %q, the pod has logged %q", command, log)
+		}
+		worker.boot()
+		first.await("imminent node shutdown", "kubectl get pod slow -o 'jsonpath={.status.message}'")
+		first.run("kubectl delete pod slow")
+		c.awaitReady()
+		c.awaitLedger(3 + i)
 	}
+}
+
+// awaitShutdown returns the first of some nodes to have shut down.
+func (c *cluster) awaitShutdown(nodes ...*node) (off *node) {
+	c.t.Helper()
+	c.await("a node shuts down", func() error {
+		i := slices.IndexFunc(nodes, (*node).hasShutDown)
+		if i < 0 {
+			return errors.New("all are running")
+		}
+		off = nodes[i]
+		return nil
+	})
+	off.cutPower()
+	return off
+}
+
+func (c *cluster) checkRollingUpdate() {
+	first := c.nodes[0]
+	for _, n := range c.nodes {
+		n.run(`mkdir -p /etc/corebox/services.d; printf 'PORT=30080\nCHECK=http /\nTIMEOUT=20s\n' >/etc/corebox/services.d/shop.conf`)
+	}
+	first.await("3/3", "kubectl get deployment shop")
+	first.awaitLines(4, "30080/tcp", "nodectl services shop")
+	stop := c.sendOrders()
+	c.publish("2")
+	for range c.nodes {
+		n := c.awaitShutdown(c.nodes...)
+		c.t.Log(time.Now().Format(time.TimeOnly), n.name, "reboots")
+		c.checkDrained(n)
+		n.boot()
+	}
+	for _, n := range c.nodes {
+		n.await("completed", "updatectl history")
+	}
+	c.awaitReady() // a cordoned node does not count
+	sent, failures := stop()
+	c.t.Logf("%d of %d requests failed", len(failures), sent)
+	c.check(errors.Join(failures...))
+	c.awaitLedger(5)
+}
+
+// checkDrained fails unless a node is the only one that is cordoned, and has no workloads left.
+func (c *cluster) checkDrained(n *node) {
+	other := c.nodes[0]
+	if n == other {
+		other = c.nodes[1]
+	}
+	other.await("", "kubectl get --raw /readyz")
+	if cordoned := other.run("kubectl get nodes --field-selector spec.unschedulable=true -o name"); cordoned != "node/"+n.name {
+		c.t.Errorf("%s reboots, and these are cordoned: %q", n.name, cordoned)
+	}
+	if left := other.run("kubectl get pods -o name --field-selector spec.nodeName=" + n.name); left != "" {
+		c.t.Errorf("%s reboots with %s", n.name, left)
+	}
+}
+
+// checkLoss cuts the power of the node that leads the controllers.
+func (c *cluster) checkLoss() {
+	holder := c.nodes[0].run("kubectl get lease -n kube-system kube-controller-manager -o 'jsonpath={.spec.holderIdentity}'")
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return strings.HasPrefix(holder, n.name+"_") })
+	if i < 0 {
+		c.t.Fatalf("no node is the leader %q", holder)
+	}
+	lost, other := c.nodes[i], c.nodes[(i+1)%3]
+	lost.cutPower()
+	other.await("NotReady", "kubectl get node "+lost.name)
+	other.await("hunter2", "kubectl get secret password -o 'jsonpath={.data.password}' | base64 -d")
+	other.await("", "kubectl rollout restart deployment shop")
+	other.await("successfully rolled out", "kubectl rollout status --watch=false deployment shop")
+	for _, n := range c.nodes {
+		if n != lost {
+			c.await(fmt.Sprintf("the NodePort of %s serves", n.name), func() error { return order(n.address) })
+		}
+	}
+	lost.boot()
+	c.awaitReady()
 }
