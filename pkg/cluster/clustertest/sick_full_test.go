@@ -50,3 +50,16 @@ func TestRestartOfNodedKeepsServices(t *testing.T) {
 		t.Errorf("the service was registered since revision %d, and now since %d", since, sinceAfter)
 	}
 }
+
+func TestDemotionCountsNoFrozenReplica(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 3)
+	a := c.Nodes[0]
+	c.AwaitVoters(a, 3)
+	cure := frozen(t, c, c.Nodes[1])
+	defer cure()
+	await(t, a, "n2: replica: this node's kvd is stopped", "nodectl", "nodes")
+	refused(t, a, "would have no quorum", "nodectl", "demote", "n3")
+	put(t, a, "/key", "value")
+	await(t, a, "n3 10.77.0.3 healthy voter", "nodectl", "nodes")
+}

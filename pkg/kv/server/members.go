@@ -31,8 +31,11 @@ func (s *Server) AddMember(ctx context.Context, r *etcdserverpb.MemberAddRequest
 		return nil, rpctypes.ErrGRPCTooManyLearners
 	}
 	next := cluster.Member{ID: cluster.MemberID(r.PeerURLs, s.config.Token, time.Now()), PeerURLs: r.PeerURLs, IsLearner: r.IsLearner || chosen}
-	if err := c.CheckAdd(next.IsLearner, s.steady); err != nil && !chosen && !s.config.LooseMembership {
-		return nil, err
+	if !chosen {
+		err := s.checkQuorumAfter(ctx, func(steady func(uint64) bool) error { return c.CheckAdd(next.IsLearner, steady) })
+		if err != nil {
+			return nil, err
+		}
 	}
 	err := s.changeMembers(ctx, cluster.Step{Verb: cluster.Add, Member: next})
 	if err != nil {
@@ -43,7 +46,8 @@ func (s *Server) AddMember(ctx context.Context, r *etcdserverpb.MemberAddRequest
 
 // RemoveMember takes a member out for ever.
 func (s *Server) RemoveMember(ctx context.Context, id uint64) error {
-	if err := s.Cluster().CheckRemove(id, s.alive(id), s.steady); err != nil && !s.config.LooseMembership {
+	c, there := s.Cluster(), s.alive(id)
+	if err := s.checkQuorumAfter(ctx, func(steady func(uint64) bool) error { return c.CheckRemove(id, there, steady) }); err != nil {
 		return err
 	}
 	// A leader steps down when its removal commits. If the one other voter missed that, it could
