@@ -13,6 +13,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/server"
 )
 
+// maxBump keeps the revision far from an overflow.
+const maxBump = 1_000_000_000_000_000
+
 func (t *tool) recover() *ucli.Command {
 	return &ucli.Command{
 		Name: "recover", ArgsUsage: "DIR", Usage: "Recover from permanent quorum loss with one member's data",
@@ -20,6 +23,7 @@ func (t *tool) recover() *ucli.Command {
 		Flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "name", Usage: "member `NAME` (default: unchanged)"},
 			&ucli.StringFlag{Name: "initial-advertise-peer-urls", Usage: "peer `URLS` to advertise (default: unchanged)"},
+			&ucli.Int64Flag{Name: "bump-revision", Usage: "raise the revision by `NUMBER` and compact the history, so that watchers list again"},
 			&ucli.BoolFlag{Name: "yes", Usage: "do not prompt for confirmation"},
 		},
 		Action: offline(operands{1, 1, "recover needs one data directory"}, t.recoverFrom),
@@ -28,6 +32,10 @@ func (t *tool) recover() *ucli.Command {
 
 func (t *tool) recoverFrom(flags *ucli.Context) error {
 	dir := flags.Args().First()
+	bump := flags.Int64("bump-revision")
+	if bump < 0 || bump > maxBump {
+		return exitcode.Errorf(exitcode.BadArgs, "--bump-revision must be from 0 to %d", int64(maxBump))
+	}
 	if !server.Exists(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "log/member.json")); err == nil {
 			return exitcode.Errorf(exitcode.Failure, "cannot recover from %s: this member has never been part of a quorum; move the directory away, and bootstrap or restore it as a cluster of one", dir)
@@ -37,9 +45,9 @@ func (t *tool) recoverFrom(flags *ucli.Context) error {
 	if !flags.Bool("yes") && !t.Ask("writes that only other members have will be lost; recover from the data in %s alone", dir) {
 		return exitcode.Silent
 	}
-	loss, err := server.Recover(server.Config{
+	loss, err := server.RecoverAhead(server.Config{
 		Dir: dir, Name: flags.String("name"), PeerURLs: strings.FieldsFunc(flags.String("initial-advertise-peer-urls"), func(r rune) bool { return r == ',' }),
-	})
+	}, bump)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 func (c clusterVerbs) membershipCommands() []*ucli.Command {
@@ -118,14 +119,15 @@ func (c clusterVerbs) settings(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) printSettings(ctx *ucli.Context, s registry.Settings) error {
+	s.Heartbeat = s.HeartbeatOrDefault()
 	reapAfter := "never"
 	if s.ReapAfter > 0 {
-		reapAfter = s.ReapAfter.String()
+		reapAfter = span.Format(s.ReapAfter)
 	}
 	return printRows(c.Out, ctx, s, [][]string{
 		{"replicas", strconv.Itoa(s.MaxReplicas)},
-		{"cert-lifetime", s.CertLifetime.String()},
+		{"cert-lifetime", span.Format(s.CertLifetime)},
 		{"reap-after", reapAfter},
-		{"heartbeat", s.HeartbeatOrDefault().String()},
+		{"heartbeat", span.Format(s.Heartbeat)},
 	})
 }

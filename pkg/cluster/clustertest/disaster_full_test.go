@@ -225,3 +225,50 @@ func TestPromoteDemoteAndReap(t *testing.T) {
 	d.PowerOn()
 	await(t, d, "state expelled", "nodectl", "cluster")
 }
+
+// TestRecoverEndsWatchesFromLostRevisions recovers on a replica that was behind.
+func TestRecoverEndsWatchesFromLostRevisions(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 3)
+	a, behind := c.Nodes[0], c.Nodes[2]
+	c.AwaitVoters(a, 3)
+	put(t, behind, "/key", "kept")
+	behind.PowerOff()
+	put(t, a, "/key", "lost")
+	seen, err := a.Store().Get(deadline(t), "/key")
+	must(t, err)
+	destroy(a)
+	destroy(c.Nodes[1])
+	behind.PowerOn()
+	behind.MustRun("nodectl", "recover", "--yes")
+	await(t, behind, "kept", "kvctl", "get", "/key")
+	refused(t, behind, "compacted", "timeout", "60", "kvctl", "watch", "/key", "--rev", strconv.FormatInt(seen.Header.Revision+1, 10))
+
+	// The backups go on from the new revision, and a new replica gets it.
+	put(t, behind, "/key", "later")
+	backups := behind.Root.Path("/var/lib/kvd-backups")
+	awaitBackup(t, behind, backups)
+	behind.MustRun("kvctl", "backup", "verify", backups)
+	next := add(c)
+	next.MustRun("nodectl", "join", behind.MustRun("nodectl", "ticket"))
+	await(t, next, `"revision":1000000`, "kvctl", "get", "/key", "-w", "json")
+}
+
+func TestRestoreOnARemovedNode(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 2)
+	a, removed := c.Nodes[0], c.Nodes[1]
+	put(t, a, "/key", "restored")
+	removed.PowerOff()
+	a.MustRun("nodectl", "remove", "n2")
+	backup := saveSnapshot(t, a)
+	destroy(a)
+	removed.PowerOn()
+	removed.WriteFile("/cut.db", "the start of a snapshot")
+	refused(t, removed, "is truncated, compressed or not a file of", "nodectl", "init", "--from-backup", "cut.db", "--set-aside")
+	refused(t, removed, "nodectl leave --force", "nodectl", "init", "--from-backup", backup, "--set-aside")
+	removed.MustRun("nodectl", "leave", "--force")
+	removed.MustRun("nodectl", "init", "--from-backup", backup)
+	await(t, removed, "restored", "kvctl", "get", "/key")
+	await(t, removed, "cert-lifetime 30d", "nodectl", "settings")
+}

@@ -29,7 +29,11 @@ func (b Backup) restore(ctx context.Context, o snapshot.Options) (string, error)
 		if len(b.Identities) > 0 || b.Point != (snapshot.Point{}) {
 			return "", fmt.Errorf("%s is a snapshot file, which is not encrypted and has only one state", b.Location)
 		}
-		return "the snapshot " + b.Location, snapshot.Restore(b.Location, o)
+		err := snapshot.Restore(b.Location, o)
+		if errors.Is(err, snapshot.ErrNoChecksum) {
+			return "", fmt.Errorf("%s is truncated, compressed or not a file of 'kvctl snapshot save'; for continuous backups, give their directory", b.Location)
+		}
+		return "the snapshot " + b.Location, err
 	}
 	backups, err := snapshot.OpenBackups(b.Location, b.Identities)
 	if err != nil {

@@ -117,6 +117,9 @@ func accepts(ctx context.Context, address netip.AddrPort) bool {
 
 // soleGrant returns a grant for heir as the only replica. Its trust is newer than any survivor's.
 func soleGrant(heir registry.Node, settings registry.Settings, known authority.Testimony) (g authority.Grant, err error) {
+	if _, revoked := known.Trust.Revoked[heir.ID]; revoked {
+		return g, errors.New("this node was removed from the cluster, and its certificates are revoked: run 'sudo nodectl leave --force', and then restore a backup on it")
+	}
 	heir.Replica, heir.WatchOnly, heir.Leaving = true, false, false
 	settings.Replicas = map[string]netip.Addr{heir.Name: heir.Address}
 	known.Trust.Serial = max(known.Trust.Serial+1, heir.KeySerial, time.Now().UnixMilli())
@@ -210,7 +213,7 @@ func (h Host) recoverStore(ctx context.Context, g authority.Grant) error {
 	if err := os.Chown(dir, os.Geteuid(), os.Getegid()); err != nil {
 		return err
 	}
-	loss, err := server.Recover(server.Config{Dir: dir, PeerURLs: []string{local.URL(g.Node.Address, layout.PeerPort)}})
+	loss, err := server.RecoverAhead(server.Config{Dir: dir, PeerURLs: []string{local.URL(g.Node.Address, layout.PeerPort)}}, revisionBump)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,12 @@ type Loss struct {
 // Recover makes the stopped member in config.Dir a cluster of its own, when so many others
 // are lost for good that no leader can be elected. All others can then be added anew. It does
 // nothing to a member that is alone. The member keeps its name and URLs unless config has others.
-func Recover(config Config) (loss Loss, err error) {
+func Recover(config Config) (loss Loss, err error) { return RecoverAhead(config, 0) }
+
+// RecoverAhead is Recover that also raises the revision by bump, and compacts the history, if bump
+// is positive. Clients may have seen revisions that only the lost members had. Their watches then
+// fail as compacted, where they would otherwise miss the writes that take those revisions again.
+func RecoverAhead(config Config, bump int64) (loss Loss, err error) {
 	s := &Server{config: config.withDefaults(), measures: newMeasures()}
 	me, err := readIdentity(config.Dir)
 	if err == nil && me == nil {
@@ -102,17 +107,46 @@ func Recover(config Config) (loss Loss, err error) {
 	if err := machine.SetCluster(next); err != nil {
 		return loss, err
 	}
+	if bump > 0 { // the log's transactions compare revisions from before the bump
+		if err := replay(machine, state.Entries, index); err != nil {
+			return loss, err
+		}
+		index, term = loss.Index, loss.Term
+	}
 	// Another name for the cluster keeps the old members from speaking to it.
 	me.Cluster, me.Known, me.Peers = cluster.ID([]uint64{me.Cluster, uint64(time.Now().UnixNano())}), true, nil
 	if err := me.write(s.config.Dir); err != nil {
 		return loss, err
 	}
 	batch := machine.TakeBatch()
+	if bump > 0 {
+		if err := machine.Bump(s.backend, batch, bump); err != nil {
+			return loss, err
+		}
+	}
 	batch.Delete(backend.Removed, []byte(peer.Hex(me.Member)))
 	if err := putConfState(batch, next.ConfState()); err != nil {
 		return loss, err
 	}
 	return loss, s.backend.Commit(batch, index, term)
+}
+
+// replay applies the requests in the entries behind index.
+func replay(machine *apply.Machine, entries []*raftpb.Entry, index uint64) error {
+	for _, e := range entries {
+		if e.GetIndex() <= index || e.GetType() != raftpb.EntryNormal || len(e.Data) == 0 {
+			continue
+		}
+		r, err := decodeRequest(e.Data)
+		if err != nil {
+			return unknownEntry(e, err)
+		}
+		_, err = machine.Apply(r, time.Now())
+		if errors.Is(err, apply.ErrUnknown) { // any other error is what the client got
+			return unknownEntry(e, err)
+		}
+	}
+	return nil
 }
 
 // afterChanges returns the cluster after the membership changes in the entries behind index.

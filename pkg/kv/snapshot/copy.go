@@ -21,6 +21,9 @@ func create(path string, write func(io.Writer) error) error {
 	return errors.Join(err, f.Close())
 }
 
+// ErrNoChecksum says that a file does not end as a snapshot does. The text is etcdutl's.
+var ErrNoChecksum = errors.New("snapshot missing hash but --skip-hash-check=false")
+
 // copyChecked copies the store out of a snapshot file, and fails at the end when its
 // checksum is wrong or missing, unless skip is set.
 func copyChecked(to io.Writer, path string, skip bool) error {
@@ -37,7 +40,7 @@ func copyChecked(to io.Writer, path string, skip bool) error {
 	if hasSum(size) {
 		size -= sha256.Size
 	} else if !skip {
-		return errors.New("snapshot missing hash but --skip-hash-check=false")
+		return ErrNoChecksum
 	}
 	sum := sha256.New()
 	if _, err := io.CopyN(io.MultiWriter(to, sum), f, size); err != nil {

@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -98,7 +97,7 @@ func prepare(db string, bump int64, more func(*backend.Backend, *apply.Machine) 
 		}
 	}
 	batch := machine.TakeBatch()
-	if err := compact(b, machine, batch, bump); err != nil {
+	if err := machine.Bump(b, batch, bump); err != nil {
 		return err
 	}
 	for _, bucket := range []backend.Bucket{backend.Members, backend.Removed, backend.Cluster, backend.Alarms} {
@@ -111,41 +110,4 @@ func prepare(db string, bump int64, more func(*backend.Backend, *apply.Machine) 
 		}
 	}
 	return b.Commit(batch, 0, 0) // entry 0: the log begins anew
-}
-
-// compact ends a compaction that etcd had begun, or makes the one that belongs to a bump.
-func compact(b *backend.Backend, machine *apply.Machine, batch *backend.Batch, bump int64) error {
-	view := machine.Store.View()
-	rev := int64(0)
-	if scheduled := b.Get(backend.Meta, backend.MetaScheduledCompact); len(scheduled) >= 8 {
-		rev = int64(binary.BigEndian.Uint64(scheduled))
-	}
-	if bump > 0 {
-		rev = view.Rev
-	}
-	if rev > view.Compacted {
-		gone, err := machine.Store.Compact(rev)
-		if err != nil {
-			return err
-		}
-		for _, v := range gone {
-			batch.DeleteVersion(v)
-		}
-	}
-	if bump > 0 {
-		deletions, _ := machine.Store.View().Changes(rev) // no watch can start there any more
-		for _, v := range deletions {
-			if v.Deleted() {
-				batch.DeleteVersion(v)
-			}
-		}
-		rev += bump
-		batch.Put(backend.Keys, backend.Revision(rev, 0, false), nil) // etcd's mark: a change of no key
-	}
-	if rev > view.Compacted {
-		compacted := backend.Revision(rev, 0, false)
-		batch.Put(backend.Meta, []byte(backend.MetaScheduledCompact), compacted)
-		batch.Put(backend.Meta, []byte(backend.MetaFinishedCompact), compacted)
-	}
-	return nil
 }
