@@ -123,6 +123,9 @@ func renderTemplate(c *cli.Call, ctx *ucli.Context) error {
 	if ctx.NArg() != 1 {
 		return cli.Usagef("give one template file")
 	}
+	for _, mistake := range discovery.LintTemplateFile(ctx.Args().First()) {
+		_, _ = fmt.Fprintf(c.Err, "%s: warning: %s\n", c.Name, mistake) // only a note
+	}
 	state, _ := local.FindRoot().State() // on a workstation, self is empty
 	return withStore(ctx, func(store *clientv3.Client) error {
 		content, err := discovery.Render(ctx.Context, store, state.Node.Name, ctx.Args().First())

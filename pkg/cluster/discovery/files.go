@@ -47,6 +47,9 @@ func CheckFile(path, text string) (err error) {
 // CheckTemplate parses the text of a template.
 func CheckTemplate(path, text string) error { return render.Check(filepath.Base(path), text) }
 
+// LintTemplate returns the mistakes in a valid template that fail a rendering only once it reaches them.
+func LintTemplate(path, text string) []string { return render.Lint(filepath.Base(path), text) }
+
 // TemplatePaths returns the SOURCE and DESTINATION of a file, if it is a valid .conf of TemplatesDir.
 func TemplatePaths(path, text string) (source, destination string, ok bool) {
 	if filepath.Dir(path) != TemplatesDir || filepath.Ext(path) != ".conf" || filepath.Base(path)[0] == '.' {

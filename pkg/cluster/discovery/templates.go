@@ -20,6 +20,15 @@ import (
 
 const maxTemplates = 64
 
+// LintTemplateFile is LintTemplate for a file. Render reports one that cannot be read.
+func LintTemplateFile(path string) []string {
+	text, err := dirwatch.Read(path, render.MaxSource)
+	if err != nil {
+		return nil
+	}
+	return LintTemplate(path, text)
+}
+
 // Render expands the template in a file once, as noded would on the given node.
 func Render(ctx context.Context, store *clientv3.Client, node, path string) ([]byte, error) {
 	text, err := dirwatch.Read(path, render.MaxSource)

@@ -34,6 +34,9 @@ func (p *planner) lintTemplates() {
 		}
 		writers[destination] = name
 		p.lintTemplateSource(at, source)
+		for _, mistake := range discovery.LintTemplate(source, string(p.lookup(at, source).Data)) {
+			p.Warnf(at, "%s", mistake)
+		}
 		if err := discovery.CheckTemplateSecrets(name, string(p.wanted[name].Data), string(p.lookup(at, source).Data)); err != nil {
 			p.Errorf(at, "%v", err)
 		}

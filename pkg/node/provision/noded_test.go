@@ -72,3 +72,11 @@ func TestTemplatesConflictWithOtherConfigs(t *testing.T) {
 		}
 	}
 }
+
+// TestUnknownFieldIsAWarning keeps the config valid, because the template renders until the service has an instance.
+func TestUnknownFieldIsAWarning(t *testing.T) {
+	report := Check(corebox("templates.d/t.conf", "DESTINATION=/etc/out", "templates.d/t.tmpl", `{{range service "web"}}{{.Adress}}{{end}}`), applets)
+	if report.Failed() || !strings.Contains(report.String(), "there is no field Adress") {
+		t.Errorf("got %q", report)
+	}
+}

@@ -94,6 +94,7 @@ func FuzzExpand(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, text string) {
+		Lint("t", text)
 		got, err := Expand("t", text, "n1", fixed{})
 		if len(got) > MaxOutput || err != nil && got != nil || err == nil && Check("t", text) != nil {
 			t.Errorf("%d bytes, %v", len(got), err)
