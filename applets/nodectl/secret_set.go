@@ -1,6 +1,7 @@
 package nodectl
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -56,6 +57,7 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 			return err
 		}
 	}
+	var nodes []registry.Entry
 	edit := func(s *authority.Secret) error {
 		isNew := s.Version == ""
 		hasScope := ctx.IsSet("selector") || ctx.Bool("all")
@@ -67,16 +69,42 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		case !ctx.Bool("keep-value"):
 			s.Value = value
 		}
+		before := s.Spec
 		configure(&s.Spec)
+		if !isNew && reachesNodes(before, nodes) && !reachesNodes(s.Spec, nodes) {
+			return fmt.Errorf("no node earns a secret for the selector %s, so all nodes that have %s would lose it; 'nodectl secret delete' does that", s.Selector, name)
+		}
 		return nil
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
-		spec, err := a.SetSecret(call, name, edit)
-		if err != nil || ctx.Bool("no-wait") {
+		nodes, _, err = registry.List(call, a.Store)
+		if err != nil {
 			return err
+		}
+		spec, err := a.SetSecret(call, name, edit)
+		if err != nil {
+			return err
+		}
+		if isEchoed(value) {
+			_, _ = fmt.Fprintf(c.Err, "%s: the value ends with a newline, which is part of it; 'printf %%s' writes none\n", name) // only a note
+		}
+		if ctx.Bool("no-wait") {
+			return nil
 		}
 		return c.awaitDelivery(call, a, spec)
 	})
+}
+
+// reachesNodes reports whether any node earns a secret, be it running or not.
+func reachesNodes(spec authority.SecretSpec, nodes []registry.Entry) bool {
+	states := authority.SecretProgress(spec, nodes)
+	return len(states) > len(nodesIn(states, authority.SecretWithheld))
+}
+
+// isEchoed reports whether a value is one line with its newline, as echo and editors write a password.
+func isEchoed(value []byte) bool {
+	_, rest, found := bytes.Cut(value, []byte("\n"))
+	return found && len(rest) == 0
 }
 
 // secretSettings checks the options, and returns a function that applies those that were given.

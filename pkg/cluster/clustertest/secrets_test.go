@@ -91,6 +91,11 @@ func TestSecrets(t *testing.T) {
 	}
 	awaitFile(t, granted, "/run/db/db.conf", "password="+second)
 
+	// A mistyped selector does not take the secret from its nodes.
+	refused(t, replica, "would lose it", "nodectl", "secret", "set", "db", "--keep-value", "--selector", "role=bd")
+	await(t, replica, "db role=db 1/1", "nodectl", "secret", "list")
+	await(t, replica, "the value ends with a newline", "sh", "-c", "echo word | nodectl secret set echoed --selector role=none 2>&1")
+
 	// Only operators see or change secrets, and no node labels itself.
 	others := [][]string{{"env"}} // root on a watcher has the role node
 	for _, role := range []string{"application", "reader"} {
