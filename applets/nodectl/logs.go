@@ -16,6 +16,8 @@ import (
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/date"
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 // maxLogLines is the most that a node sends.
@@ -26,7 +28,7 @@ func logsFlags() []ucli.Flag {
 		&ucli.StringSliceFlag{Name: "unit", Aliases: []string{"u"}, Usage: "only the messages of `UNIT`; may be repeated"},
 		&ucli.StringFlag{Name: "container", Aliases: []string{"c"}, Usage: "the logs of the container `NAME` instead of the journal"},
 		&ucli.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: 100, DefaultText: "100; 10000 with --since", Usage: "the newest `NUMBER` of messages of each node, up to 10000"},
-		&ucli.DurationFlag{Name: "since", Usage: "only the messages of the last `DURATION`", DefaultText: "no limit"},
+		&ucli.StringFlag{Name: "since", Usage: "only the messages since `TIME`, such as 2026-05-01T12:00:00Z, or of the last 10m", DefaultText: "no limit"},
 		&ucli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing messages as they arrive"},
 	}
 }
@@ -37,6 +39,25 @@ type logEntry struct {
 	Node    string    `json:"node"`
 	Source  string    `json:"source"`
 	Message string    `json:"message"`
+}
+
+// parseSince reads a duration before now, or a time as date(1) does.
+func parseSince(text string, now time.Time) (time.Time, error) {
+	if ago, err := span.WithDays(text); err == nil {
+		if ago <= 0 {
+			return time.Time{}, cli.Usagef("--since must be greater than 0")
+		}
+		return now.Add(-ago), nil
+	}
+	since, err := date.Parse(text, now)
+	lacksUnit := strings.Trim(text, "0123456789 ") == "" // date would take it for a time of the day
+	if err != nil || lacksUnit {
+		return time.Time{}, cli.Usagef("invalid --since %.40q: use a duration such as 10m, or a time such as 2026-05-01T12:00:00Z", text)
+	}
+	if since.After(now) {
+		return time.Time{}, cli.Usagef("--since is in the future: %s", since.Format(time.RFC3339))
+	}
+	return since, nil
 }
 
 func logsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
@@ -54,8 +75,6 @@ func logsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
 	switch {
 	case lines < 0 || lines > maxLogLines:
 		return nil, cli.Usagef("--lines must be from 0 to %d", maxLogLines)
-	case ctx.IsSet("since") && ctx.Duration("since") <= 0:
-		return nil, cli.Usagef("--since must be greater than 0")
 	case ctx.IsSet("container") && ctx.String("container") == "":
 		return nil, cli.Usagef("--container needs a name")
 	case ctx.IsSet("since") && !ctx.IsSet("lines"):
@@ -63,7 +82,11 @@ func logsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
 	}
 	query.Set("lines", strconv.Itoa(lines))
 	if ctx.IsSet("since") {
-		query.Set("since", now.Add(-ctx.Duration("since")).UTC().Format(time.RFC3339Nano))
+		since, err := parseSince(ctx.String("since"), now)
+		if err != nil {
+			return nil, err
+		}
+		query.Set("since", since.UTC().Format(time.RFC3339Nano))
 	}
 	if ctx.IsSet("container") {
 		query.Set("container", ctx.String("container"))
