@@ -96,8 +96,12 @@ func explainStore(ctx *ucli.Context, err error) error {
 		}
 		return access.Diagnose(ctx.Context)
 	}
-	if report := local.FindRoot().Report(); report.Phase != local.Connected {
+	report := local.FindRoot().Report()
+	if report.Phase != local.Connected {
 		return fmt.Errorf("this node is %s: %s", report.Phase, report.Reason)
+	}
+	if report.Via.IsValid() {
+		return fmt.Errorf("%s; run the command again with sudo to use that replica too", report.Reason)
 	}
 	return errors.New("the store has no quorum, or did not respond in time")
 }

@@ -4,6 +4,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -18,6 +19,10 @@ func withStore(ctx *ucli.Context, use func(*clientv3.Client) error) error {
 	access, err := local.FindRoot().FindAccess(ctx.String("credentials"))
 	if err != nil {
 		return err
+	}
+	isRoot := ctx.String("credentials") == "" && access.Cert != ""
+	if via := local.FindRoot().Report().Via; isRoot && via.IsValid() {
+		access.Endpoints = []string{local.URL(via, layout.ClientPort)}
 	}
 	return access.Use(ctx.Context, use)
 }

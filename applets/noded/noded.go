@@ -25,7 +25,7 @@ func Main(c *cli.Call) error {
 	var check, verbose bool
 	o := c.Options("[FILE]", "noded\nnoded --check-config cluster.conf")
 	o.ShortHelp()
-	o.Flag(&check, 0, "check-config", "validate FILE, or this node's cluster.conf, and exit")
+	o.Flag(&check, 0, "check-config", "validate FILE, a cluster.conf or noded.conf, and exit; default: this node's cluster.conf")
 	o.Flag(&verbose, 0, "debug", "log debug messages")
 	operands, err := o.Parse()
 	root := local.FindRoot()
@@ -33,8 +33,7 @@ func Main(c *cli.Call) error {
 	case err != nil:
 		return err
 	case check && len(operands) <= 1:
-		_, err := agent.ReadConfig(append(operands, root.Path(local.ConfigFile))[0])
-		return err
+		return agent.CheckConfig(append(operands, root.Path(local.ConfigFile))[0])
 	case len(operands) > 0:
 		return cli.Usagef("unexpected operand %q; see '%s --help'", operands[len(operands)-1], c.Name)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodedconf"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -71,6 +72,22 @@ func ReadConfig(path string) (join.Config, error) {
 		return c, fmt.Errorf("%s: %w", path, err)
 	}
 	return c, nil
+}
+
+// CheckConfig validates a file named like nodedconf.File as that, and any other as local.ConfigFile.
+func CheckConfig(path string) error {
+	if filepath.Base(path) != filepath.Base(nodedconf.File) {
+		_, err := ReadConfig(path)
+		return err
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if _, err := nodedconf.Parse(string(text)); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
 }
 
 // protectConfig hides the token from other users: a config's files have mode 0644 by default.
@@ -166,7 +183,7 @@ func (a *agent) reportPhase(ctx context.Context, env *Env) {
 		case damage(problems) != "":
 			a.report(local.Damaged, damage(problems))
 		case session != nil && detour != nil:
-			a.report(local.Connected, detour.Error())
+			a.publishReport(local.Report{Phase: local.Connected, Reason: detour.Error(), Via: link.Replica.Addr()})
 		case session != nil:
 			a.report(local.Connected, "")
 		case why.store == "":
@@ -187,19 +204,22 @@ func (a *agent) reportPhase(ctx context.Context, env *Env) {
 	}
 }
 
-// report logs a change of the phase, and leaves it for nodectl.
 func (a *agent) report(phase local.Phase, reason string) {
+	a.publishReport(local.Report{Phase: phase, Reason: reason})
+}
+
+// publishReport logs a change of the phase, and leaves it for nodectl.
+func (a *agent) publishReport(report local.Report) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	report := local.Report{Phase: phase, Reason: reason}
 	if report == a.reported {
 		return
 	}
 	a.reported = report
-	if reason == "" {
-		a.Log.Info(phase)
+	if report.Reason == "" {
+		a.Log.Info(report.Phase)
 	} else {
-		a.Log.WithField("reason", reason).Warn(phase)
+		a.Log.WithField("reason", report.Reason).Warn(report.Phase)
 	}
 	path := a.Root.Path(local.ReportFile)
 	data, err := json.Marshal(report)

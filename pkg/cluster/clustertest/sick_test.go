@@ -125,6 +125,7 @@ func TestSickReplicaHarmsNobody(t *testing.T) {
 	}
 	survive(t, c, watcher, stopped, func(sick, healthy *node) {
 		await(t, healthy, "this node's kvd is stopped or has no quorum", "nodectl", "nodes")
+		await(t, sick, "heartbeat 5s", "nodectl", "settings", "--timeout", "5s") // through another replica
 		sick.WriteFile("/etc/corebox/services.d/late.conf", "PORT=80\nCHECK=none\n")
 		await(t, sick, sick.Address.String(), "dig", "+short", "@198.19.53.53", "late.service.corebox")
 	})

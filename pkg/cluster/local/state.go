@@ -64,6 +64,8 @@ func (r Root) Save(s State) error {
 type Report struct {
 	Phase  Phase  `json:"phase"`
 	Reason string `json:"reason,omitempty"`
+	// Via is the replica that noded is connected to while this node's own is not ready.
+	Via netip.Addr `json:"via,omitzero"`
 }
 
 // A Phase is how a node stands to its cluster.

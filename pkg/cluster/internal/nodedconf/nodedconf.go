@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
 
 // File holds the settings, in up to MaxSize bytes.
@@ -34,6 +36,10 @@ func (s *Settings) setMetricsListen(text string) error {
 	validHost := host == "" || host == "localhost" || addressErr == nil
 	if splitErr != nil || portErr != nil || port == 0 || !validHost {
 		return fmt.Errorf("%q is not [ADDRESS]:PORT, such as :9111 or 10.0.0.1:9111", text)
+	}
+	// After a boot, the metrics could take such a port first.
+	if slices.Contains([]uint64{layout.EnginePort, layout.ClientPort, layout.PeerPort, layout.JoinPort, layout.InspectPort}, port) {
+		return fmt.Errorf("the cluster itself uses port %d; choose another, such as 9111", port)
 	}
 	s.MetricsListen = text
 	return nil
