@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strconv"
 
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -23,6 +24,10 @@ func Ext4(c *cli.Call) error {
 	o := c.Options("DEVICE", "mkfs.ext4 -L data /dev/vdb")
 	o.Value(&options.Label, 'L', "", "LABEL", "set the label, up to 16 bytes")
 	o.Func(func(text string) (err error) { options.UUID, err = gpt.ParseGUID(text); return err }, 'U', "", "UUID", "set the UUID")
+	o.Func(func(text string) (err error) {
+		options.Reserved, err = parseReserved(text)
+		return err
+	}, 'm', "", "PERCENT", "reserve this share of the blocks for root (default: 1)")
 	o.Flag(&force, 'F', "", "erase an existing filesystem or partition table")
 	o.Flag(&quiet, 'q', "", "print nothing")
 	operands, err := o.Parse()
@@ -45,6 +50,14 @@ func Ext4(c *cli.Call) error {
 		_, err = fmt.Fprintf(c.Out, "Filesystem UUID: %v\n", gpt.GUID(options.UUID))
 	}
 	return err
+}
+
+func parseReserved(text string) (*uint8, error) {
+	percent, err := strconv.ParseUint(text, 10, 8)
+	if err != nil || percent > 50 {
+		return nil, errors.New("use a whole number from 0 to 50")
+	}
+	return new(uint8(percent)), nil
 }
 
 func checkDevice(device string, force bool) error {

@@ -84,6 +84,7 @@ type Identity struct {
 	HashSeed [16]byte // random; who can guess it can make directories slow
 	Created  time.Time
 	Label    *string // at most 16 bytes; STATE if nil
+	Reserved *uint8  // percentage of the blocks that only root may use; about 1 if nil
 }
 
 // Make makes a file system of Size bytes on a partition that Claim was called for. It

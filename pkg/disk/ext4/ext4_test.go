@@ -72,6 +72,22 @@ func isEmpty(t *testing.T, f *os.File) bool {
 	return empty
 }
 
+func TestReservedBlocks(t *testing.T) {
+	for percent, want := range map[uint8]string{0: "0", 1: "656", 50: "32768"} {
+		f := partition(t, Size)
+		if err := Claim(f); err != nil {
+			t.Fatal(err)
+		}
+		if err := Make(f, Identity{UUID: id.UUID, HashSeed: id.HashSeed, Created: id.Created, Reserved: &percent}); err != nil {
+			t.Fatal(err)
+		}
+		run(t, "e2fsck", "-fn", f.Name())
+		if info := run(t, "dumpe2fs", "-h", f.Name()); !strings.Contains(info, "Reserved block count:     "+want+"\n") {
+			t.Errorf("%d%% is not %s blocks:\n%s", percent, want, info)
+		}
+	}
+}
+
 func TestMake(t *testing.T) {
 	f := partition(t, Size)
 	if !isEmpty(t, f) {

@@ -80,6 +80,7 @@ func (b *blocks) fill(out []byte, at int64) error {
 // personalise writes id into a superblock, whose checksum is its last field.
 func personalise(superblock []byte, id Identity) {
 	const (
+		reserved = 0x08
 		uuid     = 0x68
 		label    = 0x78
 		hashSeed = 0xec
@@ -90,6 +91,9 @@ func personalise(superblock []byte, id Identity) {
 	if id.Label != nil {
 		clear(superblock[label:][:16])
 		copy(superblock[label:][:16], *id.Label)
+	}
+	if id.Reserved != nil { // rounded up, because the kernel grows the file system by the whole percentage
+		binary.LittleEndian.PutUint32(superblock[reserved:], (Size/block*uint32(*id.Reserved)+99)/100)
 	}
 	copy(superblock[hashSeed:], id.HashSeed[:])
 	binary.LittleEndian.PutUint32(superblock[created:], uint32(id.Created.Unix()))

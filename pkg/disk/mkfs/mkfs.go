@@ -21,6 +21,8 @@ import (
 type Options struct {
 	Label string // at most 16 bytes
 	UUID  [16]byte
+
+	Reserved *uint8 // ext4 only: percentage of the blocks that only root may use; about 1 if nil
 }
 
 // Ext4 formats a block device with package ext4's template, and has the kernel grow that to
@@ -31,7 +33,7 @@ func Ext4(device string, o Options) error {
 		if size = d.Size; size < ext4.Size {
 			return fmt.Errorf("ext4 needs at least %d MiB", ext4.Size>>20)
 		}
-		id := ext4.Identity{UUID: o.UUID, Label: &o.Label, Created: time.Now()}
+		id := ext4.Identity{UUID: o.UUID, Label: &o.Label, Created: time.Now(), Reserved: o.Reserved}
 		_, _ = rand.Read(id.HashSeed[:]) // never fails
 		if err := errors.Join(layout.Wipe(d, size), ext4.Claim(d)); err != nil {
 			return err
