@@ -63,7 +63,7 @@ func TestConfigLUKS(t *testing.T) {
 	n.prints("sudo nodectl health 2>&1 | grep -o -m1 'volume data: the key opens none'", "volume data: the key opens none",
 		"cat /srv/mirror/note", "top-secret-text",
 		"sudo journalctl -b | grep -c 'Timed out waiting for [d]evice'; true", "0")
-	n.run("printf %s " + key + " | sudo tee " + keyFile + " && sudo systemctl restart corebox-luks var-srv-data.mount")
+	n.run("printf %s " + key + " | sudo tee " + keyFile + " && sudo systemctl restart corebox-luks && sudo systemctl start var-srv-data.mount")
 	n.prints("tail -n 1 /srv/data/note; nodectl probe mounts", "top-secret-text")
 
 	cryptsetup := exec.Command("cryptsetup", "open", "--test-passphrase", "--disable-locks", "--key-file=-", dataFile)
