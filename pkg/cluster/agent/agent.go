@@ -145,6 +145,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		secrets:      newCell(map[string]bool{}),
 	}
 	env.callers = newCell[[]netip.Addr](nil)
+	env.rereads = make(chan chan<- error)
 	env.second = newCell(join.SecondAddress(s))
 	if err := env.connect(); err != nil {
 		return err

@@ -38,6 +38,7 @@ type Env struct {
 	update   *cell[string] // updated's state
 	absent   *cell[absence]
 	callers  *cell[[]netip.Addr] // see awaitCalls
+	rereads  chan chan<- error   // see applySettings
 
 	observations *cell[registry.Observations]
 	secrets      *cell[map[string]bool] // see registry.Status

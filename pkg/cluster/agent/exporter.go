@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -25,26 +26,44 @@ func runMetrics(ctx context.Context, env *Env) error {
 	var wanted, serving string
 	stop := func() {}
 	defer func() { stop() }()
+	var asker chan<- error
 	for {
-		settings, err := readSettings(env)
-		env.Report(nodedconf.File, err)
-		if err == nil {
+		settings, readErr := readSettings(env)
+		if readErr == nil {
 			wanted = settings.MetricsListen
 		}
+		var listenErr error
 		if wanted != serving {
 			stop()
 			serving = ""
-			stop, err = serveMetrics(ctx, env, wanted)
-			if err == nil {
+			stop, listenErr = serveMetrics(ctx, env, wanted)
+			if listenErr == nil {
 				serving = wanted
 			}
-			env.Report("METRICS_LISTEN", err)
-		} else {
-			env.Report("METRICS_LISTEN", nil)
 		}
-		if !sleep(ctx, settingsInterval) {
+		env.Report(nodedconf.File, readErr)
+		env.Report("METRICS_LISTEN", listenErr)
+		if asker != nil {
+			asker <- cmp.Or(readErr, listenErr)
+		}
+		select {
+		case <-ctx.Done():
 			return nil
+		case asker = <-env.rereads:
+		case <-time.After(settingsInterval):
+			asker = nil
 		}
+	}
+}
+
+// applySettings makes runMetrics read noded.conf now, and returns why that file is not in effect.
+func (e *Env) applySettings(ctx context.Context) error {
+	result := make(chan error, 1)
+	select {
+	case e.rereads <- result:
+		return <-result
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

@@ -30,13 +30,24 @@ func (d *daemon) check(ctx context.Context) []noded.Result {
 	for _, c := range d.engine.List() {
 		results = append(results, noded.Result{Kind: noded.Container, ID: c.Name})
 	}
-	results = slices.Concat(results, d.checkServices(ctx), d.checkTemplates())
+	results = slices.Concat(results, d.checkServices(ctx), d.checkTemplates(), d.checkSettings(ctx))
 	for _, part := range []string{"files", "containers", "templates", "dns"} {
 		for source, text := range d.board.part(part) {
 			results = append(results, noded.Result{Kind: noded.Invalid, ID: source, Version: text, Problem: text})
 		}
 	}
 	return results
+}
+
+func (d *daemon) checkSettings(ctx context.Context) []noded.Result {
+	if d.ApplySettings == nil {
+		return nil
+	}
+	err := d.ApplySettings(ctx)
+	if err == nil {
+		return nil
+	}
+	return []noded.Result{{Kind: noded.Invalid, ID: SettingsFile, Version: err.Error(), Problem: err.Error()}}
 }
 
 func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {

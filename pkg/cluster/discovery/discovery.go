@@ -52,6 +52,8 @@ type Config struct {
 	DialReplicas func() (*clientv3.Client, error)
 	// Report takes what makes the node unhealthy, and nil when that is over.
 	Report func(topic string, problem error)
+	// ApplySettings, if not nil, reads SettingsFile again, and returns why it is not in effect.
+	ApplySettings func(context.Context) error
 	// Joined is from the node's record. An order to drain it has to name that time.
 	Joined time.Time
 	// Drained, if not nil, takes each change of the node's drain.

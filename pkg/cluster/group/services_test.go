@@ -50,6 +50,7 @@ func TestRolloutIsGatedOnServicesAndTemplates(t *testing.T) {
 		{service, "PORT=80\nCHECK=exec false\n", "service web fails its check: exit status 1"},
 		{"/etc/own.cfg", "broken", "service own fails its check"},
 		{template + ".tmpl", `{{key "/missing"}}`, `the key "/missing" does not exist`},
+		{"/etc/corebox/noded.conf", "METRICS_LISTEN=192.0.2.1:9111\n", "cannot assign requested address"},
 	} {
 		files := maps.Clone(good)
 		files[fault.path] = fault.text
