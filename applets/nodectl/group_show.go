@@ -113,6 +113,9 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 	}
 	limits := s.Limits()
 	g.say("selector %s; %d at a time; timeout %v; settle %v", describeSelector(limits), limits.Parallel, limits.Timeout, limits.Settle)
+	if len(s.Members) == 0 {
+		return nil
+	}
 	rows := [][]string{{"NODE", "REVISION", "STATE", "REASON"}}
 	for _, m := range s.Members {
 		rows = append(rows, []string{m.Node, describeHeld(m), describeStanding(m), m.Reason})

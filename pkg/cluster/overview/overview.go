@@ -112,8 +112,10 @@ func (f facts) cluster() Cluster {
 // runsKVD relies on noded, which reports the topic "replica" while its own kvd is not ready.
 func (n Node) runsKVD() bool {
 	live := n.Health == Healthy || n.Health == Unhealthy
-	return live && !slices.ContainsFunc(n.Status.Problems, func(p string) bool { return strings.HasPrefix(p, "replica: ") })
+	return live && !slices.ContainsFunc(n.Status.Problems, aboutKVD)
 }
+
+func aboutKVD(problem string) bool { return strings.HasPrefix(problem, "replica: ") }
 
 // AddressTopic begins the problem of a node that a replica cannot connect to.
 const AddressTopic = "unreachable: "
@@ -143,6 +145,9 @@ func (f facts) node(e registry.Entry, alarms []string, unreachable map[endpoint]
 	if e.Status != nil {
 		status := *e.Status
 		status.Problems = slices.Clone(status.Problems)
+		if !e.Replica { // a node that was just demoted still misses its kvd
+			status.Problems = slices.DeleteFunc(status.Problems, aboutKVD)
+		}
 		if problem, found := unreachable[endpoint{e.Name, e.Address}]; found {
 			status.Problems = append(status.Problems, problem)
 		}

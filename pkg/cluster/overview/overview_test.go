@@ -43,6 +43,7 @@ func TestCluster(t *testing.T) {
 		"down":      {func(f *facts) { f.entries[2].Status = nil }, "healthy healthy down healthy; n1 leads, 2 of 3"},
 		"its kvd is down": {func(f *facts) { f.entries[1].Status.Problems = []string{"replica: not ready"} },
 			"healthy unhealthy healthy healthy; n1 leads, 2 of 3"},
+		"it was just demoted":                   {func(f *facts) { f.entries[3].Status.Problems = []string{"replica: not ready"} }, allWell},
 		"an alarm that no replica could report": {func(f *facts) { f.errors = []string{nospace} }, "unhealthy unhealthy unhealthy healthy; n1 leads, 3 of 3"},
 		"unreachable":                           {func(f *facts) { blame(f, 0, "10.0.0.2") }, "healthy unhealthy healthy healthy; n1 leads, 3 of 3"},
 		"unreachable at a former address":       {func(f *facts) { blame(f, 0, "10.0.0.9") }, allWell},

@@ -135,11 +135,14 @@ func Run(ctx context.Context, env []string, command ...string) error {
 	return nil
 }
 
+// maxOutput fits into the reason for a halted rollout, and holds an error that follows some notices.
+const maxOutput = 800
+
 // Output keeps the start of what a command prints.
 type Output struct{ kept bytes.Buffer }
 
 func (o *Output) Write(p []byte) (int, error) {
-	o.kept.Write(p[:min(len(p), 256-o.kept.Len())])
+	o.kept.Write(p[:min(len(p), maxOutput-o.kept.Len())])
 	return len(p), nil
 }
 
