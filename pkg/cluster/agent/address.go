@@ -8,6 +8,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 )
 
@@ -49,7 +50,7 @@ func runAddress(ctx context.Context, env *Env) error {
 				return errors.New("cannot watch the addresses any more")
 			}
 		}
-		if !sleep(ctx, settleTime) {
+		if !clock.Sleep(ctx, settleTime) {
 			return nil
 		}
 	}

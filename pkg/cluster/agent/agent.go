@@ -15,6 +15,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodedconf"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -52,7 +53,7 @@ func Run(ctx context.Context, root local.Root, log *logrus.Entry) error {
 		} else if a.Founding() { // no component may read the store yet
 			if _, err := a.Update(ctx, nil); err != nil {
 				a.report(local.Joining, err.Error())
-				sleep(ctx, time.Second)
+				clock.Sleep(ctx, time.Second)
 			}
 		} else if err := a.serve(ctx, s); err != nil {
 			return err
@@ -129,7 +130,7 @@ func (a *agent) enter(ctx context.Context) error {
 			}
 		}
 		a.report(local.Joining, err.Error())
-		if !sleep(ctx, delay) {
+		if !clock.Sleep(ctx, delay) {
 			return nil
 		}
 	}

@@ -5,6 +5,8 @@ package agent
 import (
 	"context"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 )
 
 // A component runs until its context ends. If it returns earlier, it is started again. It is
@@ -59,18 +61,8 @@ func supervise(ctx context.Context, env *Env, c component) {
 			own.Log.WithError(err).Warn("component failed; restarting it")
 			env.Report(c.name+" failed", err)
 		}
-		if !sleep(ctx, delay) {
+		if !clock.Sleep(ctx, delay) {
 			return
 		}
-	}
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
@@ -46,7 +47,7 @@ func (k *keeper) follow(ctx context.Context, env *Env) error {
 		if err := k.followOnce(ctx, env); err != nil {
 			return err
 		}
-		if !sleep(ctx, 200*time.Millisecond) {
+		if !clock.Sleep(ctx, 200*time.Millisecond) {
 			return nil
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -86,7 +87,7 @@ func awaitOwnReplica(ctx context.Context, env *Env, limit time.Duration) error {
 	defer cancel()
 	for {
 		_, err := store.Get(ctx, layout.FormatKey)
-		if err == nil || !sleep(ctx, 200*time.Millisecond) {
+		if err == nil || !clock.Sleep(ctx, 200*time.Millisecond) {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -50,7 +51,7 @@ func runPeers(ctx context.Context, env *Env) error {
 			unreachable := p.round(ctx, share(entries, env.Name))
 			env.observe(func(o *registry.Observations) { o.Unreachable = unreachable })
 		}
-		if !sleep(ctx, peerInterval) {
+		if !clock.Sleep(ctx, peerInterval) {
 			return nil
 		}
 	}
@@ -110,7 +111,7 @@ func (p *prober) round(ctx context.Context, nodes []registry.Node) (unreachable 
 	var probes sync.WaitGroup
 	for i, n := range due {
 		probes.Go(func() { failures[i] = p.confirmedFailure(ctx, n) })
-		sleep(ctx, probeGap)
+		clock.Sleep(ctx, probeGap)
 	}
 	probes.Wait()
 	for i, n := range due {
@@ -127,7 +128,7 @@ func (p *prober) round(ctx context.Context, nodes []registry.Node) (unreachable 
 
 // confirmedFailure tries twice, because a noded may be restarting.
 func (p *prober) confirmedFailure(ctx context.Context, n registry.Node) string {
-	if p.probe(ctx, n) == "" || !sleep(ctx, 2*time.Second) {
+	if p.probe(ctx, n) == "" || !clock.Sleep(ctx, 2*time.Second) {
 		return ""
 	}
 	return p.probe(ctx, n)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -50,7 +51,7 @@ func runHealth(ctx context.Context, env *Env) error {
 			err, interval = errors.New(strings.Join(names, ", ")), unhealthyInterval
 		}
 		env.Report("failed health checks", err)
-		if !sleep(ctx, interval) {
+		if !clock.Sleep(ctx, interval) {
 			return nil
 		}
 	}
@@ -71,7 +72,7 @@ func runUpdates(ctx context.Context, env *Env) error {
 			return true
 		}) // updated may be off
 		env.update.set("")
-		if !sleep(ctx, 5*time.Second) {
+		if !clock.Sleep(ctx, 5*time.Second) {
 			return nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -56,7 +57,7 @@ func runStoreStatus(ctx context.Context, env *Env) error {
 			}
 		}
 		env.observe(func(o *registry.Observations) { o.Backup = backup })
-		if !sleep(ctx, storeInterval) {
+		if !clock.Sleep(ctx, storeInterval) {
 			return nil
 		}
 	}

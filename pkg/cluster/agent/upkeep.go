@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -42,7 +43,7 @@ func runUpkeep(ctx context.Context, env *Env) error {
 
 // guardCA reports a store that has lost the CA's key, which only operators can see.
 func guardCA(ctx context.Context, env *Env, store *clientv3.Client) {
-	for sleep(ctx, time.Second) {
+	for clock.Sleep(ctx, time.Second) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		reply, err := store.Get(call, layout.CAKeys, clientv3.WithCountOnly())
 		if err == nil {
@@ -58,7 +59,7 @@ func guardCA(ctx context.Context, env *Env, store *clientv3.Client) {
 
 // recall calls the watchers that are down: often at first, since this replica may be new.
 func recall(ctx context.Context, env *Env, store *clientv3.Client) {
-	for interval := time.Second; sleep(ctx, interval); interval = min(interval*3/2, maxUpkeepInterval) {
+	for interval := time.Second; clock.Sleep(ctx, interval); interval = min(interval*3/2, maxUpkeepInterval) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		entries, _, _ := registry.List(call, store) // without a quorum there is nothing to call them to
 		cancel()

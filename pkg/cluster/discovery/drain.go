@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -56,7 +57,7 @@ func (d *daemon) followOrder(ctx context.Context) {
 			err = mirror.Await(ctx, d.Store, reply.Header.Revision, key)
 		}
 		if err != nil {
-			pause(ctx, 200*time.Millisecond+rand.N(time.Second))
+			clock.Sleep(ctx, 200*time.Millisecond+rand.N(time.Second))
 		}
 	}
 }
@@ -142,7 +143,7 @@ func (d *daemon) settle(ctx context.Context, container string) (time.Duration, e
 		if ctx.Err() != nil {
 			return 0, settleError(err)
 		}
-		pause(ctx, 50*time.Millisecond)
+		clock.Sleep(ctx, 50*time.Millisecond)
 	}
 }
 
@@ -224,11 +225,4 @@ func (d *daemon) count(ctx context.Context, prefix string) (int64, error) {
 		return 0, fmt.Errorf("cannot count the instances of a service: %w", err)
 	}
 	return reply.Count, nil
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

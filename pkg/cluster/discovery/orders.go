@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -47,7 +48,7 @@ func Undrain(ctx context.Context, store clientv3.KV, name string) error {
 // AwaitDrain waits until a node has carried out Drain or, if drained is false, Undrain. It
 // returns the node's last status, also with an error. That is nil if the node is down.
 func AwaitDrain(ctx context.Context, store *clientv3.Client, name string, drained bool) (status *registry.Status, err error) {
-	for ; ; pause(ctx, 100*time.Millisecond) {
+	for ; ; clock.Sleep(ctx, 100*time.Millisecond) {
 		reply, err := store.Get(ctx, layout.Live+name)
 		if err != nil {
 			return status, err
@@ -80,11 +81,11 @@ func awaitExpiry(ctx context.Context, store *clientv3.Client, node string) error
 			return err
 		}
 		if !slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Node == node }) {
-			pause(ctx, wait)
+			clock.Sleep(ctx, wait)
 			return ctx.Err()
 		}
 		wait = service.DefaultDrain
-		pause(ctx, time.Second)
+		clock.Sleep(ctx, time.Second)
 	}
 }
 

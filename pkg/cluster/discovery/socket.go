@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/internal/noded"
 )
 
@@ -24,7 +25,7 @@ func (d *daemon) serveSocket(ctx context.Context) {
 		if err == nil {
 			d.serveRequests(ctx, listener)
 		}
-		pause(ctx, 2*time.Second)
+		clock.Sleep(ctx, 2*time.Second)
 	}
 }
 

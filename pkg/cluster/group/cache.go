@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -198,15 +199,8 @@ func retry(ctx context.Context, attempt func() error, failed func(error)) {
 		}
 		if err != nil && ctx.Err() == nil {
 			failed(err)
-			pause(ctx, delay)
+			clock.Sleep(ctx, delay)
 			delay = min(2*delay, 8*time.Second)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -198,7 +199,7 @@ func (f *follower) interruptIfWithdrawn(ctx context.Context, turn rollout.Turn) 
 			return mirror.Await(ctx, f.store, r.at, f.key())
 		}
 		_, err = f.machine(context.WithoutCancel(ctx), Request{Verb: Revert, Reason: withdrawn})
-		pause(ctx, 2*time.Second) // the trial may not have begun yet
+		clock.Sleep(ctx, 2*time.Second) // the trial may not have begun yet
 		return err
 	}, func(error) {}) // reach reports a store that stays unreachable
 }
@@ -207,7 +208,7 @@ func (f *follower) interruptIfWithdrawn(ctx context.Context, turn rollout.Turn) 
 func (f *follower) reach(ctx context.Context, turn rollout.Turn) (failure string) {
 	ctx, cancel := context.WithTimeout(ctx, turn.Reach())
 	defer cancel()
-	for ; ctx.Err() == nil; pause(ctx, 200*time.Millisecond) {
+	for ; ctx.Err() == nil; clock.Sleep(ctx, 200*time.Millisecond) {
 		attempt, cancel := context.WithTimeout(ctx, max(turn.Reach()/4, time.Second)) // a request to a lost leader is never answered
 		r, err := f.read(attempt)
 		cancel()

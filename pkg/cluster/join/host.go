@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -46,7 +47,7 @@ func (h Host) locked(ctx context.Context, work func() error) error {
 	}
 	defer func() { _ = lock.Close() }() // it is empty
 	for unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
-		if !sleep(ctx, 50*time.Millisecond) {
+		if !clock.Sleep(ctx, 50*time.Millisecond) {
 			return errors.New("another process is changing this node's membership; see 'nodectl cluster'")
 		}
 	}
@@ -58,15 +59,6 @@ func (h Host) locked(ctx context.Context, work func() error) error {
 		return err
 	}
 	return work()
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // read returns "" for a file that cannot be read.

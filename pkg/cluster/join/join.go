@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -321,7 +322,7 @@ func (h Host) StartAgent(ctx context.Context) error {
 		if ready && h.advertisesCurrent() {
 			return nil
 		}
-		if report.Phase == local.Expelled || !sleep(ctx, 50*time.Millisecond) {
+		if report.Phase == local.Expelled || !clock.Sleep(ctx, 50*time.Millisecond) {
 			if ready {
 				return errors.New("the cluster has not accepted this node's new address yet; see 'nodectl nodes'")
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -242,7 +243,7 @@ func (h Host) announce(ctx context.Context, g authority.Grant) (authority.Grant,
 	defer cancel()
 	for {
 		grant, err := authority.New(store).TakeOver(ctx, g.Node, authority.Testimony{Trust: g.Trust, CA: ca})
-		if !local.NoQuorum(err) || !sleep(ctx, time.Second/2) {
+		if !local.NoQuorum(err) || !clock.Sleep(ctx, time.Second/2) {
 			return grant, err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -50,7 +51,7 @@ func (f Follower) Run(ctx context.Context) {
 		v, p, err := f.plan(ctx)
 		if err != nil { // the session reports an unreachable store
 			f.Log.WithError(err).Debug("cannot read the index of the secrets")
-			if !pause(ctx, 2*firstRetry) {
+			if !clock.Sleep(ctx, 2*firstRetry) {
 				return
 			}
 			continue
@@ -77,22 +78,12 @@ func (f Follower) Run(ctx context.Context) {
 	}
 }
 
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d/2 + rand.N(d/2)):
-		return true
-	}
-}
-
 // await returns when the view may have changed, or ctx ends.
 func (f Follower) await(ctx context.Context, v view) {
 	ranges := []mirror.Range{mirror.Prefix(layout.SecretIndex), {Key: layout.Nodes + f.Node}}
 	err := mirror.Watch(ctx, f.Store, ranges, v.revision, func([]*mvccpb.Event) bool { return false })
 	if err != nil {
-		pause(ctx, 2*firstRetry)
+		clock.Sleep(ctx, 2*firstRetry)
 	}
 }
 

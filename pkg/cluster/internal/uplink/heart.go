@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -61,7 +62,7 @@ func (h *heart) rest(ctx context.Context, d time.Duration) {
 	case <-time.After(d):
 	case <-broken:
 		h.closeStream()
-		sleep(ctx, rand.N(retryDelay))
+		clock.Sleep(ctx, rand.N(retryDelay))
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 )
 
 // search renews the lease through the other replicas, and switches to the first that responds.
@@ -34,7 +36,7 @@ func (h *heart) search(ctx context.Context, heartbeat time.Duration) (renewal, e
 	var elsewhere renewal
 	for turn, replica := range h.alternatives(from.replica) {
 		probes.Go(func() {
-			if !sleep(searching, time.Duration(turn)*grace/2) {
+			if !clock.Sleep(searching, time.Duration(turn)*grace/2) {
 				return
 			}
 			last, err := h.probe(searching, replica, lease)
@@ -44,7 +46,7 @@ func (h *heart) search(ctx context.Context, heartbeat time.Duration) (renewal, e
 			first.Do(func() {
 				ready, elsewhere = replica, last
 				found()
-				sleep(ctx, grace)
+				clock.Sleep(ctx, grace)
 				cancel()
 			})
 		})
@@ -95,7 +97,7 @@ func persist(ctx context.Context, renew func(context.Context) (renewal, error)) 
 		if reason == nil || ctx.Err() == nil {
 			reason = err
 		}
-		if !sleep(ctx, retryDelay) {
+		if !clock.Sleep(ctx, retryDelay) {
 			return renewal{}, reason
 		}
 	}
@@ -113,7 +115,7 @@ func (l *Link) returnToOwn(ctx context.Context) {
 			continue
 		}
 		if _, err := l.probe(ctx, l.config.Own, 0); err != nil {
-			sleep(ctx, time.Second)
+			clock.Sleep(ctx, time.Second)
 			continue
 		}
 		l.leave(l.current(), l.config.Own)

@@ -95,13 +95,3 @@ func (l *Link) Run(ctx context.Context) {
 
 // Close ends Store.
 func (l *Link) Close() error { return l.Store.Close() }
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
