@@ -28,12 +28,23 @@ func components() []component {
 		{"health", runHealth},
 		{"inspect", runInspect},
 		{"metrics", runMetrics},
-		{"peers", runPeers},
-		{"rollouts", runRollouts},
+		{"peers", onReplica(runPeers)},
+		{"rollouts", onReplica(runRollouts)},
 		{"secrets", runSecrets},
-		{"store status", runStoreStatus},
+		{"store status", onReplica(runStoreStatus)},
 		{"updates", runUpdates},
-		{"upkeep", runUpkeep},
+		{"upkeep", onReplica(runUpkeep)},
+	}
+}
+
+// onReplica makes a component idle on a watcher.
+func onReplica(run func(context.Context, *Env) error) func(context.Context, *Env) error {
+	return func(ctx context.Context, env *Env) error {
+		if node, _ := env.Node(); node.Replica {
+			return run(ctx, env)
+		}
+		<-ctx.Done()
+		return nil
 	}
 }
 

@@ -13,11 +13,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 )
-
-const dockerSocket = "/run/docker.sock"
 
 // runDocker serves boxd's socket over mutual TLS. boxd's own TLS listener would give root to every
 // certificate of the CA, a reader's too, and follows neither renewals nor revocations.
@@ -52,7 +52,7 @@ func runDocker(ctx context.Context, env *Env) error {
 			refuseHTTP(client, http.StatusForbidden, err)
 			return
 		}
-		server, err := (&net.Dialer{}).DialContext(ctx, "unix", env.Root.Path(dockerSocket))
+		server, err := (&net.Dialer{}).DialContext(ctx, "unix", env.Root.Path(engine.Socket))
 		if err != nil {
 			refuseHTTP(client, http.StatusBadGateway, err)
 			return
@@ -75,18 +75,11 @@ func runDocker(ctx context.Context, env *Env) error {
 }
 
 func mayUseDocker(env *Env, chain []*x509.Certificate) error {
-	state, _ := env.state.get()
-	leaf := chain[0]
-	if _, revoked := state.Trust.Revoked[leaf.Subject.SerialNumber]; revoked {
-		return fmt.Errorf("permission denied: the certificate of %s was revoked", leaf.Subject.CommonName)
+	role := layout.Operator
+	if pki.HasRole(chain[0], layout.Engine) {
+		role = layout.Engine
 	}
-	if !pki.HasRole(leaf, layout.Operator, layout.Engine) {
-		return fmt.Errorf("permission denied: the Docker API needs the role operator, and %s has %v", leaf.Subject.CommonName, leaf.Subject.Organization)
-	}
-	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: pki.Pool(pki.Certificates(state.Trust.CAs)), Intermediates: pki.Pool(chain[1:]), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	})
-	return err
+	return caller.Verify(chain, role, env.trust(), time.Now())
 }
 
 // refuseHTTP answers one request with an error of the Docker API.

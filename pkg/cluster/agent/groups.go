@@ -15,10 +15,6 @@ func runGroups(ctx context.Context, env *Env) error {
 
 // runRollouts stands by to coordinate the rollouts of all groups, on a replica.
 func runRollouts(ctx context.Context, env *Env) error {
-	if node, _ := env.Node(); !node.Replica {
-		<-ctx.Done()
-		return nil
-	}
 	store, err := env.Root.Access(local.OperatorFile).Dial()
 	if err != nil {
 		return err

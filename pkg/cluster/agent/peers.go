@@ -34,10 +34,6 @@ const (
 // runPeers makes a replica notice what a node cannot say of itself: that its address does not
 // work, and when it was last live.
 func runPeers(ctx context.Context, env *Env) error {
-	if node, _ := env.Node(); !node.Replica {
-		<-ctx.Done()
-		return nil
-	}
 	p := prober{probe: func(ctx context.Context, n registry.Node) string { return probeAddress(ctx, env, n) }}
 	var seen sightings
 	for {

@@ -27,10 +27,6 @@ const (
 // runStoreStatus puts the alarms, errors and backups of a replica's own kvd in the node's status.
 // It does not use env.Store, which may lead to another replica.
 func runStoreStatus(ctx context.Context, env *Env) error {
-	if node, _ := env.Node(); !node.Replica {
-		<-ctx.Done()
-		return nil
-	}
 	if _, err := env.Session(ctx); err != nil { // kvd may be starting
 		return err
 	}

@@ -24,10 +24,6 @@ const (
 
 // runUpkeep looks after the CA's key and the watchers that are down, on a replica.
 func runUpkeep(ctx context.Context, env *Env) error {
-	if node, _ := env.Node(); !node.Replica {
-		<-ctx.Done()
-		return nil
-	}
 	store, err := env.Root.Access(local.OperatorFile).Dial()
 	if err != nil {
 		return err

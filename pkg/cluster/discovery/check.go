@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/internal/noded"
 )
@@ -24,7 +25,7 @@ func (d *daemon) check(ctx context.Context) []noded.Result {
 	defer cancel()
 	var results []noded.Result
 	connected := d.engine.Reload(ctx)
-	if !connected && exists(d.Root.Path(engineMarker)) {
+	if !connected && exists(d.Root.Path(engine.Marker)) {
 		results = append(results, noded.Result{Kind: noded.Invalid, ID: "boxd", Problem: "noded cannot list its containers"})
 	}
 	for _, c := range d.engine.List() {

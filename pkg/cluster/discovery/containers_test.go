@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/api"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	nodeengine "github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
@@ -38,7 +39,7 @@ type boxd struct {
 func newBoxd(n *node) *boxd {
 	b := &boxd{node: n, config: enginetest.Config(n.T)}
 	var err error
-	b.docker, err = client.New(client.WithHost("unix://" + n.root.Path(engineSocket)))
+	b.docker, err = client.New(client.WithHost("unix://" + n.root.Path(nodeengine.Socket)))
 	must(n.T, err)
 	b.open()
 	enginetest.Load(n.T, b.engine)
@@ -56,7 +57,7 @@ func newBoxd(n *node) *boxd {
 
 func (b *boxd) open() {
 	b.engine = enginetest.Open(b.T, b.config)
-	listener, err := net.Listen("unix", b.root.Path(engineSocket))
+	listener, err := net.Listen("unix", b.root.Path(nodeengine.Socket))
 	must(b.T, err)
 	server := &http.Server{Handler: (&api.API{Engine: b.engine, Log: b.config.Log}).Handler()}
 	server.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { b.accepted.Add(1); return ctx }
@@ -180,11 +181,11 @@ func TestUnusedBoxdIsNotStarted(t *testing.T) {
 		t.Fatal("noded connected to the socket of a boxd that is not running")
 	}
 	b.create("web", 8001, nil)
-	n.write(engineMarker, "")
+	n.write(nodeengine.Marker, "")
 	n.awaitServices("unit:1 web:8001")
 
 	// boxd waits for open requests when it stops.
-	must(t, os.Remove(n.root.Path(engineMarker)))
+	must(t, os.Remove(n.root.Path(nodeengine.Marker)))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	must(t, b.server.Shutdown(ctx))

@@ -32,8 +32,6 @@ const (
 	runServicesDir = runDir + "/services.d"
 	pendingDir     = runDir + "/reloads"
 	statusFile     = runDir + "/discovery.json"
-	engineMarker   = runDir + "/boxd.running" // kept by a drop-in of boxd.service
-	engineSocket   = "/run/docker.sock"
 )
 
 // A Config describes the node.
@@ -81,7 +79,7 @@ func Run(ctx context.Context, c Config) error {
 			return err
 		}
 	}
-	engine, err := boxwatch.New(c.Root.Path(engineSocket))
+	engine, err := boxwatch.New(c.Root)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
@@ -59,7 +60,7 @@ func exited(d service.Definition) bool { return d.Process.PID != 0 && !probe.Run
 func (d *daemon) watchContainers(ctx context.Context) {
 	var stop func()
 	dirwatch.Run(ctx, []string{d.Root.Path(runDir)}, func() {
-		switch running := exists(d.Root.Path(engineMarker)) || !hasSystemd(d.Root); {
+		switch running := exists(d.Root.Path(engine.Marker)) || !hasSystemd(d.Root); {
 		case running && stop == nil:
 			stop = start(ctx, func(connection context.Context) {
 				d.engine.Run(connection, d.Log, func(containers []service.Container) { d.declareContainers(ctx, containers) })

@@ -9,9 +9,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
+// Socket serves the Docker API.
+const Socket = "/run/docker.sock"
+
+// Marker exists while boxd runs. A drop-in of boxd.service keeps it.
+const Marker = "/run/corebox/boxd.running"
+
 const (
-	socket     = "/run/docker.sock"
-	marker     = "/run/corebox/boxd.running" // kept by a drop-in of boxd.service
 	database   = "/var/lib/boxd/box.db"
 	config     = "/etc/docker/daemon.json"
 	apiVersion = "1.44"
@@ -25,12 +29,12 @@ func InUse(root local.Root) bool {
 		return err == nil
 	}
 	if !exists("/run/systemd/system") { // sd_booted(3)
-		return exists(socket)
+		return exists(Socket)
 	}
-	return exists(marker) || exists(database) || exists(config) // the last two as in boxd.path
+	return exists(Marker) || exists(database) || exists(config) // the last two as in boxd.path
 }
 
 // Client returns a client, which connects at its first call. The caller closes it.
 func Client(root local.Root) (*client.Client, error) {
-	return client.New(client.WithHost("unix://"+root.Path(socket)), client.WithAPIVersion(apiVersion))
+	return client.New(client.WithHost("unix://"+root.Path(Socket)), client.WithAPIVersion(apiVersion))
 }

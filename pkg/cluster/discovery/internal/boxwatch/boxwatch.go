@@ -17,11 +17,12 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
 
 const (
-	apiVersion     = "1.44"
 	requestTimeout = 30 * time.Second
 	resync         = 2 * time.Minute // the engine drops the events of a listener that falls behind
 )
@@ -42,9 +43,9 @@ type known struct {
 	health container.HealthStatus
 }
 
-// New returns a watcher of the engine at a unix socket. It does not connect yet.
-func New(socket string) (*Watcher, error) {
-	c, err := client.New(client.WithHost("unix://"+socket), client.WithAPIVersion(apiVersion))
+// New returns a watcher of the node's engine. It does not connect yet.
+func New(root local.Root) (*Watcher, error) {
+	c, err := engine.Client(root)
 	return &Watcher{client: c, reloads: make(chan chan struct{}), containers: map[string]known{}}, err
 }
 
