@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netlink"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -56,6 +57,12 @@ func TestProblemsOfServicesTemplatesAndTheStore(t *testing.T) {
 	await(t, n, "n1: store alarm NOSPACE: the store is out of space", "nodectl", "nodes")
 	awaitMetric(t, n, `corebox_cluster_store_alarm{alarm="NOSPACE"} 1`) // at the last valid address
 	awaitMetric(t, n, `corebox_node_problem{topic="store alarm NOSPACE"} 1`)
+
+	// This alarm keeps the node from writing its status.
+	_, err = pb.NewMaintenanceClient(store.ActiveConnection()).Alarm(deadline(t), &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: pb.AlarmType_CORRUPT})
+	must(t, err)
+	await(t, n, "n1: store alarm CORRUPT", "nodectl", "nodes")
+	awaitMetric(t, n, `corebox_cluster_store_alarm{alarm="CORRUPT"} 1`)
 }
 
 func TestUnreachableAddressAndLastSeen(t *testing.T) {
