@@ -1,27 +1,49 @@
 package agent
 
 import (
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/internal/noded"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
 const updateHold = "var/lib/corebox/cluster/drain-update.json"
 
 // A rollback to 0.2.0 leaves the hold, and that version drops it from the record.
-func TestServicesStayWithdrawnOnlyDuringAnUpdate(t *testing.T) {
+func TestServicesReturnAfterAForgottenDrain(t *testing.T) {
 	w := newWorld(t)
 	n := w.node("a", "")
 	n.write("var/lib/corebox/cluster/state.json", "{}", 0o644)
 	n.write(updateHold, `{"ids":["web"]}`, 0o644)
 	n.boot("1")
 	await(t, "absent", n.read(updateHold))
+}
 
-	n.write(updateHold, `{"ids":["web"]}`, 0o644) // as a running noded would have made the updater do
+func TestServicesAreWithdrawnBeforeTheReboot(t *testing.T) {
+	w := newWorld(t)
+	n := w.node("a", "")
+	n.write("var/lib/corebox/cluster/state.json", "{}", 0o644)
+	must(t, os.MkdirAll(filepath.Dir(n.dir+noded.Socket), 0o755))
+	listener, err := net.Listen("unix", n.dir+noded.Socket)
+	must(t, err)
+	responses := map[string]string{noded.RedundantPath: `{"ids":["web"]}`, noded.SettlePath: "{}", noded.CheckPath: "[]"}
+	server := &http.Server{Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(out, responses[r.URL.Path]) // the updater would log a failure
+	})}
+	go func() { _ = server.Serve(listener) }() // it ends with Close
+	t.Cleanup(func() { must(t, server.Close()) })
+
 	w.publish("2")
 	n.rebootsInto("2")
 	n.await("^trial")
-	await(t, "web", n.read(updateHold))
+	if hold := n.read(updateHold)(); hold != `{"ids":["web"]}` {
+		t.Fatalf("while the new version is on trial, the hold is %s", hold)
+	}
 	n.onDisk((*bootdisk.Disk).Bless)
 	await(t, "absent", n.read(updateHold))
 }
