@@ -20,7 +20,8 @@ func TestNoRequestFailsInARollingUpdate(t *testing.T) {
 		n.Systemctl = n.systemctl
 		n.WriteFile("/image/index.html", "shop")
 		n.MustRun("sh", "-c", "tar -C image -c . | box import - shop")
-		n.MustRun("box", "run", "--detach", "--name", "shop", "--restart", "always", "--network", "host", "--init", "--label", "io.corebox.service.port=8000",
+		// httpd as init ignores SIGTERM, and the test binary, which --init would mount, needs shared libraries.
+		n.MustRun("box", "run", "--detach", "--name", "shop", "--restart", "always", "--network", "host", "--stop-signal", "KILL", "--label", "io.corebox.service.port=8000",
 			"shop", "/bin/busybox", "httpd", "-f", "-p", "8000", "-h", "/")
 		t.Cleanup(func() {
 			halt(n.boxd, syscall.SIGKILL)
