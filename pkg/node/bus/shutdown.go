@@ -107,6 +107,9 @@ func (s services) listInhibitors() ([]lockInfo, *dbus.Error) { return s.inhibito
 // startShutdown starts a target once the locks are released. Like logind, it does not keep the
 // caller waiting for that.
 func (s services) startShutdown(target string) *dbus.Error {
+	if s.unitAwaitsLocks() {
+		return s.startTarget(target)
+	}
 	held, first := s.announce()
 	if len(held) == 0 {
 		return s.startTarget(target)
@@ -121,6 +124,15 @@ func (s services) startShutdown(target string) *dbus.Error {
 		}
 	}()
 	return nil
+}
+
+const inhibitorsUnit = "/org/freedesktop/systemd1/unit/corebox_2dinhibitors_2eservice"
+
+// unitAwaitsLocks says whether corebox-inhibitors.service will announce a shutdown. It does so
+// only after the node's services have been withdrawn, while their pods still run.
+func (s services) unitAwaitsLocks() bool {
+	state, err := s.conn.Object(systemdName, inhibitorsUnit).GetProperty(systemdName + ".Unit.ActiveState")
+	return err == nil && state.Value() == "active"
 }
 
 // startTarget tells the former holders of locks if the node stays up after all.

@@ -92,6 +92,30 @@ func TestRebootWaitsForLocks(t *testing.T) {
 	}
 }
 
+func TestRebootLeavesLocksToTheUnit(t *testing.T) {
+	b := start(t)
+	h := newHolder(b, Access{Admin: true})
+	held := make(chan int, 1)
+	systemd := b.service(systemdName, "/org/freedesktop/systemd1", systemdName+".Manager", methods{
+		"StartUnit": func(string, string) *dbus.Error {
+			held <- len(h.list())
+			return nil
+		},
+	})
+	active := func(string, string) (dbus.Variant, *dbus.Error) { return dbus.MakeVariant("active"), nil }
+	check(t, systemd.ExportMethodTable(methods{"Get": active}, inhibitorsUnit, driverName+".Properties"))
+	defer h.take("shutdown")()
+	check(t, h.login.Call(loginManager+".Reboot", 0, false).Err)
+	select {
+	case locks := <-held:
+		if locks != 1 {
+			t.Errorf("%d locks were held when the shutdown began", locks)
+		}
+	default:
+		t.Error("the bus waits for the lock itself")
+	}
+}
+
 func TestShutdownThatBeganElsewhereWaitsForLocks(t *testing.T) {
 	b := start(t)
 	h := newHolder(b, Access{Admin: true})
