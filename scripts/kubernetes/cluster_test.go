@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
@@ -53,6 +55,7 @@ func newCluster(t *testing.T) *cluster {
 	t.Cleanup(func() { c.host("umount", "--lazy", c.root) })
 	c.host("sh", "-ec", "ip link set lo up; ip link add switch up address 02:00:00:00:00:01 type bridge; ip address add "+gateway+"/24 dev switch")
 	c.serve()
+	c.serveDNS()
 
 	for range 4 {
 		c.addNode()
@@ -121,6 +124,17 @@ func (c *cluster) serve() {
 	server := &http.Server{Handler: routes}
 	go func() { _ = server.Serve(listener) }() // it ends with Close
 	c.t.Cleanup(func() { c.check(server.Close()) })
+}
+
+// serveDNS is the site's DNS server, which knows no name.
+func (c *cluster) serveDNS() {
+	conn, err := net.ListenPacket("udp", gateway+":53")
+	c.check(err)
+	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, request *dns.Msg) {
+		_ = w.WriteMsg(new(dns.Msg).SetRcode(request, dns.RcodeNameError)) // the client would retry
+	})}
+	go func() { _ = server.ActivateAndServe() }() // it ends with the socket
+	c.t.Cleanup(func() { c.check(conn.Close()) })
 }
 
 func (c *cluster) slot(version string) string { return filepath.Join(c.dir, "slots", version) }

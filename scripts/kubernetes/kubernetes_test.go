@@ -18,6 +18,7 @@ func TestKubernetesCluster(t *testing.T) {
 	c.step("Services and DNS", c.checkServices)
 	c.step("keys", c.checkKeys)
 	c.step("StatefulSet", c.checkStatefulSet)
+	c.step("mistakes", c.checkMistakes)
 	c.step("graceful shutdown", c.checkGracefulShutdown)
 	c.step("rolling update", c.checkRollingUpdate)
 	c.step("loss of a control-plane node", c.checkLoss)
@@ -36,10 +37,17 @@ func (c *cluster) checkServices() {
 		n.await("served by shop-", "curl -fsS -m 20 http://"+clusterIP)
 	}
 	// A pod on one node reaches those on the others, the nodes' DNS, and other hosts through NAT.
+	// It does so after the routes were lost, as they are with a link's address.
+	for _, n := range c.nodes {
+		n.run("ip -4 route | grep '^10.244.* via ' | while read -r pods _; do ip route del $pods; done")
+	}
 	for pod := range strings.FieldsSeq(first.run("kubectl get pods -l app=shop -o 'jsonpath={.items[*].status.podIP}'")) {
 		first.await("served by shop-", inShop+"timeout 20 wget -qO- http://"+pod)
 	}
 	first.await(c.nodes[3].address, inShop+"nslookup -type=a node4.node.corebox.")
+	for _, n := range c.nodes[:3] { // one wrong response would fail, since the site's DNS server knows no name
+		first.run(inShop + "nslookup -type=a " + n.name + ".node.corebox.")
+	}
 	first.await(subnet, inShop+"timeout 20 wget -qO- http://"+gateway+"/client")
 }
 
@@ -82,6 +90,24 @@ func (c *cluster) checkStatefulSet() {
 	c.awaitLedger(1)
 	c.nodes[0].run("kubectl delete pod ledger-0")
 	c.awaitLedger(2)
+}
+
+// checkMistakes runs the config's scripts on a worker whose drain was given up while it was not
+// ready, and whose label has changed.
+func (c *cluster) checkMistakes() {
+	first, worker := c.nodes[0], c.nodes[3]
+	worker.run("systemctl stop kubelet; touch /var/lib/kubelet/cordoned-for-update")
+	first.run("kubectl cordon node4")
+	first.await("NotReady,SchedulingDisabled", "kubectl get node node4")
+	worker.run("UPDATE_OUTCOME=cancelled timeout 5m /etc/corebox/post-reboot.d/50-kubernetes; systemctl start kubelet")
+	c.awaitReady()
+
+	worker.run("echo control-plane >/var/lib/kubelet/joined")
+	output, err := worker.try("kubernetes-join")
+	if err == nil || !strings.Contains(output, "joined as control-plane") {
+		c.t.Errorf("a change of the role was accepted: %s", output)
+	}
+	worker.run("echo worker >/var/lib/kubelet/joined")
 }
 
 // checkGracefulShutdown begins one shutdown through logind's interface, and one as the updater and the power button do.

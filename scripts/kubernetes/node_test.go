@@ -53,7 +53,7 @@ func (c *cluster) addNode() *node {
 		"/etc/machine-id":                      fmt.Sprintf("%x\n", id),
 		"/var/lib/corebox/machine-id":          fmt.Sprintf("%x\n", id),
 		"/etc/hostname":                        n.name + "\n",
-		"/etc/systemd/network/00-eth0.network": fmt.Sprintf("[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=%s\nLinkLocalAddressing=no\n", n.address, gateway),
+		"/etc/systemd/network/00-eth0.network": fmt.Sprintf("[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=%[2]s\nDNS=%[2]s\nLinkLocalAddressing=no\n", n.address, gateway),
 		"/etc/corebox/dns.conf":                "ALLOW=" + gateway + "\n",
 		"/etc/corebox/update.conf":             "REPOSITORY=http://" + gateway + "/updates\nCHECK_INTERVAL=20s\nREBOOT_STRATEGY=lock\nHEALTH_TIMEOUT=20m\n",
 		"/etc/corebox/update-root.json":        c.read(filepath.Join(c.repository.Dir, release.RootFile)),
