@@ -6,11 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 )
 
@@ -72,5 +74,23 @@ func TestRemoteLogs(t *testing.T) {
 	must(t, err)
 	if got := fmt.Sprint(strings.Count(string(text), "\n")); got != "3000" {
 		t.Errorf("the local copy has %s lines", got)
+	}
+}
+
+func TestFollowATruncatedLog(t *testing.T) {
+	e := enginetest.Start(t)
+	c := start(t, e, "web", logging("", "trap 'echo after; exit' USR1; echo a longer line before; sleep 1000 & wait", nil))
+	path, _, _, _ := e.Files(c.Record().ID)
+	var got []string
+	must(t, e.Logs(t.Context(), c, engine.LogQuery{Tail: -1, Follow: true}, func(line engine.Line) error {
+		got = append(got, line.Log)
+		if len(got) > 1 {
+			return nil
+		}
+		must(t, os.Truncate(path, 0))
+		return e.Kill(c, syscall.SIGUSR1)
+	}))
+	if len(got) != 2 || got[1] != "after\n" {
+		t.Errorf("the lines are %q", got)
 	}
 }

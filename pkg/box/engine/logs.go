@@ -108,6 +108,9 @@ func (l *logReader) read() error {
 	if l.file == nil {
 		return nil
 	}
+	if err := l.rewindIfTruncated(); err != nil {
+		return err
+	}
 	lines := bufio.NewReaderSize(l.file, 64<<10)
 	for {
 		part, err := lines.ReadBytes('\n')
@@ -127,6 +130,21 @@ func (l *logReader) read() error {
 			return err
 		}
 	}
+}
+
+// rewindIfTruncated follows a file that was emptied in place, as by logrotate's copytruncate.
+func (l *logReader) rewindIfTruncated() error {
+	info, err := l.file.Stat()
+	if err != nil {
+		return err
+	}
+	at, err := l.file.Seek(0, io.SeekCurrent)
+	if err != nil || at <= info.Size() {
+		return err
+	}
+	l.rest = nil
+	_, err = l.file.Seek(0, io.SeekStart)
+	return err
 }
 
 // parseLine reads a record in Docker's format or in Kubernetes'.

@@ -2,10 +2,12 @@ package shim
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -32,8 +34,9 @@ type logger struct {
 	queues     []*logdriver.Queue // of all destinations, if the process must not wait for them
 
 	mu     sync.Mutex
-	file   *os.File
+	file   *os.File // nil while it cannot be opened
 	size   int64
+	torn   bool // the file ends within a record
 	record []byte
 }
 
@@ -43,15 +46,25 @@ func openLog(path string, plain bool, limit int64, files int) (*logger, error) {
 }
 
 func (l *logger) open() (err error) {
-	if l.file, err = os.OpenFile(l.path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640); err != nil {
+	if l.file, err = os.OpenFile(l.path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o640); err != nil {
 		return fmt.Errorf("cannot open the log: %w", err)
 	}
+	return l.measure()
+}
+
+// measure reads the state of the file, which a power cut may have torn or an administrator truncated.
+func (l *logger) measure() error {
 	info, err := l.file.Stat()
 	if err != nil {
 		return err
 	}
 	l.size = info.Size()
-	return nil
+	last := []byte{'\n'}
+	if l.size > 0 {
+		_, err = l.file.ReadAt(last, l.size-1)
+	}
+	l.torn = last[0] != '\n'
+	return err
 }
 
 // A stream gathers the lines of one output.
@@ -60,29 +73,40 @@ type stream struct {
 	rest []byte
 }
 
-// write logs the whole lines of what came, and keeps the rest for later.
-func (l *logger) write(s *stream, b []byte, now time.Time) error {
+// write logs the whole lines of what came, and keeps the rest for later. It goes on after an
+// error of the file, because a server may still take the lines.
+func (l *logger) write(s *stream, b []byte, now time.Time) (failed error) {
 	for len(b) > 0 {
 		end := bytes.IndexByte(b, '\n') + 1
 		room := maxLine - len(s.rest)
 		switch {
 		case end == 0 && len(b) < room:
 			s.rest = append(s.rest, b...)
-			return nil
+			return failed
 		case end == 0 || end > room:
 			end = room
 		}
 		line := b[:end]
 		if len(s.rest) > 0 {
 			line = append(s.rest, line...)
-			s.rest = s.rest[:0]
 		}
-		if err := l.add(s.name, line, now); err != nil {
-			return err
-		}
+		whole := wholeCharacters(line)
+		entry := logdriver.Entry{Stream: s.name, Line: line[:whole], More: line[len(line)-1] != '\n', Time: now}
+		failed = cmp.Or(failed, l.dispatch(entry))
+		s.rest = append(s.rest[:0], line[whole:]...)
 		b = b[end:]
 	}
-	return nil
+	return failed
+}
+
+// wholeCharacters returns the length of b without a UTF-8 sequence that is cut off at its end.
+func wholeCharacters(b []byte) int {
+	for at := len(b) - 1; at >= max(0, len(b)-utf8.UTFMax+1); at-- {
+		if utf8.RuneStart(b[at]) && !utf8.FullRune(b[at:]) {
+			return at
+		}
+	}
+	return len(b)
 }
 
 // flush logs a last line that has no end.
@@ -90,12 +114,7 @@ func (l *logger) flush(s *stream, now time.Time) error {
 	if len(s.rest) == 0 {
 		return nil
 	}
-	return l.add(s.name, s.rest, now)
-}
-
-func (l *logger) add(stream string, line []byte, now time.Time) error {
-	more := len(line) == maxLine && line[maxLine-1] != '\n'
-	return l.dispatch(logdriver.Entry{Stream: stream, Line: line, More: more, Time: now})
+	return l.dispatch(logdriver.Entry{Stream: s.name, Line: s.rest, Time: now})
 }
 
 // store writes an entry to the file.
@@ -115,14 +134,35 @@ func (l *logger) store(e logdriver.Entry) error {
 		l.record = now.UTC().AppendFormat(append(l.record, `,"time":"`...), time.RFC3339Nano)
 		l.record = append(l.record, "\"}\n"...)
 	}
-	if l.limit > 0 && l.size > 0 && l.size+int64(len(l.record)) > l.limit {
-		if err := l.rotate(); err != nil {
-			return err
-		}
+	if err := l.prepare(len(l.record)); err != nil {
+		return err
+	}
+	if l.torn { // or this record would be lost with the one before
+		l.record = slices.Insert(l.record, 0, '\n')
 	}
 	n, err := l.file.Write(l.record)
 	l.size += int64(n)
+	if n > 0 {
+		l.torn = l.record[n-1] != '\n'
+	}
 	return err
+}
+
+// prepare leaves a file open that may grow by a record of that length.
+func (l *logger) prepare(length int) error {
+	if l.file == nil { // the last rotation failed
+		if err := l.open(); err != nil {
+			return err
+		}
+	}
+	full := func() bool { return l.limit > 0 && l.size > 0 && l.size+int64(length) > l.limit }
+	if !full() {
+		return nil
+	}
+	if err := l.measure(); err != nil || !full() {
+		return err
+	}
+	return l.rotate()
 }
 
 func appendPlain(to []byte, stream string, line []byte, now time.Time) []byte {
@@ -152,6 +192,7 @@ func (l *logger) reopen() error {
 // rotate makes FILE.1 of FILE, FILE.2 of FILE.1 and so on.
 func (l *logger) rotate() error {
 	l.file.Close()
+	l.file = nil
 	for n := l.files - 1; n > 0; n-- {
 		from := l.path
 		if n > 1 {
@@ -162,7 +203,7 @@ func (l *logger) rotate() error {
 		}
 	}
 	if l.files <= 1 {
-		if err := os.Remove(l.path); err != nil {
+		if err := os.Remove(l.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -21,12 +21,14 @@ const (
 	maxRetryWait = time.Minute
 	ackTimeout   = time.Minute
 	maxAck       = 256 // bytes
+
+	maxBuffered = 64 << 20 // bytes in the lines of an asynchronous driver, however many it may hold
 )
 
 type fluentdOptions struct {
 	address
 	async, ack, subSecond bool
-	buffer                int64 // bytes
+	buffer                int64 // entries
 	retries               uint64
 	retryWait, reconnect  time.Duration
 }
@@ -42,12 +44,12 @@ func parseFluentd(options map[string]string) (fluentdOptions, error) {
 		}
 		return parseAddress(text, "24224", map[string]address{"tcp": {network: "tcp"}, "tls": {network: "tcp", tls: true}, "unix": {network: "unix"}})
 	})
-	o.buffer = option(r, "fluentd-buffer-limit", 1<<20, "a size like 8m", units.RAMInBytes)
+	o.buffer = option(r, "fluentd-buffer-limit", 1<<20, "a number of lines", units.RAMInBytes)
 	o.retries = option(r, "fluentd-max-retries", math.MaxInt32, "a number", func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 63) })
 	o.retryWait = option(r, "fluentd-retry-wait", time.Second, "a duration like 1s", time.ParseDuration)
 	o.reconnect = option(r, "fluentd-async-reconnect-interval", 0, "a duration like 1s", time.ParseDuration)
 	if o.buffer <= 0 {
-		r.refuse("fluentd-buffer-limit", "a size like 8m")
+		r.refuse("fluentd-buffer-limit", "a number of lines")
 	}
 	if o.retryWait <= 0 {
 		r.refuse("fluentd-retry-wait", "a duration like 1s")
@@ -81,7 +83,7 @@ func openFluentd(c Config) (*Sender, error) {
 	f := &fluentd{fluentdOptions: o, link: newLink(o.address, new(tls.Config)), tag: c.Tag, fields: c.Fields, parts: map[string]part{}}
 	s := &Sender{link: f.link, deliver: f.deliver}
 	if o.async {
-		s.queue = NewQueue(o.buffer, f.deliver)
+		s.queue = newQueue(maxBuffered, o.buffer, f.deliver)
 		return s, nil
 	}
 	return s, f.link.connect()

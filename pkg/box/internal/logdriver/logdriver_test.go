@@ -200,3 +200,21 @@ func TestFullQueueDropsNewEntries(t *testing.T) {
 		t.Errorf("delivered: %q", got)
 	}
 }
+
+func TestFluentdBufferLimitCountsLines(t *testing.T) {
+	l := listen(t)
+	s := open(t, "fluentd", map[string]string{"fluentd-address": l.Addr().String(), "fluentd-async": "true", "fluentd-request-ack": "true", "fluentd-buffer-limit": "2"})
+	s.Send(entry("stdout", "unacknowledged\n"))
+	conn := accept(t, l)
+	event(t, msgp.NewReader(conn))
+	for range 5 {
+		s.Send(entry("stdout", "more than two bytes\n"))
+	}
+	s.queue.mu.Lock()
+	waiting := len(s.queue.entries)
+	s.queue.mu.Unlock()
+	if waiting != 2 {
+		t.Errorf("%d lines wait", waiting)
+	}
+	s.link.abort()
+}

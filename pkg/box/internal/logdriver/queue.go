@@ -2,13 +2,15 @@ package logdriver
 
 import (
 	"bytes"
+	"math"
 	"sync"
 )
 
 // A Queue decouples a container from a slow destination. When it is full, new entries are
 // dropped, as in Docker's mode "non-blocking".
 type Queue struct {
-	limit int64
+	limit int64 // bytes
+	count int64 // entries
 	done  chan struct{}
 
 	mu      sync.Mutex
@@ -20,7 +22,11 @@ type Queue struct {
 
 // NewQueue returns a queue of at most limit bytes, which calls deliver for one entry at a time.
 func NewQueue(limit int64, deliver func(Entry)) *Queue {
-	q := &Queue{limit: limit, done: make(chan struct{})}
+	return newQueue(limit, math.MaxInt64, deliver)
+}
+
+func newQueue(limit, count int64, deliver func(Entry)) *Queue {
+	q := &Queue{limit: limit, count: count, done: make(chan struct{})}
 	q.changed = sync.NewCond(&q.mu)
 	go func() {
 		defer close(q.done)
@@ -39,7 +45,8 @@ func NewQueue(limit int64, deliver func(Entry)) *Queue {
 func (q *Queue) Add(e Entry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.entries) > 0 && q.size+int64(len(e.Line)) > q.limit {
+	full := q.size+int64(len(e.Line)) > q.limit || int64(len(q.entries)) >= q.count
+	if full && len(q.entries) > 0 {
 		return
 	}
 	e.Line = bytes.Clone(e.Line)
