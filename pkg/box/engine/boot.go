@@ -15,6 +15,24 @@ import (
 // At boot, containers start before the host has its addresses and name servers. The engine does not
 // wait for the network, but catches up (docs/adr/0053-containers-before-the-network.md).
 
+// startsWithDaemon reports whether the policy of a container that does not run starts it when the
+// daemon starts. As in dockerd, on-failure does so if the host's shutdown left an exit code.
+func startsWithDaemon(r *Record) bool {
+	if r.Status != container.StateExited {
+		return r.Status == container.StateRestarting
+	}
+	policy := r.Host.RestartPolicy
+	switch {
+	case policy.IsAlways():
+		return true
+	case policy.IsUnlessStopped():
+		return !r.Stopped
+	case policy.IsOnFailure():
+		return restarts(r, r.ExitCode)
+	}
+	return false
+}
+
 // startByPolicy starts a container for its restart policy. A start that fails counts as an exit,
 // so the policy tries again. The caller holds work.
 func (e *Engine) startByPolicy(c *Container) {

@@ -101,3 +101,25 @@ func TestHealthOutlivesTheDaemon(t *testing.T) {
 		t.Errorf("the next run begins as %s", h.Status)
 	}
 }
+
+func TestPoliciesAfterAShutdown(t *testing.T) {
+	d := newDaemon(t, enginetest.Config(t))
+	for name, script := range map[string]string{"killed": "trap 'exit 143' TERM", "stopped": "trap 'exit 143' TERM", "graceful": "trap 'exit 0' TERM"} {
+		host := &container.HostConfig{NetworkMode: "none", RestartPolicy: container.RestartPolicy{Name: container.RestartPolicyOnFailure}}
+		c := start(t, d.Engine, name, container.CreateRequest{Config: shell(script + "; touch /ready; sleep 1000 & wait"), HostConfig: host})
+		retry(t, func() error {
+			_, err := os.Stat(fmt.Sprintf("/proc/%d/root/ready", c.Record().PID))
+			return err
+		})
+	}
+	must(t, d.Stop(d.named("stopped"), engine.Halt{}))
+	d.Shutdown()
+	d.restart()
+	eventually(t, "the start", func() bool { return d.named("killed").Record().Status == container.StateRunning })
+	d.restart() // waits for all starts
+	for _, name := range []string{"stopped", "graceful"} {
+		if status := d.named(name).Record().Status; status != container.StateExited {
+			t.Errorf("%s is %s", name, status)
+		}
+	}
+}

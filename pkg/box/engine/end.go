@@ -166,8 +166,7 @@ func (e *Engine) adopt(c *Container) {
 		e.ended(c)
 		return
 	}
-	policy := r.Host.RestartPolicy
-	if r.Status == container.StateRestarting || policy.IsAlways() && r.Status == container.StateExited || policy.IsUnlessStopped() && !r.Stopped && r.Status == container.StateExited {
+	if startsWithDaemon(&r) {
 		e.tasks.Go(func() {
 			e.awaitOthers(c)
 			c.work.Lock()
