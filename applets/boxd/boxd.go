@@ -82,9 +82,10 @@ func Main(c *cli.Call) error {
 		log.WithError(err).Warn("cannot remove the files of interrupted builds")
 	}
 	builder := buildkit.New(e, client)
-	server := &http.Server{Handler: (&api.API{Engine: e, Registry: client, Builds: builds, BuildKit: builder, Log: config.Log}).Handler(), ReadHeaderTimeout: time.Minute}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	handler := (&api.API{Engine: e, Registry: client, Builds: builds, BuildKit: builder, Log: config.Log}).Handler()
+	server := &http.Server{Handler: endEvents(ctx, handler), ReadHeaderTimeout: time.Minute}
 	go idle.Tend(ctx)
 	go explainReload(ctx, log)
 	failed := make(chan error, len(listeners)+1)

@@ -57,6 +57,7 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 	}
 	warnings := slices.Concat(unknownFields(raw), misplacedFields(raw), a.Engine.Ignored(ask))
 	adaptHostConfig(r, &ask)
+	fillPortBindings(ask.HostConfig)
 	c, err := a.Engine.Create(strings.TrimPrefix(r.FormValue("name"), "/"), ask)
 	if err != nil {
 		return err

@@ -222,6 +222,9 @@ func (a *API) tagImage(w http.ResponseWriter, r *http.Request, what string) erro
 	if _, ok := ref.(name.Digest); ok { // a pull trusts these names
 		return invalid("refusing to create a tag with a digest reference")
 	}
+	if image.Repository(ref) == "sha256" {
+		return invalid("refusing to create an ambiguous tag using digest algorithm as name")
+	}
 	if err := a.Engine.Images.Tag(i.ID, ref); err != nil {
 		return err
 	}

@@ -105,14 +105,21 @@ func (a *API) between(wanted filters) (newer, older time.Time, err error) {
 	return newer, older, err
 }
 
-// matching returns the names of images that fit a pattern, with or without a tag in it.
+// matching returns the names of images that fit a pattern, with or without a tag or
+// the default registry in it.
 func matching(names, patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		repository, _, _ := strings.Cut(name[:strings.LastIndexByte(name, ':')], "@")
+		repository := repositoryOf(name)
+		forms := []string{name, repository}
+		if ref, err := image.Parse(name); err == nil {
+			full := image.Full(ref.Context())
+			forms = append(forms, full, full+strings.TrimPrefix(name, repository))
+		}
 		return !slices.ContainsFunc(patterns, func(pattern string) bool {
-			whole, _ := path.Match(pattern, name)
-			untagged, _ := path.Match(pattern, repository)
-			return whole || untagged
+			return slices.ContainsFunc(forms, func(form string) bool {
+				matches, _ := path.Match(pattern, form)
+				return matches
+			})
 		})
 	})
 }
@@ -275,6 +282,9 @@ func (a *API) importImage(w http.ResponseWriter, r *http.Request) error {
 	platform, err := parsePlatform(r.FormValue("platform"))
 	if err != nil {
 		return err
+	}
+	if platform.OS != "linux" {
+		return invalid("cannot import an image for %s: operating system is not supported", platform.OS)
 	}
 	p := newProgress(w)
 	made, err := bundle.ImportFor(r.Context(), a.Engine.Images, r.Body, platform, run, cmp.Or(r.FormValue("message"), "Imported from -"), names...)

@@ -113,7 +113,11 @@ func (a *API) disconnectNetwork(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	n, err := a.Engine.Networks.Find(r.PathValue("name"))
+	name := r.PathValue("name")
+	n, err := a.Engine.Networks.Find(name)
+	if record := c.Record(); errdefs.IsNotFound(err) && record.Networks[name] != nil && !record.Running() {
+		return a.Engine.Disconnect(c, name) // the network was removed, and the container cannot start with it
+	}
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -73,7 +74,7 @@ func (a *API) removeImage(w http.ResponseWriter, r *http.Request, what string) e
 		byName = image.Familiar(ref)
 	}
 	if byName != "" && slices.ContainsFunc(i.Names, func(other string) bool { return other != byName }) {
-		report, err := a.untag(i, byName)
+		report, err := a.untag(i, withOrphanedDigests(i, byName)...)
 		if err != nil {
 			return err
 		}
@@ -100,6 +101,24 @@ func (a *API) removeImage(w http.ResponseWriter, r *http.Request, what string) e
 		return err
 	}
 	return reply(w, http.StatusOK, report)
+}
+
+// withOrphanedDigests returns a name, and the digests in its repository if it is the last tag there.
+// They would remain as a row "<none>" in lists.
+func withOrphanedDigests(i *image.Image, name string) []string {
+	beside := func(names []string) []string {
+		return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return repositoryOf(other) != repositoryOf(name) })
+	}
+	if !slices.Equal(beside(i.Names), []string{name}) {
+		return []string{name}
+	}
+	return append([]string{name}, beside(i.Digests)...)
+}
+
+// repositoryOf returns a stored name without its tag or digest.
+func repositoryOf(name string) string {
+	repository, _, _ := strings.Cut(name[:strings.LastIndexByte(name, ':')], "@")
+	return repository
 }
 
 // untag takes names of an image away.

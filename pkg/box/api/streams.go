@@ -173,6 +173,9 @@ func (a *API) attachWebsocket(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
+// exitNoted is how long the end of a stream waits for the engine to note the container's exit.
+const exitNoted = 2 * time.Second
+
 func (a *API) attachTo(r *http.Request, connect func(*view) (io.ReadWriteCloser, error)) error {
 	return a.named(r, func(c *engine.Container) error {
 		record := c.Record()
@@ -213,7 +216,12 @@ func (a *API) attachTo(r *http.Request, connect func(*view) (io.ReadWriteCloser,
 		a.tell(c, events.ActionAttach, nil, nil)
 		if join(client, process, v) {
 			a.tell(c, events.ActionDetach, nil, nil)
+			return nil
 		}
+		// Clients take the end of the stream for the exit, and go on to remove the container's networks.
+		ctx, cancel := context.WithTimeout(r.Context(), exitNoted)
+		defer cancel()
+		_, _ = a.Engine.WaitSince(ctx, c, container.WaitConditionNextExit, record.FinishedAt) // it may be the client that has gone
 		return nil
 	})
 }

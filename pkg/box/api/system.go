@@ -51,7 +51,7 @@ func (a *API) version(w http.ResponseWriter, r *http.Request) error {
 		Os: runtime.GOOS, Arch: runtime.GOARCH, GoVersion: runtime.Version(), KernelVersion: kernel(),
 	}
 	v.Components = []system.ComponentVersion{{Name: "Engine", Version: v.Version, Details: map[string]string{
-		"ApiVersion": Newest, "MinAPIVersion": Oldest, "Os": v.Os, "Arch": v.Arch, "GoVersion": v.GoVersion, "KernelVersion": v.KernelVersion,
+		"ApiVersion": Newest, "MinAPIVersion": Oldest, "Os": v.Os, "Arch": v.Arch, "GoVersion": v.GoVersion, "KernelVersion": v.KernelVersion, "Experimental": "false",
 	}}, {Name: "corebox", Version: version.Version}}
 	return reply(w, http.StatusOK, v)
 }
@@ -80,18 +80,23 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 		InitBinary: "docker-init", IndexServerAddress: "https://index.docker.io/v1/", Swarm: swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive},
 		MemoryLimit: true, SwapLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true, IPv4Forwarding: true, OomKillDisable: engine.CgroupVersion() == "1",
 	}
+	a.describeProcess(&i)
 	devices, warnings := a.Engine.CDIDevices()
 	i.CDISpecDirs, i.Warnings = a.Engine.CDIDirs(), slices.Concat(a.Engine.Warnings(), warnings)
 	for _, name := range devices {
 		i.DiscoveredDevices = append(i.DiscoveredDevices, system.DeviceInfo{Source: "cdi", ID: name})
 	}
-	usual := registry.IndexInfo{Name: "docker.io", Mirrors: a.Registry.MirrorURLs("docker.io"), Secure: true, Official: true}
+	usual := registry.IndexInfo{Name: "docker.io", Mirrors: filled(a.Registry.MirrorURLs("docker.io")), Secure: true, Official: true}
 	i.RegistryConfig = &registry.ServiceConfig{
 		Mirrors: usual.Mirrors, IndexConfigs: map[string]*registry.IndexInfo{usual.Name: &usual},
 		InsecureRegistryCIDRs: []netip.Prefix{netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("127.0.0.0/8")},
 	}
 	for _, host := range a.Registry.Insecure {
-		i.RegistryConfig.IndexConfigs[host] = &registry.IndexInfo{Name: host}
+		if subnet, err := netip.ParsePrefix(host); err == nil {
+			i.RegistryConfig.InsecureRegistryCIDRs = append(i.RegistryConfig.InsecureRegistryCIDRs, subnet)
+			continue
+		}
+		i.RegistryConfig.IndexConfigs[host] = &registry.IndexInfo{Name: host, Mirrors: []string{}}
 	}
 	for host := range a.Registry.OtherMirrors {
 		secure := i.RegistryConfig.IndexConfigs[host] == nil
@@ -119,13 +124,18 @@ func machineName() string {
 	return unix.ByteSliceToString(name.Machine[:])
 }
 
-// parseTime reads seconds since 1970, with a fraction, or RFC 3339. "" is the zero time.
+// parseTime reads seconds since 1970, with a fraction, or RFC 3339, of which the zone and all after
+// the date may be missing. "" is the zero time.
 func parseTime(text string) (time.Time, error) {
 	if text == "" || text == "0" {
 		return time.Time{}, nil
 	}
-	if t, err := time.Parse(time.RFC3339Nano, text); err == nil {
-		return t, nil
+	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02T15", time.DateOnly} {
+		for _, zone := range []string{"Z07:00", ""} {
+			if t, err := time.ParseInLocation(layout+zone, text, time.Local); err == nil {
+				return t, nil
+			}
+		}
 	}
 	whole, part, _ := strings.Cut(text, ".")
 	seconds, err := strconv.ParseInt(whole, 10, 64)

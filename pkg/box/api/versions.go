@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/spec"
@@ -32,6 +33,18 @@ func adaptHostConfig(r *http.Request, ask *container.CreateRequest) {
 	}
 	if host.CgroupnsMode == "" && engine.CgroupVersion() == "1" && !spec.IsSystem(host) {
 		host.CgroupnsMode = container.CgroupnsModeHost
+	}
+}
+
+// fillPortBindings takes an empty list of bindings for one with any host port, as dockerd does.
+func fillPortBindings(host *container.HostConfig) {
+	if host == nil {
+		return
+	}
+	for port, bindings := range host.PortBindings {
+		if len(bindings) == 0 {
+			host.PortBindings[port] = []network.PortBinding{{}}
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/buildkit/frontend/dockerfile/instructions"
 	"github.com/moby/buildkit/frontend/dockerfile/parser"
+	"github.com/moby/buildkit/frontend/dockerfile/shell"
 	"github.com/moby/moby/api/types/network"
 )
 
@@ -27,6 +28,9 @@ func Change(run v1.Config, lines []string) (v1.Config, error) {
 			if err != nil {
 				return run, errdefs.ErrInvalidArgument.WithMessage(err.Error())
 			}
+			if err := expandChange(command, run.Env); err != nil {
+				return run, errdefs.ErrInvalidArgument.WithMessage(err.Error())
+			}
 			if w, ok := command.(*instructions.WorkdirCommand); ok {
 				run.WorkingDir = path.Join("/", run.WorkingDir, w.Path)
 				if path.IsAbs(w.Path) {
@@ -40,6 +44,21 @@ func Change(run v1.Config, lines []string) (v1.Config, error) {
 		}
 	}
 	return run, nil
+}
+
+// expandChange replaces variables and removes quotes, as a build does.
+func expandChange(command instructions.Command, env []string) (err error) {
+	lex, variables := shell.NewLex('\\'), shell.EnvsFromSlice(env)
+	switch c := command.(type) {
+	case *instructions.ExposeCommand:
+		c.Ports, err = lex.ProcessWords(strings.Join(c.Ports, " "), variables)
+	case instructions.SupportsSingleWordExpansion:
+		err = c.Expand(func(word string) (string, error) {
+			expanded, _, err := lex.ProcessWord(word, variables)
+			return expanded, err
+		})
+	}
+	return err
 }
 
 // change applies one instruction. ownCmd says that a CMD came before it, and not with the base image.

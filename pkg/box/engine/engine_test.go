@@ -101,6 +101,9 @@ func TestRun(t *testing.T) {
 				{Type: mount.TypeImage, Source: "busybox", Target: "/a.b", ImageOptions: &mount.ImageOptions{Subpath: "bin"}},
 			},
 		}}, "/a.b/sh\n/a/b/passwd\n", 0},
+		{"a file of an image", container.CreateRequest{Config: shell("busybox tail -n 1 /x; touch /x 2>&1"), HostConfig: &container.HostConfig{
+			Mounts: []mount.Mount{{Type: mount.TypeImage, Source: "busybox", Target: "/x", ImageOptions: &mount.ImageOptions{Subpath: "etc/passwd"}}},
+		}}, "me:x:7:8::/home/me:/bin/sh\ntouch: /x: Read-only file system\n", 1},
 		{"hostname", container.CreateRequest{Config: &container.Config{Image: "busybox", Hostname: "here", Cmd: []string{"/bin/busybox", "hostname"}}}, "here\n", 0},
 		{"memory", container.CreateRequest{Config: shell("x=a; while :; do x=$x$x; done"), HostConfig: &container.HostConfig{Resources: container.Resources{Memory: 128 << 20}}}, "", 137},
 	} {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -85,16 +86,27 @@ func (e *Engine) hosts(r *Record) []byte {
 		if err == nil {
 			out.Write(machine)
 		}
+	} else if disablesIPv6(r) {
+		out.WriteString("127.0.0.1\tlocalhost\n")
 	} else {
 		out.WriteString("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\nfe00::\tip6-localnet\nff00::\tip6-mcastprefix\nff02::1\tip6-allnodes\nff02::2\tip6-allrouters\n")
 	}
 	for _, extra := range r.Host.ExtraHosts {
 		name, address, _ := strings.Cut(strings.Replace(extra, "=", ":", 1), ":")
+		addresses := []string{strings.Trim(address, "[]")}
 		if address == spec.HostGateway {
-			address = e.gateway()
+			addresses = e.hostGateways()
 		}
-		fmt.Fprintf(&out, "%s\t%s\n", strings.Trim(address, "[]"), name)
+		for _, address := range addresses {
+			fmt.Fprintf(&out, "%s\t%s\n", address, name)
+		}
 	}
+	return slices.Concat(out.Bytes(), ownHosts(r), e.linked(r))
+}
+
+// ownHosts returns the lines of /etc/hosts for a container's own addresses.
+func ownHosts(r *Record) []byte {
+	var out bytes.Buffer
 	own := r.Config.Hostname
 	if r.Config.Domainname != "" {
 		own += "." + r.Config.Domainname
@@ -110,7 +122,6 @@ func (e *Engine) hosts(r *Record) []byte {
 			}
 		}
 	}
-	out.Write(e.linked(r))
 	return out.Bytes()
 }
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	securejoin "github.com/cyphar/filepath-securejoin"
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/moby/api/types/container"
@@ -90,14 +89,18 @@ func (e *Engine) imageLayers(i *v1.ConfigFile) (dirs []string) {
 	return dirs
 }
 
-// mountImage mounts an image read-only, and in its own place the folder that was asked for.
+// mountImage mounts an image read-only, or the file or directory of it that was asked for.
 func (e *Engine) mountImage(id string, p container.MountPoint) error {
 	i, err := e.Images.Config(p.Name)
 	if err != nil {
 		return err
 	}
 	empty := filepath.Join(e.run(id), "empty") // overlayfs wants two folders; over a bind mount a privileged container could write
-	for _, dir := range []string{p.Source, empty} {
+	whole := p.Source
+	if p.Mode != "" {
+		whole += "%" // no other mount's partPath ends so
+	}
+	for _, dir := range []string{whole, empty} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
@@ -114,16 +117,12 @@ func (e *Engine) mountImage(id string, p container.MountPoint) error {
 		for _, dir := range dirs {
 			options += filepath.Base(dir) + ":"
 		}
-		return unix.Mount("overlay", p.Source, "overlay", unix.MS_RDONLY, options+empty)
+		return unix.Mount("overlay", whole, "overlay", unix.MS_RDONLY, options+empty)
 	})
 	if err != nil || p.Mode == "" {
 		return err
 	}
-	folder, err := securejoin.SecureJoin(p.Source, p.Mode)
-	if err != nil {
-		return err
-	}
-	return unix.Mount(folder, p.Source, "", unix.MS_BIND, "")
+	return bindPart(whole, p.Mode, p.Source)
 }
 
 // bindPart mounts a file or folder of a volume at another place. No link leads out of the volume.
@@ -158,7 +157,7 @@ func (e *Engine) unmountParts(id string) (all error) {
 		mounted, err := names(dir)
 		all = errors.Join(all, err)
 		for _, name := range mounted {
-			for range 2 { // the image, and a folder of it
+			for range 2 { // earlier releases mounted an image and its subpath at one place
 				all = errors.Join(all, unmount(filepath.Join(dir, name)))
 			}
 		}

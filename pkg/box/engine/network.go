@@ -73,7 +73,8 @@ func (e *Engine) firstNetwork(r *Record) {
 			delete(r.Networks, other)
 		}
 	}
-	if r.Networks[name] == nil {
+	chosenByEndpoints := len(r.Networks) > 0 && (mode == "" || mode.IsDefault())
+	if r.Networks[name] == nil && !chosenByEndpoints {
 		r.Networks[name] = &api.EndpointSettings{}
 	}
 }
@@ -107,14 +108,14 @@ func (e *Engine) plugIn(r *Record) error {
 		}
 		return err
 	}
+	if len(r.Networks) == 0 { // it was disconnected from all
+		return nil
+	}
 	plugs := maps.Clone(r.Networks)
 	for _, name := range inOrder(r) {
 		settings := wanted(plugs[name])
 		settings.MacAddress = r.MACs[name]
-		if r.Config.Hostname != "" {
-			settings.DNSNames = []string{r.Config.Hostname}
-		}
-		settings, err := e.Networks.Join(r.ID, r.Name, path, name, settings)
+		settings, err := e.join(r, name, settings)
 		if err != nil {
 			return err
 		}
@@ -254,20 +255,21 @@ func (e *Engine) Connect(c *Container, name string, ask *api.EndpointSettings) e
 	if !plugged(&r) || r.More.Outside {
 		return errdefs.ErrInvalidArgument.WithMessage("container sharing network namespace with another container or host cannot be connected to any other network")
 	}
+	if name == api.NetworkHost {
+		return wrong("container cannot be disconnected from host network or connected to host network")
+	}
 	if err := e.Networks.CheckEndpoint(name, ask); err != nil {
 		return err
 	}
+	defer e.followNetworks(c, r)
 	settings := wanted(ask)
 	if ask != nil {
 		settings.MacAddress = ask.MacAddress
 	}
 	mac := settings.MacAddress
 	if r.Running() {
-		if r.Config.Hostname != "" {
-			settings.DNSNames = []string{r.Config.Hostname}
-		}
 		var err error
-		if settings, err = e.Networks.Join(r.ID, r.Name, e.namespacePath(r.ID), name, settings); err != nil {
+		if settings, err = e.join(&r, name, settings); err != nil {
 			return err
 		}
 		before := e.usesEmbeddedDNS(r.ID)
@@ -321,6 +323,7 @@ func (e *Engine) Disconnect(c *Container, name string) error {
 	if _, ok := r.Networks[name]; !ok {
 		return errdefs.ErrPermissionDenied.WithMessage("container " + r.ID + " is not connected to network " + name)
 	}
+	defer e.followNetworks(c, r)
 	if r.Running() {
 		if err := e.Networks.Leave(r.ID, e.namespacePath(r.ID), name); err != nil {
 			return err

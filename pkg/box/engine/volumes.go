@@ -109,10 +109,11 @@ func (e *Engine) mountVolumes(r *Record) error {
 		}
 		e.tellVolume(events.ActionMount, r, p)
 		if part := r.Parts[p.Destination]; part != "" {
-			if err := bindPart(dir, part, e.partPath(r.ID, p.Destination)); err != nil {
+			place := e.partPath(r.ID, p.Destination)
+			if err := bindPart(dir, part, place); err != nil {
 				return fmt.Errorf("cannot mount %s of the volume %s: %w", part, p.Name, err)
 			}
-			continue
+			dir = place
 		}
 		if strings.Contains(p.Mode, "nocopy") || volumeOptions(r, p.Destination).NoCopy {
 			continue

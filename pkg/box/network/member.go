@@ -80,6 +80,9 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 	}
 	for _, a := range allocations {
 		address, config, v6 := a.address, a.config, a.address.Is6()
+		if v6 && disablesIPv6(s) {
+			continue
+		}
 		p.addresses = append(p.addresses, netip.PrefixFrom(address, config.Subnet.Bits()))
 		if v6 {
 			s.GlobalIPv6Address, s.GlobalIPv6PrefixLen = address, config.Subnet.Bits()
@@ -104,7 +107,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 			p.addresses = append(p.addresses, netip.PrefixFrom(address, address.BitLen()/2)) // 169.254/16, fe80::/64
 		}
 	}
-	if len(p.mac) == 0 && len(p.addresses) > 0 {
+	if len(p.mac) == 0 && len(allocations)+len(p.addresses) > 0 {
 		p.mac = randomMAC() // one made from the IP address would collide once a recreated container keeps it
 		s.MacAddress = api.HardwareAddr(p.mac)
 	}

@@ -175,14 +175,17 @@ func (n *Networks) Create(ask api.CreateRequest) (*api.Network, error) {
 		return nil, errdefs.ErrPermissionDenied.WithMessage("This node is not a swarm manager: corebox has no overlay networks")
 	case ask.ConfigOnly || ask.ConfigFrom != nil:
 		return nil, errdefs.ErrNotImplemented.WithMessage("config-only networks and config-from are not supported: configure each network itself")
-	case ask.EnableIPv4 != nil && !*ask.EnableIPv4 && (ask.EnableIPv6 == nil || !*ask.EnableIPv6):
-		return nil, wrong("IPv4 or IPv6 must be enabled")
 	}
 	ask.Driver = cmp.Or(ask.Driver, "bridge")
 	options := map[string]string{}
 	maps.Copy(options, n.config.Options[ask.Driver])
 	maps.Copy(options, ask.Options)
 	ask.Options = options
+	chooseFamilies(&ask)
+	noIPv4, noIPv6 := ask.EnableIPv4 != nil && !*ask.EnableIPv4, ask.EnableIPv6 == nil || !*ask.EnableIPv6
+	if noIPv4 && noIPv6 {
+		return nil, wrong("IPv4 or IPv6 must be enabled")
+	}
 	if err := checkRequest(&ask); err != nil {
 		return nil, err
 	}

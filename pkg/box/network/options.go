@@ -48,6 +48,8 @@ func driverOptions(driver string) []option {
 	}
 	common := []option{
 		{optionMTU, "0, or 68 to 65535", func(s string) bool { n, err := strconv.ParseUint(s, 10, 16); return err == nil && (n == 0 || n >= 68) }},
+		{optionIPv4, "true or false", isBool},
+		{optionIPv6, "true or false", isBool},
 		{optionPrefix, "the start of an interface name", func(s string) bool { return isInterface(s + "00") }},
 	}
 	switch driver {

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
@@ -58,7 +59,7 @@ func Save(w io.Writer, store *image.Store, images []*image.Image) error {
 			if n > 0 {
 				index.Manifests = append(index.Manifests, described)
 			}
-			index.Manifests[len(index.Manifests)-1].Annotations = map[string]string{refName: name}
+			index.Manifests[len(index.Manifests)-1].Annotations = nameAnnotations(name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(parts)) {
@@ -82,6 +83,15 @@ func Save(w io.Writer, store *image.Store, images []*image.Image) error {
 		}
 	}
 	return out.Close()
+}
+
+// nameAnnotations name an image in full for containerd, and by its tag for tools of OCI layouts.
+func nameAnnotations(familiar string) map[string]string {
+	tag, err := name.NewTag(familiar)
+	if err != nil {
+		return map[string]string{refName: familiar}
+	}
+	return map[string]string{refName: image.Full(tag.Context()) + ":" + tag.TagStr(), "org.opencontainers.image.ref.name": tag.TagStr()}
 }
 
 func blobPath(digest v1.Hash) string { return "blobs/" + digest.Algorithm + "/" + digest.Hex }
