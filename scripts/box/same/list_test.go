@@ -71,14 +71,18 @@ func (l *list) judge(t *testing.T, name string, err error) {
 		if l.failed[name] = err != nil; err == nil {
 			l.passed++
 		} else {
-			t.Logf("%s: %.600s", name, err)
+			t.Logf("%s: %s", name, err)
 		}
 	case err == nil && known && want.why == "":
 		l.passed++
+	case strings.HasPrefix(want.why, "It is a race"): // either result may come
+		t.Logf("%s\n%s\n%v", name, want.why, err)
 	case err == nil:
 		t.Errorf("%s\npasses now: correct docs/%s", name, l.file)
 	case !known || want.why == "":
 		t.Errorf("%s\n%v", name, err)
+	default:
+		t.Logf("%s\n%s\n%v", name, want.why, err)
 	}
 }
 

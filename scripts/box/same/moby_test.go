@@ -7,67 +7,114 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
-// TestMoby runs the tests that dockerd has for containers on boxd, and compares what passes
-// with docs/compat-moby.txt.
+// TestMoby runs dockerd's integration tests on boxd, and compares what passes with
+// docs/compat-moby.txt. With -v it shows the output of those that are known to fail.
 func TestMoby(t *testing.T) {
-	program, err := filepath.Abs("../../../build/peers/moby/container.test")
-	if err != nil {
-		t.Fatal(err)
+	programs, err := filepath.Glob(filepath.Join(peers(t), "../moby/*/test"))
+	if err != nil || len(programs) == 0 {
+		t.Fatal("there are no suites: scripts/box/peers/moby/build makes them")
 	}
-	if _, err := os.Stat(program); err != nil {
-		t.Fatalf("%v: scripts/box/peers/moby/build makes it", err)
+	if *peer {
+		t.Setenv("DOCKER_API_VERSION", "1.45")
 	}
+	m := newMobyHost(t)
+	list := readList(t, "compat-moby.txt")
+	t.Cleanup(func() { list.sum(t) })
+	var judging sync.Mutex
+	for _, program := range programs {
+		suite := filepath.Base(filepath.Dir(program))
+		for i, test := range m.tests(t, program) {
+			name := suite + "/" + test
+			if !list.runs(t, name) {
+				continue
+			}
+			t.Run(fmt.Sprint(suite, i), func(t *testing.T) { // the name would make the paths of sockets too long
+				t.Parallel()
+				err := m.run(t, program, test)
+				judging.Lock()
+				defer judging.Unlock()
+				list.judge(t, name, err)
+			})
+		}
+	}
+}
+
+// A mobyHost is what moby's tests expect of the host that they run on.
+type mobyHost struct {
+	tools  string // testdata/moby
+	path   string // with dockerd, for tests that start their own
+	images string // an archive
+	lister side   // a suite needs an engine even to list its tests
+}
+
+func newMobyHost(t *testing.T) mobyHost {
+	t.Helper()
 	tools, err := filepath.Abs("testdata/moby")
 	if err != nil {
 		t.Fatal(err)
 	}
-	corebox, err := filepath.Abs("../../../build/corebox")
-	if err != nil {
-		t.Fatal(err)
+	bin := t.TempDir()
+	links := map[string]string{"boxd": peers(t) + "/../../corebox", "dockerd": tools + "/dockerd", "registry": peers(t) + "/usr/bin/docker-registry"}
+	if *peer {
+		links["dockerd"] = tools + "/peer/dockerd"
 	}
-	bin := t.TempDir() // with dockerd, for tests that start their own
-	for name, target := range map[string]string{"boxd": corebox, "dockerd": filepath.Join(tools, "dockerd")} {
+	for name, target := range links {
 		if err := os.Symlink(target, filepath.Join(bin, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
+	m := mobyHost{tools: tools, path: bin + ":" + peers(t) + "/usr/bin:" + peers(t) + "/usr/sbin"}
+	m.lister = startBoxd(t, "moby", m.path)
+	m.images = m.lister.dir + "/images.tar"
+	m.lister.must(t, tools+"/images "+m.images)
+	return m
+}
+
+func (m mobyHost) tests(t *testing.T, program string) (names []string) {
+	t.Helper()
+	for line := range strings.Lines(m.lister.must(t, program+" -test.list .")) {
+		if strings.HasPrefix(line, "Test") {
+			names = append(names, strings.TrimSpace(line))
+		}
+	}
+	return names
+}
+
+// run gives a test an engine and a network namespace of its own, because many change the host's
+// interfaces, sysctls and firewall. It returns why the test did not pass.
+func (m mobyHost) run(t *testing.T, program, test string) error {
+	t.Helper()
 	var s side
-	sweep := tools + "/sweep"
+	sweep := m.tools + "/sweep"
 	if *peer {
-		sweep = tools + "/peer/sweep"
-		t.Setenv("DOCKER_API_VERSION", "1.45")
-		s = startDockerd(t, strings.Join([]string{tools + "/peer", peers(t) + "/new", peers(t) + "/usr/bin", peers(t) + "/usr/sbin"}, ":"))
+		sweep = m.tools + "/peer/sweep"
+		s = startDockerd(t, m.path, "--userland-proxy=true")
 	} else {
-		s = startBoxd(t, "moby", bin+":"+filepath.Join(peers(t), "new"))
+		s = startBoxd(t, "moby", m.path)
 	}
-	if out, err := s.output(tools + "/prepare " + filepath.Dir(program)); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	out, err := s.output(strings.Join([]string{m.tools + "/run", m.images, program, test, sweep}, " "))
+	if !bytes.Contains(out, []byte("=== RUN")) {
+		t.Fatalf("%s did not start: %v\n%s", test, err, out)
 	}
-	names, err := s.output(program + " -test.list .")
+	if err == nil && bytes.Contains(out, []byte("\n--- SKIP")) {
+		err = errors.New("skipped itself")
+	}
 	if err != nil {
-		t.Fatalf("%v\n%s", err, names)
+		return fmt.Errorf("%w\n%s", err, out[:min(20000, len(out))])
 	}
-	list := readList(t, "compat-moby.txt")
-	for line := range strings.Lines(string(names)) {
-		name := strings.TrimSpace(line)
-		if !strings.HasPrefix(name, "Test") || !list.runs(t, name) {
-			continue
-		}
-		// Each is a process, for one that panics would end them all.
-		out, err := s.output("export DEST=$PWD/daemons TEST_INTEGRATION_USE_GRAPHDRIVER=1; timeout 60 " + program + " -test.v -test.run='^" + name + "$'")
-		if err == nil && bytes.Contains(out, []byte("\n--- SKIP")) {
-			err = errors.New("skipped itself")
-		}
-		if err != nil {
-			err = fmt.Errorf("%w\n%s", err, out[:min(3000, len(out))])
-		}
-		list.judge(t, name, err)
-		if out, err := s.output(sweep + " daemons"); err != nil {
-			t.Errorf("%v\n%s", err, out)
-		}
+	return nil
+}
+
+// must returns the output of a command line that has to succeed.
+func (s side) must(t *testing.T, line string) string {
+	t.Helper()
+	out, err := s.output(line)
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", line, err, out)
 	}
-	list.sum(t)
+	return string(out)
 }

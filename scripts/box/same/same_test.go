@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -126,9 +127,12 @@ func (s side) command(name string, args ...string) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"--net=/run/netns/" + s.network, "--", name}, args...)...)
 }
 
+// sides numbers the network namespaces.
+var sides atomic.Int32
+
 func newSide(t testing.TB, name, socket, client string) side {
 	t.Helper()
-	s := side{fmt.Sprintf("same-%s-%d", name, os.Getpid()), socket, client + ":" + os.Getenv("PATH"), t.TempDir(), filepath.Join(peers(t), "cli-plugins")}
+	s := side{fmt.Sprintf("same-%s-%d-%d", name, os.Getpid(), sides.Add(1)), socket, client + ":" + os.Getenv("PATH"), t.TempDir(), filepath.Join(peers(t), "cli-plugins")}
 	for _, line := range []string{"test -x ../../../build/corebox || { echo make build makes it >&2; exit 1; }", "ip netns add " + s.network, "ip -n " + s.network + " link set lo up"} {
 		if out, err := exec.Command("/bin/sh", "-c", line).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", line, err, out)
@@ -232,7 +236,7 @@ func startBoxd(t testing.TB, name, client string, options ...string) side {
 	return s
 }
 
-func startDockerd(t testing.TB, client string) side {
+func startDockerd(t testing.TB, client string, options ...string) side {
 	dir, peers := t.TempDir(), peers(t)
 	s := newSide(t, "dockerd", dir+"/s", client)
 	t.Cleanup(func() { syscall.Unmount(dir+"/run/netns/default", syscall.MNT_DETACH) }) // left after --network host
@@ -247,6 +251,7 @@ func startDockerd(t testing.TB, client string) side {
 	start(t, dir+"/c.sock", containerd)
 	dockerd := s.command(filepath.Join(peers, "usr/sbin/dockerd"), "-H", "unix://"+s.socket, "--containerd", dir+"/c.sock",
 		"--data-root", dir+"/root", "--exec-root", dir+"/run", "--pidfile", dir+"/pid", "--exec-opt", "native.cgroupdriver=cgroupfs", "--userland-proxy=false")
+	dockerd.Args = append(dockerd.Args, options...)
 	dockerd.Env = append(os.Environ(), path)
 	start(t, s.socket, dockerd)
 	t.Cleanup(func() { s.run("docker ps -aq | xargs -r docker rm -f") })
