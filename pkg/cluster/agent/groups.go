@@ -9,7 +9,8 @@ import (
 
 // runGroups applies the configs of the node's groups.
 func runGroups(ctx context.Context, env *Env) error {
-	group.Follow(ctx, env.Store, env.Name, sparingReplica(env, group.Helper(env.Root)), env.Log)
+	machine := sparingNewConnections(env, sparingReplica(env, group.Helper(env.Root)))
+	group.Follow(ctx, env.Store, env.Name, machine, env.Log)
 	return nil
 }
 

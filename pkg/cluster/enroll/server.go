@@ -46,6 +46,8 @@ type Server struct {
 	Log         *logrus.Entry
 	// Secrets, if set, serves /v1/secrets. It must verify the client's certificate itself.
 	Secrets http.Handler
+	// Reach, if set, serves /v1/reach, on the same terms.
+	Reach http.Handler
 }
 
 // Serve runs until ctx ends.
@@ -55,6 +57,9 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.HandleFunc("POST "+remindPath, s.remind)
 	if s.Secrets != nil {
 		mux.Handle("POST /v1/secrets", s.Secrets)
+	}
+	if s.Reach != nil {
+		mux.Handle("POST /v1/reach", s.Reach)
 	}
 	server := &http.Server{
 		Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: 2 * decideTime, MaxHeaderBytes: 4 << 10, ErrorLog: log.New(io.Discard, "", 0),

@@ -1,0 +1,100 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// baselineFile outlasts a config that restarts noded, which would otherwise take the changed
+// node for the baseline.
+const baselineFile = "/run/corebox/reach.json"
+
+// A baseline has the paths that worked before a trial.
+type baseline struct {
+	Trial string       `json:"trial"`
+	Paths []reach.Path `json:"paths"`
+}
+
+// sparingNewConnections fails a config after which a kind of connection between the node and the
+// other replicas can no longer be opened. One that was blocked before does not count.
+func sparingNewConnections(env *Env, machine group.Machine) group.Machine {
+	return func(ctx context.Context, request group.Request) (group.Reply, error) {
+		if request.Verb != group.Try {
+			return machine(ctx, request)
+		}
+		before, err := pathsBefore(ctx, env, request.Trial.ID)
+		if err != nil {
+			return group.Reply{}, err
+		}
+		reply, err := machine(ctx, request)
+		if err != nil || reply.Failure != "" {
+			return reply, err
+		}
+		limit := rollout.Turn{Timeout: request.Trial.Timeout}.Reach()
+		if lost := awaitPaths(ctx, env, before, limit); len(lost) > 0 {
+			reply.Failure = fmt.Sprintf("cut off: with the new config no new connection %v could be opened for %v", lost[0], limit)
+		}
+		return reply, ctx.Err()
+	}
+}
+
+func pathsBefore(ctx context.Context, env *Env, trial string) ([]reach.Path, error) {
+	var b baseline
+	text, _ := os.ReadFile(env.Root.Path(baselineFile)) // absent before the first trial
+	if json.Unmarshal(text, &b) == nil && b.Trial == trial {
+		return b.Paths, nil
+	}
+	node, _ := env.Node()
+	b = baseline{Trial: trial, Paths: survey(ctx, env, reach.Paths(node.Replica))}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	text, _ = json.Marshal(b) // it has only strings and numbers
+	if err := atomicfile.Write(env.Root.Path(baselineFile), text, 0o644); err != nil {
+		env.Log.WithError(err).Warn("cannot store which connections work")
+	}
+	return b.Paths, nil
+}
+
+// awaitPaths returns the paths that do not work within the limit.
+func awaitPaths(ctx context.Context, env *Env, paths []reach.Path, limit time.Duration) []reach.Path {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		working := survey(ctx, env, paths)
+		paths = slices.DeleteFunc(paths, func(p reach.Path) bool { return slices.Contains(working, p) || isUnused(ctx, env, p) })
+		if len(paths) == 0 || !sleep(ctx, time.Second) {
+			return paths
+		}
+	}
+}
+
+// isUnused reports whether a path has ceased to matter: the node was demoted, the last other
+// replica was removed, or the port was a program's that the config has stopped.
+func isUnused(ctx context.Context, env *Env, p reach.Path) bool {
+	node, _ := env.Node()
+	if !slices.Contains(reach.Paths(node.Replica), p) || len(env.otherReplicas()) == 0 {
+		return true
+	}
+	return p.Inbound && errors.Is(reach.Connect(ctx, env.Address, p.Port), syscall.ECONNREFUSED)
+}
+
+func survey(ctx context.Context, env *Env, paths []reach.Path) []reach.Path {
+	var replicas []netip.Addr
+	for _, replica := range env.otherReplicas() {
+		replicas = append(replicas, replica.Addr())
+	}
+	return reach.Survey(ctx, env.Access.TLS(), replicas, paths)
+}
