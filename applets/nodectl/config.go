@@ -60,7 +60,8 @@ func (c configVerbs) command() *ucli.Command {
 				Flags: []ucli.Flag{files, output, try}, Action: c.onNode(1, c.apply),
 			}, {
 				Name: "confirm", Usage: "Keep the config applied with --try", Description: "sudo nodectl config confirm",
-				Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.Confirm() }),
+				Flags:  []ucli.Flag{&ucli.BoolFlag{Name: "force", Usage: "keep a change of the firewall without a new SSH connection, as on the console"}},
+				Action: c.onNode(0, confirm),
 			}, {
 				Name: "revert", Usage: "Undo the config applied with --try now", Description: "sudo nodectl config revert", Action: c.onNode(0, c.revert),
 			},

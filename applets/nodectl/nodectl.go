@@ -27,7 +27,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			section("This node",
 				statusCommands(c),
 				provisionCommands(c, applets),
-				[]*ucli.Command{kernelArgumentsCommand(c)},
+				[]*ucli.Command{kernelArgumentsCommand(c), firewallCommand(c)},
 			),
 			section("Recovery",
 				recoveryCommands(c),

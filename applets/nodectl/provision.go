@@ -133,7 +133,17 @@ func (c configVerbs) apply(ctx *ucli.Context, n *provision.Node) error {
 	if err = errors.Join(err, c.printChanges(ctx, changes, false)); trial > 0 {
 		_, _ = fmt.Fprintf(c.Err, "reverting in %v unless you run 'sudo nodectl config confirm'\n", trial)
 	}
+	if hint := n.RequireNewConnection(); hint != nil {
+		_, _ = fmt.Fprintln(c.Err, hint)
+	}
 	return err
+}
+
+func confirm(ctx *ucli.Context, n *provision.Node) error {
+	if err := n.RequireNewConnection(); err != nil && !ctx.Bool("force") {
+		return fmt.Errorf("cannot confirm: %w", err)
+	}
+	return n.Confirm()
 }
 
 func (c configVerbs) revert(ctx *ucli.Context, n *provision.Node) error {

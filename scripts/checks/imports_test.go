@@ -17,7 +17,7 @@ func inPkg(names string) (dirs []string) {
 // families lists the directories of pkg, from the top of the import order down.
 func families() map[string][]string {
 	return map[string][]string{
-		"node":     inPkg("node cluster boot vm"),
+		"node":     inPkg("node cluster boot vm internal/firewall"),
 		"services": inPkg("kv box image squashfs update internal/quorum internal/recorddb"),
 		"tools":    inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
 		"login":    inPkg("sshd scp become session issue internal/sshconfig internal/standby internal/sudopolicy internal/sftpserver"),

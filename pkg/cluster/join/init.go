@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/firewall"
 )
 
 // foundingFile exists until a new cluster is written to the store. It holds the ticket of a
@@ -167,6 +168,9 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 		}
 		if err := h.Root.RemoveSecrets(); err != nil {
 			return err
+		}
+		if err := (firewall.Host{Root: h.Root}).Forget(); err != nil {
+			h.Log.WithError(err).Warn("cannot remove the cluster from the firewall")
 		}
 		if err := h.setStoreAside(ctx, "before-leave"); err != nil {
 			return err

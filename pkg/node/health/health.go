@@ -18,7 +18,7 @@ import (
 )
 
 // Dirs are where checks are looked for. A file in a later one replaces its namesake.
-var Dirs = []string{"/usr/lib/corebox/health.d", "/etc/corebox/health.d"}
+var Dirs = []string{"/usr/lib/corebox/health.d", "/run/corebox/health.d", "/etc/corebox/health.d"}
 
 // A Check is one file.
 type Check struct {

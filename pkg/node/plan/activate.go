@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/internal/kargs"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -120,6 +121,8 @@ func (a *activation) setting(c change.Change) {
 	case c.Path == "/etc/hostname" && Hostname(c.New.Data) != "":
 		a.run("hostname", Hostname(c.New.Data))
 		a.reload = true // units expand %H when they are loaded
+	case rules.IsFile(c.Path):
+		a.run("nodectl", "firewall", "load")
 	case dir == kargs.Dir:
 		a.run("nodectl", "kernel-arguments")
 	case c.Path == "/etc/fstab":

@@ -48,6 +48,7 @@ func (p *planner) lint() {
 	p.lintSystemd()
 	p.lintSSHD()
 	p.lintSudoers()
+	p.lintFirewall()
 	p.lintQuadlets()
 	p.lintTemplates()
 	p.lintUnmounted()

@@ -35,7 +35,7 @@ func unreadRules() []unreadRule {
 		{"/etc/systemd/system-preset", "enable units in the config"},
 		{"/etc/yum.repos.d /etc/dnf /etc/apt /etc/rpm-ostreed.conf /etc/flatcar/enabled-sysext.conf", "software runs in containers"},
 		{"/var/lib/iptables /var/lib/ip6tables /etc/iptables /etc/nftables* /etc/sysconfig/nftables.conf /etc/sysconfig/ip*tables /etc/ufw /etc/firewalld /etc/hosts.allow /etc/hosts.deny",
-			"no firewall rule is loaded; run the tool in a container on the host network"},
+			"the firewall's rules are in /etc/corebox/firewall.conf"},
 		{"/etc/pki/ca-trust /var/usrlocal/share/ca-certificates", "put CA certificates in /etc/ssl/certs"},
 		{"/etc/systemd/user /var/lib/systemd/linger /etc/systemd/logind.conf* /var/home/*/.config/systemd/user/* /var/home/*/.config/containers/systemd/*",
 			"there are no user sessions in systemd; use a system unit with User="},
@@ -111,7 +111,7 @@ func (p *planner) mentions(text, outside string) bool {
 func (p *planner) lintSuffix(at position, name string) {
 	var suffixes []string
 	switch dir := path.Dir(name); {
-	case slices.Contains([]string{"/etc/sysctl.d", "/etc/modules-load.d", "/etc/modprobe.d", "/etc/tmpfiles.d"}, dir):
+	case slices.Contains([]string{"/etc/sysctl.d", "/etc/modules-load.d", "/etc/modprobe.d", "/etc/tmpfiles.d", "/etc/corebox/firewall.d"}, dir):
 		suffixes = []string{".conf"}
 	case within(dir, "/etc/systemd") && path.Ext(dir) == ".d":
 		suffixes = []string{".conf"}

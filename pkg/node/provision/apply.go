@@ -67,7 +67,8 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 			err = n.finish()
 		}
 		// The files are in place even if the commit failed, so systemd has to be told.
-		return errors.Join(err, n.activate(made, false))
+		err = errors.Join(err, n.activate(made, false))
+		return errors.Join(err, n.noteConnections(made))
 	})
 	return made, err
 }

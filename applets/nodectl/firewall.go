@@ -1,0 +1,146 @@
+package nodectl
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+func firewallCommand(c *cli.Call) *ucli.Command {
+	return &ucli.Command{
+		Name: "firewall", Usage: "Show the host firewall's rules and their counters", Description: "sudo nodectl firewall\nsudo nodectl firewall reload",
+		Flags:  []ucli.Flag{formatFlag()},
+		Action: onFirewall(func(ctx *ucli.Context, host provision.Firewall) error { return showFirewall(c, ctx, host) }),
+		Subcommands: []*ucli.Command{
+			{
+				Name: "check", ArgsUsage: "FILE...", Usage: "Check files of rules and print the rules; works on any host", Description: "nodectl firewall check firewall.conf",
+				Action: func(ctx *ucli.Context) error { return checkFirewall(c, ctx.Args().Slice()) },
+			}, {
+				Name: "reload", Usage: "Load the node's files after an edit, unless they are invalid", Description: "sudo nodectl firewall reload",
+				Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return reloadFirewall(c, host) }),
+			}, {
+				Name: "unload", Usage: "Open all ports until the next reload or boot", Description: "sudo nodectl firewall unload",
+				Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return host.Unload() }),
+			},
+			// For corebox-firewall.service, and for configs.
+			{Name: "load", Hidden: true, Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return loadFirewall(host, host.Load) })},
+		},
+	}
+}
+
+// onFirewall wraps a verb that needs root on a node.
+func onFirewall(action func(*ucli.Context, provision.Firewall) error) ucli.ActionFunc {
+	return func(ctx *ucli.Context) error {
+		if !isNode() {
+			return errors.New("cannot do this here: not a corebox node; 'nodectl firewall check' works on any host")
+		}
+		if os.Geteuid() != 0 {
+			return errors.New("cannot do this as an ordinary user; use sudo")
+		}
+		return action(ctx, provision.Firewall{Root: local.FindRoot()})
+	}
+}
+
+// loadFirewall also clears the failure that an invalid file gave the unit at boot.
+func loadFirewall(host provision.Firewall, load func() error) error {
+	hadProblem := host.HasProblem()
+	if err := load(); err != nil {
+		return err
+	}
+	if hadProblem {
+		_ = exec.Command("systemctl", "reset-failed", "corebox-firewall.service").Run() // the rules are loaded either way
+	}
+	return nil
+}
+
+func reloadFirewall(c *cli.Call, host provision.Firewall) error {
+	if err := loadFirewall(host, host.Reload); err != nil {
+		return err
+	}
+	if port, closed := host.ClosesSSH(); closed {
+		_, _ = fmt.Fprintf(c.Err, "warning: SSH is now closed; before you log out, add a rule such as 'allow tcp %d' and reload\n", port)
+	}
+	return nil
+}
+
+func checkFirewall(c *cli.Call, files []string) error {
+	if len(files) == 0 {
+		return cli.Usagef("missing file; see 'nodectl firewall check --help'")
+	}
+	rules, err := provision.CheckFirewall(files)
+	if err != nil {
+		return err
+	}
+	for _, rule := range rules {
+		_, _ = fmt.Fprintln(c.Out, rule) // Flush reports the error
+	}
+	return c.Out.Flush()
+}
+
+// showFirewall fails if the kernel does not have what the files say.
+func showFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error {
+	s, err := host.Status()
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"PACKETS", "BYTES", "ORIGIN", "RULE"}}
+	for _, r := range s.Rules {
+		origin := strings.TrimPrefix(r.Origin, "/etc/corebox/")
+		if origin == "" {
+			origin = "built in"
+		}
+		rows = append(rows, []string{strconv.FormatUint(r.Packets, 10), strconv.FormatUint(r.Bytes, 10), origin, r.Rule + ruleNote(r, s.ClusterPorts)})
+	}
+	if !s.On {
+		rows = [][]string{{"the firewall is off: all ports are open"}}
+	}
+	if err := printRows(c.Out, ctx, s, rows); err != nil {
+		return err
+	}
+	if s.Problem != "" {
+		return errors.New(s.Problem)
+	}
+	return nil
+}
+
+// ruleNote says what the parts of a rule that depend on the cluster stand for now.
+func ruleNote(r provision.FirewallRule, clusterPorts []uint16) string {
+	var notes []string
+	if strings.HasPrefix(r.Rule, "allow cluster") {
+		var ports []string
+		for _, port := range clusterPorts {
+			ports = append(ports, strconv.Itoa(int(port)))
+		}
+		notes = append(notes, "ports: "+shortList(ports))
+	}
+	if r.Nodes != nil {
+		notes = append(notes, "nodes: "+shortList(r.Nodes))
+	}
+	if len(r.Ungranted) > 0 {
+		notes = append(notes, "labels not granted: "+shortList(r.Ungranted))
+	}
+	if len(notes) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(notes, "; ") + ")"
+}
+
+func shortList(items []string) string {
+	const most = 5
+	switch {
+	case len(items) == 0:
+		return "none"
+	case len(items) > most:
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:most], ", "), len(items)-most)
+	}
+	return strings.Join(items, ", ")
+}

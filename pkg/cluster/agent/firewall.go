@@ -1,0 +1,120 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/firewall"
+)
+
+const (
+	firewallTopic = "firewall"
+	// firewallInterval is how soon noded notices that rules were loaded. It costs one stat.
+	firewallInterval = 2 * time.Second
+	// firewallPause joins the changes of many nodes into one update.
+	firewallPause = 200 * time.Millisecond
+)
+
+// runFirewall keeps the cluster's part of the host firewall up to date. It reads the other
+// nodes' records only while a rule selects nodes.
+func runFirewall(ctx context.Context, env *Env) error {
+	host := firewall.Host{Root: env.Root}
+	defer func() { _ = host.Update(nil) }() // the node may have been expelled; otherwise the next run reports an error
+	for ctx.Err() == nil {
+		if err := serveLoadedRules(ctx, env, host); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// serveLoadedRules returns when other rules have been loaded.
+func serveLoadedRules(ctx context.Context, env *Env, host firewall.Host) error {
+	loadedAt := host.LoadedAt()
+	needed, err := host.NeedsMembers()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var following sync.WaitGroup
+	defer following.Wait()
+	defer cancel()
+	members := newCell[[]firewall.Member](nil)
+	if needed {
+		following.Go(func() { followMembers(ctx, env, members) })
+	}
+	tick := time.NewTicker(firewallInterval)
+	defer tick.Stop()
+	for {
+		current, membersChanged := members.get()
+		_, stateChanged := env.state.get()
+		err := host.Update(current)
+		env.Report(firewallTopic, err)
+		for due := false; !due; {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-membersChanged:
+				due = true
+			case <-stateChanged:
+				due = true
+			case <-tick.C:
+				due = err != nil
+			}
+			if !host.LoadedAt().Equal(loadedAt) {
+				return nil
+			}
+		}
+		sleep(ctx, firewallPause)
+	}
+}
+
+// followMembers leaves the last list in place while the store is unreachable.
+func followMembers(ctx context.Context, env *Env, members *cell[[]firewall.Member]) {
+	var byKey map[string]firewall.Member
+	publish := func() {
+		if _, hasSelf := byKey[layout.Nodes+env.Name]; !hasSelf {
+			return // a new replica is empty at first
+		}
+		var list []firewall.Member
+		for _, key := range slices.Sorted(maps.Keys(byKey)) {
+			list = append(list, byKey[key])
+		}
+		members.set(list)
+	}
+	mirror.Follow(ctx, env.Store, mirror.Prefix(layout.Nodes), mirror.Follower{
+		Load: func() (func(*mvccpb.KeyValue), func()) {
+			fresh := map[string]firewall.Member{}
+			commit := func() {
+				byKey = fresh
+				publish()
+			}
+			return func(kv *mvccpb.KeyValue) { putMember(fresh, kv) }, commit
+		},
+		Change: func(events []*mvccpb.Event) {
+			for _, event := range events {
+				putMember(byKey, event.Kv)
+			}
+			publish()
+		},
+		Failed: func(err error) { env.Log.WithError(err).Debug("cannot follow the nodes") }, // the session reports it
+	})
+}
+
+// putMember removes the node if its record is deleted or cannot be decoded.
+func putMember(byKey map[string]firewall.Member, kv *mvccpb.KeyValue) {
+	var member firewall.Member
+	if json.Unmarshal(kv.Value, &member) != nil {
+		delete(byKey, string(kv.Key))
+		return
+	}
+	byKey[string(kv.Key)] = member
+}

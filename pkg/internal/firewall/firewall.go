@@ -1,0 +1,186 @@
+// Package firewall keeps the host firewall in the kernel: the nftables table that package rules
+// describes. nodectl loads it, at boot and after a change of the files, and noded updates the
+// addresses of the cluster's nodes in it. See docs/adr/0056-host-firewall.md.
+//
+// It acts on the network namespace of the calling thread.
+package firewall
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+)
+
+const (
+	runDir   = "/run/corebox/firewall"
+	lockFile = runDir + "/lock"
+	// loadedFile has the rules that are in the kernel. The files in /etc may have changed since.
+	loadedFile = runDir + "/loaded.json"
+	// problemFile and checkFile exist only while there is a problem, so a healthy node runs no check.
+	problemFile = runDir + "/problem"
+	checkFile   = "/run/corebox/health.d/25-firewall"
+)
+
+// A Host is the firewall of a node.
+type Host struct{ Root local.Root }
+
+// Load makes the kernel match the files. Without files it turns the firewall off.
+//
+// If they have problems, it loads the valid rules, opens SSH to everybody, and returns the
+// problems. It does NOT keep the earlier rules, because a revert of those has to succeed.
+func (h Host) Load() error {
+	return h.locked(func() error {
+		config := rules.Read(h.files())
+		if err := h.replace(config); err != nil {
+			return h.report(err)
+		}
+		if err := config.Err(); err != nil {
+			return h.report(fmt.Errorf("the firewall has skipped invalid rules, and SSH is open to every address:\n%w", err))
+		}
+		return h.report(nil)
+	})
+}
+
+// Reload is Load for a person: if the files have problems, it changes nothing.
+func (h Host) Reload() error {
+	return h.locked(func() error {
+		config := rules.Read(h.files())
+		if err := config.Err(); err != nil {
+			return fmt.Errorf("cannot reload the firewall; nothing was changed:\n%w", err)
+		}
+		return h.report(h.replace(config))
+	})
+}
+
+// Unload opens all ports until the next load.
+func (h Host) Unload() error {
+	return h.locked(func() error {
+		if err := h.remove(); err != nil {
+			return err
+		}
+		if len(rules.Read(h.files()).Files) == 0 {
+			return h.setProblem(nil)
+		}
+		return h.setProblem(errors.New("the firewall was unloaded; run 'sudo nodectl firewall reload'"))
+	})
+}
+
+// ClosesSSH reports whether the files let no other host reach sshd, and returns its first port.
+// Invalid files never do: see Load.
+func (h Host) ClosesSSH() (port uint16, closed bool) {
+	config, ports := rules.Read(h.files()), rules.SSHPorts(h.files())
+	return ports[0], len(config.Problems) == 0 && config.Audience(ports) == rules.Nobody
+}
+
+func (h Host) files() fs.FS { return os.DirFS(string(h.Root)) }
+
+func (h Host) replace(config rules.Config) error {
+	if len(config.Files) == 0 {
+		h.dropMembers()
+		return h.remove()
+	}
+	list := h.complete(config)
+	if !selectsNodes(list) && len(config.Problems) == 0 {
+		h.dropMembers()
+	}
+	if err := writeTable(list, h.membership(h.storedMembers())); err != nil {
+		return fmt.Errorf("cannot load the firewall: %w", err)
+	}
+	text, err := json.Marshal(list)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(h.Root.Path(loadedFile), text, 0o600)
+}
+
+// complete adds the rules that keep the cluster working and, after a mistake, the owner's way in.
+func (h Host) complete(config rules.Config) []rules.Rule {
+	cluster := rules.Rule{Cluster: true}
+	if slices.ContainsFunc(config.Rules, func(r rules.Rule) bool { return r.Cluster }) {
+		cluster.Nodes = new(rollout.Selector)
+	}
+	list := append(slices.Clone(config.Rules), cluster)
+	if len(config.Problems) == 0 {
+		return list
+	}
+	ssh := rules.Rule{Protocols: []rules.Protocol{rules.TCP}}
+	for _, port := range rules.SSHPorts(h.files()) {
+		ssh.Ports = append(ssh.Ports, rules.PortRange{First: port, Last: port})
+	}
+	return append(list, ssh)
+}
+
+func (h Host) remove() error {
+	if err := deleteTable(); err != nil {
+		return fmt.Errorf("cannot unload the firewall: %w", err)
+	}
+	return os.RemoveAll(h.Root.Path(loadedFile))
+}
+
+// loaded returns the rules of the last load, or nil if the firewall is off.
+func (h Host) loaded() ([]rules.Rule, error) {
+	text, err := os.ReadFile(h.Root.Path(loadedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var list []rules.Rule
+	if err := json.Unmarshal(text, &list); err != nil {
+		return nil, fmt.Errorf("cannot decode %s: %w", loadedFile, err)
+	}
+	return list, nil
+}
+
+// report records the outcome of a load, and returns it.
+func (h Host) report(problem error) error { return errors.Join(problem, h.setProblem(problem)) }
+
+// setProblem makes `nodectl health` fail, or pass again if problem is nil. The check is advisory:
+// a reboot or another version would not repair a file.
+func (h Host) setProblem(problem error) error {
+	check, text := h.Root.Path(checkFile), h.Root.Path(problemFile)
+	if problem == nil {
+		return errors.Join(os.RemoveAll(check), os.RemoveAll(text))
+	}
+	if err := atomicfile.Write(text, []byte(problem.Error()+"\n"), 0o644); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(check), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(check, []byte("# advisory\ncat "+problemFile+"; false\n"), 0o644)
+}
+
+// HasProblem reports whether the last load failed, or skipped rules.
+func (h Host) HasProblem() bool {
+	_, err := os.Stat(h.Root.Path(problemFile))
+	return err == nil
+}
+
+// locked keeps nodectl and noded from changing the table at the same time.
+func (h Host) locked(work func() error) error {
+	if err := os.MkdirAll(h.Root.Path(runDir), 0o755); err != nil {
+		return fmt.Errorf("cannot lock the firewall: %w", err)
+	}
+	lock, err := os.OpenFile(h.Root.Path(lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return fmt.Errorf("cannot lock the firewall: %w", err)
+	}
+	defer func() { _ = lock.Close() }() // it is empty
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return fmt.Errorf("cannot lock the firewall: %w", err)
+	}
+	return work()
+}

@@ -1,0 +1,156 @@
+package firewall
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+)
+
+// membersFile has the nodes that noded saw last, for a boot at which the cluster is away.
+// It exists only while a rule selects nodes.
+const membersFile = local.Dir + "/firewall-members.json"
+
+// A Member is what the rules need to know of a node. The fields have the JSON names of registry.Node.
+type Member struct {
+	Name          string          `json:"name"`
+	Address       netip.Addr      `json:"address"`
+	SecondAddress netip.Addr      `json:"secondAddress,omitzero"`
+	Labels        registry.Labels `json:"labels,omitempty"`
+	Granted       registry.Labels `json:"granted,omitempty"`
+}
+
+// matches applies the rule of secrets: a label that a node chose for itself opens nothing.
+func (m Member) matches(selector rollout.Selector) bool {
+	return selector.Matches(m.Granted) && selector.Matches(m.Labels)
+}
+
+// A membership is the part of the table that depends on the cluster. It is empty outside one.
+type membership struct {
+	ports    []uint16
+	members  []Member
+	replicas []netip.Addr // known before noded has read the members
+}
+
+func (h Host) membership(members []Member) membership {
+	state, err := h.Root.State()
+	if err != nil || state.Expelled != "" { // noded reports a state that cannot be read
+		return membership{}
+	}
+	m := membership{members: members, ports: []uint16{layout.EnginePort, layout.JoinPort, layout.InspectPort}}
+	if state.Node.Replica {
+		m.ports = append(m.ports, layout.ClientPort, layout.PeerPort)
+	}
+	for _, address := range state.Replicas {
+		m.replicas = append(m.replicas, address)
+	}
+	return m
+}
+
+// addresses returns those of the nodes that a selector matches, sorted.
+func (m membership) addresses(selector rollout.Selector) []netip.Addr {
+	var all []netip.Addr
+	if len(selector) == 0 {
+		all = slices.Clone(m.replicas)
+	}
+	for _, member := range m.members {
+		if member.matches(selector) {
+			all = append(all, member.Address, member.SecondAddress)
+		}
+	}
+	all = slices.DeleteFunc(all, func(a netip.Addr) bool { return !a.IsValid() })
+	for i, address := range all {
+		all[i] = address.Unmap().WithZone("")
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
+func selectsNodes(list []rules.Rule) bool {
+	return slices.ContainsFunc(list, func(r rules.Rule) bool { return r.Nodes != nil })
+}
+
+// storedMembers returns none if the file is missing or damaged, until noded writes it again.
+func (h Host) storedMembers() []Member {
+	text, _ := os.ReadFile(h.Root.Path(membersFile))
+	var members []Member
+	if json.Unmarshal(text, &members) != nil {
+		return nil
+	}
+	return members
+}
+
+func (h Host) storeMembers(members []Member) error {
+	text, err := json.Marshal(members)
+	if err != nil {
+		return err
+	}
+	if old, _ := os.ReadFile(h.Root.Path(membersFile)); bytes.Equal(old, text) {
+		return nil
+	}
+	if err := atomicfile.Write(h.Root.Path(membersFile), text, 0o644); err != nil {
+		return fmt.Errorf("cannot store the nodes for the next boot: %w", err)
+	}
+	return nil
+}
+
+// dropMembers deletes a list that noded no longer keeps up to date.
+func (h Host) dropMembers() {
+	_ = os.Remove(h.Root.Path(membersFile)) // a failed STATE must not keep the rules from loading
+}
+
+// LoadedAt returns a time that changes with every load, or the zero value while the firewall is off.
+func (h Host) LoadedAt() time.Time {
+	info, err := os.Stat(h.Root.Path(loadedFile))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// NeedsMembers reports whether a loaded rule selects nodes.
+func (h Host) NeedsMembers() (bool, error) {
+	list, err := h.loaded()
+	return selectsNodes(list), err
+}
+
+// Update brings the cluster's ports and the selected nodes up to date, and keeps the counters.
+// If members is nil it uses the stored ones. It does nothing while the firewall is off.
+func (h Host) Update(members []Member) error {
+	if h.LoadedAt().IsZero() {
+		return nil
+	}
+	return h.locked(func() error {
+		list, err := h.loaded()
+		if err != nil || list == nil {
+			return err
+		}
+		if members == nil {
+			return updateSets(list, h.membership(h.storedMembers()))
+		}
+		// The kernel is first, so that a full disk does not keep a removed node allowed.
+		if err := updateSets(list, h.membership(members)); err != nil {
+			return err
+		}
+		if !selectsNodes(list) {
+			return nil
+		}
+		return h.storeMembers(members)
+	})
+}
+
+// Forget closes the cluster's ports and drops its nodes, on a node that is leaving.
+func (h Host) Forget() error {
+	h.dropMembers()
+	return h.Update(nil)
+}

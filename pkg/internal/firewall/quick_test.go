@@ -1,0 +1,7 @@
+//go:build !full
+
+package firewall_test
+
+import "github.com/corebox-os/corebox/pkg/cli"
+
+func engineApplets() cli.Table { return nil }

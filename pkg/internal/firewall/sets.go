@@ -1,0 +1,188 @@
+package firewall
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+)
+
+// A set is a named set of the table, with its content.
+type set struct {
+	name     string
+	key      nftables.SetDatatype
+	interval bool
+	elements []nftables.SetElement
+}
+
+// elementsPerMessage keeps a list below 64 KiB, at which its length field would overflow without
+// an error. It is even, so the two ends of an interval stay together.
+const elementsPerMessage = 1000
+
+func (b *batch) describe(s set) *nftables.Set {
+	b.sets++
+	return &nftables.Set{Table: b.table, ID: b.sets, Name: s.name, KeyType: s.key, KeyByteOrder: binaryutil.BigEndian, Interval: s.interval}
+}
+
+// addSet returns the set's name.
+func (b *batch) addSet(s set) string {
+	described := b.describe(s)
+	b.check(b.conn.AddSet(described, nil))
+	b.fill(described, s.elements)
+	return s.name
+}
+
+func (b *batch) fill(described *nftables.Set, elements []nftables.SetElement) {
+	for part := range slices.Chunk(elements, elementsPerMessage) {
+		b.check(b.conn.SetAddElements(described, part))
+	}
+}
+
+// errTableGone is what `nft flush ruleset` in a privileged container leads to.
+var errTableGone = errors.New("another program has removed the firewall's rules, so all ports are open; run 'sudo nodectl firewall reload'")
+
+// updateSets replaces the content of the cluster's sets in one transaction.
+func updateSets(list []rules.Rule, m membership) error {
+	b, err := newBatch()
+	if err != nil {
+		return err
+	}
+	for _, s := range clusterSets(list, m) {
+		described := b.describe(s)
+		b.conn.FlushSet(described)
+		b.fill(described, s.elements)
+	}
+	err = b.commit()
+	if errors.Is(err, unix.ENOENT) {
+		return errTableGone
+	}
+	if err != nil {
+		return fmt.Errorf("cannot update the firewall: %w", err)
+	}
+	return nil
+}
+
+const clusterPortsSet = "cluster_ports"
+
+// clusterSets returns the sets that change with the cluster: its ports, and two for each selector.
+func clusterSets(list []rules.Rule, m membership) []set {
+	ports := set{name: clusterPortsSet, key: nftables.TypeInetService}
+	for _, port := range m.ports {
+		ports.elements = append(ports.elements, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
+	}
+	sets := []set{ports}
+	seen := map[string]bool{}
+	for _, r := range list {
+		if r.Nodes == nil || seen[r.Nodes.String()] {
+			continue
+		}
+		seen[r.Nodes.String()] = true
+		addresses := m.addresses(*r.Nodes)
+		sets = append(sets, nodeSet(ipv4, *r.Nodes, addresses), nodeSet(ipv6, *r.Nodes, addresses))
+	}
+	return sets
+}
+
+// nodeSetName depends on the selector alone, so an update can never fill another selector's set.
+func nodeSetName(f family, selector rollout.Selector) string {
+	sum := sha256.Sum256([]byte(selector.String()))
+	return fmt.Sprintf("nodes_%x_%s", sum[:8], f.header().name)
+}
+
+func nodeSet(f family, selector rollout.Selector, addresses []netip.Addr) set {
+	s := set{name: nodeSetName(f, selector), key: f.header().address}
+	for _, address := range addresses {
+		if f.has(address) {
+			s.elements = append(s.elements, nftables.SetElement{Key: address.AsSlice()})
+		}
+	}
+	return s
+}
+
+func byteSet(name string, key nftables.SetDatatype, values ...byte) set {
+	s := set{name: name, key: key}
+	for _, value := range values {
+		s.elements = append(s.elements, nftables.SetElement{Key: []byte{value}})
+	}
+	return s
+}
+
+func portRangeSet(name string, ports []rules.PortRange) set {
+	var spans []span
+	for _, p := range ports {
+		spans = append(spans, span{binaryutil.BigEndian.PutUint16(p.First), binaryutil.BigEndian.PutUint16(p.Last)})
+	}
+	return set{name: name, key: nftables.TypeInetService, interval: true, elements: intervals(spans)}
+}
+
+func networkSet(rule string, f family, networks []netip.Prefix) set {
+	var spans []span
+	for _, network := range networks {
+		if !f.has(network.Addr()) {
+			continue
+		}
+		last := network.Addr().AsSlice()
+		for i, bits := range maskOf(network) {
+			last[i] |= ^bits
+		}
+		spans = append(spans, span{network.Addr().AsSlice(), last})
+	}
+	return set{name: rule + "_" + f.header().name, key: f.header().address, interval: true, elements: intervals(spans)}
+}
+
+// A span is the big-endian numbers from first to last, which have the same size.
+type span struct{ first, last []byte }
+
+// intervals returns the elements of an interval set. The kernel refuses overlaps, and takes the
+// number AFTER an interval as its end. One that reaches the highest number has no end.
+func intervals(spans []span) []nftables.SetElement {
+	var elements []nftables.SetElement
+	for _, s := range merged(spans) {
+		elements = append(elements, nftables.SetElement{Key: s.first})
+		if end, exists := successor(s.last); exists {
+			elements = append(elements, nftables.SetElement{Key: end, IntervalEnd: true})
+		}
+	}
+	return elements
+}
+
+// merged sorts spans, and joins those that overlap or touch.
+func merged(spans []span) []span {
+	slices.SortFunc(spans, func(a, b span) int { return bytes.Compare(a.first, b.first) })
+	var result []span
+	for _, s := range spans {
+		if len(result) == 0 || leavesGap(result[len(result)-1], s) {
+			result = append(result, s)
+			continue
+		}
+		if previous := &result[len(result)-1]; bytes.Compare(s.last, previous.last) > 0 {
+			previous.last = s.last
+		}
+	}
+	return result
+}
+
+func leavesGap(earlier, later span) bool {
+	next, exists := successor(earlier.last)
+	return exists && bytes.Compare(next, later.first) < 0
+}
+
+func successor(number []byte) (next []byte, exists bool) {
+	next = slices.Clone(number)
+	for i := len(next) - 1; i >= 0; i-- {
+		next[i]++
+		if next[i] != 0 {
+			return next, true
+		}
+	}
+	return nil, false
+}

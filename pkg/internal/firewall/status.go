@@ -1,0 +1,136 @@
+package firewall
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
+
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+)
+
+// A Status describes what the kernel enforces.
+type Status struct {
+	On           bool         `json:"on"`
+	Rules        []RuleStatus `json:"rules"`
+	ClusterPorts []uint16     `json:"clusterPorts,omitempty"` // what "allow cluster" stands for
+	// Problem says why the kernel does not have what the files say.
+	Problem string `json:"problem,omitempty"`
+}
+
+// A RuleStatus counts the packets that a rule has decided since the last load. The packets of
+// established connections are not among them.
+type RuleStatus struct {
+	Rule    string `json:"rule"`
+	Origin  string `json:"origin,omitempty"` // FILE:LINE; empty for a built-in rule
+	Packets uint64 `json:"packets"`
+	Bytes   uint64 `json:"bytes"`
+
+	// Nodes are the names of those that the rule selects. It is nil if the rule has no selector.
+	Nodes []string `json:"nodes,omitzero"`
+	// Ungranted would be selected if an operator had granted their labels.
+	Ungranted []string `json:"ungranted,omitempty"`
+}
+
+// Status reads the counters, and compares the kernel with the files.
+func (h Host) Status() (Status, error) {
+	s := Status{Rules: []RuleStatus{}}
+	err := h.locked(func() error {
+		list, err := h.loaded()
+		if err != nil {
+			return err
+		}
+		counted, err := readCounters()
+		if err != nil {
+			return fmt.Errorf("cannot read the firewall: %w", err)
+		}
+		s.On = len(counted) > 0
+		if problem := h.problem(list, s.On); problem != nil {
+			s.Problem = problem.Error()
+		}
+		if s.On {
+			m := h.membership(h.storedMembers())
+			s.ClusterPorts = slices.Sorted(slices.Values(m.ports))
+			s.Rules = describeRules(counted, list, m)
+		}
+		return nil
+	})
+	return s, err
+}
+
+func (h Host) problem(list []rules.Rule, on bool) error {
+	if list != nil && !on {
+		return errTableGone
+	}
+	if text, err := os.ReadFile(h.Root.Path(problemFile)); err == nil {
+		return errors.New(strings.TrimSpace(string(text)))
+	}
+	config := rules.Read(h.files())
+	if err := config.Err(); err != nil {
+		return fmt.Errorf("the files have changed since they were loaded, and are invalid:\n%w", err)
+	}
+	var wanted []rules.Rule
+	if len(config.Files) > 0 {
+		wanted = h.complete(config)
+	}
+	if !slices.EqualFunc(list, wanted, func(a, b rules.Rule) bool { return a.String() == b.String() }) {
+		return errors.New("the files have changed since they were loaded; run 'sudo nodectl firewall reload'")
+	}
+	return nil
+}
+
+// describeRules replaces the comments that stand for rules of the list.
+func describeRules(counted []RuleStatus, list []rules.Rule, m membership) []RuleStatus {
+	for i, r := range list {
+		at := slices.IndexFunc(counted, func(s RuleStatus) bool { return s.Rule == ruleComment(i) })
+		if at < 0 {
+			continue
+		}
+		s := &counted[at]
+		s.Rule, s.Origin = r.String(), r.Origin.String()
+		if r.Nodes == nil {
+			continue
+		}
+		s.Nodes = []string{}
+		for _, member := range m.members {
+			if member.matches(*r.Nodes) {
+				s.Nodes = append(s.Nodes, member.Name)
+			} else if r.Nodes.Matches(member.Labels) {
+				s.Ungranted = append(s.Ungranted, member.Name)
+			}
+		}
+	}
+	return counted
+}
+
+// readCounters returns one entry for each comment, in the chain's order, or none without the table.
+func readCounters() ([]RuleStatus, error) {
+	b, err := newBatch()
+	if err != nil {
+		return nil, err
+	}
+	inKernel, err := b.conn.GetRules(b.table, &nftables.Chain{Name: rulesChain})
+	if err != nil {
+		return nil, err
+	}
+	var counted []RuleStatus
+	for _, rule := range inKernel {
+		comment, _ := userdata.GetString(rule.UserData, userdata.TypeComment) // another program's rule may have none
+		if len(counted) == 0 || counted[len(counted)-1].Rule != comment {
+			counted = append(counted, RuleStatus{Rule: comment})
+		}
+		sum := &counted[len(counted)-1]
+		for _, e := range rule.Exprs {
+			if counter, ok := e.(*expr.Counter); ok {
+				sum.Packets += counter.Packets
+				sum.Bytes += counter.Bytes
+			}
+		}
+	}
+	return counted, nil
+}

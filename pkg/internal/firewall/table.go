@@ -1,0 +1,223 @@
+package firewall
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/node/resolv"
+)
+
+// The table and its chains. No other table is read or changed.
+const (
+	tableName       = "corebox-firewall"
+	preroutingChain = "prerouting"
+	inputChain      = "input"
+	rulesChain      = "rules"
+)
+
+// beforeDNAT is a priority after connection tracking (-200), and before the translation of
+// published ports (-100). A packet still has the port that its sender chose.
+const beforeDNAT = -110
+
+// A batch is one transaction: the kernel applies all of it or nothing.
+type batch struct {
+	conn  *nftables.Conn
+	table *nftables.Table
+	sets  uint32 // the last ID; the library's own counter is not safe for concurrent use
+	err   error  // the first
+}
+
+func newBatch() (*batch, error) {
+	conn, err := nftables.New(nftables.WithSockOptions(prepareSocket))
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to nftables: %w", err)
+	}
+	return &batch{conn: conn, table: &nftables.Table{Name: tableName, Family: nftables.TableFamilyINet}}, nil
+}
+
+// prepareSocket raises the buffers' limits: a batch is one datagram, and the kernel queues all its
+// responses before the first is read. The library waits for one response to each message, also
+// after an error that has only one.
+func prepareSocket(conn *netlink.Conn) error {
+	const size = 256 << 20
+	if err := conn.SetWriteBuffer(size); err != nil {
+		return err
+	}
+	if err := conn.SetReadBuffer(size); err != nil {
+		return err
+	}
+	return conn.SetDeadline(time.Now().Add(time.Minute))
+}
+
+func (b *batch) check(err error) {
+	if b.err == nil {
+		b.err = err
+	}
+}
+
+// commit returns only the kernel's first error, which the others follow from.
+func (b *batch) commit() error {
+	if b.err != nil {
+		return b.err
+	}
+	err := b.conn.Flush()
+	if first, ok := errors.AsType[*netlink.OpError](err); ok {
+		return first
+	}
+	return err
+}
+
+func (b *batch) deleteTable() {
+	b.conn.AddTable(b.table) // or there might be none to delete
+	b.conn.DelTable(b.table)
+}
+
+func deleteTable() error {
+	b, err := newBatch()
+	if err != nil {
+		return err
+	}
+	b.deleteTable()
+	return b.commit()
+}
+
+// writeTable replaces the table. No packet sees a part of the change.
+func writeTable(list []rules.Rule, m membership) error {
+	b, err := newBatch()
+	if err != nil {
+		return err
+	}
+	b.deleteTable()
+	b.conn.AddTable(b.table)
+	for _, s := range clusterSets(list, m) {
+		b.addSet(s)
+	}
+	chain := b.conn.AddChain(&nftables.Chain{Table: b.table, Name: rulesChain})
+	b.allowEssentials(chain)
+	for i, rule := range list {
+		b.allow(chain, i, rule)
+	}
+	b.rule(chain, droppedComment, expr.VerdictDrop)
+
+	// Each new connection passes exactly one of these. The second gets broadcasts and multicasts.
+	b.hook(preroutingChain, nftables.ChainHookPrerouting, beforeDNAT, toLocalAddress(expr.CmpOpEq))
+	b.hook(inputChain, nftables.ChainHookInput, *nftables.ChainPriorityFilter, toLocalAddress(expr.CmpOpNeq))
+	return b.commit()
+}
+
+// hook sends the new connections that match to the rules.
+func (b *batch) hook(name string, hook *nftables.ChainHook, priority nftables.ChainPriority, which match) {
+	chain := b.conn.AddChain(&nftables.Chain{Table: b.table, Name: name, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: &priority})
+	for _, passes := range []match{established(), onInterface("lo")} {
+		b.conn.AddRule(&nftables.Rule{Table: b.table, Chain: chain, Exprs: append(passes, &expr.Verdict{Kind: expr.VerdictAccept})})
+	}
+	b.conn.AddRule(&nftables.Rule{Table: b.table, Chain: chain, Exprs: append(which, &expr.Verdict{Kind: expr.VerdictGoto, Chain: rulesChain})})
+}
+
+// rule adds one with a counter. Status adds up the counters that have the same comment.
+func (b *batch) rule(chain *nftables.Chain, comment string, verdict expr.VerdictKind, matches ...match) {
+	b.conn.AddRule(&nftables.Rule{
+		Table: b.table, Chain: chain,
+		Exprs:    append(slices.Concat(matches...), &expr.Counter{}, &expr.Verdict{Kind: verdict}),
+		UserData: userdata.AppendString(nil, userdata.TypeComment, comment),
+	})
+}
+
+const droppedComment = "drop everything else"
+
+// ruleComment names the rule with an index in the loaded list. Its text may be too long for a comment.
+func ruleComment(index int) string { return fmt.Sprintf("rule%d", index+1) }
+
+// allowEssentials adds what a host needs to stay on its network.
+func (b *batch) allowEssentials(chain *nftables.Chain) {
+	const dnsPort, dhcpServer, dhcpClient, dhcpv6Client = 53, 67, 68, 546
+	const (
+		icmp = "allow ping, ICMP errors, neighbor discovery, IGMP and MLD"
+		dhcp = "allow DHCP responses"
+		dns  = "allow the node's DNS for containers"
+	)
+	// Unreachable (which path MTU discovery needs), echo request, time exceeded, parameter problem.
+	v4 := b.addSet(byteSet("icmp_types", nftables.TypeICMPType, 3, 8, 11, 12))
+	// The errors, echo request, MLD, and the solicitations and advertisements: RFC 4890, section 4.4.1.
+	v6 := b.addSet(byteSet("icmpv6_types", nftables.TypeICMP6Type, 1, 2, 3, 4, 128, 130, 131, 132, 133, 134, 135, 136, 143))
+	b.rule(chain, icmp, expr.VerdictAccept, ipv4.is(), protocol(unix.IPPROTO_ICMP), icmpTypeIn(v4))
+	b.rule(chain, icmp, expr.VerdictAccept, ipv6.is(), protocol(unix.IPPROTO_ICMPV6), icmpTypeIn(v6))
+	b.rule(chain, icmp, expr.VerdictAccept, ipv4.is(), protocol(unix.IPPROTO_IGMP))
+
+	// The request went to a broadcast or multicast address, so connection tracking knows no response.
+	udp := protocol(unix.IPPROTO_UDP)
+	b.rule(chain, dhcp, expr.VerdictAccept, ipv4.is(), udp, fromPort(dhcpServer), toPort(dhcpClient))
+	b.rule(chain, dhcp, expr.VerdictAccept, ipv6.is(), ipv6.to(netip.MustParsePrefix("fe80::/64")), udp, toPort(dhcpv6Client))
+
+	// Pods arrive on interfaces of any name. The address is not routed, and noded checks its clients.
+	resolver := ipv4.to(netip.PrefixFrom(netip.MustParseAddr(resolv.Local), 32))
+	b.rule(chain, dns, expr.VerdictAccept, ipv4.is(), resolver, udp, toPort(dnsPort))
+	b.rule(chain, dns, expr.VerdictAccept, ipv4.is(), resolver, protocol(rules.TCP), toPort(dnsPort))
+}
+
+// allow adds a rule of the kernel for each protocol and kind of source of a rule.
+func (b *batch) allow(chain *nftables.Chain, index int, r rules.Rule) {
+	name := ruleComment(index)
+	var arrival match
+	if r.Interface != "" {
+		arrival = onInterface(r.Interface)
+	}
+	services := b.services(name, r)
+	for _, source := range b.sources(name, r) {
+		for _, service := range services {
+			b.rule(chain, name, expr.VerdictAccept, arrival, source, service)
+		}
+	}
+}
+
+// services returns alternatives. An empty match matches every packet.
+func (b *batch) services(name string, r rules.Rule) []match {
+	if r.Cluster {
+		return []match{slices.Concat(protocol(rules.TCP), toPortIn(clusterPortsSet))}
+	}
+	if len(r.Protocols) == 0 {
+		return []match{{}}
+	}
+	var ports match
+	switch {
+	case len(r.Ports) == 1 && r.Ports[0].First == r.Ports[0].Last:
+		ports = toPort(r.Ports[0].First)
+	case len(r.Ports) > 0:
+		ports = toPortIn(b.addSet(portRangeSet(name+"_ports", r.Ports)))
+	}
+	var all []match
+	for _, p := range r.Protocols {
+		all = append(all, slices.Concat(protocol(p), ports))
+	}
+	return all
+}
+
+// sources returns alternatives, as services does.
+func (b *batch) sources(name string, r rules.Rule) []match {
+	if r.FromAnywhere() {
+		return []match{{}}
+	}
+	var all []match
+	for _, f := range []family{ipv4, ipv6} {
+		if networks := networkSet(name, f, r.Networks); len(networks.elements) > 0 {
+			all = append(all, slices.Concat(f.is(), f.fromSet(b.addSet(networks))))
+		}
+		if r.Nodes != nil {
+			all = append(all, slices.Concat(f.is(), f.fromSet(nodeSetName(f, *r.Nodes))))
+		}
+	}
+	if r.Containers {
+		all = append(all, fromContainerBridge())
+	}
+	return all
+}
