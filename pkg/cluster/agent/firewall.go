@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
@@ -73,7 +74,7 @@ func serveLoadedRules(ctx context.Context, env *Env, host firewall.Host) error {
 				return nil
 			}
 		}
-		sleep(ctx, firewallPause)
+		clock.Sleep(ctx, firewallPause)
 	}
 }
 

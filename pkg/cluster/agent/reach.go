@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -75,7 +76,7 @@ func awaitPaths(ctx context.Context, env *Env, paths []reach.Path, limit time.Du
 	for {
 		working := survey(ctx, env, paths)
 		paths = slices.DeleteFunc(paths, func(p reach.Path) bool { return slices.Contains(working, p) || isUnused(ctx, env, p) })
-		if len(paths) == 0 || !sleep(ctx, time.Second) {
+		if len(paths) == 0 || !clock.Sleep(ctx, time.Second) {
 			return paths
 		}
 	}
