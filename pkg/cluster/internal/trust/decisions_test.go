@@ -1,11 +1,14 @@
 package trust
 
 import (
+	"crypto/ecdsa"
 	"maps"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -96,6 +99,20 @@ func TestWhoseSealCounts(t *testing.T) {
 		if got := Vouches(test.judge, test.claim); got != test.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+}
+
+// A node's certificate for a key of its choice makes no CA of that key.
+func TestALeafVouchesForNothing(t *testing.T) {
+	l := newLineage(t)
+	leaf, err := l.first.Issue(pki.Subject{Name: "n1", Role: layout.Node, Host: "n1", Address: netip.MustParseAddr("10.0.0.1")}, l.stranger.Cert.PublicKey.(*ecdsa.PublicKey), time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	claim := l.only(l.stranger)
+	claim.Seal.Chain = leaf
+	if Vouches(l.only(l.first), claim) {
+		t.Error("it counts")
 	}
 }
 

@@ -28,6 +28,9 @@ func TestHowManyRevocationsStay(t *testing.T) {
 	if Lacks(stored, known, later) {
 		t.Error("a node insists on revocations that the store drops")
 	}
+	if !Lacks(stored, known, first) {
+		t.Error("a node gives up revocations that have not ended by its clock")
+	}
 }
 
 func TestOnlyASealedTrustMustKeepItsHistory(t *testing.T) {
