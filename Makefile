@@ -33,7 +33,7 @@ demo-update: needs-demo disk ## watch a node update itself, then reject a broken
 test: ## what CI runs: lint, vet, unit and script tests, a few VM boots; part=lint|unit|boot for one
 	@scripts/test $(part)
 
-test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|kv|box|vm for one
+test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm for one
 	@scripts/test $(or $(part),all)
 
 bench: needs disk ## benchmark tool startup, image sizes, a first boot and an idle node

@@ -49,15 +49,16 @@ func TestWhatANodeAdoptsAndWhenItAsks(t *testing.T) {
 		adopts           bool
 		watcher, replica need // afterwards
 	}{
-		"nothing":         {func(*standing, *pki.CA) {}, adopted, needsNothing, needsNothing},
-		"no session":      {func(s *standing, _ *pki.CA) { s.connected = false }, adopted, needsSession, needsSession},
-		"its kvd is down": {func(s *standing, _ *pki.CA) { s.detoured = s.state.Node.Replica }, adopted, needsNothing, needsMember},
-		"a move":          {func(s *standing, _ *pki.CA) { s.address = host(9) }, adopted, needsAddress, needsAddress},
-		"old age":         {func(s *standing, _ *pki.CA) { s.expiring = true }, adopted, needsCertificate, needsCertificate},
-		"a label":         {func(s *standing, _ *pki.CA) { s.seen.node.Labels = registry.Labels{"a": "b"} }, adopted, needsNothing, needsNothing},
-		"a free seat":     {func(s *standing, _ *pki.CA) { s.seen.settings.MaxReplicas++ }, adopted, needsReplica, needsNothing},
-		"a leak":          {func(s *standing, _ *pki.CA) { s.seen.trust.Serial, s.seen.trust.Rekey = 6, 6 }, adopted, needsKey, needsKey},
-		"from 0.2.0":      {func(s *standing, _ *pki.CA) { s.seen.trust.Serial, s.seen.trust.Seal = 6, nil }, adopted, needsNothing, needsSeal},
+		"nothing":          {func(*standing, *pki.CA) {}, adopted, needsNothing, needsNothing},
+		"no session":       {func(s *standing, _ *pki.CA) { s.connected = false }, adopted, needsSession, needsSession},
+		"its kvd is down":  {func(s *standing, _ *pki.CA) { s.detoured = s.state.Node.Replica }, adopted, needsNothing, needsMember},
+		"a move":           {func(s *standing, _ *pki.CA) { s.address = host(9) }, adopted, needsAddress, needsAddress},
+		"a second address": {func(s *standing, _ *pki.CA) { s.second = netip.MustParseAddr("2001:db8::3") }, adopted, needsSecond, needsSecond},
+		"old age":          {func(s *standing, _ *pki.CA) { s.expiring = true }, adopted, needsCertificate, needsCertificate},
+		"a label":          {func(s *standing, _ *pki.CA) { s.seen.node.Labels = registry.Labels{"a": "b"} }, adopted, needsNothing, needsNothing},
+		"a free seat":      {func(s *standing, _ *pki.CA) { s.seen.settings.MaxReplicas++ }, adopted, needsReplica, needsNothing},
+		"a leak":           {func(s *standing, _ *pki.CA) { s.seen.trust.Serial, s.seen.trust.Rekey = 6, 6 }, adopted, needsKey, needsKey},
+		"from 0.2.0":       {func(s *standing, _ *pki.CA) { s.seen.trust.Serial, s.seen.trust.Seal = 6, nil }, adopted, needsNothing, needsSeal},
 		"0.2.0 has dropped the lockout": {func(s *standing, _ *pki.CA) {
 			s.state.Node.KeySerial, s.state.Trust.Rekey, s.state.Trust.Lockout = 4, 4, 4
 			s.seen.node = s.state.Node
@@ -109,6 +110,14 @@ func TestWhatANodeAdoptsAndWhenItAsks(t *testing.T) {
 	}
 }
 
+func TestWhatANodeNeedsBeforeTheStoreHasResponded(t *testing.T) {
+	s, _ := settled(t, false)
+	s.seen = nil
+	if got := s.need(); got != needsNothing {
+		t.Errorf("it asks because %q", got)
+	}
+}
+
 func TestWhomANodeAsks(t *testing.T) {
 	for name, test := range map[string]struct {
 		replica, retry bool
@@ -116,13 +125,14 @@ func TestWhomANodeAsks(t *testing.T) {
 		callers        []netip.Addr
 		want           string
 	}{
-		"a watcher":         {want: "10.0.0.2 10.0.0.1"},
-		"a called watcher":  {callers: []netip.Addr{host(9), host(1)}, want: "10.0.0.9 10.0.0.1 10.0.0.2"},
-		"a replica":         {replica: true, want: "127.0.0.1 10.0.0.2 10.0.0.1"},
-		"a replica's retry": {replica: true, retry: true, want: "10.0.0.2 10.0.0.1 127.0.0.1"},
-		"a possible clone":  {replica: true, change: func(s *standing) { s.address = host(9) }, want: "10.0.0.2 10.0.0.1 127.0.0.1"},
-		"its kvd is down":   {replica: true, change: func(s *standing) { s.detoured = true }, want: "10.0.0.2 10.0.0.1"},
-		"cut off":           {replica: true, change: func(s *standing) { s.connected = false }, want: "10.0.0.2 10.0.0.1"},
+		"a watcher":                      {want: "10.0.0.2 10.0.0.1"},
+		"a called watcher":               {callers: []netip.Addr{host(9), host(1)}, want: "10.0.0.9 10.0.0.1 10.0.0.2"},
+		"a replica":                      {replica: true, want: "127.0.0.1 10.0.0.2 10.0.0.1"},
+		"a replica's retry":              {replica: true, retry: true, want: "10.0.0.2 10.0.0.1 127.0.0.1"},
+		"a possible clone":               {replica: true, change: func(s *standing) { s.address = host(9) }, want: "10.0.0.2 10.0.0.1 127.0.0.1"},
+		"its kvd is down":                {replica: true, change: func(s *standing) { s.detoured = true }, want: "10.0.0.2 10.0.0.1"},
+		"cut off":                        {replica: true, change: func(s *standing) { s.connected = false }, want: "10.0.0.2 10.0.0.1"},
+		"before the store has responded": {replica: true, change: func(s *standing) { s.connected, s.seen = false, nil }, want: "10.0.0.2 10.0.0.1"},
 		"cut off by a rotation": {
 			replica: true, change: func(s *standing) { s.connected, s.seen.trust.Serial = false, 6 }, want: "127.0.0.1 10.0.0.2 10.0.0.1",
 		},

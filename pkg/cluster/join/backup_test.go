@@ -24,14 +24,18 @@ func TestWhichStoresARestoreTries(t *testing.T) {
 		want  []uint64
 	}{
 		"the newest never falls back to before a restore": {snapshot.Point{}, []uint64{0xd, 0xc}},
-		"a time":      {snapshot.Point{Time: time.Unix(20, 0)}, []uint64{0xa}},
-		"a revision":  {snapshot.Point{Revision: 5250}, []uint64{0xc}},
-		"a store":     {snapshot.Point{Store: 0xb}, []uint64{0xb}},
-		"not covered": {snapshot.Point{Revision: 3000}, []uint64{0}},
+		"a time":        {snapshot.Point{Time: time.Unix(20, 0)}, []uint64{0xa}},
+		"a revision":    {snapshot.Point{Revision: 5250}, []uint64{0xc}},
+		"a store":       {snapshot.Point{Store: 0xb}, []uint64{0xb}},
+		"after the end": {snapshot.Point{Time: time.Unix(55, 0)}, []uint64{0}},
+		"not covered":   {snapshot.Point{Revision: 3000}, []uint64{0}},
 	} {
 		if got := candidates(ranges, test.point); !slices.Equal(got, test.want) {
 			t.Errorf("%s: got %x, want %x", name, got, test.want)
 		}
+	}
+	if got := candidates([]snapshot.Range{span("a", 1, 2, 1, 9), span("a", 3, 4, 1, 5)}, snapshot.Point{}); !slices.Equal(got, []uint64{0xa}) {
+		t.Errorf("two ranges of one store: got %x", got)
 	}
 }
 

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 "strings"
 	"testing"
 
@@ -74,6 +75,17 @@ func TestWhoMayProposeWhat(t *testing.T) {
 	} {
 		if err != nil {
 			t.Errorf("without a policy: %v", err)
+		}
+	}
+}
+
+func TestTheLongestPrefixDecidesInAnyOrder(t *testing.T) {
+	role := []string{"role"}
+	p := &Policy{Admin: "admin", Rules: []Rule{{Prefix: "a/secret"}, {Prefix: "a/blind/", OwnBelow: role}, {Prefix: "a/", Read: role, Write: role}}}
+	rights := rightsOf(t, p, holder("me", "role"))
+	for key, want := range map[string]string{"a/x": "<nil>", "a/secret": "me (role) may not", "a/blind/x/me/1": "may not", "no rule": "may not"} {
+		if err := rights.Write([]byte(key), nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", key, err, want)
 		}
 	}
 }

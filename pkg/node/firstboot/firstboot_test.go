@@ -9,7 +9,7 @@ import (
 func TestResetErasesOnlyOnRequest(t *testing.T) {
 	dir := t.TempDir()
 	s := State(dir)
-	if err := errors.Join(os.MkdirAll(dir+"/lib/corebox", 0o755), s.Begin()); err != nil {
+	if err := errors.Join(os.Mkdir(dir+"/lost+found", 0o700), os.MkdirAll(dir+"/lib/corebox", 0o755), s.Begin()); err != nil {
 		t.Fatal(err)
 	}
 	if requested, err := s.Reset(); requested || err != nil || !s.Pending() {
@@ -21,7 +21,7 @@ func TestResetErasesOnlyOnRequest(t *testing.T) {
 	if requested, err := s.Reset(); !requested || err != nil {
 		t.Fatalf("with a request: %v, %v", requested, err)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || left[0].Name() != "lost+found" {
 		t.Errorf("left: %v, %v", left, err)
 	}
 }

@@ -40,6 +40,29 @@ func TestWhatPruneKeeps(t *testing.T) {
 	}
 }
 
+func TestWhichUnusedFilesAreGarbage(t *testing.T) {
+	hash := strings.Repeat("a1", 32)
+	for name, want := range map[string][2]bool{ // at once, and after the grace period
+		"targets/1/" + hash + ".full.payload": {true, true},
+		"targets/" + hash + ".manifest.json":  {false, true},
+		"metadata/7.snapshot.json":            {false, true},
+		"metadata/7.targets.json":             {false, true},
+
+		"metadata/7.root.json":                                   {},
+		"metadata/timestamp.json":                                {},
+		"metadata/old.targets.json":                              {},
+		"metadata/.targets.json":                                 {},
+		"targets/old.manifest.json":                              {},
+		"targets/1/abc.full.payload":                             {},
+		"targets/1/" + hash + ".txt":                             {},
+		"targets/1/" + strings.Repeat("x", 64) + ".full.payload": {},
+	} {
+		if got := [2]bool{isGarbage(name, metadataGrace), isGarbage(name, metadataGrace+1)}; got != want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
 func TestPruneDeletesOnlyItsOwnUnusedFiles(t *testing.T) {
 	r := guarded(t)
 	first := add(t, r, "1", AddOptions{Schedule: on("stable")})

@@ -64,6 +64,8 @@ func TestChoose(t *testing.T) {
 		{[]string{broken}, Point{Revision: 25}, "the entries 13 to 20 are missing"},
 		{[]string{broken}, Point{}, "s35 l31-40"},
 		{[]string{"1:5 s10 l11-12 l21-30"}, Point{}, "the entries 13 to 20 are missing"},
+		{[]string{"1:5 s10 l11-12 l25-30 l21-40"}, Point{}, "the entries 13 to 20 are missing"},
+		{[]string{whole, "1:50 l50-60"}, Point{Revision: 55}, "no backup covers"},
 		{[]string{"1:5 s10 l11-12 s30"}, Point{Revision: 20}, "the entries after"},
 		{[]string{"1:5 s10 l11-15 l11-20 l16-25"}, Point{}, "s10 l11-15 l11-20 l16-25"},
 		{[]string{whole, "1:50 l50-60"}, Point{}, "the snapshot of"},
@@ -100,6 +102,9 @@ func TestExpired(t *testing.T) {
 		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 49, ""},
 		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 50, "s10 l8-12"},
 		{[]string{"1:5 s10 l8-70", "1:50 s50 l50-60"}, 55, ""},
+		{[]string{"1:5 s10 l8-12 s40", "1:20 s20 l21-30"}, 999, "s10 l8-12 s20 l21-30"},
+		{[]string{"1:5 s10 l8-58", "1:50 s50 l50-60"}, 55, ""},
+		{[]string{"1:50 l50-60"}, 55, ""}, // its snapshot may be on its way
 		{[]string{"2:5 s10 l8-12 s20", "1:50 s50"}, 999, ""},
 	} {
 		if got := short(Expired(store(t, row.chains...), 1, minute(row.cutoff))...); got != row.want {

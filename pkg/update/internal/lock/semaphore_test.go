@@ -3,6 +3,7 @@ package lock
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -36,6 +37,8 @@ func TestAcquire(t *testing.T) {
 		"two voters":          {held(), "vv", "quorum"},
 		"sole voter":          {held(), "vl", ""},
 		"learner":             {held(), "lvvd", ""},
+		"learner, no quorum":  {held(), "lvdd", ""},
+		"operator elsewhere":  {held(Holder{ID: "id2", Group: "b", Member: 2, Operator: true}), "vvv", ""},
 		"halted":              {Semaphore{Halts: []Halt{{"2", "node3", "no network"}}}, "vvv", "failed on node3: no network"},
 		"older halt":          {Semaphore{Halts: []Halt{{Version: "1"}}}, "vvv", ""},
 		"operator":            {held(Holder{ID: "id1", Group: "a", Operator: true}), "vvv", "an operator"},
@@ -59,6 +62,17 @@ func TestQuorumAlwaysSurvives(t *testing.T) {
 	}
 	if most != 3 {
 		t.Errorf("%d of 7 voters rebooted at once, want 3", most)
+	}
+}
+
+func TestRelease(t *testing.T) {
+	operator, halt := Holder{ID: "id1", Operator: true}, Halt{Version: "2"}
+	s := Semaphore{Holders: []Holder{node(1, "a"), operator, node(2, "a")}}
+	for range 2 {
+		s.Release("id1", &halt)
+		if !slices.Equal(s.Holders, []Holder{operator, node(2, "a")}) || !slices.Equal(s.Halts, []Halt{halt}) {
+			t.Errorf("%+v", s)
+		}
 	}
 }
 

@@ -62,7 +62,7 @@ func TestFleetRollback(t *testing.T) {
 
 func TestAcceptable(t *testing.T) {
 	p := onThree()
-	p.Rejected = map[string]string{"5": "bad"}
+	p.Rejected, p.AllowDowngrade = map[string]string{"5": "bad"}, true
 	got := Acceptable(releases("2 3 4 5 6,beta 7,withdrawn 8,paused 9,slow"), p)
 	if !slices.Equal(got, []string{"4", "9"}) {
 		t.Errorf("%q", got)
@@ -100,6 +100,16 @@ func TestWithdrawalsOutlastTheManifest(t *testing.T) {
 		if test.m.Releases[1].Withdrawn != "" {
 			t.Errorf("%s: the manifest itself changed", name)
 		}
+	}
+}
+
+func TestWithdrawalsHideNoOther(t *testing.T) {
+	m := rooted("a", "3 4,withdrawn")
+	if got := (Withdrawals{}).Learn(m); len(got) != 1 {
+		t.Errorf("learned %+v", got)
+	}
+	if got := (Withdrawals{}).Apply(m); got.Releases[1].Withdrawn == "" {
+		t.Error("a withdrawal that is not on the list was undone")
 	}
 }
 

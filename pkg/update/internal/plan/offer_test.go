@@ -27,10 +27,15 @@ func releases(text string) (m manifest.Manifest) {
 			r.Withdrawn = "eats data"
 		case has("slow"):
 			rollout.Waves = []manifest.Wave{{Seconds: 7200, Percent: 100}}
+		case has("slower"):
+			rollout.Waves = []manifest.Wave{{Seconds: 14400, Percent: 100}}
 		case has("canary"):
 			rollout.Waves = []manifest.Wave{{Percent: 10}}
 		}
 		r.Channels = map[string]manifest.Rollout{channel: rollout}
+		if has("paused-on-edge") {
+			r.Channels["edge"] = manifest.Rollout{Paused: true}
+		}
 		m.Releases = append(m.Releases, r)
 	}
 	return m
@@ -51,6 +56,15 @@ func TestSelect(t *testing.T) {
 		{"3,slow 4,paused", Policy{}, "3", "wave"},
 		{"3,canary", Policy{}, "3", "does not include"},
 		{"3 4,slow", Policy{}, "3", ""},
+		{"3,slow 4,slower", Policy{}, "3", "wave"},
+		{"3,slower 4,slow", Policy{}, "4", "wave"},
+		{"3,paused 4,slow", Policy{}, "4", "wave"},
+		{"3,beta", Policy{}, "", "no release in channel"},
+		{"3,paused-on-edge", Policy{}, "3", ""},
+		{"3,beta,paused-on-edge", Policy{Version: "3", AnyChannel: true}, "3", "paused"},
+		{"3,required 4,paused", Policy{Version: "4"}, "4", "paused"},
+		{"3 4,required", Policy{Version: "3"}, "3", ""},
+		{"2", Policy{Version: "2", AllowDowngrade: true}, "", UpToDate},
 		{"3 4", rejected("4"), "", "rejected"},
 		{"3 4", rejected("3"), "4", ""},
 		{"3 4,withdrawn", rejected("4"), "3", ""},
