@@ -2,7 +2,7 @@ package policy
 
 import (
 	"fmt"
-"strings"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
