@@ -16,7 +16,7 @@ func TestConnectedMemberThatDoesNotRespond(t *testing.T) {
 	}
 	a, b, mute := g.members["a"], g.members["b"], g.members["c"]
 	g.wait("all are connected", func() bool { return a.steady(b.ID()) && a.steady(mute.ID()) })
-	mute.peers.Close() // the streams of Raft stay open
+	check(t, mute.peers.Close()) // the streams of Raft stay open
 
 	if err := a.RemoveMember(t.Context(), b.ID()); !errors.Is(err, rpctypes.ErrGRPCUnhealthy) {
 		t.Errorf("the removal of the member that responds: %v", err)
