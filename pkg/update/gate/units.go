@@ -171,7 +171,9 @@ func (t trial) after(prefix string, u unit, now time.Duration, lacksFile bool) r
 		// A unit that runs once leaves a stamp for its own condition.
 		ranOnce := u.skipped() && !lacksFile
 		onDemand := t.reached != nil && t.reached[name] == nil && u["LoadState"] == "loaded"
-		r.exempt = u.maskedByOperator() || waitsForGate || ranOnce || onDemand
+		// It stays failed if the network comes late. The addresses and routes are judged instead.
+		gaveUpWaiting := name == "systemd-networkd-wait-online.service" && u["Result"] == "exit-code"
+		r.exempt = u.maskedByOperator() || waitsForGate || ranOnce || onDemand || gaveUpWaiting
 	}
 	return r
 }

@@ -134,6 +134,7 @@ func TestUnits(t *testing.T) {
 		{"path fails", enabled("a.path", ""), becomes("a.path", failed), "rejected: boot unit a.path: failed"},
 
 		{"image drops a unit", enabled("noded.service", inImage), becomes("noded.service", notFound), kept},
+		{"network comes late", enabled("systemd-networkd-wait-online.service", inImage), becomes("systemd-networkd-wait-online.service", failed), kept},
 		{"image breaks a unit", enabled("noded.service", inImage), becomes("noded.service", failed), "rejected: system unit noded.service: failed"},
 		{"image's unit restarts", enabled("noded.service", inImage), becomes("noded.service", "ActiveState=activating SubState=auto-restart"), "rejected: system unit noded.service: activating, auto-restart"},
 		{"image masks sshd", nothing, becomes("sshd.service", masked), "rejected: unit sshd.service: inactive, dead"},
