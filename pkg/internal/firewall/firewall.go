@@ -152,7 +152,11 @@ func (h Host) report(problem error) error { return errors.Join(problem, h.setPro
 func (h Host) setProblem(problem error) error {
 	check, text := h.Root.Path(checkFile), h.Root.Path(problemFile)
 	if problem == nil {
-		return errors.Join(os.RemoveAll(check), os.RemoveAll(text))
+		// The check prints the text, so it goes first.
+		if err := os.RemoveAll(check); err != nil {
+			return err
+		}
+		return os.RemoveAll(text)
 	}
 	if err := atomicfile.Write(text, []byte(problem.Error()+"\n"), 0o644); err != nil {
 		return err
