@@ -78,7 +78,7 @@ func describe(disks []candidate) string {
 		var parts []string
 		for _, p := range d.table.Partitions {
 			text := fmt.Sprintf("%d %s", p.Number, p.Name)
-			if p.Type == gpt.Root {
+			if p.Type.IsRoot() {
 				text += " " + p.ID.String()
 			}
 			parts = append(parts, text)

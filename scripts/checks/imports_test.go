@@ -23,7 +23,7 @@ func families() map[string][]string {
 		"login":    inPkg("sshd scp become session issue internal/sshconfig internal/standby internal/sudopolicy internal/sftpserver"),
 		"disk":     inPkg("disk blkid block mount uki internal/grub internal/kargs internal/luks internal/toolsimage"),
 		"base": inPkg(`rpc metrics idle terminal screen tty cli version internal/noded internal/promtool internal/signer internal/webdriver
-			account archive atomicfile dropin kmod kmsg mountinfo netx owner proc realpath syslog thread tree
+			account arch archive atomicfile dropin kmod kmsg mountinfo netx owner proc realpath syslog thread tree
 			date filemode glob posixre quote signame size span strftime`),
 	}
 }

@@ -75,9 +75,10 @@ func (d Disk) table() (*gpt.Table, error) {
 		size int64
 	}
 	rows := []row{{gpt.Partition{Type: gpt.ESP, ID: ID(d.Seed, "ESP"), Name: "ESP"}, ESPSize}}
+	rootType, treeType := gpt.SlotTypes(d.arch())
 	for i, letter := range []string{"A", "B"} {
-		root := gpt.Partition{Type: gpt.Root, ID: Empty("ROOT-" + letter), Name: "ROOT-" + letter, Attributes: gpt.ReadOnly | gpt.NoAuto}
-		tree := gpt.Partition{Type: gpt.Verity, ID: Empty("VERITY-" + letter), Name: "VERITY-" + letter, Attributes: gpt.ReadOnly | gpt.NoAuto}
+		root := gpt.Partition{Type: rootType, ID: Empty("ROOT-" + letter), Name: "ROOT-" + letter, Attributes: gpt.ReadOnly | gpt.NoAuto}
+		tree := gpt.Partition{Type: treeType, ID: Empty("VERITY-" + letter), Name: "VERITY-" + letter, Attributes: gpt.ReadOnly | gpt.NoAuto}
 		if i < len(d.Slots) {
 			data, hashes := d.Slots[i].Hash.Partitions()
 			root.ID, tree.ID = data, hashes

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
@@ -22,9 +23,10 @@ var Epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // BootFiles returns the contents of an ESP: systemd-boot where firmware looks for it, its
 // configuration, and kernels below EFI/Linux. The oldest of them is the last resort.
 func BootFiles(loader []byte, kernels ...fat.File) []fat.File {
+	a, _ := arch.OfEFI(bytes.NewReader(loader)) // x86-64 unless the loader says otherwise
 	files := append([]fat.File{
-		{Path: "EFI/BOOT/BOOTX64.EFI", Data: loader},
-		{Path: "EFI/systemd/systemd-bootx64.efi", Data: loader},
+		{Path: a.DefaultBootFile(), Data: loader},
+		{Path: a.SystemdBootFile(), Data: loader},
 		// The menu comes up while a key is held. Nobody changes a command line there.
 		{Path: "loader/loader.conf", Data: []byte("timeout 0\neditor no\n")},
 	}, kernels...)

@@ -53,17 +53,21 @@ func (e Edit) String() string {
 
 // Apply returns the edited command line. Added arguments come last, so they win.
 func (e Edit) Apply(commandLine string) string {
-	// Linux writes only to the first serial port that it is given.
-	addsSerial := slices.ContainsFunc(e.Add, isSerialConsole)
 	arguments := slices.DeleteFunc(strings.Fields(commandLine), func(argument string) bool {
 		removed := slices.ContainsFunc(e.Remove, func(pattern string) bool { return matches(pattern, argument) })
-		replaced := addsSerial && isSerialConsole(argument)
+		replaced := slices.ContainsFunc(e.Add, func(added string) bool { return sameSerialDriver(added, argument) })
 		return removed || replaced || slices.Contains(e.Add, argument)
 	})
 	return strings.Join(append(arguments, e.Add...), " ")
 }
 
-func isSerialConsole(argument string) bool { return strings.HasPrefix(argument, "console=ttyS") }
+// sameSerialDriver reports whether two arguments name consoles of one serial driver. Linux writes
+// only to the first port of each driver that it is given.
+func sameSerialDriver(a, b string) bool {
+	return slices.ContainsFunc([]string{"console=ttyS", "console=ttyAMA"}, func(driver string) bool {
+		return strings.HasPrefix(a, driver) && strings.HasPrefix(b, driver)
+	})
+}
 
 func matches(pattern, argument string) bool {
 	name, value, hasValue := split(pattern)

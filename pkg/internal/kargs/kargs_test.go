@@ -84,3 +84,14 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestSerialConsolesOfARM64(t *testing.T) {
+	for added, want := range map[string]string{
+		"console=ttyAMA1": "console=ttyAMA1",
+		"console=ttyS0":   "console=ttyAMA0,115200 console=ttyS0",
+	} {
+		if got := (Edit{Add: []string{added}}).Apply("console=ttyAMA0,115200"); got != want {
+			t.Errorf("with %s: got %q, want %q", added, got, want)
+		}
+	}
+}

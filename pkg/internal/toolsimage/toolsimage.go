@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/mount"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
@@ -27,11 +28,6 @@ import (
 // Path is the image's file, below the root. The image is mounted over the file's own
 // directory, and holds only the libraries that the root lacks.
 const Path = "usr/lib/corebox/tools/tools.erofs"
-
-const (
-	libraries = "usr/lib/x86_64-linux-gnu"
-	loader    = libraries + "/ld-linux-x86-64.so.2"
-)
 
 // A Command is one run of a program of the tools image. The program sees the caller's files
 // and devices under the caller's paths, and none of its environment.
@@ -88,6 +84,7 @@ func (c Command) runInNamespace(ctx context.Context) error {
 		return fmt.Errorf("the tools image has no such program: %w", fs.ErrNotExist)
 	}
 	// The loader is named here because the initramfs has none where the program expects it.
+	libraries, loader := arch.Host().Libraries(), arch.Host().DynamicLinker()
 	searchPath := filepath.Join(dir, libraries) + ":" + filepath.Join(root, libraries)
 	args := []string{"--inhibit-cache", "--library-path", searchPath, "--argv0", c.Name, program}
 	cmd := exec.CommandContext(ctx, filepath.Join(root, loader), append(args, c.Args...)...)

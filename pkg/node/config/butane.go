@@ -29,7 +29,7 @@ func (l *loader) butaneHeader(root *node) {
 		l.Errorf(version.At, "not supported: use 1.0.0 to %s", versions[len(versions)-1])
 	}
 	bootDevice := root.Take("boot_device")
-	if bootDevice.Get("layout").Value() == "x86_64" {
+	if slices.Contains([]string{"x86_64", "aarch64"}, bootDevice.Get("layout").Value()) {
 		bootDevice.Take("layout")
 	}
 	l.refuse(bootDevice, "the system's partitions cannot be mirrored or encrypted; data disks can have storage.raid and storage.luks")

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	devices "github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -22,10 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
-const (
-	loader  = "/usr/lib/systemd/boot/efi/systemd-bootx64.efi"
-	cmdline = "/proc/cmdline"
-)
+const cmdline = "/proc/cmdline"
 
 // A Source is the slot that this machine runs.
 type Source struct {
@@ -121,11 +119,11 @@ func (s *Source) openKernel() (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot read the running kernel: %w", err)
 	}
-	boot, err := os.ReadFile(loader)
+	boot, err := os.ReadFile("/" + arch.Host().Loader())
 	if err != nil {
 		return fmt.Errorf("cannot read the boot loader: %w", err)
 	}
-	if s.grub, err = os.ReadFile("/" + layout.GRUBPath); err != nil {
+	if s.grub, err = os.ReadFile("/" + layout.GRUBPath); err != nil && arch.Host().HasBIOS() {
 		return fmt.Errorf("cannot read the boot loader for a BIOS: %w", err)
 	}
 	origin, err := esp.BootOrigin(os.DirFS("/"))

@@ -3,6 +3,7 @@ package bootdisk
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
@@ -22,8 +23,11 @@ func (d *Disk) UpdateLoader(loader []byte) error {
 			return image.Err
 		case image.Kernel:
 			return errors.New("it is a kernel image")
+		case image.Arch != v.running.image.Arch:
+			return fmt.Errorf("it is for %s, and this node is %s", image.Arch, v.running.image.Arch)
 		}
-		for _, path := range []string{"EFI/systemd/systemd-bootx64.efi", "EFI/BOOT/BOOTX64.EFI"} {
+		a := v.running.image.Arch
+		for _, path := range []string{a.SystemdBootFile(), a.DefaultBootFile()} {
 			if old, err := v.files.ReadFile(path, size); err == nil && bytes.Equal(old, loader) {
 				continue
 			}

@@ -79,9 +79,9 @@ func findSlots(table *gpt.Table) ([]*slot, error) {
 	for _, s := range slots {
 		for _, p := range table.Partitions {
 			switch {
-			case p.Type == gpt.Root && p.Name == "ROOT-"+s.name:
+			case p.Type.IsRoot() && p.Name == "ROOT-"+s.name:
 				s.root = p
-			case p.Type == gpt.Verity && p.Name == "VERITY-"+s.name:
+			case p.Type.IsVerity() && p.Name == "VERITY-"+s.name:
 				s.tree = p
 			}
 		}

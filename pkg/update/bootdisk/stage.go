@@ -141,6 +141,8 @@ func checkImage(image, running sdboot.Image, version, rootHash string) error {
 		return fmt.Errorf("the kernel image is unusable: %w", image.Err)
 	case !image.Kernel || image.SortKey != running.SortKey:
 		return fmt.Errorf("the kernel image is not one of %s", running.SortKey)
+	case image.Arch != running.Arch:
+		return fmt.Errorf("the kernel image is for %s, and this node is %s", image.Arch, running.Arch)
 	case image.Version != version:
 		return fmt.Errorf("the kernel image is that of version %q", image.Version)
 	case image.RootHash != hash:

@@ -42,7 +42,7 @@ func checkOnBootDisk(w types.Partition) error {
 		}
 	case slices.Contains(strings.Fields("ESP ROOT-A ROOT-B VERITY-A VERITY-B BIOS-BOOT EFI-SYSTEM boot OEM USR-A USR-B"), value(w.Label)):
 		return fmt.Errorf("%s is a partition of the system, which a config cannot change", *w.Label)
-	case slices.Contains([]gpt.GUID{gpt.ESP, gpt.Root, gpt.Verity, gpt.Var}, guidOr(w.TypeGUID, gpt.GUID{})):
+	case isSystemType(guidOr(w.TypeGUID, gpt.GUID{})):
 		return errors.New("only the system's partitions may have this type on the boot disk")
 	}
 	return nil
@@ -156,3 +156,5 @@ func checkSystemKept(table *gpt.Table, system []gpt.Partition, state gpt.Partiti
 	}
 	return table.Check()
 }
+
+func isSystemType(t gpt.GUID) bool { return t == gpt.ESP || t.IsRoot() || t.IsVerity() || t == gpt.Var }

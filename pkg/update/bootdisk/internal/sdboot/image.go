@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
 )
@@ -17,6 +18,7 @@ const maxText = 64 << 10
 
 // An Image is what the headers of an EFI program say.
 type Image struct {
+	Arch             arch.Arch
 	SortKey, Version string      // from .osrel
 	RootHash         verity.Hash // from .cmdline; zero without one
 	CommandLine      string      // .cmdline
@@ -34,11 +36,13 @@ func Inspect(r *io.SectionReader) Image {
 		return Image{Err: fmt.Errorf("it is not an EFI program: %w", err)}
 	}
 	header, ok := f.OptionalHeader.(*pe.OptionalHeader64)
-	if !ok || f.Machine != pe.IMAGE_FILE_MACHINE_AMD64 || header.Subsystem != pe.IMAGE_SUBSYSTEM_EFI_APPLICATION {
-		return Image{Err: errors.New("it is not an EFI program for x86-64")}
+	architecture, known := arch.OfEFI(r)
+	if !ok || !known || header.Subsystem != pe.IMAGE_SUBSYSTEM_EFI_APPLICATION {
+		return Image{Err: errors.New("it is not an EFI program for x86-64 or arm64")}
 	}
 	release := settings(text(f, ".osrel"), "=")
 	image := Image{
+		Arch:        architecture,
 		SortKey:     cmp.Or(release["IMAGE_ID"], release["ID"]),
 		Version:     cmp.Or(release["IMAGE_VERSION"], release["VERSION"], release["VERSION_ID"], release["BUILD_ID"]),
 		CommandLine: text(f, ".cmdline"),
