@@ -8,6 +8,13 @@ import (
 // HostAddress is where a guest finds Config.Servers.
 const HostAddress = "10.0.2.100"
 
+func (c Config) network() []string {
+	if c.Network != nil {
+		return c.Network
+	}
+	return []string{"-nic", c.nic()}
+}
+
 // nic returns the value of QEMU's -nic option.
 func (c Config) nic() string {
 	nic := fmt.Sprintf("user,model=%s,hostfwd=tcp:127.0.0.1:%d-%s:22", cmp.Or(c.NICModel, "virtio-net-pci"), c.SSHPort, c.Address)

@@ -56,6 +56,8 @@ type Config struct {
 	// Metadata is the port on 127.0.0.1 of a mock of a cloud's metadata service. The guest's
 	// network is then 169.0.0.0/8, so that QEMU itself answers at the service's address.
 	Metadata int
+	// Network has QEMU's arguments for a network in place of the user-mode one, and of its ports.
+	Network []string
 }
 
 // NoSerialPort leaves the serial ports out. Console then has only the messages of QEMU.
@@ -143,10 +145,10 @@ func (m *Machine) args() []string {
 	args = append(args,
 		"-drive", "if=none,id=disk,format=qcow2,discard=unmap,file="+m.Disk,
 		"-device", disk,
-		"-nic", c.nic(),
 		"-device", "virtio-rng-pci",
 		"-qmp", "unix:"+m.socket()+",server=on,wait=off",
 	)
+	args = append(args, c.network()...)
 	if c.Kernel != "" {
 		args = append(args, "-kernel", c.Kernel, "-initrd", c.Initrd, "-append", c.Cmdline)
 	} else if !c.BIOS {
