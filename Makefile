@@ -11,6 +11,21 @@ export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS)
 export CGO_ENABLED := 1
 export PATH := $(CURDIR)/build/go/bin:$(PATH)# where scripts/install-needs puts a Go that the machine lacks
 
+# ARCH=x86-64 or ARCH=arm64 is the architecture to build for. What is built for the host's own goes
+# to build/, and what is built for the other one to build/ARCH/.
+architecture = $(if $(filter x86-64 x86_64 amd64,$1),x86-64)$(if $(filter arm64 aarch64,$1),arm64)
+HOST_ARCH := $(call architecture,$(shell uname -m))
+ARCH := $(HOST_ARCH)
+TARGET := $(call architecture,$(ARCH))
+CROSS := $(filter-out $(HOST_ARCH),$(TARGET))
+ifeq ($(filter x86-64 arm64,$(TARGET)),)
+$(error cannot build for ARCH='$(ARCH)': use x86-64 or arm64)
+endif
+HOST_ONLY := $(filter-out help build disk image run release refresh needs%,$(MAKECMDGOALS))
+ifneq ($(and $(CROSS),$(HOST_ONLY)),)
+$(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run, release and refresh take it)
+endif
+
 .DEFAULT_GOAL := help
 .PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kv bench-box bench-cluster bench-kv build image disk lock outdated refresh
 
@@ -18,11 +33,11 @@ help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
 
 # Each config has a node of its own, and its disk lasts until FRESH=1.
-RUN_DIR = build/vm/$(if $(CONFIG),run-$$(basename "$(CONFIG)"),run)
+RUN_DIR = build/vm/$(if $(CONFIG),run-$$(basename "$(CONFIG)"),run)$(CROSS:%=-%)
 run: needs-run disk ## boot a node in QEMU, with its console on this terminal; CONFIG=web.bu provisions a production image, FRESH=1 wipes the disk
 	@$(if $(FRESH),build/corebox vm destroy --dir "$(RUN_DIR)")
 	@ln -sfn "../$(RUN_DIR)/ssh-config" build/ssh-config
-	@build/corebox vm up --console --dir "$(RUN_DIR)" --image build/corebox.raw --offline=$(if $(OFFLINE),true,false) $(if $(CONFIG),--config "$(CONFIG)")
+	@build/corebox vm up --console --dir "$(RUN_DIR)" --image build$(CROSS:%=/%)/corebox.raw --offline=$(if $(OFFLINE),true,false) $(if $(CONFIG),--config "$(CONFIG)")
 
 cluster: needs-run needs-demo build ## boot three nodes as one cluster, and print a tour; FRESH=1 starts over
 	@FRESH='$(FRESH)' scripts/cluster/up
@@ -86,18 +101,18 @@ needs:
 needs-image:
 	@scripts/install-needs build image
 needs-run:
-	@scripts/install-needs build run
+	@scripts/install-needs build run run-$(TARGET)
 needs-demo:
-	@scripts/install-needs build run demo
+	@scripts/install-needs build run run-$(TARGET) demo
 
 # The repository that an image takes updates from, and the file with its trusted TUF root.
 export UPDATE_URL UPDATE_ROOT
 UPDATE = $(if $(UPDATE_URL),-update-url "$$UPDATE_URL") $(if $(UPDATE_ROOT),-update-root "$$UPDATE_ROOT")
 
-# What goes into an image: the flavor, default or metal, and a directory of the owner's files.
+# What goes into an image: the architecture, the flavor (default or metal), and a directory of the owner's files.
 export FLAVOR := default
 export EXTRA :=
-CONTENTS = $(if $(FLAVOR),-flavor "$$FLAVOR") $(if $(EXTRA),-extra "$$EXTRA")
+CONTENTS = -arch $(TARGET) $(if $(FLAVOR),-flavor "$$FLAVOR") $(if $(EXTRA),-extra "$$EXTRA")
 
 OUT := build
 build: ## build/corebox, the static binary, and build/init, its small build for the initramfs
@@ -106,13 +121,21 @@ build: ## build/corebox, the static binary, and build/init, its small build for 
 	go run ./scripts/initorder $(OUT)/corebox
 	strip $(OUT)/corebox
 	go build -ldflags "-s $(LDFLAGS)" -tags $(TAGS),initramfs -o $(OUT)/init .
+ifneq ($(CROSS),) # the host's build stays necessary: it lists the applets, and publishes releases
+	@scripts/install-needs cross-$(CROSS)
+	go run ./scripts/image -arch $(CROSS) libseccomp
+	scripts/cross $(CROSS) go build -ldflags "$(LDFLAGS)" -o $(OUT)/$(CROSS)/corebox .
+	go run -exec 'scripts/cross $(CROSS)' ./scripts/initorder $(OUT)/$(CROSS)/corebox
+	scripts/cross $(CROSS) sh -c '$$STRIP "$$0"' $(OUT)/$(CROSS)/corebox
+	scripts/cross $(CROSS) go build -ldflags "-s $(LDFLAGS)" -tags $(TAGS),initramfs -o $(OUT)/$(CROSS)/init .
+endif
 
 # A development image logs in on the console by itself, and opens kvd to the network.
 # `make disk` and plain `make run` build one; DEV=-dev and DEV= override the defaults.
 CONFIG :=
 DEV := $(if $(CONFIG),,-dev)
 image: DEV :=
-image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi and .ova; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files
+image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi and .ova; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files; ARCH=arm64 cross-builds
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) $(CONTENTS)
 
 disk: build ## the development image: build/corebox.raw alone, which takes seconds
@@ -133,7 +156,7 @@ install: needs-image build ## install our own commands, their man pages and comp
 uninstall: ## remove what `make install` put under PREFIX
 	scripts/release/install --remove "$(DESTINATION)"
 
-lock: ## pin the current Debian packages for the image in rootfs/packages.lock; DOWNGRADE='NAME...' allows older ones
+lock: ## pin the current Debian packages for the image in rootfs/packages*.lock; DOWNGRADE='NAME...' allows older ones
 	@scripts/install-needs build
 	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/image lock
 

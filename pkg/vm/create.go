@@ -16,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/node/source"
 	"github.com/corebox-os/corebox/pkg/uki"
-	"github.com/corebox-os/corebox/pkg/vm/qemu"
 )
 
 // create gives a node its own sparse copy of the image, so that the image may change or go.
@@ -36,7 +35,7 @@ func (n *Node) create(ctx context.Context, settings Settings, config []byte) (er
 	if err := run(ctx, "qemu-img", "convert", "-t", "writeback", "-O", "raw", settings.Image, n.path(diskFile)); err != nil {
 		return err
 	}
-	if _, err := n.kernel(); err != nil {
+	if err := n.adoptArch(); err != nil {
 		return fmt.Errorf("cannot boot %s: it is not a corebox image in raw, qcow2 or VDI format: %w", settings.Image, err)
 	}
 	if err := grow(n.path(diskFile), int64(settings.DiskSize)<<30); err != nil {
@@ -138,7 +137,7 @@ func (n *Node) bestAccel(ctx context.Context) string {
 	if kernel, err := n.kernel(); err != nil || os.WriteFile(probe, kernel, 0o600) != nil {
 		return "tcg"
 	}
-	return qemu.BestAccel(ctx, probe)
+	return n.system().BestAccel(ctx, probe)
 }
 
 func run(ctx context.Context, program string, args ...string) error {

@@ -17,7 +17,7 @@ func (n *Node) firmware() ([]string, error) {
 	if n.record.Boot.BIOS {
 		return nil, n.checkGRUB()
 	}
-	code, template, err := qemu.Firmware()
+	code, template, err := n.system().Firmware()
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/vm/internal/ether"
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
 )
@@ -39,6 +40,7 @@ type Node struct {
 // A record is what node.json holds.
 type record struct {
 	Image    string      `json:"image"`            // see stamp
+	Arch     arch.Arch   `json:"arch,omitempty"`   // x86-64 when empty
 	Config   string      `json:"config,omitempty"` // SHA-256 of the config that the node has
 	Joined   bool        `json:"joined,omitempty"`
 	Emulated bool        `json:"emulated,omitempty"`

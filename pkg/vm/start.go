@@ -105,10 +105,10 @@ func (n *Node) arguments(accel string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(qemu.Machine(accel, n.record.Boot.CPUs, n.record.Boot.Memory), firmware, qemu.Credential("ssh.authorized_keys.core", string(key)), []string{
+	return slices.Concat(n.system().Machine(accel, n.record.Boot.CPUs, n.record.Boot.Memory), firmware, n.system().CDROM(seedFile), qemu.Credential("ssh.authorized_keys.core", string(key)), []string{
 		"-name", n.Name, "-display", "none", "-monitor", "none",
 		"-drive", "if=none,id=disk,format=raw,discard=unmap,file=" + diskFile, "-device", "virtio-blk-pci,drive=disk,bootindex=1",
-		"-cdrom", seedFile, "-device", "virtio-rng-pci",
+		"-device", "virtio-rng-pci",
 		"-netdev", fmt.Sprint("socket,id=guest,fd=", guestFD), "-device", "virtio-net-pci,netdev=guest,mac=" + ether.MAC(n.number).String(),
 		"-netdev", fmt.Sprint("socket,id=uplink,fd=", gatewayFD), "-netdev", n.gateway(),
 		"-netdev", "hubport,id=hub0,hubid=0,netdev=uplink", "-netdev", "hubport,id=hub1,hubid=0,netdev=gateway",

@@ -27,6 +27,10 @@ const (
 // Supervise runs QEMU in the current directory, a node's, and carries its network traffic
 // until it exits. It is the process that Set.Start leaves behind for each node.
 func Supervise(ctx context.Context, number int, args []string) error {
+	var node record
+	if err := readJSON(nodeFile, &node); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	for _, stale := range []string{networkSocket, selfLink} {
 		if err := os.Remove(stale); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -59,7 +63,7 @@ func Supervise(ctx context.Context, number int, args []string) error {
 
 	runtime.LockOSThread() // Pdeathsig is tied to the parent's thread
 	defer runtime.UnlockOSThread()
-	cmd := exec.CommandContext(ctx, qemu.Program, args...)
+	cmd := exec.CommandContext(ctx, qemu.For(node.Arch).Program(), args...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.ExtraFiles = []*os.File{os.NewFile(runningFD, runningFile), guestFile, gatewayFile}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}

@@ -1,6 +1,7 @@
 package vm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,15 +97,12 @@ func admit(settings *Settings, last Settings, nodes []*Node) (err error) {
 	if _, err := stamp(settings.Image); err != nil && (len(nodes) < settings.Nodes || settings.Image != last.Image && settings.Image != "") {
 		return fmt.Errorf("cannot read the image: %w", err)
 	}
-	for _, need := range [][2]string{{qemu.Program, "qemu-system-x86"}, {"qemu-img", "qemu-utils"}, {"ssh", "openssh-client"}, {"ssh-keygen", "openssh-client"}} {
+	for _, need := range [][2]string{{"qemu-img", "qemu-utils"}, {"ssh", "openssh-client"}, {"ssh-keygen", "openssh-client"}} {
 		if _, err := exec.LookPath(need[0]); err != nil {
 			return fmt.Errorf("cannot find %s: install the package %s", need[0], need[1])
 		}
 	}
-	if !settings.BIOS {
-		_, _, err = qemu.Firmware()
-	}
-	return err
+	return nil
 }
 
 // remember stores the settings and the config, makes the SSH key, and returns the config in effect.
@@ -133,13 +131,18 @@ func (s *Set) config() ([]byte, error) {
 }
 
 func (s *Set) powerOn(ctx context.Context, nodes []*Node, boot Boot) error {
-	accel := boot.Accel
+	best := map[qemu.System]string{}
 	for _, n := range nodes {
 		if n.running() {
 			continue
 		}
+		if err := n.checkHost(boot); err != nil {
+			return err
+		}
+		accel := cmp.Or(best[n.system()], boot.Accel)
 		if accel == "auto" {
 			accel = n.bestAccel(ctx)
+			best[n.system()] = accel
 		}
 		if err := ctx.Err(); err != nil {
 			return err

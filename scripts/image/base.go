@@ -9,20 +9,21 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
 const (
-	lockFile       = "rootfs/packages.lock"
 	filesList      = "rootfs/files"
 	toolsList      = "scripts/image/tools"
 	toolsImageList = "rootfs/tools"
-	libraries      = "usr/lib/x86_64-linux-gnu"
 )
 
 // A base is what comes from Debian.
 type base struct {
+	arch     arch.Arch
+	host     *base // whose programs build the image; nil unless that is a cross build
 	archive  *debian.Archive
 	packages []debian.Package
 	kernel   string // 6.12.1+deb13-amd64
@@ -30,13 +31,21 @@ type base struct {
 	early    []string
 }
 
-func (b *builder) archive() *debian.Archive { return debian.NewArchive(filepath.Join(b.build, "apt")) }
-
 // lock pins what is current for every package that the lists name.
 func (b *builder) lock() error {
-	var names []string
+	for _, a := range arch.All() {
+		fmt.Printf("== %s\n", debian.LockFile(a))
+		if err := b.lockArch(a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *builder) lockArch(a arch.Arch) error {
+	names := []string{crossLibrary}
 	for _, list := range []string{filesList, toolsImageList, firmwareList, toolsList} {
-		sections, err := root.ReadList(list)
+		sections, err := root.ReadList(list, a)
 		if err != nil {
 			return err
 		}
@@ -46,7 +55,7 @@ func (b *builder) lock() error {
 	}
 	slices.Sort(names)
 	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools, rootfs/metal/firmware and\nscripts/image/tools name the packages.\n"
-	return b.archive().Relock(lockFile, comment, slices.Compact(names), os.Stdout)
+	return debian.ArchiveIn(b.build, a).Relock(debian.LockFile(a), comment, slices.Compact(names), os.Stdout)
 }
 
 // base fetches the packages and prepares the kernel's modules.
@@ -55,8 +64,13 @@ func (b *builder) base() (*base, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &base{archive: b.archive()}
-	s.packages, err = s.archive.Fetch(lock, func(text string) { fmt.Fprintln(os.Stderr, "image: warning:", text) })
+	s, err := b.fetch(b.arch, lock)
+	if err != nil {
+		return nil, err
+	}
+	if b.cross() {
+		s.host, err = b.hostPackages()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -71,12 +85,15 @@ func (s *base) dir(name string) (string, error) {
 			return s.archive.Dir(p), nil
 		}
 	}
-	return "", fmt.Errorf("cannot find package %s in %s; run 'make lock'", name, lockFile)
+	return "", fmt.Errorf("cannot find package %s in %s; run 'make lock'", name, debian.LockFile(s.arch))
 }
 
 // tool runs a program of a package under a name, on the libraries of its own release, and
 // returns what it printed.
 func (s *base) tool(program, name string, args ...string) (string, error) {
+	if s.host != nil {
+		return s.host.tool(program, name, args...)
+	}
 	libc, err := s.dir("libc6")
 	if err != nil {
 		return "", err
@@ -84,7 +101,7 @@ func (s *base) tool(program, name string, args ...string) (string, error) {
 	var paths, found string
 	for _, p := range s.packages {
 		dir := s.archive.Dir(p)
-		for _, libraries := range []string{libraries, libraries + "/systemd"} {
+		for _, libraries := range []string{s.arch.Libraries(), s.arch.Libraries() + "/systemd"} {
 			if _, err := os.Stat(filepath.Join(dir, libraries)); err == nil {
 				paths += ":" + filepath.Join(dir, libraries)
 			}
@@ -97,7 +114,7 @@ func (s *base) tool(program, name string, args ...string) (string, error) {
 		return "", fmt.Errorf("cannot find %s in any package of %s", program, toolsList)
 	}
 	args = append([]string{"--library-path", paths[1:], "--argv0", name, found}, args...)
-	out, err := exec.Command(filepath.Join(libc, libraries, "ld-linux-x86-64.so.2"), args...).CombinedOutput()
+	out, err := exec.Command(filepath.Join(libc, s.arch.DynamicLinker()), args...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("cannot run %s: %w\n%s", name, err, out)
 	}
@@ -107,7 +124,7 @@ func (s *base) tool(program, name string, args ...string) (string, error) {
 // chooseModules unpacks the modules of rootfs/modules and indexes them for libkmod. A
 // folder that is there already was made from the same kernel and list.
 func (b *builder) chooseModules(s *base) error {
-	linux, err := s.dir("linux-image-amd64")
+	linux, err := s.linux()
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func (s *base) missing(t *root.Tree) ([]needs.Need, error) {
 func (b *builder) omissions() ([]needs.Omission, error) {
 	var all []needs.Omission
 	for _, list := range b.lists("left-out") {
-		omissions, err := needs.ReadOmissions(list)
+		omissions, err := needs.ReadOmissions(list, b.arch)
 		if err != nil {
 			return nil, err
 		}

@@ -11,9 +11,9 @@ import (
 // testComplete takes files out of the real root, and sees that the check notices each.
 func testComplete(t *testing.T, s *base, tree *root.Tree) {
 	removed := map[string]needs.Kind{
-		"usr/lib/udev/scsi_id":            needs.Program,
-		"usr/lib/modprobe.d/systemd.conf": needs.File,
-		libraries + "/libkmod.so.2":       needs.Library,
+		"usr/lib/udev/scsi_id":               needs.Program,
+		"usr/lib/modprobe.d/systemd.conf":    needs.File,
+		s.arch.Libraries() + "/libkmod.so.2": needs.Library,
 	}
 	damaged := root.NewTree()
 	for _, name := range tree.Names() {
@@ -25,7 +25,7 @@ func testComplete(t *testing.T, s *base, tree *root.Tree) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	omissions, err := needs.ReadOmissions("rootfs/left-out")
+	omissions, err := needs.ReadOmissions("rootfs/left-out", s.arch)
 	if err != nil {
 		t.Fatal(err)
 	}

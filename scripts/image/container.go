@@ -39,7 +39,7 @@ func (b *builder) container() error {
 		return err
 	}
 	config = config.DeepCopy()
-	config.OS, config.Architecture = "linux", "amd64"
+	config.OS, config.Architecture = "linux", b.arch.Go()
 	config.Config.Cmd, config.Config.Env = []string{"sh"}, []string{"PATH=/usr/bin"}
 	if image, err = mutate.ConfigFile(image, config); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/scripts/image/root"
@@ -29,6 +30,9 @@ var ovf string
 // already. The IDs that qemu-img draws by chance are replaced by some that come from the
 // hash of the root.
 func (b *builder) export(format string) error {
+	if format == "ova" && b.arch != arch.AMD64 {
+		return fmt.Errorf("cannot make an OVA for %s: the appliance describes an x86-64 VM", b.arch)
+	}
 	target := filepath.Join(b.out, "corebox."+format)
 	if !newer(b.made(), target) {
 		return nil

@@ -54,6 +54,9 @@ func (b *builder) addExtra(t *root.Tree) error {
 		if err := checkExtraFile(t, name, f); err != nil {
 			return fmt.Errorf("cannot add %s: %w", filepath.Join(b.extra, name), err)
 		}
+		if err := b.checkProgramArch(f); err != nil {
+			return fmt.Errorf("cannot add %s: %w", filepath.Join(b.extra, name), err)
+		}
 		existingDirectory := f.Mode.IsDir() && t.Has(name) // keeps its mode
 		if !existingDirectory {
 			t.Put(name, f)

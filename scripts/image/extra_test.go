@@ -61,7 +61,7 @@ func TestExtraFilesThatANodeWouldNotSee(t *testing.T) {
 // testExtra adds one of Debian's modules as if it were the owner's: it needs another module
 // and firmware.
 func testExtra(t *testing.T, b builder, s *base) {
-	linux, err := s.dir("linux-image-amd64")
+	linux, err := s.linux()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cavaliergopher/cpio"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/internal/needs"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -56,10 +57,10 @@ func takeFirmware(t *root.Tree, dir, pattern string) error {
 }
 
 // microcode returns the archive that goes before the initramfs, where the kernel looks for CPU
-// microcode before it starts anything else. It is empty for a flavor that has none. See the
+// microcode before it starts anything else. It is empty for a platform that has none. See the
 // kernel's Documentation/arch/x86/microcode.rst.
 func (b *builder) microcode(s *base) ([]byte, error) {
-	if b.flavor != metalFlavor {
+	if b.flavor != metalFlavor || b.arch != arch.AMD64 {
 		return nil, nil
 	}
 	var all []byte

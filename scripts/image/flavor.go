@@ -47,11 +47,12 @@ func (b *builder) lists(name string) []string {
 
 // lockedPackages returns the pinned packages that this flavor needs.
 func (b *builder) lockedPackages() ([]debian.Package, error) {
-	lock, err := debian.ReadLock(lockFile)
+	lock, err := debian.ReadLock(debian.LockFile(b.arch))
+	lock = slices.DeleteFunc(lock, func(p debian.Package) bool { return p.Name == crossLibrary })
 	if err != nil || b.flavor == metalFlavor {
 		return lock, err
 	}
-	metalOnly, err := root.ReadList(firmwareList)
+	metalOnly, err := root.ReadList(firmwareList, b.arch)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,11 @@ const grubModules = `biosdisk part_gpt fat normal configfile linux boot loopback
 	test true eval echo sleep serial terminal minicmd reboot`
 
 // grub returns the bootloader for hosts with a BIOS: the boot sector, then the core image.
+// It is empty for an architecture that has no such hosts.
 func (s *base) grub() ([]byte, error) {
+	if !s.arch.HasBIOS() {
+		return nil, nil
+	}
 	dir, err := s.dir("grub-pc-bin")
 	if err != nil {
 		return nil, err
@@ -45,7 +49,7 @@ func (s *base) grub() ([]byte, error) {
 // addGRUB puts GRUB where the installer finds it.
 func (s *base) addGRUB(t *root.Tree) error {
 	program, err := s.grub()
-	if err != nil {
+	if err != nil || program == nil {
 		return err
 	}
 	t.Text(layout.GRUBPath, program)

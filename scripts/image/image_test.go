@@ -13,6 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -36,7 +37,7 @@ func builderFor(t *testing.T) *builder {
 		t.Fatal(err)
 	}
 	compile(t, dir)
-	return &builder{build: dir, out: dir, version: "1.2.3", flavor: defaultFlavor, formats: "raw", start: time.Now()}
+	return &builder{build: dir, out: dir, version: "1.2.3", arch: arch.Host(), flavor: defaultFlavor, formats: "raw", start: time.Now()}
 }
 
 // compile makes the two binaries in a folder.

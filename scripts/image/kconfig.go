@@ -9,7 +9,7 @@ import (
 
 // kernelConfig adds the kernel's configuration where kubeadm's preflight checks look for it.
 func (s *base) kernelConfig(t *root.Tree) error {
-	linux, err := s.dir("linux-image-amd64")
+	linux, err := s.linux()
 	if err != nil {
 		return err
 	}

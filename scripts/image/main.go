@@ -4,6 +4,7 @@
 //	go run ./scripts/image            what `make image` runs
 //	go run ./scripts/image -h         options: another version, a changed tree, a slot B
 //	go run ./scripts/image lock       pin the current packages: `make lock`
+//	go run ./scripts/image libseccomp unpack it for a cross build: `make build ARCH=arm64`
 //	go run ./scripts/image disk       corebox.raw around the slot that is in -out, whoever built it
 //	go run ./scripts/image sbom       describe a built image; also sizes, and notices for the binary
 //
@@ -17,6 +18,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/arch"
 )
 
 // A builder has what the options say.
@@ -24,6 +27,7 @@ type builder struct {
 	build   string // folder for everything that is made
 	out     string // folder for the slot and the images
 	version string
+	arch    arch.Arch
 	flavor  string
 	extra   string // directory of files and modules that are added to the root
 	dev     bool
@@ -36,16 +40,20 @@ type builder struct {
 }
 
 func main() {
-	b := builder{start: time.Now()}
+	b := builder{start: time.Now(), arch: arch.Host()}
 	flag.StringVar(&b.build, "build", "build", "build directory: holds the corebox binary and the package cache")
-	flag.StringVar(&b.out, "out", "", "output directory for the slot and the images (default: -build)")
+	flag.StringVar(&b.out, "out", "", "output directory for the slot and the images (default: -build, or its subdirectory for another architecture)")
 	flag.StringVar(&b.version, "version", "", "version of the image (default: the one in VERSION)")
+	flag.Func("arch", "architecture of the image: x86-64 or arm64 (default: the host's)", func(name string) (err error) {
+		b.arch, err = arch.Parse(name)
+		return err
+	})
 	flag.StringVar(&b.flavor, "flavor", defaultFlavor, "default, or metal with firmware, CPU microcode and more drivers")
 	flag.StringVar(&b.extra, "extra", "", "directory of files and kernel modules to add to the root file system")
 	flag.BoolVar(&b.dev, "dev", false, "build a development image, with console autologin and a debug shell")
 	flag.StringVar(&b.over, "over", "", "overlay directory, copied over the root file system last")
 	flag.StringVar(&b.slotB, "slot-b", "", "the -out of another build, whose slot becomes B")
-	flag.StringVar(&b.formats, "formats", "raw,qcow2,vdi,ova", "comma-separated image formats; empty builds only the slot and its kernel")
+	flag.StringVar(&b.formats, "formats", "all", "comma-separated image formats, of raw, qcow2, vdi and ova; empty builds only the slot and its kernel")
 	flag.StringVar(&b.updates.url, "update-url", "", "URL of the update repository that nodes follow; several mirrors separated by commas")
 	flag.StringVar(&b.updates.root, "update-root", "", "that repository's root.json, which nodes trust")
 	flag.Parse()
@@ -70,7 +78,10 @@ func (b *builder) run(args []string) error {
 		*dir = abs
 	}
 	if b.out == "" {
-		b.out = b.build
+		b.out = b.archDir()
+	}
+	if b.formats == "all" {
+		b.formats = defaultFormats(b.arch)
 	}
 	if b.version == "" {
 		text, err := os.ReadFile("VERSION")
@@ -82,6 +93,8 @@ func (b *builder) run(args []string) error {
 	switch {
 	case len(args) == 1 && args[0] == "lock":
 		return b.lock()
+	case len(args) == 1 && args[0] == "libseccomp":
+		return b.linkCrossLibrary()
 	case len(args) == 1 && args[0] == "disk":
 		s, err := b.base()
 		if err != nil {
@@ -91,7 +104,7 @@ func (b *builder) run(args []string) error {
 	case len(args) == 1 && (args[0] == "sbom" || args[0] == "sizes" || args[0] == "notices"):
 		return b.report(os.Stdout, args[0])
 	case len(args) > 0:
-		return fmt.Errorf("unknown command %q: use lock, disk, sbom, sizes or notices, or none to build the image", args[0])
+		return fmt.Errorf("unknown command %q: use lock, libseccomp, disk, sbom, sizes or notices, or none to build the image", args[0])
 	}
 	return b.image()
 }

@@ -38,7 +38,7 @@ func (b *builder) notices(s *base) func(*root.Tree) error {
 			}
 			add(p.Name, text)
 		}
-		if err := moduleNotices(filepath.Join(b.build, "corebox"), add); err != nil {
+		if err := moduleNotices(b.binary("corebox"), add); err != nil {
 			return fmt.Errorf("cannot collect the licences of the Go modules: %w", err)
 		}
 		t.Text("usr/share/corebox/copyright", all.Bytes())

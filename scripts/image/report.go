@@ -22,7 +22,7 @@ import (
 // report prints what `make release` publishes about an image.
 func (b *builder) report(w io.Writer, kind string) error {
 	if kind == "notices" {
-		return binaryNotices(w, filepath.Join(b.build, "corebox"))
+		return b.binaryNotices(w)
 	}
 	b.quiet = true
 	s, err := b.base()
@@ -35,28 +35,31 @@ func (b *builder) report(w io.Writer, kind string) error {
 	return b.sizes(w, s)
 }
 
-// staticLibraries are the build host's packages whose C code is in the binary.
-func staticLibraries() []string { return []string{"libc6-dev", "libseccomp-dev"} }
-
 // binaryNotices writes the licences of everything that is linked into the binary.
-func binaryNotices(w io.Writer, binary string) error {
+func (b *builder) binaryNotices(w io.Writer) error {
 	var all bytes.Buffer
 	add := func(name string, text []byte) { fmt.Fprintf(&all, "==> %s <==\n%s\n", name, text) }
-	if err := moduleNotices(binary, add); err != nil {
+	if err := moduleNotices(b.binary("corebox"), add); err != nil {
 		return err
 	}
-	var files []string
-	for _, library := range staticLibraries() {
-		files = append(files, "doc/"+library+"/copyright")
+	libraries, err := b.staticLibraries()
+	if err != nil {
+		return err
 	}
-	for _, file := range append(files, "common-licenses/LGPL-2.1") { // both refer to it
-		text, err := os.ReadFile("/usr/share/" + file)
+	type notice struct{ name, file string }
+	var notices []notice
+	for _, library := range libraries {
+		notices = append(notices, notice{library.name + "/copyright", library.copyright})
+	}
+	const lgpl = "common-licenses/LGPL-2.1" // both refer to it
+	for _, n := range append(notices, notice{lgpl, "/usr/share/" + lgpl}) {
+		text, err := os.ReadFile(n.file)
 		if err != nil {
 			return fmt.Errorf("cannot read the licence of a static library: %w", err)
 		}
-		add(strings.TrimPrefix(file, "doc/"), text)
+		add(n.name, text)
 	}
-	_, err := all.WriteTo(w)
+	_, err = all.WriteTo(w)
 	return err
 }
 
@@ -74,7 +77,7 @@ func (b *builder) sizes(w io.Writer, s *base) error {
 	for name, data := range parts {
 		compressed[name] = len(z.EncodeAll(data, nil))
 	}
-	code, err := codeSizes(filepath.Join(b.build, "corebox"))
+	code, err := codeSizes(b.binary("corebox"))
 	if err != nil {
 		return err
 	}
@@ -135,7 +138,7 @@ func partOf(file string) string {
 		return "tools image"
 	case strings.Contains(file, "systemd") || strings.Contains(file, "udev") || strings.HasPrefix(file, "usr/bin/"):
 		return "systemd"
-	case strings.HasPrefix(file, libraries):
+	case strings.Contains(file, "-linux-gnu/"):
 		return "shared libraries"
 	}
 	return "time zones, certificates, licences and the rest"

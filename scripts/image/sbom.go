@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -40,7 +39,7 @@ func (doc *inventory) add(parent common.ElementID, relation, name, version, purl
 // sbom writes an SPDX 2.3 document: the Debian packages in the image, and the Go modules and
 // C libraries in the binary.
 func (b *builder) sbom(w io.Writer, s *base) error {
-	binary := filepath.Join(b.build, "corebox")
+	binary := b.binary("corebox")
 	data, err := os.ReadFile(binary)
 	if err != nil {
 		return err
@@ -67,7 +66,11 @@ func (b *builder) sbom(w io.Writer, s *base) error {
 	program := doc.add(image.PackageSPDXIdentifier, common.TypeRelationshipContains, "corebox", b.version, purl("golang/github.com/corebox-os/corebox", "v"+b.version))
 	program.PackageLicenseDeclared, program.PackageSupplier = "Apache-2.0", image.PackageSupplier
 	program.PackageChecksums = []common.Checksum{{Algorithm: common.SHA256, Value: fmt.Sprintf("%x", sha256.Sum256(data))}}
-	if err := doc.addLinked(program.PackageSPDXIdentifier, binary); err != nil {
+	libraries, err := b.staticLibraries()
+	if err != nil {
+		return err
+	}
+	if err := doc.addLinked(program.PackageSPDXIdentifier, binary, libraries); err != nil {
 		return err
 	}
 	encoder := json.NewEncoder(w)
@@ -79,7 +82,7 @@ func (b *builder) sbom(w io.Writer, s *base) error {
 func (doc *inventory) addDebian(image common.ElementID, s *base) error {
 	var shipped []root.Section
 	for _, list := range []string{filesList, toolsImageList, firmwareList} {
-		sections, err := root.ReadList(list)
+		sections, err := root.ReadList(list, s.arch)
 		if err != nil {
 			return err
 		}
@@ -95,7 +98,7 @@ func (doc *inventory) addDebian(image common.ElementID, s *base) error {
 	return nil
 }
 
-func (doc *inventory) addLinked(program common.ElementID, binary string) error {
+func (doc *inventory) addLinked(program common.ElementID, binary string, libraries []staticLibrary) error {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return err
@@ -110,12 +113,8 @@ func (doc *inventory) addLinked(program common.ElementID, binary string) error {
 		}
 		doc.add(program, common.TypeRelationshipStaticLink, name, module.Version, purl("golang/"+module.Path, module.Version))
 	}
-	for _, library := range staticLibraries() {
-		version, err := exec.Command("dpkg-query", "-W", "-f", "${Version}", library+":amd64").Output()
-		if err != nil {
-			return fmt.Errorf("cannot find the version of %s: %w", library, err)
-		}
-		doc.add(program, common.TypeRelationshipStaticLink, library, string(version), "")
+	for _, library := range libraries {
+		doc.add(program, common.TypeRelationshipStaticLink, library.name, library.version, "")
 	}
 	return nil
 }

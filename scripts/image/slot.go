@@ -15,8 +15,6 @@ import (
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
-const loaderPath = "usr/lib/systemd/boot/efi/systemd-bootx64.efi"
-
 // slot makes a version's root, hash tree, kernel and bootloader in the directory slot, which
 // is all that an update consists of.
 func (b *builder) slot(s *base) error {
@@ -33,10 +31,10 @@ func (b *builder) slot(s *base) error {
 		return fmt.Errorf("cannot create the EROFS image: %w", err)
 	}
 	// The root's own copy, so that a delta finds it in the running slot.
-	file, _ := tree.Get(loaderPath)
+	file, _ := tree.Get(b.arch.Loader())
 	loader, err := os.ReadFile(file.From)
 	if err != nil {
-		return fmt.Errorf("cannot read %s from the root file system: %w", loaderPath, err)
+		return fmt.Errorf("cannot read %s from the root file system: %w", b.arch.Loader(), err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "loader.efi"), loader, 0o666); err != nil {
 		return err
@@ -85,7 +83,7 @@ func hashTree(image, tree string, id [16]byte, salt []byte) (verity.Hash, error)
 
 // kernelImage makes corebox.efi.
 func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.Hash) error {
-	linux, err := s.dir("linux-image-amd64")
+	linux, err := s.linux()
 	if err != nil {
 		return err
 	}
@@ -93,7 +91,7 @@ func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.
 	if err != nil {
 		return err
 	}
-	stub, err := os.ReadFile(filepath.Join(boot, "usr/lib/systemd/boot/efi/linuxx64.efi.stub"))
+	stub, err := os.ReadFile(filepath.Join(boot, b.arch.Stub()))
 	if err != nil {
 		return err
 	}
@@ -137,13 +135,12 @@ func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.
 
 // commandLine joins the words of rootfs/cmdline.
 func (b *builder) commandLine(hash verity.Hash) (string, error) {
-	text, err := os.ReadFile("rootfs/cmdline")
+	lines, err := root.ReadLines("rootfs/cmdline", b.arch)
 	if err != nil {
 		return "", err
 	}
 	words := []string{"roothash=" + hash.String()}
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, "#")
+	for _, line := range lines {
 		words = append(words, strings.Fields(line)...)
 	}
 	if b.dev {
@@ -174,7 +171,7 @@ func (b *builder) initramfs(s *base) ([]byte, error) {
 		_, err := w.Write(data)
 		return err
 	}
-	binary, err := os.ReadFile(filepath.Join(b.build, "init"))
+	binary, err := os.ReadFile(b.binary("init"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the binary; run 'make build': %w", err)
 	}

@@ -67,7 +67,7 @@ func (b *builder) system(s *base) (*root.Tree, error) {
 // take adds the files that a list such as rootfs/files names, and returns the directories of
 // the list's unpacked packages.
 func (s *base) take(t *root.Tree, list string) (dirs []string, err error) {
-	sections, err := root.ReadList(list)
+	sections, err := root.ReadList(list, s.arch)
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +87,7 @@ func (s *base) take(t *root.Tree, list string) (dirs []string, err error) {
 // corebox adds the binary and a link for each of its applets, but for the names that
 // systemd's own programs have.
 func (b *builder) corebox(t *root.Tree) error {
-	binary := filepath.Join(b.build, "corebox")
-	data, err := os.ReadFile(binary)
+	data, err := os.ReadFile(b.binary("corebox"))
 	if err != nil {
 		return fmt.Errorf("cannot find the binary; run 'make build': %w", err)
 	}
@@ -98,6 +97,7 @@ func (b *builder) corebox(t *root.Tree) error {
 		return err
 	}
 	defer os.RemoveAll(links)
+	binary := filepath.Join(b.build, "corebox") // the host's build has the same applets
 	if out, err := exec.Command(binary, "--install", links).CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot list the applets of %s: %w\n%s", binary, err, out)
 	}
@@ -127,11 +127,14 @@ func frame(t *root.Tree) {
 	}
 	t.Put("tmp", root.File{Mode: fs.ModeDir | fs.ModeSticky | 0o777})
 	for name, target := range map[string]string{
-		"bin": "usr/bin", "sbin": "usr/sbin", "lib": "usr/lib", "lib64": "usr/lib64", "usr/sbin": "bin",
+		"bin": "usr/bin", "sbin": "usr/sbin", "lib": "usr/lib", "usr/sbin": "bin",
 		"home": "var/home", "root": "var/root", "opt": "var/opt", "srv": "var/srv",
 		"usr/bin/init": "../lib/systemd/systemd", "etc/os-release": "../usr/lib/os-release", "etc/mtab": "../proc/self/mounts",
 	} {
 		t.Symlink(name, target)
+	}
+	if t.Has("usr/lib64") {
+		t.Symlink("lib64", "usr/lib64")
 	}
 	t.Text("etc/machine-id", nil) // init puts the machine's own over it
 	if shadow, ok := t.Get("etc/shadow"); ok {
@@ -196,13 +199,17 @@ func (s *base) manifest(t *root.Tree) error {
 	return nil
 }
 
-// release fills the version and the flavor into os-release.
+// release fills the version and the platform into os-release.
 func (b *builder) release(t *root.Tree) error {
 	text, err := os.ReadFile("rootfs/usr/lib/os-release")
 	if err != nil {
 		return err
 	}
-	filled := strings.NewReplacer("@VERSION@", b.version, "@FLAVOR@", b.flavor).Replace(string(text))
+	bios := "no"
+	if b.arch.HasBIOS() {
+		bios = "yes"
+	}
+	filled := strings.NewReplacer("@VERSION@", b.version, "@ARCHITECTURE@", string(b.arch), "@FLAVOR@", b.flavor, "@BIOS@", bios).Replace(string(text))
 	t.Text("usr/lib/os-release", []byte(filled))
 	return nil
 }

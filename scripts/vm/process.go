@@ -47,7 +47,7 @@ func (m *Machine) PowerCut() {
 // launch starts a process, which is killed when power ends.
 func (m *Machine) launch(power context.Context) error {
 	p := &process{exited: make(chan struct{}), replaced: make(chan struct{})}
-	p.cmd = exec.CommandContext(power, qemu.Program, slices.Concat(m.args(), m.serialArgs(), []string{"-no-reboot"})...)
+	p.cmd = exec.CommandContext(power, qemu.For(m.config.Arch).Program(), slices.Concat(m.args(), m.serialArgs(), []string{"-no-reboot"})...)
 	p.cmd.Stdout, p.cmd.Stderr = m.Console, m.Console
 	var err error
 	p.stdin, err = p.cmd.StdinPipe()

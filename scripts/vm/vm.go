@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
 )
 
@@ -24,6 +25,7 @@ type Config struct {
 	Image string // raw disk image; never written to
 	Dir   string // for the overlay, the firmware's variables and the sockets
 
+	Arch     arch.Arch         // of the image; x86-64 when empty
 	Kernel   string            // booted without firmware and boot loader, with Initrd and Cmdline
 	Initrd   string            // its initramfs
 	DiskSize string            // grows the disk, in qemu-img's form: "4G"
@@ -33,7 +35,7 @@ type Config struct {
 	Accel    string            // "tcg" when empty; see BestAccel
 	SSHPort  int               // on 127.0.0.1; a free one when zero, see Port
 	Ports    map[int]int       // more TCP ports of the guest, and where they are on 127.0.0.1; 0 is a free one
-	Args     []string          // further arguments for qemu-system-x86_64
+	Args     []string          // further arguments for QEMU
 	Log      io.Writer         // gets the console's output as it comes
 
 	// Servers maps a TCP port of HostAddress, as the guest dials it, to a port on the host's
@@ -92,7 +94,7 @@ func Attend(ctx context.Context, config Config, announce func()) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", append(m.args(), "-display", "none", "-serial", "mon:stdio")...)
+	cmd := exec.CommandContext(ctx, qemu.For(config.Arch).Program(), append(m.args(), "-display", "none", "-serial", "mon:stdio")...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	announce()
 	return cmd.Run()
@@ -114,7 +116,7 @@ func prepare(ctx context.Context, config Config) (*Machine, error) {
 	if output, err := exec.CommandContext(ctx, "qemu-img", create...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("cannot create an overlay disk for %s: %w: %s", config.Image, err, bytes.TrimSpace(output))
 	}
-	_, vars, err := Firmware()
+	_, vars, err := qemu.For(config.Arch).Firmware()
 	if err != nil {
 		return nil, err
 	}
@@ -131,14 +133,14 @@ func prepare(ctx context.Context, config Config) (*Machine, error) {
 // Firmware returns the UEFI code and the template of its variables, from the package ovmf.
 func Firmware() (code, vars string, err error) { return qemu.Firmware() }
 
-// Args returns the arguments of qemu-system-x86_64 for a machine, but for its console.
+// Args returns the arguments of QEMU for a machine, but for its console.
 func (m *Machine) args() []string {
 	c := m.config
 	disk := cmp.Or(c.DiskDevice, "virtio-blk-pci") + ",drive=disk,bootindex=1"
 	if c.Unplugged {
 		disk = "virtio-scsi-pci"
 	}
-	args := qemu.Machine(c.Accel, 1, cmp.Or(c.Memory, 1024))
+	args := qemu.For(c.Arch).Machine(c.Accel, 1, cmp.Or(c.Memory, 1024))
 	if c.Controller != "" {
 		args = append(args, "-device", c.Controller)
 	}
@@ -152,7 +154,7 @@ func (m *Machine) args() []string {
 	if c.Kernel != "" {
 		args = append(args, "-kernel", c.Kernel, "-initrd", c.Initrd, "-append", c.Cmdline)
 	} else if !c.BIOS {
-		code, _, _ := Firmware() // New has found it
+		code, _, _ := qemu.For(c.Arch).Firmware() // New has found it
 		args = append(args, qemu.Flash(code, m.vars)...)
 	}
 	for name, secret := range c.Secrets {

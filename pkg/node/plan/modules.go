@@ -21,6 +21,7 @@ func hasModule(name string) bool {
 	list, _ := rootfs.Files.ReadFile("modules") // embedded
 	for line := range strings.Lines(string(list)) {
 		line, _, _ = strings.Cut(line, "#")
+		line, _, _ = strings.Cut(line, " [") // a config may be for either architecture
 		patterns = append(patterns, strings.Fields(strings.TrimPrefix(line, "early "))...)
 	}
 	name = strings.ReplaceAll(name, "-", "_")

@@ -6,16 +6,26 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/arch"
 )
 
 // BestAccel returns "kvm" if a kernel really runs under KVM on this host, and otherwise "tcg",
 // emulation. A nested hypervisor may offer a /dev/kvm in which a kernel dies, so this boots
 // the kernel without a disk, up to the point where it misses one.
 func BestAccel(ctx context.Context, kernel string) string {
+	return For(arch.AMD64).BestAccel(ctx, kernel)
+}
+
+// BestAccel is the function of that name for the system's architecture.
+func (s System) BestAccel(ctx context.Context, kernel string) string {
+	if !s.Native() {
+		return "tcg"
+	}
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, Program, append(Machine("kvm", 1, 256), "-display", "none", "-monitor", "none", "-nic", "none",
-		"-serial", "stdio", "-no-reboot", "-kernel", kernel, "-append", "console=ttyS0 panic=-1")...)
+	cmd := exec.CommandContext(ctx, s.Program(), append(s.Machine("kvm", 1, 256), "-display", "none", "-monitor", "none", "-nic", "none",
+		"-serial", "stdio", "-no-reboot", "-kernel", kernel, "-append", "console="+s.arch.Console()+" panic=-1")...)
 	console, err := cmd.StdoutPipe()
 	cmd.Stderr = cmd.Stdout
 	if err != nil || cmd.Start() != nil {

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/arch"
 )
 
 // Suite is the release of Debian that the image is made of.
@@ -17,13 +19,14 @@ const Suite = "trixie"
 // this machine's apt, and other sources.
 type Archive struct {
 	dir     string
+	arch    arch.Arch
 	updated bool
 	// securityErr says why the list of the security archive is not current. Pinned versions
 	// can be fetched all the same, but the newest ones are then unknown.
 	securityErr error
 }
 
-// NewArchive returns the archive whose lists and packages are kept in dir.
+// NewArchive returns the archive for x86-64 whose lists and packages are kept in dir.
 func NewArchive(dir string) *Archive { return &Archive{dir: dir} }
 
 // run calls a tool of apt and returns what it printed.
@@ -52,12 +55,12 @@ func (a *Archive) update() error {
 			return err
 		}
 	}
-	conf := strings.ReplaceAll(`#clear APT::Update;
+	conf := strings.NewReplacer("DIR", a.dir, "ARCH", a.arch.Go()).Replace(`#clear APT::Update;
 #clear DPkg;
 #clear Acquire::IndexTargets::deb::DEP-11;
 #clear Acquire::IndexTargets::deb::CNF;
-APT::Architecture "amd64";
-APT::Architectures { "amd64"; };
+APT::Architecture "ARCH";
+APT::Architectures { "ARCH"; };
 APT::Sandbox::User "root";
 Acquire::Languages "none";
 Dir::State "DIR";
@@ -70,7 +73,7 @@ Dir::Etc::sourcelist "DIR/sources.list";
 Dir::Etc::sourceparts "DIR/none";
 Dir::Etc::preferences "DIR/none/preferences";
 Dir::Etc::preferencesparts "DIR/none";
-`, "DIR", a.dir)
+`)
 	for name, text := range map[string]string{"apt.conf": conf, "status": "", "sources.list": sources} {
 		if err := os.WriteFile(filepath.Join(a.dir, name), []byte(text), 0o666); err != nil {
 			return err

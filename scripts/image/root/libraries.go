@@ -14,7 +14,7 @@ import (
 func (t *Tree) Libraries(dirs []string) error {
 	known := map[string]string{} // file name: the package that has it
 	for _, dir := range dirs {
-		for _, where := range []string{"usr/lib/x86_64-linux-gnu/*.so*", "usr/lib/x86_64-linux-gnu/systemd/*.so"} {
+		for _, where := range []string{"usr/lib/*-linux-gnu/*.so*", "usr/lib/*-linux-gnu/systemd/*.so"} {
 			files, err := filepath.Glob(filepath.Join(dir, where))
 			if err != nil {
 				return err

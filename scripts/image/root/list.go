@@ -2,9 +2,9 @@ package root
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
+
+	"github.com/corebox-os/corebox/pkg/arch"
 )
 
 // byteOrderMark is what some editors put before a text.
@@ -16,25 +16,28 @@ type Section struct {
 	Lines []string
 }
 
-// ReadList reads a list such as rootfs/files. # begins a comment.
-func ReadList(name string) ([]Section, error) {
-	text, err := os.ReadFile(name)
+// ReadList reads a list such as rootfs/files for an architecture; see ReadLines. A section
+// whose name is for another architecture is left out with its lines.
+func ReadList(name string, a arch.Arch) ([]Section, error) {
+	lines, err := readLines(name, a)
 	if err != nil {
 		return nil, err
 	}
 	var list []Section
-	for line := range strings.Lines(strings.TrimPrefix(string(text), byteOrderMark)) {
-		line, _, _ = strings.Cut(line, "#")
-		entry := strings.TrimSpace(line)
+	skipping := false
+	for _, line := range lines {
+		if !line.indented {
+			skipping = !line.applies
+		}
 		switch {
-		case entry == "":
-		case line[0] != ' ' && line[0] != '\t':
-			list = append(list, Section{Name: entry})
+		case skipping || !line.applies:
+		case !line.indented:
+			list = append(list, Section{Name: line.text})
 		case len(list) == 0:
-			return nil, fmt.Errorf("cannot read %s: %q is outside a section", name, entry)
+			return nil, fmt.Errorf("cannot read %s: %q is outside a section", name, line.text)
 		default:
 			last := &list[len(list)-1]
-			last.Lines = append(last.Lines, entry)
+			last.Lines = append(last.Lines, line.text)
 		}
 	}
 	return list, nil

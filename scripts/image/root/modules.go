@@ -1,7 +1,6 @@
 package root
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"path"
@@ -9,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/kmod"
 )
 
@@ -21,28 +21,22 @@ type Modules struct {
 // ChooseModules reads a list of module names and globs, and the modules.dep that tells
 // what they depend on. A name that neither the folder nor the kernel itself has is an
 // error.
-func ChooseModules(list, kernel string) (Modules, error) {
+func ChooseModules(list, kernel string, a arch.Arch) (Modules, error) {
 	depends, byName, err := readDepends(filepath.Join(kernel, "modules.dep"))
 	if err != nil {
 		return Modules{}, err
 	}
-	f, err := os.Open(list)
+	lines, err := ReadLines(list, a)
 	if err != nil {
 		return Modules{}, err
 	}
-	defer f.Close()
 	var chosen Modules
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		line, _, _ := strings.Cut(strings.TrimPrefix(lines.Text(), byteOrderMark), "#")
+	for _, line := range lines {
 		fields := strings.Fields(line)
-		if len(fields) == 0 {
-			continue
-		}
 		early := fields[0] == "early"
 		marked := early && len(fields) == 2
 		if len(fields) > 1 && !marked {
-			return Modules{}, fmt.Errorf("cannot read %q in %s: expected one module a line, or 'early' and a module", strings.TrimSpace(line), list)
+			return Modules{}, fmt.Errorf("cannot read %q in %s: expected one module a line, or 'early' and a module", line, list)
 		}
 		files := match(byName, kmod.Normal(fields[len(fields)-1]))
 		if len(files) == 0 {
@@ -60,7 +54,7 @@ func ChooseModules(list, kernel string) (Modules, error) {
 	}
 	slices.Sort(chosen.All)
 	chosen.All = slices.Compact(chosen.All)
-	return chosen, lines.Err()
+	return chosen, nil
 }
 
 // ModulesNamed returns the modules of exact names, with what they depend on.

@@ -65,13 +65,13 @@ Dir::Etc::parts "`+t.TempDir()+`";
 // Add publishes a package whose only file, /version, holds its version. depends may be "".
 func (m *Mirror) Add(suite, name, version, depends string) {
 	m.t.Helper()
-	control := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: amd64\nMaintainer: none\nDescription: test\n", name, version)
+	control := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: none\nDescription: test\n", name, version)
 	if depends != "" {
 		control += "Depends: " + depends + "\n"
 	}
 	m.write("tree/DEBIAN/control", control)
 	m.write("tree/version", version)
-	file := name + "_" + version + "_amd64.deb"
+	file := name + "_" + version + "_all.deb"
 	output, err := exec.Command("dpkg-deb", "-Znone", "--build", filepath.Join(m.dir, "tree"), filepath.Join(m.dir, file)).CombinedOutput()
 	if err != nil {
 		m.t.Fatalf("%v: %s", err, output)
@@ -85,11 +85,13 @@ func (m *Mirror) Add(suite, name, version, depends string) {
 func (m *Mirror) Clear(suite string) { m.index(suite, "") }
 
 func (m *Mirror) index(suite, packages string) {
-	const name = "main/binary-amd64/Packages"
 	m.packages[suite] = packages
-	m.write("dists/"+suite+"/"+name, packages)
-	m.write("dists/"+suite+"/Release", fmt.Sprintf("Codename: %s\nDate: Sat, 01 Jan 2000 00:00:00 UTC\nArchitectures: amd64\nComponents: main\nSHA256:\n %x %d %s\n",
-		suite, sha256.Sum256([]byte(packages)), len(packages), name))
+	release := fmt.Sprintf("Codename: %s\nDate: Sat, 01 Jan 2000 00:00:00 UTC\nArchitectures: amd64 arm64\nComponents: main\nSHA256:\n", suite)
+	for _, name := range []string{"main/binary-amd64/Packages", "main/binary-arm64/Packages"} {
+		m.write("dists/"+suite+"/"+name, packages)
+		release += fmt.Sprintf(" %x %d %s\n", sha256.Sum256([]byte(packages)), len(packages), name)
+	}
+	m.write("dists/"+suite+"/Release", release)
 }
 
 // write dates every file at the epoch, for which net/http never answers "not modified".

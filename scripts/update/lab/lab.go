@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
@@ -29,8 +30,9 @@ type T interface {
 
 // A Lab is a repository on loopback.
 type Lab struct {
-	Accel      string // for vm.Config
-	Production bool   // build production images instead of development ones
+	Arch       arch.Arch // of the images and the node; x86-64 unless it is changed
+	Accel      string    // for vm.Config
+	Production bool      // build production images instead of development ones
 
 	t        T
 	checkout string
@@ -40,7 +42,7 @@ type Lab struct {
 
 // New creates the repository. checkout is the top of the source tree, after `make disk`.
 func New(t T, checkout string) *Lab {
-	l := &Lab{t: t, dir: t.TempDir()}
+	l := &Lab{Arch: arch.AMD64, t: t, dir: t.TempDir()}
 	var err error
 	l.checkout, err = filepath.Abs(checkout)
 	l.check(err)
@@ -97,8 +99,8 @@ func (l *Lab) build(version, formats string, files Files) string {
 			l.check(os.WriteFile(filepath.Join(over, name), []byte(text), 0o644))
 		}
 	}
-	l.Command("go", "run", "./scripts/image", "-dev="+strconv.FormatBool(!l.Production), "-out", out, "-version", version, "-over", over, "-formats", formats,
-		"-update-url", "http://"+vm.HostAddress, "-update-root", l.Root())
+	l.Command("go", "run", "./scripts/image", "-arch", string(l.Arch), "-dev="+strconv.FormatBool(!l.Production), "-out", out, "-version", version, "-over", over,
+		"-formats", formats, "-update-url", "http://"+vm.HostAddress, "-update-root", l.Root())
 	return out
 }
 

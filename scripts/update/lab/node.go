@@ -44,7 +44,7 @@ func (l *Lab) StartOn(image string, hardware func(publicKey string) vm.Config) *
 	log, err := os.Create(filepath.Join(logs, strings.ReplaceAll(l.t.Name(), "/", "-")+".log"))
 	l.check(err)
 	config := hardware(strings.TrimSpace(string(public)))
-	config.Image, config.Dir, config.DiskSize = image, n.dir, "6G"
+	config.Arch, config.Image, config.Dir, config.DiskSize = l.Arch, image, n.dir, "6G"
 	config.Accel, config.Log, config.Cmdline = l.Accel, log, "systemd.show_status=yes"
 	config.Servers = map[int]int{80: l.server.Listener.Addr().(*net.TCPAddr).Port}
 	n.Machine, err = vm.New(l.t.Context(), config)

@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 )
 
@@ -50,16 +51,24 @@ func (c check) run() error {
 }
 
 func (c check) packages() error {
-	c.printf("== Debian packages\n")
-	lock, err := debian.ReadLock(filepath.Join(c.dir, "rootfs/packages.lock"))
+	var problems []error
+	for _, a := range arch.All() {
+		problems = append(problems, c.packagesOf(a))
+	}
+	return errors.Join(problems...)
+}
+
+func (c check) packagesOf(a arch.Arch) error {
+	c.printf("== Debian packages for %s\n", a)
+	lock, err := debian.ReadLock(filepath.Join(c.dir, debian.LockFile(a)))
 	if err != nil {
 		return err
 	}
-	cache, err := filepath.Abs(filepath.Join(c.dir, "build/apt"))
+	cache, err := filepath.Abs(filepath.Join(c.dir, "build"))
 	if err != nil {
 		return err
 	}
-	updates, err := debian.NewArchive(cache).Updates(lock)
+	updates, err := debian.ArchiveIn(cache, a).Updates(lock)
 	if err != nil {
 		return err
 	}
@@ -72,9 +81,9 @@ func (c check) packages() error {
 	}
 	switch {
 	case behind > 0:
-		return fmt.Errorf("the archive is behind the lock in %d of %d packages, so the mirror may be out of date", behind, len(lock))
+		return fmt.Errorf("the archive is behind the lock in %d of %d packages for %s, so the mirror may be out of date", behind, len(lock), a)
 	case len(updates) > 0:
-		return fmt.Errorf("the lock is behind Debian in %d of %d packages: 'make refresh' releases them", len(updates), len(lock))
+		return fmt.Errorf("the lock is behind Debian in %d of %d packages for %s: 'make refresh' releases them", len(updates), len(lock), a)
 	}
 	c.printf("All %d packages are current.\n", len(lock))
 	return nil

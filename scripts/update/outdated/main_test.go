@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 	"github.com/corebox-os/corebox/scripts/internal/debiantest"
 )
@@ -50,8 +51,10 @@ func TestOutdated(t *testing.T) {
 		"main.go":    "//go:build tagged\n\npackage main\n\nimport \"strings\"\n\nfunc main() { println(strings.ToUpper(\"a\")) }\n",
 		"rootfs/doc": "",
 	})
-	if err := debian.NewArchive(t.TempDir()).Relock(dir+"/rootfs/packages.lock", "", []string{"libssl", "systemd"}, io.Discard); err != nil {
-		t.Fatal(err)
+	for _, a := range arch.All() {
+		if err := debian.ArchiveIn(t.TempDir(), a).Relock(dir+"/"+debian.LockFile(a), "", []string{"libssl", "systemd"}, io.Discard); err != nil {
+			t.Fatal(err)
+		}
 	}
 	expect := func(db string, passes bool, pattern string) {
 		t.Helper()
@@ -69,7 +72,7 @@ func TestOutdated(t *testing.T) {
 	mirror.Clear(debiantest.Updates)
 	expect(harmless, false, "the mirror may be out of date")
 	mirror.Add(debiantest.Security, "libssl", "4", "")
-	expect(harmless, false, `libssl 3 -> 4 \(security\).*behind Debian in 1 of 2`)
+	expect(harmless, false, `libssl 3 -> 4 \(security\).*behind Debian in 1 of 2 packages for x86-64.*in 1 of 2 packages for arm64`)
 	mirror.SecurityDown.Store(true)
 	expect(harmful, false, "GO-2000-0001.*cannot read Debian's security archive")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/vm/qemu"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
@@ -14,7 +15,8 @@ import (
 // follows a trial repository, so that the real keys sign nothing that has not passed.
 func (r *refresh) bootTest() {
 	l := lab.New(r.terminal, ".")
-	l.Accel = vm.BestAccel(r.terminal.Context(), newDir+"/vmlinuz")
+	l.Arch = r.arch
+	l.Accel = qemu.For(r.arch).BestAccel(r.terminal.Context(), newDir+"/vmlinuz")
 
 	r.step("Booting a new node with %s (%s); its console is in build/logs/%s.log", r.next, l.Accel, r.terminal.Name())
 	node := l.Start(newDir + "/corebox.raw")
@@ -31,7 +33,7 @@ func (r *refresh) bootTest() {
 	previous := r.previous.Image.Version
 	r.step("Updating a node from %s", previous)
 	l.Release(append(trial, "--from", previousDir+"/slot")...)
-	l.Command("go", "run", "./scripts/image", "-out", previousDir, "disk")
+	l.Command("go", "run", "./scripts/image", "-arch", string(r.arch), "-out", previousDir, "disk")
 	node = l.Start(previousDir + "/corebox.raw")
 	node.Blessed(previous)
 	node.AddData()

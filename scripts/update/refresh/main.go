@@ -18,6 +18,7 @@ import (
 
 	"github.com/erofs/go-erofs"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 	"github.com/corebox-os/corebox/scripts/update/lab"
@@ -34,6 +35,7 @@ type options struct {
 	repository            string
 	channel, waves        string
 	version               string // "" for the next one, if anything has changed
+	arch                  arch.Arch
 	flavor, extra         string
 	updateURL, updateRoot string
 }
@@ -46,7 +48,11 @@ type refresh struct {
 }
 
 func main() {
-	var o options
+	o := options{arch: arch.Host()}
+	flag.Func("arch", "architecture of the image (default: the host's)", func(name string) (err error) {
+		o.arch, err = arch.Parse(name)
+		return err
+	})
 	flag.StringVar(&o.channel, "channel", "", "channel to publish to")
 	flag.StringVar(&o.waves, "waves", "", "schedule of the rollout (default: all at once)")
 	flag.StringVar(&o.version, "version", "", "publish this version, even if no component has changed")
@@ -84,7 +90,7 @@ func (r *refresh) run() error {
 	if err := r.command("build/corebox", slices.Concat([]string{"updatectl", "release"}, r.addArguments())...); err != nil {
 		return err
 	}
-	r.terminal.Logf("\nPublished %s. Commit rootfs/packages.lock if it has changed, and update your mirrors.", r.next)
+	r.terminal.Logf("\nPublished %s. Commit the locks in rootfs if they have changed, and update your mirrors.", r.next)
 	return nil
 }
 
@@ -165,14 +171,14 @@ func builtInURL(slotDir string) (string, error) {
 }
 
 func (r *refresh) build() error {
-	if err := r.command("make", "--no-print-directory", "build", "VERSION="+r.next); err != nil {
+	if err := r.command("make", "--no-print-directory", "build", "ARCH="+string(r.arch), "VERSION="+r.next); err != nil {
 		return err
 	}
 	// This renews the metadata, and finds a missing key or a stale copy BEFORE the slow steps.
 	if err := r.command("build/corebox", "updatectl", "release", "refresh", "--targets"); err != nil {
 		return err
 	}
-	return r.command("go", "run", "./scripts/image", "-out", newDir, "-formats", "raw", "-version", r.next, "-flavor", r.flavor, "-extra", r.extra,
+	return r.command("go", "run", "./scripts/image", "-arch", string(r.arch), "-out", newDir, "-formats", "raw", "-version", r.next, "-flavor", r.flavor, "-extra", r.extra,
 		"-update-url", r.updateURL, "-update-root", cmp.Or(r.updateRoot, filepath.Join(r.repository, release.RootFile)))
 }
 
@@ -220,5 +226,5 @@ func (r *refresh) command(program string, args ...string) error {
 }
 
 func (o options) platform() (manifest.Platform, error) {
-	return manifest.ParsePlatform(manifest.DefaultPlatform.Architecture() + "/" + o.flavor)
+	return manifest.ParsePlatform(string(cmp.Or(o.arch, arch.AMD64)) + "/" + o.flavor)
 }

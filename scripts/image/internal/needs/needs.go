@@ -9,8 +9,10 @@ import (
 	"io/fs"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/kmod"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -109,7 +111,7 @@ func present(need Need, tree *root.Tree, names []string, modules *kmod.Modules) 
 		_, _, err := modules.Lookup(need.Name)
 		return err == nil
 	case Library:
-		return has("usr/lib/x86_64-linux-gnu/" + need.Name)
+		return slices.ContainsFunc(arch.All(), func(a arch.Arch) bool { return has(a.Libraries() + "/" + need.Name) })
 	case Firmware:
 		for _, name := range names {
 			if kmod.Match("usr/lib/firmware/"+need.Name, name) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/kmod"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -79,7 +80,7 @@ func TestUntaken(t *testing.T) {
 }
 
 func TestOmissions(t *testing.T) {
-	omissions, err := ReadOmissions(write(t, t.TempDir(), "list", "\ufefffirmware: not free\r\n\trtl/* a.bin\r\n\tb.bin\n"))
+	omissions, err := ReadOmissions(write(t, t.TempDir(), "list", "\ufefffirmware: not free\r\n\trtl/* a.bin\r\n\tb.bin\n"), arch.AMD64)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +90,7 @@ func TestOmissions(t *testing.T) {
 		t.Errorf("got %v, want %v", got, others)
 	}
 	for _, text := range []string{"firmware\n\tx\n", "firmware: # later\n\tx\n", "driver: a reason\n\tx\n", "\tx\n"} {
-		if _, err := ReadOmissions(write(t, t.TempDir(), "list", text)); err == nil {
+		if _, err := ReadOmissions(write(t, t.TempDir(), "list", text), arch.AMD64); err == nil {
 			t.Errorf("%q was accepted", text)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/kmod"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -20,8 +21,8 @@ type Omission struct {
 
 // ReadOmissions reads a list such as rootfs/left-out: lines of the form "KIND: REASON", each
 // followed by indented lines of patterns.
-func ReadOmissions(list string) ([]Omission, error) {
-	sections, err := root.ReadList(list)
+func ReadOmissions(list string, a arch.Arch) ([]Omission, error) {
+	sections, err := root.ReadList(list, a)
 	if err != nil {
 		return nil, err
 	}

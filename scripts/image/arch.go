@@ -1,0 +1,124 @@
+package main
+
+import (
+	"debug/elf"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/scripts/image/debian"
+	"github.com/corebox-os/corebox/scripts/image/root"
+)
+
+// crossLibrary is the package that a cross build links into the binary. Debian has cross
+// compilers with glibc, but without libseccomp, so the lock pins it.
+const crossLibrary = "libseccomp-dev"
+
+// cross reports whether the image is for another architecture than the host's.
+func (b *builder) cross() bool { return b.arch != arch.Host() }
+
+// archDir holds the binaries for the image's architecture and, by default, the image.
+func (b *builder) archDir() string {
+	if b.cross() {
+		return filepath.Join(b.build, string(b.arch))
+	}
+	return b.build
+}
+
+// binary is the path of corebox or init for the image's architecture.
+func (b *builder) binary(name string) string { return filepath.Join(b.archDir(), name) }
+
+// defaultFormats leaves out the formats of VirtualBox and VMware on arm64: the appliance
+// describes an x86-64 VM.
+func defaultFormats(a arch.Arch) string {
+	if a == arch.ARM64 {
+		return "raw,qcow2"
+	}
+	return "raw,qcow2,vdi,ova"
+}
+
+func kernelPackage(a arch.Arch) string { return "linux-image-" + a.Go() }
+
+// linux is the directory of the unpacked kernel package.
+func (s *base) linux() (string, error) { return s.dir(kernelPackage(s.arch)) }
+
+// fetch unpacks packages of an architecture.
+func (b *builder) fetch(a arch.Arch, lock []debian.Package) (*base, error) {
+	s := &base{arch: a, archive: debian.ArchiveIn(b.build, a)}
+	var err error
+	s.packages, err = s.archive.Fetch(lock, func(text string) { fmt.Fprintln(os.Stderr, "image: warning:", text) })
+	return s, err
+}
+
+// hostPackages returns the packages whose programs build a cross image.
+func (b *builder) hostPackages() (*base, error) {
+	host := builder{arch: arch.Host(), flavor: defaultFlavor}
+	lock, err := host.lockedPackages()
+	if err != nil {
+		return nil, err
+	}
+	lock = slices.DeleteFunc(lock, func(p debian.Package) bool { return p.Asked() == kernelPackage(host.arch) })
+	return b.fetch(host.arch, lock)
+}
+
+// fetchCrossLibrary returns crossLibrary and its directory.
+func (b *builder) fetchCrossLibrary() (debian.Package, string, error) {
+	lock, err := debian.ReadLock(debian.LockFile(b.arch))
+	if err != nil {
+		return debian.Package{}, "", err
+	}
+	s, err := b.fetch(b.arch, slices.DeleteFunc(lock, func(p debian.Package) bool { return p.Name != crossLibrary }))
+	if err != nil {
+		return debian.Package{}, "", err
+	}
+	dir, err := s.dir(crossLibrary)
+	if err != nil {
+		return debian.Package{}, "", err
+	}
+	return s.packages[0], dir, nil
+}
+
+// linkCrossLibrary makes crossLibrary appear where scripts/cross looks for it.
+func (b *builder) linkCrossLibrary() error {
+	_, dir, err := b.fetchCrossLibrary()
+	if err != nil {
+		return err
+	}
+	link := filepath.Join(b.build, string(b.arch), "libseccomp")
+	target, err := filepath.Rel(filepath.Dir(link), dir)
+	if err != nil {
+		return err
+	}
+	if current, _ := os.Readlink(link); current == target { // another build may be using it
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(link), 0o777); err != nil {
+		return err
+	}
+	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return os.Symlink(target, link)
+}
+
+// checkProgramArch refuses a program, library or module of the other architecture, such as one
+// from a directory of extra files that was made for another image.
+func (b *builder) checkProgramArch(f root.File) error {
+	if f.From == "" || !f.Mode.IsRegular() {
+		return nil
+	}
+	program, err := elf.Open(f.From)
+	if err != nil {
+		return nil // data, or a script
+	}
+	defer func() { _ = program.Close() }()
+	builtFor := map[elf.Machine]arch.Arch{elf.EM_X86_64: arch.AMD64, elf.EM_AARCH64: arch.ARM64}[program.Machine]
+	if builtFor != "" && builtFor != b.arch {
+		return fmt.Errorf("it was built for %s, and the image is for %s", builtFor, b.arch)
+	}
+	return nil
+}
