@@ -27,7 +27,7 @@ $(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kv bench-box bench-cluster bench-kv build image disk lock outdated refresh
+.PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
@@ -115,13 +115,16 @@ export EXTRA :=
 CONTENTS = -arch $(TARGET) $(if $(FLAVOR),-flavor "$$FLAVOR") $(if $(EXTRA),-extra "$$EXTRA")
 
 OUT := build
-build: ## build/corebox, the static binary, and build/init, its small build for the initramfs
+# A cross build needs the host's binary too: it lists the applets, and publishes releases.
+build-host:
 	@scripts/install-needs build
 	go build -ldflags "$(LDFLAGS)" -o $(OUT)/corebox .
 	go run ./scripts/initorder $(OUT)/corebox
 	strip $(OUT)/corebox
 	go build -ldflags "-s $(LDFLAGS)" -tags $(TAGS),initramfs -o $(OUT)/init .
-ifneq ($(CROSS),) # the host's build stays necessary: it lists the applets, and publishes releases
+
+build: build-host ## build/corebox, the static binary, and build/init, its small build for the initramfs
+ifneq ($(CROSS),)
 	@scripts/install-needs cross-$(CROSS)
 	go run ./scripts/image -arch $(CROSS) libseccomp
 	scripts/cross $(CROSS) go build -ldflags "$(LDFLAGS)" -o $(OUT)/$(CROSS)/corebox .
