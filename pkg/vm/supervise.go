@@ -24,6 +24,9 @@ const (
 	gatewayFD
 )
 
+// tpmDir, in a node's directory, has the state of its TPM. A node without it has no TPM.
+const tpmDir = "tpm"
+
 // Supervise runs QEMU in the current directory, a node's, and carries its network traffic
 // until it exits. It is the process that Set.Start leaves behind for each node.
 func Supervise(ctx context.Context, number int, args []string) error {
@@ -67,6 +70,13 @@ func Supervise(ctx context.Context, number int, args []string) error {
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.ExtraFiles = []*os.File{os.NewFile(runningFD, runningFile), guestFile, gatewayFile}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	if _, err := os.Stat(tpmDir); err == nil {
+		stop, err := qemu.AttachTPM(cmd, tpmDir)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	return cmd.Run()
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"path/filepath"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
@@ -54,11 +55,20 @@ func (m *Machine) launch(power context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot start QEMU: %w", err)
 	}
+	stopTPM := func() {}
+	if m.config.TPM {
+		stopTPM, err = qemu.AttachTPM(p.cmd, filepath.Join(m.config.Dir, "tpm"))
+		if err != nil {
+			return err
+		}
+	}
 	if err := p.cmd.Start(); err != nil {
+		stopTPM()
 		return fmt.Errorf("cannot start QEMU: %w", err)
 	}
 	go func() {
 		p.err = p.cmd.Wait()
+		stopTPM()
 		close(p.exited)
 	}()
 	p.qmp, err = qemu.Dial(power, m.socket(), p.exited)

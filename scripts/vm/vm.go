@@ -50,6 +50,7 @@ type Config struct {
 	DiskDevice string // QEMU's device for the disk; "virtio-blk-pci" when empty
 	NICModel   string // "virtio-net-pci" when empty
 	Controller string // the device that DiskDevice hangs on, if the machine type lacks it
+	TPM        bool   // an emulated TPM 2.0, whose state is in Dir/tpm
 	BIOS       bool   // SeaBIOS instead of UEFI
 	// SerialPort is the number of the port that Console is on, or NoSerialPort.
 	SerialPort int

@@ -49,7 +49,7 @@ func Format(d Device, size int64, key []byte, o Options) error {
 	if err != nil {
 		return err
 	}
-	h, err := newHeader(slot, volumeKey, o)
+	h, err := newHeader(&slot, volumeKey, minHeaderSize, o)
 	if err != nil {
 		return err
 	}
@@ -84,19 +84,24 @@ func fastKDF() kdf {
 	return kdf{Type: "pbkdf2", Salt: random(saltSize), Hash: "sha256", Iterations: fastIterations}
 }
 
-func newHeader(slot keyslot, volumeKey []byte, o Options) (*Header, error) {
-	d := digest{kdf: fastKDF(), Keyslots: []string{"0"}, Segments: []string{"0"}}
+// newHeader returns a header of size bytes with one key slot, or with none if slot is nil.
+func newHeader(slot *keyslot, volumeKey []byte, size uint64, o Options) (*Header, error) {
+	d := digest{kdf: fastKDF(), Segments: []string{"0"}}
+	slots := map[string]keyslot{}
+	if slot != nil {
+		slots["0"], d.Keyslots = *slot, []string{"0"}
+	}
 	var err error
 	d.Digest, err = d.pbkdf2(volumeKey, sha256.Size)
 	if err != nil {
 		return nil, err
 	}
 	m := metadata{
-		Keyslots: map[string]keyslot{"0": slot},
-		Tokens:   map[string]struct{}{},
+		Keyslots: slots,
+		Tokens:   object{},
 		Segments: map[string]segment{"0": {Type: "crypt", Offset: DataOffset, Size: "dynamic", Encryption: cipherName, SectorSize: int64(o.SectorSize)}},
 		Digests:  map[string]digest{"0": d},
-		Config:   settings{JSONSize: minHeaderSize - binarySize, KeyslotsSize: DataOffset - 2*minHeaderSize},
+		Config:   settings{JSONSize: int64(size) - binarySize, KeyslotsSize: DataOffset - 2*int64(size)},
 	}
 	if o.Discard {
 		m.Config.Flags = []string{discardFlag}
@@ -105,7 +110,7 @@ func newHeader(slot keyslot, volumeKey []byte, o Options) (*Header, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &Header{fields: binaryHeader{Version: 2, Size: minHeaderSize, Sequence: 1}, jsonArea: make([]byte, m.Config.JSONSize)}
+	h := &Header{fields: binaryHeader{Version: 2, Size: size, Sequence: 1}, jsonArea: make([]byte, m.Config.JSONSize), metadata: m}
 	copy(h.jsonArea, encoded)
 	copy(h.fields.Algorithm[:], "sha256")
 	copy(h.fields.UUID[:], o.UUID)

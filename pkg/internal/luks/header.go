@@ -1,7 +1,7 @@
 // Package luks reads and writes LUKS2 volumes, after the "LUKS2 On-Disk Format Specification".
 // It knows cryptsetup's default cipher, aes-xts-plain64, with PBKDF2 and Argon2 key slots.
 // It does not decide what may be overwritten, store keys or talk to the kernel: Unlock returns
-// what package dm needs. Provisioning uses it for data disks.
+// what package dm needs. Provisioning uses it for data disks, and package sealed for STATE.
 package luks
 
 import (

@@ -18,11 +18,11 @@ const (
 
 // metadata is the JSON of a header. The keys of its maps are numbers.
 type metadata struct {
-	Keyslots map[string]keyslot  `json:"keyslots"`
-	Tokens   map[string]struct{} `json:"tokens"`
-	Segments map[string]segment  `json:"segments"`
-	Digests  map[string]digest   `json:"digests"`
-	Config   settings            `json:"config"`
+	Keyslots map[string]keyslot `json:"keyslots"`
+	Tokens   object             `json:"tokens"`
+	Segments map[string]segment `json:"segments"`
+	Digests  map[string]digest  `json:"digests"`
+	Config   settings           `json:"config"`
 }
 
 type settings struct {
