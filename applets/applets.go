@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/applets/boxd"
 	"github.com/corebox-os/corebox/applets/clients"
 	"github.com/corebox-os/corebox/applets/corebox"
+	"github.com/corebox-os/corebox/applets/live"
 	"github.com/corebox-os/corebox/applets/oci"
 	"github.com/corebox-os/corebox/applets/vm"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -25,6 +26,7 @@ func late() cli.Table {
 	all := slices.Concat(oci.Table, base.Table, clients.Table(withCompose), cli.Table{
 		{Name: "boxd", Group: "containers", Summary: "Run the container engine (Docker Engine API and CRI)", Main: boxd.Main},
 		{Name: "corebox", Group: "node", Summary: "List, install and run the applets of this binary", Main: func(c *cli.Call) error { return corebox.Main(c, Table()) }},
+		{Name: "live", Group: "node", Summary: "Put a config into the live ISO or the network boot files", NoLink: true, Main: func(c *cli.Call) error { return live.Main(c, Table()) }},
 		{Name: "vm", Group: "node", Summary: "Run corebox nodes in QEMU on this host", NoLink: true, Main: func(c *cli.Call) error { return vm.Main(c, Table()) }},
 	})
 	slices.SortFunc(all, func(a, b cli.Applet) int { return strings.Compare(a.Name, b.Name) })

@@ -77,10 +77,6 @@ The commands share these habits:
 
 func reference(t *testing.T) string {
 	cell := strings.NewReplacer("|", `\|`, "<", `\<`).Replace
-	vm, err := checks.ReadHelp("corebox", "vm")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var contents, page strings.Builder
 	for _, name := range programs() {
 		if name == "box" {
@@ -89,9 +85,16 @@ func reference(t *testing.T) string {
 		}
 		fmt.Fprintf(&contents, "[%s](#%[1]s) ·\n", name)
 		describe(&page, name, allHelp(t)[name])
-		if name == "corebox" {
-			contents.WriteString("[corebox vm](#corebox-vm) ·\n")
-			describe(&page, "corebox vm", vm)
+		if name != "corebox" {
+			continue
+		}
+		for _, applet := range []string{"vm", "live"} {
+			help, err := checks.ReadHelp("corebox", applet)
+			if err != nil {
+				t.Fatal(err)
+			}
+			fmt.Fprintf(&contents, "[corebox %s](#corebox-%[1]s) ·\n", applet)
+			describe(&page, "corebox "+applet, help)
 		}
 	}
 	page.WriteString("\n## All applets\n")

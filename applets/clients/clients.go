@@ -38,6 +38,6 @@ func Table(docker func(*cli.Call) error) cli.Table {
 // Names returns every applet of corebox, for checking the programs that a config runs. Those that
 // package applets adds have only their names.
 func Names() cli.Table {
-	last := cli.Table{{Name: "boxd"}, {Name: "corebox"}, {Name: "vm", NoLink: true}}
+	last := cli.Table{{Name: "boxd"}, {Name: "corebox"}, {Name: "live", NoLink: true}, {Name: "vm", NoLink: true}}
 	return slices.Concat(early.Table, next.Table, shell.Table, oci.Table, base.Table, Table(box.Main), last)
 }

@@ -68,7 +68,7 @@ func (s System) device(name, dir string) Device {
 	fmt.Sscanf(read("dev"), "%d:%d", &d.Major, &d.Minor)
 	sectors, _ := strconv.ParseInt(read("size"), 10, 64)
 	d.Size, d.ReadOnly, d.Removable = sectors*512, read("ro") == "1", read("removable") == "1"
-	d.Model, d.Serial = read("device/model"), cmp.Or(read("serial"), read("device/serial"))
+	d.Model, d.Serial = read("device/model"), cmp.Or(read("serial"), read("device/serial"), scsiSerial(dir))
 	d.Partition, _ = strconv.Atoi(read("partition"))
 	if slaves, err := os.ReadDir(filepath.Join(dir, "slaves")); err == nil {
 		for _, slave := range slaves {

@@ -91,7 +91,7 @@ func (b *boot) run() (err error) {
 		b.say(problem, "corebox.break is ignored: this is not a development image")
 	}
 	b.setClock()
-	for _, s := range steps() {
+	for _, s := range chosenSteps() {
 		if b.options.Break == s.name {
 			b.shell(fmt.Sprintf("a shell before the step %q; the boot continues when it exits", s.name))
 		}

@@ -36,9 +36,9 @@ func (b *builder) binary(name string) string { return filepath.Join(b.archDir(),
 // describes an x86-64 VM.
 func defaultFormats(a arch.Arch) string {
 	if a == arch.ARM64 {
-		return "raw,qcow2"
+		return "raw,qcow2,iso,netboot"
 	}
-	return "raw,qcow2,vdi,ova"
+	return "raw,qcow2,vdi,ova,iso,netboot"
 }
 
 func kernelPackage(a arch.Arch) string { return "linux-image-" + a.Go() }

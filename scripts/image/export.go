@@ -51,7 +51,7 @@ func (b *builder) export(format string) error {
 	case "ova":
 		err = b.appliance(target, seed)
 	default:
-		return fmt.Errorf("unknown image format %q: use raw, qcow2, vdi or ova", format)
+		return fmt.Errorf("unknown image format %q: use raw, qcow2, vdi, ova, iso or netboot", format)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot make %s: %w", target, err)

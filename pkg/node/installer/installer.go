@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
+	"github.com/corebox-os/corebox/pkg/internal/live"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -72,6 +73,9 @@ func (s *Source) open() error {
 	}
 	s.slot.Root = io.NewSectionReader(root, 0, head.Size)
 	s.slot.Tree = io.NewSectionReader(tree, 0, verity.TreeSize(head.Size))
+	if live.Active() {
+		return s.openLiveKernel()
+	}
 	return s.openKernel()
 }
 
@@ -172,19 +176,13 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 		return fmt.Errorf("cannot use %s: it has %d MiB, and corebox needs %d", path, target.Size>>20, int64(layout.MinDisk)>>20)
 	}
 	say(fmt.Sprintf("writing corebox %s to %s", s.Version, path))
-	if err := layout.Wipe(target, target.Size); err != nil {
-		return err
-	}
-	if err := layout.Write(target, plan); err != nil {
-		return err
-	}
-	say("reading it back")
-	// Without its buffers the kernel must ask the disk itself.
-	if err := unix.IoctlSetInt(int(target.Fd()), unix.BLKFLSBUF, 0); err != nil {
-		return fmt.Errorf("cannot flush the buffer cache of %s: %w", path, err)
-	}
-	if err := layout.Check(target, plan); err != nil {
-		return fmt.Errorf("cannot verify %s: %w", path, err)
+	err = writeAtomically(target, plan, func() error {
+		say("reading it back")
+		// Without its buffers the kernel must ask the disk itself.
+		return unix.IoctlSetInt(int(target.Fd()), unix.BLKFLSBUF, 0)
+	})
+	if err != nil {
+		return fmt.Errorf("cannot install to %s: %w", path, err)
 	}
 	return target.Reread()
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/live"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -69,6 +70,8 @@ func (n *Node) Boot(ctx context.Context) error {
 		return nil
 	case errors.Is(err, errNoConfig):
 		return b.notice(err)
+	case b.installRule() != "": // install has left its own notice
+		return err
 	}
 	return errors.Join(err, b.notice(err))
 }
@@ -83,6 +86,9 @@ func (b *boot) run(ctx context.Context) (err error) {
 	}
 	if !b.state().Pending() {
 		return nil
+	}
+	if rule := b.installRule(); rule != "" {
+		return b.install(ctx, rule)
 	}
 	unprovisioned := !b.exists(appliedFile)
 	if unprovisioned {
@@ -196,7 +202,7 @@ func (b *boot) notice(reason error) error {
 	if len(b.admitted) > 0 {
 		text += fmt.Sprintf("The config's SSH keys are installed for: %.200s.\n", strings.Join(b.admitted, ", "))
 	}
-	if b.holdState {
+	if b.holdState && !b.exists(live.Dir) {
 		text += "Until it is, /var does not grow to the size of the disk.\n"
 	}
 	text += "Supply a config that passes 'nodectl config check', and reboot.\n\n"

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/corebox-os/corebox/pkg/internal/live"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 	"github.com/corebox-os/corebox/pkg/node/source"
@@ -32,7 +33,9 @@ func Local(log io.Writer) (*Node, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("cannot do this as an ordinary user; use sudo")
 	}
-	n.grow = n.disks().GrowState
+	if !live.Active() {
+		n.grow = n.disks().GrowState
+	}
 	reported := time.Now()
 	n.Host = source.Host{
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",

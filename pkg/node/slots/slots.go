@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/internal/live"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -31,6 +32,8 @@ type Slots struct {
 	FellBack string `json:"fellBack,omitempty"`
 	// Arguments is not part of File, because it changes later; see ReadArguments.
 	Arguments *bootdisk.Arguments `json:"kernelArguments,omitempty"`
+	// Live says that the node runs from memory, and so has no slots.
+	Live bool `json:"live,omitempty"`
 }
 
 // Of sorts the entries of an ESP into Slots.
@@ -117,8 +120,11 @@ func (s Slots) publish() error {
 	return atomicfile.Write(Issue, []byte(s.Note()+"\n\n"), 0o644)
 }
 
-// Note says in one line that the machine fell back, or nothing.
+// Note says in one line that the machine fell back or is live, or nothing.
 func (s Slots) Note() string {
+	if s.Live {
+		return live.Notice
+	}
 	if s.FellBack == "" {
 		return ""
 	}
@@ -127,6 +133,10 @@ func (s Slots) Note() string {
 
 // Read returns the Slots of this boot.
 func Read() (Slots, error) {
+	if live.Active() {
+		manifest, err := live.ReadManifest(filepath.Join(live.Dir, live.ManifestName))
+		return Slots{Running: manifest.Version, Live: true}, err
+	}
 	data, err := os.ReadFile(File)
 	if err != nil {
 		return Slots{}, fmt.Errorf("cannot list the slots yet: this boot has not been marked good: %w", err)

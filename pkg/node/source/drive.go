@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/internal/live"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/iso"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
@@ -50,6 +51,9 @@ func Drives() (Data, error) {
 				return l.mountAndRead(d.Path, content.Type)
 			}
 		}
+	}
+	if live.Active() {
+		return embedded(os.DirFS(live.Dir))
 	}
 	origin, err := esp.BootOrigin(os.DirFS("/"))
 	device := origin.Device()
@@ -128,8 +132,10 @@ func (l layout) read(files fs.FS) (Data, error) {
 		return data, err
 	}
 	format := network.FromCloudInit
+	data.networkConfig = texts[l.network]
 	if l.label == "config-2" {
 		format, data.Vendor = network.FromOpenStack, openStackVendorData(data.Vendor)
+		data.networkConfig = nil
 	}
 	data.setNetwork(l.label+"/"+l.network, texts[l.network], format)
 	return data, nil

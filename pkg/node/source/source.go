@@ -29,6 +29,8 @@ type Data struct {
 
 	// network is read late, so that a mistake in it does not cost the keys.
 	network func(*document.Report) *network.Config
+	// networkConfig is the text of that, if it is a NoCloud network-config.
+	networkConfig []byte
 }
 
 // Network returns the network that the source describes, or nil.

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/live"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 )
 
@@ -17,6 +18,9 @@ import (
 // nodes of the disk and its ESP, but not udev. The error wraps esp.ErrNoLoader if the node
 // was not started by systemd-boot or by the GRUB of a corebox disk.
 func Open() (*Disk, error) {
+	if live.Active() {
+		return nil, fmt.Errorf("a live node has no boot disk: %w", esp.ErrNoLoader)
+	}
 	origin, err := esp.BootOrigin(os.DirFS("/"))
 	if err != nil {
 		return nil, err

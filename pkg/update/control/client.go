@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/http"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/live"
 )
 
 // ErrNotRunning means that nothing listens on the socket.
@@ -59,7 +61,9 @@ func (c Client) call(ctx context.Context, method, route string, body []byte, rea
 	}
 	transport := http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "unix", c.Socket)
-		if err != nil {
+		if err != nil && live.Active() {
+			return nil, errors.New("a live node does not update; boot a newer image, or run 'corebox install'")
+		} else if err != nil {
 			return nil, ErrNotRunning
 		}
 		return conn, nil

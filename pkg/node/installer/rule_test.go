@@ -1,0 +1,98 @@
+package installer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/block"
+)
+
+func TestParseRule(t *testing.T) {
+	for text, want := range map[string]Rule{
+		"auto":                             {},
+		"size>=100G,size<=2TB":             {MinSize: 100 << 30, MaxSize: 2e12},
+		"model=A*,serial=a=b,name=nvme?n1": {Model: "A*", Serial: "a=b", Name: "nvme?n1"},
+		"auto,erase,reinstall=2026-1.a_B":  {Erase: true, Reinstall: "2026-1.a_B"},
+	} {
+		if got, err := ParseRule(text); err != nil || got != want {
+			t.Errorf("%s: got %+v, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{
+		"", "auto,", "Erase", "erase=no", "erase,erase", "size=1G", "size>1G", "size>=100", "size>=x", "size>=2T,size<=1T", "model=", "model=a b",
+		"model=a,model=b", "model='", "model=${x}", "serial=é", "reinstall", "reinstall=a/b", "reinstall=" + strings.Repeat("a", 65), "/dev/sda",
+		"model=" + strings.Repeat("a", 600),
+	} {
+		if got, err := ParseRule(text); err == nil {
+			t.Errorf("%q was taken for %+v", text, got)
+		}
+	}
+}
+
+func FuzzParseRule(f *testing.F) {
+	f.Add("size>=100G,size<=2TB,model=A*,serial=b,name=c,erase,reinstall=1")
+	f.Fuzz(func(t *testing.T, text string) {
+		rule, err := ParseRule(text)
+		if err != nil || len(rule.String()) > maxRuleLength {
+			return
+		}
+		if again, err := ParseRule(rule.String()); err != nil || again != rule {
+			t.Errorf("%q is printed as %q: %v", text, rule, err)
+		}
+	})
+}
+
+func TestChoose(t *testing.T) {
+	disk := func(name string, gibibytes int64, u use) Disk {
+		return Disk{Device: block.Device{Name: name, Size: gibibytes << 30, Model: "Model " + name, Serial: "S" + name, Removable: name == "usb"}, use: u}
+	}
+	small, large, data := disk("b", 10, blank), disk("a", 100, blank), disk("d", 5, occupied)
+	for _, c := range []struct {
+		rule  string
+		disks []Disk
+		want  string
+	}{
+		{"auto", []Disk{large, data, small}, "write b"},
+		{"size>=11G", []Disk{large, small}, "write a"},
+		{"size<=9G", []Disk{large, small}, "no disk matches"},
+		{"model=model?A", []Disk{large, small}, "write a"},
+		{"serial=Sa,name=/dev/a", []Disk{large, small}, "write a"},
+		{"serial=Sa,name=b", []Disk{large, small}, "no disk matches"},
+		{"auto", nil, "there is no disk"},
+		{"auto", []Disk{disk("usb", 8, blank), large}, "write a"},
+		{"erase", []Disk{disk("usb", 8, occupied)}, "no disk matches"},
+		{"serial=Susb", []Disk{disk("usb", 8, blank), large}, "write usb"},
+		{"name=*,erase", []Disk{disk("iso", 8, unusable)}, "no disk matches"},
+		{"auto", []Disk{small, disk("u", 50, unfinished)}, "write u"},
+
+		{"auto", []Disk{data}, "lacks 'erase'"},
+		{"name=d", []Disk{data, small}, "lacks 'erase'"},
+		{"erase", []Disk{data}, "write d"},
+		{"erase", []Disk{data, large}, "write a"},
+		{"erase", []Disk{data, disk("e", 6, occupied)}, "may erase only one"},
+
+		{"auto", []Disk{small, disk("c", 50, installed)}, "keep c"},
+		{"name=b,erase", []Disk{small, disk("c", 50, installed)}, "keep c"},
+		{"erase", []Disk{disk("c", 50, installed)}, "keep c"},
+		{"reinstall=1", []Disk{small, disk("c", 50, installed)}, "keep c"},
+		{"reinstall=1", []Disk{small, disk("c", 50, unbooted)}, "write c"},
+		{"reinstall=1,erase", []Disk{small, disk("c", 50, installed)}, "write c"},
+		{"reinstall=1,erase", []Disk{small, disk("c", 50, wanted)}, "keep c"},
+		{"reinstall=1,erase,name=b", []Disk{small, disk("c", 50, installed)}, "keep c"},
+		{"reinstall=1,erase", []Disk{disk("b", 9, installed), disk("c", 50, installed)}, "may replace only one"},
+	} {
+		rule, err := ParseRule(c.rule)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d, present, err := rule.Choose(c.disks)
+		got := map[bool]string{false: "write ", true: "keep "}[present] + d.Name
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s among %s: got %q, want %q", c.rule, fmt.Sprint(c.disks), got, c.want)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package liveimage
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/corebox-os/corebox/pkg/internal/live"
+)
+
+// WriteDirectory writes the files for a static HTTP server. A config, if there is one, is written
+// beside them, and needs b.URL.
+func (f *Files) WriteDirectory(dir string, b Boot, config []byte) error {
+	files := map[string]io.Reader{}
+	if config != nil {
+		directory, err := live.ParseDirectory(b.URL)
+		if err != nil {
+			return fmt.Errorf("cannot tell where the config will be served: %w", err)
+		}
+		b.ConfigURL = directory.Resolve(live.Config).String()
+		files[live.Config] = inMemory(config)
+	}
+	for _, name := range Names() {
+		r, err := f.Open(name, b)
+		if err != nil {
+			return err
+		}
+		files[name] = r
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for name, r := range files {
+		if err := replace(filepath.Join(dir, name), 0o644, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replace writes a file beside its place and renames it, so that it may also be the source.
+func replace(path string, mode os.FileMode, r io.Reader) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	if err != nil {
+		return fmt.Errorf("cannot write %s: %w", path, err)
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	defer func() { _ = f.Close() }()
+	_, err = io.Copy(f, r)
+	if err == nil {
+		err = f.Chmod(mode)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write %s: %w", path, err)
+	}
+	return nil
+}
