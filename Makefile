@@ -138,7 +138,7 @@ endif
 CONFIG :=
 DEV := $(if $(CONFIG),,-dev)
 image: DEV :=
-image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi and .ova; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files; ARCH=arm64 cross-builds
+image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi, .ova and .iso, and build/netboot; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files; ARCH=arm64 cross-builds
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) $(CONTENTS)
 
 disk: build ## the development image: build/corebox.raw alone, which takes seconds

@@ -94,7 +94,7 @@ func bootNetwork(t *testing.T, handler http.Handler, bootFile, cardOptions strin
 func TestLiveNode(t *testing.T) {
 	t.Parallel()
 	n := start(t, vm.Config{Image: sparseDisk(t, 4, ""), Args: asStick(prepareLive(t, "iso", "--config", liveConfigFile(t)))})
-	n.expect(`Reached target .*boot-complete\.target`)
+	n.expect(`Reached target .*[^-]boot-complete\.target`)
 	for line, want := range map[string]string{
 		"cat /etc/note":                            "^from the config$",
 		"nodectl status":                           "nothing persists",
