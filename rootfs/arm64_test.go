@@ -69,7 +69,15 @@ func TestARM64(t *testing.T) {
 	}
 }
 
-const mixedConfig = "#cloud-config\nwrite_files: [{path: /etc/note, content: provisioned}]\n"
+// mixedConfig needs mkfs.xfs of the tools image, which is dynamically linked.
+const mixedConfig = `variant: fcos
+version: 1.5.0
+boot_device: {layout: aarch64}
+storage:
+  disks: [{device: /dev/disk/by-id/coreos-boot-disk, partitions: [{label: data, size_mib: 512}]}]
+  filesystems: [{device: /dev/disk/by-partlabel/data, format: xfs, path: /srv/data, with_mount_unit: true}]
+  files: [{path: /etc/note, contents: {inline: provisioned}}]
+`
 
 // TestMixedCluster lets `corebox vm` provision and join an x86-64 node and an arm64 node.
 func TestMixedCluster(t *testing.T) {
@@ -87,7 +95,7 @@ func TestMixedCluster(t *testing.T) {
 	refused("it is an arm64 node, and this host is x86-64", "up", append(arm, "--accel", "kvm")...)
 	refused("an arm64 node needs UEFI", "up", append(arm, "--bios")...)
 	v.want("node1: ready", "up", arm...)
-	v.want("^aarch64\nprovisioned$", "ssh", "uname -m; cat /etc/note")
+	v.want("^aarch64\nxfs\nprovisioned$", "ssh", "uname -m; stat -f -c %T /srv/data; cat /etc/note")
 
 	v.want("node2: joined", "up", "--nodes", "2", "--image", build+"/corebox.raw")
 	v.want("^x86_64\nOK$", "ssh", "node2", "uname -m; kvctl put /from x86-64")
