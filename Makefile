@@ -144,9 +144,9 @@ image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vd
 disk: build ## the development image: build/corebox.raw alone, which takes seconds
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) -formats raw $(CONTENTS)
 
-release: needs-image build ## images, packages, SBOM, checksums and an update repository in build/release
+release: needs-image build ## images, packages, SBOM, checksums and an update repository in build/release, for both architectures or for ARCH=
 	@scripts/install-needs release
-	@scripts/release/make '$(VERSION)'
+	@scripts/release/make '$(VERSION)' $(if $(filter command line,$(origin ARCH)),$(TARGET))
 
 PREFIX := /usr/local
 # The shell leaves a ~ alone in PREFIX=~/.local unless it is bash.

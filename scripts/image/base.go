@@ -42,20 +42,29 @@ func (b *builder) lock() error {
 	return nil
 }
 
-func (b *builder) lockArch(a arch.Arch) error {
+// listedPackages returns the sorted names of what an architecture's lock must pin.
+func listedPackages(a arch.Arch) ([]string, error) {
 	names := []string{crossLibrary}
 	for _, list := range []string{filesList, toolsImageList, firmwareList, toolsList} {
 		sections, err := root.ReadList(list, a)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, s := range sections {
 			names = append(names, s.Name)
 		}
 	}
 	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+func (b *builder) lockArch(a arch.Arch) error {
+	names, err := listedPackages(a)
+	if err != nil {
+		return err
+	}
 	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools, rootfs/metal/firmware and\nscripts/image/tools name the packages.\n"
-	return debian.ArchiveIn(b.build, a).Relock(debian.LockFile(a), comment, slices.Compact(names), os.Stdout)
+	return debian.ArchiveIn(b.build, a).Relock(debian.LockFile(a), comment, names, os.Stdout)
 }
 
 // base fetches the packages and prepares the kernel's modules.

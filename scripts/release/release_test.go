@@ -101,13 +101,26 @@ func (h host) boots(options string) {
 	h.user("corebox vm ssh kvctl put key value; corebox vm ssh 'kvctl get key; ! grep corebox.dev /proc/cmdline'", "^OK\nkey\nvalue$")
 }
 
+// arm64 checks that architecture's part of the release.
+func (h host) arm64() {
+	h.t.Helper()
+	h.user(`dpkg-deb -f release/*_arm64.deb Architecture Recommends`, "^Architecture: arm64\nRecommends: .*qemu-system-arm")
+	h.user(`dpkg-deb -x release/*_arm64.deb arm64; tar -xOf release/*-linux-arm64.tar.gz corebox-$(cat VERSION)/bin/corebox | cmp - arm64/usr/bin/corebox
+		qemu-aarch64 arm64/usr/bin/corebox uname -m`, "^aarch64$")
+	h.user(`grep '^==> ' arm64/usr/share/doc/corebox/copyright`, "(?s)libc6-dev-arm64-cross.*libseccomp-dev")
+	h.user(`grep -c $(sha256sum <arm64/usr/bin/corebox | cut -c -64) release/*-arm64.spdx.json`, "^1$")
+	h.user("updatectl release list --repo release/repository", "arm64/default")
+	h.user("zstd -qd --sparse release/*-arm64.raw.zst -o arm64.raw; qemu-img compare -q arm64.raw release/*-arm64.qcow2", "")
+	h.boots("--image release/*-arm64.qcow2")
+}
+
 func TestRelease(t *testing.T) {
 	h := newHost(t)
 	t.Log(h.build(`make release; cp -r build/release "$1"; cp VERSION "$1"`, `(?s)kernel modules.*github.com/docker/cli.*MiB  corebox-.*\.raw\.zst`))
 	h.user("cd release; sha256sum --quiet -c SHA256SUMS; diff <(cut -c 67- SHA256SUMS | sort) <(find . -type f ! -name SHA256SUMS -printf '%P\\n' | sort)", "^$")
-	h.user(`dpkg-deb -x release/*.deb deb; echo $(ls deb/usr/bin)`, ownNames)
-	h.user(`[ "$(dpkg-deb -f release/*.deb Version)" = "$(cat VERSION)" ]; dpkg-deb -c release/*.deb | awk '$2 != "root/root" || $6 !~ /^\.\/($|usr\/)/'`, "^$")
-	h.user(`dpkg-deb -f release/*.deb Maintainer; cd deb; dpkg-deb -I ../release/*.deb md5sums | md5sum --quiet -c; zcat usr/share/doc/corebox/changelog.gz`, `^.+ <.+@.+>\ncorebox \(`)
+	h.user(`dpkg-deb -x release/*_amd64.deb deb; echo $(ls deb/usr/bin)`, ownNames)
+	h.user(`[ "$(dpkg-deb -f release/*_amd64.deb Version)" = "$(cat VERSION)" ]; dpkg-deb -c release/*_amd64.deb | awk '$2 != "root/root" || $6 !~ /^\.\/($|usr\/)/'`, "^$")
+	h.user(`dpkg-deb -f release/*_amd64.deb Maintainer; cd deb; dpkg-deb -I ../release/*_amd64.deb md5sums | md5sum --quiet -c; zcat usr/share/doc/corebox/changelog.gz`, `^.+ <.+@.+>\ncorebox \(`)
 	if err := checks.WriteBlocks("../../docs", filepath.Join(h.home, "manual")); err != nil {
 		t.Fatal(err)
 	}
@@ -115,11 +128,11 @@ func TestRelease(t *testing.T) {
 	h.user("cmp prefix/bin/corebox deb/usr/bin/corebox", "^$")
 	h.tools()
 	h.user("updatectl release verify release/repository", "")
-	h.user(`zstd -qd --sparse release/*.raw.zst -o disk.raw; tar -xf release/*.ova corebox.vmdk
-		for image in release/*.qcow2 release/*.vdi corebox.vmdk; do qemu-img compare -q disk.raw $image; done`, "")
+	h.user(`zstd -qd --sparse release/corebox-$(cat VERSION).raw.zst -o disk.raw; tar -xf release/*.ova corebox.vmdk
+		for image in release/corebox-$(cat VERSION).qcow2 release/*.vdi corebox.vmdk; do qemu-img compare -q disk.raw $image; done`, "")
 
 	var sbom spdx.Document
-	if err := json.Unmarshal([]byte(h.user("cat release/*.spdx.json", "")), &sbom); err != nil {
+	if err := json.Unmarshal([]byte(h.user("cat release/corebox-$(cat VERSION).spdx.json", "")), &sbom); err != nil {
 		t.Fatal(err)
 	}
 	if err := spdxlib.ValidateDocument(&sbom); err != nil {
@@ -139,7 +152,8 @@ func TestRelease(t *testing.T) {
 	}
 	h.user("sha256sum prefix/bin/corebox", "^"+listed["corebox"].PackageChecksums[0].Value)
 
-	t.Run("boot", func(t *testing.T) { host{t, h.home}.boots("--image release/*.qcow2") })
+	t.Run("arm64", func(t *testing.T) { host{t, h.home}.arm64() })
+	t.Run("boot", func(t *testing.T) { host{t, h.home}.boots("--image release/corebox-$(cat VERSION).qcow2") })
 	t.Run("qemu", func(t *testing.T) {
 		host{t, h.home}.build(`script=$PWD/scripts/release/testdata/qemu.sh; cd "$1"
 			HOME=$1 timeout -s KILL 20m unshare --map-root-user --net --pid --kill-child sh -eu "$script"`, "logged in as core$")

@@ -1,7 +1,7 @@
 # Boots the released image with the QEMU command of docs/install.md, whose blocks are in ./manual.
 ip link set lo up
 mkdir -p build .ssh
-cp release/*.qcow2 build/corebox.qcow2
+cp "release/corebox-$(cat VERSION).qcow2" build/corebox.qcow2
 cp prefix/bin/corebox build
 ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
 ssh() {
