@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/debian"
@@ -107,8 +108,9 @@ func (b *builder) linkCrossLibrary() error {
 
 // checkProgramArch refuses a program, library or module of the other architecture, such as one
 // from a directory of extra files that was made for another image.
-func (b *builder) checkProgramArch(f root.File) error {
-	if f.From == "" || !f.Mode.IsRegular() {
+func (b *builder) checkProgramArch(name string, f root.File) error {
+	forDevice := strings.HasPrefix(name, firmwareDir+"/")
+	if forDevice || !f.Mode.IsRegular() {
 		return nil
 	}
 	program, err := elf.Open(f.From)

@@ -44,11 +44,15 @@ func TestExtraProgramOfTheOtherArchitecture(t *testing.T) {
 		t.Fatal(err)
 	}
 	extra := extraDir(t, map[string]string{"usr/bin/tool": string(program)})
+	firmware := extraDir(t, map[string]string{firmwareDir + "/card.elf": string(program)})
 	for _, a := range arch.All() {
 		err := (&builder{arch: a, extra: extra}).addExtra(root.NewTree())
 		refused := err != nil && strings.Contains(err.Error(), "it was built for "+string(arch.Host()))
 		if refused != (a != arch.Host()) {
 			t.Errorf("in an image for %s: %v", a, err)
+		}
+		if err := (&builder{arch: a, extra: firmware}).addExtra(root.NewTree()); err != nil {
+			t.Errorf("as firmware in an image for %s: %v", a, err)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (b *builder) addExtra(t *root.Tree) error {
 		if err := checkExtraFile(t, name, f); err != nil {
 			return fmt.Errorf("cannot add %s: %w", filepath.Join(b.extra, name), err)
 		}
-		if err := b.checkProgramArch(f); err != nil {
+		if err := b.checkProgramArch(name, f); err != nil {
 			return fmt.Errorf("cannot add %s: %w", filepath.Join(b.extra, name), err)
 		}
 		existingDirectory := f.Mode.IsDir() && t.Has(name) // keeps its mode
