@@ -34,6 +34,24 @@ type releaseCall struct {
 	repo     *release.Repository
 }
 
+func scheduleFlags() []ucli.Flag {
+	return []ucli.Flag{
+		&ucli.StringFlag{Name: "waves", Usage: "stage the rollout by a `SCHEDULE` such as 1%@1h,25%@1d,100%@3d", DefaultText: "all at once"},
+		&ucli.StringFlag{Name: "start", Usage: "start at `TIME` (RFC 3339), or after a delay such as 12h", DefaultText: "now"},
+		&ucli.BoolFlag{Name: "new-channel", Usage: "create the channel if it does not exist"},
+		&ucli.BoolFlag{Name: "allow-development", EnvVars: []string{"COREBOX_RELEASE_ALLOW_DEVELOPMENT"}, Usage: "publish a development image, whose console needs no login"},
+	}
+}
+
+func addFlags() []ucli.Flag {
+	return slices.Concat([]ucli.Flag{
+		&ucli.StringSliceFlag{Name: "channel", Usage: "offer it on `CHANNEL`; may be repeated"},
+		&ucli.IntFlag{Name: "deltas", Value: 3, Usage: "create deltas from the `N` preceding releases and the newest of each channel; 0 for none"},
+		&ucli.StringSliceFlag{Name: "from", Usage: "also create a delta from `SOURCE`, a version or slot directory; may be repeated"},
+		&ucli.BoolFlag{Name: "required", Usage: "older nodes must install this version before a later one"},
+	}, scheduleFlags())
+}
+
 func releaseVerbs() []releaseVerb {
 	request := &ucli.StringFlag{Name: "request", Usage: "publish nothing, and write the new root to `FILE` for 'sign' and 'accept'"}
 	newRoot := []ucli.Flag{
@@ -44,12 +62,7 @@ func releaseVerbs() []releaseVerb {
 	}
 	platform := &ucli.StringFlag{Name: "platform", Usage: "only the release for `PLATFORM`, such as x86-64/metal", DefaultText: "all"}
 	expires := &ucli.StringFlag{Name: "expires", Usage: "the timestamp expires after `DURATION`", DefaultText: "30d, or as before"}
-	schedule := []ucli.Flag{
-		&ucli.StringFlag{Name: "waves", Usage: "stage the rollout by a `SCHEDULE` such as 1%@1h,25%@1d,100%@3d", DefaultText: "all at once"},
-		&ucli.StringFlag{Name: "start", Usage: "start at `TIME` (RFC 3339), or after a delay such as 12h", DefaultText: "now"},
-		&ucli.BoolFlag{Name: "new-channel", Usage: "create the channel if it does not exist"},
-		&ucli.BoolFlag{Name: "allow-development", EnvVars: []string{"COREBOX_RELEASE_ALLOW_DEVELOPMENT"}, Usage: "publish a development image, whose console needs no login"},
-	}
+	schedule := scheduleFlags()
 	return []releaseVerb{{
 		name: "init", signs: true, run: releaseCall.create,
 		usage: "Create a repository and its signing keys", example: "--repo repository --keys keys",
@@ -57,12 +70,7 @@ func releaseVerbs() []releaseVerb {
 	}, {
 		name: "add", operands: "SLOT-DIRECTORY", least: 1, most: 1, signs: true, run: releaseCall.add,
 		usage: "Publish an image, with deltas from recent releases", example: "--channel alpha build/slot",
-		flags: slices.Concat([]ucli.Flag{
-			&ucli.StringSliceFlag{Name: "channel", Usage: "offer it on `CHANNEL`; may be repeated"},
-			&ucli.IntFlag{Name: "deltas", Value: 3, Usage: "create deltas from the `N` preceding releases and the newest of each channel; 0 for none"},
-			&ucli.StringSliceFlag{Name: "from", Usage: "also create a delta from `SOURCE`, a version or slot directory; may be repeated"},
-			&ucli.BoolFlag{Name: "required", Usage: "older nodes must install this version before a later one"},
-		}, schedule),
+		flags: addFlags(),
 	}, {
 		name: "promote", operands: "VERSION CHANNEL...", least: 2, most: math.MaxInt, signs: true, run: releaseCall.promote,
 		usage: "Offer a release on a channel, or change its schedule there", example: "--waves 1%@1h,25%@1d,100%@3d 1.2.0 stable",
@@ -162,27 +170,32 @@ func releaseCommand(c *cli.Call) *ucli.Command {
 		Description: "updatectl release init\nupdatectl release add --channel alpha build/slot\nupdatectl release promote 1.2.0 stable",
 	}
 	for _, v := range releaseVerbs() {
-		var flags []ucli.Flag
-		if !v.noRepo {
-			flags = append(flags, &ucli.StringFlag{Name: "repo", Value: "repository", EnvVars: []string{"COREBOX_RELEASE_REPO"}, Usage: "the repository's `DIRECTORY`"})
-		}
-		if v.signs {
-			flags = append(flags,
-				keysFlag("`DIRECTORY` of private keys; may be repeated"),
-				&ucli.StringSliceFlag{Name: "passphrase-file", Usage: "read the passphrase of all keys, or of one role's, from `[ROLE=]FILE`", DefaultText: "$" + releasePassphraseVariable + ", or ask"})
-		}
-		command.Subcommands = append(command.Subcommands, &ucli.Command{
-			Name: v.name, ArgsUsage: v.operands, Usage: v.usage, Flags: slices.Concat(v.flags, flags),
-			Description: "updatectl release " + v.name + " " + v.example,
-			Action:      func(ctx *ucli.Context) error { return v.call(c, ctx) },
-		})
+		command.Subcommands = append(command.Subcommands, v.command(c, command.Name))
 	}
 	return command
 }
 
-func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context) error {
+// command returns the verb as a subcommand of `updatectl GROUP`.
+func (v releaseVerb) command(c *cli.Call, group string) *ucli.Command {
+	var flags []ucli.Flag
+	if !v.noRepo {
+		flags = append(flags, &ucli.StringFlag{Name: "repo", Value: "repository", EnvVars: []string{"COREBOX_RELEASE_REPO"}, Usage: "the repository's `DIRECTORY`"})
+	}
+	if v.signs {
+		flags = append(flags,
+			keysFlag("`DIRECTORY` of private keys; may be repeated"),
+			&ucli.StringSliceFlag{Name: "passphrase-file", Usage: "read the passphrase of all keys, or of one role's, from `[ROLE=]FILE`", DefaultText: "$" + releasePassphraseVariable + ", or ask"})
+	}
+	return &ucli.Command{
+		Name: v.name, ArgsUsage: v.operands, Usage: v.usage, Flags: slices.Concat(v.flags, flags),
+		Description: "updatectl " + group + " " + v.name + " " + v.example,
+		Action:      func(ctx *ucli.Context) error { return v.call(c, ctx, group) },
+	}
+}
+
+func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context, group string) error {
 	if ctx.NArg() < v.least || ctx.NArg() > v.most {
-		return cli.Usagef("cannot read the operands: 'release %s' takes %s", v.name, cmp.Or(v.operands, "none; name the repository with --repo"))
+		return cli.Usagef("cannot read the operands: '%s %s' takes %s", group, v.name, cmp.Or(v.operands, "none; name the repository with --repo"))
 	}
 	if !v.noRepo && ctx.String("repo") == "" {
 		return cli.Usagef("cannot use an empty --repo")
@@ -190,7 +203,7 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context) error {
 	r := releaseCall{Call: c, flags: ctx, operands: ctx.Args().Slice()}
 	r.repo = &release.Repository{Dir: ctx.String("repo"), Guarded: true, Log: func(line string) { _, _ = fmt.Fprintln(c.Err, line) }}
 	// An unset shell variable must not turn into the default, which is often the wider choice.
-	for _, name := range []string{"platform", "to", "request", "signer", "source"} {
+	for _, name := range []string{"platform", "to", "request", "signer", "source", "disk"} {
 		if ctx.IsSet(name) && ctx.String(name) == "" {
 			return cli.Usagef("cannot use an empty --%s", name)
 		}

@@ -32,7 +32,7 @@ func newReleasePassphrases(c *cli.Call, options []string) (*releasePassphrases, 
 	p := &releasePassphrases{call: c, files: map[string]string{}}
 	for _, option := range options {
 		role, file, ok := strings.Cut(option, "=")
-		if !ok || !slices.Contains(release.Roles(), role) {
+		if !ok || !slices.Contains(append(release.Roles(), bootRole), role) {
 			role, file = "", option
 		}
 		if p.files[role] != "" {

@@ -23,8 +23,12 @@ func (r releaseCall) add() error {
 	}
 	ctx, stop := r.interruptible()
 	defer stop()
-	added, err := r.repo.Add(ctx, r.operands[0], release.AddOptions{
-		Schedule: schedule, Required: r.flags.Bool("required"), Deltas: r.flags.Int("deltas"), From: r.flags.StringSlice("from"),
+	return r.publish(ctx, r.operands[0], schedule, r.flags.Bool("required"))
+}
+
+func (r releaseCall) publish(ctx context.Context, slotDir string, schedule release.Schedule, required bool) error {
+	added, err := r.repo.Add(ctx, slotDir, release.AddOptions{
+		Schedule: schedule, Required: required, Deltas: r.flags.Int("deltas"), From: r.flags.StringSlice("from"),
 	})
 	if err := r.showRelease(added.Image.Version, err); err != nil {
 		return err

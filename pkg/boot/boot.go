@@ -25,6 +25,7 @@ type boot struct {
 	options Options
 	drivers []string // modules that may be needed to see the disk
 	slot    slot
+	line    commandLine
 
 	stateless bool         // /var is in memory
 	rescue    rescueReason // noRescue in a normal boot
@@ -84,11 +85,14 @@ func (b *boot) run() (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot read the kernel's command line: %w", err)
 	}
-	if b.options, err = ParseOptions(string(line)); err != nil {
+	if b.options, err = ParseOptions(b.trust(string(line))); err != nil {
 		return err
 	}
 	if b.options.Break != "" && !b.options.Dev {
 		b.say(problem, "corebox.break is ignored: this is not a development image")
+	}
+	if err := b.hideUnsigned(); err != nil {
+		return err
 	}
 	b.setClock()
 	for _, s := range chosenSteps() {

@@ -21,7 +21,7 @@ func families() map[string][]string {
 		"services": inPkg("kv box image squashfs update internal/quorum internal/recorddb"),
 		"tools":    inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
 		"login":    inPkg("sshd scp become session issue internal/sshconfig internal/standby internal/sudopolicy internal/sftpserver"),
-		"disk":     inPkg("disk blkid block mount uki internal/grub internal/kargs internal/live internal/luks internal/sealed internal/tpm internal/toolsimage"),
+		"disk":     inPkg("disk blkid block mount uki secureboot internal/grub internal/kargs internal/live internal/luks internal/sealed internal/tpm internal/toolsimage"),
 		"base": inPkg(`rpc metrics idle terminal screen tty cli version internal/noded internal/promtool internal/signer internal/webdriver
 			account arch archive atomicfile dropin kmod kmsg mountinfo netx owner proc realpath syslog thread tree
 			date filemode glob posixre quote signame size span strftime`),

@@ -52,6 +52,7 @@ type Config struct {
 	Controller string // the device that DiskDevice hangs on, if the machine type lacks it
 	TPM        bool   // an emulated TPM 2.0, whose state is in Dir/tpm
 	BIOS       bool   // SeaBIOS instead of UEFI
+	SecureBoot bool   // UEFI that enrolls the keys of a signed image, and then enforces them
 	// SerialPort is the number of the port that Console is on, or NoSerialPort.
 	SerialPort int
 	// Address is the guest's static address, which forwarded ports lead to; DHCP's when empty.
@@ -117,7 +118,7 @@ func prepare(ctx context.Context, config Config) (*Machine, error) {
 	if output, err := exec.CommandContext(ctx, "qemu-img", create...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("cannot create an overlay disk for %s: %w: %s", config.Image, err, bytes.TrimSpace(output))
 	}
-	_, vars, err := qemu.For(config.Arch).Firmware()
+	_, vars, err := config.firmware()
 	if err != nil {
 		return nil, err
 	}
@@ -155,8 +156,11 @@ func (m *Machine) args() []string {
 	if c.Kernel != "" {
 		args = append(args, "-kernel", c.Kernel, "-initrd", c.Initrd, "-append", c.Cmdline)
 	} else if !c.BIOS {
-		code, _, _ := qemu.For(c.Arch).Firmware() // New has found it
+		code, _, _ := c.firmware() // New has found it
 		args = append(args, qemu.Flash(code, m.vars)...)
+	}
+	if c.SecureBoot {
+		args = append(args, qemu.SecureMachine()...)
 	}
 	for name, secret := range c.Secrets {
 		args = append(args, qemu.Credential(name, secret)...)

@@ -84,6 +84,10 @@ func (d *Disk) ProposeArguments(edit kargs.Edit, retry bool) error {
 		if err != nil {
 			return err
 		}
+		edit, err = remainingEdit(original, edit)
+		if err != nil {
+			return err
+		}
 		old := v.running.record.Proposal
 		known := old != nil && old.Edit.Equal(edit)
 		again := retry && d.proposalStatus(v) == Failed
@@ -176,6 +180,10 @@ func edited(original *io.SectionReader, edit kargs.Edit) (*io.SectionReader, err
 func (v *view) setArguments(s *slot, edit kargs.Edit) error {
 	s.record.Proposal = nil
 	original, kept, err := v.original(s)
+	if err != nil {
+		return err
+	}
+	edit, err = remainingEdit(original, edit)
 	if err != nil || kept.Equal(edit) {
 		return err
 	}

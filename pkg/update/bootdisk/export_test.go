@@ -1,8 +1,15 @@
 package bootdisk
 
-import "github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
+import (
+	"io/fs"
+
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
+)
 
 // OpenMedium is OpenImage for a simulated disk.
 func OpenMedium(m medium, size int64, sector int, version, commandLine string, bios bool) *Disk {
 	return &Disk{medium: m, size: size, sector: sector, commandLine: commandLine, bios: bios, isRunning: func(i sdboot.Image) bool { return i.Version == version }}
 }
+
+// SetVariables gives an image the EFI variables of a host.
+func (d *Disk) SetVariables(vars fs.FS) { d.vars = vars }

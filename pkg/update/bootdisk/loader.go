@@ -27,6 +27,9 @@ func (d *Disk) UpdateLoader(loader []byte) error {
 			return fmt.Errorf("it is for %s, and this node is %s", image.Arch, v.running.image.Arch)
 		}
 		a := v.running.image.Arch
+		if err := d.checkSignature("it", io.NewSectionReader(bytes.NewReader(loader), 0, size)); err != nil {
+			return err
+		}
 		for _, path := range []string{a.SystemdBootFile(), a.DefaultBootFile()} {
 			if old, err := v.files.ReadFile(path, size); err == nil && bytes.Equal(old, loader) {
 				continue

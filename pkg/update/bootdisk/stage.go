@@ -109,6 +109,9 @@ func (d *Disk) Stage(version, rootHash string, uki *io.SectionReader) error {
 		if err := checkImage(image, v.running.image, version, rootHash); err != nil {
 			return err
 		}
+		if err := d.checkSignature("the kernel image", uki); err != nil {
+			return err
+		}
 		if err := d.checkRoot(s, image.RootHash); err != nil {
 			return fmt.Errorf("slot %s: %w", s.name, err)
 		}

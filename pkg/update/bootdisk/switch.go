@@ -29,6 +29,9 @@ func (d *Disk) Activate() error {
 		if err := d.checkFirmware(s); err != nil {
 			return err
 		}
+		if err := d.checkStored(v, s); err != nil {
+			return err
+		}
 		_, arguments, err := v.original(v.running)
 		if err != nil {
 			return err
@@ -115,6 +118,9 @@ func (d *Disk) Reject() error {
 			return errors.New("it is not on trial")
 		}
 		if err := v.checkKernel(v.other); err != nil {
+			return fmt.Errorf("%w: %w", ErrNoFallback, err)
+		}
+		if err := d.checkStored(v, v.other); err != nil {
 			return fmt.Errorf("%w: %w", ErrNoFallback, err)
 		}
 		v.running.status = Failed

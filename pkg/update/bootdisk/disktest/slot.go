@@ -43,7 +43,7 @@ func MakeSlotWithRoot(dir, version string, root []byte) error {
 		return err
 	}
 	kernel, err := uki.Build(Program("stub"), []uki.Section{
-		{Name: ".osrel", Data: fmt.Appendf(nil, "ID=corebox\nIMAGE_ID=corebox\nVERSION_ID=%[1]s\nIMAGE_VERSION=%[1]s\nCOREBOX_BIOS=yes\n", version)},
+		{Name: ".osrel", Data: fmt.Appendf(nil, "ID=corebox\nIMAGE_ID=corebox\nVERSION_ID=%[1]s\nIMAGE_VERSION=%[1]s\nCOREBOX_BIOS=yes\nCOREBOX_SECURE_BOOT=yes\n", version)},
 		{Name: ".cmdline", Data: []byte("roothash=" + hash.String())},
 		{Name: ".initrd", Data: noise("initrd", 16<<10)},
 		{Name: ".linux", Data: Program("linux")},

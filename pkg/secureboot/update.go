@@ -1,0 +1,167 @@
+package secureboot
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf16"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// attributes: non-volatile, readable at boot and at run time, and written with a signature.
+	attributes  uint32 = 0x27
+	typeEFIGUID        = 0x0ef1
+)
+
+type efiTime struct {
+	Year                             uint16
+	Month, Day, Hour, Minute, Second uint8
+	_                                [9]byte
+}
+
+// An updateHeader is an EFI_VARIABLE_AUTHENTICATION_2 up to its signature.
+type updateHeader struct {
+	Time        efiTime
+	Certificate certificateHeader
+	Kind        [guidSize]byte
+}
+
+// An Update is the contents of an .auth file: a new value for a variable, signed by the key
+// above it. Firmware takes it only if it is later than the value that it has.
+type Update struct {
+	Variable Variable
+	Database Database
+	time     time.Time
+	raw      []byte
+}
+
+func signUpdate(variable Variable, database Database, at time.Time, key certifiedKey) ([]byte, error) {
+	at = at.UTC()
+	header := updateHeader{Kind: [guidSize]byte([]byte(kindPKCS7)), Time: efiTime{
+		Year: uint16(at.Year()), Month: uint8(at.Month()), Day: uint8(at.Day()), Hour: uint8(at.Hour()), Minute: uint8(at.Minute()), Second: uint8(at.Second()),
+	}}
+	name, value := encode(utf16.Encode([]rune(string(variable)))), database.bytes()
+	digest := sum256(name, guidBytes(variable.vendor()), encode(attributes), encode(header.Time), value)
+	signature, err := signedData(sequence(oid(oidData)), nil, digest, key)
+	if err != nil {
+		return nil, fmt.Errorf("cannot sign %s: %w", variable, err)
+	}
+	length := binary.Size(header) - binary.Size(header.Time) + len(signature)
+	header.Certificate = certificateHeader{Length: uint32(length), Revision: certificateRevision, Type: typeEFIGUID}
+	return slices.Concat(encode(header), signature, value), nil
+}
+
+// guidBytes lays out a constant GUID, whose first three fields are little-endian.
+func guidBytes(text string) []byte {
+	id, _ := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	slices.Reverse(id[:4])
+	slices.Reverse(id[4:6])
+	slices.Reverse(id[6:8])
+	return id
+}
+
+// ReadUpdate reads an .auth file, whose name starts with that of its variable. Checking the
+// signature is left to the firmware.
+func ReadUpdate(file string) (Update, error) {
+	name := filepath.Base(file)
+	variable := Variable(name[:strings.IndexAny(name+".", ".-_")])
+	if !slices.Contains([]Variable{PK, KEK, DB}, variable) {
+		return Update{}, fmt.Errorf("cannot use %s: its name must be that of the variable, as in PK.auth, KEK.auth, db.auth or db-transition.auth", file)
+	}
+	data, err := readSmall(file)
+	if err != nil {
+		return Update{}, err
+	}
+	update, err := parseUpdate(variable, data)
+	if err != nil {
+		return Update{}, fmt.Errorf("cannot use %s: %w", file, err)
+	}
+	return update, nil
+}
+
+func parseUpdate(variable Variable, data []byte) (Update, error) {
+	var header updateHeader
+	size, err := binary.Decode(data, binary.LittleEndian, &header)
+	valueAt := int64(binary.Size(header.Time)) + int64(header.Certificate.Length)
+	if err != nil || string(header.Kind[:]) != kindPKCS7 || valueAt < int64(size) || valueAt > int64(len(data)) {
+		return Update{}, errors.New("it is not a signed update of an EFI variable")
+	}
+	database, err := parseDatabase(data[valueAt:])
+	if err != nil {
+		return Update{}, err
+	}
+	if len(database) == 0 {
+		return Update{}, errors.New("it lists no key")
+	}
+	t := header.Time
+	at := time.Date(int(t.Year), time.Month(t.Month), int(t.Day), int(t.Hour), int(t.Minute), int(t.Second), 0, time.UTC)
+	return Update{Variable: variable, Database: database, time: at, raw: data}, nil
+}
+
+// Write hands the update to the firmware through the efivarfs at dir, unless the variable has
+// that value already.
+func (u Update) Write(dir string) error {
+	current, err := readVariable(os.DirFS(dir), u.Variable)
+	if err != nil {
+		return err
+	}
+	database, _ := parseDatabase(current) // a damaged one is replaced
+	if slices.Equal(database.bytes(), u.Database.bytes()) {
+		return nil
+	}
+	err = writeVariable(filepath.Join(dir, u.Variable.file()), slices.Concat(encode(attributes), u.raw))
+	if errors.Is(err, unix.EACCES) && os.Geteuid() == 0 {
+		err = errors.New("the firmware refuses it: it is not signed by the enrolled keys, or is older than the enrolled one")
+	}
+	if err != nil {
+		return fmt.Errorf("cannot enroll %s: %w", u.Variable, err)
+	}
+	return nil
+}
+
+// writeVariable writes in ONE call, as efivarfs requires.
+func writeVariable(file string, data []byte) error {
+	restore, err := makeMutable(file)
+	if err != nil {
+		return err
+	}
+	defer restore()
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Close())
+}
+
+// makeMutable lifts the flag with which efivarfs protects a variable.
+func makeMutable(file string) (restore func(), err error) {
+	const immutable = 0x10 // FS_IMMUTABLE_FL
+	f, err := os.Open(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return func() {}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	flags, err := unix.IoctlGetUint32(int(f.Fd()), unix.FS_IOC_GETFLAGS)
+	if err != nil || flags&immutable == 0 {
+		return func() {}, f.Close()
+	}
+	if err := unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, int(flags&^immutable)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return func() {
+		_ = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, int(flags)) // the next boot sets it anyway
+		_ = f.Close()
+	}, nil
+}

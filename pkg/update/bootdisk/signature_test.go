@@ -1,0 +1,112 @@
+package bootdisk_test
+
+import (
+	"encoding/binary"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/corebox-os/corebox/pkg/internal/kargs"
+	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
+)
+
+const (
+	secureBootVariable = "SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
+	dbVariable         = "db-d719b2cb-3d3a-4596-a3bc-dad00e67656f"
+	dbxVariable        = "dbx-d719b2cb-3d3a-4596-a3bc-dad00e67656f"
+)
+
+// A secureHost has enrolled an owner's keys.
+type secureHost struct {
+	t     *testing.T
+	keys  *secureboot.Keys
+	vars  fstest.MapFS
+	image string
+}
+
+func newSecureHost(t *testing.T, arguments ...string) secureHost {
+	const timeSize = 16
+	dir := t.TempDir()
+	keys, err := secureboot.Generate(dir, secureboot.KeyOptions{})
+	check(t, err)
+	update, err := os.ReadFile(filepath.Join(dir, "db.auth"))
+	check(t, err)
+	list := update[timeSize+binary.LittleEndian.Uint32(update[timeSize:]):]
+	h := secureHost{t: t, keys: keys, image: filepath.Join(t.TempDir(), "disk.raw"), vars: fstest.MapFS{
+		secureBootVariable: {Data: []byte{6, 0, 0, 0, 1}}, dbVariable: {Data: append([]byte{0x27, 0, 0, 0}, list...)},
+	}}
+	check(t, h.signed("1", arguments...).WriteImage(h.image))
+	return h
+}
+
+func (h secureHost) signed(version string, arguments ...string) (r disktest.Release) {
+	var err error
+	r = release(h.t, version)
+	r.UKI, err = h.keys.SignUKI(r.UKI, secureboot.SignOptions{AddArguments: arguments})
+	check(h.t, err)
+	r.Loader, err = h.keys.SignProgram(r.Loader)
+	check(h.t, err)
+	return r
+}
+
+func (h secureHost) boot(version string) *bootdisk.Disk {
+	d := openImage(h.t, h.image, version)
+	d.SetVariables(h.vars)
+	return d
+}
+
+func TestStagesOnlyWhatTheFirmwareStarts(t *testing.T) {
+	h := newSecureHost(t)
+	d := h.boot("1")
+	check(t, d.Bless())
+	refused := func(what string, err error) {
+		t.Helper()
+		if !errors.Is(err, secureboot.ErrRefused) {
+			t.Errorf("%s: %v", what, err)
+		}
+		state, err := d.State()
+		if err != nil || state.Next != "1" {
+			t.Fatalf("after %s: %+v, %v", what, state, err)
+		}
+	}
+	modified := h.signed("2")
+	modified.UKI[len(modified.UKI)/2] ^= 1
+	modified.Loader[len(modified.Loader)/2] ^= 1
+	for what, r := range map[string]disktest.Release{"unsigned": release(t, "2"), "modified": modified, "another owner's": newSecureHost(t).signed("2")} {
+		refused(what+" kernel", r.Stage(d))
+		refused(what+" loader", d.UpdateLoader(r.Loader))
+	}
+	good := h.signed("2")
+	check(t, good.Stage(d))
+	check(t, d.UpdateLoader(good.Loader))
+	h.vars[dbxVariable] = h.vars[dbVariable]
+	refused("revoked since staging", d.Activate())
+	delete(h.vars, dbxVariable)
+	check(t, d.Activate())
+
+	h.vars[dbxVariable] = h.vars[dbVariable]
+	if err := h.boot("2").Reject(); !errors.Is(err, bootdisk.ErrNoFallback) {
+		t.Errorf("falling back to a revoked version: %v", err)
+	}
+	h.vars[secureBootVariable].Data[4] = 0
+	check(t, release(t, "3").Stage(d))
+}
+
+func TestSignedImageKeepsItsArguments(t *testing.T) {
+	d := newSecureHost(t, "nosmt").boot("1")
+	check(t, d.Bless())
+	check(t, d.ProposeArguments(kargs.Edit{Add: []string{"nosmt"}, Remove: []string{"quiet"}}, false))
+	err := d.ProposeArguments(kargs.Edit{Add: []string{"nosmt", "mitigations=off"}}, false)
+	if err == nil || !strings.Contains(err.Error(), "sign a release with these arguments") {
+		t.Errorf("other arguments: %v", err)
+	}
+	arguments, err := d.Arguments()
+	if err != nil || arguments.Status != bootdisk.Good {
+		t.Errorf("%+v, %v", arguments, err)
+	}
+}

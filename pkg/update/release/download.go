@@ -1,0 +1,102 @@
+package release
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+	"github.com/corebox-os/corebox/pkg/update/payload"
+)
+
+// DownloadOptions may be zero for a directory.
+type DownloadOptions struct {
+	Root     []byte            // the trusted root; nil for a directory's own first one
+	Platform manifest.Platform // "" for the default one
+	Version  string            // "" for the newest that has reached every node of the channel stable
+	// Review is called before the download, with the release and all of its platform. It is optional.
+	Review func(release manifest.Release, all manifest.Manifest) error
+}
+
+// Download verifies a directory, URL or bundle as a node does, and rebuilds one of its releases in
+// an existing slot directory.
+func Download(ctx context.Context, location, slotDir string, o DownloadOptions) (manifest.Release, error) {
+	client, err := openLocation(location, fetch.Config{Root: o.Root})
+	if err != nil {
+		return manifest.Release{}, err
+	}
+	defer func() { _ = client.Close() }()
+	m, err := client.Manifest(ctx)
+	if err != nil {
+		return manifest.Release{}, err
+	}
+	platform := cmp.Or(o.Platform, manifest.DefaultPlatform)
+	version := cmp.Or(o.Version, newestStable(m.For(platform), time.Now()))
+	if version == "" {
+		return manifest.Release{}, fmt.Errorf("cannot choose a release: none for %s has reached every node of the channel stable; name a version", platform)
+	}
+	found, err := findOffered(&m, platform, version)
+	if err != nil {
+		return manifest.Release{}, err
+	}
+	release := *found[0].Release
+	if o.Review != nil {
+		if err := o.Review(release, m.For(platform)); err != nil {
+			return release, err
+		}
+	}
+	full, _ := release.Payload("")
+	file := filepath.Join(slotDir, ".payload")
+	defer func() { _ = os.Remove(file) }()
+	if err := savePayload(ctx, client, full, file); err != nil {
+		return release, fmt.Errorf("cannot download %s: %w", found[0].name(), err)
+	}
+	return release, payload.Extract(ctx, file, full.Info, release.Image, slotDir)
+}
+
+func newestStable(m manifest.Manifest, now time.Time) string {
+	for _, r := range slices.Backward(m.Releases) {
+		rollout, offered := r.Channels["stable"]
+		if offered && r.Withdrawn == "" && rollout.Percent(now) >= 100 {
+			return r.Image.Version
+		}
+	}
+	return ""
+}
+
+func savePayload(ctx context.Context, client *fetch.Client, p manifest.Payload, file string) error {
+	body, err := client.Open(ctx, p, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	f, err := os.Create(file)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, checkHash(body, p))
+	return errors.Join(err, f.Close())
+}
+
+// CheckRepublishes refuses to copy a version from a source to the releases that are published, if
+// their nodes would then skip one that the source requires. Both are of one platform.
+func CheckRepublishes(published, source manifest.Manifest, version string) error {
+	for _, r := range source.Releases {
+		required := r.Image.Version
+		_, present := published.Find(required)
+		onTheWay := r.Required && r.Withdrawn == "" && esp.CompareVersions(required, version) < 0
+		hasOlder := len(published.Releases) > 0 && esp.CompareVersions(published.Releases[0].Image.Version, required) < 0
+		if onTheWay && hasOlder && !present {
+			return fmt.Errorf("cannot publish %s yet: older nodes must install %s first; sign and publish that version", version, required)
+		}
+	}
+	return nil
+}
