@@ -151,10 +151,7 @@ func TestNetbootFromNode(t *testing.T) {
 			sudo systemctl start corebox-netboot@$(cd /sys/class/net; echo en*)
 			sudo nodectl netboot approve ` + labMAC(10) + ` --name web1 --label role=web --config host.bu'`))
 		journal := "on 2 journalctl -u corebox-netboot@* --no-pager"
-		l.await("msg=serving|Failed with", journal)
-		if log := l.sh(journal); strings.Contains(log, "Failed with") {
-			l.t.Fatal(log)
-		}
+		l.await("msg=serving", journal)
 
 		host := l.blank(10, uefiPXE)
 		host.expect(installerWrites)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -113,11 +114,17 @@ func (c netbootVerbs) serve(ctx *ucli.Context) error {
 		return err
 	}
 	defer link.Close()
+	unmark, err := netbootDirOf(ctx).MarkServed()
+	if err != nil {
+		return err
+	}
+	defer unmark()
 	files, err := openRelease(ctx.String("release"))
 	if err != nil {
 		return err
 	}
 	defer files.Close()
+	debug.FreeOSMemory() // of building the image; a server allocates too little for a collection
 
 	log := logrus.New()
 	log.Out = c.Err

@@ -62,6 +62,15 @@ func (d Dir) locked(work func() error) error {
 	return work()
 }
 
+// MarkServed makes Served true, until unmark is called or the process exits.
+func (d Dir) MarkServed() (unmark func(), err error) {
+	lock, err := d.lock(servingLock, unix.LOCK_SH)
+	if err != nil {
+		return nil, fmt.Errorf("cannot store approvals: %w", err)
+	}
+	return func() { _ = lock.Close() }, nil // nothing was written
+}
+
 // Served reports whether a server uses the directory.
 func (d Dir) Served() bool {
 	lock, err := d.lock(servingLock, unix.LOCK_EX|unix.LOCK_NB)

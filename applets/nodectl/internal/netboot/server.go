@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -20,7 +19,6 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/sirupsen/logrus"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
@@ -46,11 +44,6 @@ type Server struct {
 // Serve runs until ctx ends or the link fails, and closes the link.
 func (s *Server) Serve(ctx context.Context, link *Link) error {
 	defer link.Close()
-	serving, err := s.Dir.lock(servingLock, unix.LOCK_SH)
-	if err != nil {
-		return fmt.Errorf("cannot store approvals: %w", err)
-	}
-	defer func() { _ = serving.Close() }() // nothing was written
 	s.prepare(link)
 	return s.run(ctx)
 }
