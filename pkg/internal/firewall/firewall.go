@@ -27,10 +27,17 @@ const (
 	lockFile = runDir + "/lock"
 	// loadedFile has the rules that are in the kernel. The files in /etc may have changed since.
 	loadedFile = runDir + "/loaded.json"
-	// problemFile and checkFile exist only while there is a problem, so a healthy node runs no check.
+	// problemFile and checkFile exist only while the last load has left a problem.
 	problemFile = runDir + "/problem"
 	checkFile   = "/run/corebox/health.d/25-firewall"
+	// kernelCheckFile exists while rules are loaded. It notices that another program has removed them.
+	kernelCheckFile = "/run/corebox/health.d/26-firewall-rules"
 )
+
+// kernelCheck needs root, as reading the kernel's rules does. It leaves a load's problem to checkFile.
+const kernelCheck = `# advisory
+[ -e ` + problemFile + ` ] || [ "$(id -u)" != 0 ] || nodectl firewall >/dev/null
+`
 
 // A Host is the firewall of a node.
 type Host struct{ Root local.Root }
@@ -101,7 +108,10 @@ func (h Host) replace(config rules.Config) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(h.Root.Path(loadedFile), text, 0o600)
+	if err := atomicfile.Write(h.Root.Path(loadedFile), text, 0o600); err != nil {
+		return err
+	}
+	return h.writeCheck(kernelCheckFile, kernelCheck)
 }
 
 // complete adds the rules that keep the cluster working and, after a mistake, the owner's way in.
@@ -124,6 +134,9 @@ func (h Host) complete(config rules.Config) []rules.Rule {
 func (h Host) remove() error {
 	if err := deleteTable(); err != nil {
 		return fmt.Errorf("cannot unload the firewall: %w", err)
+	}
+	if err := os.RemoveAll(h.Root.Path(kernelCheckFile)); err != nil {
+		return err
 	}
 	return os.RemoveAll(h.Root.Path(loadedFile))
 }
@@ -161,10 +174,15 @@ func (h Host) setProblem(problem error) error {
 	if err := atomicfile.Write(text, []byte(problem.Error()+"\n"), 0o644); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(check), 0o755); err != nil {
+	return h.writeCheck(checkFile, "# advisory\ncat "+problemFile+"; false\n")
+}
+
+func (h Host) writeCheck(file, script string) error {
+	path := h.Root.Path(file)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(check, []byte("# advisory\ncat "+problemFile+"; false\n"), 0o644)
+	return os.WriteFile(path, []byte(script), 0o644)
 }
 
 // HasProblem reports whether the last load failed, or skipped rules.
