@@ -75,7 +75,7 @@ func BenchmarkEngines(b *testing.B) {
 	const memory = "memory of the engine with a container, MB"
 	if regexp.MustCompile(*only).MatchString(memory) {
 		time.Sleep(15 * time.Second) // until all have come to rest
-		printTimes(memory, []float64{0.25}, []string{"docker"}, idle(b, ours.side), idle(b, docker.side))
+		printTimes(memory, []float64{0.4}, []string{"docker"}, idle(b, ours.side), idle(b, docker.side))
 	}
 }
 
