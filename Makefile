@@ -27,7 +27,7 @@ $(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh
+.PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
@@ -78,6 +78,11 @@ compat-box: needs build ## run the moby, Kubernetes and OCI test suites against 
 
 compat-box-peer: compat-box ## also run them against dockerd and containerd, and record the results in docs/compat-*.txt
 	go test -count=1 -timeout 90m ./scripts/box/same -run '^Test(Kubernetes|Moby)$$' -all -peer
+
+compat-kubernetes: needs disk ## run Kubernetes' conformance suite on two nodes in namespaces; run=REGEXP selects tests
+	@scripts/install-needs full
+	@scripts/kubernetes/e2e/build
+	go test -count=1 -v -timeout 6h -tags $(TAGS),full ./scripts/kubernetes -run '^TestKubernetesConformance$$' -focus '$(run)'
 
 compat-kv: needs build ## run etcd's own end-to-end tests against kvd
 	@scripts/kv/peers/build

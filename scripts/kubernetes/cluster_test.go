@@ -40,13 +40,14 @@ type cluster struct {
 	root       string // the image's, mounted
 	programs   string // Kubernetes'
 	repository *release.Repository
-	nodes      []*node
+	nodes      []*node // the replicas, and then one watcher
+	replicas   int
 }
 
-// newCluster returns a corebox cluster of three replicas and a watcher, which have Kubernetes' images.
-func newCluster(t *testing.T) *cluster {
+// newCluster returns a corebox cluster of some replicas and a watcher, which have Kubernetes' images.
+func newCluster(t *testing.T, replicas int) *cluster {
 	dir, err := os.MkdirTemp("", "kubernetes")
-	c := &cluster{t: t, dir: dir, root: dir + "/root"}
+	c := &cluster{t: t, dir: dir, root: dir + "/root", replicas: replicas}
 	c.check(err)
 	t.Cleanup(func() { c.check(os.RemoveAll(dir)) })
 	c.programs = os.Getenv(programsVariable)
@@ -57,7 +58,7 @@ func newCluster(t *testing.T) *cluster {
 	c.serve()
 	c.serveDNS()
 
-	for range 4 {
+	for range replicas + 1 {
 		c.addNode()
 	}
 	for _, n := range c.nodes {
@@ -67,12 +68,12 @@ func newCluster(t *testing.T) *cluster {
 		n.await("", "test -e /run/corebox/blessed")
 	}
 	first := c.nodes[0]
-	first.run("nodectl init --replicas 3; nodectl settings --heartbeat 10s")
+	first.run(fmt.Sprintf("nodectl init --replicas %d; nodectl settings --heartbeat 10s", replicas))
 	token := first.run("nodectl ticket --uses 3 2>/dev/null")
 	for _, n := range c.nodes[1:] {
 		n.run("nodectl join " + token)
 	}
-	first.awaitLines(3, "healthy +voter", "nodectl nodes")
+	first.awaitLines(replicas, "healthy +voter", "nodectl nodes")
 	c.importImages()
 	return c
 }
@@ -160,7 +161,7 @@ func (c *cluster) importImages() {
 		case "coredns":
 			entrypoint = `--change 'ENTRYPOINT ["coredns"]'`
 		default:
-			nodes = c.nodes[:3]
+			nodes = c.nodes[:c.replicas]
 		}
 		c.host("sh", append([]string{"testdata/image.sh", c.dir + "/www/image.tar"}, files...)...)
 		for _, n := range nodes {
@@ -174,7 +175,11 @@ func (c *cluster) installKubernetes() {
 	first := c.nodes[0]
 	config := regexp.MustCompile(`source: https://\S+/`).ReplaceAllString(c.read("../../docs/kubernetes.bu"), "source: http://"+gateway+"/")
 	c.write(first.dir+"/var/root/kubernetes.bu", config)
-	c.t.Log(first.run(c.excerpt("kubernetes.md", "(?s)```sh\n(sudo nodectl label.*?)```")))
+	commands := c.excerpt("kubernetes.md", "(?s)```sh\n(sudo nodectl label.*?)```")
+	if c.replicas == 1 {
+		commands = regexp.MustCompile(`(?s)node2 .*node4 `).ReplaceAllString(commands, "node2 ") // is the worker
+	}
+	c.t.Log(first.run(commands))
 	for _, n := range c.nodes {
 		n.await("", "test -e /var/lib/kubelet/joined")
 	}
@@ -188,9 +193,10 @@ func (c *cluster) installKubernetes() {
 func (c *cluster) awaitReady() {
 	c.t.Helper()
 	first := c.nodes[0]
-	first.awaitLines(4, " Ready ", "kubectl get nodes")
-	first.awaitLines(3, "6443/tcp", "nodectl services kube-apiserver")
-	first.awaitLines(15, "1/1 +Running", "kubectl get pods -n kube-system") // 3 times 3 static pods, 4 kube-proxies, 2 of CoreDNS
+	first.awaitLines(len(c.nodes), " Ready ", "kubectl get nodes")
+	first.awaitLines(c.replicas, "6443/tcp", "nodectl services kube-apiserver")
+	staticPods, proxies, dnsServers := 3*c.replicas, len(c.nodes), 2
+	first.awaitLines(staticPods+proxies+dnsServers, "1/1 +Running", "kubectl get pods -n kube-system")
 }
 
 // excerpt returns the first group of a pattern in a file of docs.

@@ -13,7 +13,7 @@ import (
 
 // TestKubernetesCluster takes one cluster through all steps, because starting it is the expensive part.
 func TestKubernetesCluster(t *testing.T) {
-	c := newCluster(t)
+	c := newCluster(t, 3)
 	c.step("group config", c.installKubernetes)
 	c.step("Services and DNS", c.checkServices)
 	c.step("keys", c.checkKeys)
