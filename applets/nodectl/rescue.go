@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/node/etc"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -40,6 +41,7 @@ func recoveryCommands(call *cli.Call) []*ucli.Command {
 			},
 		},
 		stateCommand(c),
+		openStateCommand(call),
 		checkCommand(),
 		{Name: "diagnose", Hidden: true, Action: c.diagnose},
 	}
@@ -127,6 +129,10 @@ func (c configVerbs) findNetwork(n *provision.Node) error {
 
 // admitConfigKeys lets the administrators of the config sources log in as core.
 func (c configVerbs) admitConfigKeys(ctx context.Context, n *provision.Node) error {
+	if encryption.Unsealed() {
+		_, _ = fmt.Fprintln(c.Err, "STATE is unlocked, so the config sources, which are unsigned, are not read")
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	_ = n.Run("modprobe", "qemu_fw_cfg") // fails only where it is of no use

@@ -17,8 +17,8 @@ import (
 
 func stateCommand(c configVerbs) *ucli.Command {
 	return &ucli.Command{
-		Name: "state", Usage: "Repair or trim STATE, the file system at /var", Description: "sudo nodectl state repair",
-		Subcommands: []*ucli.Command{
+		Name: "state", Usage: "Repair, trim or unlock STATE, the file system at /var", Description: "sudo nodectl state repair",
+		Subcommands: append([]*ucli.Command{
 			{
 				Name: "repair", Usage: "Run e2fsck and accept all of its repairs; STATE must not be in use", Description: "sudo nodectl state repair",
 				Action: c.onNode(0, c.repairState),
@@ -26,7 +26,7 @@ func stateCommand(c configVerbs) *ucli.Command {
 				Name: "trim", Usage: "Discard the unused blocks (run weekly by corebox-trim.service)", Description: "sudo nodectl state trim",
 				Action: c.onNode(0, c.trimState),
 			},
-		},
+		}, c.encryptionCommands()...),
 	}
 }
 

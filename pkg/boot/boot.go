@@ -22,6 +22,7 @@ const sysroot = "/sysroot"
 // A boot is under way; its fields are filled by one step for the next ones.
 type boot struct {
 	*console
+	crypt
 	options Options
 	drivers []string // modules that may be needed to see the disk
 	slot    slot

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
+	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
 )
 
 // RepairState repairs the file system of STATE with e2fsck, whose messages go to output. It
@@ -36,6 +37,9 @@ func idleState() (string, error) {
 	}
 	if _, err := os.Stat(lost); errors.Is(err, fs.ErrNotExist) {
 		return "", errors.New("it is in use as /var; run 'sudo nodectl rescue reboot' first")
+	}
+	if device == handover.Device && !exists(device) {
+		return "", errors.New("it is encrypted and locked; run 'sudo nodectl state unlock' with the recovery key first")
 	}
 	return device, nil
 }

@@ -27,6 +27,10 @@ func (b *boot) salvageState() {
 	const dir = "/salvage"
 	if err := mountReadOnly(dir); err != nil {
 		b.say(note, "cannot read the host keys from STATE: %v", err)
+		if b.encrypted {
+			b.salvageLocked()
+			return
+		}
 		if b.rescue == noRescue {
 			b.rescue = rescueFacts{chosen: b.options.Rescue}.reason()
 		}
@@ -36,7 +40,7 @@ func (b *boot) salvageState() {
 	if b.rescue == noRescue {
 		b.decideRescue(dir)
 	}
-	s := salvage{from: dir, to: varDir, defaults: etcDir, network: "/run/systemd/network", keys: b.rescueAllowed}
+	s := salvage{from: dir, to: varDir, defaults: etcDir, network: "/run/systemd/network", keys: b.rescueAllowed || b.unsealed}
 	if b.rescue != noRescue {
 		s.network, s.hostname = SavedNetwork, true
 	}
@@ -98,10 +102,10 @@ func (s salvage) run() error {
 	return problems
 }
 
-func (s salvage) copyKeys() error {
+func (s salvage) adminKeys() ([]byte, error) {
 	root, err := os.OpenRoot(s.from)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = root.Close() }()
 	var keys []byte
@@ -111,8 +115,13 @@ func (s salvage) copyKeys() error {
 			keys = append(append(keys, text...), '\n')
 		}
 	}
+	return keys, nil
+}
+
+func (s salvage) copyKeys() error {
+	keys, err := s.adminKeys()
 	if keys == nil {
-		return nil
+		return err
 	}
 	dir := filepath.Join(s.to, importsDir, "ssh/authorized_keys.d")
 	if err := os.MkdirAll(dir, 0o755); err != nil {

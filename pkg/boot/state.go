@@ -74,6 +74,9 @@ func (b *boot) openState() error {
 		return fmt.Errorf("cannot find STATE: %s has no partition of the type %v", b.slot.path, gpt.Var)
 	}
 	path := disk.Partition(b.slot.path, p.Number)
+	if encrypted, err := b.openEncrypted(p, path); encrypted {
+		return err
+	}
 	if err := os.Symlink(path, stateLink); err != nil {
 		return fmt.Errorf("cannot record the device of STATE: %w", err)
 	}

@@ -12,6 +12,7 @@ const systemd = "/sbin/init"
 
 // switchRoot makes the slot the root of everything and becomes systemd.
 func (b *boot) switchRoot() error {
+	b.latch()
 	if _, err := os.Lstat(sysroot + systemd); err != nil {
 		return fmt.Errorf("cannot start systemd: %w", err)
 	}
@@ -37,7 +38,7 @@ func (b *boot) switchRoot() error {
 	if err := unix.Chroot("."); err != nil {
 		return fmt.Errorf("cannot enter the new root: %w", err)
 	}
-	err := unix.Exec(systemd, []string{systemd}, environment())
+	err := unix.Exec(systemd, []string{systemd}, b.systemdEnvironment())
 	return fmt.Errorf("cannot start systemd: %w", err)
 }
 

@@ -32,7 +32,8 @@ func (l *loader) butaneHeader(root *node) {
 	if slices.Contains([]string{"x86_64", "aarch64"}, bootDevice.Get("layout").Value()) {
 		bootDevice.Take("layout")
 	}
-	l.refuse(bootDevice, "the system's partitions cannot be mirrored or encrypted; data disks can have storage.raid and storage.luks")
+	l.bootDeviceLUKS(root, bootDevice.Take("luks"))
+	l.refuse(bootDevice, "the system's partitions cannot be mirrored; data disks can have storage.raid")
 	l.refuse(root.Take("grub"), "the boot menu has no users or passwords")
 	l.mountUnits(root)
 	l.quadlets(root)

@@ -46,6 +46,8 @@ type Config struct {
 	Contents, Appended map[string][]byte
 	// VolumeKeys holds the key files of storage.luks, by the name of the volume.
 	VolumeKeys map[string][]byte
+	// Encryption is set if STATE is to be encrypted.
+	Encryption *Encryption
 	// Partial is set if a remote config was not fetched, so that names may be undefined.
 	Partial bool
 	// OwnsParents lists the files whose owner also gets the directories that are made for them.
@@ -104,6 +106,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 		}
 	}
 	c.VolumeKeys = l.volumeKeys(c)
+	l.encryptState(c)
 	l.completeNetwork(c)
 	return c
 }

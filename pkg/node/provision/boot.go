@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -43,7 +44,7 @@ type boot struct {
 	report  document.Report
 	// admitted are the users who have the keys of a config that was refused.
 	admitted []string
-	// rebooting says that the boot ends here, for the kernel arguments of the config.
+	// rebooting says that the boot ends here, to encrypt STATE or for the kernel arguments of the config.
 	rebooting bool
 	// holdState leaves the boot disk's free space to the config of a later boot.
 	holdState bool
@@ -95,6 +96,12 @@ func (b *boot) run(ctx context.Context) (err error) {
 		b.holdState = true // until a config has been read
 		err = b.provision(ctx)
 	}
+	if b.rebooting { // to encrypt STATE
+		return err
+	}
+	if err == nil {
+		err = b.finishEncryption()
+	}
 	b.tellPlatform(ctx, err) // also if it was provisioned earlier: power may have failed before the report
 	if err == nil || !b.holdState {
 		b.growState()
@@ -111,8 +118,13 @@ func (b *boot) run(ctx context.Context) (err error) {
 	return os.WriteFile(b.path(firstBootFlag), nil, 0o644)
 }
 
-func (b *boot) provision(ctx context.Context) error {
-	data, err := b.find(ctx)
+func (b *boot) provision(ctx context.Context) (err error) {
+	data, err := b.findTrusted(func() (source.Data, error) { return b.find(ctx) })
+	defer func() {
+		if err != nil {
+			b.noteUse(data)
+		}
+	}()
 	if err != nil {
 		return err
 	}
@@ -141,6 +153,12 @@ func (b *boot) provision(ctx context.Context) error {
 		keepAccess(c)
 	}
 	changes, err := b.plan(d, c, false, &b.report)
+	if err == nil {
+		err = b.encryptState(c, data)
+	}
+	if b.rebooting {
+		return err
+	}
 	if err == nil && usesDisks(c) {
 		err = b.applyWithDisks(ctx, d, c, data)
 	} else if err == nil {
@@ -226,6 +244,9 @@ func (n *Node) Complete() error {
 
 // Reset reboots into a first boot, which erases STATE.
 func (n *Node) Reset() error {
+	if n.exists(handover.PartitionLink) {
+		return n.resetEncrypted()
+	}
 	if n.exists(stateLost) {
 		return fmt.Errorf("cannot reset: STATE is not mounted; see %s", stateLost)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 	"github.com/corebox-os/corebox/pkg/node/source"
@@ -36,6 +37,7 @@ func Local(log io.Writer) (*Node, error) {
 	if !live.Active() {
 		n.grow = n.disks().GrowState
 	}
+	n.encrypter, n.replaceSeed = encryption.Host{}, source.ReplaceSeed
 	reported := time.Now()
 	n.Host = source.Host{
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",

@@ -41,6 +41,8 @@ type Node struct {
 	// StageArguments makes the next boot try new kernel arguments, if there are any. It may be nil.
 	StageArguments func() (staged bool, err error)
 
+	encrypter       encrypter                     // nil for a node in a directory
+	replaceSeed     func(config []byte) error     // source.ReplaceSeed, if there is an encrypter
 	listCards       func() (network.Cards, error) // nil for a node that has none to look at
 	grow            func() error                  // extends STATE's filesystem; nil for a node in a directory
 	staticAddresses []netip.Addr                  // of a network that is only now coming up
@@ -142,6 +144,9 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 		state.Storage = string(storage)
 	} else if usesDisks(c) && state.Storage != string(storage) {
 		report.Errorf(c.At("storage.filesystems"), "disks and filesystems are set up only at the first boot; leave them as they were, or use mkfs.ext4 and a mount unit")
+	}
+	if inService {
+		n.checkEncryption(c, report)
 	}
 	groups, _, err := n.groups()
 	if err != nil {

@@ -112,6 +112,9 @@ func (d *Disk) Stage(version, rootHash string, uki *io.SectionReader) error {
 		if err := d.checkSignature("the kernel image", uki); err != nil {
 			return err
 		}
+		if err := CheckOpensState(version); err != nil {
+			return err
+		}
 		if err := d.checkRoot(s, image.RootHash); err != nil {
 			return fmt.Errorf("slot %s: %w", s.name, err)
 		}

@@ -20,6 +20,9 @@ func (d *Disk) Activate() error {
 		if s.status == Empty {
 			return fmt.Errorf("slot %s is empty", s.name)
 		}
+		if err := CheckOpensState(s.image.Version); err != nil {
+			return err
+		}
 		if err := d.checkNoDefault(v); err != nil {
 			return err
 		}

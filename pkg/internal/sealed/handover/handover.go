@@ -19,7 +19,7 @@ const (
 	Device = "/dev/mapper/" + Name
 )
 
-// What init leaves in /run.
+// What init and nodectl leave in /run.
 const (
 	// PartitionLink is a symlink to STATE's partition. It exists only if that is encrypted.
 	PartitionLink = "/run/corebox/state-encrypted"
@@ -33,6 +33,9 @@ const (
 	FailedFile = "/run/corebox/state-not-encrypted"
 	// AccessDir has, in the layout of a STATE, what the header offers to a locked node.
 	AccessDir = "/run/corebox/state-access"
+
+	// DepositFile has the sealed.Deposit that noded leaves with the cluster. Only root may read it.
+	DepositFile = "/run/corebox/state-deposit.json"
 
 	// PolicyKeyFile is the boot image's .pcrpkey, where systemd's own initramfs puts it.
 	PolicyKeyFile = "/run/systemd/tpm2-pcr-public-key.pem"

@@ -17,6 +17,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
+	"github.com/corebox-os/corebox/pkg/internal/luks"
+	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/toolsimage"
 )
 
@@ -49,29 +51,49 @@ func RunTool(ctx context.Context, name string, args ...string) error {
 	return nil
 }
 
-// statePartition returns STATE's block device. There is none while /var is in memory.
-func (h Host) statePartition() (block.Device, bool) {
+// stateDevices returns STATE's partition, and the device that has its filesystem: the same, or
+// the open volume of an encrypted STATE. There are none while /var is in memory.
+func (h Host) stateDevices() (partition, holder block.Device, found bool) {
 	var stat unix.Stat_t
 	if err := unix.Stat(h.State, &stat); err != nil {
-		return block.Device{}, false
+		return partition, holder, false
 	}
 	all, _ := block.Host().Devices() // find reports the error
 	for _, d := range all {
-		if unix.Mkdev(d.Major, d.Minor) == stat.Dev && d.Partition > 0 {
-			return d, true
+		if unix.Mkdev(d.Major, d.Minor) == stat.Dev {
+			partition, holder = d, d
 		}
 	}
-	return block.Device{}, false
+	for _, d := range all {
+		if holder.Path == handover.Device && slices.Contains(holder.Parents, d.Name) {
+			partition = d
+		}
+	}
+	return partition, holder, partition.Partition > 0
+}
+
+// headerOf returns how much of STATE's partition lies before the device with its filesystem.
+func headerOf(holder block.Device) int64 {
+	if holder.Path == handover.Device {
+		return luks.DataOffset
+	}
+	return 0
 }
 
 // GrowState extends STATE's filesystem over its partition. init leaves that undone until the
 // first boot has had its chance to add partitions.
 func (h Host) GrowState() error {
-	state, found := h.statePartition()
+	state, holder, found := h.stateDevices()
 	if !found {
 		return nil
 	}
-	if err := ext4.Grow(h.State, state.Size); err != nil {
+	size := state.Size - headerOf(holder)
+	if size != holder.Size { // the config has resized the partition below the open volume
+		if err := dm.ResizeCrypt(handover.Name, size); err != nil {
+			return err
+		}
+	}
+	if err := ext4.Grow(h.State, size); err != nil {
 		return err
 	}
 	if quota.Check(h.State) != nil { // made without project quotas

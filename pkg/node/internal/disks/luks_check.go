@@ -8,6 +8,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
@@ -35,8 +36,8 @@ func hasKeyFile(l types.Luks) bool { return value(l.KeyFile.Source) != "" }
 func checkLUKS(at locator, s types.Storage, index int, report *document.Report) {
 	l := s.Luks[index]
 	switch {
-	case l.Name == "root":
-		report.Errorf(at("name"), "not supported: the root filesystem and STATE cannot be encrypted, and /dev/mapper/root is the system's")
+	case l.Name == "root" || l.Name == handover.Name:
+		report.Errorf(at("name"), "/dev/mapper/%s is the system's", l.Name)
 	case l.Name == "control" || !validName(l.Name, maxVolumeName):
 		report.Errorf(at("name"), "expected up to %d letters, digits, '_', '.' and '-' that begin with a letter or a digit, other than control", maxVolumeName)
 	}
@@ -58,9 +59,6 @@ func checkLUKS(at locator, s types.Storage, index int, report *document.Report) 
 }
 
 func checkLUKSFeatures(at locator, l types.Luks, report *document.Report) {
-	if l.Clevis.IsPresent() {
-		report.Errorf(at("clevis"), "not supported: unlocking by a TPM or Tang; use a key file, or leave both out for a generated key")
-	}
 	if l.Cex.IsPresent() {
 		report.Errorf(at("cex"), "not supported: IBM's Crypto Express cards")
 	}

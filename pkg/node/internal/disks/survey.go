@@ -24,6 +24,7 @@ import (
 type Work struct {
 	host     Host
 	state    block.Device // STATE's partition
+	holder   block.Device // of STATE's filesystem
 	bootDisk string       // "" if STATE is not mounted
 
 	tables  []table
@@ -54,8 +55,8 @@ type extent struct {
 // Survey compares a config with the disks. It only reads.
 func (h Host) Survey(c *config.Config, report *document.Report) *Work {
 	w := &Work{host: h}
-	if state, found := h.statePartition(); found {
-		w.state, w.bootDisk = state, diskOf(state)
+	if state, holder, found := h.stateDevices(); found {
+		w.state, w.holder, w.bootDisk = state, holder, diskOf(state)
 	}
 	for i, d := range c.Storage.Disks {
 		at := entry(c, "disks", i)("device")
@@ -172,7 +173,7 @@ func (w *Work) surveyBootDisk(given types.Disk) (renumbered []string, err error)
 		return nil, err
 	}
 	var filesystemSize int64
-	err = open(w.state.Path, os.O_RDONLY, func(d *disk.Disk) (err error) {
+	err = open(w.holder.Path, os.O_RDONLY, func(d *disk.Disk) (err error) {
 		filesystemSize, err = ext4.SizeOf(d)
 		return err
 	})
@@ -180,7 +181,7 @@ func (w *Work) surveyBootDisk(given types.Disk) (renumbered []string, err error)
 		return nil, err
 	}
 	t.old = slices.Clone(t.Partitions)
-	renumbered, err = arrangeBootDisk(t.Table, w.state.Partition, filesystemSize, given.Partitions)
+	renumbered, err = arrangeBootDisk(t.Table, w.state.Partition, headerOf(w.holder)+filesystemSize, given.Partitions)
 	if err != nil {
 		return nil, err
 	}

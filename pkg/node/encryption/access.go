@@ -1,0 +1,168 @@
+package encryption
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/boot"
+	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/internal/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/tpm"
+)
+
+// noticeFile is shown above the login prompt of every console.
+const noticeFile = "/run/issue.d/40-recovery-key.issue"
+
+type (
+	// Access is what makes a locked node reachable. It is stored in clear.
+	Access = sealed.Access
+	// A Cluster is where a locked node asks for approval.
+	Cluster = sealed.Cluster
+)
+
+// ReadAccess collects the Access of the running node, but for its cluster.
+func ReadAccess() (Access, error) {
+	keys, err := boot.AdminKeys()
+	if err != nil {
+		return Access{}, fmt.Errorf("cannot read the administrators' SSH keys: %w", err)
+	}
+	given, _ := os.ReadFile(handover.SystemCredentials + "/ssh.authorized_keys.core") // most nodes have none
+	id, _ := os.ReadFile("/etc/machine-id")                                           // init makes one
+	return Access{
+		MachineID: strings.TrimSpace(string(id)), Keys: withoutComments(string(keys) + "\n" + string(given)),
+		Network: publicNetwork(os.DirFS("/etc/systemd/network")), NoRescue: exists("/etc/corebox/no-rescue"),
+	}, nil
+}
+
+func withoutComments(text string) string {
+	var kept strings.Builder
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' && line[0] != ';' {
+			kept.WriteString(line + "\n")
+		}
+	}
+	return kept.String()
+}
+
+// publicNetwork returns networkd's files, except those with a key or a password in them.
+func publicNetwork(dir fs.FS) map[string]string {
+	files := map[string]string{}
+	for _, pattern := range []string{"*.network", "*.netdev", "*.link", "*.d/*.conf"} {
+		names, _ := fs.Glob(dir, pattern) // the pattern is valid
+		for _, name := range names {
+			data, err := fs.ReadFile(dir, name)
+			text := withoutComments(string(data))
+			if err == nil && !hasSecret(text) {
+				files[name] = text
+			}
+		}
+	}
+	return files
+}
+
+func hasSecret(text string) bool {
+	return slices.ContainsFunc(strings.Split(text, "\n"), func(line string) bool {
+		setting, _, _ := strings.Cut(strings.ToLower(line), "=")
+		return strings.Contains(setting, "key") || strings.Contains(setting, "password") || strings.Contains(setting, "token")
+	})
+}
+
+// Sync brings the header up to date on a node that the TPM has unlocked, and leaves the node key
+// for noded to deposit with the cluster.
+func Sync(a Access) error {
+	policy, err := currentPolicy()
+	if err != nil {
+		return err
+	}
+	return withVolume(func(v *sealed.Volume) error {
+		if a.Keys != "" { // somebody can log in, and store data
+			if err := v.Use(); err != nil {
+				return err
+			}
+		}
+		if err := v.Settle(policy); err != nil {
+			return err
+		}
+		if err := remind(v); err != nil {
+			return err
+		}
+		if err := leaveDeposit(v, policy); err != nil {
+			return err
+		}
+		if err := v.SetAccess(a); err != nil {
+			return fmt.Errorf("cannot store the SSH keys and the network files for a locked boot: %w", err)
+		}
+		return nil
+	})
+}
+
+func leaveDeposit(v *sealed.Volume, policy tpm.Policy) error {
+	deposit, err := v.Deposit(policy)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(deposit)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(handover.DepositFile, text, 0o600)
+}
+
+func remind(v *sealed.Volume) error {
+	if v.Recovery() != sealed.Unseen {
+		return os.RemoveAll(noticeFile)
+	}
+	const text = "Nobody has saved the recovery key of this node's encrypted STATE: run 'sudo nodectl state recovery-key'.\n\n"
+	if err := os.MkdirAll(path.Dir(noticeFile), 0o755); err != nil {
+		return err
+	}
+	return atomicfile.Write(noticeFile, []byte(text), 0o644)
+}
+
+// OfferAccess writes the Access in a partition's header to where init takes it from.
+func OfferAccess(partition string) error {
+	return withPartition(partition, func(d *disk.Disk) error {
+		v, err := sealed.Open(d, d.Size)
+		if err != nil {
+			return err
+		}
+		return writeAccess(handover.AccessDir, v.Access())
+	})
+}
+
+// writeAccess lays the files out as a STATE has them. Their names may be an attacker's.
+func writeAccess(dir string, a Access) error {
+	const etc = "lib/corebox/overlay/current/upper/"
+	files := map[string]string{etc + "ssh/authorized_keys.d/core": a.Keys}
+	if a.MachineID != "" {
+		files["lib/corebox/machine-id"] = a.MachineID + "\n"
+	}
+	if a.NoRescue {
+		files[etc+"corebox/no-rescue"] = ""
+	}
+	for name, text := range a.Network {
+		if filepath.IsLocal(name) {
+			files[etc+"systemd/network/"+name] = text
+		}
+	}
+	var problems []error // each file that is written helps
+	for name, text := range files {
+		name = path.Join(dir, name)
+		err := os.MkdirAll(path.Dir(name), 0o755)
+		if err == nil {
+			err = os.WriteFile(name, []byte(text), 0o644)
+		}
+		problems = append(problems, err)
+	}
+	return errors.Join(problems...)
+}

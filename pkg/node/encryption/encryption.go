@@ -1,0 +1,109 @@
+// Package encryption manages the encrypted STATE of the running node: it connects the format in
+// package sealed to the partition, the TPM and the device mapper. init calls Start through
+// nodectl; provisioning and `nodectl state` call the rest. All of it needs root.
+package encryption
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/dm"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/internal/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/tpm"
+)
+
+// ErrPlain says that STATE is not encrypted.
+var ErrPlain = errors.New("STATE is not encrypted; boot_device.luks in the config of a first boot encrypts it")
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// Encrypted reports whether this node's STATE is.
+func Encrypted() bool { return exists(handover.PartitionLink) }
+
+// Unsealed reports whether the TPM has opened STATE in this boot. Nothing unsigned may then admit a login.
+func Unsealed() bool { return exists(handover.UnlockedFile) }
+
+// withPartition keeps other callers from changing the header meanwhile.
+func withPartition(link string, use func(*disk.Disk) error) error {
+	lock, err := os.OpenFile("/run/corebox/state-header.lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }()
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return fmt.Errorf("cannot lock the header of STATE: %w", err)
+	}
+	d, err := disk.Open(link, os.O_RDWR)
+	if err != nil {
+		return fmt.Errorf("cannot open STATE: %w", err)
+	}
+	defer func() { _ = d.Close() }() // every write is synced
+	return use(d)
+}
+
+// withVolume gives use the volume, with its key if it is open.
+func withVolume(use func(*sealed.Volume) error) error {
+	if !Encrypted() {
+		return ErrPlain
+	}
+	return withPartition(handover.PartitionLink, func(d *disk.Disk) error {
+		v, err := sealed.Open(d, d.Size)
+		if err != nil {
+			return fmt.Errorf("cannot read the header of STATE: %w", err)
+		}
+		if !isOpen() {
+			return use(v)
+		}
+		key, err := dm.CryptKey(handover.Name)
+		if err != nil {
+			return err
+		}
+		if err := v.UseKey(key); err != nil {
+			return err
+		}
+		return use(v)
+	})
+}
+
+// isOpen reports whether STATE is unlocked, by the TPM or by Unlock.
+func isOpen() bool { return exists(handover.Device) }
+
+// describeBoot reads what the stub has left in two files, which an unsigned image lacks.
+func describeBoot(keyFile, signaturesFile string) (tpm.Boot, error) {
+	const variable, valueAt = esp.Vars + "/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c", 4
+	var b tpm.Boot
+	var secureBoot []byte
+	for path, content := range map[string]*[]byte{variable: &secureBoot, keyFile: &b.PolicyKey, signaturesFile: &b.Signatures} {
+		data, err := os.ReadFile(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return b, err
+		}
+		*content = data
+	}
+	b.SecureBoot = len(secureBoot) > valueAt && secureBoot[valueAt] == 1
+	return b, nil
+}
+
+// currentPolicy is the policy of this boot.
+func currentPolicy() (tpm.Policy, error) {
+	b, err := describeBoot(handover.PolicyKeyFile, "")
+	if err != nil {
+		return tpm.Policy{}, err
+	}
+	t, err := tpm.Open()
+	if err != nil {
+		return tpm.Policy{}, err
+	}
+	defer func() { _ = t.Close() }()
+	return t.Policy(b)
+}
