@@ -55,7 +55,11 @@ func loadModules(root string) error {
 	if err := unix.Uname(&name); err != nil {
 		return err
 	}
-	modules, err := kmod.Open(filepath.Join(root, "usr/lib/modules", unix.ByteSliceToString(name.Release[:])), kmod.Config{})
+	config, err := kmod.ReadConfig(nil, "")
+	if err != nil {
+		return err
+	}
+	modules, err := kmod.Open(filepath.Join(root, "usr/lib/modules", unix.ByteSliceToString(name.Release[:])), config)
 	if err != nil {
 		return fmt.Errorf("cannot load dm-crypt: %w", err)
 	}
