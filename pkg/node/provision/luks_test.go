@@ -23,7 +23,8 @@ func TestLUKSVerdicts(t *testing.T) {
 		{luksConfig(key+", clevis: {tpm2: false}, options: []", ""), ""},
 		{luksConfig("key_file: {source: 'https://example.com/key'}", ""), "not checked offline"},
 		{luksConfig("key_file: {inline: ''}", ""), "error: between 1 byte"},
-		{luksConfig("clevis: {tpm2: true}", ""), "error: a TPM or Tang"},
+		{luksConfig("clevis: {tpm2: true}", ""), "and so is encrypted too"},
+		{luksConfig("clevis: {tang: [{url: 'http://a', thumbprint: a}]}", ""), "error: Tang servers"},
 		{luksConfig("cex: {enabled: true}", ""), "error: Crypto Express"},
 		{luksConfig("options: [--cipher, a]", ""), "error: no cryptsetup"},
 		{luksConfig("open_options: [--perf-no_read_workqueue]", ""), "error: no cryptsetup"},
@@ -35,12 +36,12 @@ func TestLUKSVerdicts(t *testing.T) {
 		{luksConfig("", inside("format: ext4, path: /var")), "error: /var is in use"},
 		{luksConfig("", "raid: [{name: a, level: raid0, devices: [/dev/mapper/data]}]"), "error: encrypt the array"},
 		{luksConfig("", "disks: [{device: /dev/mapper/data}]"), "error: encrypt each partition"},
-		{named("root", "/dev/vdb"), "error: cannot be encrypted"},
+		{named("root", "/dev/vdb"), "error: stands for the partition STATE"},
+		{named("corebox-state", "/dev/vdb"), "error: is the system's"},
 		{named("control", "/dev/vdb"), "error: other than control"},
 		{named("'..'", "/dev/vdb"), "error: expected up to 64"},
 		{named("a", "/dev/disk/by-partlabel/STATE"), "error: cannot be formatted, encrypted"},
 		{named("a", "/dev/mapper/a"), "error: inside another"},
-		{"boot_device: {luks: {tpm2: true}}", "error: cannot be mirrored or encrypted"},
 	})
 }
 
