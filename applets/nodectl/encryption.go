@@ -41,7 +41,8 @@ func (c configVerbs) encryptionCommands() []*ucli.Command {
 			Name: "unlock", Usage: "Read the recovery key, and open a locked STATE for 'state repair' or 'rescue mount'", Description: "sudo nodectl state unlock",
 			Action: c.onNode(0, c.unlockState),
 		},
-		{Name: "sync", Hidden: true, Action: c.onNode(0, syncState)}, // for corebox-state-sync.service
+		{Name: "sync", Hidden: true, Action: c.onNode(0, syncState)},  // for corebox-state-sync.service
+		{Name: "appeal", Hidden: true, Action: c.onNode(0, c.appeal)}, // for corebox-unlock.service
 	}
 }
 
@@ -60,10 +61,6 @@ func openStateCommand(c *cli.Call) *ucli.Command {
 			return err
 		},
 	}
-}
-
-func syncState(_ *ucli.Context, n *provision.Node) error {
-	return n.SyncEncryption(encryption.Cluster{})
 }
 
 func (c configVerbs) printKey(key string) error {

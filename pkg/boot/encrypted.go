@@ -49,6 +49,7 @@ func (b *boot) openEncrypted(p gpt.Partition, partition string) (encrypted bool,
 	}
 	if err != nil {
 		b.leave(handover.LockedFile, err.Error()+"\n")
+		b.want("corebox-unlock.service")
 		return true, fmt.Errorf("STATE is encrypted and locked: %w; %s", err, unlockHint)
 	}
 	if err := os.WriteFile(handover.UnlockedFile, nil, 0o644); err != nil {

@@ -23,6 +23,7 @@ func components() []component {
 		{"discovery", runDiscovery},
 		{"docker", runDocker},
 		{"enroll", runEnroll},
+		{"escrow", runEscrow},
 		{"firewall", runFirewall},
 		{"forward", runForward},
 		{"groups", runGroups},

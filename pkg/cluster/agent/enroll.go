@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
+	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -31,7 +32,8 @@ func runEnroll(ctx context.Context, env *Env) error {
 	}
 	decider := authority.New(store)
 	decider.Own = join.Host{Root: env.Root, Log: env.Log}.Testimony
-	return enroll.Server{Authority: decider, Log: env.Log, Secrets: secretServer(env, store), Reach: reach.Server{Trust: env.trust}, Certificate: func() (*tls.Certificate, error) {
+	keys := escrow.Server{Store: store, Log: env.Log, Trust: env.trust}
+	return enroll.Server{Authority: decider, Log: env.Log, Escrow: keys, Secrets: secretServer(env, store), Reach: reach.Server{Trust: env.trust}, Certificate: func() (*tls.Certificate, error) {
 		pair, err := env.Root.Access(local.ReplicaFile).Certificate()
 		if err != nil {
 			return nil, err

@@ -134,6 +134,7 @@ func (a Authority) evict(s *snapshot, c *change, n registry.Node) {
 	a.dismiss(s, n)
 	c.delete(layout.Nodes + n.Name)
 	c.delete(layout.Live + n.Name)
+	c.delete(layout.Escrow + n.Name)
 }
 
 // dismiss is evict for a node whose record is about to be overwritten.

@@ -18,6 +18,7 @@ import (
 
 func TestMain(m *testing.M) {
 	clustertest.Main(m, append(cli.Table{
+		{Name: "appeal", Main: appealAsLockedNode},
 		{Name: "dying", Main: dying},
 		{Name: "kvctl", Main: kvctl.Main},
 		{Name: "kvd", Main: kvd.Main},

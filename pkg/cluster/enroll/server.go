@@ -48,6 +48,8 @@ type Server struct {
 	Secrets http.Handler
 	// Reach, if set, serves /v1/reach, on the same terms.
 	Reach http.Handler
+	// Escrow, if set, serves the paths below /v1/escrow/, on the same terms.
+	Escrow http.Handler
 }
 
 // Serve runs until ctx ends.
@@ -60,6 +62,9 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	}
 	if s.Reach != nil {
 		mux.Handle("POST /v1/reach", s.Reach)
+	}
+	if s.Escrow != nil {
+		mux.Handle("POST /v1/escrow/", s.Escrow)
 	}
 	server := &http.Server{
 		Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: 2 * decideTime, MaxHeaderBytes: 4 << 10, ErrorLog: log.New(io.Discard, "", 0),

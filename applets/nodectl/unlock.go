@@ -1,0 +1,103 @@
+package nodectl
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/escrow"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/node/encryption"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+	"github.com/corebox-os/corebox/pkg/update/gate"
+)
+
+func (c clusterVerbs) unlockCommands() []*ucli.Command {
+	return []*ucli.Command{{
+		Name: "unlock", Usage: "Approve the changed TPM state of a member whose STATE is locked, or list the encrypted members", ArgsUsage: "[NODE]",
+		Description: "sudo nodectl unlock\nsudo nodectl unlock web1",
+		Flags: []ucli.Flag{
+			&ucli.StringFlag{Name: "fingerprint", Usage: "approve only the state with the `FINGERPRINT` that the node's console shows; required for more than a firmware update"},
+			formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second),
+		},
+		Action: c.unlock,
+	}}
+}
+
+func (c clusterVerbs) unlock(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 0, 1); err != nil {
+		return err
+	}
+	if !ctx.Args().Present() && ctx.IsSet("fingerprint") {
+		return cli.Usagef("--fingerprint needs a node")
+	}
+	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+		if !ctx.Args().Present() {
+			all, err := escrow.List(call, a.Store)
+			if err != nil {
+				return err
+			}
+			return c.printEscrow(ctx, all)
+		}
+		s, err := escrow.Approve(call, a.Store, ctx.Args().First(), ctx.String("fingerprint"))
+		if err != nil {
+			return err
+		}
+		c.note("%s now reseals its key and reboots", s.Node)
+		return c.printEscrow(ctx, []escrow.Status{s})
+	})
+}
+
+func (c clusterVerbs) printEscrow(ctx *ucli.Context, all []escrow.Status) error {
+	if ctx.String("output") == "json" {
+		return json.NewEncoder(c.Out).Encode(all)
+	}
+	table := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(table, "NODE\tKEY\tREPORTED CHANGES") // Flush reports the error
+	for _, s := range all {
+		changes := "-"
+		if len(s.Changes) > 0 {
+			changes = strings.Join(s.Changes, "; ")
+		}
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\n", s.Node, s.Phase, changes)
+	}
+	return table.Flush()
+}
+
+func syncState(_ *ucli.Context, n *provision.Node) error {
+	cluster, err := escrow.Contact(local.FindRoot())
+	if err != nil {
+		return err
+	}
+	return n.SyncEncryption(cluster)
+}
+
+// appeal asks the cluster of a locked node for its key, and reboots once it has it.
+func (c configVerbs) appeal(ctx *ucli.Context, _ *provision.Node) error {
+	a, err := encryption.ReadAppeal()
+	if err != nil {
+		c.Warn(fmt.Errorf("cannot ask a cluster to unlock STATE: %w", err))
+		return nil // trying again would not help
+	}
+	if a.Node == "" {
+		return nil
+	}
+	granted, err := escrow.Appeal(ctx.Context, a.Cluster, a.Ticket, a.Policy, func(reason error) {
+		_, _ = fmt.Fprintf(c.Err, "STATE is locked: %v\n", reason)
+	})
+	if err != nil {
+		return err
+	}
+	if err := encryption.Accept(granted); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintln(c.Err, "the cluster has sealed the key of STATE again; rebooting")
+	return gate.Reboot(ctx.Context)
+}

@@ -1,0 +1,155 @@
+// Package escrow makes the cluster the second key of its members' encrypted disks. A member
+// deposits its node key while it runs. When its TPM no longer unseals that, it appeals to a
+// replica, which seals the key to the TPM's new state once an operator has approved.
+//
+// The key never leaves a replica in clear, so the locked node need not be trusted. noded runs
+// the Server and deposits; nodectl does the rest. See docs/adr/0062-cluster-unlock.md.
+package escrow
+
+import (
+	"bytes"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/tpm"
+)
+
+const (
+	// ApprovalTime is how long a node has to pick up its approval.
+	ApprovalTime = time.Hour
+	// appealPause limits the writes that the holder of a ticket can cause.
+	appealPause = 5 * time.Second
+)
+
+// A record is the value of a key below layout.Escrow.
+type record struct {
+	sealed.Deposit
+	// Joined and MachineID tell the depositor from a later node of the same name.
+	Joined    time.Time `json:"joined"`
+	MachineID string    `json:"machineID"`
+
+	Appeal        *tpm.Policy `json:"appeal,omitempty"` // the state that the locked node reports
+	Appealed      time.Time   `json:"appealed,omitzero"`
+	ApprovedUntil time.Time   `json:"approvedUntil,omitzero"`
+}
+
+// An account is what a decision about one node depends on. What the store lacks is zero.
+type account struct {
+	node   registry.Node
+	trust  registry.Trust
+	record record
+}
+
+// A Refusal is a decision, as opposed to a failure of the store or the network.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// errWaiting is the response to an appeal that nobody has approved.
+var errWaiting = errors.New("no operator has approved it yet")
+
+func (a account) isMember() bool {
+	_, revoked := a.trust.Revoked[a.node.ID]
+	return a.node.ID != "" && !a.node.Leaving && !revoked
+}
+
+// hasDeposit holds if the node is a member, and the record is its own.
+func (a account) hasDeposit() bool {
+	isOwn := a.record.Joined.Equal(a.node.Joined) && a.record.MachineID == a.node.MachineID
+	return a.isMember() && isOwn && len(a.record.Key) > 0
+}
+
+// deposit takes the key of the member whose certificate has an ID. That ends its appeal.
+func (a *account) deposit(id string, d sealed.Deposit) error {
+	if !a.isMember() || a.node.ID != id {
+		return Refusal("permission denied: the node is not a member of the cluster")
+	}
+	if _, err := tpm.Seal(d.Key, d.Policy); err != nil || d.Ticket == "" {
+		return Refusal("the deposit is invalid")
+	}
+	a.record = record{Deposit: d, Joined: a.node.Joined, MachineID: a.node.MachineID}
+	return nil
+}
+
+// appeal records a locked node's state, or uses up the approval for that state.
+func (a *account) appeal(ticket string, state tpm.Policy, now time.Time) (tpm.Sealed, error) {
+	r := &a.record
+	if !a.hasDeposit() || subtle.ConstantTimeCompare([]byte(ticket), []byte(r.Ticket)) != 1 {
+		return tpm.Sealed{}, Refusal("the cluster has no key for this disk: the node was removed, or has not deposited it; use the recovery key")
+	}
+	s, err := tpm.Seal(r.Key, state)
+	if err != nil {
+		return tpm.Sealed{}, Refusal(err.Error())
+	}
+	isNew := r.Appeal == nil || r.Appeal.Fingerprint() != state.Fingerprint()
+	switch {
+	case isNew && now.Sub(r.Appealed).Abs() >= appealPause:
+		r.Appeal, r.Appealed, r.ApprovedUntil = &state, now, time.Time{}
+	case !isNew && now.Before(r.ApprovedUntil):
+		r.ApprovedUntil = time.Time{} // if the seal does not work, the node must not reboot for ever
+		return s, nil
+	}
+	return tpm.Sealed{}, errWaiting
+}
+
+// approve accepts the present appeal. A fingerprint, if given, must be that appeal's.
+func (a *account) approve(name, fingerprint string, now time.Time) error {
+	r := &a.record
+	switch {
+	case !a.isMember():
+		return Refusal(name + " is not a member of the cluster, which never unlocks a removed node")
+	case !a.hasDeposit():
+		return Refusal(name + " has not deposited a key: its STATE is not encrypted, or it needs its recovery key")
+	case r.Appeal == nil:
+		return Refusal(name + " has not asked to be unlocked; it does once it has booted and reaches another replica")
+	case fingerprint != "" && !strings.EqualFold(fingerprint, r.Appeal.Fingerprint()):
+		return Refusal(fmt.Sprintf("the request in the name of %s has another fingerprint: it may come from a copy of its disk", name))
+	case fingerprint == "" && !isRoutine(r.Policy, *r.Appeal):
+		return Refusal(fmt.Sprintf("%s reports more than a firmware update: %s. If you know why, add --fingerprint with the one on its console",
+			name, strings.Join(r.Policy.Changes(*r.Appeal), "; ")))
+	}
+	r.ApprovedUntil = now.Add(ApprovalTime)
+	return nil
+}
+
+// isRoutine holds if the key stays with the same TPM, kernel arguments and signer.
+func isRoutine(before, now tpm.Policy) bool {
+	keepsArguments := before.Arguments == nil || bytes.Equal(before.Arguments, now.Arguments)
+	keepsKey := before.Key == nil || bytes.Equal(before.Key, now.Key)
+	return bytes.Equal(before.TPM, now.TPM) && keepsArguments && keepsKey
+}
+
+// A Phase says how far a node is from being unlocked.
+type Phase string
+
+// The phases.
+const (
+	Deposited Phase = "deposited" // the cluster has the key, and the node has not asked for it
+	Locked    Phase = "locked"
+	Approved  Phase = "approved"
+)
+
+// A Status is what an operator may see of a deposit.
+type Status struct {
+	Node    string    `json:"node"`
+	Phase   Phase     `json:"phase"`
+	Since   time.Time `json:"since,omitzero"`    // of the appeal
+	Changes []string  `json:"changes,omitempty"` // as the node reports them
+}
+
+func (a account) status(now time.Time) Status {
+	r := a.record
+	if r.Appeal == nil {
+		return Status{Node: a.node.Name, Phase: Deposited}
+	}
+	s := Status{Node: a.node.Name, Phase: Locked, Since: r.Appealed, Changes: r.Policy.Changes(*r.Appeal)}
+	if now.Before(r.ApprovedUntil) {
+		s.Phase = Approved
+	}
+	return s
+}

@@ -1,0 +1,106 @@
+package escrow
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/tpm/tpmtest"
+)
+
+type fixture struct {
+	t      *testing.T
+	policy tpm.Policy // at the deposit
+	update tpm.Policy // after a firmware update
+	now    time.Time
+}
+
+func newFixture(t *testing.T) fixture {
+	h := tpmtest.New(t)
+	b := h.Boot(tpmtest.Start{SecureBoot: true, Signer: tpmtest.NewSigner(t)})
+	policy, err := h.TPM.Policy(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	update := policy
+	update.SecureBoot = bytes.Repeat([]byte{7}, 32)
+	return fixture{t, policy, update, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+}
+
+// locked returns a member that has appealed with a state.
+func (f fixture) locked(state tpm.Policy) *account {
+	f.t.Helper()
+	a := &account{node: registry.Node{Name: "n", ID: "id", MachineID: "m", Joined: f.now}}
+	if err := a.deposit("id", sealed.Deposit{Key: []byte("key"), Ticket: "ticket", Policy: f.policy}); err != nil {
+		f.t.Fatal(err)
+	}
+	if _, err := a.appeal("ticket", state, f.now); !errors.Is(err, errWaiting) {
+		f.t.Fatalf("without an approval: %v", err)
+	}
+	return a
+}
+
+func TestWhatAnApprovalGrants(t *testing.T) {
+	f := newFixture(t)
+	for name, spoil := range map[string]func(a *account, r *appeal, now *time.Time){
+		"":                 func(*account, *appeal, *time.Time) {},
+		"wrong ticket":     func(_ *account, r *appeal, _ *time.Time) { r.Ticket = "" },
+		"another state":    func(_ *account, r *appeal, _ *time.Time) { r.State.Arguments = nil },
+		"too late":         func(_ *account, _ *appeal, now *time.Time) { *now = now.Add(ApprovalTime) },
+		"removed":          func(a *account, _ *appeal, _ *time.Time) { a.node = registry.Node{} },
+		"being removed":    func(a *account, _ *appeal, _ *time.Time) { a.node.Leaving = true },
+		"revoked":          func(a *account, _ *appeal, _ *time.Time) { a.trust.Revoked = map[string]time.Time{"id": {}} },
+		"a later namesake": func(a *account, _ *appeal, now *time.Time) { a.node.Joined = *now },
+		"another host":     func(a *account, _ *appeal, _ *time.Time) { a.node.MachineID = "other" },
+		"used already":     func(a *account, r *appeal, now *time.Time) { _, _ = a.appeal(r.Ticket, r.State, *now) },
+		"replaced appeal":  func(a *account, r *appeal, now *time.Time) { _, _ = a.appeal(r.Ticket, f.policy, *now) },
+		"running again":    func(a *account, _ *appeal, _ *time.Time) { _ = a.deposit("id", a.record.Deposit) },
+	} {
+		a, request, now := f.locked(f.update), appeal{"n", "ticket", f.update}, f.now.Add(time.Minute)
+		if err := a.approve("n", "", now); err != nil {
+			t.Fatal(err)
+		}
+		spoil(a, &request, &now)
+		granted, err := a.appeal(request.Ticket, request.State, now)
+		if (err == nil) != (name == "") || (granted.Duplicate != nil) != (name == "") {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+}
+
+func TestMoreThanAFirmwareUpdateNeedsTheFingerprint(t *testing.T) {
+	f, other := newFixture(t), newFixture(t)
+	for want, change := range map[string]func(*tpm.Policy){
+		"another one":        func(p *tpm.Policy) { p.TPM = other.policy.TPM },
+		"turned off":         func(p *tpm.Policy) { p.Arguments = nil },
+		"PCR 12":             func(p *tpm.Policy) { p.Arguments = p.SecureBoot },
+		"not signed":         func(p *tpm.Policy) { p.Key = nil },
+		"another policy key": func(p *tpm.Policy) { p.Key = other.policy.Key },
+	} {
+		state := f.update
+		change(&state)
+		a := f.locked(state)
+		if err := a.approve("n", "", f.now); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+		if a.approve("n", f.update.Fingerprint(), f.now) == nil || a.status(f.now).Phase != Locked {
+			t.Errorf("%s: approved by another state's fingerprint", want)
+		}
+		if err := a.approve("n", state.Fingerprint(), f.now); err != nil || a.status(f.now).Phase != Approved {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
+
+func TestOnlyTheMemberDeposits(t *testing.T) {
+	f := newFixture(t)
+	a := f.locked(f.update)
+	if a.deposit("an earlier node's", a.record.Deposit) == nil || a.deposit("id", sealed.Deposit{Ticket: "a"}) == nil {
+		t.Error("took a deposit from a stranger, or one without a key")
+	}
+}
