@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -73,7 +74,9 @@ func (b *boot) unseal(p gpt.Partition, partition string) error {
 	if _, err := b.growPartition(p); err != nil {
 		b.say(problem, "cannot grow STATE: %v", err)
 	}
+	began := time.Now()
 	outcome, err := openHelper(partition)
+	b.say(note, "unlocking STATE took %v", time.Since(began).Round(time.Millisecond))
 	b.encrypted = contentsOf(partition).Encrypted
 	switch {
 	case err == nil:
