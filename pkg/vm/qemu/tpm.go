@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 )
 
 // AttachTPM gives the machine that cmd is about to start a TPM 2.0. It runs swtpm, whose state
@@ -21,18 +20,15 @@ func AttachTPM(cmd *exec.Cmd, dir string) (stop func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot store the TPM's state: %w", err)
 	}
-	// A pair of sockets needs no path and no waiting, and swtpm exits when the other end closes.
-	syscall.ForkLock.RLock()
-	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
-	if err == nil {
-		syscall.CloseOnExec(fds[0])
-		syscall.CloseOnExec(fds[1])
+	if _, err := os.Stat(filepath.Join(dir, "tpm2-00.permall")); err != nil {
+		if err := manufacture(program, dir); err != nil {
+			return nil, fmt.Errorf("cannot create the TPM: %w", err)
+		}
 	}
-	syscall.ForkLock.RUnlock()
+	machineEnd, tpmEnd, err := socketPair()
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect QEMU to swtpm: %w", err)
 	}
-	machineEnd, tpmEnd := os.NewFile(uintptr(fds[0]), "tpm"), os.NewFile(uintptr(fds[1]), "tpm")
 	defer func() { _ = tpmEnd.Close() }() // swtpm has its own copy
 	swtpm := exec.Command(program, "socket", "--tpm2", "--tpmstate", "dir=.", "--ctrl", "type=unixio,clientfd=3", "--terminate")
 	swtpm.Dir, swtpm.ExtraFiles = dir, []*os.File{tpmEnd}
@@ -53,8 +49,20 @@ func AttachTPM(cmd *exec.Cmd, dir string) (stop func(), err error) {
 	cmd.ExtraFiles = append(cmd.ExtraFiles, machineEnd)
 	return func() {
 		_ = machineEnd.Close()
-		overdue := time.AfterFunc(10*time.Second, func() { _ = swtpm.Process.Kill() })
-		defer overdue.Stop()
-		_ = swtpm.Wait() // it stores its state at each change
+		_ = swtpm.Process.Kill() // it replaces its state atomically, before each response
+		_ = swtpm.Wait()
 	}, nil
+}
+
+// socketPair returns a connection that needs no path, and no waiting for a listener.
+func socketPair() (a, b *os.File, err error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	syscall.CloseOnExec(fds[0])
+	syscall.CloseOnExec(fds[1])
+	return os.NewFile(uintptr(fds[0]), "tpm"), os.NewFile(uintptr(fds[1]), "tpm"), nil
 }
