@@ -28,7 +28,7 @@ func TestNetbootFirmware(t *testing.T) {
 			l.t.Run(string(firmware), func(t *testing.T) {
 				l, n := l.in(t), 10+i
 				host := l.blank(n, firmware)
-				l.await(fmt.Sprintf(`%s +waiting .* amd64 %s +%s`, labMAC(n), firmware, labUUID(n)), "netboot list")
+				l.await(fmt.Sprintf(`%s +waiting .* x86-64 %s +%s`, labMAC(n), firmware, labUUID(n)), "netboot list")
 				l.sh("netboot approve --no-join --config node.yaml " + labUUID(n))
 				if err := host.Reset(); err != nil {
 					t.Fatal(err)

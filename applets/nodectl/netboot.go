@@ -129,7 +129,7 @@ func (c netbootVerbs) serve(ctx *ucli.Context) error {
 	log := logrus.New()
 	log.Out = c.Err
 	server := netboot.Server{
-		Dir: netbootDirOf(ctx), Architecture: string(files.Arch), Open: files.Open, Log: log, Now: time.Now,
+		Dir: netbootDirOf(ctx), Architecture: files.Arch, Open: files.Open, Log: log, Now: time.Now,
 		Cluster: func(parent context.Context, use func(context.Context, netboot.Tokens) error) error {
 			return asNetbootOperator(parent, ctx, func(call context.Context, a authority.Authority) error { return use(call, a) })
 		},

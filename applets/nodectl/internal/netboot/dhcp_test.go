@@ -32,12 +32,12 @@ func TestEachFirmwareGetsItsFile(t *testing.T) {
 		firmware, file, problem string
 		modifiers               []dhcpv4.Modifier
 	}{
-		{"amd64 UEFI PXE", dir + "live.efi", "", nil},
-		{"amd64 UEFI PXE", dir + "live.efi", "", []dhcpv4.Modifier{withPlatform(iana.EFI_BC)}},
-		{"amd64 UEFI HTTP", origin + dir + "live.efi", "", []dhcpv4.Modifier{withClass("HTTPClient:Arch:00016"), withPlatform(iana.EFI_X86_64_HTTP)}},
-		{"amd64 UEFI iPXE", origin + dir + "boot.ipxe", "", []dhcpv4.Modifier{withIPXE()}},
-		{"amd64 BIOS iPXE", origin + dir + "boot.ipxe", "", []dhcpv4.Modifier{withIPXE(), withPlatform(iana.INTEL_X86PC)}},
-		{"amd64 BIOS PXE", "", "needs iPXE", []dhcpv4.Modifier{withPlatform(iana.INTEL_X86PC)}},
+		{"x86-64 UEFI PXE", dir + "live.efi", "", nil},
+		{"x86-64 UEFI PXE", dir + "live.efi", "", []dhcpv4.Modifier{withPlatform(iana.EFI_BC)}},
+		{"x86-64 UEFI HTTP", origin + dir + "live.efi", "", []dhcpv4.Modifier{withClass("HTTPClient:Arch:00016"), withPlatform(iana.EFI_X86_64_HTTP)}},
+		{"x86-64 UEFI iPXE", origin + dir + "boot.ipxe", "", []dhcpv4.Modifier{withIPXE()}},
+		{"x86-64 BIOS iPXE", origin + dir + "boot.ipxe", "", []dhcpv4.Modifier{withIPXE(), withPlatform(iana.INTEL_X86PC)}},
+		{"x86-64 BIOS PXE", "", "needs iPXE", []dhcpv4.Modifier{withPlatform(iana.INTEL_X86PC)}},
 		{"arm64 UEFI PXE", "", "needs an image for arm64", []dhcpv4.Modifier{withPlatform(iana.EFI_ARM64)}},
 		{"type 6", "", "does not boot", []dhcpv4.Modifier{withPlatform(iana.EFI_IA32)}},
 	} {

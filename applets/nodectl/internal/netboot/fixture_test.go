@@ -21,6 +21,7 @@ import (
 	"github.com/insomniacslk/dhcp/iana"
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -81,7 +82,7 @@ func (f *fixture) pass(d time.Duration) { f.elapsed.Add(int64(d)) }
 func (f *fixture) start(dir Dir, options ...func(*Server)) {
 	log := logrus.New()
 	log.Out = io.Discard
-	server := &Server{Dir: dir, Architecture: "amd64", Open: f.openFile, Cluster: f.tokens.connect, Log: log, Now: f.now, interval: time.Hour}
+	server := &Server{Dir: dir, Architecture: arch.AMD64, Open: f.openFile, Cluster: f.tokens.connect, Log: log, Now: f.now, interval: time.Hour}
 	for _, option := range options {
 		option(server)
 	}

@@ -59,7 +59,7 @@ func TestInstallation(t *testing.T) {
 	f.start(f.Dir)
 	f.follow()
 	f.wantState(mac1, Installed, "")
-	if file := f.offer(mac1); file != "" {
+	if file := f.offer(mac1) + f.offer(mac1, withIPXE()); file != "" {
 		t.Errorf("an installed host was offered %q", file)
 	}
 	f.tokens.spend(tickets[0].ID)

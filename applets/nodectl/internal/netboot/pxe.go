@@ -10,6 +10,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/iana"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 )
 
@@ -49,13 +50,13 @@ func parseRequest(data []byte, want dhcpv4.MessageType) (request, bool) {
 	return r, true
 }
 
-// architecture is in Go's terms, and "" if corebox has no image for it.
-func (r request) architecture() string {
+// architecture is "" if corebox has no image for it.
+func (r request) architecture() arch.Arch {
 	switch r.platform {
 	case iana.INTEL_X86PC, iana.EFI_X86_64, iana.EFI_BC, iana.EFI_X86_64_HTTP: // RFC 4578 swapped 7 and 9, so both are in use
-		return "amd64"
+		return arch.AMD64
 	case iana.EFI_ARM64, iana.EFI_ARM64_HTTP:
-		return "arm64"
+		return arch.ARM64
 	}
 	return ""
 }
@@ -77,11 +78,11 @@ func (r request) firmware() string {
 	if r.ipxe {
 		protocol = "iPXE"
 	}
-	return r.architecture() + " " + kind + " " + protocol
+	return string(r.architecture()) + " " + kind + " " + protocol
 }
 
 // obstacle says why the client cannot boot an image of an architecture, or is "".
-func (r request) obstacle(architecture string) string {
+func (r request) obstacle(architecture arch.Arch) string {
 	switch {
 	case r.architecture() == "":
 		return "corebox does not boot from this firmware"

@@ -21,13 +21,14 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 )
 
 // A Server installs one version on the approved hosts of a link.
 type Server struct {
 	Dir          Dir
-	Architecture string
+	Architecture arch.Arch
 	Open         func(name string, boot liveimage.Boot) (*io.SectionReader, error)
 	Cluster      Cluster
 	Log          *logrus.Logger
