@@ -48,7 +48,7 @@ func inLab(t *testing.T, body func(segment)) {
 	l.sh("ip link set lo up; ip link add lab0 type bridge; ip address add " + labAddress(1) + "/24 dev lab0; ip link set lab0 address " + labMAC(1) + " up")
 	l.sh("ssh-keygen -q -t ed25519 -N '' -f key; truncate -s 4G blank.raw")
 	dnsmasq := []string{
-		"dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping", "--leasefile-ro", "--interface=site1", "--bind-interfaces",
+		"dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping", "--dhcp-ignore-clid", "--leasefile-ro", "--interface=site1", "--bind-interfaces",
 		"--dhcp-range=10.77.0.100,10.77.0.200,1h", "--dhcp-option=option:router",
 	}
 	for n := 2; n < 40; n++ {

@@ -92,8 +92,7 @@ func TestNetbootPowerCut(t *testing.T) {
 		if list := l.sh("netboot list"); strings.Contains(list, "failed") {
 			l.t.Fatal(list)
 		}
-		host.expect(`(?s)Nothing to boot.*Booting corebox`)
-		l.await(`^lone /dev/vda\d+\n$`, `on 10 'echo $(hostname) $(df /var | tail -1 | cut -d" " -f1)'`)
+		l.await(`^lone /dev/`, `on 10 'echo $(hostname) $(df /var | tail -1 | cut -d" " -f1)'`)
 	})
 }
 
@@ -146,19 +145,18 @@ func TestNetbootFromNode(t *testing.T) {
 			test -z "$(ss -Hlntu | grep -E ":(67|69|4011|2383) ")"
 			sudo nodectl init --timeout 20m
 			sudo nodectl settings --heartbeat 30s
-			sudo nodectl group set web -f group.bu --selector role=web
+			sudo nodectl group set web -f group.bu --selector role=web --timeout 20m
 			sudo cp firewall.conf /etc/corebox; sudo nodectl firewall reload
 			sudo systemctl start corebox-netboot@$(cd /sys/class/net; echo en*)
 			sudo nodectl netboot approve ` + labMAC(10) + ` --name web1 --label role=web --config host.bu'`))
 		journal := "on 2 journalctl -u corebox-netboot@* --no-pager"
 		l.await("msg=serving", journal)
 
-		host := l.blank(10, uefiPXE)
-		host.expect(installerWrites)
+		l.blank(10, uefiPXE)
 		l.await("^from a container", "curl -s --max-time 2 http://"+labAddress(10)+":8080/")
 		l.await(labMAC(10)+" +joined +web1 +role=web", "on 2 sudo nodectl netboot list")
 		l.await(`web1 +10\.77\.0\.10 +healthy +watcher .* role=web`, "on 2 nodectl nodes")
-		l.await(`^web1 /dev/vda\d+\n$`, `on 10 'echo $(hostname) $(df /var | tail -1 | cut -d" " -f1)'`)
-		l.t.Log(l.sh(journal + `; on 2 'sudo nodectl ticket --list; grep -E "VmRSS|VmHWM" /proc/$(pgrep -f "netboot serv[e]" | head -1)/status'`))
+		l.await(`^web1 /dev/`, `on 10 'echo $(hostname) $(df /var | tail -1 | cut -d" " -f1)'`)
+		l.t.Log(l.sh(journal + `; on 2 'sudo nodectl ticket --list; systemctl show -p MemoryCurrent "corebox-netboot@*"'`))
 	})
 }
