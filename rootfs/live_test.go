@@ -143,7 +143,7 @@ func TestLiveISOInstalls(t *testing.T) {
 	}
 }
 
-// TestLiveISOBoots covers the other pairs of firmware and medium, up to init.
+// TestLiveISOBoots covers the remaining pair of firmware and medium, up to the end of init.
 func TestLiveISOBoots(t *testing.T) {
 	t.Parallel()
 	iso := prepareLive(t, "iso", "--kernel-argument", "corebox.break=switch")
