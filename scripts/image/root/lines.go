@@ -34,7 +34,7 @@ func readLines(name string, a arch.Arch) ([]listLine, error) {
 		return nil, err
 	}
 	var lines []listLine
-	for line := range strings.Lines(strings.TrimPrefix(string(text), byteOrderMark)) {
+	for line := range strings.Lines(strings.ReplaceAll(strings.TrimPrefix(string(text), byteOrderMark), "\r", "\n")) {
 		line, _, _ = strings.Cut(line, "#")
 		if strings.TrimSpace(line) == "" {
 			continue

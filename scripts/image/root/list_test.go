@@ -30,7 +30,7 @@ func TestListsByArchitecture(t *testing.T) {
 			t.Errorf("%s: got %s, %v; want %s", a, got, err, want)
 		}
 	}
-	lines, err := ReadLines(writeList(t, "early a [x86-64]\n  b\nearly c [arm64]\n"), arch.ARM64)
+	lines, err := ReadLines(writeList(t, "early a [x86-64]\r  b\nearly c [arm64]\n"), arch.ARM64)
 	if got := strings.Join(lines, ","); got != "b,early c" || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
