@@ -24,6 +24,7 @@ func upFlags() []ucli.Flag {
 		&ucli.IntFlag{Name: "disk-size", DefaultText: "16", Usage: "size of a new node's sparse disk in `GIB`"},
 		&ucli.StringFlag{Name: "accel", DefaultText: "auto", Usage: "`ACCELERATOR`: kvm, tcg (emulation) or auto"},
 		&ucli.BoolFlag{Name: "bios", Usage: "boot with a BIOS instead of UEFI"},
+		&ucli.BoolFlag{Name: "secure", Usage: "create nodes with Secure Boot, a TPM and an encrypted STATE; an unsigned image is signed with new keys"},
 		&ucli.IntSliceFlag{Name: "publish", Usage: "forward a TCP `PORT` of each node from 127.0.0.1, besides 22, 80 and 2379"},
 		&ucli.BoolFlag{Name: "offline", Usage: "let the nodes reach only each other and --serve"},
 		&ucli.StringFlag{Name: "serve", Usage: "show `DIR` to the nodes at " + vm.ServeURL},
@@ -40,7 +41,7 @@ func override(flags *ucli.Context, s *vm.Settings) (err error) {
 			*value = flags.Int(name)
 		}
 	}
-	for name, value := range map[string]*bool{"no-cluster": &s.NoCluster, "offline": &s.Offline} {
+	for name, value := range map[string]*bool{"no-cluster": &s.NoCluster, "offline": &s.Offline, "secure": &s.Secure} {
 		if flags.IsSet(name) {
 			*value = flags.Bool(name)
 		}

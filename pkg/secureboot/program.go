@@ -187,7 +187,7 @@ func signProgram(data []byte, key certifiedKey) ([]byte, error) {
 }
 
 // encode lays out a structure of numbers, which cannot fail.
-func encode[T certificateHeader | listHeader | updateHeader | efiTime | pe.DataDirectory | pe.FileHeader | pe.OptionalHeader64 | uint32 | []uint16](value T) []byte {
+func encode[T certificateHeader | listHeader | updateHeader | efiTime | pe.DataDirectory | uint32 | []uint16](value T) []byte {
 	data, _ := binary.Append(nil, binary.LittleEndian, value)
 	return data
 }

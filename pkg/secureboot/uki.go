@@ -2,7 +2,6 @@ package secureboot
 
 import (
 	"bytes"
-	"debug/pe"
 	"errors"
 	"fmt"
 	"slices"
@@ -114,8 +113,7 @@ type ukiParts struct {
 	stubSections, sections []uki.Section
 }
 
-// splitUKI undoes uki.Build and a signature. The stub ends where the first section begins that
-// only a kernel image has.
+// splitUKI undoes uki.Build and a signature.
 func splitUKI(image []byte) (ukiParts, error) {
 	p, err := parseProgram(section(image))
 	if err != nil {
@@ -126,16 +124,10 @@ func splitUKI(image []byte) (ukiParts, error) {
 		data := image[s.PointerToRawData:][:min(s.VirtualSize, s.SizeOfRawData)]
 		all = append(all, uki.Section{Name: string(bytes.TrimRight(s.Name[:], "\x00")), Data: data})
 	}
-	first := slices.IndexFunc(all, func(s uki.Section) bool { return s.Name != ".sbat" && slices.Contains(measured(), s.Name) })
-	if first < 1 || find(all, ".linux") == nil || p.sections[first].PointerToRawData < p.options.SizeOfHeaders {
+	first := slices.IndexFunc(all, func(s uki.Section) bool { return s.Name == ".osrel" })
+	if first < 1 || find(all[first:], ".linux") == nil {
 		return ukiParts{}, errors.New("it is not a unified kernel image")
 	}
-	stub := bytes.Clone(image[:p.sections[first].PointerToRawData])
-	for _, s := range p.sections[first:] {
-		p.options.SizeOfInitializedData -= s.SizeOfRawData
-	}
-	p.file.NumberOfSections = uint16(first)
-	p.options.DataDirectory[pe.IMAGE_DIRECTORY_ENTRY_SECURITY] = pe.DataDirectory{}
-	copy(stub[p.fileAt:], slices.Concat(encode(p.file), encode(p.options)))
-	return ukiParts{stub: stub, stubSections: all[:first], sections: all[first:]}, nil
+	stub, err := uki.Stub(image)
+	return ukiParts{stub: stub, stubSections: all[:first], sections: all[first:]}, err
 }

@@ -38,6 +38,11 @@ func (n *Node) create(ctx context.Context, settings Settings, config []byte) (er
 	if err := n.adoptArch(); err != nil {
 		return fmt.Errorf("cannot boot %s: it is not a corebox image in raw, qcow2 or VDI format: %w", settings.Image, err)
 	}
+	if settings.Secure {
+		if err := n.makeSecure(); err != nil {
+			return err
+		}
+	}
 	if err := grow(n.path(diskFile), int64(settings.DiskSize)<<30); err != nil {
 		return err
 	}
@@ -49,7 +54,7 @@ func (n *Node) create(ctx context.Context, settings Settings, config []byte) (er
 }
 
 func (n *Node) writeSeed(config []byte) error {
-	return atomicfile.Write(n.path(seedFile), source.NamedISO(n.Name, config), 0o600)
+	return atomicfile.Write(n.path(seedFile), source.NamedISO(n.Name, n.nodeConfig(config)), 0o600)
 }
 
 func grow(disk string, size int64) error {

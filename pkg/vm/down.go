@@ -44,6 +44,9 @@ func (s *Set) Destroy(ctx context.Context, names ...string) error {
 				return err
 			}
 		}
+		if err := os.RemoveAll(s.path(bootKeysDir)); err != nil {
+			return err
+		}
 		for _, name := range []string{configFile, keyFile, keyFile + ".pub", sshConfigFile, settingsFile} {
 			if err := os.Remove(s.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err

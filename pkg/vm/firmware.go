@@ -17,7 +17,7 @@ func (n *Node) firmware() ([]string, error) {
 	if n.record.Boot.BIOS {
 		return nil, n.checkGRUB()
 	}
-	code, template, err := n.system().Firmware()
+	code, template, machine, err := n.uefi()
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +25,7 @@ func (n *Node) firmware() ([]string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = n.copyVariables(template)
 	}
-	return qemu.Flash(code, varsFile), err
+	return append(machine, qemu.Flash(code, varsFile)...), err
 }
 
 func (n *Node) copyVariables(template string) error {

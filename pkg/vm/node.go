@@ -42,6 +42,7 @@ type record struct {
 	Image    string      `json:"image"`            // see stamp
 	Arch     arch.Arch   `json:"arch,omitempty"`   // x86-64 when empty
 	Config   string      `json:"config,omitempty"` // SHA-256 of the config that the node has
+	Secure   bool        `json:"secure,omitempty"`
 	Joined   bool        `json:"joined,omitempty"`
 	Emulated bool        `json:"emulated,omitempty"`
 	Boot     Boot        `json:"boot"`            // of the last power-on

@@ -38,6 +38,9 @@ func (s *Set) Await(ctx context.Context) (ready Ready, err error) {
 		if err != nil {
 			return ready, err
 		}
+		if err := n.checkSecure(ctx); err != nil {
+			return ready, err
+		}
 		s.sayf("%s: ready", n.Name)
 		ready.Nodes = append(ready.Nodes, n.Status())
 		ready.Development = ready.Development || development && n.number == 1
@@ -111,7 +114,7 @@ func (n *Node) configure(ctx context.Context, config []byte) error {
 	if n.record.Config == digest(config) {
 		return nil
 	}
-	if _, err := n.run(ctx, config, "sudo nodectl config apply -"); err != nil {
+	if _, err := n.run(ctx, n.nodeConfig(config), "sudo nodectl config apply -"); err != nil {
 		return err
 	}
 	n.set.sayf("%s: applied the changed config", n.Name)

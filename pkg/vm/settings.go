@@ -15,6 +15,7 @@ type Settings struct {
 	NoCluster bool   `json:"noCluster,omitempty"` // leave several nodes unjoined
 	Image     string `json:"image"`               // copied when a node is created
 	DiskSize  int    `json:"diskSize"`            // GiB, of a node that is created
+	Secure    bool   `json:"secure,omitempty"`    // Secure Boot, a TPM and an encrypted STATE
 	Boot
 }
 

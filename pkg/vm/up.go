@@ -50,7 +50,7 @@ func (s *Set) Start(ctx context.Context, settings Settings, config []byte) (err 
 			settings.Boot = last.Boot
 		}
 		if len(nodes) == existed {
-			settings.Nodes, settings.Image, settings.DiskSize = last.Nodes, last.Image, last.DiskSize
+			settings.Nodes, settings.Image, settings.DiskSize, settings.Secure = last.Nodes, last.Image, last.DiskSize, last.Secure
 		}
 		err = errors.Join(err, writeJSON(s.path(settingsFile), settings))
 	}()
@@ -85,6 +85,9 @@ func admit(settings *Settings, last Settings, nodes []*Node) (err error) {
 		if n.running() && !n.record.Boot.equal(settings.Boot) {
 			return fmt.Errorf("cannot change the options of %s while it runs: stop it with 'corebox vm down'", n.Name)
 		}
+	}
+	if err := admitSecure(*settings, nodes); err != nil {
+		return err
 	}
 	if len(nodes) == settings.Nodes && settings.DiskSize != last.DiskSize {
 		return errors.New("cannot change the disk size of existing nodes; 'corebox vm destroy' starts over")

@@ -127,6 +127,10 @@ func (s *Source) openKernel() (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot read the boot loader: %w", err)
 	}
+	boot, err = d.LoaderFor(uki, boot)
+	if err != nil {
+		return fmt.Errorf("cannot read the signed boot loader: %w", err)
+	}
 	if s.grub, err = os.ReadFile("/" + layout.GRUBPath); err != nil && arch.Host().HasBIOS() {
 		return fmt.Errorf("cannot read the boot loader for a BIOS: %w", err)
 	}

@@ -97,3 +97,18 @@ func (d *Disk) Programs() (programs []Program, err error) {
 	})
 	return programs, err
 }
+
+// LoaderFor returns the bootloader to install with a UKI on another disk: for a signed UKI that of
+// this disk, because the copy in the root is never signed, and otherwise that copy.
+func (d *Disk) LoaderFor(uki *io.SectionReader, rootsCopy []byte) ([]byte, error) {
+	if !secureboot.HasSignature(uki) {
+		return rootsCopy, nil
+	}
+	const maxLoader = 16 << 20
+	var loader []byte
+	err := d.read(func(v *view) (err error) {
+		loader, err = v.files.ReadFile(v.running.image.Arch.DefaultBootFile(), maxLoader)
+		return err
+	})
+	return loader, err
+}

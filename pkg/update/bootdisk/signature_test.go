@@ -1,6 +1,7 @@
 package bootdisk_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"os"
@@ -108,5 +109,15 @@ func TestSignedImageKeepsItsArguments(t *testing.T) {
 	arguments, err := d.Arguments()
 	if err != nil || arguments.Status != bootdisk.Good {
 		t.Errorf("%+v, %v", arguments, err)
+	}
+}
+
+func TestSignedImageIsInstalledWithTheSignedLoader(t *testing.T) {
+	h, plain := newSecureHost(t), release(t, "1")
+	for _, r := range []disktest.Release{plain, h.signed("1")} {
+		loader, err := h.boot("1").LoaderFor(disktest.Section(r.UKI), plain.Loader)
+		if err != nil || !bytes.Equal(loader, r.Loader) {
+			t.Errorf("another loader: %v", err)
+		}
 	}
 }
