@@ -13,7 +13,8 @@ import (
 )
 
 // TestSecureBoot boots a signed image with a plain STATE, on a host whose SMBIOS tables ask for
-// another root, a shell and a rescue boot. It then rotates the db key in the real firmware.
+// another root, a shell and a rescue boot. It then rotates the db key in the real firmware,
+// and chooses the rescue entry.
 func TestSecureBoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -50,4 +51,11 @@ func TestSecureBoot(t *testing.T) {
 	expectAll(t, enroll("next/"+secureboot.TransitionFile), `^enrolled db: corebox db \w+, `+keys.Name())
 	expectAll(t, enroll("keys/db.auth"), `the firmware refuses it`)
 	expectAll(t, n.run("sudo updatectl secure-boot status"), `\ndb   corebox db \w+, `+keys.Name())
+
+	n.run("sudo sync")
+	n.PowerCut()
+	(&patient{node: n}).chooseInMenu()
+	n.expect(`Secure Boot is on, so the console stays closed`)
+	n.expect(`Started .*sshd\.service`)
+	n.run("grep -w corebox.rescue /proc/cmdline && test ! -e /etc/systemd/system/serial-getty@.service.d/rescue.conf")
 }
