@@ -75,6 +75,9 @@ func (a *API) listImages(w http.ResponseWriter, r *http.Request) error {
 		}
 		list = append(list, s)
 	}
+	if older(r, 44) {
+		return reply(w, http.StatusOK, withVirtualSize(list))
+	}
 	return reply(w, http.StatusOK, list)
 }
 

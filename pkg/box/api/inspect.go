@@ -41,7 +41,7 @@ type networkSettings struct {
 
 func (a *API) inspectContainer(w http.ResponseWriter, r *http.Request) error {
 	return a.named(r, func(c *engine.Container) error {
-		d := a.describe(c)
+		d := a.describe(r, c)
 		if flag(r, "size") {
 			record := c.Record()
 			own, all := a.Engine.Sizes(&record)
@@ -51,7 +51,7 @@ func (a *API) inspectContainer(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-func (a *API) describe(c *engine.Container) inspection {
+func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 	r := c.Record()
 	i := container.InspectResponse{
 		ID: r.ID, Created: r.Created.Format(time.RFC3339Nano), Path: r.Args[0], Args: r.Args[1:], Image: r.ImageID, Name: "/" + r.Name,
@@ -70,7 +70,7 @@ func (a *API) describe(c *engine.Container) inspection {
 	i.HostConfig = &host
 	i.State.Health = c.Health()
 	i.LogPath, i.ResolvConfPath, i.HostnamePath, i.HostsPath = a.Engine.Files(r.ID)
-	n := networkSettings{Ports: ports(&r), Networks: r.Networks}
+	n := networkSettings{Ports: ports(&r), Networks: namedEndpoints(request, &r)}
 	if n.SandboxKey = a.Engine.Sandbox(&r); n.SandboxKey != "" {
 		n.SandboxID = r.ID
 	}

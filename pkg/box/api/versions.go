@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/network"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
@@ -67,4 +68,18 @@ func securityOptions(r *http.Request, options []string) []string {
 		names = append(names, name)
 	}
 	return names
+}
+
+// An oldImageSummary is an entry of the image list before 1.44, where VirtualSize is required.
+type oldImageSummary struct {
+	image.Summary
+	VirtualSize int64
+}
+
+func withVirtualSize(list []image.Summary) []oldImageSummary {
+	old := []oldImageSummary{}
+	for _, s := range list {
+		old = append(old, oldImageSummary{Summary: s, VirtualSize: s.Size})
+	}
+	return old
 }

@@ -44,6 +44,7 @@ func TestOldAPIVersions(t *testing.T) {
 	h.call("GET /v1.24/info", "", `"SecurityOptions":["seccomp"`)
 	h.call("GET /v1.27/networks", "", `"Containers":{}`)
 	h.call("GET /v1.24/images/json?filter=other", "", "[]\n")
+	h.call("GET /v1.43/images/json", "", `"VirtualSize":`)
 }
 
 func TestPushResultAndReferenceFilter(t *testing.T) {
