@@ -142,6 +142,9 @@ func checkRequest(ask *api.CreateRequest) error {
 		if c.Gateway.IsValid() && !c.Subnet.Contains(c.Gateway) {
 			return wrong("invalid gateway %s: it is not within a given subnet", c.Gateway)
 		}
+		if err := checkRoutable(c, ask.Internal); err != nil {
+			return err
+		}
 		if c.IPRange.IsValid() && !within(c.IPRange, c.Subnet) {
 			return wrong("invalid ip-range %s: it is not within a given subnet", c.IPRange)
 		}
@@ -153,6 +156,20 @@ func checkRequest(ask *api.CreateRequest) error {
 		if c.Subnet.Addr().Is4() && ask.EnableIPv4 != nil && !*ask.EnableIPv4 {
 			return wrong("invalid subnet %s: IPv4 is disabled", c.Subnet)
 		}
+	}
+	return nil
+}
+
+// checkRoutable refuses a subnet or gateway with which no container could start or be reached.
+func checkRoutable(c api.IPAMConfig, internal bool) error {
+	first := c.Subnet.Masked().Addr()
+	if first.IsLoopback() || first.IsMulticast() {
+		return wrong("invalid subnet %s: containers cannot have loopback or multicast addresses", c.Subnet)
+	}
+	hasBroadcast := c.Gateway.Is4() && c.Subnet.Bits() < 31 // RFC 3021
+	isBroadcast := hasBroadcast && !c.Subnet.Contains(c.Gateway.Next())
+	if isBroadcast && !internal { // an internal network has no default route
+		return wrong("invalid gateway %s: it is the broadcast address of %s", c.Gateway, c.Subnet)
 	}
 	return nil
 }

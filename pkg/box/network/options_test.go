@@ -43,6 +43,9 @@ func TestRefusedByName(t *testing.T) {
 		"gateway":         {IPAM: config(api.IPAMConfig{Gateway: outside})},
 		"ip-range":        {IPAM: config(api.IPAMConfig{Subnet: subnet, IPRange: netip.PrefixFrom(outside, 25)})},
 		"auxiliary":       {IPAM: config(api.IPAMConfig{Subnet: subnet, AuxAddress: map[string]netip.Addr{"a": outside}})},
+		"broadcast":       {IPAM: config(api.IPAMConfig{Subnet: subnet, Gateway: netip.MustParseAddr("10.1.0.255")})},
+		"loopback":        {IPAM: config(api.IPAMConfig{Subnet: netip.MustParsePrefix("127.0.0.0/24")})},
+		"multicast":       {IPAM: config(api.IPAMConfig{Subnet: netip.MustParsePrefix("224.1.0.0/24")})},
 		"interface no0.7": {Driver: "macvlan", Options: map[string]string{optionParent: "no0.7"}},
 		optionMacvlan:     {Driver: "macvlan", Options: map[string]string{optionMacvlan: "fast"}},
 	}
