@@ -29,6 +29,9 @@ func (c *Client) AddMirrorFor(assignment string) error {
 	if err != nil {
 		return errors.New("use REGISTRY=URL, such as ghcr.io=https://mirror.example")
 	}
+	if !namesRegistry(host) {
+		return errors.New("name one registry as image names do, such as ghcr.io or registry:5000; there are no wildcards")
+	}
 	host = Host(registry.RegistryStr())
 	if host == name.DefaultRegistry {
 		return c.AddMirror(address)
@@ -42,6 +45,13 @@ func (c *Client) AddMirrorFor(assignment string) error {
 	}
 	c.OtherMirrors[host] = append(c.OtherMirrors[host], mirror)
 	return nil
+}
+
+// namesRegistry reports whether an image name that starts with host is pulled from that host. A
+// first component without a dot or a port is a namespace of Docker Hub.
+func namesRegistry(host string) bool {
+	qualified := host == "localhost" || strings.ContainsAny(host, ".:")
+	return qualified && !strings.Contains(host, "*")
 }
 
 // parseMirror returns HOST[/PATH], and lists the host as insecure if the URL is not HTTPS.

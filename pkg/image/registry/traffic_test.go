@@ -133,7 +133,10 @@ func TestMirrorPaths(t *testing.T) {
 			t.Errorf("%+v: the image is %q", test, got.Names)
 		}
 	}
-	for _, wrong := range []string{"https://mirror.example", "ghcr.io=", "ghcr.io=ftp://a.example", "ghcr.io=https://me:secret@a.example", "ghcr.io=https://a.example/?b"} {
+	for _, wrong := range []string{
+		"https://mirror.example", "ghcr.io=", "ghcr.io=ftp://a.example", "ghcr.io=https://me:secret@a.example", "ghcr.io=https://a.example/?b",
+		"*=https://a.example", "*.gcr.io=https://a.example", "_default=https://a.example", "ghcr=https://a.example",
+	} {
 		if new(Client).AddMirrorFor(wrong) == nil {
 			t.Errorf("%s is accepted", wrong)
 		}
