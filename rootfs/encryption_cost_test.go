@@ -31,10 +31,6 @@ func TestEncryptionCost(t *testing.T) {
 	config := writeConfig(t, filepath.Join(t.TempDir(), "config"), costConfig)
 	n := boot(t, vm.Config{TPM: true, DiskSize: "5G", Args: fwCfg(config), Ports: map[int]int{2379: 0, plainStorePort: 0}})
 	n.run(settled)
-	n.powerCycle()
-	n.run(settled)
-	t.Log(n.run("sudo dmesg | grep -o 'unlocking STATE took.*' && systemd-analyze time | head -n 1"))
-
 	n.run(fmt.Sprintf("sudo systemd-run kvd --data-dir /srv/plain/kvd --listen-peer-urls http://127.0.0.1:12380 "+
 		"--listen-client-urls http://0.0.0.0:%[1]d --advertise-client-urls http://localhost:%[1]d", plainStorePort))
 	n.run(fmt.Sprintf("for i in $(seq 100); do kvctl --endpoints 127.0.0.1:%d put ready 1 && exit; sleep 1; done; false", plainStorePort))
@@ -51,6 +47,10 @@ func TestEncryptionCost(t *testing.T) {
 	}
 	load, _ := os.ReadFile("/proc/loadavg")
 	t.Logf("the host's load: %s", load)
+
+	n.powerCycle()
+	n.run(settled)
+	t.Log(n.run(`sudo dmesg | grep 'erofs.*mounted\|unlocking STATE\|EXT4-fs (dm.*mounted' && systemd-analyze time | head -n 1`))
 }
 
 func (n *node) timePut(guestPort int) time.Duration {
