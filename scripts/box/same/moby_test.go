@@ -61,6 +61,7 @@ func newMobyHost(t *testing.T) mobyHost {
 	links := map[string]string{"boxd": peers(t) + "/../../corebox", "dockerd": tools + "/dockerd", "registry": peers(t) + "/usr/bin/docker-registry"}
 	if *peer {
 		links["dockerd"] = tools + "/peer/dockerd"
+		links["getent"] = "/usr/bin/getent" // for --userns-remap
 	}
 	for name, target := range links {
 		if err := os.Symlink(target, filepath.Join(bin, name)); err != nil {
