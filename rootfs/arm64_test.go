@@ -60,7 +60,7 @@ func TestARM64(t *testing.T) {
 		{"box exec app mkdir /directory", "^$"},
 		{withoutMkdir, "(?is)touched.*cross-device link|cross-device link.*touched"},
 		{buildImage, "^arm64\nbuilt on arm64$"},
-		{"truncate -s 4G /var/tmp/disk; install --disk $(losetup -f --show /var/tmp/disk)", "now holds corebox 1.1.0"},
+		{"truncate -s 4G /var/tmp/disk; install --disk $(losetup -f -P --show /var/tmp/disk)", "now holds corebox 1.1.0"},
 	} {
 		output, err := n.Try(nil, c.command)
 		if err != nil || !regexp.MustCompile(c.want).MatchString(output) {
