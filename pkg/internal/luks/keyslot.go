@@ -76,11 +76,8 @@ func (h *Header) Unlock(r *io.SectionReader, key []byte, memory int64) (dm.Crypt
 	if len(slots) > maxKeyslots {
 		return dm.Crypt{}, fmt.Errorf("the LUKS header is damaged: it has %d key slots", len(slots))
 	}
-	numbers := slices.SortedFunc(maps.Keys(slots), func(a, b string) int {
-		return cmp.Or(cmp.Compare(slots[b].priority(), slots[a].priority()), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
-	})
 	problem := ErrWrongKey
-	for _, number := range numbers {
+	for _, number := range trialOrder(slots) {
 		d, bound := h.digestFor(number, segment)
 		if !bound || slots[number].priority() == 0 {
 			continue
@@ -95,6 +92,17 @@ func (h *Header) Unlock(r *io.SectionReader, key []byte, memory int64) (dm.Crypt
 		}
 	}
 	return dm.Crypt{}, problem
+}
+
+// trialOrder puts the key slots that need the least memory first. One that cryptsetup has added on
+// a larger host may need more than this one has, and must not stand in the way of the others.
+func trialOrder(slots map[string]keyslot) []string {
+	return slices.SortedFunc(maps.Keys(slots), func(a, b string) int {
+		return cmp.Or(
+			cmp.Compare(slots[b].priority(), slots[a].priority()),
+			cmp.Compare(slots[a].KDF.MemoryKiB, slots[b].KDF.MemoryKiB),
+			cmp.Compare(len(a), len(b)), strings.Compare(a, b))
+	})
 }
 
 func (h *Header) digestFor(slot, segment string) (digest, bool) {

@@ -176,6 +176,16 @@ func TestRefusedMetadata(t *testing.T) {
 	refused(t, err, "may use 4096")
 }
 
+func TestCheapKeySlotsAreTriedFirst(t *testing.T) {
+	slots := map[string]keyslot{
+		"0": {KDF: kdf{MemoryKiB: 1 << 20}}, "1": {KDF: kdf{MemoryKiB: 64 << 10}}, "2": {}, "10": {},
+		"3": {KDF: kdf{MemoryKiB: 1 << 20}, Priority: new(2)},
+	}
+	if got := strings.Join(trialOrder(slots), " "); got != "3 2 10 1 0" {
+		t.Errorf("the order is %s", got)
+	}
+}
+
 // FuzzRead gives the parser raw bytes, and JSON behind a valid checksum.
 func FuzzRead(f *testing.F) {
 	whole := formatted(f, quickOptions())
