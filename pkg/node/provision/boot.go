@@ -48,6 +48,8 @@ type boot struct {
 	rebooting bool
 	// holdState leaves the boot disk's free space to the config of a later boot.
 	holdState bool
+	// used says that somebody could log in to an earlier boot, so that STATE may hold their data.
+	used bool
 }
 
 func (n *Node) state() firstboot.State { return firstboot.State(n.path("/var")) }
@@ -119,6 +121,7 @@ func (b *boot) run(ctx context.Context) (err error) {
 }
 
 func (b *boot) provision(ctx context.Context) (err error) {
+	b.used = b.hadLogins()
 	data, err := b.findTrusted(func() (source.Data, error) { return b.find(ctx) })
 	defer func() {
 		if err != nil {
@@ -131,6 +134,7 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	for _, warning := range data.Warnings {
 		b.logf("warning: %s", warning)
 	}
+	data.Keys = append(data.Keys, b.headerKeys()...)
 	// The platform's keys are not part of the config: they let the owner in to correct it.
 	if err := b.commit(b.platformChanges(data)); err != nil {
 		return err
@@ -151,6 +155,7 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	if b.exists(stateLost) {
 		b.logf("STATE is unavailable: applying only the accounts and the access settings of the config")
 		keepAccess(c)
+		c.Storage.Files = slices.DeleteFunc(c.Storage.Files, b.supersededByHeader)
 	}
 	changes, err := b.plan(d, c, false, &b.report)
 	if err == nil {

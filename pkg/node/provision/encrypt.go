@@ -1,10 +1,12 @@
 package provision
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"slices"
@@ -50,7 +52,9 @@ func (b *boot) findTrusted(find func() (source.Data, error)) (source.Data, error
 	}
 	if b.exists(handover.NewFile) {
 		data, err := find()
-		if err != nil && !b.reachable() {
+		isEmpty := len(data.Keys) == 0 && len(bytes.TrimSpace(slices.Concat(data.Config, data.Vendor))) == 0
+		foundNothing := err != nil || isEmpty
+		if foundNothing && !b.reachable() {
 			return data, err // nobody can store anything, so the next boot begins again
 		}
 		if failure := b.pin(data); failure != nil {
@@ -131,7 +135,7 @@ func (b *boot) mayEncrypt(c *config.Config, data source.Data) error {
 		return errors.New(strings.TrimSpace(string(failure)))
 	case !hasAdmin:
 		return errors.New("no administrator has an SSH key, so nobody could enter the recovery key; give one to core")
-	case b.exists(usedFile):
+	case b.used:
 		return errors.New("that erases it, and an earlier boot has let somebody log in to it; copy what you need, and run 'sudo nodectl reset'")
 	}
 	return nil
@@ -148,6 +152,19 @@ func (b *boot) noteUse(data source.Data) {
 	if err := atomicfile.Write(b.path(usedFile), nil, 0o600); err != nil {
 		b.logf("warning: %v", err)
 	}
+}
+
+// hadLogins reports whether an earlier boot has admitted anybody. Releases before 0.3.0 leave no
+// usedFile, so it also looks for keys beside an sshd that has run. Call it BEFORE this boot stores keys.
+func (n *Node) hadLogins() bool {
+	has := func(pattern string) bool {
+		found, _ := fs.Glob(n.Host.Root, pattern) // the patterns are valid
+		return len(found) > 0
+	}
+	if !has("var/lib/corebox/ssh/ssh_host_*_key") {
+		return n.exists(usedFile)
+	}
+	return n.exists(usedFile) || n.reachable() || has("var/home/*/.ssh/authorized_keys") || has("var/root/.ssh/authorized_keys")
 }
 
 // checkEncryption refuses to apply a config that would take a plain STATE for an encrypted one.

@@ -197,3 +197,49 @@ func TestRunningNodeCannotBeEncrypted(t *testing.T) {
 	}
 	f.expect(t, "")
 }
+
+// Release 0.2.0 refuses a config that asks for encryption, and its owner may use the node anyway.
+func TestStateThatAnOlderReleaseUsedIsNotErased(t *testing.T) {
+	const hostKey = "/var/lib/corebox/ssh/ssh_host_ed25519_key"
+	for _, login := range []string{keys + "core", "/var/home/core/.ssh/authorized_keys"} {
+		n, f := withTPM(t, hostKey)
+		n.write(login, publicKey+"\n")
+		if err := n.boot(secretConfig); err == nil || !strings.Contains(n.log.String(), "an earlier boot has let somebody log in") {
+			t.Errorf("with %s: %v\n%s", login, err, &n.log)
+		}
+		f.expect(t, "")
+	}
+
+	n, f := withTPM(t, hostKey) // an earlier boot has found no config, and admitted nobody
+	n.drive.Keys = []string{publicKey}
+	n.must(n.boot(secretConfig))
+	f.expect(t, "request false")
+}
+
+// A volume that is kept takes no other config, so that nobody could ever log in to this one.
+func TestNewVolumeIsNotKeptWithoutAConfig(t *testing.T) {
+	n, f := withNewVolume(t)
+	n.must(n.boot("\n"))
+	if len(f.steps) > 0 || n.exists(pinFile) || !n.exists(noticeFile) {
+		t.Errorf("the steps are %q\n%s", f.steps, &n.log)
+	}
+}
+
+func TestLockedNodePrefersTheHeaderToTheFirstConfig(t *testing.T) {
+	const (
+		header   = handover.AccessDir + "/" + handover.AccessEtc
+		laterKey = publicKey + " later"
+		homeKeys = "/var/home/core/.ssh/authorized_keys"
+		files    = "storage: {files: [{path: /etc/systemd/network/1.network, contents: {inline: '#first'}}, " +
+			"{path: /etc/systemd/network/2.network, contents: {inline: '#first'}}]}"
+	)
+	start := func(marks ...string) *testNode {
+		n, _ := withTPM(t, append(marks, handover.PartitionLink, header+"/systemd/network/1.network")...)
+		n.write(header+"/ssh/authorized_keys.d/core", laterKey+"\n")
+		n.must(n.boot(butane + byTPM + withAdmin + files))
+		return n
+	}
+	start(handover.LockedFile, stateLost).expect(homeKeys, laterKey, keys+"core", publicKey,
+		"/etc/systemd/network/1.network", "absent", "/etc/systemd/network/2.network", "first")
+	start(handover.UnlockedFile, handover.NewFile).expect(homeKeys, "absent", "/etc/systemd/network/1.network", "first")
+}

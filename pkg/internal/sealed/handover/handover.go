@@ -33,6 +33,8 @@ const (
 	FailedFile = "/run/corebox/state-not-encrypted"
 	// AccessDir has, in the layout of a STATE, what the header offers to a locked node.
 	AccessDir = "/run/corebox/state-access"
+	// AccessEtc, below AccessDir, stands for /etc.
+	AccessEtc = "lib/corebox/overlay/current/upper"
 
 	// DepositFile has the sealed.Deposit that noded leaves with the cluster. Only root may read it.
 	DepositFile = "/run/corebox/state-deposit.json"
