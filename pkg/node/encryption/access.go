@@ -73,7 +73,10 @@ func publicNetwork(dir fs.FS) map[string]string {
 func hasSecret(text string) bool {
 	return slices.ContainsFunc(strings.Split(text, "\n"), func(line string) bool {
 		setting, _, _ := strings.Cut(strings.ToLower(line), "=")
-		return strings.Contains(setting, "key") || strings.Contains(setting, "password") || strings.Contains(setting, "token")
+		if strings.TrimSpace(setting) == "aduserportkey" { // a number that LACP sends in clear
+			return false
+		}
+		return strings.Contains(setting, "key") || strings.Contains(setting, "password")
 	})
 }
 
@@ -142,7 +145,7 @@ func OfferAccess(partition string) error {
 
 // writeAccess lays the files out as a STATE has them. Their names may be an attacker's.
 func writeAccess(dir string, a Access) error {
-	const etc = "lib/corebox/overlay/current/upper/"
+	const etc = handover.AccessEtc + "/"
 	files := map[string]string{etc + "ssh/authorized_keys.d/core": a.Keys}
 	if a.MachineID != "" {
 		files["lib/corebox/machine-id"] = a.MachineID + "\n"

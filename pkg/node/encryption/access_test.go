@@ -66,3 +66,12 @@ func TestResealKeepsTheProtection(t *testing.T) {
 		t.Error("accepted a policy key that is none")
 	}
 }
+
+// Without these files, a locked node would have no address.
+func TestNetworkFilesThatOnlySoundSecretAreKept(t *testing.T) {
+	for _, text := range []string{"[IPv6AcceptRA]\nToken=::2\n", "[TokenBucketFilter]\nRate=1G\n", "[Bond]\nAdUserPortKey = 1\n"} {
+		if hasSecret(text) {
+			t.Errorf("%q is left out", text)
+		}
+	}
+}
