@@ -46,7 +46,7 @@ func (b *builder) lock() error {
 func listedPackages(a arch.Arch) ([]string, error) {
 	names := []string{crossLibrary}
 	for _, list := range []string{filesList, toolsImageList, firmwareList, toolsList} {
-		sections, err := root.ReadList(list, a)
+		sections, err := root.ReadListFor(list, a)
 		if err != nil {
 			return nil, err
 		}

@@ -52,7 +52,7 @@ func (b *builder) lockedPackages() ([]debian.Package, error) {
 	if err != nil || b.flavor == metalFlavor {
 		return lock, err
 	}
-	metalOnly, err := root.ReadList(firmwareList, b.arch)
+	metalOnly, err := root.ReadListFor(firmwareList, b.arch)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 func (b *builder) listedModules(kernelDir string, extra []extraModule) (root.Modules, error) {
 	var chosen root.Modules
 	for _, list := range b.lists("modules") {
-		listed, err := root.ChooseModules(list, kernelDir, b.arch)
+		listed, err := root.ChooseModulesFor(list, kernelDir, b.arch)
 		if err != nil {
 			return root.Modules{}, err
 		}

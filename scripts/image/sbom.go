@@ -82,7 +82,7 @@ func (b *builder) sbom(w io.Writer, s *base) error {
 func (doc *inventory) addDebian(image common.ElementID, s *base) error {
 	var shipped []root.Section
 	for _, list := range []string{filesList, toolsImageList, firmwareList} {
-		sections, err := root.ReadList(list, s.arch)
+		sections, err := root.ReadListFor(list, s.arch)
 		if err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (b *builder) system(s *base) (*root.Tree, error) {
 // take adds the files that a list such as rootfs/files names, and returns the directories of
 // the list's unpacked packages.
 func (s *base) take(t *root.Tree, list string) (dirs []string, err error) {
-	sections, err := root.ReadList(list, s.arch)
+	sections, err := root.ReadListFor(list, s.arch)
 	if err != nil {
 		return nil, err
 	}

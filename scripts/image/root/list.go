@@ -16,9 +16,9 @@ type Section struct {
 	Lines []string
 }
 
-// ReadList reads a list such as rootfs/files for an architecture; see ReadLines. A section
+// ReadListFor reads a list such as rootfs/files for an architecture; see ReadLines. A section
 // whose name is for another architecture is left out with its lines.
-func ReadList(name string, a arch.Arch) ([]Section, error) {
+func ReadListFor(name string, a arch.Arch) ([]Section, error) {
 	lines, err := readLines(name, a)
 	if err != nil {
 		return nil, err

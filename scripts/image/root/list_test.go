@@ -25,7 +25,7 @@ func TestListsByArchitecture(t *testing.T) {
 		arch.AMD64: "[{both [zone/[A-Z] [ab] x]} {grub [boot.img]} {last [file]}]",
 		arch.ARM64: "[{both [zone/[A-Z] [ab] a]} {last [file]}]",
 	} {
-		sections, err := ReadList(name, a)
+		sections, err := ReadListFor(name, a)
 		if got := fmt.Sprint(sections); got != want || err != nil {
 			t.Errorf("%s: got %s, %v; want %s", a, got, err, want)
 		}

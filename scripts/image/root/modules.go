@@ -18,10 +18,10 @@ type Modules struct {
 	Early []string // those of the initramfs, each after what it depends on
 }
 
-// ChooseModules reads a list of module names and globs, and the modules.dep that tells
+// ChooseModulesFor reads a list of module names and globs, and the modules.dep that tells
 // what they depend on. A name that neither the folder nor the kernel itself has is an
 // error.
-func ChooseModules(list, kernel string, a arch.Arch) (Modules, error) {
+func ChooseModulesFor(list, kernel string, a arch.Arch) (Modules, error) {
 	depends, byName, err := readDepends(filepath.Join(kernel, "modules.dep"))
 	if err != nil {
 		return Modules{}, err

@@ -22,7 +22,7 @@ type Omission struct {
 // ReadOmissions reads a list such as rootfs/left-out: lines of the form "KIND: REASON", each
 // followed by indented lines of patterns.
 func ReadOmissions(list string, a arch.Arch) ([]Omission, error) {
-	sections, err := root.ReadList(list, a)
+	sections, err := root.ReadListFor(list, a)
 	if err != nil {
 		return nil, err
 	}

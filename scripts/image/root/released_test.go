@@ -1,0 +1,25 @@
+package root
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+func TestReleasedFunctionsReadForAMD64(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"list": "a [x86-64]\nb [arm64]\n", "modules.dep": "kernel/a.ko:\nkernel/b.ko:\n", "modules.builtin": ""} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sections, err := ReadList(filepath.Join(dir, "list"))
+	if err != nil || len(sections) != 1 || sections[0].Name != "a" {
+		t.Errorf("the sections are %v: %v", sections, err)
+	}
+	modules, err := ChooseModules(filepath.Join(dir, "list"), dir)
+	if err != nil || !slices.Equal(modules.All, []string{"kernel/a.ko"}) {
+		t.Errorf("the modules are %v: %v", modules, err)
+	}
+}
