@@ -54,9 +54,21 @@ func (r Rule) Choose(disks []Disk) (d Disk, present bool, err error) {
 		return Disk{}, false, fmt.Errorf("every disk that matches holds data, and the rule lacks 'erase'; %s", list(used))
 	case len(used) > 1:
 		return Disk{}, false, fmt.Errorf("several disks with data match, and a rule may erase only one; %s", list(used))
+	case len(matching(unreadable)) > 0: // it may be the one that is meant, or have corebox already
+		return Disk{}, false, fmt.Errorf("a disk that matches cannot be read, so no other is erased; %s", list(matching(unreadable)))
 	default:
 		return used[0], false, nil
 	}
+}
+
+// Settled reports whether to act on what Choose has returned before the time for late disks is
+// over. That takes two equal surveys. It never holds for erasing data, which a late disk may spare.
+func Settled(chosen Disk, present bool, earlier, latest []Disk) bool {
+	holdsData := chosen.use == occupied || chosen.use == installed
+	if holdsData && !present {
+		return false
+	}
+	return slices.EqualFunc(earlier, latest, func(a, b Disk) bool { return a.String() == b.String() })
 }
 
 // replaces says whether the rule may overwrite an installation.

@@ -168,6 +168,31 @@ func TestExamineInstallation(t *testing.T) {
 	}
 }
 
+func TestEmptyStateBesideDataIsNotReplaced(t *testing.T) {
+	const size = 2 * layout.MinDisk
+	d := newSparseDisk()
+	if err := writeAtomically(d, testPlan(), nothing); err != nil {
+		t.Fatal(err)
+	}
+	table, err := gpt.Read(d, layout.MinDisk, 512)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := table.Resize(size); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := table.Add(gpt.Partition{Type: gpt.GUID{1}, ID: gpt.GUID{2}, Name: "data"}, gpt.Align); err != nil {
+		t.Fatal(err)
+	}
+	if err := table.Write(d); err != nil {
+		t.Fatal(err)
+	}
+	got, _, err := Rule{Reinstall: "new"}.examine(d, size, 512)
+	if err != nil || got != installed {
+		t.Errorf("got %d, %v", got, err)
+	}
+}
+
 func TestBootFirst(t *testing.T) {
 	v := variables(t.TempDir())
 	for name, value := range map[string]string{"Boot0000": "the CD", "Boot0002": "the network", "BootOrder": "\x02\x00\x00\x00"} {

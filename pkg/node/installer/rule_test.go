@@ -71,6 +71,10 @@ func TestChoose(t *testing.T) {
 		{"erase", []Disk{data}, "write d"},
 		{"erase", []Disk{data, large}, "write a"},
 		{"erase", []Disk{data, disk("e", 6, occupied)}, "may erase only one"},
+		{"erase", []Disk{data, disk("e", 6, unreadable)}, "cannot be read"},
+		{"erase,name=d", []Disk{data, disk("e", 6, unreadable)}, "write d"},
+		{"erase", []Disk{disk("e", 6, unreadable)}, "no disk matches"},
+		{"auto", []Disk{disk("e", 6, unreadable), large}, "write a"},
 
 		{"auto", []Disk{small, disk("c", 50, installed)}, "keep c"},
 		{"name=b,erase", []Disk{small, disk("c", 50, installed)}, "keep c"},
@@ -93,6 +97,24 @@ func TestChoose(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s among %s: got %q, want %q", c.rule, fmt.Sprint(c.disks), got, c.want)
+		}
+	}
+}
+
+func TestErasingWaitsForLateDisks(t *testing.T) {
+	for _, c := range []struct {
+		use           use
+		present, want bool
+	}{
+		{blank, false, true}, {unfinished, false, true}, {unbooted, false, true}, {installed, true, true},
+		{occupied, false, false}, {installed, false, false},
+	} {
+		disks := []Disk{{use: c.use}}
+		if got := Settled(disks[0], c.present, disks, disks); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+		if Settled(disks[0], c.present, nil, disks) {
+			t.Errorf("%+v: settled although a disk has just appeared", c)
 		}
 	}
 }

@@ -27,6 +27,7 @@ type use int
 
 const (
 	unusable   use = iota // never written to
+	unreadable            // may hold anything
 	occupied              // holds data
 	blank                 // holds nothing
 	unfinished            // holds an installation that was interrupted
@@ -76,7 +77,7 @@ func (r Rule) Survey() ([]Disk, error) {
 		d := Disk{Device: device}
 		d.use, d.holds, err = r.examineDevice(device)
 		if err != nil {
-			d.use, d.holds = unusable, err.Error()
+			d.use, d.holds = unreadable, err.Error()
 		}
 		disks = append(disks, d)
 	}
@@ -89,7 +90,7 @@ func (r Rule) examineDevice(device block.Device) (use, string, error) {
 	}
 	f, err := disk.Open(device.Path, os.O_RDONLY)
 	if err != nil {
-		return unusable, "", err
+		return unreadable, "", err
 	}
 	defer func() { _ = f.Close() }()
 	if hasConfigPartition(device) {
@@ -122,7 +123,7 @@ func (r Rule) examine(device io.ReaderAt, bytes int64, sector int) (use, string,
 	ambiguous := errors.Is(err, blkid.ErrAmbiguous)
 	switch {
 	case err != nil && !ambiguous:
-		return unusable, "", err
+		return unreadable, "", err
 	case isConfigDrive(content):
 		return unusable, "a config drive", nil
 	case bytes < layout.MinDisk:
@@ -135,7 +136,7 @@ func (r Rule) examine(device io.ReaderAt, bytes int64, sector int) (use, string,
 	ends := make([]byte, 2*gpt.Align)
 	for i, at := range []int64{0, bytes - gpt.Align} {
 		if _, err := device.ReadAt(ends[i*gpt.Align:][:gpt.Align], at); err != nil {
-			return unusable, "", err
+			return unreadable, "", err
 		}
 	}
 	if [mbrSize]byte(ends) == unfinishedMark() {
@@ -180,11 +181,20 @@ func (r Rule) examineInstallation(device io.ReaderAt, table *gpt.Table) use {
 	if _, err := files.Stat(r.IDFile()); err == nil {
 		return wanted
 	}
+	// A reset empties STATE, and keeps the partitions that a config has added.
+	if slices.ContainsFunc(table.Partitions, isDataPartition) {
+		return installed
+	}
 	empty, err := ext4.Empty(io.NewSectionReader(device, state.Start, state.Size), state.Size)
 	if err == nil && empty {
 		return unbooted
 	}
 	return installed
+}
+
+func isDataPartition(p gpt.Partition) bool {
+	inSlot := p.Type.IsRoot() || p.Type.IsVerity()
+	return !inSlot && p.Type != gpt.ESP && p.Type != gpt.Var
 }
 
 type readOnly struct{ io.ReaderAt }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -120,8 +119,7 @@ func (i *installation) choose(ctx context.Context, rule installer.Rule) error {
 			return err
 		}
 		i.disk, i.present, err = rule.Choose(found)
-		unchanged := slices.EqualFunc(found, earlier, func(a, b installer.Disk) bool { return a.String() == b.String() })
-		decided := err == nil && unchanged
+		decided := err == nil && installer.Settled(i.disk, i.present, earlier, found)
 		if decided || time.Since(start) > targetWait {
 			return err
 		}
