@@ -82,6 +82,9 @@ const (
 	problemToken   = "it is installed, but its token ended before it joined; approve it again with --erase"
 )
 
+// problemUnknown is no failure: the cluster forgets spent tokens too.
+const problemUnknown = "the cluster no longer knows its token; 'nodectl nodes' shows whether it has joined"
+
 // finish takes in the installer's report.
 func (r *record) finish(report installer.Report) {
 	// After a restart, what is present may be this installation, whose report was lost.

@@ -150,6 +150,19 @@ func TestFailuresAreListed(t *testing.T) {
 	}
 }
 
+// The advice for a failed host is to erase it, which must not be given for a member.
+func TestForgottenTokenIsNoFailure(t *testing.T) {
+	f := newFixture(t)
+	f.approve(mac1, Approval{Join: true}, "")
+	base := f.boot(mac1)
+	f.token(base)
+	f.report(base, installer.StatusInstalled)
+	f.pass(8 * 24 * time.Hour)
+	f.tokens.tickets = nil
+	f.follow()
+	f.wantState(mac1, Installed, problemUnknown)
+}
+
 func TestClusterWithoutQuorum(t *testing.T) {
 	f := newFixture(t)
 	f.approve(mac1, Approval{Join: true}, "")

@@ -129,16 +129,29 @@ func (s *Server) followTokens(ctx context.Context) error {
 			if usable && host.State != Failed {
 				continue
 			}
-			spent, err := Revoke(ctx, tokens, host.Token, s.Now())
-			if err == nil {
-				err = s.retire(host, spent)
-			}
+			err := s.endToken(ctx, tokens, host, ticket)
 			if err != nil && !errors.Is(err, errNotApproved) {
 				return fmt.Errorf("%s: %w", host.ID, err)
 			}
 		}
 		return nil
 	})
+}
+
+// endToken revokes a host's token, and records what became of it.
+func (s *Server) endToken(ctx context.Context, tokens Tokens, host record, ticket authority.Ticket) error {
+	// The server may have been off since before the host joined.
+	if ticket.ID == "" && host.State == Installed {
+		return s.Dir.change(host, func(r *record) error {
+			r.Token, r.Problem = "", problemUnknown
+			return nil
+		})
+	}
+	spent, err := Revoke(ctx, tokens, host.Token, s.Now())
+	if err != nil {
+		return err
+	}
+	return s.retire(host, spent)
 }
 
 // retire takes a token that is spent or has ended out of the host's record.
