@@ -80,6 +80,9 @@ func (f *Files) open(path string) error {
 			return fmt.Errorf("its file %s is truncated", name)
 		}
 	}
+	if err := checkSizes(parts); err != nil {
+		return err
+	}
 	f.root, f.tree, f.uki = parts[live.Root], parts[live.Tree], parts[live.UKI]
 	if err := f.setImage(parts[EFI]); err != nil {
 		return err

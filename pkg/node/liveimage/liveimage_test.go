@@ -18,6 +18,7 @@ import (
 
 	"github.com/cavaliergopher/cpio"
 
+	"github.com/corebox-os/corebox/pkg/disk/verity"
 	"github.com/corebox-os/corebox/pkg/internal/live"
 	"github.com/corebox-os/corebox/pkg/uki"
 )
@@ -40,6 +41,10 @@ func efiProgram(machine uint16) []byte {
 	return append(b, make([]byte, 1536-len(b))...)
 }
 
+type fixedBuffer []byte
+
+func (b fixedBuffer) WriteAt(data []byte, at int64) (int, error) { return copy(b[at:], data), nil }
+
 func testRelease(machine uint16) Release {
 	const modules = "usr/lib/modules/6.1/"
 	root := fstest.MapFS{
@@ -59,7 +64,10 @@ kernel/drivers/block/loop.ko:
 		{Name: ".uname", Data: []byte("6.1")}, {Name: ".initrd", Data: []byte("first")}, {Name: ".linux", Data: efiProgram(machine)},
 		{Name: ".pcrsig", Data: []byte("{}")},
 	}))
-	r := Release{Version: "1.2", UKI: image, Root: inMemory(bytes.Repeat([]byte("root"), 2048)), Tree: inMemory([]byte("tree")), ReadFile: root.ReadFile}
+	data := inMemory(bytes.Repeat([]byte("root"), 2048))
+	tree := make(fixedBuffer, verity.TreeSize(data.Size()))
+	must(verity.Format(data, verity.Superblock{Size: data.Size()}, tree))
+	r := Release{Version: "1.2", UKI: image, Root: data, Tree: inMemory(tree), ReadFile: root.ReadFile}
 	if machine == pe.IMAGE_FILE_MACHINE_AMD64 {
 		r.GRUB = bytes.Repeat([]byte("grub"), 2000)
 	}
@@ -193,6 +201,22 @@ func TestCopiesAreReproducible(t *testing.T) {
 		}
 		if _, err := Open(plain); err == nil {
 			t.Errorf("opened the first %d bytes of an ISO", size)
+		}
+	}
+}
+
+func TestTruncatedFileInADirectory(t *testing.T) {
+	for _, name := range []string{EFI, live.Root, live.Tree, live.UKI} {
+		dir := t.TempDir()
+		if err := testFiles().WriteDirectory(dir, Boot{}, nil); err != nil {
+			t.Fatal(err)
+		}
+		file := filepath.Join(dir, name)
+		if err := os.Truncate(file, must(os.Stat(file)).Size()-1); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(dir); err == nil || !strings.Contains(err.Error(), name+" is truncated") {
+			t.Errorf("%s lacks a byte: %v", name, err)
 		}
 	}
 }
