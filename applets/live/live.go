@@ -88,7 +88,7 @@ func (v verbs) prepare(flags *ucli.Context) (j job, err error) {
 		return j, cli.Usagef("%v", err)
 	}
 	if flags.IsSet("config") {
-		j.config, err = v.readConfig(flags.String("config"), flags.String("files-dir"))
+		j.config, err = v.readConfig(flags.String("config"), flags.String("files-dir"), flags.IsSet("install"))
 		if err != nil {
 			return j, err
 		}
@@ -97,7 +97,7 @@ func (v verbs) prepare(flags *ucli.Context) (j job, err error) {
 	return j, err
 }
 
-func (v verbs) readConfig(name, filesDir string) ([]byte, error) {
+func (v verbs) readConfig(name, filesDir string, installs bool) ([]byte, error) {
 	d, err := provision.ReadDocument(name, filesDir)
 	if err != nil {
 		return nil, cli.Cannot("read", name, err)
@@ -106,7 +106,14 @@ func (v verbs) readConfig(name, filesDir string) ([]byte, error) {
 	for _, a := range v.applets {
 		names = append(names, a.Name)
 	}
-	return d.Bundle(names, v.Err)
+	bundle, err := d.Bundle(names, v.Err)
+	if err != nil {
+		return nil, err
+	}
+	if !installs && d.EncryptsState() {
+		return nil, fmt.Errorf("cannot use %s without --install: it encrypts STATE, which a live node does not have", name)
+	}
+	return bundle, nil
 }
 
 func (v verbs) iso(flags *ucli.Context) error {

@@ -64,6 +64,12 @@ func (d Document) Bundle(applets []string, problems io.Writer) ([]byte, error) {
 	return config.Bundle(d.Name, d.Text, d.Files)
 }
 
+// EncryptsState reports whether a valid document asks for that, without using the network.
+func (d Document) EncryptsState() bool {
+	c := config.Load(d.Name, d.Text, config.Options{Files: d.Files}, new(document.Report))
+	return c.Encryption != nil
+}
+
 // Check plans a document against the image that has these applets, without using the network.
 func Check(d Document, applets []string) *document.Report {
 	report := new(document.Report)
