@@ -36,6 +36,8 @@ func unreadRules() []unreadRule {
 		{"/etc/yum.repos.d /etc/dnf /etc/apt /etc/rpm-ostreed.conf /etc/flatcar/enabled-sysext.conf", "software runs in containers"},
 		{"/var/lib/iptables /var/lib/ip6tables /etc/iptables /etc/nftables* /etc/sysconfig/nftables.conf /etc/sysconfig/ip*tables /etc/ufw /etc/firewalld /etc/hosts.allow /etc/hosts.deny",
 			"the firewall's rules are in /etc/corebox/firewall.conf"},
+		{"/etc/firewall.conf /etc/firewall.d /etc/corebox/firewall /etc/corebox/firewall.conf.d /etc/corebox/firewall.rules /etc/corebox/firewall.y*ml /etc/corebox/firewall.d/*/*",
+			"the firewall reads /etc/corebox/firewall.conf and /etc/corebox/firewall.d/*.conf"},
 		{"/etc/pki/ca-trust /var/usrlocal/share/ca-certificates", "put CA certificates in /etc/ssl/certs"},
 		{"/etc/systemd/user /var/lib/systemd/linger /etc/systemd/logind.conf* /var/home/*/.config/systemd/user/* /var/home/*/.config/containers/systemd/*",
 			"there are no user sessions in systemd; use a system unit with User="},

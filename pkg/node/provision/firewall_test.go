@@ -30,6 +30,10 @@ func TestCheckOfFirewall(t *testing.T) {
 		{withFiles(firewallFile, "allow tcp 22\nallow tcp http"), `firewall.conf:2: invalid port "http"`},
 		{withFiles(firewallFile, ""), "there is no rule"},
 		{withFiles("/etc/corebox/firewall.d/web", "allow tcp 80"), "its name must end in .conf"},
+		{withFiles("/etc/corebox/firewall.conf.d/web.conf", "allow tcp 80"), "the firewall reads"},
+		{withFiles("/etc/corebox/firewall/web.conf", "allow tcp 80"), "the firewall reads"},
+		{withFiles("/etc/corebox/firewall.d/web/a.conf", "allow tcp 80"), "the firewall reads"},
+		{withFiles("/etc/firewall.conf", "allow tcp 80"), "the firewall reads"},
 	} {
 		problems := Check(Document{Name: "f", Text: []byte(c[0])}, applets).Problems()
 		if got := fmt.Sprint(problems); len(problems) != min(len(c[1]), 1) || !strings.Contains(got, c[1]) {
