@@ -40,7 +40,10 @@ func TestLUKSVerdicts(t *testing.T) {
 		{named("corebox-state", "/dev/vdb"), "error: is the system's"},
 		{named("control", "/dev/vdb"), "error: other than control"},
 		{named("'..'", "/dev/vdb"), "error: expected up to 64"},
-		{named("a", "/dev/disk/by-partlabel/STATE"), "error: cannot be formatted, encrypted"},
+		{named("a", "/dev/disk/by-partlabel/OEM"), "error: cannot be formatted, encrypted"},
+		{named("a", "/dev/disk/by-partlabel/STATE"), "error: name the volume root"},
+		{named("rootencrypted", "/dev/disk/by-partlabel/ROOT"), "error: name the volume root"},
+		{"storage: {luks: [{name: root, device: /dev/disk/by-partlabel/ROOT, clevis: {tpm2: true}}]}", ""},
 		{named("a", "/dev/mapper/a"), "error: inside another"},
 	})
 }

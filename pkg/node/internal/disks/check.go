@@ -105,6 +105,14 @@ func checkDevice(at document.Position, name string, report *document.Report) {
 	}
 }
 
+// namesState reports whether a device is STATE, or the root partition of another system, for which STATE stands.
+func namesState(device string) bool {
+	dir, label := path.Split(device)
+	byLabel := dir == "/dev/disk/by-label/" || dir == "/dev/disk/by-partlabel/"
+	isState := label == "STATE" || strings.EqualFold(label, "root")
+	return byLabel && isState
+}
+
 // isNew reports whether a device is a partition or an array that the config itself lists, or
 // an encrypted volume that cannot be an existing one.
 func isNew(s types.Storage, device string) bool {
@@ -155,7 +163,7 @@ func checkRoot(at locator, f types.Filesystem, s types.Storage, report *document
 	_, isEncrypted := luksEntry(s, f.Device)
 	switch {
 	case isEncrypted:
-		report.Errorf(at("label"), "not supported: the root filesystem stays on the boot disk, unencrypted; mount the volume below /var")
+		report.Errorf(at("label"), "not supported: the root filesystem stays on the boot disk; mount the volume below /var, or encrypt STATE with boot_device.luks")
 	case strings.HasPrefix(f.Device, arrayDir):
 		report.Errorf(at("label"), "not supported: the root filesystem stays on the boot disk; mount the array below /var")
 	default:

@@ -41,7 +41,11 @@ func checkLUKS(at locator, s types.Storage, index int, report *document.Report) 
 	case l.Name == "control" || !validName(l.Name, maxVolumeName):
 		report.Errorf(at("name"), "expected up to %d letters, digits, '_', '.' and '-' that begin with a letter or a digit, other than control", maxVolumeName)
 	}
-	checkDevice(at("device"), value(l.Device), report)
+	if namesState(value(l.Device)) {
+		report.Errorf(at("device"), "this is the partition STATE; to encrypt it, name the volume root, and give it 'clevis: {tpm2: true}'")
+	} else {
+		checkDevice(at("device"), value(l.Device), report)
+	}
 	if _, nested := luksEntry(s, value(l.Device)); nested {
 		report.Errorf(at("device"), "not supported: an encrypted volume inside another")
 	}
