@@ -195,7 +195,11 @@ func (v releaseVerb) command(c *cli.Call, group string) *ucli.Command {
 
 func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context, group string) error {
 	if ctx.NArg() < v.least || ctx.NArg() > v.most {
-		return cli.Usagef("cannot read the operands: '%s %s' takes %s", group, v.name, cmp.Or(v.operands, "none; name the repository with --repo"))
+		none := "none; name the repository with --repo"
+		if v.noRepo {
+			none = "none; see its --help"
+		}
+		return cli.Usagef("cannot read the operands: '%s %s' takes %s", group, v.name, cmp.Or(v.operands, none))
 	}
 	if !v.noRepo && ctx.String("repo") == "" {
 		return cli.Usagef("cannot use an empty --repo")
