@@ -56,7 +56,7 @@ func TestKubeletNode(t *testing.T) {
 		--skip-phases control-plane,wait-control-plane,upload-config,upload-certs,mark-control-plane,bootstrap-token,kubelet-finalize,addon,show-join-command`))
 	root(`^served by a pod\n67108864\n/usr/libexec/kubernetes/kubelet-plugins/volume/exec$`, `echo served by a pod >/var/srv/index.html
 		curl -fsS -o /etc/kubernetes/manifests/web.yaml http://10.0.2.100/web.yaml
-		timeout 900 sh -c "until curl -fs http://10.0.2.11:8088/; do sleep 5; done" || { journalctl -n 60 -u kubelet -u boxd; exit 1; }
+		timeout 900 sh -c "until curl -fs -m 30 http://10.0.2.11:8088/; do sleep 5; done" || { journalctl -n 60 -u kubelet -u boxd; exit 1; }
 		cat /sys/fs/cgroup/kubepods/burstable/pod*/memory.max
 		ls -d /usr/libexec/kubernetes/kubelet-plugins/volume/exec`)
 
