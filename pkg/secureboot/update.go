@@ -16,11 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	// attributes: non-volatile, readable at boot and at run time, and written with a signature.
-	attributes  uint32 = 0x27
-	typeEFIGUID        = 0x0ef1
-)
+// attributes: non-volatile, readable at boot and at run time, and written with a signature.
+const attributes uint32 = 0x27
+
+const typeEFIGUID = 0x0ef1
 
 type efiTime struct {
 	Year                             uint16
