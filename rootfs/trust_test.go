@@ -85,7 +85,7 @@ func TestSecureNode(t *testing.T) {
 
 	l.Promote("1.1.0")
 	l.AddSigned("1.2.0", lab.Breaking("boxd.service"), "--deltas", "1")
-	v.consoleShows(`(?s)reboots into corebox 1\.1\.0.*` + blessed)
+	v.consoleShows(`(?s)Welcome to [^\n]*corebox 1\.1\.0.*` + blessed)
 	t.Log(v.poll(`(?s)slot B, from a delta.*1\.1\.0 +completed`, ask("sudo updatectl history")))
 	unlocked("1.1.0")
 
