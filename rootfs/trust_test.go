@@ -84,14 +84,14 @@ func TestSecureNode(t *testing.T) {
 	unlocked("1.0.0")
 
 	l.Promote("1.1.0")
-	l.AddSigned("1.2.0", lab.Breaking("boxd.service"), "--deltas", "1")
+	l.AddSigned("1.2.0", lab.Breaking("kvd.service"), "--deltas", "1")
 	v.consoleShows(`(?s)Welcome to [^\n]*corebox 1\.1\.0.*` + blessed)
 	t.Log(v.poll(`(?s)slot B, from a delta.*1\.1\.0 +completed`, ask("sudo updatectl history")))
 	unlocked("1.1.0")
 
 	l.Promote("1.2.0")
 	v.consoleShows(`(?s)this version is not healthy: rebooting into the previous one.*` + blessed)
-	v.poll(`(?s)rejected +1\.2\.0: .*boxd`, ask("sudo updatectl status"))
+	v.poll(`(?s)rejected +1\.2\.0: .*kvd`, ask("sudo updatectl status"))
 	unlocked("1.1.0")
 	if text := v.consoleShows(""); strings.Contains(text, "encrypted and locked") {
 		t.Error("one of the boots did not unlock STATE")
