@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -36,7 +34,10 @@ const unlockHint = "to unlock it, run 'sudo nodectl state reseal' with the recov
 // openEncrypted mounts STATE if it is encrypted, or is to be. Otherwise it returns false.
 func (b *boot) openEncrypted(p gpt.Partition, partition string) (encrypted bool, err error) {
 	err = b.unseal(p, partition)
-	b.latch() // BEFORE the kernel or e2fsck reads a file system that anybody may have made
+	// BEFORE the kernel or e2fsck reads a file system that anybody may have made.
+	if err := b.latch(); err != nil {
+		return true, err
+	}
 	if !b.encrypted {
 		return false, nil
 	}
@@ -171,28 +172,6 @@ func (b *boot) want(units ...string) {
 			b.say(problem, "cannot enable %s: %v", unit, err)
 		}
 	}
-}
-
-// latch keeps the TPM from unsealing any STATE until the next boot. Every boot does it, because
-// a plain STATE or a live system may be an attacker's, with the real one beside it.
-func (b *boot) latch() {
-	if b.latched {
-		return
-	}
-	// With os.Open, which does not block, a read would return before the response.
-	fd, err := unix.Open("/dev/tpmrm0", unix.O_RDWR|unix.O_CLOEXEC, 0)
-	if errors.Is(err, unix.ENOENT) {
-		return
-	}
-	if err == nil {
-		tpm := os.NewFile(uintptr(fd), "/dev/tpmrm0")
-		defer func() { _ = tpm.Close() }()
-		err = handover.Latch(tpm)
-	}
-	if err != nil {
-		b.say(problem, "cannot extend PCR 15 of the TPM: %v", err)
-	}
-	b.latched = err == nil
 }
 
 // salvageLocked is salvageState for an encrypted STATE that cannot be read. What the header offers

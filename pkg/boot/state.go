@@ -30,7 +30,11 @@ func (b *boot) mountState() error {
 	if err := os.MkdirAll(runDir, 0o755); err != nil {
 		return err
 	}
-	if err := b.openState(); err != nil {
+	err := b.openState()
+	if errors.Is(err, errSealOpen) {
+		return err
+	}
+	if err != nil {
 		return b.loseState(err)
 	}
 	b.decideRescue(varDir)

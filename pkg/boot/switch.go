@@ -12,7 +12,9 @@ const systemd = "/sbin/init"
 
 // switchRoot makes the slot the root of everything and becomes systemd.
 func (b *boot) switchRoot() error {
-	b.latch()
+	if err := b.latch(); err != nil {
+		return err
+	}
 	if _, err := os.Lstat(sysroot + systemd); err != nil {
 		return fmt.Errorf("cannot start systemd: %w", err)
 	}
