@@ -31,6 +31,7 @@ func TestSecureBoot(t *testing.T) {
 		`^Secure Boot is on\nPK   corebox PK \w+\ndb   corebox db \w+\n`,
 		`BOOTX64.EFI: accepted, signed by corebox db`, `version \S+: accepted, signed by corebox db`,
 		`show_status=yes corebox.signed --\n`, `\[integrity\]`, `\n0\s*$`)
+	expectAll(t, n.run("sudo dmesg | grep 'mem auto-init'"), `heap free:on`)
 
 	keys, err := secureboot.Open(filepath.Join(dir, "keys"), secureboot.Access{})
 	if err != nil {

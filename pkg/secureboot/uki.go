@@ -18,6 +18,10 @@ const Supported = "COREBOX_SECURE_BOOT=yes"
 // maxCommandLine is what Linux takes, in bytes. It would cut off the end of a longer one.
 const maxCommandLine = 2047
 
+// clearMemory is on every signed command line unless the owner removes it. Without it, root in a
+// boot that leaves STATE locked can find the key of the boot before in /proc/kcore.
+const clearMemory = "init_on_free=1"
+
 // SignOptions may be zero.
 type SignOptions struct {
 	// Kernel arguments, as in a config. Nothing can change the command lines afterwards.
@@ -59,6 +63,7 @@ func (k *Keys) prepareUKI(image []byte, o SignOptions) ([]byte, error) {
 			continue
 		}
 		open, _, _ := strings.Cut(string(s.Data), kargs.SignedEnd)
+		open = kargs.Edit{Add: []string{clearMemory}}.Apply(open)
 		sections[i].Data = []byte(o.edit().Apply(open) + kargs.SignedEnd)
 		if len(sections[i].Data) > maxCommandLine {
 			return nil, fmt.Errorf("its command line would have more than %d bytes", maxCommandLine)

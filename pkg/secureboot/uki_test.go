@@ -54,8 +54,13 @@ func TestSignUKI(t *testing.T) {
 	if want := []string{".text", ".sbat", ".osrel", ".cmdline", ".initrd", ".linux", ".pcrpkey", ".pcrsig", ".profile", ".profile", ".cmdline"}; !slices.Equal(names, want) {
 		t.Errorf("sections: %q", names)
 	}
-	if want := []string{"a b=1,2 corebox.signed --", "a corebox.rescue b=1,2 corebox.signed --"}; !slices.Equal(data[".cmdline"], want) {
+	if want := []string{"a init_on_free=1 b=1,2 corebox.signed --", "a corebox.rescue init_on_free=1 b=1,2 corebox.signed --"}; !slices.Equal(data[".cmdline"], want) {
 		t.Errorf("command lines: %q", data[".cmdline"])
+	}
+	plain, err := o.SignUKI(signed, secureboot.SignOptions{RemoveArguments: []string{"init_on_free"}})
+	check(t, err)
+	if bytes.Contains(plain, []byte("init_on_free")) {
+		t.Error("the owner cannot remove init_on_free")
 	}
 
 	var pcr [sha256.Size]byte
