@@ -10,12 +10,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
-
-// encryptedState exists while STATE is encrypted and unlocked.
-const encryptedState = "/dev/mapper/corebox-state"
 
 // withFirmware calls use with this node's Secure Boot state, and the programs that it boots.
 func withFirmware(use func(secureboot.Firmware, []secureboot.Program) error) error {
@@ -117,8 +115,7 @@ func (r releaseCall) enroll() error {
 		if err != nil {
 			return fmt.Errorf("cannot enroll the keys: %w", err)
 		}
-		_, err = os.Stat(encryptedState)
-		if err == nil && !r.flags.Bool("lock-state") {
+		if encryption.Unsealed() && !r.flags.Bool("lock-state") {
 			return errors.New("cannot enroll the keys: the TPM would not unlock STATE at the next boot; have its recovery key or the cluster at hand, and pass --lock-state")
 		}
 		for _, update := range plan {

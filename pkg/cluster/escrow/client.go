@@ -80,7 +80,7 @@ func Appeal(ctx context.Context, c sealed.Cluster, ticket string, state tpm.Poli
 			tell(err)
 		}
 		pause := 2 * time.Second
-		if _, refused := errors.AsType[Refusal](err); refused {
+		if _, refused := errors.AsType[refusal](err); refused {
 			pause = time.Minute // each is a warning on a replica
 		}
 		if !clock.Sleep(ctx, pause) {
@@ -119,14 +119,14 @@ func ask(ctx context.Context, config *tls.Config, replicas []string, path string
 	var failures []string
 	for _, replica := range replicas {
 		response, err := post(ctx, config, replica+path, body)
-		_, refused := errors.AsType[Refusal](err)
+		_, refused := errors.AsType[refusal](err)
 		if err == nil || refused || errors.Is(err, errWaiting) {
 			return response, err
 		}
 		failures = append(failures, fmt.Sprintf("%s: %v", strings.TrimPrefix(replica, "https://"), err))
 	}
 	if failures == nil {
-		return nil, Refusal("the cluster has no other replica; use the recovery key")
+		return nil, refusal("the cluster has no other replica; use the recovery key")
 	}
 	slices.Sort(failures) // the same text each time
 	return nil, fmt.Errorf("cannot reach the cluster: %s", strings.Join(failures, "; "))
@@ -160,7 +160,7 @@ func post(ctx context.Context, config *tls.Config, url string, body []byte) ([]b
 	case http.StatusAccepted:
 		return nil, errWaiting
 	case http.StatusForbidden:
-		return nil, Refusal(text)
+		return nil, refusal(text)
 	case http.StatusNotFound:
 		return nil, errors.New("its release cannot unlock disks; update it")
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// ApprovalTime is how long a node has to pick up its approval.
-	ApprovalTime = time.Hour
+	// approvalTime is how long a node has to pick up its approval.
+	approvalTime = time.Hour
 	// appealPause limits the writes that the holder of a ticket can cause.
 	appealPause = 5 * time.Second
 )
@@ -45,10 +45,10 @@ type account struct {
 	record record
 }
 
-// A Refusal is a decision, as opposed to a failure of the store or the network.
-type Refusal string
+// A refusal is a decision, as opposed to a failure of the store or the network.
+type refusal string
 
-func (r Refusal) Error() string { return string(r) }
+func (r refusal) Error() string { return string(r) }
 
 // errWaiting is the response to an appeal that nobody has approved.
 var errWaiting = errors.New("no operator has approved it yet")
@@ -67,10 +67,10 @@ func (a account) hasDeposit() bool {
 // deposit takes the key of the member whose certificate has an ID. That ends its appeal.
 func (a *account) deposit(id string, d sealed.Deposit) error {
 	if !a.isMember() || a.node.ID != id {
-		return Refusal("permission denied: the node is not a member of the cluster")
+		return refusal("permission denied: the node is not a member of the cluster")
 	}
 	if _, err := tpm.Seal(d.Key, d.Policy); err != nil || d.Ticket == "" {
-		return Refusal("the deposit is invalid")
+		return refusal("the deposit is invalid")
 	}
 	a.record = record{Deposit: d, Joined: a.node.Joined, MachineID: a.node.MachineID}
 	return nil
@@ -80,11 +80,11 @@ func (a *account) deposit(id string, d sealed.Deposit) error {
 func (a *account) appeal(ticket string, state tpm.Policy, now time.Time) (tpm.Sealed, error) {
 	r := &a.record
 	if !a.hasDeposit() || subtle.ConstantTimeCompare([]byte(ticket), []byte(r.Ticket)) != 1 {
-		return tpm.Sealed{}, Refusal("the cluster has no key for this disk: the node was removed, or has not deposited it; use the recovery key")
+		return tpm.Sealed{}, refusal("the cluster has no key for this disk: the node was removed, or has not deposited it; use the recovery key")
 	}
 	s, err := tpm.Seal(r.Key, state)
 	if err != nil {
-		return tpm.Sealed{}, Refusal(err.Error())
+		return tpm.Sealed{}, refusal(err.Error())
 	}
 	isNew := r.Appeal == nil || r.Appeal.Fingerprint() != state.Fingerprint()
 	switch {
@@ -102,18 +102,18 @@ func (a *account) approve(name, fingerprint string, now time.Time) error {
 	r := &a.record
 	switch {
 	case !a.isMember():
-		return Refusal(name + " is not a member of the cluster, which never unlocks a removed node")
+		return refusal(name + " is not a member of the cluster, which never unlocks a removed node")
 	case !a.hasDeposit():
-		return Refusal(name + " has not deposited a key: its STATE is not encrypted, or it needs its recovery key")
+		return refusal(name + " has not deposited a key: its STATE is not encrypted, or it needs its recovery key")
 	case r.Appeal == nil:
-		return Refusal(name + " has not asked to be unlocked; it does once it has booted and reaches another replica")
+		return refusal(name + " has not asked to be unlocked; it does once it has booted and reaches another replica")
 	case fingerprint != "" && !strings.EqualFold(fingerprint, r.Appeal.Fingerprint()):
-		return Refusal(fmt.Sprintf("the request in the name of %s has another fingerprint: it may come from a copy of its disk", name))
+		return refusal(fmt.Sprintf("the request in the name of %s has another fingerprint: it may come from a copy of its disk", name))
 	case fingerprint == "" && !isRoutine(r.Policy, *r.Appeal):
-		return Refusal(fmt.Sprintf("%s reports more than a firmware update: %s. If you know why, add --fingerprint with the one on its console",
+		return refusal(fmt.Sprintf("%s reports more than a firmware update: %s. If you know why, add --fingerprint with the one on its console",
 			name, strings.Join(r.Policy.Changes(*r.Appeal), "; ")))
 	}
-	r.ApprovedUntil = now.Add(ApprovalTime)
+	r.ApprovedUntil = now.Add(approvalTime)
 	return nil
 }
 

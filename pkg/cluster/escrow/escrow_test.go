@@ -51,7 +51,7 @@ func TestWhatAnApprovalGrants(t *testing.T) {
 		"":                 func(*account, *appeal, *time.Time) {},
 		"wrong ticket":     func(_ *account, r *appeal, _ *time.Time) { r.Ticket = "" },
 		"another state":    func(_ *account, r *appeal, _ *time.Time) { r.State.Arguments = nil },
-		"too late":         func(_ *account, _ *appeal, now *time.Time) { *now = now.Add(ApprovalTime) },
+		"too late":         func(_ *account, _ *appeal, now *time.Time) { *now = now.Add(approvalTime) },
 		"removed":          func(a *account, _ *appeal, _ *time.Time) { a.node = registry.Node{} },
 		"being removed":    func(a *account, _ *appeal, _ *time.Time) { a.node.Leaving = true },
 		"revoked":          func(a *account, _ *appeal, _ *time.Time) { a.trust.Revoked = map[string]time.Time{"id": {}} },

@@ -57,7 +57,7 @@ func (s Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	_, refused := errors.AsType[Refusal](err)
+	_, refused := errors.AsType[refusal](err)
 	switch {
 	case err == nil:
 		_ = json.NewEncoder(w).Encode(granted) // the node asks again
@@ -74,11 +74,11 @@ func (s Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s Server) deposit(ctx context.Context, r *http.Request, body *json.Decoder) error {
 	chain := r.TLS.PeerCertificates
 	if err := caller.Verify(chain, layout.Node, s.Trust(), time.Now()); err != nil {
-		return Refusal(err.Error())
+		return refusal(err.Error())
 	}
 	var d sealed.Deposit
 	if body.Decode(&d) != nil {
-		return Refusal("expected a deposit in JSON")
+		return refusal("expected a deposit in JSON")
 	}
 	subject := chain[0].Subject
 	return update(ctx, s.Store, subject.CommonName, func(a *account) error { return a.deposit(subject.SerialNumber, d) })
@@ -87,7 +87,7 @@ func (s Server) deposit(ctx context.Context, r *http.Request, body *json.Decoder
 func (s Server) appeal(ctx context.Context, r *http.Request, body *json.Decoder) (granted tpm.Sealed, err error) {
 	var request appeal
 	if body.Decode(&request) != nil || registry.CheckName(request.Node) != nil {
-		return granted, Refusal("expected an appeal in JSON")
+		return granted, refusal("expected an appeal in JSON")
 	}
 	err = update(ctx, s.Store, request.Node, func(a *account) (err error) {
 		if _, revoked := s.Trust().Revoked[a.node.ID]; revoked {

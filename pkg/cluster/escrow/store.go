@@ -86,9 +86,9 @@ func Approve(ctx context.Context, store clientv3.KV, name, fingerprint string) (
 	}
 	err = update(ctx, store, name, func(a *account) error {
 		now := time.Now()
-		refusal := a.approve(name, fingerprint, now)
+		decision := a.approve(name, fingerprint, now)
 		s = a.status(now)
-		return refusal
+		return decision
 	})
 	return s, err
 }

@@ -30,7 +30,7 @@ type (
 )
 
 // ReadAccess collects the Access of the running node, but for its cluster.
-func ReadAccess() (Access, error) {
+func (Host) ReadAccess() (Access, error) {
 	keys, err := boot.AdminKeys()
 	if err != nil {
 		return Access{}, fmt.Errorf("cannot read the administrators' SSH keys: %w", err)
@@ -82,7 +82,7 @@ func hasSecret(text string) bool {
 
 // Sync brings the header up to date on a node that the TPM has unlocked, and leaves the node key
 // for noded to deposit with the cluster.
-func Sync(a Access) error {
+func (Host) Sync(a Access) error {
 	policy, err := currentPolicy()
 	if err != nil {
 		return err

@@ -17,10 +17,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/sealed"
 	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/tpm"
+	"github.com/corebox-os/corebox/pkg/secureboot"
 )
 
-// ErrPlain says that STATE is not encrypted.
-var ErrPlain = errors.New("STATE is not encrypted; boot_device.luks in the config of a first boot encrypts it")
+var errPlain = errors.New("STATE is not encrypted; boot_device.luks in the config of a first boot encrypts it")
 
 func exists(path string) bool {
 	_, err := os.Lstat(path)
@@ -54,7 +54,7 @@ func withPartition(link string, use func(*disk.Disk) error) error {
 // withVolume gives use the volume, with its key if it is open.
 func withVolume(use func(*sealed.Volume) error) error {
 	if !Encrypted() {
-		return ErrPlain
+		return errPlain
 	}
 	return withPartition(handover.PartitionLink, func(d *disk.Disk) error {
 		v, err := sealed.Open(d, d.Size)
@@ -80,18 +80,17 @@ func isOpen() bool { return exists(handover.Device) }
 
 // describeBoot reads what the stub has left in two files, which an unsigned image lacks.
 func describeBoot(keyFile, signaturesFile string) (tpm.Boot, error) {
-	const variable, valueAt = esp.Vars + "/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c", 4
 	var b tpm.Boot
-	var secureBoot []byte
-	for path, content := range map[string]*[]byte{variable: &secureBoot, keyFile: &b.PolicyKey, signaturesFile: &b.Signatures} {
+	for path, content := range map[string]*[]byte{keyFile: &b.PolicyKey, signaturesFile: &b.Signatures} {
 		data, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return b, err
 		}
 		*content = data
 	}
-	b.SecureBoot = len(secureBoot) > valueAt && secureBoot[valueAt] == 1
-	return b, nil
+	var err error
+	b.SecureBoot, err = secureboot.Enforcing(os.DirFS(esp.Vars))
+	return b, err
 }
 
 // currentPolicy is the policy of this boot.

@@ -42,12 +42,6 @@ func (Host) SetRecoveryKey(key []byte) error {
 	return withVolume(func(v *sealed.Volume) error { return v.SetRecoveryKey(policy, key) })
 }
 
-// ReadAccess calls the function of that name.
-func (Host) ReadAccess() (Access, error) { return ReadAccess() }
-
-// Sync calls the function of that name.
-func (Host) Sync(a Access) error { return Sync(a) }
-
 // Destroy overwrites every key of STATE, which may be locked. An open volume works until the reboot.
 func (Host) Destroy() error {
 	return withPartition(handover.PartitionLink, func(d *disk.Disk) error { return sealed.Destroy(d) })
