@@ -15,7 +15,9 @@ import (
 func TestKubernetesCluster(t *testing.T) {
 	c := newCluster(t, 3)
 	c.step("group config", c.installKubernetes)
+	c.step("firewall", c.enableFirewall)
 	c.step("Services and DNS", c.checkServices)
+	c.step("closed ports", c.checkClosedPorts)
 	c.step("keys", c.checkKeys)
 	c.step("StatefulSet", c.checkStatefulSet)
 	c.step("mistakes", c.checkMistakes)
