@@ -51,7 +51,9 @@ func start(t *testing.T, config vm.Config) *node {
 		t.Fatal(err)
 	}
 	// The console shows what systemd does: boot waits for the last of it.
-	config.Cmdline = strings.TrimSpace("systemd.show_status=yes " + config.Cmdline)
+	if !config.SecureBoot { // a signed image has its own arguments
+		config.Cmdline = strings.TrimSpace("systemd.show_status=yes " + config.Cmdline)
+	}
 	secrets := map[string]string{"ssh.authorized_keys.core": string(public)}
 	maps.Copy(secrets, config.Secrets)
 	config.Secrets = secrets
@@ -59,7 +61,7 @@ func start(t *testing.T, config vm.Config) *node {
 	if err := os.MkdirAll(logs, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	log, err := os.Create(filepath.Join(logs, strings.ReplaceAll(t.Name(), "/", "-")+".log"))
+	log, err := os.Create(filepath.Join(logs, strings.ReplaceAll(t.Name(), "/", "-")+"-"+filepath.Base(config.Dir)+".log"))
 	if err != nil {
 		t.Fatal(err)
 	}
