@@ -87,6 +87,9 @@ func (v verbs) prepare(flags *ucli.Context) (j job, err error) {
 	if err := j.boot.Check(); err != nil {
 		return j, cli.Usagef("%v", err)
 	}
+	for _, warning := range j.boot.Warnings() {
+		_, _ = fmt.Fprintf(v.Err, "%s: warning: %s\n", v.Name, warning) // only a note
+	}
 	if flags.IsSet("config") {
 		j.config, err = v.readConfig(flags.String("config"), flags.String("files-dir"), flags.IsSet("install"))
 		if err != nil {

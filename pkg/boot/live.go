@@ -57,6 +57,7 @@ func chosenSteps() []step {
 
 // loadFiles copies the release into memory, and verifies it.
 func (l *liveBoot) loadFiles() error {
+	l.warnOfIgnored()
 	if err := l.createFiles(); err != nil {
 		return err
 	}
@@ -66,6 +67,16 @@ func (l *liveBoot) loadFiles() error {
 		return l.copyFromISO(id)
 	}
 	return l.download(source)
+}
+
+// warnOfIgnored speaks before the download, which may fail for lack of such a parameter, and again
+// above the login prompt, when the first lines have scrolled away.
+func (l *liveBoot) warnOfIgnored() {
+	line, _ := os.ReadFile("/proc/cmdline") // run has read it
+	for i, warning := range live.Ignored(words(string(line))) {
+		l.say(problem, "warning: %s", warning)
+		l.notice(fmt.Sprint("10-live-ignored-", i), "Warning: "+warning+".")
+	}
 }
 
 // parameter returns the last value that the kernel command line gives a name.

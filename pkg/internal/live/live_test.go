@@ -2,8 +2,10 @@ package live
 
 import (
 	"bytes"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -34,6 +36,50 @@ func TestParseDirectory(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q: got %q (%v), want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestFollowAgreesWithNetURL(t *testing.T) {
+	from := URL{Host: "a", Port: 81, Path: "/b/c/d?q=/x"}
+	base, _ := url.Parse(from.String())
+	for _, location := range strings.Fields(`g ./g g/ /g //g/ //g:82/h?i ?y g?y #s g#s . .. ../g ../../../g /./g g/../h g.. /g//h
+		HTTP://g/h http://g/h/../i?j=../k /g?next=http://h/ g/h:i`) {
+		want, err := base.Parse(location)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want.Fragment = ""
+		if got, err := from.Follow(location); err != nil || got.String() != want.String() {
+			t.Errorf("%s: got %s (%v), want %s", location, got, err, want)
+		}
+	}
+	if got, err := from.Follow("//g?y"); err != nil || got.String() != "http://g/?y" {
+		t.Errorf("without a path: got %s, %v", got, err)
+	}
+	for _, location := range []string{"https://g/", "ftp:g", "//", "//u@g/", "//[::1]/", "g h", "g?h i"} {
+		if got, err := from.Follow(location); err == nil {
+			t.Errorf("%s leads to %s", location, got)
+		}
+	}
+}
+
+func TestIgnored(t *testing.T) {
+	for line, want := range map[string][]string{
+		"quiet ip=dhcp rd.neednet=1 skip=1 ignition.config.url=http://h/ corebox.install=auto -- ip=off": nil,
+		"ip=192.0.2.9::192.0.2.1:24::eth0:none nameserver=secret ip=off":                                 {"ignores ip, nameserver on the kernel command line: it downloads with DHCP"},
+		"coreos.inst.install_dev=/dev/sda coreos.inst.insecure vlan=a:b":                                 {"ignores vlan on", "corebox.install=RULE"},
+		"coreos.live.rootfs_url=http://h/secret":                                                         {"corebox.live=URL"},
+	} {
+		got := Ignored(strings.Fields(line))
+		if len(got) != len(want) {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+			continue
+		}
+		for i, warning := range got {
+			if !strings.Contains(warning, want[i]) || strings.Contains(warning, "secret") {
+				t.Errorf("%s: got %q, want %q and no value", line, warning, want[i])
+			}
 		}
 	}
 }

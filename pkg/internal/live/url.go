@@ -65,4 +65,51 @@ func (u URL) Resolve(reference string) URL {
 	return u
 }
 
+// Follow returns the target of a redirect from u (RFC 3986, section 5.2).
+func (u URL) Follow(location string) (URL, error) {
+	location, _, _ = strings.Cut(location, "#")
+	path, query, hasQuery := strings.Cut(location, "?")
+	scheme, rest, hasColon := strings.Cut(path, ":")
+	switch {
+	case hasColon && !strings.Contains(scheme, "/"):
+		path = strings.ToLower(scheme) + ":" + rest
+	case strings.HasPrefix(path, "//"):
+		path = "http:" + path
+	case location == "":
+		return u, nil
+	case path == "":
+		path, _, _ = strings.Cut(u.String(), "?")
+	default:
+		path = u.Resolve(path).String()
+	}
+	target, err := ParseURL(path)
+	if err != nil {
+		return URL{}, err
+	}
+	target.Path = withoutDots(target.Path)
+	if hasQuery {
+		target.Path += "?" + query
+	}
+	return ParseURL(target.String()) // which checks the query too
+}
+
+// withoutDots resolves the segments . and .. of an absolute path. Unlike path.Clean, it keeps all
+// other slashes, on which the signature of a URL depends.
+func withoutDots(path string) string {
+	var kept []string
+	segments := strings.Split(path, "/")[1:]
+	for i, segment := range segments {
+		if segment == ".." && len(kept) > 0 {
+			kept = kept[:len(kept)-1]
+		}
+		switch {
+		case segment != "." && segment != "..":
+			kept = append(kept, segment)
+		case i == len(segments)-1:
+			kept = append(kept, "")
+		}
+	}
+	return "/" + strings.Join(kept, "/")
+}
+
 func (u URL) String() string { return "http://" + u.Authority() + u.Path }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/glob"
 	"github.com/corebox-os/corebox/pkg/node/source"
 	"github.com/corebox-os/corebox/pkg/size"
@@ -67,6 +68,9 @@ func (r *Rule) set(term, key, value string) (err error) {
 		r.MinSize, err = parseSize(value)
 	case key == "size<":
 		r.MaxSize, err = parseSize(value)
+		if err == nil && r.MaxSize < layout.MinDisk {
+			return fmt.Errorf("no such disk can hold corebox, which needs %d MiB", layout.MinDisk>>20)
+		}
 	case key == "model" && value != "":
 		r.Model = value
 	case key == "serial" && value != "":

@@ -6,14 +6,16 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/disk/layout"
 )
 
 func TestParseRule(t *testing.T) {
 	for text, want := range map[string]Rule{
-		"auto":                             {},
-		"size>=100G,size<=2TB":             {MinSize: 100 << 30, MaxSize: 2e12},
-		"model=A*,serial=a=b,name=nvme?n1": {Model: "A*", Serial: "a=b", Name: "nvme?n1"},
-		"auto,erase,reinstall=2026-1.a_B":  {Erase: true, Reinstall: "2026-1.a_B"},
+		"auto": {},
+		fmt.Sprint("size>=1G,size<=", layout.MinDisk): {MinSize: 1 << 30, MaxSize: layout.MinDisk},
+		"size>=100G,size<=2TB":                        {MinSize: 100 << 30, MaxSize: 2e12},
+		"model=A*,serial=a=b,name=nvme?n1":            {Model: "A*", Serial: "a=b", Name: "nvme?n1"},
+		"auto,erase,reinstall=2026-1.a_B":             {Erase: true, Reinstall: "2026-1.a_B"},
 	} {
 		if got, err := ParseRule(text); err != nil || got != want {
 			t.Errorf("%s: got %+v, %v", text, got, err)
@@ -22,7 +24,7 @@ func TestParseRule(t *testing.T) {
 	for _, text := range []string{
 		"", "auto,", "Erase", "erase=no", "erase,erase", "size=1G", "size>1G", "size>=100", "size>=x", "size>=2T,size<=1T", "model=", "model=a b",
 		"model=a,model=b", "model='", "model=${x}", "serial=é", "reinstall", "reinstall=a/b", "reinstall=" + strings.Repeat("a", 65), "/dev/sda",
-		"model=" + strings.Repeat("a", 600),
+		"model=" + strings.Repeat("a", 600), "size<=1G", fmt.Sprint("size<=", layout.MinDisk-1),
 	} {
 		if got, err := ParseRule(text); err == nil {
 			t.Errorf("%q was taken for %+v", text, got)

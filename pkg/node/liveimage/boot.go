@@ -29,6 +29,9 @@ func (b Boot) Check() error {
 	return err
 }
 
+// Warnings names those of b.Arguments that will have no effect.
+func (b Boot) Warnings() []string { return live.Ignored(b.Arguments) }
+
 // arguments returns the kernel arguments. The first is live.SourceParameter, with source unless
 // there is a URL.
 func (b Boot) arguments(source string) ([]string, error) {

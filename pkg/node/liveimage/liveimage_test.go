@@ -220,3 +220,24 @@ func TestTruncatedFileInADirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigOfAnEarlierRun(t *testing.T) {
+	const url = "http://h/web"
+	dir, f := t.TempDir(), testFiles()
+	file := func(name string) string { return string(must(os.ReadFile(filepath.Join(dir, name)))) }
+	for _, config := range []string{"first", "second"} {
+		if err := f.WriteDirectory(dir, Boot{URL: url}, []byte(config)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	script := file(Script)
+	for _, b := range []Boot{{}, {URL: url}, {URL: url, ConfigURL: "http://other/config"}} {
+		err := f.WriteDirectory(dir, b, nil)
+		if !strings.Contains(fmt.Sprint(err), "would still be served") || file(Script) != script {
+			t.Errorf("%+v: got %v, want a refusal that changes nothing", b, err)
+		}
+	}
+	if err := f.WriteDirectory(dir, Boot{URL: url, ConfigURL: url + "/config"}, nil); err != nil || file(live.Config) != "second" {
+		t.Errorf("a config that the boot names: got %v and %q", err, file(live.Config))
+	}
+}

@@ -10,7 +10,7 @@ import (
 )
 
 // WriteDirectory writes the files for a static HTTP server. A config, if there is one, is written
-// beside them, and needs b.URL.
+// beside them, and needs b.URL. Without one, a directory that has a config is refused.
 func (f *Files) WriteDirectory(dir string, b Boot, config []byte) error {
 	files := map[string]io.Reader{}
 	if config != nil {
@@ -20,6 +20,9 @@ func (f *Files) WriteDirectory(dir string, b Boot, config []byte) error {
 		}
 		b.ConfigURL = directory.Resolve(live.Config).String()
 		files[live.Config] = inMemory(config)
+	}
+	if err := checkLeftConfig(dir, b); err != nil {
+		return err
 	}
 	for _, name := range Names() {
 		r, err := f.Open(name, b)
@@ -35,6 +38,20 @@ func (f *Files) WriteDirectory(dir string, b Boot, config []byte) error {
 		if err := replace(filepath.Join(dir, name), 0o644, r); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkLeftConfig refuses a config in dir that the boot does not use, because the server would go on
+// serving its secrets. It may be the operator's own file, and so is not removed.
+func checkLeftConfig(dir string, b Boot) error {
+	directory, err := live.ParseDirectory(b.URL)
+	if err == nil && b.ConfigURL == directory.Resolve(live.Config).String() {
+		return nil
+	}
+	path := filepath.Join(dir, live.Config)
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("cannot write %s: this boot does not use %s, which may hold secrets and would still be served; delete or move it first", dir, path)
 	}
 	return nil
 }

@@ -41,9 +41,16 @@ const (
 	flagsAt   = 10
 	yourAt    = 16
 	macAt     = 28
+	nameAt    = 44
 	fileAt    = 108
 	cookieAt  = 236
 	optionsAt = 240
+)
+
+// The bits of optionOverload, which say that a field holds further options (RFC 2132, section 9.3).
+const (
+	optionsInFile = 1
+	optionsInName = 2
 )
 
 const cookie = "\x63\x82\x53\x63"
@@ -99,12 +106,12 @@ func (e exchange) decode(m []byte) (Lease, bool) {
 	if binary.BigEndian.Uint32(m[idAt:]) != e.id || [6]byte(m[macAt:]) != e.mac {
 		return Lease{}, false
 	}
-	options, ok := decodeOptions(m[optionsAt:])
+	options, ok := decodeOptions(m)
 	if !ok || len(options[optionType]) != 1 {
 		return Lease{}, false
 	}
 	file := options[optionBootFile]
-	if file == nil && options[optionOverload] == nil {
+	if file == nil && overload(options)&optionsInFile == 0 {
 		file = m[fileAt:cookieAt]
 	}
 	file, _, _ = bytes.Cut(file, []byte{0})
@@ -115,22 +122,42 @@ func (e exchange) decode(m []byte) (Lease, bool) {
 	}, true
 }
 
-// decodeOptions joins the parts of an option that comes several times (RFC 3396).
-func decodeOptions(data []byte) (map[byte][]byte, bool) {
+// decodeOptions reads the fields that hold options, in the order of RFC 3396.
+func decodeOptions(m []byte) (map[byte][]byte, bool) {
 	options := map[byte][]byte{}
+	ok := addOptions(options, m[optionsAt:])
+	fields := overload(options)
+	if ok && fields&optionsInFile != 0 {
+		ok = addOptions(options, m[fileAt:cookieAt])
+	}
+	if ok && fields&optionsInName != 0 {
+		ok = addOptions(options, m[nameAt:fileAt])
+	}
+	return options, ok
+}
+
+func overload(options map[byte][]byte) byte {
+	if len(options[optionOverload]) == 0 {
+		return 0
+	}
+	return options[optionOverload][0]
+}
+
+// addOptions reads one field, and joins the parts of an option that comes several times.
+func addOptions(options map[byte][]byte, data []byte) bool {
 	for len(data) > 0 && data[0] != optionEnd {
 		if data[0] == optionPad {
 			data = data[1:]
 			continue
 		}
 		if len(data) < 2 || len(data) < 2+int(data[1]) {
-			return nil, false
+			return false
 		}
 		end := 2 + int(data[1])
 		options[data[0]] = append(options[data[0]], data[2:end]...)
 		data = data[end:]
 	}
-	return options, true
+	return true
 }
 
 func addresses(value []byte) (all []Address) {

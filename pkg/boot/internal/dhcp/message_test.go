@@ -38,6 +38,34 @@ func TestDecode(t *testing.T) {
 	}
 }
 
+func TestOverloadedFields(t *testing.T) {
+	const kind, router = "\x35\x01\x02", "\x03\x04\xc0\x00\x02\x01"
+	for name, c := range map[string]struct {
+		options, file, name string
+		bootFile            string
+		malformed           bool
+	}{
+		"file":             {options: "\x34\x01\x01" + kind, file: router + "\xff", name: "server"},
+		"name":             {options: "\x34\x01\x02" + kind, file: "plain", name: router + "\xff", bootFile: "plain"},
+		"both, in order":   {options: "\x43\x01a\x34\x01\x03", file: "\x43\x01b" + router, name: kind + "\x43\x01c", bootFile: "abc"},
+		"neither":          {options: kind + router, file: "plain", name: "\x43\x01c", bootFile: "plain"},
+		"beyond its field": {options: "\x34\x01\x02" + kind + router, name: "\x43\x3f", malformed: true},
+	} {
+		m := reply(c.options + "\xff")
+		clear(m[nameAt:cookieAt])
+		copy(m[fileAt:], c.file)
+		copy(m[nameAt:], c.name)
+		got, ok := testExchange().decode(m)
+		want := Lease{Address: Address{192, 0, 2, 9}, Router: Address{192, 0, 2, 1}, BootFile: c.bootFile, kind: offer}
+		if c.malformed {
+			want = Lease{}
+		}
+		if ok == c.malformed || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v", name, got, ok)
+		}
+	}
+}
+
 func TestRouteIsTheKernels(t *testing.T) {
 	var r route
 	if unsafe.Sizeof(r) != 120 || unsafe.Offsetof(r.flags) != 56 || unsafe.Offsetof(r.device) != 88 {
@@ -47,6 +75,7 @@ func TestRouteIsTheKernels(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(reply(anOffer))
+	f.Add(reply("\x34\x01\x03" + anOffer))
 	f.Add(reply("\x35\x01\x05\x06\xff"))
 	f.Fuzz(func(t *testing.T, m []byte) {
 		if lease, ok := testExchange().decode(m); ok && len(lease.BootFile) > len(m) {

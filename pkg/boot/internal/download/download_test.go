@@ -87,6 +87,7 @@ func TestFetch(t *testing.T) {
 		"no ranges":         {[]http.HandlerFunc{cut(2 * chunkSize), noRanges}, ""},
 		"busy":              {[]http.HandlerFunc{status(503), status(503), cut(chunkSize), status(500), serve}, ""},
 		"redirects":         {[]http.HandlerFunc{redirect("http://HOST/a/b"), redirect("c"), onlyAt("/a/c")}, ""},
+		"no scheme":         {[]http.HandlerFunc{redirect("//HOST/a/b"), onlyAt("/a/b")}, ""},
 		"missing":           {[]http.HandlerFunc{status(404)}, "HTTP status 404"},
 		"trickle":           {[]http.HandlerFunc{cut(100)}, "closed the connection after 100 of"},
 		"wrong range":       {[]http.HandlerFunc{cut(chunkSize), fromStart}, "another range"},

@@ -31,10 +31,7 @@ func (c Client) get(u live.URL, f *File) error {
 		if err != nil || location == "" {
 			return err
 		}
-		if !strings.Contains(location, "://") {
-			location = u.Resolve(location).String()
-		}
-		u, err = live.ParseURL(location)
+		u, err = u.Follow(location)
 		if err != nil {
 			return fmt.Errorf("cannot follow a redirect: %w", err)
 		}
