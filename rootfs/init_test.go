@@ -24,6 +24,7 @@ type smallDisk struct {
 	path  string
 	root  verity.Hash
 	state gpt.Partition
+	build string // has the slot whose kernel and initramfs boot it
 }
 
 const smallDiskSize = 512 << 20
@@ -52,7 +53,7 @@ func newSmallDisk(t *testing.T, sector int) *smallDisk {
 		t.Fatal(err)
 	}
 
-	d := &smallDisk{t: t, path: filepath.Join(dir, "disk")}
+	d := &smallDisk{t: t, path: filepath.Join(dir, "disk"), build: "../build"}
 	file, err := os.Create(d.path)
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +97,7 @@ func command(t *testing.T, cmd *exec.Cmd) string {
 // boot starts a machine with the disk, and with the kernel and the initramfs of the image.
 func (d *smallDisk) boot(config vm.Config, words ...string) *node {
 	d.t.Helper()
-	kernel, err := os.Open(filepath.Join(build, "slot/corebox.efi"))
+	kernel, err := os.Open(filepath.Join(d.build, "slot/corebox.efi"))
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -92,6 +92,12 @@ type Files map[string]string
 // build returns the output directory of a version that follows this repository.
 func (l *Lab) build(version, formats string, files Files) string {
 	l.t.Helper()
+	return l.buildFrom(l.checkout, version, formats, files, "-arch", string(l.Arch))
+}
+
+// buildFrom runs the image builder of a source tree.
+func (l *Lab) buildFrom(tree, version, formats string, files Files, flags ...string) string {
+	l.t.Helper()
 	over, out := l.t.TempDir(), l.t.TempDir()
 	for _, set := range []Files{{"usr/lib/corebox/update.conf.d/10-lab.conf": "CHECK_INTERVAL=10s\nREBOOT_DELAY=2s\n"}, files} {
 		for name, text := range set {
@@ -99,8 +105,11 @@ func (l *Lab) build(version, formats string, files Files) string {
 			l.check(os.WriteFile(filepath.Join(over, name), []byte(text), 0o644))
 		}
 	}
-	l.Command("go", "run", "./scripts/image", "-arch", string(l.Arch), "-dev="+strconv.FormatBool(!l.Production), "-out", out, "-version", version, "-over", over,
-		"-formats", formats, "-update-url", "http://"+vm.HostAddress, "-update-root", l.Root())
+	builder := []string{
+		"-C", tree, "run", "./scripts/image", "-dev=" + strconv.FormatBool(!l.Production), "-out", out, "-version", version, "-over", over,
+		"-formats", formats, "-update-url", "http://" + vm.HostAddress, "-update-root", l.Root(),
+	}
+	l.Command("go", append(builder, flags...)...)
 	return out
 }
 
@@ -109,6 +118,15 @@ func (l *Lab) Disk(version string) string {
 	l.t.Helper()
 	out := l.build(version, "raw", nil)
 	l.Release("add", "--channel", "stable", filepath.Join(out, "slot"))
+	return filepath.Join(out, "corebox.raw")
+}
+
+// ReleasedDisk is Disk for an earlier release, which is built and published by its own programs.
+func (l *Lab) ReleasedDisk(version string) string {
+	l.t.Helper()
+	built := l.Command("scripts/released", "disk", version)
+	out := l.buildFrom(filepath.Dir(built), version, "raw", nil)
+	l.Command(filepath.Join(built, "corebox"), "updatectl", "release", "add", "--channel", "stable", filepath.Join(out, "slot"))
 	return filepath.Join(out, "corebox.raw")
 }
 
