@@ -26,8 +26,8 @@ func late() cli.Table {
 	all := slices.Concat(oci.Table, base.Table, clients.Table(withCompose), cli.Table{
 		{Name: "boxd", Group: "containers", Summary: "Run the container engine (Docker Engine API and CRI)", Main: boxd.Main},
 		{Name: "corebox", Group: "node", Summary: "List, install and run the applets of this binary", Main: func(c *cli.Call) error { return corebox.Main(c, Table()) }},
-		{Name: "live", Group: "node", Summary: "Put a config into the live ISO or the network boot files", NoLink: true, Main: func(c *cli.Call) error { return live.Main(c, Table()) }},
-		{Name: "vm", Group: "node", Summary: "Run corebox nodes in QEMU on this host", NoLink: true, Main: func(c *cli.Call) error { return vm.Main(c, Table()) }},
+		{Name: "live", Group: "node", Summary: "Put a config into the live ISO or the network boot files", NoLink: true, Main: typedAfterCorebox(live.Main)},
+		{Name: "vm", Group: "node", Summary: "Run corebox nodes in QEMU on this host", NoLink: true, Main: typedAfterCorebox(vm.Main)},
 	})
 	slices.SortFunc(all, func(a, b cli.Applet) int { return strings.Compare(a.Name, b.Name) })
 	return all

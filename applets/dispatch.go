@@ -26,8 +26,8 @@ func Table() cli.Table {
 func Main(argv []string) int {
 	table := Table()
 	name, args := cli.Called(argv)
-	if name == "help" && len(args) <= 1 { // corebox help [APPLET]
-		name, args = append(args, "corebox")[0], []string{"--help"}
+	if name == "help" {
+		name, args = helpCall(args)
 	}
 	applet, ok := table.Find(name)
 	if !ok && len(argv) > 0 {
@@ -42,4 +42,17 @@ func Main(argv []string) int {
 		return cli.ExitNotFound
 	}
 	return applet.Run(name, args)
+}
+
+// helpCall returns the call that `corebox help [APPLET [VERB...]]` stands for. Only an applet with
+// verbs gets the further words: sudo, for one, would run them.
+func helpCall(topic []string) (name string, args []string) {
+	if len(topic) == 0 {
+		return "corebox", []string{"--help"}
+	}
+	hasVerbs := slices.Contains([]string{"box", "docker", "etcdctl", "kvctl", "live", "nodectl", "updatectl", "vm"}, topic[0])
+	if hasVerbs && len(topic) > 1 {
+		return topic[0], append([]string{"help"}, topic[1:]...)
+	}
+	return topic[0], []string{"--help"}
 }

@@ -83,7 +83,10 @@ func runWith(c *cli.Call, extra func(command.Cli) *cobra.Command) error {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Hidden || supported(f, client) != nil })
 		help(cmd, args)
 	})
-	c.Args = outputAfterVerb(root, c.Args)
+	c.Args, err = withHabits(root, c.Args)
+	if err != nil {
+		return err
+	}
 	err = run(ctx, c, client, docker.NewTopLevelCommand(root, client, options, root.Flags()))
 	if signal := interrupted(); signal != 0 {
 		return cli.Exit(128 + int(signal))

@@ -1,19 +1,24 @@
 package box
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// outputAfterVerb turns `box -o json image ls` into `box image ls --format json`. Docker's parser
-// knows an option only behind its command.
-func outputAfterVerb(root *cobra.Command, args []string) []string {
+// withHabits rewrites what all of corebox takes and Docker's parser does not: `box -o json image ls`
+// becomes `box image ls --format json`, and `box image help ls` becomes `box help image ls`.
+func withHabits(root *cobra.Command, args []string) ([]string, error) {
 	var global, format []string
+	var typed string
 	rest := args
 	for len(rest) > 0 && strings.HasPrefix(rest[0], "-") {
 		name, value, joined := strings.Cut(rest[0], "=")
+		if strings.HasPrefix(name, "-o") && name != "-o" {
+			name, value, joined = "-o", rest[0][len("-o"):], true
+		}
 		isOutput := name == "-o" || name == "--output"
 		valueFollows := !joined && (isOutput || takesValue(root, name))
 		words := 1
@@ -21,17 +26,25 @@ func outputAfterVerb(root *cobra.Command, args []string) []string {
 			words, value = 2, rest[1]
 		}
 		if isOutput {
-			format = []string{"--format", value}
+			typed, format = name, []string{"--format", value}
 		} else {
 			global = append(global, rest[:words]...)
 		}
 		rest = rest[words:]
 	}
-	verbs := countVerbs(root, rest)
-	if format == nil || verbs == 0 {
-		return args
+	command, verbs := findVerbs(root, rest)
+	asksForHelp := command.HasSubCommands() && verbs < len(rest) && rest[verbs] == "help"
+	switch {
+	case verbs == 0:
+		return args, nil
+	case asksForHelp:
+		return slices.Concat(global, []string{"help"}, rest[:verbs], rest[verbs+1:]), nil
+	case format == nil:
+		return args, nil
+	case command.Flags().Lookup("format") == nil && !command.HasSubCommands() && !command.DisableFlagParsing:
+		return nil, fmt.Errorf("cannot use %s: '%s' has no output formats", typed, command.CommandPath())
 	}
-	return slices.Concat(global, rest[:verbs], format, rest[verbs:])
+	return slices.Concat(global, rest[:verbs], format, rest[verbs:]), nil
 }
 
 func takesValue(root *cobra.Command, option string) bool {
@@ -42,12 +55,13 @@ func takesValue(root *cobra.Command, option string) bool {
 	return flag != nil && flag.NoOptDefVal == ""
 }
 
-// countVerbs returns how many of the first arguments name a command and its subcommands.
-func countVerbs(parent *cobra.Command, args []string) int {
+// findVerbs returns the command that the first arguments name, and how many they are.
+func findVerbs(parent *cobra.Command, args []string) (*cobra.Command, int) {
 	for _, command := range parent.Commands() {
 		if len(args) > 0 && (command.Name() == args[0] || command.HasAlias(args[0])) {
-			return 1 + countVerbs(command, args[1:])
+			found, below := findVerbs(command, args[1:])
+			return found, 1 + below
 		}
 	}
-	return 0
+	return parent, 0
 }

@@ -14,10 +14,11 @@ import (
 // Main lists the applets of table or installs a symlink for each.
 func Main(c *cli.Call, table cli.Table) error {
 	var list bool
-	var dir string
-	o := c.Options("[APPLET [ARGUMENT...]]", "corebox --list\ncorebox --install /opt/corebox/bin\ncorebox vm up\ncorebox ls -l /")
+	var dir, format string
+	o := c.Options("[APPLET [ARGUMENT...]]", "corebox --list\ncorebox --install /opt/corebox/bin\ncorebox vm up\ncorebox live iso --config web.bu corebox.iso web.iso\ncorebox ls -l /")
 	o.ShortHelp()
 	o.Flag(&list, 0, "list", "print the applets, one group after another")
+	o.Value(&format, 'o', "output", "FORMAT", "format of --list: text or json (default: text)")
 	o.Value(&dir, 0, "install", "DIR", "make a symlink to this binary in DIR for every applet, ls and docker included")
 	operands, err := o.Parse()
 	switch {
@@ -25,12 +26,35 @@ func Main(c *cli.Call, table cli.Table) error {
 		return err
 	case len(operands) > 0:
 		return cli.Usagef("cannot take operand %s after an option; see 'corebox --help'", operands[0])
+	case list && dir != "":
+		return cli.Usagef("cannot combine --list and --install")
+	case !slices.Contains([]string{"", "text", "json"}, format):
+		return cli.Usagef("cannot print the format %q: use text or json", format)
+	case format != "" && !list:
+		return cli.Usagef("cannot use an output format without --list")
+	case strings.HasPrefix(dir, "-"):
+		return cli.Usagef("cannot install into %s: --install needs a directory; for one of that name, write ./%[1]s", dir)
 	case dir != "":
 		return install(dir, table)
+	case format == "json":
+		return printJSON(c, table)
 	case list:
 		return printTable(c, table)
+	case slices.ContainsFunc(c.Args, func(arg string) bool { return strings.HasPrefix(arg, "--install") }):
+		return cli.Usagef("cannot use an empty --install")
 	}
 	return o.PrintHelp()
+}
+
+// printJSON does without encoding/json, which the initramfs does not link. The texts are printable
+// ASCII, which Go quotes as JSON does.
+func printJSON(c *cli.Call, table cli.Table) error {
+	var objects []string
+	for _, a := range table {
+		objects = append(objects, fmt.Sprintf(`{"name":%q,"group":%q,"summary":%q}`, a.Name, a.Group, a.Summary))
+	}
+	_, err := fmt.Fprintf(c.Out, "[%s]\n", strings.Join(objects, ","))
+	return err
 }
 
 func printTable(c *cli.Call, table cli.Table) error {

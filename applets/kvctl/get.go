@@ -15,7 +15,7 @@ func (t *tool) get() *ucli.Command {
 		Name: "get", ArgsUsage: "KEY [RANGE-END]", Usage: "Print keys and their values",
 		Description: t.Name + " get greeting\n" + t.Name + " get --prefix /web/ --keys-only",
 		Flags:       getFlags(),
-		Action:      t.connected(operands{0, -1, ""}, get),
+		Action:      t.atMost(2, t.connected(operands{0, -1, ""}, get)),
 	}
 }
 

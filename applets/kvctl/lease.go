@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"time"
 
 	ucli "github.com/urfave/cli/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 func (t *tool) lease() *ucli.Command {
@@ -18,7 +20,7 @@ func (t *tool) lease() *ucli.Command {
 		Name: "lease", Usage: "Manage leases, which expire keys after a TTL", Description: name + "grant 60\n" + name + "list",
 		Subcommands: []*ucli.Command{
 			{
-				Name: "grant", ArgsUsage: "SECONDS", Usage: "Create a lease", Description: name + "grant 60",
+				Name: "grant", ArgsUsage: "SECONDS|DURATION", Usage: "Create a lease", Description: name + "grant 60\n" + name + "grant 7d",
 				Action: t.short(operands{1, 1, "lease grant command needs TTL argument"}, leaseGrant),
 			}, {
 				Name: "revoke", ArgsUsage: "ID", Usage: "Revoke a lease and delete its keys", Description: name + "revoke 694d5765fc71500b",
@@ -47,8 +49,17 @@ func leaseID(text string) (clientv3.LeaseID, error) {
 	return clientv3.LeaseID(id), nil
 }
 
+// leaseSeconds reads a number, or a duration of whole seconds. Its error is etcdctl's.
+func leaseSeconds(text string) (int64, error) {
+	d, err := span.WithDays(text)
+	if err == nil && d > 0 && d%time.Second == 0 {
+		return int64(d / time.Second), nil
+	}
+	return strconv.ParseInt(text, 10, 64)
+}
+
 func leaseGrant(ctx context.Context, r *request) error {
-	ttl, err := strconv.ParseInt(r.args[0], 10, 64)
+	ttl, err := leaseSeconds(r.args[0])
 	if err != nil {
 		return exitcode.Errorf(exitcode.BadArgs, "bad TTL (%w)", err)
 	}

@@ -16,7 +16,7 @@ func (t *tool) put() *ucli.Command {
 		Name: "put", ArgsUsage: "KEY [VALUE]", Usage: "Set a key; without VALUE, read the value from standard input",
 		Description: t.Name + " put greeting hello\n" + t.Name + " put temperature -- -40\n" + t.Name + " put motd </etc/motd",
 		Flags:       putFlags(),
-		Action: t.short(operands{0, -1, ""}, func(ctx context.Context, r *request) error {
+		Action: t.atMost(2, t.short(operands{0, -1, ""}, func(ctx context.Context, r *request) error {
 			op, err := putOp(r.Context, r.args, r.tool.In)
 			if err != nil {
 				return err
@@ -26,7 +26,7 @@ func (t *tool) put() *ucli.Command {
 				return err
 			}
 			return r.out.Put(response.Put())
-		}),
+		})),
 	}
 }
 

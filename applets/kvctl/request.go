@@ -49,6 +49,16 @@ func (o operands) check(args []string) error {
 	return nil
 }
 
+// atMost refuses further operands, which etcdctl drops. Under that name, scripts may rely on it.
+func (t *tool) atMost(most int, do ucli.ActionFunc) ucli.ActionFunc {
+	return func(flags *ucli.Context) error {
+		if t.Name == "kvctl" && flags.NArg() > most {
+			return exitcode.Errorf(exitcode.BadArgs, "too many arguments: %s takes %s; quote one that has spaces", flags.Command.Name, flags.Command.ArgsUsage)
+		}
+		return do(flags)
+	}
+}
+
 // short runs an action that ends by itself, within --command-timeout.
 func (t *tool) short(want operands, do action) ucli.ActionFunc {
 	return t.connected(want, func(ctx context.Context, r *request) error {

@@ -125,11 +125,11 @@ func (t *tool) role() *ucli.Command {
 			}, {
 				Name: "grant-permission", ArgsUsage: "ROLE read|write|readwrite KEY [RANGE-END]", Usage: "Grant a role access to keys",
 				Description: name + "grant-permission web readwrite --prefix /web/", Flags: rangeFlags(),
-				Action: t.short(operands{3, -1, "role grant command requires role name, permission type, and key [endkey] as its argument"}, roleGrant),
+				Action: t.atMost(4, t.short(operands{3, -1, "role grant command requires role name, permission type, and key [endkey] as its argument"}, roleGrant)),
 			}, {
 				Name: "revoke-permission", ArgsUsage: "ROLE KEY [RANGE-END]", Usage: "Revoke a role's access to keys",
 				Description: name + "revoke-permission web --prefix /web/", Flags: rangeFlags(),
-				Action: t.short(operands{2, -1, "role revoke-permission command requires role name and key [endkey] as its argument"}, roleRevoke),
+				Action: t.atMost(3, t.short(operands{2, -1, "role revoke-permission command requires role name and key [endkey] as its argument"}, roleRevoke)),
 			},
 		},
 	}

@@ -26,9 +26,20 @@ func Main(c *cli.Call, applets cli.Table) error {
 	if filepath.Base(os.Args[0]) == "corebox" {
 		c.Name = "corebox live"
 	}
-	v := verbs{c, applets}
+	app := verbs{c, applets}.app()
+	c.Args = verb.OptionsAnywhere(app, c.Args)
+	return verb.Run(c, app)
+}
+
+// Command describes the verbs and their options, for a completion script. It cannot be run.
+func Command() *ucli.Command {
+	app := verbs{}.app()
+	return &ucli.Command{Name: "live", Usage: app.Usage, Subcommands: app.Commands}
+}
+
+func (v verbs) app() *ucli.App {
 	url := &ucli.StringFlag{Name: "url", Usage: "http `URL` at which DIR will be served; needed with --config"}
-	app := &ucli.App{
+	return &ucli.App{
 		Usage:                     "Prepare a release's ISO or network boot files for your hosts, without root",
 		Description:               "corebox live iso --config web.bu --install auto corebox.iso web.iso",
 		DisableSliceFlagSeparator: true,
@@ -44,14 +55,12 @@ func Main(c *cli.Call, applets cli.Table) error {
 			},
 		},
 	}
-	c.Args = verb.OptionsAnywhere(app, c.Args)
-	return verb.Run(c, app)
 }
 
 func flags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringFlag{Name: "config", Usage: "`FILE` with the config of the live node or, with --install, of the installed one"},
-		&ucli.StringFlag{Name: "files-dir", Usage: "read Butane's local files from `DIR`"},
+		&ucli.StringFlag{Name: "files-dir", Aliases: []string{"d"}, Usage: "read Butane's local files from `DIR` (default: the config's directory)"},
 		&ucli.StringFlag{Name: "config-url", Usage: "fetch the config from `URL` at boot instead"},
 		&ucli.StringFlag{Name: "install", Usage: "install to the disk that `RULE` chooses: auto, or any of size>=SIZE,size<=SIZE,model=PATTERN,serial=PATTERN,name=PATTERN,erase,reinstall=ID"},
 		&ucli.StringSliceFlag{Name: "kernel-argument", Usage: "add `ARGUMENT` to the live boot's kernel command line; may be repeated"},
@@ -83,6 +92,9 @@ func (v verbs) prepare(flags *ucli.Context) (j job, err error) {
 		return j, cli.Usagef("cannot use --files-dir without --config")
 	}
 	j.to = flags.Args().Get(1)
+	if j.to == "-" || j.to == "" {
+		return j, cli.Usagef("cannot write to %q: give a path; standard output is not supported", j.to)
+	}
 	j.boot = liveimage.Boot{URL: flags.String("url"), ConfigURL: flags.String("config-url"), Install: flags.String("install"), Arguments: flags.StringSlice("kernel-argument")}
 	if err := j.boot.Check(); err != nil {
 		return j, cli.Usagef("%v", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
+	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -45,7 +46,7 @@ func (c configVerbs) command() *ucli.Command {
 				Name: "bundle", ArgsUsage: "FILE", Usage: "Check a config and print it with its local files embedded", Description: "nodectl config bundle web.bu > user-data",
 				Flags: []ucli.Flag{files}, Action: c.bundle,
 			}, {
-				Name: "iso", ArgsUsage: "FILE [ISO]", Usage: "Check a config and write a config drive, by default config.iso", Description: "nodectl config iso web.bu web.iso",
+				Name: "iso", ArgsUsage: "FILE [ISO]", Usage: "Check a config and write a config drive, by default config.iso; - is standard output", Description: "nodectl config iso web.bu web.iso",
 				Flags: []ucli.Flag{files}, Action: c.iso,
 			}, {
 				Name: "network", ArgsUsage: "FILE", Usage: "Check a drive's network-config, and print the networkd files that it becomes",
@@ -146,11 +147,22 @@ func (c configVerbs) iso(ctx *ucli.Context) error {
 	if ctx.NArg() > 1 {
 		name = ctx.Args().Get(1)
 	}
+	if name == "-" {
+		return printISO(c.Call, source.ISO(text))
+	}
 	if _, err := os.Lstat(name); err == nil && !strings.HasSuffix(name, ".iso") {
 		return fmt.Errorf("cannot replace %s: its name does not end in .iso", name)
 	}
 	if err = atomicfile.Write(name, source.ISO(text), 0o600); err == nil {
 		_, err = fmt.Fprintf(c.Out, "wrote %s; attach it as a CD for the first boot\n", name)
 	}
+	return err
+}
+
+func printISO(c *cli.Call, iso []byte) error {
+	if term.IsTerminal(int(os.Stdout.Fd())) {
+		return cli.Usagef("cannot write an ISO to a terminal: redirect it, or name a file")
+	}
+	_, err := c.Out.Write(iso)
 	return err
 }

@@ -1,6 +1,7 @@
 package nodectl
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -23,7 +24,7 @@ func firewallCommand(c *cli.Call) *ucli.Command {
 		Subcommands: []*ucli.Command{
 			{
 				Name: "check", ArgsUsage: "FILE...", Usage: "Check files of rules and print the rules; works on any host", Description: "nodectl firewall check firewall.conf",
-				Action: func(ctx *ucli.Context) error { return checkFirewall(c, ctx.Args().Slice()) },
+				Flags: []ucli.Flag{formatFlag()}, Action: func(ctx *ucli.Context) error { return checkFirewall(c, ctx) },
 			}, {
 				Name: "reload", Usage: "Load the node's files after an edit, unless they are invalid", Description: "sudo nodectl firewall reload",
 				Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return reloadFirewall(c, host) }),
@@ -72,13 +73,17 @@ func reloadFirewall(c *cli.Call, host provision.Firewall) error {
 	return nil
 }
 
-func checkFirewall(c *cli.Call, files []string) error {
+func checkFirewall(c *cli.Call, ctx *ucli.Context) error {
+	files := ctx.Args().Slice()
 	if len(files) == 0 {
 		return cli.Usagef("missing file; see 'nodectl firewall check --help'")
 	}
 	rules, err := provision.CheckFirewall(files)
 	if err != nil {
 		return err
+	}
+	if ctx.String("output") == "json" {
+		return json.NewEncoder(c.Out).Encode(append([]string{}, rules...))
 	}
 	for _, rule := range rules {
 		_, _ = fmt.Fprintln(c.Out, rule) // Flush reports the error

@@ -11,6 +11,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
+var errNoNode = errors.New("cannot do this here: not a corebox node; log in to one, or start one with 'corebox vm up'")
+
 // isNode reports whether this host runs corebox. A root directory of a test counts as a node.
 func isNode() bool {
 	if local.FindRoot() != "/" {
@@ -28,11 +30,19 @@ func requireNode(app *ucli.App, names ...string) {
 		action := command.Action
 		command.Action = func(ctx *ucli.Context) error {
 			if !isNode() {
-				return errors.New("cannot do this here: not a corebox node; log in to one, or start one with 'corebox vm up'")
+				return errNoNode
 			}
 			return action(ctx)
 		}
 	}
+}
+
+// onlyHere replaces the failure of a verb that concerns this node alone, if this host is none.
+func onlyHere(err error) error {
+	if err != nil && !isNode() {
+		return errNoNode
+	}
+	return err
 }
 
 // explainHost replaces the advice to join a cluster, which only a node can follow.

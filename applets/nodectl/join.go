@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/token"
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 func (c clusterVerbs) joinCommands() []*ucli.Command {
@@ -192,7 +193,7 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 	case err != nil:
 		return err
 	case ttl < time.Second || ttl > token.MaxTTL:
-		return cli.Usagef("a token lasts from 1s to %v, not %v", token.MaxTTL, ttl)
+		return cli.Usagef("a token lasts from 1s to %v, not %v", span.Format(token.MaxTTL), span.Format(ttl))
 	case ctx.Bool("new") != ctx.IsSet("peers"):
 		return cli.Usagef("--new and --peers need each other")
 	case ctx.Bool("new"):

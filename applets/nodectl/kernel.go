@@ -1,6 +1,7 @@
 package nodectl
 
 import (
+	"encoding/json"
 	"fmt"
 
 	ucli "github.com/urfave/cli/v2"
@@ -15,11 +16,14 @@ func kernelArgumentsCommand(c *cli.Call) *ucli.Command {
 	return &ucli.Command{
 		Name: "kernel-arguments", Usage: "Show the kernel arguments of the config, and prepare the next boot to try new ones",
 		Description: "sudo nodectl kernel-arguments\nsudo nodectl kernel-arguments --retry",
-		Flags:       []ucli.Flag{&ucli.BoolFlag{Name: "retry", Usage: "give arguments that were reverted another boot"}},
+		Flags:       []ucli.Flag{&ucli.BoolFlag{Name: "retry", Usage: "give arguments that were reverted another boot"}, formatFlag()},
 		Action: configVerbs{Call: c}.onNode(0, func(ctx *ucli.Context, _ *provision.Node) error {
 			a, err := slots.ApplyArguments(ctx.Bool("retry"))
 			if err != nil {
 				return err
+			}
+			if ctx.String("output") == "json" {
+				return json.NewEncoder(c.Out).Encode(a)
 			}
 			return printArguments(c, a)
 		}),

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 func approvalFlags() []ucli.Flag {
@@ -80,7 +81,7 @@ func approvalOf(ctx *ucli.Context, hosts int) (a netboot.Approval, err error) {
 	case err != nil:
 		return a, cli.Usagef("%w", err)
 	case ttl < time.Minute || ttl > token.MaxTTL:
-		return a, cli.Usagef("an approval lasts from 1m to 366d, not %v", ttl)
+		return a, cli.Usagef("an approval lasts from 1m to 366d, not %v", span.Format(ttl))
 	case a.Name != "" && hosts > 1:
 		return a, cli.Usagef("--name is for a single host")
 	case !a.Join && !ctx.IsSet("config"):

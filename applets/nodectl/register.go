@@ -47,7 +47,7 @@ func registerCommands(c *cli.Call) []*ucli.Command {
 			if ctx.NArg() != 1 || port > 65535 || ctx.IsSet("port") && port == 0 {
 				return cli.Usagef("give one service name and, optionally, a port from 1 to 65535")
 			}
-			return discovery.Deregister(local.FindRoot(), ctx.Args().First(), uint16(port))
+			return onlyHere(discovery.Deregister(local.FindRoot(), ctx.Args().First(), uint16(port)))
 		},
 	}}
 }
@@ -61,7 +61,7 @@ func registerService(r discovery.Registration, args []string) error {
 	root := local.FindRoot()
 	if _, err := os.Stat(root.Path(local.ConfigFile)); err != nil { // with it, the node is about to join
 		if _, err := root.State(); err != nil {
-			return err
+			return onlyHere(err)
 		}
 	}
 	r.Name, args = args[0], args[1:]

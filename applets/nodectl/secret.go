@@ -160,7 +160,12 @@ func (c secretVerbs) wait(ctx *ucli.Context) error {
 	if ctx.IsSet("timeout") {
 		expired = time.After(ctx.Duration("timeout"))
 	}
-	path := filepath.Join(local.FindRoot().Path(local.SecretsDir), name)
+	dir := local.FindRoot().Path(local.SecretsDir)
+	_, err = os.Stat(dir)
+	if err != nil && !isNode() { // a container may have the node's directory mounted
+		return errNoNode
+	}
+	path := filepath.Join(dir, name)
 	for delay := 50 * time.Millisecond; ; delay = min(2*delay, time.Second) {
 		info, err := os.Stat(path)
 		if err == nil && info.Mode().IsRegular() {

@@ -93,7 +93,7 @@ func printServices(out *bufio.Writer, ctx *ucli.Context, instances []service.Ins
 func printLocalServices(out io.Writer, ctx *ucli.Context) error {
 	root := local.FindRoot()
 	if _, err := root.State(); err != nil {
-		return err
+		return onlyHere(err)
 	}
 	status, err := discovery.ReadStatus(root)
 	if err != nil {

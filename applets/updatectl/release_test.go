@@ -54,6 +54,7 @@ func TestReleaseVerbs(t *testing.T) {
 	run("! verify --valid-for 3d", "timestamp metadata expired")
 	run("refresh --expires 7d", "timestamp")
 	run("verify --valid-for 3d", "updates 1.0 to 1.1")
+	run("! bundle 1.1 -", "name a file")
 	run("bundle 1.1 file", "accept it until")
 	run("! verify file", "--root")
 	run("verify file --root www/metadata/1.root.json", "releases: 1")

@@ -75,6 +75,9 @@ func (r releaseCall) rollback() error {
 }
 
 func (r releaseCall) bundle() error {
+	if r.operands[1] == "-" {
+		return cli.Usagef("cannot write a bundle to standard output: name a file")
+	}
 	if _, err := os.Lstat(r.operands[1]); err == nil {
 		return cli.Cannot("write", r.operands[1], os.ErrExist)
 	}

@@ -128,6 +128,9 @@ func (r releaseCall) keyOptions(names ...string) (o secureboot.KeyOptions, exist
 }
 
 func (r releaseCall) createBootKeys() error {
+	if r.flags.Bool("no-passphrase") && r.flags.IsSet("passphrase-file") {
+		return cli.Usagef("cannot combine --no-passphrase and --passphrase-file")
+	}
 	dir, err := r.bootKeyDir()
 	if err != nil {
 		return err

@@ -17,6 +17,9 @@ import (
 
 // withFirmware calls use with this node's Secure Boot state, and the programs that it boots.
 func withFirmware(use func(secureboot.Firmware, []secureboot.Program) error) error {
+	if _, err := os.Stat("/usr/share/corebox/manifest"); err != nil {
+		return errors.New("cannot use Secure Boot here: this host is not a corebox node")
+	}
 	if !isDirectory(esp.Vars) {
 		return errors.New("cannot use Secure Boot: this host did not boot with UEFI")
 	}

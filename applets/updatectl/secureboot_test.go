@@ -45,6 +45,7 @@ func TestSecureBootVerbs(t *testing.T) {
 	run("release init --root-keys 1", "created")
 	run("! secure-boot sign download", "secure-boot keygen")
 	run("! secure-boot keygen --signer dbx=true", "KEY=COMMAND")
+	run("! secure-boot keygen --no-passphrase --passphrase-file file", "cannot combine")
 	run("! secure-boot keygen boot", "takes none; see its --help")
 	run("secure-boot keygen", "needs --vendor-ca")
 	run("! secure-boot keygen", "never overwritten")

@@ -53,14 +53,14 @@ func withSession(c *cli.Call, run func(*session) error) ucli.ActionFunc {
 func withDaemon(c *cli.Call, run func(*session) error) ucli.ActionFunc {
 	return withSession(c, func(s *session) error {
 		_, absent := s.client.History(s.ctx)
-		if !errors.Is(absent, control.ErrNotRunning) || s.flags.IsSet("socket") || s.flags.Command.Name == "watch" {
+		if !errors.Is(absent, control.ErrNotRunning) || s.flags.IsSet("socket") {
 			return run(s)
 		}
 		options, err := quietOptions()
 		if err != nil {
 			return err
 		}
-		if os.Getuid() != 0 {
+		if os.Getuid() != 0 || s.flags.Command.Name == "watch" {
 			return absent
 		}
 		ctx, stop := context.WithCancel(s.ctx)

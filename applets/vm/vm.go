@@ -37,9 +37,20 @@ func Main(c *cli.Call, applets cli.Table) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	v := verbs{c, ctx, applets}
+	app := verbs{c, ctx, applets}.app()
+	c.Args = verb.OptionsAnywhere(app, c.Args, "ssh", "supervise")
+	return verb.Run(c, app)
+}
+
+// Command describes the verbs and their options, for a completion script. It cannot be run.
+func Command() *ucli.Command {
+	app := verbs{}.app()
+	return &ucli.Command{Name: "vm", Usage: app.Usage, Subcommands: app.Commands}
+}
+
+func (v verbs) app() *ucli.App {
 	dir := &ucli.StringFlag{Name: "dir", EnvVars: []string{dirVariable}, Usage: "`DIR` that holds the nodes", DefaultText: "~/.local/state/corebox/vm"}
-	app := &ucli.App{
+	return &ucli.App{
 		Usage:       "Run corebox nodes in QEMU on this host, without root",
 		Description: "corebox vm up --nodes 3\ncorebox vm ssh node2 nodectl nodes\ncorebox vm destroy",
 		Commands: []*ucli.Command{
@@ -59,17 +70,15 @@ func Main(c *cli.Call, applets cli.Table) error {
 			}, {
 				Name: "down", ArgsUsage: "[NODE...]", Usage: "Shut nodes down, by default all, and keep their disks", Description: "corebox vm down --force node2",
 				Flags:  []ucli.Flag{&ucli.BoolFlag{Name: "force", Usage: "cut the power"}, dir},
-				Action: v.with(func(f *ucli.Context, s *vm.Set) error { return s.Down(ctx, f.Bool("force"), f.Args().Slice()...) }),
+				Action: v.with(func(f *ucli.Context, s *vm.Set) error { return s.Down(v.ctx, f.Bool("force"), f.Args().Slice()...) }),
 			}, {
 				Name: "destroy", ArgsUsage: "[NODE...]", Usage: "Delete nodes and their disks, by default all", Description: "corebox vm destroy node3", Flags: []ucli.Flag{dir},
-				Action: v.with(func(f *ucli.Context, s *vm.Set) error { return s.Destroy(ctx, f.Args().Slice()...) }),
+				Action: v.with(func(f *ucli.Context, s *vm.Set) error { return s.Destroy(v.ctx, f.Args().Slice()...) }),
 			},
 			{Name: "supervise", Hidden: true, SkipFlagParsing: true, Action: v.supervise},
 			{Name: "serve", Hidden: true, Action: func(*ucli.Context) error { return vm.Serve() }},
 		},
 	}
-	c.Args = verb.OptionsAnywhere(app, c.Args, "ssh", "supervise")
-	return verb.Run(c, app)
 }
 
 // with gives an action the set that --dir names.

@@ -35,7 +35,7 @@ func (c *Config) settings() []setting {
 func (c *Config) daemonSettings() []setting {
 	e := &c.Engine
 	return []setting{
-		{"hosts", hosts(), "host", "ADDRESS", c.addHost, "listen on unix://PATH, tcp://HOST:PORT or fd:// (socket activation); repeatable"},
+		{"hosts", hosts(), "host", "ADDRESS", c.addHost, "listen on unix://PATH, tcp://HOST:PORT or fd:// (socket activation); repeatable (default unix:///run/docker.sock)"},
 		{"group", text(), "group", "GROUP", store(&c.Group), "group of the unix socket"},
 		{"cri-address", text(), "cri-address", "PATH", store(&c.CRIAddress), "CRI socket (default cri.sock in --exec-root)"},
 		{"cri-default-bridge", boolean(), "cri-default-bridge", toggle, on(&c.CRIBridge), "put pods on the default bridge while no CNI network is configured"},
@@ -49,28 +49,28 @@ func (c *Config) daemonSettings() []setting {
 		{"exec-root", text(), "exec-root", "DIR", store(&e.Run), "runtime state directory (default /run/boxd)"},
 		{"pidfile", text(), "pidfile", "FILE", store(&c.PIDFile), "write the daemon's PID to FILE"},
 		{"labels", list(), "label", "KEY=VALUE", c.addLabel, "daemon label, shown by 'box info'; repeatable"},
-		{"log-level", text(), "log-level", "LEVEL", store(&c.LogLevel), "log level: debug, info, warn, error or fatal"},
+		{"log-level", text(), "log-level", "LEVEL", store(&c.LogLevel), "log level: debug, info, warn, error or fatal (default info)"},
 		{"debug", boolean(), "debug", toggle, on(&c.Debug), "log at level debug"},
-		{"log-format", text(), "log-format", "FORMAT", oneOf(func(s string) { c.LogJSON = s == "json" }, "text", "json"), "format of the daemon's log: text or json"},
+		{"log-format", text(), "log-format", "FORMAT", oneOf(func(s string) { c.LogJSON = s == "json" }, "text", "json"), "format of the daemon's log: text or json (default text)"},
 	}
 }
 
 func (c *Config) containerSettings() []setting {
 	e, d := &c.Engine, &c.Engine.Defaults
 	return []setting{
-		{"cgroup-parent", text(), "cgroup-parent", "PATH", store(&e.Cgroup), "parent cgroup of all containers"},
+		{"cgroup-parent", text(), "cgroup-parent", "PATH", store(&e.Cgroup), "parent cgroup of all containers (default /corebox)"},
 		{"log-driver", text(), "log-driver", "DRIVER",
-			oneOf(func(s string) { d.LogConfig.Type = s }, spec.LogDrivers()...), "default log driver: json-file, local, journald, syslog, fluentd or none"},
+			oneOf(func(s string) { d.LogConfig.Type = s }, spec.LogDrivers()...), "default log driver: json-file, local, journald, syslog, fluentd or none (default json-file)"},
 		{"log-opts", object(), "log-opt", "KEY=VALUE", assign(&d.LogConfig.Config), "default log driver option; repeatable"},
 		{"default-ulimits", ulimits(), "default-ulimit", "NAME=SOFT[:HARD]", collect(&d.Ulimits, units.ParseUlimit), "default ulimit; repeatable"},
-		{"default-shm-size", size, "default-shm-size", "SIZE", parse(&d.ShmSize, units.RAMInBytes), "default size of /dev/shm, such as 64m"},
+		{"default-shm-size", size, "default-shm-size", "SIZE", parse(&d.ShmSize, units.RAMInBytes), "default size of /dev/shm (default 64m)"},
 		{"default-ipc-mode", text(), "default-ipc-mode", "MODE",
-			oneOf(func(s string) { d.IpcMode = container.IpcMode(s) }, "private", "shareable"), "default IPC mode: private or shareable"},
+			oneOf(func(s string) { d.IpcMode = container.IpcMode(s) }, "private", "shareable"), "default IPC mode: private or shareable (default private)"},
 		{"default-cgroupns-mode", text(), "default-cgroupns-mode", "MODE",
 			oneOf(func(s string) { d.CgroupnsMode = container.CgroupnsMode(s) }, "private", "host"), "default cgroup namespace mode: private or host"},
 		{"userns-remap", text(), "userns-remap", "USER", func(owner string) error { return c.remapUsers("/etc", owner) }, "run containers in a user namespace with USER's range in /etc/subuid, or 'default'"},
 		{"no-new-privileges", boolean(), "no-new-privileges", toggle, toggled(c.setNoNewPrivileges), "set no-new-privileges on containers by default"},
-		{"seccomp-profile", text(), "seccomp-profile", "FILE", parse(&e.Seccomp, seccompProfile), "default seccomp profile, 'builtin' or 'unconfined'"},
+		{"seccomp-profile", text(), "seccomp-profile", "FILE", parse(&e.Seccomp, seccompProfile), "default seccomp profile, 'builtin' or 'unconfined' (default builtin)"},
 		{"cdi-spec-dirs", list(), "cdi-spec-dir", "DIR", collect(&e.CDIDirs, filepath.Abs), "directory of CDI specifications (default /etc/cdi and /var/run/cdi); repeatable"},
 		{"init", boolean(), "init", toggle, toggled(func(b bool) { d.Init = &b }), "run an init in containers that forwards signals and reaps zombies"},
 	}

@@ -21,7 +21,7 @@ func Cobra(app *ucli.App, args []string) []string {
 		case arg == "--":
 			operands, args = append(operands, args...), nil
 		case isOption(arg):
-			args = take(levels, arg, args)
+			args = take(levels, withSecondDash(levels, nil, arg), args)
 		default:
 			operands = append(operands, arg)
 		}
@@ -49,6 +49,7 @@ func verbs(app *ucli.App, args []string) (levels []level, rest []string) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		if isOption(arg) && arg != "--" {
+			arg = withSecondDash(levels, commands, arg)
 			rest = append(rest, arg)
 			if name, _, hasValue := split(arg); !hasValue && i+1 < len(args) && wantsValue(levels, commands, name) {
 				i++
@@ -60,13 +61,30 @@ func verbs(app *ucli.App, args []string) (levels []level, rest []string) {
 		if command == nil {
 			return levels, append(rest, args[i:]...)
 		}
-		levels = append(levels, level{name: command.Name, flags: command.Flags, leaf: len(command.Subcommands) == 0})
+		levels = append(levels, level{name: command.Name, flags: command.Flags, leaf: len(command.Subcommands) == 0, acts: command.Action != nil})
 		commands = command.Subcommands
 	}
 	return levels, rest
 }
 
 func isOption(arg string) bool { return len(arg) > 1 && arg[0] == '-' }
+
+// withSecondDash turns -wait into --wait, if there is such an option. Package flag takes both.
+func withSecondDash(levels []level, commands []*ucli.Command, arg string) string {
+	name, _, _ := strings.Cut(arg[1:], "=")
+	known := slices.ContainsFunc(levels, func(l level) bool { return l.flag(name) != nil }) || hasOption(commands, name)
+	if known && len(name) > 1 {
+		return "-" + arg
+	}
+	return arg
+}
+
+// hasOption reports whether one of the commands, or one below them, has an option.
+func hasOption(commands []*ucli.Command, name string) bool {
+	return slices.ContainsFunc(commands, func(c *ucli.Command) bool {
+		return level{flags: c.Flags}.flag(name) != nil || hasOption(c.Subcommands, name)
+	})
+}
 
 // split takes an option apart: --write-out=json, -w=json or -wjson. What follows a short one
 // may be others: -il.
@@ -100,6 +118,19 @@ type level struct {
 	flags   []ucli.Flag
 	options []string
 	leaf    bool // it has no verbs below it
+	acts    bool // it has an action, and so its options are not for the verbs below it
+}
+
+// spelling returns the name under which an option was first given. urfave/cli refuses one that
+// comes under two names, also if it may be repeated.
+func (l level) spelling(flag ucli.Flag, name string) string {
+	for _, option := range l.options {
+		earlier, _, _ := split(option)
+		if slices.Contains(flag.Names(), earlier) {
+			return earlier
+		}
+	}
+	return name
 }
 
 func (l level) wantsHelp() bool {
@@ -122,9 +153,11 @@ func take(levels []level, arg string, rest []string) []string {
 	for i := range slices.Backward(levels) {
 		l := &levels[i]
 		flag := l.flag(name)
-		if flag == nil {
+		wouldBeIgnored := l.acts && i < len(levels)-1
+		if flag == nil || wouldBeIgnored {
 			continue
 		}
+		name = l.spelling(flag, name)
 		switch {
 		case isBool(flag) && !hasValue:
 			l.options = append(l.options, "--"+name)

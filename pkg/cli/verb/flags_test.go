@@ -20,13 +20,18 @@ func TestHabits(t *testing.T) {
 		"token --ttl":        "needs an argument: --ttl",
 		"token --lifetime 1": "not defined: --lifetime",
 		"token -x":           "not defined: -x",
+		"token --uses x":     `"x" for flag --uses: expected a whole number`,
+		"token --new=x":      "expected true or false",
+		"--ttl 1h tokn":      "--ttl needs a command, which is missing or unknown",
+		"--help tokn":        "unknown command tokn: did you mean 'tool token'?",
+		"token --help x":     "Usage: tool token",
 		"help":               "Usage: tool COMMAND",
 		"help token":         "Usage: tool token",
 	} {
 		var out strings.Builder
 		c := &cli.Call{Name: "tool", Args: strings.Fields(line), Out: bufio.NewWriter(&out), Err: &out}
 		err := Run(c, &ucli.App{Commands: []*ucli.Command{{
-			Name: "token", Flags: []ucli.Flag{&ucli.DurationFlag{Name: "ttl"}},
+			Name: "token", Flags: []ucli.Flag{&ucli.DurationFlag{Name: "ttl"}, &ucli.IntFlag{Name: "uses"}, &ucli.BoolFlag{Name: "new"}},
 			Action: func(ctx *ucli.Context) error {
 				_, err := fmt.Fprint(&out, ctx.Duration("ttl"))
 				return err

@@ -35,7 +35,9 @@ func helpVerbAt(commands []*ucli.Command, args []string) int {
 		}
 		command := commands[named]
 		takesOperands := command.ArgsUsage != "" || len(command.Subcommands) == 0
-		if takesOperands {
+		rest := args[i+1:]
+		helpOfVerb := len(rest) > 1 && rest[0] == "help" && command.Command(rest[1]) != nil
+		if takesOperands && !helpOfVerb {
 			break
 		}
 		commands = command.Subcommands

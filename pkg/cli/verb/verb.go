@@ -38,7 +38,20 @@ func Run(c *cli.Call, app *ucli.App) error {
 	if len(c.Args) == 1 && c.Args[0] == "--version" {
 		return c.PrintVersion()
 	}
-	return app.Run(append([]string{c.Name}, HelpAsOption(app, c.Args)...))
+	var noTopic error
+	app.CommandNotFound = func(ctx *ucli.Context, _ string) { noTopic = helpWithOperand(ctx) }
+	err := app.Run(append([]string{c.Name}, HelpAsOption(app, c.Args)...))
+	return cmp.Or(err, noTopic)
+}
+
+// helpWithOperand handles --help before a word that is not a verb.
+func helpWithOperand(ctx *ucli.Context) error {
+	command := ctx.Command
+	if len(command.Subcommands) > 0 && command.ArgsUsage == "" {
+		return noVerb(ctx, command.Subcommands)
+	}
+	printHelp(ctx.App.Writer, "", command)
+	return nil
 }
 
 // HelpAsOption turns "help VERB" and "VERB help" into "VERB --help", unless there is a verb
@@ -64,7 +77,18 @@ func prepare(commands []*ucli.Command) {
 }
 
 func usageError(ctx *ucli.Context, err error, _ bool) error {
-	return cli.Usagef("cannot read the options: %s; see '%s --help'", AsTyped(err.Error()), ctx.Command.HelpName)
+	message := AsTyped(err.Error())
+	option, undefined := strings.CutPrefix(message, "flag provided but not defined: ")
+	if undefined && hasOption(ctx.Command.Subcommands, strings.TrimLeft(option, "-")) {
+		message = option + " needs a command, which is missing or unknown"
+	}
+	if before, ok := strings.CutSuffix(message, ": parse error"); ok {
+		message = before + ": expected a whole number"
+		if strings.HasPrefix(before, "invalid boolean") {
+			message = before + ": expected true or false"
+		}
+	}
+	return cli.Usagef("cannot read the options: %s; see '%s --help'", message, ctx.Command.HelpName)
 }
 
 // noVerb answers a call that names no verb, or none that exists.
@@ -110,6 +134,10 @@ func printHelp(w io.Writer, _ string, data any) {
 		usage += " " + operands
 	}
 	fmt.Fprintf(w, "Usage: %s\n%s.\n", usage, summary)
+	width := 15
+	for _, command := range commands {
+		width = max(width, len(command.Name))
+	}
 	for i, section := range sections(commands) {
 		heading := cmp.Or(section[0].Category, "Commands")
 		if i == 0 {
@@ -117,7 +145,7 @@ func printHelp(w io.Writer, _ string, data any) {
 		}
 		fmt.Fprintf(w, "\n%s:\n", heading)
 		for _, command := range section {
-			fmt.Fprintf(w, "  %-15s  %s\n", strings.Join(command.Names(), ", "), command.Usage)
+			fmt.Fprintf(w, "  %-*s  %s\n", width, strings.Join(command.Names(), ", "), command.Usage)
 		}
 	}
 	if len(flags) > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 // A Credential is the store's record of a client certificate.
@@ -32,7 +33,7 @@ func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl
 		return b, fmt.Errorf("invalid role %q: use operator, reader or application", role)
 	}
 	if ttl < time.Second || ttl > MaxCredentialTTL {
-		return b, fmt.Errorf("credentials last from 1s to %v, not %v", MaxCredentialTTL, ttl)
+		return b, fmt.Errorf("credentials last from 1s to %v, not %v", span.Format(MaxCredentialTTL), span.Format(ttl))
 	}
 	if err := registry.CheckName(name); err != nil {
 		return b, err

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/span"
 )
 
 // Settings is the value of layout.Settings.
@@ -51,7 +53,7 @@ func (s Settings) Check() error {
 		return fmt.Errorf("a cluster has 1 to 15 replicas, not %d", s.MaxReplicas)
 	}
 	if s.CertLifetime < 10*time.Second || s.CertLifetime > 366*24*time.Hour {
-		return fmt.Errorf("certificates last from 10s to 8784h, not %v", s.CertLifetime)
+		return fmt.Errorf("certificates last from 10s to 366d, not %v", span.Format(s.CertLifetime))
 	}
 	if s.ReapAfter != 0 && s.ReapAfter < MinReapAfter {
 		return fmt.Errorf("watchers are reaped after at least %v, not %v; 0 turns reaping off", MinReapAfter, s.ReapAfter)

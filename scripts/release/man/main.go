@@ -45,10 +45,10 @@ func write(binary, dir string, applets []string) error {
 	return nil
 }
 
-// title returns how an applet is typed on a host, where vm has no link of its own.
+// title returns how an applet is typed on a host, where vm and live have no links of their own.
 func title(applet string) string {
-	if applet == "vm" {
-		return "corebox vm"
+	if applet == "vm" || applet == "live" {
+		return "corebox " + applet
 	}
 	return applet
 }

@@ -8,7 +8,7 @@ apt-get install --yes --no-install-recommends /corebox.deb
 for name in $names; do
 	"$name" --version | grep -q "^$name (corebox) "
 done
-for name in $names corebox-vm; do
+for name in $names corebox-live corebox-vm; do
 	man --warnings "$name" >/tmp/page 2>/tmp/warnings
 	[ ! -s /tmp/warnings ] || { cat /tmp/warnings; exit 1; }
 done
