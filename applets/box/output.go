@@ -33,7 +33,8 @@ func withHabits(root *cobra.Command, args []string) ([]string, error) {
 		rest = rest[words:]
 	}
 	command, verbs := findVerbs(root, rest)
-	asksForHelp := command.HasSubCommands() && verbs < len(rest) && rest[verbs] == "help"
+	verbMayFollow := command.HasSubCommands() && verbs < len(rest)
+	asksForHelp := verbMayFollow && rest[verbs] == "help"
 	switch {
 	case verbs == 0:
 		return args, nil
@@ -41,7 +42,7 @@ func withHabits(root *cobra.Command, args []string) ([]string, error) {
 		return slices.Concat(global, []string{"help"}, rest[:verbs], rest[verbs+1:]), nil
 	case format == nil:
 		return args, nil
-	case command.Flags().Lookup("format") == nil && !command.HasSubCommands() && !command.DisableFlagParsing:
+	case command.Flags().Lookup("format") == nil && !verbMayFollow && !command.DisableFlagParsing:
 		return nil, fmt.Errorf("cannot use %s: '%s' has no output formats", typed, command.CommandPath())
 	}
 	return slices.Concat(global, rest[:verbs], format, rest[verbs:]), nil

@@ -53,7 +53,7 @@ func (o operands) check(args []string) error {
 func (t *tool) atMost(most int, do ucli.ActionFunc) ucli.ActionFunc {
 	return func(flags *ucli.Context) error {
 		if t.Name == "kvctl" && flags.NArg() > most {
-			return exitcode.Errorf(exitcode.BadArgs, "too many arguments: %s takes %s; quote one that has spaces", flags.Command.Name, flags.Command.ArgsUsage)
+			return exitcode.Errorf(exitcode.BadArgs, "too many arguments: %s takes at most %d; quote one that has spaces", flags.Command.Name, most)
 		}
 		return do(flags)
 	}

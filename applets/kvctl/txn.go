@@ -48,12 +48,12 @@ func txn(ctx context.Context, r *request) error {
 		return err
 	}
 	ask("success requests (get, put, del):")
-	success, err := paragraph(in, parseOp)
+	success, err := paragraph(in, r.tool.parseOp)
 	if err != nil {
 		return err
 	}
 	ask("failure requests (get, put, del):")
-	failure, err := paragraph(in, parseOp)
+	failure, err := paragraph(in, r.tool.parseOp)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func paragraph[T any](in *bufio.Reader, parse func(string) (T, error)) (all []T,
 }
 
 // parseOp reads a get, put or del with the options that these verbs have.
-func parseOp(text string) (op clientv3.Op, err error) {
+func (t *tool) parseOp(text string) (op clientv3.Op, err error) {
 	words, err := line.Words(text)
 	if err != nil {
 		return op, err
@@ -97,10 +97,10 @@ func parseOp(text string) (op clientv3.Op, err error) {
 		return op, fmt.Errorf("invalid txn compare request: %s", text)
 	}
 	take := func(parse func(*ucli.Context) (clientv3.Op, error)) ucli.ActionFunc {
-		return func(flags *ucli.Context) (err error) {
+		return t.atMost(2, func(flags *ucli.Context) (err error) {
 			op, err = parse(flags)
 			return err
-		}
+		})
 	}
 	err = parseTyped(words,
 		&ucli.Command{Name: "get", Flags: getFlags(), Action: take(func(flags *ucli.Context) (clientv3.Op, error) {

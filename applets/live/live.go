@@ -62,7 +62,7 @@ func flags() []ucli.Flag {
 		&ucli.StringFlag{Name: "config", Usage: "`FILE` with the config of the live node or, with --install, of the installed one"},
 		&ucli.StringFlag{Name: "files-dir", Aliases: []string{"d"}, Usage: "read Butane's local files from `DIR` (default: the config's directory)"},
 		&ucli.StringFlag{Name: "config-url", Usage: "fetch the config from `URL` at boot instead"},
-		&ucli.StringFlag{Name: "install", Usage: "install to the disk that `RULE` chooses: auto, or any of size>=SIZE,size<=SIZE,model=PATTERN,serial=PATTERN,name=PATTERN,erase,reinstall=ID"},
+		&ucli.StringFlag{Name: "install", Usage: "install to the disk that `RULE` chooses: auto, or any of size>=SIZE, size<=SIZE, model=PATTERN, serial=PATTERN, name=PATTERN, erase and reinstall=ID, joined by commas"},
 		&ucli.StringSliceFlag{Name: "kernel-argument", Usage: "add `ARGUMENT` to the live boot's kernel command line; may be repeated"},
 	}
 }
