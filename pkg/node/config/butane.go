@@ -32,6 +32,7 @@ func (l *loader) butaneHeader(root *node) {
 	if slices.Contains([]string{"x86_64", "aarch64"}, bootDevice.Get("layout").Value()) {
 		bootDevice.Take("layout")
 	}
+	l.refuse(bootDevice.Take("layout"), "the layout is x86_64 or aarch64")
 	l.bootDeviceLUKS(root, bootDevice.Take("luks"))
 	l.refuse(bootDevice, "the system's partitions cannot be mirrored; data disks can have storage.raid")
 	l.refuse(root.Take("grub"), "the boot menu has no users or passwords")
