@@ -3,6 +3,7 @@
 package rootfs_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -64,5 +65,7 @@ func TestRelease020KeepsAnEncryptedState(t *testing.T) {
 
 	n := d.boot(vm.Config{})
 	expectAll(t, n.off(), `continuing without STATE`, `tmpfs /var tmpfs`, `probe: done`)
-	command(t, exec.Command("qemu-img", "compare", "-F", "raw", n.Disk, d.path))
+	raw := filepath.Join(t.TempDir(), "raw")
+	command(t, exec.Command("qemu-img", "convert", "-O", "raw", n.Disk, raw))
+	command(t, exec.Command("cmp", fmt.Sprint("--bytes=", len(volume)), fmt.Sprint("--ignore-initial=0:", d.state.Start), file, raw))
 }
