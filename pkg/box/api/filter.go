@@ -89,17 +89,17 @@ func (f filters) checkStates() error {
 
 // flag returns the value of a filter that is true or false.
 func (f filters) flag(name string) (value, given bool, err error) {
-	values := f[name]
-	if len(values) == 0 {
-		return false, false, nil
+	for _, text := range f[name] {
+		if !slices.Contains([]string{"1", "true", "0", "false"}, text) {
+			return false, false, invalid("invalid filter '%s=%s'", name, text)
+		}
+		on := text == "1" || text == "true"
+		if given && on != value {
+			return false, false, invalid("invalid filter '%s': it is both true and false", name)
+		}
+		value, given = on, true
 	}
-	switch values[0] {
-	case "1", "true":
-		return true, true, nil
-	case "0", "false":
-		return false, true, nil
-	}
-	return false, false, invalid("invalid filter '%s=%s'", name, values[0])
+	return value, given, nil
 }
 
 // labels says whether labels hold all that are asked for, NAME or NAME=VALUE, and nothing that
@@ -122,16 +122,34 @@ func (f filters) labels(labels map[string]string) bool {
 }
 
 // until returns the time that the filter of that name gives: a moment, or how long ago; zero
-// if there is none.
-func (f filters) until() (time.Time, error) {
-	values := f["until"]
-	if len(values) == 0 {
-		return time.Time{}, nil
+// if there is none. Of several, the earliest counts.
+func (f filters) until() (earliest time.Time, err error) {
+	for _, text := range f["until"] {
+		limit, err := parseLimit(text)
+		if err != nil {
+			return time.Time{}, err
+		}
+		if before(limit, earliest) {
+			earliest = limit
+		}
 	}
-	if ago, err := time.ParseDuration(values[0]); err == nil {
+	return earliest, nil
+}
+
+// parseLimit never returns the zero time without an error: prune would take that for no limit.
+func parseLimit(text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, invalid("invalid filter 'until=': it is a duration such as 24h, or a timestamp")
+	}
+	ago, err := time.ParseDuration(text)
+	if err == nil && text != "0" { // that is a Unix time
 		return time.Now().Add(-ago), nil
 	}
-	return parseTime(values[0])
+	limit, err := parseTime(text)
+	if limit.IsZero() {
+		limit = time.Unix(0, 0)
+	}
+	return limit, err
 }
 
 // before says whether something is older than a limit, or there is no limit.

@@ -176,6 +176,9 @@ func (a *API) pruneImages(w http.ResponseWriter, r *http.Request) error {
 	layers := a.layerUsage(l)
 	heads := slices.DeleteFunc(slices.Clone(l.all), l.step)
 	for _, i := range heads {
+		if !until.IsZero() && i.Config.Created.IsZero() {
+			continue // it is not known to be old enough
+		}
 		if (dangling || !given) && len(i.Names) > 0 || !wanted.labels(i.Config.Config.Labels) || !before(i.Config.Created.Time, until) || a.unused(i, "", false) != nil {
 			continue
 		}
