@@ -36,10 +36,10 @@ func (r Rule) Choose(disks []Disk) (d Disk, present bool, err error) {
 	if len(installations) > 1 {
 		return Disk{}, false, fmt.Errorf("several disks hold corebox, and a rule may replace only one; %s", list(installations))
 	}
-	if len(installations) == 1 {
-		return installations[0], false, nil
-	}
 	matching := func(u use) []Disk { return filter(disks, func(d Disk) bool { return d.use == u && r.matches(d) }) }
+	if len(installations) == 1 {
+		return overwrite(installations[0], matching(unreadable))
+	}
 	for _, free := range [][]Disk{matching(unfinished), matching(blank)} {
 		if len(free) > 0 {
 			return slices.MinFunc(free, smaller), false, nil
@@ -54,18 +54,24 @@ func (r Rule) Choose(disks []Disk) (d Disk, present bool, err error) {
 		return Disk{}, false, fmt.Errorf("every disk that matches holds data, and the rule lacks 'erase'; %s", list(used))
 	case len(used) > 1:
 		return Disk{}, false, fmt.Errorf("several disks with data match, and a rule may erase only one; %s", list(used))
-	case len(matching(unreadable)) > 0: // it may be the one that is meant, or have corebox already
-		return Disk{}, false, fmt.Errorf("a disk that matches cannot be read, so no other is erased; %s", list(matching(unreadable)))
 	default:
-		return used[0], false, nil
+		return overwrite(used[0], matching(unreadable))
 	}
+}
+
+// overwrite chooses a disk, unless that erases data while another match cannot be read. That may
+// be the one that is meant, or have corebox already.
+func overwrite(chosen Disk, unread []Disk) (d Disk, present bool, err error) {
+	if chosen.use.holdsData() && len(unread) > 0 {
+		return Disk{}, false, fmt.Errorf("a disk that matches cannot be read, so no other is erased; %s", list(unread))
+	}
+	return chosen, false, nil
 }
 
 // Settled reports whether to act on what Choose has returned before the time for late disks is
 // over. That takes two equal surveys. It never holds for erasing data, which a late disk may spare.
 func Settled(chosen Disk, present bool, earlier, latest []Disk) bool {
-	holdsData := chosen.use == occupied || chosen.use == installed
-	if holdsData && !present {
+	if chosen.use.holdsData() && !present {
 		return false
 	}
 	return slices.EqualFunc(earlier, latest, func(a, b Disk) bool { return a.String() == b.String() })

@@ -157,6 +157,9 @@ func TestExamineInstallation(t *testing.T) {
 	if a, b := examined(t, first, d), examined(t, second, d); a != wanted || b != unbooted {
 		t.Errorf("before the first boot: got %d and %d", a, b)
 	}
+	if got := examined(t, Rule{}, d); got != installed {
+		t.Errorf("for a rule without an ID: got %d", got)
+	}
 	table, err := gpt.Read(d, layout.MinDisk, 512)
 	if err != nil {
 		t.Fatal(err)

@@ -57,6 +57,7 @@ func TestChoose(t *testing.T) {
 	}{
 		{"auto", []Disk{large, data, small}, "write b"},
 		{"size>=11G", []Disk{large, small}, "write a"},
+		{"size<=10G", []Disk{large, small}, "write b"},
 		{"size<=9G", []Disk{large, small}, "no disk matches"},
 		{"model=model?A", []Disk{large, small}, "write a"},
 		{"serial=Sa,name=/dev/a", []Disk{large, small}, "write a"},
@@ -65,6 +66,8 @@ func TestChoose(t *testing.T) {
 		{"auto", []Disk{disk("usb", 8, blank), large}, "write a"},
 		{"erase", []Disk{disk("usb", 8, occupied)}, "no disk matches"},
 		{"serial=Susb", []Disk{disk("usb", 8, blank), large}, "write usb"},
+		{"model=Model?usb", []Disk{disk("usb", 8, blank), large}, "write usb"},
+		{"name=usb", []Disk{disk("usb", 8, blank), large}, "write usb"},
 		{"name=*,erase", []Disk{disk("iso", 8, unusable)}, "no disk matches"},
 		{"auto", []Disk{small, disk("u", 50, unfinished)}, "write u"},
 
@@ -86,6 +89,10 @@ func TestChoose(t *testing.T) {
 		{"reinstall=1,erase", []Disk{small, disk("c", 50, installed)}, "write c"},
 		{"reinstall=1,erase", []Disk{small, disk("c", 50, wanted)}, "keep c"},
 		{"reinstall=1,erase,name=b", []Disk{small, disk("c", 50, installed)}, "keep c"},
+		{"reinstall=1,erase", []Disk{disk("e", 6, unreadable), disk("c", 50, installed)}, "cannot be read"},
+		{"reinstall=1,erase,name=c", []Disk{disk("e", 6, unreadable), disk("c", 50, installed)}, "write c"},
+		{"reinstall=1", []Disk{disk("e", 6, unreadable), disk("c", 50, unbooted)}, "write c"},
+		{"auto", []Disk{disk("c", 50, unbooted)}, "keep c"},
 		{"reinstall=1,erase", []Disk{disk("b", 9, installed), disk("c", 50, installed)}, "may replace only one"},
 	} {
 		rule, err := ParseRule(c.rule)
@@ -114,6 +121,9 @@ func TestErasingWaitsForLateDisks(t *testing.T) {
 		disks := []Disk{{use: c.use}}
 		if got := Settled(disks[0], c.present, disks, disks); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
+		}
+		if Settled(disks[0], c.present, []Disk{{holds: "an I/O error"}}, disks) {
+			t.Errorf("%+v: settled although a disk has just changed", c)
 		}
 		if Settled(disks[0], c.present, nil, disks) {
 			t.Errorf("%+v: settled although a disk has just appeared", c)

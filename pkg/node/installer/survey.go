@@ -38,6 +38,8 @@ const (
 
 func (u use) holdsCorebox() bool { return u == unbooted || u == installed || u == wanted }
 
+func (u use) holdsData() bool { return u == occupied || u == installed }
+
 // A Disk is one of this host's, with what it holds. A disk on USB counts as removable.
 type Disk struct {
 	block.Device
