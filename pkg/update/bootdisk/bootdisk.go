@@ -71,6 +71,7 @@ type Disk struct {
 	sector      int
 	isRunning   func(sdboot.Image) bool
 	vars        fs.FS        // EFI variables; nil for an image
+	root        string       // stands before the paths in /run; "" except in tests
 	bios        bool         // GRUB started the node
 	commandLine string       // of the running kernel
 	stagings    atomic.Int64 // calls of Stage that succeeded; each ends the Files from before it

@@ -9,9 +9,11 @@ import (
 )
 
 // CheckOpensState refuses a version that would leave this node without its STATE, because that is encrypted.
-func CheckOpensState(version string) error {
-	_, err := os.Lstat(handover.PartitionLink)
-	return checkOpensState(version, err == nil)
+func CheckOpensState(version string) error { return checkOpensState(version, isEncrypted("")) }
+
+func isEncrypted(root string) bool {
+	_, err := os.Lstat(root + handover.PartitionLink)
+	return err == nil
 }
 
 func checkOpensState(version string, encrypted bool) error {

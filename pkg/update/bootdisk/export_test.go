@@ -13,3 +13,6 @@ func OpenMedium(m medium, size int64, sector int, version, commandLine string, b
 
 // SetVariables gives an image the EFI variables of a host.
 func (d *Disk) SetVariables(vars fs.FS) { d.vars = vars }
+
+// SetRoot gives an image the files that a host has in /run.
+func (d *Disk) SetRoot(dir string) { d.root = dir }

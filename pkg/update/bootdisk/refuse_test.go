@@ -118,6 +118,8 @@ func TestStageRefuses(t *testing.T) {
 	check(t, stage())
 	n.refuses("has been staged", func() error { _, err := root.WriteAt([]byte("x"), 0); return err })
 	n.run("activate").refuses("still holds version 2", stage)
+	trial := n.with(n.memory.clone()).run("boot 2")
+	trial.refuses("not been blessed", func() error { return stageKernel(all["3"])(trial.disk()) })
 	for want, loader := range map[string][]byte{"not an EFI program": nil, "truncated": two.Loader[:5000], "kernel image": two.UKI} {
 		n.refuses(want, func() error { return d.UpdateLoader(loader) })
 	}

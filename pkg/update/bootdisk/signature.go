@@ -24,7 +24,7 @@ func (d *Disk) checkSignature(what string, program *io.SectionReader) error {
 	if err != nil {
 		return err
 	}
-	_, err = os.Stat(secureboot.EnrolledMark)
+	_, err = os.Stat(d.root + secureboot.EnrolledMark)
 	enforcesNext := err == nil
 	if !enforcing && !enforcesNext {
 		return nil

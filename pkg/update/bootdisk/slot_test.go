@@ -38,6 +38,9 @@ func TestWhatTheNamesOfTheSlotsMean(t *testing.T) {
 		{"1.efi good", "2+0-3.efi good", "good failed: 1+3.efi 2.failed"},
 		{"1+2-1.efi trial", "2+0-3.efi trial", "trial failed: 1+2-1.efi 2.failed"},
 
+		// A rename by hand outweighs the record.
+		{"1+2-1.efi good", "2+3.efi failed", "good trial: 2+3-0.efi 1.efi"},
+
 		// 0.1.0 blesses without a record.
 		{"2+3.efi trial", "1.efi good", "good good: 2+3.efi 1.efi"},
 		{"2+2-1.efi good", "1+3.efi trial", "good good: 2+3.efi 1.efi"},

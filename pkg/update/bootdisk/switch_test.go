@@ -40,3 +40,7 @@ func TestEachStepInEachState(t *testing.T) {
 		}
 	}
 }
+
+func TestDeactivateWithoutARecord(t *testing.T) {
+	newNode(t, newReleases(t), 512, "1", "2").run("state good trial 2; deactivate; state good staged 1")
+}

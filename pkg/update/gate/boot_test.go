@@ -1,10 +1,15 @@
 package gate
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/disk/fat"
+	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
@@ -20,16 +25,17 @@ const (
 	blessed
 )
 
+func (h *host) release(version string) disktest.Release {
+	dir := h.t.TempDir()
+	must(h.t, disktest.MakeSlot(dir, version))
+	r, err := disktest.ReadSlot(dir)
+	must(h.t, err)
+	return r
+}
+
 func (h *host) withDisk(s stage) Node {
-	release := func(version string) disktest.Release {
-		dir := h.t.TempDir()
-		must(h.t, disktest.MakeSlot(dir, version))
-		r, err := disktest.ReadSlot(dir)
-		must(h.t, err)
-		return r
-	}
 	image := filepath.Join(h.root, "disk")
-	must(h.t, release("1").WriteImage(image))
+	must(h.t, h.release("1").WriteImage(image))
 	running := "1"
 	n := h.node()
 	n.Disk = func() (*bootdisk.Disk, error) { return bootdisk.OpenImage(image, running) }
@@ -40,7 +46,7 @@ func (h *host) withDisk(s stage) Node {
 		must(h.t, disk.Close())
 	}
 	if s >= activated {
-		use(release("2").Stage)
+		use(h.release("2").Stage)
 		use((*bootdisk.Disk).Activate)
 	}
 	if s >= booted {
@@ -75,6 +81,55 @@ func TestOnlyANewVersionIsGivenUp(t *testing.T) {
 			if reboot != want.reboot || state.Next != want.next {
 				t.Errorf("stage %d, hangs %v: reboot %v into %s, want %+v", s, hangs, reboot, state.Next, want)
 			}
+		}
+	}
+}
+
+// A partition is the part of a disk image from an offset on.
+type partition struct {
+	*os.File
+	start int64
+}
+
+func (p partition) ReadAt(b []byte, at int64) (int, error)  { return p.File.ReadAt(b, p.start+at) }
+func (p partition) WriteAt(b []byte, at int64) (int, error) { return p.File.WriteAt(b, p.start+at) }
+
+// rot changes a bit of a UKI on the ESP.
+func (h *host) rot(name string) {
+	f, err := os.OpenFile(filepath.Join(h.root, "disk"), os.O_RDWR, 0)
+	must(h.t, err)
+	files, err := fat.Open(partition{f, gpt.Align}, layout.ESPSize)
+	must(h.t, err)
+	uki, err := files.ReadFile(esp.Folder+"/"+name, layout.ESPSize)
+	must(h.t, err)
+	uki[len(uki)/2] ^= 1
+	must(h.t, files.WriteFile(esp.Folder+"/"+name, uki))
+	must(h.t, f.Close())
+}
+
+func TestOnlyAnIntactKernelIsAFallback(t *testing.T) {
+	for damaged, want := range map[bool]struct {
+		reboot  bool
+		running bootdisk.Status
+		next    string
+	}{false: {true, bootdisk.Failed, "2"}, true: {false, bootdisk.Good, "3"}} {
+		h := newHost(t)
+		n := h.withDisk(blessed)
+		disk, err := n.Disk()
+		must(t, err)
+		must(t, h.release("3").Stage(disk))
+		must(t, disk.Activate())
+		must(t, disk.Close())
+		if damaged {
+			h.rot("corebox_2.efi")
+		}
+		h.bootAgain(&n)
+		reboot, err := n.Fail()
+		must(t, err)
+		state, err := n.diskState()
+		must(t, err)
+		if reboot != want.reboot || state.Running.Status != want.running || state.Next != want.next {
+			t.Errorf("damaged %t: reboot %t, %+v", damaged, reboot, state)
 		}
 	}
 }

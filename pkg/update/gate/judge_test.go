@@ -1,6 +1,8 @@
 package gate
 
 import (
+	"errors"
+	"maps"
 	"testing"
 	"time"
 
@@ -80,5 +82,44 @@ func TestOnlyAVersionWithAFallbackIsOnTrial(t *testing.T) {
 	}
 	if len(found) != 1 || found[0] != [2]bootdisk.Status{bootdisk.Trial, bootdisk.Good} {
 		t.Errorf("on trial: %v", found)
+	}
+}
+
+func TestWhatEntersABaseline(t *testing.T) {
+	const unit = "web.service"
+	for state, test := range map[string]struct {
+		survey
+		known, works, active bool
+	}{
+		"absent":    {survey{}, false, false, false},
+		"up":        {survey{unitPrefix + unit: {problem: problem(nil)}}, true, true, true},
+		"failed":    {survey{unitPrefix + unit: {problem: problem(errors.New("failed"))}}, true, false, false},
+		"restarted": {survey{unitPrefix + unit: {flapping: true}}, true, false, true},
+		"exempt":    {survey{unitPrefix + unit: {problem: "inactive", exempt: true}}, false, false, false},
+	} {
+		works, known := test.survey.works()[unitPrefix+unit]
+		active := test.survey.active(unit)
+		if known != test.known || works != test.works || active != test.active {
+			t.Errorf("%s: known %t, works %t, active %t", state, known, works, active)
+		}
+	}
+}
+
+func TestWhatADrainOrAResetChangesInABaseline(t *testing.T) {
+	const workload, system = unitPrefix + "web.service", unitPrefix + "sshd.service"
+	both := func(works bool) map[string]bool { return map[string]bool{workload: works, system: works} }
+	for _, workedBefore := range []bool{false, true} {
+		b := Baseline{Works: both(false)}
+		b.Restore(Baseline{Works: both(workedBefore)})
+		if !maps.Equal(b.Works, map[string]bool{workload: workedBefore, system: false}) {
+			t.Errorf("both worked before the drain: %t; restored: %v", workedBefore, b.Works)
+		}
+	}
+	for final, want := range map[bool]map[string]bool{true: both(true), false: {system: true}} {
+		b := Baseline{Works: both(true), Final: final}
+		b.dropStale()
+		if !maps.Equal(b.Works, want) {
+			t.Errorf("final %t: got %v, want %v", final, b.Works, want)
+		}
 	}
 }

@@ -19,6 +19,8 @@ func TestWhatPruneKeeps(t *testing.T) {
 	}{
 		{"the newest", "1 stable; 2 stable; 3 stable", 2, "1", "2 3"},
 		{"of each channel", "1 stable; 2 stable; 3 beta; 4 beta; 5", 1, "1 3", "2 4 5"},
+		{"several of each channel", "1 stable; 2 stable; 3 stable; 4 beta; 5 beta", 2, "1", "2 3 4 5"},
+		{"none behind one that reaches all", "1 stable; 2 stable:paused; 3 stable", 1, "1 2", "3"},
 		{"one that reaches all", "1 stable; 2 stable; 3 stable:paused; 4 stable:5%", 1, "1", "2 3 4"},
 		{"required ones", "1 required stable; 2 stable; 3 stable", 1, "2", "1 3"},
 		{"a withdrawal, without payloads", "1 withdrawn stable; 2 stable", 1, "1", "1 2"},

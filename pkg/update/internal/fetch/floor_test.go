@@ -91,6 +91,13 @@ func TestTimestampHasAFloor(t *testing.T) {
 	})
 }
 
+func TestTimestampCannotOutliveTheRoot(t *testing.T) {
+	const days = 100 * 365
+	root, mirror := withOwnTimestampKey(t)
+	node := fetch.Config{Root: root, Dir: t.TempDir(), Now: func() time.Time { return time.Now().AddDate(0, 0, days-1) }}
+	rejects(t, "root metadata expired on", node, mirror(1, days))
+}
+
 func TestMetadataStoredWithGzip(t *testing.T) {
 	packed := func(contents func(name string) ([]byte, error)) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {

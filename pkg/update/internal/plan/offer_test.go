@@ -94,6 +94,16 @@ func TestSelect(t *testing.T) {
 	}
 }
 
+// The channels are a map, which is read in another order each time.
+func TestSelectSeesAPauseInAnyChannel(t *testing.T) {
+	p := Policy{Running: "2", Channel: "stable", Now: noon(), Version: "3", AnyChannel: true}
+	for range 300 {
+		if got := Select(releases("3,beta,paused-on-edge"), p); !strings.Contains(got.Hold, "paused") {
+			t.Fatalf("the hold is %q", got.Hold)
+		}
+	}
+}
+
 func TestPositionsAreEvenAndIndependent(t *testing.T) {
 	var first, both int
 	for node := range 10000 {
