@@ -73,6 +73,8 @@ func TestFirmwareDecision(t *testing.T) {
 		return read(t, out)
 	}
 	twice := sbsign(signed, "KEK")
+	damagedTable := bytes.Clone(signed)
+	clear(damagedTable[len(plain):])
 
 	for name, test := range map[string]struct {
 		program []byte
@@ -95,6 +97,7 @@ func TestFirmwareDecision(t *testing.T) {
 		"revoked issuer":          {byLeaf, ownDB, ownDB, "dbx revokes"},
 		"issuer revoked by hash":  {byLeaf, ownDB, revokedByHash, "is not in db"},
 		"one signature revoked":   {twice, ownDB, otherDB, "dbx revokes"},
+		"damaged signatures":      {damagedTable, hash, nil, "certificate table is damaged"},
 		"truncated":               {signed[:len(signed)-8], ownDB, nil, "not at the end"},
 		"extended":                {append(bytes.Clone(signed), 0), ownDB, nil, "not at the end"},
 		"text":                    {[]byte("hello"), ownDB, nil, "not an EFI program"},

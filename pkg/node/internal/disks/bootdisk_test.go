@@ -39,6 +39,10 @@ func TestArrangeBootDisk(t *testing.T) {
 		{`[{"number":4,"label":"root","sizeMiB":2000,"resize":true},{"number":5,"label":"a","sizeMiB":0}]`, "6STATE:501+2000(fixed) 7a:2501+17498 [a]"},
 		{`[{"number":5,"label":"a","sizeMiB":5},{"number":6,"label":"b","sizeMiB":6},{"number":7,"label":"c"}]`, "7c:8704+11295 8a:8693+5 9b:8698+6 [a b]"},
 		{`[{"number":9,"sizeMiB":2000,"resize":true},{"number":10,"sizeMiB":5}]`, "6STATE:501+2000(fixed) 10:2501+5 []"},
+		{`[{"number":4,"sizeMiB":2000,"resize":true}]`, "6STATE:501+2000(fixed) []"},
+		{`[{"number":7,"sizeMiB":5,"resize":true}]`, "6STATE:501+19493 7:19994+5 []"},
+		{`[{"label":"a"},{"number":7,"label":"b","sizeMiB":5}]`, "6STATE:501+8192 7b:8693+5 8a:8698+11301 []"},
+		{`[{"label":"a","shouldExist":false}]`, "6STATE:501+19498 []"},
 		{`[{"label":"ROOT","sizeMiB":1024,"wipePartitionEntry":true}]`, "6STATE:501+1024(fixed) []"},
 		{`[{"label":"root","sizeMiB":1023}]`, "its filesystem has 1024 and cannot shrink"},
 		{`[{"label":"a","sizeMiB":19000}]`, "cannot shrink"},
@@ -46,10 +50,15 @@ func TestArrangeBootDisk(t *testing.T) {
 		{`[{"label":"root","sizeMiB":19499}]`, "the disk has 19498 for it"},
 		{`[{"label":"root","sizeMiB":4000},{"label":"a","startMiB":3000}]`, "does not fit"},
 		{`[{"label":"root","startMiB":600}]`, "only the size"},
+		{`[{"label":"root","guid":"00112233-4455-6677-8899-aabbccddeeff"}]`, "only the size"},
+		{`[{"label":"root","typeGuid":"0fc63daf-8483-4772-8e79-3d69d8477de4"}]`, "only the size"},
 		{`[{"label":"STATE","shouldExist":false,"wipePartitionEntry":true}]`, "only the size"},
 		{`[{"number":4,"shouldExist":false,"wipePartitionEntry":true}]`, "belongs to the system"},
 		{`[{"number":6,"sizeMiB":5,"wipePartitionEntry":true}]`, "belongs to the system"},
 		{`[{"label":"ROOT-B","sizeMiB":5,"wipePartitionEntry":true}]`, "a partition of the system"},
+		{`[{"label":"a","typeGuid":"c12a7328-f81f-11d2-ba4b-00a0c93ec93b"}]`, "may have this type"}, // ESP
+		{`[{"label":"a","typeGuid":"4f68bce3-e8cd-4db1-96e7-fbcaf984b709"}]`, "may have this type"}, // root
+		{`[{"label":"a","typeGuid":"2c7357ed-ebd2-46d9-aec1-23d437ec2bf5"}]`, "may have this type"}, // verity
 		{`[{"label":"a","typeGuid":"4d21b016-b534-45c2-a9fb-5c16e091fd2d"}]`, "may have this type"},
 	} {
 		var wanted []types.Partition
@@ -67,6 +76,53 @@ func TestArrangeBootDisk(t *testing.T) {
 				t.Errorf("%s gave %s, want %s", c[0], got, c[1])
 			}
 		}
+	}
+}
+
+func TestArrangeBootDiskNeedsState(t *testing.T) {
+	_, err := arrangeBootDisk(bootTable(t), stateNumber+1, 1<<30, nil)
+	refused(t, err, "cannot find STATE")
+}
+
+func TestArrangeBootDiskLeavesFreeSpaceFree(t *testing.T) {
+	table := bootTable(t)
+	table.Partitions[stateNumber-1].Size = 2000 << 20
+	before := describe(table.Partitions)
+	_, err := arrangeBootDisk(table, stateNumber, 1<<30, nil)
+	if got := describe(table.Partitions); err != nil || got != before {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+// No config gets as far as this guard, so the test edits the table itself.
+func TestWhichTablesKeepTheSystem(t *testing.T) {
+	extraAt := func(start int64) func(*gpt.Table) {
+		return func(table *gpt.Table) {
+			table.Partitions = append(table.Partitions, gpt.Partition{Number: 7, Type: gpt.GUID{7}, ID: gpt.GUID{7}, Start: start << 20, Size: 1 << 20})
+		}
+	}
+	for name, c := range map[string]struct {
+		edit    func(*gpt.Table)
+		refusal string
+	}{
+		"an extra behind STATE": {extraAt(3000), ""},
+		"an extra before STATE": {extraAt(500), "partition 7 must lie behind STATE"},
+		"a deleted slot":        {func(table *gpt.Table) { table.Partitions = slices.Delete(table.Partitions, 3, 4) }, "partition 4 belongs to the system"},
+		"a renamed ESP":         {func(table *gpt.Table) { table.Partitions[0].Name = "a" }, "partition 1 belongs to the system"},
+		"a shrunken STATE":      {func(table *gpt.Table) { table.Partitions[5].Size /= 2 }, "partition 6 belongs to the system"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			table := bootTable(t)
+			table.Partitions[4].Size, table.Partitions[5].Size = 50<<20, 2000<<20 // leaves space on both sides of STATE
+			system := slices.Clone(table.Partitions)
+			c.edit(table)
+			err := checkSystemKept(table, system, system[stateNumber-1])
+			if c.refusal == "" {
+				must(t, err)
+				return
+			}
+			refused(t, err, c.refusal)
+		})
 	}
 }
 

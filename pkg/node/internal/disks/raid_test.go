@@ -31,6 +31,7 @@ func TestReusableArray(t *testing.T) {
 		"halves of two arrays":      {[]candidate{ours, in("2", "data", 1)}, "refuse"},
 		"another name":              {[]candidate{in("1", "old", 1), in("1", "old", 1)}, "refuse"},
 		"another level":             {[]candidate{in("1", "data", 0), in("1", "data", 0)}, "refuse"},
+		"an array without a UUID":   {[]candidate{in("", "data", 1), in("", "data", 1)}, "refuse"},
 		"a filesystem":              {[]candidate{blank, files}, "refuse"},
 		"only one disk is wiped":    {[]candidate{wiped(files), files}, "refuse"},
 		"all are wiped":             {[]candidate{wiped(files), wiped(ours)}, "create"},
