@@ -46,8 +46,23 @@ func targets() []target {
 			},
 			edits: []edit{{"a watcher's token gets the CA's key", "admit.go", "e.newNode(name, e.ticket.WatchOnly)", "e.newNode(name, false)"}},
 		},
+		{
+			dir: "pkg/internal/firewall", tests: "^TestWhichNodes",
+			code: []string{"members.go matches membership addresses", "sets.go clusterSets nodeSet"},
+		},
+		{
+			dir: "applets/nodectl/internal/netboot", tests: "^Test(Which|Installation|ReplicaAndNoJoin|JoinWithout|FailuresAre|PowerCut|ApprovalBy|EachFirmware|FilesNeed|Rules)",
+			code: []string{
+				"host.go", "dhcp.go approvalFor", "server.go resolve", "http.go handle", "tftp.go sendTFTP", "tokens.go Revoke tokenFor renew",
+			},
+			edits: []edit{{"every host may get a replica", "tokens.go", "1, !host.Replica,", "1, false,"}},
+		},
 
 		// Trust in a release, and rollback.
+		{
+			dir: "pkg/secureboot", tests: "^Test(WhichSignatures|FirmwareDecision)",
+			code: []string{"firmware.go Check judge", "database.go certificates has hasHashOf", "pkcs7.go verifyMessage leadsTo"},
+		},
 		{
 			dir: "pkg/update/internal/fetch", tests: "^Test(Timestamp|BadMetadata)",
 			code:  []string{"verify.go updateTimestamp"},
@@ -57,13 +72,17 @@ func targets() []target {
 		{dir: "pkg/update/internal/plan", tests: "^Test(Select|FleetRollback|Acceptable|Withdrawals|Decide)", code: []string{"withdrawals.go", "decide.go", "offer.go Select newer newest exact consider"}},
 		{dir: "pkg/update/internal/lock", tests: "^Test(Acquire|Quorum|Evict|Release)", code: []string{"semaphore.go Acquire quorumSurvives DropDeparted Release"}},
 		{
-			dir: "pkg/update/gate", tests: "^Test(What|WhenThe|OnlyA|Stale|Drained|OrdinaryBoot)",
+			dir: "pkg/update/gate", tests: "^Test(What|WhenThe|OnlyA|Stale|Drained|OrdinaryBoot|KernelArguments)",
 			code:  []string{"judge.go", "patience.go", "baseline.go Restore dropStale", "boot.go onTrial reject"},
 			edits: []edit{{"the gate keeps a broken release", "pass.go", "return n.giveUp(ctx, v)", "return nil"}},
 		},
 		{
-			dir: "pkg/update/bootdisk", tests: "^Test(WhatTheNames|EachStep|RefusedSteps|VersionThatNeedsUEFI)",
-			code: []string{"slot.go statuses stated order firstName secondName", "switch.go Activate Deactivate Bless Reject"},
+			dir: "pkg/update/bootdisk", tests: "^Test(WhatTheNames|EachStep|Deactivate|RefusedSteps|VersionThatNeedsUEFI|Which|EncryptedNode|StageRefuses)",
+			code: []string{
+				"slot.go statuses stated order firstName secondName", "switch.go Activate Deactivate Bless Reject checkKernel",
+				"stage.go Stage", "signature.go checkSignature", "encrypted.go isEncrypted checkOpensState",
+			},
+			edits: []edit{{"a bootloader needs no signature", "loader.go", `d.checkSignature("it", io.NewSectionReader(bytes.NewReader(loader), 0, size))`, "error(nil)"}},
 		},
 
 		// Restores and deletion.
@@ -71,9 +90,25 @@ func targets() []target {
 		{dir: "pkg/cluster/join", tests: "^TestWhichStores", code: []string{"backup.go candidates covers"}},
 		{dir: "pkg/update/release", tests: "^Test(WhatPruneKeeps|WhichUnused)", code: []string{"prune.go prune neededVersions isGarbage"}},
 		{
-			dir: "pkg/node/internal/disks", tests: "^Test(NeedsFormat|ReusableArray|ArrangeBootDisk|NoConfigHarms)",
+			dir: "pkg/node/internal/disks", tests: "^Test(NeedsFormat|ReusableArray|ArrangeBootDisk|WhichTables|NoConfigHarms)",
 			code: []string{"volume.go needsFormat", "raid.go reusableArray", "bootdisk.go"},
 		},
 		{dir: "pkg/node/firstboot", code: []string{"firstboot.go Reset"}},
+		{
+			dir: "pkg/node/installer", tests: "^Test(Choose|Erasing|Examine|EmptyState|DiskThatLoses)",
+			code: []string{"choose.go Choose overwrite Settled replaces", "rule.go matches", "survey.go holdsCorebox holdsData examine isErased isCorebox examineInstallation isDataPartition"},
+		},
+		{
+			dir: "pkg/internal/sealed", tests: "^Test(Which|GivenRecoveryKey)",
+			code: []string{"create.go Start", "sealed.go Open", "keys.go Offer Settle withState SetRecoveryKey rotate", "handover/handover.go Examine"},
+		},
+		{
+			dir: "pkg/box/api", tests: "^TestWhich",
+			code: []string{
+				"control.go pruneContainers", "volumes.go pruneVolumes users", "networks.go pruneNetworks", "removal.go pruneImages discard step unnamed",
+				"filter.go labels until parseLimit before flag", "inspect.go active",
+			},
+		},
+		{dir: "pkg/image", tests: "^Test(WhichLayers|UsedButUnreadable)", code: []string{"remove.go sweep"}},
 	}
 }
