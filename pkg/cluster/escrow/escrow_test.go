@@ -3,6 +3,7 @@ package escrow
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -102,5 +103,75 @@ func TestOnlyTheMemberDeposits(t *testing.T) {
 	a := f.locked(f.update)
 	if a.deposit("an earlier node's", a.record.Deposit) == nil || a.deposit("id", sealed.Deposit{Ticket: "a"}) == nil {
 		t.Error("took a deposit from a stranger, or one without a key")
+	}
+}
+
+func TestWhichDepositsAreValid(t *testing.T) {
+	f := newFixture(t)
+	for name, c := range map[string]struct {
+		sealed.Deposit
+		leaving, taken bool
+	}{
+		"complete":              {sealed.Deposit{Key: []byte("new"), Ticket: "new", Policy: f.policy}, false, true},
+		"of a node that leaves": {sealed.Deposit{Key: []byte("new"), Ticket: "new", Policy: f.policy}, true, false},
+		"without a ticket":      {sealed.Deposit{Key: []byte("new"), Policy: f.policy}, false, false},
+		"without a policy":      {sealed.Deposit{Key: []byte("new"), Ticket: "new"}, false, false},
+	} {
+		a := f.locked(f.update)
+		a.node.Leaving = c.leaving
+		err := a.deposit("id", c.Deposit)
+		if stored := string(a.record.Key) == "new"; (err == nil) != c.taken || stored != c.taken {
+			t.Errorf("%s: stored %t, %v", name, stored, err)
+		}
+	}
+}
+
+func TestWhichNodesCanBeApproved(t *testing.T) {
+	f := newFixture(t)
+	for name, c := range map[string]struct {
+		change  func(*account)
+		refusal string
+	}{
+		"locked":              {func(*account) {}, ""},
+		"without Secure Boot": {func(a *account) { a.record.Policy.Arguments, a.record.Policy.Key = nil, nil }, ""},
+		"removed":             {func(a *account) { a.node = registry.Node{} }, "not a member"},
+		"being removed":       {func(a *account) { a.node.Leaving = true }, "not a member"},
+		"a later namesake":    {func(a *account) { a.node.Joined = f.now.Add(time.Hour) }, "has not deposited"},
+		"without a key":       {func(a *account) { a.record.Key = nil }, "has not deposited"},
+		"running":             {func(a *account) { a.record.Appeal = nil }, "has not asked"},
+	} {
+		a := f.locked(f.update)
+		c.change(a)
+		err := a.approve("n", "", f.now)
+		approved := !a.record.ApprovedUntil.IsZero()
+		if approved != (c.refusal == "") || approved != (err == nil) || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%s: approved %t, %v", name, approved, err)
+		}
+	}
+}
+
+func TestWhichAppealsEndAnApproval(t *testing.T) {
+	f := newFixture(t)
+	for name, c := range map[string]struct {
+		ticket string
+		state  tpm.Policy
+		after  time.Duration
+		ends   bool
+	}{
+		"another state":          {"ticket", f.policy, appealPause, true},
+		"another state, at once": {"ticket", f.policy, appealPause - 1, false},
+		"an invalid state":       {"ticket", tpm.Policy{}, appealPause, false},
+		"without the ticket":     {"guess", f.policy, appealPause, false},
+	} {
+		a := f.locked(f.update)
+		if err := a.approve("n", "", f.now); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := a.appeal(c.ticket, c.state, f.now.Add(c.after)); err == nil {
+			t.Errorf("%s: it was granted", name)
+		}
+		if _, err := a.appeal("ticket", f.update, f.now.Add(c.after)); (err != nil) != c.ends {
+			t.Errorf("%s: the approved appeal: %v", name, err)
+		}
 	}
 }
