@@ -47,6 +47,10 @@ func targets() []target {
 			edits: []edit{{"a watcher's token gets the CA's key", "admit.go", "e.newNode(name, e.ticket.WatchOnly)", "e.newNode(name, false)"}},
 		},
 		{
+			dir:  "pkg/cluster/escrow",
+			code: []string{"escrow.go isMember hasDeposit deposit appeal approve isRoutine", "server.go deposit appeal", "client.go strangerTLS"},
+		},
+		{
 			dir: "pkg/internal/firewall", tests: "^TestWhichNodes",
 			code: []string{"members.go matches membership addresses", "sets.go clusterSets nodeSet"},
 		},
@@ -101,6 +105,10 @@ func targets() []target {
 		{
 			dir: "pkg/internal/sealed", tests: "^Test(Which|GivenRecoveryKey)",
 			code: []string{"create.go Start", "sealed.go Open", "keys.go Offer Settle withState SetRecoveryKey rotate", "handover/handover.go Examine"},
+		},
+		{
+			dir: "pkg/node/provision", tests: "^Test(WhichStates|PlainStateGets|EncryptionIsRefused|NewVolume|UnlockedState|LockedNodeAdmits|StateThatAnOlder)",
+			code: []string{"encrypt.go findTrusted mayEncrypt noteUse hadLogins"},
 		},
 		{
 			dir: "pkg/box/api", tests: "^TestWhich",
