@@ -37,6 +37,9 @@ func TestWhichStoresARestoreTries(t *testing.T) {
 	if got := candidates([]snapshot.Range{span("a", 1, 2, 1, 9), span("a", 3, 4, 1, 5)}, snapshot.Point{}); !slices.Equal(got, []uint64{0xa}) {
 		t.Errorf("two ranges of one store: got %x", got)
 	}
+	if got := candidates(nil, snapshot.Point{}); !slices.Equal(got, []uint64{0}) {
+		t.Errorf("no backups: got %x", got)
+	}
 }
 
 func TestWhichGrantsAreBehind(t *testing.T) {
