@@ -49,7 +49,7 @@ func checkRoutes(t *testing.T, released string) {
 		old, now := startDaemon(t, released, args, "/_ping"), startDaemon(t, "corebox", args, "/_ping")
 		compareHTTP(t, old, now, 60, append(routeTable(t, source, "pkg/box/api/api.go"),
 			"GET /images/a/json", "GET /images/a/history", "GET /images/a/get", "POST /images/a/tag?repo=b", "POST /images/a/push", "DELETE /images/a",
-			"GET /v1.24/containers/json"))
+			"GET /v1.40/containers/json"))
 		compareGRPC(t, filepath.Join(old, "run/cri.sock"), filepath.Join(now, "run/cri.sock"), 30, grpcMethods("runtime.v1"))
 	})
 }

@@ -29,10 +29,12 @@ func TestDegradedStateFull(t *testing.T) {
 	await(t, n, "NOSPACE", "kvctl", "alarm", "list")
 	refused(t, n, "space exceeded", "kvctl", "put", "/key", "during")
 	await(t, n, "before", "kvctl", "get", "/key")
-	await(t, n, "n1 10.77.0.1 healthy", "nodectl", "nodes")
+	await(t, n, "n1 10.77.0.1 unhealthy", "nodectl", "nodes")
+	await(t, n, "n1: store alarm NOSPACE", "nodectl", "nodes")
 
 	n.MustRun("rm", "var/filler")
 	put(t, n, "/key", "after")
+	await(t, n, "n1 10.77.0.1 healthy", "nodectl", "nodes")
 }
 
 func TestSubnetAndIPv6(t *testing.T) {
