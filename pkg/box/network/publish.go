@@ -271,6 +271,7 @@ func reserve(protocol string, host netip.Addr, want string) (socket interface{ C
 		} else {
 			var listener net.Listener
 			if listener, err = net.Listen("tcp"+family, address); err == nil {
+				go resetAll(listener.(*net.TCPListener))
 				return listener, listener.Addr().(*net.TCPAddr).AddrPort().Port(), nil
 			}
 		}
