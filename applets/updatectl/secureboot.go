@@ -39,7 +39,7 @@ func secureBootCommand(c *cli.Call) *ucli.Command {
 	}, {
 		name: "sign", operands: "SLOT-DIRECTORY|REPOSITORY|URL|BUNDLE [VERSION]", least: 1, most: 2, signs: true, run: releaseCall.signRelease,
 		usage:   "Sign a release, and publish it with deltas in your repository",
-		example: "--root corebox-root.json --channel stable --disk signed.raw https://updates.example.com",
+		example: "--channel stable --disk signed.raw build/slot",
 		flags: slices.Concat([]ucli.Flag{
 			keys,
 			&ucli.StringFlag{Name: "root", Usage: "verify the source with the TUF root in `FILE`", DefaultText: "the directory's own"},
