@@ -78,7 +78,7 @@ func importRecords(ctx context.Context, r *request) error {
 		}
 		key := string(one.Key)
 		if !r.Bool("cluster-keys") {
-			skip, err := guard.skips(ctx, key)
+			skip, err := guard.Skips(ctx, key)
 			if err != nil {
 				return fmt.Errorf("cannot import after %d keys: %w", total, err)
 			}

@@ -38,8 +38,8 @@ func (g *clusterGuard) isCluster(ctx context.Context) (bool, error) {
 	return g.cluster, nil
 }
 
-// skips reports whether a copy must leave a key out.
-func (g *clusterGuard) skips(ctx context.Context, key string) (bool, error) {
+// Skips reports whether a copy must leave a key out.
+func (g *clusterGuard) Skips(ctx context.Context, key string) (bool, error) {
 	if !strings.HasPrefix(key, layout.Reserved) {
 		return false, nil
 	}

@@ -55,7 +55,7 @@ func makeMirror(ctx context.Context, r *request) error {
 	if !namesClusterKeys(m.Instead) {
 		guard := clusterGuard{store: timed{m.To, r}}
 		defer guard.report(r.tool, "")
-		m.Skip = guard.skips
+		m.Skip = &guard
 	}
 
 	done := make(chan error, 1)

@@ -24,9 +24,14 @@ type Mirror struct {
 	Rev      int64  // begin with the changes of this revision; 0: with all keys
 	MaxOps   int    // of a transaction
 	// Skip, if it is set, names keys of the copy that must stay as they are.
-	Skip func(ctx context.Context, key string) (bool, error)
+	Skip Skipper
 
 	copied atomic.Int64
+}
+
+// A Skipper chooses keys. Unlike a function, it leaves a Mirror comparable.
+type Skipper interface {
+	Skips(ctx context.Context, key string) (bool, error)
 }
 
 // Copied returns the number of changes so far.
@@ -110,7 +115,7 @@ func (m *Mirror) withoutSkipped(ctx context.Context, ops []clientv3.Op) ([]clien
 	}
 	var kept []clientv3.Op
 	for _, op := range ops {
-		skip, err := m.Skip(ctx, string(op.KeyBytes()))
+		skip, err := m.Skip.Skips(ctx, string(op.KeyBytes()))
 		if err != nil {
 			return nil, err
 		}
