@@ -38,6 +38,9 @@ func TestSupportTable(t *testing.T) {
 	for _, p := range platforms() {
 		tested = append(tested, p.name)
 	}
+	tested = append(tested, "QEMU on arm64") // in TestARM64
+	slices.Sort(claimed)
+	slices.Sort(tested)
 	if !slices.Equal(claimed, tested) {
 		t.Errorf("docs/install.md says that these have a VM: %q\nthe tests have: %q", claimed, tested)
 	}

@@ -146,7 +146,8 @@ func TestAddressChange(t *testing.T) {
 			await(t, a, watcher.Name+" 10.77.0.102 healthy watcher", "nodectl", "nodes")
 			dir := credentials(a, "alice", "operator")
 			a.SetAddress(clustertest.Address(101))
-			await(t, a, "n1 10.77.0.101 healthy voter", "nodectl", "nodes")
+			await(t, a, "n1 10.77.0.101 healthy", "nodectl", "nodes") // of two, the other takes over the vote
+			c.AwaitVoters(a, size-(size+1)%2)
 			await(t, watcher, "etcdserver", shell(dir, "curl -sS --cacert ca.pem --cert cert.pem --key key.pem https://10.77.0.101:2379/version")...)
 			if size == 1 { // the watcher knew no other address
 				awaitPhase(t, watcher, "partitioned")
