@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -104,7 +105,14 @@ func (s *soak) boot(n *node) {
 	n.running, err = disktest.Boot(n.Root.Path(diskImage))
 	s.check(err)
 	n.updater = s.spawn(n, s.updater, n.running)
-	s.cluster.AwaitVoters(n.Node, 3)
+	healthy := regexp.MustCompile(` healthy(,drained)? +voter `) // an update drains a node until it is blessed
+	clustertest.Eventually(s.t, func() error {
+		nodes, err := n.Run("nodectl", "nodes")
+		if err == nil && len(healthy.FindAllString(nodes, -1)) != len(s.nodes) {
+			return fmt.Errorf("not all nodes are healthy voters:\n%s", nodes)
+		}
+		return err
+	})
 	s.bless(n)
 }
 
