@@ -218,9 +218,15 @@ func (m *moby) list(t *testing.T) {
 func (m *moby) usage(t *testing.T) {
 	ctx := t.Context()
 	id := m.start(t, "usage", "sleep 1000", func(o *client.ContainerCreateOptions) { o.HostConfig.Memory = 64 << 20 })
-	top := need(m.ContainerTop(ctx, id, client.ContainerTopOptions{Arguments: []string{"-o", "pid,args"}}))(t)
-	if !slices.Equal(top.Titles, []string{"PID", "COMMAND"}) || !slices.ContainsFunc(top.Processes, func(p []string) bool { return strings.Contains(p[1], "sleep 1000") }) {
-		t.Errorf("top: %+v", top)
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) { // a start returns just before the exec
+		top := need(m.ContainerTop(ctx, id, client.ContainerTopOptions{Arguments: []string{"-o", "pid,args"}}))(t)
+		sleeps := slices.ContainsFunc(top.Processes, func(p []string) bool { return strings.Contains(p[1], "sleep 1000") })
+		if sleeps && slices.Equal(top.Titles, []string{"PID", "COMMAND"}) {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("top: %+v", top)
+		}
 	}
 	read := func(o client.ContainerStatsOptions, times int) (s container.StatsResponse) {
 		t.Helper()

@@ -1,9 +1,11 @@
 package network
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"strconv"
+	"syscall"
 	"testing"
 )
 
@@ -17,8 +19,8 @@ func TestReserveOneFamily(t *testing.T) {
 	defer socket.Close()
 	for host, want := range map[string]bool{"127.0.0.1": true, "::1": false} {
 		conn, err := net.Dial("tcp", net.JoinHostPort(host, strconv.Itoa(int(port))))
-		if (err == nil) != want {
-			t.Errorf("%s takes connections: %v, want %v", host, err == nil, want)
+		if takes := err == nil || errors.Is(err, syscall.ECONNRESET); takes != want {
+			t.Errorf("%s takes connections: %v (%v), want %v", host, takes, err, want)
 		}
 		if err == nil {
 			conn.Close()
