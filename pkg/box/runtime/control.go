@@ -19,7 +19,7 @@ var ErrEnded = libcontainer.ErrNotRunning
 func (r Runtime) Pause(id string) error {
 	container, _, err := r.find(id)
 	if err == nil {
-		err = container.Pause()
+		err = freeze(container.Pause)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot pause the container %s: %w", id, err)
