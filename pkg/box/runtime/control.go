@@ -73,6 +73,9 @@ func (r Runtime) NotifyOOM(id string) (<-chan struct{}, error) {
 
 // Thaw lets a container go on that may be paused.
 func (r Runtime) Thaw(id string) error {
+	if err := r.endFreezing(id); err != nil {
+		return fmt.Errorf("cannot thaw the container %s: %w", id, err)
+	}
 	container, status, err := r.find(id)
 	if err != nil || status != libcontainer.Paused {
 		return err

@@ -1,6 +1,11 @@
 package runtime
 
-import "strings"
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+)
 
 // freezeTries is for a host with cgroup v1. Its freezer needs each process to run once, and
 // libcontainer thaws and gives up after a fraction of a second, which a busy host can exceed.
@@ -15,4 +20,22 @@ func freeze(pause func() error) (err error) {
 		}
 	}
 	return err
+}
+
+// endFreezing thaws a freezer of cgroup v1 whose caller was killed before it had frozen. It can stay
+// in that state for ever, and libcontainer waits for the state to end before it loads a container.
+func (r Runtime) endFreezing(id string) error {
+	var state struct {
+		Paths map[string]string `json:"cgroup_paths"`
+	}
+	text, _ := os.ReadFile(filepath.Join(r.Root, id, "state.json")) // libcontainer reports the error
+	if json.Unmarshal(text, &state) != nil || state.Paths["freezer"] == "" {
+		return nil
+	}
+	file := filepath.Join(state.Paths["freezer"], "freezer.state")
+	now, _ := os.ReadFile(file) // the cgroup may be gone
+	if strings.TrimSpace(string(now)) != "FREEZING" {
+		return nil
+	}
+	return os.WriteFile(file, []byte("THAWED"), 0o644)
 }

@@ -2,6 +2,9 @@ package runtime
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 )
 
@@ -26,5 +29,22 @@ func TestFreezeRepeatsOnlyAStuckFreezer(t *testing.T) {
 		if !errors.Is(err, c.want) || calls != c.calls {
 			t.Errorf("after %d times %q: got %v in %d calls", c.failures, c.failure, err, calls)
 		}
+	}
+}
+
+func TestThawEndsAnUnfinishedFreeze(t *testing.T) {
+	dir := t.TempDir()
+	freezer := filepath.Join(dir, "freezer.state")
+	state := fmt.Sprintf(`{"cgroup_paths": {"freezer": %q}}`, dir)
+	for path, text := range map[string]string{freezer: "FREEZING\n", filepath.Join(dir, "state.json"): state} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := (Runtime{Root: filepath.Dir(dir)}).endFreezing(filepath.Base(dir)); err != nil {
+		t.Fatal(err)
+	}
+	if now, err := os.ReadFile(freezer); string(now) != "THAWED" {
+		t.Errorf("the freezer is %q: %v", now, err)
 	}
 }
