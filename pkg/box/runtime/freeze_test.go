@@ -35,15 +35,13 @@ func TestFreezeRepeatsOnlyAStuckFreezer(t *testing.T) {
 func TestThawEndsAnUnfinishedFreeze(t *testing.T) {
 	dir := t.TempDir()
 	freezer := filepath.Join(dir, "freezer.state")
-	state := fmt.Sprintf(`{"cgroup_paths": {"freezer": %q}}`, dir)
+	state := fmt.Sprintf(`{"init_process_pid": "invalid", "cgroup_paths": {"freezer": %q}}`, dir)
 	for path, text := range map[string]string{freezer: "FREEZING\n", filepath.Join(dir, "state.json"): state} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := (Runtime{Root: filepath.Dir(dir)}).endFreezing(filepath.Base(dir)); err != nil {
-		t.Fatal(err)
-	}
+	_ = Runtime{Root: filepath.Dir(dir)}.Thaw(filepath.Base(dir)) // the container itself cannot be loaded
 	if now, err := os.ReadFile(freezer); string(now) != "THAWED" {
 		t.Errorf("the freezer is %q: %v", now, err)
 	}
