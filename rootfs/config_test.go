@@ -106,8 +106,10 @@ func TestConfigSamples(t *testing.T) {
 	}
 	check("shelves=12", "dawn")
 	// The model that `config check` plans against is true to the image.
+	links := plan.Links()
+	links["/etc/localtime"] = "../usr/share/zoneinfo/Asia/Tokyo" // a sample sets the time zone
 	query, want := "readlink", ""
-	for link, target := range plan.Links() {
+	for link, target := range links {
 		query, want = query+" "+link, want+target+"\n"
 	}
 	n.prints(query, strings.TrimSpace(want), "! sudo -u nobody sudo id", "sudo: nobody is not in the group wheel",
