@@ -185,7 +185,7 @@ func (l segment) blank(n int, firmware labFirmware) *node {
 		without("IPv4PXESupport", "IPv6PXESupport")
 	case uefiIPXE: // the card's ROM has only a driver for UEFI
 		card = ""
-		config.Args = append(config.Args, "-kernel", "/usr/lib/ipxe/snponly.efi")
+		config.Args = append(config.Args, "-kernel", "/usr/lib/ipxe/ipxe.efi") // snponly.efi uses only a card that loaded it
 	case biosIPXE:
 		config.Args = append(config.Args, "-machine", "graphics=off") // for its messages on the serial port
 	}
