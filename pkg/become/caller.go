@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
 	"github.com/corebox-os/corebox/pkg/tty"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
 )
 
 // A Check is what visudo asks about a sudoers file.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/internal/toolsimage"
+	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	loop "github.com/corebox-os/corebox/pkg/mount"
 )
 

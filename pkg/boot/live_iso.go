@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/block"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
 // isoWait is how long the ISO may take to appear after the last driver. A BMC's virtual drive is slow.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/kargs"
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 )
 
 func TestSignedLineIgnoresWhatIsAppended(t *testing.T) {

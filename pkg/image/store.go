@@ -19,7 +19,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/corebox-os/corebox/pkg/image/blob"
-	"github.com/corebox-os/corebox/pkg/internal/recorddb"
+	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 var (

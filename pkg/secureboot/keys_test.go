@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/signer/signertest"
+	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/standby"
+	"github.com/corebox-os/corebox/pkg/internal/login/standby"
 )
 
 // Path is where programs are found in every session.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/standby"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/standby"
 )
 
 // Check is Configure for `sshd -t`. It also fails for what OpenSSH refuses, and if nobody could

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/sftpserver"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/internal/login/sftpserver"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig/sftpoptions"
 )
 
 // checkChroot says why the ChrootDirectory of a login cannot be used.

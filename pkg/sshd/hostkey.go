@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/standby"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/standby"
 )
 
 // hostKeyFiles are the names that OpenSSH has for them, so that keys can be brought along.

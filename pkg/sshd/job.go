@@ -18,7 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/session"
 	"github.com/corebox-os/corebox/pkg/tty"
 )

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 )
 
 // maxKeyFile is the most that a file with a user's keys may have.

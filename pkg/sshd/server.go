@@ -34,7 +34,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/sshd/door"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/standby"
-	"github.com/corebox-os/corebox/pkg/internal/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/standby"
+	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
 )
 
 // standbyInterval is how long a changed file may be without a copy. Should STATE fail in that

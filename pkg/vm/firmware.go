@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
-	"github.com/corebox-os/corebox/pkg/internal/grub"
+	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
 )
 

@@ -18,11 +18,11 @@ func inPkg(names string) (dirs []string) {
 func families() map[string][]string {
 	return map[string][]string{
 		"node":     inPkg("node cluster boot vm internal/firewall"),
-		"services": inPkg("kv box image squashfs update internal/quorum internal/recorddb"),
+		"services": inPkg("kv box image squashfs update internal/cluster/quorum internal/box/recorddb"),
 		"tools":    inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
-		"login":    inPkg("sshd scp become session issue internal/sshconfig internal/standby internal/sudopolicy internal/sftpserver"),
-		"disk":     inPkg("disk blkid block mount uki secureboot internal/grub internal/kargs internal/live internal/luks internal/sealed internal/tpm internal/toolsimage"),
-		"base": inPkg(`rpc metrics idle terminal screen tty cli version internal/noded internal/promtool internal/signer internal/webdriver
+		"login":    inPkg("sshd scp become session issue internal/login/sshconfig internal/login/standby internal/login/sudopolicy internal/login/sftpserver"),
+		"disk":     inPkg("disk blkid block mount uki secureboot internal/boot/grub internal/boot/kargs internal/boot/live internal/disk/luks internal/disk/sealed internal/disk/tpm internal/disk/toolsimage"),
+		"base": inPkg(`rpc metrics idle terminal screen tty cli version internal/cluster/noded internal/testing/promtool internal/update/signer internal/testing/webdriver
 			account arch archive atomicfile dropin kmod kmsg mountinfo netx owner proc realpath syslog thread tree
 			date filemode glob posixre quote signame size span strftime`),
 	}

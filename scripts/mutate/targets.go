@@ -103,7 +103,7 @@ func targets() []target {
 			code: []string{"choose.go Choose overwrite Settled replaces", "rule.go matches", "survey.go holdsCorebox holdsData examine isErased isCorebox examineInstallation isDataPartition"},
 		},
 		{
-			dir: "pkg/internal/sealed", tests: "^Test(Which|GivenRecoveryKey)",
+			dir: "pkg/internal/disk/sealed", tests: "^Test(Which|GivenRecoveryKey)",
 			code: []string{"create.go Start", "sealed.go Open", "keys.go Offer Settle withState SetRecoveryKey rotate", "handover/handover.go Examine"},
 		},
 		{

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/recorddb"
+	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 // A Record is what lasts of a container.

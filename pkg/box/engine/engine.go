@@ -26,7 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/volume"
 	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/internal/recorddb"
+	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 // A Config says where the engine keeps things.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/internal/recorddb"
+	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 // format is the version of box.db; package recorddb says when it changes.

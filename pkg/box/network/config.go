@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/recorddb"
+	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 // A Config holds the daemon's network settings. The zero value is dockerd's default.

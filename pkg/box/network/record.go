@@ -8,7 +8,7 @@ import (
 
 	api "github.com/moby/moby/api/types/network"
 
-	"github.com/corebox-os/corebox/pkg/internal/recorddb"
+	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 // load adds a stored network. One that cannot be decoded stays in the database but is not

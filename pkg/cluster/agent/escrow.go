@@ -9,7 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 )
 
 // runEscrow keeps the key of an encrypted STATE deposited with the cluster. It repeats that now

@@ -14,10 +14,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/internal/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/tpm/tpmtest"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
 
 // TestClusterUnlocksAMember has a real volume, TPM, noded and nodectl. The test plays init.

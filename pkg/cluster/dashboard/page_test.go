@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/webdriver"
+	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
 )
 
 const markup = `"><img src=x onerror=alert(1)>&amp;`

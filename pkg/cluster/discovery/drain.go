@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 )
 
 const (

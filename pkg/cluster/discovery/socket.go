@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/internal/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 )
 
 // serveSocket serves package noded's clients, and listens again after a failure.

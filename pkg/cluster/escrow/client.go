@@ -20,8 +20,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/internal/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 )
 
 // Deposit leaves a sealed.Deposit, in JSON, with the first replica that responds. config has the

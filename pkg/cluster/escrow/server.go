@@ -13,8 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 )
 
 // Both requests are JSON, sent to layout.JoinPort.

@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
 )
 
 // A replica has one member in its store.

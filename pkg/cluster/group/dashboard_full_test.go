@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
-	"github.com/corebox-os/corebox/pkg/internal/webdriver"
+	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
 )
 
 // TestDashboardOfARealCluster takes docs/dashboard.png, which `go test -artifacts` keeps.

@@ -25,7 +25,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/internal/quorum"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/quorum"
 )
 
 // Loopback is where a node's own processes reach the store, with or without TLS.

@@ -14,9 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/disk"
-	"github.com/corebox-os/corebox/pkg/internal/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 )
 
 // noticeFile is shown above the login prompt of every console.

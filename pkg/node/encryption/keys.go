@@ -10,10 +10,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
-	"github.com/corebox-os/corebox/pkg/internal/luks"
-	"github.com/corebox-os/corebox/pkg/internal/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 )
 
 // A Status describes the encryption of STATE.

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
 // openLiveKernel is openKernel for a live node, whose init has fetched and verified the release's UKI.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/uki"
 )
 

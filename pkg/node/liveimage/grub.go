@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/grub"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 

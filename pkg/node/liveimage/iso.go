@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
 // WriteISO writes a hybrid ISO, for CD drives and USB sticks. A config may be nil. With one, only

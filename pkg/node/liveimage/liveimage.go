@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/arch"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/cavaliergopher/cpio"
 
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/uki"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
 // checkSizes finds a file whose download broke off, by the sizes that the files' headers give.

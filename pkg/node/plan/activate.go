@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/internal/kargs"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 

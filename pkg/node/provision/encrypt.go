@@ -15,7 +15,7 @@ import (
 	"github.com/vincent-petithory/dataurl"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/encryption"

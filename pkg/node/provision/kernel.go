@@ -1,7 +1,7 @@
 package provision
 
 import (
-	"github.com/corebox-os/corebox/pkg/internal/kargs"
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/node/slots"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/kargs"
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/corebox-os/corebox/pkg/disk/fat"
-	"github.com/corebox-os/corebox/pkg/internal/live"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
 // embedded returns the config that init has copied from the live ISO, if it has one.

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 )
 
 // CheckOpensState refuses a version that would leave this node without its STATE, because that is encrypted.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/internal/kargs"
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/signer/signertest"
+	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 )
 
 // createKey puts a key in SoftHSM into a key directory, and returns its public key.

@@ -20,7 +20,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/signer"
+	"github.com/corebox-os/corebox/pkg/internal/update/signer"
 )
 
 // The file of an external key is a PEM block with its public key, and the signer in a header.

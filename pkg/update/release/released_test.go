@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/signer/signertest"
+	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 )
 
 // The updatectl of 0.2.0 verifies a repository with the code of that release's nodes.

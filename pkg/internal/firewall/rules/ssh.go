@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 )
 
 // SSHPorts returns the ports on which sshd listens, by its configuration below root.

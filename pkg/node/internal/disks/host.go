@@ -17,9 +17,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
-	"github.com/corebox-os/corebox/pkg/internal/luks"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/toolsimage"
+	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
 )
 
 var errInUse = errors.New("in use, or on a disk that is in use")

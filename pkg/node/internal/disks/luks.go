@@ -15,7 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
-	"github.com/corebox-os/corebox/pkg/internal/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 )
 
 const luksType = "crypto_LUKS"

@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
-	"github.com/corebox-os/corebox/pkg/internal/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 )
 
 // Encrypted is what a later boot needs, besides the key, to open a LUKS volume.

@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/internal/quorum"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/quorum"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/remote"
 	"github.com/corebox-os/corebox/pkg/update/internal/config"
 )

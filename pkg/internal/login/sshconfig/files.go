@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig/revocation"
 )
 
 // Below returns a path of sshd_config as a name in an fs.FS of the root directory.

@@ -9,9 +9,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/internal/luks"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 )
 
 // markBlock holds the request, which must stay until the header replaces it.

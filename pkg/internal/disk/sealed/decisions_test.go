@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/tpm/tpmtest"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
 
 // copied returns the node's volume, unlocked, on a disk of its own.

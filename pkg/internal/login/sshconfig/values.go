@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig/sftpoptions"
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/signer/signertest"
+	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 )
 
 func TestSoftHSM(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-tpm/tpm2/transport"
 
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/tpm/tpmtest"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
 
 const secret = "the key of a volume"

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/internal/luks"
-	"github.com/corebox-os/corebox/pkg/internal/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/tpm/tpmtest"
+	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
 
 const (
