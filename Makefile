@@ -54,7 +54,7 @@ test-full: ## make test, plus the slow tests, comparisons with other projects an
 bench: needs disk ## benchmark tool startup, image sizes, a first boot and an idle node
 	@go build -ldflags "-s $(LDFLAGS)" -o build/empty ./scripts/bench/empty
 	@go run ./scripts/bench
-	@go test -count=1 -v -run '^TestNode$$/^idle$$' ./rootfs
+	@go test -count=1 -v -run '^TestNode$$/^idle$$' ./scripts/e2e/vm
 
 bench-update: needs ## benchmark deltas against xdelta3 and zstd, and updateserver under a simulated fleet
 	go run ./scripts/update/bench

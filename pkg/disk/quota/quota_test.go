@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Limits need a file system that counts: rootfs/testdata/probe tries that of a node.
+// Limits need a file system that counts: scripts/e2e/vm/testdata/probe tries that of a node.
 func TestNone(t *testing.T) {
 	if err := Check("/proc"); !errors.Is(err, ErrNone) {
 		t.Errorf("quotas of /proc: %v", err)
