@@ -1,4 +1,4 @@
-package soak
+package cluster
 
 import (
 	"errors"

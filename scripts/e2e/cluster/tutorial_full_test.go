@@ -1,6 +1,6 @@
 //go:build full
 
-package soak
+package cluster
 
 import (
 	"bufio"

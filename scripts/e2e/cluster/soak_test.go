@@ -1,6 +1,6 @@
 //go:build soak
 
-package soak
+package cluster
 
 import (
 	"flag"

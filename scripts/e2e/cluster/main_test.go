@@ -1,6 +1,6 @@
 //go:build full || soak
 
-package soak
+package cluster
 
 import (
 	"context"
