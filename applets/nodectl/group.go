@@ -173,10 +173,12 @@ func (g groupVerbs) say(format string, args ...any) {
 	_ = g.Out.Flush()
 }
 
-// follow prints what each node does, and fails unless the revision reaches all that are online.
+// follow prints what each node does, and fails unless the revision reaches all that are online, and at least one.
 func (g groupVerbs) follow(ctx context.Context, store *clientv3.Client, name string, revision int) error {
 	printed, halted := map[string]string{}, false
+	wasLive := false // a config that restarts noded may end its turn before the node is up again
 	status, err := group.Wait(ctx, store, name, revision, func(s rollout.Status) {
+		wasLive = wasLive || s.Live() > 0
 		if s.Failure != nil && !halted {
 			halted = true
 			g.say("%s: halted, because %s failed: %s", name, s.Failure.Node, s.Failure.Reason)
@@ -195,6 +197,11 @@ func (g groupVerbs) follow(ctx context.Context, store *clientv3.Client, name str
 		return fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
 	case hasFailed(status):
 		return errors.New(oneLine(name + ": " + status.Summary()))
+	}
+	if current, _ := status.Count(); current == 0 || !wasLive {
+		if err := reachedNoNode(status); err != nil {
+			return err
+		}
 	}
 	g.say("%s: %s", name, status.Summary())
 	return nil

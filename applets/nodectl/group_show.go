@@ -18,7 +18,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
-func describeSelector(r rollout.Revision) string { return cmp.Or(r.Selector.String(), "(all)") }
+func describeSelector(r rollout.Revision) string {
+	if r.Number == 0 { // of an orphaned group
+		return ""
+	}
+	return cmp.Or(r.Selector.String(), "(all)")
+}
 
 func describeHeld(m rollout.Member) string {
 	switch m.Revision {
@@ -33,6 +38,9 @@ func describeHeld(m rollout.Member) string {
 func describeMember(m rollout.Member) string {
 	switch m.Standing {
 	case rollout.Current:
+		if m.Down {
+			return "has revision " + describeHeld(m) + ", and is down"
+		}
 		return "has revision " + describeHeld(m)
 	case rollout.Failed:
 		return "failed: " + m.Reason
@@ -46,11 +54,37 @@ func describeStanding(m rollout.Member) string {
 	if m.Standing == rollout.Applying && !m.Selected {
 		return "removing"
 	}
+	if m.Down && m.Standing != rollout.Offline {
+		return string(m.Standing) + ",down"
+	}
 	return string(m.Standing)
 }
 
 func hasFailed(s rollout.Status) bool {
 	return s.Halted() || slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
+}
+
+// reachedNoNode returns the error of a revision that runs nowhere.
+func reachedNoNode(s rollout.Status) error {
+	switch {
+	case s.Problem == "":
+		return nil
+	case s.Phase == rollout.Orphaned:
+		return fmt.Errorf("%s: %s", s.Name, s.Problem)
+	}
+	return fmt.Errorf("%s: %s; revision %d stays stored, and a node gets it when it returns or matches", s.Name, s.Problem, s.Target.Number)
+}
+
+// groupNotes returns a line for each group that has a problem.
+func groupNotes(ctx context.Context, store *clientv3.Client) (string, error) {
+	list, err := group.List(ctx, store)
+	var notes strings.Builder
+	for _, s := range list {
+		if s.Problem != "" {
+			notes.WriteString(oneLine("group "+s.Name+": "+s.Problem) + "\n")
+		}
+	}
+	return notes.String(), err
 }
 
 // statuses falls back to one replica's copy, and then says so.
@@ -79,7 +113,11 @@ func (g groupVerbs) list(ctx *ucli.Context) error {
 		list = slices.DeleteFunc(list, rollout.Status.Gone)
 		rows := [][]string{{"NAME", "SELECTOR", "PHASE", "STATUS"}}
 		for _, s := range list {
-			rows = append(rows, []string{s.Name, describeSelector(s.Limits()), string(s.Phase), s.Summary()})
+			summary := s.Summary()
+			if s.Phase == rollout.Orphaned {
+				summary = s.Problem
+			}
+			rows = append(rows, []string{s.Name, describeSelector(s.Limits()), string(s.Phase), summary})
 		}
 		return printRows(g.Out, ctx, list, rows)
 	})
@@ -100,7 +138,7 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 	} else if ctx.Bool("wait") {
 		if s, err = group.Wait(ctx.Context, store, name, s.Target.Number, func(rollout.Status) {}, func(error) {}); err != nil {
 			return err
-		} else if hasFailed(s) {
+		} else if hasFailed(s) || s.Problem != "" {
 			g.Fail()
 		}
 	}
@@ -111,8 +149,12 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 	if s.Failure != nil {
 		g.say("reason: %s", s.Failure.Reason)
 	}
-	limits := s.Limits()
-	g.say("selector %s; %d at a time; timeout %v; settle %v", describeSelector(limits), limits.Parallel, limits.Timeout, limits.Settle)
+	if s.Problem != "" {
+		g.say("problem: %s", s.Problem)
+	}
+	if limits := s.Limits(); s.Phase != rollout.Orphaned {
+		g.say("selector %s; %d at a time; timeout %v; settle %v", describeSelector(limits), limits.Parallel, limits.Timeout, limits.Settle)
+	}
 	if len(s.Members) == 0 {
 		return nil
 	}

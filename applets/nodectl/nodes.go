@@ -112,7 +112,7 @@ func nodeNotes(n overview.Node) (notes []string) {
 	return notes
 }
 
-func renderNodes(ctx *ucli.Context, nodes []overview.Node) (string, error) {
+func renderNodes(ctx *ucli.Context, nodes []overview.Node, groupNotes string) (string, error) {
 	if nodes == nil {
 		return "", nil
 	}
@@ -129,6 +129,7 @@ func renderNodes(ctx *ucli.Context, nodes []overview.Node) (string, error) {
 			notes.WriteString(oneLine(n.Name+": "+note) + "\n")
 		}
 	}
+	notes.WriteString(groupNotes)
 	var text bytes.Buffer
 	err := printRows(&text, ctx, nodes, rows)
 	if notes.Len() > 0 && ctx.String("output") != "json" {
@@ -145,7 +146,11 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 		var nodesChanged, liveChanged clientv3.WatchChan
 		for last := ""; ; {
 			nodes, failure := listNodes(ctx, store)
-			text, err := renderNodes(ctx, nodes)
+			groups := ""
+			if failure == nil && ctx.String("output") != "json" {
+				groups, failure = groupNotes(ctx.Context, store)
+			}
+			text, err := renderNodes(ctx, nodes, groups)
 			if text != last {
 				if last != "" && ctx.String("output") != "json" {
 					_, _ = c.Out.WriteString("\n") // Flush reports the error

@@ -107,6 +107,18 @@ tests:
           - exp_labels: {severity: warning, job: a}
             exp_annotations: {summary: "The store of a has no snapshot from the last two days"}
 
+  - name: a group without a live node, and one whose node reboots
+    interval: 1m
+    input_series:
+      - {series: 'corebox_cluster_group_problem{job="a",group="worker"}', values: 1x10}
+      - {series: 'corebox_cluster_group_problem{job="a",group="db"}', values: 0x7 1 1 1}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: CoreboxGroupProblem
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, group: worker}
+            exp_annotations: {summary: "The group worker has no live node, or the store does not have it; see 'nodectl nodes'"}
+
   - name: each problem of a node raises one alert
     interval: 1m
     input_series:

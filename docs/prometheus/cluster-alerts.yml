@@ -57,6 +57,14 @@ groups:
         annotations:
           summary: "The latest revision of {{ $labels.group }} has failed; see 'nodectl group status {{ $labels.group }}'"
 
+      # A reboot of a group's only node takes less than this.
+      - alert: CoreboxGroupProblem
+        expr: max by (job, group) (corebox_cluster_group_problem) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The group {{ $labels.group }} has no live node, or the store does not have it; see 'nodectl nodes'"
+
       # A snapshot is due every 6 hours by default.
       - alert: CoreboxBackupMissing
         expr: time() - max by (job) (corebox_cluster_backup_snapshot_timestamp_seconds) > 2 * 86400

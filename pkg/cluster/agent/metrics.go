@@ -156,6 +156,12 @@ func (s clusterSample) write(m *metrics.Writer) {
 			halted(flag(g.Halted()), "group", g.Name)
 		}
 	}
+	problem := gauges(m, "corebox_cluster_group_problem", "Whether a group has no live node, or is on nodes and not in the store.")
+	for _, g := range s.groups {
+		if !g.Gone() {
+			problem(flag(g.Problem != ""), "group", g.Name)
+		}
+	}
 }
 
 // writeNodes has no series for a healthy node, so that a large cluster's page stays small.

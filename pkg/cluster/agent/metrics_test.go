@@ -23,7 +23,7 @@ func allMetrics(t *testing.T) string {
 		t.Fatal(err)
 	}
 	unreachable := &registry.Status{Problems: []string{overview.AddressTopic + "no response"}}
-	cluster := clusterSample{groups: []rollout.Status{{Name: "web", Rollout: rollout.Rollout{Phase: rollout.Reverted}}}}
+	cluster := clusterSample{groups: []rollout.Status{{Name: "web", Rollout: rollout.Rollout{Phase: rollout.Reverted}}, {Name: "db", Problem: "no live node"}}}
 	cluster.Store = overview.Store{Quorum: true, Alarms: []string{"NOSPACE"}}
 	cluster.Nodes = []overview.Node{
 		{Entry: registry.Entry{Node: registry.Node{Name: "n2"}}, Health: overview.Down},
@@ -43,6 +43,7 @@ func TestMetricsOfASickCluster(t *testing.T) {
 	page := allMetrics(t)
 	for _, line := range []string{
 		`corebox_cluster_node_down{node="n2"} 1`, `corebox_cluster_node_unreachable{node="n3"} 1`, `corebox_cluster_nodes{status="healthy"} 0`,
+		`corebox_cluster_group_problem{group="db"} 1`, `corebox_cluster_group_problem{group="web"} 0`,
 		`corebox_cluster_rollout_halted{group="web"} 1`, `corebox_node_connected 0`, `corebox_node_problem{topic="service \"web\"\n"} 1`,
 	} {
 		if !strings.Contains(page, "\n"+line+"\n") {

@@ -47,6 +47,9 @@ func Open(ctx context.Context, store clientv3.KV, applets []string) (*Catalog, e
 // History returns a group's revisions and its rollout.
 func (c *Catalog) History(name string) (rollout.Group, rollout.Rollout, error) {
 	group, exists := c.groups[name]
+	if problem := c.state().Status(name).Problem; !exists && problem != "" {
+		return group, rollout.Rollout{}, fmt.Errorf("group %s has no revisions: %s", name, problem)
+	}
 	if !exists {
 		return group, rollout.Rollout{}, UnknownError(name)
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -20,7 +18,7 @@ func (e UnknownError) Error() string {
 	return fmt.Sprintf("no group is named %q; 'nodectl group list' lists them", string(e))
 }
 
-// List returns all groups, deleted ones too, sorted by name. It needs neither a quorum nor
+// List returns all groups, deleted and orphaned ones too, sorted by name. It needs neither a quorum nor
 // more than the reader role.
 func List(ctx context.Context, store clientv3.KV) ([]rollout.Status, error) {
 	return list(ctx, store, clientv3.WithSerializable())
@@ -37,7 +35,7 @@ func list(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 		return nil, err
 	}
 	all, state := []rollout.Status{}, m.state()
-	for _, name := range slices.Sorted(maps.Keys(m.rollouts)) {
+	for _, name := range state.Names() {
 		all = append(all, state.Status(name))
 	}
 	return all, nil

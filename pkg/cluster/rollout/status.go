@@ -24,6 +24,7 @@ type Member struct {
 	Selected bool     `json:"selected"`         // false while it leaves the group
 	Revision int      `json:"revision"`         // that it has; 0 for none, -1 for an outdated one
 	Reason   string   `json:"reason,omitempty"` // of a failure
+	Down     bool     `json:"down,omitempty"`   // whatever its Standing
 }
 
 // Status is a rollout with its nodes.
@@ -31,18 +32,20 @@ type Status struct {
 	Name string `json:"name"`
 	Rollout
 	Members []Member `json:"nodes"`
+	// Problem says why the group runs nowhere, or why it should not run. A halt is no such problem.
+	Problem string `json:"problem,omitempty"`
 }
 
 // Status describes a group. It does not need State.Groups, which readers may not see.
 func (s State) Status(name string) Status {
-	r := s.Rollouts[name]
+	r, known := s.Rollouts[name]
 	status := Status{Name: name, Rollout: r, Members: []Member{}}
 	for _, n := range s.Nodes {
 		p, want := Progress{}, r.Goal().For(n.Labels)
 		if n.Progress != nil {
 			p = *n.Progress
 		}
-		m := Member{Node: n.Name, Standing: Waiting, Selected: want != "", Revision: r.number(p.Held[name])}
+		m := Member{Node: n.Name, Standing: Waiting, Selected: want != "", Revision: r.number(p.Held[name]), Down: !n.Online}
 		f, failed := n.failure(name, r)
 		switch {
 		case p.Turn != nil && p.Turn.Moves[name].Revision != 0:
@@ -51,6 +54,8 @@ func (s State) Status(name string) Status {
 			continue
 		case p.Held[name] == want:
 			m.Standing = Current
+		case !known:
+			m.Standing, status.Phase = Orphaned, Orphaned
 		case failed:
 			m.Standing, m.Reason = Failed, f.Reason
 		case !n.Online:
@@ -58,6 +63,7 @@ func (s State) Status(name string) Status {
 		}
 		status.Members = append(status.Members, m)
 	}
+	status.Problem = status.problem()
 	return status
 }
 
@@ -108,13 +114,19 @@ func (s Status) Gone() bool { return s.Phase == Done && s.Target.Digest == "" &&
 func (s Status) Summary() string {
 	current, selected := s.Count()
 	text := fmt.Sprintf("revision %d is on %d of %d nodes", s.Goal().Number, current, selected)
-	switch {
+	switch live := s.Live(); {
+	case s.Phase == Orphaned:
+		return fmt.Sprintf("the store does not have it, but %d nodes have its config", len(s.Members))
 	case s.Goal().Digest == "" && len(s.Members) > 0:
 		text = fmt.Sprintf("%d nodes still have its config", len(s.Members))
 	case s.Goal().Digest == "":
 		text = "no node has its config"
 	case selected == 0:
 		text = fmt.Sprintf("revision %d waits for a node that matches", s.Goal().Number)
+	case live == 0:
+		text += "; no node is up"
+	case live < selected:
+		text += fmt.Sprintf("; %d down", selected-live)
 	}
 	if s.Failure != nil {
 		return fmt.Sprintf("revision %d failed on %s; %s", s.Target.Number, s.Failure.Node, text)

@@ -145,7 +145,7 @@ func TestNetbootFromNode(t *testing.T) {
 			test -z "$(ss -Hlntu | grep -E ":(67|69|4011|2383) ")"
 			sudo nodectl init --timeout 20m
 			sudo nodectl settings --heartbeat 30s
-			sudo nodectl group set web -f group.bu --selector role=web --timeout 20m
+			sudo nodectl group set web -f group.bu --selector role=web --timeout 20m --no-wait
 			sudo cp firewall.conf /etc/corebox; sudo nodectl firewall reload
 			sudo systemctl start corebox-netboot@$(cd /sys/class/net; echo en*)
 			sudo nodectl netboot approve ` + labMAC(10) + ` --name web1 --label role=web --config host.bu'`))

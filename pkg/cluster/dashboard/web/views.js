@@ -47,7 +47,9 @@ export function figures({ nodes, store, groups, services }) {
   const versions = [...Map.groupBy(nodes.filter((node) => node.status), (node) => node.status.version)]
     .sort(([a], [b]) => b.localeCompare(a, "en", { numeric: true }));
   const phase = (...phases) => groups.filter((group) => phases.includes(group.phase)).length;
-  const [done, rolling, halted] = [phase("done"), phase("rolling"), phase("reverting", "reverted")];
+  const [rolling, halted] = [phase("rolling"), phase("reverting", "reverted")];
+  const troubled = groups.filter((group) => group.problem).length;
+  const done = groups.filter((group) => group.phase === "done" && !group.problem).length;
   const names = Map.groupBy(services, (instance) => instance.service);
   return [
     figure("Nodes", store.quorum ? `${by("healthy")} of ${nodes.length} healthy` : count(nodes.length, "node"),
@@ -57,7 +59,8 @@ export function figures({ nodes, store, groups, services }) {
     backupFigure(store, nodes),
     figure("Versions", versions[0]?.[0] ?? "none", versions.map(([version, list]) => `${list.length} on ${version}`).join(", "),
       versions.map(([, list], i) => [list.length, i === 0 ? "busy" : "idle"])),
-    figure("Rollouts", count(groups.length, "group"), `${rolling} rolling out, ${halted} halted`, [[done, "good"], [rolling, "busy"], [halted, "bad"]]),
+    figure("Rollouts", count(groups.length, "group"), `${rolling} rolling out, ${halted} halted${troubled ? `, ${troubled} with a problem` : ""}`,
+      [[done, "good"], [rolling, "busy"], [halted + troubled, "bad"]]),
     figure("Services", count(names.size, "service"), count(services.length, "healthy instance"), [[services.length, "good"]]),
   ];
 }
@@ -87,12 +90,14 @@ export function nodes({ nodes }, filter) {
   return [table(["Name", "Status", "Last seen", "Address", "Store", "Version", "Update", "Labels", "Problems"], rows), ...beyond(found, "node")];
 }
 
-const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Halted, reverting", "bad"], reverted: ["Halted and reverted", "bad"] };
+const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Halted, reverting", "bad"], reverted: ["Halted and reverted", "bad"], orphaned: ["Not in the store", "bad"] };
 
 // A node's place with respect to the LATEST revision. After a halt, "current" means back on the earlier one.
-function standing(group, { node, state, selected, revision }) {
+function standing(group, { node, state, selected, revision, down }) {
   const halted = group.phase === "reverting" || group.phase === "reverted";
   if (halted && node === group.failure?.node) return { node, text: "failed", tone: "bad" };
+  if (state === "orphaned") return { node, text: "", tone: "bad" };
+  if (down && state === "current") return { node, text: "down", tone: "bad" };
   if (halted && state === "current") return { node, text: `on revision ${revision}`, tone: "idle" };
   if (state === "applying" && !selected) return { node, text: "removing", tone: "busy" };
   return { node, text: state === "current" ? "" : state, tone: tones[state] };
@@ -104,12 +109,16 @@ function groupCard(group) {
   const members = group.nodes.map((member) => standing(group, member));
   const chip = ({ node, text, tone }) => html("span", { class: `chip ${tone}` }, `${node} ${text}`.trim());
   const shown = members.length > 24 ? members.filter(({ tone }) => tone !== "good" && tone !== "idle").slice(0, 24) : members;
+  const orphaned = group.phase === "orphaned";
+  let phase = Object.hasOwn(phases, group.phase) ? phases[group.phase] : [group.phase];
+  if (group.problem && !orphaned) phase = ["No live node", "bad"];
   return html("article", { class: "card", id: `group-${group.name}` },
-    html("div", { class: "row" }, html("h3", {}, group.name, " ", muted(group.limits.selector || "all nodes")), badge(...(Object.hasOwn(phases, group.phase) ? phases[group.phase] : [group.phase]))),
+    html("div", { class: "row" }, html("h3", {}, group.name, " ", orphaned ? null : muted(group.limits.selector || "all nodes")), badge(...phase)),
     bar(Object.values(tones).map((tone) => [members.filter((member) => member.tone === tone).length, tone])),
     html("p", {}, group.summary[0].toUpperCase() + group.summary.slice(1)),
+    group.problem && html("p", { class: "reason bad" }, group.problem),
     html("div", {}, shown.map(chip), failures.map(({ node, reason }) => html("p", { class: "reason bad" }, `${node}: ${reason}`))),
-    muted(`Revision ${group.target.number} by ${group.target.author}, ${when(group.target.time)}; ${group.limits.parallel} at a time`));
+    orphaned ? null : muted(`Revision ${group.target.number} by ${group.target.author}, ${when(group.target.time)}; ${group.limits.parallel} at a time`));
 }
 
 export function groups({ groups }) {

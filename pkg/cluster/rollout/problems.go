@@ -1,0 +1,63 @@
+package rollout
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Orphaned is the Phase of a group that nodes have and the store has not, and the Standing of those
+// nodes. A restore leaves such groups, and so does a node that comes from another cluster. They
+// stay until an operator deletes them: an old backup must not stop what runs.
+const Orphaned = "orphaned"
+
+// Names returns the groups that have a rollout or are on a node, sorted.
+func (s State) Names() []string {
+	names := slices.Collect(maps.Keys(s.Rollouts))
+	for _, n := range s.Nodes {
+		if n.Progress != nil {
+			names = slices.AppendSeq(names, maps.Keys(n.Progress.Held))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Live returns how many selected nodes are up.
+func (s Status) Live() (live int) {
+	for _, m := range s.Members {
+		if m.Selected && !m.Down {
+			live++
+		}
+	}
+	return live
+}
+
+func (s Status) problem() string {
+	var all, selected []string
+	for _, m := range s.Members {
+		all = append(all, m.Node)
+		if m.Selected {
+			selected = append(selected, m.Node)
+		}
+	}
+	switch {
+	case s.Phase == Orphaned:
+		return fmt.Sprintf("the store does not have it, but it is on %s; 'nodectl group delete %s' takes it off, and 'nodectl group set %[2]s' replaces it", some(all), s.Name)
+	case s.Goal().Digest == "", s.Live() > 0:
+		return ""
+	case len(selected) == 0:
+		return fmt.Sprintf("no live node: none matches the selector %q", s.Goal().Selector)
+	}
+	return "no live node: all its nodes are down (" + some(selected) + ")"
+}
+
+// some lists the first few names.
+func some(names []string) string {
+	const shown = 5
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], " "), len(names)-shown)
+	}
+	return strings.Join(names, " ")
+}
