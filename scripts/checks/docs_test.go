@@ -13,8 +13,8 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 	_, list, _ := strings.Cut(read(t, "docs/architecture.md"), "\n## Packages\n")
 	all := packages(t)
 	for _, dir := range all {
-		if !strings.Contains(dir, "/internal/") && !strings.Contains(list, "`"+dir+"`") {
-			t.Errorf("add `%s` to a row of its family under \"Packages\" in docs/architecture.md", dir)
+		if !strings.Contains("/"+dir, "/internal/") && !strings.Contains(list, "`"+dir+"`") {
+			t.Errorf("add `%s` to a row of its subsystem under \"Packages\" in docs/architecture.md", dir)
 		}
 	}
 	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]*)").FindAllStringSubmatch(list, -1) {

@@ -14,18 +14,78 @@ func inPkg(names string) (dirs []string) {
 	return dirs
 }
 
-// families lists the directories of pkg, from the top of the import order down.
-func families() map[string][]string {
-	return map[string][]string{
-		"node":     inPkg("node cluster boot vm internal/firewall"),
-		"services": inPkg("kv box image squashfs update internal/cluster/quorum internal/box/recorddb"),
-		"tools":    inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
-		"login":    inPkg("sshd scp become session issue internal/login/sshconfig internal/login/standby internal/login/sudopolicy internal/login/sftpserver"),
-		"disk":     inPkg("disk blkid block mount uki secureboot internal/boot/grub internal/boot/kargs internal/boot/live internal/disk/luks internal/disk/sealed internal/disk/tpm internal/disk/toolsimage"),
-		"base": inPkg(`rpc metrics idle terminal screen tty cli version internal/cluster/noded internal/testing/promtool internal/update/signer internal/testing/webdriver
+// A layer may import only the layers after it. Its subsystems do not import each other.
+type layer map[string][]string
+
+// layers lists the subsystems with their directories, from the top of the import order down.
+// The longest directory that contains a package decides, so a subsystem's leaves can keep their paths.
+func layers() []layer {
+	return []layer{
+		{"test support": inPkg("internal/testing")},
+		{"applications": inPkg("internal/application"), "kubernetes": inPkg("internal/kubernetes"), "vm": inPkg("vm")},
+		{"cluster": inPkg("cluster")},
+		{"node": inPkg("node internal/firewall")},
+		{"update": inPkg("update")},
+		{
+			"boot":  inPkg("boot"),
+			"kv":    inPkg("kv"),
+			"box":   inPkg("box image squashfs internal/box"),
+			"login": inPkg("sshd scp become session issue internal/login"),
+			"tools": inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
+		},
+		{"leaves": inPkg(`cluster/layout cluster/service cluster/token internal/cluster internal/firewall/rules
+			internal/login/sshconfig sshd/authorized internal/update/config update/manifest update/payload
+			node/etc node/firstboot node/health node/scrub node/slots`)},
+		{"disk": inPkg("disk blkid block mount uki secureboot internal/boot internal/disk")},
+		{"base": inPkg(`rpc metrics idle terminal screen tty cli version internal/update/signer
 			account arch archive atomicfile dropin kmod kmsg mountinfo netx owner proc realpath syslog thread tree
-			date filemode glob posixre quote signame size span strftime`),
+			date filemode glob posixre quote signame size span strftime`)},
 	}
+}
+
+// exceptions maps each import against that order to the released signature that forces it.
+func exceptions() map[[2]string]string {
+	return map[[2]string]string{
+		{"pkg/cluster/layout", "pkg/kv/policy"}:        "layout.Policy returns a *policy.Policy",
+		{"pkg/internal/firewall", "pkg/cluster/local"}: "provision.Firewall has a field of the type local.Root",
+		{"pkg/node/provision", "pkg/cluster/local"}:    "provision.Firewall has a field of the type local.Root",
+		{"pkg/node/slots", "pkg/update/bootdisk"}:      "slots.Slots has a field of the type *bootdisk.Arguments",
+	}
+}
+
+// place returns the subsystem of a directory and the index of its layer, or "" if it is in none.
+func place(dir string) (subsystem string, depth int) {
+	longest := 0
+	for i, l := range layers() {
+		for name, dirs := range l {
+			for _, d := range dirs {
+				if within(dir, d) && len(d) > longest {
+					subsystem, depth, longest = name, i, len(d)
+				}
+			}
+		}
+	}
+	return subsystem, depth
+}
+
+// againstOrder returns why an import goes up or sideways, or "".
+func againstOrder(dir, imported string) string {
+	from, fromDepth := place(dir)
+	to, toDepth := place(imported)
+	if from == "" || to == "" || from == to || toDepth > fromDepth {
+		return ""
+	}
+	return "subsystems depend one way, and " + to + " is not below " + from
+}
+
+// in returns the directories of some subsystems.
+func in(subsystems ...string) (dirs []string) {
+	for _, l := range layers() {
+		for _, name := range subsystems {
+			dirs = append(dirs, l[name]...)
+		}
+	}
+	return dirs
 }
 
 // A rule forbids the packages within from to import those within to, unless they are within except.
@@ -34,39 +94,32 @@ type rule struct {
 	reason           string
 }
 
+// rules forbid imports that the order of the layers would allow.
 func rules() []rule {
-	f := families()
-	node, services, tools, login, disk, base := f["node"], f["services"], f["tools"], f["login"], f["disk"], f["base"]
+	daemons := in("cluster", "node", "update", "boot", "kv", "box")
 	return []rule{
 		{from: []string{"pkg"}, to: []string{"applets", "scripts"},
 			reason: "pkg is a library that other programs import; applets and scripts are its callers"},
 		{from: []string{"applets"}, to: []string{"scripts"},
 			reason: "scripts build and test the binary and are no part of it"},
-		{from: slices.Concat(node, services, tools, login, disk), to: []string{"github.com/urfave/cli/v2", "github.com/pborman/getopt/v2"},
+		{from: slices.Concat(daemons, in("applications", "kubernetes", "vm", "login", "tools", "leaves", "disk")),
+			to:     []string{"github.com/urfave/cli/v2", "github.com/pborman/getopt/v2"},
 			reason: "applets parse options; packages take values, readers and writers"},
-		{from: base, to: slices.Concat(node, services, tools, login, disk),
-			reason: "everything imports base, so `ls` would initialise that package too"},
-		{from: disk, to: slices.Concat(node, services, tools, login),
-			reason: "the initramfs and the image builder use disk without the rest"},
-		{from: login, to: slices.Concat(node, services, tools, disk),
+		{from: in("login"), to: slices.Concat(in("disk"), inPkg("node cluster update")),
 			reason: "logins must work when the rest of the node does not, and they handle untrusted input as root"},
-		{from: tools, to: slices.Concat(node, services, login, disk),
+		{from: in("tools"), to: in("leaves", "disk"),
 			reason: "tools start before the daemons' libraries are initialised (docs/adr/0001-tables.md)"},
-		{from: services, to: slices.Concat(tools, login),
+		{from: in("update", "kv", "box"), to: in("tools", "login"),
 			reason: "a daemon has no terminal and no login session; move shared code to base"},
-		{from: services, to: node, except: inPkg("node/health node/scrub node/slots"),
-			reason: "services also run on hosts that are not nodes; the exceptions are leaves that the update's health gate reads"},
-		{from: inPkg("node/health node/scrub node/slots"), to: services, except: inPkg("update/bootdisk"),
-			reason: "the updater imports these, so they stay below all of it but the disk layer"},
-		{from: inPkg("kv"), to: inPkg("box image update"),
-			reason: "kvd is a stand-alone replacement for etcd"},
-		{from: inPkg("box image"), to: append(inPkg("kv update"), "go.etcd.io/etcd"),
-			reason: "containers keep running without a quorum and without the updater"},
+		{from: in("box"), to: []string{"go.etcd.io/etcd"},
+			reason: "containers keep running without a quorum"},
 		{from: inPkg("image squashfs"), to: inPkg("box"),
 			reason: "the engine is built on the image store"},
-		{from: inPkg("update"), to: inPkg("box image kv"), except: inPkg("kv/config kv/ctl/remote"),
+		{from: inPkg("update"), to: in("box", "kv"), except: inPkg("kv/config kv/ctl/remote"),
 			reason: "the updater must be able to replace a broken engine or store, so it is only their client"},
-		{from: inPkg("boot"), to: slices.Concat(services, inPkg("cluster vm")),
+		{from: inPkg("node/plan"), to: inPkg("update"),
+			reason: "checking a config needs the parsers, which are leaves, and not the daemons"},
+		{from: inPkg("boot"), to: inPkg("cluster update internal/cluster"),
 			reason: "init is in the initramfs, which stays small (docs/adr/0006-small-init.md)"},
 	}
 }
@@ -74,6 +127,9 @@ func rules() []rule {
 // broken returns the reasons why the package in dir must not import another.
 func broken(rules []rule, dir, imported string) (reasons []string) {
 	imported = strings.TrimPrefix(imported, module+"/")
+	if reason := againstOrder(dir, imported); reason != "" && exceptions()[[2]string{dir, imported}] == "" {
+		reasons = append(reasons, reason)
+	}
 	for _, r := range rules {
 		if within(dir, r.from...) && within(imported, r.to...) && !within(imported, r.except...) {
 			reasons = append(reasons, r.reason)
@@ -90,16 +146,33 @@ func TestImportDirection(t *testing.T) {
 		}
 		for _, imported := range paths {
 			for _, reason := range broken(all, path.Dir(file), imported) {
-				t.Errorf("%s must not import %s: %s.\nMove the shared code to a lower family, or pass it in from the caller. The rules are in scripts/checks/imports_test.go.",
+				t.Errorf("%s must not import %s: %s.\nMove the shared code to a leaf, or pass it in from the caller. The rules are in scripts/checks/imports_test.go.",
 					file, imported, reason)
 			}
 		}
 	}
 }
 
+func TestEveryExceptionIsNeeded(t *testing.T) {
+	unused := exceptions()
+	for file, paths := range imports(t) {
+		for _, imported := range paths {
+			dir, imported := path.Dir(file), strings.TrimPrefix(imported, module+"/")
+			if !strings.HasSuffix(file, "_test.go") && againstOrder(dir, imported) != "" {
+				delete(unused, [2]string{dir, imported})
+			}
+		}
+	}
+	for edge := range unused {
+		t.Errorf("%s no longer imports %s against the order: remove the exception", edge[0], edge[1])
+	}
+}
+
 func TestRulesCanFail(t *testing.T) {
 	for dir, imported := range map[string]string{
 		"pkg/size": "pkg/kv/mvcc", "pkg/box/engine": "pkg/kv/ctl/remote", "pkg/update/gate": "pkg/node/provision", "pkg/sed": "applets/sed",
+		"pkg/node/plan": "pkg/cluster/join", "pkg/internal/firewall": "pkg/cluster/rollout", "pkg/boot": "pkg/node/provision",
+		"pkg/node/health": "pkg/update/agent", "pkg/internal/cluster/nodedconf": "pkg/cluster/registry", "pkg/sshd": "pkg/boot",
 	} {
 		if len(broken(rules(), dir, module+"/"+imported)) == 0 {
 			t.Errorf("no rule keeps %s from importing %s", dir, imported)
@@ -107,14 +180,10 @@ func TestRulesCanFail(t *testing.T) {
 	}
 }
 
-func TestEveryPackageHasAFamily(t *testing.T) {
-	var all []string
-	for _, dirs := range families() {
-		all = append(all, dirs...)
-	}
+func TestEveryPackageHasALayer(t *testing.T) {
 	for _, dir := range packages(t) {
-		if !within("pkg/"+dir, all...) {
-			t.Errorf("pkg/%s is in no family: move it into its subsystem, or add it to families() in scripts/checks/imports_test.go and to docs/architecture.md", dir)
+		if subsystem, _ := place("pkg/" + dir); subsystem == "" {
+			t.Errorf("pkg/%s is in no subsystem: move it into one, or add it to layers() in scripts/checks/imports_test.go and to docs/architecture.md", dir)
 		}
 	}
 }

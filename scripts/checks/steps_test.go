@@ -15,7 +15,7 @@ import (
 func TestOneStepALine(t *testing.T) {
 	released := []string{"pkg/node/health/health.go", "pkg/node/installer/installer.go"} // left as 0.1.0 had them
 	for _, name := range files(t, ".go") {
-		covered := within(name, "pkg/update", "pkg/cluster", "pkg/node")
+		covered := within(name, "pkg/update", "pkg/cluster", "pkg/node", "pkg/internal/update/config", "pkg/internal/cluster")
 		if !covered || strings.HasSuffix(name, "_test.go") || slices.Contains(released, name) {
 			continue
 		}

@@ -27,7 +27,7 @@ func targets() []target {
 		{dir: "pkg/cluster/internal/trust", code: []string{"trust.go"}},
 		{
 			dir: "pkg/cluster/internal/secret", tests: "^Test(Earns|OnlyTheNode|TheReplicaDecides|Authenticate)",
-			code: []string{"access.go", "../../rollout/selector.go Matches"},
+			code: []string{"access.go", "../../../internal/cluster/labels/selector.go Matches"},
 		},
 		{
 			dir: "pkg/cluster/agent", tests: "^TestWh",

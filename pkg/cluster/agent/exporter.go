@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/nodedconf"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 )
 
 const (

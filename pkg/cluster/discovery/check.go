@@ -14,8 +14,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
 // check says how the services and templates that the node declares NOW are doing. No result is

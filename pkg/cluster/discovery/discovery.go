@@ -20,13 +20,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 )
 
 // The files of service discovery on a node.
 const (
-	ServicesDir  = "/etc/corebox/services.d"
-	TemplatesDir = "/etc/corebox/templates.d"
-	DNSFile      = "/etc/corebox/dns.conf"
+	ServicesDir  = nodedconf.ServicesDir
+	TemplatesDir = nodedconf.TemplatesDir
+	DNSFile      = nodedconf.DNSFile
 
 	runDir         = "/run/corebox"
 	runServicesDir = runDir + "/services.d"

@@ -3,13 +3,11 @@ package discovery
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/netip"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,49 +16,22 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
 
 const dnsPort = 53
 
-// dnsConfig is DNSFile.
-type dnsConfig struct {
-	disabled bool
-	allow    []netip.Prefix // other hosts that may query the zone at the node's address
-}
-
-func readDNSConfig(root local.Root) (dnsConfig, error) {
+func readDNSConfig(root local.Root) (nodedconf.DNS, error) {
 	text, err := dirwatch.Read(root.Path(DNSFile), settings.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {
-		return dnsConfig{}, nil
+		return nodedconf.DNS{}, nil
 	} else if err != nil {
-		return dnsConfig{}, err
+		return nodedconf.DNS{}, err
 	}
-	return parseDNSConfig(text)
-}
-
-func (c *dnsConfig) setEnabled(text string) error {
-	c.disabled = slices.Contains([]string{"no", "false", "off", "0"}, strings.ToLower(text))
-	if !c.disabled && !slices.Contains([]string{"yes", "true", "on", "1"}, strings.ToLower(text)) {
-		return fmt.Errorf("%q is neither yes nor no", text)
-	}
-	return nil
-}
-
-func (c *dnsConfig) setAllow(text string) error {
-	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
-		subnet, err := netip.ParsePrefix(word)
-		if address, notAddress := netip.ParseAddr(word); notAddress == nil {
-			subnet, err = address.Prefix(address.BitLen())
-		}
-		if err != nil {
-			return fmt.Errorf("%q is neither an address nor a subnet", word)
-		}
-		c.allow = append(c.allow, subnet)
-	}
-	return nil
+	return nodedconf.ParseDNS(text)
 }
 
 // PrepareResolver makes resolv.conf name noded on a node that is in a cluster or configured to
@@ -70,29 +41,29 @@ func PrepareResolver(root local.Root) error {
 		return nil
 	}
 	c, _ := readDNSConfig(root) // noded reports an invalid file, and uses the defaults too
-	return c.prepare(root)
+	return prepareDNS(root, c)
 }
 
-func (c dnsConfig) prepare(root local.Root) error {
-	if !c.disabled {
+func prepareDNS(root local.Root, c nodedconf.DNS) error {
+	if !c.Disabled {
 		if err := nameserver.AddAddress(netip.MustParseAddr(resolv.Local)); err != nil {
 			return err
 		}
 	}
-	return resolv.UseLocal(string(root), !c.disabled)
+	return resolv.UseLocal(string(root), !c.Disabled)
 }
 
 // serveDNS runs the listeners that DNSFile asks for. While the file is invalid, its last valid
 // content holds.
 func (d *daemon) serveDNS(ctx context.Context) {
-	var current atomic.Pointer[dnsConfig]
+	var current atomic.Pointer[nodedconf.DNS]
 	locals := &nameserver.Locals{Own: d.Address}
 	d.server.Upstreams = (&upstreams{root: d.Root, own: d.Address}).get
 	d.server.Access = func(client netip.Addr) nameserver.Access {
 		switch {
 		case locals.Contains(client):
 			return nameserver.Everything
-		case slices.ContainsFunc(current.Load().allow, func(p netip.Prefix) bool { return p.Contains(client) }):
+		case slices.ContainsFunc(current.Load().Allow, func(p netip.Prefix) bool { return p.Contains(client) }):
 			return nameserver.ZoneOnly
 		}
 		return nameserver.Nothing
@@ -115,7 +86,7 @@ func (d *daemon) serveDNS(ctx context.Context) {
 }
 
 // listen retries until ctx ends: another program may hold the port for a while.
-func (d *daemon) listen(ctx context.Context, c dnsConfig) {
+func (d *daemon) listen(ctx context.Context, c nodedconf.DNS) {
 	report := func(topic string, err error) {
 		d.board.set(topic, problems{topic: err})
 		d.Report(topic, err)
@@ -123,7 +94,7 @@ func (d *daemon) listen(ctx context.Context, c dnsConfig) {
 	serve := func(topic string, address netip.Addr) {
 		defer report(topic, nil)
 		for ctx.Err() == nil {
-			err := c.prepare(d.Root)
+			err := prepareDNS(d.Root, c)
 			if err == nil {
 				err = d.server.Serve(ctx, netip.AddrPortFrom(address, dnsPort), func() { report(topic, nil) })
 			}
@@ -136,12 +107,12 @@ func (d *daemon) listen(ctx context.Context, c dnsConfig) {
 			}
 		}
 	}
-	if c.disabled {
-		report("local DNS", c.prepare(d.Root))
+	if c.Disabled {
+		report("local DNS", prepareDNS(d.Root, c))
 		return
 	}
 	var servers sync.WaitGroup
-	if len(c.allow) > 0 {
+	if len(c.Allow) > 0 {
 		servers.Go(func() { serve("remote DNS", d.Address) })
 	}
 	serve("local DNS", netip.MustParseAddr(resolv.Local))

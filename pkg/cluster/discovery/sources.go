@@ -7,8 +7,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
 // serviceFiles holds the last valid definition of each file, by path.

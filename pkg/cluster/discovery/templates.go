@@ -12,10 +12,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
-	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/render"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
 const maxTemplates = 64
@@ -113,7 +114,7 @@ func (d *daemon) loadJob(f dirwatch.File) (job templater.Job, err error) {
 	if f.Err != nil {
 		return job, f.Err
 	}
-	job.Spec, err = templater.ParseSpec(filepath.Join(TemplatesDir, f.ID+".conf"), f.Text)
+	job.Template, err = nodedconf.ParseTemplate(filepath.Join(TemplatesDir, f.ID+".conf"), f.Text)
 	if err != nil {
 		return job, err
 	}

@@ -2,12 +2,10 @@
 package registry
 
 import (
-	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 )
 
 // A Node is a member of the cluster, running or not.
@@ -63,59 +61,13 @@ type Entry struct {
 }
 
 // Labels select nodes for groups.
-type Labels map[string]string
+type Labels = labels.Labels
 
 // MaxLabels is how many labels a node may have.
-const MaxLabels = 64
+const MaxLabels = labels.Max
 
-// String returns KEY=VALUE pairs, sorted and separated by commas.
-func (l Labels) String() string {
-	var pairs []string
-	for _, key := range slices.Sorted(maps.Keys(l)) {
-		pairs = append(pairs, key+"="+l[key])
-	}
-	return strings.Join(pairs, ",")
-}
-
-// ParseLabels reads what String returns.
-func ParseLabels(text string) (Labels, error) {
-	labels := Labels{}
-	if text == "" {
-		return labels, nil
-	}
-	for pair := range strings.SplitSeq(text, ",") {
-		key, value, ok := strings.Cut(strings.TrimSpace(pair), "=")
-		if !ok {
-			return nil, fmt.Errorf("invalid label %q: use KEY=VALUE", pair)
-		}
-		if _, twice := labels[key]; twice {
-			return nil, fmt.Errorf("label %q is given twice", key)
-		}
-		labels[key] = value
-	}
-	return labels, labels.Check()
-}
-
-// Check enforces the syntax and the number of labels.
-func (l Labels) Check() error {
-	if len(l) > MaxLabels {
-		return fmt.Errorf("too many labels: %d, at most %d", len(l), MaxLabels)
-	}
-	const allowed = lower + "ABCDEFGHIJKLMNOPQRSTUVWXYZ-_./"
-	for key, value := range l {
-		if key == "" || len(key) > 63 || len(value) > 63 || strings.Trim(key+value, allowed) != "" || key[0] == '-' || key[len(key)-1] == '-' {
-			return fmt.Errorf("invalid label %q: keys and values have up to 63 letters, digits, '-', '_', '.' and '/'", key+"="+value)
-		}
-	}
-	return nil
-}
-
-const lower = "abcdefghijklmnopqrstuvwxyz0123456789"
+// ParseLabels reads what Labels.String returns.
+func ParseLabels(text string) (Labels, error) { return labels.Parse(text) }
 
 // CheckName accepts a lower-case DNS label (RFC 1123).
-func CheckName(name string) error {
-	if name == "" || len(name) > 63 || strings.Trim(name, lower+"-") != "" || name[0] == '-' || name[len(name)-1] == '-' {
-		return fmt.Errorf("invalid name %q: use 1 to 63 lower-case letters, digits and inner hyphens", name)
-	}
-	return nil
-}
+func CheckName(name string) error { return labels.CheckName(name) }

@@ -18,7 +18,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 )
 
@@ -118,7 +118,7 @@ func (h Host) replace(config rules.Config) error {
 func (h Host) complete(config rules.Config) []rules.Rule {
 	cluster := rules.Rule{Cluster: true}
 	if slices.ContainsFunc(config.Rules, func(r rules.Rule) bool { return r.Cluster }) {
-		cluster.Nodes = new(rollout.Selector)
+		cluster.Nodes = new(labels.Selector)
 	}
 	list := append(slices.Clone(config.Rules), cluster)
 	if len(config.Problems) == 0 {

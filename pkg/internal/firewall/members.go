@@ -12,8 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 )
 
@@ -23,15 +22,15 @@ const membersFile = local.Dir + "/firewall-members.json"
 
 // A Member is what the rules need to know of a node. The fields have the JSON names of registry.Node.
 type Member struct {
-	Name          string          `json:"name"`
-	Address       netip.Addr      `json:"address"`
-	SecondAddress netip.Addr      `json:"secondAddress,omitzero"`
-	Labels        registry.Labels `json:"labels,omitempty"`
-	Granted       registry.Labels `json:"granted,omitempty"`
+	Name          string        `json:"name"`
+	Address       netip.Addr    `json:"address"`
+	SecondAddress netip.Addr    `json:"secondAddress,omitzero"`
+	Labels        labels.Labels `json:"labels,omitempty"`
+	Granted       labels.Labels `json:"granted,omitempty"`
 }
 
 // matches applies the rule of secrets: a label that a node chose for itself opens nothing.
-func (m Member) matches(selector rollout.Selector) bool {
+func (m Member) matches(selector labels.Selector) bool {
 	return selector.Matches(m.Granted) && selector.Matches(m.Labels)
 }
 
@@ -58,7 +57,7 @@ func (h Host) membership(members []Member) membership {
 }
 
 // addresses returns those of the nodes that a selector matches, sorted.
-func (m membership) addresses(selector rollout.Selector) []netip.Addr {
+func (m membership) addresses(selector labels.Selector) []netip.Addr {
 	var all []netip.Addr
 	if len(selector) == 0 {
 		all = slices.Clone(m.replicas)

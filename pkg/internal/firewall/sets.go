@@ -12,7 +12,7 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 )
 
@@ -93,12 +93,12 @@ func clusterSets(list []rules.Rule, m membership) []set {
 }
 
 // nodeSetName depends on the selector alone, so an update can never fill another selector's set.
-func nodeSetName(f family, selector rollout.Selector) string {
+func nodeSetName(f family, selector labels.Selector) string {
 	sum := sha256.Sum256([]byte(selector.String()))
 	return fmt.Sprintf("nodes_%x_%s", sum[:8], f.header().name)
 }
 
-func nodeSet(f family, selector rollout.Selector, addresses []netip.Addr) set {
+func nodeSet(f family, selector labels.Selector, addresses []netip.Addr) set {
 	s := set{name: nodeSetName(f, selector), key: f.header().address}
 	for _, address := range addresses {
 		if f.has(address) {

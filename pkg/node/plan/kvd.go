@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/join"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
 )
 
@@ -20,7 +20,7 @@ func (p *planner) lintKvdEnv(at position, text string) {
 		if strings.HasPrefix(key, "export ") {
 			p.Warnf(at, "%s:%d: systemd skips a line that begins with export", kvdEnvFile, i+1)
 		}
-		if p.Group != "" && join.Manages(key) {
+		if p.Group != "" && nodedconf.Manages(key) {
 			p.Errorf(at, "%s:%d: the cluster manages %s; remove that line", kvdEnvFile, i+1, key)
 			continue
 		}

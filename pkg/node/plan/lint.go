@@ -9,12 +9,10 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
-	"github.com/corebox-os/corebox/pkg/cluster/discovery"
-	"github.com/corebox-os/corebox/pkg/cluster/join"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
+	updateconfig "github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/hostname"
-	"github.com/corebox-os/corebox/pkg/update/agent"
 )
 
 // lint looks at what the config writes, for settings that would not do what they say.
@@ -42,7 +40,7 @@ func (p *planner) lint() {
 			p.lintFile(at, name, e)
 		}
 	}
-	if err := agent.CheckConfigText("update settings", updateText); err != nil {
+	if err := updateconfig.CheckText("update settings", updateText); err != nil {
 		p.Errorf(updateAt, "%v", err)
 	}
 	p.lintSystemd()
@@ -79,7 +77,7 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 			p.Warnf(at, "systemd drops underscores from a host name, so it will be %s", host)
 		}
 	case within(name, "/etc/sudoers", "/etc/sudoers.d"): // see lintSudoers
-	case name == local.ConfigFile:
+	case name == nodedconf.JoinFile:
 		p.lintClusterConfig(at, e)
 	case within(name, "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d"): // see lintSSHD
 	case name == daemonconfig.DefaultFile:
@@ -90,8 +88,8 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.Errorf(at, "not supported: %s files; use .container files that share a .network", path.Ext(name))
 	case within(name, quadletDir+"users"):
 		p.Warnf(at, "there are no rootless containers: this one runs as a system service")
-	case within(name, discovery.DNSFile, discovery.SettingsFile, discovery.ServicesDir, discovery.TemplatesDir):
-		if err := discovery.CheckFile(name, string(e.Data)); err != nil {
+	case within(name, nodedconf.DNSFile, nodedconf.File, nodedconf.ServicesDir, nodedconf.TemplatesDir):
+		if err := nodedconf.CheckFile(name, string(e.Data)); err != nil {
 			p.Errorf(at, "%s: %v", name, err)
 		}
 	case within(name, "/etc/corebox/pre-reboot.d", "/etc/corebox/post-reboot.d") && e.Mode&0o100 == 0:
@@ -134,7 +132,7 @@ func (p *planner) lintDaemonConfig(at position, text []byte) {
 }
 
 func (p *planner) lintClusterConfig(at position, e change.Entry) {
-	if _, err := join.ParseConfig(string(e.Data)); err != nil {
+	if _, err := nodedconf.ParseJoin(string(e.Data)); err != nil {
 		p.Errorf(at, "%v", err)
 	} else if e.Mode&0o044 != 0 {
 		p.Warnf(at, "every user of the node can read the join token; set the mode to 0600")

@@ -5,7 +5,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
@@ -34,10 +34,10 @@ func (p *planner) lintTemplates() {
 		}
 		writers[destination] = name
 		p.lintTemplateSource(at, source)
-		for _, mistake := range discovery.LintTemplate(source, string(p.lookup(at, source).Data)) {
+		for _, mistake := range nodedconf.LintTemplate(source, string(p.lookup(at, source).Data)) {
 			p.Warnf(at, "%s", mistake)
 		}
-		if err := discovery.CheckTemplateSecrets(name, string(p.wanted[name].Data), string(p.lookup(at, source).Data)); err != nil {
+		if err := nodedconf.CheckTemplateSecrets(name, string(p.wanted[name].Data), string(p.lookup(at, source).Data)); err != nil {
 			p.Errorf(at, "%v", err)
 		}
 	}
@@ -50,8 +50,8 @@ func (p *planner) lintTemplateSource(at position, source string) {
 		p.undefined(at, "there is no template %s", source)
 	case e.Kind == change.Absent:
 		p.Warnf(at, "there is no template %s", source)
-	case set && e.Kind == change.File && path.Dir(source) != discovery.TemplatesDir: // lintFile checks those
-		if err := discovery.CheckTemplate(source, string(e.Data)); err != nil {
+	case set && e.Kind == change.File && path.Dir(source) != nodedconf.TemplatesDir: // lintFile checks those
+		if err := nodedconf.CheckTemplate(source, string(e.Data)); err != nil {
 			p.Errorf(p.origin[source], "%v", err)
 		}
 	}
@@ -62,7 +62,7 @@ func (p *planner) othersTemplates() map[string]string {
 	writers := map[string]string{}
 	for _, l := range p.Others {
 		for _, name := range slices.Sorted(maps.Keys(l.Record.Original)) {
-			if path.Dir(name) != discovery.TemplatesDir {
+			if path.Dir(name) != nodedconf.TemplatesDir {
 				continue
 			}
 			e, _ := p.whole.Lookup(name) // noded reports a file that it cannot read
@@ -76,7 +76,7 @@ func (p *planner) othersTemplates() map[string]string {
 
 // template returns the resolved paths in a template's .conf file.
 func (p *planner) template(name string, e change.Entry) (source, destination string, ok bool) {
-	source, destination, ok = discovery.TemplatePaths(name, string(e.Data))
+	source, destination, ok = nodedconf.TemplatePaths(name, string(e.Data))
 	if !ok || e.Kind != change.File {
 		return "", "", false
 	}

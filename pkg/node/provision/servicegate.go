@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
@@ -38,7 +38,7 @@ func newServiceGate(changes []change.Change, known []unit) serviceGate {
 		}
 	}
 	for _, c := range changes {
-		if path.Dir(c.Path) == discovery.ServicesDir {
+		if path.Dir(c.Path) == nodedconf.ServicesDir {
 			g.Files = append(g.Files, strings.TrimSuffix(path.Base(c.Path), ".conf"))
 		}
 	}

@@ -15,10 +15,10 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
-	"github.com/corebox-os/corebox/pkg/update/internal/config"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 	"github.com/corebox-os/corebox/pkg/update/manifest"

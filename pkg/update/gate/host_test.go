@@ -15,8 +15,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
-	"github.com/corebox-os/corebox/pkg/update/internal/config"
 )
 
 // States of a unit, as changes to that of a service that has been running for long.

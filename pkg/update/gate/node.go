@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
-	"github.com/corebox-os/corebox/pkg/update/internal/config"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 )
 
 // Parse returns the valid rules of a file, and a problem for each other line.
@@ -197,14 +197,14 @@ func (r *Rule) parseSelector(item string) error {
 			return fmt.Errorf("invalid labels %.80q; write KEY=VALUE or KEY!=VALUE, joined by commas without spaces", item)
 		}
 	}
-	selector, err := rollout.ParseSelector(item)
+	selector, err := labels.ParseSelector(item)
 	if err != nil {
 		return err
 	}
 	return r.setNodes(selector)
 }
 
-func (r *Rule) setNodes(selector rollout.Selector) error {
+func (r *Rule) setNodes(selector labels.Selector) error {
 	if r.Nodes != nil {
 		return errors.New("a rule can select nodes only once; write role=web,zone=a for nodes with both labels, or two rules for either")
 	}

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 )
 
 // A Rule allows new connections to the node and to its published ports.
@@ -28,9 +28,9 @@ type Rule struct {
 	Ports     []PortRange `json:"ports,omitempty"`     // none means all
 
 	// A packet must come from ONE of these. If none is set, it may come from anywhere.
-	Networks   []netip.Prefix    `json:"networks,omitempty"`
-	Nodes      *rollout.Selector `json:"nodes,omitempty"` // an empty selector matches all members
-	Containers bool              `json:"containers,omitempty"`
+	Networks   []netip.Prefix   `json:"networks,omitempty"`
+	Nodes      *labels.Selector `json:"nodes,omitempty"` // an empty selector matches all members
+	Containers bool             `json:"containers,omitempty"`
 
 	// Interface is where the packet must arrive. A final * matches the rest of a name.
 	Interface string `json:"interface,omitempty"`

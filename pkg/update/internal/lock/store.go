@@ -12,8 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/quorum"
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/remote"
-	"github.com/corebox-os/corebox/pkg/update/internal/config"
 )
 
 // Key holds the Semaphore as JSON.

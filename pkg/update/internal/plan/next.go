@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/update/internal/config"
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 )
 
 // Next returns the next step.

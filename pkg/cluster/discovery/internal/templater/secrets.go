@@ -9,9 +9,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/render"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
 )
 
 // Secrets gives a job the secrets of the node. The zero value gives it none.
@@ -20,26 +20,12 @@ type Secrets struct {
 	stamp string // of the files, so that a job with older ones compares unequal
 }
 
-// CheckSecrets fails if a template uses secrets, and its result would be on disk or readable by
-// every user. The paths of s must be those on the node.
-func (s Spec) CheckSecrets(text string) error {
-	switch {
-	case !render.UsesSecrets(text):
-		return nil
-	case !strings.HasPrefix(s.Destination, "/run/"):
-		return errors.New("a template that uses a secret needs a DESTINATION below /run, which is in memory")
-	case s.Mode&0o007 != 0:
-		return errors.New("a template that uses a secret needs a MODE without access for others, such as 0600")
-	}
-	return nil
-}
-
 // AllowSecrets gives the job the secrets of the node if it uses any and may. Its paths include root.
 func (j *Job) AllowSecrets(root local.Root) error {
 	if !render.UsesSecrets(j.Text) {
 		return nil
 	}
-	onNode := j.Spec
+	onNode := j.Template
 	relative, err := filepath.Rel(root.Path("/"), j.Destination)
 	if err != nil {
 		return err

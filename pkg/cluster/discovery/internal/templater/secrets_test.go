@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 )
 
 func TestWhichTemplatesGetSecrets(t *testing.T) {
@@ -33,7 +34,7 @@ func TestWhichTemplatesGetSecrets(t *testing.T) {
 		{uses, "/running/a", 0o600, "db", "below /run"},
 		{`secret {{key "secret"}}`, "/etc/a", 0o644, "db", "may not use secrets"},
 	} {
-		job := Job{Text: c.text, Spec: Spec{Destination: root.Path(c.destination), Mode: c.mode}}
+		job := Job{Text: c.text, Template: nodedconf.Template{Destination: root.Path(c.destination), Mode: c.mode}}
 		refusal := job.AllowSecrets(root)
 		value, err := withSecrets{secrets: job.Secrets}.Secret(c.name)
 		if got := fmt.Sprint(refusal, value, err); !strings.Contains(got, c.want) || value != "" && value != c.want {

@@ -18,7 +18,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/render"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
 	"github.com/corebox-os/corebox/pkg/owner"
 )
 
@@ -33,7 +34,7 @@ const (
 
 // A Job is one template.
 type Job struct {
-	Spec
+	nodedconf.Template
 	Text string
 	// Pending is a file that exists while a reload is owed, so that a restart of noded loses none.
 	Pending string

@@ -1,12 +1,10 @@
-package rollout
+package labels
 
 import (
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 func selector(t testing.TB, text string) Selector {
@@ -19,7 +17,7 @@ func selector(t testing.TB, text string) Selector {
 }
 
 func TestSelector(t *testing.T) {
-	labels := registry.Labels{"role": "web", "ssd": ""}
+	labels := Labels{"role": "web", "ssd": ""}
 	for text, want := range map[string]bool{
 		"": true, " ": true, "role=web": true, "role==web": true, " role = web , ssd ": true, "ssd=": true, "zone!=a": true, "!zone": true,
 		"role=db": false, "role!=web": false, "!ssd": false, "zone": false, "zone=": false, "role=web,zone=a": false, "Role=web": false,
@@ -47,7 +45,7 @@ func TestOverlaps(t *testing.T) {
 	for range 5000 {
 		s, other, want := pick(), pick(), false
 		for i := range 16 {
-			labels := registry.Labels{}
+			labels := Labels{}
 			for key, choice := range map[string]int{"a": i % 4, "b": i / 4} {
 				if choice < 3 {
 					labels[key] = string("xyz"[choice])

@@ -1,4 +1,4 @@
-package templater
+package nodedconf
 
 import (
 	"errors"
@@ -8,12 +8,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
-// A Spec is a file of templates.d.
-type Spec struct {
+// A Template is a file of templates.d.
+type Template struct {
 	Source      string // absolute
 	Destination string // absolute
 	Mode        fs.FileMode
@@ -22,10 +23,10 @@ type Spec struct {
 	Reload      string // units, separated by spaces
 }
 
-// ParseSpec reads the file at path. SOURCE is relative to that file, and by default has its
+// ParseTemplate reads the file at path. SOURCE is relative to that file, and by default has its
 // name with .tmpl.
-func ParseSpec(path, text string) (Spec, error) {
-	s := Spec{Source: strings.TrimSuffix(filepath.Base(path), ".conf") + ".tmpl", Mode: 0o644}
+func ParseTemplate(path, text string) (Template, error) {
+	s := Template{Source: strings.TrimSuffix(filepath.Base(path), ".conf") + ".tmpl", Mode: 0o644}
 	err := settings.Parse(text, settings.Keys{
 		"SOURCE": settings.Text(&s.Source), "OWNER": settings.Text(&s.Owner), "CHECK": settings.Text(&s.Check),
 		"DESTINATION": func(v string) error {
@@ -67,4 +68,18 @@ func ParseSpec(path, text string) (Spec, error) {
 		err = fmt.Errorf("DESTINATION must not be in %s", filepath.Dir(path))
 	}
 	return s, err
+}
+
+// CheckSecrets fails if a template uses secrets, and its result would be on disk or readable by
+// every user. The paths of s must be those on the node.
+func (s Template) CheckSecrets(text string) error {
+	switch {
+	case !render.UsesSecrets(text):
+		return nil
+	case !strings.HasPrefix(s.Destination, "/run/"):
+		return errors.New("a template that uses a secret needs a DESTINATION below /run, which is in memory")
+	case s.Mode&0o007 != 0:
+		return errors.New("a template that uses a secret needs a MODE without access for others, such as 0600")
+	}
+	return nil
 }

@@ -1,4 +1,5 @@
-// Package nodedconf parses noded's optional settings, for noded and for the check of configs.
+// Package nodedconf parses the files that an operator writes for noded: its settings, cluster.conf,
+// dns.conf, services and templates. noded and the check of configs both use it.
 package nodedconf
 
 import (
@@ -8,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/settings"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
 // File holds the settings, in up to MaxSize bytes.
