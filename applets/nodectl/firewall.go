@@ -34,6 +34,8 @@ func firewallCommand(c *cli.Call) *ucli.Command {
 			},
 			// For corebox-firewall.service, and for configs.
 			{Name: "load", Hidden: true, Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return loadFirewall(host, host.Load) })},
+			// For corebox-firewall-restore.service.
+			{Name: "keep", Hidden: true, Action: onFirewall(func(ctx *ucli.Context, host provision.Firewall) error { return keepFirewall(c, ctx, host) })},
 		},
 	}
 }
@@ -54,13 +56,26 @@ func onFirewall(action func(*ucli.Context, provision.Firewall) error) ucli.Actio
 // loadFirewall also clears the failure that an invalid file gave the unit at boot.
 func loadFirewall(host provision.Firewall, load func() error) error {
 	hadProblem := host.HasProblem()
-	if err := load(); err != nil {
+	err := load()
+	if !host.LoadedAt().IsZero() {
+		_ = exec.Command("systemctl", "start", "--no-block", "corebox-firewall-restore.service").Run() // the status reports rules that stay lost
+	}
+	if err != nil {
 		return err
 	}
 	if hadProblem {
 		_ = exec.Command("systemctl", "reset-failed", "corebox-firewall.service").Run() // the rules are loaded either way
 	}
 	return nil
+}
+
+func keepFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error {
+	const firstPassed = 3 // sd_listen_fds(3); the unit makes it non-blocking
+	var socket *os.File
+	if os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()) {
+		socket = os.NewFile(firstPassed, "nftables")
+	}
+	return host.Keep(ctx.Context, socket, c.Err)
 }
 
 func reloadFirewall(c *cli.Call, host provision.Firewall) error {

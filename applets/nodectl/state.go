@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/applets/nodectl/internal/diagnosis"
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -45,6 +46,7 @@ func checkCommand() *ucli.Command {
 		{Name: "state-errors", Action: state(health.State.Damaged)},
 		{Name: "state-space", Action: state(health.State.Full)},
 		{Name: "mounts", Action: checkMounts},
+		{Name: "container-rules", Action: func(*ucli.Context) error { return provision.Firewall{Root: local.FindRoot()}.CheckEngine() }},
 	}}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/box/network"
+	"github.com/corebox-os/corebox/pkg/internal/ruleset"
 )
 
 func (e *Engine) networkConfig() network.Config {
@@ -20,6 +21,12 @@ func (e *Engine) networkConfig() network.Config {
 	socket := filepath.Join(e.config.Run, "boxnet", "socket")
 	c.Helper = &network.Helper{Socket: socket, Command: func() *exec.Cmd { return e.applet("boxnet", socket) }}
 	return c
+}
+
+func (e *Engine) keepRules() {
+	if err := e.Networks.KeepRules(e.ctx, filepath.Join(e.config.Run, ruleset.EngineSeal)); err != nil {
+		e.config.Log.WithError(err).Error("nftables rules that another program removes will not be restored")
+	}
 }
 
 // Labels returns the daemon's labels; never nil.

@@ -117,6 +117,7 @@ func Open(config Config) (*Engine, error) {
 	if err := e.load(); err != nil {
 		return nil, errors.Join(err, e.Close())
 	}
+	e.tasks.Go(e.keepRules)
 	for _, warning := range e.Warnings() {
 		config.Log.Warn(warning)
 	}

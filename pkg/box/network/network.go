@@ -26,6 +26,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/vishvananda/netlink"
 	"go.etcd.io/bbolt"
+
+	"github.com/corebox-os/corebox/pkg/internal/ruleset"
 )
 
 var bucket = []byte("networks") // ID -> api.Network as JSON
@@ -56,6 +58,8 @@ type Networks struct {
 	backend  backend                 // nil until a container needs it
 	blocked  families                // for which boxd has enabled forwarding
 	policy   families                // for which it has set the forwarding policy
+	written  ruleset.Seal            // the rules that it wrote last
+	sealFile string                  // see KeepRules
 
 	announcer announcer
 }

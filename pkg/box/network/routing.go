@@ -88,7 +88,7 @@ func (n *Networks) protect() error {
 			w.switches = filteredBridges(w.bridges)
 		}
 		w.wasBlocked, w.policy = n.blocked, n.policy
-		if err := w.apply(); err != nil {
+		if err := n.write(w); err != nil {
 			return err
 		}
 		n.blocked, n.policy = w.blocked, w.policy

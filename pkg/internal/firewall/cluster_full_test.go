@@ -180,3 +180,45 @@ func TestRollouts(t *testing.T) {
 		first.await("nft list tables | grep -c foreign", "0 ")
 	}
 }
+
+func TestEngineRulesComeBack(t *testing.T) {
+	t.Parallel()
+	server, neighbor, _ := threeHosts(t)
+	socket := "unix://" + server.Root.Path("/run/docker.sock")
+	server.Env = append(server.Env, "DOCKER_HOST="+socket)
+	server.sh("echo 0 >/proc/sys/net/ipv4/ip_forward")
+	engine := server.Command("boxd", "-H", socket, "--data-root", "boxd", "--exec-root", "run/boxd")
+	must(t, server.Start(engine))
+	t.Cleanup(func() {
+		must(t, engine.Process.Signal(syscall.SIGCONT))
+		_, _ = server.Run("box", "rm", "-f", "web") // it may not have been created
+		must(t, engine.Process.Signal(syscall.SIGTERM))
+		must(t, engine.Wait())
+	})
+	server.await("box version", "Server")
+	server.sh(`mkdir -p fs/bin; for t in nc cat; do cp /bin/busybox fs/bin/$t; done; tar -C fs -c . | box import - busybox
+		box run -d --name web -p 8080:7 busybox nc -ll -p 7 -e cat`)
+	const list = "nft --stateless list ruleset | sort"
+	want := server.sh(list)
+	for change, report := range map[string]string{
+		"nft flush ruleset":                             "removed the table ip corebox-box",
+		"nft insert rule ip corebox-box forward accept": "changed the table ip corebox-box",
+		"nft delete table ip6 corebox-box":              "removed the table ip6 corebox-box",
+		"nft flush chain ip filter FORWARD":             "changed the chain ip filter COREBOX-FORWARD",
+	} {
+		must(t, engine.Process.Signal(syscall.SIGSTOP))
+		server.sh(change)
+		server.says("nodectl firewall", "exit status 1", report)
+		server.says("nodectl probe container-rules", "exit status 1", report)
+		must(t, engine.Process.Signal(syscall.SIGCONT))
+		server.await("nodectl firewall", "<nil>")
+		if got := server.sh(list); got != want {
+			t.Fatalf("after %s:\n%s\nwant:\n%s", change, got, want)
+		}
+		neighbor.reaches("tcp 10.77.0.1:8080")
+	}
+
+	must(t, engine.Process.Signal(syscall.SIGSTOP))
+	server.sh("nft insert rule ip filter FORWARD iifname wg0 accept")
+	server.says("nodectl firewall", "<nil>") // the chain is shared
+}

@@ -30,7 +30,7 @@ const (
 	// problemFile and checkFile exist only while the last load has left a problem.
 	problemFile = runDir + "/problem"
 	checkFile   = "/run/corebox/health.d/25-firewall"
-	// kernelCheckFile exists while rules are loaded. It notices that another program has removed them.
+	// kernelCheckFile exists while rules are loaded. It notices that they have not been restored.
 	kernelCheckFile = "/run/corebox/health.d/26-firewall-rules"
 )
 
@@ -101,7 +101,8 @@ func (h Host) replace(config rules.Config) error {
 	if !selectsNodes(list) && len(config.Problems) == 0 {
 		h.dropMembers()
 	}
-	if err := writeTable(list, h.membership(h.storedMembers())); err != nil {
+	m := h.membership(h.storedMembers())
+	if err := h.commit(func() error { return writeTable(list, m) }); err != nil {
 		return fmt.Errorf("cannot load the firewall: %w", err)
 	}
 	text, err := json.Marshal(list)

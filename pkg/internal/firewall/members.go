@@ -135,10 +135,10 @@ func (h Host) Update(members []Member) error {
 			return err
 		}
 		if members == nil {
-			return updateSets(list, h.membership(h.storedMembers()))
+			return h.update(list, h.membership(h.storedMembers()))
 		}
 		// The kernel is first, so that a full disk does not keep a removed node allowed.
-		if err := updateSets(list, h.membership(members)); err != nil {
+		if err := h.update(list, h.membership(members)); err != nil {
 			return err
 		}
 		if !selectsNodes(list) {

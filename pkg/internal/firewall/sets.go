@@ -3,14 +3,12 @@ package firewall
 import (
 	"bytes"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
-	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
@@ -47,9 +45,6 @@ func (b *batch) fill(described *nftables.Set, elements []nftables.SetElement) {
 	}
 }
 
-// errTableGone is what `nft flush ruleset` in a privileged container leads to.
-var errTableGone = errors.New("another program has removed the firewall's rules, so all ports are open; run 'sudo nodectl firewall reload'")
-
 // updateSets replaces the content of the cluster's sets in one transaction.
 func updateSets(list []rules.Rule, m membership) error {
 	b, err := newBatch()
@@ -61,14 +56,7 @@ func updateSets(list []rules.Rule, m membership) error {
 		b.conn.FlushSet(described)
 		b.fill(described, s.elements)
 	}
-	err = b.commit()
-	if errors.Is(err, unix.ENOENT) {
-		return errTableGone
-	}
-	if err != nil {
-		return fmt.Errorf("cannot update the firewall: %w", err)
-	}
-	return nil
+	return b.commit()
 }
 
 const clusterPortsSet = "cluster_ports"

@@ -19,7 +19,7 @@ type Status struct {
 	On           bool         `json:"on"`
 	Rules        []RuleStatus `json:"rules"`
 	ClusterPorts []uint16     `json:"clusterPorts,omitempty"` // what "allow cluster" stands for
-	// Problem says why the kernel does not have what the files say.
+	// Problem says why the kernel does not have what the files say, or what boxd wrote.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -40,6 +40,7 @@ type RuleStatus struct {
 // Status reads the counters, and compares the kernel with the files.
 func (h Host) Status() (Status, error) {
 	s := Status{Rules: []RuleStatus{}}
+	var problem error
 	err := h.locked(func() error {
 		list, err := h.loaded()
 		if err != nil {
@@ -50,9 +51,7 @@ func (h Host) Status() (Status, error) {
 			return fmt.Errorf("cannot read the firewall: %w", err)
 		}
 		s.On = len(counted) > 0
-		if problem := h.problem(list, s.On); problem != nil {
-			s.Problem = problem.Error()
-		}
+		problem = h.problem(list)
 		if s.On {
 			m := h.membership(h.storedMembers())
 			s.ClusterPorts = slices.Sorted(slices.Values(m.ports))
@@ -60,12 +59,17 @@ func (h Host) Status() (Status, error) {
 		}
 		return nil
 	})
+	if problems := errors.Join(problem, h.CheckEngine()); problems != nil {
+		s.Problem = problems.Error()
+	}
 	return s, err
 }
 
-func (h Host) problem(list []rules.Rule, on bool) error {
-	if list != nil && !on {
-		return errTableGone
+func (h Host) problem(list []rules.Rule) error {
+	if list != nil {
+		if err := h.check(sealFile); err != nil {
+			return fmt.Errorf("%w, so any port may be open; run 'sudo nodectl firewall reload'", err)
+		}
 	}
 	if text, err := os.ReadFile(h.Root.Path(problemFile)); err == nil {
 		return errors.New(strings.TrimSpace(string(text)))
