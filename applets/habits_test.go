@@ -46,6 +46,9 @@ func TestEveryWayToAskForHelp(t *testing.T) {
 		want(command, name, "-h")
 		want(command, name, "help")
 	}
+	for _, name := range []string{"become", "boxgenerator", "boxnet", "busd", "guestd", "install", "toolbox"} {
+		want(allHelp(t)[name], name, "-h")
+	}
 	want(allHelp(t)["kvd"], "corebox", "help", "kvd")
 	for _, command := range ownVerbs(t) {
 		if !strings.HasSuffix(usageLine(command), " COMMAND [OPTION...]") {
@@ -104,8 +107,10 @@ func TestOutputOptionBeforeTheVerb(t *testing.T) {
 
 func TestErrorsSpellOptionsAsTyped(t *testing.T) {
 	for _, name := range programs() {
-		if output, err := try(t, name, "--no-such-option"); err == nil || !strings.Contains(output, "--no-such-option") {
-			t.Errorf("%s --no-such-option: got %v:\n%.300s", name, err, output)
+		for _, option := range []string{"--no-such-option", "--y"} {
+			if output, err := try(t, name, option); err == nil || !strings.Contains(output, option) {
+				t.Errorf("%s %s: got %v:\n%.300s", name, option, err, output)
+			}
 		}
 	}
 }

@@ -21,6 +21,7 @@ const usual = "/run/containers/systemd:/etc/containers/systemd:/usr/share/contai
 func Main(c *cli.Call) error {
 	var dry bool
 	o := c.Options("DIRECTORY [EARLY LATE]", "boxgenerator --dryrun\nQUADLET_UNIT_DIRS=. boxgenerator --dryrun")
+	o.ShortHelp()
 	o.Flag(&dry, 0, "dryrun", "print the units instead of writing them")
 	o.Explain("    QUADLET_UNIT_DIRS", "search path, instead of "+usual)
 	operands, err := o.Parse()

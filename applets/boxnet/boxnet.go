@@ -11,7 +11,9 @@ import (
 
 // Main serves what boxd requests on the socket that it passes.
 func Main(c *cli.Call) error {
-	operands, err := c.Options("SOCKET", "boxnet /run/boxd/boxnet/socket").Parse()
+	o := c.Options("SOCKET", "boxnet /run/boxd/boxnet/socket")
+	o.ShortHelp()
+	operands, err := o.Parse()
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 // Main stands by the process that the engine describes on standard input.
 func Main(c *cli.Call) error {
 	o := c.Options("DIR", "boxshim /run/boxd/shims/4e1b")
+	o.ShortHelp()
 	operands, err := o.Parse()
 	if err != nil {
 		return err

@@ -22,6 +22,7 @@ import (
 func Main(c *cli.Call) error {
 	var prepare bool
 	o := c.Options("", "systemctl start dbus.service")
+	o.ShortHelp()
 	o.Flag(&prepare, 0, "prepare-for-shutdown", "announce a shutdown on the running bus, and wait for its inhibitor locks (run by corebox-inhibitors.service)")
 	operands, err := o.Parse()
 	if err != nil {

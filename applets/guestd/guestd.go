@@ -15,7 +15,9 @@ import (
 
 // Main serves the hypervisor until it is signalled or the port is unplugged.
 func Main(c *cli.Call) error {
-	operands, err := c.Options("", "systemctl status qemu-guest-agent.service").Parse()
+	o := c.Options("", "systemctl status qemu-guest-agent.service")
+	o.ShortHelp()
+	operands, err := o.Parse()
 	if err != nil {
 		return err
 	}

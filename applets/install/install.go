@@ -20,6 +20,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 	var disk, confirm string
 	var erase bool
 	o := c.Options("[SOURCE... DEST]", "install -D -m 755 tool /opt/bin/tool\ncorebox install --disk /dev/sdb --config web.bu\ncorebox install --disk /dev/sdb --erase --confirm sdb")
+	o.ShortHelp()
 	o.Value(&disk, 0, "disk", "DEVICE", "the whole disk to write to")
 	o.Flag(&erase, 0, "erase", "erase the existing data on the disk")
 	o.Value(&confirm, 0, "confirm", "NAME", "the disk's name again; required with --erase")

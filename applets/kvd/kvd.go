@@ -33,7 +33,7 @@ func Main(c *cli.Call) error {
 		return printHelp(c)
 	}
 	if err != nil {
-		return cli.Usagef("%s; see '%s --help'", verb.AsTyped(err.Error()), c.Name)
+		return cli.Usagef("%s; see '%s --help'", verb.Respell(err.Error(), c.Args), c.Name)
 	}
 	log, err := daemon.NewLog(conf)
 	if err != nil {

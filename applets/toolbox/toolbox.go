@@ -26,6 +26,7 @@ func Main(c *cli.Call) error {
 	var image string
 	var reset bool
 	o := c.Options("[COMMAND [ARGUMENT...]]", "toolbox   # the node's root is at /media/root\ntoolbox --image alpine apk add tcpdump")
+	o.ShortHelp()
 	o.StopAtOperand()
 	o.Value(&image, 0, "image", "IMAGE", "container image (default: TOOLBOX_IMAGE in the environment, ~/.toolboxrc or /etc/default/toolbox, or "+defaultImage+")")
 	o.Flag(&reset, 0, "reset", "delete the container, with all that was installed in it, and exit")

@@ -170,6 +170,9 @@ func (o *Options) explain(err error) error {
 }
 
 func dashed(name string) string {
+	if strings.HasPrefix(name, "--") {
+		return name
+	}
 	name = strings.TrimLeft(name, "-")
 	if len([]rune(name)) == 1 {
 		return "-" + name

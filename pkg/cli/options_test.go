@@ -15,6 +15,7 @@ func TestFunc(t *testing.T) {
 		"--color -f x":      "force [color=]",
 		"--color=never":     " [color=never]",
 		"--color=sometimes": `invalid value "sometimes" for option --color: it is always or never`,
+		"--x":               "unknown option --x; see 'rm --help'",
 		"-i=x":              "unknown option -=; see 'rm --help'",
 	} {
 		var mode string

@@ -46,12 +46,26 @@ func (v daysValue) Set(text string) error {
 	return v.Value.Set(d.String())
 }
 
-// AsTyped gives a long option in a message of package flag its second dash.
-func AsTyped(message string) string {
+// AsTyped gives a long option in a message of package flag its second dash. Respell is exact.
+func AsTyped(message string) string { return Respell(message, nil) }
+
+// Respell gives the option in a message of package flag the dashes that it has in args.
+func Respell(message string, args []string) string {
 	for _, lead := range []string{" for flag -", " for -", "not defined: -", "needs an argument: -"} {
 		before, after, found := strings.Cut(message, lead)
+		if !found {
+			continue
+		}
 		name, _, _ := strings.Cut(after, ":")
-		if found && len(name) > 1 {
+		isLong := len(name) > 1
+		for _, arg := range args {
+			option, _, _ := strings.Cut(arg, "=")
+			if option == "-"+name || option == "--"+name {
+				isLong = option == "--"+name
+				break
+			}
+		}
+		if isLong {
 			return before + lead + "-" + after
 		}
 	}

@@ -24,7 +24,7 @@ func Run(c *cli.Call, app *ucli.App) error {
 	app.HideVersion, app.HideHelpCommand = true, true
 	app.UseShortOptionHandling = true
 	app.ExitErrHandler = func(*ucli.Context, error) {} // package cli prints errors
-	app.OnUsageError = usageError
+	app.OnUsageError = func(ctx *ucli.Context, err error, _ bool) error { return usageError(ctx, err, c.Args) }
 	if app.Action == nil {
 		app.Action = func(ctx *ucli.Context) error { return noVerb(ctx, app.Commands) }
 	}
@@ -32,7 +32,7 @@ func Run(c *cli.Call, app *ucli.App) error {
 		app.Commands = append(app.Commands, completionCommand(c, app))
 	}
 	app.Flags = withDays(app.Flags)
-	prepare(app.Commands)
+	prepare(app.Commands, app.OnUsageError)
 	ucli.HelpPrinter = printHelp
 
 	if len(c.Args) == 1 && c.Args[0] == "--version" {
@@ -64,20 +64,20 @@ func HelpAsOption(app *ucli.App, args []string) []string {
 	return slices.Concat(args[:at], args[at+1:], []string{"--help"})
 }
 
-func prepare(commands []*ucli.Command) {
+func prepare(commands []*ucli.Command, onUsageError ucli.OnUsageErrorFunc) {
 	for _, command := range commands {
-		command.OnUsageError = usageError
+		command.OnUsageError = onUsageError
 		command.HideHelpCommand = true
 		command.Flags = withDays(command.Flags)
 		if command.Action == nil {
 			command.Action = func(ctx *ucli.Context) error { return noVerb(ctx, command.Subcommands) }
 		}
-		prepare(command.Subcommands)
+		prepare(command.Subcommands, onUsageError)
 	}
 }
 
-func usageError(ctx *ucli.Context, err error, _ bool) error {
-	message := AsTyped(err.Error())
+func usageError(ctx *ucli.Context, err error, args []string) error {
+	message := Respell(err.Error(), args)
 	option, undefined := strings.CutPrefix(message, "flag provided but not defined: ")
 	if undefined && hasOption(ctx.Command.Subcommands, strings.TrimLeft(option, "-")) {
 		message = option + " needs a command, which is missing or unknown"
