@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"strconv"
-	"time"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -14,11 +14,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
-// checkCertificate lets in whom a CA of TrustedUserCAKeys has signed for.
+// checkCertificate lets in whom a CA has signed for: one of a cert-authority line, or of TrustedUserCAKeys.
 func (d *doorman) checkCertificate(client ssh.ConnMetadata, certificate *ssh.Certificate, a admission) (*ssh.Permissions, error) {
-	if !d.trusts(a.settings, certificate.SignatureKey) {
-		return nil, errors.New("the CA is not in TrustedUserCAKeys")
-	}
 	if len(certificate.ValidPrincipals) == 0 {
 		return nil, errors.New("the certificate has no principal")
 	}
@@ -26,12 +23,12 @@ func (d *doorman) checkCertificate(client ssh.ConnMetadata, certificate *ssh.Cer
 		SupportedCriticalOptions: []string{"force-command"},
 		IsUserAuthority:          func(ssh.PublicKey) bool { return true },
 	}
-	// The signature comes first, so that no command is run for a forged certificate.
+	// The signature comes first, so that no command is run for a forged certificate. findListed checks the CA.
 	signed, err := checker.Authenticate(asUser{client, certificate.ValidPrincipals[0]}, certificate)
 	if err != nil {
 		return nil, err
 	}
-	listed, err := d.findPrincipal(certificate, a)
+	listed, err := d.findListed(certificate, a)
 	if err != nil {
 		return nil, err
 	}
@@ -41,9 +38,14 @@ func (d *doorman) checkCertificate(client ssh.ConnMetadata, certificate *ssh.Cer
 		Terminal:   may("permit-pty"),
 		Forwarding: may("permit-port-forwarding"),
 		Agent:      may("permit-agent-forwarding"),
+		NoTouch:    may(noTouch),
 	})
 	if err != nil {
 		return nil, err
+	}
+	// The library takes the certificate's word for this, and does not tell whether the key was touched.
+	if isFIDO(certificate) && may(noTouch) && !listed.NoTouch {
+		return nil, errors.New("the certificate has no-touch-required, and the line that admits it does not")
 	}
 	return admit(signed, a), nil
 }
@@ -56,11 +58,18 @@ type asUser struct {
 
 func (c asUser) User() string { return c.name }
 
-func (d *doorman) trusts(settings sshconfig.Settings, signer ssh.PublicKey) bool {
-	if !settings.Has("trustedusercakeys") {
+const noTouch = "no-touch-required"
+
+func isFIDO(key ssh.PublicKey) bool { return strings.HasPrefix(key.Type(), "sk-") }
+
+func (d *doorman) trusts(a admission, signer ssh.PublicKey) bool {
+	if !a.settings.Has("trustedusercakeys") {
 		return false
 	}
-	rest, _ := fs.ReadFile(d.server.files(), sshconfig.Below(settings.Value("trustedusercakeys"))) // optional
+	rest, err := d.server.readSystem(a.person.User, sshconfig.Below(a.settings.Value("trustedusercakeys")))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.log.WithError(err).Warn("ignored the file of TrustedUserCAKeys")
+	}
 	for {
 		key, _, options, more, err := ssh.ParseAuthorizedKey(rest)
 		if err != nil {
@@ -80,13 +89,13 @@ func (d *doorman) findPrincipal(certificate *ssh.Certificate, a admission) (auth
 		if !slices.Contains(certificate.ValidPrincipals, a.person.Name) {
 			return authorized.Rights{}, errors.New("the user is not among the certificate's principals")
 		}
-		return authorized.Rights{Terminal: true, Forwarding: true, Agent: true}, nil
+		return authorized.Rights{Terminal: true, Forwarding: true, Agent: true, NoTouch: true}, nil
 	}
 	find := func(text []byte, err error) (authorized.Rights, error) {
 		if err != nil {
 			return authorized.Rights{}, err
 		}
-		return authorized.FindPrincipal(text, certificate.ValidPrincipals, d.from.Addr(), time.Now())
+		return d.attempt(a).FindPrincipal(text, certificate.ValidPrincipals)
 	}
 	if a.settings.Has(file) {
 		rights, err := find(d.server.readOwn(a.person.User, sshconfig.UserPath(a.person.User, a.settings.Value(file))))

@@ -81,9 +81,9 @@ func (s *Server) Connect(socket, report *os.File) error {
 	if err != nil {
 		if door.tried > 0 {
 			report.Write([]byte{reportRefused})
-			c.log.WithField("user", door.user).WithField("keys", door.tried).Warn("refused a login")
 		}
-		return nil // the door has said why
+		door.explain(err)
+		return nil
 	}
 	conn.SetDeadline(time.Time{})
 	report.Write([]byte{reportWelcome})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -22,6 +23,8 @@ type doorman struct {
 	tried    int    // keys
 	requests int    // for authentication that have been answered
 	failures int
+	offered  ssh.PublicKey   // the last key that they tried
+	refusal  error           // of the last key
 	proven   []ssh.PublicKey // keys that they have shown to have
 }
 
@@ -84,10 +87,14 @@ func (d *doorman) banner(client ssh.ConnMetadata) string {
 // for the methods, is none.
 func (d *doorman) count(client ssh.ConnMetadata, method string, err error) {
 	d.requests++
+	d.user = client.User()
 	_, isPartial := errors.AsType[*ssh.PartialSuccessError](err)
 	isInquiry := method == "none" && d.requests == 1
 	if err == nil || isPartial || isInquiry {
 		return
+	}
+	if method == "publickey" {
+		d.refusal = err
 	}
 	d.failures++
 	if d.failures >= d.settingsOf(client).Number("maxauthtries") {
@@ -100,7 +107,8 @@ func (d *doorman) count(client ssh.ConnMetadata, method string, err error) {
 func (d *doorman) check(client ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
 	d.user = client.User()
 	d.tried++
-	log := d.log.WithField("user", d.user).WithField("key", ssh.FingerprintSHA256(key))
+	d.offered = key
+	log := d.log.WithField("user", d.user).WithFields(keyFields(key))
 	person, err := session.Find(d.server.files(), d.user)
 	if err != nil {
 		if !errors.Is(err, account.ErrUnknown) {
@@ -124,25 +132,47 @@ func (d *doorman) check(client ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permis
 		}
 		return permissions, err
 	}
-	text, err := d.server.readKeys(person.User, a.settings)
-	if err != nil {
-		log.WithError(err).Warn("ignored an authorized keys file")
-	}
-	a.rights, err = authorized.Find(text, key, d.from.Addr(), time.Now())
-	if errors.Is(err, authorized.ErrUnlisted) && a.settings.Has("authorizedkeyscommand") {
-		if text, err = d.runKeyCommand("authorizedkeyscommand", a, key); err != nil {
-			log.WithError(err).Warn("cannot use AuthorizedKeysCommand")
-			return nil, err
-		}
-		a.rights, err = authorized.Find(text, key, d.from.Addr(), time.Now())
-	}
+	a.rights, err = d.findListed(key, a)
 	if err != nil {
 		if !errors.Is(err, authorized.ErrUnlisted) {
 			log.WithError(err).Warn("refused a key that is listed")
 		}
 		return nil, err
 	}
-	return admit(&ssh.Permissions{}, a), nil
+	permissions := &ssh.Permissions{}
+	needsTouch := slices.ContainsFunc(a.settings.Args("pubkeyauthoptions"), func(option string) bool { return strings.EqualFold(option, "touch-required") })
+	if a.rights.NoTouch && !needsTouch {
+		permissions.Extensions = map[string]string{noTouch: ""}
+	}
+	return admit(permissions, a), nil
+}
+
+func (d *doorman) attempt(a admission) authorized.Login {
+	return authorized.Login{User: a.person.Name, From: d.from.Addr(), Now: time.Now(), UseDNS: a.settings.AsksForDNS()}
+}
+
+// findListed asks the sources of keys in OpenSSH's order: files, TrustedUserCAKeys, AuthorizedKeysCommand.
+func (d *doorman) findListed(key ssh.PublicKey, a admission) (authorized.Rights, error) {
+	text, err := d.server.readKeys(a.person.User, a.settings)
+	if err != nil {
+		d.log.WithField("user", d.user).WithError(err).Warn("ignored an authorized keys file")
+	}
+	rights, err := d.attempt(a).Find(text, key)
+	certificate, isCertificate := key.(*ssh.Certificate)
+	if err != nil && isCertificate && d.trusts(a, certificate.SignatureKey) {
+		return d.findPrincipal(certificate, a)
+	}
+	if errors.Is(err, authorized.ErrUnlisted) && a.settings.Has("authorizedkeyscommand") {
+		if text, err = d.runKeyCommand("authorizedkeyscommand", a, key); err != nil {
+			d.log.WithField("user", d.user).WithError(err).Warn("cannot use AuthorizedKeysCommand")
+			return authorized.Rights{}, authorized.ErrUnlisted
+		}
+		rights, err = d.attempt(a).Find(text, key)
+	}
+	if errors.Is(err, authorized.ErrUnlisted) && isCertificate {
+		err = errors.New("the CA is neither in TrustedUserCAKeys nor on a cert-authority line")
+	}
+	return rights, err
 }
 
 // checkUnspent refuses a key that is revoked, or that has served for this login already.
@@ -181,7 +211,7 @@ func admit(p *ssh.Permissions, a admission) *ssh.Permissions {
 // welcome lets somebody in who has shown that the key is theirs.
 func (d *doorman) welcome(client ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Permissions, algorithm string) (*ssh.Permissions, error) {
 	a := p.ExtraData[admissionKey{}].(admission)
-	log := d.log.WithField("user", a.person.Name)
+	log := d.log.WithField("user", a.person.Name).WithFields(keyFields(key))
 	if err := a.person.Refusal(d.server.files(), time.Now()); err != nil {
 		log.WithError(err).Warn("refused a user with a valid key")
 		return nil, &ssh.BannerError{Err: err, Message: err.Error() + "\n"}
@@ -197,10 +227,10 @@ func (d *doorman) welcome(client ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Per
 	d.person, d.rights, d.settings = a.person, rights, a.settings
 	d.proven = append(d.proven, key)
 	if len(d.proven) < a.settings.KeysNeeded() {
-		log.WithField("key", ssh.FingerprintSHA256(key)).Info("accepted one of several keys")
+		log.Info("accepted one of several keys")
 		return nil, &ssh.PartialSuccessError{Next: ssh.ServerAuthCallbacks{PublicKeyCallback: d.check}}
 	}
-	d.log = log
-	log.WithField("key", ssh.FingerprintSHA256(key)).Info("logged in")
+	d.log = d.log.WithField("user", a.person.Name)
+	log.Info("logged in")
 	return p, nil
 }

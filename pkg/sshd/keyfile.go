@@ -15,16 +15,33 @@ import (
 // maxKeyFile is the most that a file with a user's keys may have.
 const maxKeyFile = 1 << 20
 
-// readOwn reads a file in the home directory of a user, when nobody else could have
-// written it: the file and every directory up to their home must belong to them or to
-// root, and be writable by no other (StrictModes of OpenSSH).
+// maxSystemKeyFile is the same for the administrator's files.
+const maxSystemKeyFile = 16 << 20
+
+// readOwn reads a file that admits a user, when nobody else could have
+// written it: the file and every directory up to their home, or else up to the root, must belong
+// to them or to root, and be writable by no other (StrictModes of OpenSSH).
 func (s *Server) readOwn(user account.User, name string) ([]byte, error) {
+	return s.readStrictly(user, name, maxKeyFile)
+}
+
+// readSystem is readOwn for a name below Root.
+func (s *Server) readSystem(user account.User, name string) ([]byte, error) {
+	return s.readStrictly(user, filepath.Join(s.Root, name), maxSystemKeyFile)
+}
+
+func (s *Server) readStrictly(user account.User, name string, limit int64) ([]byte, error) {
+	name, err := filepath.Abs(name)
+	if err != nil {
+		return nil, err
+	}
 	path, err := filepath.EvalSymlinks(name)
 	if err != nil {
 		return nil, err
 	}
 	home, _ := filepath.EvalSymlinks(user.Home) // without one, the checks go up to /
-	text, info, err := s.files().ReadPath(path, maxKeyFile)
+	root, _ := filepath.EvalSymlinks(s.Root)
+	text, info, err := s.files().ReadPath(path, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +52,7 @@ func (s *Server) readOwn(user account.User, name string) ([]byte, error) {
 		if err := isSafe(info, at, user.UID); err != nil {
 			return nil, err
 		}
-		if at == home || at == "/" {
+		if at == home || at == root || at == "/" {
 			break
 		}
 		if info, err = os.Lstat(filepath.Dir(at)); err != nil {
@@ -71,7 +88,7 @@ func (s *Server) readKeys(user account.User, settings sshconfig.Settings) (text 
 		text = append(text, own...)
 	}
 	for _, path := range sshconfig.SystemKeyFiles(user) {
-		more, readErr := fs.ReadFile(s.files(), path)
+		more, readErr := s.readSystem(user, path)
 		if readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
 			err = errors.Join(err, readErr)
 		}

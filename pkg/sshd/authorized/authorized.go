@@ -30,48 +30,24 @@ type Rights struct {
 	Agent      bool
 	Open       []string // host:port of where connections may be forwarded to; empty: anywhere
 	Listen     []string // [host:]port of what may listen; empty: anything
+	NoTouch    bool     // a FIDO key may sign without being touched
 }
 
 // all is what a key may do whose line has no options.
 var all = Rights{Terminal: true, Forwarding: true, Agent: true}
 
 type line struct {
-	key     ssh.PublicKey
-	rights  Rights
-	from    []string // patterns; nil: from anywhere
-	expires time.Time
+	isCA       bool
+	principals []string // nil: the user's name
+	rights     Rights
+	from       []string // patterns; nil: from anywhere
+	expires    time.Time
 }
 
 // Find returns the rights of the first line that lets key in from an address. The error
 // says why the last line with this key does not, or is ErrUnlisted.
 func Find(text []byte, key ssh.PublicKey, from netip.Addr, now time.Time) (Rights, error) {
-	reason, wanted := ErrUnlisted, key.Marshal()
-	for number, raw := range lines(text) {
-		found, _, options, _, err := ssh.ParseAuthorizedKey(raw)
-		if err != nil || !bytes.Equal(found.Marshal(), wanted) {
-			continue
-		}
-		rights, err := admit(number, options, from, now)
-		if err == nil {
-			return rights, nil
-		}
-		reason = err
-	}
-	return Rights{}, reason
-}
-
-// admit returns the rights that the options of a line give to a login.
-func admit(number int, options []string, from netip.Addr, now time.Time) (Rights, error) {
-	l, err := parse(options)
-	switch {
-	case err != nil:
-		return Rights{}, fmt.Errorf("line %d: %w", number, err)
-	case l.from != nil && !Matches(l.from, from):
-		return Rights{}, fmt.Errorf("line %d does not allow the key from %s", number, from)
-	case !l.expires.IsZero() && !now.Before(l.expires):
-		return Rights{}, fmt.Errorf("line %d expired on %s", number, l.expires.Format(time.DateTime))
-	}
-	return l.rights, nil
+	return Login{From: from, Now: now}.Find(text, key)
 }
 
 func lines(text []byte) iter.Seq2[int, []byte] {
@@ -102,15 +78,20 @@ func parse(options []string) (line, error) {
 			return l, err
 		}
 	}
+	if l.principals != nil && !l.isCA {
+		return l, errors.New("principals= needs cert-authority")
+	}
 	return l, nil
 }
 
 func (l *line) set(name, value string, hasValue bool) (err error) {
 	switch {
-	case name == "command" && l.rights.Command != "", name == "from" && l.from != nil:
+	case name == "command" && l.rights.Command != "", name == "from" && l.from != nil, name == "principals" && l.principals != nil:
 		return fmt.Errorf("%s= is given twice", name)
 	case name == "command" && hasValue:
 		l.rights.Command = cmp.Or(value, ":") // an empty command is forced too, and does nothing
+	case name == "principals" && hasValue:
+		l.principals = strings.Split(value, ",")
 	case name == "from" && hasValue:
 		l.from = strings.Split(value, ",")
 		if value != "" { // which matches nothing
@@ -133,7 +114,11 @@ func (l *line) set(name, value string, hasValue bool) (err error) {
 	case hasValue:
 		return fmt.Errorf("unknown option %s=", name)
 	case name == "restrict":
-		l.rights = Rights{Command: l.rights.Command, Open: l.rights.Open, Listen: l.rights.Listen}
+		l.rights.Terminal, l.rights.Forwarding, l.rights.Agent = false, false, false
+	case name == "cert-authority":
+		l.isCA = true
+	case name == "no-touch-required", name == "touch-required":
+		l.rights.NoTouch = name == "no-touch-required"
 	case name == "pty":
 		l.rights.Terminal = true
 	case name == "no-pty":

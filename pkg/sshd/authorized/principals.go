@@ -13,17 +13,7 @@ import (
 // FindPrincipal is Find for an AuthorizedPrincipalsFile, whose lines have options and a name. The
 // first line with one of a certificate's principals decides.
 func FindPrincipal(text []byte, principals []string, from netip.Addr, now time.Time) (Rights, error) {
-	for number, raw := range lines(text) {
-		entry, _, _ := strings.Cut(string(raw), "#")
-		entry = strings.TrimSpace(entry)
-		start := strings.LastIndexAny(entry, " \t") + 1
-		name := entry[start:]
-		if name == "" || !slices.Contains(principals, name) {
-			continue
-		}
-		return admit(number, splitOptions(strings.TrimSpace(entry[:start])), from, now)
-	}
-	return Rights{}, errors.New("none of the certificate's principals is listed")
+	return Login{From: from, Now: now}.FindPrincipal(text, principals)
 }
 
 // splitOptions splits at the commas outside quotes.
@@ -61,6 +51,7 @@ func (r Rights) Intersect(other Rights) (Rights, error) {
 		Terminal:   r.Terminal && other.Terminal,
 		Forwarding: r.Forwarding && other.Forwarding,
 		Agent:      r.Agent && other.Agent,
+		NoTouch:    r.NoTouch && other.NoTouch,
 		Open:       open,
 		Listen:     listen,
 	}, nil

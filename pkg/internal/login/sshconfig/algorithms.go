@@ -16,7 +16,6 @@ const certificateSuffix = "-cert-v01@openssh.com"
 // A catalog has the algorithms that a keyword may name.
 type catalog struct {
 	standard []string // in use unless the keyword leaves them out
-	optional []string // in use if it names them
 	foreign  []string // OpenSSH has them, and we do not
 	patterns bool     // names may have wildcards
 }
@@ -51,8 +50,7 @@ func catalogOf(key string) (c catalog, ok bool) {
 		}
 		c.foreign = strings.Fields("3des-cbc aes128-cbc aes192-cbc aes256-cbc")
 	case "macs":
-		c.standard = []string{ssh.HMACSHA256ETM, ssh.HMACSHA512ETM}
-		c.optional = []string{ssh.HMACSHA256, ssh.HMACSHA512}
+		c.standard = []string{ssh.HMACSHA256ETM, ssh.HMACSHA512ETM, ssh.HMACSHA256, ssh.HMACSHA512}
 		c.foreign = strings.Fields(`hmac-sha1 hmac-sha1-96 hmac-md5 hmac-md5-96 umac-64@openssh.com umac-128@openssh.com
 			hmac-sha1-etm@openssh.com hmac-sha1-96-etm@openssh.com hmac-md5-etm@openssh.com hmac-md5-96-etm@openssh.com
 			umac-64-etm@openssh.com umac-128-etm@openssh.com`)
@@ -86,14 +84,13 @@ func splitAlgorithms(list string) (operator string, names []string) {
 func (c catalog) choose(list string) []string {
 	operator, names := splitAlgorithms(list)
 	chosen := []string{}
-	for _, name := range slices.Concat(c.standard, c.optional) {
-		isNamed, isStandard := matchList(names, name), slices.Contains(c.standard, name)
-		isChosen := isNamed
+	for _, name := range c.standard {
+		isChosen := matchList(names, name)
 		switch operator {
 		case "-":
-			isChosen = isStandard && !isNamed
+			isChosen = !isChosen
 		case "+", "^":
-			isChosen = isStandard || isNamed
+			isChosen = true
 		}
 		if isChosen {
 			chosen = append(chosen, name)
@@ -120,7 +117,7 @@ func checkAlgorithmNames(d Directive) error {
 	if operator == "-" {
 		return nil
 	}
-	known := slices.Concat(c.standard, c.optional, c.foreign)
+	known := slices.Concat(c.standard, c.foreign)
 	for _, name := range names {
 		isPattern := c.patterns && matchAny(name, known)
 		if !isPattern && !slices.Contains(known, name) {

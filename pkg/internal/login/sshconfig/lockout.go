@@ -297,6 +297,10 @@ func (h Host) takesCertificates(s Settings, user account.User) bool {
 // cannot be read, and so may have any key.
 func (h Host) keysOf(user account.User, s Settings) (lines [][]byte) {
 	read := func(root fs.FS, name string) {
+		info, err := fs.Stat(root, name)
+		if err == nil && info.Mode()&0o022 != 0 && !s.Is("strictmodes", "no") {
+			return
+		}
 		text, err := fs.ReadFile(root, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			lines = append(lines, nil)

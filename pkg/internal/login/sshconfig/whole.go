@@ -19,7 +19,7 @@ func (list *Problems) reviewWhole(c Config) {
 		}
 		supported, _ := catalogOf(key)
 		list.add(severity, global[key][0], "no supported algorithm is left; these are %s",
-			strings.Join(slices.Concat(supported.standard, supported.optional), ","))
+			strings.Join(supported.standard, ","))
 	}
 	for _, key := range []string{"authorizedkeyscommand", "authorizedprincipalscommand"} {
 		if global.Has(key) && !global.Has(key+"user") {
@@ -32,7 +32,7 @@ func (list *Problems) reviewWhole(c Config) {
 	if d := global["authenticationmethods"]; d != nil && !global.hasEnabledMethods() {
 		list.add(Invalid, d[0], "every list has a method that is turned off")
 	}
-	if d := global["usedns"]; d != nil && strings.EqualFold(d[0].Args[0], "yes") {
+	if global.AsksForDNS() {
 		list.reviewHostNames(c)
 	}
 }
@@ -122,4 +122,9 @@ func (list *Problems) reviewHostNames(c Config) {
 			list.add(Invalid, d, text)
 		}
 	}
+}
+
+// AsksForDNS reports whether the file has UseDNS yes, which is not carried out.
+func (s Settings) AsksForDNS() bool {
+	return len(s["usedns"]) > 0 && strings.EqualFold(s["usedns"][0].Args[0], "yes")
 }
