@@ -22,6 +22,7 @@ func Main(c *cli.Call) error {
 	request := become.Request{User: "root"}
 	socket, root, group, isServer := defaultSocket, "/", "wheel", false
 	o := c.Options("[COMMAND [ARGUMENT...]]", "become\nbecome systemctl restart boxd\nbecome -u nobody id")
+	o.ShortHelp()
 	o.StopAtOperand()
 	o.Value(&request.User, 'u', "user", "USER", "run as USER instead of root")
 	o.Value(&socket, 0, "socket", "FILE", "socket of the become service")

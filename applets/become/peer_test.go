@@ -14,8 +14,9 @@ import (
 type pair struct{ *host }
 
 const (
-	pairPasswd = "root:x:0:0::/:/bin/sh\nboss:x:64123:64123::/:/bin/sh\nops:x:64124:64124::/:/bin/sh\nwww:x:64126:64126::/usr:/bin/sh\n"
-	pairGroup  = "root:x:0:\nboss:x:64123:\nops:x:64124:\nwheel:x:64125:boss\nwww:x:64126:\nstaff:x:64127:ops\nlogs:x:64128:www\n"
+	pairPasswd = "root:x:0:0::/:/bin/sh\nboss:x:64123:64123::/:/bin/sh\nops:x:64124:64124::/:/bin/sh\nwww:x:64126:64126::/usr:/bin/sh\n" +
+		"closed:x:64129:64126::/:/usr/sbin/nologin\n"
+	pairGroup = "root:x:0:\nboss:x:64123:\nops:x:64124:\nwheel:x:64125:boss\nwww:x:64126:\nstaff:x:64127:ops\nlogs:x:64128:www\n"
 	// pairSudoers spells out what holds for our sudo without being written.
 	pairSudoers = "Defaults !fqdn, !pam_session, !pam_acct_mgmt, !pam_setcred, umask=0022\n" +
 		"Defaults secure_path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/opt/bin\n"
@@ -37,7 +38,7 @@ func startPair(t *testing.T) *pair {
 		if err != nil {
 			t.Fatal("cannot unpack sudo:", err)
 		}
-		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", fmt.Sprint("-policies=", *policies))
 		child.Env = append(os.Environ(), marker+"="+strings.TrimSpace(string(dir)))
 		child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS}
 		if out, err := child.CombinedOutput(); err != nil {

@@ -80,9 +80,14 @@ func (c call) resolve(r Request) (request sudopolicy.Request, err error) {
 	}
 	request.Target = sudopolicy.PersonOf(c.db, target)
 	request.Command = sudopolicy.Command{Files: os.DirFS("/"), Path: filepath.Clean(target.Shell)}
-	if len(r.Command) > 0 {
+	if r.InHome && isLoginShell(r.Command) && len(r.Command) > 0 {
+		request.Command.Args = []string{"-c", shellLine(r.Command[len(loginWrapper()):])}
+	} else if len(r.Command) > 0 {
 		search := c.policy.SearchPath(c.caller, request.Target, session.Path)
 		request.Command.Path, request.Command.Args = find(r.Command[0], r.Dir, search), r.Command[1:]
+	}
+	if r.User == "" && r.Group == "" {
+		return c.policy.WithoutTarget(request), nil
 	}
 	return request, nil
 }
@@ -131,8 +136,8 @@ func (c call) prepare(r Request, files []*os.File) (*exec.Cmd, error) {
 		Path: grant.Path, Args: r.Command, Stdin: files[0], Stdout: files[1], Stderr: files[2],
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true, Setctty: r.OnTerminal},
 	}
-	if len(r.Command) == 0 {
-		cmd.Args = []string{"-" + filepath.Base(target.Shell)}
+	if len(r.Command) == 0 || r.InHome && isLoginShell(r.Command) {
+		cmd.Args = append([]string{"-" + filepath.Base(target.Shell)}, request.Command.Args...)
 	} else if filepath.Base(r.Command[0]) != filepath.Base(grant.Path) {
 		// The name chooses the applet, so it must be the one that sudoers has seen.
 		return nil, fmt.Errorf("cannot run %s: %w", r.Command[0], errNoProgram)
@@ -168,7 +173,7 @@ func (c call) environ(r Request, request sudopolicy.Request, grant sudopolicy.Gr
 	}
 	const maxShown = 4096 // of SUDO_COMMAND, which must not make a long command line too long
 	line := strings.Join(append([]string{grant.Path}, request.Command.Args...), " ")
-	search := "PATH=" + c.policy.SearchPath(c.caller, request.Target, session.Path)
+	search := "PATH=" + grant.SearchPath(session.Path)
 	return session.Merge(session.Person{User: request.Target.User}.Environ(), []string{search}, passed, []string{
 		"SUDO_USER=" + c.caller.Name, "SUDO_UID=" + strconv.Itoa(int(c.caller.UID)), "SUDO_GID=" + strconv.Itoa(int(c.caller.GID)),
 		"SUDO_COMMAND=" + line[:min(len(line), maxShown)],
@@ -197,7 +202,34 @@ func (c call) enter(r Request, target session.Person) error {
 
 // isLoginShell reports whether a command is one that `sudo -i` sends.
 func isLoginShell(command []string) bool {
-	wrapper := []string{"sh", "-lc", `"$@"`, "sh"}
+	wrapper := loginWrapper()
 	isWrapped := len(command) > len(wrapper) && slices.Equal(command[:len(wrapper)], wrapper)
 	return len(command) == 0 || isWrapped
+}
+
+// loginWrapper precedes the command of `sudo -i` in a request. The target's shell runs in its place.
+func loginWrapper() []string { return []string{"sh", "-lc", `"$@"`, "sh"} }
+
+// shellLine quotes words for a shell's -c. Rules see it, so it escapes as the original does, except
+// that $, line ends and empty words survive.
+func shellLine(words []string) string {
+	var line []byte
+	for _, word := range words {
+		if word == "" {
+			line = append(line, "''"...)
+		}
+		for _, c := range []byte(word) {
+			isLetter := c|0x20 >= 'a' && c|0x20 <= 'z' || c >= 0x80
+			switch {
+			case c == '\n':
+				line = append(line, "'\n'"...)
+			case isLetter, strings.IndexByte("0123456789_-", c) >= 0:
+				line = append(line, c)
+			default:
+				line = append(line, '\\', c)
+			}
+		}
+		line = append(line, ' ')
+	}
+	return string(line[:len(line)-1])
 }

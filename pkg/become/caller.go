@@ -1,6 +1,7 @@
 package become
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"net"
@@ -21,6 +22,9 @@ import (
 // IsAdministrator reports whether sudo lets a user run every command as root, as it does for the
 // members of a group unless sudoers restricts them.
 func IsAdministrator(root fs.FS, group string, db *account.Database, user account.User) bool {
+	if user.UID != 0 && errors.Is(checkAccount(root, user.Name), errExpired) {
+		return false
+	}
 	policy, caller := loadPolicy(root, group), describe(db, user)
 	// A sandbox may hide this host's addresses. A rule for any address may then restrict, and none grants.
 	anywhere := caller

@@ -94,9 +94,12 @@ func (s *Server) identify(conn *net.UnixConn) (call, error) {
 		return call{}, err
 	}
 	var peer *unix.Ucred
-	var peerErr error
+	var peerErr, confined error
 	if err := raw.Control(func(fd uintptr) {
 		peer, peerErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+		if peerErr == nil {
+			confined = checkProcess(int(fd), peer)
+		}
 	}); err != nil {
 		return call{}, err
 	}
@@ -116,7 +119,10 @@ func (s *Server) identify(conn *net.UnixConn) (call, error) {
 	if !c.policy.Knows(c.caller) {
 		return c, fmt.Errorf("%s is not in the group %s", user.Name, s.Group)
 	}
-	return c, nil
+	if confined != nil {
+		return c, fmt.Errorf("cannot serve %s: %w", user.Name, confined)
+	}
+	return c, checkAccount(s.Root, user.Name)
 }
 
 // passSignals sends the command, and what it started, the signals that the client got. When

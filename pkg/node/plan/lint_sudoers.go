@@ -32,7 +32,7 @@ func (p *planner) lintSudoers() {
 	for _, problem := range policy.Problems {
 		at, isOwn := p.origin[problem.File]
 		switch {
-		case !isOwn || problem.Line == 0:
+		case !isOwn, problem.Line == 0 && problem.Severity != sudopolicy.NoEffect:
 		case problem.Severity >= sudopolicy.Refuses:
 			p.Errorf(at, "%v", problem)
 		default:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -25,7 +26,22 @@ type Request struct {
 	Target  Person
 	Group   *account.Group // of -g, or nil
 	Command Command
+	// implied is the default target, if the caller named none. Target may differ: see WithoutTarget.
+	implied *Person
 }
+
+// WithoutTarget is for a request with neither -u nor -g. If a rule with an empty () decides it,
+// the command runs as the caller.
+func (p *Policy) WithoutTarget(r Request) Request {
+	byDefault := r.Target
+	r.implied = &byDefault
+	if found, _ := p.lastMatch(r); found.runas.isEmpty() {
+		r.Target = r.Person
+	}
+	return r
+}
+
+func (r *runas) isEmpty() bool { return r != nil && r.users == nil && r.groups == nil }
 
 // A Grant is a request that may go ahead.
 type Grant struct {
@@ -40,12 +56,15 @@ var ErrPassword = errors.New("a password is required, and sudo asks for none")
 // rulesOf returns the rules for a caller, in order.
 func (p *Policy) rulesOf(c Caller) (rules []rule) {
 	for _, r := range p.rules {
-		isCurrent := !c.Now.Before(r.from) && (r.until.IsZero() || !c.Now.After(r.until))
-		if isCurrent && p.judge(userAlias, r.users, c.is) == allowed && p.judge(hostAlias, r.hosts, c.Host.is) == allowed {
+		if r.isCurrent(c.Now) && p.judge(userAlias, r.users, c.is) == allowed && p.judge(hostAlias, r.hosts, c.Host.is) == allowed {
 			rules = append(rules, r)
 		}
 	}
 	return rules
+}
+
+func (r rule) isCurrent(now time.Time) bool {
+	return !now.Before(r.from) && (r.until.IsZero() || !now.After(r.until))
 }
 
 // Knows reports whether any rule is about a caller.
@@ -55,17 +74,8 @@ func (p *Policy) Knows(c Caller) bool { return len(p.rulesOf(c)) > 0 }
 func (p *Policy) defaultsOf(r Request) (lines []defaultsLine) {
 	var forCommand []defaultsLine
 	for _, line := range p.defaults {
-		fits := r.is
-		switch line.kind {
-		case hostAlias:
-			fits = r.Host.is
-		case runasAlias:
-			fits = func(m member) bool { return r.Target.Name != "" && r.Target.is(m) }
-		case commandAlias:
-			fits = func(m member) bool { return r.Command.runAs(m) != "" }
-		}
 		switch {
-		case line.list != nil && p.judge(line.kind, line.list, fits) != allowed:
+		case line.list != nil && p.judge(line.kind, line.list, r.fits(line.kind)) != allowed:
 		case line.kind == commandAlias:
 			forCommand = append(forCommand, line)
 		default:
@@ -73,6 +83,19 @@ func (p *Policy) defaultsOf(r Request) (lines []defaultsLine) {
 		}
 	}
 	return append(lines, forCommand...)
+}
+
+// fits returns the test of the members of a kind against a request.
+func (r Request) fits(kind aliasKind) func(member) bool {
+	switch kind {
+	case hostAlias:
+		return r.Host.is
+	case runasAlias:
+		return func(m member) bool { return r.Target.Name != "" && r.Target.is(m) }
+	case commandAlias:
+		return func(m member) bool { return r.Command.runAs(m) != "" }
+	}
+	return r.is
 }
 
 func (p *Policy) settingsOf(r Request) *settings {
@@ -93,6 +116,11 @@ func (p *Policy) DefaultTarget(c Caller) string {
 // SearchPath returns where programs are looked for, or byDefault.
 func (p *Policy) SearchPath(c Caller, target Person, byDefault string) string {
 	return cmp.Or(p.settingsOf(Request{Caller: c, Target: target}).text("secure_path", ""), byDefault)
+}
+
+// SearchPath returns the PATH of the command, or byDefault. Defaults for the command count here.
+func (g Grant) SearchPath(byDefault string) string {
+	return cmp.Or(g.settings.text("secure_path", ""), byDefault)
 }
 
 // Permits returns the path of a command if a rule allows it, whatever else stands in its way.
@@ -128,13 +156,19 @@ func (p *Policy) lastMatch(r Request) (match, verdict) {
 }
 
 func (p *Policy) allowsTarget(spec *runas, r Request, defaultTarget string) bool {
+	if r.implied != nil && spec.isEmpty() {
+		return true
+	}
+	if r.implied != nil {
+		r.Target = *r.implied
+	}
 	if spec == nil {
 		spec = &runas{users: []member{{name: defaultTarget, literal: true}}}
 	}
 	staysSelf := r.Target.UID == r.UID
 	user := p.judge(runasAlias, spec.users, r.Target.is)
 	changesOnlyGroup := r.Group != nil && staysSelf && spec.groups != nil
-	if user == unlisted && (changesOnlyGroup || spec.users == nil && staysSelf) {
+	if user == unlisted && (changesOnlyGroup || spec.isEmpty() && staysSelf) {
 		user = allowed
 	}
 	if r.Group == nil {
@@ -255,8 +289,11 @@ func (p *Policy) needsPassword(r rule, c Caller, s *settings) bool {
 func (p *Policy) unenforceable(decisive rule, r Request, s *settings) string {
 	restriction := decisive.unenforceable(s)
 	isSpared := p.isOperator(r.Caller) && decisive.command.isAll()
-	if restriction == "" || !isSpared {
-		return restriction
+	if !isSpared {
+		return cmp.Or(restriction, p.unsupported(decisive, r, s))
+	}
+	if restriction == "" {
+		return ""
 	}
 	specific := newSettings()
 	for _, line := range p.defaultsOf(r) {
@@ -268,6 +305,29 @@ func (p *Policy) unenforceable(decisive rule, r Request, s *settings) string {
 		}
 	}
 	return decisive.unenforceable(specific)
+}
+
+// unsupported names something in sudoers that we do not know how to apply to a request, or is "".
+func (p *Policy) unsupported(decisive rule, r Request, s *settings) string {
+	if labels := slices.Sorted(maps.Values(s.unsupported)); labels != nil {
+		return "Defaults " + labels[0]
+	}
+	for _, line := range p.defaults {
+		if line.opaque != "" && p.mayAllow(line.kind, line.list, r.fits(line.kind)) {
+			return line.opaque
+		}
+	}
+	namesCommand := func(m member) bool { return m.opaque != "" || r.Command.runAs(m) != "" }
+	for _, other := range p.rules {
+		if other.opaque == "" || !other.isCurrent(r.Now) {
+			continue
+		}
+		mayApply := p.mayAllow(userAlias, other.users, r.is) && p.mayAllow(hostAlias, other.hosts, r.Host.is)
+		if mayApply && slices.ContainsFunc(p.expand(commandAlias, other.command), namesCommand) {
+			return other.opaque
+		}
+	}
+	return decisive.recording()
 }
 
 func (r rule) unenforceable(s *settings) string {

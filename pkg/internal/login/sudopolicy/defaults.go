@@ -30,15 +30,6 @@ const (
 		rlimit_memlock rlimit_nofile rlimit_nproc rlimit_rss rlimit_stack role runas_default runchroot runcwd secure_path
 		sudoers_locale syslog syslog_badpri syslog_goodpri timestampowner type`
 	listNames = "env_check env_delete env_keep log_servers passprompt_regex"
-
-	// carriedOut are those that settings has. harmless are about passwords, or ask for what we do anyway.
-	carriedOut = `always_set_home authenticate env_check env_delete env_keep env_reset exempt_group requiretty root_sudo
-		runas_default secure_path setenv umask umask_override`
-	harmless = `authfail_message badpass_message insults lecture lecture_file mail_badpass passprompt passwd_timeout passwd_tries
-		pwfeedback rootpw runaspw targetpw timestamp_timeout timestamp_type tty_tickets use_pty visiblepw match_group_by_gid
-		always_query_group_plugin`
-	// restricting are those whose commands are refused, because we cannot enforce them.
-	restricting = "apparmor_profile command_timeout intercept noexec role runas_check_shell runchroot runcwd type"
 )
 
 func among(names, name string) bool { return slices.Contains(strings.Fields(names), name) }
@@ -63,15 +54,18 @@ func (r *reader) defaultsLine(s *scanner, at Origin) (err error) {
 		return s.expected("a comma")
 	}
 	for _, one := range settings {
-		if err := one.check(); err != nil {
-			r.report(Invalid, at, "Defaults %s: %v", one.name, err)
-			continue
+		err := one.check()
+		if err == nil {
+			one.support = one.supportIn(line.kind)
 		}
 		line.settings = append(line.settings, one)
-		if one.restricts() {
-			r.report(Refuses, at, "not supported: Defaults %s; the commands that it applies to are refused", one.name)
-		} else if one.operator != "!" && !among(carriedOut, one.name) && !among(harmless, one.name) {
-			r.report(NoEffect, at, "Defaults %s has no effect", one.name)
+		switch {
+		case err != nil:
+			r.report(Invalid, at, "Defaults %s: %v", one.name, err)
+		case one.support == unsupported || one.support == confining:
+			r.report(Refuses, at, "not supported: Defaults %s; the commands that it applies to are refused", one.label())
+		case one.support == ignored:
+			r.report(NoEffect, at, "Defaults %s has no effect", one.label())
 		}
 	}
 	r.defaults = append(r.defaults, line)
@@ -128,9 +122,12 @@ func (s setting) check() error {
 	return nil
 }
 
-func (s setting) restricts() bool {
-	isRestriction := among(restricting, s.name) || strings.HasPrefix(s.name, "rlimit_")
-	return isRestriction && s.operator != "!" && s.value != "*"
+// label is a setting without its value.
+func (s setting) label() string {
+	if s.operator == "!" {
+		return "!" + s.name
+	}
+	return s.name
 }
 
 func (s setting) String() string {
@@ -147,13 +144,15 @@ func (s setting) String() string {
 // except for lists.
 type settings struct {
 	last map[string]setting
+	// unsupported has the label of the last setting of each name, if that is unsupported.
+	unsupported map[string]string
 	// Variables that pass, that pass if their values are harmless, and that never pass.
 	keep, check, remove []string
 }
 
 func newSettings() *settings {
 	return &settings{
-		last:  map[string]setting{},
+		last: map[string]setting{}, unsupported: map[string]string{},
 		keep:  []string{"NO_COLOR"},
 		check: strings.Fields("COLORTERM LANG LANGUAGE LC_* LINGUAS TERM TZ"),
 		remove: strings.Fields(`IFS CDPATH ENV BASH_ENV PS4 GLOBIGNORE BASHOPTS SHELLOPTS ZDOTDIR FPATH NULLCMD READNULLCMD TMPPREFIX
@@ -164,6 +163,11 @@ func newSettings() *settings {
 }
 
 func (s *settings) apply(one setting) {
+	if one.support == unsupported {
+		s.unsupported[one.name] = one.label()
+		return
+	}
+	delete(s.unsupported, one.name)
 	s.last[one.name] = one
 	list := map[string]*[]string{"env_keep": &s.keep, "env_check": &s.check, "env_delete": &s.remove}[one.name]
 	if list == nil {
@@ -198,7 +202,7 @@ func (s *settings) text(name, byDefault string) string {
 // intercept, so those are left to them.
 func (s *settings) restriction() string {
 	for name, one := range s.last {
-		if one.restricts() && name != "noexec" && name != "intercept" {
+		if one.support == confining && name != "noexec" && name != "intercept" {
 			return "Defaults " + name
 		}
 	}

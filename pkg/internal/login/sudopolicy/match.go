@@ -13,13 +13,13 @@ import (
 	"net/netip"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/glob"
+	"github.com/corebox-os/corebox/pkg/posixre"
 )
 
 // A verdict is what a list says about somebody or something.
@@ -62,10 +62,35 @@ func (p *Policy) judge(kind aliasKind, list []member, fits func(member) bool) ve
 	return walk(list)
 }
 
+// mayAllow is judge for a list that may have opaque members. It errs towards yes.
+func (p *Policy) mayAllow(kind aliasKind, list []member, fits func(member) bool) bool {
+	if p.opaqueIn(kind, list...) == "" {
+		return p.judge(kind, list, fits) == allowed
+	}
+	return slices.ContainsFunc(p.expand(kind, list...), func(m member) bool {
+		return !m.negated && (m.opaque != "" || fits(m))
+	})
+}
+
+// opaqueIn describes the first opaque member of a list and of its aliases, or is "".
+func (p *Policy) opaqueIn(kind aliasKind, list ...member) string {
+	if !p.hasOpaque {
+		return ""
+	}
+	for _, m := range p.expand(kind, list...) {
+		if m.opaque != "" {
+			return m.opaque
+		}
+	}
+	return ""
+}
+
 // A Person is a user with their groups, the primary one included.
 type Person struct {
 	account.User
 	Groups []account.Group
+	// InGroup may be set in place of Groups, if only the names of groups can be tested.
+	InGroup func(name string) bool
 }
 
 // PersonOf looks up the groups of a user.
@@ -84,6 +109,9 @@ func (p Person) is(m member) bool {
 	group, isGroup := strings.CutPrefix(m.name, "%")
 	if !isGroup {
 		return m.isAll() || names(m.name, p.Name, p.UID)
+	}
+	if p.InGroup != nil {
+		return p.InGroup(group)
 	}
 	return names(group, "", p.GID) || slices.ContainsFunc(p.Groups, func(g account.Group) bool { return names(group, g.Name, g.GID) })
 }
@@ -190,17 +218,30 @@ func (c Command) hasArguments(pattern string) bool {
 	return glob.Match(pattern, given, false)
 }
 
-func compile(expression string) (*regexp.Regexp, error) {
+// compile reads an extended expression of regcomp(3), in which sudo allows (?i) after the ^.
+func compile(expression string) (*posixre.Regexp, error) {
 	const maxExpression = 1024
 	if len(expression) > maxExpression {
 		return nil, fmt.Errorf("a regular expression has more than %d characters", maxExpression)
 	}
-	return regexp.Compile("(?s)" + expression)
+	if rest, ok := strings.CutPrefix(expression, "^(?i)"); ok {
+		return posixre.Compile("^"+rest, posixre.Extended|posixre.FoldCase)
+	}
+	if danglingRepeat(expression) {
+		return nil, fmt.Errorf("invalid pattern '%s': nothing to repeat", expression)
+	}
+	return posixre.Compile(expression, posixre.Extended)
+}
+
+// danglingRepeat finds what regcomp(3) rejects and grep lets pass, such as Perl's (?:...).
+func danglingRepeat(expression string) bool {
+	unescaped := strings.NewReplacer(`\\`, "x", `\(`, "x").Replace(expression)
+	return strings.Contains(unescaped, "(?") || strings.IndexAny(unescaped[1:], "*+?") == 0
 }
 
 func matchesExpression(expression, text string) bool {
 	compiled, err := compile(expression)
-	return err == nil && compiled.MatchString(text)
+	return err == nil && compiled.Match([]byte(text))
 }
 
 // decodeDigest reads ALGORITHM:VALUE, whose value is in hexadecimal or base64.

@@ -54,6 +54,7 @@ func (s *scanner) account() (m member, err error) {
 	if err == nil && strings.Trim(m.name, "%+") == "" {
 		err = errors.New("a name is empty")
 	}
+	s.noteForeignGroup(&m)
 	return m, err
 }
 
@@ -70,7 +71,14 @@ func (s *scanner) host() (m member, err error) {
 	if err == nil && strings.HasPrefix(m.name, "%") {
 		err = fmt.Errorf("%s is not a host", m.name)
 	}
+	s.noteForeignGroup(&m)
 	return m, err
+}
+
+func (s *scanner) noteForeignGroup(m *member) {
+	if strings.HasPrefix(m.name, "+") || strings.HasPrefix(m.name, "%:") {
+		m.opaque, s.sawOpaque = "the netgroup or non-Unix group "+m.name, true
+	}
 }
 
 // command reads [DIGEST...] [!] PATH [ARGUMENT...], ALL, sudoedit, list or an alias.
@@ -97,6 +105,15 @@ func (s *scanner) command(withArgs bool) (m member, err error) {
 	}
 	if err == nil && withArgs && !strings.HasSuffix(m.name, "/") {
 		m.args, err = s.arguments()
+	}
+	for _, text := range []string{m.name, m.args} {
+		if !strings.HasPrefix(text, "^") {
+			continue
+		}
+		// To skip the line would drop an exception that another regcomp(3) may understand.
+		if _, invalid := compile(text); invalid != nil {
+			m.opaque, s.sawOpaque, s.badExpression = "the expression "+text, true, invalid
+		}
 	}
 	return m, err
 }
@@ -252,7 +269,8 @@ func (s *scanner) options(r *rule) error {
 			r.from, err = parseDate(value)
 		case name == "NOTAFTER":
 			r.until, err = parseDate(value)
-		case value != "*": // which only lets the caller choose
+		case value == "*" && among("CWD CHROOT", name): // which only lets the caller choose
+		default:
 			r.unsupported = name
 		}
 		if err != nil {
@@ -277,7 +295,7 @@ func (s *scanner) tags(r *rule) {
 	var unused choice
 	tags := map[string]*choice{
 		"PASSWD": &r.password, "SETENV": &r.setenv, "INTERCEPT": &r.intercept,
-		"FOLLOW": &unused, "LOG_INPUT": &r.recorded, "LOG_OUTPUT": &r.recorded, "MAIL": &r.recorded,
+		"FOLLOW": &unused, "LOG_INPUT": &r.logInput, "LOG_OUTPUT": &r.logOutput, "MAIL": &r.mail,
 	}
 	for before := ""; before != s.text; {
 		before = s.text

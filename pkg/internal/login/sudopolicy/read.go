@@ -1,10 +1,10 @@
 package sudopolicy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"slices"
@@ -32,11 +32,10 @@ type Source struct {
 type reader struct {
 	Source
 	*Policy
-	reading    []string // the file being read, after those that include it
-	sawDropIns bool
+	reading []string // the file being read, after those that include it
 }
 
-// Load reads /etc/sudoers, and then /etc/sudoers.d unless that has included it.
+// Load reads /etc/sudoers. If there is none, it reads /etc/sudoers.d, as the default file would.
 func Load(source Source) *Policy {
 	r := reader{Source: source, Policy: &Policy{group: source.Group, aliases: map[aliasName]alias{}}}
 	r.grantAll("#0")
@@ -46,14 +45,28 @@ func Load(source Source) *Policy {
 	if source.File != "" {
 		r.parse(source.File, source.Text)
 	} else {
-		r.include(mainFile, Origin{})
-		if !r.sawDropIns {
-			r.includeDirectory(dropIns)
-		}
+		r.readInstalled()
 	}
 	r.reviewAliases()
+	r.reviewOpaque()
 	r.reviewRules()
 	return r.Policy
+}
+
+func (r *reader) readInstalled() {
+	if _, err := fs.Stat(r.Root, mainFile[1:]); errors.Is(err, fs.ErrNotExist) {
+		r.includeDirectory(dropIns)
+		return
+	}
+	r.include(mainFile, Origin{})
+	entries, _ := fs.ReadDir(r.Root, dropIns[1:]) // only for a warning
+	for _, entry := range entries {
+		name := path.Join(dropIns, entry.Name())
+		isReported := slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.File == name || p.File == dropIns })
+		if !Skipped(entry.Name()) && !entry.IsDir() && !isReported && !slices.Contains(r.Files, name) {
+			r.report(NoEffect, Origin{File: name}, "sudo does not read it; %s needs the line @includedir %s", mainFile, dropIns)
+		}
+	}
 }
 
 func (r *reader) grantAll(subject string) {
@@ -67,7 +80,6 @@ func (r *reader) grantAll(subject string) {
 func Skipped(name string) bool { return strings.Contains(name, ".") || strings.HasSuffix(name, "~") }
 
 func (r *reader) includeDirectory(dir string) {
-	r.sawDropIns = r.sawDropIns || dir == dropIns
 	info, err := fs.Stat(r.Root, dir[1:])
 	if err == nil && !r.trusts(dir, info) {
 		return
@@ -147,9 +159,12 @@ func (r *reader) parse(name, text string) {
 	s := &scanner{text: text}
 	for line := 1; s.text != ""; {
 		start, at := s.text, Origin{name, line}
-		if err := r.entry(s, at); err != nil {
-			r.report(Invalid, at, "syntax error: %v", err)
+		s.badExpression = nil
+		err := r.entry(s, at)
+		if err != nil || s.badExpression != nil {
+			r.report(Invalid, at, "syntax error: %v", cmp.Or(err, s.badExpression))
 		}
+		r.hasOpaque = r.hasOpaque || s.sawOpaque
 		s.skipLine()
 		line += strings.Count(start[:len(start)-len(s.text)], "\n")
 	}
@@ -199,82 +214,4 @@ func (r *reader) includeLine(s *scanner, sign string, at Origin) (isInclude bool
 		r.include(path.Clean(name), at)
 	}
 	return true, nil
-}
-
-// reviewAliases reports those that are undefined, and those that contain themselves.
-func (r *reader) reviewAliases() {
-	check := func(at Origin, kind aliasKind, list ...member) {
-		for _, m := range list {
-			_, isDefined := r.aliases[aliasName{kind, m.name}]
-			isRepeat := len(r.Problems) > 0 && r.Problems[len(r.Problems)-1].Origin == at
-			if m.looksLikeAlias() && !isDefined && !isRepeat {
-				r.report(Doubtful, at, "%s %s is not defined", kind, m.name)
-			}
-		}
-	}
-	for _, rule := range r.rules {
-		check(rule.Origin, userAlias, rule.users...)
-		check(rule.Origin, hostAlias, rule.hosts...)
-		check(rule.Origin, commandAlias, rule.command)
-		if rule.runas != nil {
-			check(rule.Origin, runasAlias, slices.Concat(rule.runas.users, rule.runas.groups)...)
-		}
-	}
-	for _, line := range r.defaults {
-		check(line.Origin, line.kind, line.list...)
-	}
-	names := slices.SortedFunc(maps.Keys(r.aliases), func(a, b aliasName) int { return strings.Compare(a.name, b.name) })
-	for _, name := range names {
-		a := r.aliases[name]
-		check(a.Origin, name.kind, a.members...)
-		if r.contains(name, name.name, map[string]bool{}) {
-			r.report(Doubtful, a.Origin, "%s %s contains itself", name.kind, name.name)
-		}
-	}
-}
-
-func (r *reader) contains(outer aliasName, name string, seen map[string]bool) bool {
-	if seen[outer.name] {
-		return false
-	}
-	seen[outer.name] = true
-	return slices.ContainsFunc(r.aliases[outer].members, func(m member) bool {
-		return m.name == name || r.contains(aliasName{outer.kind, m.name}, name, seen)
-	})
-}
-
-// reviewRules reports the rules that grant here less than they do elsewhere.
-func (r *reader) reviewRules() {
-	mayBeExempt := slices.ContainsFunc(r.defaults, func(line defaultsLine) bool {
-		return slices.ContainsFunc(line.settings, func(s setting) bool { return s.name == "authenticate" && s.operator == "!" || s.name == "exempt_group" })
-	})
-	var reported Origin
-	for _, rule := range r.rules {
-		isForRoot := len(rule.users) == 1 && rule.users[0].name == "root"
-		restriction := rule.restriction(false, false)
-		switch {
-		case rule.command.negated || rule.Origin == reported:
-			continue
-		case restriction != "":
-			r.report(Refuses, rule.Origin, "not supported: %s; the commands of this sudo rule are refused", restriction)
-		case rule.password.or(!mayBeExempt) && !isForRoot:
-			r.report(Refuses, rule.Origin, "not supported: the sudo rule needs a password, and sudo asks for none; add NOPASSWD:")
-		case rule.recorded == on:
-			r.report(NoEffect, rule.Origin, "LOG_INPUT, LOG_OUTPUT and MAIL have no effect; the journal has each command")
-		default:
-			continue
-		}
-		reported = rule.Origin
-	}
-}
-
-// restriction names what a rule asks for that cannot be enforced, or is "".
-func (r rule) restriction(noexecByDefault, interceptByDefault bool) string {
-	switch {
-	case r.noexec.or(noexecByDefault):
-		return "NOEXEC"
-	case r.intercept.or(interceptByDefault):
-		return "INTERCEPT"
-	}
-	return r.unsupported
 }

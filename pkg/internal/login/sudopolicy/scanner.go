@@ -11,7 +11,11 @@ import (
 const wordEnds = " \t\n#>!=:,()\"\x00"
 
 // A scanner is the text that is left of a file.
-type scanner struct{ text string }
+type scanner struct {
+	text          string
+	sawOpaque     bool
+	badExpression error // of the current line
+}
 
 // skipBlanks also skips a backslash at the end of a line, which continues it.
 func (s *scanner) skipBlanks() {
@@ -164,8 +168,7 @@ func (s *scanner) expression() (string, error) {
 		case '$':
 			text := strings.ReplaceAll(s.text[:i+1], `\#`, "#")
 			s.text = s.text[i+1:]
-			_, err := compile(text)
-			return text, err
+			return text, nil
 		}
 	}
 	return "", errors.New("a regular expression does not end in $")

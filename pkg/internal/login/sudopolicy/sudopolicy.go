@@ -1,9 +1,9 @@
 // Package sudopolicy reads sudoers(5) and decides what it lets a user run. It is pure: files come
 // in as an fs.FS. The become service, visudo, the system bus and the provisioning checks use it.
 //
-// sudo asks for no password here, so a rule that wants one refuses. So does a rule with a
-// restriction that cannot be enforced, such as NOEXEC. The members of Source.Group need no
-// password, and Defaults for everybody that cannot be enforced do not take ALL from them.
+// sudo asks for no password here, so a rule that wants one refuses. Whatever is neither enforced nor
+// known to restrict nothing is reported, and refuses the commands that it may apply to. The members
+// of Source.Group need no password, and keep ALL in spite of such lines: see docs/adr/0083-sudoers-fails-closed.md.
 package sudopolicy
 
 import (
@@ -22,6 +22,7 @@ type Policy struct {
 	aliases  map[aliasName]alias
 	// unreadable is the error of a file that exists. It may restrict anybody.
 	unreadable error
+	hasOpaque  bool // some list has a member that is opaque
 }
 
 // A Severity says how bad a Problem is.
@@ -71,6 +72,7 @@ type member struct {
 	literal bool     // the name was quoted, so it is neither ALL nor an alias
 	args    string   // of a command; empty: any
 	digests []string // of a command, each as ALGORITHM:VALUE
+	opaque  string   // says why we cannot tell what it matches, as for a netgroup
 }
 
 type aliasKind string
@@ -102,7 +104,10 @@ type rule struct {
 	setenv       choice
 	noexec       choice
 	intercept    choice
-	recorded     choice // the last of LOG_INPUT, LOG_OUTPUT and MAIL, which are not carried out
+	logInput     choice
+	logOutput    choice
+	mail         choice
+	opaque       string // of a member of its lists, or of their aliases
 	unsupported  string // an option, such as CHROOT, that we cannot enforce
 	from, until  time.Time
 	startsLine   bool // in `sudo -l`
@@ -128,10 +133,12 @@ type defaultsLine struct {
 	kind     aliasKind // of the list
 	list     []member
 	settings []setting
+	opaque   string // as in a rule
 }
 
 type setting struct {
 	name     string
 	operator string // "", "!", "=", "+=" or "-="
 	value    string
+	support  support
 }
