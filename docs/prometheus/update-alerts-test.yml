@@ -70,3 +70,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: silent}
             exp_annotations: {summary: "silent has not checked for updates for a day"}
+
+  - name: an old release is reported although checks succeed
+    interval: 5m
+    input_series:
+      - {series: 'corebox_update_release_timestamp_seconds{instance="old"}', values: -5200000x30}
+      - {series: 'corebox_update_release_timestamp_seconds{instance="new"}', values: 0x30}
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: CoreboxReleaseOld
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: old}
+            exp_annotations: {summary: "old runs a release that is over 60 days old; check its pin, and that the publisher still builds releases"}

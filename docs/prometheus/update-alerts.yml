@@ -43,3 +43,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not checked for updates for a day"
+
+      # Debian has a fix for the kernel in most months. A job that only renews the metadata hides that no release has it.
+      - alert: CoreboxReleaseOld
+        expr: time() - corebox_update_release_timestamp_seconds > 60 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} runs a release that is over 60 days old; check its pin, and that the publisher still builds releases"

@@ -8,8 +8,10 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/metrics"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 func (b *board) metrics(w http.ResponseWriter, _ *http.Request) {
@@ -34,6 +36,9 @@ func (b *board) metrics(w http.ResponseWriter, _ *http.Request) {
 
 func (g gauges) write(m *metrics.Writer, now time.Time) {
 	m.Gauge("corebox_update_automatic", "Whether the node checks for updates by itself.", flag(g.automatic))
+	if !g.released.IsZero() {
+		m.Gauge("corebox_update_release_timestamp_seconds", "When the running version was first offered.", float64(g.released.Unix()))
+	}
 	var pending time.Duration
 	if !g.waits.started.IsZero() {
 		pending = now.Sub(g.waits.started)
@@ -47,6 +52,22 @@ func (g gauges) write(m *metrics.Writer, now time.Time) {
 		m.Begin("corebox_update_lock_age_seconds", "gauge", "Age of the reboot lock that this node holds, or of the oldest that it waits for.")
 		m.Value("corebox_update_lock_age_seconds", now.Sub(g.lock.Since).Seconds(), "holder", printable(g.lock.Name))
 	}
+}
+
+// releaseTime returns when a version was first offered on any channel, or the zero value. For one
+// that the repository no longer lists, it is the time of the next, which the version is older than.
+func releaseTime(m manifest.Manifest, version string) (first time.Time) {
+	for _, r := range m.Releases {
+		if esp.CompareVersions(r.Image.Version, version) < 0 {
+			continue
+		}
+		for _, rollout := range r.Channels {
+			if first.IsZero() || rollout.Start.Before(first) {
+				first = rollout.Start
+			}
+		}
+	}
+	return first
 }
 
 func flag(set bool) float64 {

@@ -10,13 +10,15 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+	"github.com/corebox-os/corebox/pkg/update/payload"
 )
 
 const alertsDir = "../../../docs/prometheus/"
 
 // allMetrics is the page of a node that waits for a lock.
 func allMetrics() string {
-	b := board{gauges: gauges{lock: lock.Holder{Name: "n1", Since: time.Now()}}}
+	b := board{gauges: gauges{lock: lock.Holder{Name: "n1", Since: time.Now()}, released: time.Now()}}
 	page := httptest.NewRecorder()
 	b.metrics(page, nil)
 	return page.Body.String()
@@ -34,6 +36,19 @@ func TestAlertsUseMetricsThatExist(t *testing.T) {
 	for _, name := range wanted {
 		if !regexp.MustCompile("\n" + regexp.QuoteMeta(name) + "[ {]").MatchString(page) {
 			t.Errorf("updated has no metric %s", name)
+		}
+	}
+}
+
+func TestReleaseTime(t *testing.T) {
+	offered := func(version string, beta, stable int64) manifest.Release {
+		channels := map[string]manifest.Rollout{"beta": {Start: time.Unix(beta, 0)}, "stable": {Start: time.Unix(stable, 0)}}
+		return manifest.Release{Image: payload.Image{Version: version}, Channels: channels}
+	}
+	m := manifest.Manifest{Releases: []manifest.Release{offered("2", 10, 20), offered("10", 30, 40)}}
+	for version, want := range map[string]time.Time{"1": time.Unix(10, 0), "2": time.Unix(10, 0), "10": time.Unix(30, 0), "11": {}} {
+		if got := releaseTime(m, version); !got.Equal(want) {
+			t.Errorf("%s was released on %v, want %v", version, got, want)
 		}
 	}
 }

@@ -33,6 +33,7 @@ type gauges struct {
 	waits     waits
 	lock      lock.Holder // zero if the node knows of none
 	automatic bool
+	released  time.Time // see releaseTime
 }
 
 func (b *board) readGauges() gauges {
@@ -49,6 +50,7 @@ func (a *agent) postGauges(step plan.Step) {
 	g := gauges{
 		waits: a.board.readGauges().waits.next(started, step.Cause, time.Now()),
 		lock:  a.oldestLock(), automatic: a.config.Automatic && a.config.Configured(),
+		released: releaseTime(a.source.manifest, a.slots.Running.Version),
 	}
 	a.board.mu.Lock()
 	defer a.board.mu.Unlock()
