@@ -23,13 +23,14 @@ func (r releaseCall) add() error {
 	}
 	ctx, stop := r.interruptible()
 	defer stop()
-	return r.publish(ctx, r.operands[0], schedule, r.flags.Bool("required"))
+	return r.publish(ctx, r.operands[0], release.AddOptions{Schedule: schedule})
 }
 
-func (r releaseCall) publish(ctx context.Context, slotDir string, schedule release.Schedule, required bool) error {
-	added, err := r.repo.Add(ctx, slotDir, release.AddOptions{
-		Schedule: schedule, Required: required, Deltas: r.flags.Int("deltas"), From: r.flags.StringSlice("from"),
-	})
+// publish completes the options from the command line.
+func (r releaseCall) publish(ctx context.Context, slotDir string, o release.AddOptions) error {
+	o.Required = o.Required || r.flags.Bool("required")
+	o.Deltas, o.From = r.flags.Int("deltas"), r.flags.StringSlice("from")
+	added, err := r.repo.Add(ctx, slotDir, o)
 	if err := r.showRelease(added.Image.Version, err); err != nil {
 		return err
 	}
@@ -104,6 +105,7 @@ func (r releaseCall) duration(name string) (time.Duration, error) {
 
 func (r releaseCall) schedule(channels []string) (s release.Schedule, err error) {
 	s = release.Schedule{Channels: channels, NewChannel: r.flags.Bool("new-channel"), AllowDevelopment: r.flags.Bool("allow-development")}
+	s.AllowDropping = r.flags.StringSlice("allow-dropping")
 	s.StartNow = r.flags.String("start") == "now"
 	if r.flags.IsSet("waves") {
 		if s.Waves, err = manifest.ParseWaves(r.flags.String("waves")); err != nil {

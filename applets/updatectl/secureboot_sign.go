@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,7 +58,7 @@ func (r releaseCall) signRelease() error {
 	r.repo.Log(fmt.Sprintf("signed %s as %q", original.Image.Version, keys.Name()))
 	// The disk comes second: deltas do not fit a node whose image differs from the published one.
 	if !r.flags.Bool("no-publish") {
-		if err := r.publish(ctx, slot.Dir, schedule, original.Required || r.flags.Bool("required")); err != nil {
+		if err := r.publishSigned(ctx, slot.Dir, schedule, original, published); err != nil {
 			return err
 		}
 	}
@@ -69,6 +70,42 @@ func (r releaseCall) signRelease() error {
 	}
 	r.printf("wrote %s\n", r.flags.String("disk"))
 	return nil
+}
+
+// publishSigned adds the signed copy of a release. It goes beside the unsigned one if the repository
+// has that, or has done so before, and otherwise takes its place.
+func (r releaseCall) publishSigned(ctx context.Context, slotDir string, schedule release.Schedule, original manifest.Release, published manifest.Manifest) error {
+	osRelease, err := readSection(slotDir, ".osrel")
+	if err != nil {
+		return err
+	}
+	platform, err := manifest.PlatformOf(osRelease)
+	if err != nil {
+		return err
+	}
+	signed, err := payload.Describe(slotDir)
+	if err != nil {
+		return err
+	}
+	unsigned, _ := published.For(platform).Find(original.Image.Version)
+	hasUnsigned := unsigned.Image == original.Image && unsigned.Image != signed
+	if hasUnsigned {
+		original = unsigned
+	}
+	if hasUnsigned && len(schedule.Channels) == 0 {
+		schedule.Channels = slices.Collect(maps.Keys(unsigned.Channels))
+	}
+	schedule.Source = original.Channels
+	beside := hasUnsigned || len(published.For(platform.Signed()).Releases) > 0
+	return r.publish(ctx, slotDir, release.AddOptions{Schedule: schedule, Required: original.Required, Beside: beside})
+}
+
+func readSection(slotDir, name string) ([]byte, error) {
+	image, err := os.ReadFile(filepath.Join(slotDir, "corebox.efi"))
+	if err != nil {
+		return nil, err
+	}
+	return uki.Read(bytes.NewReader(image), name)
 }
 
 // checkOutputs finds mistakes before the slow part, and returns what is published already.
@@ -89,7 +126,7 @@ func (r releaseCall) checkOutputs() (manifest.Manifest, error) {
 	if !r.flags.IsSet("disk") {
 		return none, cli.Usagef("cannot use --no-publish without --disk: nothing would be written")
 	}
-	for _, name := range []string{"channel", "deltas", "from", "required", "waves", "start", "new-channel"} {
+	for _, name := range []string{"channel", "deltas", "from", "required", "waves", "start", "new-channel", "allow-dropping"} {
 		if r.flags.IsSet(name) {
 			return none, cli.Usagef("cannot use --%s with --no-publish", name)
 		}
@@ -135,19 +172,22 @@ func (r releaseCall) obtain(ctx context.Context, dir string, published manifest.
 	platform := cmp.Or(r.repo.Platform, manifest.DefaultPlatform)
 	review := func(chosen manifest.Release, all manifest.Manifest) error {
 		r.repo.Log("downloading " + release.Name(platform, chosen.Image.Version))
-		return release.CheckRepublishes(published.For(platform), all, chosen.Image.Version)
+		return cmp.Or(
+			release.CheckRepublishes(published.For(platform), all, chosen.Image.Version),
+			release.CheckRepublishes(published.For(platform.Signed()), all, chosen.Image.Version),
+		)
 	}
-	original, err := release.Download(ctx, source, dir, release.DownloadOptions{Root: root, Platform: platform, Version: version, Review: review})
+	o := release.DownloadOptions{Root: root, Platform: platform, Version: version, Review: review}
+	if !r.flags.Bool("no-publish") {
+		o.Read = func(all manifest.Manifest) error { return r.repo.Follow(platform, all) }
+	}
+	original, err := release.Download(ctx, source, dir, o)
 	return dir, original, err
 }
 
 // checkProduction refuses an image that would give a root shell on every host with the keys.
 func (r releaseCall) checkProduction(slotDir string) error {
-	image, err := os.ReadFile(filepath.Join(slotDir, "corebox.efi"))
-	if err != nil {
-		return err
-	}
-	line, err := uki.Read(bytes.NewReader(image), ".cmdline")
+	line, err := readSection(slotDir, ".cmdline")
 	if err != nil {
 		return err
 	}

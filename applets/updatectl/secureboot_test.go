@@ -58,10 +58,16 @@ func TestSecureBootVerbs(t *testing.T) {
 	run("! secure-boot sign --root www/root.json download", "cannot")
 	run("secure-boot sign --channel stable --disk signed.raw --kernel-argument console=ttyS1,9600 download 1", `(?s)signed 1 as "corebox db .*wrote signed.raw`)
 	run("! secure-boot sign --channel stable download", "must install 2 first")
-	run("secure-boot sign --channel stable download 2", `2 \(required\)`)
+	run("! secure-boot sign --channel stable download 2", "lacks the kernel arguments console=ttyS1,9600")
+	run("secure-boot sign --channel stable --allow-dropping kernel-argument download 2", `2 \(required\)`)
 	run("secure-boot rotate --no-passphrase boot2", "db-transition.auth")
 	run("secure-boot sign --boot-keys boot2 --channel stable download", "signed 3")
 	run("release verify", "updates 2 to 3")
+	run("release pause"+upstream+"3", "paused")
+	run("secure-boot sign --channel stable download", "(?s)pausing 3 on stable.*signed 2")
+	run("secure-boot sign"+upstream+"download 1", "1 for x86-64/default-signed:\n  stable: every node now")
+	run("secure-boot sign"+upstream+"slot2", `2 \(required\).*default-signed`)
+	run("secure-boot sign"+upstream+"slot3", "3 for x86-64/default-signed:\n  stable: paused")
 
 	published, err := release.Download(t.Context(), "www", t.TempDir(), release.DownloadOptions{Version: "1"})
 	if err != nil {

@@ -139,23 +139,6 @@ func (f Firmware) judge(digest []byte, messages [][]byte) error {
 	return reason
 }
 
-// Signer returns the common name in a program's first valid signature, or "" if it has none.
-func Signer(r *io.SectionReader) string {
-	p, err := parseProgram(r)
-	if err != nil {
-		return ""
-	}
-	digest, _ := p.digest() // without it no signature is valid
-	messages, _ := p.signatures()
-	for _, message := range messages {
-		s, err := verifyMessage(message, digest)
-		if err == nil {
-			return s.signer.Subject.CommonName
-		}
-	}
-	return ""
-}
-
 // HasSignature reports whether a program carries a signature, valid or not.
 func HasSignature(r *io.SectionReader) bool {
 	p, err := parseProgram(r)

@@ -14,6 +14,8 @@ import (
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
+const extraList = "usr/share/corebox/extra"
+
 // extraFiles returns what the directory of extra files holds for the root: all but its lists.
 // The tree is empty if there is no such directory.
 func (b *builder) extraFiles() (*root.Tree, error) {
@@ -49,6 +51,7 @@ func (b *builder) addExtra(t *root.Tree) error {
 	if err != nil {
 		return err
 	}
+	list := ""
 	for _, name := range extra.Names() {
 		f, _ := extra.Get(name)
 		if err := checkExtraFile(t, name, f); err != nil {
@@ -61,6 +64,12 @@ func (b *builder) addExtra(t *root.Tree) error {
 		if !existingDirectory {
 			t.Put(name, f)
 		}
+		if !f.Mode.IsDir() {
+			list += name + "\n"
+		}
+	}
+	if list != "" { // so that the publisher is told of a later release that lacks them
+		t.Text(extraList, []byte(list))
 	}
 	return nil
 }
@@ -68,7 +77,7 @@ func (b *builder) addExtra(t *root.Tree) error {
 // checkExtraFile refuses what a node would not see, and what would break the image.
 func checkExtraFile(t *root.Tree, name string, f root.File) error {
 	mountPoints := []string{"dev", "efi", "media", "mnt", "proc", "run", "sys", "tmp", "var"}
-	identity := []string{"usr/bin/corebox", "usr/lib/os-release", "etc/os-release", "usr/share/corebox/manifest"}
+	identity := []string{"usr/bin/corebox", "usr/lib/os-release", "etc/os-release", "usr/share/corebox/manifest", extraList}
 	old, exists := t.Get(name)
 	switch {
 	case slices.Contains(mountPoints, name):

@@ -57,7 +57,8 @@ type agent struct {
 	source    source
 	exporter  exporter
 
-	platform    manifest.Platform
+	platform    manifest.Platform // whose releases it takes; see choosePlatform
+	bootSigned  bool              // the running kernel image is signed
 	zone        zone
 	withdrawals withdrawals
 	sentinelErr error

@@ -178,8 +178,8 @@ func (a *agent) releases(ctx context.Context, u *update, version string) (manife
 		if len(r.Payloads) == 0 {
 			continue
 		}
-		if platform != a.platform {
-			return manifest.Manifest{}, "", fmt.Errorf("cannot apply %s: it is for the platform %s, and this node is %s", u.Bundle, platform, a.platform)
+		if own := a.choosePlatform(whole); platform != own {
+			return manifest.Manifest{}, "", fmt.Errorf("cannot apply %s: it is for the platform %s, and this node is %s", u.Bundle, platform, own)
 		}
 		version = r.Image.Version
 	}

@@ -112,6 +112,40 @@ func TestNodeTakesOnlyItsOwnPlatform(t *testing.T) {
 	plain.do(control.Command{Verb: "apply", Value: "3"}, "no signed release")
 }
 
+func TestWhichNodesTakeSignedReleases(t *testing.T) {
+	w := newWorld(t)
+	plain, asks := w.node("plain", "UPDATES=off"), w.node("asks", "UPDATES=off\nSIGNED=yes")
+	signed, leaves := w.node("signed", "UPDATES=off"), w.node("leaves", "UPDATES=off\nSIGNED=no")
+	for _, n := range []*node{signed, leaves} {
+		n.write("proc/cmdline", "quiet corebox.signed --\n", 0o644)
+		n.boot("1")
+	}
+	sees := func(n *node, want string) {
+		t.Helper()
+		s, err := n.client.Do(t.Context(), control.Command{Verb: "check"})
+		must(t, err)
+		if got := s.Platform + " " + s.Available; got != want {
+			t.Errorf("the node sees %q, want %q", got, want)
+		}
+	}
+	w.publish("2")
+	sees(signed, "x86-64/default 2") // as in a repository that has only signed releases
+
+	w.sign(func() error {
+		o := stable()
+		o.Beside = true
+		_, err := w.repo.Add(t.Context(), payloadtest.Slot(t, "3", nil), o)
+		return err
+	})
+	sees(plain, "x86-64/default 2")
+	sees(leaves, "x86-64/default 2")
+	sees(signed, "x86-64/default-signed 3")
+	sees(asks, "x86-64/default-signed 3")
+	w.repo.Platform = manifest.DefaultPlatform
+	w.sign(func() error { return w.repo.Withdraw("3", "broken") })
+	sees(signed, "x86-64/default-signed ")
+}
+
 func TestStatusShowsTheChangesOfTheAvailableOrTheRunningRelease(t *testing.T) {
 	var a agent
 	a.slots.Running.Version = "2"

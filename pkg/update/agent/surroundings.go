@@ -7,8 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -19,8 +22,22 @@ func (a *agent) loadPlatform() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cannot find this node's platform: %w", err)
 	}
+	line, _ := os.ReadFile(a.hostPath("proc/cmdline")) // a test's root has none
+	a.bootSigned = slices.Contains(strings.Fields(string(line)), kargs.Signed)
 	a.platform, err = manifest.PlatformOf(text)
 	return err
+}
+
+// choosePlatform decides between the signed and the unsigned releases of a repository that has both.
+func (a *agent) choosePlatform(whole manifest.Manifest) manifest.Platform {
+	wanted := a.bootSigned
+	if a.config.Signed != "" {
+		wanted = a.config.Signed == "on"
+	}
+	if wanted && len(whole.For(a.platform.Signed()).Releases) > 0 {
+		return a.platform.Signed()
+	}
+	return a.platform.Unsigned()
 }
 
 // A zone is the node's time zone. time.Local would keep the one that the daemon started with.

@@ -41,6 +41,7 @@ func (a *agent) loadWithdrawals() error {
 // ownView returns the part of a verified manifest that is for this node's platform, with every
 // withdrawal that the node has ever seen. EVERY manifest passes through it.
 func (a *agent) ownView(whole manifest.Manifest) manifest.Manifest {
+	a.platform = a.choosePlatform(whole)
 	m := whole.For(a.platform)
 	a.withdrawals.known = a.withdrawals.known.Learn(m)
 	if err := a.storeWithdrawals(); err != nil {

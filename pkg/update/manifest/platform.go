@@ -61,6 +61,15 @@ func (p Platform) Flavor() string {
 	return flavor
 }
 
+// Signed is where a repository lists the releases of p that it also has with a signature for
+// Secure Boot. Nodes before 0.4.0 take it for another flavor, and ignore it.
+func (p Platform) Signed() Platform { return p.Unsigned() + signedSuffix }
+
+// Unsigned undoes Signed.
+func (p Platform) Unsigned() Platform { return Platform(strings.TrimSuffix(string(p), signedSuffix)) }
+
+const signedSuffix = "-signed"
+
 // For returns what a node of one platform may see: a manifest whose Releases are that
 // platform's, and which has no others. It shares their memory with m. Call it ONCE, on a
 // whole manifest: the result does not say which platform it is for.

@@ -24,6 +24,8 @@ type AddOptions struct {
 	// newest preceding release of each channel.
 	Deltas int
 	From   []string // further sources of deltas: versions, or slot directories
+	// Beside lists a release that is signed for Secure Boot under its platform's Signed name.
+	Beside bool
 }
 
 // Add publishes a slot directory as a release of the platform that its os-release names. Adding
@@ -37,12 +39,20 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 	if err := cmp.Or(manifest.ValidVersion(c.image.Version), o.validate(), checkFits(c)); err != nil {
 		return added, err
 	}
+	if o.Beside {
+		c.platform = c.platform.Signed()
+	}
 	// Mistakes are found and passphrases asked for before the slow part, which runs without
 	// the lock: a withdrawal must not wait for it.
 	w := workshop{repository: r, candidate: c}
 	err = r.locked(func(s *state) error {
 		if err := r.checkSchedule(&s.manifest, o.Schedule); err != nil {
 			return err
+		}
+		before, _ := s.manifest.For(c.platform).Find(c.image.Version)
+		before.Image = c.image
+		if r.Guarded {
+			w.steps = steps(s.manifest, listing{&before, c.platform, s.manifest.For(c.platform)}, o.Channels)
 		}
 		release, err := r.insert(&s.manifest, c, o)
 		if err != nil {
@@ -63,7 +73,7 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		return added, fmt.Errorf("cannot create a temporary directory: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(w.dir) }()
-	if err := w.build(ctx); err != nil {
+	if err := w.build(ctx, o.AllowDropping); err != nil {
 		return added, err
 	}
 	if again, err := payload.Describe(slotDir); err != nil || again != c.image {
@@ -82,6 +92,9 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 			return err
 		}
 		added = *release.Release
+		if lacksTwin(*m, c.platform, c.image.Version) {
+			r.logf("warning: nodes with Secure Boot get %s only after 'updatectl secure-boot sign' has added it too", c.name())
+		}
 		return ctx.Err()
 	})
 	return added, err
@@ -91,7 +104,7 @@ func (o AddOptions) validate() error {
 	if o.Deltas < 0 {
 		return errors.New("cannot create a negative number of deltas")
 	}
-	scheduled := len(o.Waves) > 0 || !o.Start.IsZero() || o.StartNow || o.NewChannel
+	scheduled := o.timed() || o.NewChannel
 	if scheduled && len(o.Channels) == 0 {
 		return errors.New("cannot schedule a rollout without a channel")
 	}
@@ -118,10 +131,10 @@ func (r *Repository) insert(m *manifest.Manifest, c candidate, o AddOptions) (li
 		return listing{}, err
 	}
 	release := found[0]
-	m.Pruned = slices.DeleteFunc(m.Pruned, func(p manifest.Pruned) bool { return p.RootHash == c.image.RootHash })
+	m.Pruned = slices.DeleteFunc(m.Pruned, func(p manifest.Pruned) bool { return p.Platform == c.platform && p.RootHash == c.image.RootHash })
 	release.Development = c.development
 	release.Required = release.Required || o.Required
-	if len(o.Waves) == 0 && o.Start.IsZero() && !o.StartNow { // adding again must not open a staged rollout to all
+	if !o.timed() { // adding again must not open a staged rollout to all
 		o.Channels = slices.DeleteFunc(slices.Clone(o.Channels), func(name string) bool { _, ok := release.Channels[name]; return ok })
 	}
 	if err := r.promote(release, o.Schedule); err != nil {
@@ -154,9 +167,13 @@ func checkUnique(m *manifest.Manifest, c candidate) error {
 	if published {
 		return nil
 	}
-	for _, other := range m.All() {
+	for platform, other := range m.All() {
 		// Partitions are found by their root hash, so two slots cannot share one.
-		if other.Image.RootHash == c.image.RootHash {
+		twin := platform != c.platform && platform.Unsigned() == c.platform.Unsigned() && other.Image.Version == version
+		if twin && other.Image.RootHash != c.image.RootHash {
+			return fmt.Errorf("cannot add %s: %s has another root; sign the image that is published", c.name(), Name(platform, version))
+		}
+		if !twin && other.Image.RootHash == c.image.RootHash {
 			return fmt.Errorf("cannot add %s: another release has the same root hash", c.name())
 		}
 		if other.Image.Version == version && other.Withdrawn != "" {

@@ -67,7 +67,7 @@ func (r *Repository) findBundled(s *state, version string) (listing, error) {
 		return listing{}, err
 	}
 	release := found[0]
-	if len(found) > 1 && release.platform != manifest.DefaultPlatform {
+	if len(found) > 1 && release.platform != cmp.Or(r.Platform, manifest.DefaultPlatform) {
 		return listing{}, fmt.Errorf("cannot bundle %s for several platforms at once: choose one with --platform", version)
 	}
 	for channel, rollout := range release.Channels {

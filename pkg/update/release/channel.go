@@ -1,6 +1,8 @@
 package release
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,11 +29,22 @@ type Schedule struct {
 
 	StartNow         bool // the zero Start is a choice and not an omission
 	AllowDevelopment bool // in a Guarded repository
+	// AllowDropping names what a release in a Guarded repository may lack although the one before it
+	// on a channel has it: signature, signer, kernel-argument, extra or repository.
+	AllowDropping []string
+	// Source has the rollouts of the release that this one is a copy of. It keeps their pauses
+	// and, unless a start or waves are given, their schedules.
+	Source map[string]manifest.Rollout
 }
 
 // Promote offers a release on channels, or replaces its schedule there. A paused rollout
 // stays paused. In a Guarded repository, so does a paused release on a further channel.
 func (r *Repository) Promote(version string, s Schedule) error {
+	if r.Guarded {
+		if err := r.checkPromotion(context.Background(), version, s); err != nil {
+			return err
+		}
+	}
 	return r.edit(func(m *manifest.Manifest) error {
 		found, err := findOffered(m, r.Platform, version)
 		if err != nil {
@@ -64,7 +77,7 @@ func (r *Repository) checkSchedule(m *manifest.Manifest, s Schedule) error {
 		}
 	}
 	if r.Guarded {
-		return s.checkIntent(r.now())
+		return cmp.Or(s.checkDroppable(), s.checkIntent(r.now()))
 	}
 	return nil
 }
@@ -89,13 +102,25 @@ func (r *Repository) promote(release listing, s Schedule) error {
 			old.Paused = true
 			r.logf("warning: %s is paused on %s, so it starts paused on %s too; 'updatectl release resume %s %[3]s' opens it there", release.name(), pausedOn, channel, release.Image.Version)
 		}
+		if !replaces && pausedFor(s.Source, channel) {
+			old.Paused = true
+			r.logf("warning: %s is paused in its source, so it starts paused on %s; 'updatectl release resume %s' opens it", release.name(), channel, release.Image.Version)
+		}
 		if release.Channels == nil {
 			release.Channels = map[string]manifest.Rollout{}
+		}
+		original, copies := s.Source[channel]
+		if copies && !replaces && !s.timed() && original.Paused == old.Paused {
+			release.Channels[channel] = original
+			continue
 		}
 		release.Channels[channel] = s.rollout(old, replaces, now)
 	}
 	return nil
 }
+
+// timed reports whether a schedule has a start or waves of its own.
+func (s Schedule) timed() bool { return len(s.Waves) > 0 || !s.Start.IsZero() || s.StartNow }
 
 // pausedChannel returns the first channel whose rollout is paused, or "".
 func pausedChannel(rollouts map[string]manifest.Rollout) string {

@@ -22,6 +22,8 @@ type DownloadOptions struct {
 	Root     []byte            // the trusted root; nil for a directory's own first one
 	Platform manifest.Platform // "" for the default one
 	Version  string            // "" for the newest that has reached every node of the channel stable
+	// Read is called with the releases of the platform before one is chosen. It is optional.
+	Read func(all manifest.Manifest) error
 	// Review is called before the download, with the release and all of its platform. It is optional.
 	Review func(release manifest.Release, all manifest.Manifest) error
 }
@@ -39,7 +41,12 @@ func Download(ctx context.Context, location, slotDir string, o DownloadOptions) 
 		return manifest.Release{}, err
 	}
 	platform := cmp.Or(o.Platform, manifest.DefaultPlatform)
-	version := cmp.Or(o.Version, newestStable(m.For(platform), time.Now()))
+	if o.Read != nil {
+		if err := o.Read(m.For(platform)); err != nil {
+			return manifest.Release{}, err
+		}
+	}
+	version := cmp.Or(o.Version, newestStable(m.For(platform), time.Now()).Image.Version)
 	if version == "" {
 		return manifest.Release{}, fmt.Errorf("cannot choose a release: none for %s has reached every node of the channel stable; name a version", platform)
 	}
@@ -62,14 +69,15 @@ func Download(ctx context.Context, location, slotDir string, o DownloadOptions) 
 	return release, payload.Extract(ctx, file, full.Info, release.Image, slotDir)
 }
 
-func newestStable(m manifest.Manifest, now time.Time) string {
+// newestStable returns the zero value if no release is open to every node of stable.
+func newestStable(m manifest.Manifest, now time.Time) manifest.Release {
 	for _, r := range slices.Backward(m.Releases) {
 		rollout, offered := r.Channels["stable"]
-		if offered && r.Withdrawn == "" && rollout.Percent(now) >= 100 {
-			return r.Image.Version
+		if offered && r.Withdrawn == "" && !rollout.Paused && rollout.Percent(now) >= 100 {
+			return r
 		}
 	}
-	return ""
+	return manifest.Release{}
 }
 
 func savePayload(ctx context.Context, client *fetch.Client, p manifest.Payload, file string) error {

@@ -3,6 +3,8 @@ package release
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -42,6 +44,15 @@ func (s Schedule) checkReplaces(old manifest.Rollout, now time.Time) error {
 		return fmt.Errorf("--start alone would drop its waves; repeat them with --waves %s, or open it to every node with --waves 100%%", manifest.FormatWaves(old.Waves))
 	case setsWaves && !setsStart && old.Start.After(now):
 		return fmt.Errorf("--waves alone would start it now; add --start %s, or --start now", old.Start.Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (s Schedule) checkDroppable() error {
+	for _, name := range s.AllowDropping {
+		if !slices.Contains(droppable(), name) {
+			return fmt.Errorf("cannot allow dropping %q: name one of %s", name, strings.Join(droppable(), ", "))
+		}
 	}
 	return nil
 }

@@ -25,11 +25,12 @@ func Name(platform manifest.Platform, version string) string {
 	return fmt.Sprintf("%s for %s", version, platform)
 }
 
-// find returns a version's release for one platform or, for "", for each that has it.
+// find returns a version's release for one platform, and then its signed twin, or for "" the
+// release of each platform that has it.
 func find(m *manifest.Manifest, only manifest.Platform, version string) ([]listing, error) {
 	var found []listing
 	for platform, release := range m.All() {
-		selected := only == "" || only == platform
+		selected := only == "" || only == platform || only == platform.Unsigned()
 		if selected && release.Image.Version == version {
 			found = append(found, listing{Release: release, platform: platform, siblings: m.For(platform)})
 		}

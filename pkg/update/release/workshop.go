@@ -22,6 +22,7 @@ type workshop struct {
 	candidate  candidate
 	dir        string
 
+	steps    []step
 	origins  []origin
 	previous origin // what the changes are relative to; zero if none are to be recorded
 
@@ -104,7 +105,7 @@ func (w *workshop) namedOrigin(available manifest.Manifest, name string) (origin
 		if err != nil {
 			return origin{}, fmt.Errorf("cannot find a release or slot directory %q: %w", name, err)
 		}
-		if source.platform != w.candidate.platform {
+		if source.platform != w.candidate.platform.Unsigned() {
 			return origin{}, fmt.Errorf("cannot create a delta from %s: it is for %s, and no node changes to %s", name, source.platform, w.candidate.platform)
 		}
 		from = origin{image: source.image, dir: name}
@@ -115,10 +116,13 @@ func (w *workshop) namedOrigin(available manifest.Manifest, name string) (origin
 	return from, nil
 }
 
-func (w *workshop) build(ctx context.Context) error {
+func (w *workshop) build(ctx context.Context, allowDropping []string) error {
 	// A security fix must not wait for this record, so a failure is only reported.
 	if err := w.findChanges(ctx); err != nil && ctx.Err() == nil {
 		w.repository.logf("warning: cannot record the changes since %s: %v", w.previous.image.Version, err)
+	}
+	if err := w.checkSteps(ctx, origin{image: w.candidate.image, dir: w.candidate.dir}, w.steps, allowDropping); err != nil {
+		return err
 	}
 	for _, from := range w.origins {
 		if from.image == w.previous.image && from.dir == "" {

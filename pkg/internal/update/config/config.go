@@ -32,6 +32,7 @@ type Config struct {
 	Repositories []string // mirrors of one repository
 	TrustedRoot  string   // path of a TUF root.json; "" if there is none
 	Channel, Pin string
+	Signed       string // "on" or "off"; "" for as the running version
 	Interval     time.Duration
 	Position     float64 // in the waves, [0,1); negative to derive it from the machine ID
 

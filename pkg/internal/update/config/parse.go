@@ -103,6 +103,7 @@ func (c *Config) keys() map[string]setter {
 		"UPDATES":         field(&c.Automatic, d.Automatic, boolean),
 		"REPOSITORY":      field(&c.Repositories, nil, list(web)),
 		"CHANNEL":         field(&c.Channel, d.Channel, func(v string) (string, error) { return v, manifest.ValidChannel(v) }),
+		"SIGNED":          field(&c.Signed, "", onOrOff),
 		"PIN":             field(&c.Pin, "", func(v string) (string, error) { return v, manifest.ValidVersion(v) }),
 		"CHECK_INTERVAL":  field(&c.Interval, d.Interval, duration(time.Second, 30*24*time.Hour)),
 		"WAVE_POSITION":   field(&c.Position, d.Position, position),
@@ -153,6 +154,14 @@ func boolean(v string) (bool, error) {
 		return false, nil
 	}
 	return false, fmt.Errorf("%q is neither on nor off", v)
+}
+
+func onOrOff(v string) (string, error) {
+	on, err := boolean(v)
+	if on {
+		return "on", err
+	}
+	return "off", err
 }
 
 func strategy(v string) (Strategy, error) {
