@@ -1,7 +1,10 @@
 package local
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,24 +28,62 @@ const minRedacted = 6
 
 // SecretRedactor returns what replaces this node's secrets in a text that a program may have
 // printed them into. It looks for each line of a value, because logs split values into lines,
-// and also for the form that it has between quotes.
+// and for what a program gets of a KEY=VALUE line.
 func (r Root) SecretRedactor() *strings.Replacer {
 	var lines []string
 	entries, _ := os.ReadDir(r.Path(SecretsDir)) // it is missing until a secret arrives
 	for _, entry := range entries {
 		value, _ := os.ReadFile(filepath.Join(r.Path(SecretsDir), entry.Name())) // it may just have been deleted
 		for line := range strings.Lines(string(value)) {
-			line = strings.TrimSpace(line)
-			if len(line) >= minRedacted {
-				quoted := strconv.Quote(line)
-				lines = append(lines, line, quoted[1:len(quoted)-1])
+			for _, part := range secretParts(line) {
+				if len(part) >= minRedacted {
+					lines = append(lines, spellings(part)...)
+				}
 			}
 		}
 	}
-	slices.SortFunc(lines, func(a, b string) int { return len(b) - len(a) }) // one may begin with another
+	slices.SortFunc(lines, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) }) // one may begin with another
 	var pairs []string
-	for _, line := range lines {
+	for _, line := range slices.Compact(lines) {
 		pairs = append(pairs, line, "[redacted]")
 	}
 	return strings.NewReplacer(pairs...)
+}
+
+// secretParts returns a line, and the parts of it that a program may see alone. systemd, Compose
+// and `--env-file` each read quotes and comments in their own way, so it returns every reading.
+func secretParts(line string) []string {
+	line = strings.TrimSpace(line)
+	parts := []string{line, unquoted(line)} // a quoted value may have begun on an earlier line
+	if _, value, assigns := strings.Cut(line, "="); assigns {
+		value = strings.TrimSpace(value)
+		uncommented, _, _ := strings.Cut(value, " #")
+		parts = append(parts, unquoted(value), unquoted(uncommented))
+	}
+	for _, part := range parts {
+		address, err := url.Parse(part)
+		if err == nil {
+			password, _ := address.User.Password()
+			parts = append(parts, password)
+		}
+		parts = append(parts, unescaped(part))
+	}
+	return parts
+}
+
+func unquoted(text string) string {
+	return strings.Trim(strings.TrimSpace(strings.TrimSuffix(text, `\`)), `"'`)
+}
+
+// unescaped takes the backslashes out that protect a character in an environment file.
+func unescaped(text string) string {
+	return strings.NewReplacer(`\\`, `\`, `\`, ``).Replace(text)
+}
+
+// spellings returns a text, and what it is between quotes, in JSON and in a URL.
+func spellings(text string) []string {
+	quoted := strconv.Quote(text)
+	inJSON, _ := json.Marshal(text) // a string always encodes
+	inURL := strings.TrimPrefix(url.UserPassword("", text).String(), ":")
+	return []string{text, quoted[1 : len(quoted)-1], string(inJSON[1 : len(inJSON)-1]), inURL, url.QueryEscape(text)}
 }
