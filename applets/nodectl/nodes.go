@@ -106,6 +106,9 @@ func nodeNotes(n overview.Node) (notes []string) {
 			notes = append(notes, n.Drain+" for its "+by)
 		}
 	}
+	if n.Lost && n.Status == nil {
+		notes = append(notes, "its replica was lost before a restore; a new node may take its name or address, or 'nodectl remove' it")
+	}
 	if n.Leaving {
 		notes = append(notes, "its removal is unfinished; repeat 'nodectl remove'")
 	}

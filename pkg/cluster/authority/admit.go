@@ -125,7 +125,7 @@ func (e *enrollment) replaceLost() {
 	r := e.request
 	e.entries = slices.DeleteFunc(e.entries, func(other registry.Entry) bool {
 		inTheWay := other.Name == r.Name || other.Address == r.Address || other.MachineID == r.MachineID
-		if !inTheWay || e.s.settings.Reserved[other.Name] != registry.Lost {
+		if !inTheWay || !e.s.lost(other.Node) {
 			return false
 		}
 		if other.Name == r.Name { // a transaction cannot both delete and write a key

@@ -26,10 +26,15 @@ type Authority struct {
 	// Own returns what the replica that runs this has on its disk. If it is set, Enroll and Remind
 	// first bring a restored store up to date with that.
 	Own func() (Testimony, error)
+
+	// restartTime is how long a node must be without a status to count as down, where that locks it out.
+	restartTime time.Duration
 }
 
 // New returns the authority of a store.
-func New(store *clientv3.Client) Authority { return Authority{Store: store, Now: time.Now} }
+func New(store *clientv3.Client) Authority {
+	return Authority{Store: store, Now: time.Now, restartTime: 30 * time.Second}
+}
 
 // A snapshot is what every decision depends on.
 type snapshot struct {

@@ -140,7 +140,7 @@ func (a Authority) evict(s *snapshot, c *change, n registry.Node) {
 // dismiss is evict for a node whose record is about to be overwritten.
 func (a Authority) dismiss(s *snapshot, n registry.Node) {
 	until := a.Now().Add(s.settings.CertLifetime)
-	if n.Replica || s.settings.Reserved[n.Name] == registry.Lost {
+	if n.Replica || s.lost(n) {
 		until = time.Time{} // it renews its own certificates
 	}
 	for _, id := range append([]string{n.ID}, n.FormerIDs...) {

@@ -78,7 +78,7 @@ func (e *enrollment) place(ctx context.Context) error {
 	if e.known() && n.Address != r.Address {
 		n.Moves++
 	}
-	n.Address, n.DownSince = r.Address, time.Time{}
+	n.Address, n.DownSince, n.Lost = r.Address, time.Time{}, false
 	n.SecondAddress = r.second()
 
 	promoted := !r.Replica && settings.HasSeatFor(*n)

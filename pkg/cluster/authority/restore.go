@@ -213,7 +213,7 @@ func (a Authority) TakeOver(ctx context.Context, heir registry.Node, known Testi
 
 // succeed decides what becomes of a node of the old store.
 func (a Authority) succeed(s *snapshot, c *change, n, heir registry.Node) {
-	wasReplica := n.Replica || s.settings.Reserved[n.Name] == registry.Lost
+	wasReplica := n.Replica || s.lost(n)
 	switch {
 	case n.ID == heir.ID:
 	case n.Name == heir.Name:
@@ -226,9 +226,14 @@ func (a Authority) succeed(s *snapshot, c *change, n, heir registry.Node) {
 		if !beingDemoted {
 			s.reserve(n.Name, registry.Lost)
 		}
-		n.Replica = false
+		n.Replica, n.Lost = false, true
 		put(c, layout.Nodes+n.Name, n)
 	}
+}
+
+// lost also knows the records of 0.3.0, which have only the reservation.
+func (s *snapshot) lost(n registry.Node) bool {
+	return n.Lost || s.settings.Reserved[n.Name] == registry.Lost
 }
 
 func (s *snapshot) reserve(name string, why registry.Reservation) {

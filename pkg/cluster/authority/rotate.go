@@ -3,6 +3,7 @@ package authority
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,8 +56,8 @@ func (s *snapshot) retire() {
 }
 
 // Rekey ends all tokens, has the running nodes replace their keys, and waits for them. It returns
-// the names of the nodes that are down. A Rotate with retire then locks those out, and with them
-// every earlier copy of any node's disk (docs/adr/0046-leaked-disks.md).
+// the names of the nodes that have stayed down for 30 s. A Rotate with retire then locks those out,
+// and with them every earlier copy of any node's disk (docs/adr/0046-leaked-disks.md).
 func (a Authority) Rekey(ctx context.Context) (down []string, err error) {
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {
 		a.advance(s)
@@ -69,13 +70,17 @@ func (a Authority) Rekey(ctx context.Context) (down []string, err error) {
 		return nil, err
 	}
 	var p progress
+	var restarting []string
+	absent := absences{}
 	err = a.await(ctx, func(ctx context.Context, entries []registry.Entry) bool {
 		members, err := a.Store.MemberList(ctx)
 		if err != nil {
 			return false
 		}
 		p = rekeyProgress(entries, members, s.trust.Rekey)
-		return len(p.behind) == 0 && p.quorum
+		recent := absent.observe(entries, time.Now(), a.restartTime)
+		restarting = slices.DeleteFunc(recent, func(name string) bool { return !slices.Contains(p.down, name) })
+		return len(p.behind) == 0 && len(restarting) == 0 && p.quorum
 	})
 	switch {
 	case err == nil:
@@ -83,6 +88,9 @@ func (a Authority) Rekey(ctx context.Context) (down []string, err error) {
 	case len(p.behind) > 0:
 		return nil, fmt.Errorf("the CA is unchanged, because these running nodes have not replaced their keys: %s; "+
 			"update them if they run 0.2.0, or remove them", strings.Join(p.behind, " "))
+	case len(restarting) > 0 && p.quorum:
+		return nil, fmt.Errorf("the CA is unchanged, because these nodes have been down for less than %v, and may be restarting: %s; "+
+			"use a longer --timeout", a.restartTime, strings.Join(restarting, " "))
 	case len(p.down) > 0:
 		return nil, fmt.Errorf("the CA is unchanged, because the store would have no quorum without these nodes, which are down: %s", strings.Join(p.down, " "))
 	}

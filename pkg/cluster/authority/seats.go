@@ -80,9 +80,17 @@ func (a Authority) Promote(ctx context.Context, name string) error {
 
 // Demote makes a node a watcher for good, and reports whether it had a replica; call Avoid first.
 // If all replicas were taken it lowers their number, so that no other node gets the CA's key in
-// passing. An interrupted demotion is finished by repeating it.
+// passing. It waits until a running node has followed. An interrupted demotion is finished by repeating it.
 func (a Authority) Demote(ctx context.Context, name string) (hadReplica bool, err error) {
-	return a.demote(ctx, target{name: name})
+	live, err := a.Store.Get(ctx, layout.Live+name)
+	if err != nil {
+		return false, err
+	}
+	hadReplica, err = a.demote(ctx, target{name: name})
+	if err != nil || !hadReplica || len(live.Kvs) == 0 {
+		return hadReplica, err
+	}
+	return true, a.awaitWatcher(ctx, name)
 }
 
 func (a Authority) demote(ctx context.Context, t target) (hadReplica bool, err error) {

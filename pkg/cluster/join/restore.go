@@ -199,7 +199,7 @@ func (h Host) inheritAsNew(s local.State, old oldCluster, o Options) (_ local.St
 	s.Interface = own.link
 	name := cmp.Or(o.Name, h.defaultName())
 	predecessor, taken := old.nodes[name]
-	if taken && !predecessor.Replica && old.settings.Reserved[name] != registry.Lost {
+	if taken && !predecessor.Replica && !predecessor.Lost && old.settings.Reserved[name] != registry.Lost {
 		return s, g, fmt.Errorf("the name %s is that of a watcher, which may have survived: choose another with --name", name)
 	}
 	key, err := h.key()

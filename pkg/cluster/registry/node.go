@@ -26,6 +26,10 @@ type Node struct {
 	WatchOnly bool `json:"watchOnly,omitempty"` // it never gets a replica
 	Leaving   bool `json:"leaving,omitempty"`   // its removal has begun
 
+	// Lost says that it had a replica before a restore, and has not returned. Unlike the Reservation
+	// of that name, it stays when another node gets the seat.
+	Lost bool `json:"lost,omitempty"`
+
 	// Granted are those of Labels that an operator chose, and not the node when it joined.
 	// Only they earn it a secret.
 	Granted Labels `json:"granted,omitempty"`
