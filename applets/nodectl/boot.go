@@ -17,6 +17,7 @@ func checkHealth(c *cli.Call, wait time.Duration, format string) error {
 	if err != nil {
 		c.Warn(err)
 	}
+	checks = append(checks, clockCheck()...)
 	var failures []health.Failure
 	if wait > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), wait)

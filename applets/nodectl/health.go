@@ -2,8 +2,10 @@ package nodectl
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/health"
 )
 
@@ -25,4 +27,15 @@ func printHealth(c *cli.Call, checks []health.Check, failures []health.Failure) 
 		results = append(results, checkResult{Name: check.Name, Passed: messages[check.Name] == nil, Errors: messages[check.Name]})
 	}
 	return json.NewEncoder(c.Out).Encode(results)
+}
+
+// clockCheck repeats what noded has found by comparing the replicas' clocks. No version or config
+// is to blame for that.
+func clockCheck() []health.Check {
+	root := local.FindRoot()
+	if state, err := root.State(); err != nil || !state.Node.Replica {
+		return nil
+	}
+	quoted := "'" + strings.ReplaceAll(root.Path(local.ClockFile), "'", `'\''`) + "'"
+	return []health.Check{{Name: "clock", Commands: []string{"! cat " + quoted + " 2>/dev/null"}, Advisory: true}}
 }

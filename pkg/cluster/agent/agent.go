@@ -136,7 +136,7 @@ func (a *agent) enter(ctx context.Context) error {
 	}
 }
 
-// serve runs a member until its address or its part in the cluster changes.
+// serve runs a member until its address changes or it is expelled.
 func (a *agent) serve(ctx context.Context, s local.State) error {
 	env := &Env{
 		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Access: a.Root.Access(local.NodeFile), Log: a.Log,
@@ -152,20 +152,47 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		return err
 	}
 	defer func() { _ = env.link.Close() }() // nothing uses it any more
-	k := &keeper{agent: a, env: env, stored: newCell[*stored](nil)}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	for _, c := range components() {
-		running.Go(func() { supervise(ctx, env, c) })
-	}
-	running.Go(func() { supervise(ctx, env, component{"watch", k.follow}) })
+	running.Go(func() { supervise(ctx, env, component{"discovery", runDiscovery}) })
 	running.Go(func() { env.link.Run(ctx) })
 	running.Go(func() { a.stayLive(ctx, env) })
 	running.Go(func() { a.reportPhase(ctx, env) })
+	for {
+		a.servePart(ctx, env)
+		now, err := a.Root.State()
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil || endsLink(s, now) || a.Founding() {
+			return nil
+		}
+		env.node.set(now.Node)
+		env.state.set(now)
+		env.link.SetOwn(env.ownReplica())
+	}
+}
+
+// servePart runs the components as those of a replica or of a watcher, until that changes. The
+// lease and service discovery go on meanwhile, so the node stays up and its DNS keeps responding.
+func (a *agent) servePart(ctx context.Context, lasting *Env) {
+	env := *lasting
+	env.topics = new(sync.Map)
+	k := &keeper{agent: a, env: &env, stored: newCell[*stored](nil)}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for _, c := range append(components(), component{"watch", k.follow}) {
+		running.Go(func() { supervise(ctx, &env, c) })
+	}
 	k.run(ctx)
-	return nil
+	cancel()
+	running.Wait()
+	for topic := range env.topics.Range {
+		lasting.Report(topic.(string), nil)
+	}
+	env.observe(func(o *registry.Observations) { o.Unreachable, o.Backup = nil, registry.Backup{} })
 }
 
 // An absence is why the node has no session.

@@ -10,7 +10,8 @@ import (
 )
 
 // A component runs until its context ends. If it returns earlier, it is started again. It is
-// also started while the store is unreachable, and restarted when the node's address changes.
+// also started while the store is unreachable, and restarted when the node's address or its part
+// in the store changes.
 type component struct {
 	name string
 	run  func(context.Context, *Env) error
@@ -20,7 +21,7 @@ func components() []component {
 	return []component{
 		// One line each, sorted by name.
 		{"address", runAddress},
-		{"discovery", runDiscovery},
+		{"clock", onReplica(runClock)},
 		{"docker", runDocker},
 		{"enroll", runEnroll},
 		{"escrow", runEscrow},
@@ -36,6 +37,7 @@ func components() []component {
 		{"store status", onReplica(runStoreStatus)},
 		{"updates", runUpdates},
 		{"upkeep", onReplica(runUpkeep)},
+		{"workloads", runWorkloads},
 	}
 }
 

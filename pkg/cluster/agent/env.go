@@ -39,6 +39,7 @@ type Env struct {
 	absent   *cell[absence]
 	callers  *cell[[]netip.Addr] // see awaitCalls
 	rereads  chan chan<- error   // see applySettings
+	topics   *sync.Map           // if not nil, it collects those of Report
 
 	observations *cell[registry.Observations]
 	secrets      *cell[map[string]bool] // see registry.Status
@@ -86,6 +87,9 @@ func (e *Env) Connected() bool {
 
 // Report shows a problem in `nodectl nodes`, until it is called with the same topic and nil.
 func (e *Env) Report(topic string, problem error) {
+	if e.topics != nil {
+		e.topics.Store(topic, nil)
+	}
 	e.problems.update(func(old map[string]string) map[string]string {
 		now := map[string]string{}
 		maps.Copy(now, old)

@@ -21,15 +21,21 @@ func (e *Env) connect() error {
 		state, _ := e.state.get()
 		return state.HeartbeatOrDefault()
 	}}
-	if node, _ := e.Node(); node.Replica {
-		config.Own = netip.MustParseAddrPort(local.Loopback)
-	}
+	config.Own = e.ownReplica()
 	link, err := uplink.New(config)
 	if err != nil {
 		return err
 	}
 	e.link, e.Store = link, link.Store
 	return nil
+}
+
+// ownReplica returns the zero value on a watcher.
+func (e *Env) ownReplica() netip.AddrPort {
+	if node, _ := e.Node(); node.Replica {
+		return netip.MustParseAddrPort(local.Loopback)
+	}
+	return netip.AddrPort{}
 }
 
 func (e *Env) otherReplicas() (others []netip.AddrPort) {

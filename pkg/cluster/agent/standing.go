@@ -40,9 +40,12 @@ func sameNode(a, b registry.Node) bool {
 
 // startsAnew reports whether the components, which were started for one state, are wrong for another.
 func startsAnew(started, now local.State) bool {
-	moved := now.Node.Address != started.Node.Address
-	otherPart := now.Node.Replica != started.Node.Replica
-	return moved || otherPart || now.Expelled != ""
+	return now.Node.Replica != started.Node.Replica || endsLink(started, now)
+}
+
+// endsLink reports whether the link to the store and service discovery are wrong too.
+func endsLink(started, now local.State) bool {
+	return now.Node.Address != started.Node.Address || now.Expelled != ""
 }
 
 // A standing is what the keeper knows about its node at one moment.

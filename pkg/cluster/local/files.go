@@ -41,3 +41,6 @@ const (
 	ApplicationFile = Dir + "/application.pem"
 	NoStoreFile     = Dir + "/no-kvd"
 )
+
+// ClockFile says how a replica's clock differs from the others'. It exists only while it does.
+const ClockFile = "/run/corebox/clock-problem"

@@ -34,6 +34,15 @@ func InUse(root local.Root) bool {
 	return exists(Marker) || exists(database) || exists(config) // the last two as in boxd.path
 }
 
+// Runs reports whether boxd runs now.
+func Runs(root local.Root) bool {
+	if _, err := os.Stat(root.Path("/run/systemd/system")); err != nil {
+		return InUse(root)
+	}
+	_, err := os.Stat(root.Path(Marker))
+	return err == nil
+}
+
 // Client returns a client, which connects at its first call. The caller closes it.
 func Client(root local.Root) (*client.Client, error) {
 	return client.New(client.WithHost("unix://"+root.Path(Socket)), client.WithAPIVersion(apiVersion))

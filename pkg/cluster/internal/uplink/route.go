@@ -30,8 +30,33 @@ func (l *Link) current() route {
 	return l.route
 }
 
+// ownReplica is Config.Own, or what SetOwn has made of it.
+type ownReplica struct {
+	address netip.AddrPort
+	changed chan struct{}
+}
+
+func (l *Link) ownReplica() ownReplica {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.own
+}
+
+// SetOwn gives the node a replica or, with the zero value, takes it away. The link keeps its lease,
+// and goes over to a new replica when that is ready.
+func (l *Link) SetOwn(address netip.AddrPort) {
+	l.mu.Lock()
+	old := l.own
+	l.own = ownReplica{address, make(chan struct{})}
+	l.mu.Unlock()
+	close(old.changed)
+	if r := l.current(); r.replica == old.address && address != old.address {
+		l.leave(r, pick(l.config.Others()))
+	}
+}
+
 // AtOwn reports whether the link uses the node's own replica.
-func (l *Link) AtOwn() bool { return l.current().replica == l.config.Own }
+func (l *Link) AtOwn() bool { return l.current().replica == l.ownReplica().address }
 
 // leave switches from a route to another replica, and closes the route's connections. It does
 // nothing if the route has been left already.
@@ -51,8 +76,9 @@ func (l *Link) leave(from route, to netip.AddrPort) {
 // If the replica cannot be reached, a watcher takes any that can: without a quorum, none is ready,
 // but each still serves serializable reads. Another node falls back on its own replica only.
 func (l *Link) Dial(ctx context.Context) (net.Conn, error) {
-	untried := []netip.AddrPort{l.config.Own}
-	if !l.config.Own.IsValid() {
+	own := l.ownReplica().address
+	untried := []netip.AddrPort{own}
+	if !own.IsValid() {
 		untried = l.config.Others()
 	}
 	for {

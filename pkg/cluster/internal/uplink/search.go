@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
 
 // search renews the lease through the other replicas, and switches to the first that responds.
@@ -71,7 +72,7 @@ func (l *Link) alternatives(inUse netip.AddrPort) []netip.AddrPort {
 
 // probe renews a lease over a connection of its own, as soon as the replica is ready.
 func (l *Link) probe(ctx context.Context, replica netip.AddrPort, lease clientv3.LeaseID) (renewal, error) {
-	client, err := l.client(func(ctx context.Context) (net.Conn, error) { return l.config.Dial(ctx, "tcp", replica.String()) })
+	client, err := l.direct(replica)
 	if err != nil {
 		return renewal{}, err
 	}
@@ -106,18 +107,43 @@ func persist(ctx context.Context, renew func(context.Context) (renewal, error)) 
 // returnToOwn switches back whenever the node's own replica is ready again.
 func (l *Link) returnToOwn(ctx context.Context) {
 	for ctx.Err() == nil {
-		r := l.current()
-		if r.replica == l.config.Own {
+		r, own := l.current(), l.ownReplica()
+		if r.replica == own.address || !own.address.IsValid() {
 			select {
 			case <-ctx.Done():
 			case <-r.inUse.Done():
+			case <-own.changed:
 			}
 			continue
 		}
-		if _, err := l.probe(ctx, l.config.Own, 0); err != nil {
-			clock.Sleep(ctx, time.Second)
+		if err := l.catchesUp(ctx, own.address); err != nil {
+			clock.Sleep(ctx, retryDelay)
 			continue
 		}
-		l.leave(l.current(), l.config.Own)
+		if l.ownReplica() == own {
+			l.leave(l.current(), own.address)
+		}
 	}
+}
+
+// catchesUp returns nil once a replica has a quorum and all earlier writes. A new one is empty at
+// first, and DNS would take that for a cluster without services.
+func (l *Link) catchesUp(ctx context.Context, replica netip.AddrPort) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	defer cancel()
+	if _, err := l.probe(ctx, replica, 0); err != nil {
+		return err
+	}
+	client, err := l.direct(replica)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = client.Close() }() // it only reads
+	_, err = client.Get(ctx, layout.FormatKey, clientv3.WithCountOnly())
+	return err
+}
+
+// direct returns a client with a connection of its own.
+func (l *Link) direct(replica netip.AddrPort) (*clientv3.Client, error) {
+	return l.client(func(ctx context.Context) (net.Conn, error) { return l.config.Dial(ctx, "tcp", replica.String()) })
 }

@@ -20,7 +20,7 @@ import (
 // A Config describes the node. Its functions are called from several goroutines.
 type Config struct {
 	Access local.Access // the node's certificate
-	// Own is the node's own replica, which is used whenever it is ready. A watcher has none.
+	// Own is the node's own replica, which is used whenever it is ready. A watcher has none. See also SetOwn.
 	Own netip.AddrPort
 	// Others returns the other replicas, in a slice that the link may reorder.
 	Others func() []netip.AddrPort
@@ -49,6 +49,7 @@ type Link struct {
 	config Config
 	mu     sync.Mutex
 	route  route
+	own    ownReplica
 }
 
 // window is the flow control window in bytes. One that adapts costs a ping for every response.
@@ -60,7 +61,7 @@ func New(config Config) (*Link, error) {
 		probes := net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 2 * time.Second, Count: 3}
 		config.Dial = (&net.Dialer{KeepAliveConfig: probes}).DialContext
 	}
-	l := &Link{config: config}
+	l := &Link{config: config, own: ownReplica{config.Own, make(chan struct{})}}
 	first := config.Own
 	if !first.IsValid() {
 		first = pick(config.Others())
@@ -86,9 +87,7 @@ func (l *Link) client(dial func(context.Context) (net.Conn, error)) (*clientv3.C
 func (l *Link) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	if l.config.Own.IsValid() {
-		running.Go(func() { l.returnToOwn(ctx) })
-	}
+	running.Go(func() { l.returnToOwn(ctx) })
 	h := heart{Link: l}
 	h.run(ctx)
 }

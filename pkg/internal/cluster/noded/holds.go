@@ -19,6 +19,7 @@ type Holder string
 
 // The holders.
 const (
+	Restart  Holder = "restart" // by nodectl restart, or for a secret
 	Rollout  Holder = "rollout"
 	Shutdown Holder = "shutdown"
 	Update   Holder = "update" // the only one that outlasts a reboot

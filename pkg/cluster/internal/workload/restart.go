@@ -1,0 +1,236 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+)
+
+// settle is how long a workload must stay healthy after its restart. A program that rejects its
+// new password takes a moment to do so.
+const settle = 3 * time.Second
+
+// restarts is held during one, because all of them share the drain's holder.
+var restarts sync.Mutex
+
+func (n Node) noded() noded.Client { return noded.Client{Root: string(n.Root)} }
+
+func (n Node) check(ctx context.Context) ([]noded.Result, error) {
+	results, err := n.noded().Check(ctx)
+	if errors.Is(err, noded.ErrNotRunning) { // service discovery is starting, and has registered nothing
+		return nil, nil
+	}
+	return results, err
+}
+
+// A Proof is what must be healthy after a restart.
+type Proof struct {
+	Set
+	Services []string `json:"services,omitempty"` // the IDs of those that passed their checks before
+}
+
+// Prove returns the proof for a restart. It also has those of the earlier services that are still
+// declared, whether they pass or not.
+func (n Node) Prove(ctx context.Context, s Set, earlier ...string) (Proof, error) {
+	results, err := n.check(ctx)
+	p, owners := Proof{Set: s}, n.containerUnits()
+	for _, r := range results {
+		name := containerOf(r)
+		concerned := slices.Contains(s.Containers, name) || s.mayOwn(r) || s.hasUnit(ownerOf(name, owners))
+		works := r.Problem == "" && concerned
+		owed := works || slices.Contains(earlier, r.ID)
+		if r.Kind == noded.Service && owed {
+			p.Services = append(p.Services, r.ID)
+		}
+	}
+	return p, err
+}
+
+func (s Set) hasUnit(name string) bool {
+	return name != "" && slices.ContainsFunc(s.Units, func(unit string) bool {
+		return unit == name || unit == name+".service" || unit+".service" == name
+	})
+}
+
+// mayOwn reports whether a unit of the set may run a service. One without UNIT may be any unit's.
+func (s Set) mayOwn(r noded.Result) bool {
+	ownerUnknown := r.Unit == "" && len(s.Units) > 0
+	owned := ownerUnknown || s.hasUnit(r.Unit)
+	return owned && !r.Container && r.Kind == noded.Service
+}
+
+// Drained calls restart while the services of a set's units are out of DNS, if other nodes have
+// them too. boxd drains those of a container by itself.
+func (n Node) Drained(ctx context.Context, s Set, restart func() error) error {
+	restarts.Lock()
+	defer restarts.Unlock()
+	results, err := n.check(ctx)
+	if err != nil {
+		return err
+	}
+	results = slices.DeleteFunc(results, func(r noded.Result) bool { return !s.mayOwn(r) })
+	if len(results) == 0 {
+		return restart()
+	}
+	redundant, err := n.noded().Redundant(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot drain the services: %w", err)
+	}
+	redundant.IDs = slices.DeleteFunc(redundant.IDs, func(id string) bool {
+		return !slices.ContainsFunc(results, func(r noded.Result) bool { return r.ID == id })
+	})
+	if len(redundant.IDs) == 0 {
+		return restart()
+	}
+	defer func() { _ = n.noded().Undrain(context.WithoutCancel(ctx), noded.Restart) }() // the hold ends even if the store is away
+	if err := n.noded().Drain(ctx, noded.Restart, redundant); err != nil {
+		return fmt.Errorf("cannot drain the services: %w", err)
+	}
+	return restart()
+}
+
+// EndStaleDrain ends the drain of a restart that a crash of noded has cut short.
+func (n Node) EndStaleDrain(ctx context.Context) error {
+	restarts.Lock()
+	defer restarts.Unlock()
+	return n.noded().Undrain(ctx, noded.Restart)
+}
+
+// Restart restarts or starts all of a set, and waits until it is healthy.
+func (n Node) Restart(ctx context.Context, s Set) error {
+	proof, err := n.Prove(ctx, s)
+	if err != nil {
+		return err
+	}
+	return n.Drained(ctx, s, func() error {
+		for _, unit := range s.Units {
+			_, _ = systemctl(ctx, "reset-failed", "--", unit) // or its start limit would refuse; it fails for a unit that is not loaded
+			if _, err := systemctl(ctx, "restart", "--", unit); err != nil {
+				return err
+			}
+		}
+		for _, name := range s.Containers {
+			err := n.withEngine(func(boxd *client.Client) error {
+				_, err := boxd.ContainerRestart(ctx, name, client.ContainerRestartOptions{})
+				return err
+			})
+			if err != nil {
+				return fmt.Errorf("cannot restart the container %s: %w", name, err)
+			}
+		}
+		return n.Await(ctx, proof)
+	})
+}
+
+// A failure is a problem for which waiting is of no use.
+type failure struct{ error }
+
+// Await returns nil once everything has been healthy, without a new start, for a few seconds.
+func (n Node) Await(ctx context.Context, p Proof) error {
+	var since time.Time
+	var seen string
+	last := errors.New("it starts again and again")
+	for {
+		starts, err := n.look(ctx, p)
+		switch {
+		case errors.As(err, new(failure)):
+			return err
+		case err != nil && ctx.Err() == nil:
+			since, last = time.Time{}, err
+		case err != nil:
+		case since.IsZero() || starts != seen:
+			since, seen = time.Now(), starts
+		case time.Since(since) >= settle:
+			return nil
+		}
+		if !clock.Sleep(ctx, settle/6) {
+			return fmt.Errorf("not healthy in time: %w", last)
+		}
+	}
+}
+
+// look runs one round of checks. starts changes whenever something has started anew.
+func (n Node) look(ctx context.Context, p Proof) (starts string, err error) {
+	units, err := showUnits(ctx, p.Units)
+	if err != nil {
+		return "", err
+	}
+	for _, u := range units {
+		switch {
+		case u.state == "failed" || u.restarting():
+			return "", failure{fmt.Errorf("%s has failed (%s)", u.name, u.result)}
+		case u.state != "active" && u.state != "inactive":
+			return "", fmt.Errorf("%s has not finished starting", u.name)
+		}
+		starts += u.invocation
+	}
+	for _, name := range p.Containers {
+		started, err := n.lookAtContainer(ctx, name)
+		if err != nil {
+			return "", err
+		}
+		starts += started
+	}
+	if len(p.Services) == 0 {
+		return starts, nil
+	}
+	results, err := n.check(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, id := range p.Services {
+		i := slices.IndexFunc(results, func(r noded.Result) bool { return r.Kind == noded.Service && r.ID == id })
+		if i < 0 || results[i].Problem != "" {
+			return "", fmt.Errorf("the service %s does not pass its check", id)
+		}
+	}
+	return starts, nil
+}
+
+func (n Node) lookAtContainer(ctx context.Context, name string) (started string, err error) {
+	err = n.withEngine(func(boxd *client.Client) error {
+		found, err := boxd.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+		if errdefs.IsNotFound(err) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		state := found.Container.State
+		started = state.StartedAt
+		switch {
+		case state.Restarting || Crashed(found.Container):
+			return failure{fmt.Errorf("the container %s has exited with %d", name, state.ExitCode)}
+		case state.Running && state.Health != nil && state.Health.Status != container.Healthy:
+			return fmt.Errorf("the container %s is %s", name, state.Health.Status)
+		}
+		return nil
+	})
+	return started, err
+}
+
+// Reboot withdraws the services that other nodes have too, calls drained, and reboots.
+func (n Node) Reboot(ctx context.Context, drained func() error) error {
+	err := n.noded().DrainRedundant(ctx, noded.Shutdown)
+	if err == nil {
+		err = drained()
+	}
+	if err == nil {
+		_, err = systemctl(context.WithoutCancel(ctx), "reboot")
+	}
+	if err != nil {
+		_ = n.noded().Undrain(context.WithoutCancel(ctx), noded.Shutdown) // the hold ends even if the store is away
+		return fmt.Errorf("cannot reboot: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+// Package workload is the part of noded that deals with the node's units and containers: it finds
+// them by name, restarts them through a drain, and notices those that are dead.
+package workload
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+// The labels of containers.
+const (
+	projectLabel   = "com.docker.compose.project"
+	serviceLabel   = "com.docker.compose.service"
+	oneOffLabel    = "com.docker.compose.oneoff"
+	groupLabel     = "io.corebox.group"
+	completesLabel = "io.corebox.group.completes"
+	standbyLabel   = "io.corebox.group.standby"
+	secretsLabel   = "io.corebox.group.secrets"
+	lockLabel      = "io.corebox.lock"
+)
+
+// A Node is the one that noded runs on.
+type Node struct{ Root local.Root }
+
+// A Set is units and containers, by name.
+type Set struct {
+	Units      []string `json:"units,omitempty"`
+	Containers []string `json:"containers,omitempty"`
+}
+
+// Names returns the units, and then the containers.
+func (s Set) Names() []string { return slices.Concat(s.Units, s.Containers) }
+
+// With returns the union of two sets.
+func (s Set) With(other Set) Set {
+	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	return Set{union(s.Units, other.Units), union(s.Containers, other.Containers)}
+}
+
+// A unit is what systemd says about one.
+type unit struct {
+	name, load, state, sub, result string
+	invocation                     string // changes at each start
+	restarts                       int    // automatic ones
+	barred                         bool   // by a condition, as on a standby
+}
+
+func (u unit) restarting() bool { return strings.HasPrefix(u.sub, "auto-restart") }
+
+func systemctl(ctx context.Context, args ...string) (string, error) {
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, "systemctl", args...)
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
+	output, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("systemctl %s: %w: %.200s", args[0], err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return string(output), nil
+}
+
+// showUnits takes names and patterns.
+func showUnits(ctx context.Context, names []string) (units []unit, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	const properties = "--property=Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic"
+	text, err := systemctl(ctx, append([]string{"show", properties, "--"}, names...)...)
+	for block := range strings.SplitSeq(text, "\n\n") {
+		p := map[string]string{}
+		for line := range strings.Lines(block) {
+			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+			p[key] = value
+		}
+		u := unit{name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], invocation: p["InvocationID"]}
+		u.restarts, _ = strconv.Atoi(p["NRestarts"]) // only services have it
+		u.barred = p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0"
+		if u.name != "" {
+			units = append(units, u)
+		}
+	}
+	return units, err
+}
+
+// withEngine calls use unless that would start boxd for nothing.
+func (n Node) withEngine(use func(*client.Client) error) error {
+	if !engine.InUse(n.Root) {
+		return nil
+	}
+	boxd, err := engine.Client(n.Root)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = boxd.Close() }() // idle connections
+	return use(boxd)
+}
+
+// containers returns all but those of pods, which Kubernetes looks after.
+func (n Node) containers(ctx context.Context) (all []container.Summary, err error) {
+	err = n.withEngine(func(boxd *client.Client) error {
+		list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true})
+		all = slices.DeleteFunc(list.Items, func(c container.Summary) bool { return len(c.Names) == 0 || strings.HasPrefix(c.Names[0], "/k8s_") })
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the containers: %w", err)
+	}
+	return all, nil
+}
+
+func nameOf(c container.Summary) string { return strings.TrimPrefix(c.Names[0], "/") }
+
+func mayStandBy(labels map[string]string) bool { return labels[lockLabel]+labels[standbyLabel] != "" }
+
+// containerUnits returns the text of the services that own a container, by name. Those are
+// Quadlet's, and those of `box unit`.
+func (n Node) containerUnits() map[string]string {
+	units := map[string]string{}
+	for _, dir := range []string{"/run/systemd/generator", "/etc/systemd/system"} {
+		paths, _ := filepath.Glob(n.Root.Path(dir) + "/*.service") // the pattern is valid
+		for _, path := range paths {
+			text, _ := os.ReadFile(path) // it may just have been removed
+			if bytes.Contains(text, []byte(follows)) {
+				units[strings.Replace(filepath.Base(path), "@.", "@*.", 1)] = string(text)
+			}
+		}
+	}
+	return units
+}
+
+// follows is how quadlet.Follow begins the line that names the container.
+const follows = "\nExecStart=/usr/bin/box follow "
