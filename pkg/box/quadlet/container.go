@@ -40,8 +40,12 @@ func container(d *draft, k kind) error {
 	if err != nil {
 		return err
 	}
-	d.command = []string{box, "run", "--detach", "--name", name}
-	for _, step := range []func(*draft, kind) error{networks, mounts, user, devices, health, pull, scratch} {
+	client, err := d.client(k)
+	if err != nil {
+		return err
+	}
+	d.command = append(client, "run", "--detach", "--name", name)
+	for _, step := range []func(*draft, kind) error{networks, mounts, user, devices, health, pull, scratch, secrets} {
 		if err := step(d, k); err != nil {
 			return err
 		}

@@ -11,21 +11,21 @@ import (
 // others are refused or warned about.
 func podmanKeys() map[string]string {
 	return map[string]string{
-		"container": `AddCapability=NET_ADMIN AddDevice=/dev/fuse AddHost=a:10.0.0.1 Annotation=a=b AppArmor AutoUpdate CgroupsMode ContainerName=a ContainersConfModule
+		"container": `AddCapability=NET_ADMIN AddDevice=/dev/fuse AddHost=a:10.0.0.1 Annotation=a=b AppArmor AuthFile=/a AutoUpdate CgroupsMode ContainerName=a ContainersConfModule
 			DNS=10.0.0.1 DNSOption=ndots:1 DNSSearch=a DropCapability=all Entrypoint=a Environment=a=b EnvironmentFile=a EnvironmentHost Exec=a ExposeHostPort=1 GIDMap GlobalArgs
 			Group=1 GroupAdd=1 HealthCmd=a HealthInterval=1s HealthLogDestination HealthMaxLogCount HealthMaxLogSize HealthOnFailure HealthRetries=1 HealthStartPeriod=1s
 			HealthStartupCmd HealthStartupInterval=1s HealthStartupRetries HealthStartupSuccess HealthStartupTimeout HealthTimeout=1s HostName=a HttpProxy Image=other IP=10.0.0.1
 			IP6=fd00::1 Label=a=b LogDriver=none LogOpt=max-size=1m Mask Memory=1g Mount=type=tmpfs,dst=/a Network=a NetworkAlias=a NoNewPrivileges=true Notify=healthy PidsLimit=1
 			Pod PodmanArgs=--rm PublishPort=1:1 Pull=always ReadOnly=false ReadOnlyTmpfs=false ReloadCmd=a ReloadSignal=HUP RemapGid RemapUid RemapUidSize RemapUsers Retry RetryDelay
-			Rootfs RunInit=true SeccompProfile=a Secret SecurityLabelDisable SecurityLabelFileType SecurityLabelLevel SecurityLabelNested SecurityLabelType ServiceName=a ShmSize=1m
+			Rootfs RunInit=true SeccompProfile=a Secret=a SecurityLabelDisable SecurityLabelFileType SecurityLabelLevel SecurityLabelNested SecurityLabelType ServiceName=a ShmSize=1m
 			StartWithPod StopSignal=INT StopTimeout=1 SubGIDMap SubUIDMap Sysctl=a=b Timezone=UTC Tmpfs=/a UIDMap Ulimit=nofile=1 Unmask User=2 UserNS=host VolatileTmp
 			Volume=/a:/a WorkingDir=/a`,
 		"volume": `ContainersConfModule Copy Device=a Driver=local GlobalArgs Group Image Label=a=b Options=ro PodmanArgs=-a ServiceName=a Type=a User VolumeName=a`,
 		"network": `ContainersConfModule DisableDNS DNS Driver=macvlan Gateway=10.0.0.1 GlobalArgs InterfaceName Internal=true IPAMDriver IPRange=10.0.0.0/25 IPv6=true Label=a=b
 			NetworkDeleteOnStop=true NetworkName=a Options=mtu=1400 PodmanArgs=-a ServiceName=a Subnet=10.0.0.0/24`,
-		"image": `AllTags=true Arch=arm64 AuthFile CertDir ContainersConfModule Creds DecryptionKey GlobalArgs Image=other ImageTag=a OS=other PodmanArgs=-a Policy Retry RetryDelay
+		"image": `AllTags=true Arch=arm64 AuthFile=/a CertDir ContainersConfModule Creds DecryptionKey GlobalArgs Image=other ImageTag=a OS=other PodmanArgs=-a Policy Retry RetryDelay
 			ServiceName=a TLSVerify Variant=v7`,
-		"build": `Annotation Arch=arm64 AuthFile BuildArg ContainersConfModule DNS DNSOption DNSSearch Environment File=a ForceRM=true GlobalArgs GroupAdd IgnoreFile ImageTag=a
+		"build": `Annotation Arch=arm64 AuthFile=/a BuildArg ContainersConfModule DNS DNSOption DNSSearch Environment File=a ForceRM=true GlobalArgs GroupAdd IgnoreFile ImageTag=a
 			Label=a=b Network=host OS=other PodmanArgs=-a Pull=always Retry RetryDelay Secret ServiceName=a SetWorkingDirectory=/a Target=a TLSVerify Variant=v7 Volume`,
 	}
 }
@@ -78,6 +78,15 @@ func TestValues(t *testing.T) {
 		"[Service]\nMemoryMax=1G":             "line 4: MemoryMax= in [Service] does not apply to the container",
 		"[Service]\nSlice=web.slice":          "Slice= in [Service] does not apply",
 		"[Service]\nType=forking":             "Type=forking is not supported",
+		"Secret=db":                           "Requires=corebox-secret@db.service",
+		"Secret=db,target=pw":                 "source=/run/corebox/quadlet/%N/secret0,target=/run/secrets/pw,readonly",
+		"Secret=db,uid=7,mode=0400":           "install -m 0400 -o 7 -g 0 /run/corebox/secrets/db /run/corebox/quadlet/%N/secret0",
+		"Secret=db,type=env,target=PW":        "sh PW /run/corebox/secrets/db /usr/bin/box run --detach --name systemd-%N --env PW web",
+		"Secret=db,type=env,uid=1":            "has no uid",
+		"Secret=../db":                        "not the name of a secret",
+		"Secret=db,mode=999":                  "invalid mode",
+		"AuthFile=/run/corebox/secrets/hub":   "Requires=corebox-secret@hub.service",
+		"AuthFile=a.json\nPull=newer":         "/a.json /run/corebox/quadlet/%N/config.json\nExecStartPre=-/usr/bin/box --config /run/corebox/quadlet/%N pull",
 		"ServiceName=../web":                  "not the name of a unit",
 		"Memory=lots":                         "use a size",
 		"HealthInterval=30":                   "use a duration",

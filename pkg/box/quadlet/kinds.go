@@ -38,7 +38,7 @@ func kinds() map[string]kind {
 	return map[string]kind{
 		"container": {"Container", "ContainerName", containerOptions(), []string{
 			"ContainerName", "ServiceName", "Image", "Exec", "Network", "Volume", "Mount", "Timezone", "User", "Group", "AddDevice", "AutoUpdate", "Notify",
-			"ReloadCmd", "ReloadSignal", "PodmanArgs", "Entrypoint", "HealthCmd", "Pull", "ReadOnlyTmpfs",
+			"ReloadCmd", "ReloadSignal", "PodmanArgs", "Entrypoint", "HealthCmd", "Pull", "ReadOnlyTmpfs", "Secret", "AuthFile",
 			"SecurityLabelDisable", // there are no labels
 		}, container},
 		"volume": {"Volume", "VolumeName", []option{{"Driver", "--driver", one}, {"Label", "--label", words}},
@@ -48,10 +48,10 @@ func kinds() map[string]kind {
 			{"IPv6", "--ipv6", yes}, {"Internal", "--internal", yes}, {"Label", "--label", words},
 		}, []string{"NetworkName", "IPAMDriver", "Options", "ServiceName", "NetworkDeleteOnStop", "PodmanArgs"}, network},
 		"image": {"Image", "ImageTag", []option{{"AllTags", "--all-tags", yes}},
-			[]string{"Image", "ImageTag", "ServiceName", "OS", "Arch", "Variant", "PodmanArgs"}, image},
+			[]string{"Image", "ImageTag", "ServiceName", "OS", "Arch", "Variant", "AuthFile", "PodmanArgs"}, image},
 		"build": {"Build", "ImageTag", []option{
 			{"File", "--file", path}, {"Target", "--target", one}, {"Label", "--label", words}, {"Network", "--network", one}, {"ForceRM", "--force-rm", yes},
-		}, []string{"ImageTag", "ServiceName", "SetWorkingDirectory", "OS", "Arch", "Variant", "Pull", "PodmanArgs"}, build},
+		}, []string{"ImageTag", "ServiceName", "SetWorkingDirectory", "OS", "Arch", "Variant", "Pull", "AuthFile", "PodmanArgs"}, build},
 	}
 }
 
@@ -161,7 +161,11 @@ func image(d *draft, k kind) error {
 	if name == "" {
 		return errors.New("Image= is missing")
 	}
-	d.command = []string{box, "pull"}
+	client, err := d.client(k)
+	if err != nil {
+		return err
+	}
+	d.command = append(client, "pull")
 	d.platform(k)
 	if err := d.add(k); err != nil {
 		return err
@@ -180,7 +184,11 @@ func build(d *draft, k kind) error {
 	if len(tags) == 0 {
 		return errors.New("ImageTag= is missing")
 	}
-	d.command = []string{box, "build"}
+	client, err := d.client(k)
+	if err != nil {
+		return err
+	}
+	d.command = append(client, "build")
 	for _, tag := range tags {
 		d.command = append(d.command, "--tag", tag)
 	}

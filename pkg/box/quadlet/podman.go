@@ -65,7 +65,11 @@ func pull(d *draft, k kind) error {
 	case "":
 	case "newer": // a registry that does not answer is no reason not to start
 		image, err := d.image(d.last(k.section, "Image"))
-		d.own = append(d.own, "ExecStartPre=-"+join([]string{box, "pull", "--quiet", image}))
+		if err != nil {
+			return err
+		}
+		client, err := d.client(k)
+		d.own = append(d.own, "ExecStartPre=-"+join(append(client, "pull", "--quiet", image)))
 		return err
 	default:
 		d.command = append(d.command, "--pull", value)
