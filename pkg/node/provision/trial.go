@@ -128,6 +128,9 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	if err != nil {
 		return state, err
 	}
+	if err := n.prefetch(ctx, changes); err != nil && !t.Restore {
+		return state, err
+	}
 	started, stopped := plan.Units(changes)
 	before, err := n.units(slices.Concat(started, stopped))
 	if err != nil {
