@@ -24,13 +24,18 @@ import (
 // inspectVerbs are the commands that ask many nodes at once.
 type inspectVerbs struct{ *cli.Call }
 
+// nodeFlags are those that targets reads.
+func nodeFlags() []ucli.Flag {
+	return []ucli.Flag{
+		&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "only the nodes with `LABELS` such as role=web,zone!=a; may be repeated (default: all)"},
+		&ucli.StringSliceFlag{Name: "node", Usage: "only the node `NAME`; may be repeated"},
+	}
+}
+
 func inspectCommands(call *cli.Call) []*ucli.Command {
 	c := inspectVerbs{call}
 	flags := func(own ...ucli.Flag) []ucli.Flag {
-		return slices.Concat([]ucli.Flag{
-			&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "only the nodes with `LABELS` such as role=web,zone!=a; may be repeated (default: all)"},
-			&ucli.StringSliceFlag{Name: "node", Usage: "only the node `NAME`; may be repeated"},
-		}, own, []ucli.Flag{formatFlag(), credentialsFlag(), timeoutFlag(30 * time.Second)})
+		return slices.Concat(nodeFlags(), own, []ucli.Flag{formatFlag(), credentialsFlag(), timeoutFlag(30 * time.Second)})
 	}
 	return []*ucli.Command{
 		{
@@ -41,6 +46,18 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 			Name: "logs", Usage: "Print the journals of the cluster's nodes, or a container's logs, merged by time",
 			Description: "sudo nodectl logs --selector role=web --unit web.service --since 10m\nsudo nodectl logs --container db --follow",
 			Flags:       flags(logsFlags()...), Action: c.logs,
+		}, {
+			Name: "restart", Usage: "Restart a unit, a container or a Compose service on one node after the other", ArgsUsage: "NAME",
+			Description: "sudo nodectl restart shop/web\nsudo nodectl restart haproxy.service --selector role=edge",
+			Flags:       append(nodeFlags(), credentialsFlag(), timeoutFlag(5*time.Minute)), Action: c.restart,
+		}, {
+			Name: "reboot", Usage: "Drain and reboot a node, and wait until it is back", ArgsUsage: "NODE", Description: "sudo nodectl reboot web1",
+			Flags: []ucli.Flag{
+				&ucli.BoolFlag{Name: "force", Usage: "reboot even if the store loses its quorum meanwhile"},
+				&ucli.BoolFlag{Name: "no-wait", Usage: "return when the reboot has begun"},
+				credentialsFlag(), timeoutFlag(10 * time.Minute),
+			},
+			Action: c.reboot,
 		},
 	}
 }
@@ -58,7 +75,7 @@ func targets(ctx *ucli.Context, path string) (fanout.Request, []registry.Node, e
 	}
 	var entries []registry.Entry
 	err = withStore(ctx, func(store *clientv3.Client) (err error) {
-		call, cancel := context.WithTimeout(ctx.Context, request.Timeout)
+		call, cancel := context.WithTimeout(ctx.Context, min(request.Timeout, time.Minute))
 		defer cancel()
 		entries, _, err = registry.List(call, store, clientv3.WithSerializable())
 		return explainStore(ctx, err)

@@ -26,7 +26,7 @@ const maxLogLines = 10_000
 func logsFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringSliceFlag{Name: "unit", Aliases: []string{"u"}, Usage: "only the messages of `UNIT`; may be repeated"},
-		&ucli.StringFlag{Name: "container", Aliases: []string{"c"}, Usage: "the logs of the container `NAME` instead of the journal"},
+		&ucli.StringFlag{Name: "container", Aliases: []string{"c"}, Usage: "the logs of the container, Quadlet file or Compose service `NAME` instead of the journal"},
 		&ucli.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: 100, DefaultText: "100; 10000 with --since", Usage: "the newest `NUMBER` of messages of each node, up to 10000"},
 		&ucli.StringFlag{Name: "since", Usage: "only the messages since `TIME`, such as 2026-05-01T12:00:00Z, or of the last 10m", DefaultText: "no limit"},
 		&ucli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing messages as they arrive"},

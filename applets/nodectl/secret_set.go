@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -91,7 +92,7 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		if ctx.Bool("no-wait") {
 			return nil
 		}
-		return c.awaitDelivery(call, a, spec)
+		return c.awaitDelivery(ctx.Context, a, spec, ctx.Duration("timeout"))
 	})
 }
 
@@ -169,16 +170,26 @@ func (c secretVerbs) readValue(path string) ([]byte, error) {
 	return value, nil
 }
 
-// awaitDelivery waits for the nodes that are running and can take the secret.
-func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, spec authority.SecretSpec) error {
-	var nodes []registry.Entry
-	for delay := 50 * time.Millisecond; ctx.Err() == nil; delay = min(2*delay, time.Second) {
-		latest, _, err := registry.List(ctx, a.Store)
+// followDelivery returns the nodes when none is pending, or when none has followed for too long.
+// They take turns, so patience is for each. It is short once one has failed: the others wait for that one.
+func followDelivery(ctx context.Context, a authority.Authority, spec authority.SecretSpec, patience time.Duration) (nodes []registry.Entry) {
+	fewest, progress := math.MaxInt, time.Now()
+	for delay := 50 * time.Millisecond; ctx.Err() == nil && time.Since(progress) < patience; delay = min(2*delay, time.Second) {
+		limited, cancel := context.WithDeadline(ctx, progress.Add(patience))
+		latest, _, err := registry.List(limited, a.Store)
+		cancel()
 		if err == nil {
 			nodes = latest
-			pending := nodesIn(authority.SecretProgress(spec, nodes), authority.SecretPending)
-			if len(pending) == 0 {
+			states := authority.SecretProgress(spec, nodes)
+			pending := len(nodesIn(states, authority.SecretPending))
+			if pending == 0 {
 				break
+			}
+			if pending < fewest {
+				fewest, progress = pending, time.Now()
+			}
+			if len(nodesIn(states, authority.SecretFailed)) > 0 {
+				patience = min(patience, 3*time.Second)
 			}
 		}
 		select {
@@ -186,6 +197,12 @@ func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, s
 		case <-time.After(delay):
 		}
 	}
+	return nodes
+}
+
+// awaitDelivery waits for the nodes that are running and can take the secret.
+func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, spec authority.SecretSpec, patience time.Duration) error {
+	nodes := followDelivery(ctx, a, spec, patience)
 	if nodes == nil {
 		return fmt.Errorf("%s is stored, but the store then stopped responding; 'nodectl secret list' shows its delivery", spec.Name)
 	}

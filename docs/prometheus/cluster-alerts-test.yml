@@ -129,7 +129,13 @@ tests:
       - {series: 'corebox_node_problem{instance="n1",topic="template proxy"}', values: 1x20}
       - {series: 'corebox_node_problem{instance="n1",topic="store alarm NOSPACE"}', values: 1x20}
       - {series: 'corebox_node_problem{instance="n1",topic="store backup"}', values: 1x20}
+      - {series: 'corebox_node_problem{instance="n1",topic="workload db"}', values: 1x7 stale 1x12}
     alert_rule_test:
+      - eval_time: 10m
+        alertname: CoreboxWorkloadDead
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1, topic: workload db}
+            exp_annotations: {summary: "The workload db on n1 has failed or keeps restarting; see 'nodectl nodes'"}
       - eval_time: 10m
         alertname: CoreboxServiceFailing
         exp_alerts:

@@ -89,9 +89,17 @@ groups:
         annotations:
           summary: "The template {{ $labels.template }} on {{ $labels.instance }} does not render; see 'nodectl services --local' there"
 
-      # Services, templates and alarms have rules of their own.
+      # A workload that crashes slowly is up for some of the time.
+      - alert: CoreboxWorkloadDead
+        expr: max_over_time(corebox_node_problem{topic=~"workload .*"}[2m]) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.topic }} on {{ $labels.instance }} has failed or keeps restarting; see 'nodectl nodes'"
+
+      # Services, templates, workloads and alarms have rules of their own.
       - alert: CoreboxNodeProblem
-        expr: corebox_node_problem{topic!~"(service|template|store alarm) .*"} == 1
+        expr: corebox_node_problem{topic!~"(service|template|workload|store alarm) .*"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:

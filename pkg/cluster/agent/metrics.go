@@ -123,7 +123,7 @@ func (s nodeSample) write(m *metrics.Writer) {
 		problem(1, "topic", topic)
 	}
 	drained := gauges(m, "corebox_node_drained", "Whether the node's services are withdrawn, by reason.")
-	for _, by := range []string{registry.ByOperator, "rollout", "shutdown", "update"} {
+	for _, by := range []string{registry.ByOperator, "restart", "rollout", "shutdown", "update"} {
 		drained(flag(slices.Contains(s.drain.By, by)), "by", by)
 	}
 	m.Gauge("corebox_node_certificate_expiry_timestamp_seconds", "When the node's certificate expires; 0 if it is unreadable.", timestamp(s.expiry))

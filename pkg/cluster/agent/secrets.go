@@ -21,14 +21,19 @@ func runSecrets(ctx context.Context, env *Env) error {
 		state, _ := env.state.get()
 		return secretSources(state)
 	}}
-	delivery.Follower{
+	follower := delivery.Follower{
 		Root: env.Root, Node: env.Name, Store: env.Store, Log: env.Log,
 		Fetch: replicas.Fetch, Restarter: delivery.System{Root: env.Root},
+		Lease: func(ctx context.Context) (clientv3.LeaseID, error) {
+			session, err := env.Session(ctx)
+			return session.Lease, err
+		},
 		Report: func(versions map[string]bool, problem error) {
 			env.Report("secrets", problem) // first, so that a failure never shows without its reason
 			env.secrets.set(versions)
 		},
-	}.Run(ctx)
+	}
+	follower.Run(ctx)
 	return nil
 }
 

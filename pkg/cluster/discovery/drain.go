@@ -78,7 +78,7 @@ func (d *daemon) applyHolds() (by []string) {
 	if d.drains.ordered {
 		by = append(by, registry.ByOperator)
 	}
-	for _, holder := range []noded.Holder{noded.Rollout, noded.Shutdown, noded.Update} {
+	for _, holder := range []noded.Holder{noded.Restart, noded.Rollout, noded.Shutdown, noded.Update} {
 		held, holds := noded.Client{Root: string(d.Root)}.Held(holder)
 		if holds {
 			scope = scope.With(held)

@@ -25,7 +25,7 @@ const ByOperator = "operator"
 
 // A Drain says why a node keeps its services out of DNS and templates.
 type Drain struct {
-	By []string `json:"by,omitempty"` // sorted: operator, rollout, shutdown or update
+	By []string `json:"by,omitempty"` // sorted: operator, restart, rollout, shutdown or update
 	// Done says that the services have left the store, and that their clients have had their time.
 	Done bool `json:"done,omitempty"`
 }

@@ -1,4 +1,4 @@
-// Package fanout sends one request to the noded of many nodes, for nodectl logs and nodectl ps.
+// Package fanout sends one request to the noded of many nodes, for nodectl logs, ps, restart and reboot.
 // pkg/cluster/internal/inspect is the server.
 package fanout
 
@@ -42,6 +42,7 @@ var ErrNotFound = errors.New("not found")
 // A Request is the same for every node.
 type Request struct {
 	Access local.Access // an operator's
+	Method string       // GET if empty
 	Path   string       // with its query
 	// Timeout is for each node's whole response or, with Follow, for its start.
 	Timeout time.Duration
@@ -97,7 +98,7 @@ func get[T any](ctx context.Context, r Request, n registry.Node, each func(T)) e
 }
 
 func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, local.URL(n.Address, layout.InspectPort)+r.Path, nil)
+	request, err := http.NewRequestWithContext(ctx, r.Method, local.URL(n.Address, layout.InspectPort)+r.Path, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -39,14 +39,19 @@ type Follower struct {
 	// Fetch is secret.Client's.
 	Fetch     func(ctx context.Context, wanted map[string]string) ([]secret.Secret, error)
 	Restarter Restarter
+	// Lease returns the node's. If it is nil, a changed secret does not wait for the node's turn.
+	Lease func(context.Context) (clientv3.LeaseID, error)
 	// Report takes the value for registry.Status.Secrets, and what makes the node unhealthy or nil.
 	Report func(versions map[string]bool, problem error)
 	Log    *logrus.Entry
+
+	turns
 }
 
 // Run works until ctx ends. The files stay when it returns.
-func (f Follower) Run(ctx context.Context) {
+func (f *Follower) Run(ctx context.Context) {
 	var logged string
+	f.taken = map[string]bool{}
 	for delay := firstRetry; ; {
 		v, p, err := f.plan(ctx)
 		if err != nil { // the session reports an unreachable store
@@ -66,7 +71,7 @@ func (f Follower) Run(ctx context.Context) {
 		}
 		logged = fmt.Sprint(problem)
 
-		if problem == nil && !p.deferred {
+		if problem == nil && !p.deferred && len(f.waiting) == 0 {
 			delay = firstRetry
 			f.await(ctx, v)
 			continue
@@ -79,8 +84,11 @@ func (f Follower) Run(ctx context.Context) {
 }
 
 // await returns when the view may have changed, or ctx ends.
-func (f Follower) await(ctx context.Context, v view) {
+func (f *Follower) await(ctx context.Context, v view) {
 	ranges := []mirror.Range{mirror.Prefix(layout.SecretIndex), {Key: layout.Nodes + f.Node}}
+	for name := range f.waiting {
+		ranges = append(ranges, mirror.Range{Key: turnsPrefix + name})
+	}
 	err := mirror.Watch(ctx, f.Store, ranges, v.revision, func([]*mvccpb.Event) bool { return false })
 	if err != nil {
 		clock.Sleep(ctx, 2*firstRetry)
@@ -88,7 +96,7 @@ func (f Follower) await(ctx context.Context, v view) {
 }
 
 // plan involves the leader only if there is something to do.
-func (f Follower) plan(ctx context.Context) (view, plan, error) {
+func (f *Follower) plan(ctx context.Context) (view, plan, error) {
 	records, err := files{f.Root}.records()
 	if err != nil {
 		return view{}, plan{}, err
@@ -112,7 +120,7 @@ func (f Follower) plan(ctx context.Context) (view, plan, error) {
 	return v, decide(v, held), nil
 }
 
-func (f Follower) read(ctx context.Context, options ...clientv3.OpOption) (view, error) {
+func (f *Follower) read(ctx context.Context, options ...clientv3.OpOption) (view, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
 	reply, err := f.Store.Txn(ctx).Then(
@@ -142,7 +150,7 @@ func (f Follower) read(ctx context.Context, options ...clientv3.OpOption) (view,
 }
 
 // apply carries out a plan. A secret that fails does not hold up the others.
-func (f Follower) apply(ctx context.Context, p plan) (versions map[string]bool, problem error) {
+func (f *Follower) apply(ctx context.Context, p plan) (versions map[string]bool, problem error) {
 	dir := files{f.Root}
 	versions = map[string]bool{}
 	var problems []string
@@ -153,12 +161,20 @@ func (f Follower) apply(ctx context.Context, p plan) (versions map[string]bool, 
 		}
 		f.Log.WithField("name", name).Info("removed a secret")
 	}
-	fetched, err := f.Fetch(ctx, p.fetch)
+	fetched, err := f.fetch(ctx, p.fetch)
 	if err != nil {
 		problems = append(problems, err.Error())
 	}
 	for _, s := range fetched {
-		if err := dir.install(s); err != nil {
+		proof, proceed, err := f.prepare(ctx, s)
+		if err != nil {
+			problems = append(problems, fmt.Sprintf("cannot prepare the restart for %s: %v", s.Name, err))
+		}
+		if !proceed {
+			f.waiting[s.Name] = s
+			continue
+		}
+		if err := dir.install(s, proof); err != nil {
 			versions[s.Version] = false
 			problems = append(problems, fmt.Sprintf("cannot write %s: %v", s.Name, err))
 			continue
@@ -177,11 +193,14 @@ func (f Follower) apply(ctx context.Context, p plan) (versions map[string]bool, 
 		if r.Version == "" {
 			continue
 		}
-		err := f.restartUsers(ctx, name, r, results)
+		err := f.useSecret(ctx, name, r, results)
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("%s: %v", name, err))
 		}
 		versions[r.Version] = err == nil
+	}
+	if err := f.endTurns(ctx); err != nil {
+		problems = append(problems, err.Error())
 	}
 	if len(problems) > 0 {
 		return versions, errors.New(strings.Join(problems, "; "))
@@ -189,12 +208,27 @@ func (f Follower) apply(ctx context.Context, p plan) (versions map[string]bool, 
 	return versions, nil
 }
 
+// fetch asks a replica only for the versions that are not waiting for a turn already.
+func (f *Follower) fetch(ctx context.Context, wanted map[string]string) ([]secret.Secret, error) {
+	missing := maps.Clone(wanted)
+	var kept []secret.Secret
+	for name, s := range f.waiting {
+		if wanted[name] == s.Version {
+			kept = append(kept, s)
+			delete(missing, name)
+		}
+	}
+	f.waiting = map[string]secret.Secret{}
+	fetched, err := f.Fetch(ctx, missing)
+	return append(kept, fetched...), err
+}
+
 // A user is a unit or a container.
 type user struct{ kind, name string }
 
 // restartUsers restarts what a secret owes, and records what it still owes. results has the
 // outcomes of this round, which are not repeated.
-func (f Follower) restartUsers(ctx context.Context, name string, r record, results map[user]error) error {
+func (f *Follower) restartUsers(ctx context.Context, name string, r record, results map[user]error) error {
 	if len(r.Owed.Units)+len(r.Owed.Containers) == 0 {
 		return nil
 	}

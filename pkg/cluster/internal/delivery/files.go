@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/owner"
 )
@@ -23,6 +24,8 @@ import (
 type record struct {
 	Version string       `json:"version"` // empty until the value is in place
 	Owed    secret.Users `json:"owed"`
+	// Proof is what must be healthy before the next node gets its turn for the secret.
+	Proof *workload.Proof `json:"proof,omitempty"`
 }
 
 // files are the secrets on a node.
@@ -73,8 +76,9 @@ func (f files) save(name string, r record) error {
 	return atomicfile.Write(f.recordPath(name), data, 0o600)
 }
 
-// install writes a secret's file. Its users are owed a restart if the file changes.
-func (f files) install(s secret.Secret) error {
+// install writes a secret's file. Its users are owed a restart if the file changes: with a proof,
+// those of the proof.
+func (f files) install(s secret.Secret, proof *workload.Proof) error {
 	if err := s.Check(); err != nil {
 		return err
 	}
@@ -82,19 +86,23 @@ func (f files) install(s secret.Secret) error {
 	if err != nil {
 		return err
 	}
-	owed := f.record(s.Name).Owed
+	old := f.record(s.Name)
+	if proof != nil {
+		s.Restart = secret.Users(proof.Set)
+	}
+	owed := old.Owed
 	owed = secret.Users{Units: common(owed.Units, s.Restart.Units), Containers: common(owed.Containers, s.Restart.Containers)}
 	if !f.has(s, uid, gid) {
 		owed = s.Restart
 		// BEFORE the value: afterwards nothing tells that it has changed.
-		if err := f.save(s.Name, record{Owed: owed}); err != nil {
+		if err := f.save(s.Name, record{Owed: owed, Proof: proof}); err != nil {
 			return err
 		}
 		if err := f.write(s, uid, gid); err != nil {
 			return err
 		}
 	}
-	return f.save(s.Name, record{Version: s.Version, Owed: owed})
+	return f.save(s.Name, record{Version: s.Version, Owed: owed, Proof: proof})
 }
 
 func common(a, b []string) []string {
@@ -114,6 +122,12 @@ func ownerOf(s secret.Secret) (uid, gid int, err error) {
 		gid = int(group)
 	}
 	return uid, gid, nil
+}
+
+// replaces reports whether installing a secret would change a file that the node has.
+func (f files) replaces(s secret.Secret) bool {
+	uid, gid, err := ownerOf(s)
+	return err == nil && f.record(s.Name).Version != "" && !f.has(s, uid, gid)
 }
 
 // has reports whether the file is already as it should be.

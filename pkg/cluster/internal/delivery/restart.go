@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -63,7 +64,7 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 }
 
 // RestartContainer restarts a running container, which binds its mounts anew. It also starts one
-// whose last start failed, as it does after a boot while the secret is missing.
+// that has crashed, and one whose last start failed, as it does after a boot while the secret is missing.
 func (s System) RestartContainer(ctx context.Context, name string) error {
 	if !engine.InUse(s.Root) {
 		return nil
@@ -87,7 +88,7 @@ func (s System) RestartContainer(ctx context.Context, name string) error {
 	if !named || c.State == nil {
 		return nil
 	}
-	stopped := !c.State.Running && c.State.Error == ""
+	stopped := !c.State.Running && c.State.Error == "" && !workload.Crashed(c)
 	if stopped {
 		return nil
 	}

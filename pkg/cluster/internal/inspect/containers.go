@@ -18,6 +18,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 )
 
 // A summary describes a container, without its command and environment, where people put passwords.
@@ -69,15 +70,21 @@ func summarize(c container.Summary) summary {
 // openContainerLog fails with the status 404 if the node has no container of that name.
 func (s Server) openContainerLog(ctx context.Context, q query) (logSource, error) {
 	missing := statusError{http.StatusNotFound, fmt.Errorf("no container is named %q", q.container)}
-	if !engine.InUse(s.Root) {
+	names, err := workload.Node{Root: s.Root}.Containers(ctx, q.container)
+	switch {
+	case err != nil:
+		return logSource{}, err
+	case len(names) == 0:
 		return logSource{}, missing
+	case len(names) > 1:
+		return logSource{}, invalid("%s has several containers: use one of %s", q.container, strings.Join(names, ", "))
 	}
 	boxd, err := engine.Client(s.Root)
 	if err != nil {
 		return logSource{}, err
 	}
 	context.AfterFunc(ctx, func() { _ = boxd.Close() }) // idle connections
-	found, err := boxd.ContainerInspect(ctx, q.container, client.ContainerInspectOptions{})
+	found, err := boxd.ContainerInspect(ctx, names[0], client.ContainerInspectOptions{})
 	if errdefs.IsNotFound(err) {
 		return logSource{}, missing
 	}
@@ -85,9 +92,6 @@ func (s Server) openContainerLog(ctx context.Context, q query) (logSource, error
 		return logSource{}, fmt.Errorf("cannot find the container: %w", err)
 	}
 	c := found.Container
-	if c.Name != "/"+q.container { // the engine also takes "db" for the start of an ID
-		return logSource{}, missing
-	}
 	raw, err := boxd.ContainerLogs(ctx, c.ID, client.ContainerLogsOptions{
 		ShowStdout: true, ShowStderr: true, Timestamps: true, Tail: strconv.Itoa(q.lines), Follow: q.follow,
 	})

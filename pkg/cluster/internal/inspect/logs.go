@@ -74,7 +74,7 @@ func parseQuery(values url.Values) (q query, err error) {
 		return q, invalid("a request can name %d units", maxUnits)
 	case len(q.units) > 0 && q.container != "":
 		return q, invalid("a request names units or a container, not both")
-	case strings.ContainsAny(q.container, "/?#%"):
+	case strings.ContainsAny(q.container, "?#%") || strings.Count(q.container, "/") > 1 || strings.HasPrefix(q.container, "."):
 		return q, invalid("%.80q is not the name of a container", q.container)
 	}
 	return q, nil

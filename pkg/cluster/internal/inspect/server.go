@@ -1,7 +1,7 @@
 // Package inspect is the part of noded that shows a node's logs and containers to operators, for
-// nodectl logs and nodectl ps. It changes nothing on the node.
+// nodectl logs and nodectl ps, and that carries out nodectl restart and nodectl reboot.
 //
-// GET /v1/logs and GET /v1/containers respond with one JSON object a line. An object with the field
+// Every route responds with one JSON object a line. An object with the field
 // "error" is the last, and says why the response ended early.
 package inspect
 
@@ -54,6 +54,8 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/logs", stream(stall, s.logs))
 	mux.Handle("GET /v1/containers", stream(stall, s.containers))
+	mux.Handle("POST /v1/restart", stream(stall, s.restart))
+	mux.Handle("POST /v1/reboot", stream(stall, s.reboot))
 	server := &http.Server{
 		Handler: s.forOperators(slots, mux), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },
@@ -82,7 +84,11 @@ func (s Server) forOperators(slots chan struct{}, next http.Handler) http.Handle
 			http.Error(w, fmt.Sprintf("the node is serving its limit of %d requests", maxRequests), http.StatusServiceUnavailable)
 			return
 		}
-		s.Log.WithFields(logrus.Fields{"user": r.TLS.PeerCertificates[0].Subject.CommonName, "request": r.URL.RequestURI()}).Debug("serving an operator")
+		level := logrus.DebugLevel
+		if r.Method == http.MethodPost {
+			level = logrus.InfoLevel
+		}
+		s.Log.WithFields(logrus.Fields{"user": r.TLS.PeerCertificates[0].Subject.CommonName, "request": r.URL.RequestURI()}).Log(level, "serving an operator")
 
 		ctx, cancel := context.WithCancelCause(r.Context())
 		defer cancel(nil)

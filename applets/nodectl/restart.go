@@ -1,0 +1,171 @@
+package nodectl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// A nodeStep is how far a restart or a reboot has come on a node.
+type nodeStep struct {
+	State string   `json:"state"`
+	Names []string `json:"names"`
+}
+
+// order posts a request to one node, prints its steps, and returns the last of them.
+func (c inspectVerbs) order(ctx context.Context, request fanout.Request, node registry.Node) (state string, err error) {
+	request.Method = http.MethodPost
+	request.Timeout += 15 * time.Second // the node's own error says more
+	fanout.Run(ctx, request, []registry.Node{node}, fanout.Handler[nodeStep]{
+		Object: func(_ string, step nodeStep) {
+			state = step.State
+			if state != "absent" {
+				c.say(strings.TrimSpace(node.Name + ": " + state + " " + strings.Join(step.Names, " ")))
+			}
+		},
+		End: func(_ string, failure error) { err = failure },
+	})
+	if errors.Is(err, fanout.ErrNotFound) {
+		err = errors.New("its release is older than 0.4.0, and cannot do this; update it")
+	}
+	return state, err
+}
+
+// say prints a line of progress at once. A lost terminal is no reason to stop.
+func (c inspectVerbs) say(line string) {
+	_, _ = fmt.Fprintln(c.Out, oneLine(line))
+	_ = c.Out.Flush()
+}
+
+func (c inspectVerbs) restart(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 1, 1); err != nil {
+		return err
+	}
+	name := ctx.Args().First()
+	if name == "" || strings.ContainsAny(name, "*?[") {
+		return cli.Usagef("invalid name %q: name one unit, container or service", name)
+	}
+	query := url.Values{"name": {name}, "timeout": {ctx.Duration("timeout").String()}}
+	request, nodes, err := targets(ctx, "/v1/restart?"+query.Encode())
+	if err != nil {
+		return err
+	}
+	restarted, ends := 0, tally{call: c.Call}
+	for _, node := range nodes {
+		state, err := c.order(ctx.Context, request, node)
+		if state == "restarting" && err != nil {
+			return errors.New(oneLine(fmt.Sprintf("%s: %v; no further node was restarted", node.Name, err)))
+		}
+		if state == "restarting" {
+			restarted++
+		}
+		ends.end(node.Name, err)
+	}
+	switch {
+	case ends.failed > 0:
+		return fmt.Errorf("%s was restarted on %d nodes, and %d could not be asked", name, restarted, ends.failed)
+	case restarted == 0:
+		return fmt.Errorf("none of the nodes runs a unit, container or service named %q; see 'nodectl ps --all'", name)
+	}
+	c.say(fmt.Sprintf("%s: restarted on %d nodes", name, restarted))
+	return nil
+}
+
+func (c inspectVerbs) reboot(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 1, 1); err != nil {
+		return err
+	}
+	access, err := operatorAccess(ctx)
+	if err != nil {
+		return err
+	}
+	timeout := ctx.Duration("timeout")
+	call, cancel := context.WithTimeout(ctx.Context, timeout)
+	defer cancel()
+	return withStore(ctx, func(store *clientv3.Client) error {
+		node, err := rebootable(call, store, ctx.Args().First(), ctx.Bool("force"))
+		if err != nil {
+			return explainStore(ctx, err)
+		}
+		request := fanout.Request{Access: access, Path: "/v1/reboot?timeout=" + url.QueryEscape(timeout.String()), Timeout: timeout}
+		state, err := c.order(call, request, node.Node)
+		refused := err != nil && strings.HasPrefix(err.Error(), "cannot reboot")
+		if state != "rebooting" || refused { // any other error is noded stopping
+			return errors.New(oneLine(fmt.Sprintf("%s: %v", node.Name, err)))
+		}
+		if ctx.Bool("no-wait") {
+			return nil
+		}
+		return c.awaitReturn(call, store, node)
+	})
+}
+
+// rebootable returns a node, unless the store needs it for its quorum.
+func rebootable(ctx context.Context, store *clientv3.Client, name string, force bool) (overview.Node, error) {
+	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+	cluster, err := overview.Read(limited, store)
+	cancel()
+	if err != nil && force {
+		cluster, err = overview.ReadCopy(ctx, store, false)
+	}
+	if err != nil {
+		return overview.Node{}, err
+	}
+	i := slices.IndexFunc(cluster.Nodes, func(n overview.Node) bool { return n.Name == name })
+	if i < 0 {
+		return overview.Node{}, registry.UnknownError(name)
+	}
+	node, s := cluster.Nodes[i], cluster.Store
+	votes := node.Store == overview.Voter && node.Status != nil
+	if votes && s.Voters > 1 && 2*(s.LiveVoters-1) <= s.Voters && !force { // an only voter can never be spared
+		return node, fmt.Errorf("the store would lose its quorum without %s, since %d of its %d voters are up; bring the others back first, or use --force", name, s.LiveVoters, s.Voters)
+	}
+	return node, nil
+}
+
+// awaitReturn waits until a node is up under another boot ID, and has no problem that it did not have before.
+func (c inspectVerbs) awaitReturn(ctx context.Context, store *clientv3.Client, before overview.Node) error {
+	var old registry.Status
+	if before.Status != nil {
+		old = *before.Status
+	}
+	isOld := func(problem string) bool {
+		topic, _, _ := strings.Cut(problem, ": ")
+		return slices.ContainsFunc(old.Problems, func(p string) bool { return strings.HasPrefix(p, topic+": ") })
+	}
+	waitsFor := "is not back"
+	for {
+		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
+		entries, _, _ := registry.List(limited, store) // the store may be away with the node
+		cancel()
+		for _, e := range entries {
+			if e.Name != before.Name || e.Status == nil || e.Status.BootID == old.BootID {
+				continue
+			}
+			problems := slices.DeleteFunc(e.Status.Problems, isOld)
+			if len(problems) == 0 {
+				c.say(e.Name + ": up again")
+				return nil
+			}
+			waitsFor = "is back with a problem (" + problems[0] + ")"
+		}
+		select {
+		case <-ctx.Done():
+			return errors.New(oneLine(fmt.Sprintf("%s %s, and the time is up; see 'nodectl nodes'", before.Name, waitsFor)))
+		case <-time.After(time.Second):
+		}
+	}
+}

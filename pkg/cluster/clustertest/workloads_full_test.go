@@ -1,0 +1,41 @@
+//go:build full
+
+package clustertest_test
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+)
+
+func TestContainersThatCrashAreProblems(t *testing.T) {
+	t.Parallel()
+	n := clustertest.Start(t, 1).Nodes[0]
+	socket := "unix://" + n.Root.Path("/run/docker.sock")
+	n.Env = append(n.Env, "DOCKER_HOST="+socket)
+	engine := n.Command("boxd", "-H", socket, "--data-root", "boxd", "--exec-root", "run/boxd")
+	must(t, n.Start(engine))
+	t.Cleanup(func() {
+		n.MustRun("box", "rm", "-fv", "shop-db-1")
+		must(t, engine.Process.Signal(syscall.SIGTERM))
+		must(t, engine.Wait())
+	})
+	await(t, n, "Server", "box", "version")
+	n.MustRun("sh", "-ec", "mkdir -p fs/bin; for t in sh sleep cat; do cp /bin/busybox fs/bin/$t; done; tar -C fs -c . | box import - busybox")
+	n.MustRun(setSecret("pw", "good", "--all")...)
+	n.MustRun("box", "run", "-d", "--name", "shop-db-1", "--network", "none", "--stop-signal", "KILL", "--restart", "always",
+		"--label", "com.docker.compose.project=shop", "--label", "com.docker.compose.service=db", "--label", "io.corebox.group.secrets=pw",
+		"--mount", "type=bind,target=/pw,source="+n.Root.Path("/run/corebox/secrets/pw"),
+		"busybox", "sh", "-c", `echo started; [ "$(cat /pw)" = good ] && exec sleep 1000`)
+
+	n.MustRun("nodectl", "restart", "shop/db")
+	if got := n.MustRun("nodectl", "logs", "--container", "db"); strings.Count(got, "n1 db: started") != 2 {
+		t.Errorf("the logs after one restart:\n%s", got)
+	}
+	refused(t, n, "the container shop-db-1 has exited with 1", setSecret("pw", "bad")...)
+	await(t, n, "n1: workload shop-db-1: it keeps restarting", "nodectl", "nodes")
+	n.MustRun(setSecret("pw", "good")...)
+	await(t, n, "n1 10.77.0.1 healthy", "nodectl", "nodes")
+}
