@@ -66,6 +66,7 @@ func recall(ctx context.Context, env *Env, store *clientv3.Client) {
 // reap removes watchers that have been down for long, while the cluster's settings ask for that.
 func reap(ctx context.Context, env *Env, a authority.Authority) {
 	var since time.Time // when the store became available
+	a.SeenUp = map[string]time.Time{}
 	for {
 		state, changed := env.state.get()
 		var round <-chan time.Time

@@ -29,6 +29,9 @@ type Authority struct {
 
 	// restartTime is how long a node must be without a status to count as down, where that locks it out.
 	restartTime time.Duration
+	// SeenUp, if it is not nil, is where Reap notes when it last saw each node up. It then spares a
+	// node by the monotonic clock, although another replica's wall clock differs from this one's.
+	SeenUp map[string]time.Time
 }
 
 // New returns the authority of a store.

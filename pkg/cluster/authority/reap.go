@@ -2,6 +2,7 @@ package authority
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -48,8 +49,15 @@ func (a Authority) Reap(ctx context.Context) (removed []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(a.SeenUp, func(_ string, at time.Time) bool { return time.Since(at) >= keys.Settings.ReapAfter })
 	for _, e := range entries {
-		if fateOf(e, keys.Settings, a.Now()) == spared {
+		if e.Status != nil && a.SeenUp != nil {
+			a.SeenUp[e.Name] = time.Now()
+		}
+		_, upLately := a.SeenUp[e.Name]
+		due := fateOf(e, keys.Settings, a.Now())
+		tooEarly := due == reaped && upLately
+		if due == spared || tooEarly {
 			continue
 		}
 		decided, err := a.reap(ctx, e.Name)

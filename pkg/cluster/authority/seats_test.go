@@ -71,6 +71,16 @@ func TestSeats(t *testing.T) {
 			f.refused(f.ask(dead, nil), Expelled, "was removed")
 			after(time.Minute, "n4")
 		},
+		"a clock that is ahead reaps nobody who was just up": func(f *fixture) {
+			f.join(forWatchers)
+			get(f.Configure(f.ctx, func(s *registry.Settings) { s.ReapAfter = time.Hour }))
+			f.SeenUp = map[string]time.Time{"n2": time.Now()}
+			get(f.Reap(f.ctx))
+			f.now = f.now.Add(24 * time.Hour)
+			f.check(len(get(f.Reap(f.ctx))) == 0, "it was reaped by the wall clock")
+			f.SeenUp["n2"] = time.Now().Add(-time.Hour)
+			f.check(len(get(f.Reap(f.ctx))) == 1, "it was not reaped in time")
+		},
 		"turning reaping off forgets who was down": func(f *fixture) {
 			reapAfter := func(d time.Duration) {
 				get(f.Configure(f.ctx, func(s *registry.Settings) { s.ReapAfter = d }))

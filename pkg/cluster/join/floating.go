@@ -51,7 +51,7 @@ func inScope(s local.State, all []assigned) []assigned {
 func currentAddress(s local.State, all []assigned, now time.Time) netip.Addr {
 	candidates, history := inScope(s, all), s.Addresses
 	_, formerIsBack := find(candidates, history.Former)
-	if formerIsBack && now.Sub(history.Moved) < returnWithin {
+	if formerIsBack && now.Sub(history.Moved).Abs() < returnWithin {
 		return history.Former
 	}
 	if _, held := find(candidates, s.Node.Address); held {

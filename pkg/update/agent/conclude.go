@@ -25,6 +25,14 @@ type postponement struct {
 	Until   time.Time `json:"until,omitzero"`
 }
 
+// limit shortens a postponement that was stored while the clock was ahead.
+func (p *postponement) limit(interval time.Duration) {
+	latest := time.Now().Add(time.Duration(p.Outages) * interval)
+	if p.Until.After(latest) {
+		p.Until = latest
+	}
+}
+
 // postponement returns that of a version, which is zero if it has none.
 func (r *record) postponement(version string) postponement {
 	if r.Postponed.Version != version {

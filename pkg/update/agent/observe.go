@@ -39,6 +39,9 @@ func (a *agent) observe(ctx context.Context) (err error) {
 	if !reflect.DeepEqual(c, a.config) {
 		a.reconfigure(c)
 	}
+	if err == nil {
+		a.record.Postponed.limit(c.Interval)
+	}
 	a.exporter.listen(c.MetricsListen, a.board.metrics)
 	return nil
 }

@@ -56,3 +56,11 @@ func TestLateDeltaIsStillUsed(t *testing.T) {
 	n.updatesTo("2")
 	n.await("from a delta")
 }
+
+func TestPostponementByAClockThatWasAhead(t *testing.T) {
+	p := postponement{Version: "2", Outages: 2, Until: time.Now().AddDate(1, 0, 0)}
+	p.limit(time.Hour)
+	if left := time.Until(p.Until); left > 2*time.Hour || left < time.Hour {
+		t.Errorf("the update waits for %v", left)
+	}
+}
