@@ -1,12 +1,17 @@
 package kvctl
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -26,15 +31,20 @@ func (t *tool) backups() *ucli.Command {
 		return &ucli.StringFlag{Name: "identity", Usage: "`FILE` with the private age keys of encrypted backups"}
 	}
 	return &ucli.Command{
-		Name: "backup", Usage: "List, verify and restore continuous backups", Description: name + "list s3://backups/kvd",
+		Name: "backup", Usage: "Take, list, verify and restore continuous backups", Description: name + "list s3://backups/kvd",
 		Subcommands: []*ucli.Command{
 			{
+				Name: "now", Usage: "Have the leader store a snapshot now, and wait for it", Description: name + "now",
+				Action: t.long(noOperands(), backUpNow),
+			}, {
 				Name: "list", ArgsUsage: "URL", Usage: "Show the revisions and times that can be restored", Description: name + "list s3://backups/kvd",
 				Action: offline(location, t.listBackups),
 			}, {
 				Name: "verify", ArgsUsage: "URL", Usage: "Read every object, and name those that are missing or damaged",
 				Description: name + "verify s3://backups/kvd --identity key.txt",
-				Flags:       []ucli.Flag{identity()}, Action: offline(location, t.verifyBackups),
+				Flags: []ucli.Flag{identity(),
+					&ucli.BoolFlag{Name: "replay", Usage: "also replay the log in $TMPDIR or /var/tmp, and compare the hash with each snapshot's"}},
+				Action: offline(location, t.verifyBackups),
 			}, {
 				Name: "restore", ArgsUsage: "URL", Usage: "Restore a point in time into the data directory of a new cluster's member",
 				Description: name + "restore s3://backups/kvd --identity key.txt --to-revision 4711 --data-dir /var/lib/kvd",
@@ -47,6 +57,17 @@ func (t *tool) backups() *ucli.Command {
 			},
 		},
 	}
+}
+
+func backUpNow(ctx context.Context, r *request) error {
+	return r.whole(ctx, r.store, r.store.Endpoints()[0], func(ctx context.Context) error {
+		revision, err := snapshot.TakeBackup(ctx, r.store)
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(r.tool.Out, "Backed up revision %d\n", revision)
+		return err
+	})
 }
 
 func openBackups(flags *ucli.Context) (*snapshot.Backups, error) {
@@ -104,18 +125,40 @@ func (t *tool) verifyBackups(flags *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	count, problems, err := backups.Verify(flags.Context)
+	ctx, cancel := signal.NotifyContext(flags.Context, os.Interrupt, syscall.SIGTERM) // to remove the replay's files
+	defer cancel()
+	count, problems, unread := backups.Verify(ctx)
 	for _, problem := range problems {
 		_, _ = fmt.Fprintln(t.Out, problem) // the exit status says it too
 	}
-	if err != nil {
+	if len(problems) > 0 {
+		return errors.Join(unread, fmt.Errorf("the backups are not whole: %d problems among %d objects", len(problems), count))
+	}
+	if count == 0 || ctx.Err() != nil {
+		return unread
+	}
+	if _, err := fmt.Fprintf(t.Out, "%d objects are intact\n", count); err != nil {
 		return err
 	}
-	if len(problems) > 0 {
-		return fmt.Errorf("the backups are not whole: %d problems among %d objects", len(problems), count)
+	if !flags.Bool("replay") {
+		return unread
 	}
-	_, err = fmt.Fprintf(t.Out, "%d objects are intact\n", count)
-	return err
+	return errors.Join(unread, t.replayBackups(ctx, backups))
+}
+
+func (t *tool) replayBackups(ctx context.Context, backups *snapshot.Backups) error {
+	results, err := backups.Replay(ctx, cmp.Or(os.Getenv("TMPDIR"), "/var/tmp")) // /tmp is often in memory
+	failures := []error{err}
+	for _, r := range results {
+		what := fmt.Sprintf("the revisions %d-%d of store %s", r.From.Revision, r.To.Revision, r.Store)
+		if r.Err != nil {
+			failures = append(failures, fmt.Errorf("cannot replay %s: %w", what, r.Err))
+			continue
+		}
+		_, err := fmt.Fprintf(t.Out, "Replayed %s: %d later snapshot(s) match, and the last revision has the hash %d\n", what, r.Snapshots-1, r.Hash)
+		failures = append(failures, err)
+	}
+	return errors.Join(failures...)
 }
 
 func restorePoint(flags *ucli.Context) (p snapshot.Point, err error) {

@@ -23,7 +23,7 @@ func restoreFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "identity", Usage: "`FILE` with the private age keys of encrypted backups"},
 		&ucli.Int64Flag{Name: "to-revision", DefaultText: "the newest", Usage: "restore the last state that had this `REVISION`"},
 		&ucli.StringFlag{Name: "to-time", Usage: "restore the state at this `TIME`, such as 2026-05-01T12:00:00Z"},
-		&ucli.StringFlag{Name: "store-id", DefaultText: "the newest that has a cluster", Usage: "use the backups of the store with this `ID`"},
+		&ucli.StringFlag{Name: "store-id", DefaultText: "the one that has the cluster", Usage: "use the backups of the store with this `ID`"},
 		&ucli.BoolFlag{Name: "set-aside", Usage: "restore although this node's store has keys; it is kept in /var/lib/kvd.before-restore-TIME"},
 	}
 }

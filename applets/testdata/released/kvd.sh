@@ -65,3 +65,31 @@ kvctl snapshot restore backup.db --data-dir data
 start kvd
 dump >got
 cmp want got
+crash
+
+if "$OLD" kvd --help | grep -q backup-url; then
+	echo 'continuous backups, written by both in turn and read by both'
+	rm -r data
+	mkdir backups
+	stop() { kill $pid; wait $pid; }
+	round=0
+	for program in "$OLD" env "$OLD" env; do
+		round=$((round + 1))
+		start "$program" kvd --backup-url "$PWD/backups" --backup-log-interval 100ms
+		for _ in $(seq 600); do curl -fs localhost:2379/metrics | grep -q '^kvd_backup_revision [1-9]' && break; sleep 0.1; done
+		kvctl --command-timeout 60s put /round "$round"
+		stop
+	done
+	kvctl backup verify backups --replay
+	"$OLD" kvctl backup verify backups
+	for program in "$OLD" env; do
+		for round in 1 2 4; do
+			rm -r data
+			"$program" kvctl backup restore backups --to-revision $((round + 1)) --data-dir data
+			start kvd
+			test "$(kvctl --command-timeout 60s get /round --print-value-only)" = "$round"
+			stop
+		done
+	done
+fi
+trap - EXIT

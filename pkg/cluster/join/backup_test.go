@@ -1,7 +1,7 @@
 package join
 
 import (
-	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,34 +11,37 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
 )
 
-func TestWhichStoresARestoreTries(t *testing.T) {
-	span := func(store string, from, to, first, last int64) snapshot.Range {
-		return snapshot.Range{
-			Store: store, From: snapshot.Moment{Revision: first, Time: time.Unix(from, 0)}, To: snapshot.Moment{Revision: last, Time: time.Unix(to, 0)},
-		}
+func TestWhichStoreARestoreTakes(t *testing.T) {
+	// Stores whose names begin with c have a cluster.
+	store := func(name string, first, last, end int64) snapshot.Range {
+		return snapshot.Range{Store: name, From: snapshot.Moment{Revision: first}, To: snapshot.Moment{Revision: last, Time: time.Unix(end, 0)}}
 	}
-	// A cluster, a node before it joined, the cluster after a restore, and a blank node.
-	ranges := []snapshot.Range{span("a", 10, 50, 1, 900), span("b", 20, 21, 1, 2), span("c", 60, 70, 5000, 5100), span("c", 75, 80, 5200, 5300), span("d", 90, 90, 1, 1)}
+	const ask = "ask"
+	first, restored := store("c1", 1, 900, 50), store("c2", revisionBump+900, revisionBump+950, 70)
 	for name, test := range map[string]struct {
-		point snapshot.Point
-		want  []uint64
+		stores []snapshot.Range
+		byTime bool
+		want   string
 	}{
-		"the newest never falls back to before a restore": {snapshot.Point{}, []uint64{0xd, 0xc}},
-		"a time":        {snapshot.Point{Time: time.Unix(20, 0)}, []uint64{0xa}},
-		"a revision":    {snapshot.Point{Revision: 5250}, []uint64{0xc}},
-		"a store":       {snapshot.Point{Store: 0xb}, []uint64{0xb}},
-		"after the end": {snapshot.Point{Time: time.Unix(55, 0)}, []uint64{0}},
-		"not covered":   {snapshot.Point{Revision: 3000}, []uint64{0}},
+		"no backups":                       {nil, false, ""},
+		"nodes before they joined":         {[]snapshot.Range{store("b1", 1, 2, 20), first, store("b2", 1, 1, 90)}, false, "c1"},
+		"a busy node before it joined":     {[]snapshot.Range{store("b1", 1, 5000, 20), first}, false, "c1"},
+		"a restored cluster":               {[]snapshot.Range{first, restored, store("b2", 1, 1, 90)}, false, "c2"},
+		"a clock was ahead before that":    {[]snapshot.Range{store("c1", 1, 900, 9999), restored}, false, ask},
+		"both claim the time":              {[]snapshot.Range{first, restored}, true, ask},
+		"two clusters, whatever the clock": {[]snapshot.Range{first, store("c3", 1, 20, 40)}, false, ask},
+		"a new cluster with fewer writes":  {[]snapshot.Range{first, store("c3", 1, 20, 90)}, false, ask},
+		"the restored one lost its keys":   {[]snapshot.Range{first, store("b3", revisionBump+900, revisionBump+950, 70)}, false, "b3"},
+		"and the clock was ahead":          {[]snapshot.Range{store("c1", 1, 900, 9999), store("b3", revisionBump+900, revisionBump+950, 70)}, false, ask},
+		"a later one lost its keys":        {[]snapshot.Range{first, store("b3", 1, 5000, 70)}, false, ask},
 	} {
-		if got := candidates(ranges, test.point); !slices.Equal(got, test.want) {
-			t.Errorf("%s: got %x, want %x", name, got, test.want)
+		chosen, err := chooseStore(test.stores, test.byTime, func(r snapshot.Range) (bool, error) { return r.Store[0] == 'c', nil })
+		if err != nil && strings.Contains(err.Error(), "--store-id") {
+			chosen.Store = ask
 		}
-	}
-	if got := candidates([]snapshot.Range{span("a", 1, 2, 1, 9), span("a", 3, 4, 1, 5)}, snapshot.Point{}); !slices.Equal(got, []uint64{0xa}) {
-		t.Errorf("two ranges of one store: got %x", got)
-	}
-	if got := candidates(nil, snapshot.Point{}); !slices.Equal(got, []uint64{0}) {
-		t.Errorf("no backups: got %x", got)
+		if chosen.Store != test.want {
+			t.Errorf("%s: got %q, %v; want %q", name, chosen.Store, err, test.want)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -59,6 +60,9 @@ func (s *Server) note(ctx context.Context, left ...lease.Lease) error {
 // TimeToLive returns how long a lease has left, and its keys when they are wanted. Members
 // that do not lead ask the leader.
 func (s *Server) TimeToLive(ctx context.Context, id int64, keys bool) (*etcdserverpb.LeaseTimeToLiveResponse, error) {
+	if _, err := s.Read(ctx); err != nil { // for the header, and for the caller's check of who may see the keys
+		return nil, err
+	}
 	return s.answerTimeToLive(ctx, timeToLive{id, keys})
 }
 
@@ -87,21 +91,25 @@ func (s *Server) answerTimeToLive(ctx context.Context, r timeToLive) (*etcdserve
 }
 
 // onLeader runs f where the time of leases is counted, here or through the others' route at
-// path, and again when the leader has changed.
+// path, and again when the leader has changed. A follower does not wait for its own state, which
+// may be further behind than a lease lasts.
 func (s *Server) onLeader(ctx context.Context, path string, request, response any, f func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(s.timeout())*s.config.Heartbeat)
 	defer cancel()
 	for {
-		// A leader that has been deposed without knowing must not promise anything.
-		if _, err := s.Read(ctx); err != nil {
-			return err
-		}
 		changed, leader := s.Changed(), s.Leader()
 		var err error
 		if leader == s.ID() {
+			// A leader that has been deposed without knowing must not promise anything.
+			if _, err := s.Read(ctx); err != nil {
+				return err
+			}
+			if s.Leader() != leader {
+				continue
+			}
 			err = f()
 		} else {
-			err = s.network.Call(ctx, leader, path, request, response)
+			err = s.callLeader(ctx, leader, path, request, response)
 		}
 		switch {
 		case err == nil:
@@ -114,6 +122,29 @@ func (s *Server) onLeader(ctx context.Context, path string, request, response an
 		select {
 		case <-changed: // whoever leads next begins with an entry
 		case <-time.After(s.config.Heartbeat):
+		case <-ctx.Done():
+			return ctxError(ctx)
+		case <-s.ended:
+			return rpctypes.ErrGRPCStopped
 		}
 	}
+}
+
+// callLeader gives up when the leader changes: one that is frozen or cut off never responds.
+func (s *Server) callLeader(ctx context.Context, leader uint64, path string, request, response any) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		defer cancel()
+		for s.Leader() == leader {
+			select {
+			case <-time.After(s.config.Heartbeat):
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return s.network.Call(ctx, leader, path, request, response)
 }

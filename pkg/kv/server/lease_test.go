@@ -53,3 +53,29 @@ func TestDeposedLeaderEndsNoLease(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestRenewalThroughAFollowerThatAppliesNothing stands for one that is far behind.
+func TestRenewalThroughAFollowerThatAppliesNothing(t *testing.T) {
+	g := readyGroup(t, func(c *Config) { c.Election = 2 * time.Second }, "a", "b", "c")
+	leader, follower := g.leader(), g.follower()
+	g.write(follower, "it knows the leader")
+	follower.turn.Lock()
+	defer follower.turn.Unlock()
+	_, err := leader.Do(t.Context(), &etcdserverpb.InternalRaftRequest{LeaseGrant: &etcdserverpb.LeaseGrantRequest{ID: 7, TTL: 60}})
+	check(t, err)
+	if ttls, err := follower.RenewAll(t.Context(), []int64{7, 8}); err != nil || ttls[0] != 60 || ttls[1] != 0 {
+		t.Errorf("renewed for %v: %v", ttls, err)
+	}
+}
+
+func TestRenewalFollowsTheLeadership(t *testing.T) {
+	g := readyGroup(t, nil, "a", "b", "c")
+	leader, follower := g.leader(), g.follower()
+	_, err := follower.Do(t.Context(), &etcdserverpb.InternalRaftRequest{LeaseGrant: &etcdserverpb.LeaseGrantRequest{ID: 7, TTL: 60}})
+	check(t, err)
+	leader.turn.Lock() // it is frozen
+	defer leader.turn.Unlock()
+	if ttl, err := follower.Renew(t.Context(), 7); err != nil || ttl != 60 {
+		t.Errorf("renewed for %d: %v", ttl, err)
+	}
+}

@@ -19,6 +19,8 @@ type versionRequest struct {
 	To     uint64         `json:"to"`
 	From   cluster.Report `json:"from"`
 	Leader bool           `json:"leader"` // the sender leads, so its cluster has a quorum
+	// Shipped is the last entry that the sender knows to be in the backups.
+	Shipped uint64 `json:"shipped,omitempty"`
 }
 
 type versionResponse struct {
@@ -34,6 +36,7 @@ func (s *Server) report() cluster.Report {
 }
 
 func (s *Server) answerVersion(ctx context.Context, r versionRequest) (versionResponse, error) {
+	s.learnShipped(r)
 	return versionResponse{s.Versions(), s.report()}, s.fence(ctx, r)
 }
 
@@ -66,7 +69,7 @@ func askOthers[Request, Response any](ctx context.Context, s *Server, limit time
 func (s *Server) poll(ctx context.Context) (map[uint64]cluster.Report, string) {
 	own := s.report()
 	reports, oldest := map[uint64]cluster.Report{s.ID(): own}, semver.New(version.Version)
-	request := func(id uint64) versionRequest { return versionRequest{id, own, s.Leader() == s.ID()} }
+	request := func(id uint64) versionRequest { return versionRequest{id, own, s.Leader() == s.ID(), s.shipped()} }
 	for id, response := range askOthers[versionRequest, versionResponse](ctx, s, s.config.Election, "/version", request) {
 		r := response.Report
 		if r.Member == id {

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
@@ -38,6 +40,12 @@ func (s *Server) sendSnapshot(m *raftpb.Message) {
 		log.WithError(err).Warn("cannot send a snapshot to a lagging member")
 	} else {
 		log.WithField("bytes", size).WithField("took", time.Since(begin)).Info("sent database snapshot")
+	}
+	if status.Code(err) == codes.ResourceExhausted { // its disk is full, and raft would try again at once
+		select {
+		case <-time.After(resumeWithin * s.config.Election):
+		case <-ctx.Done():
+		}
 	}
 	s.call(s.ctx, func() { s.replica.SnapshotSent(m.GetTo(), err == nil) })
 }

@@ -60,19 +60,44 @@ type Range struct {
 	Encrypted bool   `json:"encrypted"`
 }
 
-// List returns the ranges, the oldest first. It goes by the names of the objects, and needs no key.
+// List returns the ranges, and those of one store in the order of their revisions. It goes by the
+// names of the objects, and needs no key.
 func (b *Backups) List(ctx context.Context) ([]Range, error) {
-	chains, err := backup.List(ctx, b.reader.Store)
+	all, err := backup.List(ctx, b.reader.Store)
 	if err != nil {
 		return nil, err
 	}
 	ranges := []Range{}
-	for _, c := range chains {
+	for _, c := range chainsOf(all) {
 		for _, span := range c.Spans() {
 			ranges = append(ranges, rangeOf(c, span))
 		}
 	}
 	return ranges, nil
+}
+
+func chainsOf(all []*catalog.History) (chains []*catalog.Chain) {
+	for _, h := range all {
+		chains = append(chains, h.Chains...)
+	}
+	return chains
+}
+
+// Stores returns one range for each store that has a point, from its first snapshot to its last write.
+func (b *Backups) Stores(ctx context.Context, p Point) ([]Range, error) {
+	all, err := backup.List(ctx, b.reader.Store)
+	if err != nil {
+		return nil, err
+	}
+	var stores []Range
+	for _, h := range all {
+		wanted := p.Store == 0 || p.Store == h.Store
+		if wanted && len(h.Snapshots) > 0 && h.Covers(catalog.Point(p), b.reader.Labels(ctx)) {
+			first, end := h.Snapshots[0], h.End()
+			stores = append(stores, Range{Store: fmt.Sprintf("%x", h.Store), From: Moment{first.Revision, first.Time}, To: Moment{end.Revision, end.Time}})
+		}
+	}
+	return stores, nil
 }
 
 func rangeOf(c *catalog.Chain, span catalog.Span) Range {
@@ -92,23 +117,26 @@ func rangeOf(c *catalog.Chain, span catalog.Span) Range {
 	return r
 }
 
-// Verify reads all objects, and returns their number and what is missing, truncated or altered.
+// Verify reads all objects that it has a key for, and returns their number and what is missing,
+// truncated or altered. The error then names the others.
 func (b *Backups) Verify(ctx context.Context) (count int, problems []error, err error) {
-	chains, err := backup.List(ctx, b.reader.Store)
+	all, err := backup.List(ctx, b.reader.Store)
 	if err != nil {
 		return 0, nil, err
 	}
-	if len(chains) == 0 {
+	if len(all) == 0 {
 		return 0, nil, errors.New("there are no backups")
 	}
-	for _, c := range chains {
+	var locked []error
+	for _, c := range chainsOf(all) {
 		found, err := b.reader.Verify(ctx, c)
-		count, problems = count+len(c.Objects()), append(problems, found...)
+		count, problems = count+found.Read, append(problems, found.Problems...)
 		if err != nil {
 			return count, problems, err
 		}
+		locked = append(locked, found.Locked)
 	}
-	return count, problems, nil
+	return count, problems, errors.Join(locked...)
 }
 
 // A Point selects what to restore. The zero value is the newest state.
@@ -128,8 +156,7 @@ type Restored struct {
 // earlier state. o.Bump is added as often as it takes to get well beyond every revision in the
 // backups, among them those of a store that was restored before.
 func (b *Backups) Restore(ctx context.Context, to Point, o Options) (Restored, error) {
-	point := catalog.Point(to)
-	plan, err := b.reader.Plan(ctx, point)
+	plan, err := b.reader.Plan(ctx, catalog.Point(to))
 	if err != nil {
 		return Restored{}, fmt.Errorf("cannot restore: %w", err)
 	}
@@ -140,7 +167,7 @@ func (b *Backups) Restore(ctx context.Context, to Point, o Options) (Restored, e
 	fetch := func(db io.Writer) error { return b.reader.Snapshot(ctx, plan.Snapshot, db) }
 	err = o.build(fetch, func(file *backend.Backend, machine *apply.Machine) error {
 		r := replayer{file: file, machine: machine}
-		err := b.reader.Replay(ctx, plan, point, func(e tail.Entry) error {
+		err := b.reader.Replay(ctx, plan, func(e tail.Entry) error {
 			reached = Moment{e.Revision, e.Time}
 			return r.apply(e)
 		})

@@ -2,13 +2,9 @@ package snapshot
 
 import (
 	"errors"
-	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"strings"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/server"
@@ -25,7 +21,7 @@ type Options struct {
 	Bump int64
 	// AcceptDamage takes a store whose records do not match their checksum, as a last resort.
 	AcceptDamage bool
-	// Inspect, if it is set, sees the restored keys before the directory appears. An error ends the restore.
+	// Inspect, if it is set, sees the restored keys before the directory is filled. An error ends the restore.
 	Inspect func(Keys) error
 }
 
@@ -34,22 +30,16 @@ func Restore(path string, o Options) error {
 	return o.build(func(db io.Writer) error { return copyChecked(db, path, o.SkipHash) }, nil)
 }
 
-// build makes the directory beside the place where it belongs and moves it there when it
+// build makes the member in a staging directory, and moves it into the data directory when it
 // is whole. fetch writes the store's file; more, if not nil, adds to what it holds.
 func (o Options) build(fetch func(db io.Writer) error, more func(*backend.Backend, *apply.Machine) error) (err error) {
-	target := strings.TrimRight(o.Member.Dir, "/")
-	if files, err := os.ReadDir(target); len(files) > 0 || err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("data-dir %q not empty or could not be read: stop kvd and move the directory away first", target)
-	}
-	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp(filepath.Dir(target), filepath.Base(target)+".new-")
+	target, err := openDataDir(o.Member.Dir)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) // when it is still there, something has failed
+	defer target.close()
 
+	dir := target.staging
 	db := filepath.Join(dir, "db")
 	if err := create(db, fetch); err != nil {
 		return err
@@ -71,13 +61,7 @@ func (o Options) build(fetch func(db io.Writer) error, more func(*backend.Backen
 	if err := server.Begin(o.Member); err != nil {
 		return err
 	}
-	if err := os.Remove(target); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	if err := os.Rename(dir, target); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(target))
+	return target.fill()
 }
 
 // prepare leaves a file that a new cluster can begin with.

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
 	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 )
 
@@ -26,6 +28,8 @@ type shipped struct {
 	t        *testing.T
 	member   *server.Server
 	dir, key string
+	data     string     // the member's directory
+	tail     *tail.Tail // if not nil, it is shipped in place of the member's
 	config   backup.Config
 	shipper  *backup.Shipper
 	stop     func()
@@ -63,8 +67,8 @@ func quietMember(t *testing.T, config server.Config) *server.Server {
 }
 
 func startShipping(t *testing.T, interval, retention time.Duration) *shipped {
-	s := &shipped{t: t, dir: t.TempDir(), key: filepath.Join(t.TempDir(), "key")}
-	s.member = quietMember(t, server.Config{Dir: t.TempDir(), KeepTail: true, MemoryQuota: 16 << 20})
+	s := &shipped{t: t, dir: t.TempDir(), data: t.TempDir(), key: filepath.Join(t.TempDir(), "key")}
+	s.member = quietMember(t, server.Config{Dir: s.data, KeepTail: true, MemoryQuota: 16 << 20})
 	identity, err := age.GenerateX25519Identity()
 	noError(t, err)
 	noError(t, os.WriteFile(s.key, []byte(identity.String()+"\r\n"), 0o600))
@@ -84,7 +88,7 @@ func startShipping(t *testing.T, interval, retention time.Duration) *shipped {
 
 // takeOver starts a shipper that knows nothing but the tail, as on the next leader.
 func (s *shipped) takeOver() {
-	shipper, done := backup.NewShipper(s.config, s.member, s.member.Tail()), make(chan struct{})
+	shipper, done := backup.NewShipper(s.config, s.member, cmp.Or(s.tail, s.member.Tail())), make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer close(done)

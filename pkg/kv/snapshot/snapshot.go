@@ -16,8 +16,11 @@ import (
 	"path/filepath"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/kv/backuppb"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 )
 
@@ -52,6 +55,19 @@ func Save(ctx context.Context, store clientv3.Maintenance, path string) (version
 		return "", err
 	}
 	return answer.Version, atomicfile.SyncDir(filepath.Dir(path))
+}
+
+// TakeBackup has the leader of a client's store add a snapshot to its continuous backups. It returns
+// the snapshot's revision when that is stored.
+func TakeBackup(ctx context.Context, client *clientv3.Client) (revision int64, err error) {
+	revision, err = backuppb.Take(ctx, client.ActiveConnection())
+	if status.Code(err) == codes.Unimplemented {
+		return 0, errors.New("cannot take a backup: the member is etcd, or a kvd before 0.4.0")
+	}
+	if err != nil {
+		return 0, errors.New(status.Convert(err).Message())
+	}
+	return revision, nil
 }
 
 // hasSum says whether a file of this size has its SHA-256 behind the store, which is whole

@@ -84,6 +84,14 @@ func (s *maintenance) HashKV(ctx context.Context, r *etcdserverpb.HashKVRequest)
 	return &etcdserverpb.HashKVResponse{Header: s.Header(s.View().Rev), Hash: hash, CompactRevision: compacted, HashRevision: rev}, nil
 }
 
+// TakeBackup is for package backuppb.
+func (s *maintenance) TakeBackup(ctx context.Context) (int64, error) {
+	if err := s.isAdmin(ctx); err != nil {
+		return 0, err
+	}
+	return s.Backup(ctx)
+}
+
 // snapshotChunk is how much of a snapshot goes into a message.
 const snapshotChunk = 64 << 10
 

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/corebox-os/corebox/pkg/internal/kv/backuppb"
 	"github.com/corebox-os/corebox/pkg/kv/gateway"
 	"github.com/corebox-os/corebox/pkg/kv/identity"
 	"github.com/corebox-os/corebox/pkg/kv/lockpb"
@@ -75,6 +76,7 @@ func New(s *server.Server, config Config) *rpc.Server {
 	connections.MaxReceive = config.MaxRequestBytes + overhead
 	g := rpc.New(connections)
 	a.register(g)
+	backuppb.Register(g, &maintenance{api: a})
 	grpc_health_v1.RegisterHealthServer(g, health.NewServer())
 	if config.JSON != nil {
 		config.JSON.Intercept(a.unary, a.stream)

@@ -40,3 +40,11 @@ func FuzzLog(f *testing.F) {
 		}
 	})
 }
+
+func TestSnapshotFromTheFutureDelaysNoOther(t *testing.T) {
+	for age, want := range map[time.Duration]time.Duration{-24 * time.Hour: 0, -time.Second: 6 * time.Hour, time.Hour: 5 * time.Hour} {
+		if got := untilSnapshot(age, 6*time.Hour); got != want {
+			t.Errorf("a snapshot of the age %v is followed by the next in %v", age, got)
+		}
+	}
+}

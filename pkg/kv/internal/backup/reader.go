@@ -14,8 +14,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
 
-// List returns the chains of a store. Objects with other names are not ours, and are left out.
-func List(ctx context.Context, store objects.Store) ([]*catalog.Chain, error) {
+// List returns the backups at a place. Objects with other names are not ours, and are left out.
+func List(ctx context.Context, store objects.Store) ([]*catalog.History, error) {
 	infos, err := store.List(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the backups: %w", err)
@@ -27,7 +27,7 @@ func List(ctx context.Context, store objects.Store) ([]*catalog.Chain, error) {
 			all = append(all, o)
 		}
 	}
-	return catalog.Chains(all), nil
+	return catalog.Histories(catalog.Chains(all)), nil
 }
 
 // A Reader reads backups. Each of its errors names the object that it is about.
@@ -37,6 +37,9 @@ type Reader struct {
 }
 
 func (r Reader) read(ctx context.Context, o catalog.Object, read func(header, *bufio.Reader) error) error {
+	if ctx.Err() != nil { // a directory does not look
+		return context.Cause(ctx)
+	}
 	body, err := r.Store.Get(ctx, o.Name())
 	if err == nil {
 		err = unseal(body, o, r.Identities, read)
@@ -50,16 +53,32 @@ func (r Reader) read(ctx context.Context, o catalog.Object, read func(header, *b
 
 // Plan returns the objects that lead to a point.
 func (r Reader) Plan(ctx context.Context, p catalog.Point) (catalog.Plan, error) {
-	chains, err := List(ctx, r.Store)
+	all, err := List(ctx, r.Store)
 	if err != nil {
 		return catalog.Plan{}, err
 	}
-	plan, err := catalog.Choose(chains, p)
+	plan, err := catalog.Choose(all, p, r.Labels(ctx))
 	var gap *catalog.GapError
 	if errors.As(err, &gap) {
 		return plan, r.nameGap(ctx, gap)
 	}
 	return plan, err
+}
+
+// Labels returns a function that reads the times of a log's entries.
+func (r Reader) Labels(ctx context.Context) catalog.LabelReader {
+	return func(log catalog.Object) (labels []catalog.Label, err error) {
+		err = r.read(ctx, log, func(_ header, payload *bufio.Reader) error {
+			return readEntries(payload, log, func(e tail.Entry) error {
+				labels = append(labels, catalog.Label{Index: e.Index, Revision: e.Revision, Time: e.Time})
+				return nil
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+		return labels, nil
+	}
 }
 
 // nameGap adds the name of the last missing object, if the one after it can be read.
@@ -83,8 +102,8 @@ func (r Reader) Snapshot(ctx context.Context, snapshot catalog.Object, w io.Writ
 	})
 }
 
-// Replay calls apply for each entry between a plan's snapshot and the point, in order.
-func (r Reader) Replay(ctx context.Context, plan catalog.Plan, p catalog.Point, apply func(tail.Entry) error) error {
+// Replay calls apply for each entry between a plan's snapshot and its target, in order.
+func (r Reader) Replay(ctx context.Context, plan catalog.Plan, apply func(tail.Entry) error) error {
 	next := plan.Snapshot.Last + 1
 	for _, log := range plan.Logs {
 		var entries []tail.Entry // they are applied when the object is known to be intact
@@ -100,7 +119,7 @@ func (r Reader) Replay(ctx context.Context, plan catalog.Plan, p catalog.Point, 
 			return err
 		}
 		for _, e := range entries {
-			if !p.Includes(e.Revision, e.Time) {
+			if !plan.Target.Includes(e.Index, e.Revision) {
 				return nil
 			}
 			if err := apply(e); err != nil {
@@ -110,44 +129,4 @@ func (r Reader) Replay(ctx context.Context, plan catalog.Plan, p catalog.Point, 
 		next = log.Last + 1
 	}
 	return nil
-}
-
-// Verify reads every object of a chain, and returns what is wrong with it. It stops early if
-// there is no key, which says nothing about the objects.
-func (r Reader) Verify(ctx context.Context, c *catalog.Chain) (problems []error, err error) {
-	otherKey := 0
-	for _, o := range c.Objects() {
-		err := r.read(ctx, o, func(_ header, payload *bufio.Reader) error {
-			if o.Kind == catalog.Snapshot {
-				return nil
-			}
-			return readEntries(payload, o, func(tail.Entry) error { return nil })
-		})
-		if errors.Is(err, errNoIdentity) || ctx.Err() != nil {
-			return problems, err
-		}
-		if err != nil {
-			problems = append(problems, err)
-		}
-		if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-			otherKey++
-		}
-	}
-	if otherKey == len(c.Objects()) {
-		return nil, fmt.Errorf("cannot read %s: it is encrypted to another key", c.Name)
-	}
-	if len(c.Snapshots) == 0 {
-		return append(problems, fmt.Errorf("%s has no snapshot: it is missing, or its upload has not finished", c.Name)), nil
-	}
-	for index := c.Snapshots[0].Last; ; {
-		logs, beyond := c.After(index)
-		if len(logs) > 0 {
-			index = logs[len(logs)-1].Last
-		}
-		if beyond == nil {
-			return problems, nil
-		}
-		problems = append(problems, r.nameGap(ctx, &catalog.GapError{After: index, Beyond: *beyond}))
-		index = beyond.Last
-	}
 }

@@ -2,11 +2,11 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // A Member is the store that is backed up.
@@ -26,6 +27,7 @@ type Member interface {
 	Leader() uint64
 	StoreID() uint64 // 0 while the members have not agreed on it
 	DiskLow() bool
+	Read(context.Context) (*mvcc.View, error)
 	Snapshot(context.Context) (*backend.Snapshot, error)
 }
 
@@ -58,15 +60,6 @@ type Shipper struct {
 	uploading atomic.Bool // a snapshot
 }
 
-// A session is this member's work on one chain.
-type session struct {
-	chain    string
-	next     uint64 // the first entry that has not been shipped
-	previous string // the name of the last log
-	stop     context.CancelFunc
-	work     sync.WaitGroup // snapshots and pruning
-}
-
 // NewShipper returns a shipper for a member that appends to a tail.
 func NewShipper(config Config, member Member, entries *tail.Tail) *Shipper {
 	return &Shipper{config: config, member: member, tail: entries}
@@ -82,6 +75,8 @@ func (s *Shipper) Run(ctx context.Context, grace time.Duration) {
 		select {
 		case <-tick.C:
 		case <-s.tail.Filling():
+		case d := <-s.tail.Demands():
+			s.pass(ctx, d)
 		case <-ctx.Done():
 		}
 	}
@@ -103,8 +98,28 @@ func (s *Shipper) step(ctx context.Context) {
 	}
 	s.endSession()
 	s.health.follow()
-	shipped := time.Now().Add(-logTimeout - 2*s.config.LogInterval) // by a leader that is well
-	s.tail.Release(func(e tail.Entry) bool { return e.Time.Before(shipped) })
+}
+
+var errInterrupted = errors.New("the backup was interrupted; try again")
+
+// pass ships the log, and hands a demand to the goroutine that takes snapshots.
+func (s *Shipper) pass(ctx context.Context, d tail.Demand) {
+	if s.member.Leader() != s.member.ID() {
+		d.Answer(0, errDeposed)
+		return
+	}
+	s.health.lead(time.Now())
+	err := s.ship(ctx)
+	s.report(ctx, logTask, err)
+	if err != nil || s.session == nil {
+		d.Answer(0, cmp.Or(err, errors.New("the members have not agreed on a store ID yet")))
+		return
+	}
+	select {
+	case s.session.demands <- d:
+	default:
+		d.Answer(0, errors.New("too many backups have been asked for already"))
+	}
 }
 
 func (s *Shipper) ship(ctx context.Context) error {
@@ -131,66 +146,6 @@ func (s *Shipper) has(index uint64) bool {
 	return ok
 }
 
-// startSession continues the store's newest chain if that ends with an entry that this member
-// has, and otherwise starts a new one.
-func (s *Shipper) startSession(ctx context.Context) error {
-	listing, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	chains, err := List(listing, s.config.Store)
-	if err != nil {
-		return err
-	}
-	if s.member.Leader() != s.member.ID() {
-		return errors.New("this member is no longer the leader")
-	}
-	next := &session{chain: catalog.ChainName(time.Now(), s.member.StoreID()), next: s.tail.Newest()}
-	var snapshot *catalog.Object
-	if c := s.continuable(chains); c != nil {
-		last := c.Logs[len(c.Logs)-1]
-		next.chain, next.next, next.previous = c.Name, last.Last+1, last.Name()
-		snapshot = &c.Snapshots[len(c.Snapshots)-1]
-		s.health.shipped(last)
-	}
-	s.health.begin(snapshot)
-	s.config.Log.WithField("chain", next.chain).WithField("continued", snapshot != nil).Info("this member takes the backups")
-	var work context.Context
-	work, next.stop = context.WithCancel(ctx)
-	next.work.Go(func() { s.maintain(work, next.chain, snapshot) })
-	s.session = next
-	return nil
-}
-
-func (s *Shipper) continuable(chains []*catalog.Chain) *catalog.Chain {
-	var newest *catalog.Chain
-	for _, c := range chains {
-		hasLaterLog := len(c.Logs) > 0 && (newest == nil || c.Logs[len(c.Logs)-1].Last >= newest.Logs[len(newest.Logs)-1].Last)
-		if c.Store == s.member.StoreID() && hasLaterLog {
-			newest = c
-		}
-	}
-	if newest == nil || len(newest.Snapshots) == 0 {
-		return nil
-	}
-	last := newest.Logs[len(newest.Logs)-1]
-	_, beyondGap := newest.After(newest.Snapshots[len(newest.Snapshots)-1].Last)
-	own, _ := s.tail.From(last.Last, 0)
-	sameHistory := len(own) == 1 && mark(own[0]) == last.Mark
-	if beyondGap != nil || !sameHistory || last.Encrypted != s.encrypts() {
-		return nil
-	}
-	return newest
-}
-
-func (s *Shipper) encrypts() bool { return len(s.config.Recipients) > 0 }
-
-func (s *Shipper) endSession() {
-	if s.session != nil {
-		s.session.stop()
-		s.session.work.Wait()
-		s.session = nil
-	}
-}
-
 // shipLogs ships what has been applied by now, and goes on while the tail is filling.
 func (s *Shipper) shipLogs(ctx context.Context) error {
 	for newest := s.tail.Newest(); s.session.next <= newest || s.tail.Large(); {
@@ -202,12 +157,23 @@ func (s *Shipper) shipLogs(ctx context.Context) error {
 			return nil
 		}
 		s.health.pending(entries[0].Time)
-		if err := s.shipLog(ctx, entries); err != nil {
+		if err := s.shipLog(ctx, steady(entries, s.session.clock)); err != nil {
 			return err
 		}
-		s.tail.Release(func(e tail.Entry) bool { return e.Index < s.session.next })
 	}
 	return nil
+}
+
+// steady returns the first entries, as long as the clock has not gone back. The first one after it
+// has is alone. So the names of the logs show every range of times that the clock has passed.
+func steady(entries []tail.Entry, clock int64) []tail.Entry {
+	for i, e := range entries {
+		if e.Time.UnixNano() < clock {
+			return entries[:max(i, 1)]
+		}
+		clock = e.Time.UnixNano()
+	}
+	return entries
 }
 
 func (s *Shipper) shipLog(ctx context.Context, entries []tail.Entry) (err error) {
@@ -232,7 +198,13 @@ func (s *Shipper) shipLog(ctx context.Context, entries []tail.Entry) (err error)
 	if err := s.config.Store.Put(ctx, o.Name(), bytes.NewReader(sealed.Bytes()), int64(sealed.Len())); err != nil {
 		return fmt.Errorf("cannot store the log: %w", err)
 	}
-	s.session.next, s.session.previous = o.Last+1, o.Name()
-	s.health.shipped(o)
+	s.session.next, s.session.previous, s.session.clock = o.Last+1, o.Name(), o.Time.UnixNano()
+	s.shipped(o)
 	return nil
+}
+
+// shipped lets the tail go. The member tells its followers, which then do the same.
+func (s *Shipper) shipped(log catalog.Object) {
+	s.tail.Release(log.Last)
+	s.health.shipped(log)
 }

@@ -12,21 +12,24 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
 
-const (
-	pruneInterval = time.Hour
-	// stallTimeout is how long a target may take nothing of a snapshot. While one is open, the
-	// database cannot reuse its pages.
-	stallTimeout = 2 * time.Minute
-)
+// stallTimeout is how long a target may take nothing of a snapshot. While one is open, the
+// database cannot reuse its pages.
+const stallTimeout = 2 * time.Minute
 
 // maintain takes the snapshots of a chain and deletes what has expired, beside the shipping of
-// logs. newest is the chain's last snapshot, or nil.
-func (s *Shipper) maintain(ctx context.Context, chain string, newest *catalog.Object) {
-	var pruned time.Time
+// logs. newest is the chain's last snapshot, or nil. All intervals are by the monotonic clock.
+func (s *Shipper) maintain(ctx context.Context, work *session, newest *catalog.Object) {
+	var pruned, next time.Time
+	var demand *tail.Demand
+	var failed bool // the last attempt
 	looked := time.Now()
 	pause := s.config.LogInterval
+	if newest != nil {
+		next = time.Now().Add(untilSnapshot(time.Since(newest.Time), s.config.Interval))
+	}
 	for {
 		if newest != nil && time.Since(looked) >= 12*s.config.LogInterval {
 			looked = time.Now()
@@ -36,27 +39,44 @@ func (s *Shipper) maintain(ctx context.Context, chain string, newest *catalog.Ob
 				s.health.begin(nil)
 			}
 		}
-		due := newest == nil || time.Since(newest.Time) >= s.config.Interval && s.tail.Newest() > newest.Last
-		if due {
-			taken, err := s.takeSnapshot(ctx, chain)
+		outdated := newest != nil && time.Until(next) <= 0 && s.tail.Newest() > newest.Last
+		if newest == nil || outdated || failed || demand != nil {
+			taken, err := s.takeSnapshot(ctx, work)
 			s.report(ctx, snapshotTask, err)
+			failed = err != nil
 			if err == nil {
-				newest, pruned, pause = &taken, time.Time{}, s.config.LogInterval
+				newest, next = &taken, taken.Time.Add(s.config.Interval)
+				pruned, pause = time.Time{}, s.config.LogInterval
 				s.health.snapshotTaken(taken)
 			} else {
 				pause = min(2*pause, 60*s.config.LogInterval)
 			}
+			if demand != nil {
+				demand.Answer(taken.Revision, err)
+				demand = nil
+			}
 		}
 		if time.Since(pruned) >= pruneInterval {
 			pruned = time.Now()
-			s.report(ctx, pruneTask, s.prune(ctx))
+			s.report(ctx, pruneTask, s.prune(ctx, work.store))
 		}
 		select {
 		case <-time.After(pause):
+		case d := <-work.demands:
+			demand = &d
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// untilSnapshot takes the age that the wall clock gives to another member's snapshot. One from the
+// future may have any age.
+func untilSnapshot(age, interval time.Duration) time.Duration {
+	if age < -time.Minute {
+		return 0
+	}
+	return interval - max(age, 0)
 }
 
 // vanished reports whether the target answers and lacks an object.
@@ -71,7 +91,7 @@ func (s *Shipper) vanished(ctx context.Context, o catalog.Object) bool {
 	return err == nil && !slices.ContainsFunc(all, func(info objects.Info) bool { return info.Name == o.Name() })
 }
 
-func (s *Shipper) takeSnapshot(ctx context.Context, chain string) (catalog.Object, error) {
+func (s *Shipper) takeSnapshot(ctx context.Context, work *session) (catalog.Object, error) {
 	s.uploading.Store(true)
 	defer s.uploading.Store(false)
 	snapshot, err := s.member.Snapshot(ctx)
@@ -80,8 +100,8 @@ func (s *Shipper) takeSnapshot(ctx context.Context, chain string) (catalog.Objec
 	}
 	defer func() { _ = snapshot.Close() }() // it was only read
 	o := catalog.Object{
-		Chain: chain, Kind: catalog.Snapshot, First: snapshot.Index, Last: snapshot.Index,
-		Revision: snapshot.Revision, Time: time.Now(), Encrypted: s.encrypts(),
+		Chain: work.chain, Kind: catalog.Snapshot, First: snapshot.Index, Last: snapshot.Index,
+		Revision: snapshot.Revision, Time: time.Now(), Mark: s.keysMark(work.store), Encrypted: s.encrypts(),
 	}
 	if err := s.upload(ctx, o.Name(), snapshot); err != nil {
 		return o, fmt.Errorf("cannot store a snapshot: %w", err)
@@ -132,21 +152,3 @@ func (s *Shipper) upload(parent context.Context, name string, snapshot *backend.
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
-
-func (s *Shipper) prune(ctx context.Context) error {
-	if s.config.Retention == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, pruneInterval/2)
-	defer cancel()
-	chains, err := List(ctx, s.config.Store)
-	if err != nil {
-		return err
-	}
-	for _, o := range catalog.Expired(chains, s.member.StoreID(), time.Now().Add(-s.config.Retention)) {
-		if err := s.config.Store.Delete(ctx, o.Name()); err != nil {
-			return fmt.Errorf("cannot delete the expired %s: %w", o.Name(), err)
-		}
-	}
-	return nil
-}

@@ -9,8 +9,20 @@ import (
 
 func minute(n uint64) time.Time { return time.Date(2026, 5, 1, 0, int(n), 0, 0, time.UTC) }
 
-// store reads "CLUSTER:START s10 l11-20 ...". Entry n has revision n and was applied at minute n.
-func store(t *testing.T, chains ...string) []*Chain {
+// A clock says when entry n was applied.
+type clock func(n uint64) time.Time
+
+var right clock = minute
+
+func (at clock) labels(log Object) (labels []Label, err error) {
+	for n := log.First; n <= log.Last; n++ {
+		labels = append(labels, Label{Index: n, Revision: int64(n), Time: at(n)})
+	}
+	return labels, nil
+}
+
+// store reads "CLUSTER:START s10 l11-20 ...". Entry n has revision n.
+func (at clock) store(t *testing.T, chains ...string) []*History {
 	var all []Object
 	for _, text := range chains {
 		words := strings.Fields(text)
@@ -25,11 +37,11 @@ func store(t *testing.T, chains ...string) []*Chain {
 			} else if _, err := fmt.Sscanf(word, "l%d-%d", &o.First, &o.Last); err != nil {
 				t.Fatal(err)
 			}
-			o.Revision, o.Time = int64(o.Last), minute(o.Last)
+			o.Revision, o.Time = int64(o.Last), at(o.Last)
 			all = append(all, o)
 		}
 	}
-	return Chains(all)
+	return Histories(Chains(all))
 }
 
 func short(objects ...Object) string {
@@ -69,6 +81,10 @@ func TestChoose(t *testing.T) {
 		{[]string{"1:5 s10 l11-12 s30"}, Point{Revision: 20}, "the entries after"},
 		{[]string{"1:5 s10 l11-15 l11-20 l16-25"}, Point{}, "s10 l11-15 l11-20 l16-25"},
 		{[]string{whole, "1:50 l50-60"}, Point{}, "the snapshot of"},
+		{[]string{whole, "1:50 l41-60"}, Point{}, "s20 l21-30 l31-40 l41-60"},
+		{[]string{whole, "1:50 l41-50 s50"}, Point{Revision: 45}, "s20 l21-30 l31-40 l41-50"},
+		{[]string{whole, "1:50 l41-50 s50"}, Point{Time: minute(40).Add(time.Second)}, "s20 l21-30 l31-40"},
+		{[]string{whole, "1:50 s50 l50-60"}, Point{Time: minute(45)}, "no backup covers"},
 		{[]string{whole, "1:6 s10"}, Point{}, "s20 l21-30 l31-40"},
 		{[]string{whole, "1:50 s50 l50-60"}, Point{Revision: 45}, "no backup covers"},
 		{[]string{whole, "2:50 s50 l50-60"}, Point{}, "the backups of the stores"},
@@ -77,7 +93,7 @@ func TestChoose(t *testing.T) {
 		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22}, "the backups of the stores"},
 		{[]string{whole, "2:6 s10 l11-25"}, Point{Revision: 22, Store: 1}, "s20 l21-30"},
 	} {
-		plan, err := Choose(store(t, row.chains...), row.point)
+		plan, err := Choose(right.store(t, row.chains...), row.point, right.labels)
 		got := short(append([]Object{plan.Snapshot}, plan.Logs...)...)
 		refused := err != nil && strings.HasPrefix(err.Error(), row.want)
 		if !refused && (err != nil || got != row.want) {
@@ -88,34 +104,36 @@ func TestChoose(t *testing.T) {
 
 func TestExpired(t *testing.T) {
 	const whole = "1:5 s10 l8-12 l13-20 s20 l21-30 s35 l31-40"
+	const retention = 100 * time.Minute
 	for _, row := range []struct {
 		chains []string
-		cutoff uint64
+		idle   time.Duration // minutes
 		want   string
 	}{
-		{[]string{whole}, 9, ""},
-		{[]string{whole}, 19, ""},
-		{[]string{whole}, 25, "s10 l8-12"},
-		{[]string{whole}, 999, "s10 s20 l8-12 l13-20 l21-30"},
-		{[]string{"1:5 s10 l8-12", "1:50 l50-60"}, 999, "l50-60"}, // which is of no use
+		{[]string{whole}, 0, ""},
+		{[]string{whole}, 89, ""}, // the longest step, of 10 minutes, does not count
+		{[]string{whole}, 90, "s10 l8-12"},
+		{[]string{whole}, 100, "s10 s20 l8-12 l13-20 l21-30"},
+		{[]string{"1:5 s10 l8-12", "1:50 l50-60"}, 999, ""},
+		{[]string{"1:5 l8-12", "1:50 s50 l50-60"}, 999, "l8-12"},
 		{[]string{"1:5 s10 l8-40", "1:6 s11"}, 999, ""},
-		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 49, ""},
-		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 50, "s10 l8-12"},
-		{[]string{"1:5 s10 l8-70", "1:50 s50 l50-60"}, 55, ""},
-		{[]string{"1:5 s10 l8-12 s40", "1:20 s20 l21-30"}, 999, "s10 l8-12 s20 l21-30"},
-		{[]string{"1:5 s10 l8-58", "1:50 s50 l50-60"}, 55, ""},
-		{[]string{"1:50 l50-60"}, 55, ""}, // its snapshot may be on its way
-		{[]string{"2:5 s10 l8-12 s20", "1:50 s50"}, 999, ""},
+		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 99, ""},
+		{[]string{"1:5 s10 l8-12", "1:50 s50 l50-60"}, 100, "s10 l8-12"},
+		{[]string{"1:50 s10 l8-12", "1:5 s50 l50-60"}, 100, "s10 l8-12"},
+		{[]string{"1:5 s10 l8-70", "1:50 s50 l50-60"}, 999, ""},
+		{[]string{"1:5 s10 l8-12 l40-40 s40", "1:20 s20 l21-30"}, 999, "s20 l21-30 s10 l8-12"},
+		{[]string{"1:50 l50-60"}, 999, ""}, // its snapshot may be on its way
+		{[]string{"2:5 s10 l8-12 s20 l13-20", "1:50 s50 l50-50"}, 999, ""},
 	} {
-		if got := short(Expired(store(t, row.chains...), 1, minute(row.cutoff))...); got != row.want {
-			t.Errorf("%q at %d: %q expires, want %q", row.chains, row.cutoff, got, row.want)
+		if got := short(Find(right.store(t, row.chains...), 1).Expired(retention, row.idle*time.Minute)...); got != row.want {
+			t.Errorf("%q after %d minutes: %q expires, want %q", row.chains, row.idle, got, row.want)
 		}
 	}
 }
 
 func TestSpansEndAtGaps(t *testing.T) {
 	var got []Object
-	for _, span := range store(t, "1:5 s10 l8-12 s12 l21-30 s35 l31-40")[0].Spans() {
+	for _, span := range right.store(t, "1:5 s10 l8-12 s12 l21-30 s35 l31-40")[0].Chains[0].Spans() {
 		got = append(got, span.From, span.To)
 	}
 	if want := "s10 l8-12 s35 l31-40"; short(got...) != want {

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"time"
 )
 
 // A Chain is the objects of one directory.
@@ -13,7 +12,7 @@ type Chain struct {
 	Snapshots, Logs []Object // by index. Logs overlap where two members have both shipped them
 }
 
-// Chains sorts objects into their chains, the oldest first.
+// Chains sorts objects into their chains, by name.
 func Chains(objects []Object) []*Chain {
 	objects = slices.Clone(objects)
 	slices.SortFunc(objects, func(a, b Object) int {
@@ -22,8 +21,7 @@ func Chains(objects []Object) []*Chain {
 	var chains []*Chain
 	for _, o := range objects {
 		if len(chains) == 0 || chains[len(chains)-1].Name != o.Chain {
-			_, store, _ := parseChainName(o.Chain)
-			chains = append(chains, &Chain{Name: o.Chain, Store: store})
+			chains = append(chains, &Chain{Name: o.Chain, Store: o.Store()})
 		}
 		c := chains[len(chains)-1]
 		if o.Kind == Snapshot {
@@ -38,9 +36,9 @@ func Chains(objects []Object) []*Chain {
 // Objects returns the snapshots and the logs.
 func (c *Chain) Objects() []Object { return slices.Concat(c.Snapshots, c.Logs) }
 
-// end returns the object that reaches furthest.
-func (c *Chain) end() Object {
-	return slices.MaxFunc(c.Objects(), func(a, b Object) int { return cmp.Or(cmp.Compare(a.Last, b.Last), a.Time.Compare(b.Time)) })
+// End returns the object that reaches furthest.
+func (c *Chain) End() Object {
+	return slices.MaxFunc(c.Objects(), byIndex)
 }
 
 // After returns the logs that continue from an index without a gap, and the first one beyond a gap, if any.
@@ -76,36 +74,4 @@ func (c *Chain) Spans() []Span {
 		spans = append(spans, span)
 	}
 	return spans
-}
-
-// Expired returns the objects of a store that no restore to a time after cutoff needs. The
-// store's newest snapshot never expires, nor does anything of another store.
-func Expired(chains []*Chain, store uint64, cutoff time.Time) []Object {
-	var own []*Chain
-	var base *Object // the newest snapshot before the cutoff
-	var baseEnd time.Time
-	for _, c := range chains {
-		if c.Store != store {
-			continue
-		}
-		own = append(own, c)
-		for i, snapshot := range c.Snapshots {
-			if !snapshot.Time.After(cutoff) && (base == nil || snapshot.Time.After(base.Time)) {
-				base, baseEnd = &c.Snapshots[i], c.end().Time
-			}
-		}
-	}
-	var expired []Object
-	for _, c := range own {
-		end := c.end().Time
-		superseded := len(c.Snapshots) == 0 || end.Before(baseEnd)
-		wholeChain := superseded && !end.After(cutoff)
-		for _, o := range c.Objects() { // snapshots first, so that none is left without its logs
-			beforeBase := base != nil && c.Name == base.Chain && o.Last < base.Last
-			if wholeChain || beforeBase {
-				expired = append(expired, o)
-			}
-		}
-	}
-	return expired
 }

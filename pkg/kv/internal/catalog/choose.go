@@ -14,34 +14,49 @@ type Point struct {
 	Store    uint64    // if not 0, only this store's backups count
 }
 
-// Includes reports whether something that left the store at a revision, at a time, is not after the point.
-func (p Point) Includes(revision int64, at time.Time) bool {
+func (p Point) String() string {
 	switch {
 	case p.Revision != 0:
-		return revision <= p.Revision
+		return fmt.Sprint("revision ", p.Revision)
 	case !p.Time.IsZero():
-		return !at.After(p.Time)
+		return stamp(p.Time)
+	}
+	return "a newest state"
+}
+
+// A Target is a point in Raft's terms. The zero value is the newest state.
+type Target struct {
+	Revision int64  // if not 0, the last state that had this revision
+	Index    uint64 // if not 0, the state after this entry
+}
+
+// Includes reports whether an entry that left the store at a revision is not after the target.
+func (t Target) Includes(index uint64, revision int64) bool {
+	switch {
+	case t.Revision != 0:
+		return revision <= t.Revision
+	case t.Index != 0:
+		return index <= t.Index
 	}
 	return true
 }
 
-// reachedBy reports whether a backup that ends with an object goes at least as far as the point.
-func (p Point) reachedBy(end Object) bool {
+// reachedBy reports whether a backup that ends with an object goes at least as far as the target.
+func (t Target) reachedBy(end Object) bool {
 	switch {
-	case p.Revision != 0:
-		return end.Revision >= p.Revision
-	case !p.Time.IsZero():
-		return !end.Time.Before(p.Time)
+	case t.Revision != 0:
+		return end.Revision >= t.Revision
+	case t.Index != 0:
+		return end.Last >= t.Index
 	}
 	return false
 }
 
-func (p Point) newest() bool { return p.Revision == 0 && p.Time.IsZero() }
-
-// A Plan is the objects that lead to a point. The last log may go beyond it.
+// A Plan is the objects that lead to a target. The last log may go beyond it.
 type Plan struct {
 	Snapshot Object
 	Logs     []Object
+	Target   Target
 	Highest  int64 // revision in any backup at the same place
 }
 
@@ -55,79 +70,107 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("the entries %d to %d are missing before %s", e.After+1, e.Beyond.First-1, e.Beyond.Name())
 }
 
-// Choose returns the shortest way to a point. It never settles for an earlier one.
-func Choose(chains []*Chain, p Point) (Plan, error) {
-	c, err := chainFor(chains, p)
-	if err != nil {
-		return Plan{}, err
-	}
-	plan := Plan{Highest: highest(chains)}
-	for _, snapshot := range c.Snapshots {
-		if p.Includes(snapshot.Revision, snapshot.Time) {
-			plan.Snapshot = snapshot
+// Choose returns the shortest way to a point. It never settles for an earlier one, and does not
+// choose between stores: the newer one may be an empty successor.
+func Choose(all []*History, p Point, read LabelReader) (Plan, error) {
+	var plan Plan
+	var chosen, furthest *History
+	var failure error
+	for _, h := range all {
+		if p.Store != 0 && h.Store != p.Store {
+			continue
 		}
-	}
-	logs, beyond := c.After(plan.Snapshot.Last)
-	end := plan.Snapshot
-	for _, log := range logs {
-		plan.Logs, end = append(plan.Logs, log), log
-		if !p.Includes(log.Revision, log.Time) {
-			return plan, nil
+		if furthest == nil || h.End().Revision > furthest.End().Revision {
+			furthest = h
 		}
+		own, err := h.plan(p, read)
+		if errors.Is(err, errNotCovered) {
+			continue
+		}
+		if chosen != nil {
+			return Plan{}, fmt.Errorf("the backups of the stores %x and %x both have %v: see 'kvctl backup list', and choose one with --store-id", chosen.Store, h.Store, p)
+		}
+		chosen, plan, failure = h, own, err
 	}
-	if beyond != nil && !p.reachedBy(end) {
-		return Plan{}, &GapError{After: end.Last, Beyond: *beyond}
+	if furthest == nil {
+		return Plan{}, errors.New("there are no such backups; 'kvctl backup list' shows what there is")
 	}
-	if !p.newest() && !p.reachedBy(end) { // only a later snapshot has it
-		return Plan{}, fmt.Errorf("the entries after %s are missing", end.Name())
+	if chosen == nil {
+		end := furthest.End()
+		return Plan{}, fmt.Errorf("no backup covers %v; the last write in them is revision %d, at %s, which a restore without a point gives. See 'kvctl backup list'",
+			p, end.Revision, stamp(end.Time))
 	}
-	return plan, nil
+	for _, h := range all {
+		plan.Highest = max(plan.Highest, h.End().Revision)
+	}
+	return plan, failure
 }
 
-// chainFor returns the chain that reaches furthest among those that have a snapshot before the
-// point and go on to it. It does not choose between stores: the newer one may be an empty successor.
-func chainFor(chains []*Chain, p Point) (*Chain, error) {
-	chains = slices.DeleteFunc(slices.Clone(chains), func(c *Chain) bool { return p.Store != 0 && c.Store != p.Store })
-	slices.SortStableFunc(chains, func(a, b *Chain) int { return a.end().Time.Compare(b.end().Time) })
-	if len(chains) == 0 {
-		return nil, errors.New("there are no such backups; 'kvctl backup list' shows what there is")
-	}
-	covering := slices.DeleteFunc(slices.Clone(chains), func(c *Chain) bool { return !p.newest() && !c.covers(p) })
-	if len(covering) == 0 {
-		end := chains[len(chains)-1].end()
-		return nil, fmt.Errorf("no backup covers %v; the last write in them is revision %d, at %s, which a restore without a point gives. See 'kvctl backup list'",
-			p, end.Revision, end.Time.UTC().Format(time.RFC3339Nano))
-	}
-	chosen := covering[len(covering)-1]
-	for _, other := range covering {
-		if other.Store != chosen.Store {
-			return nil, fmt.Errorf("the backups of the stores %x and %x both have %v: see 'kvctl backup list', and choose one with --store-id", other.Store, chosen.Store, p)
+// Covers reports whether a point is within a history, even if its restore would fail.
+func (h *History) Covers(p Point, read LabelReader) bool {
+	_, err := h.plan(p, read)
+	return !errors.Is(err, errNotCovered)
+}
+
+func (h *History) plan(p Point, read LabelReader) (plan Plan, err error) {
+	plan.Target.Revision = p.Revision
+	if p.Revision == 0 && !p.Time.IsZero() {
+		plan.Target.Index, err = h.indexAt(p.Time, read)
+		if err != nil {
+			return plan, err
 		}
 	}
-	if len(chosen.Snapshots) == 0 {
-		return nil, fmt.Errorf("the snapshot of %s is missing or unfinished: choose an earlier point from 'kvctl backup list'", chosen.Name)
-	}
-	return chosen, nil
-}
-
-func (c *Chain) covers(p Point) bool {
-	return len(c.Snapshots) > 0 && p.Includes(c.Snapshots[0].Revision, c.Snapshots[0].Time) && p.reachedBy(c.end())
-}
-
-func (p Point) String() string {
+	newest := plan.Target == Target{}
+	earlier := slices.DeleteFunc(slices.Clone(h.Snapshots), func(o Object) bool { return !plan.Target.Includes(o.Last, o.Revision) })
 	switch {
-	case p.Revision != 0:
-		return fmt.Sprint("revision ", p.Revision)
-	case !p.Time.IsZero():
-		return p.Time.UTC().Format(time.RFC3339Nano)
+	case len(earlier) == 0 && newest:
+		return plan, errNoSnapshot(h.End().Chain)
+	case len(earlier) == 0, !newest && !plan.Target.reachedBy(h.End()):
+		return plan, errNotCovered
 	}
-	return "a newest state"
+	plan.Snapshot = earlier[len(earlier)-1]
+	plan.Logs, err = h.logsTo(plan.Snapshot, plan.Target)
+	return plan, err
 }
 
-// highest returns the highest revision in any backup.
-func highest(chains []*Chain) (revision int64) {
-	for _, c := range chains {
-		revision = max(revision, c.end().Revision)
+// logsTo follows the chain of a snapshot, and other chains only if the target is beyond that.
+func (h *History) logsTo(snapshot Object, t Target) (path []Object, err error) {
+	end := snapshot
+	logs, _ := h.Chain(snapshot).After(snapshot.Last)
+	for {
+		for _, log := range logs {
+			if t.Index != 0 && t.reachedBy(end) {
+				return path, nil
+			}
+			path, end = append(path, log), log
+			if !t.Includes(log.Last, log.Revision) {
+				return path, nil
+			}
+		}
+		if t.reachedBy(end) || end.Last == h.End().Last {
+			return path, nil
+		}
+		var beyond *Object
+		logs, beyond = h.after(end)
+		if len(logs) == 0 {
+			return nil, h.gap(end, beyond, t)
+		}
 	}
-	return revision
+}
+
+// gap says why there is no way on from an object.
+func (h *History) gap(end Object, beyond *Object, t Target) error {
+	switch {
+	case beyond == nil: // only a later snapshot has it
+		return fmt.Errorf("the entries after %s are missing", end.Name())
+	case beyond.Chain == end.Chain:
+		return &GapError{After: end.Last, Beyond: *beyond}
+	case t == Target{}:
+		return errNoSnapshot(h.End().Chain)
+	}
+	return errNotCovered
+}
+
+func errNoSnapshot(chain string) error {
+	return fmt.Errorf("the snapshot of %s is missing or unfinished: choose an earlier point from 'kvctl backup list'", chain)
 }

@@ -29,14 +29,14 @@ type Object struct {
 	First, Last uint64    // indexes of entries; in a snapshot both are of the last one that it holds
 	Revision    int64     // of the store after Last
 	Time        time.Time // when Last was applied, or the snapshot was taken
-	Mark        uint64    // a hash of the entry Last; 0 in a snapshot
+	Mark        uint64    // a hash of the entry Last; in a snapshot, of the recipients
 	Encrypted   bool
 	Size        int64 // is not in the name
 }
 
 const timeLayout = "20060102T150405.000000000Z"
 
-// ChainName names a new chain. Chains sort by the time of their start.
+// ChainName names a new chain. The time only makes the name unique.
 func ChainName(start time.Time, store uint64) string {
 	return fmt.Sprintf("%s-%016x", start.UTC().Format(timeLayout), store)
 }
@@ -46,6 +46,12 @@ func parseChainName(name string) (start time.Time, store uint64, ok bool) {
 	start, _ = time.Parse(timeLayout, stamp) // the comparison below covers
 	store, _ = strconv.ParseUint(id, 16, 64) // both errors
 	return start, store, ChainName(start, store) == name
+}
+
+// Store returns the ID of the store that the object is of.
+func (o Object) Store() uint64 {
+	_, store, _ := parseChainName(o.Chain)
+	return store
 }
 
 // Name returns the object's name in its store.

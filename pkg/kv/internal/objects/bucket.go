@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -24,19 +27,26 @@ type bucket struct {
 const partSize = 8 << 20
 
 // newBucket takes credentials from the environment or AWS's file, and never from a metadata service.
-func newBucket(name, prefix, endpoint, region string) (*bucket, error) {
+// A nil transport is the default one.
+func newBucket(name, prefix string, query url.Values, transport http.RoundTripper) (*bucket, error) {
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, fmt.Errorf("invalid bucket %s: %w", name, err)
 	}
-	u, err := url.Parse(cmp.Or(endpoint, "https://s3.amazonaws.com"))
+	u, err := url.Parse(cmp.Or(query.Get("endpoint"), "https://s3.amazonaws.com"))
 	if err != nil || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
 		return nil, errors.New("invalid endpoint: expected https://HOST or https://HOST:PORT")
 	}
 	if u.Scheme != "https" && u.Scheme != "http" {
 		return nil, errors.New("invalid endpoint: it must start with https:// or http://")
 	}
+	lookup, err := addressing(query.Get("addressing"), u)
+	if err != nil {
+		return nil, err
+	}
 	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
-	client, err := minio.New(u.Host, &minio.Options{Creds: keys, Secure: u.Scheme == "https", Region: region, MaxRetries: 3})
+	client, err := minio.New(u.Host, &minio.Options{
+		Creds: keys, Secure: u.Scheme == "https", Region: query.Get("region"), BucketLookup: lookup, Transport: transport, MaxRetries: 3,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("invalid endpoint: %w", err)
 	}
@@ -44,6 +54,22 @@ func newBucket(name, prefix, endpoint, region string) (*bucket, error) {
 		prefix += "/"
 	}
 	return &bucket{client: client, name: name, prefix: prefix}, nil
+}
+
+// addressing says whether the bucket's name goes into the host name or into the path.
+func addressing(style string, endpoint *url.URL) (minio.BucketLookupType, error) {
+	switch style {
+	case "":
+		return minio.BucketLookupAuto, nil
+	case "path":
+		return minio.BucketLookupPath, nil
+	case "virtual":
+		if net.ParseIP(endpoint.Hostname()) != nil {
+			return 0, errors.New("invalid addressing: virtual needs an endpoint with a host name, not an address")
+		}
+		return minio.BucketLookupDNS, nil
+	}
+	return 0, errors.New("invalid addressing: expected path or virtual")
 }
 
 func (b *bucket) Put(ctx context.Context, name string, r io.Reader, size int64) error {
@@ -70,4 +96,30 @@ func (b *bucket) List(ctx context.Context) ([]Info, error) {
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
 	return b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+}
+
+// Sweep aborts multipart uploads, whose parts are invisible and are paid for.
+func (b *bucket) Sweep(ctx context.Context, abandoned func(name string, began time.Time) bool) error {
+	core := minio.Core{Client: b.client}
+	var page minio.ListMultipartUploadsResult
+	for {
+		var err error
+		page, err = core.ListMultipartUploads(ctx, b.name, b.prefix, page.NextKeyMarker, page.NextUploadIDMarker, "", 1000)
+		if err != nil {
+			return err
+		}
+		for _, upload := range page.Uploads {
+			name, below := strings.CutPrefix(upload.Key, b.prefix)
+			if !below || !abandoned(name, upload.Initiated) {
+				continue
+			}
+			err := core.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
+			if err != nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
+				return err
+			}
+		}
+		if !page.IsTruncated {
+			return nil
+		}
+	}
 }

@@ -45,8 +45,9 @@ func (d *directory) Put(ctx context.Context, name string, r io.Reader, _ int64) 
 		return err
 	}
 	defer func() { _ = os.Remove(part.Name()) }() // it is gone if all went well
-	err = d.fill(ctx, part, r)
-	if err := errors.Join(err, part.Close()); err != nil {
+	defer func() { _ = part.Close() }()           // it has been synced; the lock lasts until the rename
+	_ = unix.Flock(int(part.Fd()), unix.LOCK_EX)  // see orphaned
+	if err := d.fill(ctx, part, r); err != nil {
 		return err
 	}
 	path := filepath.Join(d.root, name)
@@ -117,19 +118,44 @@ func (d *directory) Delete(_ context.Context, name string) error {
 		return err
 	}
 	_ = unix.Rmdir(filepath.Dir(path)) // it works for the last object
-	d.removeStaleParts()
 	return nil
 }
 
-// removeStaleParts cleans up after a writer that was killed. What it misses is tried again.
-func (d *directory) removeStaleParts() {
-	entries, _ := os.ReadDir(d.root)
+// Sweep removes the parts that no writer holds.
+func (d *directory) Sweep(context.Context, func(string, time.Time) bool) error {
+	entries, err := os.ReadDir(d.root)
+	if err != nil {
+		return err
+	}
 	for _, entry := range entries {
-		if !strings.HasPrefix(entry.Name(), partPrefix) {
+		path := filepath.Join(d.root, entry.Name())
+		if !strings.HasPrefix(entry.Name(), partPrefix) || !orphaned(path) {
 			continue
 		}
-		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > time.Hour {
-			_ = os.Remove(filepath.Join(d.root, entry.Name()))
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 	}
+	return nil
+}
+
+func orphaned(path string) bool {
+	part, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = part.Close() }()
+	info, err := part.Stat()
+	if err != nil {
+		return false
+	}
+	age := time.Since(info.ModTime()).Abs()
+	if info.Size() == 0 && age < time.Minute { // its writer may be about to lock it
+		return false
+	}
+	err = unix.Flock(int(part.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	if err != nil && !errors.Is(err, unix.EWOULDBLOCK) { // the file system has no locks
+		return age > time.Hour
+	}
+	return err == nil
 }

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // An Info describes an object. Its name is relative to the store, with slashes.
@@ -27,10 +28,13 @@ type Store interface {
 	List(ctx context.Context) ([]Info, error)
 	// Delete does not mind an object that is gone already.
 	Delete(ctx context.Context, name string) error
+	// Sweep removes what is left of uploads that never ended. A store that cannot tell whether
+	// their writer is still there asks abandoned.
+	Sweep(ctx context.Context, abandoned func(name string, began time.Time) bool) error
 }
 
 // Open returns the store at a location: an absolute path, or s3://BUCKET/PREFIX with the
-// parameters endpoint and region. It contacts nobody.
+// parameters endpoint, region and addressing. It contacts nobody.
 func Open(location string) (Store, error) {
 	if filepath.IsAbs(location) {
 		return newDirectory(location), nil
@@ -47,9 +51,9 @@ func Open(location string) (Store, error) {
 		return nil, errors.New("cannot parse the parameters of the URL")
 	}
 	for name := range query {
-		if name != "endpoint" && name != "region" {
-			return nil, fmt.Errorf("unknown parameter %s: there are endpoint and region", name)
+		if name != "endpoint" && name != "region" && name != "addressing" {
+			return nil, fmt.Errorf("unknown parameter %s: there are endpoint, region and addressing", name)
 		}
 	}
-	return newBucket(u.Host, strings.Trim(u.Path, "/"), query.Get("endpoint"), query.Get("region"))
+	return newBucket(u.Host, strings.Trim(u.Path, "/"), query, nil)
 }

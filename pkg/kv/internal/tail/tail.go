@@ -24,14 +24,18 @@ const overhead = 128
 type Tail struct {
 	limit   int
 	filling chan struct{}
+	demands chan Demand
 
 	mu      sync.Mutex
 	entries []Entry
 	bytes   int
+	shipped uint64
 }
 
 // New returns a tail that takes about limit bytes of memory at most.
-func New(limit int) *Tail { return &Tail{limit: limit, filling: make(chan struct{}, 1)} }
+func New(limit int) *Tail {
+	return &Tail{limit: limit, filling: make(chan struct{}, 1), demands: make(chan Demand)}
+}
 
 // Append adds the next entry. After a gap, as a snapshot leaves it, the older ones are dropped.
 func (t *Tail) Append(e Entry) {
@@ -96,12 +100,39 @@ func (t *Tail) Newest() uint64 {
 	return t.entries[len(t.entries)-1].Index
 }
 
-// Release drops the oldest entries as long as the next one satisfies done. So the last entry
-// that does stays: it shows a member that takes over where a backup ends.
-func (t *Tail) Release(done func(Entry) bool) {
+// Oldest returns the index of the first entry, or 0.
+func (t *Tail) Oldest() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for len(t.entries) > 1 && done(t.entries[1]) {
+	if len(t.entries) == 0 {
+		return 0
+	}
+	return t.entries[0].Index
+}
+
+// At returns the entry of an index, if the tail has it.
+func (t *Tail) At(index uint64) (Entry, bool) {
+	entries, _ := t.From(index, 0)
+	if len(entries) == 0 {
+		return Entry{}, false
+	}
+	return entries[0], true
+}
+
+// Release notes that the backups reach an index, and drops the entries before it. That one stays:
+// it shows a member that takes over where a backup ends.
+func (t *Tail) Release(shipped uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.shipped = max(t.shipped, shipped)
+	for len(t.entries) > 1 && t.entries[0].Index < shipped {
 		t.dropOldest()
 	}
+}
+
+// Shipped returns the highest index that Release has had.
+func (t *Tail) Shipped() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.shipped
 }

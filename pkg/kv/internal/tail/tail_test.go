@@ -22,7 +22,7 @@ func TestTailIsBoundedAndConsecutive(t *testing.T) {
 	if len(tail.Filling()) != 1 || !tail.Large() {
 		t.Error("a full tail does not say so")
 	}
-	tail.Release(func(e Entry) bool { return e.Index <= 20 })
+	tail.Release(20)
 	expect(19, 0, 0, false)
 	expect(20, 0, 1, true)
 	tail.Append(Entry{Index: 90})
