@@ -21,8 +21,11 @@ func (t *tool) locks() []*ucli.Command {
 		{
 			Name: "lock", ArgsUsage: "NAME [PROGRAM [ARGUMENT...]]", Usage: "Hold a lock until interrupted or until PROGRAM exits",
 			Description: t.Name + " lock backup\n" + t.Name + " lock backup -- tar -cf /backup/etc.tar /etc",
-			Flags:       []ucli.Flag{&ucli.IntFlag{Name: "ttl", Value: 10, Usage: "session TTL in `SECONDS`: the lock is released this long after its holder dies"}},
-			Action:      t.long(operands{1, -1, "lock takes a lock name argument and an optional command to execute"}, lock),
+			Flags: []ucli.Flag{
+				&ucli.IntFlag{Name: "ttl", Value: 10, Usage: "session TTL in `SECONDS`: the lock is released this long after its holder dies"},
+				&ucli.BoolFlag{Name: "stop-on-loss", Usage: "end PROGRAM before the lock can pass on: SIGTERM after two thirds of the TTL without a renewal, then SIGKILL"},
+			},
+			Action: t.long(operands{1, -1, "lock takes a lock name argument and an optional command to execute"}, lock),
 		}, {
 			Name: "elect", ArgsUsage: "NAME [PROPOSAL]", Usage: "Campaign in a leader election, or observe one",
 			Description: t.Name + " elect scheduler $(hostname)\n" + t.Name + " elect --listen scheduler",
@@ -33,6 +36,13 @@ func (t *tool) locks() []*ucli.Command {
 }
 
 func lock(ctx context.Context, r *request) (err error) {
+	stopOnLoss := r.Bool("stop-on-loss")
+	if stopOnLoss && len(r.args) == 1 {
+		return exitcode.Errorf(exitcode.BadArgs, "--stop-on-loss needs a PROGRAM")
+	}
+	if stopOnLoss && r.Int("ttl") < 3 {
+		return exitcode.Errorf(exitcode.BadArgs, "--stop-on-loss needs a --ttl of at least 3")
+	}
 	session, err := concurrency.NewSession(r.store, concurrency.WithTTL(r.Int("ttl")))
 	if err != nil {
 		return err
@@ -40,6 +50,9 @@ func lock(ctx context.Context, r *request) (err error) {
 	mutex := concurrency.NewMutex(session, r.args[0])
 	if err := mutex.Lock(ctx); err != nil {
 		return err
+	}
+	if stopOnLoss {
+		return r.runFenced(ctx, session, mutex)
 	}
 	defer func() {
 		// The signal that ended the wait has ended ctx too.
@@ -76,10 +89,17 @@ func (r *request) hold(ctx context.Context, session *concurrency.Session, key *c
 
 // locked runs a program that knows which lock it has. Its exit code becomes ours.
 func locked(mutex *concurrency.Mutex, program []string) error {
+	return exitStatus(lockedCommand(mutex, program).Run())
+}
+
+func lockedCommand(mutex *concurrency.Mutex, program []string) *exec.Cmd {
 	cmd := exec.Command(program[0], program[1:]...)
 	cmd.Env = append(os.Environ(), "ETCD_LOCK_KEY="+mutex.Key(), fmt.Sprintf("ETCD_LOCK_REV=%d", mutex.Header().Revision))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	err := cmd.Run()
+	return cmd
+}
+
+func exitStatus(err error) error {
 	var ended *exec.ExitError
 	if errors.As(err, &ended) {
 		return &exitcode.Error{Code: cli.ExitCode(ended.ProcessState), Err: err}
