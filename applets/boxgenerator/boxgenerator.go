@@ -54,6 +54,9 @@ func Main(c *cli.Call) error {
 			c.Warn(err)
 		}
 	}
+	if !dry {
+		writeLockDropIns(c, operands[0])
+	}
 	for _, warning := range warnings {
 		fmt.Fprintf(c.Err, "%s: warning: %s\n", c.Name, warning)
 	}

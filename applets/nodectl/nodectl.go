@@ -40,6 +40,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			section("Workloads",
 				groupCommands(c, applets),
 				discoveryCommands(c),
+				lockCommands(c),
 				secretCommands(c),
 				inspectCommands(c),
 			),

@@ -73,7 +73,7 @@ func Make(in Input) (*specs.Spec, error) {
 		return nil, invalid("the working directory '%s' is invalid, it needs to be an absolute path", cwd)
 	}
 	s := &specs.Spec{
-		Version: specs.Version, Domainname: in.Config.Domainname, Annotations: in.Host.Annotations,
+		Version: specs.Version, Domainname: in.Config.Domainname, Annotations: annotations(in),
 		Root: &specs.Root{Path: in.Rootfs, Readonly: in.Host.ReadonlyRootfs},
 		Process: &specs.Process{
 			Terminal: in.Config.Tty, User: in.User, Args: in.Args, Cwd: cwd, Env: environment(in),

@@ -31,7 +31,7 @@ func (d *daemon) check(ctx context.Context) []noded.Result {
 	for _, c := range d.engine.List() {
 		results = append(results, noded.Result{Kind: noded.Container, ID: c.Name})
 	}
-	results = slices.Concat(results, d.checkServices(ctx), d.checkTemplates(), d.checkSettings(ctx))
+	results = slices.Concat(results, d.checkServices(ctx), d.checkTemplates(), d.checkSettings(ctx), d.checkLocks(ctx))
 	for _, part := range []string{"files", "containers", "templates", "dns"} {
 		for source, text := range d.board.part(part) {
 			results = append(results, noded.Result{Kind: noded.Invalid, ID: source, Version: text, Problem: text})
@@ -55,7 +55,7 @@ func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {
 	for _, v := range d.registrar.CheckNow(ctx) {
 		results = append(results, noded.Result{
 			Kind: noded.Service, ID: v.ID, Version: fingerprint(fmt.Sprintf("%+v", v.Definition)), Problem: v.Problem,
-			Name: v.Name, Unit: v.Unit, Container: v.Container.ID != "", Process: v.Process.PID != 0,
+			Name: v.Name, Unit: v.Unit, Container: v.Container.ID != "", Process: v.Process.PID != 0, Lock: d.lockOfService(v.Definition),
 		})
 	}
 	return results

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/boxwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/standby"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
@@ -67,6 +68,7 @@ type daemon struct {
 	registrar *registrar.Registrar
 	server    *nameserver.Server
 	board     *board
+	locks     *standby.Locks
 
 	files      serviceFiles
 	renderings renderings
@@ -90,6 +92,7 @@ func Run(ctx context.Context, c Config) error {
 	d.registrar.Redact = d.redact
 	d.drains.changed = make(chan struct{}, 1)
 	d.renderings.changed = d.board.touch
+	d.locks = d.newLocks()
 	d.applyHolds() // BEFORE any service can be published
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context){d.followOrder, d.reportDrains, d.serveSocket} {
@@ -100,6 +103,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 	tasks.Wait()
 	d.registrar.Wait()
+	d.locks.Wait()
 	d.withdrawAtShutdown()
 	return nil
 }

@@ -86,6 +86,7 @@ func (d *daemon) applyHolds() (by []string) {
 		}
 	}
 	d.registrar.Hold(scope)
+	d.locks.SetDrain(d.drainOfLocks(scope))
 	return by
 }
 
@@ -113,7 +114,7 @@ func (d *daemon) reportDrains(ctx context.Context) {
 		if changed || draining != shown.Done {
 			remaining, err := d.settle(ctx, "")
 			next = min(next, max(remaining, time.Second))
-			if err == nil && remaining == 0 {
+			if err == nil && remaining == 0 && !d.handingOver() {
 				show(registry.Drain{By: by, Done: draining})
 			}
 		}
@@ -202,6 +203,7 @@ func (d *daemon) remaining(ctx context.Context, expected []registrar.Expectation
 func (d *daemon) redundant(ctx context.Context) (scope noded.Scope, err error) {
 	ctx, cancel := context.WithTimeout(ctx, noded.SettleTimeout)
 	defer cancel()
+	scope.Locks = len(d.locks.States()) > 0 // each stays here if it has no standby
 	for _, s := range d.registrar.States() {
 		all, err := d.count(ctx, service.KeyPrefix(s.Name))
 		if err != nil {

@@ -27,6 +27,11 @@ func (d *daemon) failures() problems {
 			all["template "+templateName(path)] = r.err
 		}
 	}
+	for _, s := range d.locks.States() {
+		if s.Problem != nil {
+			all["lock "+s.Lock.Name] = s.Problem
+		}
+	}
 	for container, text := range d.board.part("containers") {
 		all[container] = errors.New(text)
 	}

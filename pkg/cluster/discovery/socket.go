@@ -60,7 +60,7 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 		d.applyHolds()
 		d.drains.touch()
 		remaining, err := d.settle(r.Context(), "")
-		respond(w, noded.Wait{Remaining: remaining}, err)
+		respond(w, noded.Wait{Remaining: remaining, HandingOver: d.handingOver()}, err)
 	})
 	routes.HandleFunc("POST "+noded.StoppingPath, func(w http.ResponseWriter, r *http.Request) {
 		container := r.FormValue("container")

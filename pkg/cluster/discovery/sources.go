@@ -8,13 +8,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
 // serviceFiles holds the last valid definition of each file, by path.
 type serviceFiles struct {
-	mu   sync.Mutex
-	last map[string]service.Definition
+	mu    sync.Mutex
+	last  map[string]service.Definition
+	locks map[string]lockfile.Lock
 }
 
 func (d *daemon) serviceDirs() []string {
@@ -32,7 +34,7 @@ func (d *daemon) scanFiles(ctx context.Context) {
 	defer d.files.mu.Unlock()
 	now, paths, invalid := map[string]service.Definition{}, map[string]string{}, problems{}
 	var definitions []service.Definition
-	for _, f := range dirwatch.Files(d.serviceDirs(), settings.MaxSize) {
+	for _, f := range dirwatch.Files(d.serviceDirs(), settings.MaxSize, lockfile.Extension) {
 		definition, err := service.Definition{}, f.Err
 		if err == nil {
 			definition, err = service.Parse(f.ID, f.Text)
@@ -46,7 +48,8 @@ func (d *daemon) scanFiles(ctx context.Context) {
 		}
 	}
 	d.files.last = now
-	for id, err := range d.registrar.Set(ctx, "files", definitions) {
+	d.scanLocks(ctx, invalid)
+	for id, err := range d.registrar.Set(ctx, "files", d.withoutStandbys(definitions)) {
 		invalid[paths[id]] = err
 	}
 	d.board.set("files", invalid)

@@ -31,6 +31,9 @@ const (
 	Services = Root + "services/"  // + NAME/NODE/ID: service.Instance
 	Progress = Rollouts + "nodes/" // + NODE: rollout.Progress
 
+	// Locks + NAME/NODE/BOOT is a node's place in the queue of a lock. Everybody reads it; a node writes its own.
+	Locks = Root + "locks/"
+
 	// Claims has empty keys, through which joins for one address, machine ID or key conflict.
 	Claims = Root + "claims/"
 

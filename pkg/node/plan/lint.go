@@ -49,6 +49,7 @@ func (p *planner) lint() {
 	p.lintFirewall()
 	p.lintQuadlets()
 	p.lintTemplates()
+	p.lintLocks()
 	p.lintUnmounted()
 	p.lintLockout()
 }

@@ -100,7 +100,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 // failed instead, the check of the units says so.
 func (g serviceGate) mayRemove(service noded.Result, now []noded.Result) bool {
 	switch {
-	case slices.Contains(g.Files, service.ID):
+	case slices.Contains(g.Files, service.ID), g.becameStandby(now):
 		return true
 	case !g.Interrupts:
 		return false
@@ -108,6 +108,14 @@ func (g serviceGate) mayRemove(service noded.Result, now []noded.Result) bool {
 		return g.Removes || g.hasSuccessor(service, now)
 	}
 	return service.Process || g.concerns(service.Unit)
+}
+
+// becameStandby reports whether the units of a lock have left the node during the trial, with their services.
+func (g serviceGate) becameStandby(now []noded.Result) bool {
+	return slices.ContainsFunc(now, func(r noded.Result) bool {
+		old, _ := find(g.Before, r)
+		return r.Standby && !old.Standby
+	})
 }
 
 // hasSuccessor reports whether something has taken the place of a container's service. Until

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -20,7 +21,7 @@ type unit struct {
 	kind                           string   // a service's Type=
 	invocation                     string   // changes at each start
 	queued                         bool     // it has a job
-	mayRest                        bool     // a condition keeps it from running, or a socket or timer starts it on demand
+	mayRest                        bool     // a condition or a lock keeps it from running, or a socket or timer starts it on demand
 	dependents                     []string // stop and restart with it
 }
 
@@ -30,17 +31,18 @@ func (n *Node) units(names []string) (units []unit, err error) {
 	if len(names) == 0 || n.Output == nil {
 		return nil, nil
 	}
-	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,Job,ConditionResult,TriggeredBy,RequiredBy,BoundBy,ConsistsOf", "--"}, names)...)
+	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,Job,ConditionResult,TriggeredBy,RequiredBy,BoundBy,ConsistsOf,DropInPaths", "--"}, names)...)
 	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
 		p := map[string]string{}
 		for line := range strings.Lines(block) {
 			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 			p[key] = value
 		}
+		hasLock := strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
 		if p["Id"] != "" {
 			units = append(units, unit{
 				name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
-				invocation: p["InvocationID"], queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "",
+				invocation: p["InvocationID"], queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
 				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
 			})
 		}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
@@ -36,6 +37,8 @@ func (c Client) file(h Holder) string {
 type Scope struct {
 	All bool     `json:"all,omitempty"`
 	IDs []string `json:"ids,omitempty"`
+	// Locks makes the node hand over the locks that another node can take.
+	Locks bool `json:"locks,omitempty"`
 }
 
 // Covers reports whether the service with this ID is in the set.
@@ -45,7 +48,7 @@ func (s Scope) Covers(id string) bool { return s.All || slices.Contains(s.IDs, i
 func (s Scope) With(other Scope) Scope {
 	ids := slices.Concat(s.IDs, other.IDs)
 	slices.Sort(ids)
-	return Scope{All: s.All || other.All, IDs: slices.Compact(ids)}
+	return Scope{All: s.All || other.All, IDs: slices.Compact(ids), Locks: s.Locks || other.Locks}
 }
 
 // Held returns what a holder holds, and false if it has no file. A damaged file holds everything.
@@ -73,7 +76,8 @@ func (c Client) DrainRedundant(ctx context.Context, h Holder) error {
 	if errors.Is(err, ErrNotRunning) {
 		return nil
 	}
-	if err != nil || len(s.IDs) == 0 {
+	nothing := len(s.IDs) == 0 && !s.Locks
+	if err != nil || nothing {
 		return err
 	}
 	return c.Drain(ctx, h, s)
@@ -93,7 +97,35 @@ func (c Client) Drain(ctx context.Context, h Holder, s Scope) error {
 	if err := atomicfile.Write(c.file(h), text, 0o644); err != nil {
 		return fmt.Errorf("cannot drain the node: %w", err)
 	}
+	if s.Locks {
+		if err := c.awaitHandOver(ctx); err != nil {
+			return err
+		}
+	}
 	return c.withdraw(ctx, SettlePath)
+}
+
+// handOverTimeout leaves a shutdown's five minutes time for the rest.
+const handOverTimeout = 3 * time.Minute
+
+// awaitHandOver returns when the node's locks have moved, as far as they can.
+func (c Client) awaitHandOver(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
+	for {
+		wait, err := post[Wait](ctx, c, SettlePath, SettleTimeout)
+		if errors.Is(err, ErrNotRunning) {
+			return nil // its locks expire
+		}
+		if err != nil || !wait.HandingOver {
+			return err
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-ctx.Done():
+			return fmt.Errorf("cannot hand this node's locks over: %w", ctx.Err())
+		}
+	}
 }
 
 // Undrain ends a hold. It returns when the healthy services are in the store again, unless

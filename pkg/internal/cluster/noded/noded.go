@@ -63,6 +63,7 @@ const (
 	Service  Kind = "service"
 	Template Kind = "template"
 	Invalid  Kind = "invalid" // a file or a container's labels that noded cannot use
+	Lock     Kind = "lock"
 	// Container is one that runs, with or without services. It never has a problem.
 	Container Kind = "container"
 )
@@ -80,6 +81,10 @@ type Result struct {
 	Unit      string `json:"unit,omitempty"`
 	Container bool   `json:"container,omitempty"`
 	Process   bool   `json:"process,omitempty"` // it ends with a process, as a container's does
+	Lock      string `json:"lock,omitempty"`    // it moves with the lock of this name
+
+	// Standby says of a lock that its units do not run on this node.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // Check makes noded read its files and containers again, and run every service's check.
@@ -90,6 +95,8 @@ func (c Client) Check(ctx context.Context) ([]Result, error) {
 // A Wait is how long the clients of withdrawn services still need.
 type Wait struct {
 	Remaining time.Duration `json:"remaining"`
+	// HandingOver says that a lock of the node is still on its way to another.
+	HandingOver bool `json:"handingOver,omitempty"`
 }
 
 // Stopping withdraws the services of a container until its next start, and waits for their clients.

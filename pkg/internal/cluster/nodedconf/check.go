@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
 )
 
@@ -26,6 +27,10 @@ func CheckFile(path, text string) (err error) {
 	}
 	if path == File {
 		_, err = Parse(text)
+		return err
+	}
+	if lockfile.Is(path) {
+		_, err = lockfile.Parse(path, text)
 		return err
 	}
 	name, isService := strings.CutPrefix(path, ServicesDir+"/")

@@ -1,0 +1,62 @@
+package nodectl
+
+import (
+	"context"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+func lockCommands(c *cli.Call) []*ucli.Command {
+	return []*ucli.Command{{
+		Name: "locks", Usage: "List the active node and the standbys of each lock", Description: "nodectl locks",
+		Flags:  []ucli.Flag{formatFlag(), credentialsFlag()},
+		Action: func(ctx *ucli.Context) error { return listLocks(c, ctx) },
+	}, {
+		Name: "guard-lock", Hidden: true, Usage: "Run the units of a lock while this node holds it (run by corebox-lock@.service)", ArgsUsage: "NAME",
+		Description: "nodectl guard-lock worker",
+		Action:      func(ctx *ucli.Context) error { return guardLock(c, ctx) },
+	}}
+}
+
+func listLocks(c *cli.Call, ctx *ucli.Context) error {
+	return withStore(ctx, func(store *clientv3.Client) error {
+		call, cancel := context.WithTimeout(ctx.Context, 10*time.Second)
+		defer cancel()
+		candidates, err := discovery.Candidates(call, store)
+		if err != nil {
+			return explainStore(ctx, err)
+		}
+		rows := [][]string{{"LOCK", "NODE", "STATE", "ADDRESS"}}
+		for _, n := range candidates {
+			state := strings.TrimSuffix(n.State+", "+n.Unfit, ", ")
+			var addresses []string
+			for _, address := range n.Addresses {
+				addresses = append(addresses, address.String())
+			}
+			rows = append(rows, []string{oneLine(n.Lock), oneLine(n.Node), oneLine(state), strings.Join(addresses, ",")})
+		}
+		return printRows(c.Out, ctx, candidates, rows)
+	})
+}
+
+func guardLock(c *cli.Call, ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 1, 1); err != nil {
+		return err
+	}
+	name := ctx.Args().First()
+	running, stop := signal.NotifyContext(ctx.Context, syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	log := logrus.New()
+	log.Out, log.Formatter = c.Err, &logrus.TextFormatter{DisableTimestamp: true}
+	return discovery.GuardLock(running, local.FindRoot(), name, log.WithField("lock", name))
+}

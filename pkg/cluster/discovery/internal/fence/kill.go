@@ -1,0 +1,74 @@
+package fence
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
+	"github.com/corebox-os/corebox/pkg/box/runtime"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+)
+
+// kill ends all processes of the units, and reports whether they are gone. The two parts run side
+// by side, so that a slow systemd does not spare the containers.
+func (g *guard) kill(units []string, withContainers bool) bool {
+	var unitsGone bool
+	asked := background(func() { unitsGone = killUnits(units) })
+	if withContainers {
+		g.killContainers()
+	}
+	<-asked
+	if !unitsGone {
+		return false
+	}
+	return !withContainers || !g.killContainers() // a unit may have started one until just now
+}
+
+func killUnits(units []string) (gone bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	// Errors are about units that are missing or have no process. The states below decide.
+	_, _ = systemctl(ctx, "stop --no-block", units) // first, or Restart= would bring them back
+	_, _ = systemctl(ctx, "kill --signal=KILL", units)
+	states, err := Show(ctx, units)
+	if err != nil {
+		return false
+	}
+	for _, u := range states {
+		if !u.Stopped() {
+			return false
+		}
+	}
+	_, _ = systemctl(ctx, "reset-failed", units) // a standby has no failed workload
+	return true
+}
+
+// killContainers works without boxd, which may hang. It reports whether any was still running.
+func (g *guard) killContainers() (found bool) {
+	containers := runtime.Runtime{Root: filepath.Join(g.Root, engineDir(g.Root), "runtime")}
+	entries, _ := os.ReadDir(containers.Root) // missing if boxd has never run
+	for _, entry := range entries {
+		c, err := containers.State(entry.Name())
+		if err != nil || c.PID == 0 || c.Annotations[lockfile.Label] != g.Name {
+			continue // an error says that it is being created or deleted
+		}
+		found = true
+		if err := containers.Kill(c.ID, syscall.SIGKILL, false); err != nil {
+			g.log.WithError(err).Warn("cannot kill a container")
+		}
+	}
+	return found
+}
+
+// engineDir returns boxd's exec-root.
+func engineDir(root string) string {
+	config := daemonconfig.New()
+	text, err := os.ReadFile(filepath.Join(root, daemonconfig.DefaultFile))
+	if err == nil {
+		_ = config.Parse(daemonconfig.DefaultFile, text) // boxd reports a mistake
+	}
+	return config.Engine.Run
+}

@@ -1,0 +1,101 @@
+// Package lockqueue reads the queues of the nodes that want a lock, and decides what a node in
+// one has to do. The node whose key is the oldest holds the lock, as in etcd's mutex.
+package lockqueue
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+)
+
+// A Claim is what a node says of itself in a queue.
+type Claim struct {
+	// Active says that the node has started the units.
+	Active bool `json:"active,omitempty"`
+	// Unfit is why the node would rather not hold the lock.
+	Unfit     string       `json:"unfit,omitempty"`
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+}
+
+// An Entry is one node's place in a queue.
+type Entry struct {
+	Lock string
+	Node string
+	Claim
+
+	Key      string
+	Value    string
+	Lease    clientv3.LeaseID
+	Created  int64 // a revision
+	Modified int64 // a revision
+}
+
+// Prefix begins the keys of a lock.
+func Prefix(lock string) string { return layout.Locks + lock + "/" }
+
+// Key is that of one boot of a node. A node that has rebooted waits behind its former self.
+func Key(lock, node, bootID string) string { return Prefix(lock) + node + "/" + bootID }
+
+// A Queue has the holder first.
+type Queue []Entry
+
+// Read returns the entries below a prefix, by lock and then from the oldest.
+func Read(ctx context.Context, store clientv3.KV, prefix string) (Queue, error) {
+	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix())
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the locks: %w", err)
+	}
+	queue := Queue{}
+	for _, kv := range reply.Kvs {
+		e := Entry{Key: string(kv.Key), Value: string(kv.Value), Lease: clientv3.LeaseID(kv.Lease), Created: kv.CreateRevision, Modified: kv.ModRevision}
+		lock, rest, _ := strings.Cut(strings.TrimPrefix(e.Key, layout.Locks), "/")
+		e.Lock = lock
+		e.Node, _, _ = strings.Cut(rest, "/")
+		if json.Unmarshal(kv.Value, &e.Claim) != nil {
+			e.Claim = Claim{Unfit: "unreadable"} // it keeps its place, because it may be the holder
+		}
+		queue = append(queue, e)
+	}
+	slices.SortFunc(queue, func(a, b Entry) int { return cmp.Or(cmp.Compare(a.Lock, b.Lock), cmp.Compare(a.Created, b.Created)) })
+	return queue, nil
+}
+
+// Find returns the entry with a key.
+func (q Queue) Find(key string) (Entry, bool) {
+	i := slices.IndexFunc(q, func(e Entry) bool { return e.Key == key })
+	if i < 0 {
+		return Entry{}, false
+	}
+	return q[i], true
+}
+
+// A Role is what a node has to do.
+type Role int
+
+// The roles.
+const (
+	Wait  Role = iota // run nothing
+	Hold              // run the units
+	Yield             // stop the units, and THEN go to the end of the queue
+)
+
+// Role decides for the node with a key. An unfit holder stays if no other node is fit: a service
+// on a drained node is better than none.
+func (q Queue) Role(key string) Role {
+	if len(q) == 0 || q[0].Key != key {
+		return Wait
+	}
+	hasSuccessor := slices.ContainsFunc(q[1:], func(e Entry) bool { return e.Unfit == "" })
+	if q[0].Unfit != "" && hasSuccessor {
+		return Yield
+	}
+	return Hold
+}

@@ -1,0 +1,91 @@
+package standby
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+)
+
+// A place is this node's key in a queue. Every write names the revision that it has read, so one
+// that arrives after its timeout changes nothing that a later round relies on.
+type place struct {
+	store       *clientv3.Client
+	prefix, key string
+
+	lease clientv3.LeaseID // 0 before the first grant
+	ttl   time.Duration    // of the lease
+}
+
+func (p *place) taken() bool { return p.lease != 0 }
+
+// renew returns the queue, in which the node's key will last for ttl from the time of the call.
+func (p *place) renew(ctx context.Context, ttl time.Duration, claim lockqueue.Claim) (lockqueue.Queue, error) {
+	if err := p.renewLease(ctx, ttl); err != nil {
+		return nil, err
+	}
+	value, err := json.Marshal(claim)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		queue, err := lockqueue.Read(ctx, p.store, p.prefix)
+		if err != nil {
+			return nil, err
+		}
+		own, _ := queue.Find(p.key)
+		if own.Lease == p.lease && own.Value == string(value) {
+			return queue, nil
+		}
+		// A key keeps its place when it gets another lease, as after a restart of noded.
+		unchanged := clientv3.Compare(clientv3.ModRevision(p.key), "=", own.Modified)
+		if _, err := p.store.Txn(ctx).If(unchanged).Then(clientv3.OpPut(p.key, string(value), clientv3.WithLease(p.lease))).Commit(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (p *place) renewLease(ctx context.Context, ttl time.Duration) error {
+	if p.taken() && p.ttl == ttl {
+		_, err := p.store.KeepAliveOnce(ctx, p.lease)
+		if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return err
+		}
+	}
+	granted, err := p.store.Grant(ctx, int64(ttl/time.Second))
+	if err != nil {
+		return err
+	}
+	p.lease, p.ttl = granted.ID, ttl
+	return nil
+}
+
+// leave deletes the key.
+func (p *place) leave(ctx context.Context) error {
+	for {
+		reply, err := p.store.Get(ctx, p.key)
+		if err != nil || len(reply.Kvs) == 0 {
+			return err
+		}
+		unchanged := clientv3.Compare(clientv3.ModRevision(p.key), "=", reply.Kvs[0].ModRevision)
+		if _, err := p.store.Txn(ctx).If(unchanged).Then(clientv3.OpDelete(p.key)).Commit(); err != nil {
+			return err
+		}
+	}
+}
+
+// watch pokes wake at each change of the queue, until ctx ends. It only saves time.
+func (p *place) watch(ctx context.Context, wake chan<- struct{}) {
+	mirror.Follow(ctx, p.store, mirror.Prefix(p.prefix), mirror.Follower{
+		Load:   func() (func(*mvccpb.KeyValue), func()) { return func(*mvccpb.KeyValue) {}, func() { poke(wake) } },
+		Change: func([]*mvccpb.Event) { poke(wake) },
+		Failed: func(error) {}, // the rounds report it
+	})
+}
