@@ -1,0 +1,190 @@
+//go:build full
+
+// Package lab runs nodes for tests that need the real systemd, on a host too slow for several VMs.
+// Each node is the root of `make disk` in namespaces of its own. The kernel is the host's, and the
+// boot disk and its loader are imitated. The test is the nodes' gateway, and their only neighbor.
+package lab
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
+	"github.com/corebox-os/corebox/pkg/update/release"
+)
+
+var (
+	hold     = flag.Bool("hold", false, "after a step has failed, keep the nodes running; SIGUSR1 goes on with the next step, and SIGINT ends the test")
+	patience = flag.Duration("patience", 15*time.Minute, "how long to wait for each condition")
+)
+
+// The lab's network. The nth node has the address Subnet + (10+n).
+const (
+	Subnet  = "10.77.0."
+	Gateway = Subnet + "1"
+)
+
+// A Lab is nodes on a switch. Only the test's own goroutine may use it.
+type Lab struct {
+	T      *testing.T // of the current step
+	Source string     // the top of the repository
+	Dir    string     // for the test's files; the gateway serves its directory www over HTTP
+	Nodes  []*Node
+	// Slot is the release that new nodes have installed, and TrustRoot the TUF root that they have.
+	Slot, TrustRoot string
+
+	test       *testing.T
+	root       string // the image's, mounted
+	repository *release.Repository
+}
+
+// New returns a switch without nodes, and an update repository with the release 1.
+func New(t *testing.T) *Lab {
+	dir, err := os.MkdirTemp("", "lab")
+	l := &Lab{T: t, test: t, Dir: dir, root: dir + "/root"}
+	l.Check(err)
+	t.Cleanup(func() { l.Check(os.RemoveAll(dir)) })
+	l.Source = filepath.Dir(strings.TrimSpace(l.Host("go", "env", "GOMOD")))
+	l.Check(os.Mkdir(l.root, 0o755))
+	l.Host("mount", "-t", "erofs", "-o", "ro", l.Source+"/build/slot/root.erofs", l.root)
+	t.Cleanup(func() { l.Host("umount", "--lazy", l.root) })
+	l.Host("sh", "-ec", "ip link set lo up; ip link add switch up address 02:00:00:00:00:01 type bridge; ip address add "+Gateway+"/24 dev switch")
+	t.Cleanup(func() { l.Host("ip", "link", "delete", "switch") })
+	l.serveFiles()
+
+	l.repository = &release.Repository{Dir: dir + "/www/updates", Keys: release.NewKeys(t.TempDir(), "a passphrase for the test")}
+	l.Check(os.MkdirAll(l.repository.Dir, 0o755))
+	l.Check(l.repository.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
+	l.Slot, l.TrustRoot = l.Publish("1"), filepath.Join(l.repository.Dir, release.RootFile)
+	return l
+}
+
+// Publish adds a release to the update repository, and returns the directory of its slot. The slot has no code.
+func (l *Lab) Publish(version string) string {
+	slot := filepath.Join(l.Dir, "slots", version)
+	l.Check(disktest.MakeSlot(slot, version))
+	_, err := l.repository.Add(l.T.Context(), slot, release.AddOptions{Schedule: release.Schedule{Channels: []string{"stable"}}})
+	l.Check(err)
+	return slot
+}
+
+// Boot starts the nodes that are off, and waits until each has passed its health gate.
+func (l *Lab) Boot() {
+	for _, n := range l.Nodes {
+		if n.init == nil {
+			n.PowerOn()
+		}
+	}
+	for _, n := range l.Nodes {
+		n.Await("", "test -e /run/corebox/blessed")
+	}
+}
+
+// FormCluster joins all nodes, and waits until the replicas have their votes.
+func (l *Lab) FormCluster(replicas int) {
+	first := l.Nodes[0]
+	first.Run(fmt.Sprintf("nodectl init --replicas %d", replicas))
+	for _, n := range l.Nodes[1:] {
+		n.Run("nodectl join " + first.Run("nodectl ticket 2>/dev/null"))
+	}
+	first.AwaitLines(replicas, "healthy +voter", "nodectl nodes")
+}
+
+// Step runs a subtest, and ends the test if that fails.
+func (l *Lab) Step(name string, run func()) {
+	parent := l.T
+	passed := parent.Run(name, func(t *testing.T) {
+		l.T = t
+		run()
+	})
+	l.T = parent
+	if passed {
+		return
+	}
+	if !*hold {
+		parent.FailNow()
+	}
+	for _, n := range l.Nodes {
+		if n.init != nil {
+			parent.Logf("%s: nsenter --all --target %d sh -l", n.Name, n.init.Pid)
+		}
+	}
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGUSR1)
+	defer signal.Stop(signals)
+	if <-signals == syscall.SIGINT {
+		parent.FailNow()
+	}
+}
+
+// Await repeats a condition until it returns nil. Meanwhile it restarts the nodes that reboot.
+func (l *Lab) Await(what string, condition func() error) {
+	l.T.Helper()
+	l.poll(what, func() error {
+		for _, n := range l.Nodes {
+			if n.hasShutDown() {
+				n.CutPower()
+				n.PowerOn()
+			}
+		}
+		return condition()
+	})
+}
+
+func (l *Lab) poll(what string, condition func() error) {
+	l.T.Helper()
+	deadline := time.Now().Add(*patience)
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		err := condition()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			l.T.Fatalf("timed out waiting until %s: %v", what, err)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// Check ends the step at an error.
+func (l *Lab) Check(err error) {
+	l.T.Helper()
+	if err != nil {
+		l.T.Fatal(err)
+	}
+}
+
+// Host runs a program beside the test, and returns its standard output.
+func (l *Lab) Host(program string, args ...string) string {
+	l.T.Helper()
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = l.T.Output()
+	output, err := cmd.Output()
+	if err != nil {
+		l.T.Fatalf("%s: %v", cmd, err)
+	}
+	return string(output)
+}
+
+// Read returns the text of a file.
+func (l *Lab) Read(path string) string {
+	l.T.Helper()
+	text, err := os.ReadFile(path)
+	l.Check(err)
+	return string(text)
+}
+
+// Write creates a file and its directories.
+func (l *Lab) Write(path, text string) {
+	l.T.Helper()
+	l.Check(os.MkdirAll(filepath.Dir(path), 0o755))
+	l.Check(os.WriteFile(path, []byte(text), 0o644))
+}
