@@ -96,6 +96,8 @@ func (s *Store) Add(ctx context.Context, manifest v1.Hash, parent string, names 
 	r := record{Manifest: manifest, Size: size, Added: time.Now(), Parent: parent}
 	id := m.Config.Digest.String()
 	err = s.db.Update(func(tx *bbolt.Tx) error {
+		before, _ := storedRecord(tx, id)
+		r.Pinned = before.Pinned || !isCaching(ctx)
 		if err := recorddb.Put(tx.Bucket(imagesBucket), id, r); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -17,6 +18,9 @@ func (s *Store) Tag(id v1.Hash, as name.Reference) error {
 	return s.db.Update(func(tx *bbolt.Tx) error {
 		if tx.Bucket(imagesBucket).Get([]byte(id.String())) == nil {
 			return fmt.Errorf("%w: %s", ErrNotFound, id)
+		}
+		if err := pin(tx, id.String()); err != nil {
+			return err
 		}
 		return tx.Bucket(namesBucket).Put([]byte(Familiar(as)), []byte(id.String()))
 	})
@@ -122,13 +126,24 @@ func (s *Store) sweep() error {
 			failed = append(failed, s.removeLayer(entry.Name()))
 		}
 	}
-	err = errors.Join(append(failed, s.Blobs.Tidy())...)
-	s.dirty = err != nil
-	return err
+	s.leftover = errors.Join(append(failed, s.Blobs.Tidy())...)
+	s.dirty = s.leftover != nil
+	return nil
+}
+
+// Leftover returns why files that no image needs are still there, or nil. The store tries again
+// whenever an image is added or removed, and neither fails because of them.
+func (s *Store) Leftover() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.leftover
 }
 
 // removeLayer renames the folder before it empties it: half a layer is never in place.
 func (s *Store) removeLayer(name string) error {
+	if strings.HasPrefix(name, newLayer) {
+		return os.RemoveAll(filepath.Join(s.layers, name))
+	}
 	gone := filepath.Join(s.layers, newLayer+name)
 	if err := os.Rename(filepath.Join(s.layers, name), gone); err != nil {
 		return err

@@ -45,6 +45,8 @@ type Store struct {
 	writers int             // transfers that are under way
 	dirty   bool            // something was removed that Sweep has to follow up
 	used    func() []string // see Collect
+
+	leftover error // see Leftover
 }
 
 // An Image is one image for one kind of machine.
@@ -57,6 +59,8 @@ type Image struct {
 	Added    time.Time
 	Parent   string         // ID of the image that it was built on, "" when it came from elsewhere
 	Config   *v1.ConfigFile // what to run, and the layers
+
+	pinned bool
 }
 
 // record is what the database has of an image; the rest is in its configuration.
@@ -65,6 +69,7 @@ type record struct {
 	Size     int64
 	Added    time.Time
 	Parent   string `json:",omitempty"`
+	Pinned   bool   `json:",omitempty"`
 }
 
 // Open opens or makes the store in dir. Only one process can have it open.
@@ -81,9 +86,7 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the image database: %w", err)
 	}
-	if err := s.tidy(); err != nil { // not before: another process may have the store open
-		return nil, errors.Join(err, s.Close())
-	}
+	s.leftover = s.tidy() // not before: another process may have the store open
 	err = s.db.Update(func(tx *bbolt.Tx) error {
 		s.dirty = tx.Bucket(imagesBucket) != nil // with a list that is new, nothing is known to be unneeded
 		_, err := tx.CreateBucketIfNotExists(imagesBucket)
@@ -128,7 +131,7 @@ func (s *Store) image(tx *bbolt.Tx, id v1.Hash) (*Image, error) {
 	if r.Manifest == (v1.Hash{}) {
 		return nil, fmt.Errorf("%w %s: its record names no manifest", ErrUnreadable, id)
 	}
-	image := &Image{ID: id, Manifest: r.Manifest, Size: r.Size, Added: r.Added, Parent: r.Parent}
+	image := &Image{ID: id, Manifest: r.Manifest, Size: r.Size, Added: r.Added, Parent: r.Parent, pinned: r.Pinned}
 	var err error
 	if image.Config, err = s.Config(id.String()); err != nil {
 		return nil, fmt.Errorf("%w %s: %w", ErrUnreadable, id, err)

@@ -27,7 +27,7 @@ func full(familiar []string) (names []string) {
 }
 
 func described(i *image.Image) *runtime.Image {
-	out := &runtime.Image{Id: i.ID.String(), RepoTags: full(i.Names), RepoDigests: full(i.Digests), Size: uint64(i.Size)}
+	out := &runtime.Image{Id: i.ID.String(), RepoTags: full(i.Names), RepoDigests: full(i.Digests), Size: uint64(i.Size), Pinned: i.Pinned()}
 	user, _, _ := strings.Cut(i.Config.Config.User, ":")
 	if uid, err := strconv.ParseInt(user, 10, 64); err == nil {
 		out.Uid = &runtime.Int64Value{Value: uid}
@@ -95,7 +95,7 @@ func (s *Server) PullImage(ctx context.Context, ask *runtime.PullImageRequest) (
 	if a := ask.GetAuth(); a != nil {
 		auth = authn.FromConfig(authn.AuthConfig{Username: a.GetUsername(), Password: a.GetPassword(), Auth: a.GetAuth(), IdentityToken: a.GetIdentityToken(), RegistryToken: a.GetRegistryToken()})
 	}
-	got, err := s.Registry.Pull(ctx, ref, auth, image.Platform(), func(registry.Progress) {})
+	got, err := s.Registry.Pull(image.Caching(ctx), ref, auth, image.Platform(), func(registry.Progress) {})
 	if err != nil {
 		return nil, err
 	}
