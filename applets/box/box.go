@@ -24,6 +24,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/version"
 )
 
+// dockerCLIVersion is that of the module github.com/docker/cli. Called as docker, the program
+// reports it, because installers and deployment tools compare the client's version with Docker's.
+const dockerCLIVersion = "29.10.2"
+
 // Main runs one command. Its errors are worded as docker words them: scripts look for them.
 func Main(c *cli.Call) error {
 	return Run(c, func(command.Cli) *cobra.Command { // only for help and completion
@@ -43,10 +47,16 @@ func Run(c *cli.Call, compose func(command.Cli) *cobra.Command) error {
 
 // runWith runs one of box's commands, or the extra one.
 func runWith(c *cli.Call, extra func(command.Cli) *cobra.Command) error {
-	if len(c.Args) == 1 && c.Args[0] == "--version" {
-		return c.PrintVersion()
-	}
 	dockerversion.Version, dockerversion.GitCommit, dockerversion.BuildTime = version.Version, "", ""
+	versionLine := fmt.Sprintf("%s (corebox) %s\n", c.Name, version.Version)
+	if c.Name == "docker" {
+		dockerversion.Version, dockerversion.GitCommit = dockerCLIVersion, "corebox-"+version.Version
+		versionLine = fmt.Sprintf("Docker version %s, build %s\n", dockerversion.Version, dockerversion.GitCommit)
+	}
+	if len(c.Args) == 1 && c.Args[0] == "--version" {
+		_, err := fmt.Fprint(c.Out, versionLine)
+		return err
+	}
 	ctx, interrupted := interruptible()
 	client, err := command.NewDockerCli(command.WithBaseContext(ctx))
 	if err != nil {
@@ -64,7 +74,9 @@ func runWith(c *cli.Call, extra func(command.Cli) *cobra.Command) error {
 		},
 	}
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	root.Flags().BoolP("version", "v", false, "Print version information and quit")
 	options, _ := docker.SetupRootCommand(root)
+	root.SetVersionTemplate(versionLine)
 	root.PersistentFlags().Lookup("help").ShorthandDeprecated = "" // -h is help in all of corebox
 	addCommands(root, client)
 	builder := &bakingCli{Cli: client}

@@ -284,7 +284,9 @@ func (a *API) startExec(w http.ResponseWriter, r *http.Request) error {
 		x.Ask.ConsoleSize = ask.ConsoleSize
 	}
 	process, failed := a.Engine.ExecStart(r.Context(), x, ask.Detach)
-	if _, code := x.State(); failed != nil && code == nil || ask.Detach {
+	pid, code := x.State()
+	started := pid != 0 || code != nil // as in dockerd, a second start gets its error in the stream
+	if failed != nil && !started || ask.Detach {
 		return failed
 	}
 	client, err := hijack(w, r, ask.Tty)
