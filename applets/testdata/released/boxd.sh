@@ -29,6 +29,7 @@ tar -C fs -c . | "$OLD" box import - busybox
 "$OLD" box volume create --label team=a data
 "$OLD" box run --name stopped --network none -v data:/data -e A=b -l c=d busybox sh -c 'echo logged; echo in the volume >/data/kept; echo in the layer >/written; exit 3' || [ $? = 3 ]
 "$OLD" box commit stopped committed:v1
+"$OLD" box tag committed:v1 example.com/tagged:v2
 "$OLD" box run -d --name running --network back --restart always -v data:/data busybox sleep 1000
 dump >want
 [ "$(grep -cE '^(logged|in the volume|in the layer)$' want)" = 3 ]
@@ -40,3 +41,13 @@ dump >got
 diff want got
 box restart -t 0 running
 [ "$(box exec running cat /data/kept)" = 'in the volume' ]
+[ "$(box info -f '{{len .Warnings}}')" = 0 ]
+
+# The release can take over again, also after this version has rewritten an image's record.
+box tag busybox busybox:new
+dump >want
+kill $pid
+wait $pid
+start "$OLD" boxd
+dump >got
+diff want got

@@ -145,7 +145,7 @@ func (n *CNI) Unplug(id, namespace string) error {
 	for _, a := range attachments {
 		list, err := libcni.ConfListFromBytes(a.Config)
 		if err != nil {
-			return err
+			return fmt.Errorf("cannot read the CNI configuration that the pod was attached with: %w", err)
 		}
 		run := &libcni.RuntimeConf{ContainerID: id, NetNS: namespace, IfName: a.IfName, Args: a.CniArgs, CapabilityArgs: a.CapabilityArgs}
 		if err := n.programs().DelNetworkList(ctx, list, run); err != nil {

@@ -50,6 +50,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) (err error) {
 	server := grpc.NewServer(grpc.UnaryInterceptor(s.around), grpc.StreamInterceptor(s.aroundStream), grpc.MaxRecvMsgSize(maxRequest))
 	runtime.RegisterRuntimeServiceServer(server, s)
 	runtime.RegisterImageServiceServer(server, s)
+	s.registerCAdvisor(server)
 	stop := context.AfterFunc(ctx, server.Stop)
 	defer stop()
 	if err := server.Serve(l); !errors.Is(err, grpc.ErrServerStopped) { // ctx may have ended before

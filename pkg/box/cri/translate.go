@@ -3,6 +3,7 @@ package cri
 import (
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 
@@ -146,6 +147,8 @@ func addMount(host *container.HostConfig, m *runtime.Mount) error {
 	if m.GetRecursiveReadOnly() && (!m.GetReadonly() || propagation != mount.PropagationRPrivate) {
 		return invalid(fmt.Sprintf("cannot mount %s recursively read-only: the mount must be read-only and private", m.GetContainerPath()))
 	}
+	target := path.Clean(m.GetContainerPath())
+	host.Mounts = slices.DeleteFunc(host.Mounts, func(earlier mount.Mount) bool { return path.Clean(earlier.Target) == target })
 	if m.GetImage().GetImage() != "" {
 		if !m.GetReadonly() {
 			return invalid("cannot mount an image at " + m.GetContainerPath() + " unless it is read-only")
@@ -160,7 +163,6 @@ func addMount(host *container.HostConfig, m *runtime.Mount) error {
 			return invalid(err.Error())
 		}
 	}
-	host.Mounts = slices.DeleteFunc(host.Mounts, func(earlier mount.Mount) bool { return earlier.Target == m.GetContainerPath() })
 	host.Mounts = append(host.Mounts, mount.Mount{
 		Type: mount.TypeBind, Source: m.GetHostPath(), Target: m.GetContainerPath(), ReadOnly: m.GetReadonly(),
 		BindOptions: &mount.BindOptions{Propagation: propagation, ReadOnlyForceRecursive: m.GetRecursiveReadOnly(), ReadOnlyNonRecursive: !m.GetRecursiveReadOnly()},

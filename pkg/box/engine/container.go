@@ -99,6 +99,8 @@ type Container struct {
 	waiting []chan<- attached // attach as soon as there is a shim
 	health  *container.Health // nil without checks
 
+	settling atomic.Bool // a task retries its clean-up
+
 	kills   atomic.Int64 // for memory, in this run, that were told of
 	retired []string     // IDs of its execs that have ended, the oldest first; under the ENGINE's mu
 }
@@ -157,9 +159,7 @@ func (e *Engine) load() error {
 	if err != nil {
 		return err
 	}
-	if err := e.heal(); err != nil {
-		return err
-	}
+	stuck := e.heal()
 	e.Images.Collect(e.usedImages)
 	all := e.List()
 	for _, c := range all { // BEFORE any starts, which might take their addresses and ports
@@ -176,7 +176,18 @@ func (e *Engine) load() error {
 		return err
 	}
 	for _, c := range all {
-		e.adopt(c)
+		healed := stuck[c.Record().ID]
+		if healed == nil {
+			e.adopt(c)
+			continue
+		}
+		e.tasks.Go(func() {
+			select {
+			case <-healed:
+				e.adopt(c)
+			case <-e.ctx.Done():
+			}
+		})
 	}
 	return nil
 }

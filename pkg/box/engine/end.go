@@ -24,7 +24,7 @@ import (
 )
 
 // ended does what is to be done when a container's process has ended by itself or was killed.
-func (e *Engine) ended(c *Container) {
+func (e *Engine) ended(c *Container, atStart bool) {
 	r := c.Record()
 	log := e.config.Log.WithField("container", r.ID)
 	end, err := shim.ReadEnd(e.run(r.ID))
@@ -42,8 +42,11 @@ func (e *Engine) ended(c *Container) {
 	if seen {
 		_ = e.runtime.Forget(r.ID, e.cgroup(&r)) // if that fails, clean takes the long way and says why
 	}
-	if err := e.clean(r.ID); err != nil {
-		log.WithError(err).Error("cannot clean up after the container")
+	if atStart && r.More.Outside {
+		defer e.settleLater(c) // see cleanAtStart
+	} else if err := e.clean(r.ID); err != nil {
+		e.leftovers.note(containerLeftover(r.ID), err)
+		defer e.settleLater(c)
 	}
 	if h := c.Health(); h != nil {
 		h.Status = container.Unhealthy
@@ -76,12 +79,19 @@ func (e *Engine) ended(c *Container) {
 	case again:
 		e.tasks.Go(func() { e.restartLater(c, end.At.Sub(r.StartedAt)) })
 	case r.Host.AutoRemove && r.Departure == nil:
-		e.tasks.Go(func() {
-			if err := e.Remove(c, Removal{Volumes: true}); err != nil && !errdefs.IsConflict(err) { // a restart
-				log.WithError(err).Error("cannot remove the container")
-			}
-		})
+		e.autoRemove(c)
 	}
+}
+
+// autoRemove removes a container that was made with --rm, and has exited.
+func (e *Engine) autoRemove(c *Container) {
+	e.retry("the exited container "+c.Record().ID, func() error {
+		err := e.Remove(c, Removal{Volumes: true})
+		if errdefs.IsConflict(err) { // a restart
+			return nil
+		}
+		return err
+	})
 }
 
 // restarts says whether a container's policy starts it again.
@@ -163,7 +173,11 @@ func (e *Engine) adopt(c *Container) {
 		return
 	}
 	if r.Running() {
-		e.ended(c)
+		e.ended(c, true)
+		return
+	}
+	if r.Host.AutoRemove && r.Status == container.StateExited && !r.Arrived {
+		e.autoRemove(c)
 		return
 	}
 	if startsWithDaemon(&r) {

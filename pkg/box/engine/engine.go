@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -77,6 +78,9 @@ type Engine struct {
 	unreadable map[string]*unreadable // by ID
 	execs      map[string]*Exec       // by ID
 
+	leftovers leftovers
+	plugins   chan struct{} // holds a token for each network plugin that runs in the background
+
 	ctx    context.Context // ends with the engine
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
@@ -104,6 +108,7 @@ func Open(config Config) (*Engine, error) {
 	}
 	e := &Engine{
 		Images: images, Events: newEvents(), config: config, db: db,
+		plugins:    make(chan struct{}, pluginsAtOnce),
 		runtime:    runtime.Runtime{Root: filepath.Join(config.Run, "runtime")},
 		containers: map[string]*Container{}, execs: map[string]*Exec{}, unreadable: map[string]*unreadable{},
 	}
@@ -118,14 +123,13 @@ func Open(config Config) (*Engine, error) {
 		return nil, errors.Join(err, e.Close())
 	}
 	e.tasks.Go(e.keepRules)
+	arriving := slices.ContainsFunc(e.List(), func(c *Container) bool { return len(c.Record().Arriving) > 0 })
+	if !arriving && len(e.Unreadable()) == 0 { // an incoming volume may be theirs
+		e.leftovers.note("incoming volumes", e.Volumes.Tidy()) // not retried: those of new migrations look the same
+	}
+	e.tidy("removed volumes", e.Volumes.Sweep)
 	for _, warning := range e.Warnings() {
 		config.Log.Warn(warning)
-	}
-	if len(e.Unreadable()) > 0 { // an incoming volume may be theirs
-		return e, nil
-	}
-	if err := e.Volumes.Tidy(); err != nil {
-		return nil, errors.Join(err, e.Close())
 	}
 	return e, nil
 }

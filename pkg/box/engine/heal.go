@@ -1,13 +1,14 @@
 package engine
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
@@ -16,62 +17,115 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/shim"
 )
 
+// healTime is how long the engine's start waits for the clean-ups of containers, and healsAtOnce
+// how many of them run together.
+const healTime, healsAtOnce = 10 * time.Second, 32
+
 // heal removes what an engine that was killed has left half made: containers that it had not
-// noted yet or had nearly removed, and processes that never got the word to start.
-func (e *Engine) heal() error {
-	var all error
+// noted yet or had nearly removed, and processes that never got the word to start. What fails is
+// retried in the background. It returns the clean-ups that are stuck, by container; each channel is
+// closed when its clean-up has ended.
+func (e *Engine) heal() map[string]chan struct{} {
 	ids := map[string]bool{}
 	for _, parent := range []string{filepath.Dir(e.dir("x")), filepath.Dir(e.run("x")), e.runtime.Root} {
 		names, err := names(parent)
-		all = errors.Join(all, err)
+		e.leftovers.note(parent, err)
 		for _, id := range names {
 			ids[id] = true
 		}
 	}
-	shims, err := e.shims()
-	all = errors.Join(all, err)
+	shims, _ := e.shims() // only a bad pattern fails
+	pending, slots := map[string]chan struct{}{}, make(chan struct{}, healsAtOnce)
 	for id := range ids {
 		if e.unreadable[id] != nil {
 			continue
 		}
 		c := e.containers[id]
-		if c != nil {
+		if c == nil {
+			c = &Container{record: Record{ID: id, Host: &container.HostConfig{}}}
+		} else {
 			os.Remove(e.placeMark(id)) // it has arrived
-			r := c.Record()
-			if r.Running() && e.isShim(r.Shim, id) {
-				continue
-			}
-			if _, err := shim.ReadEnd(e.run(id)); err == nil && r.Running() {
-				continue // adopt wants to know how it ended
-			}
 		}
-		if pid := shims[id]; pid != 0 { // it may be in the middle of a launch
-			unix.Kill(-pid, unix.SIGKILL)
-			e.gone(pid)
+		r := c.Record()
+		if r.Running() && e.isShim(r.Shim, id) {
+			continue
 		}
-		r := Record{ID: id, Host: &container.HostConfig{}}
-		if c != nil {
-			r = c.Record()
+		if _, err := shim.ReadEnd(e.run(id)); err == nil && r.Running() {
+			continue // adopt wants to know how it ended
 		}
-		all = errors.Join(all, e.clean(id), runtime.EndCgroup(e.cgroup(&r)))
-		if _, err := os.Stat(e.placeMark(id)); c == nil && err == nil {
-			all = errors.Join(all, e.Displace(id))
-		} else if c == nil {
-			os.Remove(e.dir(id)) // Create had only made it; one with something in it is never thrown away unasked
+		done := make(chan struct{})
+		pending[id] = done
+		c.work.Lock()
+		go func() { // not a task: Close must not wait for one that is stuck
+			defer close(done)
+			defer c.work.Unlock()
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			e.healContainer(c, shims[id])
+		}()
+	}
+	patience, cancel := context.WithTimeout(e.ctx, healTime)
+	defer cancel()
+	for id, done := range pending {
+		select {
+		case <-done:
+		case <-patience.Done():
+		}
+		select {
+		case <-done:
+			delete(pending, id)
+		default:
+			e.config.Log.WithField("container", id).Warn("serving before the container is cleaned up")
+		}
+		if e.containers[id] == nil {
+			e.removeUnnoted(id)
 		}
 	}
 	execs := filepath.Join(e.config.Run, "execs")
 	left, err := names(execs)
-	all = errors.Join(all, err)
+	e.leftovers.note(execs, err)
 	for _, id := range left {
 		if shims[id] == 0 {
-			all = errors.Join(all, os.RemoveAll(filepath.Join(execs, id)))
+			e.tidy("exec "+id, func() error { return os.RemoveAll(filepath.Join(execs, id)) })
 		}
 	}
-	if all != nil {
-		return fmt.Errorf("cannot clean up after the previous daemon: %w", all)
+	return pending
+}
+
+// healContainer ends what is left of a container's processes. The caller holds work.
+func (e *Engine) healContainer(c *Container, shimPID int) {
+	r := c.Record()
+	what := containerLeftover(r.ID)
+	e.leftovers.note(what, errors.New("its processes or mounts do not respond"))
+	if shimPID != 0 { // it may be in the middle of a launch
+		unix.Kill(-shimPID, unix.SIGKILL)
+		e.gone(shimPID)
 	}
-	return nil
+	err := errors.Join(e.cleanAtStart(&r), runtime.EndCgroup(e.cgroup(&r)))
+	e.leftovers.note(what, err)
+	unfinished := err != nil || r.More.Outside
+	if unfinished && !r.Running() && e.ctx.Err() == nil { // if it counts as running, ended does this
+		e.settleLater(c)
+	}
+}
+
+// cleanAtStart is clean, but leaves a pod's network to settleLater. Its plugins may need other
+// pods, and so an engine that serves.
+func (e *Engine) cleanAtStart(r *Record) error {
+	if r.More.Outside {
+		return e.runtime.Delete(r.ID, true)
+	}
+	return e.clean(r.ID)
+}
+
+// removeUnnoted removes the directory of a container without a record. A failure is not retried,
+// because a new migration may use the directory once the engine serves.
+func (e *Engine) removeUnnoted(id string) {
+	if _, err := os.Stat(e.placeMark(id)); err == nil {
+		e.leftovers.note("the incomplete migration of container "+id, e.Displace(id))
+		return
+	}
+	os.Remove(e.dir(id)) // Create had only made it; one with something in it is never thrown away unasked
 }
 
 // shims returns the PIDs of the shims of this engine that run, by container or exec.

@@ -3,18 +3,24 @@ package engine
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
+	"math"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	api "github.com/moby/moby/api/types/network"
 	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/spec"
 	"github.com/corebox-os/corebox/pkg/netx"
+	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 // namespacePath is where the network namespace of a running container is mounted.
@@ -97,6 +103,9 @@ func (e *Engine) plugIn(r *Record) error {
 	if err := network.Loopback(path); err != nil {
 		return err
 	}
+	if err := openOwnNetwork(r, path); err != nil {
+		return err
+	}
 	if r.More.Outside {
 		settings, err := e.plugOutside(r, path)
 		if err != nil {
@@ -144,10 +153,17 @@ func inOrder(r *Record) []string {
 // openNetwork lets every user of a container's own network take low ports and ping, as Docker
 // does: there they are nobody else's.
 func openNetwork(r *Record, s *specs.Spec) {
-	if mode := r.Host.NetworkMode; mode.IsHost() || mode.IsContainer() || r.More.Users != nil || spec.IsSystem(r.Host) {
+	if mode := r.Host.NetworkMode; mode.IsHost() || mode.IsContainer() || spec.IsSystem(r.Host) {
 		return
 	}
-	for name, value := range map[string]string{"net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647"} {
+	groups := UserRange{Size: math.MaxInt32 + 1}
+	if r.More.Users != nil {
+		if plugged(r) {
+			return // see openOwnNetwork
+		}
+		groups.Size = r.More.Users.Size
+	}
+	for name, value := range openSysctls(groups) {
 		if s.Linux.Sysctl == nil {
 			s.Linux.Sysctl = map[string]string{}
 		}
@@ -155,6 +171,41 @@ func openNetwork(r *Record, s *specs.Spec) {
 			s.Linux.Sysctl[name] = value
 		}
 	}
+}
+
+// openSysctls lets everybody take low ports, and some groups ping. The kernel refuses groups that
+// the writer's user namespace does not have.
+func openSysctls(groups UserRange) map[string]string {
+	last := min(uint64(groups.First)+uint64(groups.Size)-1, math.MaxInt32)
+	sysctls := map[string]string{"net.ipv4.ip_unprivileged_port_start": "0"}
+	if uint64(groups.First) <= last {
+		sysctls["net.ipv4.ping_group_range"] = fmt.Sprint(groups.First, last)
+	}
+	return sysctls
+}
+
+// openOwnNetwork is openNetwork for a network namespace that the engine made for a container with a
+// user namespace. The container may join another's user namespace, and then cannot set this itself.
+func openOwnNetwork(r *Record, namespace string) error {
+	if r.More.Users == nil || spec.IsSystem(r.Host) {
+		return nil
+	}
+	return thread.Run(func() error {
+		file, err := os.Open(namespace)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		if err := unix.Setns(int(file.Fd()), unix.CLONE_NEWNET); err != nil {
+			return err
+		}
+		for name, value := range openSysctls(*r.More.Users) {
+			if err := os.WriteFile("/proc/sys/"+strings.ReplaceAll(name, ".", "/"), []byte(value), 0); err != nil {
+				return fmt.Errorf("cannot set %s: %w", name, err)
+			}
+		}
+		return nil
+	})
 }
 
 func (e *Engine) plugOutside(r *Record, namespace string) (*api.EndpointSettings, error) {

@@ -293,7 +293,11 @@ func (e *Engine) clean(id string) error {
 	if err := errors.Join(e.runtime.Delete(id, true), e.unplug(id), e.unmountParts(id), unmount(e.memoryPath(id)), e.unmount(id)); err != nil {
 		return err // what is still mounted there must not be removed with the folder
 	}
-	return os.RemoveAll(e.run(id))
+	if err := os.RemoveAll(e.run(id)); err != nil {
+		return err
+	}
+	e.leftovers.note(containerLeftover(id), nil)
+	return nil
 }
 
 // Settle removes what a container that does not run has left, if that failed when it ended.
@@ -301,7 +305,7 @@ func (e *Engine) Settle(c *Container) error {
 	c.work.Lock()
 	defer c.work.Unlock()
 	if r := c.Record(); !r.Running() {
-		return e.clean(r.ID)
+		return errors.Join(e.clean(r.ID), runtime.EndCgroup(e.cgroup(&r)))
 	}
 	return nil
 }

@@ -73,9 +73,13 @@ func (e *Engine) Unreadable() []string {
 }
 
 // Warnings describes every record of a container, image or network that cannot be decoded,
-// and every setting of the daemon that has no effect.
+// every clean-up that has failed, and every setting of the daemon that has no effect.
 func (e *Engine) Warnings() []string {
 	warnings := append(e.Networks.Warnings(), e.config.Warnings...)
+	warnings = append(warnings, e.leftovers.warnings()...)
+	if err := e.Images.Leftover(); err != nil {
+		warnings = append(warnings, "cannot clean up unused image data yet: "+err.Error())
+	}
 	images, err := e.Images.Unreadable()
 	if err != nil {
 		warnings = append(warnings, "cannot check the images: "+err.Error())

@@ -31,7 +31,7 @@ func (e *Engine) watch(c *Container, shimPID int) {
 		gone := e.gone(shimPID)
 		stop()
 		if memory.Wait(); gone {
-			e.ended(c)
+			e.ended(c, false)
 		}
 	})
 }

@@ -215,7 +215,7 @@ func (n *Networks) Restored() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err := n.configureBridge(); err != nil {
-		return err
+		n.warnings = append(n.warnings, "the settings of the default bridge are not in effect: "+err.Error())
 	}
 	n.restored = true
 	if err := n.syncAll(); err != nil {

@@ -37,7 +37,17 @@ func Open(dir string) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o711); err != nil {
 		return nil, fmt.Errorf("cannot create the volume directory: %w", err)
 	}
-	return &Store{dir: dir}, sweep(dir)
+	_ = sweep(dir) // Sweep reports it
+	return &Store{dir: dir}, nil
+}
+
+// Sweep deletes the files of removed volumes that are still there.
+func (s *Store) Sweep() error {
+	left, err := filepath.Glob(filepath.Join(s.dir, removing+"*"))
+	for _, path := range left {
+		err = errors.Join(err, os.RemoveAll(path))
+	}
+	return err
 }
 
 // removing begins the name of a folder that is about to go.
