@@ -26,7 +26,7 @@ func TestParseConfig(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "TOKEN is missing", line + line: "line 2: TOKEN is set twice", line[6:]: "line 1: expected KEY=VALUE", line + "NAME=Web": "invalid name",
 		line + "LABELS=a=1,a=2": "twice", line + "LABELS=a=b c": "invalid label", line + "SUBNET=10.0.0.1": "invalid subnet", "token" + line[5:]: "unknown key",
-		line + strings.Repeat("#", maxConfig): "larger than",
+		line + strings.Repeat("#", 64<<10): "larger than",
 	} {
 		if _, err := ParseConfig(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), line[20:60]) {
 			t.Errorf("%.200q: got %v, want %q and no secret", text, err, want)

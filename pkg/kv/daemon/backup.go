@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
-	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
 	"github.com/corebox-os/corebox/pkg/metrics"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
-	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
 )
 
 func (g *group) follower() *node {

@@ -11,11 +11,11 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
-	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
 

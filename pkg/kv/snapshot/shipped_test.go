@@ -17,8 +17,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
-	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 )

@@ -9,8 +9,8 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
-	"github.com/corebox-os/corebox/pkg/kv/internal/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
 

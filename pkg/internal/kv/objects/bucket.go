@@ -89,7 +89,7 @@ func (b *bucket) List(ctx context.Context) ([]Info, error) {
 		if object.Err != nil {
 			return nil, object.Err
 		}
-		all = append(all, Info{Name: strings.TrimPrefix(object.Key, b.prefix), Size: object.Size})
+		all = append(all, Info{Name: strings.TrimPrefix(object.Key, b.prefix), Size: object.Size, Modified: object.LastModified})
 	}
 	return all, context.Cause(ctx) // the library ends a cancelled listing as if it were complete
 }

@@ -1,4 +1,4 @@
-// Package objects is the place where backups are stored: a directory, or a bucket of S3. It
+// Package objects is the place where backups or releases are stored: a directory, or a bucket of S3. It
 // knows nothing about their content.
 package objects
 
@@ -15,8 +15,9 @@ import (
 
 // An Info describes an object. Its name is relative to the store, with slashes.
 type Info struct {
-	Name string
-	Size int64
+	Name     string
+	Size     int64
+	Modified time.Time // only in a bucket
 }
 
 // A Store holds objects, each of which appears whole or not at all.
