@@ -71,7 +71,10 @@ func releaseVerbs() []releaseVerb {
 	}, {
 		name: "add", operands: "SLOT-DIRECTORY", least: 1, most: 1, signs: true, run: releaseCall.add,
 		usage: "Publish an image, with deltas from recent releases", example: "--channel alpha build/slot",
-		flags: addFlags(),
+		flags: slices.Concat(addFlags(), []ucli.Flag{
+			&ucli.StringFlag{Name: "files", Usage: "offer the files of `DIRECTORY` for download, with signed checksums"},
+			&ucli.StringFlag{Name: "site", Usage: "keep a download page and an install script for the repository's public `URL`"},
+		}),
 	}, {
 		name: "promote", operands: "VERSION CHANNEL...", least: 2, most: math.MaxInt, signs: true, run: releaseCall.promote,
 		usage: "Offer a release on a channel, or change its schedule there", example: "--waves 1%@1h,25%@1d,100%@3d 1.2.0 stable",
@@ -135,7 +138,7 @@ func releaseVerbs() []releaseVerb {
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show what would be deleted"},
 		},
 	}, {
-		name: "mirror", operands: "DIRECTORY|URL MIRROR-DIRECTORY", least: 2, most: 2, noRepo: true, run: releaseCall.mirror,
+		name: "mirror", operands: "DIRECTORY|URL DIRECTORY|BUCKET|REGISTRY", least: 2, most: 2, noRepo: true, run: releaseCall.mirror,
 		usage: "Verify a repository and copy what a mirror lacks", example: "--root root.json https://updates.example.com /srv/mirror",
 		flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "root", Usage: "trust the root in `FILE`", DefaultText: "the mirror's, or else the directory's own"},
@@ -180,7 +183,7 @@ func releaseCommand(c *cli.Call) *ucli.Command {
 func (v releaseVerb) command(c *cli.Call, group string) *ucli.Command {
 	var flags []ucli.Flag
 	if !v.noRepo {
-		flags = append(flags, &ucli.StringFlag{Name: "repo", Value: "repository", EnvVars: []string{"COREBOX_RELEASE_REPO"}, Usage: "the repository's `DIRECTORY`"})
+		flags = append(flags, &ucli.StringFlag{Name: "repo", Value: "repository", EnvVars: []string{"COREBOX_RELEASE_REPO"}, Usage: "the repository's `LOCATION`: a directory, s3://BUCKET/PREFIX or oci://HOST/NAME"})
 	}
 	if v.signs {
 		flags = append(flags,
@@ -208,7 +211,7 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context, group string) error {
 	r := releaseCall{Call: c, flags: ctx, operands: ctx.Args().Slice()}
 	r.repo = &release.Repository{Dir: ctx.String("repo"), Guarded: true, Log: func(line string) { _, _ = fmt.Fprintln(c.Err, line) }}
 	// An unset shell variable must not turn into the default, which is often the wider choice.
-	for _, name := range []string{"platform", "to", "request", "signer", "source", "disk"} {
+	for _, name := range []string{"platform", "to", "request", "signer", "source", "disk", "files", "site"} {
 		if ctx.IsSet(name) && ctx.String(name) == "" {
 			return cli.Usagef("cannot use an empty --%s", name)
 		}
@@ -231,7 +234,10 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context, group string) error {
 		}
 		r.repo.Keys = &release.Keys{Dirs: dirs, Passphrase: passphrases.get, Stderr: c.Err}
 	}
-	return v.run(r)
+	if v.noRepo {
+		return v.run(r)
+	}
+	return r.repo.At(ctx.Context, ctx.String("repo"), func() error { return v.run(r) })
 }
 
 func keysFlag(usage string) ucli.Flag {

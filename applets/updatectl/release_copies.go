@@ -12,7 +12,10 @@ import (
 )
 
 func (r releaseCall) verify() error {
-	location := cmp.Or(r.flags.Args().First(), r.repo.Dir)
+	location := cmp.Or(r.flags.Args().First(), r.flags.String("repo"))
+	if strings.HasPrefix(location, "s3://") {
+		return cli.Usagef("cannot verify a bucket as nodes do: name the URL at which they read it")
+	}
 	validFor, err := r.duration("valid-for")
 	if err != nil {
 		return err
@@ -100,17 +103,21 @@ func (r releaseCall) trustedRoot() ([]byte, error) {
 
 func (r releaseCall) mirror() error {
 	source, target := r.operands[0], r.operands[1]
-	if target == "" || isURL(target) {
-		return cli.Usagef("cannot mirror into %q: name a directory", target)
+	if target == "" {
+		return cli.Usagef("cannot mirror into an empty name")
 	}
 	root, err := r.trustedRoot()
 	if err != nil {
 		return err
 	}
-	r.repo.Dir = target
 	ctx, stop := r.interruptible()
 	defer stop()
-	done, err := r.repo.Mirror(ctx, source, release.MirrorOptions{Root: root, Delete: r.flags.Bool("delete")})
+	var done release.Mirrored
+	err = r.repo.At(ctx, target, func() (err error) {
+		target = r.repo.Location()
+		done, err = r.repo.Mirror(ctx, source, release.MirrorOptions{Root: root, Delete: r.flags.Bool("delete")})
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -28,9 +28,17 @@ func (r releaseCall) create() error {
 	if ceremony.Request != "" {
 		return r.printRequested()
 	}
-	r.printf("created the repository %s; nodes must trust %s\n", r.repo.Dir, filepath.Join(r.repo.Dir, release.RootFile))
+	r.printf("created the repository %s; nodes must trust %s\n", r.repo.Location(), r.rootFile())
 	r.printf("created keys in %s; back them up, and move the root keys offline\n\n", r.repo.Keys.Dirs[0])
 	return r.show(r.printRoles)
+}
+
+// rootFile is a local copy of the repository's root.
+func (r releaseCall) rootFile() string {
+	if r.repo.Location() != r.repo.Dir {
+		return filepath.Join(r.repo.Keys.Dirs[0], release.RootFile)
+	}
+	return filepath.Join(r.repo.Dir, release.RootFile)
 }
 
 func (r releaseCall) refresh() error {

@@ -23,7 +23,7 @@ func (r releaseCall) add() error {
 	}
 	ctx, stop := r.interruptible()
 	defer stop()
-	return r.publish(ctx, r.operands[0], release.AddOptions{Schedule: schedule})
+	return r.publish(ctx, r.operands[0], release.AddOptions{Schedule: schedule, Files: r.flags.String("files"), Site: r.flags.String("site")})
 }
 
 // publish completes the options from the command line.

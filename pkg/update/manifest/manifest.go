@@ -34,6 +34,7 @@ type Manifest struct {
 	// would install anything in Releases.
 	OtherPlatforms map[Platform][]Release `json:"otherPlatforms,omitempty"`
 	Pruned         []Pruned               `json:"pruned,omitempty"` // for the publisher; nodes ignore it
+	Site           string                 `json:"site,omitempty"`   // the URL of the download page, if there is one
 }
 
 // A Release is one version. Its bits are the same on every channel.
@@ -47,6 +48,7 @@ type Release struct {
 	Rollback    *Rollback `json:"rollback,omitempty"`    // only if it is withdrawn
 	Changes     *Changes  `json:"changes,omitempty"`     // nil if they are not known
 	Development bool      `json:"development,omitempty"` // its console needs no login
+	Files       []File    `json:"files,omitempty"`
 }
 
 // A Payload is one way to install a release.
@@ -127,6 +129,11 @@ func (r Release) validate() error {
 		validSource := p.From == "" || isHash(p.From)
 		if !validPath || !validSource || p.Info.Size <= 0 || !isHash(p.Info.SHA256) {
 			return fmt.Errorf("payload %.100q has an invalid path, size or hash", p.Path)
+		}
+	}
+	for _, f := range r.Files {
+		if err := f.Validate(); err != nil {
+			return err
 		}
 	}
 	for name, rollout := range r.Channels {

@@ -26,6 +26,8 @@ type AddOptions struct {
 	From   []string // further sources of deltas: versions, or slot directories
 	// Beside lists a release that is signed for Secure Boot under its platform's Signed name.
 	Beside bool
+	Files  string // a directory of downloads for people, which get signed checksums
+	Site   string // the URL that the repository is served at; it then has a download page
 }
 
 // Add publishes a slot directory as a release of the platform that its os-release names. Adding
@@ -45,6 +47,7 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 	// Mistakes are found and passphrases asked for before the slow part, which runs without
 	// the lock: a withdrawal must not wait for it.
 	w := workshop{repository: r, candidate: c}
+	var keys signers
 	err = r.locked(func(s *state) error {
 		if err := r.checkSchedule(&s.manifest, o.Schedule); err != nil {
 			return err
@@ -61,7 +64,7 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		if err := w.plan(s.manifest, release, o); err != nil {
 			return err
 		}
-		_, err = r.unlock(s.root, metadata.TARGETS, metadata.SNAPSHOT, metadata.TIMESTAMP)
+		keys, err = r.unlock(s.root, metadata.TARGETS, metadata.SNAPSHOT, metadata.TIMESTAMP)
 		return err
 	})
 	if err != nil {
@@ -73,6 +76,11 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		return added, fmt.Errorf("cannot create a temporary directory: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(w.dir) }()
+	if o.Files != "" {
+		if err := w.prepareDownloads(o.Files, keys[metadata.TARGETS][0]); err != nil {
+			return added, err
+		}
+	}
 	if err := w.build(ctx, o.AllowDropping); err != nil {
 		return added, err
 	}
@@ -91,6 +99,10 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		if err := w.deliver(release.Release); err != nil {
 			return err
 		}
+		if err := w.deliverDownloads(release.Release); err != nil {
+			return err
+		}
+		m.Site = cmp.Or(o.Site, m.Site)
 		added = *release.Release
 		if lacksTwin(*m, c.platform, c.image.Version) {
 			r.logf("warning: nodes with Secure Boot get %s only after 'updatectl secure-boot sign' has added it too", c.name())
@@ -107,6 +119,9 @@ func (o AddOptions) validate() error {
 	scheduled := o.timed() || o.NewChannel
 	if scheduled && len(o.Channels) == 0 {
 		return errors.New("cannot schedule a rollout without a channel")
+	}
+	if o.Site != "" {
+		return checkSite(o.Site)
 	}
 	return nil
 }

@@ -42,6 +42,9 @@ func (r *Repository) Bundle(version, file string) (expires time.Time, err error)
 		members = append(members, member{file: fetch.MetadataFile(metadata.ROOT, v+1)})
 	}
 	full, _ := release.Payload("")
+	if _, err := r.localFile(fetch.TargetFile(full.Path, full.Info.SHA256)); err != nil {
+		return expires, err
+	}
 	members = append(members,
 		member{file: fetch.MetadataFile(metadata.TARGETS, s.targets.Version), name: fetch.BundleTargets},
 		member{file: s.manifestFile()},

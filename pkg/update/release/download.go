@@ -90,7 +90,7 @@ func savePayload(ctx context.Context, client *fetch.Client, p manifest.Payload, 
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, checkHash(body, p))
+	_, err = io.Copy(f, checkHash(body, p.Info.SHA256))
 	return errors.Join(err, f.Close())
 }
 

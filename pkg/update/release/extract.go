@@ -3,7 +3,6 @@ package release
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -12,8 +11,17 @@ import (
 
 // Extract rebuilds the slot directory of a release that Read has listed for a repository.
 func Extract(ctx context.Context, repository string, r manifest.Release, slotDir string) error {
-	full, _ := r.Payload("")
-	return payload.Extract(ctx, filepath.Join(repository, fetch.TargetFile(full.Path, full.Info.SHA256)), full.Info, r.Image, slotDir)
+	return (&Repository{Dir: repository}).Extract(ctx, r, slotDir)
+}
+
+// Extract is the function Extract, also for a bucket or a registry.
+func (r *Repository) Extract(ctx context.Context, release manifest.Release, slotDir string) error {
+	full, _ := release.Payload("")
+	file, err := r.localFile(fetch.TargetFile(full.Path, full.Info.SHA256))
+	if err != nil {
+		return err
+	}
+	return payload.Extract(ctx, file, full.Info, release.Image, slotDir)
 }
 
 // ChangesSince compares a slot directory with that of an older version, as Add does.

@@ -33,6 +33,10 @@ func (r *Repository) lock() (unlock func(), err error) {
 		_ = f.Close()
 		return nil, fmt.Errorf("cannot lock the repository: %w", err)
 	}
+	if err := r.pull(); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
 	return func() { _ = f.Close() }, nil
 }
 
@@ -47,6 +51,14 @@ func (r *Repository) copy(name string, content io.Reader) error {
 			return err
 		}
 	}
+	if err := r.store(name, content); err != nil || r.remote == nil {
+		return err
+	}
+	return r.upload(name)
+}
+
+// store is copy for the directory alone.
+func (r *Repository) store(name string, content io.Reader) error {
 	path, incoming := filepath.Join(r.Dir, name), filepath.Join(r.Dir, incomingFile)
 	if err := makeDir(filepath.Dir(path), 0o777); err != nil {
 		return err
@@ -58,6 +70,22 @@ func (r *Repository) copy(name string, content io.Reader) error {
 	}
 	_, err = io.Copy(f, content)
 	return commitFile(f, path, err)
+}
+
+// has reports whether the repository holds a file whole. A destination shows only whole files, and
+// their names have their hash.
+func (r *Repository) has(name string, size int64, sha256 string) bool {
+	if r.remote != nil {
+		info, found := r.remote.listed[name]
+		return found && info.Size == size
+	}
+	f, err := os.Open(filepath.Join(r.Dir, name))
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	_, err = io.Copy(io.Discard, checkHash(f, sha256))
+	return err == nil
 }
 
 // commitFile closes a temporary file and renames it to path, or removes it if writing failed.

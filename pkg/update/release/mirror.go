@@ -75,7 +75,7 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 		return done, fmt.Errorf("cannot mirror into %s: %w", r.Dir, err)
 	}
 	for _, p := range storedPayloads(s.manifest) {
-		if r.hasPayload(p) {
+		if r.has(fetch.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256) {
 			continue
 		}
 		r.logf("copying %s", p.Path)
@@ -85,7 +85,20 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 		done.Payloads++
 		done.Bytes += p.Info.Size
 	}
+	for _, f := range storedFiles(s.manifest) {
+		if r.has(f.Path(), f.Size, f.SHA256) {
+			continue
+		}
+		r.logf("copying %s", f.Name)
+		if err := r.copyFile(ctx, client, f, nil); err != nil {
+			return done, err
+		}
+		done.Bytes += f.Size
+	}
 	if err := r.copyMetadata(s); err != nil {
+		return done, err
+	}
+	if err := r.writeSite(s); err != nil {
 		return done, err
 	}
 	if o.Delete {
@@ -174,23 +187,13 @@ func (r *Repository) checkTimestampAdvancesTo(source *state) error {
 	return nil
 }
 
-func (r *Repository) hasPayload(p manifest.Payload) bool {
-	f, err := os.Open(filepath.Join(r.Dir, fetch.TargetFile(p.Path, p.Info.SHA256)))
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }()
-	_, err = io.Copy(io.Discard, checkHash(f, p))
-	return err == nil
-}
-
 func (r *Repository) copyPayload(ctx context.Context, client *fetch.Client, p manifest.Payload) error {
 	body, err := client.Open(ctx, p, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	return r.copy(fetch.TargetFile(p.Path, p.Info.SHA256), checkHash(body, p))
+	return r.copy(fetch.TargetFile(p.Path, p.Info.SHA256), checkHash(body, p.Info.SHA256))
 }
 
 // copyMetadata writes each file AFTER those that it refers to, and the roots last, as a
@@ -210,9 +213,9 @@ func (r *Repository) copyMetadata(s *state) error {
 	return nil
 }
 
-// checkHash returns a reader that ends with an error unless it has read the payload's bytes.
-func checkHash(r io.Reader, p manifest.Payload) io.Reader {
-	return &hashingReader{from: r, hash: sha256.New(), want: p.Info.SHA256}
+// checkHash returns a reader that ends with an error unless it has read bytes with that SHA-256.
+func checkHash(r io.Reader, want string) io.Reader {
+	return &hashingReader{from: r, hash: sha256.New(), want: want}
 }
 
 type hashingReader struct {

@@ -108,7 +108,7 @@ func TestDamagedMirrorDoesNotGoBack(t *testing.T) {
 	must(t, os.Remove(filepath.Join(mirror.Dir, s.manifestFile())))
 
 	fails(t, copyFrom(lagging), "newer than the source")
-	if !mirror.hasPayload(newer.Payloads[0]) {
+	if p := newer.Payloads[0]; !mirror.has(fetch.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256) {
 		t.Error("the newer payload is gone")
 	}
 	must(t, copyFrom(source))

@@ -3,7 +3,6 @@ package release
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -113,7 +112,7 @@ func neededVersions(releases []manifest.Release, keep int, now time.Time) map[st
 // withoutDeltas keeps the entry of the full payload, without which nodes refuse the manifest.
 func withoutDeltas(r manifest.Release) manifest.Release {
 	full, _ := r.Payload("")
-	r.Payloads = []manifest.Payload{full}
+	r.Payloads, r.Files = []manifest.Payload{full}, nil
 	return r
 }
 
@@ -127,40 +126,38 @@ func (r *Repository) sweep(s *state, dryRun bool) (removed Removed, err error) {
 	for _, p := range storedPayloads(s.manifest) {
 		used[fetch.TargetFile(p.Path, p.Info.SHA256)] = true
 	}
-	err = fs.WalkDir(os.DirFS(r.Dir), ".", func(name string, entry fs.DirEntry, err error) error {
-		top, _, _ := strings.Cut(name, "/")
-		if name != "." && top != "metadata" && top != "targets" {
-			return skip(entry)
-		}
-		if err != nil || used[name] || !entry.Type().IsRegular() {
-			return err
-		}
-		info, err := entry.Info()
-		if err != nil || !isGarbage(name, r.now().Sub(info.ModTime())) {
-			return err
+	for _, f := range storedFiles(s.manifest) {
+		used[f.Path()] = true
+	}
+	all, err := r.stored("metadata", "targets", "files")
+	if err != nil {
+		return removed, fmt.Errorf("cannot list the files of %s: %w", r.Dir, err)
+	}
+	for _, info := range all {
+		age := r.now().Sub(info.Modified)
+		// No lock keeps another publisher from uploading to a destination just now.
+		mayBeArriving := r.remote != nil && age < metadataGrace
+		if used[info.Name] || mayBeArriving || !isGarbage(info.Name, age) {
+			continue
 		}
 		removed.Files++
-		removed.Bytes += info.Size()
+		removed.Bytes += info.Size
 		if dryRun {
-			return nil
+			continue
 		}
-		return r.remove(name)
-	})
-	if err != nil {
-		return removed, fmt.Errorf("cannot delete unused files in %s: %w", r.Dir, err)
+		if err := r.remove(info.Name); err != nil {
+			return removed, fmt.Errorf("cannot delete unused files in %s: %w", r.Dir, err)
+		}
 	}
 	return removed, nil
 }
 
-func skip(entry fs.DirEntry) error {
-	if entry.IsDir() {
-		return fs.SkipDir
-	}
-	return nil
-}
-
 // isGarbage says whether an unused file of some age is ours to delete.
 func isGarbage(name string, age time.Duration) bool {
+	if rest, isDownload := strings.CutPrefix(name, "files/"); isDownload {
+		hash, _, _ := strings.Cut(rest, "/")
+		return len(hash) == 16 && strings.Trim(hash, "0123456789abcdef") == ""
+	}
 	prefix, kind, _ := strings.Cut(path.Base(name), ".")
 	hashed := len(prefix) == 64 && strings.Trim(prefix, "0123456789abcdef") == ""
 	numbered := prefix != "" && strings.Trim(prefix, "0123456789") == ""
@@ -175,6 +172,9 @@ func isGarbage(name string, age time.Duration) bool {
 
 // remove deletes a file, and the directories of a release that this leaves empty.
 func (r *Repository) remove(name string) error {
+	if r.remote != nil {
+		return r.remote.Delete(r.remote.ctx, name)
+	}
 	if err := os.Remove(filepath.Join(r.Dir, name)); err != nil {
 		return err
 	}

@@ -87,7 +87,7 @@ func (r *Repository) publish(s *state, keys signers, lifetime time.Duration) (er
 		return err
 	}
 	r.remember(lastSigned{Timestamp: version, Targets: snapshot.Signed.Meta[targetsEntry].Version, Manifest: s.manifest})
-	return nil
+	return r.writeSite(s)
 }
 
 // writeManifest returns the targets: the manifest and, for other TUF clients, every payload.

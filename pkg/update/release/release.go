@@ -47,6 +47,8 @@ type Repository struct {
 	// development image, and schedules that expose more nodes than was meant. updatectl sets it.
 	Guarded bool
 
+	remote      *remote // see At
+	remoteName  string
 	beforeWrite func(name string) error // tests crash here
 }
 

@@ -21,6 +21,7 @@ type VerifyOptions struct {
 	Root         []byte        // what nodes trust; nil for a directory's own first root
 	ValidFor     time.Duration // fail if metadata expires within this time
 	MetadataOnly bool
+	Version      string            // check only the hashes of this version's payloads and files
 	Log          func(line string) // optional; told of each good payload
 }
 
@@ -47,8 +48,18 @@ func Verify(ctx context.Context, location string, o VerifyOptions) (manifest.Man
 		return m, nil
 	}
 	v := verifier{client: client, log: o.Log, stored: storedPayloads(m), checked: map[string]bool{}}
-	for platform, r := range m.All() {
-		v.applyFrom(ctx, m.For(platform), *r)
+	files := storedFiles(m)
+	if o.Version != "" {
+		v.stored, files = contentsOf(m, o.Version)
+	} else {
+		for platform, r := range m.All() {
+			v.applyFrom(ctx, m.For(platform), *r)
+		}
+	}
+	for _, f := range files {
+		if !client.IsBundle() {
+			v.record(manifest.Payload{Path: f.Name}, "matches its hash", v.hashFile(ctx, f))
+		}
 	}
 	for _, p := range v.stored {
 		if !v.checked[p.Path] {
@@ -56,6 +67,15 @@ func Verify(ctx context.Context, location string, o VerifyOptions) (manifest.Man
 		}
 	}
 	return m, errors.Join(v.failures...)
+}
+
+func contentsOf(m manifest.Manifest, version string) (payloads []manifest.Payload, files []manifest.File) {
+	for _, r := range m.All() {
+		if r.Image.Version == version {
+			payloads, files = append(payloads, r.Payloads...), append(files, r.Files...)
+		}
+	}
+	return payloads, files
 }
 
 func openLocation(location string, cfg fetch.Config) (*fetch.Client, error) {
@@ -139,7 +159,17 @@ func (v *verifier) hash(ctx context.Context, p manifest.Payload) error {
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	_, err = io.Copy(io.Discard, checkHash(body, p))
+	_, err = io.Copy(io.Discard, checkHash(body, p.Info.SHA256))
+	return err
+}
+
+func (v *verifier) hashFile(ctx context.Context, f manifest.File) error {
+	body, err := v.client.OpenFile(ctx, f)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	_, err = io.Copy(io.Discard, checkHash(body, f.SHA256))
 	return err
 }
 

@@ -26,8 +26,9 @@ type workshop struct {
 	origins  []origin
 	previous origin // what the changes are relative to; zero if none are to be recorded
 
-	payloads []manifest.Payload
-	changes  *manifest.Changes
+	payloads  []manifest.Payload
+	downloads []download
+	changes   *manifest.Changes
 }
 
 // An origin is what a payload starts from. The zero origin is that of the full payload.
@@ -159,8 +160,7 @@ func (w *workshop) findChanges(ctx context.Context) error {
 // extract unpacks a published release into a subdirectory, and sets from.dir.
 func (w *workshop) extract(ctx context.Context, from *origin, name string) error {
 	dir := filepath.Join(w.dir, name)
-	file := filepath.Join(w.repository.Dir, fetch.TargetFile(from.full.Path, from.full.Info.SHA256))
-	if err := payload.Extract(ctx, file, from.full.Info, from.image, dir); err != nil {
+	if err := w.repository.Extract(ctx, manifest.Release{Image: from.image, Payloads: []manifest.Payload{from.full}}, dir); err != nil {
 		return err
 	}
 	from.dir = dir

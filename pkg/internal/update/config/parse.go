@@ -101,7 +101,7 @@ func (c *Config) keys() map[string]setter {
 	d, web := Default(), address("http", "https")
 	return map[string]setter{
 		"UPDATES":         field(&c.Automatic, d.Automatic, boolean),
-		"REPOSITORY":      field(&c.Repositories, nil, list(web)),
+		"REPOSITORY":      field(&c.Repositories, nil, list(address("http", "https", "oci", "oci+http"))),
 		"CHANNEL":         field(&c.Channel, d.Channel, func(v string) (string, error) { return v, manifest.ValidChannel(v) }),
 		"SIGNED":          field(&c.Signed, "", onOrOff),
 		"PIN":             field(&c.Pin, "", func(v string) (string, error) { return v, manifest.ValidVersion(v) }),

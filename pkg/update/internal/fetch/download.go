@@ -14,8 +14,20 @@ func (c *Client) Open(ctx context.Context, p manifest.Payload, offset int64) (io
 	if offset < 0 || offset > p.Info.Size {
 		return nil, fmt.Errorf("cannot download %s from byte %d: it has %d bytes", p.Path, offset, p.Info.Size)
 	}
-	d := &download{ctx: ctx, client: c, payload: p, offset: offset, first: c.preferred.Load()}
-	if offset < p.Info.Size {
+	return c.open(&download{ctx: ctx, name: p.Path, file: TargetFile(p.Path, p.Info.SHA256), size: p.Info.Size, offset: offset})
+}
+
+// OpenFile is Open for one of a release's files.
+func (c *Client) OpenFile(ctx context.Context, f manifest.File) (io.ReadCloser, error) {
+	return c.open(&download{ctx: ctx, name: f.Name, file: f.Path(), size: f.Size})
+}
+
+// IsBundle reports whether the client reads a bundle, which has no files.
+func (c *Client) IsBundle() bool { return c.bundle != nil }
+
+func (c *Client) open(d *download) (io.ReadCloser, error) {
+	d.client, d.first = c, c.preferred.Load()
+	if d.offset < d.size {
 		if err := d.connect(); err != nil {
 			return nil, err
 		}
@@ -26,8 +38,8 @@ func (c *Client) Open(ctx context.Context, p manifest.Payload, offset int64) (io
 type download struct {
 	ctx          context.Context
 	client       *Client
-	payload      manifest.Payload
-	offset       int64
+	name, file   string // for messages, and in the repository
+	size, offset int64
 	first, tried uint32 // mirrors
 	source       source
 	body         io.ReadCloser // nil after a failure
@@ -42,7 +54,7 @@ func (d *download) connect() error {
 		i := (d.first + d.tried) % count
 		d.tried++
 		d.source = d.client.sources[i]
-		body, err := d.source.payload(d.ctx, TargetFile(d.payload.Path, d.payload.Info.SHA256), d.offset, d.payload.Info.Size)
+		body, err := d.source.payload(d.ctx, d.file, d.offset, d.size)
 		if err == nil {
 			d.body = body
 			d.client.preferred.Store(i)
@@ -50,11 +62,11 @@ func (d *download) connect() error {
 		}
 		d.failures = addFailure(d.failures, d.source, err)
 	}
-	return fmt.Errorf("cannot download %s from %w", d.payload.Path, d.failures)
+	return fmt.Errorf("cannot download %s from %w", d.name, d.failures)
 }
 
 func (d *download) Read(p []byte) (int, error) {
-	for size := d.payload.Info.Size; d.offset < size; {
+	for size := d.size; d.offset < size; {
 		if err := d.ctx.Err(); err != nil {
 			return 0, err
 		}

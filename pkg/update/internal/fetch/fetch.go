@@ -26,7 +26,7 @@ import (
 
 // Config says where a repository is and whom to trust.
 type Config struct {
-	URLs      []string         // mirrors, in order of preference: http, https or file
+	URLs      []string         // mirrors, in order of preference: http, https, oci or file
 	Root      []byte           // any version of the repository's root metadata
 	Dir       string           // stores verified metadata; "" remembers nothing
 	HTTP      *http.Client     // nil for the default; its Timeout should be zero

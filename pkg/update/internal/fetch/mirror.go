@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/corebox-os/corebox/pkg/update/internal/registry"
 	"github.com/corebox-os/corebox/pkg/version"
 )
 
@@ -41,12 +42,17 @@ func newSource(address string, cfg Config) (source, error) {
 		return nil, fmt.Errorf("cannot use a repository URL: %w", errors.Unwrap(err))
 	case base.Scheme == "file" && base.Host == "" && base.Path != "":
 		return directory(base.Path), nil
+	case registry.IsScheme(base.Scheme):
 	case base.Scheme != "http" && base.Scheme != "https", base.Host == "":
-		return nil, fmt.Errorf("cannot use the repository URL %q: it must begin with https://, http:// or file:///", base.Redacted())
+		return nil, fmt.Errorf("cannot use the repository URL %q: it must begin with https://, http://, oci:// or file:///", base.Redacted())
 	}
 	m := &mirror{base: base, client: cfg.HTTP, stall: cfg.Stall}
 	if cfg.RateLimit > 0 {
 		m.limiter = rate.NewLimiter(rate.Limit(cfg.RateLimit), int(max(quantum, cfg.RateLimit/20)))
+	}
+	if registry.IsScheme(base.Scheme) {
+		place, err := registry.New(base, cfg.HTTP.Transport)
+		return &artifact{Registry: place, settings: *m}, err
 	}
 	return m, nil
 }

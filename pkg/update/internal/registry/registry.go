@@ -1,0 +1,143 @@
+// Package registry keeps the files of an update repository in an OCI registry, as one artifact
+// with a layer for each file. A tag names the artifact, so a change appears all at once. The
+// registry is not trusted: package fetch verifies what it reads here, as from any mirror.
+package registry
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+)
+
+const (
+	defaultTag  = "repository"
+	configType  = "application/vnd.corebox.repository.v1+json"
+	fileType    = "application/octet-stream"
+	nameKey     = "org.opencontainers.image.title"
+	createdKey  = "org.opencontainers.image.created"
+	maxManifest = 4 << 20 // as in the OCI Distribution Specification
+)
+
+// IsScheme reports whether a URL's scheme names a registry: oci, or oci+http for one without TLS.
+func IsScheme(scheme string) bool { return scheme == "oci" || scheme == "oci+http" }
+
+// A Registry is the place of one repository.
+type Registry struct {
+	tag   name.Tag
+	plain bool
+	auth  authn.Authenticator
+	inner http.RoundTripper
+}
+
+// New reads oci://[USER:PASSWORD@]HOST/NAME[:TAG], and contacts nobody. inner may be nil.
+func New(location *url.URL, inner http.RoundTripper) (*Registry, error) {
+	r := &Registry{plain: location.Scheme == "oci+http", auth: authn.Anonymous, inner: cmp.Or(inner, http.DefaultTransport)}
+	var options []name.Option
+	if r.plain {
+		options = append(options, name.Insecure)
+	} else {
+		r.inner = tlsOnly{r.inner}
+	}
+	host, err := name.NewRegistry(location.Host, options...)
+	path, tag, _ := strings.Cut(strings.Trim(location.Path, "/"), ":")
+	tag = cmp.Or(tag, defaultTag)
+	if err == nil {
+		_, err = name.NewTag("example.com/" + path + ":" + tag)
+	}
+	if err != nil || location.Host == "" || path == "" || location.RawQuery != "" {
+		return nil, fmt.Errorf("cannot use %s://%s%s: write it like oci://registry.example.com/corebox/updates", location.Scheme, location.Host, location.EscapedPath())
+	}
+	r.tag = host.Repo(path).Tag(tag)
+	if user := location.User; user != nil {
+		password, _ := user.Password()
+		r.auth = &authn.Basic{Username: user.Username(), Password: password}
+	}
+	return r, nil
+}
+
+// tlsOnly keeps the library from falling back to HTTP, as it does for private addresses.
+type tlsOnly struct{ http.RoundTripper }
+
+func (t tlsOnly) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.URL.Scheme == "https" {
+		return t.RoundTripper.RoundTrip(request)
+	}
+	if request.Body != nil {
+		_ = request.Body.Close() // as the contract of RoundTrip demands
+	}
+	return nil, errors.New("a registry without TLS needs oci+http://")
+}
+
+// String has no credentials.
+func (r *Registry) String() string {
+	if r.plain {
+		return "oci+http://" + r.tag.Name()
+	}
+	return "oci://" + r.tag.Name()
+}
+
+// An Index is the artifact as of one moment.
+type Index struct {
+	Files  map[string]v1.Descriptor // by name in the repository; empty if there is no artifact
+	Client *http.Client             // authorized to read the files
+	Blobs  *url.URL                 // has each file under its digest
+}
+
+// Read returns the current index.
+func (r *Registry) Read(ctx context.Context) (Index, error) {
+	return r.read(ctx, transport.PullScope)
+}
+
+func (r *Registry) read(ctx context.Context, scope string) (Index, error) {
+	authorized, err := transport.NewWithContext(ctx, r.tag.Registry, r.auth, r.inner, []string{r.tag.Scope(scope)})
+	if err != nil {
+		return Index{}, fmt.Errorf("cannot connect to the registry: %w", err)
+	}
+	base := &url.URL{Scheme: "https", Host: r.tag.RegistryStr(), Path: "/v2/" + r.tag.RepositoryStr()}
+	if r.plain {
+		base.Scheme = "http"
+	}
+	index := Index{Files: map[string]v1.Descriptor{}, Client: &http.Client{Transport: authorized}, Blobs: base.JoinPath("blobs")}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("manifests", r.tag.TagStr()).String(), nil)
+	if err != nil {
+		return index, err
+	}
+	// The other types are accepted so that an image under the tag is seen, and not overwritten.
+	for _, kind := range []types.MediaType{types.OCIManifestSchema1, types.OCIImageIndex, types.DockerManifestSchema2, types.DockerManifestList} {
+		request.Header.Add("Accept", string(kind))
+	}
+	response, err := index.Client.Do(request)
+	if err != nil {
+		return index, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode == http.StatusNotFound {
+		return index, nil
+	}
+	if response.StatusCode != http.StatusOK {
+		return index, fmt.Errorf("the registry responds with HTTP %s; check the name and the credentials", response.Status)
+	}
+	var artifact v1.Manifest
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxManifest)).Decode(&artifact); err != nil {
+		return index, fmt.Errorf("cannot read the artifact's manifest: %w", err)
+	}
+	if artifact.Config.MediaType != configType {
+		return index, errors.New("the tag names something else than an update repository")
+	}
+	for _, layer := range artifact.Layers {
+		index.Files[layer.Annotations[nameKey]] = layer
+	}
+	return index, nil
+}

@@ -1,0 +1,27 @@
+package manifest
+
+import (
+	"fmt"
+	"strings"
+)
+
+// A File is a download for people that belongs to a release: an image, a package, source code.
+// Nodes ignore it.
+type File struct {
+	Name   string `json:"name"`
+	Size   int64  `json:"size"`
+	SHA256 string `json:"sha256"`
+}
+
+// Path is where a repository has the file. Releases share a file that has not changed.
+func (f File) Path() string { return fmt.Sprintf("files/%.16s/%s", f.SHA256, f.Name) }
+
+// Validate admits only names that need no quoting in a URL, a page or a script.
+func (f File) Validate() error {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._~-"
+	plain := f.Name != "" && len(f.Name) <= 200 && strings.Trim(f.Name, allowed) == "" && !strings.ContainsAny(f.Name[:1], ".-~")
+	if !plain || f.Size < 0 || !isHash(f.SHA256) {
+		return fmt.Errorf("the file %.100q has an invalid size, hash or name: use up to 200 letters, digits and '._~-'", f.Name)
+	}
+	return nil
+}
