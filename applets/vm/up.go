@@ -17,7 +17,7 @@ func upFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.IntFlag{Name: "nodes", DefaultText: "1", Usage: "run `N` nodes, at most 16; several are joined into a cluster"},
 		&ucli.BoolFlag{Name: "no-cluster", Usage: "do not join the nodes"},
-		&ucli.StringFlag{Name: "image", DefaultText: "the installed one", Usage: "raw, qcow2 or VDI `FILE` that new nodes start from, for x86-64 or arm64"},
+		&ucli.StringFlag{Name: "image", DefaultText: "the installed one, or the publisher's current one", Usage: "raw, qcow2 or VDI `FILE` that new nodes start from, for x86-64 or arm64"},
 		&ucli.StringFlag{Name: "config", Usage: "Butane, Ignition or cloud-config `FILE` for every node; a change is applied to existing ones"},
 		&ucli.IntFlag{Name: "memory", DefaultText: "2048", Usage: "memory of each node in `MIB`"},
 		&ucli.IntFlag{Name: "cpus", DefaultText: "1", Usage: "give each node `N` CPUs"},

@@ -37,6 +37,12 @@ func (s *Set) Start(ctx context.Context, settings Settings, config []byte) (err 
 	if err != nil {
 		return err
 	}
+	if len(nodes) < settings.Nodes && settings.Image == "" {
+		settings.Image, err = s.defaultImage(ctx)
+		if err != nil {
+			return err
+		}
+	}
 	if err := admit(&settings, last, nodes); err != nil {
 		return err
 	}
@@ -91,11 +97,6 @@ func admit(settings *Settings, last Settings, nodes []*Node) (err error) {
 	}
 	if len(nodes) == settings.Nodes && settings.DiskSize != last.DiskSize {
 		return errors.New("cannot change the disk size of existing nodes; 'corebox vm destroy' starts over")
-	}
-	if len(nodes) < settings.Nodes && settings.Image == "" {
-		if settings.Image, err = installedImage(); err != nil {
-			return err
-		}
 	}
 	if _, err := stamp(settings.Image); err != nil && (len(nodes) < settings.Nodes || settings.Image != last.Image && settings.Image != "") {
 		return fmt.Errorf("cannot read the image: %w", err)
