@@ -127,6 +127,7 @@ func turnedOff(dir string) bool {
 func (b *boot) prepareRescue() error {
 	b.say(problem, "this is a rescue boot, because %s", b.rescue)
 	links := map[string]string{"default.target": "/usr/lib/systemd/system/corebox-rescue.target"}
+	links["corebox-trial.service"] = os.DevNull // it would end a new version's boot for the lack of STATE
 	if b.rescue.opensConsole(b.rescueAllowed && !b.unsealed) && !b.keepsConsoleClosed() {
 		links["getty@.service.d/rescue.conf"] = "/usr/lib/corebox/rescue-getty.conf"
 		links["serial-getty@.service.d/rescue.conf"] = "/usr/lib/corebox/rescue-getty.conf"

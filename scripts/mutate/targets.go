@@ -76,7 +76,7 @@ func targets() []target {
 		{dir: "pkg/update/internal/plan", tests: "^Test(Select|FleetRollback|Acceptable|Withdrawals|Decide)", code: []string{"withdrawals.go", "decide.go", "offer.go Select newer newest exact consider"}},
 		{dir: "pkg/update/internal/lock", tests: "^Test(Acquire|Quorum|Evict|Release)", code: []string{"semaphore.go Acquire quorumSurvives DropDeparted Release"}},
 		{
-			dir: "pkg/update/gate", tests: "^Test(What|WhenThe|OnlyA|Stale|Drained|OrdinaryBoot|KernelArguments)",
+			dir: "pkg/update/gate", tests: "^Test(What|WhenThe|OnlyA|Stale|Drained|OrdinaryBoot|KernelArguments|NetworkOutages)",
 			code:  []string{"judge.go", "patience.go", "baseline.go Restore dropStale", "boot.go onTrial reject"},
 			edits: []edit{{"the gate keeps a broken release", "pass.go", "return n.giveUp(ctx, v)", "return nil"}},
 		},

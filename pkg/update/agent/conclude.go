@@ -55,7 +55,7 @@ func (a *agent) conclude() error {
 		return a.keep()
 	}
 	baseline, _ := gate.Load(a.Dir, u.Image.Version) // only the verdict is of use now
-	reason := printable(cmp.Or(baseline.Verdict, fmt.Sprintf("it crashed or was reset in all of its %d boots", esp.Tries)))
+	reason := printable(cmp.Or(a.slots.Other.Reason, baseline.Verdict, fmt.Sprintf("it crashed or was reset in all of its %d boots", esp.Tries)))
 	outages := a.record.postponement(u.Image.Version).Outages + 1
 	switch {
 	case !baseline.Outage:

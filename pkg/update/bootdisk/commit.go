@@ -64,6 +64,9 @@ func (v *view) writeKernels(first, second *slot) error {
 		if s.status != Trial {
 			s.record.Before = ""
 		}
+		if s.status != Failed {
+			s.record.Reason = ""
+		}
 		records[s.image.RootHash.String()] = s.record
 		kernels = append(kernels, s.file)
 	}

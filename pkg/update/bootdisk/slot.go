@@ -32,6 +32,7 @@ type record struct {
 	Fallback bool   `json:"fallback,omitempty"` // a counter at zero means "boot second", not failure
 	Before   Status `json:"before,omitempty"`   // of a Trial: what Deactivate restores
 	SHA256   string `json:"sha256,omitempty"`   // of the UKI, unless the disk was made with it
+	Reason   string `json:"reason,omitempty"`   // see Slot
 
 	Proposal *proposal `json:"proposal,omitempty"` // kernel arguments that are not kept yet
 }
@@ -41,7 +42,7 @@ func (s *slot) describe() Slot {
 		return Slot{Name: s.name, Status: Empty}
 	}
 	legacy := !s.image.BIOS // every image since 0.3.0 declares it
-	return Slot{Name: s.name, Version: s.image.Version, RootHash: s.image.RootHash.String(), Status: s.status, Legacy: legacy}
+	return Slot{Name: s.name, Version: s.image.Version, RootHash: s.image.RootHash.String(), Status: s.status, Legacy: legacy, Reason: s.record.Reason}
 }
 
 func (s *slot) counter() esp.Entry {

@@ -112,7 +112,10 @@ func (d *Disk) Bless() error {
 
 // Reject gives up the running Trial at once: it becomes Failed, and the other slot boots
 // next. The error wraps ErrNoFallback unless that one is Good.
-func (d *Disk) Reject() error {
+func (d *Disk) Reject() error { return d.RejectBecause("") }
+
+// RejectBecause is Reject, and keeps the first 500 characters of a reason on the ESP.
+func (d *Disk) RejectBecause(reason string) error {
 	return d.change("reject the running slot", func(v *view) error {
 		if v.other.status != Good {
 			return ErrNoFallback
@@ -126,7 +129,7 @@ func (d *Disk) Reject() error {
 		if err := d.checkStored(v, v.other); err != nil {
 			return fmt.Errorf("%w: %w", ErrNoFallback, err)
 		}
-		v.running.status = Failed
+		v.running.status, v.running.record.Reason = Failed, fmt.Sprintf("%.500s", reason)
 		return v.commit()
 	})
 }

@@ -29,6 +29,8 @@ type Baseline struct {
 	// Reached says that the units were found from the default target. The gate of 0.2.0 also
 	// recorded services that had only been started on demand.
 	Reached bool `json:"reached,omitempty"`
+	// CardsOnly says that addresses on loopback were left out.
+	CardsOnly bool `json:"cardsOnly,omitempty"`
 	// BootTime is how long the old version took to reach multi-user.target.
 	BootTime time.Duration `json:"bootTime,omitempty"`
 	// StartPeriod is the longest that a container's health check allows for its start.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -21,6 +22,8 @@ const (
 	trialFile   = "/run/corebox/trial" // holds the version on trial
 	blessedFile = "/run/corebox/blessed"
 	verdictFile = "/run/corebox/verdict"
+	// stateLostFile is init's, and says why the boot has no STATE.
+	stateLostFile = "/run/corebox/state-lost"
 )
 
 func (n Node) diskState() (bootdisk.State, error) {
@@ -149,6 +152,8 @@ func (n Node) reject(v verdict) (reboot bool, err error) {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
+	lost := n.stateLost()
+	v.Reason = cmp.Or(lost, v.Reason) // whatever else has failed follows from it
 	if n.triesArguments() {
 		return true, n.rejectArguments(disk, v)
 	}
@@ -157,11 +162,20 @@ func (n Node) reject(v verdict) (reboot bool, err error) {
 		return false, err
 	}
 	recordErr := v.record(n.path(Dir), state.Running.Version) // the fallback matters more
-	err = disk.Reject()
+	err = disk.RejectBecause(lost)                            // without STATE, that record is lost
 	if errors.Is(err, bootdisk.ErrNoFallback) {
 		return false, disk.Bless() // the old kernel is damaged, and degraded beats unbootable
 	}
 	return true, errors.Join(recordErr, err)
+}
+
+// stateLost returns why this boot has no STATE, or "" if it has.
+func (n Node) stateLost() string {
+	text, err := os.ReadFile(n.path(stateLostFile))
+	if err != nil {
+		return ""
+	}
+	return "it booted without STATE: " + strings.TrimSpace(string(text))
 }
 
 // Watchdog returns an error, which makes systemd reboot, if a trial hangs before the gate can
@@ -183,7 +197,10 @@ func (n Node) watch(ctx context.Context, timeout time.Duration) error {
 	}
 	reason := fmt.Sprintf("the boot did not finish in %v%s", timeout.Round(time.Second), n.stuck(ctx))
 	reboot, err := n.reject(verdict{Reason: reason})
-	if reboot || err != nil {
+	// Without STATE this runs at every boot, and an unreadable disk must not make that a loop.
+	surelyTrial := !n.exists(stateLostFile) || n.exists(trialFile)
+	stuck := err != nil && surelyTrial
+	if reboot || stuck {
 		return errors.Join(errors.New(reason), err)
 	}
 	return nil
@@ -191,6 +208,9 @@ func (n Node) watch(ctx context.Context, timeout time.Duration) error {
 
 // watchdogTimeout outlasts the gate's own, which is set later in the boot and so is longer.
 func (n Node) watchdogTimeout() time.Duration {
+	if n.exists(stateLostFile) {
+		return statelessTimeout + time.Minute
+	}
 	timeout := n.timeout(Baseline{})
 	// The disk, which knows the running version, may not be ready this early.
 	files, _ := filepath.Glob(baselineFile(n.path(Dir), "*")) // the pattern is valid

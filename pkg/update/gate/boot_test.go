@@ -181,3 +181,37 @@ func TestShutdownRecordsTheBaselineAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestTrialWithoutState(t *testing.T) {
+	const why = "STATE is locked"
+	for _, hangs := range []bool{false, true} {
+		h := newHost(t)
+		n := h.withDisk(booted)
+		h.write(stateLostFile, why+"\n")
+		h.write("/usr/lib/corebox/health.d/10-state", "false")
+		h.clock = time.Minute
+		if hangs && n.watch(t.Context(), 0) == nil {
+			t.Error("the watchdog does not reboot")
+		}
+		if !hangs {
+			wantOutcome(t, h, "rejected: check 10-state: exit status 1")
+			_, err := n.Fail()
+			must(t, err)
+		}
+		h.bootAgain(&n)
+		state, err := n.diskState()
+		must(t, err)
+		if h.clock > 6*time.Minute || state.Running.Version != "1" || state.Other.Reason != "it booted without STATE: "+why {
+			t.Errorf("hangs %v: after %v, %+v", hangs, h.clock, state)
+		}
+	}
+}
+
+func TestOrdinaryBootWithoutStateStaysUp(t *testing.T) {
+	h := newHost(t)
+	n := h.withDisk(blessed)
+	h.write(stateLostFile, "damaged")
+	must(t, n.watch(t.Context(), 0))
+	n.Disk = func() (*bootdisk.Disk, error) { return nil, os.ErrNotExist }
+	must(t, n.watch(t.Context(), 0))
+}

@@ -90,14 +90,16 @@ func (v verdict) passed() bool { return v.Reason == "" }
 // judge compares a survey with the baseline.
 func (b Baseline) judge(now survey) verdict {
 	var reasons []string
-	excused := true
+	excused, cutOff := true, b.cutOff(now)
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		reason := b.regression(name, now[name])
 		if reason == "" {
 			continue
 		}
 		reasons = append(reasons, name+": "+reason)
-		excused = excused && now.excuses(name)
+		needsNetwork := cutOff && mayNeedNetwork(name)
+		explained := needsNetwork || now.excuses(name)
+		excused = excused && explained
 	}
 	return verdict{Reason: strings.Join(reasons, "; "), Outage: excused && len(reasons) > 0}
 }
@@ -124,4 +126,22 @@ func (s survey) excuses(name string) bool {
 	mayNeedStore := isWorkload(name) || strings.HasPrefix(name, checkPrefix) || name == unitPrefix+multiUser
 	waitsForQuorum := s[storeName].outage && mayNeedStore
 	return s[name].outage || waitsForQuorum
+}
+
+// cutOff says whether an outage has taken an address or a route that the node had.
+func (b Baseline) cutOff(now survey) bool {
+	for name, r := range now {
+		if isNetwork(name) && r.outage && b.Works[name] {
+			return true
+		}
+	}
+	return false
+}
+
+// mayNeedNetwork is false for what is known to work without one. The network's own entries say
+// for themselves whether they are an outage.
+func mayNeedNetwork(name string) bool {
+	unit := strings.TrimPrefix(name, unitPrefix)
+	independent := []string{"systemd-journald.service", "systemd-networkd.service", "sshd.service", "boxd.service", "updated.service", engineName}
+	return !isNetwork(name) && !slices.Contains(independent, unit)
 }

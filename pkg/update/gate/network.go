@@ -1,37 +1,85 @@
 package gate
 
 import (
+	"net"
+	"os"
 	"slices"
+	"strings"
 
 	"github.com/vishvananda/netlink"
 )
 
-// network surveys the kinds of addresses and default routes that the host has.
+// The suffixes of the network's names in a survey, after IPv4 or IPv6.
+const (
+	addressSuffix = " address"
+	routeSuffix   = " default route"
+)
+
+func isNetwork(name string) bool { return strings.HasPrefix(name, "IPv") }
+
+// network surveys the kinds of addresses and default routes that the host has. A missing one is
+// an outage if the host does its part, and waits for a cable, a DHCP server or a router.
 func network() survey {
+	links, _ := netlink.LinkList() // without them, no address counts
+	cards := slices.DeleteFunc(links, func(link netlink.Link) bool {
+		usable := link.Attrs().Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp
+		return !usable || !slices.Contains([]string{"device", "bond", "vlan"}, link.Type())
+	})
+	hasCarrier := func(card netlink.Link) bool { return card.Attrs().Flags&net.FlagRunning != 0 }
+	unplugged := len(cards) > 0 && !slices.ContainsFunc(cards, hasCarrier)
 	s := survey{}
-	for name, family := range map[string]int{"IPv4": netlink.FAMILY_V4, "IPv6": netlink.FAMILY_V6} {
-		addresses, err := netlink.AddrList(nil, family)
-		s[name+" address"] = present(slices.ContainsFunc(addresses, external), err)
-		routes, err := netlink.RouteList(nil, family)
-		s[name+" default route"] = present(slices.ContainsFunc(routes, isDefault), err)
+	for _, family := range []struct {
+		name    string
+		number  int
+		waiting bool
+	}{{"IPv4", netlink.FAMILY_V4, unplugged || asksDHCP()}, {"IPv6", netlink.FAMILY_V6, len(cards) > 0}} {
+		addresses, err := netlink.AddrList(nil, family.number)
+		found := slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return external(a, cards) })
+		s[family.name+addressSuffix] = present(found, family.waiting, err)
+		routes, err := netlink.RouteList(nil, family.number)
+		s[family.name+routeSuffix] = present(slices.ContainsFunc(routes, isDefault), family.waiting, err)
 	}
 	return s
 }
 
-func present(found bool, err error) result {
-	if !found && err == nil {
-		return result{problem: "missing"}
+func present(found, waiting bool, err error) result {
+	switch {
+	case found || err != nil:
+		return result{problem: problem(err)}
+	case waiting:
+		return result{problem: "missing, and nothing on the network offers one", outage: true}
 	}
-	return result{problem: problem(err)}
+	return result{problem: "missing"}
 }
 
-// external leaves out the addresses of container networks, which are up without any cable.
-func external(a netlink.Addr) bool {
-	links, err := netlink.LinkList()
-	return err == nil && a.IP.IsGlobalUnicast() && slices.ContainsFunc(links, func(link netlink.Link) bool {
-		carries := link.Attrs().Index == a.LinkIndex || link.Attrs().MasterIndex == a.LinkIndex
-		return carries && slices.Contains([]string{"device", "bond", "vlan"}, link.Type())
+// asksDHCP reports whether a DHCP client has no lease yet. Only until then does networkd's use a
+// packet socket for IPv4.
+func asksDHCP() bool {
+	const fieldProtocol, ipv4 = 3, "0800"
+	sockets, _ := os.ReadFile("/proc/thread-self/net/packet") // without it, there is no client
+	for line := range strings.Lines(string(sockets)) {
+		fields := strings.Fields(line)
+		if len(fields) > fieldProtocol && fields[fieldProtocol] == ipv4 {
+			return true
+		}
+	}
+	return false
+}
+
+// external leaves out the addresses of loopback and of container networks, which need no cable.
+func external(a netlink.Addr, cards []netlink.Link) bool {
+	return a.IP.IsGlobalUnicast() && slices.ContainsFunc(cards, func(card netlink.Link) bool {
+		return card.Attrs().Index == a.LinkIndex || card.Attrs().MasterIndex == a.LinkIndex
 	})
 }
 
 func isDefault(r netlink.Route) bool { return r.Dst == nil || r.Dst.IP.IsUnspecified() }
+
+// dropLoopback corrects a baseline of 0.3.0 or before, which took the address of noded's DNS on
+// loopback for the host's. A host that has only IPv6 would never get that back.
+func (b Baseline) dropLoopback() {
+	mayLackIPv4 := b.Works["IPv6"+addressSuffix] && !b.Works["IPv4"+routeSuffix]
+	if !b.CardsOnly && mayLackIPv4 {
+		delete(b.Works, "IPv4"+addressSuffix)
+	}
+}

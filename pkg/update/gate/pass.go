@@ -13,6 +13,9 @@ const (
 	maxOutageWait = 10 * time.Minute
 	// maxAllowance limits the time that a slow boot or a slow container adds to the deadline.
 	maxAllowance = time.Hour
+	// statelessTimeout is all that a boot without STATE gets. It cannot become healthy, but the
+	// cluster may unlock STATE for the next one.
+	statelessTimeout = 3 * time.Minute
 )
 
 // Pass waits until the node is healthy: on trial, as healthy as before the update. A timeout
@@ -71,6 +74,7 @@ func (n Node) beginTrial(ctx context.Context) (trial, error) {
 		return t, err
 	}
 	t.dropStale()
+	t.dropLoopback()
 	if !t.Reached {
 		t.reached, _ = n.reachedUnits(ctx) // without them, every unit of the baseline counts
 	}
@@ -95,6 +99,9 @@ func (n Node) joinBoot(ctx context.Context, timeout time.Duration) {
 // timeout grows with the time that this boot has taken so far and the last one took in all,
 // so that a slow host gets as much of a chance as a fast one.
 func (n Node) timeout(b Baseline) time.Duration {
+	if n.exists(stateLostFile) {
+		return statelessTimeout
+	}
 	timeout := n.settings().HealthTimeout
 	if timeout == 0 {
 		timeout = max(5*time.Minute, 20*n.uptime(), min(2*b.BootTime, maxAllowance))

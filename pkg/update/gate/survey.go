@@ -18,7 +18,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	if err != nil {
 		return Baseline{}, err
 	}
-	b := Baseline{Reached: true, BootTime: units[multiUser].time("ActiveEnter")}
+	b := Baseline{Reached: true, CardsOnly: true, BootTime: units[multiUser].time("ActiveEnter")}
 	s := survey{}
 	now := n.uptime()
 	for _, u := range units {
@@ -60,10 +60,10 @@ func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
 	if expected(storeName, "kvd.service") && worthProbing {
 		n.surveyStore(ctx, s)
 	}
+	maps.Copy(s, n.network())
 	if !unitsPassed {
 		return t.judge(s)
 	}
-	maps.Copy(s, n.network())
 	n.surveyChecks(ctx, s, t.Baseline)
 	if expected(engineName, "boxd.service") {
 		n.surveyContainers(ctx, s, t.Baseline)
