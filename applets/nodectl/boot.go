@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -16,6 +17,9 @@ func checkHealth(c *cli.Call, wait time.Duration, format string) error {
 	checks, err := health.Load(health.Dirs)
 	if err != nil {
 		c.Warn(err)
+	}
+	if len(checks) == 0 {
+		return fmt.Errorf("cannot tell whether this host is healthy: there are no checks in %s", strings.Join(health.Dirs, ", "))
 	}
 	checks = append(checks, clockCheck()...)
 	var failures []health.Failure
