@@ -19,8 +19,9 @@ const noPackages = "there is no package manager; run the software in a container
 
 // takeRefused removes the keys that a node cannot carry out, and says what to use.
 func (c cloud) takeRefused(root *node) {
+	c.takePackages(root.Take("packages"))
 	for _, refusal := range []struct{ keys, hint string }{
-		{"packages apt yum_repos zypper apk_repos snap", noPackages},
+		{"apt yum_repos zypper apk_repos snap", noPackages},
 		{"disk_setup fs_setup device_aliases swap", "set disks up with storage.disks and storage.filesystems of Butane"},
 		{"wireguard", "write a .netdev file to /etc/systemd/network"},
 		{"ansible chef puppet salt_minion", "run the agent in a container"},

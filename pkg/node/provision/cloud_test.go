@@ -81,8 +81,8 @@ func userDataSamples() map[string][]string {
 		"network in user data":    {cloud + "network: {version: 2, ethernets: {eth1: {dhcp4: true}}}", network.Dir + "60-config-eth1.network", "Name=eth1 ens19"},
 		"netplan":                 {file("/etc/netplan/50-a.yaml", "network: {ethernets: {ens18: {addresses: [192.0.2.5/24]}}}"), network.Dir + "60-netplan-ens18.network", "Address=192.0.2.5/24"},
 		"keyfile":                 {file("/etc/NetworkManager/system-connections/a.nmconnection", "[connection]\r\ntype=ethernet\r\ninterface-name=ens19\r\n"), network.Dir + "60-keyfile-ens19.network", "DHCP=ipv4"},
-		"eth0, in a late file":    {file(network.Dir+"static.network", "[Match]\nName=eth0"), network.Dir + "static.network.d/zz-card-names.conf", "Name=ens18", network.Dir + "69-config-static.network", "<static.network>", network.Dir + "69-config-static.network.d", "<static.network.d>"},
-		"a real name, early file": {file(network.Dir+"00-a.network", "[Match]\nName=ens18"), network.Dir + "00-a.network.d", "", network.Dir + "69-config-00-a.network", ""},
+		"eth0, in a late file":    {file(network.Dir+"static.network", "[Match]\nName=eth0\n[Network]\nDHCP=yes"), network.Dir + "static.network.d/zz-card-names.conf", "Name=ens18", network.Dir + "69-config-static.network", "<static.network>", network.Dir + "69-config-static.network.d", "<static.network.d>"},
+		"a real name, early file": {file(network.Dir+"00-a.network", "[Match]\nName=ens18\n[Network]\nDHCP=yes"), network.Dir + "00-a.network.d", "", network.Dir + "69-config-00-a.network", ""},
 	}
 }
 
@@ -113,7 +113,7 @@ func userDataProblems() [][2]string {
 		{"## template: jinja\n" + cloud + "hostname: {{ v1.instance_id }}", "not supported: Jinja"},
 		{cloud + "chpasswd: {list: 'ubuntu:secret'}", "warning: chpasswd.list: has no effect: there is no user ubuntu"},
 		{cloud + "users: [{name: a, home: /srv/a}]", "warning: users.0.home: has no effect: the key is homedir"},
-		{cloud + "packages: [qemu-guest-agent]", "built in"},
+		{cloud + "packages: [qemu-guest-agent, git]", "not built in: git"},
 		{cloud + "chpasswd: {list: ['root:RANDOM']}", "random passwords"},
 		{cloud + "mounts: [[mount0, /Users/ann, virtiofs]]", "warning: mounts.0: has no effect"},
 		{cloud + "ssh_pwauth: true", "warning: ssh_pwauth: has no effect"},

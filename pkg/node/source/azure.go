@@ -19,6 +19,9 @@ const (
 	azureInstance = "instance?api-version=2021-02-01"
 )
 
+// azureTemporary are the statuses of Azure's services while they start or are being updated.
+func azureTemporary() []int { return []int{http.StatusNotFound, http.StatusGone} }
+
 func (h Host) readAzure(s *session, d *Data) {
 	compute := s.tree(azureInstance).Get("compute")
 	if s.err != nil {
@@ -95,7 +98,7 @@ func (h Host) Report(ctx context.Context, failure error) error {
 	if !h.on("azure") {
 		return nil
 	}
-	h.Client.NoRedirects = true
+	h.Client.NoRedirects, h.Client.Temporary = true, azureTemporary()
 	request := config.Request{URL: h.WireServerURL + "/machine/?comp=goalstate", Limit: document.MaxSize, Header: http.Header{
 		"X-Ms-Agent-Name": {"corebox"}, "X-Ms-Version": {"2012-11-30"},
 	}}

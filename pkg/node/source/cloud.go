@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -33,11 +34,49 @@ func (h Host) connect(ctx context.Context, p *platform) *session {
 		s.header = http.Header{"Metadata-Flavor": {"Google"}}
 	case "azure":
 		s.header = http.Header{"Metadata": {"true"}}
-	case "aws": // IMDSv2
-		s.header = http.Header{"X-Aws-Ec2-Metadata-Token-Ttl-Seconds": {"900"}}
-		s.header = http.Header{"X-Aws-Ec2-Metadata-Token": {string(s.request(http.MethodPut, "api/token"))}}
+		h.Client.Temporary = azureTemporary()
+	case "aws":
+		s.useTokens()
 	}
 	return s
+}
+
+// useTokens speaks EC2's IMDSv2, where 401 asks for a new token.
+func (s *session) useTokens() {
+	send := s.do
+	renew := func() error {
+		s.header = http.Header{"X-Aws-Ec2-Metadata-Token-Ttl-Seconds": {"900"}}
+		token, err := send(http.MethodPut, "api/token")
+		s.header = http.Header{"X-Aws-Ec2-Metadata-Token": {string(token)}}
+		if errors.Is(err, fetch.ErrNotFound) { // an imitation of EC2 that has only IMDSv1
+			return nil
+		}
+		return err
+	}
+	s.err = renew()
+	s.do = func(method, path string) ([]byte, error) {
+		body, err := send(method, path)
+		if !errors.Is(err, fetch.ErrUnauthorized) {
+			return body, err
+		}
+		if err := renew(); err != nil {
+			return nil, err
+		}
+		return send(method, path)
+	}
+}
+
+// await gives a path that every instance has some seconds to appear.
+func (s *session) await(path string) {
+	for range 10 {
+		if s.raw(path) != nil || s.err != nil {
+			return
+		}
+		select {
+		case <-s.ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
 }
 
 // request returns nil for what the service does not have.

@@ -104,10 +104,17 @@ func (l layout) mountAndRead(device, format string) (data Data, err error) {
 	return data, err
 }
 
+// A fileReader returns nil for a file that does not exist.
+type fileReader func(name string) ([]byte, error)
+
 func (l layout) read(files fs.FS) (Data, error) {
+	return l.readWith(func(name string) ([]byte, error) { return readOptional(files, name) })
+}
+
+func (l layout) readWith(read fileReader) (Data, error) {
 	texts := map[string][]byte{}
 	for _, name := range []string{l.userData, l.metadata, l.vendor, l.network} {
-		text, err := readOptional(files, path.Join(l.dir, name))
+		text, err := read(path.Join(l.dir, name))
 		if err != nil {
 			return Data{}, err
 		}
@@ -128,7 +135,7 @@ func (l layout) read(files fs.FS) (Data, error) {
 	if metadata.Get("seedfrom") != nil {
 		data.Warnings = append(data.Warnings, "seedfrom in the metadata is not supported and was not read; put '#include URL' into the user data")
 	}
-	if err := l.readInterfaces(&data, files, metadata); err != nil {
+	if err := l.readInterfaces(&data, read, metadata); err != nil {
 		return data, err
 	}
 	format := network.FromCloudInit
@@ -143,7 +150,7 @@ func (l layout) read(files fs.FS) (Data, error) {
 
 // readInterfaces takes a network in the format of interfaces(5) from the metadata, or from the
 // file that this names. A description in a newer format replaces it.
-func (l layout) readInterfaces(data *Data, files fs.FS, metadata *document.Node) error {
+func (l layout) readInterfaces(data *Data, read fileReader, metadata *document.Node) error {
 	var start document.Position
 	var text string
 	if inline := metadata.Get("network-interfaces"); inline != nil {
@@ -152,7 +159,7 @@ func (l layout) readInterfaces(data *Data, files fs.FS, metadata *document.Node)
 	}
 	if name := metadata.Get("network_config").Get("content_path").Value(); name != "" {
 		name = path.Join("openstack", path.Clean("/"+name))
-		content, err := readOptional(files, name)
+		content, err := read(name)
 		if err != nil {
 			return err
 		}

@@ -99,6 +99,7 @@ func gceAttributes(s *session) attributes {
 
 func readOpenStack(s *session, d *Data) {
 	const dir = "openstack/latest/"
+	s.await(dir + "meta_data.json") // all paths are 404 until Neutron knows the instance's port
 	d.Config = s.raw(dir + "user_data")
 	d.takeMetadata(s.tree(dir + "meta_data.json"))
 	d.setNetwork("openstack/network_data.json", s.raw(dir+"network_data.json"), network.FromOpenStack)

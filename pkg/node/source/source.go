@@ -94,6 +94,9 @@ func (h Host) Find(ctx context.Context) (Data, error) {
 	if h.on("digitalocean") {
 		data.Vendor = nil // as from its metadata service
 	}
+	if data.Name == "" && err == nil {
+		data, err = h.noCloud(ctx)
+	}
 	if p := h.platform(); p != nil && data.Name == "" && err == nil {
 		data, err = h.metadata(ctx, p)
 	}

@@ -12,8 +12,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/vincent-petithory/dataurl"
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -25,16 +27,27 @@ var ErrNotFound = errors.New("404 Not Found")
 // ErrForbidden is HTTP status 403.
 var ErrForbidden = errors.New("403 Forbidden")
 
+// ErrUnauthorized is HTTP status 401.
+var ErrUnauthorized = errors.New("401 Unauthorized")
+
 // A Client retries network errors and server errors until its timeout.
 type Client struct {
 	Timeout     time.Duration // for one download, unless the request has its own
 	NoRedirects bool
 	Retrying    func(error) // called between attempts; may be nil
+	Temporary   []int       // more HTTP statuses that are worth another attempt
 }
 
 // Do returns the body of a successful response. Errors hold neither the URL's credentials
 // nor its query, because they are shown on the console.
 func (c Client) Do(ctx context.Context, method string, r config.Request) ([]byte, error) {
+	if scheme, rest, _ := strings.Cut(r.URL, ":"); strings.EqualFold(scheme, "data") {
+		decoded, err := dataurl.DecodeString("data:" + rest)
+		if err != nil { // which may quote the content
+			return nil, errors.New("cannot decode the data: URL")
+		}
+		return config.ReadAll(bytes.NewReader(decoded.Data), r.Limit)
+	}
 	return c.Send(ctx, method, r, nil)
 }
 
@@ -52,7 +65,7 @@ func (c Client) Send(ctx context.Context, method string, r config.Request, conte
 	client := &http.Client{Transport: transport(r.Transport), CheckRedirect: c.redirect}
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 3*time.Second) {
 		request.Body, _ = request.GetBody() // of bytes in memory, so it cannot fail
-		body, retry, err := attempt(client, request, r.Limit)
+		body, retry, err := c.attempt(client, request, r.Limit)
 		if err == nil {
 			return body, nil
 		}
@@ -87,7 +100,7 @@ func (c Client) Head(ctx context.Context, r config.Request) (http.Header, error)
 	return response.Header, nil
 }
 
-func attempt(client *http.Client, request *http.Request, limit int) (body []byte, retry bool, err error) {
+func (c Client) attempt(client *http.Client, request *http.Request, limit int) (body []byte, retry bool, err error) {
 	response, err := client.Do(request)
 	if err != nil {
 		// A certificate that is not valid yet may become so when NTP sets the clock.
@@ -95,7 +108,11 @@ func attempt(client *http.Client, request *http.Request, limit int) (body []byte
 		return nil, !untrusted, errors.Unwrap(err) // a *url.Error, which repeats the URL
 	}
 	defer func() { _ = response.Body.Close() }()
-	switch status := response.StatusCode; status {
+	status := response.StatusCode
+	if status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || slices.Contains(c.Temporary, status) {
+		return nil, true, errors.New(response.Status)
+	}
+	switch status {
 	case http.StatusOK, http.StatusNoContent:
 		body, err = config.ReadAll(response.Body, limit)
 		return body, len(body) <= limit, err
@@ -103,10 +120,10 @@ func attempt(client *http.Client, request *http.Request, limit int) (body []byte
 		return nil, false, ErrNotFound
 	case http.StatusForbidden:
 		return nil, false, ErrForbidden
-	default:
-		restarting := status == http.StatusGone && request.Header.Get("Metadata") != "" // Azure's metadata service
-		return nil, status >= 500 || status == http.StatusTooManyRequests || restarting, errors.New(response.Status)
+	case http.StatusUnauthorized:
+		return nil, false, ErrUnauthorized
 	}
+	return nil, false, errors.New(response.Status)
 }
 
 // redirect drops the config's headers, as Ignition does, and never leaves TLS.
