@@ -69,8 +69,8 @@ func (p *planner) lintQuadlets() {
 			return // remote, and not fetched
 		}
 		file, err := quadlet.Parse(name, string(e.Data))
-		for _, dropin := range names {
-			if err == nil && path.Dir(dropin) == name+".d" && path.Ext(dropin) == ".conf" {
+		for _, dropin := range p.dropInsOf(name) {
+			if err == nil {
 				err = file.Add(dropin, string(p.wanted[dropin].Data))
 			}
 		}

@@ -71,7 +71,7 @@ func (m Image) Lookup(name string) (change.Entry, error) {
 		}
 	}
 	isApplet := path.Dir(name) == "/usr/bin" && slices.Contains(m.Applets, path.Base(name))
-	exists := isApplet || slices.ContainsFunc(debianFiles(), func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok })
+	exists := isApplet || isDebianFile(name)
 	if zone, ok := strings.CutPrefix(name, zoneDir); ok {
 		exists = m.HasZone == nil || m.HasZone(zone)
 	}
@@ -79,6 +79,16 @@ func (m Image) Lookup(name string) (change.Entry, error) {
 		return change.NewFile(0o644, ""), nil
 	}
 	return change.Entry{}, nil
+}
+
+func isDebianFile(name string) bool {
+	return strings.HasPrefix(name, "/usr/") && slices.ContainsFunc(debianFiles(), func(pattern string) bool {
+		if !strings.ContainsAny(pattern, "*[?") {
+			return pattern == name
+		}
+		ok, _ := path.Match(pattern, name) // the image's build checks the patterns
+		return ok
+	})
 }
 
 func (m Image) table(name string) account.Table {

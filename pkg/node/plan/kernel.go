@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
@@ -26,8 +25,11 @@ func (p *planner) kernelArguments() {
 		return
 	}
 	for _, argument := range edit.Add {
-		if reason := withoutEffect(argument); reason != "" {
+		if reason := p.withoutEffect(argument); reason != "" {
 			p.Warnf(at, "%s has no effect: %s", argument, reason)
+		}
+		if closesSSH(argument) {
+			p.Warnf(at, "nobody can log in over SSH after a boot with %s", argument)
 		}
 	}
 	name := "50-config.json"
@@ -49,19 +51,4 @@ func (p *planner) argumentList(field string, entries []types.KernelArgument, che
 		}
 	}
 	return arguments
-}
-
-// withoutEffect explains the arguments from other systems' manuals that nothing here reads.
-func withoutEffect(argument string) string {
-	name, _, _ := strings.Cut(argument, "=")
-	family, _, _ := strings.Cut(name, ".")
-	switch {
-	case argument == "systemd.unified_cgroup_hierarchy=0":
-		return "corebox has only cgroup v2"
-	case slices.Contains([]string{"flatcar", "coreos"}, family):
-		return "corebox does not read the arguments of other operating systems"
-	case family == "rd":
-		return "the initramfs has no dracut"
-	}
-	return ""
 }

@@ -17,12 +17,17 @@ import (
 
 // lint looks at what the config writes, for settings that would not do what they say.
 func (p *planner) lint() {
+	if !p.checkSizes() {
+		return
+	}
+	p.indexTexts()
 	updateText := ""
 	var updateAt position
 	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
 		at, e := p.origin[name], p.wanted[name]
 		p.lintUnread(at, name)
 		p.lintFlatcarOwner(at, name, e)
+		p.lintBlockedLogin(at, name, e)
 		if e.Kind == change.File {
 			p.lintSuffix(at, name)
 			p.lintSetuid(at, name, e)
@@ -44,6 +49,8 @@ func (p *planner) lint() {
 		p.Errorf(updateAt, "%v", err)
 	}
 	p.lintSystemd()
+	p.lintNetwork()
+	p.lintDevices()
 	p.lintSSHD()
 	p.lintSudoers()
 	p.lintFirewall()

@@ -9,6 +9,8 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
@@ -94,4 +96,21 @@ func (p *planner) lintSetuid(at position, name string, e change.Entry) {
 	if !onOtherDisk {
 		p.Warnf(at, "setuid and setgid have no effect on %s, because its filesystem is mounted nosuid; use a rule in /etc/sudoers.d", name)
 	}
+}
+
+// checkSizes refuses the files of settings that are too large to be parsed at every boot.
+func (p *planner) checkSizes() (ok bool) {
+	const maxSettings = 1 << 20
+	ok = true
+	for name, at := range p.origin {
+		isQuadlet := strings.HasPrefix(name, quadletDir) && slices.Contains(quadlet.Extensions, path.Ext(configuredBy(name)))
+		isOwn := within(name, "/etc/corebox") && slices.Contains([]string{".conf", ".env"}, path.Ext(name))
+		isOther := within(name, "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d", "/etc/sudoers", "/etc/sudoers.d", "/etc/sysctl.d", "/etc/fstab", daemonconfig.DefaultFile)
+		isSettings := isQuadlet || isOwn || isOther || readerOf(name) != ""
+		if isSettings && len(p.wanted[name].Data) > maxSettings {
+			p.Errorf(at, "%s is larger than 1 MiB, the limit for a unit or a file of settings", name)
+			ok = false
+		}
+	}
+	return ok
 }

@@ -42,6 +42,7 @@ func (p *planner) lintSSHD() {
 		return
 	}
 	p.lintSSHDPrograms(settings)
+	p.lintSSHDReach(first, settings)
 	// A group's config, or one with parts that were not fetched, sees only some of the node.
 	seesAll := p.Group == "" && !p.config.Partial
 	complain := p.Warnf

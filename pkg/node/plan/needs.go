@@ -77,7 +77,7 @@ func (p *planner) writesAtRunTime(unitFile, file string) bool {
 	if known {
 		return found
 	}
-	for name := range p.origin {
+	for name := range p.filesWith("/" + path.Base(file)) {
 		if name != unitFile && mayWrite(p.wanted[name].Data, file) {
 			found = true
 			break

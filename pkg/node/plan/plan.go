@@ -61,9 +61,11 @@ type planner struct {
 	wanted map[string]change.Entry // overlays System
 	origin map[string]position     // of the paths that the config sets
 
-	mentioned map[[2]string]bool // remembers searches of the config's files
-	quadlets  map[string]string  // remembers generatedServices
-	words     map[string]int     // remembers countWords
+	mentioned map[[2]string]bool  // remembers searches of the config's files
+	quadlets  map[string]string   // remembers generatedServices
+	words     map[string]int      // remembers countWords
+	texts     *textIndex          // nil until all files are planned
+	dropIns   map[string][]string // remembers dropInsOf
 
 	passwd, group, shadow account.Table
 }

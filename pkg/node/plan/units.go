@@ -214,11 +214,9 @@ func (p *planner) installSection(at position, name, file string) map[string][]st
 		return map[string][]string{}
 	}
 	file, _ = p.resolve(at, file, true)
-	files := []string{file}
-	for dropin := range p.origin {
-		if dir := path.Dir(dropin); dir == unitDir+name+".d" || dir == unitDir+template(name)+".d" {
-			files = append(files, dropin)
-		}
+	files := append([]string{file}, p.dropInsOf(unitDir+name)...)
+	if template(name) != name {
+		files = append(files, p.dropInsOf(unitDir+template(name))...)
 	}
 	slices.Sort(files[1:])
 	stem := strings.TrimSuffix(name, path.Ext(name))

@@ -1,13 +1,11 @@
 package plan
 
 import (
-	"bytes"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
-	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
 
@@ -71,6 +69,9 @@ func (p *planner) lintUnread(at position, name string) {
 
 // matchAbove returns the path, or the directory above it, that matches a pattern.
 func matchAbove(pattern, name string) (string, bool) {
+	if literal, _, _ := strings.Cut(pattern, "*"); !strings.HasPrefix(name, literal) {
+		return "", false
+	}
 	for ; len(name) > 1; name = path.Dir(name) {
 		if ok, _ := path.Match(pattern, name); ok { // the patterns are valid
 			return name, true
@@ -99,8 +100,8 @@ func (p *planner) mentions(text, outside string) bool {
 	if known {
 		return found
 	}
-	for name := range p.origin {
-		if e := p.wanted[name]; e.Kind == change.File && bytes.Contains(e.Data, []byte(text)) && !within(name, outside) {
+	for name := range p.filesWith(text) {
+		if !within(name, outside) {
 			found = true
 			break
 		}

@@ -93,8 +93,8 @@ func TestNetworkFilesThatCannotWork(t *testing.T) {
 		{oneFile(file, "[Network]\nDHCP=yes"), "without a [Match] section"},
 		{oneFile("/etc/systemd/network/a.netdev", "[NetDev]\nName=br0"), "without Name= and Kind="},
 		{oneFile("/etc/systemd/network/10-a.link", "[Match]\nDriver=e1000\n[Link]\nMTU=9000"), "systemd-udevd skips MTU="},
-		{fileWith(file, "mode: 0600", match), "systemd-networkd cannot read"},
-		{fileWith(file, "mode: 0640, group: {name: systemd-network}", match), ""},
+		{fileWith(file, "mode: 0600", match+"[Network]\nDHCP=yes"), "systemd-networkd cannot read"},
+		{fileWith(file, "mode: 0640, group: {name: systemd-network}", match+"[Network]\nDHCP=yes"), ""},
 	})
 }
 

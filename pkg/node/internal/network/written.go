@@ -35,8 +35,10 @@ const (
 func Complete(written map[string]string, cards Cards) (add Additions) {
 	names := slices.Sorted(maps.Keys(written))
 	var defined []string // the interface names that the config itself gives
+	inDir := map[string][]string{}
 	for _, name := range names {
-		defined = slices.Concat(defined, values(written[name], "Link", "Name"), values(written[name], "NetDev", "Name"))
+		defined = append(defined, slices.Concat(values(written[name], "Link", "Name"), values(written[name], "NetDev", "Name"))...)
+		inDir[path.Dir(name)] = append(inDir[path.Dir(name)], name)
 	}
 	for _, name := range names {
 		if path.Ext(name) != ".network" || strings.Contains(name, "/") {
@@ -44,10 +46,8 @@ func Complete(written map[string]string, cards Cards) (add Additions) {
 		}
 		text := written[name]
 		hasDropIns := false
-		for _, dropIn := range names {
-			if path.Dir(dropIn) == name+".d" {
-				text, hasDropIns = text+"\n"+written[dropIn], true
-			}
+		for _, dropIn := range inDir[name+".d"] {
+			text, hasDropIns = text+"\n"+written[dropIn], true
 		}
 		if lines := aliasLines(values(text, "Match", "Name"), defined, cards); lines != "" {
 			add.Files = append(add.Files, Addition{name + ".d/zz-card-names.conf", "[Match]\n" + lines, name})
