@@ -18,7 +18,7 @@ func standsForByte(r rune) bool { return r&^0xFF == byteBase }
 // parsable encodes text for the parser. Without keepCR, CRLF ends a line as LF does.
 func parsable(text string, keepCR bool) string {
 	if utf8.ValidString(text) && strings.IndexByte(text, 0xF4) < 0 && strings.IndexByte(text, '\r') < 0 {
-		return text
+		return hideKeys(text)
 	}
 	var out strings.Builder
 	for text != "" {
@@ -30,7 +30,7 @@ func parsable(text string, keepCR bool) string {
 		out.WriteRune(r)
 		text = text[size:]
 	}
-	return out.String()
+	return hideKeys(out.String())
 }
 
 // rawBytes undoes parsable.

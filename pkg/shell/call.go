@@ -99,8 +99,9 @@ func (sh *Shell) checkOutput(name string, status int) int {
 const deepestCall = 1000
 
 type function struct {
-	body   *syntax.Stmt
-	source string // the file that defined it
+	body       *syntax.Stmt
+	source     string // the file that defined it
+	isExported bool
 }
 
 // A frame is a call of a function or of `source`.

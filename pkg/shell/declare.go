@@ -58,7 +58,7 @@ func (sh *Shell) declareAll(pos syntax.Pos, command string, list []*syntax.Assig
 	for ; len(list) > 0 && list[0].Naked && strings.IndexAny(list[0].Name.Value, "-+") == 0; list = list[1:] {
 		word := list[0].Name.Value
 		for _, letter := range word[1:] {
-			if !strings.ContainsRune("xraAnpfFgilu-", letter) || letter == 'f' && (command == "export" || command == "readonly") {
+			if !strings.ContainsRune("xraAnpfFgilu-", letter) || letter == 'f' && command == "readonly" {
 				return sh.fail(command, fmt.Errorf("unsupported option -%c", letter))
 			}
 			flags[letter] = word[0] == '-'
@@ -72,6 +72,9 @@ func (sh *Shell) declareAll(pos syntax.Pos, command string, list []*syntax.Assig
 		flags['r'] = true
 	case command == "local" && sh.calls == 0:
 		return sh.specialf(pos, "cannot declare a local variable outside of a function")
+	}
+	if exports, said := flags['x']; said && flags['f'] && len(list) > 0 {
+		return sh.exportFunctions(command, list, exports)
 	}
 	if flags['p'] || flags['f'] || flags['F'] || len(list) == 0 {
 		return sh.listDeclared(command, flags, list)

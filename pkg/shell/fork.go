@@ -31,7 +31,7 @@ func (sh *Shell) fork(source string, files []*file) (*process, error) {
 // starts meanwhile inherits that: without job control ^C leaves background programs alone
 // (POSIX, 2.11).
 func (sh *Shell) quietly() func() {
-	if sh.shared.tty != nil {
+	if sh.shared.tty != nil || sh.opts[monitor] {
 		return func() {}
 	}
 	s := sh.shared.signals

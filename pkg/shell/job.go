@@ -14,7 +14,10 @@ import (
 
 // A group is the process group that the programs of a pipeline share under job control.
 // It has the id of its first program.
-type group struct{ id int }
+type group struct {
+	id    int
+	isOwn bool // also without a terminal, after set -m
+}
 
 // A job is a pipeline that runs in the background, or was stopped.
 type job struct {
@@ -266,7 +269,7 @@ func jobsBuiltin(sh *Shell, args []string) int {
 
 func resume(name string, toFront bool) func(*Shell, []string) int {
 	return func(sh *Shell, args []string) int {
-		if sh.shared.tty == nil || sh.inline {
+		if sh.shared.tty == nil && !sh.opts[monitor] || sh.inline {
 			return sh.fail(name, errors.New("no job control without a terminal"))
 		}
 		spec := "%+"
@@ -278,11 +281,15 @@ func resume(name string, toFront bool) func(*Shell, []string) int {
 			return sh.fail(name, err)
 		}
 		sh.write(1, j.text+"\n")
-		if toFront {
+		if toFront && sh.shared.tty != nil {
 			return sh.waitFor(j)
 		}
 		j.stopped = false
 		j.kill(unix.SIGCONT)
+		if toFront {
+			defer sh.jobs.remove(j)
+			return sh.foreground(j.last(), nil)
+		}
 		return 0
 	}
 }

@@ -29,6 +29,7 @@ const (
 	expandAliases
 	globstar
 	inheritErrexit
+	lastpipe
 	nocaseglob
 	nocasematch
 	nullglob
@@ -39,7 +40,7 @@ const optionLetters = "aCefmnuvxE"
 
 var optionNames = [lastOption]string{
 	"allexport", "noclobber", "errexit", "noglob", "monitor", "noexec", "nounset", "verbose", "xtrace", "errtrace",
-	"pipefail", "ignoreeof", "posix", "dotglob", "extglob", "expand_aliases", "globstar", "inherit_errexit", "nocaseglob", "nocasematch", "nullglob",
+	"pipefail", "ignoreeof", "posix", "dotglob", "extglob", "expand_aliases", "globstar", "inherit_errexit", "lastpipe", "nocaseglob", "nocasematch", "nullglob",
 }
 
 func (o *options) String() string {

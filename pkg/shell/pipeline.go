@@ -66,17 +66,40 @@ func (sh *Shell) pipeline(cm *syntax.BinaryCmd) {
 	}
 	codes := make([]int, len(list))
 	var others sync.WaitGroup
+	keepsLast := sh.opts[lastpipe] && !sh.opts[monitor]
 	for i, e := range list[:len(list)-1] {
+		if keepsLast { // the shell's own variables change meanwhile
+			subs[i].vars = subs[i].vars.clone()
+		}
 		others.Go(func() {
 			subs[i].element(e.st)
 			codes[i] = subs[i].finish()
 		})
 	}
 	last := len(list) - 1
-	subs[last].element(list[last].st)
-	codes[last] = subs[last].finish()
+	if keepsLast {
+		codes[last] = sh.lastElement(list[last].st, subs[last])
+	} else {
+		subs[last].element(list[last].st)
+		codes[last] = subs[last].finish()
+	}
 	others.Wait()
 	sh.pipelineEnded(codes)
+}
+
+// lastElement runs the end of a pipeline in the shell itself, with the input that sub was given.
+func (sh *Shell) lastElement(st *syntax.Stmt, sub *Shell) int {
+	input, replaceable := sh.file(0), sh.replaceable
+	if input != nil {
+		input.retain()
+	}
+	sh.setFile(0, sub.file(0).retain())
+	release(sub.files)
+	sh.replaceable = false
+	sh.command(st)
+	sh.replaceable = replaceable
+	sh.setFile(0, input)
+	return sh.status
 }
 
 // element runs one command of a pipeline in its subshell.
@@ -153,8 +176,8 @@ func (sh *Shell) background(st *syntax.Stmt) {
 	plain := *st
 	plain.Background = false
 	sub := sh.subshell()
-	sub.group = &group{}
-	if sh.shared.tty == nil && sub.file(0) != nil {
+	sub.group = &group{isOwn: sh.opts[monitor]}
+	if sh.shared.tty == nil && !sh.opts[monitor] && sub.file(0) != nil {
 		if null, err := unix.Open(os.DevNull, unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil {
 			sub.setFile(0, newFile(null))
 		}
@@ -168,7 +191,7 @@ func (sh *Shell) background(st *syntax.Stmt) {
 		return
 	}
 	j := &job{processes: []*process{p}, text: sourceText(&plain)}
-	if sh.shared.tty != nil {
+	if sh.shared.tty != nil || sh.opts[monitor] {
 		j.group = p.pid
 	}
 	sh.status = 0

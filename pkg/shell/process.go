@@ -60,7 +60,7 @@ func (p *process) exitCode() int {
 
 // start runs a program with the shell's variables, folder and the given descriptors.
 func (sh *Shell) start(path string, args []string, files []*file) (*process, error) {
-	attr := &syscall.ProcAttr{Env: sh.vars.exported(), Files: make([]uintptr, len(files))}
+	attr := &syscall.ProcAttr{Env: sh.environment(), Files: make([]uintptr, len(files))}
 	for i, f := range files {
 		attr.Files[i] = ^uintptr(0)
 		if f != nil {
@@ -70,7 +70,7 @@ func (sh *Shell) start(path string, args []string, files []*file) (*process, err
 	if sh.inline {
 		attr.Dir = sh.dir
 	}
-	if sh.shared.tty != nil {
+	if sh.shared.tty != nil || sh.group != nil && sh.group.isOwn {
 		attr.Sys = &syscall.SysProcAttr{Setpgid: true}
 		if sh.group != nil {
 			attr.Sys.Pgid = sh.group.id
@@ -121,9 +121,9 @@ func (sh *Shell) replace(pos syntax.Pos, path string, args []string) {
 			unix.CloseOnExec(i)
 		}
 	}
-	err := syscall.Exec(path, args, sh.vars.exported())
+	err := syscall.Exec(path, args, sh.environment())
 	if err == syscall.ENOEXEC {
-		err = syscall.Exec(self, append([]string{"sh", "--", path}, args[1:]...), sh.vars.exported())
+		err = syscall.Exec(self, append([]string{"sh", "--", path}, args[1:]...), sh.environment())
 	}
 	for i, fd := range kept {
 		if fd >= 0 {

@@ -127,7 +127,8 @@ func (sh *Shell) compound(st *syntax.Stmt) {
 			sh.fatalf(cm.Pos(), "cannot define a function %s: it is a special builtin", name)
 			return
 		}
-		sh.funcs[cm.Name.Value] = &function{cm.Body, sh.sourceName()}
+		old := sh.funcs[cm.Name.Value]
+		sh.funcs[cm.Name.Value] = &function{cm.Body, sh.sourceName(), old != nil && old.isExported}
 		sh.status = 0
 	case *syntax.DeclClause:
 		sh.declare(cm)

@@ -117,6 +117,7 @@ func New(c Config) *Shell {
 		files: inheritedFiles(make([]*file, 10)), traps: traps{}, jobs: &jobs{}, secondsSince: time.Now(),
 	}
 	sh.vars = newVars(c.Env)
+	sh.importFunctions(c.Env)
 	sh.opts[posix] = !c.Bash
 	sh.Defaults(map[string]string{"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"})
 	sh.dir = workingDir(sh.vars.get("PWD").Str)

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -57,6 +58,14 @@ func (s *scope) get(name string) expand.Variable {
 		}
 	}
 	return expand.Variable{}
+}
+
+// clone returns a copy of the chain that no later assignment changes.
+func (s *scope) clone() *scope {
+	if s == nil {
+		return nil
+	}
+	return &scope{parent: s.parent.clone(), kind: s.kind, vars: maps.Clone(s.vars), conversions: maps.Clone(s.conversions)}
 }
 
 // owner is the scope that an assignment to name changes.
