@@ -90,6 +90,7 @@ var Table = cli.Table{
 	{Name: "sftp-server", Group: "network", Summary: "Serve files to an SFTP client on standard input", Main: sshd.SFTP},
 	{Name: "ss", Group: "network", Summary: "List open sockets", Main: ss.Main},
 	{Name: "sshd", Group: "network", Summary: "Run the SSH server", Main: sshd.Main},
+	{Name: "su", Group: "system", Summary: "Run a shell as another user", Main: become.Su},
 	{Name: "sudo", Group: "system", Summary: "Run a command as another user (become with sudo's options)", Main: become.Sudo},
 	{Name: "sulogin", Group: "terminal", Summary: "Open an emergency shell on a node that cannot boot", Main: login.Sulogin},
 	{Name: "tar", Group: "archives", Summary: "Create, list and extract tar archives", Main: tar.Main},

@@ -30,6 +30,8 @@ import (
 	"github.com/corebox-os/corebox/applets/fallocate"
 	"github.com/corebox-os/corebox/applets/fold"
 	"github.com/corebox-os/corebox/applets/free"
+	"github.com/corebox-os/corebox/applets/getconf"
+	"github.com/corebox-os/corebox/applets/getopt"
 	"github.com/corebox-os/corebox/applets/head"
 	"github.com/corebox-os/corebox/applets/hexdump"
 	"github.com/corebox-os/corebox/applets/id"
@@ -42,6 +44,7 @@ import (
 	"github.com/corebox-os/corebox/applets/mkdir"
 	"github.com/corebox-os/corebox/applets/mkfifo"
 	"github.com/corebox-os/corebox/applets/mktemp"
+	"github.com/corebox-os/corebox/applets/mountpoint"
 	"github.com/corebox-os/corebox/applets/mv"
 	"github.com/corebox-os/corebox/applets/nice"
 	"github.com/corebox-os/corebox/applets/nohup"
@@ -114,6 +117,8 @@ var Table = cli.Table{
 	{Name: "false", Group: "shell", Summary: "Exit with status 1", Main: truth.False},
 	{Name: "fold", Group: "text", Summary: "Wrap long lines", Main: fold.Main},
 	{Name: "free", Group: "system", Summary: "Show memory usage", Main: free.Main},
+	{Name: "getconf", Group: "system", Summary: "Print a configuration value of the system", Main: getconf.Main},
+	{Name: "getopt", Group: "shell", Summary: "Parse the options of a script", Main: getopt.Main},
 	{Name: "groups", Group: "system", Summary: "Print group memberships", Main: id.Groups},
 	{Name: "halt", Group: "system", Summary: "Halt the system", Main: reboot.Main},
 	{Name: "head", Group: "text", Summary: "Print the first lines of files", Main: head.Main},
@@ -129,6 +134,7 @@ var Table = cli.Table{
 	{Name: "mkdir", Group: "files", Summary: "Create directories", Main: mkdir.Main},
 	{Name: "mkfifo", Group: "files", Summary: "Create named pipes", Main: mkfifo.Main},
 	{Name: "mktemp", Group: "files", Summary: "Create a temporary file or directory", Main: mktemp.Main},
+	{Name: "mountpoint", Group: "disk", Summary: "Tell whether a path is a mount point", Main: mountpoint.Main},
 	{Name: "mv", Group: "files", Summary: "Move and rename files", Main: mv.Main},
 	{Name: "nice", Group: "system", Summary: "Run a program with a different scheduling priority", Main: nice.Main},
 	{Name: "nohup", Group: "shell", Summary: "Run a program that ignores hangups", Main: nohup.Main},

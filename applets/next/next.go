@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/applets/flock"
 	"github.com/corebox-os/corebox/applets/grep"
 	initramfs "github.com/corebox-os/corebox/applets/init"
+	"github.com/corebox-os/corebox/applets/ldd"
 	"github.com/corebox-os/corebox/applets/less"
 	"github.com/corebox-os/corebox/applets/losetup"
 	"github.com/corebox-os/corebox/applets/lsblk"
@@ -27,6 +28,7 @@ import (
 	"github.com/corebox-os/corebox/applets/setsid"
 	"github.com/corebox-os/corebox/applets/swapon"
 	"github.com/corebox-os/corebox/applets/sysctl"
+	"github.com/corebox-os/corebox/applets/timedatectl"
 	"github.com/corebox-os/corebox/applets/timeout"
 	"github.com/corebox-os/corebox/applets/vi"
 	"github.com/corebox-os/corebox/applets/watch"
@@ -49,6 +51,7 @@ var Table = cli.Table{
 	{Name: "grep", Group: "text", Summary: "Print the lines that match a pattern", Main: grep.Main},
 	{Name: "init", Group: "node", Summary: "Find and verify the root file system, and start systemd", Main: initramfs.Main, NoLink: true},
 	{Name: "insmod", Group: "system", Summary: "Load a kernel module from a file", Main: modprobe.Insmod},
+	{Name: "ldd", Group: "system", Summary: "List the shared libraries that a program needs", Main: ldd.Main},
 	{Name: "less", Group: "terminal", Summary: "Page through text", Main: less.Main},
 	{Name: "losetup", Group: "disk", Summary: "Attach, detach and list loop devices", Main: losetup.Main},
 	{Name: "lsblk", Group: "disk", Summary: "List block devices", Main: lsblk.Main},
@@ -67,6 +70,7 @@ var Table = cli.Table{
 	{Name: "swapoff", Group: "disk", Summary: "Disable swap areas", Main: swapon.Off},
 	{Name: "swapon", Group: "disk", Summary: "Enable or list swap areas", Main: swapon.Main},
 	{Name: "sysctl", Group: "system", Summary: "Read and set kernel parameters", Main: sysctl.Main},
+	{Name: "timedatectl", Group: "system", Summary: "Show or set the time zone and time synchronization", Main: timedatectl.Main},
 	{Name: "timeout", Group: "shell", Summary: "Run a program with a time limit", Main: timeout.Main},
 	{Name: "umount", Group: "disk", Summary: "Unmount file systems", Main: mount.Unmount},
 	{Name: "vi", Group: "terminal", Summary: "Edit text files", Main: vi.Main},
