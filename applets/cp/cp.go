@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/applets/internal/replace"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/filecopy"
 	"github.com/corebox-os/corebox/pkg/tree"
@@ -17,7 +18,8 @@ import (
 // Main copies files.
 func Main(c *cli.Call) error {
 	var archive, verbose, update, hard, symbolic, parents, followed bool
-	var existing byte // the last of -f, -i and -n
+	var existing byte // the last of -i and -n
+	var backup replace.Backup
 	var dest cli.Destination
 	copier := filecopy.Copier{Links: tree.Logical, Failed: c.Warn}
 	o := c.Options("FILE... DESTINATION", "cp notes.txt backup/\ncp -a /etc etc.old\ncp -u *.html /srv/www")
@@ -30,7 +32,7 @@ func Main(c *cli.Call) error {
 	o.Flag(&archive, 'a', "archive", "archive mode: -r -P --preserve=all")
 	o.Func(do(func() { keep(&copier.Keep, "mode,ownership,timestamps") }), 'p', "", "", "preserve mode, owner and times")
 	o.Func(func(list string) error { return keep(&copier.Keep, list) }, 0, "preserve", "[LIST]", "preserve mode, ownership, timestamps, links, xattr or all")
-	o.Func(do(func() { copier.Force, existing = true, 'f' }), 'f', "force", "", "remove a destination that cannot be written to")
+	o.Func(do(func() { copier.Force = true }), 'f', "force", "", "remove a destination that cannot be written to")
 	o.Func(do(func() { existing = 'i' }), 'i', "interactive", "", "prompt before overwriting")
 	o.Func(do(func() { existing = 'n' }), 'n', "no-clobber", "", "do not overwrite existing files")
 	o.Flag(&update, 'u', "update", "copy only if the source is newer or the destination is missing")
@@ -46,6 +48,7 @@ func Main(c *cli.Call) error {
 	o.Flag(&verbose, 'v', "verbose", "print each file copied")
 	o.Func(func(string) error { return nil }, 0, "reflink", "[WHEN]", "use reflinks where the file system supports them (always on)")
 	o.Func(func(string) error { return nil }, 0, "sparse", "WHEN", "preserve holes in sparse files (always on)")
+	backup.Declare(o)
 	o.Destination(&dest)
 	operands, err := o.Parse()
 	if err != nil {
@@ -61,6 +64,7 @@ func Main(c *cli.Call) error {
 	if !followed && copier.Recursive {
 		copier.Links = tree.Physical
 	}
+	copier.Unlink = copier.Unlink || backup.IsOn()
 	switch {
 	case hard:
 		copier.Instead = os.Link
@@ -70,11 +74,29 @@ func Main(c *cli.Call) error {
 	if verbose {
 		copier.Copied = func(from, to string) { fmt.Fprintf(c.Out, "%s -> %s\n", from, to) }
 	}
-	copier.Replace = func(_, to string, old, new *unix.Stat_t) bool {
+	copier.Replace = func(from, to string, old, new *unix.Stat_t) bool {
 		if update && !newer(new.Mtim, old.Mtim) {
 			return false
 		}
-		return existing != 'n' && (existing != 'i' || c.Ask("overwrite %s", to))
+		if existing == 'n' || existing == 'i' && !c.Ask("overwrite %s", to) {
+			return false
+		}
+		mayUnlink := copier.Force || copier.Unlink || existing == 'i' || backup.IsOn()
+		if copier.Instead != nil && !mayUnlink {
+			c.Warn(cli.Cannot("create link", to, unix.EEXIST))
+			return false
+		}
+		// The copier expects a file in the place that the backup leaves.
+		err := backup.Around(from, to, func() error {
+			if !backup.IsOn() {
+				return nil
+			}
+			return os.WriteFile(to, nil, 0o600)
+		})
+		if err != nil {
+			c.Warn(err)
+		}
+		return err == nil
 	}
 	for _, from := range files {
 		to := dest.For(from)

@@ -80,11 +80,12 @@ func (t *tool) fail(err error) error {
 
 // fetch gets one URL, again and again when --retry says so.
 func (t *tool) fetch(url string, index int) error {
-	wait := time.Second
+	wait, start := time.Second, time.Now()
 	for attempt := 0; ; attempt++ {
 		x := &exchange{tool: t, index: index, start: time.Now()}
 		err := x.run(url)
-		if attempt < t.retry && t.transient(x, err) {
+		inTime := t.retryMaxTime <= 0 || time.Since(start) < seconds(t.retryMaxTime)
+		if attempt < t.retry && inTime && t.transient(x, err) {
 			if t.retryDelay > 0 {
 				wait = seconds(t.retryDelay)
 			}

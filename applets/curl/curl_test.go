@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -97,6 +98,9 @@ func servers(t *testing.T) []string {
 		fmt.Sscan(r.PathValue("code"), &code)
 		w.Header().Set("Location", "/"+r.PathValue("to"))
 		w.WriteHeader(code)
+	})
+	handler.HandleFunc("/ranges", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeContent(w, r, "", time.Time{}, strings.NewReader("one\ntwo\nthree\n"))
 	})
 	handler.HandleFunc("/loop", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/loop", 302) })
 	handler.HandleFunc("/login", func(w http.ResponseWriter, r *http.Request) {

@@ -13,7 +13,6 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 	"time"
@@ -28,6 +27,7 @@ type exchange struct {
 	conn      net.Conn
 	response  *http.Response
 	url       *url.URL
+	firstPath string // names the file of -O, which a redirect must not choose
 	method    string
 	redirects int
 	redirect  string // where a redirect that was not followed leads
@@ -35,6 +35,7 @@ type exchange struct {
 	start                                 time.Time
 	lookedUp, connected, sent, firstBytes time.Time
 	received, uploaded, headBytes         int64
+	offset                                int64 // of -C
 	fileName                              string
 	out                                   io.WriteCloser
 }
@@ -49,6 +50,10 @@ func (x *exchange) status() int {
 func (x *exchange) run(target string) error {
 	q, err := x.tool.newQuestion(target)
 	if err != nil {
+		return err
+	}
+	x.firstPath = q.url.Path
+	if err := x.askToResume(q); err != nil {
 		return err
 	}
 	ctx, cancel := x.tool.deadline()
@@ -80,6 +85,11 @@ func (x *exchange) run(target string) error {
 		}
 		_, _ = io.Copy(io.Discard, io.LimitReader(x.response.Body, 1<<20)) // so that the connection can be used again
 		x.response.Body.Close()
+		for _, allowed := range []string{x.tool.protocols, x.tool.redirectProtocols} {
+			if _, err := parseURL(next.String(), allowed); err != nil {
+				return err
+			}
+		}
 		x.redirects++
 		x.follow(q, next)
 		if next.Host != firstHost && !x.tool.trusted {
@@ -228,6 +238,9 @@ func (x *exchange) receive() error {
 	if err := x.writeHead(); err != nil {
 		return err
 	}
+	if isComplete, err := x.checkResumed(); isComplete || err != nil {
+		return err
+	}
 	failed := x.status() >= 400 && (t.failEarly || t.failWithBody)
 	if (!failed || t.failWithBody) && !t.head {
 		body, err := x.body()
@@ -318,25 +331,20 @@ func (x *exchange) output() (io.Writer, error) {
 	if x.out != nil {
 		return x.out, nil
 	}
-	name := ""
-	switch {
-	case x.index < len(t.outputs):
-		name = t.outputs[x.index]
-	case t.remoteName:
-		name = path.Base(x.url.Path)
-		if strings.HasSuffix(x.url.Path, "/") {
-			return nil, failf(23, "Remote file name has no length")
-		}
-	}
-	if name == "" || name == "-" {
-		return t.call.Out, nil
+	name, err := x.outputName()
+	if err != nil || name == "" {
+		return t.call.Out, err
 	}
 	if t.createDirs {
 		if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
 			return nil, failf(23, "Failed to create the directory of %s: %s", name, plain(err))
 		}
 	}
-	file, err := os.Create(name)
+	keeps := os.O_TRUNC
+	if x.offset > 0 {
+		keeps = os.O_APPEND
+	}
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|keeps, 0o666)
 	if err != nil {
 		return nil, failf(23, "Failed to open the file %s: %s", name, plain(err))
 	}

@@ -1,6 +1,7 @@
 package curl
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/pborman/getopt/v2"
@@ -18,6 +19,9 @@ type options struct {
 	asQuery, head, include, location, trusted, insecure, failEarly, failWithBody bool
 	silent, showError, verbose, remoteName, compressed, createDirs               bool
 	http1, http2, ipv4, ipv6, tls12, tls13, retryAll, retryRefused               bool
+	resumeAt, redirectProtocols, outputDir                                       string
+	retryMaxTime                                                                 float64
+	showsVersion                                                                 bool
 	maxRedirs, retry                                                             int
 	connectTimeout, maxTime, retryDelay                                          float64
 }
@@ -67,11 +71,13 @@ curl -s -o /dev/null -w '%{http_code}\n' https://example.org/`)
 	o.Value(&t.cookies, 'b', "cookie", "DATA", "send cookies: NAME=VALUE, or a file of them")
 	o.Value(&t.cookieJar, 'c', "cookie-jar", "FILE", "save the cookies")
 	o.Value(&t.byteRange, 'r', "range", "RANGE", "request a byte range, such as 0-99")
+	o.Value(&t.resumeAt, 'C', "continue-at", "OFFSET", "resume a download; - takes the size of the output file")
 	o.Flag(&t.head, 'I', "head", "send a HEAD request and print the headers")
 	o.Flag(&t.include, 'i', "include", "print the headers too")
 	o.Value(&t.dumpHeader, 'D', "dump-header", "FILE", "write the headers to a file")
 	o.Value(&t.outputs, 'o', "output", "FILE", "write to a file; once for each URL")
 	o.Flag(&t.remoteName, 'O', "remote-name", "write to a file named after the URL")
+	o.Value(&t.outputDir, 0, "output-dir", "DIR", "directory for -o and -O")
 	o.Flag(&t.createDirs, 0, "create-dirs", "create the directories for -o")
 	o.Flag(&ignored, 'N', "no-buffer", "disable output buffering (always the case)")
 	o.Flag(&t.location, 'L', "location", "follow redirects")
@@ -90,15 +96,18 @@ curl -s -o /dev/null -w '%{http_code}\n' https://example.org/`)
 	o.Value(&t.maxTime, 'm', "max-time", "SECONDS", "timeout for the whole transfer")
 	o.Value(&t.retry, 0, "retry", "N", "retry N times on transient errors")
 	o.Value(&t.retryDelay, 0, "retry-delay", "SECONDS", "delay between retries")
+	o.Value(&t.retryMaxTime, 0, "retry-max-time", "SECONDS", "start no retry after this time")
 	o.Flag(&t.retryAll, 0, "retry-all-errors", "retry on any error")
 	o.Flag(&t.retryRefused, 0, "retry-connrefused", "retry when the connection is refused")
 	o.Flag(&t.insecure, 'k', "insecure", "skip server certificate verification")
 	o.Value(&t.cacert, 0, "cacert", "FILE", "CA bundle for verifying the server")
 	o.Value(&t.cert, 'E', "cert", "FILE", "client certificate")
 	o.Value(&t.key, 0, "key", "FILE", "private key, if not in the certificate file")
+	o.Flag(&ignored, '1', "tlsv1", "TLS 1.0 or newer; 1.2 is the oldest that is used")
 	o.Flag(&t.tls12, 0, "tlsv1.2", "TLS 1.2 or newer")
 	o.Flag(&t.tls13, 0, "tlsv1.3", "TLS 1.3 or newer")
 	o.Value(&t.protocols, 0, "proto", "=LIST", "allow only these schemes, as in '=https'")
+	o.Value(&t.redirectProtocols, 0, "proto-redir", "=LIST", "the same, for redirects only")
 	o.Value(&t.unixSocket, 0, "unix-socket", "PATH", "connect to a unix socket")
 	o.Value(&t.resolve, 0, "resolve", "HOST:PORT:ADDR", "use this address for a host")
 	o.Value(&t.proxy, 'x', "proxy", "URL", "use this proxy")
@@ -108,7 +117,17 @@ curl -s -o /dev/null -w '%{http_code}\n' https://example.org/`)
 	o.Flag(&t.ipv4, '4', "ipv4", "only IPv4")
 	o.Flag(&t.ipv6, '6', "ipv6", "only IPv6")
 	o.Value(&t.urls, 0, "url", "URL", "URL to fetch")
+	o.Flag(&ignored, 'g', "globoff", "take [] and {} in URLs literally (always the case)")
+	o.Flag(&ignored, 'q', "disable", "read no .curlrc (always the case)")
+	o.Flag(&t.showsVersion, 'V', "", "print the version and the protocols")
+	o.ShortHelp()
 	operands, err := o.Parse()
+	if t.showsVersion && err == nil {
+		err = c.PrintVersion()
+	}
+	if t.showsVersion || slices.Equal(c.Args, []string{"--version"}) {
+		c.Out.WriteString("Protocols: http https\nFeatures: HTTP2 IPv6 SSL UnixSockets libz zstd\n")
+	}
 	t.location = t.location || t.trusted
 	return append(operands, t.urls...), err
 }

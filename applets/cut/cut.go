@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/corebox-os/corebox/applets/internal/stream"
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
@@ -74,22 +75,57 @@ func Main(c *cli.Call) error {
 			if err != nil || len(text) == 0 {
 				return err
 			}
-			opts.cut(c, bytes.TrimSuffix(text, []byte{opts.end}))
+			opts.cut(c, &progress{}, bytes.TrimSuffix(text, []byte{opts.end}))
 			return c.Out.WriteByte(opts.end)
 		})
 	}
-	return c.EachLine(files, opts.end, func(line []byte) error {
-		line = bytes.TrimSuffix(line, []byte{opts.end})
-		if opts.fields && !bytes.Contains(line, []byte(opts.delimiter)) {
-			if opts.onlyCut {
-				return nil
+	var at progress
+	return c.EachInput(files, func(_ string, r io.Reader) error {
+		return stream.Pieces(c.Live(r), opts.end, func(piece []byte, isLast bool) error {
+			isShown := opts.feed(c, &at, bytes.TrimSuffix(piece, []byte{opts.end}), isLast)
+			if isLast {
+				at = progress{}
 			}
-			c.Out.Write(line)
-		} else {
-			opts.cut(c, line)
-		}
-		return c.Out.WriteByte(opts.end)
+			if isLast && isShown {
+				return c.Out.WriteByte(opts.end)
+			}
+			return nil
+		})
 	})
+}
+
+// progress is how far a line has been cut.
+type progress struct {
+	position, next int // next is the first span that does not end before position
+	printed        bool
+	held           []byte // of a first field, until it is known whether a delimiter follows
+}
+
+// feed takes the next piece of a line, and reports whether the line is printed.
+func (o *options) feed(c *cli.Call, at *progress, piece []byte, isLast bool) bool {
+	if !o.fields || at.position > 0 {
+		o.cut(c, at, piece)
+		return true
+	}
+	if bytes.Contains(piece, []byte(o.delimiter)) {
+		o.cut(c, at, joined(at.held, piece))
+		return true
+	}
+	wantsFirst := (o.list[0].from == 1) != o.complement
+	switch {
+	case !o.onlyCut && (isLast || wantsFirst):
+		c.Out.Write(joined(at.held, piece))
+	case !o.onlyCut || wantsFirst:
+		at.held = append(at.held, piece...)
+	}
+	return !o.onlyCut
+}
+
+func joined(held, piece []byte) []byte {
+	if held == nil {
+		return piece
+	}
+	return append(held, piece...)
 }
 
 // parse reads a LIST into spans that are sorted and do not touch.
@@ -128,8 +164,14 @@ func parse(text string) ([]span, error) {
 }
 
 // cut prints the parts of a line that the list names.
-func (o *options) cut(c *cli.Call, line []byte) {
-	position, next, printed := 0, 0, false
+func (o *options) cut(c *cli.Call, at *progress, line []byte) {
+	position, next, printed := at.position, at.next, at.printed
+	defer func() { at.position, at.next, at.printed = position, next, printed }()
+	resumed := 0 // the field that the piece before has begun
+	if o.fields && position > 0 {
+		resumed = position
+		position--
+	}
 	for rest, more := line, true; more; {
 		var part []byte
 		switch {
@@ -152,7 +194,7 @@ func (o *options) cut(c *cli.Call, line []byte) {
 			continue
 		}
 		starts := o.fields || in && position == o.list[next].from || !in && next > 0 && position == o.list[next-1].to+1
-		if printed && starts {
+		if printed && starts && position != resumed {
 			fmt.Fprint(c.Out, o.between)
 		}
 		c.Out.Write(part)

@@ -40,6 +40,7 @@ func Main(c *cli.Call) error {
 		format, err = size.ParseFormat(text)
 		return err
 	}, 'B', "block-size", "SIZE", "print blocks of SIZE")
+	o.Func(func(string) error { unix.Sync(); return nil }, 0, "sync", "", "flush cached writes first")
 	o.Flag(&inodes, 'i', "inodes", "print inodes, not space")
 	o.Flag(&types, 'T', "print-type", "print the type of each file system")
 	o.Flag(&posix, 'P', "portability", "use the POSIX output format")

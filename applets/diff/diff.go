@@ -119,7 +119,10 @@ func (r *run) read(name string) (file, bool) {
 // files compares two files; with title, their names stand above the differences.
 func (r *run) files(from, to string, title bool) {
 	a, okA := r.read(from)
-	b, okB := r.read(to)
+	b, okB := a, okA
+	if to != from { // standard input can be read only once
+		b, okB = r.read(to)
+	}
 	if !okA || !okB {
 		return
 	}

@@ -68,6 +68,8 @@ func help(c *cli.Call) error {
 		{"-print, -print0, -ls", "print; -printf FORMAT: %p path, %f name, %s size, %TY time, ..."},
 		{"-exec COMMAND {} ;", "run a command for each file; {} +: for many at once; -execdir: in the file's directory"},
 		{"-ok COMMAND {} ;", "like -exec, but prompt first"},
+		{"-follow", "follow symlinks, as -L does"},
+		{"-true, -false, -not", "always; never; the same as !"},
 		{"-delete, -prune, -quit", "delete; do not descend into the directory; stop"},
 	} {
 		o.Explain(part.name, part.text)

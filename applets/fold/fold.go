@@ -3,8 +3,10 @@ package fold
 
 import (
 	"bytes"
+	"io"
 	"unicode/utf8"
 
+	"github.com/corebox-os/corebox/applets/internal/stream"
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
@@ -23,21 +25,27 @@ func Main(c *cli.Call) error {
 	if width < 1 {
 		return cli.Usagef("invalid width %d", width)
 	}
-	return c.EachLine(files, '\n', func(line []byte) error {
-		for {
-			n := fitting(line, width, inBytes)
-			if n == len(line) {
-				_, err := c.Out.Write(line)
-				return err
-			}
-			if i := bytes.LastIndexAny(line[:n], " \t"); atBlanks && i >= 0 {
+	var line []byte // what is not printed yet
+	wrap := func(piece []byte, isLast bool) error {
+		line = append(line, piece...)
+		rest := line
+		for n := fitting(rest, width, inBytes); n < len(rest); n = fitting(rest, width, inBytes) {
+			if i := bytes.LastIndexAny(rest[:n], " \t"); atBlanks && i >= 0 {
 				n = i + 1
 			}
-			c.Out.Write(line[:n])
+			c.Out.Write(rest[:n])
 			c.Out.WriteByte('\n')
-			line = line[n:]
+			rest = rest[n:]
 		}
-	})
+		if !isLast {
+			line = append(line[:0], rest...)
+			return nil
+		}
+		_, err := c.Out.Write(rest)
+		line = line[:0]
+		return err
+	}
+	return c.EachInput(files, func(_ string, r io.Reader) error { return stream.Pieces(c.Live(r), '\n', wrap) })
 }
 
 // fitting is how much of the line fits into so many columns, at least one character.

@@ -28,6 +28,7 @@ type run struct {
 	call    *cli.Call
 	search  grep.Search
 	label   string
+	output  fs.FileInfo // if matches go to a regular file
 	matched bool
 	trouble bool
 	parents []fs.FileInfo // the directories being searched, outermost first
@@ -57,6 +58,10 @@ func Main(c *cli.Call) error {
 		r.names = 1
 	}
 	r.settle(len(files))
+	printsMatches := !r.quiet && !r.list && !r.without && !r.count && r.search.Max != 1
+	if info, err := os.Stdout.Stat(); err == nil && info.Mode().IsRegular() && printsMatches {
+		r.output = info
+	}
 	if len(r.patterns) > 0 {
 		if r.search.Pattern, err = posixre.CompileAny(r.patterns, r.flags); err != nil {
 			return cli.ExitWith(exitTrouble, err)
@@ -172,6 +177,10 @@ func matches(globs []string, name string) bool {
 }
 
 func (r *run) read(name string, in io.Reader) {
+	if r.isOutput(in) {
+		r.fail(fmt.Errorf("cannot search %s: it is also the output", name))
+		return
+	}
 	shown := ""
 	if r.names > 0 {
 		shown = name
@@ -196,4 +205,14 @@ func (r *run) read(name string, in io.Reader) {
 		r.call.Out.Flush()
 		fmt.Fprintf(r.call.Err, "%s: %s: binary file matches\n", r.call.Name, name)
 	}
+}
+
+// isOutput finds `grep -r x . >found`, which would fill the disk.
+func (r *run) isOutput(in io.Reader) bool {
+	file, ok := in.(*os.File)
+	if !ok || r.output == nil {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && os.SameFile(info, r.output)
 }

@@ -39,7 +39,7 @@ func (r *run) declare(c *cli.Call) *cli.Options {
 	set(syntax(posixre.Extended), 'E', "extended-regexp", "patterns are extended regular expressions")
 	set(syntax(posixre.Fixed), 'F', "fixed-strings", "patterns are fixed strings")
 	set(syntax(0), 'G', "basic-regexp", "patterns are basic regular expressions")
-	set(syntax(posixre.Perl), 'P', "perl-regexp", "patterns are Perl regular expressions, without lookaround")
+	set(syntax(posixre.Perl), 'P', "perl-regexp", "patterns are Perl regular expressions, without back-references")
 	o.Func(func(text string) error { r.add(text); return nil }, 'e', "regexp", "PATTERN", "search for this pattern; repeatable")
 	o.Func(func(name string) error { return r.addFile(c, name) }, 'f', "file", "FILE", "read patterns from FILE, one per line")
 	set(func() { r.flags |= posixre.FoldCase }, 'i', "ignore-case", "ignore case")

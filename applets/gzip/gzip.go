@@ -120,6 +120,9 @@ func (t *tool) run() error {
 	if len(files) == 0 {
 		files = []string{"-"}
 	}
+	if t.output != "" && len(files) > 1 {
+		return cli.Usagef("cannot write several files to one with -o; use -c")
+	}
 	if t.list {
 		return t.sizes(files)
 	}
@@ -147,8 +150,15 @@ func (t *tool) skip(format string, args ...any) error {
 }
 
 func (t *tool) file(name string) error {
+	if name == "-" && t.output != "" && !t.print && !t.test {
+		_, _, err := t.write(t.call.In, nil, "standard input", t.output)
+		return err
+	}
 	if name == "-" {
 		return t.stream(t.call.In, "standard input")
+	}
+	if why := t.protects(name); why != "" {
+		return t.skip("cannot process %s: %s", name, why)
 	}
 	in, err := os.Open(name)
 	if err != nil {
@@ -181,29 +191,12 @@ func (t *tool) replace(in *os.File, info os.FileInfo, name, target string) error
 		}
 		return nil
 	}
-	flags := os.O_CREATE | os.O_WRONLY | os.O_EXCL
-	if t.force {
-		if err := os.Remove(target); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return cli.Cannot("replace", target, err)
-		}
-	}
-	out, err := os.OpenFile(target, flags, 0o600)
+	packed, plain, err := t.write(in, info, name, target)
 	if errors.Is(err, os.ErrExist) {
 		return t.skip("cannot write %s: it already exists; -f overwrites it", target)
 	}
 	if err != nil {
-		return cli.Cannot("create", target, err)
-	}
-	defer out.Close()
-	packed, plain, err := t.copy(out, in, name)
-	if err == nil {
-		err = like(out, info)
-	}
-	if err == nil {
-		err = out.Close()
-	}
-	if err != nil {
-		return errors.Join(cli.Cannot(t.verb(), name, err), os.Remove(target))
+		return err
 	}
 	if t.verbose {
 		fmt.Fprintf(t.call.Err, "%s:\t%5.1f%% -- replaced with %s\n", name, saved(packed, plain), target)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/corebox-os/corebox/applets/internal/stream"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/size"
 )
@@ -75,9 +76,12 @@ func Main(c *cli.Call) error {
 			offset, err = file.Seek(0, io.SeekCurrent)
 			seekable = err == nil
 		}
-		err := c.Lines(r, end, func(line []byte) error {
-			c.Out.Write(line)
-			offset += int64(len(line))
+		err := stream.Pieces(c.Live(r), end, func(piece []byte, isLast bool) error {
+			c.Out.Write(piece)
+			offset += int64(len(piece))
+			if !isLast {
+				return nil
+			}
 			if left--; left == 0 {
 				return errEnough
 			}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/applets/internal/replace"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/filemode"
 	"github.com/corebox-os/corebox/pkg/owner"
@@ -18,6 +19,7 @@ import (
 type files struct {
 	mode, user, group, target                          string
 	directories, parents, noTarget, keepTimes, verbose bool
+	backup                                             replace.Backup
 }
 
 func (f *files) declare(o *cli.Options) {
@@ -30,6 +32,7 @@ func (f *files) declare(o *cli.Options) {
 	o.Flag(&f.noTarget, 'T', "no-target-directory", "treat DEST as a file")
 	o.Flag(&f.keepTimes, 'p', "preserve-timestamps", "keep the times of the source")
 	o.Flag(&f.verbose, 'v', "verbose", "print each copy")
+	f.backup.Declare(o)
 	o.Flag(new(bool), 'c', "", "copy (always the case)")
 }
 
@@ -58,11 +61,17 @@ func (f files) run(c *cli.Call, operands []string) error {
 	if !into && len(operands) != 1 || len(operands) == 0 {
 		return errors.New("cannot copy: expected SOURCE DEST, or SOURCE... DIRECTORY")
 	}
+	made := replace.Made{}
 	for _, from := range operands {
 		to := destination
 		if into {
 			to = filepath.Join(to, filepath.Base(from))
 		}
+		if err := made.Check(from, to); err != nil {
+			c.Warn(err)
+			continue
+		}
+		made[to] = true
 		if err := f.copy(from, to, finish); err != nil {
 			c.Warn(cli.Cannot("copy", from+" to "+to, err))
 		} else if f.verbose {
@@ -132,5 +141,5 @@ func (f files) copy(from, to string, finish func(string) error) error {
 	if err = errors.Join(err, finish(self), w.Close()); err != nil {
 		return err
 	}
-	return os.Rename(w.Name(), to)
+	return f.backup.Around(from, to, func() error { return os.Rename(w.Name(), to) })
 }

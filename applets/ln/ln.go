@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/corebox-os/corebox/applets/internal/replace"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/realpath"
 )
@@ -51,8 +52,13 @@ func Main(c *cli.Call) error {
 	if l.relative && !l.symbolic {
 		return cli.Usagef("-r needs -s: hard links cannot be relative")
 	}
+	made := replace.Made{}
 	for _, target := range targets {
 		path := dest.For(target)
+		if err := made.Check(target, path); err != nil && !l.symbolic {
+			c.Warn(err)
+			continue
+		}
 		if logical && !l.symbolic {
 			if target, err = realpath.Resolve(target, realpath.ExistAll); err != nil {
 				c.Warn(cli.Cannot("find", target, err))
@@ -61,7 +67,9 @@ func Main(c *cli.Call) error {
 		}
 		if err := l.link(target, path); err != nil {
 			c.Warn(err)
+			continue
 		}
+		made[path] = true
 	}
 	return nil
 }

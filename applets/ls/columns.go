@@ -3,6 +3,7 @@ package ls
 import (
 	"fmt"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
@@ -90,6 +91,14 @@ func (l *lister) printColumns(texts []string, lengths []int) {
 func (l *lister) shown(name string) string {
 	if l.quote {
 		return quote.Needed(name)
+	}
+	if l.hideControl {
+		return strings.Map(func(r rune) rune {
+			if r == unicode.ReplacementChar || !unicode.IsGraphic(r) {
+				return '?'
+			}
+			return r
+		}, name)
 	}
 	return name
 }

@@ -37,7 +37,8 @@ type lister struct {
 	order            order
 	reverse, dirsTop bool
 
-	printed bool // something stands above: a blank line goes between
+	printed     bool // something stands above: a blank line goes between
+	hideControl bool
 }
 
 type layout int

@@ -51,6 +51,8 @@ func (l *lister) parse() ([]string, error) {
 	o.Func(do(func() { l.marks = "/" }), 'p', "", "", "mark directories /")
 	o.Flag(&l.quote, 0, "quote", "quote names for the shell (default on a terminal)")
 	o.Func(do(func() { l.quote = false }), 'N', "literal", "", "do not quote names")
+	o.Flag(&l.hideControl, 'q', "hide-control-chars", "print ? for each character that cannot be printed")
+	o.Func(l.setFormat, 0, "format", "WORD", "single-column, long, vertical or across")
 	o.Func(l.setColor, 0, "color", "[WHEN]", "colour names by type: always, never or auto (default; on a terminal)")
 	paths, err := o.Parse()
 
@@ -64,6 +66,21 @@ func (l *lister) parse() ([]string, error) {
 		l.order = byTime
 	}
 	return paths, err
+}
+
+func (l *lister) setFormat(word string) error {
+	l.long = word == "long" || word == "verbose"
+	switch word {
+	case "single-column", "long", "verbose":
+		l.layout = oneColumn
+	case "vertical":
+		l.layout = down
+	case "across", "horizontal":
+		l.layout = across
+	default:
+		return fmt.Errorf("expected single-column, long, vertical or across")
+	}
+	return nil
 }
 
 func (l *lister) setColor(when string) error {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/applets/internal/replace"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/filecopy"
 	"github.com/corebox-os/corebox/pkg/realpath"
@@ -21,11 +22,13 @@ type mover struct {
 	existing        byte // the last of -f, -i and -n; 0 asks before what is write-protected
 	update, verbose bool
 	terminal        bool
+	backup          replace.Backup
+	made            replace.Made
 }
 
 // Main moves and renames files.
 func Main(c *cli.Call) error {
-	m := mover{call: c}
+	m := mover{call: c, made: replace.Made{}}
 	var dest cli.Destination
 	o := c.Options("FILE... DESTINATION", "mv draft.txt final.txt\nmv -n *.log /var/log/old/")
 	last := func(letter byte) func(string) error {
@@ -36,6 +39,7 @@ func Main(c *cli.Call) error {
 	o.Func(last('n'), 'n', "no-clobber", "", "do not overwrite existing files")
 	o.Flag(&m.update, 'u', "update", "move only if the source is newer or the destination is missing")
 	o.Flag(&m.verbose, 'v', "verbose", "print each file moved")
+	m.backup.Declare(o)
 	o.Destination(&dest)
 	operands, err := o.Parse()
 	if err != nil {
@@ -70,10 +74,18 @@ func (m mover) move(from, to string) error {
 			return fmt.Errorf("cannot overwrite non-directory %s with directory %s", to, from)
 		case m.existing == 'n', m.update && !source.ModTime().After(target.ModTime()):
 			return nil
+		case m.made[to] && !m.backup.IsOn():
+			return m.made.Check(from, to)
 		case !m.mayReplace(to, target):
 			return nil
 		}
 	}
+	err = m.backup.Around(from, to, func() error { return m.rename(from, to) })
+	m.made[to] = m.made[to] || err == nil
+	return err
+}
+
+func (m mover) rename(from, to string) (err error) {
 	flags := uint(0)
 	if m.existing == 'n' {
 		flags = unix.RENAME_NOREPLACE // somebody may make the file just now

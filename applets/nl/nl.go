@@ -31,6 +31,9 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
+	if width < 1 || width > 1_000_000 {
+		return cli.Usagef("invalid width %d: expected 1 to 1000000", width)
+	}
 	wanted, err := chooser(style)
 	if err != nil {
 		return err

@@ -3,8 +3,10 @@ package paste
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -64,40 +66,51 @@ func list(text string) []string {
 	return between
 }
 
-func join(c *cli.Call, r *bufio.Reader, between []string) error {
-	for i := 0; ; i++ {
-		line, err := r.ReadString('\n')
-		if err != nil && err != io.EOF {
+// copyLine prints a line without its end, however long it is.
+func copyLine(c *cli.Call, r *bufio.Reader) error {
+	for {
+		piece, err := r.ReadSlice('\n')
+		if _, err := c.Out.Write(bytes.TrimSuffix(piece, []byte{'\n'})); err != nil {
 			return err
 		}
-		if line != "" && i > 0 {
-			c.Out.WriteString(between[(i-1)%len(between)])
-		}
-		c.Out.WriteString(strings.TrimSuffix(line, "\n"))
 		if err == io.EOF {
-			return c.Out.WriteByte('\n')
+			return nil
+		}
+		if err != bufio.ErrBufferFull {
+			return err
 		}
 	}
 }
 
+// hasMore is also true after an error, which the next read reports.
+func hasMore(r *bufio.Reader) bool {
+	_, err := r.Peek(1)
+	return err != io.EOF
+}
+
+func join(c *cli.Call, r *bufio.Reader, between []string) error {
+	for i := 0; hasMore(r); i++ {
+		if i > 0 {
+			c.Out.WriteString(between[(i-1)%len(between)])
+		}
+		if err := copyLine(c, r); err != nil {
+			return err
+		}
+	}
+	return c.Out.WriteByte('\n')
+}
+
 func columns(c *cli.Call, files []string, in []*bufio.Reader, between []string) error {
-	for {
-		var row strings.Builder
-		found := false
+	for slices.ContainsFunc(in, hasMore) {
 		for i, r := range in {
-			line, err := r.ReadString('\n')
-			if err != nil && err != io.EOF {
+			if i > 0 {
+				c.Out.WriteString(between[(i-1)%len(between)])
+			}
+			if err := copyLine(c, r); err != nil {
 				return cli.Cannot("read", files[i], err)
 			}
-			found = found || line != ""
-			if i > 0 {
-				row.WriteString(between[(i-1)%len(between)])
-			}
-			row.WriteString(strings.TrimSuffix(line, "\n"))
 		}
-		if !found {
-			return nil
-		}
-		c.Out.WriteString(row.String() + "\n")
+		c.Out.WriteByte('\n')
 	}
+	return nil
 }

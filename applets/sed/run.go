@@ -19,6 +19,7 @@ type run struct {
 	call    *cli.Call
 	machine *sed.Machine
 	backup  string
+	follows bool // symlinks, when editing in place
 	missed  bool // a file could not be read
 }
 
@@ -106,6 +107,9 @@ func (r *run) open(name string) *os.File {
 
 // replace edits a file in place. The new content takes its name when it is complete.
 func (r *run) replace(name string) (code int, quit bool, err error) {
+	if target, err := filepath.EvalSymlinks(name); r.follows && err == nil {
+		name = target
+	}
 	f := r.open(name)
 	if f == nil {
 		return 0, false, nil
@@ -143,6 +147,9 @@ func keep(name, suffix string) error {
 	}
 	if !strings.Contains(old, "/") {
 		old = dir + old
+	}
+	if filepath.Clean(old) == filepath.Clean(name) {
+		return nil
 	}
 	if err := os.Remove(old); err != nil && !os.IsNotExist(err) {
 		return cli.Cannot("replace", old, err)

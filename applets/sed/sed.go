@@ -20,7 +20,7 @@ const (
 // Main edits text as a script says.
 func Main(c *cli.Call) error {
 	var parts []string
-	var inPlace, separate, zero bool
+	var inPlace, separate, zero, follows bool
 	var backup string
 	options := sed.Options{End: '\n', Width: 70}
 	o := c.Options("[SCRIPT] [FILE...]", "sed 's/old/new/g' notes.txt\nsed -i -e '/^#/d' /etc/hosts\nsed -n '/begin/,/end/p' log")
@@ -34,6 +34,8 @@ func Main(c *cli.Call) error {
 	o.Flag(&options.Extended, 'r', "", "the same as -E")
 	o.Flag(&options.Quiet, 'n', "quiet", "print only what the script prints")
 	o.Func(func(suffix string) error { inPlace, backup = true, suffix; return nil }, 'i', "in-place", "[SUFFIX]", "edit files in place; with SUFFIX, keep backups")
+	o.Flag(&follows, 0, "follow-symlinks", "with -i: edit the target of a symlink instead of replacing the link")
+	o.Flag(&options.Quiet, 0, "silent", "the same as -n")
 	o.Flag(&separate, 's', "separate", "treat files separately instead of as one stream")
 	o.Flag(&zero, 'z', "null-data", "lines end in NUL")
 	o.Value(&options.Width, 'l', "line-length", "N", "line wrap length for the l command")
@@ -60,7 +62,7 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return cli.ExitWith(exitTrouble, err)
 	}
-	r := run{call: c, machine: machine, backup: backup}
+	r := run{call: c, machine: machine, backup: backup, follows: follows}
 	code, err := r.files(files, inPlace, separate)
 	if closeErr := machine.Close(); err == nil {
 		err = closeErr

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/printf"
 )
 
 // Main prints numbers.
@@ -136,7 +137,7 @@ func check(format string) error {
 	rest := strings.ReplaceAll(format, "%%", "")
 	_, conversion, found := strings.Cut(rest, "%")
 	verb := strings.TrimLeft(conversion, "-+ 0#.123456789")
-	if !found || strings.Contains(verb, "%") || verb == "" || strings.IndexByte("eEfFgG", verb[0]) < 0 {
+	if !found || !printf.ValidSpec(strings.TrimSuffix(conversion, verb)) || strings.Contains(verb, "%") || verb == "" || strings.IndexByte("eEfFgG", verb[0]) < 0 {
 		return cli.Usagef("invalid format %q: expected one %%e, %%f or %%g", format)
 	}
 	return nil

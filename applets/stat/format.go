@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/printf"
 )
 
 type (
@@ -35,6 +36,9 @@ func expand(format string, value func(string) any) (string, error) {
 		flags, end := strings.ReplaceAll(rest[:letter], "'", ""), letter+1
 		if strings.IndexByte("HL", rest[letter]) >= 0 && end < len(rest) {
 			end++
+		}
+		if !printf.ValidSpec(flags) {
+			return "", cli.Usagef("invalid directive %%%s", rest[:end])
 		}
 		directive := rest[letter:end]
 		written := write(flags, value(directive))

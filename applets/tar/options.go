@@ -15,21 +15,23 @@ import (
 	"github.com/corebox-os/corebox/pkg/date"
 	"github.com/corebox-os/corebox/pkg/filemode"
 	"github.com/corebox-os/corebox/pkg/owner"
+	"github.com/corebox-os/corebox/pkg/sed"
 )
 
 type options struct {
-	create, extract, list                           bool
-	file, dir, compressor                           string
-	format                                          archive.Format
-	auto, keepOld, toStdout, touch, numeric, xattrs bool
-	follow, oneDevice, flat, wildcards, anchored    bool
-	diff, keepNewer, showStripped                   bool
-	sameModes, sameOwner                            bool
-	verbose, strip                                  int
-	exclude                                         []string
-	uname, gname                                    string
-	uid, gid                                        int
-	modified                                        time.Time
+	create, extract, list                             bool
+	file, dir, compressor                             string
+	format                                            archive.Format
+	auto, keepOld, toStdout, touch, numeric, xattrs   bool
+	follow, oneDevice, flat, wildcards, anchored      bool
+	transforms                                        []*sed.Machine
+	overwrite, skipOld, diff, keepNewer, showStripped bool
+	sameModes, sameOwner                              bool
+	verbose, strip                                    int
+	exclude                                           []string
+	uname, gname                                      string
+	uid, gid                                          int
+	modified                                          time.Time
 }
 
 func (t *tool) parse(c *cli.Call) error {
@@ -78,7 +80,10 @@ tar tvf backup.tar.gz`)
 	o.Value(&t.strip, 0, "strip", "N", "like --strip-components")
 	o.Flag(&t.showStripped, 0, "show-transformed-names", "list names as --strip-components leaves them")
 	o.Flag(&t.keepNewer, 0, "keep-newer-files", "do not replace files that are at least as new")
-	o.Func(off(&t.keepOld), 0, "overwrite", "", "replace existing files (default)")
+	o.Func(func(string) error { t.overwrite, t.keepOld = true, false; return nil }, 0, "overwrite", "", "write into existing files instead of replacing them")
+	o.Flag(&t.skipOld, 0, "skip-old-files", "like -k, but an existing file is no error")
+	o.Func(t.addTransform, 0, "transform", "EXPRESSION", "change names and link targets with s/OLD/NEW/, as sed does")
+	o.Func(t.addTransform, 0, "xform", "EXPRESSION", "like --transform")
 	o.Flag(&t.toStdout, 'O', "to-stdout", "extract to standard output")
 	o.Flag(&t.keepOld, 'k', "keep-old-files", "do not overwrite existing files")
 	o.Flag(&t.touch, 'm', "touch", "do not restore modification times")

@@ -87,6 +87,7 @@ func (t *tool) packAll(w *tar.Writer, own *os.File) error {
 }
 
 func (t *tool) edit(h *tar.Header) {
+	t.transform(h)
 	if t.uid >= 0 {
 		h.Uid, h.Uname = t.uid, t.uname
 	}

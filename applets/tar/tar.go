@@ -106,7 +106,7 @@ func (t *tool) unpack() error {
 
 	into := &archive.Extractor{
 		Owner: t.sameOwner, Numeric: t.numeric, Modes: t.sameModes, Umask: umask(),
-		NoTimes: t.touch, Xattrs: t.xattrs, KeepOld: t.keepOld,
+		NoTimes: t.touch, Xattrs: t.xattrs, KeepOld: t.keepOld || t.skipOld, Overwrite: t.overwrite,
 	}
 	if t.extract && !t.toStdout {
 		if err := into.Open(t.dir); err != nil {
@@ -166,6 +166,9 @@ func (t *tool) members(r *tar.Reader, into *archive.Extractor) error {
 		if h.Typeflag == tar.TypeLink {
 			h.Linkname = strip(h.Linkname, t.strip)
 		}
+		if t.transform(h); h.Name == "" {
+			continue
+		}
 		if t.list {
 			t.print(h, t.verbose)
 			continue
@@ -188,7 +191,7 @@ func (t *tool) members(r *tar.Reader, into *archive.Extractor) error {
 			}
 			continue
 		}
-		if err := into.Add(h, r); err != nil {
+		if err := into.Add(h, r); err != nil && (!t.skipOld || !errors.Is(err, os.ErrExist)) {
 			t.warn(cli.Cannot("extract", name, err))
 		}
 	}

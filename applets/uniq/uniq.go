@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
@@ -34,6 +36,11 @@ func Main(c *cli.Call) error {
 	}
 	out := c.Out
 	if len(files) == 2 && files[1] != "-" {
+		if files[0] != "-" { // before the output is emptied
+			if err := unix.Access(files[0], unix.R_OK); err != nil {
+				return cli.Cannot("open", files[0], err)
+			}
+		}
 		f, err := os.Create(files[1])
 		if err != nil {
 			return cli.Cannot("create", files[1], err)

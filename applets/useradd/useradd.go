@@ -23,6 +23,7 @@ func Main(c *cli.Call) error {
 	o := c.Options("NAME", "useradd -m -G sudo,docker ops")
 	o.Func(text(&user.Gecos), 'c', "comment", "TEXT", "full name")
 	o.Func(text(&user.HomeDir), 'd', "home-dir", "DIR", "home directory (default: /var/home/NAME)")
+	o.Func(text(&user.HomeDir), 0, "home", "DIR", "like --home-dir")
 	o.Func(text(&user.PrimaryGroup), 'g', "gid", "GROUP", "primary group")
 	o.Value(&groups, 'G', "groups", "GROUP,...", "supplementary groups")
 	o.Func(set(user.NoCreateHome, false), 'm', "create-home", "", "create the home directory")

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/terminal"
 )
 
 // counts are in the order in which they are printed.
@@ -120,8 +121,8 @@ func count(r io.Reader, all bool) (n counts, err error) {
 				width = 0
 			case char == '\t':
 				width += 8 - width%8
-			case unicode.IsPrint(char):
-				width++
+			case unicode.IsGraphic(char):
+				width += terminal.Width(char)
 			}
 			n.longest = max(n.longest, width)
 			if unicode.IsSpace(char) {

@@ -48,6 +48,9 @@ func (t *tool) newClient() error {
 			return impatientConn{conn, seconds(t.timeout)}, nil
 		},
 	}
+	if t.needsTLS13 {
+		transport.TLSClientConfig.MinVersion = tls.VersionTLS13
+	}
 	if !t.noProxy {
 		transport.Proxy = http.ProxyFromEnvironment
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,7 +38,7 @@ type tool struct {
 	header                                                       http.Header
 	body                                                         []byte
 	quiet, resume, noClobber, spider, showResponse               bool
-	insecure, retryRefused, noProxy                              bool
+	insecure, needsTLS13, retryRefused, noProxy                  bool
 	tries, redirects                                             int
 	timeout, waitRetry                                           float64 // seconds
 
@@ -90,7 +91,21 @@ func (t *tool) parse() ([]string, error) {
 	o.Flag(new(bool), 0, "https-only", "as in GNU Wget, no effect without recursion")
 	o.Func(on(func() { t.network = "tcp4" }), '4', "inet4-only", "", "use only IPv4")
 	o.Func(on(func() { t.network = "tcp6" }), '6', "inet6-only", "", "use only IPv6")
+	o.Value(&t.method, 0, "method", "METHOD", "request method")
+	o.Func(func(name string) error {
+		t.needsTLS13 = strings.EqualFold(name, "TLSv1_3")
+		if !slices.Contains([]string{"auto", "tlsv1", "tlsv1_1", "tlsv1_2", "tlsv1_3"}, strings.ToLower(name)) {
+			return errors.New("expected auto, TLSv1_2 or TLSv1_3")
+		}
+		return nil
+	}, 0, "secure-protocol", "VERSION", "the oldest TLS to use: TLSv1_2 (default) or TLSv1_3")
+	var showsVersion bool
+	o.Flag(&showsVersion, 'V', "", "print the version")
+	o.ShortHelp()
 	urls, err := o.Parse()
+	if showsVersion && err == nil {
+		return nil, t.call.PrintVersion()
+	}
 	if err == nil && len(urls) == 0 {
 		err = errors.New("cannot download without a URL; see 'wget --help'")
 	} else if err == nil && (t.tries < 0 || t.timeout < 0 || t.waitRetry < 0 || t.redirects < 0) {

@@ -29,6 +29,8 @@ type Extractor struct {
 	NoTimes bool // leave the time of extraction
 	Xattrs  bool
 	KeepOld bool // a file that is there is an error (os.ErrExist); otherwise it is replaced
+	// Overwrite writes into a regular file that is there, so that its other names and bind mounts of it change too.
+	Overwrite bool
 	// Inside takes the folder for the root of the file system, so that an absolute symlink in
 	// the archive leads to a place below it.
 	Inside bool
@@ -159,6 +161,17 @@ func (e *Extractor) Add(h *tar.Header, content io.Reader) error {
 		return err
 	}
 	base := path.Base(name)
+	var old unix.Stat_t
+	if h.Typeflag == tar.TypeLink {
+		// GNU tar stores a file that is named twice as a link to itself.
+		if target, _ := Clean(h.Linkname); target == name {
+			return unix.Fstatat(dir.fd(), base, &old, unix.AT_SYMLINK_NOFOLLOW)
+		}
+	}
+	isFile := h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse
+	if e.Overwrite && isFile && unix.Fstatat(dir.fd(), base, &old, unix.AT_SYMLINK_NOFOLLOW) == nil && old.Mode&unix.S_IFMT == unix.S_IFREG {
+		return e.file(dir, base, h, content, unix.O_TRUNC)
+	}
 	if done, err := e.clear(dir, base, h.Typeflag == tar.TypeDir); done || err != nil {
 		if done {
 			e.folders = append(e.folders, *h)
@@ -170,7 +183,7 @@ func (e *Extractor) Add(h *tar.Header, content io.Reader) error {
 		e.folders = append(e.folders, *h)
 		return unix.Mkdirat(dir.fd(), base, 0o700)
 	case tar.TypeReg, tar.TypeGNUSparse, '\x00', '7':
-		return e.file(dir, base, h, content)
+		return e.file(dir, base, h, content, unix.O_CREAT|unix.O_EXCL)
 	case tar.TypeLink:
 		return e.link(dir, base, h.Linkname)
 	case tar.TypeSymlink:
@@ -214,8 +227,8 @@ func (e *Extractor) clear(dir *folder, base string, wantDir bool) (done bool, er
 	return false, unix.Unlinkat(dir.fd(), base, 0)
 }
 
-func (e *Extractor) file(dir *folder, base string, h *tar.Header, content io.Reader) error {
-	fd, err := unix.Openat(dir.fd(), base, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
+func (e *Extractor) file(dir *folder, base string, h *tar.Header, content io.Reader, flags int) error {
+	fd, err := unix.Openat(dir.fd(), base, flags|unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
 	if err != nil {
 		return err
 	}

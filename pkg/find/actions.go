@@ -21,7 +21,7 @@ func (p *parser) printer(text func(*tree.File) string) primary {
 }
 
 func (p *parser) deletes() (test, error) {
-	p.acts, p.contentsFirst = true, true
+	p.acts, p.contentsFirst, p.hasDelete = true, true, true
 	return func(f *tree.File) bool {
 		if f.Name == "." {
 			return true // it cannot be removed; what was in it has gone
@@ -126,4 +126,9 @@ func (p *parser) run(argv []string, dir string) error {
 		p.Warn(fmt.Errorf("cannot run %s: %w", argv[0], errors.Unwrap(err)))
 	}
 	return err
+}
+
+func (p *parser) prunes() (test, error) {
+	p.hasPrune = true
+	return func(*tree.File) bool { p.pruned = true; return true }, nil
 }

@@ -71,6 +71,10 @@ func (e *Expression) Run(roots []string) error {
 }
 
 func (e *Expression) visit(f *tree.File) error {
+	if e.Links == tree.Logical && f.Kind() == unix.S_IFLNK && unix.Faccessat(f.Dir, f.Name, unix.F_OK, 0) == unix.ELOOP {
+		e.Warn(fmt.Errorf("cannot access %s: %w", f.Path, unix.ELOOP))
+		return fs.SkipDir
+	}
 	deepest := e.maxDepth >= 0 && f.Depth >= e.maxDepth
 	if e.contentsFirst && !deepest {
 		return nil

@@ -15,6 +15,8 @@ type parser struct {
 	all  map[string]primary
 
 	dialect string // of -regex
+
+	hasDelete, hasPrune, hasDepth bool
 }
 
 // A primary reads its arguments, if it takes any, and returns the test.
@@ -35,6 +37,9 @@ func Parse(args []string, links tree.Links, host Host) (*Expression, error) {
 	}
 	if len(p.rest) > 0 {
 		return nil, fmt.Errorf("unexpected %s", p.rest[0])
+	}
+	if p.hasDelete && p.hasPrune && !p.hasDepth {
+		return nil, errors.New("-delete turns on -depth, with which -prune protects nothing; use ! -path instead, or add -depth to go ahead")
 	}
 	return e, nil
 }

@@ -9,11 +9,12 @@ import (
 // primaries is everything that begins with a dash, but for -newerXY.
 func (p *parser) primaries() map[string]primary {
 	follow := option(func() { p.Links = tree.Logical })
+	depth := option(func() { p.contentsFirst, p.hasDepth = true, true })
 	oneDevice := option(func() { p.oneDevice = true })
 	return map[string]primary{
 		// the whole search
-		"-depth":     option(func() { p.contentsFirst = true }),
-		"-d":         option(func() { p.contentsFirst = true }),
+		"-depth":     depth,
+		"-d":         depth,
 		"-follow":    follow,
 		"-maxdepth":  p.depth(&p.maxDepth),
 		"-mindepth":  p.depth(&p.minDepth),
@@ -70,7 +71,7 @@ func (p *parser) primaries() map[string]primary {
 		// actions
 		"-true":    func() (test, error) { return always, nil },
 		"-false":   func() (test, error) { return func(*tree.File) bool { return false }, nil },
-		"-prune":   func() (test, error) { return func(*tree.File) bool { p.pruned = true; return true }, nil },
+		"-prune":   p.prunes,
 		"-quit":    func() (test, error) { return func(*tree.File) bool { p.done = true; return false }, nil },
 		"-print":   p.printer(func(f *tree.File) string { return f.Path + "\n" }),
 		"-print0":  p.printer(func(f *tree.File) string { return f.Path + "\x00" }),

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/filemode"
+	"github.com/corebox-os/corebox/pkg/printf"
 	"github.com/corebox-os/corebox/pkg/strftime"
 	"github.com/corebox-os/corebox/pkg/tree"
 )
@@ -74,6 +75,9 @@ func (p *parser) piece(format string) (piece, int, error) {
 		return nil, 0, fmt.Errorf("%q ends within a directive", format)
 	}
 	flags, letter := format[1:end], format[end]
+	if !printf.ValidSpec(flags) {
+		return nil, 0, fmt.Errorf("invalid directive %q", format[:end+1])
+	}
 	if letter == '%' {
 		return literal("%"), end + 1, nil
 	}

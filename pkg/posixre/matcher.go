@@ -16,7 +16,10 @@ type matcher struct {
 	seen map[string]struct{}
 	key  []byte
 
-	caps  []int
+	mustEnd bool // at end, for a lookbehind
+	end     int
+
+	caps  []int // and last, where the match starts after any \K
 	best  []int
 	stack []step
 }
@@ -47,11 +50,12 @@ func (m *matcher) width(pos int) int {
 
 func (m *matcher) at(start int) {
 	m.best = nil
-	m.caps = make([]int, 2*(m.re.groups+1))
+	m.caps = make([]int, 2*(m.re.groups+1)+1)
 	for i := range m.caps {
 		m.caps[i] = -1
 	}
-	m.caps[0] = start
+	kept := len(m.caps) - 1
+	m.caps[kept] = start
 	m.stack = append(m.stack[:0], step{pc: uint32(m.re.exact.Start), pos: start})
 	for len(m.stack) > 0 {
 		next := m.stack[len(m.stack)-1]
@@ -62,10 +66,10 @@ func (m *matcher) at(start int) {
 		}
 		end := m.run(next.pc, next.pos)
 		if end >= 0 && (m.best == nil || end > m.best[1]) {
-			m.best = append([]int(nil), m.caps...)
-			m.best[1] = end
+			m.best = append([]int(nil), m.caps[:kept]...)
+			m.best[0], m.best[1] = m.caps[kept], end
 		}
-		if end == len(m.text) {
+		if end == len(m.text) || end >= 0 && m.re.perl {
 			return // no other can be longer
 		}
 	}
@@ -78,6 +82,9 @@ func (m *matcher) run(pc uint32, pos int) int {
 		inst := &m.re.exact.Inst[pc]
 		switch inst.Op {
 		case syntax.InstMatch:
+			if m.mustEnd && pos != m.end {
+				return -1
+			}
 			return pos
 		case syntax.InstFail:
 			return -1
@@ -122,6 +129,11 @@ func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
 	switch mark {
 	case markEnd:
 		return 0, true
+	case markKeep:
+		kept := len(m.caps) - 1
+		m.stack = append(m.stack, step{slot: kept, pos: m.caps[kept]})
+		m.caps[kept] = pos
+		return 0, true
 	case markWordFrom:
 		return 0, !syntax.IsWordChar(before) && syntax.IsWordChar(after)
 	case markWordTo:
@@ -130,6 +142,9 @@ func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
 		return 0, !syntax.IsWordChar(before)
 	case markNoWordAfter:
 		return 0, !syntax.IsWordChar(after)
+	}
+	if mark >= markAround {
+		return 0, m.re.arounds[mark-markAround].holds(m.text, pos)
 	}
 	number := int(mark - markRef)
 	from, to := m.caps[2*number], m.caps[2*number+1]

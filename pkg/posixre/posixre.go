@@ -25,7 +25,7 @@ type Flags uint
 const (
 	Extended  Flags = 1 << iota // an extended expression: + ? | ( ) { } need no backslash
 	Fixed                       // no character is special
-	Perl                        // the syntax of package regexp, and the first match, not the longest
+	Perl                        // the syntax of package regexp with \K and lookaround, and the first match, not the longest
 	FoldCase                    // upper and lower case match each other
 	Multiline                   // ^ and $ also match at newlines, which . and [^x] do not match
 	Word                        // a match must not touch further word characters
@@ -38,6 +38,8 @@ type Regexp struct {
 	exact   *syntax.Prog   // with the markers of translate.go
 	groups  int
 	refs    []int // the groups that are referred back to
+	arounds []lookaround
+	perl    bool
 	fold    bool
 	literal []byte
 	plain   bool  // the literal is all there is
@@ -81,7 +83,7 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 			return nil, fmt.Errorf("invalid pattern '%s': %w", pattern, err)
 		}
 	}
-	re := &Regexp{refs: t.refs, fold: flags&FoldCase != 0}
+	re := &Regexp{refs: t.refs, arounds: t.arounds, perl: flags&Perl != 0, fold: flags&FoldCase != 0}
 	options := "(?s)"
 	if t.multiline {
 		options = "(?m)"

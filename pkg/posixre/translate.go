@@ -19,7 +19,10 @@ const (
 	markWordTo   // \>
 	markNoWordBefore
 	markNoWordAfter
-	markRef // and the number of the group
+	markKeep // \K
+	markRef  // and the number of the group
+
+	markAround = markEnd + 0x800 // and the number of the lookaround
 )
 
 // loosen gives a pattern that Go understands and that matches wherever marked does.
@@ -31,7 +34,7 @@ func loosen(marked []byte) string {
 			b.WriteRune(r)
 		case r == markWordFrom, r == markWordTo:
 			b.WriteString(`\b`)
-		case r >= markRef:
+		case r >= markRef && r < markAround:
 			b.WriteString(`(?s:.*)`)
 		}
 	}
@@ -44,6 +47,7 @@ type translator struct {
 	out       []byte
 	groups    int
 	refs      []int
+	arounds   []lookaround
 	marked    bool
 
 	src    string // what is left of the pattern
@@ -70,12 +74,9 @@ func (t *translator) pattern(src string, flags Flags) error {
 	if flags&Fixed != 0 {
 		t.out = append(t.out, regexp.QuoteMeta(src)...)
 	} else if flags&Perl != 0 {
-		for _, around := range []string{"(?=", "(?!", "(?<=", "(?<!"} {
-			if strings.Contains(src, around) {
-				return fmt.Errorf("lookaround (%s) is not supported", around)
-			}
+		if err := t.perl(flags); err != nil {
+			return err
 		}
-		t.out = append(t.out, src...)
 	} else if err := t.branches(); err != nil {
 		return err
 	}

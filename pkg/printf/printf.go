@@ -99,6 +99,9 @@ func (p *Printer) conversion(format string) (length int, stop bool, err error) {
 	if i == len(format) {
 		return 0, false, fmt.Errorf("incomplete conversion %s", format)
 	}
+	if !ValidSpec(spec[1:]) {
+		return 0, false, fmt.Errorf("the width or precision of %s is too large", format[:i+1])
+	}
 	verb := format[i]
 	if strings.IndexByte("sqcb(", verb) >= 0 { // text is never padded with zeros
 		spec = withoutFlags(spec, "0")
