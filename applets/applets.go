@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/applets/live"
 	"github.com/corebox-os/corebox/applets/oci"
 	"github.com/corebox-os/corebox/applets/vm"
+	"github.com/corebox-os/corebox/pkg/application"
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
@@ -22,7 +23,12 @@ import (
 // early and next may import. Those listed here start after every package is initialised; a new
 // applet belongs in package base.
 func late() cli.Table {
-	withCompose := func(c *cli.Call) error { return box.Run(c, compose.Command) }
+	withCompose := func(c *cli.Call) error {
+		if application.IsCall(c.Args) {
+			return box.Run(c, application.Command)
+		}
+		return box.Run(c, compose.Command)
+	}
 	all := slices.Concat(oci.Table, base.Table, clients.Table(withCompose), cli.Table{
 		{Name: "boxd", Group: "containers", Summary: "Run the container engine (Docker Engine API and CRI)", Main: boxd.Main},
 		{Name: "corebox", Group: "node", Summary: "List, install and run the applets of this binary", Main: func(c *cli.Call) error { return corebox.Main(c, Table()) }},

@@ -28,8 +28,11 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	for _, a := range applets {
 		g.applets = append(g.applets, a.Name)
 	}
-	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(onePath), Usage: "the config: Butane, Ignition or cloud-config in `FILE`, or - for standard input (default: as before)"}
-	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(onePath), Usage: "read Butane's local files from `DIR` (default: the config's directory)"}
+	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(allValues), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files (default: as before)"}
+	envFile := &ucli.GenericFlag{Name: "env-file", Value: new(allValues), Usage: "read Compose's variables from `FILE`; may be repeated (default: .env)"}
+	profile := &ucli.GenericFlag{Name: "profile", Value: new(allValues), Usage: "enable the Compose services of a `PROFILE`; may be repeated"}
+	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(allValues), Usage: "let a Compose `SERVICE` start on another node than the one with its data; may be repeated"}
+	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(onePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
 	selector := &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
 	parallel := &ucli.IntFlag{Name: "parallel", Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
 	timeout := &ucli.DurationFlag{Name: "timeout", Usage: "a node must be healthy within `DURATION`", DefaultText: "as before, or 5m"}
@@ -42,10 +45,10 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	return []*ucli.Command{{
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",
 		Subcommands: []*ucli.Command{
-			verb("set", "Store a group's config and roll it out", "sudo nodectl group set web -f web.bu --selector role=web --parallel 2",
-				g.change(g.fromFile), file, files, selector, parallel, timeout, settle, noWait),
+			verb("set", "Store a group's config and roll it out", "sudo nodectl group set shop -f compose.yaml\nsudo nodectl group set web -f web.bu --selector role=web --parallel 2",
+				g.change(g.fromFile), file, files, envFile, profile, empty, selector, parallel, timeout, settle, noWait),
 			verb("diff", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
-				g.plan, file, files, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
+				g.plan, file, files, envFile, profile, empty, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
 			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{output, credentialsFlag()}, Action: g.list},
 			verb("status", "Show a group's rollout, node by node", "nodectl group status web --wait",
 				g.status, output, &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"}),
@@ -53,7 +56,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.document, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
 			verb("history", "List a group's revisions", "sudo nodectl group history web", g.history, output),
 			verb("rollback", "Roll out an earlier revision again", "sudo nodectl group rollback web --to 3",
-				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, parallel, timeout, settle, noWait),
+				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, parallel, timeout, settle, noWait),
 			verb("delete", "Remove a group's config from its nodes", "sudo nodectl group delete web",
 				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
 		},
@@ -80,19 +83,17 @@ func (g groupVerbs) fromFile(ctx *ucli.Context, c *group.Catalog) (group.Draft, 
 	if ctx.String("file") == "" {
 		return g.keepConfig(ctx, c)
 	}
-	d, err := provision.ReadDocument(ctx.String("file"), ctx.String("files-dir"))
-	if err != nil {
-		return group.Draft{}, cli.Cannot("read", ctx.String("file"), err)
-	}
-	text, err := group.Bundle(ctx.Args().First(), d, g.applets, g.Err)
-	return c.Draft(ctx.Args().First(), text), err
+	return c.Read(ctx.Context, ctx.Args().First(), group.Source{
+		Files: valuesOf(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: valuesOf(ctx, "env-file"), Profiles: valuesOf(ctx, "profile"), Log: g.Err,
+	})
 }
 
 // keepConfig drafts a revision that changes only options.
 func (g groupVerbs) keepConfig(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 	name := ctx.Args().First()
 	r := c.InEffect(name)
-	if r.Digest == "" || ctx.IsSet("file") || ctx.IsSet("files-dir") || !slices.ContainsFunc([]string{"selector", "parallel", "timeout", "settle"}, ctx.IsSet) {
+	needsFile := slices.ContainsFunc([]string{"file", "files-dir", "env-file", "profile"}, ctx.IsSet)
+	if r.Digest == "" || needsFile || !slices.ContainsFunc([]string{"selector", "parallel", "timeout", "settle", "empty-volumes"}, ctx.IsSet) {
 		return group.Draft{}, cli.Usagef("missing config: give -f FILE, or -f - for standard input")
 	}
 	if ctx.Command.Name == "set" {
@@ -112,6 +113,11 @@ func rollBack(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 // draft opens the catalog, and applies the options to what from returns.
 func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafter) (*group.Catalog, group.Draft, error) {
 	c, err := group.Open(ctx.Context, store, g.applets)
+	if err != nil {
+		return nil, group.Draft{}, err
+	}
+	c.EmptyVolumes = valuesOf(ctx, "empty-volumes")
+	c.Access, err = local.FindRoot().FindAccess(ctx.String("credentials"))
 	if err != nil {
 		return nil, group.Draft{}, err
 	}

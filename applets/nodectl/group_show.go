@@ -209,7 +209,7 @@ func (g groupVerbs) document(ctx *ucli.Context, store *clientv3.Client, name str
 	if r.Digest == "" {
 		return fmt.Errorf("group %s has no such config; choose a --revision from 'nodectl group history %s'", name, name)
 	}
-	text, err := c.Document(ctx.Context, name, r)
+	text, err := c.Written(ctx.Context, name, r)
 	if err == nil {
 		_, err = g.Out.Write(text)
 	}
@@ -217,7 +217,7 @@ func (g groupVerbs) document(ctx *ucli.Context, store *clientv3.Client, name str
 }
 
 func (g groupVerbs) plan(ctx *ucli.Context, store *clientv3.Client, _ string) error {
-	if err := exclusive(ctx, "to", "file", "files-dir", "selector"); err != nil {
+	if err := exclusive(ctx, "to", "file", "files-dir", "env-file", "profile", "selector"); err != nil {
 		return err
 	}
 	from := g.fromFile
@@ -234,11 +234,15 @@ func (g groupVerbs) plan(ctx *ucli.Context, store *clientv3.Client, _ string) er
 	}
 	if ctx.String("output") == "json" {
 		return json.NewEncoder(g.Out).Encode(struct {
-			Nodes   map[string][]string `json:"nodes"`
-			Changes []map[string]string `json:"changes"`
-			Gained  []map[string]string `json:"gained"`
-			Lost    []map[string]string `json:"lost"`
-		}{map[string][]string{"join": p.Join, "change": p.Change, "leave": p.Leave}, changeRows(p.Changes), changeRows(p.Gained), changeRows(p.Lost)})
+			Nodes    map[string][]string `json:"nodes"`
+			Changes  []map[string]string `json:"changes"`
+			Gained   []map[string]string `json:"gained"`
+			Lost     []map[string]string `json:"lost"`
+			Services []group.ServicePlan `json:"services,omitempty"`
+		}{map[string][]string{"join": p.Join, "change": p.Change, "leave": p.Leave}, changeRows(p.Changes), changeRows(p.Gained), changeRows(p.Lost), p.Services})
+	}
+	if len(p.Services) > 0 {
+		return g.printServices(ctx, p)
 	}
 	if len(p.Join)+len(p.Change)+len(p.Leave) == 0 {
 		return g.printChanges(ctx, p.Changes, true)
@@ -265,4 +269,20 @@ func changeRows(changes []change.Change) []map[string]string {
 		rows = append(rows, map[string]string{"path": one.Path, "old": one.Old.String(), "new": one.New.String()})
 	}
 	return rows
+}
+
+// printServices prints what will run where. The files are those of a config that the project replaces.
+func (g groupVerbs) printServices(ctx *ucli.Context, p group.Plan) error {
+	rows := [][]string{{"SERVICE", "NODES", "IMAGE", "CHANGE"}}
+	for _, s := range p.Services {
+		nodes := strings.Join(s.Nodes, ",")
+		if s.Mode != "" {
+			nodes += " (" + s.Mode + ")"
+		}
+		rows = append(rows, []string{s.Name, nodes, s.Image, cmp.Or(strings.Join(s.Changes, ", "), "none")})
+	}
+	if err := printRows(g.Out, ctx, p.Services, rows); err != nil || len(p.Changes) == 0 {
+		return err
+	}
+	return g.printChanges(ctx, p.Changes, true)
 }

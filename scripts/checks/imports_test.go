@@ -22,7 +22,7 @@ type layer map[string][]string
 func layers() []layer {
 	return []layer{
 		{"test support": inPkg("internal/testing")},
-		{"applications": inPkg("internal/application"), "kubernetes": inPkg("internal/kubernetes"), "vm": inPkg("vm")},
+		{"applications": inPkg("application"), "kubernetes": inPkg("internal/kubernetes"), "vm": inPkg("vm")},
 		{"cluster": inPkg("cluster")},
 		{"node": inPkg("node internal/firewall")},
 		{"update": inPkg("update")},

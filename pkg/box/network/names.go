@@ -22,7 +22,11 @@ func (s *service) answer(id string, r *resolver, q *dns.Msg, protocol string) *d
 	s.mu.RLock()
 	who := cmp.Or(s.hosts[id], &host{Confined: true})
 	records, known := s.records(who, q.Question[0])
+	remote := s.groupService(who, q.Question[0].Name, known)
 	s.mu.RUnlock()
+	if answered := r.askNode(q, remote, protocol); answered != nil {
+		return answered
+	}
 	if known {
 		reply.Answer = records
 		reply.Truncate(replySize(q, protocol))

@@ -2,6 +2,9 @@ package agent
 
 import (
 	"context"
+	"sync"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -21,6 +24,14 @@ func runRollouts(ctx context.Context, env *Env) error {
 		return err
 	}
 	defer func() { _ = store.Close() }() // nothing uses it any more
+	var images sync.WaitGroup
+	defer images.Wait()
+	images.Go(func() { depot(env, store).KeepImages(ctx) })
 	group.Coordinate(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil
+}
+
+// depot gives nodes the services and images of Compose groups. The store has the role operator.
+func depot(env *Env, store *clientv3.Client) *group.Depot {
+	return &group.Depot{Root: env.Root, Store: store, Trust: env.trust, Log: env.Log}
 }

@@ -50,6 +50,8 @@ type Server struct {
 	Reach http.Handler
 	// Escrow, if set, serves the paths below /v1/escrow/, on the same terms.
 	Escrow http.Handler
+	// Groups, if set, serves the paths below /v1/groups/, on the same terms.
+	Groups http.Handler
 }
 
 // Serve runs until ctx ends.
@@ -65,6 +67,9 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	}
 	if s.Escrow != nil {
 		mux.Handle("POST /v1/escrow/", s.Escrow)
+	}
+	if s.Groups != nil {
+		mux.Handle("/v1/groups/", s.Groups)
 	}
 	server := &http.Server{
 		Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: 2 * decideTime, MaxHeaderBytes: 4 << 10, ErrorLog: log.New(io.Discard, "", 0),

@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const (
@@ -65,7 +66,18 @@ type cache struct {
 	rollouts map[string]rollout.Rollout
 	progress map[string]rollout.Progress
 	nodes    map[string]registry.Node
-	live     map[string]struct{}
+	live     map[string]abilities
+}
+
+// abilities is the part of a registry.Status that groups depend on.
+type abilities struct {
+	Compose int `json:"compose"`
+}
+
+// withFacts adds the labels that services are placed by.
+func withFacts(n registry.Node) registry.Node {
+	n.Labels = project.Facts(n.Labels, n.Name, n.MachineID, n.Replica)
+	return n
 }
 
 type version struct {
@@ -79,7 +91,7 @@ func load(ctx context.Context, store clientv3.KV, specs bool, options ...clientv
 	m := &cache{
 		prefixes: []string{layout.Rollouts, layout.Nodes, layout.Live}, versions: map[string]version{},
 		groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}, progress: map[string]rollout.Progress{},
-		nodes: map[string]registry.Node{}, live: map[string]struct{}{},
+		nodes: map[string]registry.Node{}, live: map[string]abilities{},
 	}
 	if specs {
 		m.prefixes = append(m.prefixes, specsPrefix)
@@ -112,6 +124,10 @@ func (m *cache) put(key string, value []byte, revision int64, deleted bool) {
 	decode(m.progress, progressPrefix, key, value)
 	decode(m.nodes, layout.Nodes, key, value)
 	decode(m.live, layout.Live, key, value)
+	name, isNode := strings.CutPrefix(key, layout.Nodes)
+	if n, exists := m.nodes[name]; isNode && exists {
+		m.nodes[name] = withFacts(n)
+	}
 }
 
 // decode treats a value that it cannot read as absent, so that one bad key stops nothing else.

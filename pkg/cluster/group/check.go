@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -59,7 +60,8 @@ func (c *Catalog) Check(ctx context.Context, d Draft) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.groups)) {
 		for _, other := range c.inUse(name) {
-			if name == d.Group || !d.Selector.Overlaps(other.Selector) {
+			isCompose := len(other.Services) > 0 || project.IsManifest(d.Text) // whose files are its own
+			if name == d.Group || isCompose || !d.Selector.Overlaps(other.Selector) {
 				continue
 			}
 			text, err := c.Document(ctx, name, other)
@@ -98,14 +100,23 @@ type Plan struct {
 	Join, Change, Leave []string        // nodes
 	Changes             []change.Change // on a node that has only the revision in effect
 	Gained, Lost        []change.Change // on a node that joins, and on one that leaves
+	Services            []ServicePlan   // of a Compose project
 }
 
 // Plan compares a draft with the revision in effect.
 func (c *Catalog) Plan(ctx context.Context, d Draft) (p Plan, err error) {
+	d, err = c.Place(ctx, d)
+	if err != nil {
+		return p, err
+	}
 	if err := c.Check(ctx, d); err != nil {
 		return p, err
 	}
 	old, err := c.Document(ctx, d.Group, c.rollouts[d.Group].Goal())
+	if err != nil {
+		return p, err
+	}
+	p.Services, err = c.planServices(ctx, d, old)
 	if err != nil {
 		return p, err
 	}
@@ -135,6 +146,12 @@ func (c *Catalog) Plan(ctx context.Context, d Draft) (p Plan, err error) {
 func (c *Catalog) changes(name string, from, to []byte) []change.Change {
 	var report document.Report // both were checked before
 	model := provision.NewModel(c.applets)
+	if project.IsManifest(from) {
+		from = nil
+	}
+	if project.IsManifest(to) {
+		to = nil
+	}
 	model.Put(name, provision.Document{Name: name, Text: from}, &report)
 	return model.Put(name, provision.Document{Name: name, Text: to}, &report)
 }

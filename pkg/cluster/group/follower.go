@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -167,7 +168,8 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 // fetch returns a document, or nil. It checks that an operator meant the document for
 // the labels that the node has now.
 func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, error) {
-	reply, err := commit(ctx, f.store, nil, clientv3.OpGet(specsPrefix+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(documentKey(name, digest)))
+	share := project.ParseShare(digest)
+	reply, err := commit(ctx, f.store, nil, clientv3.OpGet(specsPrefix+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(documentKey(name, share.Document)))
 	if err != nil {
 		return nil, err
 	}
@@ -179,10 +181,14 @@ func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, erro
 	}
 	var group rollout.Group
 	var node registry.Node
-	if json.Unmarshal(values[0], &group) != nil || Digest(values[2]) != digest {
+	if json.Unmarshal(values[0], &group) != nil || Digest(values[2]) != share.Document {
 		return nil, nil
 	}
-	if json.Unmarshal(values[1], &node) != nil || !slices.ContainsFunc(group.Revisions, func(r rollout.Revision) bool { return r.For(node.Labels) == digest }) {
+	selects := func(r rollout.Revision) bool {
+		goal := project.ParseShare(r.For(withFacts(node).Labels))
+		return share.LeadsTo(goal) || digest == goal.Document // the second is from release 0.3.0, and the trial refuses it
+	}
+	if json.Unmarshal(values[1], &node) != nil || !slices.ContainsFunc(group.Revisions, selects) {
 		// After a change of labels the coordinator cancels the turn.
 		return nil, fmt.Errorf("no revision of group %s selects this node", name)
 	}

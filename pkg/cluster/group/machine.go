@@ -89,13 +89,16 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 	var reply Reply
 	switch request.Verb {
 	case Try:
-		err = node.TryGroups(ctx, request.Trial)
+		err = try(ctx, node, request.Trial)
 	case Confirm:
 		err = node.ConfirmGroups(request.Trial.ID)
 	case Revert:
 		reply.Held, err = node.RevertGroups(request.Reason)
 		if request.Resume {
 			node.ResumeServices(ctx, request.Trial.ID, request.Trial.Timeout)
+		}
+		if request.Resume && err == nil {
+			pruneParts(node)
 		}
 	default:
 		return fmt.Errorf("unknown verb %q", request.Verb)

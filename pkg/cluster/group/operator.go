@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -28,9 +29,15 @@ func Digest(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) 
 
 // A Catalog is an operator's view of all groups at one moment.
 type Catalog struct {
+	// Access is how Set reaches the replicas with the images that Read has built.
+	Access local.Access
+	// EmptyVolumes are the Compose services that may start on another node than the one with their data.
+	EmptyVolumes []string
+
 	*cache
-	store   clientv3.KV
-	applets []string
+	store    clientv3.KV
+	applets  []string
+	projects map[string]*parts // by group
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.
@@ -41,7 +48,7 @@ func Open(ctx context.Context, store clientv3.KV, applets []string) (*Catalog, e
 		return nil, fmt.Errorf("cannot open the groups: %w", err)
 	}
 	m, err := load(ctx, store, true)
-	return &Catalog{m, store, applets}, err
+	return &Catalog{cache: m, store: store, applets: applets, projects: map[string]*parts{}}, err
 }
 
 // History returns a group's revisions and its rollout.
@@ -174,12 +181,19 @@ var ErrStale = errors.New("another operator has changed a group meanwhile; try a
 // Set checks a draft and stores it, which starts its rollout. If the draft changes nothing
 // and no failure awaits a retry, it returns the latest revision and false.
 func (c *Catalog) Set(ctx context.Context, d Draft, author string) (_ rollout.Revision, stored bool, err error) {
+	d, err = c.Place(ctx, d)
+	if err != nil {
+		return rollout.Revision{}, false, err
+	}
 	if err := c.Check(ctx, d); err != nil {
 		return rollout.Revision{}, false, err
 	}
 	group, r := c.groups[d.Group], c.rollouts[d.Group]
 	if last := group.Latest(); c.repeats(d, last) {
 		return last, false, nil
+	}
+	if err := c.storeParts(ctx, d); err != nil {
+		return rollout.Revision{}, false, err
 	}
 	d.Time, d.Author = time.Now().UTC().Truncate(time.Millisecond), author
 	all := append(slices.Clone(group.Revisions), d.Revision)
@@ -201,9 +215,10 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string) (_ rollout.Re
 	if err != nil {
 		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 	} else if !reply.Succeeded {
-		err = ErrStale
+		return d.Revision, false, ErrStale
 	}
-	return d.Revision, err == nil, err
+	_ = c.sweepParts(ctx, d.Group, kept, reply.Header.Revision) // the next revision tries again
+	return d.Revision, true, nil
 }
 
 func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
@@ -211,5 +226,5 @@ func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
 	failed := status.Halted() || slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
 	retries := failed && status.Target.Is(last)
 	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
-		d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
+		len(d.Services) == len(last.Services) && d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // The directories of the secrets that this node was given. Each has a file for each secret.
@@ -26,15 +28,21 @@ func (r Root) RemoveSecrets() error {
 // minRedacted keeps a value such as "yes" from being replaced everywhere, which would give it away.
 const minRedacted = 6
 
-// SecretRedactor returns what replaces this node's secrets in a text that a program may have
-// printed them into. It looks for each line of a value, because logs split values into lines,
+// SecretRedactor returns what replaces this node's secrets, and the variables of its Compose groups, in
+// a text that a program may have printed them into. It looks for each line of a value, because logs split values into lines,
 // and for what a program gets of a KEY=VALUE line.
 func (r Root) SecretRedactor() *strings.Replacer {
-	var lines []string
+	var lines, values []string
 	entries, _ := os.ReadDir(r.Path(SecretsDir)) // it is missing until a secret arrives
 	for _, entry := range entries {
 		value, _ := os.ReadFile(filepath.Join(r.Path(SecretsDir), entry.Name())) // it may just have been deleted
-		for line := range strings.Lines(string(value)) {
+		values = append(values, string(value))
+	}
+	for _, l := range project.Locals(string(r)) {
+		values = append(values, l.Hidden()...)
+	}
+	for _, value := range values {
+		for line := range strings.Lines(value) {
 			for _, part := range secretParts(line) {
 				if len(part) >= minRedacted {
 					lines = append(lines, spellings(part)...)

@@ -56,6 +56,8 @@ type Status struct {
 	// Secrets has the versions of secrets that the node was given: true if it is in use, false if
 	// the node failed to write it or to restart its users. It is nil on release 0.2.0.
 	Secrets map[string]bool `json:"secrets,omitzero"`
+	// Compose is the format of the Compose groups that the node can run. It is 0 on release 0.3.0.
+	Compose int `json:"compose,omitempty"`
 }
 
 // An Entry is a node with its status, which is nil while the node is down or cut off.

@@ -58,8 +58,15 @@ func (s State) advance(name string) (Rollout, bool) {
 	if !r.Target.Is(group.Latest()) {
 		return r.begin(group), true
 	}
+	if repaired, changed := r.withServices(group); changed {
+		return repaired, true
+	}
 	if r.Phase != Rolling && r.Phase != Reverting {
 		return r, false
+	}
+	if f, failed := s.stranded(name); failed && r.Phase == Rolling {
+		r.Phase, r.Failure = Reverting, &f
+		return r, true
 	}
 	status := s.Status(name)
 	for _, n := range s.Nodes {
@@ -70,7 +77,7 @@ func (s State) advance(name string) (Rollout, bool) {
 	}
 	// A document that no node has tried must not become what later failures are reverted to.
 	tried := r.Target.Digest == "" || r.Target.Digest == r.Stable.Digest ||
-		slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Progress != nil && n.Progress.Held[name] == r.Target.Digest })
+		slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Progress != nil && documentOf(n.Progress.Held[name]) == r.Target.Digest })
 	switch {
 	case status.Busy():
 		return r, false
@@ -112,7 +119,7 @@ func (n Node) failure(group string, r Rollout) (Failure, bool) {
 	}
 	f, failed := n.Progress.Failures[group]
 	f.Node = n.Name
-	return f, failed && f.Revision == r.Target.Number && f.Digest == r.Goal().For(n.Labels)
+	return f, failed && f.Revision == r.Target.Number && leadsTo(f.Digest, r.Goal().For(n.Labels))
 }
 
 // supervise ends a turn that takes too long, and cancels one that has lost its purpose.
@@ -123,7 +130,7 @@ func (s State) supervise(n Node) (Progress, bool) {
 	}
 	for group, move := range turn.Moves {
 		_, exists := s.Groups[group]
-		outdated := !exists || move.Digest != s.Rollouts[group].Goal().For(n.Labels)
+		outdated := !exists || !leadsTo(move.Digest, s.Rollouts[group].Goal().For(n.Labels))
 		if outdated && !turn.Cancelled {
 			turn.Cancelled, p.Turn = true, &turn
 			return p, true
@@ -144,11 +151,18 @@ func retryDelay(failures int) time.Duration {
 // one turn, and then changes one group at a time.
 func (s State) grant(p *Progress, n Node, groups []string, busy map[string]int) bool {
 	var outdated, behind []string
+	stages := map[string]string{}
 	for _, name := range groups {
 		r, held := s.Rollouts[name], p.Held[name]
 		f, failed := n.failure(name, r)
+		backsOff := failed && n.Age < retryDelay(f.Count)
+		if held == r.Goal().For(n.Labels) || backsOff {
+			continue
+		}
+		stage, due := s.stage(name, n)
+		stages[name] = stage
 		switch {
-		case held == r.Goal().For(n.Labels), failed && n.Age < retryDelay(f.Count):
+		case !due:
 		case held != "" && held != r.Stable.For(n.Labels):
 			outdated = append(outdated, name)
 		default:
@@ -167,10 +181,10 @@ func (s State) grant(p *Progress, n Node, groups []string, busy map[string]int) 
 	p.Turn = &Turn{Moves: map[string]Move{}, Restore: true}
 	for _, name := range chosen {
 		r := s.Rollouts[name]
-		p.Turn.Moves[name] = Move{r.Target.Number, r.Goal().For(n.Labels)}
+		p.Turn.Moves[name] = Move{r.Target.Number, stages[name]}
 		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.Limits().Timeout), max(p.Turn.Settle, r.Limits().Settle)
 		hasChange := p.Held[name] != "" || r.Phase == Reverting
-		p.Turn.Restore = p.Turn.Restore && r.Halted() && p.Held[name] == r.Target.For(n.Labels) && hasChange
+		p.Turn.Restore = p.Turn.Restore && r.Halted() && leadsTo(p.Held[name], r.Target.For(n.Labels)) && hasChange
 	}
 	return true
 }

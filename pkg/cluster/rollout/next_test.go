@@ -87,7 +87,7 @@ func (w *world) checkGrant(n *Node, turn Turn) {
 				w.t.Fatalf("%s gets a turn in %s after %s has failed", n.Name, group, other.Name)
 			}
 		}
-		if busy > r.Limits().Parallel || !n.Online || move.Digest != r.Goal().For(n.Labels) || move.Digest == n.Progress.Held[group] {
+		if busy > r.Limits().Parallel || !n.Online || !leadsTo(move.Digest, r.Goal().For(n.Labels)) || move.Digest == n.Progress.Held[group] {
 			w.t.Fatalf("%+v gets %+v as number %d in %+v", n, turn, busy, r)
 		}
 	}

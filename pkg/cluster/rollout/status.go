@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -63,7 +64,7 @@ func (s State) Status(name string) Status {
 		}
 		status.Members = append(status.Members, m)
 	}
-	status.Problem = status.problem()
+	status.Problem = cmp.Or(status.problem(), s.idleService(r.Goal()))
 	return status
 }
 
@@ -72,7 +73,7 @@ func (r Rollout) number(digest string) int {
 		return 0
 	}
 	for _, revision := range []Revision{r.Goal(), r.Stable, r.Target} {
-		if revision.Digest == digest {
+		if revision.Digest == documentOf(digest) {
 			return revision.Number
 		}
 	}

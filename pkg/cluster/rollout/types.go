@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Revision is one version of a group. The zero value puts nothing on any node.
@@ -24,14 +25,19 @@ type Revision struct {
 	Time     time.Time     `json:"time"`
 	Author   string        `json:"author"`
 	Note     string        `json:"note,omitempty"`
+	// Services are those of a Compose project, in the order of their dependencies.
+	Services []project.Placement `json:"services,omitempty"`
 }
 
-// For returns the digest of the document that a node should have, or "" for none.
+// For returns the digest of the document that a node should have, or "" for none. For a Compose
+// project it adds which services the node runs, and needs the labels that placement adds.
 func (r Revision) For(labels registry.Labels) string {
-	if r.Selector.Matches(labels) {
-		return r.Digest
+	share := r.share(labels)
+	runsNothing := len(r.Services) > 0 && share == 0
+	if !r.Selector.Matches(labels) || runsNothing {
+		return ""
 	}
-	return ""
+	return project.Share{Document: r.Digest, Services: share}.String()
 }
 
 // Is reports whether two values are the same revision, even if the group was erased in between.

@@ -24,12 +24,14 @@ type serviceGate struct {
 	Removes bool `json:"removes,omitempty"`
 	// Files are the IDs of the service files that the trial changes.
 	Files []string `json:"files,omitempty"`
+	// Projects says that the trial changes Compose services, whose containers are checked apart.
+	Projects bool `json:"projects,omitempty"`
 }
 
 // newServiceGate takes what systemd says about the units concerned and their dependents.
 func newServiceGate(changes []change.Change, known []unit) serviceGate {
 	started, stopped := plan.Units(changes)
-	g := serviceGate{Units: slices.Concat(started, stopped), Removes: len(stopped) > 0}
+	g := serviceGate{Units: slices.Concat(started, stopped), Removes: len(stopped) > 0, Projects: len(changedProjects(changes)) > 0}
 	statesUnknown := len(known) == 0 && len(g.Units) > 0
 	g.Interrupts = statesUnknown || slices.ContainsFunc(known, unit.mayRun)
 	for _, u := range known {
@@ -100,7 +102,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 // failed instead, the check of the units says so.
 func (g serviceGate) mayRemove(service noded.Result, now []noded.Result) bool {
 	switch {
-	case slices.Contains(g.Files, service.ID), g.becameStandby(now):
+	case slices.Contains(g.Files, service.ID), g.becameStandby(now), g.Projects && service.Container:
 		return true
 	case !g.Interrupts:
 		return false

@@ -40,6 +40,7 @@ type trialState struct {
 	Units    []string `json:"units,omitempty"`   // to watch
 	Running  []string `json:"running,omitempty"` // of the units concerned, those that ran before
 	Failure  string   `json:"failure,omitempty"`
+	Projects []string `json:"projects,omitempty"` // the groups whose Compose services change
 
 	Services serviceGate `json:"services,omitzero"`
 }
@@ -82,7 +83,10 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 	if err != nil {
 		return err
 	}
-	err = n.awaitHealth(ctx, state, t.Settle)
+	err = n.startProjects(ctx, state.Projects, t.Restore)
+	if err == nil {
+		err = n.awaitHealth(ctx, state, t.Settle)
+	}
 	if err == nil {
 		return nil
 	}
@@ -136,7 +140,7 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	if err != nil {
 		return state, err
 	}
-	state = trialState{ID: t.ID, Attempts: state.Attempts + 1, Units: started}
+	state = trialState{ID: t.ID, Attempts: state.Attempts + 1, Units: started, Projects: changedProjects(changes)}
 	for _, u := range before {
 		if u.state == "active" {
 			state.Running = append(state.Running, u.name)
@@ -199,6 +203,7 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	if err := n.activate(undone, false); err != nil {
 		n.logf("warning: %v", err)
 	}
+	n.restoreProjects(changedProjects(undone))
 	if len(state.Running) > 0 {
 		if err := n.Run(slices.Concat([]string{"systemctl", "--no-block", "start", "--"}, state.Running)...); err != nil {
 			n.logf("warning: %v", err)

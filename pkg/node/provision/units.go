@@ -107,6 +107,11 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 	if problem != nil {
 		return "", false, problem
 	}
+	containers, final, problem := n.checkProjects(ctx, state.Projects)
+	if problem != nil {
+		return "", final, problem
+	}
+	starts += containers
 	var dirs []string
 	for _, dir := range health.Dirs {
 		dirs = append(dirs, n.path(dir))

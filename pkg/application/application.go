@@ -1,0 +1,66 @@
+// Package application is the side of Compose groups that links Compose: it reads a project where
+// `nodectl group set` runs, and runs it on the nodes. It is a process of its own, so that nodectl and
+// noded do not initialise Compose. Package cluster/group stores and rolls out what it reads.
+package application
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/spf13/cobra"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/reader"
+	"github.com/corebox-os/corebox/pkg/application/internal/runner"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// IsCall reports whether box has the arguments that nodectl and the node's units call Command with.
+func IsCall(args []string) bool {
+	helper := project.HelperArgs()
+	return len(args) > len(helper) && slices.Equal(args[:len(helper)], helper)
+}
+
+// Command returns the hidden command of box that reads and runs the projects.
+func Command(docker command.Cli) *cobra.Command {
+	node := runner.Node{Root: string(local.FindRoot()), Docker: docker}
+	verbs := &cobra.Command{Use: "compose"}
+	add := func(name string, args cobra.PositionalArgs, run func(context.Context, []string) error) {
+		verbs.AddCommand(&cobra.Command{Use: name, Args: args, RunE: func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), args) }})
+	}
+	add("load", cobra.NoArgs, func(ctx context.Context, _ []string) error { return load(ctx, docker) })
+	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.Boot(ctx) })
+	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.Start(ctx, args[0], args[1]) })
+	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check} {
+		add(string(verb), cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
+			limit, err := time.ParseDuration(args[0])
+			if err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(ctx, limit)
+			defer cancel()
+			return json.NewEncoder(os.Stdout).Encode(node.Run(ctx, verb, args[1:]))
+		})
+	}
+	group := &cobra.Command{Use: "group", Hidden: true}
+	group.AddCommand(verbs)
+	return group
+}
+
+// load is the other side of project.Load.
+func load(ctx context.Context, docker command.Cli) error {
+	var request project.LoadRequest
+	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
+		return err
+	}
+	const spoolFD = 3
+	syscall.CloseOnExec(spoolFD)
+	response := json.NewEncoder(os.Stdout)
+	os.Stdout = os.Stderr // where a build prints its progress
+	return response.Encode(reader.Load(ctx, docker, request, os.NewFile(spoolFD, "spool")))
+}

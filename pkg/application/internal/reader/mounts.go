@@ -1,0 +1,163 @@
+package reader
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// onNode returns how a node's compose.yaml refers to a path below project.FilesDir.
+func onNode(name string) string { return "./" + project.FilesDir + "/" + name }
+
+// placeOf returns where a path of this host is below project.FilesDir.
+func (r *reader) placeOf(source, written string) (string, error) {
+	if rest, inHome := strings.CutPrefix(written, "~"); inHome {
+		return path.Join("home", path.Clean("/"+rest)), nil
+	}
+	relative, err := filepath.Rel(r.project.WorkingDir, source)
+	if err != nil {
+		return "", err
+	}
+	levels := 0
+	for relative == ".." || strings.HasPrefix(relative, "../") {
+		levels, relative = levels+1, strings.TrimPrefix(relative[2:], "/")
+	}
+	if levels > 0 {
+		return path.Join(fmt.Sprint("parent", levels), relative), nil
+	}
+	return path.Join("project", relative), nil
+}
+
+// isSystemPath reports whether a node's path is none that applications keep data in.
+func isSystemPath(source string) bool {
+	return source == "/" || slices.ContainsFunc([]string{"/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/lib/docker", "/var/log", "/var/run"}, func(dir string) bool {
+		return source == dir || strings.HasPrefix(source, dir+"/")
+	})
+}
+
+// takeMounts packs the sources of relative bind mounts, and notes where the service keeps data.
+func (d *draft) takeMounts() error {
+	written := d.written.Services[d.Name]
+	if err := d.takeVolumes(d.config.Volumes, written.Volumes); err != nil {
+		return err
+	}
+	for i, hook := range d.config.PreStart {
+		if err := d.takeVolumes(hook.Volumes, written.PreStart[i].Volumes); err != nil {
+			return err
+		}
+	}
+	for i, option := range d.config.SecurityOpt {
+		profile, found := strings.CutPrefix(strings.Replace(option, ":", "=", 1), "seccomp=")
+		if !found || filepath.IsAbs(profile) || profile == "unconfined" || profile == "builtin" {
+			continue
+		}
+		name := fmt.Sprintf("seccomp/%s.%d", d.Name, i)
+		if _, err := d.packFile(filepath.Join(d.project.WorkingDir, profile), name, 0o644); err != nil {
+			return err
+		}
+		d.config.SecurityOpt[i] = "seccomp=" + onNode(name)
+	}
+	return nil
+}
+
+func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
+	for i := range mounts {
+		m := &mounts[i]
+		source := m.Source
+		if at := slices.IndexFunc(written, func(w types.ServiceVolumeConfig) bool { return path.Clean(w.Target) == path.Clean(m.Target) }); at >= 0 {
+			source = written[at].Source
+		}
+		var err error
+		switch {
+		case m.Type == types.VolumeTypeVolume && m.Source == "":
+			d.keepsData("the volume at " + m.Target + " of " + d.Name)
+		case m.Type == types.VolumeTypeVolume:
+			err = d.takeVolume(m.Source)
+		case m.Type != types.VolumeTypeBind:
+		case !filepath.IsAbs(source):
+			err = d.takeRelative(m, source)
+		case !m.ReadOnly && !isSystemPath(path.Clean(m.Source)):
+			d.keepsData(path.Clean(m.Source))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *draft) keepsData(where string) {
+	if !slices.Contains(d.Data, where) {
+		d.Data = append(d.Data, where)
+	}
+}
+
+func (d *draft) takeVolume(key string) error {
+	volume := d.alone.Volumes[key]
+	device := d.written.Volumes[key].DriverOpts["device"]
+	isRelative := strings.HasPrefix(device, ".") || strings.HasPrefix(device, "~")
+	if isRelative && strings.Contains(volume.DriverOpts["o"], "bind") {
+		return fmt.Errorf("the volume %s is the directory %s of this host; use an absolute path of the node, or a bind mount", key, device)
+	}
+	if volume.DriverOpts["type"] != "tmpfs" {
+		d.keepsData("the volume " + volume.Name)
+	}
+	return nil
+}
+
+func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error {
+	name, err := d.placeOf(m.Source, written)
+	if err != nil {
+		return err
+	}
+	source := m.Source
+	m.Source = onNode(name)
+	info, err := os.Stat(source)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && m.Bind != nil && !bool(m.Bind.CreateHostPath):
+		return fmt.Errorf("cannot mount %s: it does not exist", written)
+	case errors.Is(err, fs.ErrNotExist): // the node makes an empty directory, as one host would
+		if m.ReadOnly || path.Ext(path.Base(name)) != "" {
+			d.warnf("service %s: %s does not exist, so it becomes an empty directory on the node", d.Name, written)
+		}
+		if !m.ReadOnly {
+			d.keepsData(cmp.Or(relativeName(name), written))
+		}
+		return nil
+	case err != nil:
+		return fmt.Errorf("cannot mount %s: %w", written, err)
+	case strings.HasPrefix(written, "~") && !isEmptyDir(source):
+		return fmt.Errorf("%s is in your home directory, which does not travel to the nodes; move it into the project, or use an absolute path of the node", written)
+	}
+	if err := d.pack(source, name, info); err != nil {
+		return fmt.Errorf("cannot send %s to the nodes: %w", written, err)
+	}
+	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
+	if !m.ReadOnly && (info.IsDir() || isEmptyFile) {
+		d.keepsData(cmp.Or(relativeName(name), written))
+	}
+	return nil
+}
+
+// relativeName returns one spelling for a path in the project directory, and "" for another.
+func relativeName(name string) string {
+	if rest, inProject := strings.CutPrefix(name, "project"); inProject {
+		return "." + rest
+	}
+	return ""
+}
+
+func isEmptyDir(name string) bool {
+	entries, err := os.ReadDir(name)
+	return err == nil && len(entries) == 0
+}

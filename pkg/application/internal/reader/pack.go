@@ -1,0 +1,117 @@
+package reader
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"unicode/utf8"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func tooLarge() error {
+	return fmt.Errorf("a service may have %d files with %d MiB in all; put them into the image, or mount a volume or an absolute path of the node",
+		project.MaxFiles, project.MaxFileBytes>>20)
+}
+
+// plainMode keeps what matters to a program, and drops what a umask or a checkout changes.
+func plainMode(mode fs.FileMode) fs.FileMode {
+	plain := mode.Type() | 0o644
+	if mode&0o100 != 0 {
+		plain |= 0o111
+	}
+	if mode&0o077 == 0 {
+		plain &^= 0o077
+	}
+	if mode.IsDir() && mode&0o002 != 0 {
+		plain |= 0o022
+	}
+	return plain
+}
+
+// pack adds a file, or a directory with all that is in it.
+func (d *draft) pack(source, name string, info fs.FileInfo) error {
+	mode := plainMode(info.Mode())
+	switch {
+	case !utf8.ValidString(name):
+		return fmt.Errorf("the name %q is not UTF-8", source)
+	case mode.IsRegular():
+		_, err := d.packFile(source, name, mode)
+		return err
+	case mode.Type() == fs.ModeSymlink:
+		target, err := os.Readlink(source)
+		if err != nil {
+			return err
+		}
+		return d.add(project.File{Path: name, Mode: fs.ModeSymlink, Data: []byte(target)})
+	case !mode.IsDir():
+		return fmt.Errorf("%s is neither a file nor a directory", source)
+	}
+	if err := d.add(project.File{Path: name, Mode: mode}); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(source)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if entry.Name() == ".git" {
+			continue
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return err
+		}
+		if err := d.pack(filepath.Join(source, entry.Name()), path.Join(name, entry.Name()), info); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *draft) packFile(source, name string, mode fs.FileMode) ([]byte, error) {
+	info, err := os.Stat(source)
+	switch {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is not a file", source)
+	case info.Size() > project.MaxFileBytes:
+		return nil, tooLarge()
+	}
+	data, err := os.ReadFile(source)
+	if err != nil {
+		return nil, err
+	}
+	if filepath.Ext(source) == ".env" {
+		d.hideValuesOf(data)
+	}
+	return data, d.add(project.File{Path: name, Mode: mode, Data: data})
+}
+
+// hideValuesOf takes an environment file that is mounted.
+func (d *draft) hideValuesOf(text []byte) {
+	values, _ := dotenv.UnmarshalBytesWithLookup(text, nil) // it need not be valid
+	for _, value := range values {
+		if value != "" {
+			d.Hidden = append(d.Hidden, value)
+		}
+	}
+}
+
+func (d *draft) add(f project.File) error {
+	if d.shipped[f.Path] {
+		return nil
+	}
+	d.shipped[f.Path] = true
+	d.size += len(f.Data)
+	d.Files = append(d.Files, f)
+	if d.size > project.MaxFileBytes || len(d.Files) > project.MaxFiles {
+		return tooLarge()
+	}
+	return nil
+}

@@ -1,0 +1,270 @@
+// Package reader turns Compose files into the services of a group, where `nodectl group set` runs.
+// A service then needs nothing from that host: its variables are resolved, its files are inside it,
+// and its images are pinned.
+package reader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/compose/v5/pkg/api"
+	"github.com/docker/compose/v5/pkg/compose"
+	"github.com/sirupsen/logrus"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// maxSource bounds one Compose file.
+const maxSource = 1 << 20
+
+// A reader has one project.
+type reader struct {
+	request project.LoadRequest
+	docker  command.Cli
+	compose api.Compose
+
+	project *types.Project
+	// written is the same project before its paths were resolved and its env_files were read.
+	written  *types.Project
+	settings projectSettings
+	warnings []string
+
+	mu     sync.Mutex
+	values map[string]bool // of the variables that the files use
+}
+
+// Load reads a project, pins its images, and writes those that no registry has to spool.
+func Load(ctx context.Context, docker command.Cli, request project.LoadRequest, spool io.Writer) project.Loaded {
+	r, err := newReader(docker, request)
+	if err != nil {
+		return project.Loaded{Failure: err.Error()}
+	}
+	loaded, err := r.load(ctx, spool)
+	for _, warning := range r.warnings {
+		if loaded.NeedsAuth == "" { // otherwise the next request prints them
+			_, _ = fmt.Fprintln(docker.Err(), "warning:", r.redact(warning))
+		}
+	}
+	if err != nil {
+		return project.Loaded{Failure: r.redact(err.Error())}
+	}
+	return loaded
+}
+
+func newReader(docker command.Cli, request project.LoadRequest) (*reader, error) {
+	service, err := compose.NewComposeService(docker, compose.WithOutputStream(docker.Err()))
+	return &reader{request: request, docker: docker, compose: service, values: map[string]bool{}}, err
+}
+
+func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, error) {
+	loaded, err := r.read(ctx)
+	if err != nil {
+		return loaded, err
+	}
+	if r.settings.RegistryAuth != "" && !r.request.AuthKnown {
+		return project.Loaded{NeedsAuth: r.settings.RegistryAuth}, nil
+	}
+	loaded.Offsets, err = r.pinImages(ctx, loaded.Services, spool)
+	return loaded, err
+}
+
+func (r *reader) warnf(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if warning := fmt.Sprintf(format, args...); !slices.Contains(r.warnings, warning) {
+		r.warnings = append(r.warnings, warning)
+	}
+}
+
+// redact keeps the longer values out of a message, which may end in the log of a CI job.
+func (r *reader) redact(message string) string {
+	const short = 8 // a port or a tag is what the message is about
+	return project.Redact(message, slices.DeleteFunc(slices.Collect(maps.Keys(r.values)), func(v string) bool { return len(v) < short }))
+}
+
+// read does all that needs neither a registry nor an engine.
+func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
+	loaded.Source, err = readSources(r.request.Files)
+	if err != nil {
+		return loaded, err
+	}
+	if err := r.parse(ctx); err != nil {
+		return loaded, fmt.Errorf("cannot read the Compose project: %w", err)
+	}
+	if err := r.checkProject(); err != nil {
+		return loaded, err
+	}
+	r.settings, err = readProjectSettings(r.project.Extensions)
+	if err != nil {
+		return loaded, err
+	}
+	loaded.Options, err = r.settings.options()
+	if err != nil {
+		return loaded, err
+	}
+	for _, name := range r.inOrder() {
+		s, placement, err := r.service(name)
+		if err != nil {
+			return loaded, fmt.Errorf("service %s: %w", name, err)
+		}
+		loaded.Services, loaded.Placements = append(loaded.Services, s), append(loaded.Placements, placement)
+	}
+	r.findNeighbours(loaded.Services)
+	return loaded, checkLocks(loaded.Services, loaded.Placements)
+}
+
+// readSources returns the files as one YAML stream, which Compose merges as it does the files.
+func readSources(files []string) ([]byte, error) {
+	var all []byte
+	for i, name := range files {
+		if info, err := os.Stat(name); err == nil && info.Size() > maxSource {
+			return nil, fmt.Errorf("cannot read %s: a Compose file may have %d KiB", name, maxSource>>10)
+		}
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the Compose project: %w", err)
+		}
+		if i > 0 {
+			all = fmt.Appendf(all, "\n--- # %s\n", filepath.Base(name))
+		}
+		all = append(all, text...)
+	}
+	return all, nil
+}
+
+// Levels implements logrus.Hook, through which compose-go's warnings arrive.
+func (r *reader) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLevel} }
+
+// Fire implements logrus.Hook.
+func (r *reader) Fire(entry *logrus.Entry) error {
+	r.warnf("%s", entry.Message)
+	return nil
+}
+
+func (r *reader) parse(ctx context.Context) (err error) {
+	log := logrus.StandardLogger()
+	output, hooks := log.Out, log.ReplaceHooks(logrus.LevelHooks{})
+	log.SetOutput(io.Discard)
+	log.AddHook(r)
+	defer log.SetOutput(output)
+	defer log.ReplaceHooks(hooks)
+
+	options := api.ProjectLoadOptions{
+		ProjectName: r.request.Group, ConfigPaths: r.request.Files, WorkingDir: r.request.Dir, EnvFiles: r.request.EnvFiles, Profiles: r.request.Profiles,
+		OnUnsupportedAttribute: r.warnUnsupported,
+		ProjectOptionsFns:      []cli.ProjectOptionsFn{substituteWith(r.substitute)},
+	}
+	r.project, err = r.compose.LoadProject(ctx, options)
+	if err != nil {
+		return err
+	}
+	r.project = r.project.WithoutUnresolvedOptionalDependencies()
+	options.ProjectOptionsFns = []cli.ProjectOptionsFn{substituteWith(substituteRelatively), cli.WithLoadOptions(func(o *loader.Options) {
+		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
+	})}
+	r.written, err = r.compose.LoadProject(ctx, options)
+	return err
+}
+
+func substituteWith(substitute func(string, template.Mapping) (string, error)) cli.ProjectOptionsFn {
+	return cli.WithLoadOptions(func(o *loader.Options) {
+		if o.Interpolate != nil { // it is nil while the loader only looks for the files
+			o.Interpolate.Substitute = substitute
+		}
+	})
+}
+
+// isPublic reports whether a variable says nothing about the application.
+func isPublic(variable string) bool {
+	return slices.Contains([]string{"PWD", "HOME", "COMPOSE_PROJECT_NAME"}, variable)
+}
+
+// substitute notes the values that it inserts.
+func (r *reader) substitute(text string, lookup template.Mapping) (string, error) {
+	return template.Substitute(text, func(variable string) (string, bool) {
+		value, found := lookup(variable)
+		if value != "" && !isPublic(variable) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.values[value] = true
+		}
+		return value, found
+	})
+}
+
+// substituteRelatively keeps a path that begins with $PWD or $HOME from looking like one of the node.
+func substituteRelatively(text string, lookup template.Mapping) (string, error) {
+	return template.Substitute(text, func(variable string) (string, bool) {
+		switch variable {
+		case "PWD":
+			return ".", true
+		case "HOME":
+			return "~", true
+		}
+		return lookup(variable)
+	})
+}
+
+func (r *reader) warnUnsupported(found []api.UnsupportedAttribute) {
+	for _, a := range found {
+		switch {
+		case a.Path == "deploy.placement": // see placement
+		case a.Service != "":
+			r.warnf("service %s: %s has no effect: %s", a.Service, a.Path, a.Reason)
+		default:
+			r.warnf("%s has no effect: %s", a.Path, a.Reason)
+		}
+	}
+}
+
+func (r *reader) checkProject() error {
+	switch {
+	case len(r.project.Jobs) > 0:
+		return errors.New("a group cannot run jobs; make a job a service that others wait for with service_completed_successfully, or use a systemd timer")
+	case len(r.project.Services) == 0 && len(r.project.DisabledServices) > 0:
+		return errors.New("all services of the project have profiles; choose one with --profile")
+	case len(r.project.Services) == 0:
+		return errors.New("the project has no services")
+	case len(r.project.Services) > project.MaxServices:
+		return fmt.Errorf("the project has %d services, and a group may have %d", len(r.project.Services), project.MaxServices)
+	}
+	for _, profile := range r.request.Profiles {
+		has := func(s types.ServiceConfig) bool { return slices.Contains(s.Profiles, profile) }
+		if profile != "*" && !slices.ContainsFunc(slices.Collect(maps.Values(r.project.Services)), has) {
+			return fmt.Errorf("no service has the profile %q", profile)
+		}
+	}
+	return r.project.CheckContainerNameUnicity()
+}
+
+// inOrder returns each service after those that it depends on. The loader has refused cycles.
+func (r *reader) inOrder() (names []string) {
+	seen := map[string]bool{}
+	var visit func(string)
+	visit = func(name string) {
+		if seen[name] {
+			return
+		}
+		seen[name] = true
+		for _, other := range slices.Sorted(maps.Keys(r.project.Services[name].DependsOn)) {
+			visit(other)
+		}
+		names = append(names, name)
+	}
+	for _, name := range r.project.ServiceNames() {
+		visit(name)
+	}
+	return names
+}

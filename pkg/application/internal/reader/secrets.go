@@ -1,0 +1,68 @@
+package reader
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+)
+
+func (d *draft) takeConfigs() error {
+	for _, key := range slices.Sorted(maps.Keys(d.alone.Configs)) {
+		config := d.alone.Configs[key]
+		switch {
+		case bool(config.External):
+			return fmt.Errorf("the config %s is external, and the cluster has no configs; give it a file or content, or make it a secret", key)
+		case config.Environment != "" && config.Content == "":
+			return fmt.Errorf("the config %s needs the variable %s, which is not set", key, config.Environment)
+		case config.Environment != "":
+			config.Environment = ""
+			d.Hidden = append(d.Hidden, config.Content)
+		case config.File != "":
+			name := path.Join("configs", key)
+			info, err := os.Stat(config.File)
+			if err == nil {
+				err = d.pack(config.File, name, info)
+			}
+			if err != nil {
+				return fmt.Errorf("cannot read the config %s: %w", key, err)
+			}
+			config.File = onNode(name)
+		}
+		d.alone.Configs[key] = config
+	}
+	return nil
+}
+
+func (d *draft) takeSecrets() error {
+	d.Secrets, d.Variables = map[string]string{}, map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(d.alone.Secrets)) {
+		secret := d.alone.Secrets[key]
+		switch {
+		case bool(secret.External) && !isSecretName(secret.Name):
+			return fmt.Errorf("%q is not the name of a secret of the cluster", secret.Name)
+		case bool(secret.External):
+			d.Secrets[key] = secret.Name
+			delete(d.alone.Secrets, key) // the node adds it
+			continue
+		case secret.Environment != "" && secret.Content == "":
+			return fmt.Errorf("the secret %s needs the variable %s, which is not set", key, secret.Environment)
+		case secret.Environment != "":
+			secret.Environment = "COREBOX_SECRET_" + key
+			d.Variables[secret.Environment] = secret.Content
+			d.Hidden = append(d.Hidden, secret.Content)
+		default:
+			name := path.Join("secrets", key)
+			value, err := d.packFile(secret.File, name, 0o444) // for any user of the container; on the node only root gets to it
+			if err != nil {
+				return fmt.Errorf("cannot read the secret %s: %w", key, err)
+			}
+			secret.File = onNode(name)
+			d.Hidden = append(d.Hidden, strings.ToValidUTF8(strings.TrimSpace(string(value)), "\n"))
+		}
+		d.alone.Secrets[key] = secret
+	}
+	return nil
+}

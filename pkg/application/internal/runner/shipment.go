@@ -1,0 +1,164 @@
+package runner
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// receiptFile has the fingerprint of each file as it was last written, by its path.
+const receiptFile = "files.json"
+
+// A shipment is the files that travel with the services. They share directories with what the
+// services write, so a file is written only when a revision changes it, and deleted only if nobody else has.
+type shipment struct {
+	local  project.Local
+	wanted map[string]project.File
+}
+
+func newShipment(l project.Local, services []service) shipment {
+	s := shipment{l, map[string]project.File{}}
+	for _, one := range slices.Backward(services) {
+		for _, f := range one.Files {
+			s.wanted[f.Path] = f
+		}
+	}
+	return s
+}
+
+func fingerprint(f project.File) string {
+	return fmt.Sprintf("%o %.16x", uint32(f.Mode), sha256.Sum256(f.Data))
+}
+
+// deliver updates the files of one service, just BEFORE it is replaced.
+func (s shipment) deliver(to service) error {
+	return s.update(func(name string) bool {
+		return slices.ContainsFunc(to.Files, func(f project.File) bool { return name == f.Path || strings.HasPrefix(name, f.Path+"/") })
+	}, true)
+}
+
+// sweep deletes the files of the services that are gone.
+func (s shipment) sweep() error { return s.update(func(string) bool { return true }, false) }
+
+func (s shipment) update(concerns func(name string) bool, write bool) error {
+	receipts := map[string]string{}
+	text, _ := os.ReadFile(s.local.Path(receiptFile)) // without receipts, every file is new
+	_ = json.Unmarshal(text, &receipts)
+	before := maps.Clone(receipts)
+	if err := os.MkdirAll(s.local.Path(project.FilesDir), 0o755); err != nil {
+		return err
+	}
+	// A container may have put a symbolic link in the place of a directory.
+	root, err := os.OpenRoot(s.local.Path(project.FilesDir))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = root.Close() }() // it is only a directory
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(receipts))) {
+		f, isWanted := s.wanted[name]
+		changesType := isWanted && f.Mode.IsDir() != isDirReceipt(receipts[name])
+		if concerns(name) && (!isWanted || changesType) {
+			removeUnchanged(root, name, receipts[name])
+			delete(receipts, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.wanted)) {
+		f := s.wanted[name]
+		_, missing := root.Lstat(name)
+		isCurrent := missing == nil && receipts[name] == fingerprint(f)
+		if !write || isCurrent || !concerns(name) {
+			continue
+		}
+		if err := writeFile(root, f, receipts[name]); err != nil {
+			return fmt.Errorf("cannot write %s: %w", s.local.Path(project.FilesDir, name), err)
+		}
+		receipts[name] = fingerprint(f)
+	}
+	if maps.Equal(before, receipts) {
+		return nil
+	}
+	if err := atomicfile.SyncAll(s.local.Path(project.FilesDir)); err != nil {
+		return err
+	}
+	return atomicfile.Write(s.local.Path(receiptFile), encode(receipts), 0o600)
+}
+
+func isDirReceipt(receipt string) bool {
+	var mode uint32
+	_, _ = fmt.Sscanf(receipt, "%o", &mode) // a damaged one is no directory's
+	return fs.FileMode(mode).IsDir()
+}
+
+// isAsWritten reports whether a file has the content of its receipt. A service may have changed its mode.
+func isAsWritten(root *os.Root, name, receipt string) bool {
+	info, err := root.Lstat(name)
+	var data []byte
+	switch {
+	case err != nil:
+	case info.Mode().Type() == fs.ModeSymlink:
+		var target string
+		target, err = root.Readlink(name)
+		data = []byte(target)
+	case info.Mode().IsRegular() && info.Size() <= project.MaxFileBytes:
+		data, err = root.ReadFile(name)
+	case !info.IsDir():
+		return false
+	}
+	return err == nil && strings.HasSuffix(receipt, fmt.Sprintf(" %.16x", sha256.Sum256(data)))
+}
+
+func removeUnchanged(root *os.Root, name, receipt string) {
+	if isAsWritten(root, name, receipt) {
+		_ = root.Remove(name) // a directory with data in it stays
+	}
+}
+
+// writeFile replaces a file by a rename. What a service has written there is kept beside it.
+func writeFile(root *os.Root, f project.File, receipt string) error {
+	if err := root.MkdirAll(path.Dir(f.Path), 0o755); err != nil {
+		return err
+	}
+	old, err := root.Lstat(f.Path)
+	exists := err == nil
+	if f.Mode.IsDir() && exists && old.IsDir() {
+		return nil // its service may have given it an owner and a mode
+	}
+	if exists && old.IsDir() {
+		exists = root.Remove(f.Path) != nil // the engine makes an empty one for a missing source
+	}
+	isOurs := isAsWritten(root, f.Path, receipt) || isAsWritten(root, f.Path, fingerprint(f))
+	if exists && !isOurs {
+		if err := root.Rename(f.Path, fmt.Sprintf("%s.%d.replaced", f.Path, old.ModTime().Unix())); err != nil {
+			return err
+		}
+	}
+	staged := path.Join(path.Dir(f.Path), ".corebox-staged")
+	if err := root.Remove(staged); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	switch f.Mode.Type() {
+	case fs.ModeDir:
+		err = root.Mkdir(staged, 0o700)
+	case fs.ModeSymlink:
+		err = root.Symlink(string(f.Data), staged)
+	default:
+		err = root.WriteFile(staged, f.Data, 0o600)
+	}
+	if err == nil && f.Mode.Type() != fs.ModeSymlink {
+		err = root.Chmod(staged, f.Mode.Perm())
+	}
+	if err != nil {
+		return err
+	}
+	return root.Rename(staged, f.Path)
+}

@@ -1,0 +1,66 @@
+package runner
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// ship delivers a directory whose files are given as NAME=CONTENT.
+func ship(l project.Local, files ...string) error {
+	s := service{Service: project.Service{Files: []project.File{{Path: "conf", Mode: fs.ModeDir | 0o755}}}}
+	for _, file := range files {
+		name, content, _ := strings.Cut(file, "=")
+		s.Files = append(s.Files, project.File{Path: "conf/" + name, Mode: 0o644, Data: []byte(content)})
+	}
+	return newShipment(l, []service{s}).deliver(s)
+}
+
+func TestWhatAServiceWroteOutlastsRevisions(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	dir := l.Path(project.FilesDir, "conf")
+	has := func(want string) {
+		t.Helper()
+		entries, err := os.ReadDir(dir)
+		must(t, err)
+		var contents []string
+		for _, entry := range entries {
+			text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+			must(t, err)
+			contents = append(contents, entry.Name()[:1]+"="+string(text))
+		}
+		if got := strings.Join(contents, " "); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+	must(t, ship(l, "a=", "b=1", "c=1"))
+	must(t, os.WriteFile(filepath.Join(dir, "a"), []byte("certificates"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "d"), []byte("rows"), 0o600))
+	must(t, ship(l, "a=", "b=2"))
+	has("a=certificates b=2 d=rows")
+	must(t, ship(l, "a=new", "b=2"))
+	has("a=new a=certificates b=2 d=rows")
+	must(t, newShipment(l, nil).sweep())
+	has("a=certificates d=rows")
+}
+
+func TestAContainersLinkLeadsNoFileOutOfTheProject(t *testing.T) {
+	l, outside := project.Local{Root: t.TempDir(), Group: "shop"}, t.TempDir()
+	must(t, ship(l))
+	must(t, os.Symlink(outside, l.Path(project.FilesDir, "conf/sub")))
+	err := ship(l, "sub/file=x")
+	if entries, _ := os.ReadDir(outside); err == nil || len(entries) > 0 {
+		t.Errorf("got %v, and %d files outside", err, len(entries))
+	}
+}

@@ -1,0 +1,178 @@
+package group
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// The paths of a Depot are depotPath + GROUP/KIND/ID, on layout.JoinPort.
+const (
+	depotPath = "/v1/groups/"
+	partsKind = "parts"
+	blobsKind = "blobs"
+
+	// maxTransfers leaves most of the port's connections to joins and secrets.
+	maxTransfers = 8
+	transferTime = time.Hour
+)
+
+// A Depot runs on each replica. It gives the parts of Compose projects to the nodes that run them,
+// and keeps the images that no registry has.
+type Depot struct {
+	Root  local.Root
+	Store *clientv3.Client // with the role operator
+	Trust func() registry.Trust
+	Log   *logrus.Entry
+
+	transfers atomic.Int32
+}
+
+func isHex(text string, length int) bool {
+	return len(text) == length && strings.Trim(text, "0123456789abcdef") == ""
+}
+
+func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	group, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, depotPath), "/")
+	kind, id, _ := strings.Cut(rest, "/")
+	isPart, isBlob := kind == partsKind && isHex(id, 32), kind == blobsKind && isHex(id, 64)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	uploads := isBlob && r.Method == http.MethodPut
+	switch {
+	case registry.CheckName(group) != nil, !isPart && !isBlob, !reads && !uploads:
+		http.Error(w, "no such request", http.StatusBadRequest)
+		return
+	}
+	chain := r.TLS.PeerCertificates
+	var err error
+	if reads && pki.HasRole(chain[0], layout.Node) {
+		err = d.mayRun(r.Context(), chain, group, id)
+	} else {
+		err = d.mayWrite(chain, group)
+	}
+	if err != nil {
+		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for a Compose project")
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
+	if isPart {
+		d.servePart(w, r, group, id)
+		return
+	}
+	d.serveBlob(w, r, group, id)
+}
+
+// mayWrite returns nil if the client may set the group.
+func (d *Depot) mayWrite(chain []*x509.Certificate, _ string) error {
+	return caller.Verify(chain, layout.Operator, d.Trust(), time.Now())
+}
+
+func getJSON[T registry.Node | rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, key string, into *T) error {
+	value, err := get(ctx, store, key)
+	if err != nil || value == nil {
+		return err
+	}
+	return json.Unmarshal(value, into)
+}
+
+// mayRun returns nil if the client is a node that runs a service with this part or blob, in the
+// revision that is rolled out or in the last good one.
+func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id string) error {
+	if err := caller.Verify(chain, layout.Node, d.Trust(), time.Now()); err != nil {
+		return err
+	}
+	subject := chain[0].Subject
+	var n registry.Node
+	var state rollout.Rollout
+	if err := getJSON(ctx, d.Store, layout.Nodes+subject.CommonName, &n); err != nil {
+		return err
+	}
+	if n.ID == "" || n.ID != subject.SerialNumber || n.Leaving { // an earlier node may have had the same name
+		return fmt.Errorf("permission denied: %s is not a member of the cluster", subject.CommonName)
+	}
+	if err := getJSON(ctx, d.Store, rolloutsPrefix+group, &state); err != nil {
+		return err
+	}
+	n = withFacts(n)
+	refusal := errors.New("permission denied: the node does not run that service")
+	for _, r := range []rollout.Revision{state.Goal(), state.Stable} {
+		if r.For(n.Labels) == "" {
+			continue
+		}
+		m, err := d.manifest(ctx, group, r.Digest)
+		if err != nil {
+			return err
+		}
+		for _, e := range m.Services {
+			uses := e.Part == id || slices.Contains(e.Blobs, id)
+			if !uses || !e.Matches(n.Labels) {
+				continue
+			}
+			if earns(n, r.Selector, e) {
+				return nil
+			}
+			refusal = fmt.Errorf("permission denied: the node matches only by labels that it chose itself; grant them with 'nodectl label %s KEY=VALUE'", n.Name)
+		}
+	}
+	return refusal
+}
+
+// manifest returns the zero value for a document that is none.
+func (d *Depot) manifest(ctx context.Context, group, digest string) (project.Manifest, error) {
+	text, err := get(ctx, d.Store, documentKey(group, digest))
+	if err != nil || !project.IsManifest(text) {
+		return project.Manifest{}, err
+	}
+	return project.ParseManifest(text)
+}
+
+func (d *Depot) servePart(w http.ResponseWriter, r *http.Request, group, id string) {
+	packed, err := get(r.Context(), d.Store, partKey(group, id))
+	switch {
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	case packed == nil:
+		http.Error(w, "the store has no such service", http.StatusNotFound)
+	default:
+		_, _ = w.Write(packed) // the node checks it, and asks again
+	}
+}
+
+func (d *Depot) serveBlob(w http.ResponseWriter, r *http.Request, group, digest string) {
+	defer d.transfers.Add(-1)
+	if d.transfers.Add(1) > maxTransfers {
+		http.Error(w, "the replica is busy with other images", http.StatusServiceUnavailable)
+		return
+	}
+	control, deadline := http.NewResponseController(w), time.Now().Add(transferTime)
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // otherwise the port's shorter ones hold
+	file := d.blobPath(group, digest)
+	if r.Method != http.MethodPut {
+		if r.Method == http.MethodHead {
+			keepAwhile(file)
+		}
+		http.ServeFile(w, r, file)
+		return
+	}
+	if err := storeBlob(file, digest, r.Body); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}

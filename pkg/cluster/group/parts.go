@@ -1,0 +1,229 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// partsPrefix + GROUP/ID is a part of a Compose project. It lies below layout.Secrets, so that no
+// node can read it, also from a replica of release 0.3.0.
+const partsPrefix = layout.Secrets + "groups/"
+
+// saltID is the part with the key of a group's hashes. Plain hashes would let every node test guesses.
+const saltID = "salt"
+
+func partKey(group, id string) string { return partsPrefix + group + "/" + id }
+
+// get returns nil for a key that does not exist.
+func get(ctx context.Context, store clientv3.KV, key string, options ...clientv3.OpOption) ([]byte, error) {
+	reply, err := commit(ctx, store, nil, clientv3.OpGet(key, options...))
+	if err != nil {
+		return nil, err
+	}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		return kv.Value, nil
+	}
+	return nil, nil
+}
+
+// parts are those of one group: the stored ones, and those that Read has made.
+type parts struct {
+	store clientv3.KV
+	group string
+	salt  []byte
+	fresh map[string][]byte            // packed, by ID
+	spool *os.File                     // has no name, and so ends with the process
+	blobs map[string]*io.SectionReader // in spool, by digest
+}
+
+func (c *Catalog) parts(group string) *parts {
+	if c.projects[group] == nil {
+		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}}
+	}
+	return c.projects[group]
+}
+
+func (p *parts) loadSalt(ctx context.Context) error {
+	if p.salt != nil {
+		return nil
+	}
+	salt, err := get(ctx, p.store, partKey(p.group, saltID))
+	if err != nil {
+		return fmt.Errorf("cannot read group %s: %w", p.group, err)
+	}
+	if salt == nil {
+		salt = []byte(rand.Text())
+	}
+	p.salt = salt
+	return nil
+}
+
+// prepare must come before a project is loaded.
+func (p *parts) prepare(ctx context.Context) (err error) {
+	if err := p.loadSalt(ctx); err != nil {
+		return err
+	}
+	// On a node, /tmp is in memory.
+	p.spool, err = os.CreateTemp(cmp.Or(os.Getenv("TMPDIR"), "/var/tmp"), "nodectl")
+	if err != nil {
+		return fmt.Errorf("cannot create a file for images: %w", err)
+	}
+	return os.Remove(p.spool.Name())
+}
+
+func (p *parts) hash(data []byte) string {
+	h := hmac.New(sha256.New, p.salt)
+	h.Write(data)
+	return fmt.Sprintf("%x", h.Sum(nil)[:16])
+}
+
+func (p *parts) add(what string, plain []byte) (id string, err error) {
+	packed := project.Pack(plain)
+	if len(packed) > project.MaxPart {
+		return "", fmt.Errorf("%s has %d KiB after compression, and the limit is %d KiB; put large files into the image, or mount an absolute path of the node",
+			what, len(packed)>>10, project.MaxPart>>10)
+	}
+	id = p.hash(plain)
+	p.fresh[id] = packed
+	return id, nil
+}
+
+// seal takes the values out of a project.
+func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
+	m.Compose, p.blobs = project.Format, map[string]*io.SectionReader{}
+	m.Source, err = p.add("the Compose file", loaded.Source)
+	if err != nil {
+		return m, err
+	}
+	for i, s := range loaded.Services {
+		e := project.Entry{Placement: loaded.Placements[i], Private: len(s.Hidden) > 0}
+		plain, _ := json.Marshal(s) // it was JSON before
+		e.Part, err = p.add("service "+s.Name+" with its files", plain)
+		if err != nil {
+			return m, err
+		}
+		for _, image := range s.Images {
+			for _, blob := range image.Blobs {
+				e.Blobs = append(e.Blobs, blob.Digest)
+				p.blobs[blob.Digest] = io.NewSectionReader(p.spool, loaded.Offsets[blob.Digest], blob.Size)
+			}
+		}
+		m.Services = append(m.Services, e)
+	}
+	return m, nil
+}
+
+func (p *parts) read(ctx context.Context, id string) ([]byte, error) {
+	if packed := p.fresh[id]; packed != nil {
+		return packed, nil
+	}
+	packed, err := get(ctx, p.store, partKey(p.group, id))
+	if err == nil && packed == nil {
+		err = fmt.Errorf("the store lacks a part of group %s; set it from its Compose file again", p.group)
+	}
+	return packed, err
+}
+
+func (p *parts) service(ctx context.Context, id string) (project.Service, error) {
+	packed, err := p.read(ctx, id)
+	if err != nil {
+		return project.Service{}, err
+	}
+	return project.ParseService(packed)
+}
+
+// services returns those of a manifest, in its order.
+func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
+	var all []project.Service
+	for _, e := range m.Services {
+		s, err := p.service(ctx, e.Part)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// manifest returns the zero value for a revision that is no Compose project.
+func (c *Catalog) manifest(ctx context.Context, name string, r rollout.Revision) (project.Manifest, error) {
+	text, err := c.Document(ctx, name, r)
+	if err != nil || !project.IsManifest(text) {
+		return project.Manifest{}, err
+	}
+	return project.ParseManifest(text)
+}
+
+// storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction
+// could not hold it all.
+func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
+	p := c.parts(d.Group)
+	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
+		return nil
+	}
+	if err := c.uploadImages(ctx, p); err != nil {
+		return err
+	}
+	saltKey := partKey(d.Group, saltID)
+	reply, err := c.store.Txn(ctx).If(unchanged(saltKey, 0)).Then(clientv3.OpPut(saltKey, string(p.salt))).Else(clientv3.OpGet(saltKey)).Commit()
+	if err != nil {
+		return fmt.Errorf("cannot store group %s: %w", d.Group, err)
+	}
+	if !reply.Succeeded && !hmac.Equal(reply.Responses[0].GetResponseRange().Kvs[0].Value, p.salt) {
+		return ErrStale
+	}
+	for id, packed := range p.fresh {
+		if _, err := commit(ctx, c.store, nil, clientv3.OpPut(partKey(d.Group, id), string(packed))); err != nil {
+			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
+		}
+	}
+	return nil
+}
+
+// sweepParts deletes the parts that no revision uses. One that was written after the store's
+// revision `at` may belong to another operator's Set.
+func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Revision, at int64) error {
+	reply, err := commit(ctx, c.store, nil, clientv3.OpGet(partKey(name, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	if err != nil {
+		return err
+	}
+	stored := reply.Responses[0].GetResponseRange().Kvs
+	if len(stored) == 0 {
+		return nil
+	}
+	used := []string{partKey(name, saltID)}
+	for _, r := range kept {
+		m, err := c.manifest(ctx, name, r)
+		if err != nil {
+			return err
+		}
+		used = append(used, partKey(name, m.Source))
+		for _, e := range m.Services {
+			used = append(used, partKey(name, e.Part))
+		}
+	}
+	for _, kv := range stored {
+		key := string(kv.Key)
+		if kv.ModRevision > at || slices.Contains(used, key) {
+			continue
+		}
+		if _, err := commit(ctx, c.store, []clientv3.Cmp{unchanged(key, kv.ModRevision)}, clientv3.OpDelete(key)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Place returns the draft with its final digest. For a Compose project it ties the services that
+// have data, or run once, to one node, and refuses a project that cannot work on the nodes that it
+// selects. Set and Plan call it.
+func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
+	if !project.IsManifest(d.Text) {
+		if len(c.EmptyVolumes) > 0 {
+			return d, fmt.Errorf("--empty-volumes is for Compose projects, and group %s is none", d.Group)
+		}
+		return d, nil
+	}
+	m, err := project.ParseManifest(d.Text)
+	if err != nil {
+		return d, err
+	}
+	p := c.parts(d.Group)
+	if err := p.loadSalt(ctx); err != nil {
+		return d, err
+	}
+	pl := placer{selector: d.Selector, entries: m.Services, hash: p.hash, mayMove: c.EmptyVolumes, online: c.live}
+	pl.services, err = p.services(ctx, m)
+	if err != nil {
+		return d, err
+	}
+	pl.homes, pl.before, err = c.pastHomes(ctx, d.Group)
+	if err != nil {
+		return d, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.nodes)) {
+		pl.nodes = append(pl.nodes, c.nodes[name])
+	}
+	if err := pl.place(); err != nil {
+		return d, err
+	}
+	if err := c.checkSecrets(ctx, pl); err != nil {
+		return d, err
+	}
+	m.Homes, d.Services = pl.homes, nil
+	for _, e := range m.Services {
+		d.Services = append(d.Services, e.Placement)
+	}
+	d.Text = m.Encode()
+	d.Digest = Digest(d.Text)
+	return d, c.checkReleases(d)
+}
+
+// pastHomes returns where a group's data is, and the last services. Later revisions count more
+// than earlier ones, and those that were reverted least, so the memory also outlasts a deletion.
+func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []project.Entry, err error) {
+	r := c.rollouts[name]
+	var failed, others []rollout.Revision
+	for _, old := range c.groups[name].Revisions {
+		halted := old.Is(r.Target) && r.Halted()
+		if halted || r.Earlier[old.Number] == rollout.Reverted {
+			failed = append(failed, old)
+		} else {
+			others = append(others, old)
+		}
+	}
+	homes = map[string]project.Home{}
+	for _, old := range slices.Concat(failed, others) {
+		m, err := c.manifest(ctx, name, old)
+		if err != nil {
+			return nil, nil, err
+		}
+		maps.Copy(homes, m.Homes)
+		if len(m.Services) > 0 {
+			last = m.Services
+		}
+	}
+	return homes, last, nil
+}
+
+// checkReleases refuses early what a node or a coordinator of release 0.3.0 would refuse in a turn.
+func (c *Catalog) checkReleases(d Draft) error {
+	var old []string
+	for _, name := range slices.Sorted(maps.Keys(c.live)) {
+		n := c.nodes[name]
+		concerned := n.Replica || d.For(n.Labels) != ""
+		if concerned && c.live[name].Compose < project.Format {
+			old = append(old, name)
+		}
+	}
+	if len(old) > 0 {
+		return fmt.Errorf("a Compose project needs release 0.4.0 on its nodes and on all replicas; update %s first", strings.Join(old, ", "))
+	}
+	return nil
+}
+
+// checkSecrets refuses a service whose secrets would never reach one of its nodes.
+func (c *Catalog) checkSecrets(ctx context.Context, pl placer) error {
+	for i, s := range pl.services {
+		names := slices.Sorted(maps.Values(s.Secrets))
+		if s.RegistryAuth != "" {
+			names = append(names, s.RegistryAuth)
+		}
+		for _, name := range names {
+			value, err := get(ctx, c.store, layout.SecretIndex+name)
+			if err != nil {
+				return err
+			}
+			var index secret.Index
+			if json.Unmarshal(value, &index) != nil {
+				return fmt.Errorf("service %s needs the secret %s, which the cluster does not have; create it with 'nodectl secret set %[2]s'", s.Name, name)
+			}
+			for _, n := range pl.nodesOf(i) {
+				if !secret.Earns(n, index.Selector) {
+					return fmt.Errorf("service %s would run on %s, which does not get the secret %s; change that with 'nodectl secret set %[3]s --keep-value --selector LABELS'", s.Name, n.Name, name)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// earns reports whether a node may have the part of a service that it matches.
+func earns(n registry.Node, selector rollout.Selector, e project.Entry) bool {
+	granted := project.Facts(n.Granted, n.Name, n.MachineID, n.Replica)
+	byGrant := selector.Matches(granted) && e.Matches(granted)
+	return !e.Private || byGrant
+}

@@ -1,0 +1,203 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// This file is a node's work on a Compose project BEFORE its trial begins: nothing is stopped
+// until the services and their images are here.
+
+// try replaces each manifest with the config that assigns the node its services, and tries the documents.
+func try(ctx context.Context, node *provision.Node, t provision.Trial) error {
+	err := prepareAndTry(ctx, node, t)
+	if err == nil {
+		return nil
+	}
+	var hidden []string // everybody can read why a turn has failed
+	for _, d := range t.Documents {
+		hidden = append(hidden, project.Local{Root: node.Root, Group: d.Group}.Hidden()...)
+	}
+	return errors.New(project.Redact(err.Error(), hidden))
+}
+
+func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial) error {
+	began := time.Now()
+	limited, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	for i, d := range t.Documents {
+		if !project.IsManifest(d.Text) {
+			continue
+		}
+		p := preparation{Local: project.Local{Root: node.Root, Group: d.Group}, restore: t.Restore, services: map[string]project.Service{}}
+		text, err := p.prepare(limited, d)
+		if err != nil {
+			return err
+		}
+		t.Documents[i].Text = text
+	}
+	spent := time.Since(began).Truncate(time.Second)
+	t.Timeout, t.Expiry = max(t.Timeout-spent, time.Second), t.Expiry-spent
+	return node.TryGroups(ctx, t)
+}
+
+// pruneParts follows each turn, so that a node keeps no value that it does not use.
+func pruneParts(node *provision.Node) {
+	for _, l := range project.Locals(node.Root) {
+		if err := l.Prune(); err != nil {
+			_, _ = fmt.Fprintln(node.Log, "warning:", err) // the next turn tries again
+		}
+	}
+}
+
+type preparation struct {
+	project.Local
+	restore  bool
+	depots   replicas
+	services map[string]project.Service // by part
+}
+
+func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([]byte, error) {
+	m, err := project.ParseManifest(d.Text)
+	if err != nil {
+		return nil, err
+	}
+	share := project.ParseShare(d.Digest)
+	if share.Services == 0 {
+		return nil, errors.New("the coordinator does not know Compose projects; update all replicas to release 0.4.0")
+	}
+	p.depots, err = replicasOf(local.Root(p.Root), local.NodeFile)
+	if err != nil {
+		return nil, err
+	}
+	var own []project.Service
+	for i, e := range m.Services {
+		if !share.Services.Has(i) {
+			continue
+		}
+		s, err := p.fetch(ctx, e.Part)
+		if err != nil {
+			return nil, fmt.Errorf("cannot get service %s: %w", e.Name, err)
+		}
+		own = append(own, s)
+	}
+	before, err := p.Assignment()
+	if err != nil {
+		return nil, err
+	}
+	a, err := p.assign(m, share, before)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.prepareEngine(ctx, own, len(before.Services) == 0); err != nil {
+		return nil, err
+	}
+	return p.config(a), nil
+}
+
+// fetch stores a part on the node.
+func (p *preparation) fetch(ctx context.Context, id string) (project.Service, error) {
+	if !isHex(id, 32) {
+		return project.Service{}, errors.New("its ID is invalid")
+	}
+	s, err := p.Service(id)
+	if err != nil {
+		s, err = p.download(ctx, id)
+	}
+	p.services[id] = s
+	return s, err
+}
+
+func (p *preparation) download(ctx context.Context, id string) (project.Service, error) {
+	body, err := p.depots.open(ctx, p.Group+"/"+partsKind+"/"+id)
+	if err != nil {
+		return project.Service{}, err
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	packed, err := io.ReadAll(io.LimitReader(body, project.MaxPart))
+	if err != nil {
+		return project.Service{}, err
+	}
+	s, err := project.ParseService(packed)
+	if err != nil {
+		return s, err
+	}
+	if err := os.MkdirAll(p.PartPath(""), 0o700); err != nil {
+		return s, err
+	}
+	if err := atomicfile.Write(p.PartPath(id), packed, 0o600); err != nil {
+		return s, err
+	}
+	return s, atomicfile.SyncAll(p.PartPath(""))
+}
+
+// assign returns what the node runs after the turn.
+func (p *preparation) assign(m project.Manifest, share project.Share, before project.Assignment) (project.Assignment, error) {
+	a := project.Assignment{Document: share.Document}
+	var claims []string
+	for i, e := range m.Services {
+		if !share.Services.Has(i) {
+			continue
+		}
+		next := project.Assigned{Name: e.Name, Part: e.Part, Balanced: e.Balanced}
+		next.Changed = !slices.ContainsFunc(before.Services, func(old project.Assigned) bool {
+			return old.Part == next.Part && old.Balanced == next.Balanced
+		})
+		if e.Once {
+			next.Changed = !p.restore
+		}
+		a.Services = append(a.Services, next)
+		claims = append(claims, p.services[e.Part].Claims...)
+	}
+	runs := func(name string) bool {
+		return slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
+	}
+	if !share.Partial {
+		for _, assigned := range a.Services {
+			beside := p.services[assigned.Part].Beside
+			for _, other := range slices.Sorted(maps.Keys(beside)) {
+				if !runs(other) {
+					return a, fmt.Errorf("service %s would run here without %s: %s", assigned.Name, other, beside[other])
+				}
+			}
+		}
+		return a, nil
+	}
+	for _, old := range before.Services {
+		s, err := p.Service(old.Part)
+		if err != nil {
+			return a, fmt.Errorf("cannot read service %s: %w", old.Name, err)
+		}
+		isInTheWay := slices.ContainsFunc(s.Claims, func(claim string) bool { return slices.Contains(claims, claim) })
+		if !runs(old.Name) && !isInTheWay {
+			old.Changed, p.services[old.Part] = false, s
+			a.Services = append(a.Services, old)
+		}
+	}
+	return a, nil
+}
+
+// config returns the files of an assignment, which a trial can write and revert.
+func (p *preparation) config(a project.Assignment) []byte {
+	config := newButane()
+	text, _ := json.Marshal(a) // no field can fail
+	config.add(project.AssignmentPath(p.Group), 0o644, "inline", string(text)+"\n")
+	var services []project.Service
+	for _, s := range a.Services {
+		services = append(services, p.services[s.Part])
+	}
+	addStandbys(config, p.Group, services)
+	return config.encode()
+}

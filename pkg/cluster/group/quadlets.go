@@ -1,0 +1,86 @@
+package group
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+const quadletDir = "/etc/containers/systemd"
+
+func isQuadlet(name string) bool { return slices.Contains(quadlet.Extensions, filepath.Ext(name)) }
+
+// A butane is the config that stands for Quadlet files.
+type butane struct {
+	Variant string `json:"variant"`
+	Version string `json:"version"`
+	Storage struct {
+		Files []butaneFile `json:"files"`
+	} `json:"storage"`
+}
+
+type butaneFile struct {
+	Path     string            `json:"path"`
+	Mode     fs.FileMode       `json:"mode"`
+	Contents map[string]string `json:"contents"`
+}
+
+func newButane() *butane { return &butane{Variant: "fcos", Version: "1.5.0"} }
+
+// add takes the kind of source, "inline" or "local", and its value.
+func (b *butane) add(path string, mode fs.FileMode, kind, source string) {
+	b.Storage.Files = append(b.Storage.Files, butaneFile{path, mode, map[string]string{kind: source}})
+}
+
+func (b *butane) encode() []byte {
+	text, _ := json.MarshalIndent(b, "", " ") // no field can fail
+	return text
+}
+
+// readQuadlets returns the config that puts one Quadlet file, or a directory with its drop-ins and
+// environment files, into the generator's directory.
+func readQuadlets(name string) (provision.Document, error) {
+	dir, top := name, "."
+	if info, err := os.Stat(name); err != nil {
+		return provision.Document{}, err
+	} else if !info.IsDir() {
+		dir, top = filepath.Dir(name), filepath.Base(name)
+	}
+	files, config, found := os.DirFS(dir), newButane(), false
+	err := fs.WalkDir(files, top, func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.Name() == ".git" && entry.IsDir():
+			return fs.SkipDir
+		case entry.IsDir(), strings.HasPrefix(entry.Name(), ".git"), strings.HasPrefix(entry.Name(), "README"):
+			return nil
+		case isQuadlet(file) && path.Dir(file) != ".":
+			return fmt.Errorf("%s is in a subdirectory; move it up, or make that directory a group of its own", file)
+		case slices.Contains([]string{".pod", ".kube"}, path.Ext(file)):
+			return fmt.Errorf("%s: %s files are not supported; use %s", file, path.Ext(file), strings.Join(quadlet.Extensions, ", "))
+		case slices.Contains([]string{".service", ".timer", ".socket"}, path.Ext(file)):
+			return fmt.Errorf("%s is a systemd unit and no Quadlet file; put it into a Butane config", file)
+		}
+		info, err := fs.Stat(files, file)
+		if err != nil {
+			return err
+		}
+		found = found || isQuadlet(file)
+		config.add(path.Join(quadletDir, file), 0o644|info.Mode()&0o111, "local", file)
+		return nil
+	})
+	if err == nil && !found {
+		err = errors.New("it has neither a compose.yaml nor Quadlet files")
+	}
+	return provision.Document{Name: name, Text: config.encode(), Files: files}, err
+}

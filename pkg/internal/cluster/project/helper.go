@@ -1,0 +1,118 @@
+package project
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+)
+
+// HelperArgs are the arguments of box for the process that links Compose. Other commands end
+// before Compose's packages are initialised.
+func HelperArgs() []string { return []string{"group", "compose"} }
+
+// A LoadRequest asks for the project of some Compose files.
+type LoadRequest struct {
+	Group     string
+	Files     []string // empty for the default names in Dir
+	Dir       string   // the project directory; empty for that of the first file
+	EnvFiles  []string
+	Profiles  []string
+	Pinned    map[string]string // by name, the images of the revision in effect
+	Auth      []byte            // a Docker config.json
+	AuthKnown bool              // Auth is the content of the secret RegistryAuth, as far as it can be read
+}
+
+// Options are those of `nodectl group set`, as a Compose file may have them.
+type Options struct {
+	Selector *labels.Selector
+	Parallel *int
+	Timeout  *time.Duration
+	Settle   *time.Duration
+}
+
+// Loaded is the response to a LoadRequest.
+type Loaded struct {
+	Failure string
+	// NeedsAuth is the name of a secret. Repeat the request with its value.
+	NeedsAuth  string
+	Options    Options
+	Source     []byte
+	Placements []Placement // in the order of their dependencies
+	Services   []Service   // in the same order
+	Offsets    map[string]int64
+}
+
+// Load reads a project, pins its images, and builds those that are built. It writes their
+// blobs to spool, at the Offsets of their digests.
+func Load(ctx context.Context, request LoadRequest, spool *os.File, log io.Writer) (Loaded, error) {
+	input, _ := json.Marshal(request) // no field can fail
+	cmd := helper(ctx, log, "load")
+	cmd.Stdin, cmd.ExtraFiles = bytes.NewReader(input), []*os.File{spool}
+	var loaded Loaded
+	if err := call(cmd, &loaded); err != nil {
+		return loaded, err
+	}
+	if loaded.Failure != "" {
+		return loaded, errors.New(loaded.Failure)
+	}
+	return loaded, nil
+}
+
+// A Verb is what the helper does with projects on a node.
+type Verb string
+
+// The verbs. Each makes the containers equal to the assignments, except Check.
+const (
+	Try     Verb = "try"     // also runs the services that complete, and fails if a changed one does
+	Restore Verb = "restore" // goes on after failures
+	Check   Verb = "check"   // judges the changed services
+)
+
+// A Verdict is the outcome of a Verb. It has no hidden value.
+type Verdict struct {
+	Problem string
+	Final   bool   // waiting is of no use
+	Starts  string // changes whenever a container has started anew
+}
+
+// Run applies a verb to groups on the node that has this root directory.
+func Run(ctx context.Context, root string, verb Verb, groups []string, log io.Writer) (Verdict, error) {
+	limit := time.Hour
+	if deadline, limited := ctx.Deadline(); limited {
+		limit = max(time.Until(deadline), time.Second)
+	}
+	// The helper keeps the deadline itself, so that it can finish the container that it is replacing.
+	backstop, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit+time.Minute)
+	defer cancel()
+	cmd := helper(backstop, log, append([]string{string(verb), limit.String()}, groups...)...)
+	cmd.Env = []string{"COREBOX_ROOT=" + root, "DOCKER_HOST=unix://" + filepath.Join(root, "run/docker.sock")}
+	var v Verdict
+	err := call(cmd, &v)
+	return v, err
+}
+
+func helper(ctx context.Context, log io.Writer, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(HelperArgs(), args...)...)
+	cmd.Args[0], cmd.Stderr = "box", log
+	return cmd
+}
+
+func call[T Loaded | Verdict](cmd *exec.Cmd, into *T) error {
+	output, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal(output, into)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot run Compose: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package project
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+)
+
+// The labels that placement adds to those of a node.
+const (
+	NameLabel    = "corebox.io/name"
+	MachineLabel = "corebox.io/machine"
+	RoleLabel    = "corebox.io/role" // Swarm's manager for a node with a replica, and worker
+)
+
+// Facts returns a node's labels with those that placement adds.
+func Facts(own labels.Labels, name, machine string, replica bool) labels.Labels {
+	all := labels.Labels{}
+	maps.Copy(all, own)
+	all[NameLabel], all[MachineLabel], all[RoleLabel] = name, machine, "worker"
+	if replica {
+		all[RoleLabel] = "manager"
+	}
+	return all
+}
+
+// A Home is one node. The machine ID tells it from a successor of the same name, whose disk is empty.
+type Home struct {
+	Node    string `json:"node"`
+	Machine string `json:"machine"`
+}
+
+// A Placement says on which of its group's nodes a service runs, and when. Everybody can read it.
+type Placement struct {
+	Name        string          `json:"name"`
+	Constraints labels.Selector `json:"constraints,omitempty"`
+	Home        Home            `json:"home,omitzero"` // if set, it runs nowhere else
+	After       []string        `json:"after,omitempty"`
+	Once        bool            `json:"once,omitempty"`
+}
+
+// Matches takes the Facts of a node that the group selects.
+func (p Placement) Matches(facts labels.Labels) bool {
+	atHome := p.Home == Home{} || p.Home == Home{facts[NameLabel], facts[MachineLabel]}
+	return atHome && p.Constraints.Matches(facts)
+}
+
+// A Set has bit i for the ith service of a Manifest.
+type Set uint64
+
+// Has reports whether the ith service is in the set.
+func (s Set) Has(i int) bool { return s&(1<<i) != 0 }
+
+// A Share is what a node runs of a document. As text it takes the place of the document's digest
+// in a rollout, so that other labels mean a turn, and so that release 0.3.0 finds no such document.
+type Share struct {
+	Document string
+	Services Set // empty for a document that is no Manifest
+	// Partial says that the node's other services stay as they are, until a later turn.
+	Partial bool
+}
+
+func (s Share) String() string {
+	switch {
+	case s.Services == 0:
+		return s.Document
+	case s.Partial:
+		return fmt.Sprintf("%s+%x+", s.Document, uint64(s.Services))
+	}
+	return fmt.Sprintf("%s+%x", s.Document, uint64(s.Services))
+}
+
+// ParseShare undoes String.
+func ParseShare(text string) Share {
+	document, rest, _ := strings.Cut(text, "+")
+	digits, partial := strings.CutSuffix(rest, "+")
+	services, err := strconv.ParseUint(digits, 16, 64)
+	if err != nil {
+		return Share{Document: document}
+	}
+	return Share{document, Set(services), partial}
+}
+
+// LeadsTo reports whether a share is the goal, or a step towards it.
+func (s Share) LeadsTo(goal Share) bool {
+	isStep := s.Partial && s.Document == goal.Document && s.Services&^goal.Services == 0
+	return s == goal || isStep
+}

@@ -1,0 +1,186 @@
+// Package project has the records of a Compose project that runs as a group: in the store, on a
+// node, and between nodectl and the process that links Compose. It does not read Compose files, so
+// noded and nodectl can import it. See docs/adr/0063-compose-groups.md.
+package project
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+)
+
+// The limits of a project.
+const (
+	MaxServices  = 64 // a Share has a bit for each
+	MaxFiles     = 2000
+	MaxFileBytes = 4 << 20 // of the files of one service
+	MaxPart      = 1 << 20 // compressed, which is what the store takes in one request
+	maxUnpacked  = 8 * MaxFileBytes
+)
+
+// Format is the version of a Manifest and its parts.
+const Format = 1
+
+// A Manifest is the document of a revision. Every node can read it, so it has no value from the
+// project's files. Those are in parts, which have keyed hashes as their IDs.
+type Manifest struct {
+	Compose  int     `json:"compose"` // Format; it is the first key, which IsManifest relies on
+	Source   string  `json:"source"`  // the part that has the Compose files as they were written
+	Services []Entry `json:"services"`
+	// Homes says which node has a volume or a directory, by the keyed hash of its name. It keeps
+	// those that earlier revisions used.
+	Homes map[string]Home `json:"homes,omitempty"`
+}
+
+// An Entry is a service in a Manifest. It comes AFTER those that it depends on.
+type Entry struct {
+	Placement
+	Part     string   `json:"part"`
+	Private  bool     `json:"private,omitempty"`  // only labels that an operator granted earn the part
+	Balanced bool     `json:"balanced,omitempty"` // its name resolves to all nodes, also where it runs
+	Blobs    []string `json:"blobs,omitempty"`    // the digests of the files of its built images
+}
+
+// IsManifest tells a Manifest from the other kinds of config.
+func IsManifest(text []byte) bool { return bytes.HasPrefix(text, []byte(`{"compose":`)) }
+
+// ParseManifest refuses what a later release has written.
+func ParseManifest(text []byte) (Manifest, error) {
+	var m Manifest
+	err := decodeStrictly(bytes.NewReader(text), &m)
+	if err == nil && m.Compose != Format {
+		err = fmt.Errorf("it has format %d", m.Compose)
+	}
+	if err == nil && len(m.Services) > MaxServices {
+		err = errors.New("it has too many services")
+	}
+	if err != nil {
+		return Manifest{}, fmt.Errorf("cannot read the Compose project, which may need a later release: %w", err)
+	}
+	return m, nil
+}
+
+// Encode returns the document.
+func (m Manifest) Encode() []byte {
+	text, _ := json.Marshal(m) // no field can fail
+	return text
+}
+
+func decodeStrictly[T Manifest | Service](r io.Reader, into *T) error {
+	decoder := json.NewDecoder(r)
+	decoder.DisallowUnknownFields()
+	return decoder.Decode(into)
+}
+
+// A Service is the part that a node needs to run one service.
+type Service struct {
+	Name string `json:"name"`
+	// Definition is the service as `docker compose config` prints it, by key. Resources has the
+	// networks, volumes, configs and secrets that it uses, by kind and name.
+	Definition map[string]json.RawMessage            `json:"definition"`
+	Resources  map[string]map[string]json.RawMessage `json:"resources,omitempty"`
+	Variables  map[string]string                     `json:"variables,omitempty"` // that its secrets are read from
+	Files      []File                                `json:"files,omitempty"`
+	Images     []Image                               `json:"images,omitempty"`
+	// Hidden are the values that came from the environment, .env and env_file.
+	Hidden []string `json:"hidden,omitempty"`
+	// Secrets are the names of the cluster's secrets, by their keys in the Compose file.
+	Secrets      map[string]string `json:"secrets,omitempty"`
+	RegistryAuth string            `json:"registryAuth,omitempty"` // the name of a secret
+
+	// Data names the volumes and directories that it keeps data in.
+	Data    []string `json:"data,omitempty"`
+	PerNode bool     `json:"perNode,omitempty"` // each of its nodes may have data of its own
+	// Beside has the services that must run on each of its nodes, with the way to lift that need.
+	Beside map[string]string `json:"beside,omitempty"`
+	// Claims are the ports and the container name that no other container of the node can have.
+	Claims []string `json:"claims,omitempty"`
+	// Published says that other nodes can reach all its ports under their own numbers.
+	Published bool  `json:"published,omitempty"`
+	Once      bool  `json:"once,omitempty"`      // others wait for it to complete
+	Completes bool  `json:"completes,omitempty"` // an exit with 0 is no failure
+	Lock      *Lock `json:"lock,omitempty"`
+}
+
+// A File travels with a revision. Its Path is below FilesDir.
+type File struct {
+	Path string      `json:"path"`
+	Mode fs.FileMode `json:"mode"`
+	Data []byte      `json:"data,omitempty"` // the content, or the target of a symbolic link
+}
+
+// An Image is one that a service needs.
+type Image struct {
+	Name     string `json:"name"`   // as it was written
+	Pinned   string `json:"pinned"` // with a digest, or the tag that a built image gets on the nodes
+	Platform string `json:"platform,omitempty"`
+	// Blobs are the config and then the layers of an image that comes from the replicas.
+	Blobs []Blob `json:"blobs,omitempty"`
+}
+
+// A Blob is a file of an image.
+type Blob struct {
+	Digest string `json:"digest"` // SHA-256, in hex
+	Size   int64  `json:"size"`
+}
+
+// A Lock makes services run on one of their nodes at a time.
+type Lock struct {
+	Name      string `json:"name"`
+	Address   string `json:"address,omitempty"`
+	TTL       string `json:"ttl,omitempty"`
+	Container string `json:"container"`
+}
+
+// Pack returns a part as it is stored.
+func Pack(plain []byte) []byte {
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, _ = w.Write(plain) // a Buffer does not fail
+	_ = w.Close()
+	return packed.Bytes()
+}
+
+// Unpack undoes Pack.
+func Unpack(packed []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(r, maxUnpacked))
+}
+
+// ParseService reads a stored part.
+func ParseService(packed []byte) (Service, error) {
+	var s Service
+	plain, err := Unpack(packed)
+	if err != nil || decodeStrictly(bytes.NewReader(plain), &s) != nil { // json's error may quote a value
+		return Service{}, errors.New("cannot read a service of the Compose project: it is damaged, or needs a later release")
+	}
+	return s, nil
+}
+
+// minHidden keeps a value such as "1" from being replaced everywhere, which would give it away.
+const minHidden = 4
+
+// Redact replaces the hidden values in a text that others can read.
+func Redact(text string, hidden []string) string {
+	var lines []string
+	for _, value := range hidden {
+		lines = append(lines, strings.Split(value, "\n")...)
+	}
+	slices.SortFunc(lines, func(a, b string) int { return len(b) - len(a) }) // one may begin with another
+	var pairs []string
+	for _, line := range lines {
+		if len(line) >= minHidden {
+			pairs = append(pairs, line, "[redacted]")
+		}
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}

@@ -1,0 +1,61 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/node/change"
+)
+
+// This file is the part of a trial that concerns Compose projects. A config only says which
+// services a node runs; a process that links Compose makes the containers follow.
+
+// restoreTimeout fits into the time that a turn has after its timeout.
+const restoreTimeout = time.Minute
+
+// changedProjects returns the groups whose services the changes assign anew.
+func changedProjects(changes []change.Change) (groups []string) {
+	for _, c := range changes {
+		if group, isAssignment := project.GroupOf(c.Path); isAssignment {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
+func (n *Node) runProjects(ctx context.Context, verb project.Verb, groups []string) (project.Verdict, error) {
+	if len(groups) == 0 {
+		return project.Verdict{}, nil
+	}
+	v, err := project.Run(ctx, n.Root, verb, groups, n.Log)
+	if err == nil && v.Problem != "" {
+		err = errors.New(v.Problem)
+	}
+	return v, err
+}
+
+// startProjects runs without the lock, so that a revert can interrupt it.
+func (n *Node) startProjects(ctx context.Context, groups []string, knownGood bool) error {
+	verb := project.Try
+	if knownGood {
+		verb = project.Restore
+	}
+	_, err := n.runProjects(ctx, verb, groups)
+	return err
+}
+
+func (n *Node) checkProjects(ctx context.Context, groups []string) (starts string, final bool, problem error) {
+	v, err := n.runProjects(ctx, project.Check, groups)
+	return v.Starts, v.Final, err
+}
+
+// restoreProjects follows a revert, which nothing may prevent.
+func (n *Node) restoreProjects(groups []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
+	defer cancel()
+	if _, err := n.runProjects(ctx, project.Restore, groups); err != nil {
+		n.logf("warning: %v", err)
+	}
+}
