@@ -28,7 +28,7 @@ func (m *moby) networks(t *testing.T) {
 		kind func(error) bool
 	}{
 		{client.NetworkCreateOptions{Driver: "overlay"}, errdefs.IsPermissionDenied}, {client.NetworkCreateOptions{Scope: "swarm"}, errdefs.IsPermissionDenied},
-		{client.NetworkCreateOptions{Driver: "magic"}, errdefs.IsNotFound}, {client.NetworkCreateOptions{ConfigOnly: true}, errdefs.IsNotImplemented},
+		{client.NetworkCreateOptions{Driver: "magic"}, errdefs.IsNotFound}, {client.NetworkCreateOptions{ConfigFrom: "bridge"}, errdefs.IsInvalidArgument},
 		{client.NetworkCreateOptions{EnableIPv4: &no}, errdefs.IsInvalidArgument},
 	} {
 		if _, err := m.NetworkCreate(ctx, "net-x", test.o); err == nil || !test.kind(err) {

@@ -155,7 +155,7 @@ func (a *API) pruneNetworks(w http.ResponseWriter, r *http.Request) error {
 	needed := a.neededNetworks()
 	report := network.PruneReport{NetworksDeleted: []string{}}
 	for _, n := range a.Engine.Networks.List() {
-		if len(a.Engine.Unreadable()) > 0 || needed[n.Name] || needed[n.ID] || !wanted.labels(n.Labels) || !before(n.Created, until) {
+		if len(a.Engine.Unreadable()) > 0 || n.ConfigOnly || needed[n.Name] || needed[n.ID] || !wanted.labels(n.Labels) || !before(n.Created, until) {
 			continue
 		}
 		if _, err := a.Engine.Networks.Remove(n.ID); err != nil {

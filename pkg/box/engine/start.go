@@ -220,6 +220,9 @@ func (e *Engine) bundle(r *Record) error {
 		return err
 	}
 	s.Process.Env = atHome(s.Process.Env, home)
+	if len(r.Links) > 0 {
+		s.Process.Env = spec.MergeEnv(e.linkEnv(r), s.Process.Env)
+	}
 	s.Process.OOMScoreAdj = cmp.Or(s.Process.OOMScoreAdj, new(OOMScore(0))) // not the engine's, which the kernel spares
 	openNetwork(r, s)
 	if r.More.Users != nil {

@@ -31,6 +31,9 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 	if err != nil {
 		return nil, err
 	}
+	if one.ConfigOnly {
+		return nil, wrong("cannot connect to the config-only network %s: create a network with --config-from", one.Name)
+	}
 	m := n.members[id]
 	if m == nil {
 		m = &member{id: id, name: name, plugs: map[string]*api.EndpointSettings{}}

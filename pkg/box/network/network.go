@@ -177,8 +177,12 @@ func (n *Networks) Create(ask api.CreateRequest) (*api.Network, error) {
 		return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("only one instance of %q network is allowed", ask.Driver))
 	case ask.Driver == "overlay" || ask.Ingress || ask.Scope != "" && ask.Scope != "local":
 		return nil, errdefs.ErrPermissionDenied.WithMessage("This node is not a swarm manager: corebox has no overlay networks")
-	case ask.ConfigOnly || ask.ConfigFrom != nil:
-		return nil, errdefs.ErrNotImplemented.WithMessage("config-only networks and config-from are not supported: configure each network itself")
+	}
+	if err := n.configFrom(&ask); err != nil {
+		return nil, err
+	}
+	if ask.ConfigOnly {
+		return n.create(ask)
 	}
 	ask.Driver = cmp.Or(ask.Driver, "bridge")
 	options := map[string]string{}
@@ -228,10 +232,16 @@ func (n *Networks) create(ask api.CreateRequest) (*api.Network, error) {
 		one.Driver = "bridge"
 	}
 	maps.Copy(one.Options, ask.Options)
-	if _, err := netlink.LinkByName(ask.Options[optionName]); err == nil && ask.Name != "bridge" {
+	if _, err := netlink.LinkByName(ask.Options[optionName]); err == nil && ask.Name != "bridge" && !ask.ConfigOnly {
 		one.Options[optionKeep] = "true"
 	}
 	maps.Copy(one.Labels, ask.Labels)
+	if ask.ConfigOnly {
+		configOnly(one, ask)
+	}
+	if ask.ConfigFrom != nil {
+		one.ConfigFrom = *ask.ConfigFrom
+	}
 	switch one.Driver {
 	case "host", "null":
 	case "bridge", "macvlan":
@@ -319,6 +329,9 @@ func localSubnet(id string) netip.Prefix {
 
 func (n *Networks) subnets() (all []netip.Prefix) {
 	for _, one := range n.all {
+		if one.ConfigOnly {
+			continue
+		}
 		for _, config := range one.IPAM.Config {
 			all = append(all, config.Subnet)
 		}

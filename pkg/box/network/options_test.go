@@ -15,7 +15,7 @@ import (
 // TestEveryFieldIsClassified fails when moby's types gain a field that nobody has looked at.
 func TestEveryFieldIsClassified(t *testing.T) {
 	for kind, known := range map[reflect.Type]struct{ applied, refused, output string }{
-		reflect.TypeFor[api.CreateRequest]():      {"Name Driver EnableIPv4 EnableIPv6 IPAM Internal Attachable Options Labels", "Scope Ingress ConfigOnly ConfigFrom", ""},
+		reflect.TypeFor[api.CreateRequest]():      {"Name Driver EnableIPv4 EnableIPv6 IPAM Internal Attachable Options Labels ConfigOnly ConfigFrom", "Scope Ingress", ""},
 		reflect.TypeFor[api.IPAM]():               {"Config", "Driver Options", ""},
 		reflect.TypeFor[api.IPAMConfig]():         {"Subnet IPRange Gateway AuxAddress", "", ""},
 		reflect.TypeFor[api.EndpointIPAMConfig](): {"IPv4Address IPv6Address LinkLocalIPs", "", ""},
@@ -36,8 +36,7 @@ func TestRefusedByName(t *testing.T) {
 	requests := map[string]api.CreateRequest{
 		"swarm manager":   {Scope: "swarm"},
 		"not a swarm":     {Ingress: true},
-		"config-only":     {ConfigOnly: true},
-		"config-from":     {ConfigFrom: &api.ConfigReference{Network: "x"}},
+		"config-from":     {ConfigOnly: true, ConfigFrom: &api.ConfigReference{Network: "x"}},
 		"driver dhcp":     {IPAM: &api.IPAM{Driver: "dhcp"}},
 		"IPAM option a":   {IPAM: &api.IPAM{Options: map[string]string{"a": "b"}}},
 		"gateway":         {IPAM: config(api.IPAMConfig{Gateway: outside})},
