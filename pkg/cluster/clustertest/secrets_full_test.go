@@ -79,11 +79,11 @@ func TestContainersAcrossNodes(t *testing.T) {
 	}
 }
 
-// TestEarlierNodesLeakNoSecret has a replica and a watcher of the earlier release.
+// TestEarlierNodesLeakNoSecret has a replica and a watcher of the last release without secrets.
 func TestEarlierNodesLeakNoSecret(t *testing.T) {
 	t.Parallel()
 	const value, inBase64 = "second-value-of-it", "c2Vjb25kLXZhbHVlLW9mLWl0"
-	earlier := earlierPrograms(t)
+	earlier := earlierPrograms(t, "0.2.0")
 	c := clustertest.New(t)
 	oldReplica, replica, oldWatcher, watcher := addWith(c, earlier), add(c), addWith(c, earlier), add(c)
 	oldReplica.MustRun("nodectl", "init", "--replicas", "2")

@@ -18,10 +18,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/version"
 )
 
-const earlierVersion = "0.2.0"
+// eachRelease runs a test against the releases that have clusters.
+func eachRelease(t *testing.T, test func(t *testing.T, version, programs string)) {
+	for _, version := range []string{"0.2.0", "0.3.0"} {
+		t.Run(version, func(t *testing.T) { test(t, version, earlierPrograms(t, version)) })
+	}
+}
 
 // earlierPrograms returns a directory for Node.Programs.
-func earlierPrograms(t *testing.T) string {
+func earlierPrograms(t *testing.T, earlierVersion string) string {
 	build := exec.Command("../../../scripts/released", "binary", earlierVersion)
 	build.Stderr = t.Output()
 	output, err := build.Output()
@@ -50,7 +55,7 @@ func rebootInto(n *node, programs string) {
 }
 
 // checkMixed has every node, with its own programs, look at all the others.
-func checkMixed(t *testing.T, c *clustertest.Cluster, round string) {
+func checkMixed(t *testing.T, c *clustertest.Cluster, earlierVersion, round string) {
 	t.Helper()
 	for _, n := range c.Nodes {
 		put(t, n, "/"+round+"/"+n.Name, "kept")
@@ -84,8 +89,9 @@ func checkMixed(t *testing.T, c *clustertest.Cluster, round string) {
 	}
 }
 
-func TestUpgradeNodeByNodeAndRollBack(t *testing.T) {
-	earlier := earlierPrograms(t)
+func TestUpgradeNodeByNodeAndRollBack(t *testing.T) { eachRelease(t, upgradeAndRollBack) }
+
+func upgradeAndRollBack(t *testing.T, version, earlier string) {
 	c := clustertest.New(t)
 	first := addWith(c, earlier)
 	first.MustRun("nodectl", "init", "--replicas", "3", "--label", "role=first")
@@ -94,11 +100,11 @@ func TestUpgradeNodeByNodeAndRollBack(t *testing.T) {
 		addWith(c, earlier).MustRun("nodectl", "join", token)
 	}
 	operator := credentials(first, "alice", "operator")
-	checkMixed(t, c, "before")
+	checkMixed(t, c, version, "before")
 
 	for i, n := range []*node{c.Nodes[1], c.Nodes[3], first, c.Nodes[2]} {
 		rebootInto(n, "")
-		checkMixed(t, c, fmt.Sprint("upgrade", i))
+		checkMixed(t, c, version, fmt.Sprint("upgrade", i))
 		if i == 0 { // a new node, admitted by an earlier replica
 			addWith(c, "").MustRun("nodectl", "join", token)
 		}
@@ -106,11 +112,11 @@ func TestUpgradeNodeByNodeAndRollBack(t *testing.T) {
 	addWith(c, earlier).MustRun("nodectl", "join", token) // and the reverse
 	first.MustRun("nodectl", "settings", "--heartbeat", "3s")
 	first.MustRun("nodectl", "label", "n4", "after=upgrade")
-	checkMixed(t, c, "after")
+	checkMixed(t, c, version, "after")
 
 	for i, n := range c.Nodes[:5] {
 		rebootInto(n, earlier)
-		checkMixed(t, c, fmt.Sprint("rollback", i))
+		checkMixed(t, c, version, fmt.Sprint("rollback", i))
 	}
 	for _, n := range c.Nodes {
 		for _, round := range []string{"before", "upgrade0", "after", "rollback0"} {
@@ -121,8 +127,9 @@ func TestUpgradeNodeByNodeAndRollBack(t *testing.T) {
 	refused(t, addWith(c, earlier), "the token is spent", "nodectl", "join", token)
 }
 
-func TestRollBackAFullStore(t *testing.T) {
-	earlier := earlierPrograms(t)
+func TestRollBackAFullStore(t *testing.T) { eachRelease(t, rollBackAFullStore) }
+
+func rollBackAFullStore(t *testing.T, _, earlier string) {
 	n := fullStore(t).Nodes[0]
 	n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\n")
 	await(t, n, n.Address.String(), lookup("A", "web.service")...)
