@@ -1,13 +1,18 @@
 package clustertest_test
 
 import (
+	"crypto/tls"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -181,4 +186,29 @@ func TestPromotionAndDemotionLeaveDNSAndTheLeaseAlone(t *testing.T) {
 		t.Error(got)
 	}
 	await(t, a, "n2 10.77.0.2 healthy watcher", "nodectl", "nodes")
+}
+
+// A process has no clock of its own, so a server takes the place of the other replica's noded.
+func TestWrongClockIsAProblem(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	a.WriteFile("/usr/lib/os-release", "ID=corebox\n")
+	b.StopUnit("noded", syscall.SIGTERM)
+	pair, err := b.Root.Access(local.ReplicaFile).Certificate()
+	must(t, err)
+	var listener net.Listener
+	must(t, b.Do(func() (err error) {
+		listener, err = tls.Listen("tcp", ":2381", &tls.Config{Certificates: []tls.Certificate{*pair}})
+		return err
+	}))
+	defer func() { _ = listener.Close() }()
+	go func() {
+		_ = http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Date", time.Now().Add(10*time.Minute).UTC().Format(http.TimeFormat))
+		}))
+	}()
+	a.MustRun("nodectl", "label", "n1", "look=now")
+	await(t, a, "n1: clock: this node's clock is about 10 min behind", "nodectl", "nodes")
+	await(t, a, "10 min behind", "nodectl", "health")
 }

@@ -92,8 +92,8 @@ func (n Node) Drained(ctx context.Context, s Set, restart func() error) error {
 	if len(redundant.IDs) == 0 {
 		return restart()
 	}
-	defer func() { _ = n.noded().Undrain(context.WithoutCancel(ctx), noded.Restart) }() // the hold ends even if the store is away
-	if err := n.noded().Drain(ctx, noded.Restart, redundant); err != nil {
+	defer func() { _ = n.noded().Undrain(context.WithoutCancel(ctx), noded.Restart) }()          // the hold ends even if the store is away
+	if err := n.noded().Drain(ctx, noded.Restart, noded.Scope{IDs: redundant.IDs}); err != nil { // the locks stay
 		return fmt.Errorf("cannot drain the services: %w", err)
 	}
 	return restart()
