@@ -60,7 +60,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 			verb("delete", "Remove a group's config from its nodes", "sudo nodectl group delete web",
 				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
 		},
-	}, dashboardCommand(call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
+	}, g.applyCommand(), dashboardCommand(call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
 }
 
 type groupAction func(ctx *ucli.Context, store *clientv3.Client, name string) error
@@ -112,15 +112,11 @@ func rollBack(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 
 // draft opens the catalog, and applies the options to what from returns.
 func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafter) (*group.Catalog, group.Draft, error) {
-	c, err := group.Open(ctx.Context, store, g.applets)
+	c, err := g.open(ctx, store)
 	if err != nil {
 		return nil, group.Draft{}, err
 	}
 	c.EmptyVolumes = valuesOf(ctx, "empty-volumes")
-	c.Access, err = local.FindRoot().FindAccess(ctx.String("credentials"))
-	if err != nil {
-		return nil, group.Draft{}, err
-	}
 	d, err := from(ctx, c)
 	if err == nil && ctx.IsSet("selector") {
 		d.Selector, err = rollout.ParseSelector(ctx.String("selector"))

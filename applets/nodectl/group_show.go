@@ -166,7 +166,7 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 }
 
 func (g groupVerbs) history(ctx *ucli.Context, store *clientv3.Client, name string) error {
-	c, err := group.Open(ctx.Context, store, nil)
+	c, err := g.open(ctx, store)
 	if err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (g groupVerbs) history(ctx *ucli.Context, store *clientv3.Client, name stri
 }
 
 func (g groupVerbs) document(ctx *ucli.Context, store *clientv3.Client, name string) error {
-	c, err := group.Open(ctx.Context, store, nil)
+	c, err := g.open(ctx, store)
 	if err != nil {
 		return err
 	}
@@ -241,6 +241,10 @@ func (g groupVerbs) plan(ctx *ucli.Context, store *clientv3.Client, _ string) er
 			Services []group.ServicePlan `json:"services,omitempty"`
 		}{map[string][]string{"join": p.Join, "change": p.Change, "leave": p.Leave}, changeRows(p.Changes), changeRows(p.Gained), changeRows(p.Lost), p.Services})
 	}
+	return g.printPlan(ctx, p)
+}
+
+func (g groupVerbs) printPlan(ctx *ucli.Context, p group.Plan) error {
 	if len(p.Services) > 0 {
 		return g.printServices(ctx, p)
 	}

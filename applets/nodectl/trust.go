@@ -12,16 +12,21 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
 func (c clusterVerbs) trustCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "credentials", Usage: "Write a client certificate for nodectl, etcdctl, curl and docker", ArgsUsage: "NAME",
-			Description: "ssh core@node1 sudo nodectl credentials alice --dir - | tar x\nsudo nodectl credentials shop --role application --dir /etc/shop/kv",
+			Description: "ssh core@node1 sudo nodectl credentials alice --dir - | tar x\nsudo nodectl credentials shop --role application --dir /etc/shop/kv\nsudo nodectl credentials ci --group shop --ttl 90d",
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "role", Value: string(layout.Operator), Usage: "`ROLE`: operator, reader or application"},
+				&ucli.StringSliceFlag{Name: "group", Usage: "instead of a role: the holder can deploy to the group `NAME`, and only read otherwise; may be repeated"},
 				&ucli.DurationFlag{Name: "ttl", Value: 30 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`, such as 90d"},
 				&ucli.StringFlag{Name: "dir", DefaultText: "NAME", Usage: "write the files to `DIR`; - writes a tar archive of NAME/ to standard output"},
 				&ucli.BoolFlag{Name: "revoke", Usage: "revoke the credentials with this name or ID instead"},
@@ -55,7 +60,8 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 	} else if ctx.IsSet("output") {
 		return cli.Usagef("--output needs --list")
 	}
-	if err := cmp.Or(wantOperands(ctx, operands, operands), exclusive(ctx, "list", "role", "ttl", "dir", "revoke"), exclusive(ctx, "revoke", "role", "ttl", "dir")); err != nil {
+	if err := cmp.Or(wantOperands(ctx, operands, operands), exclusive(ctx, "list", "role", "group", "ttl", "dir", "revoke"),
+		exclusive(ctx, "revoke", "role", "group", "ttl", "dir"), exclusive(ctx, "group", "role")); err != nil {
 		return err
 	}
 	name := ctx.Args().First()
@@ -74,11 +80,12 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 			}
 			rows := [][]string{{"NAME", "ROLE", "STATUS", "EXPIRES", "ID"}}
 			for _, one := range all {
-				rows = append(rows, []string{one.Name, string(one.Role), one.Status, one.Expires.Format(time.RFC3339), one.ID})
+				role := strings.TrimSuffix(string(one.Role)+":"+one.Groups, ":")
+				rows = append(rows, []string{one.Name, role, one.Status, one.Expires.Format(time.RFC3339), one.ID})
 			}
 			return printRows(c.Out, ctx, all, rows)
 		}
-		bundle, err := a.Issue(call, name, layout.Role(ctx.String("role")), ctx.Duration("ttl"))
+		bundle, err := c.issue(call, ctx, a, name)
 		if err != nil {
 			return err
 		}
@@ -92,6 +99,38 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 		_, err = fmt.Fprintf(c.Out, "wrote %s; in that directory, '. ./env' sets up nodectl, etcdctl and docker\n", dir)
 		return err
 	})
+}
+
+// issue warns where the limit of a deployer is worth less than it seems.
+func (c clusterVerbs) issue(call context.Context, ctx *ucli.Context, a authority.Authority, name string) (local.Bundle, error) {
+	if !ctx.IsSet("group") {
+		return a.Issue(call, name, layout.Role(ctx.String("role")), ctx.Duration("ttl"))
+	}
+	groups := slices.Compact(slices.Sorted(slices.Values(ctx.StringSlice("group"))))
+	statuses, err := group.ListCurrent(call, a.Store)
+	if err != nil {
+		return local.Bundle{}, err
+	}
+	nodes, _, err := registry.List(call, a.Store)
+	if err != nil {
+		return local.Bundle{}, err
+	}
+	bundle, err := a.IssueDeployer(call, name, groups, ctx.Duration("ttl"))
+	if err != nil {
+		return bundle, err
+	}
+	for _, one := range groups {
+		i := slices.IndexFunc(statuses, func(s rollout.Status) bool { return s.Name == one && s.Target.Number != 0 })
+		if i < 0 {
+			c.note("group %s does not exist yet: an operator has to set it first, because %s cannot choose its nodes", one, name)
+			continue
+		}
+		selector := statuses[i].Limits().Selector
+		if j := slices.IndexFunc(nodes, func(n registry.Entry) bool { return n.Replica && selector.Matches(n.Labels) }); j >= 0 {
+			c.note("group %s selects the replica %s, so %s can get the CA's key and become an operator", one, nodes[j].Name, name)
+		}
+	}
+	return bundle, nil
 }
 
 func (c clusterVerbs) rotate(ctx *ucli.Context) error {

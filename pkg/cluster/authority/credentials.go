@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -19,6 +20,7 @@ type Credential struct {
 	ID      string      `json:"id"`
 	Name    string      `json:"name"`
 	Role    layout.Role `json:"role"`
+	Groups  string      `json:"groups,omitempty"` // of a deployer, separated by commas
 	Expires time.Time   `json:"expires"`
 	CA      string      `json:"ca"`               // the signer's fingerprint
 	Status  string      `json:"status,omitempty"` // set by Review, and not stored
@@ -30,19 +32,39 @@ const MaxCredentialTTL = 10 * 366 * 24 * time.Hour
 // Issue returns new credentials for a person or an application.
 func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl time.Duration) (b local.Bundle, err error) {
 	if !slices.Contains([]layout.Role{layout.Operator, layout.Reader, layout.Application}, role) {
-		return b, fmt.Errorf("invalid role %q: use operator, reader or application", role)
+		return b, fmt.Errorf("invalid role %q: use operator, reader or application, or --group for a deployer", role)
 	}
+	return a.issue(ctx, Credential{Name: name, Role: role}, ttl)
+}
+
+// maxDeployerGroups keeps a certificate small. It is also how many groups a cluster may have.
+const maxDeployerGroups = 64
+
+// IssueDeployer returns new credentials that can set some groups, but not their selectors.
+func (a Authority) IssueDeployer(ctx context.Context, name string, groups []string, ttl time.Duration) (local.Bundle, error) {
+	if len(groups) == 0 || len(groups) > maxDeployerGroups {
+		return local.Bundle{}, fmt.Errorf("a deployer has 1 to %d groups", maxDeployerGroups)
+	}
+	for _, group := range groups {
+		if err := registry.CheckName(group); err != nil {
+			return local.Bundle{}, err
+		}
+	}
+	return a.issue(ctx, Credential{Name: name, Role: layout.Deployer, Groups: strings.Join(groups, ",")}, ttl)
+}
+
+func (a Authority) issue(ctx context.Context, record Credential, ttl time.Duration) (b local.Bundle, err error) {
 	if ttl < time.Second || ttl > MaxCredentialTTL {
 		return b, fmt.Errorf("credentials last from 1s to %v, not %v", span.Format(MaxCredentialTTL), span.Format(ttl))
 	}
-	if err := registry.CheckName(name); err != nil {
+	if err := registry.CheckName(record.Name); err != nil {
 		return b, err
 	}
 	key, err := pki.NewKey()
 	if err != nil {
 		return b, err
 	}
-	record := Credential{Name: name, Role: role, Expires: a.Now().Add(ttl).UTC().Truncate(time.Second)}
+	record.Expires = a.Now().Add(ttl).UTC().Truncate(time.Second)
 	record.ID, err = pki.KeyID(&key.PublicKey)
 	if err != nil {
 		return b, err
@@ -66,7 +88,7 @@ func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl
 	if err != nil {
 		return b, err
 	}
-	b.Cert, err = s.ca.Issue(pki.Subject{Name: name, Role: role, ID: record.ID}, &key.PublicKey, a.Now(), ttl)
+	b.Cert, err = s.ca.Issue(pki.Subject{Name: record.Name, Role: record.Role, ID: record.ID, Groups: record.Groups}, &key.PublicKey, a.Now(), ttl)
 	return b, err
 }
 

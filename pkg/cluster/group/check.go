@@ -51,6 +51,9 @@ func (c *Catalog) selected(r rollout.Revision) []string {
 // conflicts with a group whose selector could match the same node. No later change of labels can
 // then create a conflict.
 func (c *Catalog) Check(ctx context.Context, d Draft) error {
+	if err := c.checkAllowed(d); err != nil {
+		return err
+	}
 	if err := c.checkLimits(d); err != nil || d.Text == nil {
 		return err
 	}

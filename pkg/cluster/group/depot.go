@@ -51,6 +51,10 @@ func isHex(text string, length int) bool {
 }
 
 func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == depotPath+txnPath {
+		d.serveTxn(w, r)
+		return
+	}
 	group, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, depotPath), "/")
 	kind, id, _ := strings.Cut(rest, "/")
 	isPart, isBlob := kind == partsKind && isHex(id, 32), kind == blobsKind && isHex(id, 64)
@@ -78,11 +82,6 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	d.serveBlob(w, r, group, id)
-}
-
-// mayWrite returns nil if the client may set the group.
-func (d *Depot) mayWrite(chain []*x509.Certificate, _ string) error {
-	return caller.Verify(chain, layout.Operator, d.Trust(), time.Now())
 }
 
 func getJSON[T registry.Node | rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, key string, into *T) error {

@@ -24,6 +24,12 @@ const (
 	MaxTimeout  = time.Hour
 )
 
+const (
+	defaultParallel = 1
+	defaultTimeout  = 5 * time.Minute
+	defaultSettle   = 5 * time.Second
+)
+
 // Digest names a document.
 func Digest(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
 
@@ -35,6 +41,7 @@ type Catalog struct {
 	EmptyVolumes []string
 
 	*cache
+	allowed  []string // the groups of a deployer; nil for an operator
 	store    clientv3.KV
 	applets  []string
 	projects map[string]*parts // by group
@@ -103,7 +110,7 @@ func (c *Catalog) Draft(name string, text []byte) Draft {
 	}
 	d := Draft{name, rollout.Revision{Number: latest.Number + 1, Selector: last.Selector, Parallel: last.Parallel, Timeout: last.Timeout, Settle: last.Settle}, text}
 	if last.Number == 0 {
-		d.Parallel, d.Timeout, d.Settle = 1, 5*time.Minute, 5*time.Second
+		d.Parallel, d.Timeout, d.Settle = defaultParallel, defaultTimeout, defaultSettle
 	}
 	if text != nil {
 		d.Digest = Digest(text)

@@ -32,11 +32,17 @@ type Source struct {
 	Log                io.Writer // for warnings, and the output of builds
 }
 
-// Read drafts the next revision of a group from any kind of config, with the options that a Compose
-// file has. It resolves tags and builds images, but changes nothing in the cluster.
+// Read drafts the next revision of a group from any kind of config, with the options of its
+// x-corebox. It resolves tags and builds images, but changes nothing in the cluster.
 func (c *Catalog) Read(ctx context.Context, name string, s Source) (Draft, error) {
+	d, options, err := c.read(ctx, name, s)
+	takeOptions(&d.Revision, options)
+	return d, err
+}
+
+func (c *Catalog) read(ctx context.Context, name string, s Source) (Draft, project.Options, error) {
 	if len(s.Files) == 0 {
-		return Draft{}, errors.New("no config was given")
+		return Draft{}, project.Options{}, errors.New("no config was given")
 	}
 	request := project.LoadRequest{Group: name, Files: s.Files, Dir: s.Dir, EnvFiles: s.EnvFiles, Profiles: s.Profiles}
 	first := s.Files[0]
@@ -46,7 +52,7 @@ func (c *Catalog) Read(ctx context.Context, name string, s Source) (Draft, error
 	}
 	d, err := readConfig(first, s.Dir)
 	if err != nil {
-		return Draft{}, cli.Cannot("read", first, err)
+		return Draft{}, project.Options{}, cli.Cannot("read", first, err)
 	}
 	switch {
 	case isCompose(d.Text) && first == "-":
@@ -54,12 +60,16 @@ func (c *Catalog) Read(ctx context.Context, name string, s Source) (Draft, error
 	case isCompose(d.Text):
 		return c.readCompose(ctx, request, s.Log)
 	case len(s.Files) > 1:
-		return Draft{}, cli.Usagef("give -f only once: %s is no Compose file, and only those have override files", d.Name)
+		return Draft{}, project.Options{}, cli.Usagef("give -f only once: %s is no Compose file, and only those have override files", d.Name)
 	case len(s.EnvFiles)+len(s.Profiles) > 0:
-		return Draft{}, cli.Usagef("--env-file and --profile are for Compose files, and %s is none", d.Name)
+		return Draft{}, project.Options{}, cli.Usagef("--env-file and --profile are for Compose files, and %s is none", d.Name)
+	}
+	options, err := commentedOptions(first, d)
+	if err != nil {
+		return Draft{}, options, err
 	}
 	text, err := Bundle(name, d, c.applets, s.Log)
-	return c.Draft(name, text), err
+	return c.Draft(name, text), options, err
 }
 
 func readConfig(path, dir string) (provision.Document, error) {
@@ -104,26 +114,26 @@ func isCompose(text []byte) bool {
 }
 
 // readPipedCompose takes the working directory for the project's, as Compose does.
-func (c *Catalog) readPipedCompose(ctx context.Context, request project.LoadRequest, text []byte, log io.Writer) (Draft, error) {
+func (c *Catalog) readPipedCompose(ctx context.Context, request project.LoadRequest, text []byte, log io.Writer) (Draft, project.Options, error) {
 	dir, err := os.MkdirTemp("", "nodectl")
 	if err != nil {
-		return Draft{}, err
+		return Draft{}, project.Options{}, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it has only the copy
 	file := filepath.Join(dir, "compose.yaml")
 	if err := os.WriteFile(file, text, 0o600); err != nil {
-		return Draft{}, err
+		return Draft{}, project.Options{}, err
 	}
 	request.Files = slices.Concat([]string{file}, request.Files[1:])
 	request.Dir = cmp.Or(request.Dir, ".")
 	return c.readCompose(ctx, request, log)
 }
 
-func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, log io.Writer) (Draft, error) {
+func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, log io.Writer) (Draft, project.Options, error) {
 	name := request.Group
 	p := c.parts(name)
 	if err := p.prepare(ctx); err != nil {
-		return Draft{}, err
+		return Draft{}, project.Options{}, err
 	}
 	request.Pinned = c.pinnedImages(ctx, name)
 	loaded, err := project.Load(ctx, request, p.spool, log)
@@ -132,15 +142,13 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 		loaded, err = project.Load(ctx, request, p.spool, log)
 	}
 	if err != nil {
-		return Draft{}, err
+		return Draft{}, project.Options{}, err
 	}
 	m, err := p.seal(loaded)
 	if err != nil {
-		return Draft{}, err
+		return Draft{}, project.Options{}, err
 	}
-	d := c.Draft(name, m.Encode())
-	takeOptions(&d.Revision, loaded.Options)
-	return d, nil
+	return c.Draft(name, m.Encode()), loaded.Options, nil
 }
 
 func takeOptions(r *rollout.Revision, o project.Options) {

@@ -59,6 +59,7 @@ const (
 	Node        Role = "node"        // an Application that also has the rights named above
 	Application Role = "application" // reads, and writes outside Reserved
 	Reader      Role = "reader"      // reads
+	Deployer    Role = "deployer"    // a Reader that also sets the groups in its certificate, through a replica's noded
 	Replica     Role = "replica"     // kvd, on the peer port
 	Engine      Role = "engine"      // the Docker API and nothing else, for box migrate
 )

@@ -6,7 +6,7 @@ import "github.com/corebox-os/corebox/pkg/kv/policy"
 func Policy(revoked []string) *policy.Policy {
 	nodes := []string{string(Node)}
 	writers := []string{string(Node), string(Application)}
-	everybody := []string{string(Node), string(Application), string(Reader)}
+	everybody := []string{string(Node), string(Application), string(Reader), string(Deployer)}
 	kubernetes := []string{string(Kubernetes)}
 	return &policy.Policy{
 		Format: 1, Admin: string(Operator), Anonymous: string(Application), Trusted: nodes, Revoked: revoked,
@@ -19,7 +19,7 @@ func Policy(revoked []string) *policy.Policy {
 			{Prefix: Progress, Read: everybody, Own: nodes},
 			{Prefix: Drains, Read: everybody, Own: nodes},
 			{Prefix: Updates, Read: everybody, Write: nodes},
-			{Prefix: Groups, Read: nodes},
+			{Prefix: Groups, Read: []string{string(Node), string(Deployer)}},
 			{Prefix: Secrets},
 			{Prefix: KubernetesKeys, Read: kubernetes, Write: kubernetes},
 		},

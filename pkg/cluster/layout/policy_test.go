@@ -59,3 +59,15 @@ func TestWhoMayUseWhichKey(t *testing.T) {
 		t.Errorf("with a revoked certificate: got %s, want %s", got, want)
 	}
 }
+
+func TestDeployerWritesNothingItself(t *testing.T) {
+	rights, err := Policy(nil).Rights(&x509.Certificate{Subject: pkix.Name{CommonName: "n1", Organization: []string{string(Deployer)}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, readable := range map[string]bool{"/app/key": true, Groups + "specs/web": true, Live + "n1": true, CAKeys: false, SecretValues + "db": false, KubernetesKeys + "a": false} {
+		if reads, writes := rights.Read([]byte(key), nil) == nil, rights.Write([]byte(key), nil) == nil; reads != readable || writes {
+			t.Errorf("%s: reads %t, writes %t", key, reads, writes)
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -165,6 +166,8 @@ type Subject struct {
 	Name string
 	Role layout.Role
 	ID   string // what a revocation names; all certificates of a node have the same
+	// Groups are those of a layout.Deployer, separated by commas. They become organizational units (OU).
+	Groups string
 	// With a Host and an Address, the certificate is also a server's, for these and for loopback.
 	Host    string
 	Address netip.Addr
@@ -176,6 +179,9 @@ func (ca *CA) Issue(s Subject, key *ecdsa.PublicKey, now time.Time, lifetime tim
 		Subject:   pkix.Name{CommonName: s.Name, Organization: []string{string(s.Role)}, SerialNumber: s.ID},
 		NotBefore: now.Add(-MaxSkew), NotAfter: now.Add(lifetime), BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	if s.Groups != "" {
+		template.Subject.OrganizationalUnit = strings.Split(s.Groups, ",")
 	}
 	if s.Address.IsValid() {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)

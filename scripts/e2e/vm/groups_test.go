@@ -45,8 +45,8 @@ func TestGroups(t *testing.T) {
 		"docker ps -q; ls /etc/containers/systemd; cat /etc/own", "own", settled, "")
 }
 
-// TestWorkloads runs a Quadlet file with secrets under real systemd, and operates it without a shell on the node.
-func TestWorkloads(t *testing.T) {
+// TestQuadletSecretsAndRestarts runs a Quadlet file with secrets under real systemd, and operates it without a shell on the node.
+func TestQuadletSecretsAndRestarts(t *testing.T) {
 	t.Parallel()
 	n := boot(t, vm.Config{})
 	n.container()

@@ -1,0 +1,77 @@
+package group
+
+import (
+	"errors"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// The client checks a draft too, so these go to the replica's side directly.
+func TestWhatADeployerMayWrite(t *testing.T) {
+	f := newFleet(t, 1)
+	for _, name := range []string{"web", "web2"} {
+		f.expect(name, "!role", file("/etc/"+name, "1"), "revision 1 is on 1 of 1 nodes")
+	}
+	who := deployer{name: "ci", groups: []string{"web", "new"}, store: f.store}
+	put := func(key, value string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}
+	}
+	read := func(key, end string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end)}}}
+	}
+	remove := func(key string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(key)}}}
+	}
+	spec := func(name string, edit func(old, added *rollout.Revision)) *pb.RequestOp {
+		old := f.open().groups["web"].Latest()
+		added := old
+		added.Number, added.Author = 2, "ci"
+		edit(&old, &added)
+		return put(specsPrefix+name, encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
+	}
+	then := func(ops ...*pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: ops} }
+	valid := spec("web", func(_, _ *rollout.Revision) {})
+	for name, request := range map[string]*pb.TxnRequest{
+		"another group":          then(spec("web2", func(_, _ *rollout.Revision) {})),
+		"a new group":            then(spec("new", func(_, _ *rollout.Revision) {})),
+		"another selector":       then(spec("web", func(_, added *rollout.Revision) { added.Selector = nil })),
+		"an earlier selector":    then(spec("web", func(old, _ *rollout.Revision) { old.Selector = nil })),
+		"another author":         then(spec("web", func(_, added *rollout.Revision) { added.Author = "alice" })),
+		"beyond a limit":         then(spec("web", func(_, added *rollout.Revision) { added.Parallel = 0 })),
+		"no revision":            then(put(specsPrefix+"web", encode(rollout.Group{}))),
+		"erasing its group":      then(remove(specsPrefix + "web")),
+		"a revision in the else": {Failure: []*pb.RequestOp{valid}},
+		"another's document":     then(put(documentKey("web2", "x"), "")),
+		"a label":                then(valid, put(layout.Nodes+"n00", "{}")),
+		"the CA's key":           then(read(layout.CAKeys, "")),
+		"a range beyond its own": then(read(partKey("web", ""), "\x00")),
+		"a comparison":           {Compare: []*pb.Compare{{Key: []byte(layout.CAKeys)}}},
+		"a nested transaction":   then(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: then(read(layout.CAKeys, ""))}}),
+	} {
+		if _, err := who.carryOut(t.Context(), request); !errors.As(err, new(denial)) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	parts := partKey("web", "")
+	reply, err := who.carryOut(t.Context(), then(valid, put(parts+"x", "part"), read(parts, clientv3.GetPrefixRangeEnd(parts)), remove(documentKey("web", "old"))))
+	if err != nil || !reply.Succeeded || f.open().groups["web"].Latest().Author != "ci" {
+		t.Errorf("its own group: %v, %v", reply, err)
+	}
+}
+
+func TestOptionsInAComment(t *testing.T) {
+	for _, text := range []string{"selector: role=web", "{selector: role=web,zone=a}", "{selectr: a}", "{parallel: 2x}", "{timeout: 5}", "{selector: [a]}", "{selector: a, selector: b}", "{selector: !a}"} {
+		if _, err := parseOptions([]byte(text)); err == nil {
+			t.Errorf("%s is accepted", text)
+		}
+	}
+	o, err := parseOptions([]byte(` {selector: "role=web,!canary", parallel: 2, settle: 0} # two at a time`))
+	if err != nil || o.Selector.String() != "!canary,role=web" || *o.Parallel != 2 || *o.Settle != 0 || o.Timeout != nil {
+		t.Errorf("%+v, %v", o, err)
+	}
+}
