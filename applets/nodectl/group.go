@@ -200,7 +200,8 @@ func (g groupVerbs) follow(ctx context.Context, store *clientv3.Client, name str
 	case hasFailed(status):
 		return errors.New(oneLine(name + ": " + status.Summary()))
 	}
-	if current, _ := status.Count(); current == 0 || !wasLive {
+	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
+	if current, _ := status.Count(); current == 0 || !wasLive || isCompose {
 		if err := reachedNoNode(status); err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
@@ -28,6 +29,7 @@ const groupsFile = "/var/lib/corebox/config/groups.json"
 type Watch struct {
 	Node
 	histories map[string]history // by unit, or by a container's ID
+	absent    map[string]bool    // the Compose services that had no container at the last look
 
 	groupUnits []string
 	groupsRead time.Time // the modification time of groupsFile
@@ -55,6 +57,11 @@ func (w *Watch) Dead(ctx context.Context, now time.Time) (map[string]string, err
 		name := strings.TrimPrefix(c.Name, "/")
 		if problem := judge(c, loops(c.ID, c.RestartCount, c.State.Restarting)); problem != "" {
 			dead[name] = fmt.Sprintf("%s; see 'nodectl logs --container %s'", problem, name)
+		}
+	}
+	if containersErr == nil {
+		for _, name := range w.missing(containers) {
+			dead[name] = "it has no container that has started; see 'nodectl logs --unit corebox-compose.service'"
 		}
 	}
 	w.histories = histories
@@ -141,7 +148,7 @@ func Crashed(c container.InspectResponse) bool {
 func judge(c container.InspectResponse, loops bool) string {
 	state, labels, policy := c.State, c.Config.Labels, c.HostConfig.RestartPolicy
 	declares := slices.ContainsFunc(slices.Collect(maps.Keys(labels)), func(key string) bool { return strings.HasPrefix(key, service.LabelPrefix) })
-	ofGroup := labels[groupLabel] != "" && labels[oneOffLabel] != "True"
+	ofGroup := labels[project.GroupLabel] != "" && labels[oneOffLabel] != "True"
 	shouldRun := ofGroup || declares || !policy.IsNone()
 	unhealthy := state.Health != nil && state.Health.Status == container.Unhealthy
 	switch {
@@ -160,7 +167,7 @@ func judge(c container.InspectResponse, loops bool) string {
 	case state.Status != container.StateExited && state.Status != container.StateDead:
 		return ""
 	}
-	completed := labels[completesLabel] != "" && state.ExitCode == 0
+	completed := labels[project.CompletesLabel] != "" && state.ExitCode == 0
 	missed := ofGroup && !completed
 	if missed || Crashed(c) {
 		return fmt.Sprintf("it has exited with %d", state.ExitCode)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // Containers returns those that a name means: the one of that name, or else that of a Quadlet
@@ -35,10 +36,10 @@ func choose(all []container.Summary, name string) (found []container.Summary, er
 	}
 	var services []string
 	for _, c := range all {
-		project, part := c.Labels[projectLabel], c.Labels[serviceLabel]
-		meant := part != "" && slices.Contains([]string{part, project + "/" + part, project + "-" + part}, name)
+		whole, part := c.Labels[projectLabel], c.Labels[serviceLabel]
+		meant := part != "" && slices.Contains([]string{part, whole + "/" + part, whole + "-" + part}, name)
 		if meant && c.Labels[oneOffLabel] != "True" {
-			found, services = append(found, c), append(services, project+"/"+part)
+			found, services = append(found, c), append(services, whole+"/"+part)
 		}
 	}
 	slices.Sort(services)
@@ -137,7 +138,7 @@ func ownerOf(container string, units map[string]string) string {
 func (n Node) UsersOf(ctx context.Context, secret string) (Set, error) {
 	all, err := n.containers(ctx)
 	users, _ := n.owners(slices.DeleteFunc(all, func(c container.Summary) bool {
-		return !slices.Contains(strings.Split(c.Labels[secretsLabel], ","), secret)
+		return !slices.Contains(strings.Split(c.Labels[project.SecretsLabel], ","), secret)
 	}))
 	for name, text := range n.containerUnits() {
 		if strings.Contains(text, "\nX-Secret="+secret+"\n") {

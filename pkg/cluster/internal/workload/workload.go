@@ -19,18 +19,14 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// The labels of containers.
+// The labels that Compose gives to containers.
 const (
-	projectLabel   = "com.docker.compose.project"
-	serviceLabel   = "com.docker.compose.service"
-	oneOffLabel    = "com.docker.compose.oneoff"
-	groupLabel     = "io.corebox.group"
-	completesLabel = "io.corebox.group.completes"
-	standbyLabel   = "io.corebox.group.standby"
-	secretsLabel   = "io.corebox.group.secrets"
-	lockLabel      = "io.corebox.lock"
+	projectLabel = "com.docker.compose.project"
+	serviceLabel = "com.docker.compose.service"
+	oneOffLabel  = "com.docker.compose.oneoff"
 )
 
 // A Node is the one that noded runs on.
@@ -123,7 +119,7 @@ func (n Node) containers(ctx context.Context) (all []container.Summary, err erro
 
 func nameOf(c container.Summary) string { return strings.TrimPrefix(c.Names[0], "/") }
 
-func mayStandBy(labels map[string]string) bool { return labels[lockLabel]+labels[standbyLabel] != "" }
+func mayStandBy(labels map[string]string) bool { return labels[project.LockLabel] != "" }
 
 // containerUnits returns the text of the services that own a container, by name. Those are
 // Quadlet's, and those of `box unit`.
