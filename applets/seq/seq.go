@@ -138,7 +138,7 @@ func check(format string) error {
 	_, conversion, found := strings.Cut(rest, "%")
 	verb := strings.TrimLeft(conversion, "-+ 0#.123456789")
 	if !found || !printf.ValidSpec(strings.TrimSuffix(conversion, verb)) || strings.Contains(verb, "%") || verb == "" || strings.IndexByte("eEfFgG", verb[0]) < 0 {
-		return cli.Usagef("invalid format %q: expected one %%e, %%f or %%g", format)
+		return fmt.Errorf("invalid format %q: expected one %%e, %%f or %%g", format)
 	}
 	return nil
 }

@@ -66,7 +66,8 @@ func (d *doorman) trusts(a admission, signer ssh.PublicKey) bool {
 	if !a.settings.Has("trustedusercakeys") {
 		return false
 	}
-	rest, err := d.server.readSystem(a.person.User, sshconfig.Below(a.settings.Value("trustedusercakeys")))
+	// OpenSSH does not check this file at all, so a sticky directory must do.
+	rest, err := d.server.readSystem(a.person.User, sshconfig.Below(a.settings.Value("trustedusercakeys")), true)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.log.WithError(err).Warn("ignored the file of TrustedUserCAKeys")
 	}

@@ -121,6 +121,8 @@ func TestEverySourceOfKeysIsStrict(t *testing.T) {
 			g.expect(key, ssh.Config{}, true)
 			g.try(os.Chmod(filepath.Join(g.root, loose), 0o757))
 			g.expect(key, ssh.Config{}, false, "others can write to")
+			g.try(os.Chmod(filepath.Join(g.root, loose), 0o757|os.ModeSticky))
+			g.expect(key, ssh.Config{}, loose == "etc/ssh")
 			g.write("etc/ssh/sshd_config", "StrictModes no\n")
 			g.expect(key, ssh.Config{}, true)
 		}

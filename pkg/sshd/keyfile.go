@@ -22,15 +22,16 @@ const maxSystemKeyFile = 16 << 20
 // written it: the file and every directory up to their home, or else up to the root, must belong
 // to them or to root, and be writable by no other (StrictModes of OpenSSH).
 func (s *Server) readOwn(user account.User, name string) ([]byte, error) {
-	return s.readStrictly(user, name, maxKeyFile)
+	return s.readStrictly(user, name, maxKeyFile, false)
 }
 
-// readSystem is readOwn for a name below Root.
-func (s *Server) readSystem(user account.User, name string) ([]byte, error) {
-	return s.readStrictly(user, filepath.Join(s.Root, name), maxSystemKeyFile)
+// readSystem is readOwn for a name below Root. With allowsSticky, a directory may be writable if
+// that does not let others replace the files in it.
+func (s *Server) readSystem(user account.User, name string, allowsSticky bool) ([]byte, error) {
+	return s.readStrictly(user, filepath.Join(s.Root, name), maxSystemKeyFile, allowsSticky)
 }
 
-func (s *Server) readStrictly(user account.User, name string, limit int64) ([]byte, error) {
+func (s *Server) readStrictly(user account.User, name string, limit int64, allowsSticky bool) ([]byte, error) {
 	name, err := filepath.Abs(name)
 	if err != nil {
 		return nil, err
@@ -49,7 +50,8 @@ func (s *Server) readStrictly(user account.User, name string, limit int64) ([]by
 		return text, nil
 	}
 	for at := path; ; at = filepath.Dir(at) {
-		if err := isSafe(info, at, user.UID); err != nil {
+		isSticky := allowsSticky && info.IsDir() && info.Mode()&fs.ModeSticky != 0
+		if err := isSafe(info, at, user.UID, isSticky); err != nil {
 			return nil, err
 		}
 		if at == home || at == root || at == "/" {
@@ -62,12 +64,12 @@ func (s *Server) readStrictly(user account.User, name string, limit int64) ([]by
 	return text, nil
 }
 
-func isSafe(info fs.FileInfo, path string, uid uint32) error {
+func isSafe(info fs.FileInfo, path string, uid uint32, isSticky bool) error {
 	owner := info.Sys().(*syscall.Stat_t).Uid
 	if owner != uid && owner != 0 {
 		return fmt.Errorf("%s is owned by another user (uid %d)", path, owner)
 	}
-	if info.Mode().Perm()&0o022 != 0 {
+	if info.Mode().Perm()&0o022 != 0 && !isSticky {
 		return fmt.Errorf("others can write to %s: chmod go-w %s", path, path)
 	}
 	return nil
@@ -88,7 +90,7 @@ func (s *Server) readKeys(user account.User, settings sshconfig.Settings) (text 
 		text = append(text, own...)
 	}
 	for _, path := range sshconfig.SystemKeyFiles(user) {
-		more, readErr := s.readSystem(user, path)
+		more, readErr := s.readSystem(user, path, false)
 		if readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
 			err = errors.Join(err, readErr)
 		}
