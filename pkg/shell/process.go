@@ -2,6 +2,7 @@ package shell
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -68,7 +69,9 @@ func (sh *Shell) start(path string, args []string, files []*file) (*process, err
 		}
 	}
 	if sh.inline {
-		attr.Dir = sh.dir
+		dir, release := sh.startingDir()
+		defer release()
+		attr.Dir = dir
 	}
 	if sh.shared.tty != nil || sh.group != nil && sh.group.isOwn {
 		attr.Sys = &syscall.SysProcAttr{Setpgid: true}
@@ -87,6 +90,28 @@ func (sh *Shell) start(path string, args []string, files []*file) (*process, err
 		sh.group.id = pid
 	}
 	return watch(pid), nil
+}
+
+// startingDir returns where a program of an inline subshell starts. Installers remove their working
+// directory and go on, so an empty, removed directory stands in for one that is gone.
+func (sh *Shell) startingDir() (dir string, release func()) {
+	release = func() {}
+	if unix.Access(sh.dir, unix.F_OK) != unix.ENOENT {
+		return sh.dir, release
+	}
+	if sh.dir == sh.processDir {
+		return "", release
+	}
+	empty, err := os.MkdirTemp("", "sh")
+	if err != nil {
+		return sh.dir, release
+	}
+	defer func() { _ = os.Remove(empty) }()
+	fd, err := unix.Open(empty, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return sh.dir, release
+	}
+	return fmt.Sprintf("/proc/self/fd/%d", fd), func() { _ = unix.Close(fd) }
 }
 
 // forkExec retries while another process still holds the file open for writing: one that

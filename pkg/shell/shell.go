@@ -60,11 +60,12 @@ type Shell struct {
 	levels           int  // loops left to unwind for breaking and continuing
 	tested           int  // above 0 a failure is being looked at and -e does not apply
 	loops            int
-	calls            int  // functions being called
-	sourced          int  // files being sourced
-	substituted      int  // exit code of the last command substitution
-	inline           bool // a subshell that is a goroutine
-	replaceable      bool // nothing follows the statement: its program may replace the shell
+	calls            int    // functions being called
+	sourced          int    // files being sourced
+	substituted      int    // exit code of the last command substitution
+	inline           bool   // a subshell that is a goroutine
+	processDir       string // in such a subshell, the working directory of the process
+	replaceable      bool   // nothing follows the statement: its program may replace the shell
 	group            *group
 	substitutedFiles []int // descriptors of <(...), open until their statement ends
 	getopts          int   // place within a word of several options
@@ -161,6 +162,9 @@ func (sh *Shell) subshell() *Shell {
 	sub.frames, sub.substitutedFiles = slices.Clip(sh.frames), nil
 	sub.dirs = slices.Clone(sh.dirs)
 	sub.outerUmask = nil
+	if !sh.inline {
+		sub.processDir = sh.dir
+	}
 	sub.inline, sub.replaceable = true, false
 	sub.configure()
 	return &sub
