@@ -1,0 +1,85 @@
+//go:build full
+
+package vm_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/scripts/vm"
+)
+
+// TestProgramsThatPeopleBring runs programs and scripts that were not made for corebox.
+func TestProgramsThatPeopleBring(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	gather := exec.Command("sh", "-ec", `peers=$(../../unpack-debian programs ripgrep prometheus-node-exporter)
+		cd "$1"; mkdir disk mirror; cp "$peers/usr/bin/rg" /usr/bin/busybox "$(command -v node)" disk; mkfs.erofs --quiet programs.erofs disk
+		tar czf mirror/agent.tar.gz --transform s/.*/agent-1.0/ -C "$peers/usr/bin" prometheus-node-exporter`, "sh", dir)
+	if out, err := gather.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	archive, err := os.ReadFile(dir + "/mirror/agent.tar.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeConfig(t, dir+"/mirror/sums", fmt.Sprintf("%x  agent.tar.gz\n", sha256.Sum256(archive)))
+	writeConfig(t, dir+"/mirror/latest", `{"tag_name": "v1.0"}`)
+	mirror := httptest.NewServer(http.FileServer(http.Dir(dir + "/mirror")))
+	defer mirror.Close()
+	n := boot(t, vm.Config{
+		Memory: 1536, Restrict: true, Servers: map[int]int{80: mirror.Listener.Addr().(*net.TCPAddr).Port},
+		Args: []string{"-drive", "if=none,format=raw,readonly=on,id=programs,file=" + dir + "/programs.erofs", "-device", "virtio-blk-pci,drive=programs,serial=programs"},
+	})
+	n.run("sudo sh -ec 'mkdir /mnt/programs; mount -o ro /dev/disk/by-id/virtio-programs /mnt/programs'")
+
+	t.Run("Node.js and Rust", func(t *testing.T) {
+		n.in(t).prints(`cd /mnt/programs; mountpoint . && ldd node rg | grep -o 'not found\|libstdc++\|libgcc_s' | sort -u
+			./node -e 'console.log(require("os").userInfo().username)'; ./rg -o '^core' /etc/passwd`,
+			". is a mountpoint\nlibgcc_s\nlibstdc++\ncore\ncore")
+	})
+	t.Run("libssh2", func(t *testing.T) { n.in(t).copyWithCurl() })
+	t.Run("administration", func(t *testing.T) {
+		n.in(t).prints(`su -c 'id -un'; sudo timedatectl set-timezone Asia/Tokyo; date +%Z
+			for on in false true; do sudo timedatectl set-ntp $on; timedatectl show -p NTP; done
+			systemd-run -q --wait --pipe --uid=core -p NoNewPrivileges=yes sudo id 2>&1 | grep -o 'no new privileges'`,
+			"root\nJST\nNTP=no\nNTP=yes\nno new privileges")
+	})
+	t.Run("installer", func(t *testing.T) {
+		n.in(t).runScript("testdata/programs/install-agent.sh", "sudo bash -s -- --mirror http://"+vm.HostAddress, "installed 1.0\nnode_load1")
+	})
+	t.Run("Kamal", func(t *testing.T) {
+		n.in(t).runScript("testdata/programs/kamal.sh", "cat >kamal.sh; bash kamal.sh",
+			"deploying\nv1\nrunning\nserving v1\napp-web-v1\n0\n[ops] booted v1")
+	})
+}
+
+func (n *node) runScript(file, command, want string) {
+	script, err := os.ReadFile(file)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	if got := strings.TrimSpace(string(n.pipe(script, command))); got != want {
+		n.t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+// copyWithCurl uses the host's curl, which in Debian 12 has libssh2 1.10.
+func (n *node) copyWithCurl() {
+	port, err := n.Port(22)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	curl := exec.CommandContext(n.t.Context(), "sh", "-ec", `echo there and back | curl "$@" -T -; curl "$@"`, "sh",
+		"-sSk", "-u", "core:", "--key", n.key, "--pubkey", n.key+".pub", fmt.Sprintf("sftp://127.0.0.1:%d/~/note", port))
+	if out, err := curl.CombinedOutput(); err != nil || string(out) != "there and back\n" {
+		n.t.Errorf("%v\n%s", err, out)
+	}
+}
