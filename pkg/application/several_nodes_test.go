@@ -75,6 +75,11 @@ func TestAProjectOnSeveralNodes(t *testing.T) {
 	n3.runs("shop-web-1")
 	n3.says("box exec shop-web-1 cat /www/index.html", "second")
 
+	// Of the four services, a replica gives that node only the one that it runs.
+	n3.says(`for id in $(find ../n[12]/var/lib/corebox/compose/shop/parts -type f -printf '%f '); do
+		curl -sko /dev/null -w "%{http_code} $id\n" --cert var/lib/corebox/cluster/node.pem https://10.77.0.1:2381/v1/groups/shop/parts/$id
+	done | sort -u | cut -c1-3`, "200 403 403 403")
+
 	// A relabelling stops the database, and starts no empty one until the operator says so.
 	n1.says("nodectl label n2 db=no")
 	n1.await("service db runs nowhere: its data is on n2", "nodectl group status shop")
@@ -86,4 +91,22 @@ func TestAProjectOnSeveralNodes(t *testing.T) {
 	n3.runs("shop-db-1 shop-web-1")
 	n1.refuses("nodectl label n2 db=yes; nodectl label n3 db=no; nodectl group rollback shop --to 2", "has its data on n3")
 	n2.says("box volume ls -q", "shop_data")
+}
+
+func TestAnImageOutlivesTheOnlyHostThatHadIt(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "web=yes")
+	n1 := l.first
+	n1.sh("tar -C fs -c . | box import -c 'STOPSIGNAL KILL' - local")
+	n1.WriteFile("/compose.yaml", "services: {web: {image: local, pull_policy: never, command: sleep 9999}}")
+	n1.says("nodectl group set shop -f compose.yaml --selector web=yes --settle 0s")
+
+	n2, n3 := l.join(), l.join()
+	l.AwaitVoters(n1.Node, 3)
+	blobs := n1.sh("ls var/lib/corebox/images/shop | xargs")
+	n2.await(blobs, "ls var/lib/corebox/images/shop")
+	n1.PowerOff()
+	n2.await("n1 10.77.0.1 down", "nodectl nodes")
+	n2.says("nodectl label n3 web=yes")
+	n3.await("one", "box exec shop-web-1 cat /version")
 }

@@ -130,3 +130,12 @@ func (w *world) checkOrder(n *Node) {
 		}
 	}
 }
+
+func selector(t *testing.T, text string) Selector {
+	t.Helper()
+	s, err := ParseSelector(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}

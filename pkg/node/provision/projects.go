@@ -12,8 +12,9 @@ import (
 // This file is the part of a trial that concerns Compose projects. A config only says which
 // services a node runs; a process that links Compose makes the containers follow.
 
-// restoreTimeout fits into the time that a turn has after its timeout.
-const restoreTimeout = time.Minute
+// restoreTimeout lets many services drain and stop one after the other. It may outlast the turn: a
+// late report is better than a project that is half reverted.
+const restoreTimeout = 15 * time.Minute
 
 // changedProjects returns the groups whose services the changes assign anew.
 func changedProjects(changes []change.Change) (groups []string) {
@@ -43,7 +44,17 @@ func (n *Node) startProjects(ctx context.Context, groups []string, knownGood boo
 		verb = project.Restore
 	}
 	_, err := n.runProjects(ctx, verb, groups)
+	if err != nil && knownGood {
+		n.retryProjects()
+	}
 	return err
+}
+
+// retryProjects hands a restore that has failed to the unit of the boot, which tries until it succeeds.
+func (n *Node) retryProjects() {
+	if err := n.Run("systemctl", "--no-block", "restart", "corebox-compose.service"); err != nil {
+		n.logf("warning: %v", err)
+	}
 }
 
 func (n *Node) checkProjects(ctx context.Context, groups []string) (starts string, final bool, problem error) {
@@ -57,5 +68,6 @@ func (n *Node) restoreProjects(groups []string) {
 	defer cancel()
 	if _, err := n.runProjects(ctx, project.Restore, groups); err != nil {
 		n.logf("warning: %v", err)
+		n.retryProjects()
 	}
 }
