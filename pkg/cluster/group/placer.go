@@ -159,8 +159,8 @@ func (p placer) checkNodes(i int) error {
 		}
 		for _, other := range slices.Sorted(maps.Keys(s.Beside)) {
 			theirs := p.services[p.index(other)].Lock
-			apart := theirs != nil && (s.Lock == nil || s.Lock.Name != theirs.Name)
-			if apart && len(p.nodesOf(p.index(other))) > 1 {
+			together := theirs != nil && s.Lock != nil && s.Lock.Name == theirs.Name
+			if theirs != nil && !together && len(p.nodesOf(p.index(other))) > 1 {
 				return fmt.Errorf("needs %s, which may be active on another node: %s", other, s.Beside[other])
 			}
 		}
