@@ -28,7 +28,7 @@ services:
     ports: ["8080:8080"]
     env_file: web.env
     environment: {PASSWORD: "${PASSWORD}", PRICE: "5$$"}
-    volumes: [./www:/www:ro, ./uploads:/uploads]
+    volumes: [./www:/www:ro, ./uploads:/uploads, /cache]
     configs: [motd]
     depends_on: {migrate: {condition: service_completed_successfully}}
   debug:
@@ -53,7 +53,7 @@ func TestAProjectOnOneNode(t *testing.T) {
 	n.runs("shop-db-1 shop-web-1")
 	n.says("box compose -p shop ps; box compose -p shop logs migrate", "shop-web-1", "because of")
 	n.says("cd var/lib/corebox/compose/shop; box compose ps", "shop-db-1")
-	n.says(`box exec shop-web-1 sh -c 'echo $PASSWORD $KEY $PRICE; cat /motd /www/index.html; echo kept >/uploads/file'`, "canary-of-dotenv canary-of-env-file 5$ hellofirst")
+	n.says(`box exec shop-web-1 sh -c 'echo $PASSWORD $KEY $PRICE; cat /motd /www/index.html; echo kept >/uploads/file; echo cached >/cache/file'`, "canary-of-dotenv canary-of-env-file 5$ hellofirst")
 	n.says("box exec shop-db-1 cat /run/secrets/token", "canary-of-secret")
 	n.says(set, "unchanged at revision 1")
 	db, web := n.start("shop-db-1"), n.start("shop-web-1")
@@ -76,6 +76,8 @@ func TestAProjectOnOneNode(t *testing.T) {
 		t.Error("web was restarted, or the migration's output is lost")
 	}
 	public += n.refuses("WEB='sh -c exit' "+set, "service web has exited with code 0")
+	n.WriteFile("/shop/sick.yaml", "services: {web: {healthcheck: {test: 'echo no $$PASSWORD; exit 1', interval: 1s, retries: 1}}}")
+	public += n.refuses(set+" -f shop/sick.yaml", "service web is unhealthy: no [redacted]")
 	n.await("second", "box exec shop-web-1 wget -qO- 127.0.0.1:8080")
 
 	// A rollback runs the digest that the tag had then.
@@ -106,5 +108,6 @@ func TestAProjectOnOneNode(t *testing.T) {
 	n.startEngine()
 
 	n.await("no node has its config", "nodectl group delete shop")
-	n.says("box ps -aq | wc -l; box volume ls -q; cd var/lib/corebox/compose/shop; find files parts -type f; cat files/project/uploads/file", "0 shop_data files/project/uploads/file kept")
+	n.says("box ps -aq | wc -l; box volume ls -q; cd var/lib/corebox/compose/shop; find files parts -type f; cat files/project/uploads/file", "0 shop_data shop_web-", " files/project/uploads/file kept")
+	n.says("nodectl group rollback shop --to 1; box exec shop-web-1 cat /cache/file /uploads/file", "cached kept")
 }
