@@ -237,7 +237,7 @@ func (p *planner) installSection(at position, name, file string) map[string][]st
 
 // unitOptions parses a unit file. Ignition's validation reports syntax errors.
 func unitOptions(e change.Entry) []*unit.UnitOption {
-	options, _ := unit.DeserializeOptions(strings.NewReader(string(e.Data) + "\n")) // it drops a last line without one
+	options, _ := unit.DeserializeOptions(strings.NewReader(string(e.Data)))
 	for _, o := range options {
 		o.Value = strings.ReplaceAll(o.Value, "\\\n", " ")
 	}

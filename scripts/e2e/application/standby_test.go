@@ -137,8 +137,20 @@ func (s *standbys) deploy() {
 	}
 }
 
+const badAddress = `variant: fcos
+version: 1.5.0
+storage: {files: [{path: /etc/corebox/services.d/bad.lock, contents: {inline: "UNITS=bad.service\nADDRESS=%s"}}]}
+systemd: {units: [{name: bad.service, contents: "[Service]\nExecStart=/usr/bin/sleep 600"}]}`
+
 func (s *standbys) rollOut() {
 	holder := s.holder
+	for address, reason := range map[string]string{s.Nodes[2].Address: "that of the node", lab.Gateway: "that of a router", "192.0.2.1": "in no subnet"} {
+		s.Write(s.Nodes[0].Dir+"/var/root/bad.bu", fmt.Sprintf(badAddress, address))
+		output, err := s.Nodes[0].Try("nodectl group set bad -f bad.bu --timeout 10s")
+		if err == nil || !strings.Contains(output, reason) {
+			s.T.Errorf("the floating address %s was accepted: %s", address, output)
+		}
+	}
 	output, err := s.set(strings.Replace(s.config, "busybox sh /var/srv/beat plain", "busybox false", 1))
 	if err == nil || !strings.Contains(output, "plain.service") {
 		s.T.Fatalf("a unit that fails on the holder was accepted: %s", output)

@@ -44,6 +44,10 @@ func linkFor(address netip.Addr) (netlink.Link, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the addresses: %w", err)
 	}
+	routes, _ := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Gw: address.AsSlice()}, netlink.RT_FILTER_GW) // it only catches a mistake
+	if len(routes) > 0 {
+		return nil, fmt.Errorf("the floating address %s is that of a router", address)
+	}
 	index := 0
 	for _, a := range all {
 		ones, bits := a.Mask.Size()

@@ -3,13 +3,18 @@ package standby
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
 
@@ -111,10 +116,32 @@ func (h *host) prepare(ctx context.Context, w wish) error {
 			return err
 		}
 	}
-	if w.removed || h.c.files.Phase() != fence.Idle {
+	if w.removed {
+		return nil
+	}
+	if err := h.checkAddressesAreFree(ctx, w.lock); err != nil {
+		return err
+	}
+	if h.c.files.Phase() != fence.Idle {
 		return nil
 	}
 	return fence.StopStrays(ctx, w.lock)
+}
+
+// checkAddressesAreFree keeps a mistyped address from cutting off a node of the cluster.
+func (h *host) checkAddressesAreFree(ctx context.Context, lock lockfile.Lock) error {
+	if len(lock.Addresses) == 0 {
+		return nil
+	}
+	nodes, _, err := registry.List(ctx, h.c.locks.Store, clientv3.WithSerializable())
+	for _, n := range nodes {
+		for _, address := range []netip.Addr{n.Address, n.SecondAddress} {
+			if slices.Contains(lock.Addresses, address) {
+				return fmt.Errorf("the floating address %s is that of the node %s", address, n.Name)
+			}
+		}
+	}
+	return err
 }
 
 // needsReload reports whether the generated drop-ins are those of another file.
