@@ -36,6 +36,7 @@ func addCommands(root *cobra.Command, docker command.Cli) {
 	addSystems(root, docker)
 	root.AddCommand(followCommand(docker), unitCommand(docker))
 	root.AddCommand(moveCommands(docker)...)
+	root.AddCommand(swarmCommands()...)
 	labelForLock(root)
 	addOutput(root)
 }
