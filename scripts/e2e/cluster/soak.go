@@ -1,4 +1,4 @@
-// Package cluster has the end-to-end tests of whole clusters: the tutorial, the library's example,
+// Package cluster has the end-to-end tests of whole clusters: the library's example,
 // rolling updates, and the soak of `make soak`. The nodes are those of package clustertest: the real
 // kvd, noded, boxd and updater in network namespaces. The updater writes real slots, to a disk image
 // whose boots are simulated.

@@ -92,3 +92,10 @@ func (n *Node) Partition() { n.l.Host("ip", "link", "set", n.port(), "nomaster")
 
 // Heal ends a partition.
 func (n *Node) Heal() { n.l.Host("ip", "link", "set", n.port(), "master", "switch") }
+
+// ShutDown powers the node off as its operator would.
+func (n *Node) ShutDown() {
+	n.Run("systemctl poweroff")
+	<-n.exited
+	n.CutPower()
+}

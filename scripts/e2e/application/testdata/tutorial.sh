@@ -7,7 +7,7 @@ ask() {
 	read -r _ <&4
 }
 
-sleep() { command sleep 0.5; }
+sleep() { command sleep 2; }
 
 make() {
 	local word
@@ -27,14 +27,9 @@ corebox() {
 	esac
 }
 
-# run_on_node has a shell read the command, as sshd does. A node's files are below its root directory.
+# run_on_node has a shell read the command, as sshd does. It fails while the node is off.
 run_on_node() (
-	read -r pid root <"$COREBOX_VM_DIR/$1"
+	read -r pid <"$COREBOX_VM_DIR/$1"
 	shift
-	line=$*
-	cd "$root"
-	exec nsenter --target "$pid" --net env -i PATH="$PATH" COREBOX_ROOT="$root" bash -c '
-		sudo() { "$@"; }
-		updatectl() { command updatectl "$@" --socket "$COREBOX_ROOT/run/corebox/updated.sock"; }
-		'"${line//\/var\/srv/$root/var/srv}"
+	exec nsenter --all --target "$pid" env -i PATH=/usr/bin HOME=/root sh -c 'cd; sudo() { "$@"; }; '"$*"
 )
