@@ -3,11 +3,14 @@
 package clustertest_test
 
 import (
+	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
 func TestContainersThatCrashAreProblems(t *testing.T) {
@@ -38,4 +41,43 @@ func TestContainersThatCrashAreProblems(t *testing.T) {
 	await(t, n, "n1: workload shop-db-1: it keeps restarting", "nodectl", "nodes")
 	n.MustRun(setSecret("pw", "good")...)
 	await(t, n, "n1 10.77.0.1 healthy", "nodectl", "nodes")
+}
+
+func TestChangedSecretRestartsNodeByNode(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t)
+	a := f.Nodes[0]
+	a.MustRun(setSecret("pw", "one", "--all")...)
+	a.MustRun(setSecret("pw", "two", "--restart", "web.service")...)
+	f.took(t, n1Alone, n2Alone)
+
+	refused(t, a, "web.service has failed (exit-code); the other nodes keep the previous value", setSecret("pw", "bad")...)
+	if got := readFile(t, a, local.SecretsDir+"/pw") + readFile(t, f.Nodes[1], local.SecretsDir+"/pw"); got != "badtwo" && got != "twobad" {
+		t.Errorf("after a bad value the nodes have %q", got)
+	}
+	a.MustRun(setSecret("pw", "three")...)
+	for _, n := range f.Nodes {
+		awaitSecret(t, n, "pw", "three")
+	}
+}
+
+func TestFailedUnitOfAGroupIsAProblem(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t)
+	a := f.Nodes[0]
+	systemctl, err := exec.LookPath("systemctl")
+	must(t, err)
+	for _, n := range f.Nodes {
+		n.WriteFile("/usr/bin/systemd-run", "#!/bin/sh\n")
+		must(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
+		must(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
+	}
+	a.WriteFile("/web.bu", "variant: fcos\nversion: 1.5.0\nsystemd: {units: [{name: web.service, contents: \"[Service]\\nExecStart=/usr/bin/systemctl\"}]}\n")
+	a.MustRun("nodectl", "group", "set", "web", "-f", "web.bu", "--settle", "0s")
+	for _, want := range []string{"n2: workload web.service: it has failed (exit-code)", "n2 10.77.0.2 healthy"} {
+		f.mu.Lock()
+		f.failed["n2"] = !f.failed["n2"]
+		f.mu.Unlock()
+		await(t, a, want, "nodectl", "nodes")
+	}
 }

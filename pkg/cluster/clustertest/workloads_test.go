@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -78,24 +77,6 @@ func (f *fleet) took(t *testing.T, want ...string) {
 
 const n1Alone, n2Alone = "n1 drained=true others=1", "n2 drained=true others=1"
 
-func TestChangedSecretRestartsNodeByNode(t *testing.T) {
-	t.Parallel()
-	f := startFleet(t)
-	a := f.Nodes[0]
-	a.MustRun(setSecret("pw", "one", "--all")...)
-	a.MustRun(setSecret("pw", "two", "--restart", "web.service")...)
-	f.took(t, n1Alone, n2Alone)
-
-	refused(t, a, "web.service has failed (exit-code); the other nodes keep the previous value", setSecret("pw", "bad")...)
-	if got := readFile(t, a, local.SecretsDir+"/pw") + readFile(t, f.Nodes[1], local.SecretsDir+"/pw"); got != "badtwo" && got != "twobad" {
-		t.Errorf("after a bad value the nodes have %q", got)
-	}
-	a.MustRun(setSecret("pw", "three")...)
-	for _, n := range f.Nodes {
-		awaitSecret(t, n, "pw", "three")
-	}
-}
-
 func TestRestartAndReboot(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t)
@@ -129,27 +110,6 @@ func TestRestartAndReboot(t *testing.T) {
 
 	a.MustRun(setSecret("pw", "bad", "--all")...)
 	refused(t, a, "n1: web.service has failed (exit-code); no further node was restarted", "nodectl", "restart", "web.service")
-}
-
-func TestFailedUnitOfAGroupIsAProblem(t *testing.T) {
-	t.Parallel()
-	f := startFleet(t)
-	a := f.Nodes[0]
-	systemctl, err := exec.LookPath("systemctl")
-	must(t, err)
-	for _, n := range f.Nodes {
-		n.WriteFile("/usr/bin/systemd-run", "#!/bin/sh\n")
-		must(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
-		must(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
-	}
-	a.WriteFile("/web.bu", "variant: fcos\nversion: 1.5.0\nsystemd: {units: [{name: web.service, contents: \"[Service]\\nExecStart=/usr/bin/systemctl\"}]}\n")
-	a.MustRun("nodectl", "group", "set", "web", "-f", "web.bu", "--settle", "0s")
-	for _, want := range []string{"n2: workload web.service: it has failed (exit-code)", "n2 10.77.0.2 healthy"} {
-		f.mu.Lock()
-		f.failed["n2"] = !f.failed["n2"]
-		f.mu.Unlock()
-		await(t, a, want, "nodectl", "nodes")
-	}
 }
 
 func TestPromotionAndDemotionLeaveDNSAndTheLeaseAlone(t *testing.T) {
