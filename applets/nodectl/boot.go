@@ -19,6 +19,9 @@ func checkHealth(c *cli.Call, wait time.Duration, format string) error {
 		c.Warn(err)
 	}
 	if len(checks) == 0 {
+		for _, failure := range health.Run(context.Background(), clockCheck()) {
+			c.Warn(failure)
+		}
 		return fmt.Errorf("cannot tell whether this host is healthy: there are no checks in %s", strings.Join(health.Dirs, ", "))
 	}
 	checks = append(checks, clockCheck()...)
