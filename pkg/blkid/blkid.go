@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/disk/trailer"
 )
 
 // Content is what was recognised. The zero value means nothing was.
@@ -54,7 +56,8 @@ func formats() []format {
 	}
 }
 
-// Probe reads the signatures in r. The error is one of reading r, or ErrAmbiguous.
+// Probe reads the signatures in r, and those at its end if r is an io.Seeker.
+// The error is one of reading r, or ErrAmbiguous.
 func Probe(r io.ReaderAt) (Content, error) {
 	src := reader{r, new(error)}
 	var found []Content
@@ -88,7 +91,27 @@ func Probe(r io.ReaderAt) (Content, error) {
 	if c.Type == "" && c.Table == "" {
 		c.Type = foreign(src)
 	}
-	return c, *src.err
+	if c.Type != "" || c.Table != "" || *src.err != nil {
+		return c, *src.err
+	}
+	var err error
+	c.Type, err = trailer.Type(r, sizeOf(r))
+	return c, err
+}
+
+// sizeOf returns the size of a medium, or 0 if it does not tell.
+func sizeOf(r io.ReaderAt) int64 {
+	seeker, ok := r.(io.Seeker)
+	if !ok {
+		return 0
+	}
+	position, err := seeker.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return 0
+	}
+	size, _ := seeker.Seek(0, io.SeekEnd) // 0 with an error
+	_, _ = seeker.Seek(position, io.SeekStart)
+	return size
 }
 
 // reader reads small pieces of a medium that may be shorter than a format needs.

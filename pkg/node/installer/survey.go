@@ -121,7 +121,7 @@ func (r Rule) examine(device io.ReaderAt, bytes int64, sector int) (use, string,
 	if _, err := live.ReadISO(device); err == nil {
 		return unusable, "a live ISO", nil
 	}
-	content, err := blkid.Probe(device)
+	content, err := blkid.Probe(io.NewSectionReader(device, 0, bytes))
 	ambiguous := errors.Is(err, blkid.ErrAmbiguous)
 	switch {
 	case err != nil && !ambiguous:

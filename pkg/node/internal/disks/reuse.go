@@ -8,6 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/disk/trailer"
 )
 
 // This file protects the data that a disk keeps when it gets a new table.
@@ -23,7 +24,15 @@ func checkNotStale(d *disk.Disk, found *gpt.Table) error {
 	if usedWhole || held.member != nil {
 		return fmt.Errorf("holds %s; set wipe_table to erase it", held.kind())
 	}
-	return nil
+	if found.Size() >= d.Size {
+		return nil
+	}
+	// A member of a mirror shows the table of the array, whose backup would move onto the metadata.
+	kind, err := trailer.Type(d, d.Size)
+	if kind != "" {
+		return fmt.Errorf("holds %s; set wipe_table to erase it", kind)
+	}
+	return err
 }
 
 // keepEnd gives a last partition the end that it had in the old table. Other tools, Ignition

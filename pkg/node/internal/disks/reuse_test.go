@@ -72,3 +72,18 @@ func TestForeignDataIsNotBlank(t *testing.T) {
 		refused(t, setUp(t, h, device, storage), "holds ceph_bluestore")
 	}
 }
+
+func TestSignatureAtTheEndIsNotBlank(t *testing.T) {
+	const size = 8 << 20
+	device, h := loopDiskOf(t, size), testHost("", "")
+	must(t, with(device, os.O_RDWR, func(d *disk.Disk) error {
+		_, err := d.WriteAt([]byte("Intel Raid ISM Cfg Sig. "), size-1024)
+		return err
+	}))
+	const partitioned = "disks: [{device: DISK, partitions: [{number: 1}]}]"
+	for _, storage := range []string{"filesystems: [{device: DISK, format: swap}]", "raid: [{name: a, level: raid1, devices: [DISK]}]", partitioned} {
+		refused(t, setUp(t, h, device, storage), "holds isw_raid_member")
+	}
+	must(t, with(device, os.O_RDWR, func(d *disk.Disk) error { return gpt.New(randomGUID(), size-gpt.Align, d.Sector).Write(d) }))
+	refused(t, setUp(t, h, device, partitioned), "holds isw_raid_member")
+}
