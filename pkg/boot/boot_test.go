@@ -72,7 +72,7 @@ func TestFind(t *testing.T) {
 	hashes := gpt.Partition{Type: gpt.Verity, ID: tree, Name: "VERITY-B"}
 	broken := candidate{path: "/dev/sda", err: gpt.ErrNone}
 
-	s, err := find([]candidate{broken, {path: "/dev/sdb", table: table(esp, a, b, hashes)}, {path: "/dev/sdc", table: table(b, hashes)}}, root, gpt.GUID{})
+	s, err := find([]candidate{broken, {path: "/dev/sdb", table: table(esp, a, b, hashes)}, {path: "/dev/sdc", table: table(b, hashes)}}, root)
 	if err != nil || s.path != "/dev/sdb" || s.data.Number != 3 || s.tree.Number != 4 {
 		t.Errorf("found %+v, %v", s, err)
 	}
@@ -83,37 +83,9 @@ func TestFind(t *testing.T) {
 		"cannot verify the root: /dev/vda has partition 1 with it, but none with its hash tree, 0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0": {
 			{path: "/dev/vda", table: table(b)}},
 	} {
-		if _, err := find(disks, root, gpt.GUID{}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := find(disks, root); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v\nwant  %s", err, want)
 		}
-	}
-}
-
-// Of copies of a slot, the one beside the boot loader counts.
-func TestFindBesideLoader(t *testing.T) {
-	root := parse(t, hash)
-	data, tree := root.Partitions()
-	disk := func(path string, loader byte, slot bool) candidate {
-		table := gpt.New(gpt.GUID{loader}, 1<<30, 512)
-		partitions := []gpt.Partition{{Type: gpt.ESP, ID: gpt.GUID{loader}}}
-		if slot {
-			partitions = append(partitions, gpt.Partition{Type: gpt.Root, ID: data}, gpt.Partition{Type: gpt.Verity, ID: tree})
-		}
-		for _, p := range partitions {
-			if _, err := table.Add(p, 1<<20); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return candidate{path: path, table: table}
-	}
-	disks := []candidate{{path: "/dev/sda", err: gpt.ErrNone}, disk("/dev/sdb", 1, true), disk("/dev/sdc", 2, true), disk("/dev/sdd", 3, false)}
-	for loader, want := range map[byte]string{0: "/dev/sdb", 1: "/dev/sdb", 2: "/dev/sdc", 3: "/dev/sdb"} {
-		if s, err := find(disks, root, gpt.GUID{loader}); err != nil || s.path != want {
-			t.Errorf("with the loader of disk %d: %s, %v, want %s", loader, s.path, err, want)
-		}
-	}
-	if _, err := find(disks, root, gpt.GUID{4}); !errors.Is(err, errNoHome) {
-		t.Errorf("while the loader's disk is not there yet: %v", err)
 	}
 }
 

@@ -3,11 +3,11 @@ package boot
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
+	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 )
 
 // A candidate is a disk that was looked at; err says why it has no table.
@@ -15,6 +15,13 @@ type candidate struct {
 	path  string
 	table *gpt.Table
 	err   error
+	trace owndisk.Trace
+	wwid  string // the same for all paths to one disk; may be empty
+}
+
+func (c candidate) hasState() bool {
+	_, found := c.table.FindType(gpt.Var)
+	return found
 }
 
 func (c candidate) has(partition gpt.GUID) bool {
@@ -25,26 +32,20 @@ func (c candidate) has(partition gpt.GUID) bool {
 	return found
 }
 
-// errNoHome says that the slot may be there, but not yet the disk to prefer.
+// errNoHome says that the slot may be there, but not on the disk to use.
 var errNoHome = errors.New("cannot find the disk that the boot loader came from")
 
 // A slot is a root and its hash tree, on the disk that also has STATE.
 type slot struct {
 	candidate
 	data, tree gpt.Partition
+	// doubt says why the disk may not be the one that the firmware started. Its root is
+	// verified and so can be used, but NOTHING else on it is read or written.
+	doubt error
 }
 
-// find returns the slot whose partitions carry the halves of the root hash as their IDs.
-// Several disks may have it, copies of each other: then the one that the boot loader came
-// from counts, for its STATE belongs to it. Without a loader that is the first one.
-func find(disks []candidate, root verity.Hash, loader gpt.GUID) (slot, error) {
-	if loader != (gpt.GUID{}) {
-		home := slices.IndexFunc(disks, func(d candidate) bool { return d.has(loader) })
-		if home < 0 {
-			return slot{}, fmt.Errorf("%w: no disk has a partition %v", errNoHome, loader)
-		}
-		disks = slices.Concat(disks[home:home+1], disks[:home], disks[home+1:])
-	}
+// find returns the first slot whose partitions carry the halves of the root hash as their IDs.
+func find(disks []candidate, root verity.Hash) (slot, error) {
 	dataID, treeID := root.Partitions()
 	for _, d := range disks {
 		if d.table == nil {
@@ -58,7 +59,7 @@ func find(disks []candidate, root verity.Hash, loader gpt.GUID) (slot, error) {
 		if !found {
 			return slot{}, fmt.Errorf("cannot verify the root: %s has partition %d with it, but none with its hash tree, %v", d.path, data.Number, gpt.GUID(treeID))
 		}
-		return slot{d, data, tree}, nil
+		return slot{candidate: d, data: data, tree: tree}, nil
 	}
 	return slot{}, fmt.Errorf("cannot find the root: no disk has a partition %v (from roothash=); %s", gpt.GUID(dataID), describe(disks))
 }

@@ -13,9 +13,8 @@ import (
 // that it depends on.
 const moduleList = "/etc/modules"
 
-// loadModules loads what every root needs. Drivers wait for findSlot, which loads them one
-// by one until the disk is there: most are for hardware that this machine does not have,
-// and udev loads the others later.
+// loadModules loads what every root needs. Drivers wait for findSlot: most are for hardware
+// that this machine does not have.
 func (b *boot) loadModules() error {
 	list, err := os.ReadFile(moduleList)
 	if err != nil {

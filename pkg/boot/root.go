@@ -15,15 +15,25 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 )
 
-// findSlot loads drivers until there is a disk with the slot, then waits for it.
+// findSlot loads drivers until the boot disk is there, then waits for it.
 func (b *boot) findSlot() error {
-	loader := b.loader()
+	origin := b.loader()
+	loader := origin.Partition
+	started := owndisk.Boot{Counted: owndisk.CountedFile(os.DirFS(esp.Vars)), GRUB: origin.BIOS, Root: b.options.Root, Rescue: b.options.Rescue}
+	aliases, err := os.ReadFile(aliasList)
+	if err != nil {
+		return fmt.Errorf("cannot read the list of drivers: %w", err)
+	}
+	present := &coldplug{sys: "/sys", aliases: string(aliases), seen: map[string]bool{}}
+	b.loadPresent(present)
 	start := time.Now()
 	for report := 5 * time.Second; ; {
 		waited := time.Since(start) // before the look, which a slow disk can make outdated
-		disks := look()
+		b.loadPresent(present)
+		disks := look(loader, started)
 		s, retry, err := choose(disks, b.options.Root, loader, waited)
 		if err == nil {
 			err = b.ready(s)
@@ -31,10 +41,8 @@ func (b *boot) findSlot() error {
 			retry = waited <= otherDiskWait || s.table.Damage == nil && waited <= bootDiskWait
 		}
 		if err == nil {
-			if loader != (gpt.GUID{}) && !anyHas(disks, loader) {
-				b.say(problem, "%v; using %s, which has the root partition", errNoHome, s.path)
-			}
 			b.slot = s
+			b.adoptDisk(loader)
 			return nil
 		}
 		if len(b.drivers) > 0 {
@@ -54,26 +62,22 @@ func (b *boot) findSlot() error {
 	}
 }
 
-// loader returns the ID of the partition that the boot loader came from, or zero where the
-// machine was started without one.
-func (b *boot) loader() gpt.GUID {
-	if _, err := os.Stat(esp.Vars); err != nil {
-		origin, _ := esp.BootOrigin(os.DirFS("/")) // no UEFI; zero unless GRUB started the kernel
-		return origin.Partition
-	}
-	err := mount("efivarfs", esp.Vars, "efivarfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
-	if err == nil {
-		var id gpt.GUID
-		if id, err = esp.Partition(os.DirFS(esp.Vars)); err == nil {
-			return id
+// loader says which boot loader has started the machine. It is zero where there was none.
+func (b *boot) loader() esp.Origin {
+	if _, err := os.Stat(esp.Vars); err == nil {
+		if err := mount("efivarfs", esp.Vars, "efivarfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
+			b.say(note, "%v", err)
 		}
 	}
-	b.say(note, "%v", err)
-	return gpt.GUID{}
+	origin, err := esp.BootOrigin(os.DirFS("/"))
+	if err != nil {
+		b.say(note, "%v", err)
+	}
+	return origin
 }
 
-// look reads the partition tables of all disks.
-func look() []candidate {
+// look reads the partition tables of all disks, and the ESP of those that have the loader's.
+func look(loader gpt.GUID, started owndisk.Boot) []candidate {
 	devices, err := block.Host().Devices()
 	if err != nil {
 		return []candidate{{path: "/sys", err: err}}
@@ -83,10 +87,15 @@ func look() []candidate {
 		if d.Kind != "disk" || d.Size == 0 {
 			continue
 		}
-		c := candidate{path: d.Path}
+		wwid, _ := os.ReadFile(filepath.Join("/sys/class/block", d.Name, "device/wwid")) // only SCSI has it
+		c := candidate{path: d.Path, wwid: string(wwid)}
 		dev, err := disk.Open(d.Path, os.O_RDONLY)
 		if err == nil {
 			c.table, err = dev.Table()
+			if c.has(loader) {
+				home, _ := c.table.Find(loader)
+				c.trace = started.Trace(dev, home)
+			}
 			dev.Close()
 		}
 		c.err = err
@@ -98,7 +107,7 @@ func look() []candidate {
 // ready makes sure that the kernel knows the partitions. It uses no table whose first copy
 // is damaged, so that is mended before.
 func (b *boot) ready(s slot) error {
-	if s.table.Damage != nil {
+	if s.table.Damage != nil && s.doubt == nil {
 		b.say(problem, "the partition table of %s is damaged (%v): repairing it from the backup", s.path, s.table.Damage)
 		dev, err := disk.Open(s.path, os.O_RDWR)
 		if err != nil {

@@ -73,6 +73,9 @@ func (b *boot) leaveState(reason error) error {
 // openState makes a file system on a STATE that is empty, mounts it and grows it to the
 // end of the disk.
 func (b *boot) openState() error {
+	if b.slot.doubt != nil {
+		return b.slot.doubt
+	}
 	p, found := b.slot.table.FindType(gpt.Var)
 	if !found {
 		return fmt.Errorf("cannot find STATE: %s has no partition of the type %v", b.slot.path, gpt.Var)

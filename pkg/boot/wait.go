@@ -1,12 +1,14 @@
 package boot
 
 import (
-	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
+	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 )
 
 // Both waits count from the loading of the last driver.
@@ -19,19 +21,61 @@ const (
 	bootDiskWait = 15 * time.Minute
 )
 
-// choose picks the slot among the disks that have appeared after waiting that long. With an
+// choose picks the slot on the disk that the firmware started, among the disks that have appeared
+// after waiting that long. loader is the ID of the bootloader's partition, or zero. With an
 // error, retry says whether to go on waiting.
 func choose(disks []candidate, root verity.Hash, loader gpt.GUID, waited time.Duration) (s slot, retry bool, err error) {
-	s, err = find(disks, root, loader)
-	if err == nil || waited <= otherDiskWait {
-		return s, err != nil, err
+	early := waited <= otherDiskWait
+	homes := filter(disks, func(d candidate) bool { return d.has(loader) })
+	if loader != (gpt.GUID{}) && len(homes) == 0 {
+		return s, waited <= bootDiskWait, fmt.Errorf("%w: no disk has a partition %v; %s", errNoHome, loader, describe(disks))
 	}
-	bootDiskMissing := len(disks) == 0 || errors.Is(err, errNoHome)
-	s, err = find(disks, root, gpt.GUID{})
-	return s, err != nil && bootDiskMissing && waited <= bootDiskWait, err
+	homes = filter(homes, candidate.hasState)
+	if len(homes) == 0 { // there is no bootloader, or that of another system
+		data, _ := root.Partitions()
+		homes = filter(disks, func(d candidate) bool { return d.has(data) })
+	}
+	if len(homes) == 0 {
+		noDiskYet := len(disks) == 0 && waited <= bootDiskWait
+		s, err = find(disks, root)
+		return s, early || noDiskYet, err
+	}
+	possible := distinct(filter(homes, func(d candidate) bool { return d.trace == owndisk.Possible }))
+	var doubt error
+	switch {
+	case len(possible) == 0:
+		doubt = fmt.Errorf("%w: the bootloader has not counted this boot on %s, which is only a copy of it", errNoHome, paths(homes))
+		if early {
+			return s, true, doubt
+		}
+		possible = homes
+	case len(possible) > 1:
+		doubt = fmt.Errorf("cannot tell which of %s the firmware has started, so none is written to; detach the copies and reboot", paths(possible))
+	}
+	s, err = find(possible, root)
+	s.doubt = doubt
+	return s, err != nil && early, err
 }
 
-// anyHas reports whether one of the disks has the partition.
-func anyHas(disks []candidate, partition gpt.GUID) bool {
-	return slices.ContainsFunc(disks, func(d candidate) bool { return d.has(partition) })
+func filter(disks []candidate, keep func(candidate) bool) []candidate {
+	return slices.DeleteFunc(slices.Clone(disks), func(d candidate) bool { return !keep(d) })
+}
+
+// distinct leaves one path to a disk that has several, as in a SAN.
+func distinct(disks []candidate) (kept []candidate) {
+	for _, d := range disks {
+		known := slices.ContainsFunc(kept, func(other candidate) bool { return other.wwid == d.wwid })
+		if d.wwid == "" || !known {
+			kept = append(kept, d)
+		}
+	}
+	return kept
+}
+
+func paths(disks []candidate) string {
+	var all []string
+	for _, d := range disks {
+		all = append(all, d.path)
+	}
+	return strings.Join(all, " and ")
 }

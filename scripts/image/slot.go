@@ -193,6 +193,13 @@ func (b *builder) initramfs(s *base) ([]byte, error) {
 	if err := add("etc/modules", 0o644, []byte(order)); err != nil {
 		return nil, err
 	}
+	aliases, err := s.earlyAliases()
+	if err != nil {
+		return nil, err
+	}
+	if err := add("etc/modules.alias", 0o644, aliases); err != nil {
+		return nil, err
+	}
 	if err := w.Close(); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package esp
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"strings"
@@ -11,18 +12,49 @@ import (
 // biosParameter is how GRUB names the partition that it came from.
 const biosParameter = "corebox.esp="
 
+// OriginFile is where init leaves the ID and the device of the ESP that the bootloader came from,
+// or else why it cannot tell. The bootloader knows only an ID, which a copy of the disk has too,
+// and which init replaces at the first boot.
+const OriginFile = "/run/corebox/boot-origin"
+
 // An Origin says how a node was started.
 type Origin struct {
 	Partition gpt.GUID // the ESP that the bootloader came from
 	BIOS      bool     // the bootloader was GRUB, not systemd-boot
+
+	device string // of OriginFile
 }
 
-// Device returns the path that udev gives the partition.
-func (o Origin) Device() string { return "/dev/disk/by-partuuid/" + o.Partition.String() }
+// Device returns a path of the partition.
+func (o Origin) Device() string {
+	return cmp.Or(o.device, "/dev/disk/by-partuuid/"+o.Partition.String())
+}
 
-// BootOrigin reads the EFI variables and the kernel command line below a root. The error
-// wraps ErrNoLoader if neither bootloader started the node.
+// BootOrigin reads the EFI variables, the kernel command line and OriginFile below a root. The
+// error wraps ErrNoLoader if neither bootloader started the node.
 func BootOrigin(root fs.FS) (Origin, error) {
+	origin, err := loaderOrigin(root)
+	if err != nil {
+		return origin, err
+	}
+	text, err := fs.ReadFile(root, strings.TrimPrefix(OriginFile, "/"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return origin, nil
+	}
+	if err != nil {
+		return Origin{}, err
+	}
+	line := strings.TrimSpace(string(text))
+	id, device, _ := strings.Cut(line, " ")
+	origin.device = device
+	origin.Partition, err = gpt.ParseGUID(id)
+	if err != nil {
+		return Origin{}, errors.New(line)
+	}
+	return origin, nil
+}
+
+func loaderOrigin(root fs.FS) (Origin, error) {
 	vars, err := fs.Sub(root, strings.TrimPrefix(Vars, "/"))
 	if err != nil {
 		return Origin{}, err

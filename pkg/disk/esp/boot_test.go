@@ -23,3 +23,15 @@ func TestBootOrigin(t *testing.T) {
 		t.Errorf("under systemd-boot: %+v, %v", o, err)
 	}
 }
+
+func TestBootOriginFollowsInit(t *testing.T) {
+	const old, own = "11111111-2222-8333-4444-555555555555", "aaaaaaaa-2222-4333-4444-555555555555"
+	root := fstest.MapFS{"proc/cmdline": {Data: []byte("corebox.esp=" + old)}, OriginFile[1:]: {Data: []byte(own + " /dev/sdb1\n")}}
+	if o, err := BootOrigin(root); err != nil || !o.BIOS || o.Partition.String() != own || o.Device() != "/dev/sdb1" {
+		t.Errorf("after init has renewed the ID: %+v, %v", o, err)
+	}
+	root[OriginFile[1:]].Data = []byte("cannot tell which\n")
+	if o, err := BootOrigin(root); err == nil || err.Error() != "cannot tell which" || o != (Origin{}) {
+		t.Errorf("if init is in doubt: %+v, %v", o, err)
+	}
+}
