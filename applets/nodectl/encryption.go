@@ -12,8 +12,10 @@ import (
 	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/node/provision"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 )
 
@@ -37,6 +39,9 @@ func (c configVerbs) encryptionCommands() []*ucli.Command {
 				&ucli.BoolFlag{Name: "force", Usage: "reseal even if Secure Boot is off now, or the release is no longer signed"},
 			},
 			Action: c.onNode(0, c.reseal),
+		}, {
+			Name: "expect-firmware-change", Usage: "Let the next boot with updated firmware, dbx or Secure Boot keys unlock an encrypted STATE",
+			Description: "sudo nodectl state expect-firmware-change", Action: c.onNode(0, c.expectFirmwareChange),
 		}, {
 			Name: "unlock", Usage: "Read the recovery key, and open a locked STATE for 'state repair' or 'rescue mount'", Description: "sudo nodectl state unlock",
 			Action: c.onNode(0, c.unlockState),
@@ -100,6 +105,9 @@ func describeEncryption(s encryption.Status) string {
 	}
 	for _, key := range s.PolicyKeys {
 		lines = append(lines, "policy key    "+key)
+	}
+	if s.Announced {
+		lines = append(lines, "firmware      a change is expected, so any firmware keys unlock; 'sudo nodectl state reseal' ends that")
 	}
 	lines = append(lines, "recovery key  "+map[string]string{
 		"unseen": "NOT SAVED: run 'sudo nodectl state recovery-key'", "shown": "generated, and has been shown", "given": "the key_file of the config",
@@ -166,5 +174,35 @@ func (c configVerbs) unlockState(*ucli.Context, *provision.Node) error {
 		return err
 	}
 	_, err = fmt.Fprintln(c.Out, "STATE is open until the next boot")
+	return err
+}
+
+func (c configVerbs) expectFirmwareChange(*ucli.Context, *provision.Node) error {
+	if err := encryption.ExpectFirmwareChange(); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(c.Out, "the next boot with other firmware or keys unlocks STATE; make the change and reboot within 24 hours")
+	return err
+}
+
+// checkNextBoot leaves its result for the users who may not read the disk and the TPM.
+func checkNextBoot(*ucli.Context) error {
+	const lastResult = "/run/corebox/next-boot-locked"
+	d, err := bootdisk.Open()
+	if err == nil {
+		defer func() { _ = d.Close() }()
+		err = d.CheckNextBoot()
+	}
+	switch {
+	case errors.Is(err, os.ErrPermission):
+		if text, absent := os.ReadFile(lastResult); absent == nil {
+			return errors.New(string(text))
+		}
+		return nil
+	case err == nil, errors.Is(err, esp.ErrNoLoader):
+		_ = os.Remove(lastResult) // it is usually absent
+		return nil
+	}
+	_ = os.WriteFile(lastResult, []byte(err.Error()), 0o644) // the problem matters more
 	return err
 }

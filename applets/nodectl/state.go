@@ -48,6 +48,7 @@ func checkCommand() *ucli.Command {
 		{Name: "mounts", Action: checkMounts},
 		{Name: "network", Action: func(*ucli.Context) error { return health.Connected() }},
 		{Name: "container-rules", Action: func(*ucli.Context) error { return provision.Firewall{Root: local.FindRoot()}.CheckEngine() }},
+		{Name: "next-boot", Action: checkNextBoot},
 	}}
 }
 

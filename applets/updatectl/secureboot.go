@@ -61,7 +61,7 @@ func secureBootCommand(c *cli.Call) *ucli.Command {
 		usage: "Write keys to this node's firmware, if the node can boot with them", example: "db.auth KEK.auth PK.auth",
 		flags: []ucli.Flag{
 			&ucli.BoolFlag{Name: "no-vendor-ca", Usage: "turn Secure Boot on although db trusts no option ROM"},
-			&ucli.BoolFlag{Name: "lock-state", Usage: "go on although an encrypted STATE will need its recovery key or an approval"},
+			&ucli.BoolFlag{Name: "lock-state", Usage: "go on even if an encrypted STATE cannot be sealed to the new keys, and will need its recovery key"},
 		},
 	}} {
 		command.Subcommands = append(command.Subcommands, v.command(c, command.Name))

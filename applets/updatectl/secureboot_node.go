@@ -118,9 +118,6 @@ func (r releaseCall) enroll() error {
 		if err != nil {
 			return fmt.Errorf("cannot enroll the keys: %w", err)
 		}
-		if encryption.Unsealed() && !r.flags.Bool("lock-state") {
-			return errors.New("cannot enroll the keys: the TPM would not unlock STATE at the next boot; have its recovery key or the cluster at hand, and pass --lock-state")
-		}
 		for _, update := range plan {
 			if err := r.enrollOne(update, f.SetupMode); err != nil {
 				return err
@@ -131,7 +128,8 @@ func (r releaseCall) enroll() error {
 }
 
 func (r releaseCall) enrollOne(update secureboot.Update, setupMode bool) error {
-	if err := update.Write(esp.Vars); err != nil {
+	write := func() error { return update.Write(esp.Vars) }
+	if err := r.keepUnlocked(update, write); err != nil {
 		return err
 	}
 	r.printf("enrolled %s: %s\n", update.Variable, strings.Join(update.Database.Names(), ", "))
@@ -140,4 +138,20 @@ func (r releaseCall) enrollOne(update secureboot.Update, setupMode bool) error {
 	}
 	r.printf("Secure Boot is on from the next boot; some firmware also needs it turned on in its setup\n")
 	return os.WriteFile(secureboot.EnrolledMark, nil, 0o644)
+}
+
+// keepUnlocked seals an encrypted STATE to the boots after an update, and then writes that.
+func (r releaseCall) keepUnlocked(update secureboot.Update, write func() error) error {
+	if !encryption.Unsealed() {
+		return write()
+	}
+	attempted := false
+	err := encryption.Enroll(update, func() error {
+		attempted = true
+		return write()
+	})
+	if !attempted && r.flags.Bool("lock-state") {
+		return write()
+	}
+	return err
 }

@@ -23,10 +23,11 @@ const sysroot = "/sysroot"
 type boot struct {
 	*console
 	crypt
-	options Options
-	drivers []string // modules that may be needed to see the disk
-	slot    slot
-	line    commandLine
+	options  Options
+	drivers  []string // modules that may be needed to see the disk
+	slot     slot
+	line     commandLine
+	firmware firmware
 
 	stateless bool         // /var is in memory
 	rescue    rescueReason // noRescue in a normal boot
@@ -59,7 +60,7 @@ func Run() error {
 	if os.Getpid() != 1 || !inMemory("/") {
 		return ErrNotInitramfs
 	}
-	b := &boot{console: new(console)}
+	b := &boot{console: new(console), firmware: firmware{openTPM: openTPM, variable: efiVariable}}
 	b.fail(b.run())
 	select {} // process 1 must not end
 }

@@ -145,6 +145,8 @@ func (b *boot) mountUnsealed() error {
 			b.say(problem, "cannot restore the credentials of the first boot: %v", err)
 		}
 	}
+	b.leave(runDir+"/health.d/13-recovery-key", "# advisory\ntest ! -e "+handover.UnsavedFile+" || { cat "+handover.UnsavedFile+"; false; }\n")
+	b.leave(runDir+"/health.d/14-next-boot", "# advisory\nnodectl probe next-boot\n")
 	b.want("corebox-state-sync.service", "corebox-state-sync.path")
 	return nil
 }

@@ -2,26 +2,65 @@ package boot
 
 import (
 	"errors"
+	"io"
 	"testing"
 
+	"github.com/google/go-tpm/tpm2/transport"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
+
+type keptOpen struct{ io.ReadWriter }
+
+func (keptOpen) Close() error { return nil }
+
+func TestLatchClosesTheSeal(t *testing.T) {
+	host := tpmtest.New(t)
+	started := host.Boot(tpmtest.Start{})
+	policy, err := host.TPM.Policy(started)
+	if err != nil {
+		t.Fatal(err)
+	}
+	seal, err := tpm.Seal([]byte("key"), policy)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := host.TPM.Unseal(seal, nil); err != nil {
+		t.Fatalf("before the latch: %v", err)
+	}
+	b := boot{console: new(console)}
+	b.firmware.openTPM = func() (io.ReadWriteCloser, error) { return keptOpen{transport.ToReadWriter(host.TPM)}, nil }
+	// A plain STATE: the latch must come before that is mounted.
+	if encrypted, err := b.openEncrypted(b.slot.data, t.TempDir()+"/absent"); encrypted || err != nil {
+		t.Fatalf("encrypted: %t, %v", encrypted, err)
+	}
+	if _, err := host.TPM.Unseal(seal, nil); err == nil {
+		t.Error("the TPM unseals after the latch")
+	}
+}
 
 func TestWhichBootsEndWithTheSealOpen(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		signed, rescue bool
-		result         error
+		tpm, variable  error
 		ends           bool
 	}{
-		{name: "signed, closed", signed: true},
-		{name: "signed, no TPM", signed: true, result: unix.ENOENT},
-		{name: "signed, the TPM fails", signed: true, result: unix.EIO, ends: true},
-		{name: "signed, the rescue entry", signed: true, rescue: true, result: unix.EIO},
-		{name: "unsigned, the TPM fails", result: unix.EIO},
+		{name: "signed, no TPM", signed: true, tpm: unix.ENOENT, variable: unix.ENOENT},
+		{name: "signed, the TPM is hidden from Linux", signed: true, tpm: unix.ENOENT, ends: true},
+		{name: "signed, no TPM and no variables", signed: true, tpm: unix.ENOENT, variable: unix.EIO, ends: true},
+		{name: "signed, the TPM fails", signed: true, tpm: unix.EIO, variable: unix.ENOENT, ends: true},
+		{name: "signed, the rescue entry", signed: true, rescue: true, tpm: unix.EIO},
+		{name: "signed, the rescue entry with a hidden TPM", signed: true, rescue: true, tpm: unix.ENOENT},
+		{name: "unsigned, the TPM fails", tpm: unix.EIO},
+		{name: "unsigned, the TPM is hidden", tpm: unix.ENOENT},
 	} {
-		b := boot{line: commandLine{signed: c.signed}, options: Options{Rescue: c.rescue}}
-		err := b.judgeLatch(c.result)
+		b := boot{console: new(console), line: commandLine{signed: c.signed}, options: Options{Rescue: c.rescue}}
+		b.firmware.openTPM = func() (io.ReadWriteCloser, error) { return nil, c.tpm }
+		b.firmware.variable = func(string) ([]byte, error) { return nil, c.variable }
+		err := b.latch()
 		if ends := errors.Is(err, errSealOpen); ends != c.ends || ends != (err != nil) {
 			t.Errorf("%s: got %v", c.name, err)
 		}

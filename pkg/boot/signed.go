@@ -64,18 +64,20 @@ func (b *boot) keepsConsoleClosed() bool {
 
 // secureBootOff is false if that cannot be found out.
 func secureBootOff() bool {
-	const (
-		dir      = "/efivars"
-		variable = dir + "/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
-		valueAt  = 4 // after the attributes
-	)
-	if mount("efivarfs", dir, "efivarfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "") != nil {
-		return false
-	}
-	defer func() { _ = unix.Unmount(dir, 0) }()
-	data, err := os.ReadFile(variable)
+	const valueAt = 4 // after the attributes
+	data, err := efiVariable("SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c")
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	return len(data) > valueAt && data[valueAt] == 0
+}
+
+// efiVariable returns fs.ErrNotExist ONLY if the firmware says that the variable is not set.
+func efiVariable(name string) ([]byte, error) {
+	const dir = "/efivars"
+	if err := mount("efivarfs", dir, "efivarfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
+		return nil, errors.New(err.Error())
+	}
+	defer func() { _ = unix.Unmount(dir, 0) }()
+	return os.ReadFile(dir + "/" + name)
 }

@@ -41,6 +41,7 @@ type Update struct {
 	Database Database
 	time     time.Time
 	raw      []byte
+	value    []byte // the end of raw
 }
 
 func signUpdate(variable Variable, database Database, at time.Time, key certifiedKey) ([]byte, error) {
@@ -103,7 +104,7 @@ func parseUpdate(variable Variable, data []byte) (Update, error) {
 	}
 	t := header.Time
 	at := time.Date(int(t.Year), time.Month(t.Month), int(t.Day), int(t.Hour), int(t.Minute), int(t.Second), 0, time.UTC)
-	return Update{Variable: variable, Database: database, time: at, raw: data}, nil
+	return Update{Variable: variable, Database: database, time: at, raw: data, value: data[valueAt:]}, nil
 }
 
 // Write hands the update to the firmware through the efivarfs at dir, unless the variable has

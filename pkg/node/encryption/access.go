@@ -19,9 +19,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 )
 
-// noticeFile is shown above the login prompt of every console.
-const noticeFile = "/run/issue.d/40-recovery-key.issue"
-
 type (
 	// Access is what makes a locked node reachable. It is stored in clear.
 	Access = sealed.Access
@@ -93,7 +90,7 @@ func (Host) Sync(a Access) error {
 				return err
 			}
 		}
-		if err := v.Settle(policy); err != nil {
+		if err := settle(v, policy); err != nil {
 			return err
 		}
 		if err := remind(v); err != nil {
@@ -105,7 +102,7 @@ func (Host) Sync(a Access) error {
 		if err := v.SetAccess(a); err != nil {
 			return fmt.Errorf("cannot store the SSH keys and the network files for a locked boot: %w", err)
 		}
-		return nil
+		return v.AcceptKeyFile()
 	})
 }
 
@@ -123,13 +120,13 @@ func leaveDeposit(v *sealed.Volume, policy tpm.Policy) error {
 
 func remind(v *sealed.Volume) error {
 	if v.Recovery() != sealed.Unseen {
-		return os.RemoveAll(noticeFile)
+		return os.RemoveAll(handover.UnsavedFile)
 	}
 	const text = "Nobody has saved the recovery key of this node's encrypted STATE: run 'sudo nodectl state recovery-key'.\n\n"
-	if err := os.MkdirAll(path.Dir(noticeFile), 0o755); err != nil {
+	if err := os.MkdirAll(path.Dir(handover.UnsavedFile), 0o755); err != nil {
 		return err
 	}
-	return atomicfile.Write(noticeFile, []byte(text), 0o644)
+	return atomicfile.Write(handover.UnsavedFile, []byte(text), 0o644)
 }
 
 // OfferAccess writes the Access in a partition's header to where init takes it from.

@@ -30,6 +30,8 @@ type Status struct {
 	// RecoveryKey is "unseen", "shown" or "given".
 	RecoveryKey string `json:"recoveryKey,omitempty"`
 	Discard     bool   `json:"discard"`
+	// Announced says that a boot with any firmware keys unlocks: see ExpectFirmwareChange.
+	Announced bool `json:"firmwareChangeExpected,omitempty"`
 }
 
 // ReadStatus returns the zero value for a plain STATE.
@@ -47,6 +49,7 @@ func ReadStatus() (s Status, err error) {
 	}
 	err = withVolume(func(v *sealed.Volume) error {
 		s.RecoveryKey, s.Discard = string(v.Recovery()), v.Discards()
+		s.Announced = isAnnounced(v)
 		policies := v.Policies()
 		s.SecureBoot = len(policies) > 0 && !slices.ContainsFunc(policies, func(p tpm.Policy) bool { return p.Arguments == nil })
 		for _, p := range policies {
@@ -56,6 +59,8 @@ func ReadStatus() (s Status, err error) {
 			}
 			s.PolicyKeys = append(s.PolicyKeys, fmt.Sprintf("%x", sha256.Sum256(p.Key)))
 		}
+		slices.Sort(s.PolicyKeys)
+		s.PolicyKeys = slices.Compact(s.PolicyKeys)
 		return nil
 	})
 	return s, err
@@ -79,15 +84,11 @@ func ShowRecoveryKey(show func(key string) error) error {
 // RotateKeys replaces the node key and the recovery key. It passes the new recovery key to show
 // before the old one stops working.
 func RotateKeys(show func(key string) error) error {
-	return withVolume(func(v *sealed.Volume) error {
-		if !Unsealed() {
-			return errors.New("cannot rotate the keys in a boot that the TPM has not unlocked")
-		}
-		policy, err := currentPolicy()
-		if err != nil {
+	return withUnsealed("rotate the keys", func(v *sealed.Volume, policy tpm.Policy) error {
+		if err := v.Rotate(policy, show); err != nil {
 			return err
 		}
-		if err := v.Rotate(policy, show); err != nil {
+		if err := settle(v, policy); err != nil {
 			return err
 		}
 		if err := remind(v); err != nil {
@@ -137,7 +138,7 @@ type ResealOptions struct {
 	Force bool
 }
 
-// Reseal seals the node key to the TPM and to the state of this boot, and to nothing else.
+// Reseal seals the node key to the TPM and to the state of this boot, and ends an announcement.
 func Reseal(o ResealOptions) error {
 	return withVolume(func(v *sealed.Volume) error {
 		if !Unsealed() {
@@ -156,7 +157,13 @@ func Reseal(o ResealOptions) error {
 		if err != nil {
 			return err
 		}
-		return v.Reseal(policies...)
+		if err := v.Reseal(policies...); err != nil {
+			return err
+		}
+		if !Unsealed() {
+			return nil // the next boot settles
+		}
+		return settle(v, now)
 	})
 }
 

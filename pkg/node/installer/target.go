@@ -31,14 +31,19 @@ func Inspect(path string) (Target, error) {
 	if err != nil {
 		return Target{}, err
 	}
+	var root unix.Stat_t
+	if err := unix.Stat("/", &root); err != nil {
+		return Target{}, err
+	}
+	return inspect(path, stat, all, uint64(root.Dev))
+}
+
+func inspect(path string, stat unix.Stat_t, all []block.Device, rootDevice uint64) (Target, error) {
 	disk, ok := numbered(all, uint64(stat.Rdev))
 	if !ok || stat.Mode&unix.S_IFMT != unix.S_IFBLK || disk.Kind == "part" {
 		return Target{}, fmt.Errorf("cannot install to %s: it is not a whole disk; lsblk shows them", path)
 	}
-	if err := unix.Stat("/", &stat); err != nil {
-		return Target{}, err
-	}
-	if root, ok := numbered(all, uint64(stat.Dev)); ok && standsOn(all, root, disk.Name) {
+	if root, ok := numbered(all, rootDevice); ok && standsOn(all, root, disk.Name) {
 		return Target{}, fmt.Errorf("cannot install to %s: this node is running from it", path)
 	}
 	t := Target{Name: disk.Name, Path: disk.Path}

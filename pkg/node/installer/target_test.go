@@ -1,8 +1,12 @@
 package installer
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/block"
 )
@@ -23,6 +27,36 @@ func TestInspectRefuses(t *testing.T) {
 	for _, path := range []string{"/dev/null", t.TempDir()} {
 		if _, err := Inspect(path); err == nil || !strings.Contains(err.Error(), "not a whole disk") {
 			t.Errorf("Inspect(%s): %v", path, err)
+		}
+	}
+}
+
+func TestWhichDevicesAreTargets(t *testing.T) {
+	image := func(end string) string {
+		path := filepath.Join(t.TempDir(), "disk")
+		medium := make([]byte, 1<<20)
+		copy(medium[len(medium)-1024:], end)
+		if err := os.WriteFile(path, medium, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	blank := image("")
+	all := []block.Device{
+		{Name: "sda", Kind: "disk", Path: blank}, {Name: "sda2", Kind: "part", Minor: 1, Parents: []string{"sda"}, Path: blank},
+		{Name: "dm-0", Kind: "dm", Minor: 2, Parents: []string{"sda2"}, Path: blank},
+		{Name: "sdb", Kind: "disk", Minor: 3, Path: blank}, {Name: "sdb1", Kind: "part", Minor: 4, Parents: []string{"sdb"}, Path: blank},
+		{Name: "sdc", Kind: "disk", Minor: 5, Path: image("Intel Raid ISM Cfg Sig. ")},
+	}
+	const running = "this node is running from it"
+	for i, want := range []string{running, "not a whole disk", running, "holds .", "not a whole disk", "holds isw_raid_member."} {
+		target, err := inspect(all[i].Name, unix.Stat_t{Mode: unix.S_IFBLK, Rdev: uint64(i)}, all, 2)
+		got := "holds " + target.Holds + "."
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", all[i].Name, got, want)
 		}
 	}
 }

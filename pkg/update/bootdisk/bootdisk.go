@@ -72,11 +72,12 @@ type Disk struct {
 	size        int64
 	sector      int
 	isRunning   func(sdboot.Image) bool
-	vars        fs.FS        // EFI variables; nil for an image
-	root        string       // stands before the paths in /run; "" except in tests
-	bios        bool         // GRUB started the node
-	commandLine string       // of the running kernel
-	stagings    atomic.Int64 // calls of Stage that succeeded; each ends the Files from before it
+	seals       func() (sealCheck, error) // nil for an image
+	vars        fs.FS                     // EFI variables; nil for an image
+	root        string                    // stands before the paths in /run; "" except in tests
+	bios        bool                      // GRUB started the node
+	commandLine string                    // of the running kernel
+	stagings    atomic.Int64              // calls of Stage that succeeded; each ends the Files from before it
 }
 
 // Close releases the disk, and with it the readers of Source and the Files of Begin.

@@ -16,3 +16,6 @@ func (d *Disk) SetVariables(vars fs.FS) { d.vars = vars }
 
 // SetRoot gives an image the files that a host has in /run.
 func (d *Disk) SetRoot(dir string) { d.root = dir }
+
+// SetSeals gives an image an encrypted STATE.
+func (d *Disk) SetSeals(check sealCheck) { d.seals = func() (sealCheck, error) { return check, nil } }

@@ -30,6 +30,13 @@ func (d *Disk) UpdateLoader(loader []byte) error {
 		if err := d.checkSignature("it", io.NewSectionReader(bytes.NewReader(loader), 0, size)); err != nil {
 			return err
 		}
+		bootable := []*slot{v.running}
+		if v.other.status == Good || v.other.status == Trial {
+			bootable = append(bootable, v.other)
+		}
+		if err := d.checkSlotsUnlock(v, io.NewSectionReader(bytes.NewReader(loader), 0, size), bootable...); err != nil {
+			return err
+		}
 		for _, path := range []string{a.SystemdBootFile(), a.DefaultBootFile()} {
 			if old, err := v.files.ReadFile(path, size); err == nil && bytes.Equal(old, loader) {
 				continue

@@ -53,7 +53,7 @@ func Open() (*Disk, error) {
 	return &Disk{
 		medium: &device{reader: dev.File, esp: disk.Partition(path, p.Number)},
 		path:   path, size: dev.Size, sector: dev.Sector, vars: os.DirFS(esp.Vars),
-		bios: origin.BIOS, commandLine: string(cmdline),
+		seals: localSeals, bios: origin.BIOS, commandLine: string(cmdline),
 		isRunning: func(i sdboot.Image) bool { return i.RootHash == hash },
 	}, nil
 }

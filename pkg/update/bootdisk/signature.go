@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
@@ -67,35 +66,43 @@ type Program = secureboot.Program
 // Programs returns the copies of the bootloader, and the UKIs of the slots that boot or stand by.
 func (d *Disk) Programs() (programs []Program, err error) {
 	err = d.read(func(v *view) error {
-		add := func(name string, file fat.Entry) error {
-			data, err := v.files.Reader(file)
-			programs = append(programs, Program{Name: name, Data: data})
+		programs, err = v.loaders()
+		if err != nil {
 			return err
-		}
-		a := v.running.image.Arch
-		for _, path := range []string{a.SystemdBootFile(), a.DefaultBootFile()} {
-			file, err := v.files.Stat(path)
-			if errors.Is(err, fs.ErrNotExist) {
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			if err := add(path, file); err != nil {
-				return err
-			}
 		}
 		for _, s := range []*slot{v.running, v.other} {
 			if s != v.running && s.status != Good && s.status != Trial {
 				continue
 			}
-			if err := add("version "+s.image.Version, s.file); err != nil {
+			data, err := v.files.Reader(s.file)
+			if err != nil {
 				return err
 			}
+			programs = append(programs, Program{Name: "version " + s.image.Version, Data: data})
 		}
 		return nil
 	})
 	return programs, err
+}
+
+// loaders returns the copies of the bootloader.
+func (v *view) loaders() (programs []Program, err error) {
+	a := v.running.image.Arch
+	for _, path := range []string{a.SystemdBootFile(), a.DefaultBootFile()} {
+		file, err := v.files.Stat(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		data, err := v.files.Reader(file)
+		if err != nil {
+			return nil, err
+		}
+		programs = append(programs, Program{Name: path, Data: data})
+	}
+	return programs, nil
 }
 
 // LoaderFor returns the bootloader to install with a UKI on another disk: for a signed UKI that of

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"testing/fstest"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
+	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -120,4 +122,44 @@ func TestSignedImageIsInstalledWithTheSignedLoader(t *testing.T) {
 			t.Errorf("another loader: %v", err)
 		}
 	}
+}
+
+func TestNoChangeLocksStateOrItsFallback(t *testing.T) {
+	h := newSecureHost(t)
+	first, second := h.signed("1"), h.signed("2")
+	d := h.boot("1")
+	var loader, kernel []byte // the boot that would be locked
+	locked := errors.New("not sealed")
+	d.SetSeals(func(next, _ forecast.Boot) error {
+		if holds(next.Loader, loader) && holds(next.Kernel, kernel) {
+			return locked
+		}
+		return nil
+	})
+	refused := func(what string, err error) {
+		t.Helper()
+		if !errors.Is(err, locked) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	check(t, d.Bless())
+	check(t, second.Stage(d))
+	loader, kernel = first.Loader, second.UKI
+	refused("the update", d.Activate())
+	check(t, d.CheckNextBoot())
+	kernel = first.UKI
+	refused("its fallback", d.Activate())
+	refused("the next boot", d.CheckNextBoot())
+	loader = second.Loader
+	check(t, d.Activate())
+	refused("a bootloader for the running version", d.UpdateLoader(second.Loader))
+	kernel = second.UKI
+	refused("a bootloader for the other version", d.UpdateLoader(second.Loader))
+	loader = first.Loader
+	refused("the next boot, of the update", d.CheckNextBoot())
+}
+
+func holds(r *io.SectionReader, want []byte) bool {
+	got, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
+	return err == nil && bytes.Equal(got, want)
 }

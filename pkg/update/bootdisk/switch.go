@@ -35,6 +35,9 @@ func (d *Disk) Activate() error {
 		if err := d.checkStored(v, s); err != nil {
 			return err
 		}
+		if err := d.checkSlotsUnlock(v, nil, s, v.running); err != nil {
+			return err
+		}
 		_, arguments, err := v.original(v.running)
 		if err != nil {
 			return err

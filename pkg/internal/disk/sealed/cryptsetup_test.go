@@ -42,7 +42,7 @@ func TestCryptsetup(t *testing.T) {
 	must(t, n.start(n.disk))
 	must(t, n.volume.read())
 	must(t, n.volume.Rotate(n.policy(), n.note))
-	for _, key := range []string{"other", n.recovery} {
+	for _, key := range []string{"other", n.recovery, n.recovery + "\n"} {
 		cryptsetup(key, "open --test-passphrase disk")
 	}
 	must(t, n.start(n.disk))

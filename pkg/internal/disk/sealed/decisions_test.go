@@ -107,7 +107,7 @@ func TestWhichKeysARotationRemoves(t *testing.T) {
 		"while locked":  {func(v *Volume) error { v.key = nil; return rotate(v) }, true, "added node recovery"},
 		"nobody saw it": {func(v *Volume) error { return v.Rotate(policy, func(string) error { return errors.New("closed") }) }, true, "added node recovery"},
 		"the token names free slots": {func(v *Volume) error {
-			v.token.Keyslots = append(v.token.Keyslots, "3", "4")
+			v.token.Keyslots = append(v.token.Keyslots, "4", "5", "6")
 			return rotate(v)
 		}, false, "added shown"},
 	} {
@@ -144,7 +144,6 @@ func TestWhichSealsStay(t *testing.T) {
 		{"1a 2a", "settle 2a", "2a"},
 		{"1a 2a", "settle 1a", "1a"},
 		{"1a 1b 2a", "settle 1a", "1a 1b"},
-		{"1a 2a", "settle 3a", "1a 2a"},
 	} {
 		v, _ := n.copied()
 		v.token.Seals = nil
@@ -155,7 +154,7 @@ func TestWhichSealsStay(t *testing.T) {
 		if verb == "offer" {
 			must(t, v.Offer(seal(name)))
 		} else {
-			must(t, v.Settle(seal(name).Policy))
+			must(t, v.Settle(seal(name).Policy, nil, 0))
 		}
 		var got []string
 		for _, p := range v.Policies() {

@@ -61,7 +61,7 @@ func (v *Volume) ShowRecoveryKey(show func(key string) error) error {
 	if v.token.Recovery == Given {
 		return errors.New("the recovery key is the key_file of the node's config; 'sudo nodectl state rotate-keys' replaces it with a generated one")
 	}
-	key, err := v.checked("recovery key", func(volumeKey, salt []byte) []byte { return []byte(recoveryKey(volumeKey, salt)) })
+	key, err := v.checked("recovery key", recoveryKeyBytes)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,12 @@ func (v *Volume) Reseal(policies ...tpm.Policy) error {
 	if err != nil {
 		return err
 	}
-	return v.change(func(t *token) { t.Seals = seals })
+	return v.change(func(t *token) {
+		t.Seals, t.Proofs = seals, nil
+		for _, p := range policies {
+			t.vouchFor(v.key, p.Key)
+		}
+	})
 }
 
 // Offer adds a seal that the cluster has made, in place of an earlier offer. Nobody can test it
@@ -104,16 +109,6 @@ func (v *Volume) Offer(s tpm.Sealed) error {
 			kept = withState(kept, kept[0].Policy)
 		}
 		t.Seals = append(kept, s)
-	})
-}
-
-// Settle drops the seals for other states of the host than the one in which it has just unsealed.
-// It also repairs a header whose update was interrupted.
-func (v *Volume) Settle(now tpm.Policy) error {
-	return v.change(func(t *token) {
-		if current := withState(t.Seals, now); len(current) > 0 {
-			t.Seals = current
-		}
 	})
 }
 
@@ -183,8 +178,45 @@ func (t *token) addKeys(e *luks.Edit, p tpm.Policy, given []byte) error {
 	}
 	t.Keyslots, t.Ticket = []string{nodeSlot, recoverySlot}, ticket(node)
 	t.Seals, err = sealAll(node, []tpm.Policy{p})
+	if err != nil {
+		return err
+	}
+	t.Proofs = nil
+	t.vouchFor(e.VolumeKey(), p.Key)
+	if given != nil {
+		return nil
+	}
+	return t.addKeyFile(e)
+}
+
+// addKeyFile adds a generated recovery key as it is saved, with a newline: cryptsetup takes all of
+// a --key-file, but strips the newline from a key that is typed.
+func (t *token) addKeyFile(e *luks.Edit) error {
+	slot, err := e.AddKey([]byte(recoveryKey(e.VolumeKey(), t.Salt)+"\n"), true)
+	t.Keyslots = append(slices.Clone(t.Keyslots), slot)
 	return err
 }
+
+// AcceptKeyFile gives a volume of 0.3.0 the key slot of addKeyFile.
+func (v *Volume) AcceptKeyFile() error {
+	if v.token.Recovery == Given || len(v.token.Keyslots) > 2 {
+		return nil
+	}
+	if _, err := v.checked("recovery key", recoveryKeyBytes); err != nil {
+		return err
+	}
+	e, err := v.header.Edit(v.key)
+	if err != nil {
+		return err
+	}
+	next := v.token
+	if err := next.addKeyFile(e); err != nil {
+		return err
+	}
+	return v.update(e, next)
+}
+
+func recoveryKeyBytes(volumeKey, salt []byte) []byte { return []byte(recoveryKey(volumeKey, salt)) }
 
 func ticket(nodeKey []byte) string { return hex.EncodeToString(derive(nodeKey, "ticket", nil)) }
 

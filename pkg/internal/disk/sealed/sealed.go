@@ -1,4 +1,4 @@
-// Package sealed is the format of an encrypted STATE: a LUKS2 volume with two key slots and one
+// Package sealed is the format of an encrypted STATE: a LUKS2 volume with three key slots and one
 // token. The node key is sealed to the TPM; the recovery key is for a person. Each change is one
 // atomic update of the header. See docs/adr/0061-encrypted-state.md.
 //
@@ -34,7 +34,7 @@ const (
 // A token is stored in clear. A later release may add members without a new format.
 type token struct {
 	Type     string   `json:"type"`
-	Keyslots []string `json:"keyslots"` // of the node key and the recovery key
+	Keyslots []string `json:"keyslots"` // of the node key, the recovery key, and a generated one as a line
 	Format   int      `json:"format"`
 	// Unused says that the volume holds nothing yet, so that the next boot makes it again.
 	Unused bool `json:"unused,omitempty"`
@@ -44,6 +44,8 @@ type token struct {
 	Recovery Recovery     `json:"recovery"`
 	Ticket   string       `json:"ticket"` // see Deposit
 	Access   Access       `json:"access,omitzero"`
+	// Proofs show which policy keys of the seals the owner has chosen. See policyKeys.
+	Proofs [][]byte `json:"proofs,omitempty"`
 }
 
 // Recovery says who knows the recovery key.
@@ -143,8 +145,23 @@ func (v *Volume) Unlock(key []byte) (dm.Crypt, error) {
 	if err != nil {
 		return dm.Crypt{}, err
 	}
+	if err := v.checkLayout(mapping); err != nil {
+		return dm.Crypt{}, err
+	}
 	v.key, mapping.Name = mapping.Key, handover.Name
 	return mapping, nil
+}
+
+// checkLayout accepts only the values that create writes. Nothing authenticates the header, and
+// with others the key would decrypt a part of STATE, such as a file, as if it were the whole.
+func (v *Volume) checkLayout(c dm.Crypt) error {
+	const largestSector = 4096
+	rest := v.size - luks.DataOffset - c.Size
+	ownSectors := slices.Contains(c.Options, "sector_size:4096") || slices.Contains(c.Options, "sector_size:512")
+	if c.Offset != luks.DataOffset || c.IVOffset != 0 || rest >= largestSector || !ownSectors {
+		return errors.New("the LUKS header was modified: the offset, size, sector size or IV tweak of its data is not that of STATE")
+	}
+	return nil
 }
 
 // UseKey takes the volume key of a volume that is open.
@@ -160,7 +177,14 @@ func (v *Volume) UseKey(volumeKey []byte) error {
 // It writes nothing.
 func (v *Volume) Unseal(t tpm.TPM, b tpm.Boot) (dm.Crypt, error) {
 	failure := errors.New("the LUKS header has no sealed key")
+	pcr, err := t.ReadPCR(tpm.SecureBootPCR)
+	if err != nil {
+		return dm.Crypt{}, err
+	}
 	for _, s := range slices.Backward(v.token.Seals) { // the error is that of the first
+		if !mayUnseal(s, pcr, b) {
+			continue
+		}
 		key, err := t.Unseal(s, b.Signatures)
 		if err != nil {
 			failure = err

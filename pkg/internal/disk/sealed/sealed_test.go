@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"maps"
+	"math"
 	"strings"
 	"testing"
 
@@ -189,8 +190,9 @@ func TestPowerCutsInEachChange(t *testing.T) {
 		{"reseal", func() error { return n.volume.Reseal(n.policy()) }},
 		{"rotate", func() error { return n.volume.Rotate(n.policy(), n.note) }},
 		{"rotate into the freed slots", func() error { return n.volume.Rotate(n.policy(), n.note) }},
+		{"announce", func() error { return n.volume.Announce(n.policy(), math.MaxInt64) }},
 		{"offer", func() error { return n.volume.Offer(tpm.Sealed{}) }},
-		{"settle", func() error { return n.volume.Settle(n.policy()) }},
+		{"settle", func() error { return n.volume.Settle(n.policy(), nil, 0) }},
 	} {
 		old := n.recovery
 		for i, cut := range n.disk.everyCut(t, c.change) {
@@ -244,7 +246,7 @@ func TestOfferedSealReplacesTheOldOneOnceItWorks(t *testing.T) {
 	if got := len(n.volume.Policies()); got != 2 || deposit.Ticket != n.volume.Ticket() {
 		t.Errorf("%d seals; ticket %q", got, deposit.Ticket)
 	}
-	must(t, n.volume.Settle(n.policy()))
+	must(t, n.volume.Settle(n.policy(), nil, 0))
 	must(t, n.start(n.disk))
 	n.Boot(tpmtest.Start{})
 	if n.start(n.disk) == nil {

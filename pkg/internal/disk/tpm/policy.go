@@ -85,7 +85,10 @@ func (p Policy) Fingerprint() string {
 
 // pcrs is the part of the policy that has fixed values.
 func (p Policy) pcrs() tpm2.PolicyPCR {
-	indexes := []uint{SecureBootPCR, LatchPCR}
+	indexes := []uint{LatchPCR}
+	if p.SecureBoot != nil {
+		indexes = append(indexes, SecureBootPCR)
+	}
 	if p.Arguments != nil {
 		indexes = append(indexes, ArgumentsPCR)
 	}
@@ -107,10 +110,11 @@ func (p Policy) signer() (tpm2.TPMTPublic, error) {
 	}, nil
 }
 
-// digest is what a session has after TPM.satisfy.
-func (p Policy) digest() ([]byte, error) {
+// digest is what a session has when TPM.Unseal has proved the policy.
+func (p Policy) digest(until uint64) ([]byte, error) {
 	validArguments := p.Arguments == nil || len(p.Arguments) == sha256.Size
-	if len(p.SecureBoot) != sha256.Size || !validArguments {
+	validState := until != 0 || len(p.SecureBoot) == sha256.Size
+	if !validState || !validArguments {
 		return nil, errors.New("the value of a PCR is invalid")
 	}
 	calculator, err := tpm2.NewPolicyCalculator(tpm2.TPMAlgSHA256)
@@ -132,6 +136,11 @@ func (p Policy) digest() ([]byte, error) {
 	}
 	if err := p.pcrs().Update(calculator); err != nil {
 		return nil, err
+	}
+	if until != 0 {
+		if err := before(until).update(calculator); err != nil {
+			return nil, err
+		}
 	}
 	return calculator.Hash().Digest, nil
 }

@@ -16,6 +16,8 @@ import (
 // A Sealed is a secret that only the TPM of its policy can read. It may be stored in clear.
 type Sealed struct {
 	Policy Policy `json:"policy"`
+	// Until, unless it is zero, takes the place of the policy's PCR 7: see SealUntil.
+	Until uint64 `json:"until,omitempty"`
 	// The arguments of TPM2_Import.
 	Public    []byte `json:"public"`
 	Duplicate []byte `json:"duplicate"`
@@ -26,19 +28,26 @@ type Sealed struct {
 const MaxSecret = 128
 
 // Seal needs no TPM.
-func Seal(secret []byte, p Policy) (Sealed, error) {
-	s, err := seal(secret, p)
+func Seal(secret []byte, p Policy) (Sealed, error) { return SealUntil(secret, p, 0) }
+
+// SealUntil seals to ANY value of PCR 7, for as long as the TPM's Clock is below until. With
+// zero it is Seal.
+func SealUntil(secret []byte, p Policy, until uint64) (Sealed, error) {
+	if until != 0 {
+		p.SecureBoot = nil
+	}
+	s, err := seal(secret, p, until)
 	if err != nil {
 		return Sealed{}, fmt.Errorf("cannot seal the key: %w", err)
 	}
 	return s, nil
 }
 
-func seal(secret []byte, p Policy) (Sealed, error) {
+func seal(secret []byte, p Policy, until uint64) (Sealed, error) {
 	if len(secret) == 0 || len(secret) > MaxSecret {
 		return Sealed{}, fmt.Errorf("it must have 1 to %d bytes", MaxSecret)
 	}
-	policy, err := p.digest()
+	policy, err := p.digest(until)
 	if err != nil {
 		return Sealed{}, err
 	}
@@ -67,7 +76,7 @@ func seal(secret []byte, p Policy) (Sealed, error) {
 		Sensitive:     tpm2.NewTPMUSensitiveComposite(tpm2.TPMAlgKeyedHash, &tpm2.TPM2BSensitiveData{Buffer: secret}),
 	}
 	duplicate, seed, err := tpm2.CreateDuplicate(rand.Reader, parent, name.Buffer, tpm2.Marshal(sensitive))
-	return Sealed{Policy: p, Public: tpm2.Marshal(public), Duplicate: duplicate, Seed: seed}, err
+	return Sealed{Policy: p, Until: until, Public: tpm2.Marshal(public), Duplicate: duplicate, Seed: seed}, err
 }
 
 // parseStorageKey accepts only a key of the template that TPM.storageKey uses. The bytes may
@@ -105,6 +114,11 @@ func (t TPM) Unseal(s Sealed, signatures []byte) ([]byte, error) {
 	defer func() { _ = closeSession() }() // as with flush
 	if err := t.satisfy(session.Handle(), s.Policy, signatures); err != nil {
 		return nil, err
+	}
+	if s.Until != 0 {
+		if err := before(s.Until).execute(t, session.Handle()); err != nil {
+			return nil, err
+		}
 	}
 	public := tpm2.BytesAs2B[tpm2.TPMTPublic](s.Public)
 	imported, err := tpm2.Import{

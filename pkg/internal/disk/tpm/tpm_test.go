@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-tpm/tpm2"
 	"github.com/google/go-tpm/tpm2/transport"
 
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
@@ -56,6 +57,9 @@ func TestWhichBootsUnseal(t *testing.T) {
 		if opened := string(got) == secret; opened != (c.change == "") {
 			t.Errorf("%s: unsealed %q, %v", name, got, err)
 		}
+		if got := unsealWithoutPolicy(t, h.TPM, c.sealed); got != nil {
+			t.Errorf("%s: the empty password unseals %q", name, got)
+		}
 		now, err := h.TPM.Policy(b)
 		changes := strings.Join(c.sealed.Policy.Changes(now), "; ")
 		if err != nil || !strings.Contains(changes, c.change) || (changes == "") != (c.change == "") {
@@ -65,6 +69,65 @@ func TestWhichBootsUnseal(t *testing.T) {
 		if got, err := h.TPM.Unseal(c.sealed, b.Signatures); err == nil {
 			t.Errorf("%s: unsealed %q after the latch", name, got)
 		}
+	}
+}
+
+// unsealWithoutPolicy loads a sealed object, as anybody can, and authorises with the empty password.
+func unsealWithoutPolicy(t *testing.T, device tpm.TPM, s tpm.Sealed) []byte {
+	t.Helper()
+	primary, err := tpm2.CreatePrimary{PrimaryHandle: tpm2.TPMRHOwner, InPublic: tpm2.New2B(tpm2.ECCSRKTemplate)}.Execute(device)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = tpm2.FlushContext{FlushHandle: primary.ObjectHandle}.Execute(device) }()
+	parent, public := tpm2.NamedHandle{Handle: primary.ObjectHandle, Name: primary.Name}, tpm2.BytesAs2B[tpm2.TPMTPublic](s.Public)
+	imported, err := tpm2.Import{
+		ParentHandle: parent, ObjectPublic: public, Symmetric: tpm2.TPMTSymDef{Algorithm: tpm2.TPMAlgNull},
+		Duplicate: tpm2.TPM2BPrivate{Buffer: s.Duplicate}, InSymSeed: tpm2.TPM2BEncryptedSecret{Buffer: s.Seed},
+	}.Execute(device)
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := tpm2.Load{ParentHandle: parent, InPrivate: imported.OutPrivate, InPublic: public}.Execute(device)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = tpm2.FlushContext{FlushHandle: loaded.ObjectHandle}.Execute(device) }()
+	unsealed, err := tpm2.Unseal{ItemHandle: tpm2.NamedHandle{Handle: loaded.ObjectHandle, Name: loaded.Name}}.Execute(device)
+	if err != nil {
+		return nil
+	}
+	return unsealed.OutData.Buffer
+}
+
+func TestTheTPMEndsASealWithoutPCR7(t *testing.T) {
+	h := tpmtest.New(t)
+	p := seal(t, h, tpmtest.Start{}).Policy
+	h.Boot(tpmtest.Start{Firmware: "2"})
+	clock, err := h.TPM.Clock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const hour = 3_600_000
+	valid, _ := tpm.SealUntil([]byte(secret), p, clock+hour)
+	expired, _ := tpm.SealUntil([]byte(secret), p, max(clock, 1))
+	extended := expired
+	extended.Until = valid.Until
+	for name, c := range map[string]struct {
+		sealed tpm.Sealed
+		opens  bool
+	}{"valid": {valid, true}, "expired": {expired, false}, "with an edited end": {extended, false}} {
+		if got, err := h.TPM.Unseal(c.sealed, nil); (string(got) == secret) != c.opens {
+			t.Errorf("%s: unsealed %q, %v", name, got, err)
+		}
+	}
+	h.Latch()
+	if got, err := h.TPM.Unseal(valid, nil); err == nil {
+		t.Errorf("unsealed %q after the latch", got)
+	}
+	p.SecureBoot = nil
+	if _, err := tpm.Seal([]byte(secret), p); err == nil {
+		t.Error("a policy from the network can leave PCR 7 out")
 	}
 }
 

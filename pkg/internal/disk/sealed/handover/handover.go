@@ -36,6 +36,8 @@ const (
 	// AccessEtc, below AccessDir, stands for /etc.
 	AccessEtc = "lib/corebox/overlay/current/upper"
 
+	// UnsavedFile exists until somebody has saved the recovery key. Every console shows it.
+	UnsavedFile = "/run/issue.d/40-recovery-key.issue"
 	// DepositFile has the sealed.Deposit that noded leaves with the cluster. Only root may read it.
 	DepositFile = "/run/corebox/state-deposit.json"
 
