@@ -47,6 +47,9 @@ func Main(c *cli.Call) error {
 	if config.Program, err = os.Executable(); err != nil {
 		return err
 	}
+	if config.Root, err = rootOnDisk(settings.RootLink, config.Root, isMountPoint); err != nil {
+		return err
+	}
 	config.Log = logrus.NewEntry(log)
 	config.Drain = engine.DrainByNoded
 	network := &cri.CNI{Config: "/etc/cni/net.d", Programs: []string{"/opt/cni/bin", "/usr/lib/cni"}, Cache: filepath.Join(config.Root, "cni")}

@@ -13,7 +13,7 @@ import (
 // linkDataRoot makes link lead to the data root, for log shippers and backup tools that look in
 // /var/lib/docker. It replaces only an empty directory, or a link to another data root or to nothing.
 func linkDataRoot(link, root string) error {
-	if link == "" || sameFile(link, root) {
+	if link == "" || sameFile(link, root) || filepath.Dir(root) == link {
 		return nil
 	}
 	if err := clearLink(link); err != nil {

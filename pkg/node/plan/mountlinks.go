@@ -52,7 +52,7 @@ func (p *planner) findMovedMounts() movedMounts {
 		}
 		where := mountSettings(change.NewFile(0, valueOr(u.Contents, "")))["Where"]
 		real, ok := p.resolveQuietly(where, true)
-		if ok && real != where && u.Name == mountUnitName(where, path.Ext(u.Name)) {
+		if ok && real != where && where != dockerRoot && u.Name == mountUnitName(where, path.Ext(u.Name)) {
 			moved.units[u.Name] = mountUnitName(real, path.Ext(u.Name))
 			moved.points[where] = real
 		}

@@ -41,7 +41,7 @@ func mountSettings(e change.Entry) map[string]string {
 // filesystemPath checks the path of an entry of storage.filesystems.
 func (p *planner) filesystemPath(at position, given string) {
 	name, ok := p.place(at, given, true)
-	if !ok || !p.checkNotInUse(at, name) {
+	if !ok || !p.checkNotInUse(at, name) || !p.checkDockerDisk(at, given) {
 		return
 	}
 	standard, _ := p.Image.Lookup(name)
@@ -51,6 +51,22 @@ func (p *planner) filesystemPath(at position, given string) {
 		return
 	}
 	p.lintUnread(at, name)
+}
+
+// dockerRoot is where a new boxd stores its data if a disk is mounted there. Otherwise it is a
+// link to /var/lib/boxd.
+const dockerRoot = "/var/lib/docker"
+
+// checkDockerDisk refuses a mount that would follow that link, and hide the node's containers.
+func (p *planner) checkDockerDisk(at position, where string) bool {
+	if path.Clean(where) != dockerRoot {
+		return true
+	}
+	if real, ok := p.resolveQuietly(dockerRoot, true); ok && real != dockerRoot {
+		p.Errorf(at, "this node has its containers in %s, and a disk at %s would hide them; copy them to the disk, and mount that at %[1]s", real, dockerRoot)
+		return false
+	}
+	return true
 }
 
 // checkNotInUse refuses a mount point that init has mounted, or that holds the node's state.
@@ -87,6 +103,9 @@ func (p *planner) lintMountUnit(at position, name string, e change.Entry) {
 	}
 	if want := mountUnitName(m.where, path.Ext(name)); path.Base(name) != want {
 		p.Warnf(at, "systemd will not load the unit: for Where=%s its name must be %s", m.where, want)
+	}
+	if !p.checkDockerDisk(at, m.where) {
+		return
 	}
 	if real, ok := p.resolveQuietly(m.where, true); ok && real != m.where {
 		p.Errorf(at, "a mount point cannot go through a link; write %s, or list the unit in systemd.units", real)
@@ -127,7 +146,7 @@ func (p *planner) lintMount(at position, m mount) {
 
 func (p *planner) lintMountPoint(at position, given string) {
 	name, ok := p.resolve(at, given, true)
-	if !ok || !p.checkNotInUse(at, name) {
+	if !ok || !p.checkNotInUse(at, name) || !p.checkDockerDisk(at, given) {
 		return
 	}
 	exists := p.lookup(at, name).Kind != change.Absent

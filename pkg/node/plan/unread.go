@@ -53,7 +53,7 @@ func unreadRules() []unreadRule {
 
 // lintUnread warns of a path that nothing reads.
 func (p *planner) lintUnread(at position, name string) {
-	if config.DescribesNetwork(name) {
+	if config.DescribesNetwork(name) || name == dockerRoot {
 		return
 	}
 	for _, rule := range unreadRules() {
