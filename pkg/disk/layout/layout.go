@@ -44,6 +44,8 @@ type Disk struct {
 	// KernelsLast puts the kernels at the end of the ESP, right before slot A. A compressor of
 	// the disk then finds the modules of the initramfs again in the root.
 	KernelsLast bool
+	// StateAttributes are further attribute bits of STATE's partition.
+	StateAttributes uint64
 }
 
 // Target is what a disk is written to.
@@ -85,7 +87,7 @@ func (d Disk) table() (*gpt.Table, error) {
 		}
 		rows = append(rows, row{root, RootSize}, row{tree, VeritySize})
 	}
-	rows = append(rows, row{gpt.Partition{Type: gpt.Var, ID: ID(d.Seed, "STATE"), Name: "STATE", Attributes: gpt.GrowFileSystem}, 0})
+	rows = append(rows, row{gpt.Partition{Type: gpt.Var, ID: ID(d.Seed, "STATE"), Name: "STATE", Attributes: gpt.GrowFileSystem | d.StateAttributes}, 0})
 	for _, r := range rows {
 		if _, err := t.Add(r.Partition, r.size); err != nil {
 			return nil, err

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -26,6 +27,7 @@ const (
 )
 
 // BootFirst makes UEFI firmware start the installation on a disk, at the next boot and from then on.
+// It fails if that was tried before, and the disk has not booted since.
 func BootFirst(path string) error {
 	d, err := disk.Open(path, os.O_RDONLY)
 	if err != nil {
@@ -36,14 +38,22 @@ func BootFirst(path string) error {
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", path, err)
 	}
+	return variables(esp.Vars).bootDisk(d, table, int64(d.Sector))
+}
+
+func (v variables) bootDisk(d io.ReaderAt, table *gpt.Table, sector int64) error {
 	partition, ok := table.FindType(gpt.ESP)
 	if !ok {
-		return fmt.Errorf("cannot boot %s: it has no EFI system partition", path)
+		return errors.New("it has no EFI system partition")
 	}
-	if err := variables(esp.Vars).bootFirst(loadOption(partition, int64(d.Sector))); err != nil {
+	if err := v.bootFirst(loadOption(partition, sector)); err != nil {
 		return fmt.Errorf("cannot change the firmware's boot order: %w", err)
 	}
-	return nil
+	now, err := progress(d, table)
+	if err != nil {
+		return err
+	}
+	return v.noteAttempt(now)
 }
 
 // loadOption encodes a boot entry for the bootloader on a partition (UEFI specification, sections

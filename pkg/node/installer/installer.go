@@ -173,6 +173,9 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 	seed := make([]byte, 32)
 	rand.Read(seed)
 	plan := layout.Disk{Size: target.Size, Sector: target.Sector, Seed: seed, ESP: s.esp, Slots: []layout.Slot{s.slot}, GRUB: s.grub}
+	if live.Active() {
+		plan.StateAttributes = live.Installed
+	}
 	if s.bios && !plan.BootsFromBIOS() {
 		return fmt.Errorf("cannot use %s: a BIOS cannot boot from its %d-byte sectors; switch this host to UEFI", path, target.Sector)
 	}

@@ -58,6 +58,9 @@ func (b *boot) install(ctx context.Context, rule string) error {
 	if problems := b.report.Errors(); len(problems) > 0 {
 		failure = fmt.Errorf("%w: %s", failure, problems[0])
 	}
+	if failure != nil {
+		_, _ = i.data() // for stayUp: a boot server withdraws the config once it has the report
+	}
 	i.tellServer(ctx, failure)
 	if failure != nil {
 		stayed := i.stayUp(ctx, "The unattended installation has failed: "+failure.Error())

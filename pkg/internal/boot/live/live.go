@@ -87,3 +87,7 @@ func ReadManifest(path string) (Manifest, error) {
 	m.UKISum = [sha256.Size]byte(sum)
 	return m, nil
 }
+
+// Installed is an attribute bit of STATE's partition. It says that a live node has written the
+// disk, and that the installed node keeps that one's DHCP client ID.
+const Installed = 1 << 49

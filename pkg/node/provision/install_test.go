@@ -1,0 +1,35 @@
+package provision
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+)
+
+// Like nodectl's boot server, this one has no config for a host that has reported.
+func TestFailedInstallationAdmitsTheOwner(t *testing.T) {
+	var reported atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodPost:
+			reported.Store(true)
+		case reported.Load():
+			http.NotFound(w, r)
+		default:
+			_, _ = io.WriteString(w, butane+"passwd: {users: [{name: core, ssh_authorized_keys: ["+publicKey+"]}]}")
+		}
+	}))
+	defer server.Close()
+	n := newNode(t)
+	n.write(live.Dir+"/manifest", "")
+	// The rule is invalid, so that no disk of this host is looked at.
+	n.write("/proc/cmdline", "corebox.install=colour=red corebox.config.url="+server.URL+" corebox.install.report="+server.URL)
+	if err := n.boot(""); err == nil || !reported.Load() {
+		t.Fatalf("reported: %t, %v", reported.Load(), err)
+	}
+	n.expect(keys+"core", publicKey)
+}
