@@ -33,6 +33,9 @@ func Main(c *cli.Call) error {
 	}
 	if os.Getenv("SYSTEMD_SCOPE") == "system" && !dry { // set by systemd
 		defer logToKernel(c)()
+		if err := requireChecks(os.DirFS("/"), operands[0]); err != nil {
+			c.Warn(err)
+		}
 	}
 	dirs := os.Getenv("QUADLET_UNIT_DIRS")
 	if dirs == "" {

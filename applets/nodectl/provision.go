@@ -31,7 +31,10 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 			Name: "reset", Usage: "Erase /var and the changes to /etc, and reboot as a new node", Description: "sudo nodectl reset --confirm web1",
 			Flags: []ucli.Flag{&ucli.StringFlag{Name: "confirm", Usage: "the node's host `NAME`"}}, Action: c.onNode(0, reset),
 		},
+		c.templateCommand(),
+		c.fsckCommand(),
 		// For the units of the boot.
+		{Name: "check-instance", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.CheckInstance(ctx.Context) })},
 		{Name: "provision", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.Boot(ctx.Context) })},
 		{Name: "complete-first-boot", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.Complete() })},
 		{Name: "metadata", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.WriteMetadata(ctx.Context) })},

@@ -11,7 +11,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -24,8 +23,8 @@ func stateCommand(c configVerbs) *ucli.Command {
 				Name: "repair", Usage: "Run e2fsck and accept all of its repairs; STATE must not be in use", Description: "sudo nodectl state repair",
 				Action: c.onNode(0, c.repairState),
 			}, {
-				Name: "trim", Usage: "Discard the unused blocks (run weekly by corebox-trim.service)", Description: "sudo nodectl state trim",
-				Action: c.onNode(0, c.trimState),
+				Name: "trim", Usage: "Discard the unused blocks of STATE and the data disks (run weekly by corebox-trim.service)", Description: "sudo nodectl state trim",
+				Action: c.onNode(0, c.trim),
 			},
 		}, c.encryptionCommands()...),
 	}
@@ -79,15 +78,4 @@ func (s steadfast) Write(p []byte) (int, error) {
 	_, _ = s.Out.Write(p)
 	_ = s.Out.Flush()
 	return len(p), nil
-}
-
-func (c configVerbs) trimState(*ucli.Context, *provision.Node) error {
-	size, err := ext4.Trim("/var")
-	switch {
-	case errors.Is(err, errors.ErrUnsupported):
-		_, err = fmt.Fprintln(c.Out, "the disk of STATE does not support discard")
-	case err == nil:
-		_, err = fmt.Fprintf(c.Out, "trimmed %d MiB of STATE\n", size>>20)
-	}
-	return err
 }

@@ -191,6 +191,7 @@ func (l *liveBoot) mountRoot() error {
 // mountVar puts /var into memory. Unlike a lost STATE, that is no fault.
 func (l *liveBoot) mountVar() error {
 	l.stateless = true
+	l.leaseByMAC()
 	l.notice("10-live", live.Notice)
 	if err := os.MkdirAll("/run/motd.d", 0o755); err != nil {
 		return err

@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 )
 
@@ -27,6 +31,9 @@ func (b *boot) adoptDisk(loader gpt.GUID) {
 		if err := b.renewIDs(); err != nil {
 			b.say(problem, "cannot give %s IDs of its own: %v", b.slot.path, err)
 		}
+	}
+	if state, _ := b.slot.table.FindType(gpt.Var); state.Attributes&live.Installed != 0 {
+		b.leaseByMAC()
 	}
 	b.leave("/run/udev/rules.d/61-boot-disk.rules", fmt.Sprintf(ownLinksRule, filepath.Base(b.slot.path)))
 	for _, p := range b.slot.table.Partitions {
@@ -49,4 +56,29 @@ func (b *boot) renewIDs() error {
 		b.slot.table = table
 	}
 	return errors.Join(renewErr, err)
+}
+
+// renewStateUUID gives the mounted file system of a clone an ID of its own.
+func (b *boot) renewStateUUID() {
+	const setUUID = 0x4008662c // EXT4_IOC_SETFSUUID
+	request := struct {
+		length, flags uint32
+		uuid          gpt.GUID
+	}{length: 16, uuid: owndisk.RandomGUID()}
+	dir, err := os.Open(varDir)
+	if err == nil {
+		defer func() { _ = dir.Close() }()
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, dir.Fd(), setUUID, uintptr(unsafe.Pointer(&request))); errno != 0 {
+			err = errno
+		}
+	}
+	if err != nil {
+		b.say(problem, "cannot change the UUID of STATE: %v", err)
+	}
+}
+
+// leaseByMAC makes networkd derive its DHCP client IDs from the cards' addresses, and not from the
+// machine ID, which a live node makes at each boot. /etc/systemd/networkd.conf overrides it.
+func (b *boot) leaseByMAC() {
+	b.leave("/run/systemd/networkd.conf", "[DHCPv4]\nDUIDType=link-layer\n\n[DHCPv6]\nDUIDType=link-layer\n")
 }

@@ -58,6 +58,9 @@ func (n *Node) platformKeys(user string, given []string) []change.Change {
 func (n *Node) platformFile(file types.File, text string, directories ...types.Directory) []change.Change {
 	c := &config.Config{Contents: map[string][]byte{file.Path: []byte(text + "\n")}}
 	file.Contents.Source = new("")
+	if n.exists(cloneFile) {
+		file.Overwrite = new(true) // the original's
+	}
 	c.Storage = types.Storage{Files: []types.File{file}, Directories: directories}
 	var report document.Report
 	p := plan.Make(c, plan.Node{System: system{n.tree()}, InService: true}, &report)

@@ -82,6 +82,9 @@ func (n *Node) finish() error {
 		return err
 	}
 	n.growState()
+	if err := os.RemoveAll(n.path(cloneFile)); err != nil {
+		return err
+	}
 	return os.RemoveAll(n.path(noticeFile))
 }
 

@@ -93,13 +93,16 @@ func (b *boot) run(ctx context.Context) (err error) {
 	if rule := b.installRule(); rule != "" {
 		return b.install(ctx, rule)
 	}
-	unprovisioned := !b.exists(appliedFile)
+	unprovisioned := !b.exists(appliedFile) || b.exists(cloneFile)
 	if unprovisioned {
 		b.holdState = true // until a config has been read
 		err = b.provision(ctx)
 	}
 	if b.rebooting { // to encrypt STATE
 		return err
+	}
+	if err == nil {
+		err = os.RemoveAll(b.path(cloneFile))
 	}
 	if err == nil {
 		err = b.finishEncryption()
@@ -131,6 +134,9 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := b.recordInstance(data); err != nil {
+		return err
+	}
 	for _, warning := range data.Warnings {
 		b.logf("warning: %s", warning)
 	}
@@ -157,14 +163,16 @@ func (b *boot) provision(ctx context.Context) (err error) {
 		keepAccess(c)
 		c.Storage.Files = slices.DeleteFunc(c.Storage.Files, b.supersededByHeader)
 	}
-	changes, err := b.plan(d, c, false, &b.report)
+	keepsDisks := b.keepsDisks()
+	b.used = b.used || b.exists(cloneFile) // it has the original's data
+	changes, err := b.plan(d, c, keepsDisks, &b.report)
 	if err == nil {
 		err = b.encryptState(c, data)
 	}
 	if b.rebooting {
 		return err
 	}
-	if err == nil && usesDisks(c) {
+	if err == nil && usesDisks(c) && !keepsDisks {
 		err = b.applyWithDisks(ctx, d, c, data)
 	} else if err == nil {
 		err = b.commit(changes)

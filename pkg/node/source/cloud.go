@@ -107,7 +107,7 @@ func (s *session) tree(path string) (root *document.Node) {
 
 func (h Host) metadata(ctx context.Context, p *platform) (Data, error) {
 	s := h.connect(ctx, p)
-	data := Data{Name: s.name + "/user-data"}
+	data := Data{Name: s.name + "/user-data", instance: byCloud}
 	p.read(s, &data)
 	data.Hostname, _, _ = strings.Cut(data.Hostname, ".") // the full name may exceed the kernel's limit
 	return data, s.err

@@ -132,6 +132,7 @@ func (l layout) readWith(read fileReader) (Data, error) {
 		return data, err
 	}
 	data.takeMetadata(metadata)
+	data.instance = instanceOnDrive(metadata)
 	if metadata.Get("seedfrom") != nil {
 		data.Warnings = append(data.Warnings, "seedfrom in the metadata is not supported and was not read; put '#include URL' into the user data")
 	}

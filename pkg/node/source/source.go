@@ -31,6 +31,7 @@ type Data struct {
 	network func(*document.Report) *network.Config
 	// networkConfig is the text of that, if it is a NoCloud network-config.
 	networkConfig []byte
+	instance      string
 }
 
 // Network returns the network that the source describes, or nil.

@@ -12,6 +12,9 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
+// enrollUnnoticed enrolls db.auth as another program would. Without its mark, STATE passes for a plain one.
+const enrollUnnoticed = "sudo mv /run/corebox/state-unlocked /run/mark; sudo updatectl secure-boot enroll db.auth; sudo mv /run/mark /run/corebox/state-unlocked"
+
 // TestRotationKeepsStateUnlocked rotates the db key of an encrypted node in the real firmware. Each
 // boot has another PCR 7. The last change is made behind the node's back, after an announcement.
 func TestRotationKeepsStateUnlocked(t *testing.T) {
@@ -87,8 +90,7 @@ func TestRotationKeepsStateUnlocked(t *testing.T) {
 	must(nil, err)
 	const variable = "/sys/firmware/efi/efivars/db-d719b2cb-3d3a-4596-a3bc-dad00e67656f"
 	n.pipe(must(os.ReadFile(filepath.Join(dir, "third", secureboot.TransitionFile))), "cat >db.auth")
-	// Without its mark, enroll takes STATE for a plain one.
-	n.run("sudo sh -ec 'cd /run/corebox; mv state-unlocked hidden; updatectl secure-boot enroll ~core/db.auth; mv hidden state-unlocked'")
+	n.run(enrollUnnoticed)
 	if !strings.HasSuffix(string(n.pipe(nil, "cat "+variable)), string(update.Value())) {
 		t.Fatal("the firmware has not taken the update")
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestClusterUnlocksANode changes the db of an encrypted member's firmware, as a key rotation or a
-// firmware update does. The member boots locked, and its replica unlocks it once an operator has
+// TestClusterUnlocksANode changes the db of an encrypted member's firmware, as a firmware
+// update does. The member boots locked, and its replica unlocks it once an operator has
 // approved. Its rescue entry then admits the operator, and leaves STATE locked.
 func TestClusterUnlocksANode(t *testing.T) {
 	t.Parallel()
@@ -28,9 +28,7 @@ func TestClusterUnlocksANode(t *testing.T) {
 		l.await(`web +deposited`, "on 2 sudo nodectl unlock")
 		l.await(unlocked, isUnlocked)
 
-		const enroll = `on 3 'cat >db.auth; sudo updatectl secure-boot enroll %s db.auth 2>&1 || true' <next/` + secureboot.TransitionFile
-		expectAll(t, l.sh(fmt.Sprintf(enroll, "")), `the TPM would not unlock STATE`)
-		expectAll(t, l.sh(fmt.Sprintf(enroll, "--lock-state")), `^enrolled db`)
+		expectAll(t, l.sh(`on 3 'cat >db.auth; `+enrollUnnoticed+`' <next/`+secureboot.TransitionFile), `^enrolled db`)
 		l.sh("on 3 sudo systemctl reboot || true") // the reboot ends the session
 		member.expect(`STATE is encrypted and locked: the firmware's Secure Boot settings or keys have changed`)
 		member.expect(`run 'sudo nodectl unlock web'; the fingerprint is`)

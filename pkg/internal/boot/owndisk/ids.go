@@ -47,18 +47,19 @@ func Renew(d fat.Device, table *gpt.Table, vars fs.FS) error {
 		}
 	}
 	renewPartition(table, gpt.Var)
-	table.ID = randomGUID()
+	table.ID = RandomGUID()
 	return table.Write(ordered{d})
 }
 
 func renewPartition(table *gpt.Table, kind gpt.GUID) {
 	i := slices.IndexFunc(table.Partitions, func(p gpt.Partition) bool { return p.Type == kind })
 	if i >= 0 {
-		table.Partitions[i].ID = randomGUID()
+		table.Partitions[i].ID = RandomGUID()
 	}
 }
 
-func randomGUID() (id gpt.GUID) {
+// RandomGUID returns a GUID of version 4.
+func RandomGUID() (id gpt.GUID) {
 	const variantAt = 8
 	_, _ = rand.Read(id[:]) // never fails
 	id[versionAt] = id[versionAt]&0x0f | randomVersion

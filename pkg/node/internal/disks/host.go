@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
+	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
@@ -103,6 +104,24 @@ func (h Host) GrowState() error {
 		return fmt.Errorf("cannot reserve space on %s: %w", h.State, err)
 	}
 	return nil
+}
+
+// ShareIDs makes the next boot of the boot disk, and of each copy of it, renew the disk's IDs.
+func (h Host) ShareIDs() error {
+	state, _, found := h.stateDevices()
+	if !found {
+		return errors.New("cannot find the boot disk")
+	}
+	return open(diskOf(state), os.O_RDWR, func(d *disk.Disk) error {
+		if err := unix.Flock(int(d.Fd()), unix.LOCK_EX); err != nil { // against the updater
+			return err
+		}
+		table, err := d.Table()
+		if err != nil {
+			return err
+		}
+		return owndisk.Share(d, table)
+	})
 }
 
 // open opens a device for one use. With unix.O_EXCL that fails if it or a partition of it is

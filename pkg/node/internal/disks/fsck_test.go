@@ -1,0 +1,49 @@
+package disks
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/disk/ext4"
+)
+
+func TestCheckAndRepair(t *testing.T) {
+	t.Setenv("PATH", os.Getenv("PATH")+":/sbin")
+	device, runs := filepath.Join(t.TempDir(), "disk"), 0
+	tool := func(name string, args ...string) error {
+		runs++
+		return exec.Command(name, args...).Run()
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	clean := func() bool {
+		_, condition, err := examineIdle(device)
+		return err == nil && condition == ext4.Clean
+	}
+	damage := func(request string) {
+		must(tool("debugfs", "-w", "-R", request, device))
+		must(tool("debugfs", "-w", "-R", "ssv state 2", device))
+	}
+	must(exec.Command("mke2fs", "-q", "-t", "ext4", device, "8M").Run())
+	if err := CheckFilesystem(device, tool); err != nil || runs > 0 {
+		t.Errorf("a clean file system: %d runs, %v", runs, err)
+	}
+	damage("sif lost+found links_count 9")
+	if err := CheckFilesystem(device, tool); err != nil || !clean() {
+		t.Errorf("a wrong count: %v", err)
+	}
+	damage("clri <2>")
+	if err := CheckFilesystem(device, tool); err == nil || !strings.Contains(err.Error(), "nodectl fsck --repair "+device) || clean() {
+		t.Errorf("a lost root directory: %v", err)
+	}
+	if err := RepairFilesystem(device, tool); err != nil || !clean() {
+		t.Errorf("its repair: %v", err)
+	}
+}

@@ -1,0 +1,89 @@
+package provision
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+func TestCloneGetsItsOwnIdentityAndKeepsItsData(t *testing.T) {
+	const id, hostKey, data = "/var/lib/corebox/machine-id", "/var/lib/corebox/ssh/ssh_host_ed25519_key", "/var/lib/data"
+	n := newNode(t)
+	var commands []string
+	n.Run = func(command ...string) error {
+		commands = append(commands, strings.Join(command, " "))
+		return nil
+	}
+	attach := func(name string) {
+		n.Host.Drives = func() (source.Data, error) {
+			return source.NoCloud(fstest.MapFS{
+				"meta-data": {Data: []byte("instance-id: " + name + "\nlocal-hostname: " + name + "\npublic-keys: [" + publicKey + " " + name + "]")},
+				"user-data": {Data: []byte(cloud + "write_files: [{path: /etc/role, content: " + name + "}]")},
+			})
+		}
+	}
+	// start does what init and the units do, and reports whether the node then asks for a reboot.
+	start := func() bool {
+		t.Helper()
+		_, err := n.state().RenewIdentity(func() {})
+		n.must(err)
+		if !n.exists(id) {
+			n.must(n.state().Begin())
+			n.write(id, "new")
+		}
+		n.must(n.Boot(t.Context()))
+		n.must(n.Complete())
+		commands = nil
+		n.must(n.CheckInstance(t.Context()))
+		return strings.Contains(strings.Join(commands, "\n"), "reboot.target")
+	}
+	n.write(stateDevice, "")
+	attach("first")
+	start()
+	for _, name := range []string{id, hostKey, data} {
+		n.write(name, "original")
+	}
+	if start() {
+		t.Fatal("the same instance reboots")
+	}
+	n.Host.Drives = func() (source.Data, error) { return source.Data{}, nil }
+	if start() {
+		t.Fatal("a node whose drive was detached reboots")
+	}
+	attach("second")
+	for _, obstacle := range []string{memberFile, handover.PartitionLink} {
+		n.write(obstacle, "")
+		if start() || n.MakeTemplate() == nil {
+			t.Errorf("a node with %s gives up its identity", obstacle)
+		}
+		n.must(os.Remove(n.path(obstacle)))
+	}
+	n.expect(id, "original", hostKey, "original", "/etc/role", "first")
+	if !start() || start() {
+		t.Fatalf("a clone does not reboot exactly once\n%s", &n.log)
+	}
+	n.expect(id, "new", hostKey, "absent", data, "original", "/etc/role", "second", "/etc/hostname", "second", cloneFile, "absent",
+		"/var/home/core/.ssh/authorized_keys", "<"+publicKey+" second\n>")
+
+	n.write(hostKey, "original")
+	n.must(n.MakeTemplate())
+	n.expect(hostKey, "absent")
+	attach("third")
+	if start() {
+		t.Error("a copy of a template reboots")
+	}
+	n.expect(data, "original", "/etc/role", "third")
+}
+
+func TestCloneDoesNotSetUpDisksAgain(t *testing.T) {
+	const config = butane + "storage: {filesystems: [{device: /dev/absent, format: ext4, wipe_filesystem: true}]}"
+	n := newNode(t)
+	n.write(appliedFile, `{"storage":"{\"filesystems\":[{\"device\":\"/dev/absent\",\"format\":\"ext4\",\"wipeFilesystem\":true}]}"}`)
+	n.write(cloneFile, "")
+	n.must(n.boot(config))
+	n.expect(appliedFile, "document", cloneFile, "absent")
+}
