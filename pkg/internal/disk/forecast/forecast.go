@@ -49,7 +49,7 @@ func Read(root fs.FS, pcr []byte) (Host, error) {
 	}
 	h := Host{keys: map[string][]byte{}, pcr: pcr}
 	h.firmware, err = secureboot.ReadFirmware(vars)
-	if err != nil {
+	if err != nil && h.firmware.Enforcing { // otherwise db verifies nothing
 		return Host{}, err
 	}
 	for name, vendor := range map[string]string{"PK": global, "KEK": global, "db": security, "dbx": security} {
