@@ -133,7 +133,8 @@ func (p *planner) lintNetwork() {
 	used := map[string]bool{}
 	for _, f := range networks {
 		names := f.Words("Match", "Name")
-		ofOthers := f.Last("Match", "Kind")+f.Last("Match", "Driver") != "" && !f.takesFirstCard()
+		byKind := !slices.Contains([]string{"", "!*"}, f.Last("Match", "Kind"))
+		ofOthers := byKind || slices.Contains([]string{"veth", "dummy", "bridge", "tun"}, f.Last("Match", "Driver"))
 		isTunnel := len(names) == 1 && !slices.Contains([]string{"", "card", "bond", "bridge", "vlan"}, kinds[names[0]])
 		needsNone := f.explainsItself() || ofOthers || isTunnel
 		switch {

@@ -25,6 +25,8 @@ func TestNetworksThatCannotWork(t *testing.T) {
 	)
 	expectVerdicts(t, []verdict{
 		{networkOf("10-a.network", "[Match]|Name=e*|[Link]|MTUBytes=9000"), "gives no address"},
+		{networkOf("10-a.network", "[Match]|Driver=virtio_net|[Link]|MTUBytes=9000"), "gives no address"},
+		{networkOf("10-a.network", "[Match]|Driver=veth|[Link]|MTUBytes=9000"), ""},
 		{networkOf("a.network", "[Match]|MACAddress=02:00:00:00:00:01|[Network]|DNS=192.0.2.1|Gateway=192.0.2.1"), "gives no address"},
 		{networkOf("10-a.network", "[Match]|Name=e*|[Link]|MTUBytes=9000", "10-a.network.d/b.conf", "[Network]|DHCP=yes"), ""},
 		{networkOf("10-a.network", "[Match]|Name=eth0|[Address]|Address=192.0.2.5/24"), ""},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/creack/pty"
 
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -56,6 +57,16 @@ func TestRequiredVersionThenRollback(t *testing.T) {
 	n.updatesTo("1")
 	w.sign(func() error { return w.repo.Withdraw("1", "leaks") })
 	n.await("^idle: 3 was rejected.*error: the running version was withdrawn: leaks")
+}
+
+func TestHistoryHasTheReasonOfABootWithoutState(t *testing.T) {
+	w := newWorld(t)
+	w.publish("2")
+	n := w.node("a", "")
+	n.rebootsInto("2")
+	n.onDisk(func(d *bootdisk.Disk) error { return d.RejectBecause("STATE is locked") })
+	n.boot("1")
+	n.await(`^idle: 2 was rejected.*2 failed STATE is locked`)
 }
 
 func TestRejectedVersionIsRetriedOnlyOnRequest(t *testing.T) {
