@@ -24,7 +24,13 @@ func (d *daemon) newLocks() *standby.Locks {
 		d.board.touch()
 		d.drains.touch()
 	}
-	return &standby.Locks{Root: string(d.Root), Node: d.Node, BootID: strings.TrimSpace(string(bootID)), Store: d.Store, Log: d.Log, Changed: changed}
+	hasContainer := func(lock string) bool {
+		return slices.ContainsFunc(d.engine.List(), func(c service.Container) bool { return c.Labels[lockfile.Label] == lock })
+	}
+	return &standby.Locks{
+		Root: string(d.Root), Node: d.Node, BootID: strings.TrimSpace(string(bootID)),
+		Store: d.Store, Log: d.Log, HasContainer: hasContainer, Changed: changed,
+	}
 }
 
 // scanLocks queues for the locks of services.d until ctx ends. A file that becomes invalid keeps

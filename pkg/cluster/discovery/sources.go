@@ -89,4 +89,5 @@ func (d *daemon) declareContainers(ctx context.Context, containers []service.Con
 		invalid["container "+id] = err
 	}
 	d.board.set("containers", invalid)
+	d.locks.ContainersChanged()
 }

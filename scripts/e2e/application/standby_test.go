@@ -127,9 +127,13 @@ func (s *standbys) deploy() {
 	s.Check(err)
 	s.awaitCalm()
 	s.Nodes[0].AwaitLines(1, "8080/tcp", "nodectl services web")
+	s.holder.Await("", "test -e /var/srv/job.done")
 	for _, n := range s.Nodes {
 		if n != s.holder {
-			n.Run("systemctl start plain boxed; ! systemctl is-active plain boxed corebox-lock@app")
+			n.Run("systemctl start plain boxed job.timer job; ! systemctl is-active plain boxed job.timer corebox-lock@app")
+			n.Run("test ! -e /var/srv/job.done; box run -d --name stray --label io.corebox.lock=app -v /var/srv:/var/srv busybox:test /var/srv/busybox sleep 1000")
+			n.Await("137", "box inspect -f '{{.State.ExitCode}}' stray")
+			n.Run("box rm stray")
 		}
 	}
 	if _, err := s.holder.Try("kvctl --endpoints 127.0.0.1:2379 del --prefix /corebox/cluster/locks/"); err == nil {
@@ -240,7 +244,7 @@ func (s *standbys) loseQuorum() {
 		}
 	}
 	for _, n := range s.Nodes {
-		n.Await("", "! systemctl is-active plain boxed corebox-lock@app")
+		n.Await("", "! systemctl is-active plain boxed job.timer corebox-lock@app")
 	}
 	for _, n := range s.Nodes {
 		n.Heal()

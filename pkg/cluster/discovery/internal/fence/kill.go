@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
@@ -18,13 +20,13 @@ func (g *guard) kill(units []string, withContainers bool) bool {
 	var unitsGone bool
 	asked := background(func() { unitsGone = killUnits(units) })
 	if withContainers {
-		g.killContainers()
+		g.KillContainers(g.log)
 	}
 	<-asked
 	if !unitsGone {
 		return false
 	}
-	return !withContainers || !g.killContainers() // a unit may have started one until just now
+	return !withContainers || !g.KillContainers(g.log) // a unit may have started one until just now
 }
 
 func killUnits(units []string) (gone bool) {
@@ -46,18 +48,19 @@ func killUnits(units []string) (gone bool) {
 	return true
 }
 
-// killContainers works without boxd, which may hang. It reports whether any was still running.
-func (g *guard) killContainers() (found bool) {
-	containers := runtime.Runtime{Root: filepath.Join(g.Root, engineDir(g.Root), "runtime")}
+// KillContainers kills those with the label of the lock. It works without boxd, which may hang.
+// It reports whether any was still running.
+func (f Files) KillContainers(log *logrus.Entry) (found bool) {
+	containers := runtime.Runtime{Root: filepath.Join(f.Root, engineDir(f.Root), "runtime")}
 	entries, _ := os.ReadDir(containers.Root) // missing if boxd has never run
 	for _, entry := range entries {
 		c, err := containers.State(entry.Name())
-		if err != nil || c.PID == 0 || c.Annotations[lockfile.Label] != g.Name {
+		if err != nil || c.PID == 0 || c.Annotations[lockfile.Label] != f.Name {
 			continue // an error says that it is being created or deleted
 		}
 		found = true
 		if err := containers.Kill(c.ID, syscall.SIGKILL, false); err != nil {
-			g.log.WithError(err).Warn("cannot kill a container")
+			log.WithError(err).Warn("cannot kill a container")
 		}
 	}
 	return found

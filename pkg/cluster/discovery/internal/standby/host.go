@@ -88,6 +88,9 @@ func (h *host) inspect(ctx context.Context, before report) report {
 			return report{ready: before.ready, problem: err}
 		}
 	}
+	if !w.removed {
+		h.killStrays()
+	}
 	now := report{ready: w}
 	if err := h.startGuard(ctx); err != nil {
 		now.unfit, now.problem = "cannot start", err
@@ -154,6 +157,16 @@ func (h *host) needsReload(w wish) bool {
 		}
 	}
 	return false
+}
+
+// killStrays ends the lock's containers on a standby. Somebody has started one by hand, or a slow
+// boxd has carried out a request of the last term.
+func (h *host) killStrays() {
+	files := h.c.files
+	mayRun := files.Term().Running() || files.Phase() != fence.Idle
+	if !mayRun && h.c.locks.HasContainer(files.Name) && files.KillContainers(h.c.log) {
+		h.c.log.Warn("killed a container that ran without the lock")
+	}
 }
 
 func (h *host) startGuard(ctx context.Context) error {

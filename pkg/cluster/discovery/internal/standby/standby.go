@@ -28,7 +28,9 @@ type Locks struct {
 	Root, Node, BootID string
 	Store              *clientv3.Client
 	Log                *logrus.Entry
-	Changed            func() // States has changed; must not block
+	// HasContainer reports whether a container with the label of a lock runs on the node.
+	HasContainer func(lock string) bool
+	Changed      func() // States has changed; must not block
 
 	mu         sync.Mutex
 	candidates map[string]*candidate
@@ -135,6 +137,15 @@ func (l *Locks) SetDrain(drain Drain) {
 	l.drain = drain
 	for _, c := range l.candidates {
 		c.want(func(w *wish) { w.drain = drain })
+	}
+}
+
+// ContainersChanged makes each standby look for containers that must not run on it.
+func (l *Locks) ContainersChanged() {
+	for _, c := range l.all() {
+		if c.files.Phase() == fence.Idle {
+			poke(c.host.wake)
+		}
 	}
 }
 
