@@ -116,7 +116,10 @@ func (n *Node) Pid() int {
 
 // Command prepares a script that runs as root, in its home directory.
 func (n *Node) Command(ctx context.Context, script string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--target", strconv.Itoa(n.Pid()), "/usr/bin/sh", "-ec", "cd; "+script)
+	// A shell does the fork. nsenter would stop for good when a shutdown stops its child.
+	const enter = `nsenter --target "$0" --mount --net --uts --ipc --cgroup /usr/bin/sh -ec "cd; $1"; exit`
+	pid := strconv.Itoa(n.Pid())
+	cmd := exec.CommandContext(ctx, "nsenter", "--target", pid, "--pid", "--no-fork", "/bin/sh", "-c", enter, pid, script)
 	cmd.Env = []string{"PATH=/opt/bin:/usr/bin:/usr/sbin", "HOME=/root"}
 	cmd.WaitDelay = time.Second
 	return cmd

@@ -31,5 +31,6 @@ corebox() {
 run_on_node() (
 	read -r pid <"$COREBOX_VM_DIR/$1"
 	shift
-	exec nsenter --all --target "$pid" env -i PATH=/usr/bin HOME=/root sh -c 'cd; sudo() { "$@"; }; '"$*"
+	exec nsenter --target "$pid" --pid --no-fork /bin/sh -c '"$@"; exit' sh \
+		nsenter --target "$pid" --mount --net --uts --ipc --cgroup env -i PATH=/usr/bin HOME=/root sh -c 'cd; sudo() { "$@"; }; '"$*"
 )
