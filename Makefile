@@ -21,13 +21,13 @@ CROSS := $(filter-out $(HOST_ARCH),$(TARGET))
 ifeq ($(filter x86-64 arm64,$(TARGET)),)
 $(error cannot build for ARCH='$(ARCH)': use x86-64 or arm64)
 endif
-HOST_ONLY := $(filter-out help build disk image run release refresh needs%,$(MAKECMDGOALS))
+HOST_ONLY := $(filter-out help build disk image run release refresh rebuild needs%,$(MAKECMDGOALS))
 ifneq ($(and $(CROSS),$(HOST_ONLY)),)
-$(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run, release and refresh take it)
+$(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run, release, refresh and rebuild take it)
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help needs needs-image needs-run needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh
+.PHONY: help needs needs-image needs-run needs-release needs-demo run cluster release install uninstall test test-full demo-update bench-update bench soak fuzz reference docs compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh publisher publish renew rebuild
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
@@ -70,6 +70,10 @@ fuzz: ## run every fuzz target for time=10s each; run=REGEXP and skip=REGEXP sel
 reference: ## regenerate docs/commands*.md from the applets' help
 	go test -count=1 -run '^TestReferenceIsCurrent$$' ./applets -update-reference
 
+docs: ## build the manual as a searchable site in build/manual
+	@scripts/install-needs docs
+	@scripts/manual
+
 compat-box: needs build ## run the moby, Kubernetes and OCI test suites against boxd
 	@scripts/box/peers/build
 	@scripts/box/peers/kubelet/build
@@ -107,6 +111,8 @@ needs-image:
 	@scripts/install-needs build image
 needs-run:
 	@scripts/install-needs build run run-$(TARGET)
+needs-release:
+	@scripts/install-needs release
 needs-demo:
 	@scripts/install-needs build run run-$(TARGET) demo
 
@@ -120,22 +126,23 @@ export EXTRA :=
 CONTENTS = -arch $(TARGET) $(if $(FLAVOR),-flavor "$$FLAVOR") $(if $(EXTRA),-extra "$$EXTRA")
 
 OUT := build
+# binaries builds both for an architecture, into a directory.
+define binaries
+go run ./scripts/image -arch $1 toolchain
+scripts/cross $1 go build -ldflags "$(LDFLAGS)" -o $2/corebox .
+go run -exec 'scripts/cross $1' ./scripts/initorder $2/corebox
+scripts/cross $1 corebox-strip $2/corebox
+scripts/cross $1 go build -ldflags "-s $(LDFLAGS)" -tags $(TAGS),initramfs -o $2/init .
+endef
+
 # A cross build needs the host's binary too: it lists the applets, and publishes releases.
 build-host:
 	@scripts/install-needs build
-	go build -ldflags "$(LDFLAGS)" -o $(OUT)/corebox .
-	go run ./scripts/initorder $(OUT)/corebox
-	strip $(OUT)/corebox
-	go build -ldflags "-s $(LDFLAGS)" -tags $(TAGS),initramfs -o $(OUT)/init .
+	$(call binaries,$(HOST_ARCH),$(OUT))
 
 build: build-host ## build/corebox, the static binary, and build/init, its small build for the initramfs
 ifneq ($(CROSS),)
-	@scripts/install-needs cross-$(CROSS)
-	go run ./scripts/image -arch $(CROSS) libseccomp
-	scripts/cross $(CROSS) go build -ldflags "$(LDFLAGS)" -o $(OUT)/$(CROSS)/corebox .
-	go run -exec 'scripts/cross $(CROSS)' ./scripts/initorder $(OUT)/$(CROSS)/corebox
-	scripts/cross $(CROSS) sh -c '$$STRIP "$$0"' $(OUT)/$(CROSS)/corebox
-	scripts/cross $(CROSS) go build -ldflags "-s $(LDFLAGS)" -tags $(TAGS),initramfs -o $(OUT)/$(CROSS)/init .
+	$(call binaries,$(CROSS),$(OUT)/$(CROSS))
 endif
 
 # A development image logs in on the console by itself, and opens kvd to the network.
@@ -149,8 +156,7 @@ image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vd
 disk: build ## the development image: build/corebox.raw alone, which takes seconds
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) -formats raw $(CONTENTS)
 
-release: needs-image build ## images, packages, SBOM, checksums and an update repository in build/release, for both architectures or for ARCH=
-	@scripts/install-needs release
+release: needs-image needs-release build ## images, packages, SBOM, checksums and an update repository in build/release, for both architectures or for ARCH=
 	@scripts/release/make '$(VERSION)' $(if $(filter command line,$(origin ARCH)),$(TARGET))
 
 PREFIX := /usr/local
@@ -173,5 +179,23 @@ outdated: ## compare the lock with Debian, and run govulncheck; VULNDB=DIR|URL n
 	@go run ./scripts/update/outdated -tags $(TAGS) -db '$(VULNDB)'
 
 refresh: needs-image needs-demo ## pin Debian's current packages, build, boot-test and publish a release on CHANNEL=; see docs/releases.md
-	@COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/update/refresh -channel '$(CHANNEL)' -waves '$(WAVES)' $(UPDATE) $(CONTENTS) \
-		$(if $(filter command line,$(origin VERSION)),-version '$(VERSION)')
+	@COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/update/publish refresh -channel '$(CHANNEL)' -waves '$(WAVES)' $(UPDATE) $(CONTENTS) \
+		$(NAMED_VERSION)
+
+NAMED_VERSION = $(if $(filter command line,$(origin VERSION)),-version '$(VERSION)')
+# As variables of the environment, these need no quoting.
+export URL TO KEYS PLATFORMS SECURE_BOOT ALLOW_DROPPING EXPIRED
+
+publisher: ## once: create keys and a channel that is written TO= and read at URL=; see docs/publishing.md
+	@scripts/install-needs go
+	@CGO_ENABLED=0 go run ./scripts/update/publish setup
+
+publish: needs-image ## daily: build, test, sign and upload what has changed, promote it to stable in time, and prune
+	@COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/update/publish job $(NAMED_VERSION)
+
+renew: ## daily: sign the channel's metadata again before it expires; builds no image
+	@scripts/install-needs go
+	@CGO_ENABLED=0 go run ./scripts/update/publish renew
+
+rebuild: needs-image ## build a published VERSION= again from its commit and locks, and compare the bytes
+	@go run ./scripts/update/publish rebuild -arch $(TARGET) -flavor "$$FLAVOR" $(NAMED_VERSION)

@@ -2,9 +2,7 @@ package main
 
 import (
 	"debug/elf"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,10 +12,6 @@ import (
 	"github.com/corebox-os/corebox/scripts/image/debian"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
-
-// crossLibrary is the package that a cross build links into the binary. Debian has cross
-// compilers with glibc, but without libseccomp, so the lock pins it.
-const crossLibrary = "libseccomp-dev"
 
 // cross reports whether the image is for another architecture than the host's.
 func (b *builder) cross() bool { return b.arch != arch.Host() }
@@ -64,46 +58,6 @@ func (b *builder) hostPackages() (*base, error) {
 	}
 	lock = slices.DeleteFunc(lock, func(p debian.Package) bool { return p.Asked() == kernelPackage(host.arch) })
 	return b.fetch(host.arch, lock)
-}
-
-// fetchCrossLibrary returns crossLibrary and its directory.
-func (b *builder) fetchCrossLibrary() (debian.Package, string, error) {
-	lock, err := debian.ReadLock(debian.LockFile(b.arch))
-	if err != nil {
-		return debian.Package{}, "", err
-	}
-	s, err := b.fetch(b.arch, slices.DeleteFunc(lock, func(p debian.Package) bool { return p.Name != crossLibrary }))
-	if err != nil {
-		return debian.Package{}, "", err
-	}
-	dir, err := s.dir(crossLibrary)
-	if err != nil {
-		return debian.Package{}, "", err
-	}
-	return s.packages[0], dir, nil
-}
-
-// linkCrossLibrary makes crossLibrary appear where scripts/cross looks for it.
-func (b *builder) linkCrossLibrary() error {
-	_, dir, err := b.fetchCrossLibrary()
-	if err != nil {
-		return err
-	}
-	link := filepath.Join(b.build, string(b.arch), "libseccomp")
-	target, err := filepath.Rel(filepath.Dir(link), dir)
-	if err != nil {
-		return err
-	}
-	if current, _ := os.Readlink(link); current == target { // another build may be using it
-		return nil
-	}
-	if err := os.MkdirAll(filepath.Dir(link), 0o777); err != nil {
-		return err
-	}
-	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return os.Symlink(target, link)
 }
 
 // checkProgramArch refuses a program, library or module of the other architecture, such as one

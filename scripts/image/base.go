@@ -44,8 +44,12 @@ func (b *builder) lock() error {
 
 // listedPackages returns the sorted names of what an architecture's lock must pin.
 func listedPackages(a arch.Arch) ([]string, error) {
-	names := []string{crossLibrary}
-	for _, list := range []string{filesList, toolsImageList, firmwareList, toolsList} {
+	return namesIn(a, sysrootPackages(), filesList, toolsImageList, firmwareList, toolsList, compilersList)
+}
+
+// namesIn adds the packages of some lists to names.
+func namesIn(a arch.Arch, names []string, lists ...string) ([]string, error) {
+	for _, list := range lists {
 		sections, err := root.ReadListFor(list, a)
 		if err != nil {
 			return nil, err
@@ -63,7 +67,7 @@ func (b *builder) lockArch(a arch.Arch) error {
 	if err != nil {
 		return err
 	}
-	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools, rootfs/metal/firmware and\nscripts/image/tools name the packages.\n"
+	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools, rootfs/metal/firmware,\nscripts/image/tools and scripts/image/compilers name the packages.\n"
 	return debian.ArchiveIn(b.build, a).Relock(debian.LockFile(a), comment, names, os.Stdout)
 }
 

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/scripts/image/debian"
-	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
 // The flavors, as VARIANT_ID of os-release names them.
@@ -48,15 +47,13 @@ func (b *builder) lists(name string) []string {
 // lockedPackages returns the pinned packages that this flavor needs.
 func (b *builder) lockedPackages() ([]debian.Package, error) {
 	lock, err := debian.ReadLock(debian.LockFile(b.arch))
-	lock = slices.DeleteFunc(lock, func(p debian.Package) bool { return p.Name == crossLibrary })
-	if err != nil || b.flavor == metalFlavor {
-		return lock, err
-	}
-	metalOnly, err := root.ReadListFor(firmwareList, b.arch)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(lock, func(p debian.Package) bool {
-		return slices.ContainsFunc(metalOnly, func(section root.Section) bool { return section.Name == p.Asked() })
-	}), nil
+	lists := []string{filesList, toolsImageList, toolsList}
+	if b.flavor == metalFlavor {
+		lists = append(lists, firmwareList)
+	}
+	needed, err := namesIn(b.arch, staticPackages(), lists...)
+	return slices.DeleteFunc(lock, func(p debian.Package) bool { return !slices.Contains(needed, p.Asked()) }), err
 }

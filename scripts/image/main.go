@@ -4,7 +4,8 @@
 //	go run ./scripts/image            what `make image` runs
 //	go run ./scripts/image -h         options: another version, a changed tree, a slot B
 //	go run ./scripts/image lock       pin the current packages: `make lock`
-//	go run ./scripts/image libseccomp unpack it for a cross build: `make build ARCH=arm64`
+//	go run ./scripts/image toolchain  unpack the C compiler of the lock: `make build`
+//	go run ./scripts/image sources D  download the source of the image's packages to directory D
 //	go run ./scripts/image disk       corebox.raw around the slot that is in -out, whoever built it
 //	go run ./scripts/image sbom       describe a built image; also sizes, and notices for the binary
 //
@@ -93,8 +94,10 @@ func (b *builder) run(args []string) error {
 	switch {
 	case len(args) == 1 && args[0] == "lock":
 		return b.lock()
-	case len(args) == 1 && args[0] == "libseccomp":
-		return b.linkCrossLibrary()
+	case len(args) == 1 && args[0] == "toolchain":
+		return b.toolchain()
+	case len(args) == 2 && args[0] == "sources":
+		return b.sources(args[1])
 	case len(args) == 1 && args[0] == "disk":
 		s, err := b.base()
 		if err != nil {
@@ -104,7 +107,7 @@ func (b *builder) run(args []string) error {
 	case len(args) == 1 && (args[0] == "sbom" || args[0] == "sizes" || args[0] == "notices"):
 		return b.report(os.Stdout, args[0])
 	case len(args) > 0:
-		return fmt.Errorf("unknown command %q: use lock, libseccomp, disk, sbom, sizes or notices, or none to build the image", args[0])
+		return fmt.Errorf("unknown command %q: use lock, toolchain, sources DIRECTORY, disk, sbom, sizes or notices, or none to build the image", args[0])
 	}
 	return b.image()
 }
@@ -118,6 +121,11 @@ func (b *builder) say(format string, args ...any) {
 }
 
 func (b *builder) image() error {
+	if !b.dev { // it would replace itself with a production image
+		if err := b.updates.defaultToPublisher(); err != nil {
+			return err
+		}
+	}
 	base, err := b.base()
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ func (b *builder) binaryNotices(w io.Writer) error {
 	type notice struct{ name, file string }
 	var notices []notice
 	for _, library := range libraries {
-		notices = append(notices, notice{library.name + "/copyright", library.copyright})
+		notices = append(notices, notice{library.Name + "/copyright", library.copyright})
 	}
 	const lgpl = "common-licenses/LGPL-2.1" // both refer to it
 	for _, n := range append(notices, notice{lgpl, "/usr/share/" + lgpl}) {

@@ -18,7 +18,6 @@ import (
 	spdx "github.com/spdx/tools-golang/spdx/v2/v2_3"
 
 	"github.com/corebox-os/corebox/scripts/image/debian"
-	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
 // An inventory is an SPDX document under construction.
@@ -78,24 +77,21 @@ func (b *builder) sbom(w io.Writer, s *base) error {
 	return encoder.Encode(doc.Document)
 }
 
+// shipped returns the packages that some lists name.
+func (s *base) shipped(lists ...string) ([]debian.Package, error) {
+	names, err := namesIn(s.arch, nil, lists...)
+	return slices.DeleteFunc(slices.Clone(s.packages), func(p debian.Package) bool { return !slices.Contains(names, p.Asked()) }), err
+}
+
 // addDebian leaves out the packages that only build the image.
 func (doc *inventory) addDebian(image common.ElementID, s *base) error {
-	var shipped []root.Section
-	for _, list := range []string{filesList, toolsImageList, firmwareList} {
-		sections, err := root.ReadListFor(list, s.arch)
-		if err != nil {
-			return err
-		}
-		shipped = append(shipped, sections...)
+	packages, err := s.shipped(filesList, toolsImageList, firmwareList)
+	for _, p := range packages {
+		added := doc.add(image, common.TypeRelationshipContains, p.Name, p.Version, purl("deb/debian/"+url.QueryEscape(p.Name), p.Version)+"?distro="+debian.Suite)
+		added.PackageSupplier = organization("Debian")
+		added.PackageChecksums = []common.Checksum{{Algorithm: common.SHA256, Value: p.SHA256}}
 	}
-	for _, p := range s.packages {
-		if slices.ContainsFunc(shipped, func(section root.Section) bool { return section.Name == p.Asked() }) {
-			added := doc.add(image, common.TypeRelationshipContains, p.Name, p.Version, purl("deb/debian/"+url.QueryEscape(p.Name), p.Version)+"?distro="+debian.Suite)
-			added.PackageSupplier = organization("Debian")
-			added.PackageChecksums = []common.Checksum{{Algorithm: common.SHA256, Value: p.SHA256}}
-		}
-	}
-	return nil
+	return err
 }
 
 func (doc *inventory) addLinked(program common.ElementID, binary string, libraries []staticLibrary) error {
@@ -114,7 +110,7 @@ func (doc *inventory) addLinked(program common.ElementID, binary string, librari
 		doc.add(program, common.TypeRelationshipStaticLink, name, module.Version, purl("golang/"+module.Path, module.Version))
 	}
 	for _, library := range libraries {
-		doc.add(program, common.TypeRelationshipStaticLink, library.name, library.version, "")
+		doc.add(program, common.TypeRelationshipStaticLink, library.Name, library.Version, purl("deb/debian/"+library.Name, library.Version)+"?distro="+debian.Suite)
 	}
 	return nil
 }

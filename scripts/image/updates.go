@@ -1,23 +1,46 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata/trustedmetadata"
 
 	"github.com/corebox-os/corebox/scripts/image/root"
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
 )
 
 // An updateSource is the repository that an image follows unless its node says otherwise.
-type updateSource struct{ url, root string }
+type updateSource struct {
+	url, root string
+	published []byte // the root, if it is the publisher's
+}
+
+// defaultToPublisher follows the checkout's publisher, if there is one. A URL alone is a mirror of it.
+func (u *updateSource) defaultToPublisher() error {
+	settings, err := publisher.Read()
+	if err != nil || settings == nil || u.root != "" {
+		return err
+	}
+	u.url, u.root, u.published = cmp.Or(u.url, settings.URL), publisher.File, settings.Root
+	return nil
+}
+
+func (u updateSource) trusted() ([]byte, error) {
+	if u.root == publisher.File {
+		return u.published, nil
+	}
+	return os.ReadFile(u.root)
+}
 
 func (u updateSource) add(t *root.Tree) error {
 	if u.root != "" {
-		trusted, err := os.ReadFile(u.root)
+		trusted, err := u.trusted()
 		if err == nil {
 			_, err = trustedmetadata.New(trusted)
 		}
@@ -34,8 +57,8 @@ func (u updateSource) add(t *root.Tree) error {
 	}
 	for mirror := range strings.SplitSeq(u.url, ",") {
 		parsed, err := url.Parse(mirror)
-		if err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https" || strings.ContainsAny(mirror, " #") {
-			return fmt.Errorf("cannot use %q as the update URL: expected http:// or https://", mirror)
+		if err != nil || parsed.Host == "" || !slices.Contains([]string{"http", "https", "oci", "oci+http"}, parsed.Scheme) || strings.ContainsAny(mirror, " #") {
+			return fmt.Errorf("cannot use %q as the update URL: expected http://, https:// or oci://", mirror)
 		}
 	}
 	t.Text("usr/lib/corebox/update.conf", []byte("REPOSITORY="+u.url+"\n"))

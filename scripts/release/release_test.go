@@ -107,7 +107,7 @@ func (h host) arm64() {
 	h.user(`dpkg-deb -f release/*_arm64.deb Architecture Recommends`, "^Architecture: arm64\nRecommends: .*qemu-system-arm")
 	h.user(`dpkg-deb -x release/*_arm64.deb arm64; tar -xOf release/*-linux-arm64.tar.gz corebox-$(cat VERSION)/bin/corebox | cmp - arm64/usr/bin/corebox
 		qemu-aarch64 arm64/usr/bin/corebox uname -m`, "^aarch64$")
-	h.user(`grep '^==> ' arm64/usr/share/doc/corebox/copyright`, "(?s)libc6-dev-arm64-cross.*libseccomp-dev")
+	h.user(`grep '^==> ' arm64/usr/share/doc/corebox/copyright`, "(?s)libc6-dev.*libseccomp-dev")
 	h.user(`grep -c $(sha256sum <arm64/usr/bin/corebox | cut -c -64) release/*-arm64.spdx.json`, "^1$")
 	h.user("updatectl release list --repo release/repository", "arm64/default")
 	h.user("zstd -qd --sparse release/*-arm64.raw.zst -o arm64.raw; qemu-img compare -q arm64.raw release/*-arm64.qcow2", "")

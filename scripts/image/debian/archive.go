@@ -92,7 +92,8 @@ Dir::Etc::preferencesparts "DIR/none";
 // stanza is what the archive says about one version of a package.
 type stanza struct {
 	Package
-	source, depends string
+	source, depends         string
+	sourceField, builtUsing string
 }
 
 // show runs apt-cache show. What it returns beside an error is what could be found.
@@ -111,7 +112,10 @@ func (a *Archive) show(args ...string) ([]stanza, error) {
 			case "SHA256":
 				s.SHA256 = value
 			case "Source":
+				s.sourceField = value
 				s.source, _, _ = strings.Cut(value, " ")
+			case "Built-Using":
+				s.builtUsing = value
 			case "Depends":
 				s.depends = value
 			}

@@ -29,11 +29,12 @@ type Mirror struct {
 	t        *testing.T
 	dir      string
 	packages map[string]string // the index, by suite
+	sources  map[string]string
 }
 
 // New starts a mirror that has only systemd, and points the test's environment at it.
 func New(t *testing.T) *Mirror {
-	m := &Mirror{t: t, dir: t.TempDir(), packages: map[string]string{}}
+	m := &Mirror{t: t, dir: t.TempDir(), packages: map[string]string{}, sources: map[string]string{}}
 	files := http.FileServer(http.Dir(m.dir))
 	main := httptest.NewServer(files)
 	t.Cleanup(main.Close)
@@ -81,15 +82,23 @@ func (m *Mirror) Add(suite, name, version, depends string) {
 	m.index(suite, m.packages[suite]+fmt.Sprintf("%sFilename: %s\nSize: %d\nSHA256: %x\n\n", control, file, len(data), sha256.Sum256(data)))
 }
 
+// AddSource publishes a source package whose only file holds NAME_VERSION.
+func (m *Mirror) AddSource(suite, name, version string) {
+	text := name + "_" + version
+	m.write(text+".tar.xz", text)
+	m.sources[suite] += fmt.Sprintf("Package: %s\nBinary: %[1]s\nVersion: %s\nDirectory: .\nChecksums-Sha256:\n %x %d %s.tar.xz\n\n", name, version, sha256.Sum256([]byte(text)), len(text), text)
+	m.index(suite, m.packages[suite])
+}
+
 // Clear removes every package of a suite.
 func (m *Mirror) Clear(suite string) { m.index(suite, "") }
 
 func (m *Mirror) index(suite, packages string) {
 	m.packages[suite] = packages
 	release := fmt.Sprintf("Codename: %s\nDate: Sat, 01 Jan 2000 00:00:00 UTC\nArchitectures: amd64 arm64\nComponents: main\nSHA256:\n", suite)
-	for _, name := range []string{"main/binary-amd64/Packages", "main/binary-arm64/Packages"} {
-		m.write("dists/"+suite+"/"+name, packages)
-		release += fmt.Sprintf(" %x %d %s\n", sha256.Sum256([]byte(packages)), len(packages), name)
+	for name, index := range map[string]string{"main/binary-amd64/Packages": packages, "main/binary-arm64/Packages": packages, "main/source/Sources": m.sources[suite]} {
+		m.write("dists/"+suite+"/"+name, index)
+		release += fmt.Sprintf(" %x %d %s\n", sha256.Sum256([]byte(index)), len(index), name)
 	}
 	m.write("dists/"+suite+"/Release", release)
 }

@@ -1,16 +1,11 @@
-// Command refresh is `make refresh`: it turns Debian's current packages into a signed release
-// that has booted and updated a node in QEMU. It publishes nothing unless every step succeeds,
-// and nothing if no component has changed. docs/releases.md describes its settings.
 package main
 
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,13 +16,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
-	"github.com/corebox-os/corebox/scripts/update/lab"
 )
 
 const (
 	workDir     = "build/refresh"
 	newDir      = workDir + "/new"
 	previousDir = workDir + "/previous"
+	rootFile    = workDir + "/root.json"
 )
 
 // options are the variables of the make target.
@@ -38,38 +33,20 @@ type options struct {
 	arch                  arch.Arch
 	flavor, extra         string
 	updateURL, updateRoot string
+	allowDropping         []string
 }
 
-// A refresh is one run.
+// A refresh turns Debian's current packages into a signed release that has booted and updated a
+// node in QEMU. It publishes nothing unless every step succeeds.
 type refresh struct {
-	options
+	*run
 	plan
-	terminal *lab.Terminal
+	repeatable bool // a named version may be the last release
 }
 
-func main() {
-	o := options{arch: arch.Host()}
-	flag.Func("arch", "architecture of the image (default: the host's)", func(name string) (err error) {
-		o.arch, err = arch.Parse(name)
-		return err
-	})
-	flag.StringVar(&o.channel, "channel", "", "channel to publish to")
-	flag.StringVar(&o.waves, "waves", "", "schedule of the rollout (default: all at once)")
-	flag.StringVar(&o.version, "version", "", "publish this version, even if no component has changed")
-	flag.StringVar(&o.flavor, "flavor", "default", "flavor of the image")
-	flag.StringVar(&o.extra, "extra", "", "directory of extra files")
-	flag.StringVar(&o.updateURL, "update-url", "", "URL of the repository (default: that in the previous release)")
-	flag.StringVar(&o.updateRoot, "update-root", "", "root that nodes trust (default: the repository's)")
-	flag.Parse()
-	o.repository = os.Getenv("COREBOX_RELEASE_REPO")
-	r := refresh{options: o, terminal: lab.NewTerminal("refresh")}
-	if err := r.run(); err != nil {
-		r.terminal.Fatalf("%v", err)
-	}
-	r.terminal.Exit(0)
-}
+func (r *run) refresh() error { return (&refresh{run: r}).publish() }
 
-func (r *refresh) run() error {
+func (r *refresh) publish() error {
 	if err := r.prepare(); err != nil {
 		return err
 	}
@@ -87,7 +64,7 @@ func (r *refresh) run() error {
 	}
 	r.bootTest()
 	r.step("Publishing %s on %s", r.next, r.channel)
-	if err := r.command("build/corebox", slices.Concat([]string{"updatectl", "release"}, r.addArguments())...); err != nil {
+	if err := r.updatectl(append([]string{"release"}, r.addArguments()...)...); err != nil {
 		return err
 	}
 	r.terminal.Logf("\nPublished %s. Commit the locks in rootfs if they have changed, and update your mirrors.", r.next)
@@ -105,8 +82,20 @@ func (r *refresh) prepare() error {
 	if err := r.claimWorkDir(); err != nil {
 		return err
 	}
-	published, err := release.Read(r.repository)
+	var repository release.Repository
+	return repository.At(r.terminal.Context(), r.repository, func() error { return r.read(&repository) })
+}
+
+func (r *refresh) read(repository *release.Repository) error {
+	published, err := release.Read(repository.Dir)
 	if err != nil {
+		return err
+	}
+	root, err := os.ReadFile(filepath.Join(repository.Dir, release.RootFile))
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(rootFile, root, 0o666); err != nil {
 		return err
 	}
 	treeVersion, err := os.ReadFile("VERSION")
@@ -114,10 +103,13 @@ func (r *refresh) prepare() error {
 		return err
 	}
 	r.plan, err = choose(published.Manifest, r.options, strings.TrimSpace(string(treeVersion)))
+	if r.repeatable && r.named && r.next == r.previous.Image.Version {
+		err = nil
+	}
 	if err != nil || r.first() {
 		return err
 	}
-	if err := release.Extract(r.terminal.Context(), r.repository, r.previous, previousDir+"/slot"); err != nil {
+	if err := repository.Extract(r.terminal.Context(), r.previous, previousDir+"/slot"); err != nil {
 		return err
 	}
 	if r.updateURL == "" {
@@ -139,10 +131,12 @@ func (r *refresh) claimWorkDir() error {
 	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return fmt.Errorf("cannot lock %s, so another run is using this checkout: %w", workDir, err)
 	}
-	if err := os.RemoveAll(previousDir); err != nil {
-		return err
+	for _, made := range []string{previousDir, newDir, filesDir} {
+		if err := os.RemoveAll(made); err != nil {
+			return err
+		}
 	}
-	return os.RemoveAll(newDir)
+	return nil
 }
 
 // builtInURL returns the repository that a slot follows by default, or "". A release that
@@ -170,16 +164,21 @@ func builtInURL(slotDir string) (string, error) {
 	return url, nil
 }
 
+// buildBinary also installs what the architecture's VMs and packages need.
+func (r *refresh) buildBinary(version string) error {
+	return r.command("make", "--no-print-directory", "needs-demo", "needs-release", "build", "ARCH="+string(r.arch), "VERSION="+version)
+}
+
 func (r *refresh) build() error {
-	if err := r.command("make", "--no-print-directory", "build", "ARCH="+string(r.arch), "VERSION="+r.next); err != nil {
+	if err := r.buildBinary(r.next); err != nil {
 		return err
 	}
 	// This renews the metadata, and finds a missing key or a stale copy BEFORE the slow steps.
-	if err := r.command("build/corebox", "updatectl", "release", "refresh", "--targets"); err != nil {
+	if err := r.updatectl("release", "refresh", "--targets"); err != nil {
 		return err
 	}
 	return r.command("go", "run", "./scripts/image", "-arch", string(r.arch), "-out", newDir, "-formats", "raw", "-version", r.next, "-flavor", r.flavor, "-extra", r.extra,
-		"-update-url", r.updateURL, "-update-root", cmp.Or(r.updateRoot, filepath.Join(r.repository, release.RootFile)))
+		"-update-url", r.updateURL, "-update-root", cmp.Or(r.updateRoot, rootFile))
 }
 
 // review says whether the new image is to be published.
@@ -204,25 +203,18 @@ func (r *refresh) review() (bool, error) {
 
 // addArguments are the same for the trial repository and for the real one.
 func (r *refresh) addArguments() []string {
-	args := []string{"add", "--channel", r.channel}
+	args := append([]string{"add", "--channel", r.channel}, r.dropArguments()...)
 	if r.waves != "" {
 		args = append(args, "--waves", r.waves)
 	}
 	return append(args, newDir+"/slot")
 }
 
-func (r *refresh) step(format string, args ...any) { r.terminal.Logf("\n== "+format, args...) }
-
-// command leaves the terminal to the program, which may ask for a passphrase.
-func (r *refresh) command(program string, args ...string) error {
-	cmd := exec.CommandContext(r.terminal.Context(), program, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.Env = append(cmd.Environ(), "COREBOX_DEBIAN_EXACT=1")
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("cannot run %s %s: %w", program, strings.Join(args[:min(len(args), 3)], " "), err)
+func (o options) dropArguments() (args []string) {
+	for _, name := range o.allowDropping {
+		args = append(args, "--allow-dropping", name)
 	}
-	return nil
+	return args
 }
 
 func (o options) platform() (manifest.Platform, error) {

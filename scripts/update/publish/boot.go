@@ -50,6 +50,20 @@ func (r *refresh) bootTest() {
 	node.PowerCut()
 }
 
+// secureBootTest returns only if firmware that enforces the disk's keys boots it. The signed image
+// shows no progress on its console.
+func (r *refresh) secureBootTest(disk string) {
+	l := lab.New(r.terminal, ".")
+	l.Accel = qemu.For(r.arch).BestAccel(r.terminal.Context(), newDir+"/vmlinuz")
+	r.step("Booting the signed image under Secure Boot")
+	node := l.StartOn(disk, func(publicKey string) vm.Config {
+		return vm.Config{SecureBoot: true, Secrets: map[string]string{"ssh.authorized_keys.core": publicKey}}
+	})
+	node.Expect(`login:`)
+	node.Await("systemctl is-active corebox-bless.service && updatectl secure-boot status", "Secure Boot is on")
+	node.PowerCut()
+}
+
 // awaitHealthy ends the run as soon as the console shows that a boot has failed.
 func awaitHealthy(node *lab.Node, version string) {
 	node.Expect(`Finished .*corebox-bless\.service|(Failed to start|Dependency failed for) .*corebox-(health|bless)`)

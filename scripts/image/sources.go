@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/corebox-os/corebox/scripts/image/debian"
+)
+
+// sources writes the source of each Debian package in the image and in the binary to a directory, as
+// NAME_VERSION.source.tar. The same source gives the same bytes, so that releases share them.
+func (b *builder) sources(out string) error {
+	s, err := b.base()
+	if err != nil {
+		return err
+	}
+	packages, err := s.shipped(filesList, toolsImageList)
+	if err != nil {
+		return err
+	}
+	libraries, err := b.staticLibraries()
+	if err != nil {
+		return err
+	}
+	for _, library := range libraries {
+		packages = append(packages, library.Package)
+	}
+	dirs, err := debian.ArchiveIn(b.build, b.arch).Sources(packages)
+	if err != nil {
+		return err
+	}
+	for _, dir := range dirs {
+		name := filepath.Base(dir)
+		tar := exec.Command("tar", "-C", filepath.Dir(dir), "--format=gnu", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
+			"--mode=u=rwX,go=rX", "--mtime=@0", "-cf", filepath.Join(out, name+".source.tar"), name)
+		if output, err := tar.CombinedOutput(); err != nil {
+			return fmt.Errorf("cannot archive %s: %w\n%s", dir, err, output)
+		}
+	}
+	return nil
+}

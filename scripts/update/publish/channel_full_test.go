@@ -1,0 +1,113 @@
+//go:build full
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+)
+
+// A world has an owner's clone, a web server with the name updates.test, and a user's Debian.
+type world struct {
+	t   *testing.T
+	dir string
+}
+
+// withoutSources stands in for apt-get. It spares the test 400 MB of source code, which not every mirror has.
+const withoutSources = `#!/bin/sh
+[ "$3" = source ] || exec /usr/bin/apt-get "$@"
+echo "$6" >stand-in
+`
+
+// prelude defines the steps. The clones share nothing but caches of downloads and of Go.
+const prelude = `
+mount --bind "$W/hosts" /etc/hosts
+in_new_clone() {
+	cd "$W"; rm -rf runner; git clone -q owner runner; cd runner
+	mkdir -p build "$W/apt" "$W/apt-arm64"; ln -s "$W/apt" "$W/apt-arm64" build
+	PATH=$W/bin:$PATH "$@"
+}
+job() { COREBOX_PUBLISH_KEYS=$(cat "$W/keys/$1.secret") in_new_clone make "$1"; }
+commit() { git -C "$W/owner" add -A; git -C "$W/owner" -c user.name=Owner -c user.email=owner@example.org commit -qm "$1"; }
+user() {
+	cp "$W/hosts" "$W/debian/etc/hosts"
+	mount --rbind /dev "$W/debian/dev"; mount --rbind /proc "$W/debian/proc"; mount --bind "$W/site" "$W/debian/srv"
+	chroot --userspec nobody:nogroup "$W/debian" env -i HOME=/tmp PATH=/tmp/.local/bin:/usr/bin sh -ec "cd; $1"
+}
+`
+
+func (w world) run(script, pattern string) {
+	w.t.Helper()
+	start := time.Now()
+	cmd := exec.CommandContext(context.WithoutCancel(w.t.Context()), "unshare", "--mount", "bash", "-ec", prelude+script)
+	source, err := filepath.Abs("../../..")
+	must(w.t, err)
+	inherited := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(COREBOX_(RELEASE|BOOT|PUBLISH)_|UPDATE_|MAKE|FLAVOR=|EXTRA=)`).MatchString)
+	cmd.Env = append(inherited, "W="+w.dir, "SOURCE="+source, "ZSTD_CLEVEL=1")
+	output, err := cmd.CombinedOutput()
+	w.t.Logf("after %v: %s\n%s", time.Since(start).Round(time.Second), script, output)
+	if err != nil || !regexp.MustCompile(pattern).Match(output) {
+		console, _ := os.ReadFile(w.dir + "/runner/build/logs/publish.log")
+		w.t.Fatalf("got %v, want %q; the last console:\n%s", err, pattern, console[max(0, len(console)-4000):])
+	}
+}
+
+// nodeConfig shortens the waits, and gives the site's name the address that `vm up --serve` has.
+const nodeConfig = `#cloud-config
+write_files:
+- {path: /etc/hosts, append: true, content: "10.0.2.100 updates.test\n"}
+- {path: /etc/corebox/update.conf.d/soon.conf, content: "CHECK_INTERVAL=30s\nREBOOT_DELAY=0s\n"}
+`
+
+// TestChannel goes from an owner's first command to a stranger's node that updates itself.
+func TestChannel(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("a Debian root and port 80 need root")
+	}
+	w := world{t, t.TempDir()}
+	address := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250))
+	listener, err := net.Listen("tcp", address+":80")
+	must(t, err)
+	server := http.Server{Handler: http.FileServer(http.Dir(w.dir + "/site"))}
+	go func() { _ = server.Serve(listener) }() // it ends with Close
+	defer func() { must(t, server.Close()) }()
+	must(t, os.WriteFile(w.dir+"/hosts", []byte(contentOf(t, "/etc/hosts")+"\n"+address+" updates.test\n"), 0o644))
+	must(t, os.Mkdir(w.dir+"/bin", 0o755))
+	must(t, os.WriteFile(w.dir+"/bin/apt-get", []byte(withoutSources), 0o755))
+
+	w.run(`git init -q "$W/owner"; cd "$SOURCE"; [ ! -d build/apt ] || cp -a --reflink=auto build/apt/. "$W/apt"
+		git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$W/owner"
+		cd "$W/owner"; rm -f rootfs/publisher.json; echo 1.0.0 >VERSION
+		COREBOX_RELEASE_PASSPHRASE_ROOT=offline make publisher URL=http://updates.test TO="$W/site" KEYS="$W/keys" PLATFORMS=x86-64/default
+		rm -r "$W/keys/offline" "$W/keys/online"
+		sed -i 's/"3d"/"0s"/; s/"10%.*"/""/' rootfs/publisher.json; commit 'Set up the channel'`, "Commit it")
+	w.run("job publish", `(?s)under Secure Boot.*Publishing 1\.0\.0 on beta.*Signing 1\.0\.0.*Promoting 1\.0\.0 to stable`)
+	w.run(`cd "$W/site"; cat index.html; cd $(mktemp -d -p "$W"); ln -s "$W"/site/files/*/* .
+		openssl pkeyutl -verify -pubin -inkey "$W/site/targets.pem" -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`,
+		`(?s)Verified Successfully.*secure-boot\.raw\.zst: OK.*\.iso: OK.*\.spdx\.json: OK.*\.deb: OK.*glibc_.*linux_6\S*\.source\.tar: OK.*provenance\.json: OK`)
+
+	w.run(`mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --include=curl,openssh-client,ovmf,qemu-system-x86,qemu-utils bookworm "$W/debian"`, "")
+	must(t, os.WriteFile(w.dir+"/debian/node.yaml", []byte(nodeConfig), 0o644))
+	w.run(`user '! command -v cc go git make; curl -fsSL http://updates.test/install.sh | sh'`, "installed corebox in /tmp/.local/bin")
+	defer w.run(`user 'corebox vm destroy'`, "")
+	w.run(`user 'corebox vm up --offline --serve /srv --config /node.yaml --timeout 40m; corebox vm ssh updatectl status'`,
+		`(?s)downloading corebox-1\.0\.0\.qcow2 \[#{25}\] 100%.*running +1\.0\.0`)
+
+	w.run(`echo 'More words.' >>"$W/owner/README.md"; commit 'Change the manual'; job publish`, `1\.0\.0 is up to date`)
+	w.run(`sed -i 's/cannot find an applet called/cannot find the applet/' "$W/owner/applets/dispatch.go"; commit 'Change the code'; job publish`,
+		`(?s)Updating a node from 1\.0\.0.*Promoting 1\.0\.1 to stable`)
+	w.run(`user 'timeout 40m sh -c "until corebox vm ssh updatectl status 2>/dev/null | grep -q \"^running  *1.0.1.*good\"; do sleep 10; done" || true
+		corebox vm ssh "updatectl status; updatectl history"'`, `(?s)running +1\.0\.1.*from a delta`)
+	w.run("job renew", "serves what was uploaded")
+	w.run("in_new_clone make rebuild VERSION=1.0.0", `1\.0\.0 is what its source builds`)
+}

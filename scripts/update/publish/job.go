@@ -1,0 +1,203 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+	"github.com/corebox-os/corebox/pkg/update/release"
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
+)
+
+// servingDelay is how long a web server or CDN may take to show an upload.
+const servingDelay = 5 * time.Minute
+
+// A job works on the channel of rootfs/publisher.json. All that it knows of earlier runs is in
+// the repository, so it can be interrupted anywhere and run again on another host.
+type job struct {
+	*run
+	settings publisher.Settings
+	keys     keyring
+	signer   release.Repository
+}
+
+func (r *run) newJob() (*job, error) {
+	settings, err := readSettings()
+	if err != nil {
+		return nil, err
+	}
+	keys, err := r.takeKeys(settings.Destination)
+	if err != nil {
+		return nil, err
+	}
+	return &job{run: r, settings: settings, keys: keys, signer: release.Repository{
+		Keys: release.NewKeys(filepath.Join(keys.dir, releaseKeys), keys.passphrase), Guarded: true,
+		Log: func(line string) { r.terminal.Logf("%s", line) },
+	}}, nil
+}
+
+// at calls use with the destination's current state.
+func (j *job) at(use func(release.Summary) error) error {
+	return j.signer.At(j.terminal.Context(), j.settings.Destination, func() error {
+		published, err := release.Read(j.signer.Dir)
+		if err != nil {
+			return err
+		}
+		return use(published)
+	})
+}
+
+func (r *run) renew() error {
+	j, err := r.newJob()
+	if err != nil {
+		return err
+	}
+	if err := j.renewMetadata(release.RefreshOptions{}); err != nil {
+		return err
+	}
+	// It fails while there is still time to fetch the keys that this job lacks.
+	return j.verify(release.VerifyOptions{MetadataOnly: true, ValidFor: 14 * 24 * time.Hour})
+}
+
+func (j *job) renewMetadata(o release.RefreshOptions) error {
+	j.step("Renewing the metadata")
+	return j.at(func(published release.Summary) error {
+		if err := checkCurrent(published.Roles, time.Now(), os.Getenv("EXPIRED") == "yes"); err != nil {
+			return err
+		}
+		return j.signer.Refresh(o)
+	})
+}
+
+// checkCurrent limits how far back somebody who can write to the destination can take it: a job
+// has no memory of what it signed last, and would sign an old copy again.
+func checkCurrent(roles []release.Role, now time.Time, allowed bool) error {
+	for _, role := range roles {
+		if role.Name == "timestamp" && now.After(role.Expires) && !allowed {
+			return fmt.Errorf("cannot sign a repository that expired on %s, because it may be an old copy; check that it has every withdrawal, and pass EXPIRED=yes", role.Expires.Format(time.DateOnly))
+		}
+	}
+	return nil
+}
+
+// job goes on after the failure of a platform, so that the others still get their fixes.
+func (r *run) job() error {
+	j, err := r.newJob()
+	if err != nil {
+		return err
+	}
+	if _, err := j.commit(); err != nil {
+		return err
+	}
+	if err := j.renewMetadata(release.RefreshOptions{Targets: true}); err != nil {
+		return err
+	}
+	failures := j.publishPlatforms()
+	for _, step := range []func() error{j.promote, j.prune, j.verifyMetadata} {
+		if err := j.terminal.Context().Err(); err != nil {
+			return err
+		}
+		failures = append(failures, step())
+	}
+	return errors.Join(failures...)
+}
+
+// publishPlatforms gives each platform a process, because a failed boot test exits.
+func (j *job) publishPlatforms() (failures []error) {
+	j.step("Pinning Debian's current packages")
+	if err := j.command("go", "run", "./scripts/image", "lock"); err != nil {
+		return []error{err}
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return []error{err}
+	}
+	for _, platform := range j.settings.Platforms {
+		cmd := j.prepareCommand(self, "platform", "-arch", platform.Architecture(), "-flavor", platform.Flavor(), "-version", j.version)
+		cmd.Env = append(cmd.Env, keysVariable+"="+j.keys.secret)
+		if cmd.Run() != nil {
+			failures = append(failures, fmt.Errorf("cannot publish %s; the reason is above", platform))
+		}
+	}
+	return failures
+}
+
+func (j *job) promote() error {
+	delay, err := manifest.ParseDuration(j.settings.PromoteAfter)
+	if err != nil {
+		return err
+	}
+	var failures []error
+	err = j.at(func(published release.Summary) error {
+		for _, platform := range j.settings.Platforms {
+			p, err := nextPromotion(published.Manifest, platform, delay, time.Now())
+			if err == nil && p.version != "" {
+				err = j.promoteOne(platform, p)
+			}
+			failures = append(failures, err)
+		}
+		return nil
+	})
+	return errors.Join(append(failures, err)...)
+}
+
+func (j *job) promoteOne(platform manifest.Platform, p promotion) (err error) {
+	j.step("Promoting %s to stable", release.Name(platform, p.version))
+	if err := j.verify(release.VerifyOptions{Version: p.version}); err != nil {
+		return err
+	}
+	schedule := release.Schedule{Channels: []string{stable}, AllowDropping: j.allowDropping}
+	if j.settings.Waves != "" && !p.first {
+		schedule.Waves, err = manifest.ParseWaves(j.settings.Waves)
+		if err != nil {
+			return err
+		}
+	}
+	j.signer.Platform = platform
+	defer func() { j.signer.Platform = "" }()
+	return j.signer.Promote(p.version, schedule)
+}
+
+func (j *job) prune() error {
+	return j.at(func(release.Summary) error {
+		removed, err := j.signer.Prune(release.PruneOptions{Keep: j.settings.Keep})
+		if removed.Files > 0 || len(removed.Releases) > 0 {
+			j.step("Pruned %d files, and the releases %v", removed.Files, removed.Releases)
+		}
+		return err
+	})
+}
+
+func (j *job) verifyMetadata() error { return j.verify(release.VerifyOptions{MetadataOnly: true}) }
+
+// verify reads the public URL as a node does, and compares it with the destination.
+func (j *job) verify(o release.VerifyOptions) error {
+	ctx, source := j.terminal.Context(), release.Repository{}
+	o.Root = j.settings.Root
+	err := source.At(ctx, j.settings.Destination, func() error {
+		deadline := time.Now().Add(servingDelay)
+		for {
+			err := release.Compare(ctx, j.settings.URL, source.Dir, o.Root)
+			if err == nil || time.Now().After(deadline) {
+				return err
+			}
+			j.terminal.Logf("waiting for %s: %v", j.settings.URL, err)
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(servingDelay / 10):
+			}
+		}
+	})
+	if err == nil {
+		_, err = release.Verify(ctx, j.settings.URL, o)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot verify %s: %w", j.settings.URL, err)
+	}
+	j.terminal.Logf("%s serves what was uploaded.", j.settings.URL)
+	return nil
+}

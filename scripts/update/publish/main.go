@@ -1,0 +1,116 @@
+// Command publish is behind the make targets that put releases on a channel. docs/publishing.md and
+// docs/releases.md describe their settings.
+//
+//	setup    `make publisher`: keys, an empty repository, and rootfs/publisher.json
+//	job      `make publish`: everything that a day needs, on a host that keeps nothing
+//	renew    `make renew`: only the metadata
+//	rebuild  `make rebuild`: a published release from its source, and a comparison
+//	refresh  `make refresh`: one platform's next release, into a repository that a person looks after
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
+	"github.com/corebox-os/corebox/scripts/update/lab"
+)
+
+// A run is one call of the program.
+type run struct {
+	options
+	terminal *lab.Terminal
+	secrets  []string // the environment of the commands that sign
+}
+
+func main() {
+	verbs := map[string]func(*run) error{
+		"setup": (*run).setUp, "job": (*run).job, "platform": (*run).publishPlatform, "renew": (*run).renew,
+		"rebuild": (*run).rebuild, "refresh": (*run).refresh,
+	}
+	if len(os.Args) < 2 || verbs[os.Args[1]] == nil {
+		_, _ = fmt.Fprintln(os.Stderr, "usage: publish setup|job|renew|rebuild|refresh [OPTION...]")
+		os.Exit(2)
+	}
+	r := run{options: parseOptions(os.Args[2:]), terminal: lab.NewTerminal("publish")}
+	if os.Args[1] == "refresh" {
+		r.terminal = lab.NewTerminal("refresh")
+	}
+	if err := verbs[os.Args[1]](&r); err != nil {
+		r.terminal.Fatalf("%v", err)
+	}
+	r.terminal.Exit(0)
+}
+
+func parseOptions(args []string) options {
+	o := options{arch: arch.Host(), repository: os.Getenv("COREBOX_RELEASE_REPO")}
+	flags := flag.NewFlagSet("publish", flag.ExitOnError)
+	flags.Func("arch", "architecture of the image (default: the host's)", func(name string) (err error) {
+		o.arch, err = arch.Parse(name)
+		return err
+	})
+	flags.StringVar(&o.channel, "channel", "", "channel to publish to")
+	flags.StringVar(&o.waves, "waves", "", "schedule of the rollout (default: all at once)")
+	flags.StringVar(&o.version, "version", "", "publish this version, even if nothing has changed")
+	flags.StringVar(&o.flavor, "flavor", "default", "flavor of the image")
+	flags.StringVar(&o.extra, "extra", "", "directory of extra files")
+	flags.StringVar(&o.updateURL, "update-url", "", "URL of the repository (default: that in the previous release)")
+	flags.StringVar(&o.updateRoot, "update-root", "", "root that nodes trust (default: the repository's)")
+	_ = flags.Parse(args) // it exits
+	o.allowDropping = strings.Fields(strings.ReplaceAll(os.Getenv("ALLOW_DROPPING"), ",", " "))
+	return o
+}
+
+func readSettings() (publisher.Settings, error) {
+	settings, err := publisher.Read()
+	if err != nil {
+		return publisher.Settings{}, err
+	}
+	if settings == nil {
+		return publisher.Settings{}, errors.New("cannot find " + publisher.File + ": 'make publisher' creates it; see docs/publishing.md")
+	}
+	return *settings, nil
+}
+
+func (r *run) step(format string, args ...any) { r.terminal.Logf("\n== "+format, args...) }
+
+// prepareCommand leaves the terminal to the program, which may ask for a passphrase.
+func (r *run) prepareCommand(program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(r.terminal.Context(), program, args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Env = append(cmd.Environ(), "COREBOX_DEBIAN_EXACT=1")
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	return cmd
+}
+
+func execute(cmd *exec.Cmd) error {
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("cannot run %s: %w", strings.Join(cmd.Args[:min(len(cmd.Args), 4)], " "), err)
+	}
+	return nil
+}
+
+func (r *run) command(program string, args ...string) error {
+	return execute(r.prepareCommand(program, args...))
+}
+
+// output runs a program that prints little.
+func (r *run) output(program string, args ...string) (string, error) {
+	var text strings.Builder
+	cmd := r.prepareCommand(program, args...)
+	cmd.Stdout = &text
+	err := execute(cmd)
+	return strings.TrimSpace(text.String()), err
+}
+
+// updatectl runs the one that was just built. No other program gets the passphrase of a job.
+func (r *run) updatectl(args ...string) error {
+	cmd := r.prepareCommand("build/corebox", append([]string{"updatectl"}, args...)...)
+	cmd.Env = append(cmd.Env, r.secrets...)
+	return execute(cmd)
+}

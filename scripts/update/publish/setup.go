@@ -1,0 +1,220 @@
+package main
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+	"github.com/corebox-os/corebox/pkg/update/release"
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
+)
+
+// A setup makes what is missing of a publisher, and so can be repeated.
+type setup struct {
+	*run
+	settings                    publisher.Settings
+	dir, online, offline        string
+	onlinePhrase, offlinePhrase string
+}
+
+func (r *run) setUp() (err error) {
+	s := setup{run: r}
+	s.settings, err = wantedSettings(os.Getenv)
+	if err != nil {
+		return err
+	}
+	for _, step := range []func() error{s.makeDirectories, s.makeRepository, s.makeBootKeys, s.moveKeysOffline, s.writeSecrets} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	if err := s.settings.Write(); err != nil {
+		return err
+	}
+	r.terminal.Logf(setupReport, publisher.File, s.settings.Destination, s.settings.URL, s.dir, keysVariable)
+	return nil
+}
+
+const setupReport = `Wrote %[1]s. Commit it: images of this checkout then follow the channel.
+The repository is in %[2]s, and has to be served at %[3]s.
+
+In %[4]s:
+  offline/        the keys that no job needs: the TUF root keys, and PK and KEK of Secure Boot.
+                  Copy them to two drives, and delete them here. They replace the other keys after a theft.
+  publish.secret  the keys that sign releases. 'make publish' needs its content in $%[5]s.
+  renew.secret    the keys that only renew the metadata. 'make renew' needs it in the same variable.
+  online/, env    the same keys, for you: after '. %[4]s/env', updatectl can pause or withdraw a release.
+
+docs/publishing.md says how to run the two jobs every day.`
+
+// wantedSettings are the checkout's, with the variables of the make target over them.
+func wantedSettings(getenv func(string) string) (publisher.Settings, error) {
+	existing, err := publisher.Read()
+	if err != nil {
+		return publisher.Settings{}, err
+	}
+	s := *cmp.Or(existing, new(publisher.Defaults()))
+	s.URL, s.Destination = strings.TrimRight(cmp.Or(getenv("URL"), s.URL), "/"), cmp.Or(getenv("TO"), s.Destination)
+	if getenv("URL") != "" && !s.HasSite() { // a registry is read where it is written
+		s.Destination = cmp.Or(getenv("TO"), s.URL)
+	}
+	if s.URL == "" || s.Destination == "" {
+		return s, errors.New("cannot set up a channel without its place: run make publisher URL=https://updates.example.com TO=s3://BUCKET")
+	}
+	if names := strings.Fields(strings.ReplaceAll(getenv("PLATFORMS"), ",", " ")); len(names) > 0 {
+		s.Platforms = nil
+		for _, name := range names {
+			s.Platforms = append(s.Platforms, manifest.Platform(name))
+		}
+	}
+	switch answer := getenv("SECURE_BOOT"); answer {
+	case "":
+	case "yes", "no":
+		s.SecureBoot = answer == "yes"
+	default:
+		return s, fmt.Errorf("cannot read SECURE_BOOT=%s: use yes or no", answer)
+	}
+	if err := s.Check(); err != nil {
+		return s, fmt.Errorf("cannot set up the channel: %w", err)
+	}
+	return s, nil
+}
+
+func (s *setup) makeDirectories() error {
+	config, _ := os.UserConfigDir() // without one, the path is in the checkout
+	home, _ := os.UserHomeDir()
+	dir := cmp.Or(os.Getenv("KEYS"), filepath.Join(config, "corebox/publisher"))
+	if rest, inHome := strings.CutPrefix(dir, "~/"); inHome { // not every shell expands it in KEYS=~/keys
+		dir = filepath.Join(home, rest)
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	if release.Inside(".", dir) || release.Inside(s.settings.Destination, dir) {
+		return fmt.Errorf("cannot keep keys in %s, from where they would be published: name another directory with KEYS=", dir)
+	}
+	s.dir, s.online, s.offline = dir, filepath.Join(dir, "online"), filepath.Join(dir, "offline")
+	if err := os.MkdirAll(s.online, 0o700); err != nil {
+		return err
+	}
+	file := filepath.Join(s.online, passphraseFile)
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		text = []byte(rand.Text() + "\n")
+		err = atomicfile.Write(file, text, 0o600)
+	}
+	s.onlinePhrase = strings.TrimSpace(string(text))
+	return err
+}
+
+// passphrase is the owner's for an offline key, and a random one for the others.
+func (s *setup) passphrase(offline bool) ([]byte, error) {
+	if !offline {
+		return []byte(s.onlinePhrase), nil
+	}
+	s.offlinePhrase = cmp.Or(s.offlinePhrase, os.Getenv("COREBOX_RELEASE_PASSPHRASE_ROOT"))
+	if s.offlinePhrase != "" {
+		return []byte(s.offlinePhrase), nil
+	}
+	if !term.IsTerminal(int(os.Stdin.Fd())) {
+		return nil, errors.New("there is no terminal to ask for the passphrase of the offline keys: set COREBOX_RELEASE_PASSPHRASE_ROOT")
+	}
+	var typed [2][]byte
+	for i, prompt := range []string{"new passphrase for the offline keys: ", "repeat it: "} {
+		_, _ = fmt.Fprint(os.Stderr, prompt)
+		line, err := term.ReadPassword(int(os.Stdin.Fd()))
+		_, _ = fmt.Fprintln(os.Stderr)
+		if err != nil {
+			return nil, err
+		}
+		typed[i] = line
+	}
+	if len(typed[0]) == 0 || string(typed[0]) != string(typed[1]) {
+		return nil, errors.New("the passphrases are empty or differ")
+	}
+	s.offlinePhrase = string(typed[0])
+	return typed[0], nil
+}
+
+func (s *setup) makeRepository() error {
+	dir := filepath.Join(s.online, releaseKeys)
+	repository := release.Repository{Guarded: true, Keys: &release.Keys{
+		Dirs: []string{dir}, Passphrase: func(p release.Prompt) ([]byte, error) { return s.passphrase(p.Role == "root") },
+	}}
+	return repository.At(s.terminal.Context(), s.settings.Destination, func() error {
+		_, noKeys := os.Stat(filepath.Join(dir, release.RootFile))
+		_, noRepository := release.FirstRoot(repository.Dir)
+		if noKeys != nil && noRepository != nil {
+			if err := repository.Init(release.InitOptions{}); err != nil {
+				return err
+			}
+		}
+		// This completes an interrupted Init, and proves that the keys are this repository's.
+		if err := repository.Refresh(release.RefreshOptions{}); err != nil {
+			return fmt.Errorf("%w; KEYS= and TO= must belong together, or both be new", err)
+		}
+		root, err := os.ReadFile(filepath.Join(repository.Dir, release.RootFile))
+		s.settings.Root = root
+		return err
+	})
+}
+
+func (s *setup) makeBootKeys() error {
+	dir := filepath.Join(s.online, bootKeys)
+	if _, err := os.Stat(dir); err == nil || !s.settings.SecureBoot {
+		return nil
+	}
+	_, err := secureboot.Generate(dir, secureboot.KeyOptions{Access: secureboot.Access{Passphrase: func(file string, _, _ bool) ([]byte, error) {
+		name := filepath.Base(file)
+		return s.passphrase(name == "PK.key" || name == "KEK.key")
+	}}})
+	return err
+}
+
+func (s *setup) moveKeysOffline() error {
+	for _, pattern := range []string{"release/root-*.key", "boot/PK.key", "boot/KEK.key"} {
+		names, _ := fs.Glob(os.DirFS(s.online), pattern) // the patterns are valid
+		for _, name := range names {
+			if err := os.MkdirAll(s.offline, 0o700); err != nil {
+				return err
+			}
+			if err := os.Rename(filepath.Join(s.online, name), filepath.Join(s.offline, filepath.Base(name))); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *setup) writeSecrets() error {
+	for name, patterns := range map[string][]string{"publish.secret": publishFiles(), "renew.secret": renewFiles()} {
+		secret, err := packSecret(s.online, patterns)
+		if err != nil {
+			return err
+		}
+		if err := atomicfile.Write(filepath.Join(s.dir, name), secret, 0o600); err != nil {
+			return err
+		}
+	}
+	var text []byte
+	for _, v := range [][2]string{
+		{"COREBOX_RELEASE_REPO", s.settings.Destination}, {"COREBOX_RELEASE_KEYS", filepath.Join(s.online, releaseKeys)},
+		{"COREBOX_BOOT_KEYS", filepath.Join(s.online, bootKeys)}, {"COREBOX_RELEASE_PASSPHRASE_BOOT", s.onlinePhrase},
+		{"COREBOX_RELEASE_PASSPHRASE_TARGETS", s.onlinePhrase}, {"COREBOX_RELEASE_PASSPHRASE_SNAPSHOT", s.onlinePhrase},
+		{"COREBOX_RELEASE_PASSPHRASE_TIMESTAMP", s.onlinePhrase},
+	} {
+		text = fmt.Appendf(text, "export %s='%s'\n", v[0], strings.ReplaceAll(v[1], "'", `'\''`))
+	}
+	return atomicfile.Write(filepath.Join(s.dir, "env"), text, 0o600)
+}

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
+	"github.com/corebox-os/corebox/scripts/update/lab"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func fails(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got %v, want an error with %q", err, want)
+	}
+}
+
+func contentOf(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	must(t, err)
+	return string(text)
+}
+
+// inCheckout returns a run in an empty checkout, whose temporary files are the test's.
+func inCheckout(t *testing.T) *run {
+	t.Chdir(t.TempDir())
+	must(t, os.Mkdir("rootfs", 0o755))
+	t.Setenv("TMPDIR", t.TempDir())
+	for _, name := range []string{"URL", "TO", "KEYS", "PLATFORMS", "SECURE_BOOT", "EXPIRED", keysVariable} {
+		t.Setenv(name, "")
+	}
+	return &run{terminal: lab.NewTerminal("test")}
+}
+
+// keyNames lists the private keys below a directory, without their IDs.
+func keyNames(t *testing.T, dir string) string {
+	var names []string
+	must(t, filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(name, ".key") {
+			names = append(names, regexp.MustCompile(`[-.].*`).ReplaceAllString(filepath.Base(name), ""))
+		}
+		return err
+	}))
+	return strings.Join(names, " ")
+}
+
+func TestSetUpAndRenew(t *testing.T) {
+	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
+	server := httptest.NewServer(http.FileServer(http.Dir(site)))
+	defer server.Close()
+	for name, value := range map[string]string{"URL": server.URL + "/", "TO": site, "KEYS": "keys", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
+		t.Setenv(name, value)
+	}
+	fails(t, r.setUp(), "from where they would be published")
+	t.Setenv("KEYS", keys)
+	must(t, r.setUp())
+	first := contentOf(t, publisher.File)
+	if got := keyNames(t, keys+"/offline"); got != "KEK PK root root root" {
+		t.Errorf("the offline keys are %s", got)
+	}
+	for file, want := range map[string]string{"publish.secret": "db policy snapshot targets timestamp", "renew.secret": "snapshot timestamp"} {
+		dir := t.TempDir()
+		must(t, unpackSecret(contentOf(t, keys+"/"+file), dir))
+		if got := keyNames(t, dir); got != want || strings.Contains(contentOf(t, dir+"/"+passphraseFile), "owner") {
+			t.Errorf("%s has %s", file, got)
+		}
+	}
+
+	must(t, os.RemoveAll(keys+"/offline"))
+	t.Setenv("URL", "")
+	must(t, r.setUp())
+	if again := contentOf(t, publisher.File); again != first || !strings.Contains(first, `"url": "`+server.URL+`"`) {
+		t.Errorf("the set-up wrote\n%s\nand then\n%s", first, again)
+	}
+	t.Setenv("KEYS", t.TempDir())
+	fails(t, r.setUp(), "must belong together")
+
+	fails(t, r.renew(), "cannot sign without")
+	secret, before := contentOf(t, keys+"/renew.secret"), contentOf(t, site+"/metadata/timestamp.json")
+	t.Setenv(keysVariable, secret[:len(secret)/2])
+	fails(t, r.renew(), "the whole content")
+	t.Setenv(keysVariable, secret)
+	must(t, r.renew())
+	if contentOf(t, site+"/metadata/timestamp.json") == before || os.Getenv(keysVariable) != "" {
+		t.Error("the timestamp is not renewed, or build steps would inherit the keys")
+	}
+}
+
+func TestWrongSettings(t *testing.T) {
+	inCheckout(t)
+	for variables, want := range map[string]string{
+		"":                                         "without its place",
+		"URL=updates.example.com TO=/srv":          "the URL must be",
+		"URL=https://u:p@example.com TO=/srv":      "without credentials",
+		"URL=https://example.com/' TO=/srv":        "the URL must be",
+		"URL=https://example.com TO=www":           "absolute path",
+		"URL=oci://example.com/os PLATFORMS=arm64": "the platforms must be",
+		"URL=oci://example.com/os SECURE_BOOT=0":   "yes or no",
+	} {
+		_, err := wantedSettings(func(name string) string {
+			_, rest, _ := strings.Cut(" "+variables, " "+name+"=")
+			value, _, _ := strings.Cut(rest, " ")
+			return value
+		})
+		fails(t, err, want)
+	}
+	must(t, os.WriteFile(publisher.File, []byte(`{"promote_after": "1d"}`), 0o644))
+	_, err := readSettings()
+	fails(t, err, `unknown field "promote_after"`)
+}
