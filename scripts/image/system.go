@@ -31,7 +31,7 @@ func (b *builder) system(s *base) (*root.Tree, error) {
 	if err := b.corebox(t); err != nil {
 		return nil, err
 	}
-	for _, add := range []func(*root.Tree) error{s.certificates, s.deviceNodes, s.kernelConfig, s.addGRUB, b.notices(s), s.manifest, b.release, b.updates.add} {
+	for _, add := range []func(*root.Tree) error{s.certificates, s.deviceNodes, s.kernelConfig, s.appArmor, s.addGRUB, b.notices(s), s.manifest, b.release, b.updates.add} {
 		if err := add(t); err != nil {
 			return nil, err
 		}

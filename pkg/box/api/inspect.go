@@ -56,6 +56,7 @@ func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 	i := container.InspectResponse{
 		ID: r.ID, Created: r.Created.Format(time.RFC3339Nano), Path: r.Args[0], Args: r.Args[1:], Image: r.ImageID, Name: "/" + r.Name,
 		RestartCount: r.Restarts, Driver: driver, GraphDriver: &storage.DriverData{Name: driver, Data: a.Engine.Overlay(&r)}, Platform: "linux", HostConfig: r.Host, Config: r.Config, Mounts: mountPoints(&r),
+		AppArmorProfile: r.AppArmorProfile(),
 		State: &container.State{
 			Status: r.Status, Running: active(&r), Paused: r.Status == container.StatePaused, Restarting: r.Status == container.StateRestarting,
 			OOMKilled: r.OOMKilled, Pid: r.PID, ExitCode: r.ExitCode, Error: r.Error,

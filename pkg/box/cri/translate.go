@@ -13,6 +13,7 @@ import (
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/internal/apparmor"
 )
 
 // translate puts what a kubelet asks of a container into the engine's words.
@@ -132,8 +133,16 @@ func confine(host *container.HostConfig, security *runtime.LinuxContainerSecurit
 		}
 		host.SecurityOpt = append(host.SecurityOpt, "seccomp="+string(text))
 	}
-	if profile := security.GetApparmor(); profile.GetProfileType() == runtime.SecurityProfile_Localhost {
-		return errdefs.ErrNotImplemented.WithMessage(fmt.Sprintf("cannot use the profile %s: AppArmor is not supported", profile.GetLocalhostRef()))
+	switch profile := security.GetApparmor(); {
+	case profile == nil:
+	case profile.GetProfileType() == runtime.SecurityProfile_Unconfined:
+		host.SecurityOpt = append(host.SecurityOpt, "apparmor="+apparmor.Unconfined)
+	case profile.GetProfileType() == runtime.SecurityProfile_Localhost:
+		if !apparmor.Host("/").Enabled() {
+			return errdefs.ErrNotImplemented.WithMessage(fmt.Sprintf("cannot use the profile %s: AppArmor is not supported by the host", profile.GetLocalhostRef()))
+		}
+		host.SecurityOpt = append(host.SecurityOpt, "apparmor="+profile.GetLocalhostRef())
+		return apparmor.Host("/").Ensure(profile.GetLocalhostRef())
 	}
 	return nil
 }

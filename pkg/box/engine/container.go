@@ -34,6 +34,9 @@ type Record struct {
 	MACs     map[string]network.HardwareAddr `json:",omitempty"` // that were asked for, by network
 	Args     []string                        // program and arguments
 
+	// DefaultProfile is false for containers of 0.3.0 and before, which stay without AppArmor.
+	DefaultProfile bool `json:",omitempty"`
+
 	Status     container.ContainerState
 	PID, Shim  int // 0 when it does not run
 	ExitCode   int

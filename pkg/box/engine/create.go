@@ -101,7 +101,7 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	}
 	r := Record{
 		ID: NewID(), Name: name, Created: time.Now().UTC(), ImageID: imageID, Config: config, Host: host, Args: args, More: more,
-		Status: container.StateCreated, Networks: map[string]*network.EndpointSettings{},
+		Status: container.StateCreated, Networks: map[string]*network.EndpointSettings{}, DefaultProfile: true,
 	}
 	if ask.NetworkingConfig != nil {
 		maps.Copy(r.Networks, ask.NetworkingConfig.EndpointsConfig)

@@ -66,7 +66,7 @@ func (e *Engine) ended(c *Container, atStart bool) {
 		log.WithError(err).Error("cannot store the container's exit status")
 	}
 	if kills > c.kills.Swap(0) {
-		e.Events.Container("oom", &r, nil)
+		e.reportOOM(&r)
 	}
 	e.tellNetworks(events.ActionDisconnect, &r)
 	e.Events.Container("die", &r, map[string]string{"exitCode": strconv.Itoa(end.Code), "execDuration": strconv.Itoa(int(end.At.Sub(r.StartedAt).Seconds()))})

@@ -112,6 +112,7 @@ func Open(config Config) (*Engine, error) {
 		runtime:    runtime.Runtime{Root: filepath.Join(config.Run, "runtime")},
 		containers: map[string]*Container{}, execs: map[string]*Exec{}, unreadable: map[string]*unreadable{},
 	}
+	e.protectSelf()
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	if e.Volumes, err = volume.Open(filepath.Join(config.Root, "volumes")); err != nil {
 		return nil, errors.Join(err, e.Close())

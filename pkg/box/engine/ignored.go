@@ -17,7 +17,7 @@ import (
 func (e *Engine) Ignored(ask container.CreateRequest) []string {
 	config, host := cmp.Or(ask.Config, &container.Config{}), cmp.Or(ask.HostConfig, &container.HostConfig{})
 	logs := container.LogConfig{Type: cmp.Or(host.LogConfig.Type, e.LogDriver()), Config: host.LogConfig.Config}
-	warnings := slices.Concat(spec.Ignored(spec.Input{Config: config, Host: host, CgroupV2: unified(), Allowed: bounding()}), spec.IgnoredLogOptions(logs))
+	warnings := slices.Concat(spec.Ignored(spec.Input{Config: config, Host: host, CgroupV2: unified(), Allowed: bounding(), AppArmor: appArmor.Choose(host, false)}), spec.IgnoredLogOptions(logs))
 	if host.OomScoreAdj != 0 && OOMScore(host.OomScoreAdj) != host.OomScoreAdj {
 		warnings = append(warnings, "OomScoreAdj cannot be applied: the daemon lacks CAP_SYS_RESOURCE")
 	}

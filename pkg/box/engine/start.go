@@ -215,6 +215,9 @@ func (e *Engine) bundle(r *Record) error {
 	if in.Network, err = e.networkNamespace(r); err != nil {
 		return err
 	}
+	if in.AppArmor, err = loadProfile(r); err != nil {
+		return err
+	}
 	s, err := spec.Make(in)
 	if err != nil {
 		return err

@@ -97,6 +97,9 @@ func (e *Engine) Security() []string {
 		profile = "custom"
 	}
 	all := []string{"name=seccomp,profile=" + profile}
+	if appArmor.HasDefault() {
+		all = append([]string{"name=apparmor"}, all...)
+	}
 	if e.config.Users != nil {
 		all = append(all, "name=userns")
 	}

@@ -48,7 +48,7 @@ func (e *Engine) watchMemory(ctx context.Context, c *Container) {
 		r := c.Record()
 		if kills, _ := runtime.OOMKills(e.cgroup(&r)); kills > c.kills.Load() && e.update(c, func(r *Record) { r.OOMKilled = true }) == nil {
 			c.kills.Store(kills)
-			e.Events.Container("oom", &r, nil)
+			e.reportOOM(&r)
 		}
 	}
 }

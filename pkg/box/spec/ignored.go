@@ -43,8 +43,10 @@ func Ignored(in Input) (warnings []string) {
 	for _, option := range h.SecurityOpt {
 		name, value, _ := strings.Cut(strings.Replace(option, ":", "=", 1), "=")
 		switch {
-		case name == "apparmor" && value != unconfined, name == "label" && value != "disable":
-			warnings = append(warnings, fmt.Sprintf("SecurityOpt %s is ignored: AppArmor profiles and SELinux labels are not applied", option))
+		case name == "apparmor" && value != unconfined && in.AppArmor == "":
+			warnings = append(warnings, fmt.Sprintf("SecurityOpt %s is ignored: the host has no AppArmor", option))
+		case name == "label" && value != "disable":
+			warnings = append(warnings, fmt.Sprintf("SecurityOpt %s is ignored: SELinux labels are not applied", option))
 		case name == "systempaths":
 			warnings = append(warnings, fmt.Sprintf("SecurityOpt %s is ignored: use MaskedPaths and ReadonlyPaths", option))
 		}

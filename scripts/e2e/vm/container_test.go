@@ -146,7 +146,7 @@ func (n *node) mighty(t *testing.T) {
 const tcp = `become tee /run/systemd/system/boxd.service.d/tcp.conf >/dev/null <<'END'
 [Service]
 ExecStart=
-ExecStart=/usr/bin/boxd -H fd:// -H tcp://0.0.0.0:2376 --tlsverify --tlscacert /run/tls/ca.pem --tlscert /run/tls/cert.pem --tlskey /run/tls/key.pem --cgroup-parent /system.slice/boxd.service
+ExecStart=/usr/bin/boxd -H fd:// -H tcp://0.0.0.0:2376 --tlsverify --tlscacert /run/tls/ca.pem --tlscert /run/tls/cert.pem --tlskey /run/tls/key.pem --cgroup-parent /system.slice/boxd.service/containers
 END
 become systemctl daemon-reload
 become systemctl restart boxd
