@@ -38,6 +38,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err != nil {
 		return d, err
 	}
+	pl.running = c.servicesInUse(ctx, d.Group)
 	pl.homes, pl.before, err = c.pastHomes(ctx, d.Group)
 	if err != nil {
 		return d, err
@@ -58,6 +59,16 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	d.Text = m.Encode()
 	d.Digest = Digest(d.Text)
 	return d, c.checkReleases(d)
+}
+
+// servicesInUse leaves out what cannot be read, so that a new revision can repair that.
+func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project.Service) {
+	for _, r := range c.inUse(name) {
+		m, _ := c.manifest(ctx, name, r)
+		services, _ := c.parts(name).services(ctx, m)
+		all = append(all, services...)
+	}
+	return all
 }
 
 // pastHomes returns where a group's data is, and the last services. Later revisions count more

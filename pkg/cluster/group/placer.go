@@ -17,6 +17,7 @@ type placer struct {
 	entries  []project.Entry
 	services []project.Service // in the order of entries
 	before   []project.Entry   // of the last revision
+	running  []project.Service // of the revisions that nodes may have
 	homes    map[string]project.Home
 	hash     func([]byte) string // for the keys of homes
 	mayMove  []string
@@ -61,7 +62,7 @@ func (p placer) place() error {
 	for i := range p.entries {
 		p.entries[i].Home = project.Home{}
 	}
-	for _, step := range []func(int) error{p.checkMatch, p.placeData, p.placeOnce, p.checkNodes} {
+	for _, step := range []func(int) error{p.checkMatch, p.checkLock, p.placeData, p.placeOnce, p.checkNodes} {
 		for i := range p.entries {
 			if err := step(i); err != nil {
 				return fmt.Errorf("service %s %w", p.entries[i].Name, err)
@@ -74,6 +75,24 @@ func (p placer) place() error {
 func (p placer) checkMatch(i int) error {
 	if len(p.nodesOf(i)) == 0 {
 		return fmt.Errorf("would run nowhere: no node of the group matches its constraints (%s); 'nodectl nodes' shows the labels", p.entries[i].Constraints)
+	}
+	return nil
+}
+
+// checkLock refuses to give a service or an address another lock. The first node of the rollout
+// would get that one while the holder of the old one is still active.
+func (p placer) checkLock(i int) error {
+	s := p.services[i]
+	for _, old := range p.running {
+		if s.Lock == nil || old.Lock == nil || old.Lock.Name == s.Lock.Name {
+			continue
+		}
+		addresses := strings.Fields(s.Lock.Address)
+		takesAddress := slices.ContainsFunc(strings.Fields(old.Lock.Address), func(a string) bool { return slices.Contains(addresses, a) })
+		if old.Name == s.Name || takesAddress {
+			return fmt.Errorf("would be active under the lock %s while another node still holds %s; keep the name with x-corebox.lock, or first set a revision without the service %s",
+				s.Lock.Name, old.Lock.Name, old.Name)
+		}
 	}
 	return nil
 }
@@ -93,7 +112,7 @@ func (p placer) placeData(i int) error {
 		case at >= 0:
 			nodes = nodes[at : at+1]
 		case !slices.Contains(p.mayMove, s.Name):
-			return fmt.Errorf("has its data on %s, and would start on %s without it; give %[1]s its labels back or, to start with the volumes that the other node has or with empty ones, add --empty-volumes %[3]s",
+			return fmt.Errorf("has its data on %s, and would start on %s without it; give %[1]s its labels back or, to start with the volumes that the other node has or with empty ones, run 'nodectl group set' with --empty-volumes %[3]s",
 				describeHome(home, nodes), strings.Join(namesOf(nodes), ", "), s.Name)
 		}
 	}
