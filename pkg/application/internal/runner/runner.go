@@ -15,6 +15,7 @@ import (
 	"github.com/docker/cli/cli/command"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -56,7 +57,7 @@ func (n Node) Run(ctx context.Context, verb project.Verb, groups []string) proje
 		}
 		all.Starts += v.Starts
 		if v.Problem != "" && !all.Final {
-			all.Problem, all.Final = project.Redact(v.Problem, l.Hidden()), v.Final
+			all.Problem, all.Final = redact(l, v.Problem), v.Final
 		}
 	}
 	return all
@@ -71,7 +72,7 @@ func (n Node) Boot(ctx context.Context) error {
 		running.Go(func() {
 			err := n.converge(ctx, l, mode{patience: 5 * time.Minute})
 			if err != nil && !errors.Is(err, errReassigned) {
-				failures[i] = fmt.Errorf("cannot start group %s: %s", l.Group, project.Redact(err.Error(), l.Hidden()))
+				failures[i] = fmt.Errorf("cannot start group %s: %s", l.Group, redact(l, err.Error()))
 			}
 		})
 	}
@@ -145,7 +146,13 @@ func lock(ctx context.Context, name string) (unlock func(), err error) {
 	return unlock, nil
 }
 
+// redact is for a text that may have a container's output. That can have the cluster's secrets,
+// and parts or other spellings of a value.
+func redact(l project.Local, text string) string {
+	return project.Redact(local.Root(l.Root).SecretRedactor().Replace(text), l.Hidden())
+}
+
 func (n Node) warnf(l project.Local, format string, args ...any) {
-	text := project.Redact(fmt.Sprintf(format, args...), l.Hidden())
+	text := redact(l, fmt.Sprintf(format, args...))
 	_, _ = fmt.Fprintf(n.Docker.Err(), "group %s: %s\n", l.Group, strings.TrimSpace(text)) // a lost log must not stop a service
 }

@@ -36,7 +36,7 @@ func (n Node) Start(ctx context.Context, group, name string) error {
 	}
 	r, err := n.open(ctx, l, a)
 	if err != nil {
-		return errors.New(project.Redact(err.Error(), l.Hidden()))
+		return errors.New(redact(l, err.Error()))
 	}
 	at := slices.IndexFunc(r.services, func(s service) bool { return s.Name == name })
 	if at < 0 {

@@ -1,0 +1,23 @@
+package runner
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestAContainersOutputLosesSecretsAndPasswords(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	for name, data := range map[string][]byte{
+		l.PartPath("web"):    project.Pack(encode(project.Service{Hidden: []string{"postgres://shop:in-a-url@db/shop", "1234"}})),
+		secretPath(l, "key"): []byte("of-the-cluster\n"),
+	} {
+		must(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		must(t, os.WriteFile(name, data, 0o600))
+	}
+	if got := redact(l, "bad: in-a-url, of-the-cluster, 1234"); got != "bad: [redacted], [redacted], [redacted]" {
+		t.Error(got)
+	}
+}
