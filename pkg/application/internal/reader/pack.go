@@ -6,9 +6,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -66,7 +69,11 @@ func (d *draft) pack(source, name string, info fs.FileInfo) error {
 		if err != nil {
 			return err
 		}
-		if err := d.pack(filepath.Join(source, entry.Name()), path.Join(name, entry.Name()), info); err != nil {
+		file := filepath.Join(source, entry.Name())
+		if d.isEnvFile(file) || d.isSecretFile(file) {
+			d.warnf("service %s: %s is in a directory that it mounts, so its nodes get all that is in that file", d.Name, file)
+		}
+		if err := d.pack(file, path.Join(name, entry.Name()), info); err != nil {
 			return err
 		}
 	}
@@ -87,10 +94,38 @@ func (d *draft) packFile(source, name string, mode fs.FileMode) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	if filepath.Ext(source) == ".env" {
+	if d.isEnvFile(source) {
 		d.hideValuesOf(data)
 	}
+	if d.isSecretFile(source) {
+		d.Hidden = append(d.Hidden, strings.ToValidUTF8(strings.TrimSpace(string(data)), "\n"))
+	}
 	return data, d.add(project.File{Path: name, Mode: mode, Data: data})
+}
+
+// isEnvFile reports whether a file has variables, of any service.
+func (r *reader) isEnvFile(file string) bool {
+	for _, s := range r.project.AllServices() {
+		if slices.ContainsFunc(s.EnvFiles, func(e types.EnvFile) bool { return e.Path == file }) {
+			return true
+		}
+	}
+	for _, given := range r.request.EnvFiles {
+		if absolute, _ := filepath.Abs(given); absolute == file { // Compose has read it
+			return true
+		}
+	}
+	return filepath.Ext(file) == ".env"
+}
+
+// isSecretFile reports whether a file is a secret, of any service.
+func (r *reader) isSecretFile(file string) bool {
+	for _, secret := range r.project.Secrets {
+		if secret.File == file {
+			return true
+		}
+	}
+	return false
 }
 
 // hideValuesOf takes an environment file that is mounted.

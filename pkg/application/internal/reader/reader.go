@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync"
 
@@ -43,6 +44,7 @@ type reader struct {
 
 	mu     sync.Mutex
 	values map[string]bool // of the variables that the files use
+	passed map[string]bool // NAME=VALUE for each variable whose bare name is in a file
 }
 
 // Load reads a project, pins its images, and writes those that no registry has to spool.
@@ -65,7 +67,7 @@ func Load(ctx context.Context, docker command.Cli, request project.LoadRequest, 
 
 func newReader(docker command.Cli, request project.LoadRequest) (*reader, error) {
 	service, err := compose.NewComposeService(docker, compose.WithOutputStream(docker.Err()))
-	return &reader{request: request, docker: docker, compose: service, values: map[string]bool{}}, err
+	return &reader{request: request, docker: docker, compose: service, values: map[string]bool{}, passed: map[string]bool{}}, err
 }
 
 func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, error) {
@@ -91,6 +93,8 @@ func (r *reader) warnf(format string, args ...any) {
 // redact keeps the longer values out of a message, which may end in the log of a CI job.
 func (r *reader) redact(message string) string {
 	const short = 8 // a port or a tag is what the message is about
+	// compose-go quotes the line of an environment file that it cannot parse.
+	message = regexp.MustCompile(`(?s)(failed to read .*?(?:unterminated quoted value|unexpected character|Invalid template)).*`).ReplaceAllString(message, "$1")
 	return project.Redact(message, slices.DeleteFunc(slices.Collect(maps.Keys(r.values)), func(v string) bool { return len(v) < short }))
 }
 
@@ -193,6 +197,12 @@ func isPublic(variable string) bool {
 
 // substitute notes the values that it inserts.
 func (r *reader) substitute(text string, lookup template.Mapping) (string, error) {
+	// Only here can one see the variables of an included file, which `environment: [NAME]` passes on.
+	if value, found := lookup(text); found {
+		r.mu.Lock()
+		r.passed[text+"="+value] = true
+		r.mu.Unlock()
+	}
 	return template.Substitute(text, func(variable string) (string, bool) {
 		value, found := lookup(variable)
 		if value != "" && !isPublic(variable) {

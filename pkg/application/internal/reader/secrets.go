@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 )
 
 func (d *draft) takeConfigs() error {
@@ -55,12 +54,11 @@ func (d *draft) takeSecrets() error {
 			d.Hidden = append(d.Hidden, secret.Content)
 		default:
 			name := path.Join("secrets", key)
-			value, err := d.packFile(secret.File, name, 0o444) // for any user of the container; on the node only root gets to it
+			_, err := d.packFile(secret.File, name, 0o444) // for any user of the container; on the node only root gets to it
 			if err != nil {
 				return fmt.Errorf("cannot read the secret %s: %w", key, err)
 			}
 			secret.File = onNode(name)
-			d.Hidden = append(d.Hidden, strings.ToValidUTF8(strings.TrimSpace(string(value)), "\n"))
 		}
 		d.alone.Secrets[key] = secret
 	}

@@ -174,7 +174,7 @@ func (d *draft) findHidden() {
 			continue
 		}
 		fromFile := written[variable] == nil
-		passedOn := d.project.Environment[variable] == *value
+		passedOn := d.project.Environment[variable] == *value || d.passed[variable+"="+*value]
 		if fromFile || passedOn {
 			d.Hidden = append(d.Hidden, *value)
 		}

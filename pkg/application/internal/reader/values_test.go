@@ -1,0 +1,42 @@
+package reader
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestValuesAreHiddenHoweverAServiceGetsThem(t *testing.T) {
+	services, _, err := read(t, map[string]string{
+		"compose.yaml": `
+include: [queue/compose.yaml]
+services:
+  web: {image: a, volumes: ["./conf:/conf:ro"]}
+  db: {image: a, env_file: conf/production, secrets: [key]}
+secrets: {key: {file: conf/key}}`,
+		"conf/production": "A=of-env-file\n", "conf/key": "of-a-secret\n", "conf/other": "B=public\n",
+		"queue/compose.yaml": "services: {queue: {image: a, environment: [QUEUE_PASSWORD, C=public]}}", "queue/.env": "QUEUE_PASSWORD=of-the-include",
+	})
+	must(t, err)
+	equal(t, "web", services["web"].Hidden, "of-a-secret", "of-env-file")
+	equal(t, "queue", services["queue"].Hidden, "of-the-include")
+}
+
+func TestAMistakeInAnEnvironmentFileShowsNoValue(t *testing.T) {
+	for _, name := range []string{".env", "web.env"} {
+		for line, want := range map[string]string{`A="canary`: "unterminated", "A!=canary": "line 1: unexpected character", "A=canary${": "Invalid template"} {
+			dir := t.TempDir()
+			file := filepath.Join(dir, "compose.yaml")
+			must(t, os.WriteFile(file, []byte("services: {web: {image: a, env_file: "+name+"}}"), 0o600))
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte(line+"\n"), 0o600))
+			r := testReader(t, project.LoadRequest{Files: []string{file}})
+			got := Load(t.Context(), r.docker, r.request, nil).Failure
+			if !strings.Contains(got, name) || !strings.Contains(got, want) || strings.Contains(got, "canary") {
+				t.Errorf("%s in %s: %s", line, name, got)
+			}
+		}
+	}
+}
