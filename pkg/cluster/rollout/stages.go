@@ -86,6 +86,9 @@ func (s State) stage(group string, n Node) (digest string, due bool) {
 	// A service that moves away stops only when it runs on its new nodes.
 	handsOver := false
 	before := n.has(group, r.Stable)
+	if had != 0 { // an earlier turn has left its other services as they were
+		before = r.Stable.share(n.Labels)
+	}
 	for i, old := range r.Stable.Services {
 		now := r.Target.index(old.Name)
 		moves := before.Has(i) && now >= 0 && !own.Has(now) && old.Home == project.Home{}

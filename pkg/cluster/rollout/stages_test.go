@@ -71,6 +71,15 @@ func TestAServiceThatMovesStartsBeforeItStops(t *testing.T) {
 	w.expect("ok b", "rolling a:v1+1> b:v2+1")
 }
 
+func TestAServiceThatMovesOutlastsTheTurnOfOneThatStays(t *testing.T) {
+	w := newWorld(t, 2)
+	w.setProject("v1", 1, "cache:a:", "web:a:")
+	w.do("ok a")
+	w.setProject("v2", 1, "cache:a:", "web:b:")
+	w.expect("ok a", "rolling a:v2+1+ b:>v2+2")
+	w.expect("ok b", "rolling a:v2+1+>v2+1 b:v2+2")
+}
+
 func TestServicesThatAnOldCoordinatorDroppedComeBack(t *testing.T) {
 	w := newWorld(t, 1)
 	w.setProject("v1", 1, "web:a:")
