@@ -108,6 +108,6 @@ func TestAProjectOnOneNode(t *testing.T) {
 	n.startEngine()
 
 	n.await("no node has its config", "nodectl group delete shop")
-	n.says("box ps -aq | wc -l; box volume ls -q; cd var/lib/corebox/compose/shop; find files parts -type f; cat files/project/uploads/file", "0 shop_data shop_web-", " files/project/uploads/file kept")
+	n.says("box ps -aq | wc -l; box volume ls -q; cd var/lib/corebox/compose/shop; find files parts -type f; cat files/project/uploads/file", "0 ", " shop_data files/project/uploads/file kept")
 	n.says("nodectl group rollback shop --to 1; box exec shop-web-1 cat /cache/file /uploads/file", "cached kept")
 }

@@ -2,7 +2,6 @@ package reader
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -81,7 +80,7 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 		var err error
 		switch {
 		case m.Type == types.VolumeTypeVolume && m.Source == "":
-			d.nameVolume(m)
+			d.keepsData("the volume at " + path.Clean(m.Target) + " of " + d.Name)
 		case m.Type == types.VolumeTypeVolume:
 			err = d.takeVolume(m.Source)
 		case m.Type != types.VolumeTypeBind:
@@ -101,19 +100,6 @@ func (d *draft) keepsData(where string) {
 	if !slices.Contains(d.Data, where) {
 		d.Data = append(d.Data, where)
 	}
-}
-
-// nameVolume names an anonymous volume. It would be lost to a service whose container a failed
-// revision or a relabelling has removed, and which then comes back.
-func (d *draft) nameVolume(m *types.ServiceVolumeConfig) {
-	target := path.Clean(m.Target)
-	m.Source = fmt.Sprintf("%s-%.4x", d.Name, sha256.Sum256([]byte(target)))
-	volume := types.VolumeConfig{Name: d.request.Group + "_" + m.Source}
-	if m.Volume != nil {
-		volume.Labels = types.Labels(m.Volume.Labels)
-	}
-	d.alone.Volumes[m.Source] = volume
-	d.keepsData("the volume at " + target + " of " + d.Name)
 }
 
 func (d *draft) takeVolume(key string) error {

@@ -52,6 +52,9 @@ func (n Node) removeOthers(ctx context.Context, l project.Local, kept []service)
 		if slices.ContainsFunc(kept, func(s service) bool { return s.Name == name }) {
 			continue
 		}
+		if err := keepVolumes(l, c); err != nil {
+			return fmt.Errorf("cannot keep the volumes of service %s: %w", name, err)
+		}
 		if err := n.remove(ctx, c.ID); err != nil {
 			return fmt.Errorf("cannot remove service %s: %w", name, err)
 		}

@@ -237,6 +237,9 @@ func (r *run) replace(ctx context.Context, s service) error {
 	if err := newShipment(r.local, r.services).deliver(s); err != nil {
 		return err
 	}
+	if err := r.offerVolumes(ctx, s); err != nil {
+		return err
+	}
 	if err := r.compose.Create(ctx, one, createOptions(s.Name)); err != nil || s.Lock != nil {
 		return err
 	}
@@ -271,6 +274,11 @@ func (r *run) replaceNetworks(ctx context.Context) error {
 			// Compose stops and reconnects the containers, and replaces none.
 			options := createOptions()
 			options.Recreate = api.RecreateNever
+			for _, s := range r.services { // it also creates those that are missing
+				if err := r.offerVolumes(ctx, s); err != nil {
+					return fmt.Errorf("service %s: %w", s.Name, err)
+				}
+			}
 			return r.compose.Create(context.WithoutCancel(ctx), r.project, options)
 		}
 	}

@@ -1,0 +1,19 @@
+//go:build full
+
+package application_test
+
+import "testing"
+
+func TestARevertBringsBackAnonymousVolumes(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	n.sh("tar -C fs -c . | box import -c 'STOPSIGNAL KILL' -c 'VOLUME /data' - 127.0.0.1:5000/db; box push 127.0.0.1:5000/db")
+	const options = "x-corebox: {settle: 0s}\n"
+	n.WriteFile("/good.yaml", options+"services: {db: {image: 127.0.0.1:5000/db, command: sleep 9999, scale: 2, volumes: [/cache]}}")
+	n.WriteFile("/bad.yaml", options+"services: {renamed: {image: 127.0.0.1:5000/db, command: /absent}}")
+	n.says("nodectl group set shop -f good.yaml")
+	n.sh(`for i in 1 2; do box exec shop-db-$i sh -c "echo rows$i >/data/file; echo cached$i >/cache/file"; done`)
+	n.refuses("nodectl group set shop -f bad.yaml", "service renamed")
+	n.says("for i in 1 2; do box exec shop-db-$i cat /data/file /cache/file; done", "rows1 cached1 rows2 cached2")
+	n.says("box ps -a --format '{{.Names}}' | sort | xargs | sed 's/.*/[&]/'", "[shop-db-1 shop-db-2]")
+}
