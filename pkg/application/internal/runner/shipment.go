@@ -19,18 +19,28 @@ import (
 // receiptFile has the fingerprint of each file as it was last written, by its path.
 const receiptFile = "files.json"
 
+// replacedFile has the last replaced version of each file that a service had changed, by its path.
+const replacedFile = "replaced.json"
+
+// A replacedVersion is what a service had made of the file with this receipt.
+type replacedVersion struct{ Path, Receipt string }
+
 // A shipment is the files that travel with the services. They share directories with what the
 // services write, so a file is written only when a revision changes it, and deleted only if nobody else has.
 type shipment struct {
-	local  project.Local
-	wanted map[string]project.File
+	local   project.Local
+	wanted  map[string]project.File
+	mounted map[string]bool // the sources of bind mounts, also those without files
 }
 
 func newShipment(l project.Local, services []service) shipment {
-	s := shipment{l, map[string]project.File{}}
+	s := shipment{l, map[string]project.File{}, map[string]bool{}}
 	for _, one := range slices.Backward(services) {
 		for _, f := range one.Files {
 			s.wanted[f.Path] = f
+		}
+		for _, volume := range field[[]object](one.Definition, "volumes") {
+			s.mounted[strings.TrimPrefix(field[string](volume, "source"), "./"+project.FilesDir+"/")] = true
 		}
 	}
 	return s
@@ -67,19 +77,29 @@ func (s shipment) update(concerns func(name string) bool, write bool) error {
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(receipts))) {
 		f, isWanted := s.wanted[name]
 		changesType := isWanted && f.Mode.IsDir() != isDirReceipt(receipts[name])
-		if concerns(name) && (!isWanted || changesType) {
-			removeUnchanged(root, name, receipts[name])
+		isUnused := !isWanted && !s.mounted[name]
+		isObsolete := isUnused || changesType
+		if !concerns(name) || !isObsolete {
+			continue
+		}
+		// A file that stays keeps its receipt, so that a service that comes back finds it as it left it.
+		stays := removeUnchanged(root, name, receipts[name])
+		if !stays || changesType {
 			delete(receipts, name)
 		}
 	}
+	intact := map[string]bool{} // the files and directories that were there
 	for _, name := range slices.Sorted(maps.Keys(s.wanted)) {
 		f := s.wanted[name]
 		_, missing := root.Lstat(name)
-		isCurrent := missing == nil && receipts[name] == fingerprint(f)
+		intact[name] = missing == nil
+		isDeletedByService := intact[path.Dir(name)] && !s.mounted[name]
+		isAccountedFor := intact[name] || isDeletedByService
+		isCurrent := isAccountedFor && receipts[name] == fingerprint(f)
 		if !write || isCurrent || !concerns(name) {
 			continue
 		}
-		if err := writeFile(root, f, receipts[name]); err != nil {
+		if err := s.writeFile(root, f, receipts[name]); err != nil {
 			return fmt.Errorf("cannot write %s: %w", s.local.Path(project.FilesDir, name), err)
 		}
 		receipts[name] = fingerprint(f)
@@ -117,14 +137,40 @@ func isAsWritten(root *os.Root, name, receipt string) bool {
 	return err == nil && strings.HasSuffix(receipt, fmt.Sprintf(" %.16x", sha256.Sum256(data)))
 }
 
-func removeUnchanged(root *os.Root, name, receipt string) {
+func removeUnchanged(root *os.Root, name, receipt string) (stays bool) {
 	if isAsWritten(root, name, receipt) {
 		_ = root.Remove(name) // a directory with data in it stays
 	}
+	_, err := root.Lstat(name)
+	return err == nil
 }
 
-// writeFile replaces a file by a rename. What a service has written there is kept beside it.
-func writeFile(root *os.Root, f project.File, receipt string) error {
+func (s shipment) replaced() map[string]replacedVersion {
+	all := map[string]replacedVersion{}
+	text, _ := os.ReadFile(s.local.Path(replacedFile)) // without it, they stay where they are
+	_ = json.Unmarshal(text, &all)
+	return all
+}
+
+// setAside renames a file that a service has changed, and never over an earlier one.
+func (s shipment) setAside(root *os.Root, name, receipt string, modified int64) error {
+	for ; ; modified++ {
+		aside := fmt.Sprintf("%s.%d.replaced", name, modified)
+		if _, err := root.Lstat(aside); err == nil {
+			continue
+		}
+		all := s.replaced()
+		all[name] = replacedVersion{aside, receipt}
+		if err := atomicfile.Write(s.local.Path(replacedFile), encode(all), 0o600); err != nil {
+			return err
+		}
+		return root.Rename(name, aside)
+	}
+}
+
+// writeFile replaces a file by a rename. What a service has written there is kept beside it, and
+// returns with the revision that it was made from.
+func (s shipment) writeFile(root *os.Root, f project.File, receipt string) error {
 	if err := root.MkdirAll(path.Dir(f.Path), 0o755); err != nil {
 		return err
 	}
@@ -137,10 +183,14 @@ func writeFile(root *os.Root, f project.File, receipt string) error {
 		exists = root.Remove(f.Path) != nil // the engine makes an empty one for a missing source
 	}
 	isOurs := isAsWritten(root, f.Path, receipt) || isAsWritten(root, f.Path, fingerprint(f))
+	earlier := s.replaced()[f.Path]
 	if exists && !isOurs {
-		if err := root.Rename(f.Path, fmt.Sprintf("%s.%d.replaced", f.Path, old.ModTime().Unix())); err != nil {
+		if err := s.setAside(root, f.Path, receipt, old.ModTime().Unix()); err != nil {
 			return err
 		}
+	}
+	if earlier.Receipt == fingerprint(f) && root.Rename(earlier.Path, f.Path) == nil { // an operator may have deleted it
+		return nil
 	}
 	staged := path.Join(path.Dir(f.Path), ".corebox-staged")
 	if err := root.Remove(staged); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -55,6 +55,47 @@ func TestWhatAServiceWroteOutlastsRevisions(t *testing.T) {
 	has("a=certificates d=rows")
 }
 
+func TestAServiceThatComesBackFindsItsFiles(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	db, log := l.Path(project.FilesDir, "conf/db"), l.Path(project.FilesDir, "conf/db-wal")
+	has := func(after, want string) {
+		t.Helper()
+		if text, err := os.ReadFile(db); string(text) != want {
+			t.Errorf("after %s: got %q, %v", after, text, err)
+		}
+	}
+	must(t, ship(l, "db=seed", "db-wal=stale"))
+	must(t, os.WriteFile(db, []byte("rows"), 0o600))
+	must(t, os.Remove(log))
+	must(t, ship(l, "db=seed", "db-wal=stale"))
+	if _, err := os.Stat(log); err == nil {
+		t.Error("a file that the service has deleted is back")
+	}
+
+	must(t, ship(l, "db=other"))
+	must(t, os.WriteFile(db, []byte("of the bad revision"), 0o600))
+	must(t, ship(l, "db=seed"))
+	has("a revert", "rows")
+
+	must(t, newShipment(l, nil).sweep())
+	must(t, ship(l, "db=seed"))
+	has("a relabelling", "rows")
+
+	must(t, os.RemoveAll(filepath.Dir(db)))
+	must(t, ship(l, "db=seed"))
+	has("an operator has deleted the directory", "seed")
+}
+
+func TestADirectoryStaysWhileItIsMounted(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	must(t, ship(l))
+	// The next revision is from a checkout, which has no empty directories.
+	s := service{Service: project.Service{Definition: object{"volumes": []byte(`[{"source": "./files/conf"}]`)}}}
+	must(t, newShipment(l, []service{s}).sweep())
+	_, err := os.Stat(l.Path(project.FilesDir, "conf"))
+	must(t, err)
+}
+
 func TestAContainersLinkLeadsNoFileOutOfTheProject(t *testing.T) {
 	l, outside := project.Local{Root: t.TempDir(), Group: "shop"}, t.TempDir()
 	must(t, ship(l))
