@@ -156,7 +156,9 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 			return old.Part == next.Part && old.Balanced == next.Balanced
 		})
 		if e.Once {
-			next.Changed = !p.restore
+			next.Ran = share.Document
+			hasRun := slices.ContainsFunc(before.Services, func(old project.Assigned) bool { return old.Name == next.Name && old.Ran == next.Ran })
+			next.Changed = !p.restore && !hasRun
 		}
 		a.Services = append(a.Services, next)
 		claims = append(claims, p.services[e.Part].Claims...)

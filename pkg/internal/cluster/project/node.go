@@ -42,6 +42,8 @@ type Assigned struct {
 	Balanced bool   `json:"balanced,omitempty"`
 	// Changed says that the trial which wrote the assignment depends on this service.
 	Changed bool `json:"changed,omitempty"`
+	// Ran is the document for which a service that runs once has had its turn.
+	Ran string `json:"ran,omitempty"`
 }
 
 // AssignmentPath returns the file of a group's Assignment.

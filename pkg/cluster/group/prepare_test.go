@@ -1,0 +1,29 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestAMigrationIsDueOnceForARevision(t *testing.T) {
+	m := project.Manifest{Services: []project.Entry{{Placement: project.Placement{Name: "migrate", Once: true}}, {Placement: project.Placement{Name: "web"}}}}
+	var held project.Assignment
+	for _, turn := range []struct {
+		why, share   string
+		restore, due bool
+	}{
+		{why: "the first revision", share: "v1+1", due: true},
+		{why: "a relabelling", share: "v1+3"},
+		{why: "the next revision", share: "v2+3", due: true},
+		{why: "its revert", share: "v1+3", restore: true},
+		{why: "a relabelling after the revert", share: "v1+1"},
+		{why: "a retry", share: "v2+1", due: true},
+	} {
+		var err error
+		held, err = (&preparation{restore: turn.restore}).assign(m, project.ParseShare(turn.share), held)
+		if err != nil || held.Services[0].Changed != turn.due {
+			t.Fatalf("%s: %+v, %v", turn.why, held, err)
+		}
+	}
+}
