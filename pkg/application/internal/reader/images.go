@@ -145,7 +145,9 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 	if err == nil {
 		return project.Image{Name: written, Pinned: repository + ":" + ref.Identifier() + "@" + digest}, nil
 	}
-	if _, absent := p.docker.Client().ImageInspect(ctx, written); absent != nil || policy == types.PullPolicyAlways {
+	// An outage of the registry must not replace what it gave before with whatever this host has.
+	needsRegistry := policy == types.PullPolicyAlways || p.request.Pinned[written] != ""
+	if _, absent := p.docker.Client().ImageInspect(ctx, written); absent != nil || needsRegistry {
 		return project.Image{}, fmt.Errorf("cannot resolve the image %s: %w", written, err)
 	}
 	p.warnf("no registry gives the image %s, so the nodes get this host's copy", written)
