@@ -17,3 +17,13 @@ func TestARevertBringsBackAnonymousVolumes(t *testing.T) {
 	n.says("for i in 1 2; do box exec shop-db-$i cat /data/file /cache/file; done", "rows1 cached1 rows2 cached2")
 	n.says("box ps -a --format '{{.Names}}' | sort | xargs | sed 's/.*/[&]/'", "[shop-db-1 shop-db-2]")
 }
+
+func TestARetryOfTheBootRepeatsNoJob(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	n.WriteFile("/compose.yaml", `
+x-corebox: {settle: 0s}
+services: {job: {image: 127.0.0.1:5000/app:1, command: [sh, -c, echo ran], restart: "no"}}`)
+	n.says("nodectl group set shop -f compose.yaml")
+	n.says("for i in 1 2 3; do box wait shop-job-1; box group compose boot; done; box wait shop-job-1; echo runs $(box logs shop-job-1 | wc -l)", "runs 2")
+}

@@ -31,6 +31,8 @@ type Node struct {
 type mode struct {
 	// trial runs the services that complete, and makes the failure of a changed service final.
 	trial bool
+	// boot is repeated until all services have started, which must not repeat those that have completed.
+	boot bool
 	// patience is how long a service waits for its dependencies outside a trial. Then it starts anyway.
 	patience time.Duration
 }
@@ -70,7 +72,7 @@ func (n Node) Boot(ctx context.Context) error {
 	var running sync.WaitGroup
 	for i, l := range locals {
 		running.Go(func() {
-			err := n.converge(ctx, l, mode{patience: 5 * time.Minute})
+			err := n.converge(ctx, l, mode{boot: true, patience: 5 * time.Minute})
 			if err != nil && !errors.Is(err, errReassigned) {
 				failures[i] = fmt.Errorf("cannot start group %s: %s", l.Group, redact(l, err.Error()))
 			}

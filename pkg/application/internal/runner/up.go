@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -158,6 +159,10 @@ func (r *run) upService(ctx context.Context, s service) error {
 	if s.Once && !isDue {
 		return r.clearFailed(ctx, s)
 	}
+	isJob := r.mode.boot && s.Completes
+	if isJob && r.hasCompletedSinceBoot(ctx, s) {
+		return nil
+	}
 	if err := r.awaitSecrets(ctx, s); err != nil {
 		return err
 	}
@@ -170,7 +175,24 @@ func (r *run) upService(ctx context.Context, s service) error {
 	if s.Once {
 		return r.awaitState(ctx, s, completed)
 	}
+	if isJob {
+		_ = os.MkdirAll(filepath.Dir(r.bootMark(s)), 0o755)
+		_ = os.WriteFile(r.bootMark(s), nil, 0o600) // without it, a retry runs it again
+	}
 	return nil
+}
+
+// bootMark is the file that says that a service has been started in this boot.
+func (r *run) bootMark(s service) string {
+	return filepath.Join(r.Root, "/run/corebox/compose", r.local.Group+"."+s.Name)
+}
+
+func (r *run) hasCompletedSinceBoot(ctx context.Context, s service) bool {
+	if _, err := os.Stat(r.bootMark(s)); err != nil {
+		return false
+	}
+	done, _ := r.isIn(ctx, s, completed) // starting it reports an engine that fails
+	return done
 }
 
 func (r *run) awaitSecrets(ctx context.Context, s service) error {
