@@ -132,6 +132,8 @@ func TestWhatCannotWorkAcrossNodesNamesItsFix(t *testing.T) {
 func TestRefusalsNameTheCause(t *testing.T) {
 	for service, want := range map[string]string{
 		"x-corebox: {volume: per-node}":                              `no key "volume"`,
+		"deploy: {x-corebox: {standby: true}}":                       "beside deploy",
+		"x-corebox: {standby: true, ttl: 6500ms}":                    "whole seconds",
 		"x-corebox: {volumes: shared}":                               "only be per-node",
 		"x-corebox: {address: 10.0.0.9}":                             "standby: true",
 		"x-corebox: {standby: true, address: nowhere}":               "no unicast IP address",

@@ -96,6 +96,9 @@ func parseSetting[T any](values map[string]string, key string, parse func(string
 
 // takeSettings reads a service's x-corebox.
 func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) error {
+	if config.Deploy != nil && config.Deploy.Extensions[extension] != nil {
+		return fmt.Errorf("%s belongs beside deploy, and not below it", extension)
+	}
 	values, err := readExtension(config.Extensions, "volumes", "standby", "lock", "address", "ttl")
 	if err != nil {
 		return err
@@ -129,8 +132,8 @@ func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) er
 	if err != nil {
 		return err
 	}
-	if ttl != nil && (*ttl < 6*time.Second || *ttl > 10*time.Minute) {
-		return fmt.Errorf("%s.ttl takes 6s to 10m", extension)
+	if ttl != nil && *ttl != min(max(ttl.Truncate(time.Second), 6*time.Second), 10*time.Minute) {
+		return fmt.Errorf("%s.ttl takes whole seconds, from 6s to 10m", extension)
 	}
 	s.Lock.TTL = values["ttl"]
 	s.Lock.Address, err = floatingAddresses(values["address"])
