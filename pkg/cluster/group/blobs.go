@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const (
@@ -120,9 +121,16 @@ func (d *Depot) usedBlobs(ctx context.Context, groups map[string]rollout.Group) 
 			if len(r.Services) == 0 && noBlobs != nil { // the nodectl of release 0.3.0 drops the services
 				continue
 			}
-			m, err := d.manifest(ctx, name, r.Digest)
+			text, err := get(ctx, d.Store, documentKey(name, r.Digest))
 			if err != nil {
 				return nil, err
+			}
+			m, err := project.ParseManifest(text)
+			if err != nil && project.IsManifest(text) { // it may use any of them, and must not hold up other groups
+				files, _ := filepath.Glob(d.blobPath(name, "*")) // the pattern is valid
+				for _, file := range files {
+					used[file] = true
+				}
 			}
 			for _, e := range m.Services {
 				for _, digest := range e.Blobs {
