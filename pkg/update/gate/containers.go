@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // An engineState is what boxd reports.
@@ -24,6 +26,7 @@ type containerState struct {
 	exit     string // how it ended
 	age      time.Duration
 	restarts int
+	labels   map[string]string
 
 	health      container.HealthStatus // "" without a health check
 	healthTest  []string               // the command
@@ -38,6 +41,8 @@ func (c containerState) prefix(units map[string]unit) string {
 		return containerPrefix
 	case c.policy.IsUnlessStopped() && !stopped:
 		return containerPrefix
+	case c.startsWithGroup():
+		return groupPrefix
 	}
 	for _, u := range units {
 		if u.active() && u.runsContainer(c.name) {
@@ -45,6 +50,12 @@ func (c containerState) prefix(units map[string]unit) string {
 		}
 	}
 	return ""
+}
+
+// startsWithGroup leaves out a container that may end, and one that may be another node's turn after the reboot.
+func (c containerState) startsWithGroup() bool {
+	isService := c.labels[project.GroupLabel] != "" && c.labels["com.docker.compose.oneoff"] != "True"
+	return isService && c.labels[project.CompletesLabel] == "" && c.labels[project.LockLabel] == ""
 }
 
 // runsContainer recognises the units that Quadlet generates, and those that people write.
@@ -112,7 +123,7 @@ func (n Node) surveyContainers(ctx context.Context, s survey, b Baseline) {
 	if !responds {
 		return
 	}
-	for _, prefix := range []string{containerPrefix, managedPrefix} {
+	for _, prefix := range []string{containerPrefix, managedPrefix, groupPrefix} {
 		for _, name := range b.worked(prefix) {
 			i := slices.IndexFunc(containers, func(c containerState) bool { return c.name == name })
 			if i < 0 {

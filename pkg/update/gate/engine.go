@@ -70,6 +70,9 @@ func describe(c container.InspectResponse) containerState {
 	if c.State.Health != nil {
 		state.health = c.State.Health.Status
 	}
+	if c.Config != nil {
+		state.labels = c.Config.Labels
+	}
 	if c.Config != nil && c.Config.Healthcheck != nil {
 		state.healthTest = healthCommand(c.Config.Healthcheck.Test, c.Config.Shell)
 		state.startPeriod = c.Config.Healthcheck.StartPeriod

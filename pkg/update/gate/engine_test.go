@@ -40,7 +40,7 @@ func TestEngineClient(t *testing.T) {
 			"/info":            `{"Warnings":["cannot read one"]}`,
 			"/containers/1/json": `{"Id":"1","Name":"/app","RestartCount":2,"HostConfig":{"RestartPolicy":{"Name":"always"}},
 				"State":{"Status":"running","Health":{"Status":"starting"}},
-				"Config":{"Healthcheck":{"Test":["CMD-SHELL","a || b"],"StartPeriod":60000000000}}}`,
+				"Config":{"Labels":{"a":"b"},"Healthcheck":{"Test":["CMD-SHELL","a || b"],"StartPeriod":60000000000}}}`,
 			`/containers/1/exec "Cmd":["/bin/sh","-c","a || b"]`: `{"Id":"x"}`,
 			`/exec/x/start "Detach":true`:                        "",
 			"/exec/x/json":                                       fmt.Sprintf(`{"Running":false,"ExitCode":%d}`, exitCode),
@@ -51,7 +51,7 @@ func TestEngineClient(t *testing.T) {
 			t.Fatalf("%+v", state)
 		}
 		c := state.containers[0]
-		if c.name != "app" || !c.policy.IsAlways() || c.restarts != 2 || c.health != "starting" || c.startPeriod != time.Minute {
+		if c.name != "app" || c.labels["a"] != "b" || !c.policy.IsAlways() || c.restarts != 2 || c.health != "starting" || c.startPeriod != time.Minute {
 			t.Errorf("%+v", c)
 		}
 		if got := fmt.Sprint(engine.runHealthTest(t.Context(), c)); got != want {

@@ -29,6 +29,7 @@ const (
 	systemPrefix    = "system unit "       // the image's other units: must not fail
 	containerPrefix = "container "         // started by its restart policy
 	managedPrefix   = "managed container " // started by a unit
+	groupPrefix     = "group container "   // started by its Compose group
 	servicePrefix   = "service "           // registered with noded
 	checkPrefix     = "check "             // a file in health.d
 )
@@ -59,7 +60,7 @@ func isWorkload(name string) bool {
 	if isUnit {
 		return !isCore(unit)
 	}
-	return slices.ContainsFunc([]string{bootPrefix, containerPrefix, managedPrefix, servicePrefix}, func(prefix string) bool {
+	return slices.ContainsFunc([]string{bootPrefix, containerPrefix, managedPrefix, groupPrefix, servicePrefix}, func(prefix string) bool {
 		return strings.HasPrefix(name, prefix)
 	})
 }

@@ -88,12 +88,13 @@ func (v service) comesBack(s survey, units map[string]unit, declared bool) bool 
 	if isContainer {
 		_, byPolicy := s[containerPrefix+owner]
 		_, byUnit := s[managedPrefix+owner]
-		drained := s[containerPrefix+owner].exempt || s[managedPrefix+owner].exempt
+		_, byGroup := s[groupPrefix+owner]
+		drained := s[containerPrefix+owner].exempt || s[managedPrefix+owner].exempt || s[groupPrefix+owner].exempt
 		if drained {
 			return false // noded may not have noticed yet
 		}
 		coveredByContainer := v.Check == "container" // and noded would wait for the engine's interval
-		startsAgain := byPolicy || byUnit
+		startsAgain := byPolicy || byUnit || byGroup
 		return startsAgain && !coveredByContainer
 	}
 	u, unitStarts := units[v.Unit]

@@ -166,6 +166,12 @@ func TestContainers(t *testing.T) {
 			h.units["app.service"]["ExecStart"] = "{ path=/usr/bin/box ; argv[]=/usr/bin/" + command + " ; ignore_errors=no }"
 		}
 	}
+	ofGroup := func(label, value string) func(*host) {
+		return func(h *host) {
+			h.run("app", "no", "")
+			h.change("app", func(c *containerState) { c.labels = map[string]string{"io.corebox.group": "shop", label: value} })
+		}
+	}
 	const died, unhealthy = "container app: exited with exit code 2", "container app: its health check fails: exit code 1"
 	tell(t, []story{
 		{"runs", runs("always", ""), nothing, kept},
@@ -173,6 +179,10 @@ func TestContainers(t *testing.T) {
 		{"unless-stopped", runs("unless-stopped", ""), exits, "rejected: " + died},
 		{"on-failure", runs("on-failure", ""), exits, kept},
 		{"no policy", runs("no", ""), exits, kept},
+		{"a group's", ofGroup("", ""), exits, "rejected: group " + died},
+		{"a group's job", ofGroup("io.corebox.group.completes", "true"), exits, kept},
+		{"handed over to a standby", ofGroup("io.corebox.lock", "shop-app"), exits, kept},
+		{"docker compose run", ofGroup("com.docker.compose.oneoff", "True"), exits, kept},
 		{"lost", runs("always", ""), func(h *host) { clear(h.containers) }, "rejected: container app: missing"},
 		{"stopped before", func(h *host) {
 			h.run("app", "always", "")
