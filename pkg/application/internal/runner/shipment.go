@@ -64,7 +64,6 @@ func (s shipment) update(concerns func(name string) bool, write bool) error {
 	receipts := map[string]string{}
 	text, _ := os.ReadFile(s.local.Path(receiptFile)) // without receipts, every file is new
 	_ = json.Unmarshal(text, &receipts)
-	before := maps.Clone(receipts)
 	if err := os.MkdirAll(s.local.Path(project.FilesDir), 0o755); err != nil {
 		return err
 	}
@@ -74,6 +73,13 @@ func (s shipment) update(concerns func(name string) bool, write bool) error {
 		return err
 	}
 	defer func() { _ = root.Close() }() // it is only a directory
+	if err := s.catchUp(root, receipts); err != nil {
+		return err
+	}
+	if err := s.announce(root, receipts, concerns, write); err != nil {
+		return err
+	}
+	before := maps.Clone(receipts)
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(receipts))) {
 		f, isWanted := s.wanted[name]
 		changesType := isWanted && f.Mode.IsDir() != isDirReceipt(receipts[name])
@@ -107,10 +113,7 @@ func (s shipment) update(concerns func(name string) bool, write bool) error {
 	if maps.Equal(before, receipts) {
 		return nil
 	}
-	if err := atomicfile.SyncAll(s.local.Path(project.FilesDir)); err != nil {
-		return err
-	}
-	return atomicfile.Write(s.local.Path(receiptFile), encode(receipts), 0o600)
+	return s.store(receipts)
 }
 
 func isDirReceipt(receipt string) bool {

@@ -86,6 +86,21 @@ func TestAServiceThatComesBackFindsItsFiles(t *testing.T) {
 	has("an operator has deleted the directory", "seed")
 }
 
+func TestARevertRepairsADeliveryThatWasCutShort(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	must(t, ship(l, "changed=good", "removed=good"))
+	must(t, os.WriteFile(l.Path(project.FilesDir, "conf/obstacle"), nil, 0o600))
+	if ship(l, "changed=bad", "obstacle/file=") == nil {
+		t.Fatal("the delivery has succeeded")
+	}
+	must(t, ship(l, "changed=good", "removed=good"))
+	for _, name := range []string{"changed", "removed"} {
+		if text, err := os.ReadFile(l.Path(project.FilesDir, "conf", name)); string(text) != "good" {
+			t.Errorf("%s: got %q, %v", name, text, err)
+		}
+	}
+}
+
 func TestADirectoryStaysWhileItIsMounted(t *testing.T) {
 	l := project.Local{Root: t.TempDir(), Group: "shop"}
 	must(t, ship(l))
