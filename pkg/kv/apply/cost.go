@@ -105,7 +105,7 @@ func (b *readBudget) chargeRange(view *mvcc.View, r *etcdserverpb.RangeRequest) 
 			return
 		}
 		if b.bytes += int64(len(v.Key())); !r.KeysOnly || sortsValues {
-			b.bytes += int64(len(v.Value()))
+			b.bytes += int64(v.ValueSize())
 		}
 	}
 }

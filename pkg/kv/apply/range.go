@@ -19,7 +19,13 @@ func Bounds(key, end []byte) (from, to []byte) { return tree.Bounds(key, end) }
 
 // KeyValue returns a version as clients see it. It shares the version's bytes.
 func KeyValue(v *mvcc.Version) *mvccpb.KeyValue {
-	return &mvccpb.KeyValue{Key: v.Key(), Value: v.Value(), CreateRevision: v.Create, ModRevision: v.Mod, Version: v.Count, Lease: v.Lease}
+	kv := keyOnly(v)
+	kv.Value = v.Value()
+	return kv
+}
+
+func keyOnly(v *mvcc.Version) *mvccpb.KeyValue {
+	return &mvccpb.KeyValue{Key: v.Key(), CreateRevision: v.Create, ModRevision: v.Mod, Version: v.Count, Lease: v.Lease}
 }
 
 // Found is the answer to a read.
@@ -65,9 +71,9 @@ func Find(view *mvcc.View, r *etcdserverpb.RangeRequest) (Found, error) {
 func (f Found) Response(keysOnly bool) *etcdserverpb.RangeResponse {
 	resp := &etcdserverpb.RangeResponse{Header: &etcdserverpb.ResponseHeader{Revision: f.Rev}, More: f.More, Count: f.Count}
 	for _, v := range f.Versions {
-		kv := KeyValue(v)
-		if keysOnly {
-			kv.Value = nil
+		kv := keyOnly(v)
+		if !keysOnly {
+			kv.Value = v.Value()
 		}
 		resp.Kvs = append(resp.Kvs, kv)
 	}
@@ -126,7 +132,14 @@ func compare(r *etcdserverpb.RangeRequest) func(a, b *mvcc.Version) int {
 	case etcdserverpb.RangeRequest_MOD:
 		order = func(a, b *mvcc.Version) int { return cmp.Compare(a.Mod, b.Mod) }
 	case etcdserverpb.RangeRequest_VALUE:
-		order = func(a, b *mvcc.Version) int { return bytes.Compare(a.Value(), b.Value()) }
+		values := map[*mvcc.Version][]byte{} // each is read from the disk only once
+		value := func(v *mvcc.Version) []byte {
+			if values[v] == nil {
+				values[v] = v.Value()
+			}
+			return values[v]
+		}
+		order = func(a, b *mvcc.Version) int { return bytes.Compare(value(a), value(b)) }
 	default:
 		if !descend {
 			return nil

@@ -1,7 +1,7 @@
 // Package backend is the store's own file: everything that was applied, up to an index of
 // the replicated log. It is a bbolt database with the buckets and encodings of etcd 3.6, so
-// that etcd's tools read it and its files can be taken over. Reads never come here: the
-// store lives in memory (package mvcc), and this file lets it come back.
+// that etcd's tools read it and its files can be taken over. The index of the store
+// lives in memory (package mvcc), and reads come here only for values that are not cached.
 package backend
 
 import (
@@ -19,6 +19,8 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // A Bucket is one of etcd's (server/storage/schema).
@@ -60,7 +62,11 @@ const (
 const StorageVersion = "3.6.0"
 
 // A Batch collects changes for one Commit. The last change of a key wins.
-type Batch struct{ changes []change }
+type Batch struct {
+	changes        []change
+	added, deleted []*mvcc.Version
+	addedAt        []int // the changes whose values Commit encodes from added
+}
 
 type change struct {
 	bucket Bucket
@@ -93,6 +99,9 @@ type Backend struct {
 	db      *file          // nil when closed
 	retired sync.WaitGroup // replaced files that somebody still reads
 	sums    sums
+	scans   atomic.Int32 // see scanning
+	values  *values      // nil if all are in memory
+	encoded sync.Pool    // of *[]byte, for the versions of a commit
 	used    atomic.Int64 // bytes of the pages that hold data
 
 	defragment sync.Mutex // held by Defragment
@@ -230,8 +239,12 @@ func (b *Backend) Commit(batch *Batch, index, term uint64) error {
 		return b.unlinked
 	}
 	defer b.measure()
+	b.values.retire(batch)
+	buffer, _ := b.encoded.Get().(*[]byte)
+	changes, buffer := batch.encode(buffer)
+	defer b.encoded.Put(buffer) // bbolt needs it until the commit
 	err := update(b.db.DB, func(w *writer) error {
-		if err := w.apply(batch.changes...); err != nil {
+		if err := w.apply(changes...); err != nil {
 			return err
 		}
 		return w.apply(
@@ -242,6 +255,7 @@ func (b *Backend) Commit(batch *Batch, index, term uint64) error {
 		return fmt.Errorf("cannot write %s: %w", b.path, err)
 	}
 	b.copy.forgets(batch)
+	b.values.stored(batch)
 	return nil
 }
 
@@ -271,6 +285,9 @@ func (b *Backend) Get(bucket Bucket, key string) []byte {
 
 // Each calls visit for all of a bucket, in order. The slices are valid only during the call.
 func (b *Backend) Each(bucket Bucket, visit func(key, value []byte) error) error {
+	if bucket == Keys {
+		defer b.scanning()()
+	}
 	err := b.view(func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte(bucket)).ForEach(visit)
 	})
@@ -378,6 +395,7 @@ func (b *Backend) Close() error {
 	db := b.db
 	b.db, b.copy = nil, nil
 	b.mu.Unlock()
+	b.values.close()
 	b.retired.Wait()
 	if db == nil {
 		return nil

@@ -31,6 +31,7 @@ type fresh struct {
 func (b *Backend) Defragment() (err error) {
 	b.defragment.Lock()
 	defer b.defragment.Unlock()
+	defer b.scanning()()
 	path := b.path + unfinished
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("cannot defragment %s: %w", b.path, err)

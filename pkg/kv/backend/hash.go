@@ -7,8 +7,6 @@ import (
 	"sync"
 
 	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
@@ -70,6 +68,7 @@ func (b *Backend) HashKV(rev int64, newest func() *mvcc.View) (hash uint32, comp
 }
 
 func (b *Backend) hashKV(rev int64, newest func() *mvcc.View) (hash uint32, compacted, at int64, err error) {
+	defer b.scanning()()
 	err = b.view(func(tx *bbolt.Tx) error {
 		keys := tx.Bucket([]byte(Keys))
 		last := int64(1)
@@ -122,11 +121,11 @@ func (b *Backend) hashKV(rev int64, newest func() *mvcc.View) (hash uint32, comp
 
 // leaves says whether the encoded version of revision mod is its key's newest at rev.
 func leaves(view *mvcc.View, rev, mod int64, value []byte) (bool, error) {
-	kv := &mvccpb.KeyValue{}
-	if err := proto.Unmarshal(value, kv); err != nil {
+	var r record
+	if err := r.decode(value); err != nil {
 		return false, err
 	}
-	v, err := view.Get(kv.Key, rev)
+	v, err := view.Get(r.key, rev)
 	return v != nil && v.Mod == mod, err
 }
 

@@ -30,6 +30,7 @@ func (b *Backend) Load() (*mvcc.Store, error) {
 		}
 		return nil
 	})
+	defer b.scanning()()
 	n := uint64(runtime.GOMAXPROCS(0))
 	parts, errs := make([][]*mvcc.Version, n), make([]error, n)
 	step := (last-first)/n + 1
@@ -63,8 +64,12 @@ func (b *Backend) versions(from, to []byte) (found []*mvcc.Version, err error) {
 	err = b.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket([]byte(Keys)).Cursor()
 		mapped := window{tx: tx}
+		newVersion := mvcc.NewVersion
+		if b.values != nil {
+			newVersion = b.values.current().NewVersion
+		}
 		for key, value := c.Seek(from); key != nil && (to == nil || bytes.Compare(key, to) < 0); key, value = c.Next() {
-			v, err := decodeVersion(key, value)
+			v, err := decodeVersion(key, value, newVersion)
 			if err != nil {
 				return fmt.Errorf("revision %x: %w", key, err)
 			}
@@ -96,8 +101,26 @@ func forget(tx *bbolt.Tx) {
 	unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_DONTNEED)
 }
 
-// readAhead has the kernel fetch the file from the disk in order. Left to itself it fetches
-// what a page fault asks for, and a cold start takes five times as long.
+// scanning has the kernel read around each page fault, until done is called. Otherwise it fetches
+// one page at a time, which suits the reads of single values. It may fail without harm.
+func (b *Backend) scanning() (done func()) {
+	advise := func(advice uintptr) {
+		_ = b.view(func(tx *bbolt.Tx) error {
+			_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), advice)
+			return nil
+		})
+	}
+	b.scans.Add(1)
+	advise(unix.MADV_NORMAL)
+	return func() {
+		if b.scans.Add(-1) == 0 {
+			advise(unix.MADV_RANDOM)
+		}
+	}
+}
+
+// readAhead has the kernel fetch the start of the file from the disk in order, which makes a cold
+// start faster. The rest of a large one might push that out of the page cache again.
 func readAhead(path string) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -106,51 +129,75 @@ func readAhead(path string) {
 	defer file.Close()
 	const step = 128 << 10 // what the kernel takes at a time
 	info, err := file.Stat()
-	for at := int64(0); err == nil && at < info.Size(); at += step {
+	for at := int64(0); err == nil && at < min(info.Size(), 256<<20); at += step {
 		err = unix.Fadvise(int(file.Fd()), at, step, unix.FADV_WILLNEED)
 	}
 }
 
-// decodeVersion reads what PutVersion has written: a KeyValue of etcd, which is not taken
-// apart by the usual decoder because a million of them stand between a member and its start.
-func decodeVersion(revision, data []byte) (*mvcc.Version, error) {
+// A versionMaker is mvcc.NewVersion, or that of a cache.
+type versionMaker func(key, value []byte, create, mod int64, sub int32, count, lease int64) *mvcc.Version
+
+// decodeVersion reads what PutVersion has written.
+func decodeVersion(revision, data []byte, newVersion versionMaker) (*mvcc.Version, error) {
 	if len(revision) != 17 && (len(revision) != 18 || revision[17] != 't') || revision[8] != '_' {
 		return nil, errors.New("invalid revision")
 	}
-	var key, value []byte
-	var numbers [noteField + 1]int64
+	var r record
+	if err := r.decode(data); err != nil {
+		return nil, err
+	}
+	mod, sub := int64(binary.BigEndian.Uint64(revision)), int32(binary.BigEndian.Uint64(revision[9:]))
+	if len(revision) == 18 { // a tombstone
+		r = record{key: r.key, note: r.note}
+	}
+	v := newVersion(r.key, r.value, r.create, mod, sub, r.count, r.lease)
+	v.Note = r.note
+	return v, nil
+}
+
+// A record is a KeyValue of etcd. It is not taken apart by the usual decoder because a million of
+// them stand between a member and its start.
+type record struct {
+	key, value                 []byte // point into the data
+	create, count, lease, note int64
+}
+
+func (r *record) decode(data []byte) error {
 	for len(data) > 0 {
 		field, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {
-			return nil, protowire.ParseError(n)
+			return protowire.ParseError(n)
 		}
 		data = data[n:]
 		switch {
-		case kind == protowire.BytesType && (field == 1 || field == 5):
-			var bytes []byte
-			if bytes, n = protowire.ConsumeBytes(data); field == 1 {
-				key = bytes
-			} else {
-				value = bytes
-			}
-		case kind == protowire.VarintType && int(field) < len(numbers):
+		case kind == protowire.BytesType && field == 1:
+			r.key, n = protowire.ConsumeBytes(data)
+		case kind == protowire.BytesType && field == 5:
+			r.value, n = protowire.ConsumeBytes(data)
+		case kind == protowire.VarintType:
 			var number uint64
 			number, n = protowire.ConsumeVarint(data)
-			numbers[field] = int64(number)
+			r.set(field, int64(number))
 		default:
 			n = protowire.ConsumeFieldValue(field, kind, data)
 		}
 		if n < 0 {
-			return nil, protowire.ParseError(n)
+			return protowire.ParseError(n)
 		}
 		data = data[n:]
 	}
-	mod, sub := int64(binary.BigEndian.Uint64(revision)), int32(binary.BigEndian.Uint64(revision[9:]))
-	create, count, lease := numbers[2], numbers[4], numbers[6]
-	if len(revision) == 18 { // a tombstone
-		value, create, count, lease = nil, 0, 0, 0
+	return nil
+}
+
+func (r *record) set(field protowire.Number, number int64) {
+	switch field {
+	case 2:
+		r.create = number
+	case 4:
+		r.count = number
+	case 6:
+		r.lease = number
+	case noteField:
+		r.note = number
 	}
-	v := mvcc.NewVersion(key, value, create, mod, sub, count, lease)
-	v.Note = numbers[noteField]
-	return v, nil
 }

@@ -16,6 +16,7 @@ func (b *Backend) Install(path string) error {
 	defer b.write.Unlock()
 	defer b.sums.forget()
 	b.copy = nil
+	b.values.replace()
 	return b.replace(path)
 }
 

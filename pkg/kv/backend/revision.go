@@ -2,12 +2,10 @@ package backend
 
 import (
 	"encoding/binary"
-	"fmt"
+	"slices"
 
 	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
@@ -26,19 +24,56 @@ func Revision(mod int64, sub int32, tombstone bool) []byte {
 
 // PutVersion adds a version of a key to the batch.
 func (b *Batch) PutVersion(v *mvcc.Version) error {
-	kv := &mvccpb.KeyValue{Key: v.Key()}
-	if !v.Deleted() {
-		kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease = v.Value(), v.Create, v.Mod, v.Count, v.Lease
-	}
-	value, err := proto.Marshal(kv)
-	if err != nil {
-		return fmt.Errorf("cannot encode a version of %q: %w", v.Key(), err)
-	}
-	if v.Note != 0 {
-		value = protowire.AppendVarint(protowire.AppendTag(value, noteField, protowire.VarintType), uint64(v.Note))
-	}
-	b.Put(Keys, Revision(v.Mod, v.Sub, v.Deleted()), value)
+	b.added, b.addedAt = append(b.added, v), append(b.addedAt, len(b.changes))
+	b.Put(Keys, Revision(v.Mod, v.Sub, v.Deleted()), nil)
 	return nil
+}
+
+// encode returns the changes with the values of the versions, all of which are in one buffer. It
+// uses the given one, which may be nil, if that is large enough.
+func (b *Batch) encode(buffer *[]byte) ([]change, *[]byte) {
+	const numbers = 72 // bytes, at most, beside the key and the value
+	size := 0
+	for _, v := range b.added {
+		size += v.Size() + numbers
+	}
+	if buffer == nil || cap(*buffer) < size {
+		buffer = new(make([]byte, 0, size+size/4))
+	}
+	changes, data := slices.Clone(b.changes), (*buffer)[:0]
+	for i, v := range b.added {
+		start := len(data)
+		data = appendVersion(data, v)
+		changes[b.addedAt[i]].value = data[start:len(data):len(data)]
+	}
+	return changes, buffer
+}
+
+// appendVersion writes etcd's KeyValue, byte for byte as its encoder does: members compare hashes.
+func appendVersion(b []byte, v *mvcc.Version) []byte {
+	b = appendBytes(b, 1, v.Key())
+	if !v.Deleted() {
+		b = appendNumber(b, 2, v.Create)
+		b = appendNumber(b, 3, v.Mod)
+		b = appendNumber(b, 4, v.Count)
+		b = appendBytes(b, 5, v.Value())
+		b = appendNumber(b, 6, v.Lease)
+	}
+	return appendNumber(b, noteField, v.Note)
+}
+
+func appendBytes(b []byte, field protowire.Number, value []byte) []byte {
+	if len(value) == 0 {
+		return b
+	}
+	return protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), value)
+}
+
+func appendNumber(b []byte, field protowire.Number, value int64) []byte {
+	if value == 0 {
+		return b
+	}
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), uint64(value))
 }
 
 // noteField is the field for a version's note in what is otherwise etcd's KeyValue. Its
@@ -46,7 +81,10 @@ func (b *Batch) PutVersion(v *mvcc.Version) error {
 const noteField = 100
 
 // DeleteVersion takes a version out, after a compaction.
-func (b *Batch) DeleteVersion(v *mvcc.Version) { b.Delete(Keys, Revision(v.Mod, v.Sub, v.Deleted())) }
+func (b *Batch) DeleteVersion(v *mvcc.Version) {
+	b.Delete(Keys, Revision(v.Mod, v.Sub, v.Deleted()))
+	b.deleted = append(b.deleted, v)
+}
 
 // newestRevision returns the revision of the store that a transaction sees.
 func newestRevision(tx *bbolt.Tx) int64 {

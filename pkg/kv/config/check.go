@@ -73,6 +73,7 @@ func (r *reader) contradictions() []contradiction {
 		{sources > 1, "set only one of --initial-cluster, --discovery, --discovery-endpoints and --discovery-srv"},
 		{(d.Token != "") != (len(d.Endpoints) > 0), "both --discovery-token and --discovery-endpoints must be set"},
 		{!oneOf(r.ClusterState, "new", "existing"), "--initial-cluster-state must be 'new' or 'existing'"},
+		{r.ValueCache < 0, "--value-cache-bytes must not be negative"},
 		{r.CorruptCheck < 0, "--corrupt-check-time must not be negative"},
 		{r.InitialRetention < 0, "--initial-compaction-retention must not be negative"},
 		{r.Heartbeat == 0, "--heartbeat-interval must be greater than 0"},

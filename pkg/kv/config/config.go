@@ -16,6 +16,7 @@ type Config struct {
 	Heartbeat, Election time.Duration
 	Quota               int64 // bytes; 0 for the default, negative for no limit
 	MemoryQuota         int64 // the same
+	ValueCache          int64 // bytes; 0 for the default
 	LockMemory          bool
 
 	ListenClient, ListenHTTP, ListenPeer, ListenMetrics URLs

@@ -22,7 +22,8 @@ func options(c *Config) []Option {
 		{"heartbeat-interval", (*milliseconds)(&c.Heartbeat), "heartbeat interval in milliseconds", ""},
 		{"election-timeout", (*milliseconds)(&c.Election), "election timeout in milliseconds", ""},
 		{"quota-backend-bytes", &c.Quota, "raise NOSPACE when the database reaches this size; 0 is 2 GiB, -1 no limit", ""},
-		{"quota-memory-bytes", &c.MemoryQuota, "raise NOSPACE when keys and history take this much memory; 0 is about a third of the RAM or cgroup limit, -1 no limit", ""},
+		{"quota-memory-bytes", &c.MemoryQuota, "raise NOSPACE when keys and history take this much memory without their values; 0 is nearly half of the RAM or cgroup limit, -1 no limit", ""},
+		{"value-cache-bytes", &c.ValueCache, "keep this much of the values in memory, half for those up to 512 bytes; 0 follows from quota-memory-bytes", ""},
 		{"memory-mlock", &c.LockMemory, "lock memory to prevent swapping", ""},
 		{"config-file", &c.File, "YAML config file; flags and environment variables are then ignored", ""},
 

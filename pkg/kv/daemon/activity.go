@@ -59,7 +59,10 @@ func (s *service) writeConsensus(w *metrics.Writer) {
 func (s *service) writeBackend(w *metrics.Writer) {
 	m := s.member.Measures()
 	used, quota := s.member.Memory()
-	w.Gauge("kvd_memory_used_bytes", "Estimated memory of the keys and their history.", float64(used))
+	w.Gauge("kvd_memory_used_bytes", "Estimated memory of the keys and their history, without the values.", float64(used))
+	cached, misses := s.member.ValueCache()
+	w.Gauge("kvd_value_cache_bytes", "Memory of the cached values.", float64(cached))
+	w.Counter("kvd_value_cache_misses_total", "The number of values that were read from the database.", float64(misses))
 	w.Gauge("kvd_memory_quota_bytes", "The value of kvd_memory_used_bytes that raises NOSPACE.", float64(quota))
 	const commit = "etcd_debugging_disk_backend_commit_"
 	w.Histogram(commit+"rebalance_duration_seconds", "Time that a bbolt commit spent rebalancing.", m.Rebalance)

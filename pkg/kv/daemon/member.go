@@ -21,7 +21,7 @@ func (s *service) memberConfig(ctx context.Context) (server.Config, error) {
 		Dir: c.Dir, Name: c.Name, PeerURLs: c.AdvertisePeer.Strings(), ClientURLs: c.AdvertiseClient.Strings(),
 		Existing: c.ClusterState == "existing", Token: c.ClusterToken, Heartbeat: c.Heartbeat, Election: c.Election, Quota: c.Quota, Log: s.log,
 		MaxLearners: int(c.MaxLearners), LooseMembership: !c.StrictReconfig, CheckHashes: c.CorruptCheck, CheckStart: checkStart || !gated,
-		MemoryQuota: c.MemoryQuota, Retention: c.InitialRetention, PeerSource: c.PeerSource(),
+		MemoryQuota: c.MemoryQuota, ValueCache: c.ValueCache, Retention: c.InitialRetention, PeerSource: c.PeerSource(),
 		KeepTail: c.Backup.URL != "", DefragmentAbove: c.DefragmentAbove, Reserve: c.AccessPolicy != "",
 		Policy: cluster.Policy{Voters: int(c.Voters), Away: c.ReplaceVoterAfter},
 	}

@@ -13,6 +13,7 @@ type Store struct {
 
 	// The writer's:
 	bytes  int64                // see Footprint
+	index  int64                // see IndexFootprint
 	newest *View                // without what edit has more, when ahead
 	edit   *tree.Edit[*Version] // of all BeginPut since the last Begin; may be nil
 	ahead  bool
@@ -32,7 +33,7 @@ func Load(versions []*Version, rev, compacted int64) *Store {
 	s := &Store{}
 	view := &View{Rev: rev, Compacted: compacted, keys: index(versions), floor: new(floor)}
 	view.floor.Store(compacted)
-	s.bytes = footprint(versions)
+	s.count(versions, 1)
 	i, _ := slices.BinarySearchFunc(versions, compacted, func(v *Version, rev int64) int {
 		if v.Mod < rev {
 			return -1
@@ -66,12 +67,18 @@ func (s *Store) Revision() int64 { return s.newest.Rev }
 // Footprint estimates the bytes of memory that all versions take. Only the writer may call it.
 func (s *Store) Footprint() int64 { return s.bytes }
 
-func footprint(versions []*Version) (bytes int64) {
+// IndexFootprint is Footprint without the values that a Cache may take out of memory.
+func (s *Store) IndexFootprint() int64 { return s.index }
+
+func (s *Store) count(versions []*Version, sign int64) {
 	const overhead = 160 // the Version, its entry in the tree, and that in the list of changes
 	for _, v := range versions {
-		bytes += int64(v.Size()) + overhead
+		s.bytes += sign * (int64(v.Size()) + overhead)
+		s.index += sign * (int64(v.keyLen) + overhead)
+		if v.size <= maxInline {
+			s.index += sign * int64(v.size)
+		}
 	}
-	return bytes
 }
 
 // link makes v the newest version of its key and returns the one before.
@@ -226,7 +233,7 @@ func (t *Txn) Commit() []*Version {
 	if len(t.changes) == 0 {
 		return nil
 	}
-	t.store.bytes += footprint(t.changes)
+	t.store.count(t.changes, 1)
 	next := &View{
 		Rev: t.Rev(), Compacted: t.base.Compacted, keys: t.base.keys, floor: t.base.floor,
 		// Readers of older views see the same array, but not so far.
@@ -279,6 +286,6 @@ func (s *Store) Compact(rev int64) ([]*Version, error) {
 		first--
 	}
 	s.commit(&View{Rev: base.Rev, Compacted: rev, keys: keys.Tree(), changes: slices.Clone(base.changes[first:]), floor: base.floor})
-	s.bytes -= footprint(gone)
+	s.count(gone, -1)
 	return gone, nil
 }

@@ -32,9 +32,12 @@ type Config struct {
 	Election  time.Duration // without a leader, until an election; 1 s when zero
 	Quota     int64         // bytes that the store's file may have; 2 GiB when zero, no limit when negative
 
-	// MemoryQuota is how many bytes of memory the keys and their history may take. It follows from
+	// MemoryQuota is how many bytes of memory the keys and their history may take, without the
+	// values. It follows from
 	// the host's memory and the cgroup's limit when zero; no limit when negative.
 	MemoryQuota int64
+	// ValueCache is how many bytes of values stay in memory. It follows from MemoryQuota when zero.
+	ValueCache int64
 	// Reserve lets a full store go on taking the requests that policy.Rights.Essential names.
 	Reserve bool
 	// Retention becomes cluster.Founding.Retention if this member founds the cluster.

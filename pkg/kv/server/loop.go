@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/replica"
 )
 
@@ -211,7 +212,8 @@ func (s *Server) lead(soft *raft.SoftState) {
 }
 
 // applyAll makes the changes of entries visible at once, and then answers who asked for them.
-func (s *Server) applyAll(entries []*raftpb.Entry) error {
+func (s *Server) applyAll(entries []*raftpb.Entry) (err error) {
+	defer mvcc.Catch(func(cause error) { err = s.advise(cause, fromBackup) })
 	store := s.machine().Store
 	store.Hold()
 	now := time.Now()

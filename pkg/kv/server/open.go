@@ -53,7 +53,7 @@ func (s *Server) open() error {
 		s.config.Log.Warn("--initial-cluster has no effect: this store was restored as a cluster of one; to restore a cluster, pass that flag to kvctl too")
 	}
 	s.current.Store(machine)
-	s.footprint.Store(machine.Store.Footprint())
+	s.noteFootprint()
 	return nil
 }
 
@@ -65,6 +65,7 @@ func (s *Server) openStore() (err error) {
 	if err != nil {
 		return err
 	}
+	s.backend.Cache(s.config.cacheSizes())
 	s.members, err = decodeConfState(s.backend.Get(backend.Meta, backend.MetaConfState))
 	// A crash may have left half a snapshot, and the store's file may be new.
 	return errors.Join(err, os.RemoveAll(s.file("db.received")), atomicfile.SyncDir(s.config.Dir))
@@ -130,6 +131,7 @@ func (s *Server) writeFirst(first *cluster.Cluster) error {
 	if err != nil {
 		return err
 	}
+	file.Cache(0, 0)
 	machine, err := apply.Load(file)
 	if err == nil {
 		err = machine.SetCluster(first)

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -12,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/policy"
 )
 
-// onReserve is the alarm that a member with Config.Reserve raises in place of NOSPACE, and that
+// onReserve is the alarm that a member raises in place of NOSPACE, and that
 // clients see as NOSPACE. The state machine of every release stores it and ignores it. Members
 // enforce it BEFORE they propose, so they can exempt essential requests without a change to what
 // log entries mean. See docs/adr/0048-reserve-and-joins.md.
@@ -27,9 +28,7 @@ const (
 // spaceAlarm returns the request with which this member says that it is full.
 func (s *Server) spaceAlarm() *etcdserverpb.InternalRaftRequest {
 	r := noSpace(s.ID(), etcdserverpb.AlarmRequest_ACTIVATE)
-	if s.config.Reserve {
-		r.Alarm.Alarm = onReserve
-	}
+	r.Alarm.Alarm = onReserve
 	return r
 }
 
@@ -40,10 +39,36 @@ func (s *Server) checkReserve(ctx context.Context, r *etcdserverpb.InternalRaftR
 	if !slices.ContainsFunc(s.machine().Alarms(), isOnReserve) || !apply.Adds(r) {
 		return nil
 	}
-	if policy.Of(ctx).Essential(r) && s.hasReserve() {
+	if s.config.Reserve && policy.Of(ctx).Essential(r) && s.hasReserve() {
+		return nil
+	}
+	if isCompactor(r.Txn) && s.admitCompactor() {
 		return nil
 	}
 	return rpctypes.ErrGRPCNoSpace
+}
+
+// isCompactor recognizes the write with which a kube-apiserver claims the next compaction. Without
+// it there is none, and so no end to NOSPACE.
+func isCompactor(txn *etcdserverpb.TxnRequest) bool {
+	if len(txn.GetSuccess()) != 1 {
+		return false
+	}
+	put := txn.Success[0].GetRequestPut()
+	notARead := func(op *etcdserverpb.RequestOp) bool { return op.GetRequestRange() == nil }
+	return string(put.GetKey()) == "compact_rev_key" && len(put.Value) <= len("-9223372036854775808") && !slices.ContainsFunc(txn.Failure, notARead)
+}
+
+// admitCompactor lets one write a second pass even beyond the reserve, as after the quota was lowered.
+func (s *Server) admitCompactor() bool {
+	if s.hasReserve() {
+		return true
+	}
+	last := s.compactorAt.Load()
+	if last != nil && time.Since(*last) < time.Second {
+		return false
+	}
+	return s.compactorAt.CompareAndSwap(last, new(time.Now()))
 }
 
 func (s *Server) hasReserve() bool {
@@ -58,8 +83,7 @@ func (s *Server) hasReserve() bool {
 func (s *Server) doAlarm(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (proto.Message, error) {
 	asked := r.Alarm
 	requests := []*etcdserverpb.InternalRaftRequest{r}
-	possible := s.config.Reserve || slices.ContainsFunc(s.machine().Alarms(), isOnReserve)
-	if possible && asked.Alarm == etcdserverpb.AlarmType_NOSPACE && asked.Action != etcdserverpb.AlarmRequest_ACTIVATE {
+	if asked.Alarm == etcdserverpb.AlarmType_NOSPACE && asked.Action != etcdserverpb.AlarmRequest_ACTIVATE {
 		twin := proto.CloneOf(r)
 		twin.Alarm.Alarm = onReserve
 		requests = append(requests, twin)

@@ -33,7 +33,8 @@ import (
 type Server struct {
 	config   Config
 	me       identity
-	current  atomic.Pointer[apply.Machine] // replaced when a snapshot comes
+	current  atomic.Pointer[apply.Machine] // nil while a snapshot is loaded
+	loading  sync.Mutex                    // held meanwhile
 	backend  *backend.Backend
 	log      *wal.Log
 	overflow *os.File // see replica.Config
@@ -60,7 +61,8 @@ type Server struct {
 	stopping      atomic.Bool                   // see HandOver
 	outgrew       atomic.Bool                   // see endQuotaAlarm
 	defragmenting atomic.Bool                   // at the leader's request
-	footprint     atomic.Int64                  // bytes of memory that the versions take
+	footprint     atomic.Int64                  // bytes of memory that the index takes
+	compactorAt   atomic.Pointer[time.Time]     // see admitCompactor
 	changed       atomic.Pointer[chan struct{}] // closed at the next change; nil while nobody waits
 	watches       *watch.Hub
 	tail          *tail.Tail

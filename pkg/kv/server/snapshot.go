@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"sync"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/peer"
 )
 
@@ -110,11 +112,10 @@ func (t *throttle) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// received is a snapshot that is whole and loaded.
+// received is a snapshot that is whole and checked.
 type received struct {
-	index   uint64
-	path    string
-	machine *apply.Machine
+	index uint64
+	path  string
 }
 
 // takeSnapshot is the other end of sendSnapshot. Everything that takes long happens here,
@@ -157,10 +158,10 @@ func (s *Server) downloadSnapshot(ctx context.Context, body io.Reader) error {
 	return s.offer(ctx, m, path)
 }
 
-// offer loads a snapshot's file, and gives its message to raft.
+// offer checks a snapshot's file, and gives its message to raft.
 func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) (err error) {
 	got := &received{index: m.GetSnapshot().GetMetadata().GetIndex(), path: path}
-	if got.machine, err = load(got.path, got.index); err != nil {
+	if err := checkReceived(got.path, got.index); err != nil {
 		return err
 	}
 	if err := s.call(ctx, func() { s.received = got; s.step(m) }); err != nil {
@@ -201,16 +202,45 @@ func save(path string, in *bufio.Reader) error {
 	}
 }
 
-func load(path string, index uint64) (*apply.Machine, error) {
+func checkReceived(path string, index uint64) error {
 	file, err := backend.Open(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	machine, err := apply.Load(file)
-	if at, _ := file.Index(); err == nil && at != index {
+	if at, _ := file.Index(); at != index {
 		err = fmt.Errorf("the snapshot file ends with entry %d, not %d", at, index)
 	}
-	return machine, errors.Join(err, file.Close())
+	return errors.Join(err, file.Close())
+}
+
+// reload takes the applied state from the store's new file. An index that is too large to have
+// twice is dropped first, and then readers wait.
+func (s *Server) reload() error {
+	users := s.Auth()
+	load := func() error {
+		machine, err := apply.Load(s.backend)
+		if err != nil {
+			return err
+		}
+		machine.Auth.Replace(users)
+		s.current.Store(machine)
+		s.noteFootprint()
+		return nil
+	}
+	if s.config.MemoryQuota < 0 || s.footprint.Load() < s.config.MemoryQuota/8 {
+		return load()
+	}
+	s.watches.Replace(func() *mvcc.View {
+		s.loading.Lock()
+		defer s.loading.Unlock()
+		s.current.Store(nil)
+		runtime.GC()
+		if err := load(); err != nil { // there is no state to give to those who wait
+			panic(fmt.Errorf("cannot load the snapshot that was installed: %w", err))
+		}
+		return s.View()
+	})
+	return nil
 }
 
 // Install is for the replica, when it has accepted a snapshot from another member.
@@ -227,8 +257,9 @@ func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
 	if err := s.backend.Install(s.received.path); err != nil {
 		return err
 	}
-	s.received.machine.Auth.Replace(s.Auth())
-	s.current.Store(s.received.machine)
+	if err := s.reload(); err != nil {
+		return err
+	}
 	s.index, s.term, s.storedIndex = snapshot.GetIndex(), snapshot.GetTerm(), snapshot.GetIndex()
 	s.members, s.backlog = snapshot.ConfState, 0
 	s.skipped()

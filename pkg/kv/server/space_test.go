@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/fstest"
@@ -81,11 +82,11 @@ func TestMemoryQuota(t *testing.T) {
 	a := g.members["a"]
 	for range 2 {
 		written := 0
-		for written < 20 && a.try(t, "key", 100<<10) == nil {
+		for written < 20 && a.try(t, strings.Repeat("k", 100<<10), 0) == nil {
 			written++
 		}
 		if written < 10 || written > 12 || !a.hasAlarm(etcdserverpb.AlarmType_NOSPACE) {
-			t.Fatalf("%d values of 100 KiB went into 1 MiB", written)
+			t.Fatalf("%d keys of 100 KiB went into 1 MiB", written)
 		}
 		compactAndDisarm(t, a, a.Sync)
 	}

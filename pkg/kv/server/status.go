@@ -81,8 +81,15 @@ func (s *Server) Cluster() *cluster.Cluster { return s.machine().Cluster() }
 // Members returns the members, as this one sees them. They must not be changed.
 func (s *Server) Members() []*etcdserverpb.Member { return s.Cluster().Members }
 
-// machine returns the applied state.
-func (s *Server) machine() *apply.Machine { return s.current.Load() }
+// machine returns the applied state. It waits while a snapshot is loaded.
+func (s *Server) machine() *apply.Machine {
+	if m := s.current.Load(); m != nil {
+		return m
+	}
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	return s.current.Load()
+}
 
 // Leases returns the leases.
 func (s *Server) Leases() *lease.Leases { return s.machine().Leases }

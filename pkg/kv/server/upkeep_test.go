@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ func TestQuotaAlarmEndsByItself(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := readyGroup(t, quota, "a")
 			a := g.members["a"]
-			g.wait("puts fail", func() bool { return a.try(t, "big", 1<<20) != nil })
+			g.wait("puts fail", func() bool { return a.try(t, strings.Repeat("k", 1<<20), 0) != nil })
 			g.wait("the cause is on the disk", func() bool { return present(a.file("quota-full")) })
 			check(t, a.halt())
 			a = g.start(a.config)

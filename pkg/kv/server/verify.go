@@ -11,7 +11,7 @@ import (
 )
 
 // verifyStore checks the store's file against its checksum. A damaged member stops if the
-// quorum can do without it. Otherwise it raises CORRUPT and keeps running: its memory is a good copy.
+// quorum can do without it. Otherwise it raises CORRUPT and keeps running: it serves all values that are intact.
 func (s *Server) verifyStore(ctx context.Context) error {
 	damage := s.backend.Verify(ctx)
 	if !errors.Is(damage, backend.ErrDamaged) {

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // Replayed is a range whose log has been applied to its first snapshot.
@@ -35,6 +36,7 @@ func (b *Backups) Replay(ctx context.Context, scratch string) ([]Replayed, error
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	defer limitGarbage()()
 	var results []Replayed
 	for _, c := range chainsOf(all) {
 		for _, span := range c.Spans() {
@@ -56,6 +58,8 @@ func (b *Backups) replaySpan(ctx context.Context, c *catalog.Chain, span catalog
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
+	defer mvcc.Catch(func(cause error) { err = cause })
+	file.Cache(replayCache, replayCache)
 	machine, err := apply.Load(file)
 	if err != nil {
 		return 0, err

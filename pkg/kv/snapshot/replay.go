@@ -3,6 +3,7 @@ package snapshot
 import (
 	"errors"
 	"fmt"
+	"runtime/debug"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
@@ -10,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
+	"github.com/corebox-os/corebox/pkg/kv/server"
 )
 
 // A replayer applies the entries of a backup as the members did.
@@ -19,7 +21,10 @@ type replayer struct {
 	unflushed int // bytes
 }
 
-const flushBytes = 32 << 20
+const (
+	flushBytes  = 16 << 20
+	replayCache = 8 << 20 // bytes of values in memory
+)
 
 func (r *replayer) apply(e tail.Entry) error {
 	if len(e.Data) > 0 {
@@ -45,4 +50,12 @@ func (r *replayer) apply(e tail.Entry) error {
 func (r *replayer) flush() error {
 	r.unflushed = 0
 	return r.file.Commit(r.machine.TakeBatch(), 0, 0)
+}
+
+// limitGarbage lets a host that could run a store also restore it. The heap would otherwise grow to
+// twice the index.
+func limitGarbage() (undo func()) {
+	before := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(before, server.MemoryLimit()/4*3))
+	return func() { debug.SetMemoryLimit(before) }
 }

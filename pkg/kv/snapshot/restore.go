@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 )
 
@@ -38,6 +39,7 @@ func (o Options) build(fetch func(db io.Writer) error, more func(*backend.Backen
 		return err
 	}
 	defer target.close()
+	defer limitGarbage()()
 
 	dir := target.staging
 	db := filepath.Join(dir, "db")
@@ -71,6 +73,8 @@ func prepare(db string, bump int64, more func(*backend.Backend, *apply.Machine) 
 		return err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
+	defer mvcc.Catch(func(cause error) { err = cause })
+	b.Cache(replayCache, replayCache)
 	machine, err := apply.Load(b)
 	if err != nil {
 		return err

@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // chain puts the checks of this package inside other interceptors, which may be nil.
@@ -25,7 +27,8 @@ func (a *api) chain(unary grpc.UnaryServerInterceptor, stream grpc.StreamServerI
 }
 
 // unary checks what does not depend on the request's content, before every call.
-func (a *api) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+func (a *api) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (_ any, err error) {
+	defer mvcc.Catch(func(cause error) { err = unreadable(cause) })
 	if a.learns() && !learnerServes(request) {
 		return nil, rpctypes.ErrGRPCNotSupportedForLearner
 	}
@@ -72,7 +75,8 @@ func (a *api) wantsLeader(ctx context.Context, kind string) (bool, error) {
 	return true, nil
 }
 
-func (a *api) stream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (a *api) stream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
+	defer mvcc.Catch(func(cause error) { err = unreadable(cause) })
 	if a.learns() && info.FullMethod != etcdserverpb.Maintenance_Snapshot_FullMethodName {
 		return rpctypes.ErrGRPCNotSupportedForLearner
 	}

@@ -1,6 +1,7 @@
 package v3api
 
 import (
+	"cmp"
 	"context"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -40,6 +41,12 @@ func (s *kv) find(ctx context.Context, r *etcdserverpb.RangeRequest, keyCost int
 	if err := s.reserveRange(ctx, view, r, keyCost); err != nil {
 		return apply.Found{}, err
 	}
+	// Only a gRPC response is encoded piece by piece.
+	if keyCost == messageCost || r.SortTarget == etcdserverpb.RangeRequest_VALUE {
+		if err := s.copies(view).get(r); err != nil {
+			return apply.Found{}, err
+		}
+	}
 	s.Measures().Ranges.Add(1)
 	return apply.Find(view, r)
 }
@@ -61,7 +68,11 @@ func (s *kv) DeleteRange(ctx context.Context, r *etcdserverpb.DeleteRangeRequest
 	if err := checkDelete(r); err != nil {
 		return nil, err
 	}
-	done, err := s.do(ctx, &etcdserverpb.InternalRaftRequest{DeleteRange: r})
+	request := &etcdserverpb.InternalRaftRequest{DeleteRange: r}
+	if err := s.copies(s.View()).delete(r); err != nil {
+		return nil, cmp.Or(s.permit(ctx, request), err)
+	}
+	done, err := s.do(ctx, request)
 	if err != nil {
 		return nil, err
 	}

@@ -56,6 +56,9 @@ func (a *api) reserveRange(ctx context.Context, view *mvcc.View, r *etcdserverpb
 // admitTxn refuses a transaction that reads too much, and reserves for its response.
 func (a *api) admitTxn(ctx context.Context, view *mvcc.View, r *etcdserverpb.TxnRequest) error {
 	keys, err := apply.ReadCost(view, r)
+	if err == nil {
+		err = a.copies(view).txn(r)
+	}
 	cost := int64(keys) * messageCost
 	if err == nil && cost <= smallResponse {
 		return nil
@@ -96,7 +99,7 @@ func writeVersion(w *bufio.Writer, field protowire.Number, v *mvcc.Version, with
 	head := beginField(beginField(nil, field, sizeKeyValue(v, withValue)), 1, len(v.Key()))
 	numbers := appendInt(appendInt(appendInt(nil, 2, v.Create), 3, v.Mod), 4, v.Count)
 	var value []byte
-	if withValue && len(v.Value()) > 0 {
+	if withValue && v.ValueSize() > 0 {
 		value = v.Value()
 		numbers = beginField(numbers, 5, len(value))
 	}
@@ -129,8 +132,9 @@ func (r *rangeResponse) Size() int {
 	return size
 }
 
-func (r *rangeResponse) Encode(w *bufio.Writer) error {
-	err := write(w, r.head())
+func (r *rangeResponse) Encode(w *bufio.Writer) (err error) {
+	defer mvcc.Catch(func(cause error) { err = unreadable(cause) })
+	err = write(w, r.head())
 	for i := 0; err == nil && i < len(r.Versions); i++ {
 		err = writeVersion(w, 2, r.Versions[i], !r.keysOnly)
 	}

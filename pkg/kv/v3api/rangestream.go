@@ -40,6 +40,11 @@ func (s *kv) RangeStream(r *etcdserverpb.RangeRequest, stream grpc.ServerStreami
 			if err := s.reserveRange(stream.Context(), view, r, pointerCost); err != nil {
 				return err
 			}
+			if r.SortTarget == etcdserverpb.RangeRequest_VALUE {
+				if err := s.copies(view).get(r); err != nil {
+					return err
+				}
+			}
 			found, err := apply.Find(view, r)
 			if err != nil {
 				return err

@@ -50,7 +50,7 @@ func appendHeader(b []byte, h *etcdserverpb.ResponseHeader) []byte {
 func sizeKeyValue(v *mvcc.Version, withValue bool) int {
 	size := sizeBytes(1, len(v.Key())) + sizeInt(2, v.Create) + sizeInt(3, v.Mod) + sizeInt(4, v.Count) + sizeInt(6, v.Lease)
 	if withValue {
-		size += sizeBytes(5, len(v.Value()))
+		size += sizeBytes(5, v.ValueSize())
 	}
 	return size
 }

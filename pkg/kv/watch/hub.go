@@ -1,6 +1,6 @@
 // Package watch brings the changes of the store to those who watch it. It knows which
 // watcher wants which keys, and how far each has got. There are no queues: the store keeps
-// its history in memory, so a watcher that is slow reads from there when it has time. It
+// its history, so a watcher that is slow reads from there when it has time. It
 // holds up neither the writers nor other watchers, and costs the same however far behind
 // it is.
 //
@@ -93,10 +93,33 @@ func (h *Hub) Publish() {
 	}
 }
 
+// Replace lets go of the store while load makes its successor, so that both need not fit in memory.
+// All watchers wait meanwhile.
+func (h *Hub) Replace(load func() *mvcc.View) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var told int64
+	if h.view != nil {
+		told, h.view = h.view.Rev, nil
+	}
+	view := load()
+	if told == 0 {
+		return
+	}
+	h.view = &mvcc.View{Rev: told, Compacted: view.Compacted}
+	for _, s := range h.tellLocked(view) {
+		s.wake()
+	}
+}
+
 // tell returns the streams that had nothing to do before.
 func (h *Hub) tell(view *mvcc.View) (woken []*Stream) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.tellLocked(view)
+}
+
+func (h *Hub) tellLocked(view *mvcc.View) (woken []*Stream) {
 	if h.view == nil {
 		return nil
 	}

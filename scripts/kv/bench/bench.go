@@ -72,8 +72,8 @@ func bench(programs []string, dir, run string) error {
 		relay        bool
 		measurements []measurement
 	}{
-		{"1 member", 1, false, slices.Concat(small, watching, million)},
-		{"3 members", 3, false, slices.Concat(small, kubernetes)},
+		{"1 member", 1, false, slices.Concat(small, watching, million, large)},
+		{"3 members", 3, false, slices.Concat(small, kubernetes, catchingUp)},
 		{"3 members 10 ms apart", 3, true, distant},
 	} {
 		for _, m := range part.measurements {
@@ -83,9 +83,9 @@ func bench(programs []string, dir, run string) error {
 			var configs []cluster.Config
 			for _, program := range programs {
 				number++
-				configs = append(configs, cluster.Config{Program: program, Size: part.size, Number: number, Dir: filepath.Join(dir, fmt.Sprint(number)), Disk: true, Relay: part.relay})
+				configs = append(configs, cluster.Config{Program: program, Size: part.size, Number: number, Dir: filepath.Join(dir, fmt.Sprint(number)), Disk: true, Relay: part.relay, Options: []string{"--quota-backend-bytes=8589934592"}})
 			}
-			configs[1].Options = strings.Fields(*options)
+			configs[1].Options = append(configs[1].Options, strings.Fields(*options)...)
 			if err := row(m, part.title, configs); err != nil {
 				return fmt.Errorf("%s, %s: %w", m.name, part.title, err)
 			}

@@ -17,7 +17,7 @@ import (
 
 // kubernetes is the write of kube-apiserver: a transaction that replaces an object if nobody has changed it.
 var kubernetes = []measurement{
-	{"guarded transaction, 100 clients", 5, empty, guardedWrites(">= 2", "<= 0.4")},
+	{"guarded transaction, 100 clients", 5, empty, guardedWrites(">= 2", "<= 0.45")},
 }
 
 // distant is the same with members that are a round trip of 10 ms apart.

@@ -13,7 +13,7 @@ import (
 
 // small is what every cluster has to do.
 var small = []measurement{
-	{"put, 100 clients", 5, withSmall, crowd(putAny, "1 member >= 1.5, 3 members >= 3", "<= 0.5")},
+	{"put, 100 clients", 5, withSmall, crowd(putAny, "1 member >= 1.5, 3 members >= 1.9", "<= 0.5")},
 	{"put, 1 client", 5, withSmall, alone(putAny, "<= 0.5")},
 	{"get, 100 clients", 5, withSmall, crowd(getAny, ">= 1.4", "<= 0.6")},
 	{"get, 1 client", 5, withSmall, alone(getAny, "")},

@@ -27,6 +27,7 @@ type Config struct {
 	Disk    bool   // the data is not in memory, and Fill would fill the real disk
 	Relay   bool   // peers connect through a relay; see Member.SetDelay
 	Options []string
+	Limits  []*Limit // of each member; none if empty
 }
 
 // Start makes a new cluster. Call Enter BEFORE.
@@ -47,6 +48,9 @@ func Start(c Config) ([]*Member, error) {
 	var initial []string
 	for i := range c.Size {
 		m := &Member{Name: fmt.Sprint("m", i+1), cluster: c.Number, number: i + 1, disk: !c.Disk}
+		if len(c.Limits) > 0 {
+			m.limit = c.Limits[i]
+		}
 		m.dir = filepath.Join(dir, m.Name)
 		members = append(members, m)
 		initial = append(initial, m.Name+"="+m.peerURL())

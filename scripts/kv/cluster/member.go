@@ -22,6 +22,7 @@ type Member struct {
 	disk            bool   // dir is a file system of its own, in memory
 	args            []string
 	log             *os.File
+	limit           *Limit       // may be nil
 	delay           atomic.Int64 // of its relay
 	cmd             *exec.Cmd
 	done            chan struct{} // closed when cmd has ended
@@ -43,8 +44,9 @@ func (m *Member) PID() int { return m.cmd.Process.Pid }
 // reboot: a member must not believe a time that it has written down.
 func (m *Member) Start(ahead time.Duration) error {
 	seconds := fmt.Sprint(int(ahead.Seconds()))
-	m.cmd = exec.Command("nsenter", append([]string{"--net=/run/netns/" + m.space(),
+	args := m.limit.Command(append([]string{"nsenter", "--net=/run/netns/" + m.space(),
 		"unshare", "--time", "--monotonic", seconds, "--boottime", seconds}, m.args...)...)
+	m.cmd = exec.Command(args[0], args[1:]...)
 	m.cmd.Stdout, m.cmd.Stderr = m.log, m.log
 	if err := m.cmd.Start(); err != nil {
 		return fmt.Errorf("cannot start %s: %w", m.Name, err)

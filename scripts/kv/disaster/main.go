@@ -1,10 +1,12 @@
-// Disaster runs three members under steady writes, with backups to a real S3 server. It replaces
-// a member that holds a large store, kills the leader, deletes all keys by accident, and then
-// restores the cluster to the moment before. `make test-full part=kv` runs it.
+// Disaster runs three members under Kubernetes' load, with backups to a directory or a real S3
+// server. It replaces a member that holds a large store, lets the leader run with a clock a year
+// ahead and kills it, deletes a namespace by accident, and then restores the cluster to the moment
+// before. `make test-full part=kv` runs it.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -17,9 +19,11 @@ import (
 func main() {
 	d := &drill{}
 	flag.StringVar(&d.program, "program", "build/corebox", "corebox binary (`file`)")
-	flag.StringVar(&d.minio, "minio", "minio", "the S3 server (`file`)")
+	flag.StringVar(&d.minio, "minio", "", "the S3 server (`file`); without one, the backups go to a directory")
 	flag.StringVar(&d.dir, "dir", "build/disaster", "`directory` for data and logs; it is emptied first")
 	flag.IntVar(&d.megabytes, "megabytes", 1000, "size of the store")
+	flag.Int64Var(&d.memory, "memory", 0, "memory limit of each member and each restore in `MiB`, which needs root; 0 for none")
+	flag.IntVar(&d.rate, "rate", 500, "most `updates` in a second")
 	flag.Parse()
 	err := cluster.Enter()
 	if err == nil {
@@ -38,19 +42,21 @@ func (d *drill) run() (err error) {
 	if err := os.RemoveAll(d.dir); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
+	defer func() { err = errors.Join(err, d.removeLimits()) }()
 	for _, step := range []struct {
 		name string
 		do   func(context.Context) error
 	}{
-		{"start the members and the S3 server", d.start},
+		{"start the members", d.start},
 		{"fill the store", d.fill},
-		{"start steady writes", d.startWrites},
+		{"start the load", d.startLoad},
 		{"replace a member", d.replaceFollower},
-		{"kill the leader", d.killLeader},
-		{"delete all keys", d.deleteAll},
+		{"kill a leader whose clock is wrong", d.killLeader},
+		{"delete a namespace", d.deleteNamespace},
 		{"lose all members", d.loseAll},
+		{"find the moment before", d.findMoment},
 		{"restore", d.restore},
 		{"compare", d.compare},
 	} {
@@ -59,6 +65,9 @@ func (d *drill) run() (err error) {
 			return fmt.Errorf("cannot %s: %w", step.name, err)
 		}
 		fmt.Printf("%6.1f s: %s\n", time.Since(start).Seconds(), step.name)
+		if err := d.checkMemory(); err != nil {
+			return err
+		}
 	}
 	return d.cleanUp()
 }
@@ -70,7 +79,7 @@ func (d *drill) cleanUp() error {
 			return err
 		}
 	}
-	return os.RemoveAll(filepath.Join(d.dir, "s3"))
+	return os.RemoveAll(filepath.Join(d.dir, "backups"))
 }
 
 // until repeats a check until it passes, and returns its last error when the context ends.

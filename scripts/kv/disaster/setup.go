@@ -3,19 +3,17 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
 )
@@ -23,16 +21,19 @@ import (
 // A drill is the state of the run.
 type drill struct {
 	program, minio, dir string
-	megabytes           int
+	megabytes, rate     int
+	memory              int64 // MiB
 
-	members    []*cluster.Member
-	client     *clientv3.Client
-	url, key   string // of the backups; key is a file
-	writes     atomic.Int64
-	stopWrites func()
-	lease      clientv3.LeaseID
-	before     int64  // the revision before the accident
-	digest     string // of the keys at that revision
+	members        []*cluster.Member
+	limits         []*cluster.Limit
+	client         *clientv3.Client
+	url, key       string // of the backups; key is a file
+	writes, events atomic.Int64
+	stopLoad       func()
+	lease          clientv3.LeaseID
+	before         int64     // the revision before the accident
+	moment         time.Time // when the store had it
+	digest         string    // of the keys at that revision
 }
 
 func (d *drill) start(ctx context.Context) error {
@@ -52,8 +53,21 @@ func (d *drill) start(ctx context.Context) error {
 	}
 	address := cluster.HostAddress(1) + ":9000"
 	d.url, d.key = "s3://backups/kvd?endpoint=http://"+address, filepath.Join(d.dir, "key.txt")
-	d.members, err = cluster.Start(cluster.Config{Program: d.program, Size: 3, Number: 1, Dir: d.dir, Disk: true, Options: []string{
-		"--backup-url=" + d.url, "--backup-recipients=" + identity.Recipient().String(), "--quota-backend-bytes=-1", "--quota-memory-bytes=-1",
+	if d.minio == "" {
+		d.url = filepath.Join(d.dir, "backups")
+	}
+	if err := os.MkdirAll(filepath.Join(d.dir, "backups"), 0o700); err != nil {
+		return err
+	}
+	for d.memory > 0 && len(d.limits) < 3 {
+		limit, err := cluster.NewLimit(d.memory << 20)
+		if err != nil {
+			return err
+		}
+		d.limits = append(d.limits, limit)
+	}
+	d.members, err = cluster.Start(cluster.Config{Program: d.program, Size: 3, Number: 1, Dir: d.dir, Disk: true, Limits: d.limits, Options: []string{
+		"--backup-url=" + d.url, "--backup-recipients=" + identity.Recipient().String(), "--quota-backend-bytes=8589934592", "--election-timeout=5000",
 	}})
 	if err != nil {
 		return err
@@ -68,6 +82,9 @@ func (d *drill) start(ctx context.Context) error {
 	if d.client, err = clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()}); err != nil {
 		return err
 	}
+	if d.minio == "" {
+		return d.awaitBackupStatus(ctx, false)
+	}
 	if err := d.awaitBackupStatus(ctx, true); err != nil { // there is no server yet
 		return err
 	}
@@ -78,7 +95,7 @@ func (d *drill) start(ctx context.Context) error {
 }
 
 func (d *drill) startS3(address string) error {
-	data := filepath.Join(d.dir, "s3")
+	data := filepath.Join(d.dir, "backups")
 	if err := os.MkdirAll(filepath.Join(data, "backups"), 0o700); err != nil { // which makes the bucket
 		return err
 	}
@@ -117,56 +134,22 @@ func (d *drill) leader(ctx context.Context) (int, *clientv3.StatusResponse, erro
 	return 0, nil, fmt.Errorf("there is no leader")
 }
 
-// randomText compresses to half.
-func randomText(size int) string {
-	data := make([]byte, size/2)
-	_, _ = rand.Read(data) // it never fails
-	return hex.EncodeToString(data)
-}
-
-func (d *drill) fill(ctx context.Context) error {
-	var writers errgroup.Group
-	writers.SetLimit(8)
-	for i := range d.megabytes * 10 {
-		writers.Go(func() error {
-			return until(ctx, func(ctx context.Context) error {
-				_, err := d.client.Put(ctx, fmt.Sprint("data/", i), randomText(100_000))
-				return err
-			})
-		})
-	}
-	if err := writers.Wait(); err != nil {
-		return err
-	}
-	return until(ctx, func(ctx context.Context) error {
-		lease, err := d.client.Grant(ctx, 3600)
-		if err != nil {
-			return err
+// checkMemory fails if the limit has cost a process its life: the steps would restart a member.
+func (d *drill) checkMemory() error {
+	for i, limit := range d.limits {
+		if kills := limit.Kills(); kills > 0 {
+			return fmt.Errorf("%s ran out of memory %d times", d.members[i].Name, kills)
 		}
-		d.lease = lease.ID
-		_, err = d.client.Put(ctx, "leased", "", clientv3.WithLease(lease.ID))
-		return err
-	})
-}
-
-// startWrites writes up to 2,000 times a second. Writes fail during elections.
-func (d *drill) startWrites(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	var writers sync.WaitGroup
-	for i := range 40 {
-		writers.Go(func() {
-			tick := time.NewTicker(20 * time.Millisecond)
-			defer tick.Stop()
-			for ; ctx.Err() == nil; <-tick.C {
-				if _, err := d.client.Put(ctx, fmt.Sprint("steady/", i), randomText(64)); err == nil {
-					d.writes.Add(1)
-				}
-			}
-		})
-	}
-	d.stopWrites = func() {
-		cancel()
-		writers.Wait()
 	}
 	return nil
+}
+
+func (d *drill) removeLimits() (err error) {
+	for _, m := range d.members {
+		m.Kill()
+	}
+	for _, limit := range d.limits {
+		err = errors.Join(err, limit.Remove())
+	}
+	return err
 }

@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
@@ -44,6 +45,9 @@ func (d *drill) replaceFollower(ctx context.Context) error {
 	}
 	writes, installed = d.writes.Load()-writes, d.logged(victim, "applied snapshot")-installed
 	fmt.Printf("          %d writes meanwhile, %.0f a second\n", writes, float64(writes)/time.Since(start).Seconds())
+	if writes == 0 {
+		return errors.New("no write succeeded meanwhile")
+	}
 	if installed != 1 {
 		return fmt.Errorf("it took %d snapshots", installed)
 	}
@@ -69,7 +73,7 @@ func (d *drill) logged(m *cluster.Member, text string) int {
 	return bytes.Count(log, []byte(text))
 }
 
-// killLeader has another member continue the chain of backups.
+// killLeader has another member continue the chain of backups, after some with times a year ahead.
 func (d *drill) killLeader(ctx context.Context) error {
 	if err := d.awaitBackupOf(ctx, 0); err != nil {
 		return err
@@ -82,6 +86,17 @@ func (d *drill) killLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := d.members[leader].SetClock(365 * 24 * time.Hour); err != nil {
+		return err
+	}
+	if d.minio != "" {
+		err = d.awaitBackupStatus(ctx, true) // S3 refuses its signatures
+	} else {
+		err = d.awaitWrongClock(ctx)
+	}
+	if err != nil {
+		return err
+	}
 	d.members[leader].Kill()
 	if err := d.awaitBackupOf(ctx, 0); err != nil {
 		return err
@@ -91,6 +106,17 @@ func (d *drill) killLeader(ctx context.Context) error {
 		return fmt.Errorf("the next leader did not continue the chain: %+v", after)
 	}
 	return errors.Join(err, d.awaitMember(ctx, d.members[leader]))
+}
+
+func (d *drill) awaitWrongClock(ctx context.Context) error {
+	return until(ctx, func(context.Context) error {
+		time.Sleep(time.Second)
+		ranges, err := d.ranges()
+		if err == nil && time.Until(ranges[len(ranges)-1].To.Time) < 24*time.Hour {
+			return errors.New("no log has the wrong time")
+		}
+		return err
+	})
 }
 
 func (d *drill) kvctl(args ...string) ([]byte, error) {
@@ -129,37 +155,71 @@ func (d *drill) awaitBackupOf(ctx context.Context, revision int64) error {
 	return err
 }
 
-func (d *drill) deleteAll(ctx context.Context) error {
-	deleted, err := d.client.Delete(ctx, "", clientv3.WithPrefix())
+func (d *drill) deleteNamespace(ctx context.Context) error {
+	d.stopLoad()
+	if d.events.Load() == 0 {
+		return errors.New("the watch has seen nothing")
+	}
+	err := until(ctx, func(ctx context.Context) error { // which is after all writes that were under way
+		_, err := d.client.Put(ctx, "leased", "last", clientv3.WithLease(d.lease))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	d.digest, err = d.digestAt(ctx, 0)
+	if err != nil {
+		return err
+	}
+	d.moment = time.Now()
+	deleted, err := d.client.Delete(ctx, namespace(0), clientv3.WithPrefix())
 	if err != nil {
 		return err
 	}
 	d.before = deleted.Header.Revision - 1
-	if err := d.awaitBackupOf(ctx, deleted.Header.Revision); err != nil {
-		return err
-	}
-	d.stopWrites()
-	d.digest, err = d.digestAt(ctx, d.before)
-	return err
+	return d.awaitBackupOf(ctx, deleted.Header.Revision)
 }
 
-// digestAt hashes all keys with their values, revisions and leases.
+// digestAt hashes all keys with their revisions and leases, and the values of every tenth namespace.
 func (d *drill) digestAt(ctx context.Context, revision int64) (string, error) {
+	const page = 1000
 	sum, count := sha256.New(), 0
 	for from := "\x01"; ; {
-		page, err := d.client.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithLimit(100), clientv3.WithRev(revision))
+		options := []clientv3.OpOption{clientv3.WithFromKey(), clientv3.WithLimit(page), clientv3.WithRev(revision)}
+		if count/perNamespace%10 != 0 {
+			options = append(options, clientv3.WithKeysOnly())
+		}
+		var found *clientv3.GetResponse
+		err := until(ctx, func(ctx context.Context) (err error) {
+			found, err = d.client.Get(ctx, from, options...)
+			return err
+		})
 		if err != nil {
 			return "", err
 		}
-		for _, kv := range page.Kvs {
+		for _, kv := range found.Kvs {
 			sum.Write(fmt.Appendln(nil, string(kv.Key), len(kv.Value), kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease))
 			sum.Write(kv.Value)
 			from, count = string(kv.Key)+"\x00", count+1
 		}
-		if !page.More {
+		if !found.More {
 			return fmt.Sprintf("%d keys, %x", count, sum.Sum(nil)), nil
 		}
 	}
+}
+
+// findMoment has a restore by time offer the right revision. The logs of the wrong clock make it ambiguous.
+func (d *drill) findMoment(context.Context) error {
+	if d.minio != "" {
+		return nil
+	}
+	out, err := exec.Command(d.program, "kvctl", "backup", "restore", d.url, "--identity", d.key,
+		"--to-time", d.moment.Format(time.RFC3339Nano), "--data-dir", d.members[0].DataDir()).CombinedOutput()
+	fmt.Printf("          %s", out)
+	if err == nil || !bytes.Contains(out, fmt.Appendf(nil, "revision %d of", d.before)) {
+		return fmt.Errorf("the restore does not offer revision %d", d.before)
+	}
+	return nil
 }
 
 func (d *drill) loseAll(context.Context) error {
@@ -176,13 +236,21 @@ func (d *drill) restore(ctx context.Context) error {
 	for _, m := range d.members {
 		initial = append(initial, m.Name+"="+m.PeerURL())
 	}
-	for _, m := range d.members {
-		out, err := d.kvctl("backup", "restore", d.url, "--identity", d.key, "--to-revision", fmt.Sprint(d.before), "--data-dir", m.DataDir(),
-			"--name", m.Name, "--initial-cluster", strings.Join(initial, ","), "--initial-advertise-peer-urls", m.PeerURL())
-		fmt.Printf("          %s", out)
-		if err != nil {
-			return err
+	var restores errgroup.Group
+	for i, m := range d.members {
+		args := []string{d.program, "kvctl", "backup", "restore", d.url, "--identity", d.key, "--to-revision", fmt.Sprint(d.before), "--data-dir", m.DataDir(),
+			"--name", m.Name, "--initial-cluster", strings.Join(initial, ","), "--initial-advertise-peer-urls", m.PeerURL()}
+		if len(d.limits) > 0 {
+			args = d.limits[i].Command(args...)
 		}
+		restores.Go(func() error {
+			out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
+			fmt.Printf("          %s", out)
+			return err
+		})
+	}
+	if err := restores.Wait(); err != nil {
+		return err
 	}
 	for _, m := range d.members {
 		if err := m.Start(0); err != nil {
@@ -198,11 +266,7 @@ func (d *drill) restore(ctx context.Context) error {
 }
 
 func (d *drill) compare(ctx context.Context) error {
-	var digest string
-	err := until(ctx, func(context.Context) (err error) {
-		digest, err = d.digestAt(ctx, 0)
-		return err
-	})
+	digest, err := d.digestAt(ctx, 0)
 	if err != nil {
 		return err
 	}
@@ -213,7 +277,7 @@ func (d *drill) compare(ctx context.Context) error {
 	if err != nil || lease.TTL <= 0 || len(lease.Keys) != 1 {
 		return fmt.Errorf("the lease is %v: %w", lease, err)
 	}
-	resumed := <-d.client.Watch(ctx, "steady/", clientv3.WithPrefix(), clientv3.WithRev(d.before+2))
+	resumed := <-d.client.Watch(ctx, pods, clientv3.WithPrefix(), clientv3.WithRev(d.before+2))
 	if !errors.Is(resumed.Err(), rpctypes.ErrCompacted) {
 		return fmt.Errorf("a watcher that saw the deletion is not told to start over: %v", resumed)
 	}

@@ -1,0 +1,154 @@
+package backend
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+)
+
+// lingerTime is how long a reader can still get a value that a compaction or a snapshot has taken
+// from the file. Its pages cannot be reused meanwhile.
+const lingerTime = 15 * time.Second
+
+// values is the mvcc.Source of a store whose values need not fit in memory.
+type values struct {
+	backend      *Backend
+	small, large int64 // bytes; see mvcc.NewCache
+	linger       time.Duration
+
+	mu    sync.Mutex // also of the transactions in past
+	cache *mvcc.Cache
+	past  []*pastState
+}
+
+// A pastState is the file as it was before it lost versions.
+type pastState struct {
+	tx    *bbolt.Tx
+	end   func() error
+	timer *time.Timer
+}
+
+// Cache makes the stores that Load returns keep only so many bytes of small and of large values in
+// memory; see mvcc.NewCache. They read the others from the file, which has to stay open. Call it
+// BEFORE Load.
+func (b *Backend) Cache(small, large int64) {
+	b.values = &values{backend: b, small: small, large: large, linger: lingerTime}
+	b.values.cache = mvcc.NewCache(b.values, small, large)
+}
+
+// CacheUsage is mvcc.Cache.Usage. It returns zeros without a cache.
+func (b *Backend) CacheUsage() (bytes int64, misses uint64) {
+	if b.values == nil {
+		return 0, 0
+	}
+	return b.values.current().Usage()
+}
+
+func (s *values) current() *mvcc.Cache {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cache
+}
+
+// retire comes before the commit of a batch, and stored after it. Both do nothing without a cache.
+func (s *values) retire(batch *Batch) {
+	if s != nil && s.current().Retire(batch.deleted) {
+		s.keepState()
+	}
+}
+
+func (s *values) stored(batch *Batch) {
+	if s != nil {
+		s.current().Stored(batch.added)
+	}
+}
+
+// replace comes before another member's file takes the place of this one.
+func (s *values) replace() {
+	if s == nil {
+		return
+	}
+	s.keepState()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cache = mvcc.NewCache(s, s.small, s.large)
+}
+
+func (s *values) keepState() {
+	tx, end, err := s.backend.begin()
+	if err != nil {
+		return // the file is closed
+	}
+	state := &pastState{tx: tx, end: end}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.past = append(s.past, state)
+	state.timer = time.AfterFunc(s.linger, func() { s.release(func(p *pastState) bool { return p == state }) })
+}
+
+// release ends the past states that are done.
+func (s *values) release(done func(*pastState) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.past = slices.DeleteFunc(s.past, func(p *pastState) bool {
+		if !done(p) {
+			return false
+		}
+		p.timer.Stop()
+		_ = p.end() // it only read
+		return true
+	})
+}
+
+func (s *values) close() {
+	if s != nil {
+		s.release(func(*pastState) bool { return true })
+	}
+}
+
+func (s *values) ReadValue(v *mvcc.Version) (value []byte, err error) {
+	revision := Revision(v.Mod, v.Sub, false)
+	err = s.backend.view(func(tx *bbolt.Tx) error {
+		value, err = readValue(tx, revision)
+		return err
+	})
+	if !errors.Is(err, mvcc.ErrCompacted) {
+		return value, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, state := range slices.Backward(s.past) {
+		value, err = readValue(state.tx, revision)
+		if !errors.Is(err, mvcc.ErrCompacted) {
+			break
+		}
+	}
+	return value, err
+}
+
+// readValue survives a page that is damaged or that the disk cannot read. bbolt panics at the one,
+// and the other is a fault in its mapping.
+func readValue(tx *bbolt.Tx, revision []byte) (value []byte, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%w: %v", ErrDamaged, cause)
+		}
+	}()
+	data := tx.Bucket([]byte(Keys)).Get(revision)
+	if data == nil {
+		return nil, mvcc.ErrCompacted
+	}
+	var r record
+	if err := r.decode(data); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return slices.Clone(r.value), nil
+}
