@@ -1,6 +1,8 @@
 // Package discovery is the part of noded that registers this node's healthy services, answers
 // DNS for the cluster's, and renders templates. nodectl and the dashboard read the services
 // through it.
+//
+// This package is meant for other programs too: see docs/library.md.
 package discovery
 
 import (

@@ -1,4 +1,6 @@
 // Package registry reads and writes the records of a cluster's nodes.
+//
+// This package is meant for other programs too: see docs/library.md.
 package registry
 
 import (

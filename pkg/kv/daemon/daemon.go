@@ -1,6 +1,8 @@
 // Package daemon makes a member of the store a service: it opens the listeners, starts the
 // member, puts the APIs before it, tells systemd, and stops all of it in order. What it is
 // told comes from package config; applets/kvd calls it.
+//
+// This package is meant for other programs too: see docs/library.md.
 package daemon
 
 import (

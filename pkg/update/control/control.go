@@ -6,6 +6,8 @@
 //	GET  /v1/history   []Event, oldest first
 //	GET  /metrics      Prometheus text
 //	POST /v1/command   Command, answered with Status; root only
+//
+// This package is meant for other programs too: see docs/library.md.
 package control
 
 import (

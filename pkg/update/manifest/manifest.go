@@ -2,6 +2,8 @@
 // payloads and their rollout on each channel. It does no I/O and checks no signature: the
 // manifest is a TUF target, which package release signs and package fetch verifies.
 // docs/releases.md specifies the format.
+//
+// This package is meant for other programs too: see docs/library.md.
 package manifest
 
 import (

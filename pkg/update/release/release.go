@@ -4,6 +4,8 @@
 //
 // A change writes files under new names and then replaces the timestamp, so that after a
 // crash, and for a concurrent reader, it has either happened or not.
+//
+// This package is meant for other programs too: see docs/library.md.
 package release
 
 import (
