@@ -15,14 +15,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
 
-// runReleased runs testdata/release030.go in the source of 0.3.0, with the node's disk and TPM.
+// runReleased runs testdata/release030.go.txt in the source of 0.3.0, with the node's disk and TPM.
 func (n *node) runReleased() (recoveryKey string) {
 	t, dir := n.t, n.t.TempDir()
 	output, err := exec.Command("../../../../scripts/released", "binary", "0.3.0").Output()
 	must(t, err)
 	source, err := filepath.EvalSymlinks(filepath.Dir(strings.TrimSpace(string(output))))
 	must(t, err)
-	program, err := filepath.Abs("testdata/release030.go")
+	program, err := filepath.Abs("testdata/release030.go.txt")
 	must(t, err)
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {source + "/pkg/state030/main.go": program}})
 	must(t, err)
