@@ -184,7 +184,9 @@ refresh: needs-image needs-demo ## pin Debian's current packages, build, boot-te
 
 NAMED_VERSION = $(if $(filter command line,$(origin VERSION)),-version '$(VERSION)')
 # As variables of the environment, these need no quoting.
-export URL TO KEYS PLATFORMS SECURE_BOOT ALLOW_DROPPING EXPIRED
+export KEYS PLATFORMS SECURE_BOOT ALLOW_DROPPING EXPIRED
+publisher: export URL := $(URL)
+publisher: export TO := $(TO)
 
 publisher: ## once: create keys and a channel that is written TO= and read at URL=; see docs/publishing.md
 	@scripts/install-needs go
