@@ -31,6 +31,9 @@ func TestDocumentedCommandsExist(t *testing.T) {
 		for _, m := range code.FindAllStringSubmatch(readPage(t, page), -1) {
 			text := strings.ReplaceAll(comment.ReplaceAllString(m[1], ""), "\\\n", " ") + strings.ReplaceAll(m[2], "\n", " ")
 			for _, c := range call.FindAllStringSubmatch(text, -1) {
+				if c[1] == "docker" && filepath.Base(page) == "from-swarm.md" { // those are Swarm's own commands
+					continue
+				}
 				calls++
 				if err := checkCall(allHelp(t), c[1], strings.Fields(c[2])); err != nil {
 					t.Errorf("%s shows `%s %s`, but %v: correct the page", page[3:], c[1], strings.TrimSpace(c[2]), err)

@@ -38,7 +38,11 @@ func EveryApplet(t *testing.T, applets string, table cli.Table) {
 				t.Errorf("%s --help: %v\n%s", a.Name, err, help)
 			}
 			version, err := exec.Command(a.Name, "--version").CombinedOutput()
-			if err != nil || !strings.HasPrefix(string(version), a.Name+" (corebox) ") {
+			prefix := a.Name + " (corebox) "
+			if a.Name == "docker" { // installers parse Docker's form
+				prefix = "Docker version "
+			}
+			if err != nil || !strings.HasPrefix(string(version), prefix) {
 				t.Errorf("%s --version: %v\n%s", a.Name, err, version)
 			}
 			if !regexp.MustCompile(`(?m)(^|\W)` + regexp.QuoteMeta(a.Name) + `(\W|$)`).Match(scripts) {

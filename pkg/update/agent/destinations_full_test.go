@@ -5,7 +5,6 @@ package agent
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -29,13 +28,6 @@ func printed(t *testing.T, argv ...string) string {
 	out, err := cmd.Output()
 	must(t, err)
 	return strings.TrimSpace(string(out))
-}
-
-func freeAddress(t *testing.T) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	must(t, listener.Close())
-	return listener.Addr().String()
 }
 
 // startServer returns when a program answers at a URL with a status.
