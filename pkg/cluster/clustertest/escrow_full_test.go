@@ -49,7 +49,7 @@ func TestClusterUnlocksAMember(t *testing.T) {
 			return locked
 		}
 		must(t, volume.Use())
-		must(t, volume.Settle(state))
+		must(t, volume.Settle(state, nil, 0))
 		deposit, err := volume.Deposit(state)
 		must(t, err)
 		text, err := json.Marshal(deposit)
