@@ -115,7 +115,7 @@ func TestLowPortsInUserNamespace(t *testing.T) {
 		{NetworkMode: container.NetworkMode("container:" + newPeer(t, e, "", container.HostConfig{}).Record().ID)},
 	} {
 		ask := container.CreateRequest{Config: shell("httpd -p 80 -h /bin && cat /proc/sys/net/ipv4/ping_group_range"), HostConfig: &host}
-		ask.Config.User = "1000"
+		ask.User = "1000"
 		c, err := e.Create("", ask)
 		must(t, err)
 		if got, _ := follow(t, e, c); got != "0\t65535\n" {

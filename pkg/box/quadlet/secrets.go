@@ -55,9 +55,10 @@ func (d *draft) client(k kind) ([]string, error) {
 
 // secrets gives the container secrets of the cluster, with the options of podman's --secret.
 func secrets(d *draft, k kind) error {
-	for i, value := range d.all(k.section, "Secret") {
+	const key = "Secret"
+	for i, value := range d.all(k.section, key) {
 		if err := d.secret(i, value); err != nil {
-			return fmt.Errorf("Secret=%s: %w", value, err)
+			return fmt.Errorf("%s=%s: %w", key, value, err)
 		}
 	}
 	return nil

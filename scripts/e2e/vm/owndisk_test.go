@@ -15,7 +15,7 @@ func (n *node) inInit(line, pattern string) []string {
 	n.t.Helper()
 	n.expect(`init: a shell before the step "switch"`)
 	n.expect(`[$#] $`)
-	n.Console.Send(line + "; sync; echo finished-$((6*7))\r")
+	_ = n.Console.Send(line + "; sync; echo finished-$((6*7))\r")
 	found := n.expect(pattern)
 	n.expect(`finished-42`)
 	n.PowerCut()
