@@ -17,7 +17,8 @@ func TestTargetsAndSurvivorsExist(t *testing.T) {
 	for _, target := range targets() {
 		p, err := instrument(os.DirFS("../.."), target)
 		if err != nil {
-			t.Fatal(err)
+			t.Error(err)
+			continue
 		}
 		for _, m := range p.mutants {
 			delete(reasons, m.name)

@@ -90,8 +90,8 @@ func targets() []target {
 		},
 
 		// Restores and deletion.
-		{dir: "pkg/kv/internal/catalog", code: []string{"chain.go Expired After", "choose.go Includes reachedBy newest Choose chainFor covers"}},
-		{dir: "pkg/cluster/join", tests: "^TestWhichStores", code: []string{"backup.go candidates covers"}},
+		{dir: "pkg/kv/internal/catalog", code: []string{"chain.go After", "expire.go", "choose.go Includes reachedBy Choose Covers plan logsTo"}},
+		{dir: "pkg/cluster/join", tests: "^TestWhichStores", code: []string{"backup.go chooseStore"}},
 		{dir: "pkg/update/release", tests: "^Test(WhatPruneKeeps|WhichUnused)", code: []string{"prune.go prune neededVersions isGarbage"}},
 		{
 			dir: "pkg/node/internal/disks", tests: "^Test(NeedsFormat|ReusableArray|ArrangeBootDisk|WhichTables|NoConfigHarms)",
@@ -104,7 +104,7 @@ func targets() []target {
 		},
 		{
 			dir: "pkg/internal/disk/sealed", tests: "^Test(Which|GivenRecoveryKey)",
-			code: []string{"create.go Start", "sealed.go Open", "keys.go Offer Settle withState SetRecoveryKey rotate", "handover/handover.go Examine"},
+			code: []string{"create.go Start", "sealed.go Open", "seals.go Settle", "keys.go Offer withState SetRecoveryKey rotate", "handover/handover.go Examine"},
 		},
 		{
 			dir: "pkg/node/provision", tests: "^Test(WhichStates|PlainStateGets|EncryptionIsRefused|NewVolume|UnlockedState|LockedNodeAdmits|StateThatAnOlder)",
