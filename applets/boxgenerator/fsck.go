@@ -49,7 +49,7 @@ func realPath(name string) string {
 }
 
 func readMountUnit(root fs.FS, name string) (e mount.Entry) {
-	text, _ := fs.ReadFile(root, name)                              // systemd reports
+	text, _ := fs.ReadFile(root, name)                                     // systemd reports
 	options, _ := unit.DeserializeOptions(strings.NewReader(string(text))) // both errors
 	fields := map[string]*string{"What": &e.Source, "Where": &e.Target, "Type": &e.Type, "Options": &e.Options}
 	for _, o := range options {
