@@ -53,9 +53,7 @@ func Read() (*Settings, error) {
 	}
 	s := Defaults()
 	if err == nil {
-		decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff"))))
-		decoder.DisallowUnknownFields()
-		err = decoder.Decode(&s)
+		err = s.decode(bytes.TrimPrefix(text, []byte("\ufeff")))
 	}
 	if err == nil {
 		err = s.Check()
@@ -64,6 +62,30 @@ func Read() (*Settings, error) {
 		return nil, fmt.Errorf("cannot use %s: %w", File, err)
 	}
 	return &s, nil
+}
+
+// decode refuses what encoding/json would ignore: text after the object, and a repeated setting.
+func (s *Settings) decode(text []byte) error {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+		return fmt.Errorf("line %d: %w; it must be plain JSON in UTF-8", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), syntax)
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(s); err != nil {
+		return err
+	}
+	decoder = json.NewDecoder(bytes.NewReader(text))
+	_, _ = decoder.Token() // the opening brace; the text is valid, so nothing fails from here on
+	for seen := map[string]bool{}; decoder.More(); {
+		key, _ := decoder.Token()
+		_ = decoder.Decode(new(json.RawMessage))
+		name := strings.ToLower(fmt.Sprint(key))
+		if seen[name] {
+			return fmt.Errorf("%q is given twice", key)
+		}
+		seen[name] = true
+	}
+	return nil
 }
 
 // Write replaces File.
@@ -90,8 +112,9 @@ func (s Settings) Check() error {
 		return errors.New("the destination must be an absolute path, s3://BUCKET/PREFIX or oci://HOST/NAME, without credentials")
 	}
 	unknown := slices.ContainsFunc(s.Platforms, func(p manifest.Platform) bool { return !slices.Contains(Platforms(), p) })
-	if unknown || len(s.Platforms) == 0 {
-		return fmt.Errorf("the platforms must be some of %s", Platforms())
+	repeated := len(slices.Compact(slices.Sorted(slices.Values(s.Platforms)))) < len(s.Platforms)
+	if unknown || repeated || len(s.Platforms) == 0 {
+		return fmt.Errorf("the platforms must be some of %s, each named once", Platforms())
 	}
 	if s.Extra != "" && !filepath.IsLocal(s.Extra) {
 		return errors.New("extra must be a relative path within the checkout, so that others can rebuild a release")

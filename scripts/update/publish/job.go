@@ -58,8 +58,26 @@ func (r *run) renew() error {
 	if err := j.renewMetadata(release.RefreshOptions{}); err != nil {
 		return err
 	}
-	// It fails while there is still time to fetch the keys that this job lacks.
-	return j.verify(release.VerifyOptions{MetadataOnly: true, ValidFor: 14 * 24 * time.Hour})
+	if err := j.verifyMetadata(); err != nil {
+		return err
+	}
+	return j.at(func(published release.Summary) error { return checkLasts(published.Roles, time.Now()) })
+}
+
+// checkLasts fails while there is still time to fetch the keys that a renewal lacks. The owner may
+// have given the other roles a lifetime that is shorter than that time.
+func checkLasts(roles []release.Role, now time.Time) error {
+	const notice = 14 * 24 * time.Hour
+	remedies := map[string]string{
+		"root":    "run 'updatectl release refresh --root' with the offline keys",
+		"targets": "run 'make publish', which has its key",
+	}
+	for _, role := range roles {
+		if remedies[role.Name] != "" && role.Expires.Sub(now) < notice {
+			return fmt.Errorf("cannot renew the %s metadata, which expires on %s: %s", role.Name, role.Expires.Format(time.DateOnly), remedies[role.Name])
+		}
+	}
+	return nil
 }
 
 func (j *job) renewMetadata(o release.RefreshOptions) error {
@@ -87,6 +105,9 @@ func checkCurrent(roles []release.Role, now time.Time, allowed bool) error {
 func (r *run) job() error {
 	j, err := r.newJob()
 	if err != nil {
+		return err
+	}
+	if err := j.keys.checkPublishes(j.settings.SecureBoot); err != nil {
 		return err
 	}
 	if _, err := j.commit(); err != nil {

@@ -126,3 +126,18 @@ func (r *run) takeKeys(destination string) (keyring, error) {
 	}
 	return k, err
 }
+
+// checkPublishes finds a missing key BEFORE anything is built.
+func (k keyring) checkPublishes(secureBoot bool) error {
+	has := func(pattern string) bool {
+		names, _ := fs.Glob(os.DirFS(k.dir), pattern) // the patterns are valid
+		return len(names) > 0
+	}
+	if !has("release/targets-*.key") {
+		return fmt.Errorf("cannot publish without the targets key: set $%s to the content of publish.secret", keysVariable)
+	}
+	if secureBoot && !has("boot/db.key") {
+		return errors.New("cannot sign for Secure Boot without its keys: run 'make publisher' again, and give the job the new publish.secret")
+	}
+	return nil
+}

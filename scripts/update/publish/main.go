@@ -9,12 +9,14 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
@@ -37,6 +39,8 @@ func main() {
 		_, _ = fmt.Fprintln(os.Stderr, "usage: publish setup|job|renew|rebuild|refresh [OPTION...]")
 		os.Exit(2)
 	}
+	// A web server must be able to read the directories of a destination. Keys have modes of their own.
+	syscall.Umask(syscall.Umask(0) & 0o022)
 	r := run{options: parseOptions(os.Args[2:]), terminal: lab.NewTerminal("publish")}
 	if os.Args[1] == "refresh" {
 		r.terminal = lab.NewTerminal("refresh")
@@ -74,6 +78,9 @@ func readSettings() (publisher.Settings, error) {
 	}
 	if settings == nil {
 		return publisher.Settings{}, errors.New("cannot find " + publisher.File + ": 'make publisher' creates it; see docs/publishing.md")
+	}
+	if !bytes.HasPrefix(settings.Root, []byte("{")) {
+		return publisher.Settings{}, errors.New("cannot use " + publisher.File + ": it lacks the root; run 'make publisher' again")
 	}
 	return *settings, nil
 }

@@ -7,9 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/corebox-os/corebox/pkg/update/release"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 )
@@ -100,6 +103,29 @@ func TestSetUpAndRenew(t *testing.T) {
 	if contentOf(t, site+"/metadata/timestamp.json") == before || os.Getenv(keysVariable) != "" {
 		t.Error("the timestamp is not renewed, or build steps would inherit the keys")
 	}
+	t.Setenv(keysVariable, secret)
+	fails(t, r.job(), "content of publish.secret")
+}
+
+func TestSecureBootTurnedOnWithoutKeys(t *testing.T) {
+	r, keys := inCheckout(t), t.TempDir()
+	for name, value := range map[string]string{"URL": "http://localhost", "TO": t.TempDir(), "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
+		t.Setenv(name, value)
+	}
+	must(t, r.setUp())
+	must(t, os.WriteFile(publisher.File, []byte(strings.Replace(contentOf(t, publisher.File), "false", "true", 1)), 0o644))
+	t.Setenv(keysVariable, contentOf(t, keys+"/publish.secret"))
+	fails(t, r.job(), "run 'make publisher' again")
+}
+
+func TestRenewalWarnsOnlyOfWhatItCannotRenew(t *testing.T) {
+	now := time.Now()
+	expiring := func(name string, days time.Duration) []release.Role {
+		return []release.Role{{Name: name, Expires: now.Add(days * 24 * time.Hour)}}
+	}
+	must(t, checkLasts(slices.Concat(expiring("timestamp", 7), expiring("snapshot", 7), expiring("root", 15), expiring("targets", 15)), now))
+	fails(t, checkLasts(expiring("root", 13), now), "refresh --root")
+	fails(t, checkLasts(expiring("targets", 13), now), "make publish")
 }
 
 func TestWrongSettings(t *testing.T) {
@@ -120,7 +146,17 @@ func TestWrongSettings(t *testing.T) {
 		})
 		fails(t, err, want)
 	}
-	must(t, os.WriteFile(publisher.File, []byte(`{"promote_after": "1d"}`), 0o644))
-	_, err := readSettings()
-	fails(t, err, `unknown field "promote_after"`)
+	const place = `{"url": "https://example.com", "destination": "/srv"`
+	for text, want := range map[string]string{
+		`{"promote_after": "1d"}`:         `unknown field "promote_after"`,
+		place + `, "keep": 5, "Keep": 3}`: `"Keep" is given twice`,
+		place + "}\n" + `"keep": 5`:       "line 2",
+		place + "}":                       "lacks the root",
+		"":                                "line 1",
+		place + `, "platforms": ["arm64/metal", "arm64/metal"]}`: "each named once",
+	} {
+		must(t, os.WriteFile(publisher.File, []byte(text), 0o644))
+		_, err := readSettings()
+		fails(t, err, want)
+	}
 }
