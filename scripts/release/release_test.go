@@ -196,3 +196,16 @@ func TestAptInstallsThePackage(t *testing.T) {
 		--customize-hook="copy-in $1/corebox.deb scripts/release/testdata/apt.sh /" \
 		--customize-hook='chroot "$1" sh -eux /apt.sh' bookworm /dev/null`, "(?m)^installed and purged$")
 }
+
+// TestBuildHostDoesNotMatter builds the image in a new Debian 12 and in a new Debian 13.
+func TestBuildHostDoesNotMatter(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("a Debian root needs root")
+	}
+	h := host{t, t.ArtifactDir()}
+	h.build("make disk", "") // fills Go's caches
+	const build = `unshare --mount sh -eu scripts/release/testdata/build-in.sh "$1" `
+	t.Log(h.build(build+"bookworm /src 022 UTC", `(?s)Debian GNU/Linux 12.*compiling again: runtime/cgo.*libseccomp.*root hash`))
+	t.Log(h.build(build+"trixie /home/other/corebox 077 XYZ-9", `(?s)Debian GNU/Linux 13.*compiling again: runtime/cgo.*libseccomp.*root hash`))
+	h.build(`cd "$1"; for file in roothash root.erofs corebox.efi loader.efi; do cmp bookworm/slot/$file trixie/slot/$file; done`, "^$")
+}
