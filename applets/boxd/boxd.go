@@ -87,6 +87,11 @@ func Main(c *cli.Call) error {
 	builder := buildkit.New(e, client)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	withdraw, err := writePID(os.Getenv("PIDFILE")) // systemd removes it after a crash
+	if err != nil {
+		log.WithError(err).Warn("noded will not publish the containers' services")
+		withdraw = func() {}
+	}
 	handler := (&api.API{Engine: e, Registry: client, Builds: builds, BuildKit: builder, Log: config.Log}).Handler()
 	server := &http.Server{Handler: endEvents(ctx, handler), ReadHeaderTimeout: time.Minute}
 	go idle.Tend(ctx)
@@ -104,6 +109,7 @@ func Main(c *cli.Call) error {
 	case err = <-failed:
 	case <-ctx.Done():
 	}
+	withdraw()
 	daemon.SdNotify(false, daemon.SdNotifyStopping)
 	last, cancel := context.WithTimeout(context.Background(), lastAnswers)
 	defer cancel()

@@ -1,11 +1,13 @@
 package boxd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/sirupsen/logrus"
@@ -20,6 +22,8 @@ import (
 func configure(c *cli.Call) (settings *daemonconfig.Config, validate bool, err error) {
 	var file string
 	settings = daemonconfig.New()
+	own, _ := os.ReadFile("/proc/self/cgroup") // without it, the default stays
+	settings.Engine.Cgroup = cmp.Or(delegatedCgroup(string(own)), settings.Engine.Cgroup)
 	o := c.Options("", "boxd\nboxd -H unix:///run/docker.sock -H tcp://127.0.0.1:2375 --data-root /srv/boxd\nboxd --validate --config-file daemon.json")
 	o.ShortHelp()
 	o.Value(&file, 0, "config-file", "FILE", "configuration file (default "+daemonconfig.DefaultFile+")")
@@ -68,6 +72,17 @@ func prepare(settings *daemonconfig.Config) (*logrus.Logger, error) {
 	level, err := settings.Level()
 	log.SetLevel(level)
 	return log, err
+}
+
+// delegatedCgroup returns the containers' cgroup in boxd.service, given the text of /proc/self/cgroup.
+// It keeps them within the unit's limits if a drop-in replaces the command line.
+func delegatedCgroup(own string) string {
+	service, found := strings.CutSuffix(strings.TrimSpace(own), "/boxd.service/engine")
+	slice, unified := strings.CutPrefix(service, "0::")
+	if !found || !unified {
+		return ""
+	}
+	return slice + "/boxd.service/containers"
 }
 
 func writePID(path string) (remove func(), err error) {

@@ -36,7 +36,7 @@ func discoveryCommands(c *cli.Call) []*ucli.Command {
 		Flags:  []ucli.Flag{credentialsFlag()},
 		Action: func(ctx *ucli.Context) error { return renderTemplate(c, ctx) },
 	}, {
-		Name: "prepare-dns", Hidden: true, Usage: "In a cluster, put noded first in resolv.conf (run by boxd.service)", Description: "nodectl prepare-dns",
+		Name: "prepare-dns", Hidden: true, Usage: "In a cluster, put noded first in resolv.conf (run by corebox-dns.service)", Description: "nodectl prepare-dns",
 		Action: prepareDNS,
 	}}
 }

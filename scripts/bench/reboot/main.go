@@ -16,17 +16,15 @@ import (
 const target = 0.5
 
 func main() {
-	corebox := flag.String("corebox", "build/bench/corebox.raw", "disk image of corebox")
+	corebox := flag.String("corebox", "build/bench/corebox.raw", "disk image of corebox; if empty, only Debian is measured")
 	debian := flag.String("debian", "", "disk image of Debian; without it, only corebox is measured")
 	rounds := flag.Int("n", 3, "number of reboots of each system")
 	after := flag.String("after", "", "a command to run on each system after its last reboot")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	systems := []system{{name: "corebox", image: *corebox, user: "core", sudo: "sudo "}}
-	if *debian != "" {
-		systems = append(systems, system{name: "Debian", image: *debian, user: "root"})
-	}
+	systems := []system{{name: "corebox", image: *corebox, user: "core", sudo: "sudo "}, {name: "Debian", image: *debian, user: "root"}}
+	systems = slices.DeleteFunc(systems, func(s system) bool { return s.image == "" })
 	var medians []cost
 	for _, s := range systems {
 		costs, err := s.measure(ctx, max(*rounds, 1), *after)

@@ -12,7 +12,7 @@ import (
 // Socket serves the Docker API.
 const Socket = "/run/docker.sock"
 
-// Marker exists while boxd runs. A drop-in of boxd.service keeps it.
+// Marker exists while boxd runs. It is the PIDFile= of boxd.service.
 const Marker = "/run/corebox/boxd.running"
 
 const (

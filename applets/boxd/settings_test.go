@@ -1,0 +1,17 @@
+package boxd
+
+import "testing"
+
+func TestContainersStayInTheUnitWithoutTheFlag(t *testing.T) {
+	for own, want := range map[string]string{
+		"0::/system.slice/boxd.service/engine\n":           "/system.slice/boxd.service/containers",
+		"0::/user.slice/user-1000.slice/session-1.scope\n": "",
+		"0::/system.slice/other.service/engine\n":          "",
+		"1:cpu:/\n0::/system.slice/boxd.service/engine\n":  "",
+		"": "",
+	} {
+		if got := delegatedCgroup(own); got != want {
+			t.Errorf("in %q: got %q, want %q", own, got, want)
+		}
+	}
+}
