@@ -3,10 +3,12 @@ package plan
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
 
 // lintFirewall checks the rules that the config writes, and what they leave of SSH together
@@ -39,7 +41,11 @@ func (p *planner) lintFirewall() {
 	if p.Group != "" {
 		unless = ", unless the node's own config allows it"
 	}
-	ports := rules.SSHPorts(files)
+	ports := p.portsOfSSHDUnit()
+	if len(ports) == 0 {
+		ports = rules.SSHPorts(files)
+	}
+	config.Rules = slices.DeleteFunc(config.Rules, p.neverMatches)
 	switch config.Audience(ports) {
 	case rules.Nobody:
 		p.Warnf(at, "the firewall closes SSH%s; add a rule such as 'allow tcp %d'", unless, ports[0])
@@ -47,6 +53,44 @@ func (p *planner) lintFirewall() {
 		p.Warnf(at, "the firewall closes SSH to all but the cluster's nodes%s; add a rule such as 'allow tcp %d from NETWORK'", unless, ports[0])
 	case rules.Networks:
 	}
+}
+
+// neverMatches warns of a rule for an interface on which no connection arrives.
+func (p *planner) neverMatches(r rules.Rule) bool {
+	at, isOwn := p.origin[r.Origin.File]
+	if !isOwn || r.Interface == "" || strings.HasSuffix(r.Interface, "*") {
+		return false
+	}
+	first := slices.IndexFunc(p.networks, func(f networkFile) bool { return f.Last("Match", "Name") != "" && f.matchesName(r.Interface) })
+	isCreated := p.mentions(r.Interface, "/etc/corebox") || !p.seesAll() || p.config.Partial
+	switch {
+	case first >= 0 && len(p.networks[first].devices("Bond Bridge")) > 0:
+		master := p.networks[first].devices("Bond Bridge")[0]
+		p.Warnf(at, "a rule on %s never matches, because its connections arrive on %.40s", r.Interface, master)
+	case isVirtual(r.Interface) && !isCreated:
+		p.Warnf(at, "a rule on %s never matches, because nothing creates that device", r.Interface)
+	default:
+		return false
+	}
+	return true
+}
+
+// portsOfSSHDUnit returns the ports of sshd's option -p, if the config gives it one in a unit.
+func (p *planner) portsOfSSHDUnit() (ports []uint16) {
+	for name := range p.origin {
+		if configuredBy(name) != unitDir+"sshd.service" {
+			continue
+		}
+		_, _, args := systemdconf.Command(systemdconf.Parse(p.wanted[name].Data).Last("Service", "ExecStart"))
+		for _, option := range strings.Split(" "+strings.Join(args, " "), " -p")[1:] {
+			text, _, _ := strings.Cut(strings.TrimSpace(option), " ")
+			if port, err := strconv.ParseUint(text, 10, 16); err == nil {
+				ports = append(ports, uint16(port))
+			}
+		}
+	}
+	slices.Sort(ports)
+	return ports
 }
 
 // reportFirewall reports the problems of the files that the config writes.

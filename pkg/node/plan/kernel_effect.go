@@ -50,7 +50,12 @@ func (p *planner) withoutEffect(argument string) string {
 		}
 	}
 	known := strings.Fields(strings.Join(settingLines([]byte(kernelParameters)), " "))
-	if strings.Contains(name, ".") || slices.Contains(known, name) {
+	module, parameter, isOfModule := strings.Cut(name, ".")
+	if module == "systemd" {
+		family, _, _ := strings.Cut(parameter, ".")
+		name, isOfModule = "systemd."+family, false
+	}
+	if isOfModule || slices.Contains(known, name) {
 		return ""
 	}
 	return "neither Linux nor systemd documents it, and nothing in the config reads it"

@@ -102,6 +102,8 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		}
 	case within(name, "/etc/corebox/pre-reboot.d", "/etc/corebox/post-reboot.d") && e.Mode&0o100 == 0:
 		p.Errorf(at, "a hook that is not executable would hold up every update: give %s the mode 0755", name)
+	case path.Dir(name) == "/etc/corebox/health.d":
+		p.lintHealthCheck(at, e.Data)
 	case name == kvdEnvFile:
 		p.lintKvdEnv(at, string(e.Data))
 	case name == "/etc/fstab":

@@ -52,6 +52,7 @@ func (p *planner) lintSSHDReach(at position, settings sshconfig.Config) {
 		host, _, _ := net.SplitHostPort(e.Address) // Endpoints has joined them
 		return !isLoopback(host)
 	})
+	listensOnOwn := slices.ContainsFunc(settings.Global().Endpoints(), p.mayHaveAddress)
 	users := settings.Every("allowusers")
 	admitsOutside := len(users) == 0 || slices.ContainsFunc(users, func(user string) bool {
 		_, hosts, _ := strings.Cut(user, "@")
@@ -62,7 +63,27 @@ func (p *planner) lintSSHDReach(at position, settings sshconfig.Config) {
 		p.Warnf(at, "nobody can log in from another host: ListenAddress has only loopback addresses")
 	case !admitsOutside:
 		p.Warnf(at, "nobody can log in from another host: AllowUsers has only loopback addresses")
+	case !listensOnOwn:
+		p.Warnf(at, "nobody can log in: the config gives the node none of the addresses of ListenAddress")
+	case !slices.ContainsFunc(settings.Every("forcecommand"), isNotSFTP) && settings.Global().Is("forcecommand", "internal-sftp"):
+		p.Warnf(at, "nobody gets a shell: ForceCommand applies to all users; put it below a Match line")
 	}
+}
+
+func isNotSFTP(command string) bool { return command != "internal-sftp" }
+
+// mayHaveAddress is false if the config gives the node only static addresses, and not that of an endpoint.
+func (p *planner) mayHaveAddress(e sshconfig.Endpoint) bool {
+	host, _, _ := net.SplitHostPort(e.Address) // Endpoints has joined them
+	address, err := netip.ParseAddr(host)
+	if err != nil || address.IsUnspecified() || !address.Is4() || !p.seesAll() {
+		return true
+	}
+	usesDHCP := slices.ContainsFunc(p.networks, func(f networkFile) bool {
+		return f.Last("Network", "DHCP") != "" && !systemdconf.IsNo(f.Last("Network", "DHCP"))
+	})
+	keepsDefault := !slices.ContainsFunc(p.networks, networkFile.takesFirstCard)
+	return usesDHCP || keepsDefault || p.mentions(host, "/etc/ssh")
 }
 
 // isLoopback takes a host name, an address, a network or a pattern.

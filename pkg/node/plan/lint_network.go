@@ -12,6 +12,7 @@ import (
 
 const (
 	defaultNetwork = "80-ethernet.network"
+	netplanPrefix  = "60-netplan-"
 	// masterKeys make an interface a port of a device, and stackKeys create one on top of it.
 	masterKeys = "Bond Bridge VRF BatmanAdvanced"
 	stackKeys  = "VLAN MACVLAN MACVTAP IPVLAN IPVTAP VXLAN Tunnel MACsec IPoIB Xfrm"
@@ -37,7 +38,9 @@ func (f networkFile) givesAddress() bool {
 		return value != "" && value != "none" && !systemdconf.IsNo(value)
 	}
 	static := f.Last("Network", "Address") != "" || f.Last("Address", "Address") != ""
-	return !f.staysDown() && slices.Contains([]bool{static, on("DHCP"), on("IPv6AcceptRA"), on("DHCPPrefixDelegation"), on("KeepConfiguration")}, true)
+	advertised := on("IPv6AcceptRA") && !strings.HasPrefix(f.name, netplanPrefix) // there it is a default, and dhcp6 the request
+	usable := !f.staysDown() && f.Last("Network", "Bond") == ""
+	return usable && slices.Contains([]bool{static, on("DHCP"), advertised, on("DHCPPrefixDelegation"), on("KeepConfiguration")}, true)
 }
 
 func (f networkFile) staysDown() bool {
@@ -108,6 +111,9 @@ func (p *planner) networkFiles() (files map[string][]networkFile, ok bool) {
 			f.Settings = systemdconf.Parse([]byte("[Match]\nType=ether\n[Link]\nUnmanaged=yes"))
 		case f.name == defaultNetwork && isDropIn:
 			f.Settings = append(systemdconf.Parse([]byte("[Match]\nType=ether\n[Network]\nDHCP=yes")), p.settingsOf(f.at, parts[main]...)...)
+		case isDropIn && p.seesAll() && p.lookup(f.at, "/usr/lib/systemd/network/"+f.name).Kind == change.Absent:
+			p.Warnf(f.at, "this drop-in has no effect, because there is no %s; the default for cards is %s", f.name, defaultNetwork)
+			continue
 		case masked, isDropIn:
 			continue
 		default:
@@ -126,6 +132,7 @@ func (p *planner) lintNetwork() {
 		return
 	}
 	networks := slices.DeleteFunc(files[".network"], func(f networkFile) bool { return !f.Has("Match") }) // see lintWholeNetwork
+	p.networks = networks
 	kinds := map[string]string{}
 	for _, f := range files[".netdev"] {
 		kinds[f.Last("NetDev", "Name")] = f.Last("NetDev", "Kind")
@@ -133,8 +140,7 @@ func (p *planner) lintNetwork() {
 	for _, f := range files[".link"] {
 		kinds[f.Last("Link", "Name")] = "card"
 	}
-	// With other configs, any of them may have the rest.
-	seesAll := p.Group == "" && len(p.Others) == 0
+	seesAll := p.seesAll()
 	isTunnel := func(f networkFile) bool {
 		names := f.Words("Match", "Name")
 		return len(names) == 1 && !slices.Contains([]string{"", "card", "bond", "bridge", "vlan", "macvlan", "ipvlan"}, kinds[names[0]])
@@ -156,47 +162,40 @@ func (p *planner) lintNetwork() {
 			p.Warnf(f.at, "%s gives no address to what it matches, and the default of DHCP does not apply beside it; add DHCP=yes or Address=, or DHCP=no if that is intended", f.name)
 		case !addressed && f.takesFirstCard() && !lacksDevice(f):
 			p.Warnf(f.at, "nobody can log in: %s leaves the first card without an address, and no other file gives one", f.name)
+		case f.Last("Network", "Gateway") != "" && !f.staysDown():
+			p.Warnf(f.at, "%s has a gateway, and gives no address to what it matches", f.name)
 		}
 		for _, device := range f.devices(masterKeys + " " + stackKeys) {
 			used[device] = true
 		}
 		if seesAll {
 			p.lintDeviceNames(f, kinds)
+			p.lintShadowed(f, networks)
 		}
 	}
 	for _, f := range files[".netdev"] {
 		if seesAll {
 			p.lintNetdev(f, networks, used[f.Last("NetDev", "Name")])
 		}
+		p.lintNetdevSettings(f)
 	}
 }
 
-// lintDeviceNames warns of the virtual devices that a .network file names and nothing creates.
-func (p *planner) lintDeviceNames(f networkFile, kinds map[string]string) {
-	for _, device := range f.devices(masterKeys + " " + stackKeys) {
-		if _, defined := kinds[device]; !defined {
-			p.Warnf(f.at, "nothing creates the device %.40s that %s names; add a .netdev file with that Name=", device, f.name)
-		}
-	}
-	for _, name := range f.Words("Match", "Name") {
-		_, defined := kinds[name]
-		stem := strings.TrimRight(name, "0123456789")
-		isVirtual := slices.Contains([]string{"bond", "br", "vlan", "wg", "team", "dummy", "vxlan"}, stem) || strings.HasSuffix(stem, ".")
-		if isVirtual && !defined && !p.mentions(name, networkDir) {
-			p.Warnf(f.at, "%s has no effect: nothing creates the device %.40s; add a .netdev file with that Name=", f.name, name)
-		}
-	}
-}
+// seesAll reports whether the node has no other config, which may have the rest.
+func (p *planner) seesAll() bool { return p.Group == "" && len(p.Others) == 0 }
 
-// lintNetdev warns of a device that will not exist, or that takes cards and is not configured.
-func (p *planner) lintNetdev(f networkFile, networks []networkFile, used bool) {
-	name, kind := f.Last("NetDev", "Name"), f.Last("NetDev", "Kind")
-	configured := slices.ContainsFunc(networks, func(n networkFile) bool { return n.configures(name, kind) })
-	switch {
-	case name == "": // see lintWholeNetwork
-	case !used && slices.Contains([]string{"vlan", "macvlan", "macvtap", "ipvlan", "ipvtap"}, kind):
-		p.Warnf(f.at, "%.40s will not be created: no .network file of a card has %s=%.40s", name, strings.ToUpper(kind), name)
-	case used && !configured && !p.mentions(name, networkDir):
-		p.Warnf(f.at, "%.40s stays down and gets no address: no .network file matches it", name)
+// lintShadowed warns of a file whose cards an earlier one takes by name alone.
+func (p *planner) lintShadowed(f networkFile, networks []networkFile) {
+	names := f.Words("Match", "Name")
+	if len(names) == 0 || strings.ContainsAny(strings.Join(names, ""), "*?[!") {
+		return
+	}
+	for _, earlier := range networks {
+		byNameAlone := !slices.ContainsFunc(earlier.Settings, func(s systemdconf.Setting) bool { return s.Section == "Match" && s.Key != "Name" })
+		takesAll := !slices.ContainsFunc(names, func(name string) bool { return !earlier.matchesName(name) })
+		if earlier.name < f.name && byNameAlone && takesAll {
+			p.Warnf(f.at, "%s has no effect: only the first file that matches a card applies, and that is %s", f.name, earlier.name)
+			return
+		}
 	}
 }

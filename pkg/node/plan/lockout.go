@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/coreos/ignition/v2/config/v3_5/types"
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -36,6 +37,10 @@ func (p *planner) lintLockout() {
 	}
 	for _, i := range keyed {
 		p.Warnf(p.entry("passwd.users", i)("shell"), "nobody can log in: %s has a key but no shell", users[i].Name)
+	}
+	core := slices.IndexFunc(users, func(u types.PasswdUser) bool { return u.Name == config.DefaultUser && u.Shell != nil })
+	if core >= 0 && len(keyed) == 0 && !p.hasShell(config.DefaultUser) {
+		p.Warnf(p.entry("passwd.users", core)("shell"), "nobody can log in: %s has no shell, and no other user has an SSH key", config.DefaultUser)
 	}
 	for _, i := range withPassword {
 		p.Warnf(p.entry("passwd.users", i)("passwordHash"), "the password works only on the console: SSH needs a key, and the config has none; add ssh_authorized_keys")
@@ -100,11 +105,16 @@ func (p *planner) lintWayIn() {
 	if hasPassword || usesSocket || p.mentions("--autologin", "/var") {
 		return
 	}
-	for i, u := range p.config.Systemd.Units {
-		on, set := p.record.Enabled[u.Name]
-		isNeeded := u.Name == "sshd.service" || u.Name == "systemd-networkd.service"
-		if isNeeded && set && !on {
-			p.Warnf(p.entry("systemd.units", i)("name"), "nobody can log in: %s is turned off, and no user has a password for the console", u.Name)
+	for _, name := range []string{"sshd.service", "systemd-networkd.service"} {
+		at, isWritten := p.origin[unitDir+name]
+		isOff := isWritten && isMask(p.wanted[unitDir+name])
+		on, set := p.record.Enabled[name]
+		listed := slices.IndexFunc(p.config.Systemd.Units, func(u types.Unit) bool { return u.Name == name })
+		if listed >= 0 && set && !on {
+			at, isOff = p.entry("systemd.units", listed)("name"), true
+		}
+		if isOff {
+			p.Warnf(at, "nobody can log in: %s is turned off, and no user has a password for the console", name)
 		}
 	}
 }

@@ -62,6 +62,7 @@ type planner struct {
 	origin map[string]position     // of the paths that the config sets
 
 	mentioned map[[2]string]bool  // remembers searches of the config's files
+	networks  []networkFile       // the .network files, once lintNetwork has run
 	quadlets  map[string]string   // remembers generatedServices
 	words     map[string]int      // remembers countWords
 	texts     *textIndex          // nil until all files are planned

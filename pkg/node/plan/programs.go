@@ -180,3 +180,17 @@ func (p *planner) lintShell(at position, text []byte) {
 		}
 	}
 }
+
+// lintHealthCheck warns of a line that can never succeed, and so would guard no update.
+func (p *planner) lintHealthCheck(at position, text []byte) {
+	if len(text) > maxScript {
+		return
+	}
+	for _, line := range settingLines(text) {
+		if _, err := syntax.NewParser().Parse(strings.NewReader(line), ""); err != nil {
+			p.Warnf(at, "each line of a health check is a command of its own, and %.60q is incomplete or invalid", line)
+			return
+		}
+	}
+	p.lintShell(at, text)
+}

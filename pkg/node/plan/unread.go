@@ -21,6 +21,7 @@ func unreadRules() []unreadRule {
 		{"/var/lib/docker /var/lib/containers /var/lib/containerd", "containers are stored in /var/lib/boxd"},
 		{"/var/lib/etcd /var/lib/etcd2", "kvd stores its data in /var/lib/kvd"},
 		{"/etc/NetworkManager /etc/netplan /etc/network/interfaces* /etc/sysconfig/network-scripts /etc/nmstate", "use .network files in /etc/systemd/network"},
+		{"/etc/systemd/networkd /etc/systemd/network.d /etc/systemd/networks", "put .network files and their drop-ins in /etc/systemd/network"},
 		{"/etc/systemd/resolved.conf*", "set DNS= in a .network file"},
 		{"/etc/chrony* /etc/ntp.conf", "use /etc/systemd/timesyncd.conf"},
 		{"/etc/wireguard", "use a .netdev file in /etc/systemd/network"},

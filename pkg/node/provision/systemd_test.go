@@ -118,7 +118,7 @@ func TestOtherFilesThatCannotWork(t *testing.T) {
 		{fileWith("/opt/bin/a", "mode: 04755", "#!/bin/sh"), "mounted nosuid"},
 		{oneFile("/etc/ssh/sshd_config.d/a.conf", "AuthorizedKeysCommand /usr/libexec/ssh-key-dir %u\nAuthorizedKeysCommandUser root"), "no program /usr/libexec/ssh-key-dir"},
 		{oneFile("/etc/ssh/sshd_config.d/a.conf", "ForceCommand tmux attach"), "no program tmux"},
-		{oneFile("/etc/ssh/sshd_config.d/a.conf", "Subsystem sftp /usr/lib/openssh/sftp-server\nForceCommand internal-sftp"), ""},
+		{oneFile("/etc/ssh/sshd_config.d/a.conf", "Subsystem sftp /usr/lib/openssh/sftp-server\nMatch User upload\nForceCommand internal-sftp"), ""},
 		{off("sshd.service"), "nobody can log in"},
 		{off("systemd-networkd.service"), "nobody can log in"},
 		{off("sshd.service") + login("ssh_authorized_keys: ["+publicKey+"], password_hash: $6$salt$"+strings.Repeat("a", 86)), ""},

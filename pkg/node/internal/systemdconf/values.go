@@ -1,6 +1,7 @@
 package systemdconf
 
 import (
+	"strconv"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -71,7 +72,10 @@ func expectedOfUnit(s Setting) string {
 	return ""
 }
 
-// expectedOfNetwork is expectedOfUnit for .network files.
+const deviceKinds = `bareudp batadv bond bridge dummy erspan fou geneve gre gretap ifb ip6gre ip6gretap ip6tnl ipip ipoib ipvlan ipvtap l2tp
+	macsec macvlan macvtap netdevsim nlmon sit tap tun vcan veth vlan vrf vti vti6 vxcan vxlan wireguard wlan xfrm`
+
+// expectedOfNetwork is expectedOfUnit for .network and .netdev files.
 func expectedOfNetwork(s Setting) string {
 	switch s.Section + "." + s.Key {
 	case "Network.Address", "Address.Address":
@@ -83,6 +87,11 @@ func expectedOfNetwork(s Setting) string {
 		return unless(err == nil || isAmong(s.Value, "_dhcp _dhcp4 _ipv6ra"), "one IP address")
 	case "Network.DNS":
 		return unless(!slices.ContainsFunc(strings.Fields(s.Value), isNoServer), "IP addresses, separated by spaces")
+	case "NetDev.Kind":
+		return unless(isAmong(s.Value, deviceKinds), "a kind of device such as bond, bridge, vlan or wireguard")
+	case "VLAN.Id":
+		id, err := strconv.ParseUint(s.Value, 0, 16)
+		return unless(err == nil && id <= 4094, "a number from 0 to 4094")
 	case "Network.DHCP":
 		return unless(isAmong(strings.ToLower(s.Value), booleans+" ipv4 ipv6 none both v4 v6"), "yes, no, ipv4 or ipv6")
 	}
