@@ -37,7 +37,7 @@ func (c configVerbs) encryptionCommands() []*ucli.Command {
 			Action: c.onNode(0, func(*ucli.Context, *provision.Node) error { return encryption.RotateKeys(c.printKey) }),
 		}, {
 			Name: "reseal", Usage: "Seal the key to the TPM's present state; a locked node reads the recovery key, and reboots",
-			Description: "sudo nodectl state reseal\nsudo nodectl state reseal --add-policy-key new-policy.pem",
+			Description: "sudo nodectl state reseal\nsudo nodectl state reseal --add-policy-key policy.pub",
 			Flags: []ucli.Flag{
 				&ucli.StringSliceFlag{Name: "add-policy-key", Usage: "also unlock for the releases that the public key in `FILE` signs"},
 				&ucli.BoolFlag{Name: "force", Usage: "reseal even if Secure Boot is off now, or the release is no longer signed"},
