@@ -97,7 +97,8 @@ func newSubject(t *testing.T, features []feature) subject {
 		s.recoveryKey = s.run("sudo nodectl state recovery-key")
 	}
 	if s.has(withCluster) {
-		s.run("sudo nodectl init --subnet 10.0.2.0/24")
+		// An emulated guest can stand still for 20 seconds when it first reuses the pages of its programs.
+		s.run("sudo nodectl init --subnet 10.0.2.0/24 && sudo nodectl settings --heartbeat 15s")
 	}
 	s.container()
 	s.run(fmt.Sprintf("docker rm -f web && docker run -d --name web --restart always --stop-signal KILL -p %d:80 -p %d:80 -v data:/data web /busybox httpd -f -h /",
