@@ -79,11 +79,12 @@ docs: ## build the manual as a searchable site in build/manual
 	@scripts/install-needs docs
 	@scripts/manual
 
-compat-box: needs build ## run the moby, Kubernetes and OCI test suites against boxd
+compat-box: needs disk ## run the moby, Kubernetes and OCI test suites against boxd
 	@scripts/box/peers/build
 	@scripts/box/peers/kubelet/build
 	@scripts/box/peers/moby/build
 	go test -count=1 -timeout 45m ./scripts/box/same -run '^Test(Kubelet|Kubernetes|Runtime|Moby)$$' -all
+	go test -count=1 -timeout 3h -tags $(TAGS),full ./scripts/e2e/vm -run '^TestSuitesOnNode$$' -suites
 
 compat-box-peer: compat-box ## also run them against dockerd and containerd, and record the results in docs/compat-*.txt
 	go test -count=1 -timeout 90m ./scripts/box/same -run '^Test(Kubernetes|Moby)$$' -all -peer

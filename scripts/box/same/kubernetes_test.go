@@ -32,13 +32,8 @@ func TestKubernetes(t *testing.T) {
 		}
 		focus = strings.Join(starred, "|")
 	}
-	reports := runCritest(t, critest, focus)
-	for _, r := range reports {
-		var err error
-		if r.State != "passed" {
-			err = fmt.Errorf("%s: %.2000s", r.State, r.Failure.Message)
-		}
-		list.judge(t, r.name, err)
+	for _, r := range runCritest(t, critest, focus) {
+		list.judge(t, r.name, r.err())
 	}
 	list.sum(t)
 }
@@ -52,8 +47,15 @@ type report struct {
 	Failure                 struct{ Message string }
 }
 
+func (r report) err() error {
+	if r.State == "passed" {
+		return nil
+	}
+	return fmt.Errorf("%s: %.2000s", r.State, r.Failure.Message)
+}
+
 // runCritest returns what critest says of the tests that were not left out.
-func runCritest(t *testing.T, critest, focus string) (reports []report) {
+func runCritest(t *testing.T, critest, focus string) []report {
 	t.Helper()
 	dir, _ := withBoxd(t, "critest", critest+` -runtime-endpoint unix://$PWD/cri.sock -ginkgo.json-report=report.json -ginkgo.no-color -ginkgo.focus="$1" >critest.log 2>&1`, focus)
 	logs := "../../../build/compat-cri"
@@ -63,6 +65,11 @@ func runCritest(t *testing.T, critest, focus string) (reports []report) {
 	if out, err := exec.Command("cp", dir+"/critest.log", dir+"/boxd.log", dir+"/report.json", logs).CombinedOutput(); err != nil {
 		t.Logf("%s", out)
 	}
+	return readReports(t, dir)
+}
+
+func readReports(t *testing.T, dir string) (reports []report) {
+	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	if err != nil {
 		t.Fatalf("%v; what critest and boxd said is in build/compat-cri", err)
@@ -87,7 +94,7 @@ func runCritest(t *testing.T, critest, focus string) (reports []report) {
 func withBoxd(t *testing.T, name, script string, arguments ...string) (dir, output string) {
 	t.Helper()
 	s := newSide(t, name, "", "")
-	serveImages(t, s.network)
+	serveImages(t, listenIn(t, s.network, "127.0.0.1:443"), buildImageProgram(t))
 	corebox, err := filepath.Abs("../../../build/corebox")
 	if err != nil {
 		t.Fatal(err)

@@ -98,6 +98,11 @@ func (m mobyHost) run(t *testing.T, program, test string) error {
 		s = startBoxd(t, "moby", m.path)
 	}
 	out, err := s.output(strings.Join([]string{m.tools + "/run", m.images, program, test, sweep}, " "))
+	return mobyResult(t, test, out, err)
+}
+
+func mobyResult(t *testing.T, test string, out []byte, err error) error {
+	t.Helper()
 	if !bytes.Contains(out, []byte("=== RUN")) {
 		t.Fatalf("%s did not start: %v\n%s", test, err, out)
 	}

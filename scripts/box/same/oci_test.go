@@ -47,6 +47,10 @@ func validate(t *testing.T, programs, program, runc string) error {
 	cmd := exec.Command("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", script, "sh", programs, program)
 	cmd.Env = append(os.Environ(), "RUNTIME="+runc, "TMPDIR=/mnt")
 	cmd.WaitDelay = time.Second
+	return runValidation(cmd)
+}
+
+func runValidation(cmd *exec.Cmd) error {
 	out, err := cmd.CombinedOutput()
 	if failed := regexp.MustCompile(`(?m)^ *not ok.*`).Find(out); err == nil && failed != nil {
 		err = errors.New(string(failed))

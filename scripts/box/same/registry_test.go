@@ -31,11 +31,11 @@ import (
 const imageHost = "images.test"
 
 // serveImages is a registry for all images of critest, under the names that they have on the
-// real one. It listens in a network namespace.
-func serveImages(t *testing.T, network string) {
+// real one. The program is that of testdata/image.
+func serveImages(t *testing.T, listener net.Listener, program string) {
 	t.Helper()
 	handler := fake.New(fake.Logger(log.New(io.Discard, "", 0)))
-	for ref, image := range images(t) {
+	for ref, image := range images(t, program) {
 		to, err := name.ParseReference(ref)
 		if err == nil {
 			err = remote.Write(to, image, remote.WithTransport(direct{handler}))
@@ -46,7 +46,7 @@ func serveImages(t *testing.T, network string) {
 	}
 	server := httptest.NewUnstartedServer(handler)
 	server.Listener.Close()
-	server.Listener = listenIn(t, network, "127.0.0.1:443")
+	server.Listener = listener
 	server.StartTLS()
 	t.Cleanup(server.Close)
 }
@@ -91,25 +91,34 @@ func listenIn(t *testing.T, network, address string) net.Listener {
 	return listener
 }
 
-// images makes what critest pulls, out of busybox and the program in testdata/image.
-func images(t *testing.T) map[string]v1.Image {
+func buildImageProgram(t *testing.T) string {
 	t.Helper()
-	const tests, e2e = imageHost + "/k8s-staging-cri-tools/", imageHost + "/e2e-test-images/"
 	program := filepath.Join(t.TempDir(), "program")
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "./testdata/image")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	return program
+}
+
+// images makes what critest pulls, out of busybox and the program in testdata/image.
+func images(t *testing.T, program string) map[string]v1.Image {
+	t.Helper()
+	const tests, e2e = imageHost + "/k8s-staging-cri-tools/", imageHost + "/e2e-test-images/"
 	code, err := os.ReadFile(program)
 	if err != nil {
 		t.Fatal(err)
 	}
-	busybox, err := os.ReadFile("/bin/busybox")
+	path, err := exec.LookPath("busybox")
 	if err != nil {
 		t.Fatal(err)
 	}
-	tools, err := exec.Command("/bin/busybox", "--list").Output()
+	busybox, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tools, err := exec.Command(path, "--list").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
