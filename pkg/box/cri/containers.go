@@ -133,7 +133,8 @@ func (s *Server) UpdateContainerResources(_ context.Context, ask *runtime.Update
 	if err != nil {
 		return nil, err
 	}
-	return &runtime.UpdateContainerResourcesResponse{}, s.Engine.Update(w.Container, container.UpdateConfig{Resources: limits(ask.GetLinux())})
+	update := container.UpdateConfig{Resources: limits(ask.GetLinux())}
+	return &runtime.UpdateContainerResourcesResponse{}, s.Engine.UpdateUnified(w.Container, update, ask.GetLinux().GetUnified())
 }
 
 // ReopenContainerLog has a container go on in a new log after the kubelet has put the old one

@@ -185,6 +185,9 @@ func TestLikeContainerd(t *testing.T) {
 		t.Errorf("cgroup namespace %q, capabilities %q, memory %d", host.CgroupnsMode, host.CapAdd, host.Memory)
 	}
 	must[*runtime.UpdateContainerResourcesResponse](t)(s.UpdateContainerResources(t.Context(), &runtime.UpdateContainerResourcesRequest{
-		ContainerId: id, Linux: &runtime.LinuxContainerResources{MemoryLimitInBytes: 5 << 20},
+		ContainerId: id, Linux: &runtime.LinuxContainerResources{MemoryLimitInBytes: 5 << 20, Unified: map[string]string{"memory.high": "4194304"}},
 	}))
+	if got := must[*workload](t)(s.workload(id)).More.Unified; got["memory.high"] != "4194304" {
+		t.Errorf("after a resize, the settings of cgroup v2 are %v", got)
+	}
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,6 +99,11 @@ func (e *Engine) Rename(c *Container, name string) error {
 
 // Update changes limits and the restart policy of a container, at once if it runs.
 func (e *Engine) Update(c *Container, ask container.UpdateConfig) error {
+	return e.UpdateUnified(c, ask, nil)
+}
+
+// UpdateUnified is Update, and also changes the given settings of More.Unified.
+func (e *Engine) UpdateUnified(c *Container, ask container.UpdateConfig, settings map[string]string) error {
 	c.work.Lock()
 	defer c.work.Unlock()
 	r := c.Record()
@@ -123,13 +129,20 @@ func (e *Engine) Update(c *Container, ask container.UpdateConfig) error {
 	if err != nil {
 		return err
 	}
+	limits.Unified = settings
 	if r.Running() {
 		if err := e.runtime.Update(r.ID, limits); err != nil {
 			return err
 		}
 	}
 	defer e.Events.Container("update", &r, nil)
-	return e.update(c, func(r *Record) { r.Host = &host })
+	merged := r.More.Unified
+	if len(settings) > 0 {
+		merged = map[string]string{} // copies of the record share the old map
+		maps.Copy(merged, r.More.Unified)
+		maps.Copy(merged, settings)
+	}
+	return e.update(c, func(r *Record) { r.Host, r.More.Unified = &host, merged })
 }
 
 // change takes over the limits that are given.
