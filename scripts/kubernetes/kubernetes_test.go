@@ -25,6 +25,7 @@ func TestKubernetesCluster(t *testing.T) {
 	c.Step("keys", c.checkKeys)
 	c.Step("StatefulSet", c.checkStatefulSet)
 	c.Step("mistakes", c.checkMistakes)
+	c.Step("deleted Node", c.checkDeletedNode)
 	c.Step("upgrade", c.checkUpgrade)
 	c.Step("certificates", c.checkCertificates)
 	c.Step("expired kubelets", c.checkExpiredKubelets)
@@ -142,6 +143,29 @@ func (c *cluster) checkMistakes() {
 	c.refused(first, "add --delete-objects", "nodectl kubernetes disable")
 	c.refused(worker, "needs the role operator", "nodectl kubernetes renew")
 	c.refused(worker, "needs the role operator", "nodectl kubernetes kubeconfig")
+}
+
+// checkDeletedNode has the worker register again, with another hostname and another subnet.
+func (c *cluster) checkDeletedNode() {
+	const subnet = "kubectl get node node4 -o 'jsonpath={.spec.podCIDR}'"
+	const pod = `kubectl run "$name" --image busybox:test --overrides '{"spec": {"nodeName": "node4", "terminationGracePeriodSeconds": 1}}' -- sleep 100000`
+	first, worker := c.Nodes[0], c.Nodes[3]
+	first.Run("name=before; " + pod)
+	first.Await("Running", "kubectl get pod before") // so the bridge has an address
+	former := first.Run(subnet)
+	first.Run("kubectl delete node node4")
+	first.Await("run 'systemctl restart kubelet'", "nodectl kubernetes status || true")
+	first.AwaitLines(0, "pod/", "kubectl get pods --all-namespaces -o name --field-selector spec.nodeName=node4")
+	worker.Run("hostname renamed; systemctl restart kubelet")
+	c.awaitReady()
+	if first.Run(subnet) == former {
+		c.T.Fatal("the node has the same subnet again")
+	}
+	first.Run("name=after; " + pod)
+	first.Await("Running", "kubectl get pod after")
+	first.Run("kubectl delete pod after")
+	worker.Run("hostname node4")
+	c.awaitLedger()
 }
 
 // checkGracefulShutdown begins one shutdown through logind's interface, and one as the updater and the power button do.

@@ -30,6 +30,8 @@ const (
 	clusterAPI  = manifest.APIName + ":" + manifest.APIPort
 )
 
+var errNotFound = errors.New("not found")
+
 // credentials reads the user of a kubeconfig that kubeadm has written.
 func credentials(kubeconfig string) (tls.Certificate, error) {
 	text, err := os.ReadFile(kubeconfig)
@@ -70,6 +72,9 @@ func get(ctx context.Context, kubeconfig, server, path string) ([]byte, error) {
 		return nil, fmt.Errorf("cannot reach the API server: %w", err)
 	}
 	defer func() { _ = response.Body.Close() }() // it was only read
+	if response.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("GET %s: %w", path, errNotFound)
+	}
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET %s: %s", path, response.Status)
 	}
@@ -92,6 +97,9 @@ type nodeObject struct {
 
 func getNode(ctx context.Context, name string) (n nodeObject, err error) {
 	text, err := get(ctx, kubeletConfig, clusterAPI, "/api/v1/nodes/"+name)
+	if errors.Is(err, errNotFound) { // a kubelet registers only when it starts
+		return n, errors.New("it has no Node object; if that was deleted, run 'systemctl restart kubelet' on the node")
+	}
 	if err != nil {
 		return n, err
 	}
@@ -128,6 +136,29 @@ func checkReady(ctx context.Context, name string, kubelet plan.Version) error {
 		}
 	}
 	return errors.New("the node has no condition Ready")
+}
+
+// checkProxies fails while kube-proxy is being rolled out. A cluster may do without it.
+func checkProxies(ctx context.Context) error {
+	text, err := get(ctx, kubeletConfig, clusterAPI, "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")
+	if errors.Is(err, errNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var set struct {
+		Metadata struct{ Generation int }
+		Status   struct{ ObservedGeneration, DesiredNumberScheduled, UpdatedNumberScheduled, NumberAvailable int }
+	}
+	if err := json.Unmarshal(text, &set); err != nil {
+		return err
+	}
+	done := min(set.Status.UpdatedNumberScheduled, set.Status.NumberAvailable)
+	if set.Status.ObservedGeneration < set.Metadata.Generation || done < set.Status.DesiredNumberScheduled {
+		return errors.New("its rollout has not finished")
+	}
+	return nil
 }
 
 func pendingRequests(ctx context.Context) (pending []plan.Request, err error) {

@@ -250,7 +250,12 @@ func (r *round) resetKubeadm(ctx context.Context) error {
 	if exists(joinedFile) { // kubeadm only warns if it cannot empty the directory
 		return errors.New("kubeadm has left files in /var/lib/kubelet; see 'journalctl -u corebox-kubernetes'")
 	}
-	return nil
+	// Nor does it fail if it cannot stop the pods.
+	running, err := execute(ctx, nil, "box", "ps", "--quiet", "--filter", "label=io.kubernetes.pod.uid")
+	if err == nil && running != "" {
+		return errors.New("kubeadm has left pods running; see 'journalctl -u corebox-kubernetes'")
+	}
+	return err
 }
 
 // removeNetwork undoes the work of kube-proxy and Flannel. A node that joins again may get another subnet.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -48,12 +49,7 @@ func (r *round) upgradeKubelet(ctx context.Context) error {
 		}
 	}
 	if r.self.Kubelet != version {
-		if !isAlone(r.cluster, r.self.Name) {
-			if err := drain(ctx, r.self.Name, upgradeMark, agentDrainTime); err != nil {
-				return err
-			}
-		}
-		if err := switchTo(version); err != nil {
+		if err := r.replaceKubelet(ctx); err != nil {
 			return err
 		}
 	}
@@ -63,10 +59,63 @@ func (r *round) upgradeKubelet(ctx context.Context) error {
 	if err := await(ctx, startTime, func() error { return checkReady(ctx, r.self.Name, version) }); err != nil {
 		return fmt.Errorf("the node is not ready: %w", err)
 	}
+	if r.self.Joined == plan.ControlPlane {
+		if err := awaitControllers(ctx); err != nil {
+			return err
+		}
+	}
 	if err := uncordon(ctx, r.self.Name, upgradeMark); err != nil {
 		return err
 	}
 	return changeState(func(s *state) { s.Upgrading = false })
+}
+
+// replaceKubelet drains the node, and leaves the new kubelet to be started.
+func (r *round) replaceKubelet(ctx context.Context) error {
+	if !isAlone(r.cluster, r.self.Name) {
+		// A node whose kube-proxy is being replaced keeps sending requests to evicted pods. One that is
+		// down holds that rollout up for good, so this only waits.
+		if err := await(ctx, agentDrainTime, func() error { return checkProxies(ctx) }); err != nil {
+			r.log.WithError(err).Warn("not waiting any longer for kube-proxy")
+		}
+		if err := drain(ctx, r.self.Name, upgradeMark, agentDrainTime); err != nil {
+			return err
+		}
+	}
+	if err := switchTo(r.cluster.Spec.Version); err != nil {
+		return err
+	}
+	if r.self.Joined != plan.ControlPlane {
+		return nil
+	}
+	// A kubelet of another minor version replaces the static pods, but only AFTER it has reported Ready,
+	// and so during the next node's drain. If they are stopped first, their return can be waited for.
+	if err := do(ctx, "systemctl", "stop", "kubelet.service"); err != nil {
+		return err
+	}
+	return r.stopControlPlane(ctx)
+}
+
+// awaitControllers waits until this node's API server is ready, and some controller manager renews
+// its lease. Without one, evicted pods stay in their Services.
+func awaitControllers(ctx context.Context) error {
+	if err := await(ctx, startTime, func() error { return checkServing(ctx) }); err != nil {
+		return err
+	}
+	var first []byte
+	return await(ctx, startTime, func() error {
+		lease, err := get(ctx, adminConfig, localAPI, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager")
+		if err != nil {
+			return err
+		}
+		if first == nil {
+			first = lease
+		}
+		if bytes.Equal(lease, first) {
+			return errors.New("no kube-controller-manager is the leader")
+		}
+		return nil
+	})
 }
 
 // renew only writes the certificates. The next round finds the control plane stale.
@@ -115,6 +164,16 @@ func (r *round) bootstrapConfig() ([]byte, error) {
 // kubeconfigs, and kvd's CAs, only when they start.
 func (r *round) restart(ctx context.Context) error {
 	certificate, storeCA := certificateHash(), hashOf(local.KubernetesCAFile)
+	if err := r.stopControlPlane(ctx); err != nil {
+		return err
+	}
+	if err := changeState(func(s *state) { s.Certificate, s.StoreCA = certificate, storeCA }); err != nil {
+		return err
+	}
+	return await(ctx, startTime, func() error { return checkServing(ctx) })
+}
+
+func (r *round) stopControlPlane(ctx context.Context) error {
 	var running []string
 	for _, name := range controlPlanePrograms() {
 		ids, err := execute(ctx, nil, "box", "ps", "--quiet", "--filter", "label=io.kubernetes.pod.namespace=kube-system",
@@ -124,13 +183,8 @@ func (r *round) restart(ctx context.Context) error {
 		}
 		running = append(running, strings.Fields(ids)...)
 	}
-	if len(running) > 0 {
-		if err := do(ctx, "box", append([]string{"stop", "--timeout", "20"}, running...)...); err != nil {
-			return err
-		}
+	if len(running) == 0 {
+		return nil
 	}
-	if err := changeState(func(s *state) { s.Certificate, s.StoreCA = certificate, storeCA }); err != nil {
-		return err
-	}
-	return await(ctx, startTime, func() error { return checkServing(ctx) })
+	return do(ctx, "box", append([]string{"stop", "--timeout", "20"}, running...)...)
 }

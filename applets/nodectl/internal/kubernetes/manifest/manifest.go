@@ -115,7 +115,8 @@ current-context: corebox
 }
 
 // Network returns the CNI configuration for the lease that flanneld has written to subnet.env. The MTU
-// is that of the node's interface, less VXLAN's header.
+// is that of the node's interface, less VXLAN's header. A Node that is deleted and registers again gets
+// another subnet, and forceAddress then readdresses the bridge.
 func Network(lease []byte) ([]byte, error) {
 	values := map[string]string{}
 	for line := range strings.Lines(string(lease)) {
@@ -134,7 +135,7 @@ func Network(lease []byte) ([]byte, error) {
   "cniVersion": "1.0.0",
   "name": "pods",
   "plugins": [{
-    "type": "bridge", "isDefaultGateway": true, "hairpinMode": true, "mtu": %d,
+    "type": "bridge", "isDefaultGateway": true, "forceAddress": true, "hairpinMode": true, "mtu": %d,
     "ipam": {"type": "host-local", "subnet": "%s", "dataDir": "/run/cni"}
   }]
 }

@@ -196,5 +196,9 @@ func upgradeKubelet(c Cluster, self Member) (Step, string) {
 			break
 		}
 	}
+	sick, found := c.first(func(m Member) bool { return m.Active && m.Joined == ControlPlane && m.Name != self.Name && !m.Serving })
+	if found && self.Joined == ControlPlane { // its own stops with the kubelet
+		return "", "the API server of " + sick.Name
+	}
 	return UpgradeKubelet, ""
 }

@@ -114,6 +114,11 @@ func TestNext(t *testing.T) {
 		{"images first", "b", func(c *Cluster, _ *Facts) { c.upgrading(); c.each("a", func(m *Member) { m.Prepared = "" }) }, nil, "a to pull"},
 		{"not while an API server is down", "b", func(c *Cluster, _ *Facts) { c.upgrading(); c.each("d", down) }, nil, "the API server of d"},
 		{"no kubelet before an API server that is down", "b", func(c *Cluster, _ *Facts) { c.upgrading(); c.each("bc", upgraded); c.each("d", down) }, nil, "the control plane of d"},
+		{"no kubelet while another API server restarts", "b", func(c *Cluster, _ *Facts) {
+			c.upgrading()
+			c.each("bcd", upgraded)
+			c.each("d", func(m *Member) { m.Serving = false })
+		}, nil, "the API server of d"},
 		{"workers last", "a", func(c *Cluster, _ *Facts) { c.upgrading(); c.each("bcd", upgraded) }, nil, "the kubelet of b"},
 
 		{"leave", "a", func(c *Cluster, _ *Facts) { c.Spec.Leaving = []string{"a"} }, []Step{Leave}, ""},

@@ -4,7 +4,10 @@ nodeRegistration:
   name: {{printf "%q" .Member.Name}}
   criSocket: {{.Socket}}
   taints: [] # control-plane nodes run workloads too
-  kubeletExtraArgs: [{name: node-ip, value: "{{.Member.Address}}"}]
+  kubeletExtraArgs:
+    - {name: node-ip, value: "{{.Member.Address}}"}
+    # kubeadm leaves this out while the hostname is the same, and DHCP may change that.
+    - {name: hostname-override, value: {{printf "%q" .Member.Name}}}
 {{- if .Token}}
 discovery:
   bootstrapToken: {apiServerEndpoint: "{{.Endpoint}}", token: {{printf "%q" .Token.Token}}, caCertHashes: [{{printf "%q" .Token.CAHash}}]}
