@@ -50,8 +50,8 @@ func ReadMessage(r *bufio.Reader) (*raftpb.Message, error) {
 		}
 		data = append(data, make([]byte, min(int(size)-read, read))...)
 	}
-	m := &raftpb.Message{}
-	if err := proto.Unmarshal(data, m); err != nil {
+	m, err := decodeMessage(data)
+	if err != nil {
 		return nil, fmt.Errorf("cannot decode a message: %w", err)
 	}
 	return m, nil

@@ -32,3 +32,28 @@ func FuzzReadMessage(f *testing.F) {
 		}
 	})
 }
+
+func FuzzDecodeMessage(f *testing.F) {
+	data, err := proto.Marshal(&raftpb.Message{Type: raftpb.MsgApp.Enum(), Commit: proto.Uint64(300), Entries: []*raftpb.Entry{
+		{Term: proto.Uint64(2), Index: proto.Uint64(700), Data: []byte("data")}, {Type: raftpb.EntryConfChangeV2.Enum(), Data: []byte{}}, {},
+	}})
+	if entries, _, ok := decodeEntries(data); err != nil || !ok || len(entries) != 3 {
+		f.Fatalf("the usual message is left to the library: %v", err)
+	}
+	for i := range data {
+		f.Add(data[:i+1])
+		for bit := range 8 {
+			changed := bytes.Clone(data)
+			changed[i] ^= 1 << bit
+			f.Add(changed)
+		}
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		want := &raftpb.Message{}
+		wantErr := proto.Unmarshal(data, want)
+		got, err := decodeMessage(data)
+		if (err == nil) != (wantErr == nil) || err == nil && !proto.Equal(got, want) {
+			t.Errorf("got %v, %v; want %v, %v", got, err, want, wantErr)
+		}
+	})
+}
