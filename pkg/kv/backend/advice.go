@@ -53,6 +53,7 @@ func readAhead(path string) {
 // openMapped reserves address space for the file to grow into. To enlarge its mapping, bbolt
 // waits for all readers, so a stalled snapshot download would stop every commit.
 func openMapped(path string) (*bbolt.DB, error) {
+	defer readAroundWhileOpening(path)()
 	o := options()
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_AS, &limit) == nil && limit.Cur == unix.RLIM_INFINITY {
