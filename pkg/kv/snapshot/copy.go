@@ -24,6 +24,13 @@ func create(path string, write func(io.Writer) error) error {
 // ErrNoChecksum says that a file does not end as a snapshot does. The text is etcdutl's.
 var ErrNoChecksum = errors.New("snapshot missing hash but --skip-hash-check=false")
 
+// isSealed reports whether a file begins as those of zstd or age do. A database begins with zeros.
+func isSealed(f *os.File) bool {
+	var head [4]byte
+	_, _ = f.ReadAt(head[:], 0) // the copy reports an error
+	return string(head[:]) == "\x28\xb5\x2f\xfd" || string(head[:]) == "age-"
+}
+
 // copyChecked copies the store out of a snapshot file, and fails at the end when its
 // checksum is wrong or missing, unless skip is set.
 func copyChecked(to io.Writer, path string, skip bool) error {
@@ -35,6 +42,12 @@ func copyChecked(to io.Writer, path string, skip bool) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
+	}
+	if info.IsDir() {
+		return fmt.Errorf("cannot restore %s: it is a directory, not a snapshot file; for continuous backups, use 'kvctl backup restore'", path)
+	}
+	if isSealed(f) {
+		return fmt.Errorf("cannot restore %s: it is compressed or encrypted; if it is part of a continuous backup, use 'kvctl backup restore' with the backup's URL", path)
 	}
 	size := info.Size()
 	if hasSum(size) {

@@ -38,6 +38,9 @@ func (r *replayer) apply(e tail.Entry) error {
 		if _, err := r.machine.ApplyUnanswered(request, e.Time); errors.Is(err, apply.ErrUnknown) {
 			return fmt.Errorf("%w: use the release of kvctl that wrote it, or a later one", err)
 		}
+		if request.Compaction != nil { // the pages that it rewrites stay in memory until the flush
+			r.unflushed = flushBytes
+		}
 	}
 	if rev := r.machine.Store.Revision(); rev != e.Revision {
 		return fmt.Errorf("it leads to revision %d, but the store had %d", rev, e.Revision)

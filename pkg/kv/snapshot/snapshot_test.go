@@ -124,6 +124,14 @@ func TestImportEtcdInUse(t *testing.T) {
 	}
 }
 
+func TestRestoreOfADirectoryNamesTheOtherCommand(t *testing.T) {
+	o := Options{Member: member}
+	o.Member.Dir = filepath.Join(t.TempDir(), "kvd")
+	if err := Restore(t.TempDir(), o); err == nil || !strings.Contains(err.Error(), "'kvctl backup restore'") {
+		t.Error(err)
+	}
+}
+
 func TestRestore(t *testing.T) {
 	store, err := os.ReadFile(filepath.Join(unpack(t, "etcd-3.7"), "member/snap/db"))
 	if err != nil {
@@ -147,6 +155,8 @@ func TestRestore(t *testing.T) {
 		{"cut short, skipped", store[:8192], Options{SkipHash: true}, "cannot read "},
 		{"damaged", damaged, Options{}, "expected sha256"},
 		{"cut short", whole[:len(whole)-512], Options{}, "expected sha256"},
+		{"an encrypted backup", []byte("age-encryption.org/v1\n"), Options{}, "cannot restore "},
+		{"a compressed backup, skipped", []byte("\x28\xb5\x2f\xfd"), Options{SkipHash: true}, "cannot restore "},
 		{"with a bump", whole, Options{Bump: 100}, "revision 107, compacted 107, 2 keys, 0 Ark, 1 leases, root; member m1 [http://a:1]"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
