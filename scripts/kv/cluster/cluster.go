@@ -97,7 +97,10 @@ func address(cluster, net, host int) string { return fmt.Sprintf("10.%d.%d.%d", 
 // Dial connects to the member. The connection comes back by itself after a fault.
 func (m *Member) Dial() (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+m.Endpoint(), grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.5, MaxDelay: 500 * time.Millisecond}}))
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.5, MaxDelay: 500 * time.Millisecond},
+			MinConnectTimeout: 5 * time.Second, // or the delay is the timeout too, which a busy host misses
+		}))
 }
 
 // Ready waits until the member answers a linearizable read.
