@@ -30,14 +30,7 @@ func TestNode(t *testing.T) {
 		}
 		list.sum(t)
 	}
-	t.Run("moby", func(t *testing.T) {
-		selected(t, "container/", func(test string) error {
-			cmd := exec.Command(build+"/peers/moby/container/test", "-test.v", "-test.timeout=15m", "-test.run=^"+test+"$")
-			cmd.Env = append(os.Environ(), "DOCKER_HOST=unix:///run/docker.sock", "DEST="+t.TempDir(), "TEST_INTEGRATION_USE_GRAPHDRIVER=1")
-			out, err := cmd.CombinedOutput()
-			return mobyResult(t, test, out, err)
-		})
-	})
+	t.Run("resize", checkResize)
 	t.Run("OCI", func(t *testing.T) {
 		selected(t, "oci/", func(test string) error {
 			cmd := exec.Command("timeout", "600", "validation/"+test)
@@ -66,5 +59,14 @@ func TestNode(t *testing.T) {
 			list.judge(t, r.name, r.err())
 		}
 		list.sum(t)
+	})
+	// These come last, because some start a second engine.
+	t.Run("moby", func(t *testing.T) {
+		selected(t, "container/", func(test string) error {
+			cmd := exec.Command(build+"/peers/moby/container/test", "-test.v", "-test.timeout=15m", "-test.run=^"+test+"$")
+			cmd.Env = append(os.Environ(), "DOCKER_HOST=unix:///run/docker.sock", "DEST="+t.TempDir(), "TEST_INTEGRATION_USE_GRAPHDRIVER=1")
+			out, err := cmd.CombinedOutput()
+			return mobyResult(t, test, out, err)
+		})
 	})
 }
