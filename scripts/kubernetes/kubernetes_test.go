@@ -156,11 +156,11 @@ func (c *cluster) checkDeletedNode() {
 	first.Run("kubectl delete node node4")
 	first.Await("run 'systemctl restart kubelet'", "nodectl kubernetes status || true")
 	first.AwaitLines(0, "pod/", "kubectl get pods --all-namespaces -o name --field-selector spec.nodeName=node4")
+	first.Run(`echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "other"}, "spec": {"podCIDR": "` + former + `"}}' | kubectl create -f -`)
 	worker.Run("hostname renamed; systemctl restart kubelet")
+	first.Await("/24", subnet+" | grep -vF "+former)
+	first.Run("kubectl delete node other")
 	c.awaitReady()
-	if first.Run(subnet) == former {
-		c.T.Fatal("the node has the same subnet again")
-	}
 	first.Run("name=after; " + pod)
 	first.Await("Running", "kubectl get pod after")
 	first.Run("kubectl delete pod after")
