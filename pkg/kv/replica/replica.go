@@ -211,6 +211,12 @@ func (r *Replica) Status() raft.Status { return r.raw.Status() }
 // Leads says whether the member leads, as far as it has heard.
 func (r *Replica) Leads() bool { return r.raw.BasicStatus().RaftState == raft.StateLeader }
 
+// Indexes returns the commit index, and that of the last entry on the member's disk.
+func (r *Replica) Indexes() (committed, last uint64) {
+	last, _ = r.memory.LastIndex() // memory has no errors
+	return r.raw.BasicStatus().GetCommit(), last
+}
+
 // Unreachable says that a message to a member could not be sent.
 func (r *Replica) Unreachable(id uint64) { r.raw.ReportUnreachable(id) }
 

@@ -24,6 +24,8 @@ type loop struct {
 
 	proposing
 	forwarding
+	gathering
+	postponing
 	reading
 	storing
 
@@ -53,7 +55,11 @@ func (s *Server) run(ctx context.Context) error {
 		if err := s.work(); err != nil {
 			return err
 		}
-		proposals := s.proposals
+		s.beginGathering()
+		proposals, forwarded, gathered := s.proposals, s.forwarded, s.gathered
+		if gathered != nil || s.swamped() {
+			proposals, forwarded = nil, nil
+		}
 		if s.full() {
 			proposals = nil
 		}
@@ -65,20 +71,25 @@ func (s *Server) run(ctx context.Context) error {
 		case p := <-proposals:
 			runtime.Gosched() // handlers that are ready to run join the batch
 			s.turn.Lock()
+			s.stepWaiting() // one sync serves both
 			s.propose(p)
-			if len(s.messages) > 0 { // one sync serves both
-				s.step(<-s.messages)
-			}
+		case m := <-forwarded:
+			s.turn.Lock()
+			s.stepWaiting()
+			s.proposeRound(nil, []*raftpb.Message{m})
+		case <-gathered:
+			s.turn.Lock()
+			s.gathered = nil
+			s.stepWaiting()
+			s.proposeRound(nil, nil)
 		case r := <-s.reads:
 			s.turn.Lock()
 			s.takeRead(r)
 		case m := <-s.messages:
 			s.turn.Lock()
 			s.step(m)
-			select {
-			case p := <-proposals:
-				s.propose(p)
-			default:
+			if !s.gathers() {
+				s.proposeRound(nil, nil)
 			}
 		case call := <-s.calls:
 			s.turn.Lock()
@@ -117,20 +128,31 @@ func (s *Server) take(begin func()) bool {
 
 // step takes m and all messages behind it, so that one write makes them durable.
 func (s *Server) step(m *raftpb.Message) {
-	for more := len(s.messages); ; more-- {
-		if m.GetType() == returned {
-			s.takeBack(m)
-		} else if err := s.replica.Step(m); errors.Is(err, raft.ErrProposalDropped) {
-			s.giveBack(m)
-		} else if errors.Is(err, replica.ErrStaleLog) {
-			s.fatal = s.advise(err, fromBackup)
-		} else if err != nil {
-			s.config.Log.WithError(err).Debug("message rejected")
-		}
-		if more == 0 {
-			return
-		}
-		m = <-s.messages
+	s.stepOne(m)
+	s.stepWaiting()
+}
+
+func (s *Server) stepWaiting() {
+	for range len(s.messages) {
+		s.stepOne(<-s.messages)
+	}
+}
+
+func (s *Server) stepOne(m *raftpb.Message) {
+	if !s.postpone(m) {
+		s.stepNow(m)
+	}
+}
+
+func (s *Server) stepNow(m *raftpb.Message) {
+	if m.GetType() == returned {
+		s.takeBack(m)
+	} else if err := s.replica.Step(m); errors.Is(err, raft.ErrProposalDropped) {
+		s.giveBack(m)
+	} else if errors.Is(err, replica.ErrStaleLog) {
+		s.fatal = s.advise(err, fromBackup)
+	} else if err != nil {
+		s.config.Log.WithError(err).Debug("message rejected")
 	}
 }
 
@@ -140,10 +162,7 @@ func (s *Server) tick() error {
 	if s.leaveAt != 0 && s.ticks >= s.leaveAt {
 		return errRemoved // the others have heard of it by now
 	}
-	if len(s.messages) > 0 {
-		// After a stall, the leader's heartbeats may be waiting there.
-		s.step(<-s.messages)
-	}
+	s.stepWaiting() // after a stall, the leader's heartbeats may be there
 	s.replica.Tick()
 	s.expireLeases(time.Now())
 	s.expireProposals()
@@ -154,9 +173,21 @@ func (s *Server) tick() error {
 // work does everything that can be done without waiting for something new.
 func (s *Server) work() error {
 	for {
+		if err := s.takeOutput(); err != nil {
+			return err
+		}
+		s.store(len(s.syncers) > 0)
+		if !s.resume() {
+			return nil
+		}
+	}
+}
+
+func (s *Server) takeOutput() error {
+	for {
 		s.ask()
 		if !s.replica.HasOutput() {
-			break
+			return nil
 		}
 		out, err := s.replica.Next(s)
 		if err != nil {
@@ -185,8 +216,6 @@ func (s *Server) work() error {
 			s.watchMemory()
 		}
 	}
-	s.store(len(s.syncers) > 0)
-	return nil
 }
 
 // notify wakes who waits for Changed.
@@ -233,26 +262,26 @@ func (s *Server) applyAll(entries []*raftpb.Entry) (err error) {
 }
 
 func (s *Server) apply(e *raftpb.Entry) error {
-	if e.GetTerm() != s.term {
-		s.termTick = s.ticks
-	}
-	s.index, s.term = e.GetIndex(), e.GetTerm()
-	s.backlog += int64(len(e.Data))
 	if e.GetType() != raftpb.EntryNormal {
+		s.reach(e)
 		return s.applyMembers(e)
 	}
-	if len(e.Data) == 0 {
-		return nil // a new leader's first entry
+	if len(e.Data) == 0 { // a new leader's first entry
+		s.reach(e)
+		return nil
 	}
 	r, err := decodeRequest(e.Data)
 	if err != nil {
 		return unknownEntry(e, err)
 	}
-	if r.Compaction != nil { // watchers learn of the changes before it BEFORE those are gone
-		s.machine().Store.Publish()
-		s.watches.Publish()
-		s.machine().Store.Hold()
+	if r.Compaction != nil {
+		after, err := s.beforeCompaction() // which may store the state BEFORE this entry
+		if err != nil {
+			return err
+		}
+		defer after()
 	}
+	s.reach(e)
 	id := r.Header.GetID()
 	isAwaited := s.waiting[id] != nil
 	response, err := s.measures.applyRequest(s.machine(), r, time.Now(), isAwaited)
@@ -263,6 +292,15 @@ func (s *Server) apply(e *raftpb.Entry) error {
 		s.answers = append(s.answers, answer{id, result{response, err}})
 	}
 	return nil
+}
+
+// reach makes e the last applied entry.
+func (s *Server) reach(e *raftpb.Entry) {
+	if e.GetTerm() != s.term {
+		s.termTick = s.ticks
+	}
+	s.index, s.term = e.GetIndex(), e.GetTerm()
+	s.backlog += int64(len(e.Data))
 }
 
 // unknownEntry stops the member: skipping an entry would make it diverge from the others.

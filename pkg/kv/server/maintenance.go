@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
@@ -28,23 +26,6 @@ func (s *Server) Sync(ctx context.Context) error {
 type syncer struct {
 	index uint64
 	done  chan struct{}
-}
-
-// compactStep is how many changes the loop forgets at a time. A million would keep every
-// write waiting for half a second.
-const compactStep = 20_000
-
-// approach compacts in steps, between which others have their turn, until the request itself
-// has little left to do.
-func (s *Server) approach(ctx context.Context, r *etcdserverpb.InternalRaftRequest) error {
-	for _, rev := range s.View().Steps(r.Compaction.Revision, compactStep) {
-		step := proto.Clone(r).(*etcdserverpb.InternalRaftRequest)
-		step.Compaction.Revision = rev
-		if _, err := s.do(ctx, step); err != nil && !errors.Is(err, rpctypes.ErrGRPCCompacted) {
-			return err
-		}
-	}
-	return nil
 }
 
 // Defragment gives the unused pages of the store's file back to the disk. Reads and writes

@@ -86,14 +86,20 @@ func (s *Server) watchMemory() {
 	}
 }
 
-// excessBacklog returns by how many bytes the flusher is too far behind. Each is held twice more,
-// in the log and in the batch. The member's own clients then wait; entries from others cannot.
-func (s *Server) excessBacklog() int64 {
+// backlogLimit is how many bytes of applied entries may wait for the flusher. Each is held twice
+// more, in the log and in the batch.
+func (s *Server) backlogLimit() int64 {
 	if s.config.MemoryQuota <= 0 {
-		return 0
+		return math.MaxInt64
 	}
-	return max(0, s.backlog-min(max(s.config.MemoryQuota/16, 1<<20), 32<<20))
+	return min(max(s.config.MemoryQuota/16, 1<<20), 32<<20)
 }
+
+// excessBacklog returns by how many bytes the flusher is too far behind.
+func (s *Server) excessBacklog() int64 { return max(0, s.backlog-s.backlogLimit()) }
+
+// swamped reports whether new entries have to wait for the flusher.
+func (s *Server) swamped() bool { return s.excessBacklog() > 0 || s.rewrites > s.rewriteLimit() }
 
 // Crowded reports whether the store uses more than half of a quota, or its disk is nearly full.
 func (s *Server) Crowded() bool {

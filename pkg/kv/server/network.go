@@ -84,8 +84,12 @@ func (s *Server) receive(ctx context.Context, m *raftpb.Message) error {
 			return err
 		}
 	}
+	queue := s.messages
+	if isForwarded(m) {
+		queue = s.forwarded
+	}
 	select {
-	case s.messages <- m:
+	case queue <- m:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

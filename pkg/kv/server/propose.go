@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/auth"
@@ -43,7 +44,7 @@ type result struct {
 const maxBatch = 1000 // proposals that go into the log together
 
 // full says that too much waits for a leader, or for the flusher, to take more.
-func (s *Server) full() bool { return len(s.held) >= maxBatch || s.excessBacklog() > 0 }
+func (s *Server) full() bool { return len(s.held) >= maxBatch || s.swamped() }
 
 // timeout is how long a request may take, in ticks: etcd's 5 s and two elections.
 func (s *Server) timeout() uint64 {
@@ -53,10 +54,26 @@ func (s *Server) timeout() uint64 {
 func (s *Server) electionTicks() uint64 { return uint64(s.config.Election / s.config.Heartbeat) }
 
 // propose puts p, and all that waits behind it, into the log.
-func (s *Server) propose(p *proposal) {
-	batch := append([]*proposal{p}, waiting(s.proposals, maxBatch)...)
+func (s *Server) propose(p *proposal) { s.proposeRound([]*proposal{p}, nil) }
+
+// proposeRound puts proposals of this member and of others into the log, with all that waits
+// behind them. A leader makes one message of them, so that each follower syncs once.
+func (s *Server) proposeRound(batch []*proposal, forwarded []*raftpb.Message) {
+	if !s.full() {
+		batch = append(batch, waiting(s.proposals, maxBatch)...)
+	}
+	if !s.swamped() {
+		forwarded = append(forwarded, waiting(s.forwarded, maxBatch)...)
+	}
 	for _, p := range batch {
 		p.tick = s.ticks
+	}
+	if len(s.held) == 0 && s.level && s.replica.Leads() {
+		s.proposeAll(batch, forwarded...)
+		return
+	}
+	for _, m := range forwarded {
+		s.stepOne(m)
 	}
 	if s.held = append(s.held, batch...); len(s.held) == len(batch) {
 		s.proposeHeld()
@@ -77,9 +94,15 @@ func waiting[T any](queue <-chan T, limit int) (found []T) {
 	return found
 }
 
-func (s *Server) proposeAll(batch []*proposal) {
+// proposeAll takes forwarded messages only on the leader.
+func (s *Server) proposeAll(batch []*proposal, forwarded ...*raftpb.Message) {
 	data := make([][]byte, 0, len(batch))
 	ids := make([]uint64, 0, len(batch))
+	for _, m := range forwarded {
+		for _, e := range m.Entries {
+			data = append(data, e.Data)
+		}
+	}
 	for _, p := range batch {
 		s.nextID++
 		if p.request.Header == nil {
@@ -101,6 +124,9 @@ func (s *Server) proposeAll(batch []*proposal) {
 	err := s.replica.Propose(data)
 	if err == nil {
 		return
+	}
+	for _, m := range forwarded {
+		s.giveBack(m)
 	}
 	for _, id := range ids {
 		if errors.Is(err, raft.ErrProposalDropped) {

@@ -45,6 +45,7 @@ type Server struct {
 	proposals chan *proposal
 	reads     chan *read
 	messages  chan *raftpb.Message
+	forwarded chan *raftpb.Message // see isForwarded
 	calls     chan func()
 	stored    chan flush    // the flusher's answer
 	wrote     chan struct{} // has a value after a flush
@@ -85,7 +86,7 @@ func Start(config Config) (*Server, error) {
 	s := &Server{
 		config: config.withDefaults(), proposals: make(chan *proposal, 4096), reads: make(chan *read, 4096),
 		messages: make(chan *raftpb.Message, 4096), calls: make(chan func()), stored: make(chan flush, 1), wrote: make(chan struct{}, 1),
-		measures: newMeasures(), ready: make(chan struct{}), ended: make(chan struct{}), done: make(chan struct{}),
+		forwarded: make(chan *raftpb.Message, 4096), measures: newMeasures(), ready: make(chan struct{}), ended: make(chan struct{}), done: make(chan struct{}),
 	}
 	s.turn.Lock() // for the loop
 	s.waiting = map[uint64]*proposal{}
@@ -135,9 +136,7 @@ func (s *Server) Do(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (p
 		return s.doAlarm(ctx, r)
 	}
 	if r.Compaction != nil {
-		if err := s.approach(ctx, r); err != nil {
-			return nil, err
-		}
+		return s.compact(ctx, r)
 	}
 	return s.submit(ctx, r)
 }

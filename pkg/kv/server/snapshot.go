@@ -263,7 +263,7 @@ func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
 		return err
 	}
 	s.index, s.term, s.storedIndex = snapshot.GetIndex(), snapshot.GetTerm(), snapshot.GetIndex()
-	s.members, s.backlog = snapshot.ConfState, 0
+	s.members, s.backlog, s.rewrites = snapshot.ConfState, 0, 0
 	s.skipped()
 	s.applied.Store(s.index)
 	s.meet()

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -17,6 +18,9 @@ type storing struct {
 	lastStore   time.Time
 	syncers     []syncer
 	backlog     int64 // bytes of the entries applied since the last flush began
+	rewrites    int64 // the rewriteCost of the compactions among them
+	flusher     sync.WaitGroup
+	flushErr    error // of the last flush; valid after flusher.Wait
 }
 
 const (
@@ -43,15 +47,27 @@ func (s *Server) storeInterval() time.Duration {
 // store hands what was applied to the flusher, if that is free and it is worth it.
 func (s *Server) store(now bool) {
 	s.synced()
-	if s.flushing || s.index == s.storedIndex || !now && s.excessBacklog() == 0 && time.Since(s.lastStore) < s.storeInterval() {
+	if s.flushing || s.index == s.storedIndex || !now && !s.swamped() && time.Since(s.lastStore) < s.storeInterval() {
 		return
 	}
-	s.flushing, s.lastStore, s.backlog = true, time.Now(), 0
+	s.flushing, s.lastStore, s.backlog, s.rewrites = true, time.Now(), 0, 0
 	batch, f := s.machine().TakeBatch(), flush{index: s.index, term: s.term, members: s.members}
-	go func() {
+	s.flusher.Go(func() {
 		f.err = s.flush(batch, f)
+		s.flushErr = f.err
 		s.stored <- f
-	}()
+	})
+}
+
+// flushNow writes what was applied, and has the loop wait meanwhile. The log learns of it only with
+// the next flush.
+func (s *Server) flushNow() error {
+	s.flusher.Wait()
+	if s.flushErr != nil {
+		return s.flushErr
+	}
+	s.backlog, s.rewrites = 0, 0
+	return s.flush(s.machine().TakeBatch(), flush{index: s.index, term: s.term, members: s.members})
 }
 
 func (s *Server) flush(batch *backend.Batch, f flush) error {

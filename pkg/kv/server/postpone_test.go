@@ -1,0 +1,112 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func smallGroup(t *testing.T) *group {
+	return readyGroup(t, func(c *Config) { c.MemoryQuota, c.Election = 16<<20, 3*time.Second }, "a", "b", "c")
+}
+
+// stallFlusher is a slow disk, until end is called.
+func (n *node) stallFlusher(g *group) (end func()) {
+	g.wait("the flusher is idle", func() (isStalled bool) {
+		check(g.t, n.call(g.t.Context(), func() { isStalled, n.flushing = !n.flushing, true }))
+		return isStalled
+	})
+	return func() { check(g.t, n.call(g.t.Context(), func() { n.flushing = false })) }
+}
+
+func TestFollowerWithASlowDiskHoldsLittle(t *testing.T) {
+	g := smallGroup(t)
+	leader, slow := g.leader(), g.follower()
+	term := leader.raftTerm.Load()
+	end := slow.stallFlusher(g)
+	for range 24 {
+		check(t, leader.try(t, "key", 512<<10))
+	}
+	g.write(leader, "last")
+	var backlog int64
+	g.wait("the follower has been sent all", func() (hasAll bool) {
+		check(t, slow.call(t.Context(), func() { backlog, hasAll = slow.backlog, slow.backlog+slow.postponedBytes >= 12<<20 }))
+		return hasAll
+	})
+	if backlog > 3*slow.backlogLimit() {
+		t.Errorf("%d bytes wait for its flusher", backlog)
+	}
+	end()
+	g.wait("it has caught up", func() bool { return slow.has("last") })
+	if len(leader.Alarms()) > 0 || leader.raftTerm.Load() != term {
+		t.Errorf("the alarms are %v in term %d", leader.Alarms(), leader.raftTerm.Load())
+	}
+}
+
+func TestForwardedWritesWaitForTheLeadersFlusher(t *testing.T) {
+	g := smallGroup(t)
+	leader := g.leader()
+	g.writeThroughAll()
+	end := leader.stallFlusher(g)
+	check(t, leader.try(t, "key", 1<<20))
+	writes := g.forward(leader)
+	check(t, leader.call(t.Context(), func() { leader.proposeRound(nil, nil) }))
+	if len(leader.forwarded) != 2 {
+		t.Error("the leader takes more")
+	}
+	end()
+	check(t, writes.Wait())
+}
+
+// overwrite leaves 1,000 old versions of 4 KiB, in 20 revisions.
+func overwrite(t *testing.T, n *node) {
+	for range 21 {
+		txn := &etcdserverpb.TxnRequest{}
+		for i := range 50 {
+			put := &etcdserverpb.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, 4<<10)}
+			txn.Success = append(txn.Success, &etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestPut{RequestPut: put}})
+		}
+		_, err := n.Do(t.Context(), &etcdserverpb.InternalRaftRequest{Txn: txn})
+		check(t, err)
+	}
+	check(t, n.Sync(t.Context()))
+}
+
+func compaction(rev int64) *etcdserverpb.InternalRaftRequest {
+	return &etcdserverpb.InternalRaftRequest{Compaction: &etcdserverpb.CompactionRequest{Revision: rev}}
+}
+
+func TestCompactionIsFlushedInParts(t *testing.T) {
+	a := readyGroup(t, func(c *Config) { c.MemoryQuota = 16 << 20 }, "a").members["a"]
+	overwrite(t, a)
+	rev, before := a.View().Rev, a.Applied()
+	_, err := a.Do(t.Context(), compaction(rev))
+	check(t, err)
+	stored, _ := a.backend.Index()
+	if steps := a.Applied() - before; steps < 10 || stored+1 < a.Applied() || a.View().Compacted != rev {
+		t.Errorf("compacted at %d of %d in %d steps, of which %d are stored", a.View().Compacted, rev, steps, stored-before)
+	}
+}
+
+func TestStepsThatComeAtOnceAreFlushedInParts(t *testing.T) {
+	g := readyGroup(t, func(c *Config) { c.MemoryQuota = 16 << 20 }, "a")
+	a := g.members["a"]
+	overwrite(t, a)
+	last := a.View().Rev
+	var steps []*proposal
+	for rev := int64(2); rev <= last; rev++ {
+		steps = append(steps, &proposal{request: compaction(rev), result: make(chan result, 1)})
+	}
+	end := a.stallFlusher(g)
+	check(t, a.call(t.Context(), func() { a.proposeRound(steps, nil) }))
+	check(t, (<-steps[len(steps)-1].result).err)
+	file, err := a.backend.Load()
+	check(t, err)
+	stored, _ := a.backend.Index()
+	if behind := last - file.View().Compacted; behind > 5 || behind != int64(a.Applied()-stored) {
+		t.Errorf("the file lacks %d steps and %d entries", behind, a.Applied()-stored)
+	}
+	end()
+}
