@@ -3,8 +3,10 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -46,19 +48,24 @@ user() {
 }
 `
 
+// run shows the output as it comes. It compresses lightly, and builds one client of the three.
 func (w world) run(script, pattern string) {
 	w.t.Helper()
-	start := time.Now()
+	w.t.Logf("%s: %s", time.Now().Format(time.TimeOnly), script)
 	cmd := exec.CommandContext(context.WithoutCancel(w.t.Context()), "unshare", "--mount", "bash", "-ec", prelude+script)
 	source, err := filepath.Abs("../../..")
 	must(w.t, err)
 	inherited := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(COREBOX_(RELEASE|BOOT|PUBLISH)_|UPDATE_|MAKE|FLAVOR=|EXTRA=)`).MatchString)
-	cmd.Env = append(inherited, "W="+w.dir, "SOURCE="+source, "ZSTD_CLEVEL=1")
-	output, err := cmd.CombinedOutput()
-	w.t.Logf("after %v: %s\n%s", time.Since(start).Round(time.Second), script, output)
-	if err != nil || !regexp.MustCompile(pattern).Match(output) {
+	cmd.Env = append(inherited, "W="+w.dir, "SOURCE="+source, "ZSTD_CLEVEL=1", "CLIENTS=darwin-arm64")
+	var output bytes.Buffer
+	cmd.Stdout = io.MultiWriter(&output, w.t.Output())
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Run(); err != nil {
 		console, _ := os.ReadFile(w.dir + "/runner/build/logs/publish.log")
-		w.t.Fatalf("got %v, want %q; the last console:\n%s", err, pattern, console[max(0, len(console)-4000):])
+		w.t.Fatalf("%v; the job's last console:\n%s", err, console[max(0, len(console)-4000):])
+	}
+	if !regexp.MustCompile(pattern).Match(output.Bytes()) {
+		w.t.Errorf("the output above does not match %q", pattern)
 	}
 }
 
@@ -69,12 +76,13 @@ write_files:
 - {path: /etc/corebox/update.conf.d/soon.conf, content: "CHECK_INTERVAL=30s\nREBOOT_DELAY=0s\n"}
 `
 
-// TestChannel goes from an owner's first command to a stranger's node that updates itself.
+// TestChannel goes from an owner's first command to a stranger's node that updates itself. With
+// -artifacts, all its files stay.
 func TestChannel(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("a Debian root and port 80 need root")
 	}
-	w := world{t, t.TempDir()}
+	w := world{t, t.ArtifactDir()}
 	address := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250))
 	listener, err := net.Listen("tcp", address+":80")
 	must(t, err)
@@ -91,10 +99,12 @@ func TestChannel(t *testing.T) {
 		COREBOX_RELEASE_PASSPHRASE_ROOT=offline make publisher URL=http://updates.test TO="$W/site" KEYS="$W/keys" PLATFORMS=x86-64/default
 		rm -r "$W/keys/offline" "$W/keys/online"
 		sed -i 's/"3d"/"0s"/; s/"10%.*"/""/' rootfs/publisher.json; commit 'Set up the channel'`, "Commit it")
-	w.run("job publish", `(?s)under Secure Boot.*Publishing 1\.0\.0 on beta.*Signing 1\.0\.0.*Promoting 1\.0\.0 to stable`)
+	w.run("umask 077; job publish", `(?s)under Secure Boot.*Publishing 1\.0\.0 on beta.*Signing 1\.0\.0.*Promoting 1\.0\.0 to stable`)
+	w.run(`find "$W/site" ! -perm -o=r ! -name .lock`, "^$") // a web server is another user
 	w.run(`cd "$W/site"; cat index.html; cd $(mktemp -d -p "$W"); ln -s "$W"/site/files/*/* .
 		openssl pkeyutl -verify -pubin -inkey "$W/site/targets.pem" -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`,
-		`(?s)Verified Successfully.*secure-boot\.raw\.zst: OK.*\.iso: OK.*\.spdx\.json: OK.*\.deb: OK.*glibc_.*linux_6\S*\.source\.tar: OK.*provenance\.json: OK`)
+		`(?s)Verified Successfully.*darwin-arm64\.tar\.gz: OK.*secure-boot\.raw\.zst: OK.*\.iso: OK.*\.spdx\.json: OK.*\.deb: OK.*glibc_.*linux_6\S*\.source\.tar: OK.*provenance\.json: OK`)
+	w.run(`echo 'More words.' >>"$W/owner/README.md"; commit 'Change the manual'; job publish`, `1\.0\.0 is up to date`)
 
 	w.run(`mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --include=curl,openssh-client,ovmf,qemu-system-x86,qemu-utils bookworm "$W/debian"`, "")
 	must(t, os.WriteFile(w.dir+"/debian/node.yaml", []byte(nodeConfig), 0o644))
@@ -103,11 +113,10 @@ func TestChannel(t *testing.T) {
 	w.run(`user 'corebox vm up --offline --serve /srv --config /node.yaml --timeout 40m; corebox vm ssh updatectl status'`,
 		`(?s)downloading corebox-1\.0\.0\.qcow2 \[#{25}\] 100%.*running +1\.0\.0`)
 
-	w.run(`echo 'More words.' >>"$W/owner/README.md"; commit 'Change the manual'; job publish`, `1\.0\.0 is up to date`)
 	w.run(`sed -i 's/cannot find an applet called/cannot find the applet/' "$W/owner/applets/dispatch.go"; commit 'Change the code'; job publish`,
-		`(?s)Updating a node from 1\.0\.0.*Promoting 1\.0\.1 to stable`)
+		`(?s)Updating a node from 1\.0\.0.*under Secure Boot.*Signing 1\.0\.1.*Promoting 1\.0\.1 to stable`)
 	w.run(`user 'timeout 40m sh -c "until corebox vm ssh updatectl status 2>/dev/null | grep -q \"^running  *1.0.1.*good\"; do sleep 10; done" || true
-		corebox vm ssh "updatectl status; updatectl history"'`, `(?s)running +1\.0\.1.*from a delta`)
+		corebox vm ssh "updatectl status; updatectl history"; corebox vm destroy'`, `(?s)running +1\.0\.1.*from a delta`)
 	w.run("job renew", "serves what was uploaded")
 	w.run("in_new_clone make rebuild VERSION=1.0.0", `1\.0\.0 is what its source builds`)
 }
