@@ -1,162 +1,180 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
+	_ "embed"
+	"encoding/json"
 	"fmt"
 	"go/ast"
+	"go/importer"
 	"go/parser"
 	"go/token"
-	"io/fs"
+	"go/types"
+	"io"
+	"os"
+	"os/exec"
 	"path"
 	"slices"
 	"strings"
 )
 
+//go:embed switch.go.txt
+var switchSource string
+
 // A mutant is one change to the code.
 type mutant struct {
 	name string // has no line number, so that it outlasts edits elsewhere in the file
 	line int
-	id   int // even: it forces a condition to false; the next odd one forces it to true
-
-	overlay map[string]string // only for an edit, which needs a binary of its own
+	id   int
 }
 
-// A program is a package with all its conditions wrapped in calls of mutated, so that one test
-// binary has all mutants. The environment says which of them is in effect.
+func (m mutant) String() string { return fmt.Sprintf("(line %d) %s", m.line, m.name) }
+
+// A program is a package with all its mutants, so that one test binary serves for all. The
+// environment says which of them is in effect.
 type program struct {
-	target
-	overlay map[string]string // contents by path
-	mutants []mutant
-	nextID  int
+	dir       string
+	overlay   map[string]string // contents by path
+	mutants   []mutant
+	lastID    int // 0 is no mutant
+	positions *token.FileSet
+	info      *types.Info
 }
 
-// switchSource is added to each package that is mutated. With MUTANT_TRACE, it appends to that
-// file the ID of each mutant that would have changed a value.
-const switchSource = `
-
-import (
-	mutantos "os"
-	mutantstrconv "strconv"
-	mutantsync "sync"
-)
-
-var (
-	mutantID, _  = mutantstrconv.Atoi(mutantos.Getenv("MUTANT"))
-	mutantTrace  = mutantos.Getenv("MUTANT_TRACE")
-	mutantTraced mutantsync.Map
-)
-
-func mutated(id int, value bool) bool {
-	if !value {
-		id++
+func instrument(dir string) (*program, error) {
+	names, exports, err := list(dir)
+	if err != nil {
+		return nil, err
 	}
-	if id == mutantID {
-		return !value
-	}
-	if mutantTrace == "" {
-		return value
-	}
-	if _, traced := mutantTraced.LoadOrStore(id, true); !traced {
-		file, err := mutantos.OpenFile(mutantTrace, mutantos.O_WRONLY|mutantos.O_APPEND, 0)
-		if err != nil {
-			panic(err)
-		}
-		file.WriteString(mutantstrconv.Itoa(id) + "\n")
-		file.Close()
-	}
-	return value
-}
-`
-
-func instrument(tree fs.FS, t target) (*program, error) {
-	p := &program{target: t, overlay: map[string]string{}, nextID: 2} // 0 is no mutant
-	for _, entry := range t.code {
-		words := strings.Fields(entry)
-		if err := p.addFile(tree, path.Join(t.dir, words[0]), words[1:]); err != nil {
-			return nil, err
-		}
-	}
-	for _, e := range t.edits {
-		name := path.Join(t.dir, e.file)
-		source, err := fs.ReadFile(tree, name)
+	p := &program{dir: dir, overlay: map[string]string{}, positions: token.NewFileSet()}
+	var files []*ast.File
+	for _, name := range names {
+		name = path.Join(dir, name)
+		source, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err
 		}
-		if strings.Count(string(source), e.old) != 1 {
-			return nil, fmt.Errorf("%s does not have %q exactly once: update scripts/mutate/targets.go", name, e.old)
+		file, err := parser.ParseFile(p.positions, name, source, parser.SkipObjectResolution)
+		if err != nil {
+			return nil, err
 		}
-		before, after, _ := strings.Cut(string(source), e.old)
-		p.mutants = append(p.mutants, mutant{
-			name: name + ": " + e.effect, line: strings.Count(before, "\n") + 1, overlay: map[string]string{name: before + e.new + after},
-		})
+		p.overlay[name] = string(source)
+		files = append(files, file)
 	}
+	p.info = &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
+	lookup := func(name string) (io.ReadCloser, error) { return os.Open(exports[name]) }
+	config := types.Config{Importer: importer.ForCompiler(p.positions, "gc", lookup)}
+	checked, err := config.Check(dir, p.positions, files, p.info)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		p.addFile(file)
+	}
+	p.overlay[path.Join(dir, "mutant_switch.go")] = "package " + checked.Name() + "\n\n" + switchSource
 	return p, nil
 }
 
-type insertion struct {
-	offset int
-	text   string
+// list returns a package's files, and by import path the compiled packages that it depends on.
+func list(dir string) (files []string, exports map[string]string, err error) {
+	cmd := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Export,GoFiles", "./"+dir)
+	cmd.Stderr = os.Stderr
+	output, err := cmd.Output()
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot list the package: %w", err)
+	}
+	exports = map[string]string{}
+	for decoder := json.NewDecoder(bytes.NewReader(output)); decoder.More(); {
+		var listed struct {
+			ImportPath, Export string
+			GoFiles            []string
+		}
+		if err := decoder.Decode(&listed); err != nil {
+			return nil, nil, err
+		}
+		exports[listed.ImportPath], files = listed.Export, listed.GoFiles // the package itself comes last
+	}
+	return files, exports, nil
 }
 
-// addFile wraps the conditions of some functions of a file, or of all if none is named.
-func (p *program) addFile(tree fs.FS, name string, functions []string) error {
-	source, err := fs.ReadFile(tree, name)
-	if err != nil {
-		return err
-	}
-	positions := token.NewFileSet()
-	file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)
-	if err != nil {
-		return err
-	}
-	var insertions []insertion
-	missing := slices.Clone(functions)
+// An edit replaces some bytes, mostly none.
+type edit struct {
+	offset, length int
+	text           string
+	order          int // at one offset: inner calls close first, and outer ones open first
+}
+
+func (p *program) addFile(file *ast.File) {
+	positions := p.positions.File(file.Pos())
+	name, offset := positions.Name(), positions.Offset
+	source := p.overlay[name]
+	var edits []edit
 	seen := map[string]int{}
-	for _, declaration := range file.Decls {
-		function, isFunction := declaration.(*ast.FuncDecl)
-		if !isFunction {
-			continue
+	ast.PreorderStack(file, nil, func(node ast.Node, stack []ast.Node) bool {
+		if declaration, declares := node.(*ast.GenDecl); declares {
+			return declaration.Tok == token.VAR
 		}
-		if len(functions) > 0 && !slices.Contains(functions, function.Name.Name) {
-			continue
+		e, isExpression := node.(ast.Expr)
+		t, isTyped := p.info.Types[e]
+		if !isExpression || !isTyped {
+			return true
 		}
-		missing = slices.DeleteFunc(missing, func(name string) bool { return name == function.Name.Name })
-		for _, c := range conditions(function) {
-			start, end := positions.Position(c.Pos()), positions.Position(c.End())
-			title := fmt.Sprintf("%s %s: %s", name, function.Name.Name, abridge(source[start.Offset:end.Offset]))
+		if t.IsType() {
+			return false
+		}
+		title := fmt.Sprintf("%s %s: %s", name, functionOf(stack), abridge(source[offset(labelled(e, stack).Pos()):offset(e.End())]))
+		changes := changesOf(p.info, e, stack)
+		if len(changes) > 0 {
 			seen[title]++
-			if seen[title] > 1 {
-				title += fmt.Sprint(" #", seen[title])
-			}
-			p.mutants = append(p.mutants, mutant{name: title + " -> false", line: start.Line, id: p.nextID})
-			if !c.onlyFalse {
-				p.mutants = append(p.mutants, mutant{name: title + " -> true", line: start.Line, id: p.nextID + 1})
-			}
-			insertions = append(insertions, insertion{start.Offset, fmt.Sprintf("mutated(%d, ", p.nextID)}, insertion{end.Offset, ")"})
-			p.nextID += 2
 		}
-	}
-	if len(missing) > 0 {
-		return fmt.Errorf("%s has no function %s: update scripts/mutate/targets.go", name, missing[0])
-	}
-	p.overlay[name] = insert(source, insertions)
-	p.overlay[path.Join(path.Dir(name), "mutant_switch.go")] = "package " + file.Name.Name + switchSource
-	return nil
+		if seen[title] > 1 {
+			title += fmt.Sprint(" #", seen[title])
+		}
+		for _, c := range changes {
+			first := p.lastID + 1
+			for _, effect := range c.effects {
+				p.lastID++
+				if effect != "" {
+					p.mutants = append(p.mutants, mutant{name: title + " -> " + effect, line: positions.Line(e.Pos()), id: p.lastID})
+				}
+			}
+			edits = append(edits, edit{offset(e.Pos()), 0, fmt.Sprintf(c.open, first), first}, edit{offset(e.End()), 0, c.close, -first})
+			if binary, isBinary := e.(*ast.BinaryExpr); isBinary && c.operator != "" {
+				edits = append(edits, edit{offset(binary.OpPos), len(binary.Op.String()), c.operator, 0})
+			}
+		}
+		return t.Value == nil // the parts of a constant must stay constant
+	})
+	p.overlay[name] = apply(source, edits)
 }
 
-func abridge(code []byte) string {
-	return fmt.Sprintf("%.80s", strings.Join(strings.Fields(string(code)), " "))
+func functionOf(stack []ast.Node) string {
+	if function, isFunction := stack[1].(*ast.FuncDecl); isFunction {
+		return function.Name.Name
+	}
+	return "var"
 }
 
-func insert(source []byte, insertions []insertion) string {
-	slices.SortStableFunc(insertions, func(a, b insertion) int { return cmp.Compare(a.offset, b.offset) })
+// labelled returns `Key: e` if there is a key, which tells one true from another.
+func labelled(e ast.Expr, stack []ast.Node) ast.Node {
+	if pair, isPair := stack[len(stack)-1].(*ast.KeyValueExpr); isPair {
+		return pair
+	}
+	return e
+}
+
+func abridge(code string) string {
+	return strings.TrimSpace(fmt.Sprintf("%.80s", strings.Join(strings.Fields(code), " ")))
+}
+
+func apply(source string, edits []edit) string {
+	slices.SortFunc(edits, func(a, b edit) int { return cmp.Or(a.offset-b.offset, a.order-b.order) })
 	var result strings.Builder
 	done := 0
-	for _, i := range insertions {
-		result.Write(source[done:i.offset])
-		result.WriteString(i.text)
-		done = i.offset
+	for _, e := range edits {
+		result.WriteString(source[done:e.offset] + e.text)
+		done = e.offset + e.length
 	}
-	result.Write(source[done:])
-	return result.String()
+	return result.String() + source[done:]
 }
