@@ -49,7 +49,7 @@ test: ## what CI runs: lint, vet, unit and script tests, a few VM boots; part=li
 	@scripts/test $(part)
 
 test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm for one
-	@scripts/test $(or $(part),all)
+	@scripts/test --resume $(or $(part),all)
 
 bench: needs disk ## benchmark tool startup, image sizes, a first boot and an idle node
 	@go build -ldflags "-s $(LDFLAGS)" -o build/empty ./scripts/bench/empty
@@ -66,7 +66,7 @@ bench-update: needs ## benchmark deltas against xdelta3 and zstd, and updateserv
 	go run ./scripts/update/fleet
 
 soak: ## the longest tests: power cuts during first boots and updates, fault injection in kvd and in a cluster
-	@scripts/test soak
+	@scripts/test --resume soak
 
 fuzz: ## run every fuzz target for time=10s each; run=REGEXP and skip=REGEXP select by "./DIR FuzzName"
 	@scripts/install-needs build tests
