@@ -10,6 +10,7 @@ import (
 )
 
 func TestWhoMayLogIn(t *testing.T) {
+	const strangersKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB\n"
 	n := startNode(t, "--patient")
 	for _, test := range []struct {
 		what     string
@@ -19,6 +20,7 @@ func TestWhoMayLogIn(t *testing.T) {
 	}{
 		{"a listed key", func() {}, func() {}, ""},
 		{"no key", func() { n.write("home/.ssh/authorized_keys", "") }, func() { n.authorize("") }, "Permission denied (publickey)"},
+		{"another's key", func() { n.write("home/.ssh/authorized_keys", strangersKey) }, func() { n.authorize("") }, "Permission denied (publickey)"},
 		{"a key from elsewhere", func() { n.authorize(`from="10.0.0.0/8" `) }, func() { n.authorize("") }, "Permission denied (publickey)"},
 		{"an option that is not known", func() { n.authorize(`environment="A=b" `) }, func() { n.authorize("") }, "Permission denied (publickey)"},
 		{"a file that others may write", func() { n.try(os.Chmod(n.home+"/.ssh/authorized_keys", 0o664)) }, func() { n.try(os.Chmod(n.home+"/.ssh/authorized_keys", 0o644)) }, "Permission denied (publickey)"},
@@ -59,8 +61,11 @@ func TestNoPasswords(t *testing.T) {
 	n := startNode(t, "--patient")
 	tried := false
 	_, err := ssh.Dial("tcp", "127.0.0.1:"+n.port, &ssh.ClientConfig{
-		User:            "tester",
-		Auth:            []ssh.AuthMethod{ssh.PasswordCallback(func() (string, error) { tried = true; return "secret", nil })},
+		User: "tester",
+		Auth: []ssh.AuthMethod{
+			ssh.PasswordCallback(func() (string, error) { tried = true; return "secret", nil }),
+			ssh.KeyboardInteractive(func(string, string, []string, []bool) ([]string, error) { tried = true; return []string{"secret"}, nil }),
+		},
 		HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 	})
 	if err == nil || tried {

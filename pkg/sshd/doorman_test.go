@@ -20,6 +20,7 @@ import (
 type gate struct {
 	*testing.T
 	root string
+	more []ssh.Signer // the keys that the client tries after the first
 }
 
 func (g gate) try(err error) {
@@ -30,7 +31,7 @@ func (g gate) try(err error) {
 }
 
 func newGate(t *testing.T) gate {
-	g := gate{t, t.TempDir()}
+	g := gate{T: t, root: t.TempDir()}
 	g.write("etc/passwd", fmt.Sprintf("ops:x:%d:%d::%s/home:/bin/sh\n", os.Getuid(), os.Getgid(), g.root))
 	g.write("etc/group", "")
 	return g
@@ -67,7 +68,7 @@ func (g gate) certify(key, ca ssh.Signer, change func(*ssh.Certificate)) ssh.Sig
 }
 
 // expect logs in over the loopback, and checks the outcome and words of the log.
-func (g gate) expect(key ssh.Signer, transport ssh.Config, isAdmitted bool, words ...string) {
+func (g gate) expect(key ssh.Signer, transport ssh.Config, isAdmitted bool, words ...string) *connection {
 	g.Helper()
 	var log strings.Builder
 	s := &Server{Root: g.root, HostKeys: g.root + "/keys", Log: logrus.New()}
@@ -82,7 +83,7 @@ func (g gate) expect(key ssh.Signer, transport ssh.Config, isAdmitted bool, word
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		config := &ssh.ClientConfig{Config: transport, User: "ops", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()}
+		config := &ssh.ClientConfig{Config: transport, User: "ops", Auth: []ssh.AuthMethod{ssh.PublicKeys(append([]ssh.Signer{key}, g.more...)...)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()}
 		if client, err := ssh.Dial("tcp", listener.Addr().String(), config); err == nil {
 			_ = client.Wait()
 		}
@@ -105,6 +106,7 @@ func (g gate) expect(key ssh.Signer, transport ssh.Config, isAdmitted bool, word
 			g.Errorf("the log lacks %q:\n%s", word, log.String())
 		}
 	}
+	return d.connection
 }
 
 func TestEverySourceOfKeysIsStrict(t *testing.T) {

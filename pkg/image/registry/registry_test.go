@@ -114,7 +114,10 @@ func TestBrokenConnection(t *testing.T) {
 func TestLyingRegistry(t *testing.T) {
 	tag := serve(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/blobs/") {
-			io.WriteString(w, strings.Repeat("something else", 1000))
+			// The config stays valid and keeps its size, so only its digest can tell.
+			honest := httptest.NewRecorder()
+			next.ServeHTTP(honest, r)
+			io.WriteString(w, strings.Replace(honest.Body.String(), `"created":"0`, `"created":"1`, 1))
 			return
 		}
 		next.ServeHTTP(w, r)
