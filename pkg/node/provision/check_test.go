@@ -27,7 +27,7 @@ func problems(t testing.TB) [][]string {
 	return [][]string{
 		{sample(t, "bad-misspelt-key.bu"), "f:6:7: passwd.users.0.ssh_authorised_keys: unknown key; did you mean ssh_authorized_keys?"},
 		{sample(t, "bad-read-only-path.ign"), "f:14:9: storage.files.1.path: /usr/bin is read-only; put programs in /opt/bin"},
-		{sample(t, "bad-packages.yaml"), "f:3:1: packages: not supported: there is no package manager", "warning: runcmd: the image has no program cowsay"},
+		{sample(t, "bad-packages.yaml"), "f:3:1: packages: not supported: packages that are not built in: cowsay; there is no package manager", "warning: runcmd: the image has no program cowsay"},
 		{"", "f:1:1: unknown format"},
 		{"{\n \"é\": 1,}", "f:2:9: invalid JSON"},
 		{butane + "a: 1\n\tb: 2", "invalid YAML"},
@@ -43,7 +43,7 @@ func problems(t testing.TB) [][]string {
 		{"variant: openshift\nversion: 4.1.0", "f:1:1: variant: not supported"},
 		{`{"ignition": {"version": "4.0.0"}}`, "f:1:15: ignition.version: not supported"},
 		{butane + "boot_device: {mirror: 1}\nkernel_arguments: {should_exist: [init=a]}\nstorage:\n  luks: [{name: a}]\n  files: [{path: /lib/x}, {path: x}]",
-			"f:3:1: boot_device", "f:4:35: kernel_arguments", "f:6:10: storage.luks.0", "/lib is read-only", "files.1.path: path not absolute"},
+			"f:3:15: boot_device.mirror", "f:4:35: kernel_arguments", "f:6:10: storage.luks.0", "/lib is read-only", "files.1.path: path not absolute"},
 		{butane + "storage: {files: [{path: /etc/a, mode: 644, user: {name: who}}]}", "write 0644 in YAML, or 420 in JSON", "there is no user who"},
 		{butane + "storage: {files: [{path: /etc/a, contents: {source: 'tftp://a/b'}}, {path: /etc/a/b}]}", "tftp URLs", "/etc/a is not a directory"},
 		{butane + "storage: {files: [{path: /etc/a, contents: {local: a}}]}", "nodectl config bundle"},

@@ -1,11 +1,11 @@
 package systemdconf
 
 import (
-	"strconv"
 	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
