@@ -1,0 +1,95 @@
+package mirror
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func half(disk string, number int, events uint64, peers ...int) Half {
+	return Half{Disk: disk, Array: [16]byte{1}, Number: number, Events: events, Peers: peers}
+}
+
+func disks(halves []Half) (names string) {
+	for _, h := range halves {
+		names += h.Disk
+	}
+	return names
+}
+
+func TestChoose(t *testing.T) {
+	stranger := half("x", 1, 10, 0)
+	stranger.Array = [16]byte{2}
+	for name, c := range map[string]struct {
+		own    Half
+		others []Half
+		want   string // chosen/stale/diverged/missing
+	}{
+		"whole":                       {half("a", 0, 10, 1), []Half{half("b", 1, 10, 0)}, "ab///false"},
+		"cut between the superblocks": {half("a", 0, 10, 1), []Half{half("b", 1, 11, 0)}, "ab///false"},
+		"the other is late or gone":   {half("a", 0, 10, 1), nil, "a///true"},
+		"degraded before":             {half("a", 0, 20), nil, "a///false"},
+		"another node's mirror":       {half("a", 0, 10, 1), []Half{stranger}, "a///true"},
+		"a stale one returns":         {half("a", 0, 20), []Half{half("b", 1, 10, 0)}, "a/b//false"},
+		"stale by one event":          {half("a", 0, 11), []Half{half("b", 1, 10, 0)}, "a/b//false"},
+		"the stale one boots":         {half("b", 1, 10, 0), []Half{half("a", 0, 20)}, "a/b//false"},
+		"a replaced one boots":        {half("b", 1, 10, 0), []Half{half("c", 2, 30, 0), half("a", 0, 30, 2)}, "ac/b//false"},
+		"both ran alone":              {half("a", 0, 20), []Half{half("b", 1, 90)}, "a//b/false"},
+		"both ran alone equally long": {half("a", 0, 20), []Half{half("b", 1, 20)}, "a//b/false"},
+		"a clone's half":              {half("a", 0, 10, 1), []Half{half("x", 1, 50, 0)}, "a//x/true"},
+		"a clone that ran alone":      {half("a", 0, 10, 1), []Half{half("x", 1, 50), half("b", 1, 10, 0)}, "ab//x/false"},
+		"a snapshot of the other":     {half("a", 0, 10, 1), []Half{half("x", 1, 10, 0), half("b", 1, 10, 0)}, "a/xb//false"},
+	} {
+		got := Choose(c.own, c.others)
+		if text := fmt.Sprintf("%s/%s/%s/%t", disks(got.Halves), disks(got.Stale), disks(got.Diverged), got.Missing); text != c.want {
+			t.Errorf("%s: got %s, want %s", name, text, c.want)
+		}
+	}
+}
+
+// TestNoHistoryLosesAWrite boots two disks in random orders and combinations. Each boot writes.
+func TestNoHistoryLosesAWrite(t *testing.T) {
+	for seed := range uint64(500) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		halves := []Half{half("a", 0, 1, 1), half("b", 1, 1, 0)}
+		data := map[string]string{}
+		for boot := range 12 {
+			own := random.IntN(2)
+			var others []Half
+			if random.IntN(3) > 0 {
+				others = halves[1-own:][:1]
+			}
+			c := Choose(halves[own], others)
+			used := data[c.Halves[0].Disk]
+			for _, h := range c.Halves {
+				if data[h.Disk] != used {
+					t.Fatalf("seed %d: %q and %q are merged", seed, used, data[h.Disk])
+				}
+			}
+			for _, h := range c.Stale {
+				if !strings.HasPrefix(used, data[h.Disk]) {
+					t.Fatalf("seed %d: %q passes for an older state of %q", seed, data[h.Disk], used)
+				}
+			}
+			for _, h := range c.Diverged {
+				if strings.HasPrefix(data[h.Disk], used) {
+					t.Fatalf("seed %d: %q is used in place of the newer %q", seed, used, data[h.Disk])
+				}
+			}
+			members := c.Halves
+			if random.IntN(2) == 0 { // nodectl mirror add
+				members = slices.Concat(c.Halves, c.Stale, c.Diverged)
+			}
+			events := c.Halves[0].Events + 1 + random.Uint64N(3)
+			for _, h := range members {
+				h.Events, h.Peers = events, nil
+				if len(members) == 2 {
+					h.Peers = []int{1 - h.Number}
+				}
+				halves[h.Number], data[h.Disk] = h, fmt.Sprint(used, boot, ";")
+			}
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package mirror
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/disk/ext4"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+)
+
+// partitionWith returns a half with the number 2. TestMirror reads those of mdadm and the kernel.
+func partitionWith(features uint32, roles ...uint16) []byte {
+	le := binary.LittleEndian
+	partition := make([]byte, 8192)
+	super := partition[4096:]
+	for at, value := range map[int]uint32{0: 0xa92b4efc, 8: features, 16: 7, 72: 1, 160: 2, 200: 42, 220: uint32(len(roles))} {
+		le.PutUint32(super[at:], value)
+	}
+	for i, role := range roles {
+		le.PutUint16(super[256+2*i:], role)
+	}
+	le.PutUint32(super[216:], checksum(super))
+	return partition
+}
+
+func TestReadHalf(t *testing.T) {
+	const spare, faulty = 0xffff, 0xfffe
+	for _, c := range []struct {
+		partition  []byte
+		peers      []int
+		rebuilding bool
+	}{
+		{partitionWith(1, 0, spare, 1), []int{0}, false},
+		{partitionWith(1, faulty, spare, 1), nil, false},
+		{partitionWith(3, 0, spare, 1), []int{0}, true},
+		{partitionWith(1, 0, spare, spare), []int{0}, true},
+	} {
+		want := Half{Array: [16]byte{7}, Number: 2, Events: 42, Peers: c.peers, Rebuilding: c.rebuilding}
+		if got, err := ReadHalf(bytes.NewReader(c.partition)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+		c.partition[4096+200]++
+		if _, err := ReadHalf(bytes.NewReader(c.partition)); err == nil {
+			t.Error("a damaged superblock is read")
+		}
+	}
+}
+
+func FuzzReadHalf(f *testing.F) {
+	f.Add(partitionWith(1, 0, 1))
+	f.Fuzz(func(t *testing.T, partition []byte) {
+		if h, err := ReadHalf(bytes.NewReader(partition)); err == nil && h.Supersedes(h) {
+			t.Errorf("%+v supersedes itself", h)
+		}
+	})
+}
+
+func TestRequestKeepsThatOfEncryption(t *testing.T) {
+	for _, encrypted := range []bool{false, true} {
+		path := filepath.Join(t.TempDir(), "partition")
+		must(t, os.WriteFile(path, bytes.Repeat([]byte("data"), 1<<17), 0o600))
+		f, err := os.OpenFile(path, os.O_RDWR, 0)
+		must(t, err)
+		if encrypted {
+			must(t, handover.Request(f, true))
+		}
+		if size, _ := Requested(f); size != 0 {
+			t.Errorf("%d bytes are requested already", size)
+		}
+		must(t, Request(f, 5<<30))
+		size, first := Requested(f)
+		contents, err := handover.Examine(bytes.NewReader(first))
+		must(t, err)
+		if size != 5<<30 || !bytes.HasPrefix(first, []byte(ext4.ClaimText)) || contents != (handover.Contents{Requested: encrypted, Discard: encrypted}) {
+			t.Errorf("got %d bytes, %+v, and the sector %q", size, contents, first)
+		}
+		if again, _ := Requested(bytes.NewReader(first)); again != 0 {
+			t.Error("the array asks to be mirrored too")
+		}
+		must(t, f.Close())
+	}
+}

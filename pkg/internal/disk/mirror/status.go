@@ -1,0 +1,165 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A Node is the root directory of a running node, or of a test's imitation of one.
+type Node string
+
+// Local is the running node.
+const Local Node = "/"
+
+const sysDir = "/sys/block/md0/md"
+
+// A DiskState says what a disk does for the array.
+type DiskState string
+
+// The states of a disk.
+const (
+	InSync     DiskState = "in sync"
+	Rebuilding DiskState = "rebuilding"
+	Failed     DiskState = "failed"   // the kernel has dropped it in this boot
+	LeftOut    DiskState = "left out" // of this boot
+)
+
+// A Disk is one that has, or had, a half of the array.
+type Disk struct {
+	Path    string    `json:"path"`
+	State   DiskState `json:"state"`
+	Problem string    `json:"problem,omitempty"`
+
+	Partition string `json:"-"` // "" if it is left out
+}
+
+// Works reports whether the array writes to the disk.
+func (d Disk) Works() bool { return d.State == InSync || d.State == Rebuilding }
+
+// A Status describes the running array.
+type Status struct {
+	Disks []Disk `json:"disks"`
+	// Rebuilt is the percentage of a rebuild that is done.
+	Rebuilt int `json:"rebuilt,omitempty"`
+}
+
+func (n Node) path(names ...string) string {
+	return filepath.Join(string(n), filepath.Join(names...))
+}
+
+// Active reports whether the node's boot disk is mirrored.
+func (n Node) Active() bool {
+	_, err := os.Stat(n.path(Dir))
+	return err == nil
+}
+
+// Note records a disk's problem until the reboot. A nil problem removes the note.
+func (n Node) Note(disk string, problem error) error {
+	if problem == nil {
+		return os.RemoveAll(n.path(Dir, filepath.Base(disk)))
+	}
+	return os.WriteFile(n.path(Dir, filepath.Base(disk)), []byte(problem.Error()), 0o644)
+}
+
+func (n Node) text(names ...string) string {
+	data, _ := os.ReadFile(n.path(names...)) // a disk may vanish meanwhile
+	return strings.TrimSpace(string(data))
+}
+
+// Status needs no privilege. An array that has not started has no disk that works.
+func (n Node) Status() Status {
+	var s Status
+	members, _ := filepath.Glob(n.path(sysDir, "dev-*")) // the patterns are valid
+	for _, member := range members {
+		name := strings.TrimPrefix(filepath.Base(member), "dev-")
+		d := Disk{Path: "/dev/" + diskOf(name), Partition: "/dev/" + name}
+		d.State = stateOf(strings.Split(n.text(sysDir, "dev-"+name, "state"), ","))
+		d.Problem = n.text(Dir, diskOf(name))
+		_, gone := os.Stat(n.path("/sys/class/block", name))
+		if gone != nil { // md notices that only at its next write
+			d.State = Failed
+		}
+		s.Disks = append(s.Disks, d)
+	}
+	notes, _ := filepath.Glob(n.path(Dir, "*"))
+	for _, note := range notes {
+		name := filepath.Base(note)
+		if _, listed := s.Find("/dev/" + name); !listed {
+			s.Disks = append(s.Disks, Disk{Path: "/dev/" + name, State: LeftOut, Problem: n.text(Dir, name)})
+		}
+	}
+	var done, total int64
+	_, err := fmt.Sscanf(n.text(sysDir, "sync_completed"), "%d / %d", &done, &total)
+	if err == nil && total > 0 && s.Count(Rebuilding) > 0 {
+		s.Rebuilt = int(100 * done / total)
+	}
+	return s
+}
+
+// diskOf undoes disk.Partition. sysfs cannot tell, once the disk is gone.
+func diskOf(partition string) string {
+	const digits = "0123456789"
+	disk := strings.TrimRight(partition, digits)
+	short := strings.TrimSuffix(disk, "p")
+	if strings.TrimRight(short, digits) != short {
+		return short
+	}
+	return disk
+}
+
+func stateOf(flags []string) DiskState {
+	switch {
+	case slices.Contains(flags, "faulty"):
+		return Failed
+	case slices.Contains(flags, "in_sync"):
+		return InSync
+	}
+	return Rebuilding
+}
+
+// Find returns the disk with a path.
+func (s Status) Find(path string) (Disk, bool) {
+	i := slices.IndexFunc(s.Disks, func(d Disk) bool { return d.Path == path })
+	if i < 0 {
+		return Disk{}, false
+	}
+	return s.Disks[i], true
+}
+
+// Count returns how many disks are in a state.
+func (s Status) Count(state DiskState) (count int) {
+	for _, d := range s.Disks {
+		if d.State == state {
+			count++
+		}
+	}
+	return count
+}
+
+// Problem returns nil if the node would survive the loss of either disk.
+func (s Status) Problem() error {
+	whole := s.Count(InSync) >= 2
+	var problems []string
+	for _, d := range s.Disks {
+		switch {
+		case whole && !d.Works(): // a third disk
+		case d.State == Failed:
+			problems = append(problems, d.Path+" has failed")
+		case d.Problem != "":
+			problems = append(problems, d.Path+" "+d.Problem)
+		case d.State == Rebuilding:
+			problems = append(problems, fmt.Sprintf("%s is being rebuilt (%d%%)", d.Path, s.Rebuilt))
+		}
+	}
+	if !whole && s.Count(Rebuilding) == 0 {
+		problems = append(problems, "to restore it, run 'sudo nodectl mirror add DISK'")
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return errors.New("the mirror of the boot disk is degraded: " + strings.Join(problems, "; "))
+}

@@ -1,0 +1,59 @@
+package mirror
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// withMembers imitates sysfs. A member is a partition's name, a space, and md's flags.
+func withMembers(t *testing.T, members ...string) Node {
+	n := Node(t.TempDir())
+	files := map[string]string{sysDir + "/sync_completed": "250 / 1000\n"}
+	for _, member := range members {
+		name, flags, _ := strings.Cut(member, " ")
+		files[sysDir+"/dev-"+name+"/state"] = flags + "\n"
+		if !strings.HasPrefix(name, "sdz") { // unplugged
+			files["/sys/class/block/"+name+"/dev"] = ""
+		}
+	}
+	must(t, os.MkdirAll(n.path(Dir), 0o755))
+	for name, text := range files {
+		must(t, os.MkdirAll(filepath.Dir(n.path(name)), 0o755))
+		must(t, os.WriteFile(n.path(name), []byte(text), 0o644))
+	}
+	return n
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestProblem(t *testing.T) {
+	for _, c := range []struct{ members, noted, want string }{
+		{"sda6 in_sync|sdb6 in_sync", "", "<nil>"},
+		{"sda6 in_sync|sdb6 in_sync", "/dev/sdc", "<nil>"},
+		{"sda6 in_sync|sdb6 in_sync", "/dev/sdb", "degraded: /dev/sdb has a note"},
+		{"sda6 in_sync", "", "degraded: to restore it"},
+		{"sda6 in_sync", "/dev/sdb", "/dev/sdb has a note; to restore it"},
+		{"sdp6 in_sync|nvme1n1p6 faulty,write_error", "", "/dev/nvme1n1 has failed; to restore it"},
+		{"sda6 in_sync|sdz6 in_sync", "", "/dev/sdz has failed"},
+		{"sda6 in_sync|sdp6 spare", "", "/dev/sdp is being rebuilt (25%)"},
+	} {
+		n := withMembers(t, strings.Split(c.members, "|")...)
+		if c.noted != "" {
+			must(t, n.Note(c.noted, fmt.Errorf("has a note")))
+		}
+		if got := fmt.Sprint(n.Status().Problem()); !strings.Contains(got, c.want) {
+			t.Errorf("%s, %s: got %q, want %q", c.members, c.noted, got, c.want)
+		}
+	}
+	if n := Node(t.TempDir()); n.Active() || n.Status().Problem() == nil {
+		t.Error("a node without an array has a working mirror")
+	}
+}
