@@ -82,3 +82,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: old}
             exp_annotations: {summary: "old runs a release that is over 60 days old; check its pin, and that the publisher still builds releases"}
+
+  - name: a degraded mirror is reported
+    interval: 5m
+    input_series:
+      - {series: 'corebox_boot_mirror_degraded{instance="degraded"}', values: 1x10}
+      - {series: 'corebox_boot_mirror_degraded{instance="rebuilt"}', values: 1 1 0x8}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: CoreboxBootMirrorDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: degraded}
+            exp_annotations: {summary: "degraded would not survive the loss of a disk; see 'nodectl mirror' there"}

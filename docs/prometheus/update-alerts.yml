@@ -51,3 +51,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} runs a release that is over 60 days old; check its pin, and that the publisher still builds releases"
+
+      - alert: CoreboxBootMirrorDegraded
+        expr: corebox_boot_mirror_degraded == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} would not survive the loss of a disk; see 'nodectl mirror' there"

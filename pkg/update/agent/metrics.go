@@ -9,6 +9,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/metrics"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -28,6 +29,9 @@ func (b *board) metrics(w http.ResponseWriter, _ *http.Request) {
 	if u := s.Update; u != nil {
 		m.Gauge("corebox_update_payload_bytes", "Size of the payload in progress.", float64(u.Total))
 		m.Gauge("corebox_update_applied_bytes", "Bytes of that payload that are applied.", float64(u.Done))
+	}
+	if mirror.Local.Active() {
+		m.Gauge("corebox_boot_mirror_degraded", "Whether a disk of the mirrored boot disk is missing or behind.", flag(mirror.Local.Status().Problem() != nil))
 	}
 	b.readGauges().write(m, time.Now())
 	m.Process()

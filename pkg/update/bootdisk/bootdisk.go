@@ -71,7 +71,8 @@ type Disk struct {
 	path        string // of the block device; "" for an image
 	size        int64
 	sector      int
-	isRunning   func(sdboot.Image) bool
+	isRunning   func(sdboot.Image) bool   // nil for a peer, whose next version counts as running
+	peers       func() []peer             // nil without a mirror
 	seals       func() (sealCheck, error) // nil for an image
 	vars        fs.FS                     // EFI variables; nil for an image
 	root        string                    // stands before the paths in /run; "" except in tests
@@ -87,20 +88,13 @@ func (d *Disk) Close() error { return d.medium.Close() }
 func (d *Disk) State() (State, error) {
 	var s State
 	err := d.read(func(v *view) error {
-		menu, err := d.menu(v)
+		next, err := d.next(v)
 		if err != nil {
 			return err
 		}
-		s = State{Running: v.running.describe(), Other: v.other.describe()}
+		s = State{Running: v.running.describe(), Other: v.other.describe(), Next: next}
 		if d.path != "" {
 			s.Running.Device, s.Other.Device = disk.Partition(d.path, v.running.root.Number), disk.Partition(d.path, v.other.root.Number)
-		}
-		if next, ok := menu.Pick(); ok {
-			s.Next = next.Image.Version
-		}
-		if d.bios {
-			next, _ := v.grub.Pick()
-			s.Next = next.Version
 		}
 		return nil
 	})
@@ -123,6 +117,20 @@ func (d *Disk) Source() (root, uki *io.SectionReader, err error) {
 	return root, uki, err
 }
 
+// next returns the version that the next boot picks, or "".
+func (d *Disk) next(v *view) (string, error) {
+	menu, err := d.menu(v)
+	if err != nil {
+		return "", err
+	}
+	if d.bios {
+		kernel, _ := v.grub.Pick()
+		return kernel.Version, nil
+	}
+	entry, _ := menu.Pick()
+	return entry.Image.Version, nil
+}
+
 func (d *Disk) menu(v *view) (sdboot.Menu, error) {
 	if d.vars == nil {
 		return sdboot.Load(v.files, nil)
@@ -138,7 +146,14 @@ func (d *Disk) read(use func(*view) error) error { return d.locked(false, use) }
 
 // change runs an operation that writes; verb completes "cannot ..." in its errors.
 func (d *Disk) change(verb string, use func(*view) error) error {
-	if err := d.locked(true, use); err != nil {
+	err := d.locked(true, func(v *view) error {
+		err := use(v)
+		if err == nil && d.peers != nil {
+			d.lead()
+		}
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("cannot %s: %w", verb, err)
 	}
 	return nil

@@ -11,8 +11,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 )
 
-// CheckOpensState refuses a version that would leave this node without its STATE, because that is encrypted.
-func CheckOpensState(version string) error { return checkOpensState(version, isEncrypted("")) }
+// CheckOpensState refuses a version that would leave this node without its STATE, because that is
+// encrypted or mirrored.
+func CheckOpensState(version string) error { return checkUsesState(version, "") }
+
+func checkUsesState(version, root string) error {
+	return cmp.Or(checkAssembles(version, root), checkOpensState(version, isEncrypted(root)))
+}
 
 func isEncrypted(root string) bool {
 	_, err := os.Lstat(root + handover.PartitionLink)

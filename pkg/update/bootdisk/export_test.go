@@ -19,3 +19,14 @@ func (d *Disk) SetRoot(dir string) { d.root = dir }
 
 // SetSeals gives an image an encrypted STATE.
 func (d *Disk) SetSeals(check sealCheck) { d.seals = func() (sealCheck, error) { return check, nil } }
+
+// SetPeer makes a simulated disk one of a mirror, whose other disk may be missing.
+func (d *Disk) SetPeer(other medium, note func(error)) {
+	open := func() (*Disk, error) { return &Disk{medium: other, size: d.size, sector: d.sector, bios: d.bios}, nil }
+	d.peers = func() []peer {
+		if other == nil {
+			return nil
+		}
+		return []peer{{open, note}}
+	}
+}

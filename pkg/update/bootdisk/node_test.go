@@ -44,7 +44,8 @@ type node struct {
 	running     string
 	firmware    func(*node) disktest.Started // boots once
 	bios        bool
-	commandLine string // of the last boot
+	commandLine string               // of the last boot
+	prepare     func(*bootdisk.Disk) // may be nil
 }
 
 // newNode installs versions without GRUB, as 0.2.0 does. The first one runs.
@@ -78,12 +79,16 @@ func install(t *testing.T, all releases, sector int, grub []byte, versions []str
 
 func (n *node) with(m *memory) *node {
 	other := *n
-	other.memory = m
+	other.memory, other.prepare = m, nil
 	return &other
 }
 
 func (n *node) disk() *bootdisk.Disk {
-	return bootdisk.OpenMedium(n.memory, layout.MinDisk, n.memory.sector, n.running, n.commandLine, n.bios)
+	d := bootdisk.OpenMedium(n.memory, layout.MinDisk, n.memory.sector, n.running, n.commandLine, n.bios)
+	if n.prepare != nil {
+		n.prepare(d)
+	}
+	return d
 }
 
 func (n *node) state() bootdisk.State {

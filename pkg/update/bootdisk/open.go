@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 )
 
@@ -50,12 +51,16 @@ func Open() (*Disk, error) {
 		return nil, errors.Join(fmt.Errorf("cannot manage %s: the bootloader was not started from its ESP, but from partition %v", path, origin.Partition), dev.Close())
 	}
 	hash := sdboot.RootHash(string(cmdline))
-	return &Disk{
+	d := &Disk{
 		medium: &device{reader: dev.File, esp: disk.Partition(path, p.Number)},
 		path:   path, size: dev.Size, sector: dev.Sector, vars: os.DirFS(esp.Vars),
 		seals: localSeals, bios: origin.BIOS, commandLine: string(cmdline),
 		isRunning: func(i sdboot.Image) bool { return i.RootHash == hash },
-	}, nil
+	}
+	if mirror.Local.Active() {
+		d.peers = d.localPeers
+	}
+	return d, nil
 }
 
 // rootDisk follows the verified root down to its disk. Partition IDs would not do: a clone

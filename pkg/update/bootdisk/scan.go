@@ -62,8 +62,16 @@ func (d *Disk) scan() (*view, error) {
 	if err := watched.failure.Load(); err != nil {
 		return nil, fmt.Errorf("cannot read the EFI system partition: %w", *err)
 	}
+	isRunning := d.isRunning
+	if isRunning == nil {
+		next, err := d.next(v)
+		if err != nil {
+			return nil, err
+		}
+		isRunning = func(i sdboot.Image) bool { return i.Version == next }
+	}
 	for i, s := range slots {
-		if s.image.Kernel && d.isRunning(s.image) {
+		if s.image.Kernel && isRunning(s.image) {
 			v.running, v.other = s, slots[1-i]
 		}
 	}

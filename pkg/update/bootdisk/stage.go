@@ -112,7 +112,7 @@ func (d *Disk) Stage(version, rootHash string, uki *io.SectionReader) error {
 		if err := d.checkSignature("the kernel image", uki); err != nil {
 			return err
 		}
-		if err := checkOpensState(version, isEncrypted(d.root)); err != nil {
+		if err := checkUsesState(version, d.root); err != nil {
 			return err
 		}
 		if err := d.checkRoot(s, image.RootHash); err != nil {
