@@ -44,6 +44,8 @@ func recoveryCommands(call *cli.Call) []*ucli.Command {
 		},
 		stateCommand(c),
 		openStateCommand(call),
+		c.mirrorCommand(),
+		openMirrorCommand(call),
 		checkCommand(),
 		{Name: "diagnose", Hidden: true, Action: c.diagnose},
 	}

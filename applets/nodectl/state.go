@@ -46,6 +46,7 @@ func checkCommand() *ucli.Command {
 	return &ucli.Command{Name: "probe", Hidden: true, Subcommands: []*ucli.Command{
 		{Name: "state-errors", Action: state(health.State.Damaged)},
 		{Name: "state-space", Action: state(health.State.Full)},
+		{Name: "mirror", Action: checkMirror},
 		{Name: "mounts", Action: checkMounts},
 		{Name: "network", Action: func(*ucli.Context) error { return health.Connected() }},
 		{Name: "container-rules", Action: func(*ucli.Context) error { return provision.Firewall{Root: local.FindRoot()}.CheckEngine() }},

@@ -29,6 +29,7 @@ type boot struct {
 	line     commandLine
 	firmware firmware
 
+	mirrored  bool         // STATE is on mirror.Device
 	stateless bool         // /var is in memory
 	rescue    rescueReason // noRescue in a normal boot
 	// rescueAllowed is set if STATE could be read and does not turn the rescue boot off.

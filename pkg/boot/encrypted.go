@@ -66,7 +66,7 @@ func (b *boot) unseal(p gpt.Partition, partition string) error {
 	b.encrypted = contents.Encrypted
 	// Anybody can choose the rescue boot, and so it never has the key.
 	if b.options.Rescue && b.encrypted {
-		_, err := openHelper("--locked", partition)
+		_, err := runHelper("open-state", "--locked", partition)
 		return errors.Join(errors.New("the rescue entry never unlocks it"), err)
 	}
 	if b.options.Rescue || contents == (handover.Contents{}) {
@@ -76,7 +76,7 @@ func (b *boot) unseal(p gpt.Partition, partition string) error {
 		b.say(problem, "cannot grow STATE: %v", err)
 	}
 	began := time.Now()
-	outcome, err := openHelper(partition)
+	outcome, err := runHelper("open-state", partition)
 	b.say(note, "unlocking STATE took %v", time.Since(began).Round(time.Millisecond))
 	b.encrypted = contentsOf(partition).Encrypted
 	switch {
@@ -99,11 +99,11 @@ func contentsOf(partition string) handover.Contents {
 	return contents
 }
 
-// openHelper runs the full binary of the verified root.
-func openHelper(args ...string) (string, error) {
+// runHelper runs a verb of nodectl from the full binary of the verified root.
+func runHelper(verb string, args ...string) (string, error) {
 	var complaint bytes.Buffer
 	cmd := exec.Command(sysroot + "/usr/bin/corebox")
-	cmd.Args = append([]string{"nodectl", "open-state", "--root", sysroot}, args...)
+	cmd.Args = append([]string{"nodectl", verb, "--root", sysroot}, args...)
 	cmd.Env, cmd.Stderr = environment(), &complaint
 	output, err := cmd.Output()
 	if err != nil {

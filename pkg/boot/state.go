@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 )
 
 const (
@@ -31,7 +32,7 @@ func (b *boot) mountState() error {
 		return err
 	}
 	err := b.openState()
-	if errors.Is(err, errSealOpen) {
+	if errors.Is(err, errSealOpen) || errors.Is(err, errCaughtUp) {
 		return err
 	}
 	if err != nil {
@@ -81,6 +82,17 @@ func (b *boot) openState() error {
 		return fmt.Errorf("cannot find STATE: %s has no partition of the type %v", b.slot.path, gpt.Var)
 	}
 	path := disk.Partition(b.slot.path, p.Number)
+	b.mirrored = isMirrored(p, path)
+	if b.mirrored {
+		if err := b.startMirror(); err != nil {
+			return err
+		}
+		size, err := sizeOf(mirror.Device)
+		if err != nil {
+			return fmt.Errorf("cannot open STATE: %w", err)
+		}
+		path, p.Size = mirror.Device, size
+	}
 	if encrypted, err := b.openEncrypted(p, path); encrypted {
 		return err
 	}
@@ -124,9 +136,9 @@ func (b *boot) openState() error {
 }
 
 // growPartition extends STATE to the end of the disk, in the partition table and in the
-// kernel, unless a config has set its size.
+// kernel, unless a config has set its size or it is mirrored.
 func (b *boot) growPartition(p gpt.Partition) (gpt.Partition, error) {
-	if p.Attributes&gpt.FixedSize != 0 {
+	if p.Attributes&gpt.FixedSize != 0 || b.mirrored {
 		return p, nil
 	}
 	dev, err := disk.Open(b.slot.path, os.O_RDWR)

@@ -34,7 +34,8 @@ func (l *loader) butaneHeader(root *node) {
 	}
 	l.refuse(bootDevice.Take("layout"), "the layout is x86_64 or aarch64")
 	l.bootDeviceLUKS(root, bootDevice.Take("luks"))
-	l.refuse(bootDevice, "the system's partitions cannot be mirrored; data disks can have storage.raid")
+	l.bootDeviceMirror(root, bootDevice.Take("mirror"))
+	l.refuse(bootDevice, "the keys here are layout, luks and mirror")
 	l.refuse(root.Take("grub"), "the boot menu has no users or passwords")
 	l.mountUnits(root)
 	l.quadlets(root)

@@ -48,6 +48,8 @@ type Config struct {
 	VolumeKeys map[string][]byte
 	// Encryption is set if STATE is to be encrypted.
 	Encryption *Encryption
+	// Mirror is set if the boot disk is to be mirrored.
+	Mirror *Mirror
 	// Partial is set if a remote config was not fetched, so that names may be undefined.
 	Partial bool
 	// OwnsParents lists the files whose owner also gets the directories that are made for them.
@@ -91,6 +93,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 	if l.documents > 1 {
 		l.validate(c) // two valid configs can merge into an invalid one
 	}
+	l.mirrorBootDisk(c)
 	l.useStateForVar(c)
 	l.useStateForRoot(c)
 	c.Partial, c.OwnsParents, c.DefaultUser = l.partial, l.ownsParents, l.defaultUser

@@ -80,8 +80,12 @@ func (l *loader) takeRootVolume(c *Config, i int) {
 	isState := func(device string) bool {
 		return v.Device != nil && strings.EqualFold(*v.Device, device)
 	}
+	names := []string{"/dev/disk/by-partlabel/root", "/dev/disk/by-label/root", "/dev/disk/by-partlabel/STATE"}
+	if c.Mirror != nil {
+		names = append(names, arrayDir+rootArray)
+	}
 	switch {
-	case !slices.ContainsFunc([]string{"/dev/disk/by-partlabel/root", "/dev/disk/by-label/root", "/dev/disk/by-partlabel/STATE"}, isState):
+	case !slices.ContainsFunc(names, isState):
 		l.Errorf(at("device"), "the volume root stands for the partition STATE; use /dev/disk/by-partlabel/root, or another name")
 	case !isSet(v.Clevis.Tpm2):
 		l.Errorf(at("clevis"), "nothing would unlock STATE; add 'tpm2: true' to clevis")

@@ -29,18 +29,23 @@ func (l *loader) useStateForVar(c *Config) {
 	if p < 0 {
 		return
 	}
-	at := c.At("storage.filesystems.%d.path", f)
-	if likeState(filesystem) {
-		l.Warnf(at, "the partition STATE serves as %s, and keeps its own labels", *partitions[p].Label)
-	} else {
-		l.Errorf(at, "/var is the partition STATE, which is ext4 with fixed options; use 'format: ext4' without options or a UUID")
-	}
+	l.takeVar(c, f, *partitions[p].Label)
 	for i, other := range partitions {
 		if other.Label != nil && strings.EqualFold(*other.Label, "root") {
 			partitions[i].SizeMiB = nil // the system has partitions of its own
 		}
 	}
 	partitions[p] = types.Partition{Label: new("STATE"), SizeMiB: partitions[p].SizeMiB}
+}
+
+// takeVar removes the filesystem for /var, which a config has put on a partition with a label.
+func (l *loader) takeVar(c *Config, f int, label string) {
+	at := c.At("storage.filesystems.%d.path", f)
+	if likeState(c.Storage.Filesystems[f]) {
+		l.Warnf(at, "the partition STATE serves as %s, and keeps its own labels", label)
+	} else {
+		l.Errorf(at, "/var is the partition STATE, which is ext4 with fixed options; use 'format: ext4' without options or a UUID")
+	}
 	c.Storage.Filesystems = slices.Delete(c.Storage.Filesystems, f, f+1)
 	c.forget("storage.filesystems", f)
 	if u := slices.IndexFunc(c.Systemd.Units, func(u types.Unit) bool { return u.Name == "var.mount" }); u >= 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
-	"github.com/corebox-os/corebox/pkg/kmod"
+	"github.com/corebox-os/corebox/pkg/node/internal/modules"
 )
 
 // Start runs in the initramfs, with the verified root mounted at root. It unseals STATE, or
@@ -49,43 +49,19 @@ func Start(root, partition string) (isNew bool, err error) {
 	return isNew, err
 }
 
-// loadModules loads from the root what dm-crypt needs. The initramfs has no modprobe.
+// loadModules loads from the root what dm-crypt needs.
 func loadModules(root string) error {
-	var name unix.Utsname
-	if err := unix.Uname(&name); err != nil {
-		return err
-	}
-	config, err := kmod.ReadConfig(nil, "")
-	if err != nil {
-		return err
-	}
-	modules, err := kmod.Open(filepath.Join(root, "usr/lib/modules", unix.ByteSliceToString(name.Release[:])), config)
+	kernel, err := modules.Open(root)
 	if err != nil {
 		return fmt.Errorf("cannot load dm-crypt: %w", err)
 	}
 	// Each fails on the CPUs that lack its instructions.
 	for _, accelerated := range []string{"aesni_intel", "aes_ce_blk"} {
-		_ = loadModule(modules, accelerated)
+		_ = kernel.Load(accelerated)
 	}
 	for _, needed := range []string{"xts", "dm_crypt"} {
-		if err := loadModule(modules, needed); err != nil {
+		if err := kernel.Load(needed); err != nil {
 			return fmt.Errorf("cannot load %s: %w", needed, err)
-		}
-	}
-	return nil
-}
-
-func loadModule(modules *kmod.Modules, name string) error {
-	steps, err := modules.Plan(name, kmod.Choice{})
-	if err != nil {
-		return err
-	}
-	for _, step := range steps {
-		if step.Path == "" || kmod.IsLoaded(step.Name) {
-			continue
-		}
-		if err := kmod.Load(step.Path, ""); err != nil && !step.Optional {
-			return err
 		}
 	}
 	return nil

@@ -22,13 +22,13 @@ const attemptVariable = "CoreboxBootAttempt-6f1c0f0e-3b5a-4d53-9a57-c0eb0c5e7a11
 var errIgnored = errors.New("the firmware was told to boot it, and has started this medium again")
 
 // progress returns a value that every boot of an installation changes: it covers the superblock
-// of STATE, plain or encrypted, which has the time of the last mount.
+// of STATE, plain or encrypted, which has the time of the last mount, or that of its mirror.
 func progress(disk io.ReaderAt, table *gpt.Table) ([]byte, error) {
 	sum := sha256.New()
 	sum.Write(table.ID[:])
 	state, _ := table.FindType(gpt.Var) // without one, it is the start of the disk
 	for _, offset := range []int64{0, luks.DataOffset} {
-		if _, err := io.Copy(sum, io.NewSectionReader(disk, state.Start+offset, 4096)); err != nil {
+		if _, err := io.Copy(sum, io.NewSectionReader(disk, state.Start+offset, 8192)); err != nil {
 			return nil, err
 		}
 	}

@@ -28,7 +28,7 @@ const (
 // Choose returns the disk to install to. If present is set, that disk has corebox already and nothing
 // must be written, to any disk: this is what keeps a host from installing at every boot.
 func (r Rule) Choose(disks []Disk) (d Disk, present bool, err error) {
-	installations := filter(disks, func(d Disk) bool { return d.use.holdsCorebox() })
+	installations := r.oneOfEach(filter(disks, func(d Disk) bool { return d.use.holdsCorebox() }))
 	kept := filter(installations, func(d Disk) bool { return !r.replaces(d) })
 	if len(kept) > 0 {
 		return kept[0], true, nil
@@ -114,6 +114,9 @@ func (r Rule) Install(d Disk, data source.Data, say func(string)) error {
 	s.esp = append(s.esp, seed...)
 	if r.Reinstall != "" {
 		s.esp = append(s.esp, fat.File{Path: r.IDFile(), Data: []byte(r.Reinstall + "\n")})
+	}
+	if err := r.retireHalves(d, say); err != nil {
+		return err
 	}
 	return s.Write(d.Path, false, say)
 }

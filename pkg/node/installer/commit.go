@@ -19,23 +19,29 @@ func unfinishedMark() (sector [mbrSize]byte) {
 // neither firmware nor Linux sees the partitions, so a power cut leaves a complete installation or a
 // disk with unfinishedMark. dropCache runs before the comparison.
 func writeAtomically(target layout.Target, plan layout.Disk, dropCache func() error) error {
-	if err := writeMBR(target, unfinishedMark()); err != nil {
-		return err
-	}
-	pending := &pendingMBR{Target: target}
-	if err := layout.Wipe(pending, plan.Size); err != nil {
-		return err
-	}
-	if err := layout.Write(pending, plan); err != nil {
-		return err
-	}
-	if err := dropCache(); err != nil {
-		return fmt.Errorf("cannot flush the buffer cache: %w", err)
-	}
-	if err := layout.Check(pending, plan); err != nil {
+	pending, err := writeUnbootable(target, plan, dropCache)
+	if err != nil {
 		return err
 	}
 	return writeMBR(target, pending.mbr)
+}
+
+// writeUnbootable is writeAtomically without its last step.
+func writeUnbootable(target layout.Target, plan layout.Disk, dropCache func() error) (*pendingMBR, error) {
+	if err := writeMBR(target, unfinishedMark()); err != nil {
+		return nil, err
+	}
+	pending := &pendingMBR{Target: target}
+	if err := layout.Wipe(pending, plan.Size); err != nil {
+		return nil, err
+	}
+	if err := layout.Write(pending, plan); err != nil {
+		return nil, err
+	}
+	if err := dropCache(); err != nil {
+		return nil, fmt.Errorf("cannot flush the buffer cache: %w", err)
+	}
+	return pending, layout.Check(pending, plan)
 }
 
 func writeMBR(target layout.Target, sector [mbrSize]byte) error {

@@ -170,9 +170,7 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 		return err
 	}
 	defer target.Close()
-	seed := make([]byte, 32)
-	rand.Read(seed)
-	plan := layout.Disk{Size: target.Size, Sector: target.Sector, Seed: seed, ESP: s.esp, Slots: []layout.Slot{s.slot}, GRUB: s.grub}
+	plan := s.plan(target)
 	if live.Active() {
 		plan.StateAttributes = live.Installed
 	}
@@ -192,4 +190,10 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 		return fmt.Errorf("cannot install to %s: %w", path, err)
 	}
 	return target.Reread()
+}
+
+func (s *Source) plan(target *disk.Disk) layout.Disk {
+	seed := make([]byte, 32)
+	rand.Read(seed)
+	return layout.Disk{Size: target.Size, Sector: target.Sector, Seed: seed, ESP: s.esp, Slots: []layout.Slot{s.slot}, GRUB: s.grub}
 }

@@ -50,6 +50,8 @@ func TestChoose(t *testing.T) {
 		return Disk{Device: block.Device{Name: name, Size: gibibytes << 30, Model: "Model " + name, Serial: "S" + name, Removable: name == "usb"}, use: u}
 	}
 	small, large, data := disk("b", 10, blank), disk("a", 100, blank), disk("d", 5, occupied)
+	left, right := disk("l", 10, installed), disk("r", 10, installed)
+	left.array, right.array = [16]byte{1}, [16]byte{1}
 	for _, c := range []struct {
 		rule  string
 		disks []Disk
@@ -70,6 +72,10 @@ func TestChoose(t *testing.T) {
 		{"name=usb", []Disk{disk("usb", 8, blank), large}, "write usb"},
 		{"name=*,erase", []Disk{disk("iso", 8, unusable)}, "no disk matches"},
 		{"auto", []Disk{small, disk("u", 50, unfinished)}, "write u"},
+
+		{"erase", []Disk{left, right}, "keep l"},
+		{"erase,reinstall=2,name=r", []Disk{left, right}, "write r"},
+		{"erase,reinstall=2", []Disk{left, right, disk("x", 10, installed)}, "several disks hold corebox"},
 
 		{"auto", []Disk{data}, "lacks 'erase'"},
 		{"name=d", []Disk{data, small}, "lacks 'erase'"},

@@ -45,6 +45,7 @@ type Disk struct {
 	block.Device
 	use   use
 	holds string
+	array [16]byte // the ID of the mirror that it is a half of, or zero
 }
 
 // String gives all that a rule can ask about.
@@ -80,6 +81,9 @@ func (r Rule) Survey() ([]Disk, error) {
 		d.use, d.holds, err = r.examineDevice(device)
 		if err != nil {
 			d.use, d.holds = unreadable, err.Error()
+		}
+		if d.use.holdsCorebox() {
+			d.array = arrayOn(d.Path)
 		}
 		disks = append(disks, d)
 	}

@@ -13,7 +13,7 @@ import (
 // forGroup adapts the plan of a group's config, which shares its nodes with other configs
 // and has to leave them as it found them.
 func (p *planner) forGroup() {
-	if s := p.config.Storage; len(s.Disks)+len(s.Raid)+len(s.Luks)+len(s.Filesystems) > 0 || p.config.Encryption != nil {
+	if s := p.config.Storage; len(s.Disks)+len(s.Raid)+len(s.Luks)+len(s.Filesystems) > 0 || p.config.Encryption != nil || p.config.Mirror != nil {
 		p.Errorf(p.config.At("storage"), "a group cannot set up disks or filesystems; use the node's first-boot config")
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.origin)) {

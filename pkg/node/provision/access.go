@@ -78,7 +78,7 @@ func (n *Node) platformFile(file types.File, text string, directories ...types.D
 // keepAccess reduces a config to what an administrator needs to log in. A node whose STATE is
 // damaged must not format disks or start services as if it were new.
 func keepAccess(c *config.Config) {
-	c.Systemd, c.Encryption = types.Systemd{}, nil
+	c.Systemd, c.Encryption, c.Mirror = types.Systemd{}, nil, nil
 	c.KernelArguments = types.KernelArguments{}
 	links := slices.DeleteFunc(c.Storage.Links, func(l types.Link) bool { return !strings.HasPrefix(l.Path, "/etc/systemd/network/") })
 	c.Storage = types.Storage{Links: links, Files: slices.DeleteFunc(c.Storage.Files, func(f types.File) bool {

@@ -46,7 +46,7 @@ type boot struct {
 	report  document.Report
 	// admitted are the users who have the keys of a config that was refused.
 	admitted []string
-	// rebooting says that the boot ends here, to encrypt STATE or for the kernel arguments of the config.
+	// rebooting says that the boot ends here, to encrypt or mirror STATE, or for the kernel arguments of the config.
 	rebooting bool
 	// holdState leaves the boot disk's free space to the config of a later boot.
 	holdState bool
@@ -100,7 +100,7 @@ func (b *boot) run(ctx context.Context) (err error) {
 		b.holdState = true // until a config has been read
 		err = b.provision(ctx)
 	}
-	if b.rebooting { // to encrypt STATE
+	if b.rebooting { // to encrypt or mirror STATE
 		return err
 	}
 	if err == nil {
@@ -169,7 +169,7 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	b.used = b.used || b.exists(cloneFile) // it has the original's data
 	changes, err := b.plan(d, c, keepsDisks, &b.report)
 	if err == nil {
-		err = b.encryptState(c, data)
+		err = b.prepareState(ctx, c, func() error { return b.encryptState(c, data) })
 	}
 	if b.rebooting {
 		return err

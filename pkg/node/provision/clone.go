@@ -12,6 +12,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/firstboot"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
@@ -40,6 +41,8 @@ func (n *Node) checkClonable() error {
 		return errors.New("STATE is not mounted")
 	case n.exists(handover.PartitionLink):
 		return errors.New("STATE is encrypted, and all copies would have the same key")
+	case n.exists(mirror.Dir):
+		return errors.New("the boot disk is mirrored, and all copies would be halves of one array")
 	case n.exists(memberFile):
 		return errors.New("this node is a member of a cluster; run 'sudo nodectl leave' first")
 	case n.undoLog().Open():

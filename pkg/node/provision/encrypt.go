@@ -98,8 +98,7 @@ func (b *boot) pin(data source.Data) error {
 	return b.encrypter.Use()
 }
 
-// encryptState does what a valid config asks of STATE, BEFORE any of it is written. On a plain
-// STATE that is a reboot, after which init makes an encrypted one and the config is read again.
+// encryptState is the part of prepareState for boot_device.luks.
 func (b *boot) encryptState(c *config.Config, data source.Data) error {
 	switch {
 	case c.Encryption == nil:
@@ -118,13 +117,9 @@ func (b *boot) encryptState(c *config.Config, data source.Data) error {
 		b.report.Errorf(c.Encryption.At, "cannot encrypt STATE: %v", err)
 		return ErrRefused
 	}
-	// STATE is given up, so nobody may log in to it any more.
 	b.rebooting = true
 	b.logf("rebooting to encrypt STATE")
-	if b.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "reboot.target") == nil {
-		return nil
-	}
-	return b.Run("systemctl", "--force", "reboot")
+	return nil
 }
 
 func (b *boot) mayEncrypt(c *config.Config, data source.Data) error {

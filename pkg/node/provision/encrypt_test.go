@@ -85,7 +85,7 @@ func TestEncryptionVerdicts(t *testing.T) {
 		"boot_device: {luks: {tpm2: perhaps}}":                                                                                        "true or false",
 		"boot_device: {luks: yes}":                                                                                                    "expected",
 		"boot_device: {luks: {tpm2: true}, layout: ppc64le}":                                                                          "the layout is x86_64 or aarch64",
-		"boot_device: {luks: {tpm2: true}, mirror: {devices: [a]}}":                                                                   "cannot be mirrored",
+		"boot_device: {luks: {tpm2: true}, mirror: {devices: [a]}}":                                                                   "two different devices",
 		byTPM + "storage: 1": "expected",
 		byTPM + "storage: {luks: [{name: root, clevis: 1}]}": "expected",
 	} {

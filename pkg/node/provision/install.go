@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/installer"
+	"github.com/corebox-os/corebox/pkg/node/internal/bootmirror"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
@@ -146,6 +147,10 @@ func (i *installation) check(data source.Data) error {
 	c := config.Load(d.Name, d.Text, config.Options{}, &i.report)
 	disks.Check(c, &i.report)
 	plan.Make(c, plan.Node{System: system{i.tree()}}, &i.report)
+	if c.Mirror != nil {
+		_, err := bootmirror.OtherThan(i.disk.Path, *c.Mirror)
+		_ = i.refuseMirror(c, err) // it goes to the report
+	}
 	if i.report.Failed() {
 		return ErrRefused
 	}

@@ -40,6 +40,7 @@ func Local(log io.Writer) (*Node, error) {
 		n.grow = n.disks().GrowState
 	}
 	n.encrypter, n.replaceSeed = encryption.Host{}, source.ReplaceSeed
+	n.surveyMirror = surveyMirror
 	reported := time.Now()
 	n.Host = source.Host{
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",

@@ -43,11 +43,12 @@ type Node struct {
 	// StageArguments makes the next boot try new kernel arguments, if there are any. It may be nil.
 	StageArguments func() (staged bool, err error)
 
-	encrypter       encrypter                     // nil for a node in a directory
-	replaceSeed     func(config []byte) error     // source.ReplaceSeed, if there is an encrypter
-	listCards       func() (network.Cards, error) // nil for a node that has none to look at
-	grow            func() error                  // extends STATE's filesystem; nil for a node in a directory
-	staticAddresses []netip.Addr                  // of a network that is only now coming up
+	encrypter       encrypter                               // nil for a node in a directory
+	replaceSeed     func(config []byte) error               // source.ReplaceSeed, if there is an encrypter
+	surveyMirror    func(config.Mirror) (mirrorPlan, error) // nil for a node in a directory
+	listCards       func() (network.Cards, error)           // nil for a node that has none to look at
+	grow            func() error                            // extends STATE's filesystem; nil for a node in a directory
+	staticAddresses []netip.Addr                            // of a network that is only now coming up
 }
 
 // applied is stored in the same transaction as the changes that it describes.
@@ -149,6 +150,7 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	}
 	if inService {
 		n.checkEncryption(c, report)
+		n.checkMirror(c, report)
 	}
 	groups, _, err := n.groups()
 	if err != nil {

@@ -10,19 +10,34 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 )
 
 // ReplaceSeed puts another config in place of the one that the installer has left on the ESP, if
-// it has. It overwrites the old text, which deleting would leave on the disk.
+// it has. It overwrites the old text, which deleting would leave on the disk, also on the other
+// disk of a mirror.
 func ReplaceSeed(config []byte) error {
 	origin, err := esp.BootOrigin(os.DirFS("/"))
 	if _, missing := os.Stat(origin.Device()); err != nil || missing != nil {
 		return nil // not started from an ESP
 	}
-	return esp.Mounted(origin.Device(), func(images string) error {
-		return replaceSeed(filepath.Join(strings.TrimSuffix(images, esp.Folder), SeedDir), config)
-	})
+	partitions := []string{origin.Device()}
+	for _, d := range mirror.Local.Status().Disks {
+		if other := disk.Partition(d.Path, 1); d.Works() && other != partitions[0] {
+			partitions = append(partitions, other)
+		}
+	}
+	for _, partition := range partitions {
+		err := esp.Mounted(partition, func(images string) error {
+			return replaceSeed(filepath.Join(strings.TrimSuffix(images, esp.Folder), SeedDir), config)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func replaceSeed(dir string, config []byte) error {

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/quota"
 	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
 )
@@ -55,7 +56,8 @@ func RunTool(ctx context.Context, name string, args ...string) error {
 }
 
 // stateDevices returns STATE's partition, and the device that has its filesystem: the same, or
-// the open volume of an encrypted STATE. There are none while /var is in memory.
+// the open volume of an encrypted STATE. The array of a mirror takes the partition's place. There
+// are none while /var is in memory.
 func (h Host) stateDevices() (partition, holder block.Device, found bool) {
 	var stat unix.Stat_t
 	if err := unix.Stat(h.State, &stat); err != nil {
@@ -72,7 +74,7 @@ func (h Host) stateDevices() (partition, holder block.Device, found bool) {
 			partition = d
 		}
 	}
-	return partition, holder, partition.Partition > 0
+	return partition, holder, partition.Partition > 0 || partition.Path == mirror.Device
 }
 
 // headerOf returns how much of STATE's partition lies before the device with its filesystem.
@@ -111,7 +113,7 @@ func (h Host) GrowState() error {
 // ShareIDs makes the next boot of the boot disk, and of each copy of it, renew the disk's IDs.
 func (h Host) ShareIDs() error {
 	state, _, found := h.stateDevices()
-	if !found {
+	if !found || state.Partition == 0 {
 		return errors.New("cannot find the boot disk")
 	}
 	return open(diskOf(state), os.O_RDWR, func(d *disk.Disk) error {

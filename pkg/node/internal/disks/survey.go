@@ -57,7 +57,7 @@ type extent struct {
 // Survey compares a config with the disks. It only reads.
 func (h Host) Survey(c *config.Config, report *document.Report) *Work {
 	w := &Work{host: h}
-	if state, holder, found := h.stateDevices(); found {
+	if state, holder, found := h.stateDevices(); found && state.Partition > 0 { // md keeps the disks of a mirror in use
 		w.state, w.holder, w.bootDisk = state, holder, diskOf(state)
 	}
 	for i, d := range c.Storage.Disks {

@@ -1,0 +1,88 @@
+//go:build !client
+
+package nodectl
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/node/health"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+func (c configVerbs) mirrorCommand() *ucli.Command {
+	return &ucli.Command{
+		Name: "mirror", Usage: "Show the disks of a mirrored boot disk, or replace one", Description: "nodectl mirror\nsudo nodectl mirror add /dev/sdb",
+		Flags: []ucli.Flag{formatFlag()}, Action: c.showMirror,
+		Subcommands: []*ucli.Command{{
+			Name: "add", Usage: "Make DISK the second disk of a degraded mirror", ArgsUsage: "DISK",
+			Description: "sudo nodectl mirror add /dev/sdb\nsudo nodectl mirror add --erase --confirm sdb /dev/sdb",
+			Flags: []ucli.Flag{
+				&ucli.BoolFlag{Name: "erase", Usage: "erase the data on the disk"},
+				&ucli.StringFlag{Name: "confirm", Usage: "the disk's `NAME` again; required with --erase"},
+			},
+			Action: c.onNode(1, c.addToMirror),
+		}},
+	}
+}
+
+func (c configVerbs) showMirror(ctx *ucli.Context) error {
+	if err := wantOperands(ctx, 0, 0); err != nil {
+		return err
+	}
+	status, mirrored := health.ReadMirror()
+	if !mirrored {
+		return errors.New("the boot disk is not mirrored; boot_device.mirror in the config of a first boot does that")
+	}
+	rows := [][]string{{"DISK", "STATE", "PROBLEM"}}
+	for _, d := range status.Disks {
+		rows = append(rows, []string{d.Path, string(d.State), oneLine(d.Problem)})
+	}
+	if err := printRows(c.Out, ctx, status, rows); err != nil {
+		return err
+	}
+	return status.Problem()
+}
+
+func (c configVerbs) addToMirror(ctx *ucli.Context, n *provision.Node) error {
+	if err := wantOperands(ctx, 1, 1); err != nil {
+		return err
+	}
+	device := ctx.Args().First()
+	path, err := filepath.EvalSymlinks(device)
+	if err != nil {
+		return cli.Cannot("add", device, err)
+	}
+	erase := ctx.Bool("erase")
+	if erase != (ctx.String("confirm") == filepath.Base(path)) {
+		return cli.Usagef("to erase %s, pass --erase --confirm %s", device, filepath.Base(path))
+	}
+	if err := n.AddMirrorDisk(ctx.Context, device, erase); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c.Out, "%s is in the mirror; 'nodectl mirror' shows when it has all the data\n", device)
+	return err
+}
+
+// openMirrorCommand is for init.
+func openMirrorCommand(c *cli.Call) *ucli.Command {
+	return &ucli.Command{
+		Name: "open-mirror", Hidden: true, Flags: []ucli.Flag{&ucli.StringFlag{Name: "root"}, &ucli.BoolFlag{Name: "catch-up"}},
+		Action: func(ctx *ucli.Context) error {
+			reboot, err := provision.StartMirror(ctx.Context, ctx.String("root"), ctx.Args().First(), ctx.Bool("catch-up"))
+			if err == nil && reboot {
+				_, err = fmt.Fprintln(c.Out, "reboot")
+			}
+			return err
+		},
+	}
+}
+
+func checkMirror(*ucli.Context) error {
+	status, _ := health.ReadMirror() // init adds this check only for a mirror
+	return status.Problem()
+}

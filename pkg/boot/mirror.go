@@ -1,0 +1,52 @@
+package boot
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+)
+
+// errCaughtUp ends a boot from a disk of a mirror that had an older version than the other.
+var errCaughtUp = errors.New("this disk had missed an update, and has now copied it from the other disk of the mirror")
+
+// isMirrored reports whether STATE's partition is a half of a mirror, or is to become one.
+func isMirrored(p gpt.Partition, partition string) bool {
+	if p.Attributes&mirror.Attribute != 0 {
+		return true
+	}
+	f, err := os.Open(partition)
+	if err != nil {
+		return false // openState reports it
+	}
+	defer func() { _ = f.Close() }()
+	size, _ := mirror.Requested(f)
+	return size > 0
+}
+
+// startMirror starts the array that holds STATE.
+func (b *boot) startMirror() error {
+	if err := os.MkdirAll(mirror.Dir, 0o755); err != nil {
+		return err
+	}
+	b.leave(runDir+"/health.d/16-mirror", "# advisory\nnodectl probe mirror\n")
+	outcome, err := runHelper("open-mirror", fmt.Sprint("--catch-up=", !b.options.Rescue), b.slot.path)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot start the mirror of STATE: %w", err)
+	case outcome == "reboot":
+		return errCaughtUp
+	}
+	return nil
+}
+
+func sizeOf(device string) (int64, error) {
+	d, err := disk.Open(device, os.O_RDONLY)
+	if err != nil {
+		return 0, err
+	}
+	return d.Size, d.Close()
+}

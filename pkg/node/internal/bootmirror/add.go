@@ -1,0 +1,200 @@
+package bootmirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/node/installer"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+)
+
+// A target is a disk that is to become a half.
+type target struct {
+	loses    string // the data that would be lost, or ""
+	capacity int64  // of an array on it
+}
+
+func findBootDisk() (string, error) {
+	origin, err := esp.BootOrigin(os.DirFS("/"))
+	if err != nil {
+		return "", err
+	}
+	all, err := block.Host().Devices()
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(all, func(d block.Device) bool { return d.Path == origin.Device() && d.Partition > 0 })
+	if i < 0 {
+		return "", errors.New("cannot find the boot disk; if it has failed, reboot from the other one")
+	}
+	return "/dev/" + all[i].Parents[0], nil
+}
+
+// examine refuses a disk that cannot be a half.
+func examine(bootDisk, device string) (target, error) {
+	found, err := installer.Inspect(device)
+	if err != nil {
+		return target{}, err
+	}
+	_, isMember := member(found.Path)
+	if found.InUse && !isMember {
+		return target{}, fmt.Errorf("%s is in use", device)
+	}
+	own, err := disk.Open(bootDisk, os.O_RDONLY)
+	if err != nil {
+		return target{}, err
+	}
+	defer func() { _ = own.Close() }()
+	d, err := disk.Open(found.Path, os.O_RDONLY)
+	if err != nil {
+		return target{}, err
+	}
+	defer func() { _ = d.Close() }()
+	if d.Sector != own.Sector {
+		return target{}, fmt.Errorf("%s has sectors of %d bytes, and the boot disk of %d", device, d.Sector, own.Sector)
+	}
+	t := target{capacity: (d.Size-layout.MinDisk+layout.MinState)/gpt.Align*gpt.Align - mirror.DataOffset}
+	if !isStale(found.Path) {
+		t.loses, err = installer.DataOn(found.Path)
+	}
+	return t, err
+}
+
+// member returns a disk that the array has, working or not.
+func member(path string) (mirror.Disk, bool) {
+	d, listed := mirror.Local.Status().Find(path)
+	return d, listed && d.State != mirror.LeftOut
+}
+
+// isStale reports whether a disk has a half of the running array with nothing but older data.
+func isStale(path string) bool {
+	old, err := readHalf(path)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(mirror.Local.Status().Disks, func(d mirror.Disk) bool {
+		current, err := readHalf(d.Path)
+		return err == nil && d.State == mirror.InSync && current.Supersedes(old)
+	})
+}
+
+// Add makes a disk the second half of the mirror, and returns while the kernel rebuilds it. Without
+// erase it refuses a disk with data that the array lacks. It can be repeated after an interruption.
+func Add(ctx context.Context, device string, erase bool, say func(string)) error {
+	lock, err := os.Open(mirror.Dir)
+	if err != nil {
+		return errors.New("the boot disk is not mirrored; boot_device.mirror in the config of a first boot does that")
+	}
+	defer func() { _ = lock.Close() }()
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return err
+	}
+	path, err := filepath.EvalSymlinks(device)
+	if err != nil {
+		return err
+	}
+	bootDisk, err := findBootDisk()
+	if err != nil {
+		return err
+	}
+	status := mirror.Local.Status()
+	current, _ := status.Find(path)
+	rewrite := erase && current.Problem != "" && path != bootDisk
+	switch {
+	case current.Works() && !rewrite:
+		return copySlots(path)
+	case !slices.ContainsFunc(status.Disks, func(d mirror.Disk) bool { return d.Path != path && d.State == mirror.InSync }):
+		return errors.New("no other disk has all the data; see 'nodectl mirror'")
+	case !current.Works() && status.Count(mirror.InSync)+status.Count(mirror.Rebuilding) >= 2:
+		return errors.New("the mirror has two disks already; detach the one to replace, and reboot")
+	case path == bootDisk:
+		err = readmit(ctx, bootDisk)
+	default:
+		err = replace(ctx, bootDisk, path, erase, say)
+	}
+	if err != nil {
+		return err
+	}
+	return copySlots(path)
+}
+
+// readmit gives the array back the half on the disk that the node runs from.
+func readmit(ctx context.Context, bootDisk string) error {
+	h, err := readHalf(bootDisk)
+	if err != nil || !isStale(bootDisk) {
+		return errors.New("the node runs from it, and its half cannot be used; boot from the other disk")
+	}
+	if err := mdadm(ctx, "", mirror.Device, "--remove", "failed"); err != nil {
+		return err
+	}
+	if err := mdadm(ctx, "", mirror.Device, "--add", h.Partition); err != nil {
+		return err
+	}
+	return mirror.Local.Note(bootDisk, nil)
+}
+
+// replace writes a whole disk.
+func replace(ctx context.Context, bootDisk, path string, erase bool, say func(string)) error {
+	t, err := examine(bootDisk, path)
+	if err != nil {
+		return err
+	}
+	array, err := disk.Open(mirror.Device, os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	_ = array.Close() // only its size is needed
+	switch {
+	case t.capacity < array.Size:
+		return fmt.Errorf("it is %d MiB too small", (array.Size-t.capacity)>>20)
+	case t.loses != "" && !erase:
+		return fmt.Errorf("it holds %s; to erase everything on it, pass --erase --confirm %s", t.loses, filepath.Base(path))
+	}
+	var attributes uint64
+	err = withState(bootDisk, os.O_RDONLY, func(_ *disk.Disk, _ *gpt.Table, state gpt.Partition) error {
+		attributes = state.Attributes
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if current, _ := member(path); current.Works() {
+		if err := mdadm(ctx, "", mirror.Device, "--fail", current.Partition, "--remove", current.Partition); err != nil {
+			return err
+		}
+	}
+	if err := mdadm(ctx, "", mirror.Device, "--remove", "failed"); err != nil {
+		return err
+	}
+	return installer.WriteHalf(path, attributes, say, func(partition string) error {
+		return mdadm(ctx, "", mirror.Device, "--add", partition)
+	})
+}
+
+// copySlots gives the other disk both slots of the boot disk.
+func copySlots(path string) error {
+	d, err := bootdisk.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = d.Close() }() // every write is synced
+	if err := d.Repair(); err != nil {
+		return err
+	}
+	if added, _ := member(path); added.Problem != "" {
+		return fmt.Errorf("it %s; to write it anew, pass --erase --confirm %s", added.Problem, filepath.Base(path))
+	}
+	return nil
+}

@@ -1,0 +1,121 @@
+//go:build !client
+
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/internal/bootmirror"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+)
+
+// A mirrorPlan is bootmirror.Plan.
+type mirrorPlan interface {
+	Request() error
+	Complete(ctx context.Context, say func(string)) error
+}
+
+func surveyMirror(wanted config.Mirror) (mirrorPlan, error) { return bootmirror.Survey(wanted) }
+
+// prepareState does what a valid config asks of STATE, BEFORE any of it is written. Mirroring and
+// encrypting take one reboot, after which init makes a new STATE and the config is read again.
+func (b *boot) prepareState(ctx context.Context, c *config.Config, encrypt func() error) error {
+	plan, err := b.planMirror(ctx, c)
+	if err == nil {
+		err = encrypt()
+	}
+	if err == nil && plan != nil {
+		err = b.applyMirror(ctx, c, plan)
+	}
+	if !b.rebooting {
+		return err
+	}
+	// STATE is given up, so nobody may log in to it any more.
+	if b.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "reboot.target") == nil {
+		return nil
+	}
+	return b.Run("systemctl", "--force", "reboot")
+}
+
+// planMirror returns nil if there is nothing to do.
+func (b *boot) planMirror(ctx context.Context, c *config.Config) (plan mirrorPlan, err error) {
+	status := mirror.Node(b.Root).Status()
+	if c.Mirror == nil || status.Count(mirror.InSync)+status.Count(mirror.Rebuilding) >= 2 {
+		return nil, nil
+	}
+	switch {
+	case b.surveyMirror == nil || !b.exists(stateDevice):
+		err = errors.New("this host has no STATE partition")
+	case b.used && !b.exists(mirror.Dir):
+		err = errors.New("that erases STATE, and an earlier boot has let somebody log in to it; copy what you need, and run 'sudo nodectl reset'")
+	default:
+		b.settle()
+		poll(ctx, diskWait, func() bool {
+			plan, err = b.surveyMirror(*c.Mirror)
+			return err == nil
+		})
+	}
+	return plan, b.refuseMirror(c, err)
+}
+
+func (b *boot) applyMirror(ctx context.Context, c *config.Config, plan mirrorPlan) error {
+	switch {
+	case !b.exists(mirror.Dir):
+		if err := plan.Request(); err != nil {
+			return b.refuseMirror(c, err)
+		}
+		b.rebooting = true
+		b.logf("rebooting to mirror the boot disk")
+	case !b.rebooting:
+		return b.refuseMirror(c, plan.Complete(context.WithoutCancel(ctx), func(text string) { b.logf("%s", text) }))
+	}
+	return nil
+}
+
+func (b *boot) refuseMirror(c *config.Config, reason error) error {
+	if reason == nil {
+		return nil
+	}
+	b.report.Errorf(c.Mirror.At, "cannot mirror the boot disk: %v", reason)
+	return ErrRefused
+}
+
+// checkMirror refuses to apply a config that would take a single disk for a mirror.
+func (n *Node) checkMirror(c *config.Config, report *document.Report) {
+	if c.Mirror != nil && !n.exists(mirror.Dir) {
+		report.Errorf(c.Mirror.At, "the boot disk is not mirrored, and only a first boot mirrors it; give this config to the node's config source, and run 'sudo nodectl reset'")
+	}
+}
+
+// AddMirrorDisk makes a disk the second one of a mirrored boot disk. The kernel goes on copying
+// STATE afterwards. With erase, the disk may hold data.
+func (n *Node) AddMirrorDisk(ctx context.Context, device string, erase bool) error {
+	if err := bootmirror.Add(ctx, device, erase, func(text string) { n.logf("%s", text) }); err != nil {
+		return fmt.Errorf("cannot add %s to the mirror: %w", device, err)
+	}
+	return nil
+}
+
+// StartMirror is for init, which has mounted the verified root at root. It starts the array. If
+// catchUp is set, it then gives the boot disk the updates that it has missed, and reports whether
+// the node must reboot to run them.
+func StartMirror(ctx context.Context, root, bootDisk string, catchUp bool) (reboot bool, err error) {
+	err = bootmirror.Start(ctx, root, bootDisk)
+	if err != nil || !catchUp {
+		return false, err
+	}
+	d, err := bootdisk.Open()
+	if err == nil {
+		defer func() { _ = d.Close() }() // every write is synced
+		reboot, err = d.CatchUp()
+	}
+	if err != nil { // the node still has its data
+		return false, mirror.Local.Note(bootDisk, fmt.Errorf("may have missed an update: %w", err))
+	}
+	return reboot, nil
+}
