@@ -63,12 +63,12 @@ func TestLiveISOAloneInTheBootOrder(t *testing.T) {
 	n.expect("corebox is installed on /dev/nvme0n1; rebooting")
 	n.expect("the firmware was told to boot it, and has started this medium again")
 	const clientID = "until sudo grep -h CLIENTID /run/systemd/netif/leases/* 2>/dev/null; do sleep 1; done"
-	n.expect(`Started .*sshd\.service`)
+	n.awaitLogin()
 	live := n.run(clientID)
 	expectAll(t, live, `525400123456$`) // the card's address
 	n.PowerCut()
 
 	n = start(t, vm.Config{Image: target})
-	n.expect(`Started .*sshd\.service`)
+	n.awaitLogin()
 	n.prints(clientID, live)
 }

@@ -146,7 +146,7 @@ func TestEncryptedState(t *testing.T) {
 	}
 	n.powerOn()
 	n.expect(`STATE is encrypted and locked: the TPM is another one, or was cleared`)
-	n.expect(`Started .*sshd\.service`)
+	n.awaitLogin()
 	n.prints("test -e /run/attacker && test ! -e /etc/secret && grep -c '"+sampleKey+"' /etc/ssh/authorized_keys.d/core", "1",
 		"sudo nodectl health 2>&1 | grep -c 'encrypted and locked'", "1",
 		"echo wrong | sudo nodectl state reseal 2>&1; true", "nodectl: cannot unlock STATE: that is not its recovery key",

@@ -148,7 +148,7 @@ func (s subject) rescueBoot() {
 		s.leaveWith("sudo nodectl rescue reboot")
 		s.expect(`rescue boot, because`)
 	}
-	s.expect(`Started .*sshd\.service`)
+	s.awaitLogin()
 	s.eventually("grep -q ' /var tmpfs ' /proc/mounts", "")
 	s.reports(`10-state`)
 	got := string(s.pipe([]byte(unlock+"nodectl rescue mount; cat /mnt/node/etc/events /mnt/node/var/events"), "sudo sh -e"))

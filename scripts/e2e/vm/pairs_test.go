@@ -172,6 +172,13 @@ func (n *node) eventually(script, pattern string) string {
 	}
 }
 
+// awaitLogin is for a boot that is not blessed. sshd starts before logins are permitted.
+func (n *node) awaitLogin() {
+	n.t.Helper()
+	n.expect(`Started .*sshd\.service`)
+	n.eventually("true", "")
+}
+
 // reports checks that the node calls itself unhealthy, and why.
 func (s subject) reports(pattern string) {
 	s.t.Helper()

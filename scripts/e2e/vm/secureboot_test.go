@@ -57,6 +57,6 @@ func TestSecureBoot(t *testing.T) {
 	n.PowerCut()
 	(&patient{node: n}).chooseInMenu()
 	n.expect(`Secure Boot is on, so the console stays closed`)
-	n.expect(`Started .*sshd\.service`)
+	n.awaitLogin()
 	n.run("grep -w corebox.rescue /proc/cmdline && test ! -e /etc/systemd/system/serial-getty@.service.d/rescue.conf")
 }
