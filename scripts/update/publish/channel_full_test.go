@@ -40,6 +40,11 @@ in_new_clone() {
 	PATH=$W/bin:$PATH "$@"
 }
 job() { COREBOX_PUBLISH_KEYS=$(cat "$W/keys/$1.secret") in_new_clone make "$1"; }
+interrupt_at() { # ends a command, and all that it has started, when it prints a line that contains $1
+	set -m
+	(trap : TERM; group=$BASHPID; "${@:2}" 2>&1 | (trap '' TERM; while IFS= read -r line; do echo "$line"; [[ $line != *"$1"* ]] || kill -- -$group; done)) &
+	wait $!
+}
 commit() { git -C "$W/owner" add -A; git -C "$W/owner" -c user.name=Owner -c user.email=owner@example.org commit -qm "$1"; }
 user() {
 	cp "$W/hosts" "$W/debian/etc/hosts"
@@ -97,17 +102,31 @@ func TestChannel(t *testing.T) {
 		git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$W/owner"
 		cd "$W/owner"; rm -f rootfs/publisher.json; echo 1.0.0 >VERSION
 		COREBOX_RELEASE_PASSPHRASE_ROOT=offline make publisher URL=http://updates.test TO="$W/site" KEYS="$W/keys" PLATFORMS=x86-64/default
-		rm -r "$W/keys/offline" "$W/keys/online"
+		rm -r "$W/keys/offline"; mv "$W/keys/online" "$W/keys/away"
 		sed -i 's/"3d"/"0s"/; s/"10%.*"/""/' rootfs/publisher.json; commit 'Set up the channel'`, "Commit it")
-	w.run("umask 077; job publish", `(?s)under Secure Boot.*Publishing 1\.0\.0 on beta.*Signing 1\.0\.0.*Promoting 1\.0\.0 to stable`)
+	w.run("umask 077; interrupt_at 'Signing 1.0.0' job publish", `(?s)under Secure Boot.*Publishing 1\.0\.0 on beta.*Signing 1\.0\.0`)
+	w.run(`echo 'More words.' >>"$W/owner/README.md"; commit 'Change the manual'; umask 077; job publish`,
+		`(?s)Signing 1\.0\.0.*1\.0\.0 is up to date.*Promoting 1\.0\.0 to stable`)
 	w.run(`find "$W/site" ! -perm -o=r ! -name .lock`, "^$") // a web server is another user
 	w.run(`cd "$W/site"; cat index.html; cd $(mktemp -d -p "$W"); ln -s "$W"/site/files/*/* .
 		openssl pkeyutl -verify -pubin -inkey "$W/site/targets.pem" -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`,
 		`(?s)Verified Successfully.*darwin-arm64\.tar\.gz: OK.*secure-boot\.raw\.zst: OK.*\.iso: OK.*\.spdx\.json: OK.*\.deb: OK.*glibc_.*linux_6\S*\.source\.tar: OK.*provenance\.json: OK`)
-	w.run(`echo 'More words.' >>"$W/owner/README.md"; commit 'Change the manual'; job publish`, `1\.0\.0 is up to date`)
 
+	t.Run("user", func(t *testing.T) { world{t, w.dir}.followChannel() })
+	t.Run("renew", func(t *testing.T) { world{t, w.dir}.run("job renew", "serves what was uploaded") })
+	t.Run("rebuild", func(t *testing.T) {
+		world{t, w.dir}.run("in_new_clone make rebuild VERSION=1.0.0", `1\.0\.0 is what its source builds`)
+	})
+	t.Run("pause", func(t *testing.T) {
+		world{t, w.dir}.run(`mv "$W/keys/away" "$W/keys/online"; (. "$W/keys/env"; "$W/debian/tmp/.local/bin/updatectl" release pause 1.0.1)
+			! job publish`, `cannot build or promote unattended while 1\.0\.1.* is paused`)
+	})
+}
+
+// followChannel boots a node on a Debian without a compiler, and waits until it has taken the next release.
+func (w world) followChannel() {
 	w.run(`mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --include=curl,openssh-client,ovmf,qemu-system-x86,qemu-utils bookworm "$W/debian"`, "")
-	must(t, os.WriteFile(w.dir+"/debian/node.yaml", []byte(nodeConfig), 0o644))
+	must(w.t, os.WriteFile(w.dir+"/debian/node.yaml", []byte(nodeConfig), 0o644))
 	w.run(`user '! command -v cc go git make; curl -fsSL http://updates.test/install.sh | sh'`, "installed corebox in /tmp/.local/bin")
 	defer w.run(`user 'corebox vm destroy'`, "")
 	w.run(`user 'corebox vm up --offline --serve /srv --config /node.yaml --timeout 40m; corebox vm ssh updatectl status'`,
@@ -117,6 +136,4 @@ func TestChannel(t *testing.T) {
 		`(?s)Updating a node from 1\.0\.0.*under Secure Boot.*Signing 1\.0\.1.*Promoting 1\.0\.1 to stable`)
 	w.run(`user 'timeout 40m sh -c "until corebox vm ssh updatectl status 2>/dev/null | grep -q \"^running  *1.0.1.*good\"; do sleep 10; done" || true
 		corebox vm ssh "updatectl status; updatectl history"; corebox vm destroy'`, `(?s)running +1\.0\.1.*from a delta`)
-	w.run("job renew", "serves what was uploaded")
-	w.run("in_new_clone make rebuild VERSION=1.0.0", `1\.0\.0 is what its source builds`)
 }

@@ -43,9 +43,15 @@ func (r *run) publishPlatform() error {
 	if err != nil {
 		return err
 	}
+	last := p.next.previous.Image.Version
+	if p.followsLast() { // also if it gets a successor: it is promoted first, which needs its signed copy
+		if err := p.addSignedIfMissing(last, previousDir+"/slot"); err != nil {
+			return err
+		}
+	}
 	if !needed {
-		p.terminal.Logf("%s is up to date.", release.Name(p.platform, p.next.previous.Image.Version))
-		return p.addSignedIfMissing(p.next.previous.Image.Version, previousDir+"/slot")
+		p.terminal.Logf("%s is up to date.", release.Name(p.platform, last))
+		return nil
 	}
 	for _, step := range []func() error{p.build, p.test, p.collectFiles, p.add} {
 		if err := step(); err != nil {
@@ -55,16 +61,19 @@ func (r *run) publishPlatform() error {
 	return p.verify(release.VerifyOptions{Version: p.next.next, Platform: p.platform})
 }
 
+// followsLast is false if there is no release, or if a person has asked for a new one.
+func (p platformJob) followsLast() bool {
+	isAsked := p.next.named && p.next.next != p.next.previous.Image.Version
+	return !p.next.first() && !isAsked
+}
+
 // isNeeded builds the checkout under the last release's version. Builds are reproducible, so other
 // bytes mean that something has changed: a package, Go, the code, a file of the image. The manual has no part in them.
 func (p platformJob) isNeeded() (bool, error) {
+	if !p.followsLast() {
+		return true, nil
+	}
 	last := p.next.previous.Image
-	if p.next.first() {
-		return true, nil
-	}
-	if p.next.named && p.next.next != last.Version {
-		return true, nil
-	}
 	p.step("Comparing the checkout with %s", release.Name(p.platform, last.Version))
 	if err := p.next.buildBinary(last.Version); err != nil {
 		return false, err
