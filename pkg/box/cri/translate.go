@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -52,7 +51,7 @@ func (s *Server) translate(p *pod, config *runtime.ContainerConfig) (*container.
 		err = s.join(p, host, security.GetNamespaceOptions())
 	}
 	if err == nil {
-		err = confine(host, security)
+		err = confine(host, security, apparmor.Host("/"))
 	}
 	if err == nil {
 		err = addCDIDevices(host, config)
@@ -113,36 +112,6 @@ func (s *Server) join(p *pod, host *container.HostConfig, options *runtime.Names
 			return invalid("cannot share the PID namespace of " + target.ID + ": it is in another pod")
 		}
 		host.PidMode = container.PidMode("container:" + target.ID)
-	}
-	return nil
-}
-
-// confine sets what a container may do.
-func confine(host *container.HostConfig, security *runtime.LinuxContainerSecurityContext) error {
-	if security.GetNoNewPrivs() {
-		host.SecurityOpt = append(host.SecurityOpt, "no-new-privileges")
-	}
-	profile := security.GetSeccomp()
-	switch {
-	case profile == nil, security.GetPrivileged(), profile.GetProfileType() == runtime.SecurityProfile_Unconfined:
-		host.SecurityOpt = append(host.SecurityOpt, "seccomp=unconfined")
-	case profile.GetProfileType() == runtime.SecurityProfile_Localhost:
-		text, err := os.ReadFile(profile.GetLocalhostRef())
-		if err != nil {
-			return invalid("cannot use the seccomp profile: " + err.Error())
-		}
-		host.SecurityOpt = append(host.SecurityOpt, "seccomp="+string(text))
-	}
-	switch profile := security.GetApparmor(); {
-	case profile == nil:
-	case profile.GetProfileType() == runtime.SecurityProfile_Unconfined:
-		host.SecurityOpt = append(host.SecurityOpt, "apparmor="+apparmor.Unconfined)
-	case profile.GetProfileType() == runtime.SecurityProfile_Localhost:
-		if !apparmor.Host("/").Enabled() {
-			return errdefs.ErrNotImplemented.WithMessage(fmt.Sprintf("cannot use the profile %s: AppArmor is not supported by the host", profile.GetLocalhostRef()))
-		}
-		host.SecurityOpt = append(host.SecurityOpt, "apparmor="+profile.GetLocalhostRef())
-		return apparmor.Host("/").Ensure(profile.GetLocalhostRef())
 	}
 	return nil
 }
