@@ -53,6 +53,7 @@ type round struct {
 	cluster plan.Cluster
 	self    plan.Member
 	facts   plan.Facts
+	network string // the CNI configuration that the node should have, if facts.NetworkStale
 }
 
 // Run works until ctx ends.

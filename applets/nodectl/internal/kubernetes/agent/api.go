@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -30,7 +31,10 @@ const (
 	clusterAPI  = manifest.APIName + ":" + manifest.APIPort
 )
 
-var errNotFound = errors.New("not found")
+var (
+	errNotFound = errors.New("not found")
+	errNoNode   = errors.New("it has no Node object; if that was deleted, reboot the node") // a kubelet registers only when it starts
+)
 
 // credentials reads the user of a kubeconfig that kubeadm has written.
 func credentials(kubeconfig string) (tls.Certificate, error) {
@@ -88,7 +92,10 @@ func checkServing(ctx context.Context) error {
 }
 
 type nodeObject struct {
-	Spec   struct{ Unschedulable bool }
+	Spec struct {
+		Unschedulable bool
+		PodCIDR       netip.Prefix
+	}
 	Status struct {
 		Conditions []struct{ Type, Status, Message string }
 		NodeInfo   struct{ BootID, KubeletVersion string }
@@ -97,8 +104,8 @@ type nodeObject struct {
 
 func getNode(ctx context.Context, name string) (n nodeObject, err error) {
 	text, err := get(ctx, kubeletConfig, clusterAPI, "/api/v1/nodes/"+name)
-	if errors.Is(err, errNotFound) { // a kubelet registers only when it starts
-		return n, errors.New("it has no Node object; if that was deleted, run 'systemctl restart kubelet' on the node")
+	if errors.Is(err, errNotFound) {
+		return n, errNoNode
 	}
 	if err != nil {
 		return n, err
@@ -122,6 +129,10 @@ func checkReady(ctx context.Context, name string, kubelet plan.Version) error {
 	if err != nil {
 		return err
 	}
+	return n.checkReady(kubelet)
+}
+
+func (n nodeObject) checkReady(kubelet plan.Version) error {
 	isOther := kubelet != plan.Version{} && kubelet != n.kubelet()
 	if isOther || n.Status.NodeInfo.BootID != bootID() {
 		return errors.New("the kubelet has not reported yet")

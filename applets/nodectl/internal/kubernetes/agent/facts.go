@@ -129,9 +129,6 @@ func (r *round) readFiles() error {
 	}
 	self.Lapsed = hasLapsed()
 	self.Configured, self.Upgrading, self.Renewals, self.Kubelet = s.Configured, s.Upgrading, s.Renewals, currentVersion()
-	if wanted, err := networkConfig(); err == nil { // until then flanneld has not run
-		r.facts.NetworkStale = readText(networkFile) != strings.TrimSpace(string(wanted))
-	}
 	if self.Joined == plan.ControlPlane {
 		self.Expires, self.APIServer = expiry(), apiServerVersion()
 		self.Stale = s.Certificate != certificateHash() || s.StoreCA != hashOf(local.KubernetesCAFile)
@@ -143,7 +140,15 @@ func (r *round) askKubernetes(ctx context.Context) {
 	if r.self.Joined == "" {
 		return
 	}
-	err := checkReady(ctx, r.self.Name, plan.Version{})
+	n, err := getNode(ctx, r.self.Name)
+	if err == nil || errors.Is(err, errNoNode) {
+		current := readText(networkFile)
+		r.network = manifest.NetworkFor(n.Spec.PodCIDR, readText(leaseFile), current)
+		r.facts.NetworkStale = r.network != current
+	}
+	if err == nil {
+		err = n.checkReady(plan.Version{})
+	}
 	r.self.Ready = err == nil
 	if err != nil {
 		r.self.NotReady = err.Error()
@@ -201,14 +206,6 @@ func apiServerVersion() plan.Version {
 	tag, _, _ := strings.Cut(rest, "\n")
 	v, _ := plan.ParseVersion(tag)
 	return v
-}
-
-func networkConfig() ([]byte, error) {
-	lease, err := os.ReadFile(leaseFile)
-	if err != nil {
-		return nil, err
-	}
-	return manifest.Network(lease)
 }
 
 func certificateHash() string { return hashOf(pkiDir + "/apiserver.crt") }

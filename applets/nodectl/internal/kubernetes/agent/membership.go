@@ -286,9 +286,8 @@ func removeNetwork() error {
 }
 
 func (r *round) writeNetwork(context.Context) error {
-	config, err := networkConfig()
-	if err != nil {
-		return err
+	if r.network == "" {
+		return remove(networkFile)
 	}
-	return write(networkFile, config, 0o644)
+	return write(networkFile, []byte(r.network+"\n"), 0o644)
 }

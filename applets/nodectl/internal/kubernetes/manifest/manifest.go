@@ -114,30 +114,32 @@ current-context: corebox
 `, APIName, APIPort, t.Token)
 }
 
-// Network returns the CNI configuration for the lease that flanneld has written to subnet.env. The MTU
-// is that of the node's interface, less VXLAN's header. A Node that is deleted and registers again gets
-// another subnet, and forceAddress then readdresses the bridge.
-func Network(lease []byte) ([]byte, error) {
+// NetworkFor returns the CNI configuration for the subnet of a Node object, given flanneld's subnet.env
+// and the current configuration. It is "" if neither is for that subnet: a Node that is deleted and
+// registers again gets another, and no pod may start in the former one.
+func NetworkFor(subnet netip.Prefix, lease, current string) string {
 	values := map[string]string{}
-	for line := range strings.Lines(string(lease)) {
+	for line := range strings.Lines(lease) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[name] = value
 	}
-	subnet, err := netip.ParsePrefix(values["FLANNEL_SUBNET"])
-	if err != nil {
-		return nil, fmt.Errorf("cannot read Flannel's subnet: %w", err)
+	leased, subnetErr := netip.ParsePrefix(values["FLANNEL_SUBNET"])
+	mtu, mtuErr := strconv.ParseUint(values["FLANNEL_MTU"], 10, 16)
+	switch {
+	case subnetErr == nil && mtuErr == nil && leased.Masked() == subnet:
+		return fmt.Sprintf(network, mtu, subnet)
+	case strings.Contains(current, strconv.Quote(subnet.String())): // flanneld has not run since the boot
+		return current
 	}
-	mtu, err := strconv.ParseUint(values["FLANNEL_MTU"], 10, 16)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read Flannel's MTU: %w", err)
-	}
-	return fmt.Appendf(nil, `{
+	return ""
+}
+
+// network takes the MTU of the node's interface less VXLAN's header. forceAddress readdresses the bridge for another subnet.
+const network = `{
   "cniVersion": "1.0.0",
   "name": "pods",
   "plugins": [{
     "type": "bridge", "isDefaultGateway": true, "forceAddress": true, "hairpinMode": true, "mtu": %d,
     "ipam": {"type": "host-local", "subnet": "%s", "dataDir": "/run/cni"}
   }]
-}
-`, mtu, subnet.Masked()), nil
-}
+}`

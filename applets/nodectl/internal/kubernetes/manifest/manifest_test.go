@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"bytes"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -59,12 +60,25 @@ func TestAdoptionKeepsTheNetworkAndTheOperatorsEdits(t *testing.T) {
 	}
 }
 
-func TestNetwork(t *testing.T) {
-	config, err := Network([]byte("FLANNEL_NETWORK=10.244.0.0/16\nFLANNEL_SUBNET=10.244.3.1/24\nFLANNEL_MTU=1350\n"))
-	if err != nil || !bytes.Contains(config, []byte(`"mtu": 1350`)) || !bytes.Contains(config, []byte(`"10.244.3.0/24"`)) {
-		t.Errorf("%v: %s", err, config)
+func TestNetworkFor(t *testing.T) {
+	const lease = "FLANNEL_NETWORK=10.244.0.0/16\nFLANNEL_SUBNET=10.244.3.1/24\nFLANNEL_MTU=1350\n"
+	own, other := netip.MustParsePrefix("10.244.3.0/24"), netip.MustParsePrefix("10.244.4.0/24")
+	config := NetworkFor(own, lease, "")
+	if !strings.Contains(config, `"mtu": 1350`) || !strings.Contains(config, `"10.244.3.0/24"`) {
+		t.Fatal(config)
 	}
-	if _, err := Network([]byte("FLANNEL_SUBNET=10.244.3.1/24\n")); err == nil {
-		t.Error("a lease without an MTU is accepted")
+	for name, c := range map[string]struct {
+		subnet               netip.Prefix
+		lease, current, want string
+	}{
+		"after a boot":           {own, "", config, config},
+		"another MTU":            {own, lease, strings.Replace(config, "1350", "1450", 1), config},
+		"a lease without an MTU": {own, "FLANNEL_SUBNET=10.244.3.1/24\n", "", ""},
+		"a deleted Node":         {netip.Prefix{}, lease, config, ""},
+		"another subnet":         {other, lease, config, ""},
+	} {
+		if got := NetworkFor(c.subnet, c.lease, c.current); got != c.want {
+			t.Errorf("%s: got %q", name, got)
+		}
 	}
 }

@@ -56,7 +56,7 @@ type Facts struct {
 	Downloaded   bool // the programs of Spec.Version
 	Foreign      bool // it joined a cluster that has been disabled since
 	HasToken     bool
-	NetworkStale bool // Flannel's lease differs from the CNI configuration
+	NetworkStale bool // the CNI configuration does not fit the Node's subnet or Flannel's lease
 
 	// Only the leader knows these.
 	TokenIssued time.Time // zero without a token
