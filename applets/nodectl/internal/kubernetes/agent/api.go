@@ -149,6 +149,19 @@ func (n nodeObject) checkReady(kubelet plan.Version) error {
 	return errors.New("the node has no condition Ready")
 }
 
+// controllersLease returns when the leading kube-controller-manager took its lease and last renewed it, by its own clock.
+func controllersLease(ctx context.Context) (acquired, renewed time.Time, err error) {
+	text, err := get(ctx, adminConfig, localAPI, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager")
+	if err != nil {
+		return acquired, renewed, err
+	}
+	var lease struct {
+		Spec struct{ AcquireTime, RenewTime time.Time }
+	}
+	err = json.Unmarshal(text, &lease)
+	return lease.Spec.AcquireTime, lease.Spec.RenewTime, err
+}
+
 // checkProxies fails while kube-proxy is being rolled out. A cluster may do without it.
 func checkProxies(ctx context.Context) error {
 	text, err := get(ctx, kubeletConfig, clusterAPI, "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")

@@ -160,7 +160,7 @@ func (r *round) spreadDNS(ctx context.Context) error {
 		if err := administer(ctx, nil, "delete", "pod", "--namespace", "kube-system", "--ignore-not-found", otherPod); err != nil {
 			return err
 		}
-		pause(ctx, idleInterval) // for the scheduler
+		pause(ctx, busyInterval) // for the scheduler, which also had the time that the pod took to stop
 	}
 	if err := ctx.Err(); err != nil {
 		return err

@@ -1,12 +1,12 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/kubernetes/manifest"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/kubernetes/plan"
@@ -27,11 +27,11 @@ func (r *round) upgradeNode(ctx context.Context) error { return r.reconfigure(ct
 
 // reconfigure runs one of kubeadm's upgrades. On a control-plane node they renew the certificates, and restart its programs.
 func (r *round) reconfigure(ctx context.Context, args ...string) error {
-	if err := rewrite(ctx, r.kubeadm(), args...); err != nil {
+	if err := rewrite(ctx, r.kubeadm(), append(args, "--patches", manifest.PatchesDir)...); err != nil {
 		return err
 	}
 	if r.self.Joined == plan.ControlPlane {
-		if err := await(ctx, startTime, func() error { return checkServing(ctx) }); err != nil {
+		if err := r.awaitControlPlane(ctx); err != nil {
 			return err
 		}
 	}
@@ -60,7 +60,7 @@ func (r *round) upgradeKubelet(ctx context.Context) error {
 		return fmt.Errorf("the node is not ready: %w", err)
 	}
 	if r.self.Joined == plan.ControlPlane {
-		if err := awaitControllers(ctx); err != nil {
+		if err := r.awaitControlPlane(ctx); err != nil {
 			return err
 		}
 	}
@@ -96,22 +96,35 @@ func (r *round) replaceKubelet(ctx context.Context) error {
 	return r.stopControlPlane(ctx)
 }
 
-// awaitControllers waits until this node's API server is ready, and some controller manager renews
-// its lease. Without one, evicted pods stay in their Services.
-func awaitControllers(ctx context.Context) error {
+// awaitControlPlane waits until the cluster has recovered from a restart of this node's control plane,
+// so that the next node may begin. Without controllers, evicted pods stay in their Services. And this
+// node's kubelet uses only the local API server, so its pods may have been taken out of theirs.
+func (r *round) awaitControlPlane(ctx context.Context) error {
 	if err := await(ctx, startTime, func() error { return checkServing(ctx) }); err != nil {
 		return err
 	}
-	var first []byte
+	if err := awaitControllers(ctx); err != nil {
+		return err
+	}
+	if !r.self.Ready {
+		return nil
+	}
+	return await(ctx, startTime, func() error { return checkReady(ctx, r.self.Name, plan.Version{}) })
+}
+
+// awaitControllers waits until a controller manager renews its lease, and has had time to fill its caches.
+func awaitControllers(ctx context.Context) error {
+	const warmUp = 10 * time.Second
+	var first time.Time
 	return await(ctx, startTime, func() error {
-		lease, err := get(ctx, adminConfig, localAPI, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager")
+		acquired, renewed, err := controllersLease(ctx)
 		if err != nil {
 			return err
 		}
-		if first == nil {
-			first = lease
+		if first.IsZero() {
+			first = renewed
 		}
-		if bytes.Equal(lease, first) {
+		if renewed.Equal(first) || renewed.Sub(acquired) < warmUp {
 			return errors.New("no kube-controller-manager is the leader")
 		}
 		return nil
@@ -170,7 +183,7 @@ func (r *round) restart(ctx context.Context) error {
 	if err := changeState(func(s *state) { s.Certificate, s.StoreCA = certificate, storeCA }); err != nil {
 		return err
 	}
-	return await(ctx, startTime, func() error { return checkServing(ctx) })
+	return r.awaitControlPlane(ctx)
 }
 
 func (r *round) stopControlPlane(ctx context.Context) error {

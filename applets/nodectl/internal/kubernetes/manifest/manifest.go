@@ -28,6 +28,8 @@ const (
 	APIPort = "6443"
 	// CRISocket is boxd's.
 	CRISocket = "unix:///run/boxd/cri.sock"
+	// PatchesDir has kubeadm's patches. The group's config fills it.
+	PatchesDir = "/etc/kubernetes/patches"
 )
 
 type kubeadmValues struct {
@@ -35,7 +37,7 @@ type kubeadmValues struct {
 	Member plan.Member
 	Token  *JoinToken
 
-	Endpoint, Socket, StoreCA, StoreKey, Prefix string
+	Endpoint, Socket, Patches, StoreCA, StoreKey, Prefix string
 }
 
 func render[T plan.Spec | kubeadmValues](name string, values T) ([]byte, error) {
@@ -51,7 +53,7 @@ func render[T plan.Spec | kubeadmValues](name string, values T) ([]byte, error) 
 // Kubeadm returns the configuration of `kubeadm join` or, without a token, of `kubeadm init`.
 func Kubeadm(s plan.Spec, m plan.Member, token *JoinToken) ([]byte, error) {
 	return render("kubeadm.yaml", kubeadmValues{
-		Spec: s, Member: m, Token: token, Endpoint: APIName + ":" + APIPort, Socket: CRISocket,
+		Spec: s, Member: m, Token: token, Endpoint: APIName + ":" + APIPort, Socket: CRISocket, Patches: PatchesDir,
 		StoreCA: local.KubernetesCAFile, StoreKey: local.KubernetesFile, Prefix: strings.TrimSuffix(layout.KubernetesKeys, "/"),
 	})
 }

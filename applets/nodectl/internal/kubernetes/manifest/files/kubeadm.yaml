@@ -8,6 +8,7 @@ nodeRegistration:
     - {name: node-ip, value: "{{.Member.Address}}"}
     # kubeadm leaves this out while the hostname is the same, and DHCP may change that.
     - {name: hostname-override, value: {{printf "%q" .Member.Name}}}
+patches: {directory: "{{.Patches}}"}
 {{- if .Token}}
 discovery:
   bootstrapToken: {apiServerEndpoint: "{{.Endpoint}}", token: {{printf "%q" .Token.Token}}, caCertHashes: [{{printf "%q" .Token.CAHash}}]}
@@ -38,6 +39,8 @@ apiServer:
     # The certificate above may use only these keys. kvd compacts the store itself.
     - {name: etcd-prefix, value: {{.Prefix}}}
     - {name: etcd-compaction-interval, value: 0s}
+    # Otherwise it waits for its watches until it is killed, and this node's kubelet has no API meanwhile.
+    - {name: shutdown-watch-termination-grace-period, value: 2s}
 {{- if not .Spec.Adopted}}
     - {name: encryption-provider-config, value: /etc/kubernetes/pki/encryption.yaml}
 {{- end}}
