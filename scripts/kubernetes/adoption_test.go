@@ -22,7 +22,7 @@ func TestKubernetesAdoption(t *testing.T) {
 // installScripted follows the manual of release 0.3.0, for a control-plane node and a worker.
 func (c *cluster) installScripted() {
 	first, worker := c.Nodes[0], c.Nodes[1]
-	for _, image := range c.offer(c.programs) {
+	for _, image := range c.offer(c.scripted) {
 		c.pull(first, image)
 		if !regexp.MustCompile("apiserver|controller|scheduler").MatchString(image) {
 			c.pull(worker, image)

@@ -5,27 +5,43 @@ package kubernetes
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
 
-func TestMain(m *testing.M) { lab.Main(m, "./fetch", "./fetch previous", "addons/build") }
+// The two newest minor versions, each with a module in the directory releases.
+const previousMinor, currentMinor = "1.36", "1.37"
+
+func TestMain(m *testing.M) {
+	lab.Main(m, "./fetch", "addons/build", "releases/build "+previousMinor, "releases/build "+currentMinor)
+}
 
 // A cluster has some replicas, and then one watcher.
 type cluster struct {
 	*lab.Lab
 	replicas int
-	programs string // Kubernetes'
-	previous string // those of the minor version before, and Helm
 	notes    string // what the chart's volume holds
 	starts   int    // of the StatefulSet's pod
+
+	previous, current release
+	scripted          release // that of corebox 0.3.0's config, with CoreDNS and Helm beside it
+}
+
+// A release is a directory with Kubernetes' programs.
+type release struct{ dir, version string }
+
+func (c *cluster) findRelease(name string) release {
+	dir := c.Source + "/build/" + name + "/bin"
+	return release{dir, strings.TrimSpace(c.Host(dir+"/kubeadm", "version", "-o", "short"))}
 }
 
 func newCluster(t *testing.T, replicas int, routed bool) *cluster {
 	c := &cluster{Lab: lab.New(t), replicas: replicas}
 	c.Routed = routed
-	c.programs, c.previous = c.Source+"/build/kubernetes/bin", c.Source+"/build/kubernetes-1.33/bin"
+	c.previous, c.current = c.findRelease("kubernetes-"+previousMinor), c.findRelease("kubernetes-"+currentMinor)
+	c.scripted = c.findRelease("kubernetes")
 	c.ServeDNS(nil)
 	c.serveRegistry()
 	for range replicas + 1 {
@@ -39,8 +55,11 @@ func newCluster(t *testing.T, replicas int, routed bool) *cluster {
 
 func (c *cluster) configure(n *lab.Node) {
 	c.Write(n.Dir+"/etc/docker/daemon.json", `{"insecure-registries": ["`+registryHost+`"]}`)
-	// The disk is the host's.
-	c.Write(n.Dir+"/etc/default/kubelet", `KUBELET_EXTRA_ARGS="--eviction-hard=memory.available<1Mi --image-gc-high-threshold=100"`+"\n")
+	// The disk and the cgroups are the host's.
+	c.Write(n.Dir+"/etc/default/kubelet", `KUBELET_EXTRA_ARGS="--eviction-hard=memory.available<1Mi --image-gc-high-threshold=100 --fail-cgroupv1=false"`+"\n")
+	for _, r := range []release{c.previous, c.current} {
+		c.Host("cp", r.dir+"/kubeadm", n.Dir+realKubeadm+r.version)
+	}
 }
 
 // awaitReady waits for all nodes, and for the pods of Kubernetes itself.

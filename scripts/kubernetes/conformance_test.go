@@ -23,7 +23,7 @@ var (
 )
 
 const (
-	suiteDir    = "../../build/peers/e2e" // what e2e/build fills
+	suiteDir    = "../../build/peers/e2e" // what releases/build fills
 	failureList = "../../docs/compat-kubernetes.txt"
 	keptReport  = "../../docs/compat-kubernetes.json.gz" // Ginkgo's, of the last whole run
 )
@@ -33,7 +33,12 @@ const (
 // report beside that list, and writes the list anew from it.
 func TestKubernetesConformance(t *testing.T) {
 	c := newCluster(t, 1, false)
-	c.Step("group config", c.installScripted)
+	c.Step("enable", func() {
+		c.offer(c.current)
+		c.offerAddons()
+		c.T.Log(c.Nodes[0].Run("nodectl kubernetes enable --addons flannel" + sources))
+		c.awaitReady()
+	})
 	c.Step("images", c.importSuiteImages)
 	c.Step("suite", func() { c.judge(c.runSuite()) })
 }
@@ -52,15 +57,14 @@ func (c *cluster) importSuiteImages() {
 		webServer = `CMD ["until-term", "httpd", "-f", "-h", "/usr/local/apache2/htdocs"]`
 	)
 	images := map[string][]string{
-		"agnhost":         {agnhost, `CMD ["pause"]`},
-		"nautilus":        {agnhost, `CMD ["test-webserver"]`},
-		"busybox":         {`ENV PATH=/bin:/usr/local/bin`, `CMD ["sh"]`},
-		"jessie-dnsutils": {`CMD ["sh"]`},
-		"httpd":           {webServer},
-		"nginx":           {webServer},
-		"nonewprivs":      {`CMD ["nnp"]`},
-		"nonroot":         {`USER 1234`, `CMD ["sh"]`},
-		"pause":           {`ENTRYPOINT ["until-term", "sleep", "1000000"]`},
+		"agnhost":           {agnhost, `CMD ["pause"]`},
+		"nautilus":          {agnhost, `CMD ["test-webserver"]`},
+		"busybox":           {`ENV PATH=/bin:/usr/local/bin`, `CMD ["sh"]`},
+		"glibc-dns-testing": {`CMD ["sh"]`},
+		"nginx":             {webServer},
+		"nonewprivs":        {`CMD ["nnp"]`},
+		"nonroot":           {`USER 1234`, `CMD ["sh"]`},
+		"pause":             {`ENTRYPOINT ["until-term", "sleep", "1000000"]`},
 	}
 	c.Host("sh", "testdata/e2e-image.sh", c.Dir+"/www/image.tar", c.absolute(suiteDir))
 	names := strings.Fields(c.Host(suiteDir+"/e2e.test", "--list-images"))
@@ -94,7 +98,7 @@ func (r result) name() string {
 func (c *cluster) runSuite() []result {
 	first := c.Nodes[0]
 	kubeconfig := c.Dir + "/kubeconfig"
-	c.Write(kubeconfig, strings.ReplaceAll(first.Run("cat /etc/kubernetes/admin.conf"), "kube-apiserver.service.corebox", first.Address))
+	c.Write(kubeconfig, first.Run("nodectl kubernetes kubeconfig"))
 	logs := c.absolute("../../build/logs")
 	c.Check(os.MkdirAll(logs, 0o755))
 	c.Check(os.RemoveAll(logs + "/conformance.json"))
@@ -104,20 +108,25 @@ func (c *cluster) runSuite() []result {
 	cmd := exec.Command(suiteDir+"/ginkgo", "--no-color", "--silence-skips", "--timeout=5h", fmt.Sprint("--procs=", *processes),
 		"--label-filter=Conformance", "--focus="+*focus, "--output-dir="+logs, "--json-report=conformance.json",
 		suiteDir+"/e2e.test", "--", "--provider=skeleton", "--disable-log-dump", "--dump-logs-on-failure=false",
-		"--kubeconfig="+kubeconfig, "--kubectl-path="+c.programs+"/kubectl")
+		"--kubeconfig="+kubeconfig, "--kubectl-path="+c.current.dir+"/kubectl")
 	cmd.Env = append(os.Environ(), "HOME="+c.Dir) // for kubectl's cache
 	cmd.Stdout, cmd.Stderr = output, output
 	err = cmd.Run()
 	c.T.Logf("ginkgo: %v; see %s", err, output.Name()) // it fails if a test does, and the report says which
 	c.Check(output.Close())
 
-	var reports []struct{ SpecReports []result }
-	c.Check(json.Unmarshal([]byte(c.Read(logs+"/conformance.json")), &reports))
-	if len(reports) != 1 {
-		c.T.Fatalf("ginkgo has reported on %d suites", len(reports))
-	}
+	report := strings.NewReplacer(c.Source, ".", c.Dir, "LAB").Replace(c.Read(logs + "/conformance.json"))
+	c.Write(logs+"/conformance.json", report)
 	if *focus == "" {
 		c.Write(keptReport, c.Host("gzip", "-9nc", logs+"/conformance.json"))
+	}
+	return parseReport(c.T, []byte(report))
+}
+
+func parseReport(t *testing.T, text []byte) []result {
+	var reports []struct{ SpecReports []result }
+	if err := json.Unmarshal(text, &reports); err != nil || len(reports) != 1 {
+		t.Fatalf("ginkgo has reported on %d suites: %v", len(reports), err)
 	}
 	return reports[0].SpecReports
 }

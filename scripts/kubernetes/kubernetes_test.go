@@ -136,36 +136,32 @@ func (c *cluster) checkMistakes() {
 	first.Run("nodectl label node4 kubernetes=worker")
 	first.Await("", "nodectl kubernetes status")
 	c.refused(first, "cannot be changed", "nodectl kubernetes enable --pod-network 10.1.0.0/16")
-	c.refused(first, "upgrade' changes that", "nodectl kubernetes enable --version 1.34.3")
-	c.refused(first, "cannot be downgraded", "nodectl kubernetes upgrade 1.33.0")
-	c.refused(first, "cannot skip a minor version", "nodectl kubernetes upgrade 1.35.0")
-	c.refused(first, "cannot find Kubernetes v1.34.99", "nodectl kubernetes upgrade 1.34.99")
+	c.refused(first, "upgrade' changes that", "nodectl kubernetes enable --version "+c.current.version)
+	c.refused(first, "cannot be downgraded", "nodectl kubernetes upgrade "+previousMinor+".0")
+	c.refused(first, "cannot skip a minor version", "nodectl kubernetes upgrade 1.99.0")
+	c.refused(first, "cannot find Kubernetes v"+currentMinor+".99", "nodectl kubernetes upgrade "+currentMinor+".99")
 	c.refused(first, "add --delete-objects", "nodectl kubernetes disable")
 	c.refused(worker, "needs the role operator", "nodectl kubernetes renew")
 	c.refused(worker, "needs the role operator", "nodectl kubernetes kubeconfig")
 }
 
-// checkDeletedNode has the worker register again, with another hostname and another subnet.
+// checkDeletedNode has the worker register again, with another hostname and another subnet. The
+// StatefulSet's pod waits for that node, and could not be reached if it started in the former subnet.
 func (c *cluster) checkDeletedNode() {
 	const subnet = "kubectl get node node4 -o 'jsonpath={.spec.podCIDR}'"
-	const pod = `kubectl run "$name" --image busybox:test --overrides '{"spec": {"nodeName": "node4", "terminationGracePeriodSeconds": 1}}' -- sleep 100000`
 	first, worker := c.Nodes[0], c.Nodes[3]
-	first.Run("name=before; " + pod)
-	first.Await("Running", "kubectl get pod before") // so the bridge has an address
 	former := first.Run(subnet)
 	first.Run("kubectl delete node node4")
-	first.Await("run 'systemctl restart kubelet'", "nodectl kubernetes status || true")
+	first.Await("it has no Node object", "nodectl kubernetes status || true")
 	first.AwaitLines(0, "pod/", "kubectl get pods --all-namespaces -o name --field-selector spec.nodeName=node4")
 	first.Run(`echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "other"}, "spec": {"podCIDR": "` + former + `"}}' | kubectl create -f -`)
 	worker.Run("hostname renamed; systemctl restart kubelet")
 	first.Await("/24", subnet+" | grep -vF "+former)
 	first.Run("kubectl delete node other")
 	c.awaitReady()
-	first.Run("name=after; " + pod)
-	first.Await("Running", "kubectl get pod after")
-	first.Run("kubectl delete pod after")
 	worker.Run("hostname node4")
 	c.awaitLedger()
+	c.awaitShop()
 }
 
 // checkGracefulShutdown begins one shutdown through logind's interface, and one as the updater and the power button do.

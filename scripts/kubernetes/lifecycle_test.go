@@ -27,12 +27,12 @@ func (c *cluster) checkEnable() {
 	c.offerAddons()
 	c.pullTestImage()
 	c.refused(first, "has no Kubernetes", "nodectl kubernetes status")
-	c.refused(first, "contains the address of node1", "nodectl kubernetes enable --version 1.33 --pod-network 10.77.0.0/16"+sources)
+	c.refused(first, "contains the address of node1", "nodectl kubernetes enable --pod-network 10.77.0.0/16 --version "+previousMinor+sources)
 
-	kubelet := c.Dir + "/www/v1.33.4/bin/linux/amd64/kubelet"
+	kubelet := c.Dir + "/www/" + c.previous.version + "/bin/linux/amd64/kubelet"
 	c.Check(os.Rename(kubelet, kubelet+".good"))
 	c.Write(kubelet, "damaged")
-	interrupted := first.Command(c.T.Context(), "exec nodectl kubernetes enable --version 1.33"+sources)
+	interrupted := first.Command(c.T.Context(), "exec nodectl kubernetes enable --version "+previousMinor+sources)
 	interrupted.Stdout, interrupted.Stderr = c.T.Output(), c.T.Output()
 	c.Check(interrupted.Start())
 	first.Await("the cluster has pinned", "nodectl kubernetes status || true")
@@ -46,12 +46,12 @@ func (c *cluster) checkEnable() {
 		return err
 	})
 	c.Check(interrupted.Wait())
-	first.AwaitLines(len(c.Nodes), `v1\.33\.4 .* Ready`, "nodectl kubernetes status")
+	first.AwaitLines(len(c.Nodes), c.previous.version+" .* Ready", "nodectl kubernetes status")
 	c.awaitReady()
 	c.awaitNoToken()
 	first.AwaitLines(2, "node", `kubectl get pods -n kube-system -l k8s-app=kube-dns --no-headers -o custom-columns=NODE:.spec.nodeName | sort -u`)
 	first.Await(`"spread":true`, "kvctl get --prefix "+layout.KubernetesSetup+"progress")
-	if again := first.Run("nodectl kubernetes enable --version 1.33"); strings.Contains(again, "rolling out") || strings.Contains(again, "working") {
+	if again := first.Run("nodectl kubernetes enable --version " + previousMinor); strings.Contains(again, "rolling out") || strings.Contains(again, "working") {
 		c.T.Errorf("the same command again changed something:\n%s", again)
 	}
 }
@@ -66,7 +66,7 @@ func (c *cluster) workstation(program string, args ...string) string {
 	c.T.Helper()
 	kubeconfig := c.Dir + "/kubeconfig"
 	c.Write(kubeconfig, c.Nodes[0].Run("nodectl kubernetes kubeconfig"))
-	return c.Host("env", append([]string{"HOME=" + c.Dir, "KUBECONFIG=" + kubeconfig, c.previous + "/" + program}, args...)...)
+	return c.Host("env", append([]string{"HOME=" + c.Dir, "KUBECONFIG=" + kubeconfig, c.scripted.dir + "/" + program}, args...)...)
 }
 
 func (c *cluster) checkHelm() {
@@ -131,18 +131,19 @@ func (c *cluster) awaitShop() {
 
 func (c *cluster) checkUpgrade() {
 	first := c.Nodes[0]
-	c.offer(c.programs)
+	c.offer(c.current)
 	first.Await("3/3", "kubectl get deployment shop")
 	stop := c.sendOrders()
-	output := first.Run("nodectl kubernetes upgrade 1.34")
+	output := first.Run("nodectl kubernetes upgrade " + currentMinor)
 	c.T.Log(output)
 	if regexp.MustCompile(`(?s)working: upgrade the kubelet.*working: upgrade the (cluster|control plane)`).MatchString(output) {
 		c.T.Error("a kubelet was upgraded before the control plane")
 	}
-	first.AwaitLines(len(c.Nodes), ` Ready .* v1\.34\.3`, "kubectl get nodes")
+	first.AwaitLines(len(c.Nodes), " Ready .* "+c.current.version, "kubectl get nodes")
 	c.awaitReady()
-	first.AwaitLines(3*c.replicas+len(c.Nodes), `kube-\S+:v1\.34\.3`, "kubectl get pods -n kube-system -o 'jsonpath={..spec.containers[*].image}'")
+	first.AwaitLines(3*c.replicas+len(c.Nodes), `kube-\S+:`+c.current.version, "kubectl get pods -n kube-system -o 'jsonpath={..spec.containers[*].image}'")
 	c.wantNoFailure(stop)
+	first.Await("20", "kubectl get -n kube-system deployment coredns -o 'jsonpath={..preStop.sleep.seconds}'") // kubeadm has replaced it
 	c.awaitLedger()
 	c.awaitNotes()
 }

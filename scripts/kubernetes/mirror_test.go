@@ -35,6 +35,18 @@ const (
 	sources = " --mirror http://" + lab.Gateway + " --registry " + registryHost
 )
 
+// From 1.35, kubeadm refuses a host with cgroup v1. The mirror therefore has a script in its place, which
+// skips that check on such a host, and runs the node's copy of the real one. The version follows both.
+const (
+	realKubeadm     = "/var/usrlocal/bin/kubeadm-"
+	tolerantKubeadm = `#!/bin/sh
+case "$1 $2" in
+"init --config" | "join --config" | "upgrade apply" | "upgrade node")
+	test -e /sys/fs/cgroup/cgroup.controllers || set -- "$@" --ignore-preflight-errors SystemVerification ;;
+esac
+exec ` + realKubeadm
+)
+
 func (c *cluster) serveRegistry() {
 	c.Check(os.Mkdir(c.Dir+"/blobs", 0o755))
 	listener, err := net.Listen("tcp", registryHost)
@@ -43,14 +55,18 @@ func (c *cluster) serveRegistry() {
 }
 
 // offer puts a version's programs on the mirror and its images into the registry. It returns the images' names.
-func (c *cluster) offer(programs string) (images []string) {
-	www, version := c.Dir+"/www/", strings.TrimSpace(c.Host(programs+"/kubeadm", "version", "-o", "short"))
+func (c *cluster) offer(r release) (images []string) {
+	www, programs, version := c.Dir+"/www/", r.dir, r.version
 	checksum := func(file string) { c.Write(file+".sha256", fmt.Sprintf("%x\n", sha256.Sum256([]byte(c.Read(file))))) }
 	c.Write(www+"stable-"+version[1:strings.LastIndex(version, ".")]+".txt", version)
 	dir := www + version + "/bin/linux/amd64/"
 	c.Check(os.MkdirAll(dir, 0o755))
 	for _, program := range []string{"kubeadm", "kubelet", "kubectl"} {
-		c.Check(os.Symlink(filepath.Join(programs, program), dir+program))
+		if program == "kubeadm" && r != c.scripted {
+			c.Write(dir+program, tolerantKubeadm+version+` "$@"`+"\n")
+		} else {
+			c.Check(os.Symlink(filepath.Join(programs, program), dir+program))
+		}
 		checksum(dir + program)
 	}
 	plugins := www + "cni-plugins-linux-amd64-v1.8.0.tgz"
@@ -58,7 +74,7 @@ func (c *cluster) offer(programs string) (images []string) {
 		c.Host("tar", "-czf", plugins, "-C", "/usr/lib/cni", "./bridge", "./host-local")
 		checksum(plugins)
 	}
-	images = strings.Fields(c.Host("sh", "-c", `"$0" config images list --kubernetes-version "$1" | grep -v /etcd:`, programs+"/kubeadm", version))
+	images = strings.Fields(c.Host("sh", "-c", `"$0" config images list --kubernetes-version "$1" 2>/dev/null | grep -v /etcd:`, programs+"/kubeadm", version))
 	for _, image := range images {
 		c.push(image, programs)
 	}
@@ -84,7 +100,7 @@ func (c *cluster) push(image, programs string) {
 	case "kube-proxy":
 		files = append(files, "/usr/sbin/nft")
 	case "coredns": // conda-forge's is older than kubeadm's, and does not know the cache's option `disable`
-		files = []string{c.programs + "/coredns", "/bin/busybox"}
+		files = []string{c.scripted.dir + "/coredns", "/bin/busybox"}
 		config.Entrypoint = []string{"sh", "-c", `grep -v '^ *disable ' "$1" >/dev/shm/Corefile; exec coredns -conf /dev/shm/Corefile`}
 	case "flannel":
 		files, config.Entrypoint = []string{addonsDir + "flanneld", "/usr/sbin/nft", "/usr/sbin/iptables", "/usr/sbin/ip6tables"}, []string{"flanneld"}

@@ -76,5 +76,9 @@ func (c *cluster) wantNoFailure(stop func() (sent int, failures []error)) {
 	c.T.Helper()
 	sent, failures := stop()
 	c.T.Logf("%d of %d requests failed", len(failures), sent)
+	if len(failures) > 0 {
+		events, _ := c.Nodes[0].Try("kubectl events --all-namespaces | tail -n 200 | tr -s ' '") // the failures matter more
+		c.T.Log(events)
+	}
 	c.Check(errors.Join(failures[:min(len(failures), 10)]...))
 }

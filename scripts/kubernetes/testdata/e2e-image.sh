@@ -1,5 +1,5 @@
 # Writes one root file system that stands in for all images of the conformance suite.
-# Arguments: the archive, and the directory that e2e/build has filled.
+# Arguments: the archive, and the directory that releases/build has filled.
 set -eu
 root=$(mktemp -d)
 trap 'rm -r "$root"' EXIT
