@@ -59,7 +59,7 @@ func (n *Network) members(next http.Handler) http.Handler {
 			Refuse(w, err)
 			return
 		}
-		n.meet(caller)
+		n.meet(caller, n.isBehind(r))
 		if !n.enter() {
 			http.Error(w, "this member is stopping", http.StatusServiceUnavailable)
 			return

@@ -29,6 +29,9 @@ type Config struct {
 	Timeout     time.Duration // after which a silent connection is given up
 	// Founding returns which history this member has, or 0 while it does not know. It may be nil.
 	Founding func() uint64
+	// Progress returns this member's applied index, and whether the cluster's record of its URLs
+	// is to be believed over its own word. It may be nil.
+	Progress func() (applied uint64, settled bool)
 	// Receive takes a message that came in. The sender waits while it does not return.
 	Receive func(context.Context, *raftpb.Message) error
 	// Admit says why a member may not speak to this one, or nil.
@@ -121,11 +124,14 @@ func (n *Network) SetMembers(urls map[uint64][]string) {
 }
 
 // meet notes a caller that may be a member since later than what this one knows.
-func (n *Network) meet(c Caller) {
+func (n *Network) meet(c Caller, isBehind bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if r := n.remotes[c.ID]; r != nil {
 		other := slices.DeleteFunc(slices.Clone(c.URLs), func(url string) bool { return slices.Contains(r.urls, url) })
+		if isBehind {
+			other = nil
+		}
 		r.said.Store(&other)
 	} else if len(c.URLs) > 0 {
 		n.met[c.ID] = c.URLs

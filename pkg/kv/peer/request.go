@@ -71,6 +71,7 @@ func (r *remote) request(ctx context.Context, method, path string, body io.Reade
 	if id := r.network.founding(); id != 0 {
 		header.Set(headFounding, Hex(id))
 	}
+	r.network.stateProgress(header)
 	if me.New {
 		header.Set(headNew, "true")
 	}

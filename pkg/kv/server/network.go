@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -24,9 +25,18 @@ func (s *Server) connect() {
 		Cluster: s.me.Cluster, ID: s.me.Member, TLS: s.config.PeerTLS, Source: s.config.PeerSource, Timeout: 3 * s.config.Election,
 		Receive: s.receive, Admit: s.admit, Lost: s.unreachable, Refused: s.refused, Log: s.config.Log,
 		Founding: func() uint64 { return s.Cluster().Agreement.Founding.ID },
+		Progress: s.standing,
 	})
 	s.network.Introduce(!s.me.Known, s.config.PeerURLs)
 	s.meet()
+}
+
+// standing is not settled for a member that was restarted with other URLs, or for the only voter:
+// its learners have nobody else to tell them where it is.
+func (s *Server) standing() (applied uint64, settled bool) {
+	hasOtherVoter := slices.ContainsFunc(s.Members(), func(m *etcdserverpb.Member) bool { return m.ID != s.ID() && !m.IsLearner })
+	isAsRecorded := s.Cluster().At(s.config.PeerURLs).GetID() == s.ID()
+	return s.Applied(), hasOtherVoter && isAsRecorded
 }
 
 // PeerHandler answers the other members. It belongs behind the peer URLs.
