@@ -193,6 +193,15 @@ func (m *Machine) PlugDisk() error {
 	return err
 }
 
+// FailDisk makes every read and write of the disk fail, until the next boot.
+func (m *Machine) FailDisk() error {
+	refusal, err := m.human("drive_del disk")
+	if refusal != "" {
+		return fmt.Errorf("cannot make the disk fail: %s", refusal)
+	}
+	return err
+}
+
 // Wait waits until the machine has switched itself off.
 func (m *Machine) Wait(ctx context.Context) error {
 	select {
