@@ -37,7 +37,7 @@ func TestClone(t *testing.T) {
 	n.run("sudo sync")
 	n.PowerCut()
 
-	command(t, exec.Command("e2fsck", "-E", "journal_only", images))
+	command(t, exec.Command("e2fsck", "-p", "-E", "journal_only", images))
 	command(t, exec.Command("debugfs", "-w", "-R", "ssv state 2", images))
 	attach("second")
 	n.powerOn()
