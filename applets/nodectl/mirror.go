@@ -71,11 +71,11 @@ func (c configVerbs) addToMirror(ctx *ucli.Context, n *provision.Node) error {
 // openMirrorCommand is for init.
 func openMirrorCommand(c *cli.Call) *ucli.Command {
 	return &ucli.Command{
-		Name: "open-mirror", Hidden: true, Flags: []ucli.Flag{&ucli.StringFlag{Name: "root"}, &ucli.BoolFlag{Name: "catch-up"}},
+		Name: "open-mirror", Hidden: true, Flags: []ucli.Flag{&ucli.StringFlag{Name: "root"}, &ucli.BoolFlag{Name: "wait"}, &ucli.BoolFlag{Name: "catch-up"}},
 		Action: func(ctx *ucli.Context) error {
-			reboot, err := provision.StartMirror(ctx.Context, ctx.String("root"), ctx.Args().First(), ctx.Bool("catch-up"))
-			if err == nil && reboot {
-				_, err = fmt.Fprintln(c.Out, "reboot")
+			outcome, err := provision.StartMirror(ctx.Context, ctx.String("root"), ctx.Args().First(), ctx.Bool("wait"), ctx.Bool("catch-up"))
+			if err == nil {
+				_, err = fmt.Fprintln(c.Out, outcome)
 			}
 			return err
 		},

@@ -33,11 +33,19 @@ func (b *boot) startMirror() error {
 		return err
 	}
 	b.leave(runDir+"/health.d/16-mirror", "# advisory\nnodectl probe mirror\n")
-	outcome, err := runHelper("open-mirror", fmt.Sprint("--catch-up=", !b.options.Rescue), b.slot.path)
+	catchUp := fmt.Sprint("--catch-up=", !b.options.Rescue)
+	outcome, err := runHelper("open-mirror", catchUp, b.slot.path)
+	if outcome == mirror.Late {
+		b.say(problem, "waiting for the other disk of the mirror")
+		for _, module := range b.drivers { // its controller may have appeared after the boot disk's
+			b.loadModule(module)
+		}
+		outcome, err = runHelper("open-mirror", "--wait", catchUp, b.slot.path)
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot start the mirror of STATE: %w", err)
-	case outcome == "reboot":
+	case outcome == mirror.Reboot:
 		return errCaughtUp
 	}
 	return nil

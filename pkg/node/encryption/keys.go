@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
@@ -84,6 +85,9 @@ func ShowRecoveryKey(show func(key string) error) error {
 // RotateKeys replaces the node key and the recovery key. It passes the new recovery key to show
 // before the old one stops working.
 func RotateKeys(show func(key string) error) error {
+	if err := mirror.Local.Status().CheckReachesAll(); err != nil {
+		return fmt.Errorf("cannot rotate the keys: %w", err)
+	}
 	return withUnsealed("rotate the keys", func(v *sealed.Volume, policy tpm.Policy) error {
 		until := announcedUntil(v)
 		if err := v.Rotate(policy, show); err != nil {

@@ -46,7 +46,7 @@ func (v variables) bootDisk(d io.ReaderAt, table *gpt.Table, sector int64) error
 	if !ok {
 		return errors.New("it has no EFI system partition")
 	}
-	if err := v.bootFirst(loadOption(partition, sector)); err != nil {
+	if err := v.bootFirst(loadOption(entryTitle, partition, sector)); err != nil {
 		return fmt.Errorf("cannot change the firmware's boot order: %w", err)
 	}
 	now, err := progress(d, table)
@@ -58,7 +58,7 @@ func (v variables) bootDisk(d io.ReaderAt, table *gpt.Table, sector int64) error
 
 // loadOption encodes a boot entry for the bootloader on a partition (UEFI specification, sections
 // 3.1.3, 10.3.5.1 and 10.3.5.4).
-func loadOption(p gpt.Partition, sector int64) []byte {
+func loadOption(title string, p gpt.Partition, sector int64) []byte {
 	const active, media, hardDrive, filePath, isGPT, byGUID = 1, 4, 1, 4, 2, 2
 	le := binary.LittleEndian
 	node := func(kind, subtype byte, data []byte) []byte {
@@ -74,7 +74,7 @@ func loadOption(p gpt.Partition, sector int64) []byte {
 	place = append(append(place, id[:]...), isGPT, byGUID)
 	file := ucs2(strings.ReplaceAll("/"+arch.Host().DefaultBootFile(), "/", `\`))
 	path := slices.Concat(node(media, hardDrive, place), node(media, filePath, file), node(0x7f, 0xff, nil))
-	return slices.Concat(le.AppendUint16(le.AppendUint32(nil, active), uint16(len(path))), ucs2(entryTitle), path)
+	return slices.Concat(le.AppendUint16(le.AppendUint32(nil, active), uint16(len(path))), ucs2(title), path)
 }
 
 func ucs2(text string) (encoded []byte) {
@@ -89,7 +89,7 @@ type variables string
 
 // bootFirst also sets BootNext, because hypervisors and BMCs often rewrite BootOrder.
 func (v variables) bootFirst(option []byte) error {
-	number, err := v.entryNumber()
+	number, err := v.entryNumber(entryTitle)
 	if err != nil {
 		return err
 	}
@@ -115,8 +115,8 @@ func (v variables) bootFirst(option []byte) error {
 
 func entryName(number uint16) string { return fmt.Sprintf("Boot%04X", number) }
 
-// entryNumber returns the entry of an earlier installation, or else the first free one.
-func (v variables) entryNumber() (uint16, error) {
+// entryNumber returns the entry with a title, or else the first free one.
+func (v variables) entryNumber(title string) (uint16, error) {
 	const titleAt, searched = 6, 256
 	var free []uint16
 	for number := range uint16(searched) {
@@ -126,7 +126,7 @@ func (v variables) entryNumber() (uint16, error) {
 			return 0, err
 		case option == nil:
 			free = append(free, number)
-		case len(option) > titleAt && bytes.HasPrefix(option[titleAt:], ucs2(entryTitle)):
+		case len(option) > titleAt && bytes.HasPrefix(option[titleAt:], ucs2(title)):
 			return number, nil
 		}
 	}

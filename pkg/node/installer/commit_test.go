@@ -204,7 +204,7 @@ func TestBootFirst(t *testing.T) {
 		}
 	}
 	for _, id := range []byte{1, 2} { // a second installation takes the entry of the first
-		option := loadOption(gpt.Partition{Number: 1, ID: gpt.GUID{id}}, 512)
+		option := loadOption(entryTitle, gpt.Partition{Number: 1, ID: gpt.GUID{id}}, 512)
 		if err := v.bootFirst(option); err != nil {
 			t.Fatal(err)
 		}

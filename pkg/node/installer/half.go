@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -100,33 +101,43 @@ func tellKernel(d *disk.Disk, table *gpt.Table) error {
 	return nil
 }
 
-// arrayOn returns the ID of the mirror that a disk is a half of, or zero.
-func arrayOn(path string) (id [16]byte) {
+// halfOn returns nil for a disk that is not in a mirror.
+func halfOn(path string) *mirror.Half {
 	d, err := disk.Open(path, os.O_RDONLY)
 	if err != nil {
-		return id
+		return nil
 	}
 	defer func() { _ = d.Close() }()
 	table, err := d.Table()
 	if err != nil {
-		return id
+		return nil
 	}
 	state, _ := table.FindType(gpt.Var)
-	half, _ := mirror.ReadHalf(io.NewSectionReader(d, state.Start, state.Size)) // zero if it is none
-	return half.Array
+	half, err := mirror.ReadHalf(io.NewSectionReader(d, state.Start, state.Size))
+	if err != nil {
+		return nil
+	}
+	return &half
 }
 
-// isHalfOf reports whether d is the other disk of a mirrored installation.
+// isHalfOf reports whether d is the other disk of a mirrored installation. One with data of its own is not.
 func (d Disk) isHalfOf(other Disk) bool {
-	return d.array != [16]byte{} && d.array == other.array && d.Name != other.Name
+	return d.half != nil && other.half != nil && d.Name != other.Name && d.half.SharesHistory(*other.half)
 }
 
-// oneOfEach leaves one disk of each mirror, if possible one that the rule matches.
-func (r Rule) oneOfEach(installations []Disk) (kept []Disk) {
-	unmatched := filter(installations, func(d Disk) bool { return !r.matches(d) })
-	for _, d := range slices.Concat(filter(installations, r.matches), unmatched) {
-		if !slices.ContainsFunc(kept, d.isHalfOf) {
-			kept = append(kept, d)
+// oneOfEach leaves one disk of each mirror: the one that must stay, or else one that the rule
+// replaces, or else the newer. A copy of a half counts as another installation.
+func (r Rule) oneOfEach(installations []Disk) []Disk {
+	rank := func(d Disk) int { return slices.Index([]bool{d.use == wanted, r.replaces(d), true}, true) }
+	kept := slices.Clone(installations)
+	for _, d := range installations {
+		i := slices.IndexFunc(kept, d.isHalfOf)
+		if i < 0 || len(filter(installations, kept[i].isHalfOf)) > 1 {
+			continue
+		}
+		order := cmp.Or(cmp.Compare(rank(d), rank(kept[i])), cmp.Compare(kept[i].half.Events, d.half.Events), cmp.Compare(d.Name, kept[i].Name))
+		if order > 0 {
+			kept = slices.DeleteFunc(kept, func(other Disk) bool { return other.Name == d.Name })
 		}
 	}
 	return kept
@@ -134,7 +145,7 @@ func (r Rule) oneOfEach(installations []Disk) (kept []Disk) {
 
 // retireHalves keeps the other disk of a mirror that is replaced from booting as the old node.
 func (r Rule) retireHalves(replaced Disk, say func(string)) error {
-	if replaced.array == [16]byte{} {
+	if replaced.half == nil {
 		return nil
 	}
 	disks, err := r.Survey()

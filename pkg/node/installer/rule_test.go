@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 )
 
 func TestParseRule(t *testing.T) {
@@ -51,13 +52,20 @@ func TestChoose(t *testing.T) {
 	}
 	small, large, data := disk("b", 10, blank), disk("a", 100, blank), disk("d", 5, occupied)
 	left, right := disk("l", 10, installed), disk("r", 10, installed)
-	left.array, right.array = [16]byte{1}, [16]byte{1}
+	left.half, right.half = &mirror.Half{Number: 0, Peers: []int{2}, Events: 9}, &mirror.Half{Number: 2, Peers: []int{0}, Events: 9}
+	renewed, snapshot, alone, leftAlone := right, right, right, left
+	renewed.use, snapshot.Name = wanted, "s"
+	alone.half, leftAlone.half = &mirror.Half{Number: 2, Events: 20}, &mirror.Half{Events: 20}
 	for _, c := range []struct {
 		rule  string
 		disks []Disk
 		want  string
 	}{
 		{"auto", []Disk{large, data, small}, "write b"},
+		{"reinstall=1,erase", []Disk{left, renewed}, "keep r"},
+		{"auto", []Disk{left, alone}, "keep r"},
+		{"name=l,reinstall=1,erase", []Disk{left, right, snapshot}, "keep "},
+		{"name=l,reinstall=1,erase", []Disk{leftAlone, alone}, "keep r"},
 		{"size>=11G", []Disk{large, small}, "write a"},
 		{"size<=10G", []Disk{large, small}, "write b"},
 		{"size<=9G", []Disk{large, small}, "no disk matches"},

@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/size"
 )
 
@@ -45,7 +46,7 @@ type Disk struct {
 	block.Device
 	use   use
 	holds string
-	array [16]byte // the ID of the mirror that it is a half of, or zero
+	half  *mirror.Half // nil unless it is a disk of a mirror
 }
 
 // String gives all that a rule can ask about.
@@ -83,7 +84,7 @@ func (r Rule) Survey() ([]Disk, error) {
 			d.use, d.holds = unreadable, err.Error()
 		}
 		if d.use.holdsCorebox() {
-			d.array = arrayOn(d.Path)
+			d.half = halfOn(d.Path)
 		}
 		disks = append(disks, d)
 	}

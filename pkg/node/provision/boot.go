@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -259,6 +260,9 @@ func (n *Node) Complete() error {
 
 // Reset reboots into a first boot, which erases STATE.
 func (n *Node) Reset() error {
+	if err := mirror.Node(n.Root).Status().CheckReachesAll(); err != nil {
+		return fmt.Errorf("cannot reset: %w", err)
+	}
 	if n.exists(handover.PartitionLink) {
 		return n.resetEncrypted()
 	}

@@ -148,8 +148,7 @@ func (i *installation) check(data source.Data) error {
 	disks.Check(c, &i.report)
 	plan.Make(c, plan.Node{System: system{i.tree()}}, &i.report)
 	if c.Mirror != nil {
-		_, err := bootmirror.OtherThan(i.disk.Path, *c.Mirror)
-		_ = i.refuseMirror(c, err) // it goes to the report
+		_ = i.refuseMirror(c, bootmirror.CheckInstallation(i.disk.Path, *c.Mirror)) // it goes to the report
 	}
 	if i.report.Failed() {
 		return ErrRefused

@@ -60,6 +60,10 @@ func (b *boot) planMirror(ctx context.Context, c *config.Config) (plan mirrorPla
 			return err == nil
 		})
 	}
+	if err != nil && b.exists(mirror.Dir) { // as after a reset with a dead disk; the node's health reports it
+		b.logf("warning: the mirror of the boot disk stays degraded: %v", err)
+		return nil, nil
+	}
 	return plan, b.refuseMirror(c, err)
 }
 
@@ -102,20 +106,27 @@ func (n *Node) AddMirrorDisk(ctx context.Context, device string, erase bool) err
 }
 
 // StartMirror is for init, which has mounted the verified root at root. It starts the array. If
-// catchUp is set, it then gives the boot disk the updates that it has missed, and reports whether
-// the node must reboot to run them.
-func StartMirror(ctx context.Context, root, bootDisk string, catchUp bool) (reboot bool, err error) {
-	err = bootmirror.Start(ctx, root, bootDisk)
-	if err != nil || !catchUp {
-		return false, err
+// catchUp is set, it then gives the boot disk the updates that it has missed, and returns
+// mirror.Reboot if the node does not run them. Without wait it may return mirror.Late.
+func StartMirror(ctx context.Context, root, bootDisk string, wait, catchUp bool) (outcome string, err error) {
+	err = bootmirror.Start(ctx, root, bootDisk, wait)
+	if errors.Is(err, bootmirror.ErrLate) {
+		return mirror.Late, nil
 	}
+	if err != nil || !catchUp {
+		return "", err
+	}
+	var reboot bool
 	d, err := bootdisk.Open()
 	if err == nil {
 		defer func() { _ = d.Close() }() // every write is synced
 		reboot, err = d.CatchUp()
 	}
 	if err != nil { // the node still has its data
-		return false, mirror.Local.Note(bootDisk, fmt.Errorf("may have missed an update: %w", err))
+		return "", mirror.Local.Note(bootDisk, fmt.Errorf("may have missed an update: %w", err))
 	}
-	return reboot, nil
+	if reboot {
+		return mirror.Reboot, nil
+	}
+	return "", nil
 }

@@ -137,3 +137,19 @@ func TestMirrorIsRefusedWhereItWouldErase(t *testing.T) {
 		t.Errorf("%v\n%s", err, &n.log)
 	}
 }
+
+func TestResetOfADegradedMirror(t *testing.T) {
+	n, f := withTwoDisks(t, mirror.Dir+"/sdb")
+	if err := n.Reset(); err == nil || !strings.Contains(err.Error(), "/dev/sdb is not in the mirror") {
+		t.Errorf("with a disk that is left out: %v", err)
+	}
+
+	n.surveyMirror = func(config.Mirror) (mirrorPlan, error) { return nil, errors.New("cannot find sdb") }
+	n.drive.Name, n.drive.Config = "f", []byte(strings.Replace(secretConfig, byTPM, twoDisks, 1))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // in place of the wait for a late disk
+	defer cancel()
+	if err := n.Boot(ctx); err != nil || !n.exists("/etc/secret") || !strings.Contains(n.log.String(), "stays degraded: cannot find sdb") {
+		t.Errorf("%v\n%s", err, &n.log)
+	}
+	f.expect(t, "")
+}

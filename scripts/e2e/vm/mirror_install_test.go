@@ -23,6 +23,7 @@ func TestLiveISOInstallsAMirror(t *testing.T) {
 	m.expect("rebooting to mirror the boot disk")
 	m.up()
 	m.eventually("nodectl mirror", `(?s)/dev/vda +in sync.*/dev/vdb +in sync`)
+	expectAll(t, m.run("cat /sys/firmware/efi/efivars/Boot0* | tr -dc 'a-z0-9 '"), "corebox mirror 1", "corebox mirror 2")
 	m.run("echo before | sudo tee /var/events && sync")
 
 	m.must(m.FailDisk())

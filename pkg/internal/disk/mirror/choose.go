@@ -16,21 +16,26 @@ type Choice struct {
 // disks. Where a copy of a disk leaves two candidates, it takes neither.
 func Choose(own Half, others []Half) Choice {
 	all := append([]Half{own}, filter(others, func(h Half) bool { return h.Array == own.Array })...)
-	lead := own
-	newer := filter(all, func(h Half) bool { return h.Supersedes(own) })
-	if len(newer) == 1 && len(filter(all, own.inStep)) == 0 {
-		lead = newer[0]
+	lead, passed := own, []Half(nil)
+	for len(filter(all, lead.inStep)) == 0 && len(passed) < len(all) {
+		newer := filter(all, func(h Half) bool { return h.Supersedes(lead) })
+		if len(newer) != 1 {
+			break
+		}
+		lead, passed = newer[0], append(passed, lead)
 	}
 	c := Choice{Halves: []Half{lead}}
 	partners := filter(all, lead.inStep)
 	if len(partners) == 1 {
 		c.Halves = append(c.Halves, partners[0])
 	}
-	c.Missing = len(lead.Peers) > 0 && len(partners) == 0
+	// What seems newer may be a copy of the partner that has run elsewhere, and has appeared sooner.
+	expectsOne := len(lead.Peers) > 0 || len(passed) > 0
+	c.Missing = expectsOne && len(partners) == 0
 	for _, h := range all {
 		switch {
-		case slices.ContainsFunc(c.Halves, func(chosen Half) bool { return chosen.Disk == h.Disk }):
-		case lead.Supersedes(h), lead.inStep(h):
+		case slices.ContainsFunc(c.Halves, h.isOnDiskOf):
+		case lead.Supersedes(h), lead.inStep(h), slices.ContainsFunc(passed, h.isOnDiskOf):
 			c.Stale = append(c.Stale, h)
 		default:
 			c.Diverged = append(c.Diverged, h)
@@ -38,6 +43,8 @@ func Choose(own Half, others []Half) Choice {
 	}
 	return c
 }
+
+func (h Half) isOnDiskOf(other Half) bool { return h.Disk == other.Disk }
 
 func filter(halves []Half, keep func(Half) bool) []Half {
 	return slices.DeleteFunc(slices.Clone(halves), func(h Half) bool { return !keep(h) })

@@ -9,7 +9,12 @@ import (
 )
 
 func half(disk string, number int, events uint64, peers ...int) Half {
-	return Half{Disk: disk, Array: [16]byte{1}, Number: number, Events: events, Peers: peers}
+	return Half{Disk: disk, ID: [16]byte{disk[0]}, Array: [16]byte{1}, Number: number, Events: events, Peers: peers}
+}
+
+func (h Half) with(partner byte) Half {
+	h.Partner[0] = partner
+	return h
 }
 
 func disks(halves []Half) (names string) {
@@ -34,8 +39,10 @@ func TestChoose(t *testing.T) {
 		"another node's mirror":       {half("a", 0, 10, 1), []Half{stranger}, "a///true"},
 		"a stale one returns":         {half("a", 0, 20), []Half{half("b", 1, 10, 0)}, "a/b//false"},
 		"stale by one event":          {half("a", 0, 11), []Half{half("b", 1, 10, 0)}, "a/b//false"},
-		"the stale one boots":         {half("b", 1, 10, 0), []Half{half("a", 0, 20)}, "a/b//false"},
-		"a replaced one boots":        {half("b", 1, 10, 0), []Half{half("c", 2, 30, 0), half("a", 0, 30, 2)}, "ac/b//false"},
+		"the stale one boots":         {half("b", 1, 10, 0), []Half{half("a", 0, 20)}, "a/b//true"},
+		"a replaced one boots":        {half("b", 2, 10, 0).with('a'), []Half{half("c", 2, 30, 0).with('a'), half("a", 0, 30, 2).with('c')}, "ac/b//false"},
+		"a replaced one ran alone":    {half("a", 0, 30, 2).with('c'), []Half{half("b", 2, 90).with('a')}, "a//b/true"},
+		"replaced twice":              {half("b", 2, 10, 0).with('a'), []Half{half("a", 0, 30, 2).with('c'), half("c", 2, 50).with('a')}, "c/ba//true"},
 		"both ran alone":              {half("a", 0, 20), []Half{half("b", 1, 90)}, "a//b/false"},
 		"both ran alone equally long": {half("a", 0, 20), []Half{half("b", 1, 20)}, "a//b/false"},
 		"a clone's half":              {half("a", 0, 10, 1), []Half{half("x", 1, 50, 0)}, "a//x/true"},
@@ -49,19 +56,16 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// TestNoHistoryLosesAWrite boots two disks in random orders and combinations. Each boot writes.
+// TestNoHistoryLosesAWrite boots disks in random orders and combinations, and replaces some. Each boot writes.
 func TestNoHistoryLosesAWrite(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range uint64(2000) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		halves := []Half{half("a", 0, 1, 1), half("b", 1, 1, 0)}
+		halves := []Half{half("a", 0, 1, 2).with('b'), half("b", 2, 1, 0).with('a')}
 		data := map[string]string{}
 		for boot := range 12 {
-			own := random.IntN(2)
-			var others []Half
-			if random.IntN(3) > 0 {
-				others = halves[1-own:][:1]
-			}
-			c := Choose(halves[own], others)
+			own := halves[random.IntN(len(halves))]
+			others := filter(halves, func(h Half) bool { return h.Disk != own.Disk && random.IntN(3) > 0 })
+			c := Choose(own, others)
 			used := data[c.Halves[0].Disk]
 			for _, h := range c.Halves {
 				if data[h.Disk] != used {
@@ -74,22 +78,34 @@ func TestNoHistoryLosesAWrite(t *testing.T) {
 				}
 			}
 			for _, h := range c.Diverged {
-				if strings.HasPrefix(data[h.Disk], used) {
+				isPartner := h.ID == c.Halves[0].Partner
+				if isPartner && strings.HasPrefix(data[h.Disk], used) {
 					t.Fatalf("seed %d: %q is used in place of the newer %q", seed, used, data[h.Disk])
 				}
 			}
 			members := c.Halves
-			if random.IntN(2) == 0 { // nodectl mirror add
-				members = slices.Concat(c.Halves, c.Stale, c.Diverged)
+			if len(members) == 1 && random.IntN(2) == 0 { // nodectl mirror add
+				candidates := slices.Concat(c.Stale, c.Diverged, []Half{half(string(rune('a'+len(halves))), 0, 0)})
+				members = append(members, added(candidates[random.IntN(len(candidates))], members[0], byte(boot)))
 			}
 			events := c.Halves[0].Events + 1 + random.Uint64N(3)
-			for _, h := range members {
+			for i, h := range members {
 				h.Events, h.Peers = events, nil
 				if len(members) == 2 {
-					h.Peers = []int{1 - h.Number}
+					h.Peers, h.Partner = []int{members[1-i].Number}, members[1-i].ID
 				}
-				halves[h.Number], data[h.Disk] = h, fmt.Sprint(used, boot, ";")
+				halves = append(slices.DeleteFunc(halves, h.isOnDiskOf), h)
+				data[h.Disk] = fmt.Sprint(used, boot, ";")
 			}
 		}
 	}
+}
+
+// added gives a half a new ID and, as mdadm does, the lowest free number from 2 up.
+func added(h, partner Half, serial byte) Half {
+	h.ID[1], h.Number = serial+1, 2
+	if partner.Number == 2 {
+		h.Number = 3
+	}
+	return h
 }

@@ -11,17 +11,23 @@ import (
 type Half struct {
 	Disk, Partition string // paths; ReadHalf leaves them empty
 	Array           [16]byte
-	Number          int    // of this half; a later one may get it again
-	Peers           []int  // the numbers of the others that were in the array when this half last was
-	Events          uint64 // counts the changes of the superblock
-	Rebuilding      bool   // it lacks some of the data
+	ID              [16]byte
+	Partner         [16]byte // the ID at PartnerAt, or zero
+	Number          int      // of this half; a later one may get it again
+	Peers           []int    // the numbers of the others that were in the array when this half last was
+	Events          uint64   // counts the changes of the superblock
+	Rebuilding      bool     // it lacks some of the data
 }
+
+// PartnerAt is where a half has the ID of the other one, before md's superblock. md itself knows
+// only numbers, and gives a replacement the number of the half that it replaces.
+const PartnerAt = 512
 
 // ReadHalf reads the superblock of a partition.
 func ReadHalf(partition io.ReaderAt) (Half, error) {
 	const (
 		offset, size, magic                          = 4096, 4096, 0xa92b4efc
-		featuresAt, arrayAt, levelAt, numberAt       = 8, 16, 72, 160
+		featuresAt, arrayAt, levelAt, numberAt, idAt = 8, 16, 72, 160, 168
 		eventsAt, checksumAt, countAt, rolesAt       = 200, 216, 220, 256
 		hasRecoveryOffset, firstSpecialRole, isRAID1 = 2, 0xff00, 1
 	)
@@ -41,6 +47,10 @@ func ReadHalf(partition io.ReaderAt) (Half, error) {
 		return Half{}, errors.New("its RAID superblock is damaged")
 	}
 	h := Half{Array: [16]byte(super[arrayAt:]), Number: int(le.Uint32(super[numberAt:])), Events: le.Uint64(super[eventsAt:])}
+	h.ID = [16]byte(super[idAt:])
+	if _, err := partition.ReadAt(h.Partner[:], PartnerAt); err != nil {
+		return Half{}, err
+	}
 	isSpare := true
 	for number := range int(count) {
 		switch role := le.Uint16(super[rolesAt+2*number:]); {
@@ -66,7 +76,8 @@ func checksum(super []byte) uint32 {
 // lists reports whether other was in the array when h last was. A half that runs alone drops its
 // peer from its superblock before it writes anything else.
 func (h Half) lists(other Half) bool {
-	return h.Array == other.Array && slices.Contains(h.Peers, other.Number)
+	isPartner := h.Partner == other.ID || h.Partner == [16]byte{}
+	return isPartner && h.Array == other.Array && slices.Contains(h.Peers, other.Number)
 }
 
 // inStep allows for a power cut between the writes of the two superblocks, as md does.
@@ -79,4 +90,9 @@ func (h Half) inStep(other Half) bool {
 // nothing that h lacks.
 func (h Half) Supersedes(other Half) bool {
 	return other.lists(h) && !h.lists(other) && h.Events >= other.Events
+}
+
+// SharesHistory reports whether one of two halves has all the data of the other.
+func (h Half) SharesHistory(other Half) bool {
+	return h.inStep(other) || h.Supersedes(other) || other.Supersedes(h)
 }

@@ -17,12 +17,13 @@ func partitionWith(features uint32, roles ...uint16) []byte {
 	le := binary.LittleEndian
 	partition := make([]byte, 8192)
 	super := partition[4096:]
-	for at, value := range map[int]uint32{0: 0xa92b4efc, 8: features, 16: 7, 72: 1, 160: 2, 200: 42, 220: uint32(len(roles))} {
+	for at, value := range map[int]uint32{0: 0xa92b4efc, 8: features, 16: 7, 72: 1, 160: 2, 168: 8, 200: 42, 220: uint32(len(roles))} {
 		le.PutUint32(super[at:], value)
 	}
 	for i, role := range roles {
 		le.PutUint16(super[256+2*i:], role)
 	}
+	partition[PartnerAt] = 9
 	le.PutUint32(super[216:], checksum(super))
 	return partition
 }
@@ -39,7 +40,7 @@ func TestReadHalf(t *testing.T) {
 		{partitionWith(3, 0, spare, 1), []int{0}, true},
 		{partitionWith(1, 0, spare, spare), []int{0}, true},
 	} {
-		want := Half{Array: [16]byte{7}, Number: 2, Events: 42, Peers: c.peers, Rebuilding: c.rebuilding}
+		want := Half{Array: [16]byte{7}, ID: [16]byte{8}, Partner: [16]byte{9}, Number: 2, Events: 42, Peers: c.peers, Rebuilding: c.rebuilding}
 		if got, err := ReadHalf(bytes.NewReader(c.partition)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}

@@ -25,6 +25,12 @@ const (
 	MarkSize = 512
 )
 
+// What `nodectl open-mirror` may tell init.
+const (
+	Late   = "late"   // nothing is started, because a half is missing
+	Reboot = "reboot" // the boot disk has copied an update
+)
+
 // A request stands in the second half of the sector with ext4's claim, and ends with the size.
 const (
 	requestAt   = 256

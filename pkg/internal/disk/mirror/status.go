@@ -77,8 +77,12 @@ func (n Node) Status() Status {
 	for _, member := range members {
 		name := strings.TrimPrefix(filepath.Base(member), "dev-")
 		d := Disk{Path: "/dev/" + diskOf(name), Partition: "/dev/" + name}
-		d.State = stateOf(strings.Split(n.text(sysDir, "dev-"+name, "state"), ","))
-		d.Problem = n.text(Dir, diskOf(name))
+		flags := strings.Split(n.text(sysDir, "dev-"+name, "state"), ",")
+		d.State, d.Problem = stateOf(flags), n.text(Dir, diskOf(name))
+		// md keeps such a disk in sync, and only lists the blocks.
+		if slices.Contains(flags, "write_error") || n.text(sysDir, "dev-"+name, "bad_blocks") != "" {
+			d.Problem = "has bad blocks"
+		}
 		_, gone := os.Stat(n.path("/sys/class/block", name))
 		if gone != nil { // md notices that only at its next write
 			d.State = Failed
@@ -162,4 +166,14 @@ func (s Status) Problem() error {
 		return nil
 	}
 	return errors.New("the mirror of the boot disk is degraded: " + strings.Join(problems, "; "))
+}
+
+// CheckReachesAll refuses to destroy data or keys while a disk with an old copy of them is attached.
+func (s Status) CheckReachesAll() error {
+	for _, d := range s.Disks {
+		if !d.Works() {
+			return fmt.Errorf("%s is not in the mirror, and would keep its data and keys; add it with 'sudo nodectl mirror add', or detach it and reboot", d.Path)
+		}
+	}
+	return nil
 }

@@ -39,6 +39,7 @@ func TestProblem(t *testing.T) {
 		{"sda6 in_sync|sdb6 in_sync", "", "<nil>"},
 		{"sda6 in_sync|sdb6 in_sync", "/dev/sdc", "<nil>"},
 		{"sda6 in_sync|sdb6 in_sync", "/dev/sdb", "degraded: /dev/sdb has a note"},
+		{"sda6 in_sync|sdb6 in_sync,write_error,want_replacement", "", "/dev/sdb has bad blocks"},
 		{"sda6 in_sync", "", "degraded: to restore it"},
 		{"sda6 in_sync", "/dev/sdb", "/dev/sdb has a note; to restore it"},
 		{"sdp6 in_sync|nvme1n1p6 faulty,write_error", "", "/dev/nvme1n1 has failed; to restore it"},
@@ -55,5 +56,13 @@ func TestProblem(t *testing.T) {
 	}
 	if n := Node(t.TempDir()); n.Active() || n.Status().Problem() == nil {
 		t.Error("a node without an array has a working mirror")
+	}
+}
+
+func TestListedBadBlocksAreAProblem(t *testing.T) {
+	n := withMembers(t, "sda6 in_sync", "sdb6 in_sync")
+	must(t, os.WriteFile(n.path(sysDir, "dev-sda6", "bad_blocks"), []byte("40960 8\n"), 0o644))
+	if got := fmt.Sprint(n.Status().Problem()); !strings.Contains(got, "/dev/sda has bad blocks") {
+		t.Error(got)
 	}
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
+var errUnfinished = errors.New("cannot boot yet; if 'nodectl mirror add' was interrupted, repeat it")
+
 // A target is a disk that is to become a half.
 type target struct {
 	loses    string // the data that would be lost, or ""
@@ -111,10 +113,11 @@ func Add(ctx context.Context, device string, erase bool, say func(string)) error
 	}
 	status := mirror.Local.Status()
 	current, _ := status.Find(path)
-	rewrite := erase && current.Problem != "" && path != bootDisk
+	isUnfinished := current.Problem == errUnfinished.Error()
+	mayRewrite := erase || isUnfinished
+	rewrite := mayRewrite && current.Problem != "" && path != bootDisk
 	switch {
 	case current.Works() && !rewrite:
-		return copySlots(path)
 	case !slices.ContainsFunc(status.Disks, func(d mirror.Disk) bool { return d.Path != path && d.State == mirror.InSync }):
 		return errors.New("no other disk has all the data; see 'nodectl mirror'")
 	case !current.Works() && status.Count(mirror.InSync)+status.Count(mirror.Rebuilding) >= 2:
@@ -127,7 +130,30 @@ func Add(ctx context.Context, device string, erase bool, say func(string)) error
 	if err != nil {
 		return err
 	}
-	return copySlots(path)
+	return finish(bootDisk, path, say)
+}
+
+// finish can be repeated.
+func finish(bootDisk, path string, say func(string)) error {
+	if err := recordPartners(); err != nil {
+		return err
+	}
+	if err := copySlots(bootDisk, path); err != nil {
+		return err
+	}
+	if !installer.HasUEFI() {
+		return nil
+	}
+	disks := []string{bootDisk}
+	for _, d := range mirror.Local.Status().Disks {
+		if d.Works() && d.Path != bootDisk {
+			disks = append(disks, d.Path)
+		}
+	}
+	if err := installer.BootEither(disks); err != nil { // most firmware finds the disks by itself
+		say("warning: " + err.Error() + "; see that both disks are in the boot order")
+	}
+	return nil
 }
 
 // readmit gives the array back the half on the disk that the node runs from.
@@ -139,7 +165,7 @@ func readmit(ctx context.Context, bootDisk string) error {
 	if err := mdadm(ctx, "", mirror.Device, "--remove", "failed"); err != nil {
 		return err
 	}
-	if err := mdadm(ctx, "", mirror.Device, "--add", h.Partition); err != nil {
+	if err := admit(ctx, h.Partition); err != nil {
 		return err
 	}
 	return mirror.Local.Note(bootDisk, nil)
@@ -179,12 +205,15 @@ func replace(ctx context.Context, bootDisk, path string, erase bool, say func(st
 		return err
 	}
 	return installer.WriteHalf(path, attributes, say, func(partition string) error {
-		return mdadm(ctx, "", mirror.Device, "--add", partition)
+		if err := mirror.Local.Note(path, errUnfinished); err != nil { // until it has the slots
+			return err
+		}
+		return admit(ctx, partition)
 	})
 }
 
 // copySlots gives the other disk both slots of the boot disk.
-func copySlots(path string) error {
+func copySlots(bootDisk, path string) error {
 	d, err := bootdisk.Open()
 	if err != nil {
 		return err
@@ -193,8 +222,12 @@ func copySlots(path string) error {
 	if err := d.Repair(); err != nil {
 		return err
 	}
-	if added, _ := member(path); added.Problem != "" {
-		return fmt.Errorf("it %s; to write it anew, pass --erase --confirm %s", added.Problem, filepath.Base(path))
+	added, _ := member(path)
+	switch {
+	case added.Problem == "":
+		return nil
+	case path == bootDisk:
+		return fmt.Errorf("it %s, and the node runs from it; boot from the other disk", added.Problem)
 	}
-	return nil
+	return fmt.Errorf("it %s; to write it anew, pass --erase --confirm %s", added.Problem, filepath.Base(path))
 }

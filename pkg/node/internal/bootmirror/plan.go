@@ -32,7 +32,7 @@ func Survey(wanted config.Mirror) (Plan, error) {
 		return Plan{}, err
 	}
 	p := Plan{bootDisk: bootDisk}
-	p.other, err = OtherThan(bootDisk, wanted)
+	p.other, err = otherThan(bootDisk, wanted)
 	if err != nil {
 		return p, err
 	}
@@ -41,7 +41,7 @@ func Survey(wanted config.Mirror) (Plan, error) {
 		return p, err
 	}
 	if t.loses != "" && !p.other.Wipe {
-		return p, fmt.Errorf("%s holds %s; list it in storage.disks with wipe_table to erase it", p.other.Device, t.loses)
+		return p, t.refusal(p.other.Device)
 	}
 	err = withState(bootDisk, os.O_RDONLY, func(_ *disk.Disk, _ *gpt.Table, state gpt.Partition) (err error) {
 		p.size, err = arraySize(min(state.Size-mirror.DataOffset, t.capacity), wanted.Size)
@@ -50,8 +50,30 @@ func Survey(wanted config.Mirror) (Plan, error) {
 	return p, err
 }
 
-// OtherThan returns the disk of a mirror that is not the given one, which must be in it.
-func OtherThan(bootDisk string, wanted config.Mirror) (config.MirrorDisk, error) {
+func (t target) refusal(device string) error {
+	return fmt.Errorf("%s holds %s; list it in storage.disks with wipe_table to erase it", device, t.loses)
+}
+
+// CheckInstallation refuses a mirror that the first boot of an installation on a disk would refuse.
+func CheckInstallation(bootDisk string, wanted config.Mirror) error {
+	other, err := otherThan(bootDisk, wanted)
+	if err != nil {
+		return err
+	}
+	t, err := examine(bootDisk, other.Device)
+	if err != nil {
+		return err
+	}
+	_, err = readHalf(bootDisk)
+	erasesBoth := err == nil // the installer replaces a mirror as a whole
+	if t.loses == "" || other.Wipe || erasesBoth {
+		return nil
+	}
+	return t.refusal(other.Device)
+}
+
+// otherThan returns the disk of a mirror that is not the given one, which must be in it.
+func otherThan(bootDisk string, wanted config.Mirror) (config.MirrorDisk, error) {
 	var others []config.MirrorDisk
 	for _, d := range wanted.Disks {
 		path, _ := filepath.EvalSymlinks(d.Device) // Survey reports one that is absent

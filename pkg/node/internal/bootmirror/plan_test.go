@@ -36,7 +36,7 @@ func TestBootDiskIsOneOfTheTwo(t *testing.T) {
 		{config.BootDisk, link}:        "",
 		{"/dev/full", "/dev/zero"}:     "",
 	} {
-		got, err := OtherThan("/dev/null", config.Mirror{Disks: []config.MirrorDisk{{Device: devices[0]}, {Device: devices[1]}}})
+		got, err := otherThan("/dev/null", config.Mirror{Disks: []config.MirrorDisk{{Device: devices[0]}, {Device: devices[1]}}})
 		if got.Device != want || (err == nil) != (want != "") {
 			t.Errorf("%v: got %q, %v", devices, got.Device, err)
 		}

@@ -26,6 +26,9 @@ import (
 // halfWait is how long the other disk may take to appear, if the last boot had it.
 const halfWait = 30 * time.Second
 
+// ErrLate says that the other disk has not appeared, which may be for want of its driver.
+var ErrLate = errors.New("the other disk of the mirror is missing")
+
 var (
 	errStale    = errors.New("has missed writes")
 	errDiverged = errors.New("has run without the other disk, and so has other data")
@@ -41,8 +44,9 @@ func mdadm(ctx context.Context, root string, args ...string) error {
 }
 
 // Start runs in the initramfs, with the verified root mounted at root. It starts the array of the
-// boot disk, or makes one with a single half if that was requested.
-func Start(ctx context.Context, root, bootDisk string) error {
+// boot disk, or makes one with a single half if that was requested. Unless it is to wait for a
+// missing half, it returns ErrLate.
+func Start(ctx context.Context, root, bootDisk string, wait bool) error {
 	if os.Getppid() != 1 {
 		return errors.New("only init runs this; see 'nodectl mirror --help'")
 	}
@@ -62,6 +66,9 @@ func Start(ctx context.Context, root, bootDisk string) error {
 		return fmt.Errorf("cannot read the half on %s: %w; boot from the other disk", bootDisk, err)
 	}
 	choice := mirror.Choose(own, otherHalves(bootDisk))
+	if choice.Missing && !wait {
+		return ErrLate
+	}
 	for began := time.Now(); choice.Missing && time.Since(began) < halfWait; {
 		time.Sleep(500 * time.Millisecond)
 		choice = mirror.Choose(own, otherHalves(bootDisk))
