@@ -4,6 +4,7 @@ package release
 
 import (
 	"crypto"
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -12,12 +13,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 )
 
-// The updatectl of 0.2.0 verifies a repository with the code of that release's nodes.
-func TestRelease020SharesARepository(t *testing.T) {
-	built, err := exec.Command("../../../scripts/released", "binary", "0.2.0").Output()
+// releasedTool runs `updatectl release` of an earlier release, which verifies a repository with the
+// code of that release's nodes.
+func releasedTool(t *testing.T, version string, r *Repository) func(succeeds bool, pattern string, args ...string) {
+	built, err := exec.Command("../../../scripts/released", "binary", version).Output()
 	must(t, err)
-	r := &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "secret"), Guarded: true}
-	old := func(succeeds bool, pattern string, args ...string) {
+	return func(succeeds bool, pattern string, args ...string) {
 		t.Helper()
 		cmd := exec.Command(strings.TrimSpace(string(built))+"/corebox", append([]string{"updatectl", "release"}, args...)...)
 		cmd.Env = []string{"COREBOX_RELEASE_REPO=" + r.Dir, "COREBOX_RELEASE_KEYS=" + r.Keys.Dirs[0], "COREBOX_RELEASE_PASSPHRASE=secret"}
@@ -26,6 +27,11 @@ func TestRelease020SharesARepository(t *testing.T) {
 			t.Fatalf("%s: got %v, want %q:\n%s", args, err, pattern, output)
 		}
 	}
+}
+
+func TestRelease020SharesARepository(t *testing.T) {
+	r := &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "secret"), Guarded: true}
+	old := releasedTool(t, "0.2.0", r)
 	old(true, "", "init", "--root-keys", "1")
 	old(true, "", "add", "--channel", "stable", slot(t, "1"))
 	add(t, r, "2", AddOptions{Schedule: on("stable"), Deltas: 1})
@@ -47,4 +53,29 @@ func TestRelease020SharesARepository(t *testing.T) {
 		"targets": {createKey(t, r.Keys, "targets", signertest.ECDSA)},
 	}}))
 	old(true, "verified; releases: 2", "verify")
+}
+
+func TestRelease030SharesARepository(t *testing.T) {
+	r := &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "secret"), Guarded: true}
+	old := releasedTool(t, "0.3.0", r)
+	old(true, "", "init", "--root-keys", "1")
+	old(true, "", "add", "--channel", "stable", signedSlot(t, "1", nil))
+	old(true, "", "add", "--channel", "stable", signedSlot(t, "2", nil))
+	old(true, "", "prune", "--keep", "1")
+	must(t, second(r.Add(t.Context(), signedSlot(t, "2", bootKeys(t)), AddOptions{Schedule: on("stable"), Beside: true})))
+	old(true, "paused", "pause", "2")
+	must(t, r.Resume("2"))
+	fails(t, second(r.Add(t.Context(), slot(t, "1"), AddOptions{})), "published with different contents") // although it is pruned
+
+	files := t.TempDir()
+	must(t, os.WriteFile(files+"/corebox-3.iso", []byte("3"), 0o644))
+	must(t, second(r.Add(t.Context(), signedSlot(t, "3", nil), AddOptions{Schedule: on("stable"), Deltas: 1, Files: files, Site: "https://example.com"})))
+	must(t, second(r.Prune(PruneOptions{Keep: 1})))
+	old(true, `(?m)^3 +x86-64/default .*stable$`, "list")
+	old(false, "a newer updatectl", "pause", "3")
+	old(true, "", "refresh")
+	old(true, "verified; releases: 2", "verify")
+	if kept, _ := verified(t, r).Find("3"); len(kept.Files) == 0 {
+		t.Error("the release has lost its downloads")
+	}
 }
