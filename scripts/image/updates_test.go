@@ -1,11 +1,13 @@
 package main
 
 import (
+	"os"
 	"os/exec"
 	"regexp"
 	"testing"
 
 	"github.com/corebox-os/corebox/scripts/image/root"
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
 )
 
 func TestMakePassesTheReleaseVariables(t *testing.T) {
@@ -24,4 +26,25 @@ func TestUpdateSourceNeedsATrustedRoot(t *testing.T) {
 			t.Errorf("%+v was accepted", source)
 		}
 	}
+}
+
+func TestAnImageFollowsTheCheckoutsPublisher(t *testing.T) {
+	t.Chdir(t.TempDir())
+	check := func(given updateSource, url, rootFile string) {
+		t.Helper()
+		if err := given.defaultToPublisher(); err != nil || given.url != url || given.root != rootFile {
+			t.Errorf("got %+v, %v; want %q and %q", given, err, url, rootFile)
+		}
+	}
+	check(updateSource{}, "", "")
+
+	if err := os.Mkdir("rootfs", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(publisher.File, []byte(`{"url": "https://example.com", "destination": "/srv", "root": {}}`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	check(updateSource{}, "https://example.com", publisher.File)
+	check(updateSource{url: "http://mirror"}, "http://mirror", publisher.File)
+	check(updateSource{url: "http://other", root: "other.json"}, "http://other", "other.json")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -221,7 +222,7 @@ func (j *job) prune() error {
 	return j.at(func(release.Summary) error {
 		removed, err := j.signer.Prune(release.PruneOptions{Keep: j.settings.Keep, Awaiting: stable})
 		if removed.Files > 0 || len(removed.Releases) > 0 {
-			j.step("Pruned %d files, and the releases %v", removed.Files, removed.Releases)
+			j.step("Pruned %d files, and the releases [%s]", removed.Files, strings.Join(removed.Releases, ", "))
 		}
 		return err
 	})
