@@ -9,6 +9,9 @@ on:
       version:
         description: Publish this version, as after a withdrawal
         type: string
+      allow-dropping:
+        description: What a release may lack that the previous one had, such as extra
+        type: string
 permissions:
   contents: read
 concurrency: channel
@@ -34,6 +37,7 @@ jobs:
       - run: make publish ${NAMED:+"VERSION=$NAMED"}
         env:
           NAMED: ${{ inputs.version }}
+          ALLOW_DROPPING: ${{ inputs.allow-dropping }}
           COREBOX_PUBLISH_KEYS: ${{ secrets.COREBOX_PUBLISH_KEYS }}
           AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
           AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
