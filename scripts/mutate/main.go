@@ -34,7 +34,7 @@ func main() {
 	o, packages := options{mutants: regexp.MustCompile("")}, regexp.MustCompile("")
 	flag.TextVar(packages, "packages", packages, "mutate the packages of packages.txt that match this regular `expression` (default: those with a limit)")
 	flag.TextVar(o.mutants, "mutants", o.mutants, "run only the mutants whose names match this regular `expression`")
-	flag.StringVar(&o.tests, "run", "^Test", "run only the tests that match this regular `expression`")
+	flag.StringVar(&o.tests, "run", "^(Test|Fuzz)", "run only the tests that match this regular `expression`")
 	flag.IntVar(&o.sample, "sample", 0, "run at most this many mutants of each package; 0 runs all")
 	flag.Uint64Var(&o.seed, "seed", 1, "chooses the sample")
 	flag.BoolVar(&o.list, "list", false, "print the mutants, and run nothing")
