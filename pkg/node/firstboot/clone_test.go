@@ -1,0 +1,48 @@
+package firstboot
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+func TestACloneLosesItsIdentityAndKeepsItsData(t *testing.T) {
+	const hostKey, seed, machineID, data = "lib/corebox/ssh/ssh_host_ed25519_key", "lib/systemd/random-seed", "lib/corebox/machine-id", "lib/corebox/config/data"
+	s, renewals := State(t.TempDir()), 0
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	write := func(names ...string) {
+		for _, name := range names {
+			must(os.MkdirAll(filepath.Dir(s.path(name)), 0o755))
+			must(os.WriteFile(s.path(name), nil, 0o600))
+		}
+	}
+	has := func(want ...string) {
+		t.Helper()
+		for _, name := range []string{hostKey, seed, machineID, data, CloneMark} {
+			if _, err := os.Stat(s.path(name)); (err == nil) != slices.Contains(want, name) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+	boot := func(wantRequest bool, wantRenewals int) {
+		t.Helper()
+		if requested, err := s.RenewIdentity(func() { renewals++ }); err != nil || requested != wantRequest || renewals != wantRenewals {
+			t.Errorf("requested: %t, %v; %d renewals", requested, err, renewals)
+		}
+	}
+	write(hostKey, seed, machineID, data)
+	boot(false, 0)
+	has(hostKey, seed, machineID, data)
+	must(s.RequestIdentity())
+	has(machineID, data)
+	write(hostKey, seed) // as the rest of that boot may
+	boot(true, 1)
+	has(data, CloneMark)
+	boot(false, 1)
+}
