@@ -14,10 +14,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/peer"
 )
 
-func startsTransfer(r *http.Request) bool {
-	return r.URL.Path == partRoute && r.URL.Query().Get("offset") == "0" && r.ContentLength < 32
-}
-
 func (n *node) writeInParallel(t *testing.T, writes, size int) {
 	const clients = 50
 	var writers sync.WaitGroup
@@ -81,10 +77,12 @@ func TestSnapshotIsCompressedAndResumes(t *testing.T) {
 		if r.URL.Path != partRoute {
 			return true
 		}
-		if startsTransfer(r) {
+		body, _ := io.ReadAll(r.Body) // the member refuses a part that is cut short
+		r.Body = io.NopCloser(strings.NewReader(string(body)))
+		if r.URL.Query().Get("offset") == "0" && len(body) < 32 {
 			transfers.Add(1)
 		}
-		bytes.Add(r.ContentLength)
+		bytes.Add(int64(len(body)))
 		if parts.Add(1)%2 == 0 && r.URL.Query().Get("offset") != "0" {
 			panic(http.ErrAbortHandler) // breaks the connection
 		}

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -52,6 +53,7 @@ type upload struct {
 	server  *Server
 	to      uint64
 	encoder *zstd.Encoder
+	body    []byte // of the last part; without reuse, a transfer would fill the heap with garbage
 	offset  int64
 }
 
@@ -88,10 +90,10 @@ func (u *upload) Write(data []byte) (int, error) {
 
 // send repeats a part until the receiver has it, refuses it, or has been away for too long.
 func (u *upload) send(part []byte) error {
-	body := u.encoder.EncodeAll(part, nil)
+	u.body = u.encoder.EncodeAll(part, u.body[:0])
 	var giveUp time.Time
 	for {
-		err := u.post(body)
+		err := u.post()
 		if err == nil {
 			u.offset += int64(len(part))
 			return nil
@@ -114,14 +116,44 @@ func (u *upload) send(part []byte) error {
 	}
 }
 
-func (u *upload) post(body []byte) error {
+func (u *upload) post() error {
 	ctx, cancel := context.WithTimeout(u.ctx, partTimeout)
 	defer cancel()
-	response, err := u.server.network.Post(ctx, u.to, partRoute+u.query(u.offset), bytes.NewReader(body))
+	body := &loan{reader: bytes.NewReader(u.body)}
+	defer body.end()
+	response, err := u.server.network.Post(ctx, u.to, partRoute+u.query(u.offset), body)
 	if err != nil {
 		return err
 	}
 	return response.Close()
+}
+
+// A loan lets net/http read a buffer until end. It may otherwise go on after a request has returned.
+type loan struct {
+	mu     sync.Mutex
+	reader *bytes.Reader // nil after end
+}
+
+func (l *loan) Read(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reader == nil {
+		return 0, io.ErrClosedPipe
+	}
+	return l.reader.Read(p)
+}
+
+// Seek is for Post, which may try several URLs.
+func (l *loan) Seek(offset int64, whence int) (int64, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.reader.Seek(offset, whence)
+}
+
+func (l *loan) end() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reader = nil
 }
 
 // installResult follows the headers of the response once the receiver has loaded the file.
