@@ -133,7 +133,11 @@ func Blank(path string) (blank bool, err error) {
 		meta := tx.Bucket([]byte(Meta))
 		filled := func(name Bucket) bool {
 			bucket := tx.Bucket([]byte(name))
-			return bucket != nil && bucket.Stats().KeyN > 0
+			if bucket == nil {
+				return false
+			}
+			first, _ := bucket.Cursor().First()
+			return first != nil
 		}
 		blank = (meta == nil || number(meta.Get([]byte(MetaIndex))) <= 1) && !slices.ContainsFunc([]Bucket{Keys, Leases, Users, Roles}, filled)
 		return nil
