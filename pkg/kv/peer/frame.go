@@ -39,7 +39,7 @@ func ReadMessage(r *bufio.Reader) (*raftpb.Message, error) {
 	if size > maxFrame {
 		return nil, fmt.Errorf("message of %d bytes is too large", size)
 	}
-	data := make([]byte, min(size, 1<<20))
+	data := make([]byte, min(size, 2<<20)) // a full append fits, so its entries keep nothing else alive
 	for read := 0; ; {
 		n, err := io.ReadFull(r, data[read:])
 		if err != nil {

@@ -25,7 +25,8 @@ type Config struct {
 	Index, Term uint64
 	Members     *raftpb.ConfState
 	Logger      raft.Logger
-	// KeepBytes lowers the limit on entries that stay in memory for slow members, if positive.
+	// KeepBytes lowers the limit on entries that stay in memory for slow members, if positive, and
+	// that on uncommitted entries with it.
 	KeepBytes int
 	// Overflow takes the entries that leave memory while a member is catching up with them, up
 	// to LimitOverflow. If it is nil, that member needs a snapshot.
@@ -78,7 +79,6 @@ const (
 	maxMessage  = 1 << 20   // bytes of entries in a message; one entry may be larger
 	maxInflight = 512       // messages to a follower without an answer
 	maxUnacked  = 32 << 20  // and their bytes
-	maxWaiting  = 256 << 20 // bytes of entries that are proposed and not committed
 	maxBehind   = 128 << 20 // bytes of entries that are kept for slow members
 )
 
@@ -101,6 +101,11 @@ func New(config Config, log *wal.Log, state wal.State) (*Replica, error) {
 	if err := memory.SetHardState(hard); err != nil {
 		return nil, err
 	}
+	keep := maxBehind
+	if config.KeepBytes > 0 {
+		keep = min(keep, config.KeepBytes)
+	}
+	maxWaiting := uint64(max(2*keep, maxUnacked)) // bytes of entries that are proposed and not committed
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID: config.ID, ElectionTick: config.ElectionTicks, HeartbeatTick: 1,
 		Storage: memory, Applied: config.Index,
@@ -111,10 +116,6 @@ func New(config Config, log *wal.Log, state wal.State) (*Replica, error) {
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot start raft: %w", err)
-	}
-	keep := maxBehind
-	if config.KeepBytes > 0 {
-		keep = min(keep, config.KeepBytes)
 	}
 	heard := contact{election: uint64(config.ElectionTicks), heard: map[uint64]uint64{}}
 	return &Replica{keep: keep, raw: raw, log: log, memory: memory, hard: hard, contact: heard}, nil

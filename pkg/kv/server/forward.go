@@ -22,7 +22,7 @@ type forwarding struct {
 const returned = raftpb.MsgUnreachable
 
 // giveBack sees to proposals that are certain not to be in the log: whoever made them tries
-// again. For other messages it does nothing.
+// again. For other messages it does nothing. It needs the turn only for this member's own.
 func (s *Server) giveBack(m *raftpb.Message) {
 	if m.GetType() != raftpb.MsgProp {
 		return

@@ -46,3 +46,18 @@ func isForwarded(m *raftpb.Message) bool {
 	changesMembers := func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
 	return m.GetType() == raftpb.MsgProp && !slices.ContainsFunc(m.Entries, changesMembers)
 }
+
+// queueForwarded runs beside the loop. It gives back what does not fit, and the sender tries again
+// at its next tick. Waiting here would hold up the heartbeats and votes behind the message.
+func (s *Server) queueForwarded(m *raftpb.Message) {
+	size := messageSize(m)
+	if before := s.forwardedBytes.Add(size) - size; before < s.backlogLimit() {
+		select {
+		case s.forwarded <- m:
+			return
+		default:
+		}
+	}
+	s.forwardedBytes.Add(-size)
+	s.giveBack(m)
+}

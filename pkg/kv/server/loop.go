@@ -167,6 +167,7 @@ func (s *Server) tick() error {
 	s.expireLeases(time.Now())
 	s.expireProposals()
 	s.expireReads()
+	s.expirePostponed()
 	return nil
 }
 

@@ -94,12 +94,12 @@ func (s *Server) receive(ctx context.Context, m *raftpb.Message) error {
 			return err
 		}
 	}
-	queue := s.messages
-	if isForwarded(m) {
-		queue = s.forwarded
+	if isForwarded(m) && m.GetFrom() != s.ID() {
+		s.queueForwarded(m)
+		return nil
 	}
 	select {
-	case queue <- m:
+	case s.messages <- m:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -1,11 +1,15 @@
 package server
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sync/errgroup"
 )
 
 func smallGroup(t *testing.T) *group {
@@ -18,7 +22,9 @@ func (n *node) stallFlusher(g *group) (end func()) {
 		check(g.t, n.call(g.t.Context(), func() { isStalled, n.flushing = !n.flushing, true }))
 		return isStalled
 	})
-	return func() { check(g.t, n.call(g.t.Context(), func() { n.flushing = false })) }
+	end = sync.OnceFunc(func() { check(g.t, n.call(context.Background(), func() { n.flushing = false })) })
+	g.t.Cleanup(end) // or a test that fails could not stop the member
+	return end
 }
 
 func TestFollowerWithASlowDiskHoldsLittle(t *testing.T) {
@@ -60,6 +66,62 @@ func TestForwardedWritesWaitForTheLeadersFlusher(t *testing.T) {
 	check(t, writes.Wait())
 }
 
+func TestForwardedWritesBeyondTheLimitGoBack(t *testing.T) {
+	const writers, size = 8, 512 << 10
+	g := smallGroup(t)
+	leader, follower := g.leader(), g.follower()
+	g.writeThroughAll()
+	end := leader.stallFlusher(g)
+	check(t, leader.try(t, "key", 1<<20))
+	var writes errgroup.Group
+	for i := range writers {
+		writes.Go(func() error { return follower.try(t, "forwarded", size) })
+		g.wait("the follower has taken the write", func() (has bool) {
+			check(t, follower.call(t.Context(), func() { has = len(follower.waiting)+len(follower.held) > i }))
+			return has
+		})
+	}
+	g.wait("writes have come back", func() (have bool) {
+		check(t, follower.call(t.Context(), func() { have = len(follower.held) > 0 }))
+		return have
+	})
+	if queued := len(leader.forwarded); queued > 2 {
+		t.Errorf("%d messages wait at the leader", queued)
+	}
+	end()
+	check(t, writes.Wait())
+	if v, _ := follower.View().Get([]byte("forwarded"), 0); v == nil || v.Count != writers {
+		t.Errorf("%d writes have led to %+v", writers, v)
+	}
+}
+
+func TestWhichPostponedAppendsAreDropped(t *testing.T) {
+	s := &Server{config: Config{MemoryQuota: 16 << 20}}
+	s.backlog = 2 * s.backlogLimit()
+	receive := func(kind raftpb.MessageType, term, index uint64) {
+		s.postpone(&raftpb.Message{Type: &kind, Term: &term, Index: &index})
+	}
+	expect := func(after string, want int) {
+		t.Helper()
+		s.expirePostponed()
+		if len(s.postponed) != want || s.postponedBytes != int64(want)*messageCost {
+			t.Errorf("after %s, %d appends of %d bytes wait", after, len(s.postponed), s.postponedBytes)
+		}
+	}
+	for _, index := range []uint64{10, 20, 20, 20} {
+		receive(raftpb.MsgApp, 2, index)
+	}
+	expect("repeated probes", 2)
+	s.ticks += maxSilence
+	receive(raftpb.MsgHeartbeat, 2, 0)
+	s.ticks += maxSilence
+	expect("a heartbeat", 2)
+	receive(raftpb.MsgApp, 3, 30)
+	expect("a new leader's append", 1)
+	s.ticks += maxSilence + 1
+	expect("silence", 0)
+}
+
 // overwrite leaves 1,000 old versions of 4 KiB, in 20 revisions.
 func overwrite(t *testing.T, n *node) {
 	for range 21 {
@@ -87,6 +149,29 @@ func TestCompactionIsFlushedInParts(t *testing.T) {
 	stored, _ := a.backend.Index()
 	if steps := a.Applied() - before; steps < 10 || stored+1 < a.Applied() || a.View().Compacted != rev {
 		t.Errorf("compacted at %d of %d in %d steps, of which %d are stored", a.View().Compacted, rev, steps, stored-before)
+	}
+}
+
+func TestCompactionThroughALaggingMemberHasParts(t *testing.T) {
+	g := smallGroup(t)
+	leader, slow := g.leader(), g.follower()
+	g.writeThroughAll()
+	end := slow.stallFlusher(g)
+	overwrite(t, leader)
+	before := leader.Applied()
+	done := make(chan error, 1)
+	go func() {
+		_, err := slow.Do(t.Context(), compaction(leader.View().Rev))
+		done <- err
+	}()
+	g.wait("the request waits for the member to catch up", func() (waits bool) {
+		check(t, slow.call(t.Context(), func() { waits = len(slow.confirmed)+len(slow.waiting) > 0 }))
+		return waits
+	})
+	end()
+	check(t, <-done)
+	if steps := slow.Applied() - before; steps < 10 {
+		t.Errorf("it took %d steps", steps)
 	}
 }
 

@@ -65,6 +65,9 @@ func (s *Server) proposeRound(batch []*proposal, forwarded []*raftpb.Message) {
 	if !s.swamped() {
 		forwarded = append(forwarded, waiting(s.forwarded, maxBatch)...)
 	}
+	for _, m := range forwarded {
+		s.forwardedBytes.Add(-messageSize(m))
+	}
 	for _, p := range batch {
 		p.tick = s.ticks
 	}

@@ -52,25 +52,27 @@ type Server struct {
 
 	turn sync.Mutex // of the loop
 	loop
-	measures      *Measures
-	applied       atomic.Uint64 // index
-	committed     atomic.Uint64 // index
-	raftTerm      atomic.Uint64
-	leader        atomic.Uint64                 // member id; 0 when there is none
-	alone         atomic.Bool                   // see onlyVoter
-	diskLow       atomic.Bool                   // see diskWatch
-	diskCritical  atomic.Bool                   // half of the disk's reserve is gone too
-	stopping      atomic.Bool                   // see HandOver
-	outgrew       atomic.Bool                   // see endQuotaAlarm
-	defragmenting atomic.Bool                   // at the leader's request
-	footprint     atomic.Int64                  // bytes of memory that the index takes
-	compactorAt   atomic.Pointer[time.Time]     // see admitCompactor
-	changed       atomic.Pointer[chan struct{}] // closed at the next change; nil while nobody waits
-	watches       *watch.Hub
-	tail          *tail.Tail
-	taking        sync.Mutex // held while a snapshot comes in
-	download      *download  // nil unless a snapshot is coming in parts
-	granting      sync.Mutex // see submit
+	measures       *Measures
+	applied        atomic.Uint64 // index
+	committed      atomic.Uint64 // index
+	raftTerm       atomic.Uint64
+	leader         atomic.Uint64                 // member id; 0 when there is none
+	alone          atomic.Bool                   // see onlyVoter
+	diskLow        atomic.Bool                   // see diskWatch
+	diskCritical   atomic.Bool                   // half of the disk's reserve is gone too
+	stopping       atomic.Bool                   // see HandOver
+	outgrew        atomic.Bool                   // see endQuotaAlarm
+	defragmenting  atomic.Bool                   // at the leader's request
+	footprint      atomic.Int64                  // bytes of memory that the index takes
+	compactorAt    atomic.Pointer[time.Time]     // see admitCompactor
+	changed        atomic.Pointer[chan struct{}] // closed at the next change; nil while nobody waits
+	watches        *watch.Hub
+	tail           *tail.Tail
+	taking         sync.Mutex   // held while a snapshot comes in
+	download       *download    // nil unless a snapshot is coming in parts
+	granting       sync.Mutex   // see submit
+	compacting     sync.Mutex   // see compact
+	forwardedBytes atomic.Int64 // in the queue forwarded
 
 	ctx        context.Context
 	stop       context.CancelFunc

@@ -18,7 +18,7 @@ type storing struct {
 	lastStore   time.Time
 	syncers     []syncer
 	backlog     int64 // bytes of the entries applied since the last flush began
-	rewrites    int64 // the rewriteCost of the compactions among them
+	rewrites    int64 // the rewrite.Cost of the compactions among them
 	flusher     sync.WaitGroup
 	flushErr    error // of the last flush; valid after flusher.Wait
 }

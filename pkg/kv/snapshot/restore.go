@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
+	"github.com/corebox-os/corebox/pkg/kv/internal/rewrite"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/server"
@@ -90,6 +91,11 @@ func prepare(db string, bump int64, more func(*backend.Backend, *apply.Machine) 
 			return err
 		}
 	}
+	if bump > 0 {
+		if err := shedHistory(b, machine); err != nil {
+			return err
+		}
+	}
 	batch := machine.TakeBatch()
 	if err := machine.Bump(b, batch, bump); err != nil {
 		return err
@@ -104,6 +110,25 @@ func prepare(db string, bump int64, more func(*backend.Backend, *apply.Machine) 
 		}
 	}
 	return b.Commit(batch, 0, 0) // entry 0: the log begins anew
+}
+
+// shedHistory does most of the compaction of a bump, in parts whose pages fit in memory.
+func shedHistory(b *backend.Backend, machine *apply.Machine) error {
+	view := machine.Store.View()
+	for _, rev := range rewrite.Steps(view, view.Rev, flushBytes) {
+		gone, err := machine.Store.Compact(rev)
+		if err != nil {
+			return err
+		}
+		batch := machine.TakeBatch()
+		for _, v := range gone {
+			batch.DeleteVersion(v)
+		}
+		if err := b.Commit(batch, 0, 0); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Restore makes a data directory with the state at a point. It fails rather than restore an
