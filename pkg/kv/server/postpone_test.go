@@ -37,9 +37,10 @@ func TestFollowerWithASlowDiskHoldsLittle(t *testing.T) {
 	}
 	g.write(leader, "last")
 	var backlog int64
-	g.wait("the follower has been sent all", func() (hasAll bool) {
-		check(t, slow.call(t.Context(), func() { backlog, hasAll = slow.backlog, slow.backlog+slow.postponedBytes >= 12<<20 }))
-		return hasAll
+	// It need not hold them all: a pause of the leader makes it drop what waits.
+	g.wait("the follower postpones appends, or has applied all", func() (settled bool) {
+		check(t, slow.call(t.Context(), func() { backlog, settled = slow.backlog, len(slow.postponed) > 0 || slow.has("last") }))
+		return settled
 	})
 	if backlog > 3*slow.backlogLimit() {
 		t.Errorf("%d bytes wait for its flusher", backlog)
