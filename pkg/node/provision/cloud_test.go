@@ -103,7 +103,7 @@ func TestUserData(t *testing.T) {
 
 func userDataProblems() [][2]string {
 	return [][2]string{
-		{cloud + "packages: [nginx]", "f:2:1: packages: not supported: there is no package manager; run the software in a container"},
+		{cloud + "packages: [nginx]", "f:2:1: packages: not supported: packages that are not built in: nginx; there is no package manager; run the software in a container"},
 		{archive("text/cloud-config", "\nhostnam: a"), "f[part-1]:2:1: hostnam: unknown key"},
 		{strings.TrimSuffix(archive("text/cloud-config", "hostname: a"), "\r\n--B--\r\n"), "cut off"},
 		{archive("text/part-handler", "def a(): pass"), "not supported: parts of the type text/part-handler"},

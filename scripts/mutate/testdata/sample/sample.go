@@ -19,7 +19,7 @@ const enabled = true
 type plan struct {
 	mode  mode
 	force bool
-	sizes [erase]int
+	Sizes [erase]int
 }
 
 func check(age int) error {
