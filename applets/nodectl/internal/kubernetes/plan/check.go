@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 )
 
@@ -21,6 +22,10 @@ func (c Cluster) CheckSetup() error {
 			return fmt.Errorf("%s: %s", m.Name, m.Obstacle())
 		case !m.Address.Is4():
 			return fmt.Errorf("%s has the address %s, and Kubernetes is set up for IPv4 only", m.Name, m.Address)
+		}
+	}
+	for _, m := range slices.Concat(c.staying().Members, c.Others) { // the members must still reach the others' replicas
+		switch {
 		case s.PodNetwork.Contains(m.Address):
 			return fmt.Errorf("the pod network %s contains the address of %s; choose another with --pod-network", s.PodNetwork, m.Name)
 		case s.ServiceNetwork.Contains(m.Address):
@@ -44,6 +49,7 @@ func (c Cluster) CheckSetup() error {
 func (c Cluster) checkNetworks() error {
 	const nodeBits = 24 // each node gets a subnet of this size
 	pods, services := c.Spec.PodNetwork, c.Spec.ServiceNetwork
+	containers := netip.MustParsePrefix("172.17.0.0/16")
 	switch {
 	case !pods.Addr().Is4() || pods.Bits() < 8 || pods.Bits() >= nodeBits:
 		return fmt.Errorf("invalid pod network %s: use an IPv4 network from /8 to /23", pods)
@@ -51,6 +57,8 @@ func (c Cluster) checkNetworks() error {
 		return fmt.Errorf("invalid service network %s: use an IPv4 network from /12 to /27", services)
 	case pods.Overlaps(services):
 		return fmt.Errorf("the pod network %s overlaps the service network %s", pods, services)
+	case pods.Overlaps(containers), services.Overlaps(containers):
+		return fmt.Errorf("%s is boxd's default network; choose a pod network and a service network outside it", containers)
 	case len(c.Members) > 1<<(nodeBits-pods.Bits()):
 		return fmt.Errorf("the pod network %s is too small for %d nodes, each of which needs a /24", pods, len(c.Members))
 	}

@@ -152,6 +152,7 @@ type Cluster struct {
 	Members  []Member // sorted by name
 	Departed []string // have a report, but are no nodes of the corebox cluster any more
 	Strays   []string // have lost their label without a reset
+	Others   []Member // the names and addresses of the nodes without the label
 }
 
 // Member returns the member with a name.

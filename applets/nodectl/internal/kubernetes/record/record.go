@@ -74,6 +74,7 @@ func Read(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 			c.Strays = append(c.Strays, n.Name)
 		}
 		if !labelled {
+			c.Others = append(c.Others, plan.Member{Name: n.Name, Address: n.Address})
 			continue
 		}
 		m := plan.Member{Name: n.Name, Address: n.Address, Role: plan.Role(role), Granted: n.Granted[plan.Label] == role, Replica: n.Replica, Live: n.Status != nil}
