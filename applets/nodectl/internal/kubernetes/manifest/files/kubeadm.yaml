@@ -9,10 +9,13 @@ nodeRegistration:
     # kubeadm leaves this out while the hostname is the same, and DHCP may change that.
     - {name: hostname-override, value: {{printf "%q" .Member.Name}}}
 patches: {directory: "{{.Patches}}"}
+timeouts:
+  discovery: 1m
+  # This also limits the API server's first start. Each attempt starts over, so a slow node would never get past it.
+  kubernetesAPICall: 5m
 {{- if .Token}}
 discovery:
   bootstrapToken: {apiServerEndpoint: "{{.Endpoint}}", token: {{printf "%q" .Token.Token}}, caCertHashes: [{{printf "%q" .Token.CAHash}}]}
-timeouts: {discovery: 1m}
 {{- if eq .Member.Role "control-plane"}}
 controlPlane:
   localAPIEndpoint: {advertiseAddress: "{{.Member.Address}}"}
