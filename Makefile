@@ -92,7 +92,7 @@ compat-box-peer: compat-box ## also run them against dockerd and containerd, and
 compat-kubernetes: needs disk ## run Kubernetes' conformance suite on two nodes in namespaces; run=REGEXP selects tests
 	@scripts/install-needs full
 	@scripts/kubernetes/releases/build 1.37 suite
-	go test -count=1 -v -timeout 6h -tags $(TAGS),full ./scripts/kubernetes -run '^TestKubernetesConformance$$' -focus '$(run)'
+	go test -count=1 -v -timeout 6h -tags $(TAGS),full ./scripts/kubernetes -run '^Test(KubernetesConformance|ManualFollowsReport)$$' -focus '$(run)'
 
 compat-kv: needs build ## run etcd's own end-to-end tests against kvd
 	@scripts/kv/peers/build

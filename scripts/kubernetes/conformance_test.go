@@ -3,14 +3,11 @@
 package kubernetes
 
 import (
-	"cmp"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,11 +19,7 @@ var (
 	processes = flag.Int("processes", 12, "how many conformance tests run at once")
 )
 
-const (
-	suiteDir    = "../../build/peers/e2e" // what releases/build fills
-	failureList = "../../docs/compat-kubernetes.txt"
-	keptReport  = "../../docs/compat-kubernetes.json.gz" // Ginkgo's, of the last whole run
-)
+const suiteDir = "../../build/peers/e2e" // what releases/build fills
 
 // TestKubernetesConformance runs Kubernetes' conformance suite on a control-plane node and a worker.
 // Every test has to pass, except those that docs/compat-kubernetes.txt lists. A whole run keeps its
@@ -80,20 +73,6 @@ func (c *cluster) importSuiteImages() {
 	}
 }
 
-// A result is the part of Ginkgo's report on one test that counts here.
-type result struct {
-	ContainerHierarchyTexts []string
-	LeafNodeType            string
-	LeafNodeText            string
-	State                   string
-	Failure                 struct{ Message string }
-}
-
-func (r result) name() string {
-	words := strings.Join(r.ContainerHierarchyTexts, " ") + " " + r.LeafNodeText
-	return strings.Join(strings.Fields(words), " ")
-}
-
 // runSuite leaves the suite's output and report in build/logs.
 func (c *cluster) runSuite() []result {
 	first := c.Nodes[0]
@@ -115,57 +94,12 @@ func (c *cluster) runSuite() []result {
 	c.T.Logf("ginkgo: %v; see %s", err, output.Name()) // it fails if a test does, and the report says which
 	c.Check(output.Close())
 
-	report := strings.NewReplacer(c.Source, ".", c.Dir, "LAB").Replace(c.Read(logs + "/conformance.json"))
-	c.Write(logs+"/conformance.json", report)
+	text := strings.NewReplacer(c.Source, ".", c.Dir, "LAB").Replace(c.Read(logs + "/conformance.json"))
+	report := parseReport(c.T, text)
 	if *focus == "" {
-		c.Write(keptReport, c.Host("gzip", "-9nc", logs+"/conformance.json"))
+		keepReport(c.T, report)
 	}
-	return parseReport(c.T, []byte(report))
-}
-
-func parseReport(t *testing.T, text []byte) []result {
-	var reports []struct{ SpecReports []result }
-	if err := json.Unmarshal(text, &reports); err != nil || len(reports) != 1 {
-		t.Fatalf("ginkgo has reported on %d suites: %v", len(reports), err)
-	}
-	return reports[0].SpecReports
-}
-
-// listFailures returns the list for some results, with the heading and the reasons of the former one.
-func listFailures(former string, results []result) string {
-	var list, reason string
-	reasons := map[string]string{}
-	for line := range strings.Lines(former) {
-		switch {
-		case strings.HasPrefix(line, "##"):
-			list += line
-		case strings.HasPrefix(line, "#"):
-			reason = line
-		default:
-			reasons[strings.TrimSpace(line)] = reason
-		}
-	}
-	var failed []string
-	for _, r := range results {
-		if r.LeafNodeType == "It" && r.State != "passed" && r.State != "skipped" {
-			failed = append(failed, r.name())
-		}
-	}
-	slices.Sort(failed)
-	for _, name := range failed {
-		list += cmp.Or(reasons[name], "# The reason is not known.\n") + name + "\n"
-	}
-	return list
-}
-
-func TestListFailures(t *testing.T) {
-	got := listFailures("## heading\n# why\nold\n# no more\nfixed\n", []result{
-		{LeafNodeType: "It", LeafNodeText: "old", State: "failed"}, {LeafNodeType: "It", LeafNodeText: "new", State: "timedout"},
-		{LeafNodeType: "It", LeafNodeText: "fixed", State: "passed"}, {LeafNodeType: "It", LeafNodeText: "other", State: "skipped"},
-	})
-	if got != "## heading\n# The reason is not known.\nnew\n# why\nold\n" {
-		t.Error(got)
-	}
+	return report.SpecReports
 }
 
 // judge compares the results with the list of tests that fail.
@@ -177,29 +111,16 @@ func (c *cluster) judge(results []result) {
 	if *focus == "" {
 		c.Write(failureList, listFailures(c.Read(failureList), results))
 	}
-	ran, passed := 0, 0
 	for _, r := range results {
-		isTest, hasPassed := r.LeafNodeType == "It", r.State == "passed"
 		switch {
-		case r.State == "skipped":
-			continue
-		case hasPassed && listed[r.name()]:
+		case r.State == "passed" && listed[r.name()]:
 			c.T.Errorf("%s\npasses now, and was in %s", r.name(), failureList)
-		case !hasPassed && !listed[r.name()]:
+		case r.hasFailed() && !listed[r.name()]:
 			c.T.Errorf("%s %s\n%s: %.600s", r.LeafNodeType, r.name(), r.State, r.Failure.Message)
 		}
-		if isTest {
-			ran++
-		}
-		if isTest && hasPassed {
-			passed++
-		}
 	}
-	count := fmt.Sprintf("%d of the %d tests", passed, ran)
-	c.T.Log(count, "passed")
-	if *focus == "" && !strings.Contains(c.Read("../../docs/kubernetes.md"), count) {
-		c.T.Errorf("kubernetes.md does not say %q", count)
-	}
+	passed, ran := count(results)
+	c.T.Logf("%d of the %d tests passed", passed, ran)
 	if ran == 0 {
 		c.T.Error("no test has run")
 	}
