@@ -13,6 +13,7 @@ type File struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
+	KeyID  string `json:"keyid,omitempty"` // of a detached signature: the TUF key that made it
 }
 
 // Path is where a repository has the file. Releases share a file that has not changed.

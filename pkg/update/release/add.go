@@ -47,7 +47,6 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 	// Mistakes are found and passphrases asked for before the slow part, which runs without
 	// the lock: a withdrawal must not wait for it.
 	w := workshop{repository: r, candidate: c}
-	var keys signers
 	err = r.locked(func(s *state) error {
 		if err := r.checkSchedule(&s.manifest, o.Schedule); err != nil {
 			return err
@@ -64,7 +63,7 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		if err := w.plan(s.manifest, release, o); err != nil {
 			return err
 		}
-		keys, err = r.unlock(s.root, metadata.TARGETS, metadata.SNAPSHOT, metadata.TIMESTAMP)
+		_, err = r.unlock(s.root, metadata.TARGETS, metadata.SNAPSHOT, metadata.TIMESTAMP)
 		return err
 	})
 	if err != nil {
@@ -77,7 +76,7 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 	}
 	defer func() { _ = os.RemoveAll(w.dir) }()
 	if o.Files != "" {
-		if err := w.prepareDownloads(o.Files, keys[metadata.TARGETS][0]); err != nil {
+		if err := w.prepareDownloads(o.Files); err != nil {
 			return added, err
 		}
 	}

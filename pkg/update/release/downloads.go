@@ -1,7 +1,6 @@
 package release
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -15,16 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sigstore/sigstore/pkg/signature"
-
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
-)
-
-// Add writes these two among a release's files. The targets key signs the first.
-const (
-	checksumsFile = "SHA256SUMS"
-	signatureFile = "SHA256SUMS.sig"
 )
 
 // A download is a release's file with the local file that has its bytes.
@@ -64,31 +55,23 @@ func describeDownload(file string) (download, error) {
 	return d, cmp.Or(err, d.Validate())
 }
 
-// prepareDownloads lists the files of a directory, with their signed checksums.
-func (w *workshop) prepareDownloads(dir string, key signature.Signer) (err error) {
+// prepareDownloads lists the files of a directory, with their checksums.
+func (w *workshop) prepareDownloads(dir string) (err error) {
 	w.downloads, err = describeDownloads(dir)
 	if err != nil {
 		return err
 	}
-	var sums []byte
+	var files []manifest.File
 	for _, d := range w.downloads {
-		sums = fmt.Appendf(sums, "%s  %s\n", d.SHA256, d.Name)
+		files = append(files, d.File)
 	}
-	signed, err := key.SignMessage(bytes.NewReader(sums))
-	if err != nil {
-		return fmt.Errorf("cannot sign the checksums: %w", err)
+	file := filepath.Join(w.dir, checksumsFile)
+	if err := os.WriteFile(file, checksums(files), 0o644); err != nil {
+		return err
 	}
-	for _, f := range []file{{checksumsFile, sums}, {signatureFile, signed}} {
-		if err := os.WriteFile(filepath.Join(w.dir, f.name), f.data, 0o644); err != nil {
-			return err
-		}
-		d, err := describeDownload(filepath.Join(w.dir, f.name))
-		if err != nil {
-			return err
-		}
-		w.downloads = append(w.downloads, d)
-	}
-	return nil
+	sums, err := describeDownload(file)
+	w.downloads = append(w.downloads, sums)
+	return err
 }
 
 // deliverDownloads leaves the files of a release that has some as they are.

@@ -62,6 +62,9 @@ func (r *Repository) publish(s *state, keys signers, lifetime time.Duration) (er
 	snapshot.Signed.Version = version
 	snapshot.Signed.Meta[targetsEntry] = s.snapshot.Meta[targetsEntry]
 	if len(keys[metadata.TARGETS]) > 0 {
+		if err := r.signChecksums(s, keys[metadata.TARGETS]); err != nil {
+			return err
+		}
 		targets := metadata.Targets(now.Add(targetsLifetime))
 		targets.Signed.Version, targets.Signed.UnrecognizedFields = version, signedAt
 		targets.Signed.Targets, err = r.writeManifest(s)

@@ -138,6 +138,7 @@ type RefreshOptions struct {
 	Targets  bool          // renew the targets metadata too
 	Root     bool          // renew the root too
 	Request  string        // with Root, as in a Ceremony
+	Site     string        // a new address for the download page, as in AddOptions; it takes the targets key
 }
 
 // Refresh renews the snapshot and the timestamp, which takes only their keys.
@@ -148,8 +149,13 @@ func (r *Repository) Refresh(o RefreshOptions) error {
 	if o.Request != "" {
 		return r.requestRenewal(o)
 	}
+	if o.Site != "" {
+		if err := checkSite(o.Site); err != nil {
+			return err
+		}
+	}
 	roles := onlineRoles()
-	if o.Targets {
+	if o.Targets || o.Site != "" {
 		roles = append(roles, metadata.TARGETS)
 	}
 	if o.Root {
@@ -160,6 +166,7 @@ func (r *Repository) Refresh(o RefreshOptions) error {
 		if err != nil {
 			return err
 		}
+		s.manifest.Site = cmp.Or(o.Site, s.manifest.Site)
 		if o.Root {
 			s.root.Signed.Version++
 			return r.publishRoot(s, keys, o.Lifetime)
@@ -169,7 +176,7 @@ func (r *Repository) Refresh(o RefreshOptions) error {
 }
 
 func (r *Repository) requestRenewal(o RefreshOptions) error {
-	if !o.Root || o.Targets {
+	if !o.Root || o.Targets || o.Site != "" {
 		return errors.New("cannot write a request for anything but the root: use --request with --root, and without --targets")
 	}
 	if err := (&Ceremony{Request: o.Request}).check(nil, o.Lifetime); err != nil {

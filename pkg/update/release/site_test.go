@@ -30,9 +30,13 @@ func TestSite(t *testing.T) {
 	}
 	const install = `curl -fsS "$SITE/install.sh" | sh; sh prefix/bin/box`
 	shell(`mkdir -m 700 prefix mine; ln -s ../mine prefix/bin; `+install+`; stat -c %a prefix mine; ls mine`, true, "version 2\n700\n700\nbox\ncorebox")
-	shell(`for link in $(curl -fsS "$SITE/" | sed -n 's/.*href="\(files[^"]*\)".*/\1/p') targets.pem; do curl -fsSO "$SITE/$link"; done
-		openssl pkeyutl -verify -pubin -inkey targets.pem -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`,
-		true, "(?s)Verified Successfully.*corebox-2-linux-amd64.tar.gz: OK.*linux_6.source.tar: OK")
+	const check = `for link in $(curl -fsS "$SITE/" | sed -n 's/.*href="\(files[^"]*\)".*/\1/p') targets.pem; do curl -fsSO "$SITE/$link"; done
+		openssl pkeyutl -verify -pubin -inkey targets.pem -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`
+	const good = "(?s)Verified Successfully.*corebox-2-linux-amd64.tar.gz: OK.*linux_6.source.tar: OK"
+	shell(check, true, good)
+	must(t, r.Rotate([]string{"targets"}, Quorum{}))
+	shell(`mv targets.pem old.pem; `+check+`; ! cmp old.pem targets.pem`, true, good)
+	must(t, second(r.Prune(PruneOptions{Keep: 2}))) // the old signatures, which a mirror does not take
 
 	mirror := &Repository{Dir: t.TempDir()}
 	must(t, second(mirror.Mirror(t.Context(), r.Dir, MirrorOptions{})))
