@@ -5,6 +5,10 @@ on:
   schedule:
     - cron: "47 15 * * *"
   workflow_dispatch:
+    inputs:
+      expired:
+        description: Sign the repository although it has expired; I have checked that it is not an old copy
+        type: boolean
 permissions:
   contents: read
 concurrency: channel
@@ -29,6 +33,7 @@ jobs:
           PASSWORD: ${{ secrets.COREBOX_REGISTRY_PASSWORD || github.token }}
       - run: make renew
         env:
+          EXPIRED: ${{ inputs.expired && 'yes' || '' }}
           COREBOX_PUBLISH_KEYS: ${{ secrets.COREBOX_PUBLISH_KEYS }}
           AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
           AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}

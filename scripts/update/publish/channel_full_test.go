@@ -113,7 +113,7 @@ func TestChannel(t *testing.T) {
 		`(?s)Verified Successfully.*darwin-arm64\.tar\.gz: OK.*secure-boot\.raw\.zst: OK.*\.iso: OK.*\.spdx\.json: OK.*\.deb: OK.*glibc_.*linux_6\S*\.source\.tar: OK.*provenance\.json: OK`)
 
 	t.Run("user", func(t *testing.T) { world{t, w.dir}.followChannel() })
-	t.Run("renew", func(t *testing.T) { world{t, w.dir}.run("job renew", "serves what was uploaded") })
+	t.Run("renew", func(t *testing.T) { world{t, w.dir}.run("job renew", "serves the metadata that was uploaded") })
 	t.Run("rebuild", func(t *testing.T) {
 		world{t, w.dir}.run("in_new_clone make rebuild VERSION=1.0.0", `1\.0\.0 is what its source builds`)
 	})

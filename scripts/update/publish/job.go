@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,7 +63,16 @@ func (r *run) renew() error {
 	if err := j.verifyMetadata(); err != nil {
 		return err
 	}
-	return j.at(func(published release.Summary) error { return checkLasts(published.Roles, time.Now()) })
+	return j.at(func(published release.Summary) error {
+		if isShortLived(published.Roles, time.Now()) {
+			j.terminal.Logf("WARNING: the metadata expires within two days, which a daily job does not cover. 'updatectl release refresh --expires 30d' changes that.")
+		}
+		return checkLasts(published.Roles, time.Now())
+	})
+}
+
+func isShortLived(roles []release.Role, now time.Time) bool {
+	return slices.ContainsFunc(roles, func(role release.Role) bool { return role.Name == "timestamp" && role.Expires.Sub(now) < 48*time.Hour })
 }
 
 // checkLasts fails while there is still time to fetch the keys that a renewal lacks. The owner may
@@ -87,7 +97,11 @@ func (j *job) renewMetadata(o release.RefreshOptions) error {
 		if err := checkCurrent(published.Roles, time.Now(), os.Getenv("EXPIRED") == "yes"); err != nil {
 			return err
 		}
-		return j.signer.Refresh(o)
+		err := j.signer.Refresh(o)
+		if err != nil && !j.keys.isFor(j.settings.Root) {
+			return fmt.Errorf("%w; $%s is another channel's, or older than the root in %s", err, keysVariable, publisher.File)
+		}
+		return err
 	})
 }
 
@@ -255,6 +269,10 @@ func (j *job) verify(o release.VerifyOptions) error {
 	if err != nil {
 		return fmt.Errorf("cannot verify %s: %w", j.settings.URL, err)
 	}
-	j.terminal.Logf("%s serves what was uploaded.", j.settings.URL)
+	what := "metadata"
+	if !o.MetadataOnly {
+		what = "release"
+	}
+	j.terminal.Logf("%s serves the %s that was uploaded.", j.settings.URL, what)
 	return nil
 }

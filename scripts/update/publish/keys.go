@@ -127,6 +127,12 @@ func (r *run) takeKeys(destination string) (keyring, error) {
 	return k, err
 }
 
+// isFor says whether the secret was written together with a root.
+func (k keyring) isFor(root []byte) bool {
+	own, _ := os.ReadFile(filepath.Join(k.dir, releaseKeys, "root.json")) // a secret without one is for none
+	return bytes.Equal(bytes.Join(bytes.Fields(own), nil), bytes.Join(bytes.Fields(root), nil))
+}
+
 // checkPublishes finds a missing key BEFORE anything is built.
 func (k keyring) checkPublishes(secureBoot bool) error {
 	has := func(pattern string) bool {

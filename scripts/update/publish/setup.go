@@ -25,11 +25,16 @@ type setup struct {
 	settings                    publisher.Settings
 	dir, online, offline        string
 	onlinePhrase, offlinePhrase string
+	isNew                       bool // this run has created the repository
 }
 
 func (r *run) setUp() (err error) {
 	s := setup{run: r}
 	s.settings, err = wantedSettings(os.Getenv)
+	if err != nil {
+		return err
+	}
+	previous, err := publisher.Read()
 	if err != nil {
 		return err
 	}
@@ -42,7 +47,23 @@ func (r *run) setUp() (err error) {
 		return err
 	}
 	r.terminal.Logf(setupReport, publisher.File, s.settings.Destination, s.settings.URL, s.dir, keysVariable)
+	if warning := s.abandons(previous); warning != "" {
+		r.terminal.Logf("\nWARNING: %s", warning)
+	}
 	return nil
+}
+
+// abandons says what becomes of the nodes that follow the checkout's previous channel.
+func (s *setup) abandons(previous *publisher.Settings) string {
+	switch {
+	case previous == nil || len(previous.Root) == 0:
+		return ""
+	case s.isNew:
+		return fmt.Sprintf("this replaces the channel at %s, whose nodes will never trust the new keys. If it is yours, run 'git checkout %s', and name its KEYS= and TO=.", previous.URL, publisher.File)
+	case previous.URL != s.settings.URL:
+		return fmt.Sprintf("installed nodes read %s until they have taken a later release. Keep a current mirror there until then.", previous.URL)
+	}
+	return ""
 }
 
 const setupReport = `Wrote %[1]s. Commit it: images of this checkout then follow the channel.
@@ -109,6 +130,9 @@ func (s *setup) makeDirectories() error {
 		return err
 	}
 	file := filepath.Join(s.online, passphraseFile)
+	if err := s.recoverOnlineKeys(file); err != nil {
+		return err
+	}
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		text = []byte(rand.Text() + "\n")
@@ -116,6 +140,20 @@ func (s *setup) makeDirectories() error {
 	}
 	s.onlinePhrase = strings.TrimSpace(string(text))
 	return err
+}
+
+// recoverOnlineKeys takes lost keys from publish.secret, which has all of them.
+func (s *setup) recoverOnlineKeys(passphrase string) error {
+	_, lost := os.Stat(passphrase)
+	secret, missing := os.ReadFile(filepath.Join(s.dir, "publish.secret"))
+	if lost == nil || missing != nil {
+		return nil
+	}
+	if err := unpackSecret(string(secret), s.online); err != nil {
+		return fmt.Errorf("cannot recover %s from publish.secret: %w", s.online, err)
+	}
+	s.terminal.Logf("Recovered %s from publish.secret.", s.online)
+	return nil
 }
 
 // passphrase is the owner's for an offline key, and a random one for the others.
@@ -159,10 +197,15 @@ func (s *setup) makeRepository() error {
 			if err := repository.Init(release.InitOptions{}); err != nil {
 				return err
 			}
+			s.isNew = true
+		}
+		var o release.RefreshOptions
+		if s.settings.HasSite() {
+			o.Site = s.settings.URL
 		}
 		// This completes an interrupted Init, and proves that the keys are this repository's.
-		if err := repository.Refresh(release.RefreshOptions{}); err != nil {
-			return fmt.Errorf("%w; KEYS= and TO= must belong together, or both be new", err)
+		if err := repository.Refresh(o); err != nil {
+			return fmt.Errorf("%w; KEYS= and TO= must belong together; docs/publishing.md says what to do about lost keys", err)
 		}
 		root, err := os.ReadFile(filepath.Join(repository.Dir, release.RootFile))
 		s.settings.Root = root

@@ -107,6 +107,41 @@ func TestSetUpAndRenew(t *testing.T) {
 	fails(t, r.job(), "content of publish.secret")
 }
 
+func TestOwnersMishaps(t *testing.T) {
+	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
+	for name, value := range map[string]string{"URL": "http://localhost/old", "TO": site, "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
+		t.Setenv(name, value)
+	}
+	must(t, r.setUp())
+	first, err := publisher.Read()
+	must(t, err)
+	secret := contentOf(t, keys+"/renew.secret")
+
+	must(t, os.RemoveAll(keys+"/online"))
+	t.Setenv("URL", "http://localhost/new")
+	must(t, r.setUp())
+	moved, err := publisher.Read()
+	must(t, err)
+	if string(moved.Root) != string(first.Root) || !strings.Contains(contentOf(t, site+"/install.sh"), "site='http://localhost/new'") {
+		t.Error("the channel has lost its root, or its script has the old address")
+	}
+	for want, s := range map[string]setup{"^$": {settings: *first}, "nodes read http://localhost/old": {settings: *moved}, "never trust": {settings: *first, isNew: true}} {
+		if got := s.abandons(first); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("the warning is %q, want %s", got, want)
+		}
+	}
+
+	if !(keyring{dir: keys + "/online"}).isFor(moved.Root) {
+		t.Error("the keys pass for another channel's")
+	}
+
+	t.Setenv("TO", t.TempDir())
+	t.Setenv("KEYS", t.TempDir())
+	must(t, r.setUp())
+	t.Setenv(keysVariable, secret)
+	fails(t, r.renew(), "is another channel's")
+}
+
 func TestSecureBootTurnedOnWithoutKeys(t *testing.T) {
 	r, keys := inCheckout(t), t.TempDir()
 	for name, value := range map[string]string{"URL": "http://localhost", "TO": t.TempDir(), "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
@@ -122,6 +157,9 @@ func TestRenewalWarnsOnlyOfWhatItCannotRenew(t *testing.T) {
 	now := time.Now()
 	expiring := func(name string, days time.Duration) []release.Role {
 		return []release.Role{{Name: name, Expires: now.Add(days * 24 * time.Hour)}}
+	}
+	if isShortLived(expiring("timestamp", 7), now) || !isShortLived(expiring("timestamp", 1), now) {
+		t.Error("a daily job covers a week, and does not cover a day")
 	}
 	must(t, checkLasts(slices.Concat(expiring("timestamp", 7), expiring("snapshot", 7), expiring("root", 15), expiring("targets", 15)), now))
 	fails(t, checkLasts(expiring("root", 13), now), "refresh --root")
