@@ -15,6 +15,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/printer"
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
@@ -25,7 +26,7 @@ func (t *tool) backups() *ucli.Command {
 	name := t.Name + " backup "
 	location := operands{1, 1, "expected one argument, the directory or s3:// URL of the backups"}
 	identity := func() ucli.Flag {
-		return &ucli.StringFlag{Name: "identity", Usage: "`FILE` with the private age keys of encrypted backups"}
+		return &ucli.GenericFlag{Name: "identity", Value: new(repeated.Values), Usage: "`FILE` with the private age keys of encrypted backups; may be repeated"}
 	}
 	return &ucli.Command{
 		Name: "backup", Usage: "Take, list, verify and restore continuous backups", Description: name + "list s3://backups/kvd",
@@ -76,11 +77,7 @@ func openBackups(flags *ucli.Context) (*snapshot.Backups, error) {
 		}
 		location = absolute
 	}
-	var identities []string
-	if path := flags.String("identity"); path != "" {
-		identities = append(identities, path)
-	}
-	return snapshot.OpenBackups(location, identities)
+	return snapshot.OpenBackups(location, repeated.Of(flags, "identity"))
 }
 
 func (t *tool) listBackups(flags *ucli.Context) error {

@@ -10,6 +10,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -25,10 +26,10 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	for _, a := range applets {
 		g.applets = append(g.applets, a.Name)
 	}
-	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(allValues), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files (default: as before)"}
-	envFile := &ucli.GenericFlag{Name: "env-file", Value: new(allValues), Usage: "read Compose's variables from `FILE`; may be repeated (default: .env)"}
-	profile := &ucli.GenericFlag{Name: "profile", Value: new(allValues), Usage: "enable the Compose services of a `PROFILE`; may be repeated"}
-	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(allValues), Usage: "let a Compose `SERVICE` start on another node than the one with its data; may be repeated"}
+	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(repeated.Values), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files (default: as before)"}
+	envFile := &ucli.GenericFlag{Name: "env-file", Value: new(repeated.Values), Usage: "read Compose's variables from `FILE`; may be repeated (default: .env)"}
+	profile := &ucli.GenericFlag{Name: "profile", Value: new(repeated.Values), Usage: "enable the Compose services of a `PROFILE`; may be repeated"}
+	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` start on another node than the one with its data; may be repeated"}
 	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(onePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
 	selector := &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
 	parallel := &ucli.IntFlag{Name: "parallel", Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
@@ -81,7 +82,7 @@ func (g groupVerbs) fromFile(ctx *ucli.Context, c *group.Catalog) (group.Draft, 
 		return g.keepConfig(ctx, c)
 	}
 	return c.Read(ctx.Context, ctx.Args().First(), group.Source{
-		Files: valuesOf(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: valuesOf(ctx, "env-file"), Profiles: valuesOf(ctx, "profile"), Log: g.Err,
+		Files: repeated.Of(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: repeated.Of(ctx, "env-file"), Profiles: repeated.Of(ctx, "profile"), Log: g.Err,
 	})
 }
 
@@ -113,7 +114,7 @@ func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafte
 	if err != nil {
 		return nil, group.Draft{}, err
 	}
-	c.EmptyVolumes = valuesOf(ctx, "empty-volumes")
+	c.EmptyVolumes = repeated.Of(ctx, "empty-volumes")
 	d, err := from(ctx, c)
 	if err == nil && ctx.IsSet("selector") {
 		d.Selector, err = rollout.ParseSelector(ctx.String("selector"))

@@ -12,6 +12,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -22,7 +23,7 @@ import (
 func restoreFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringFlag{Name: "from-backup", Usage: "restore the cluster from `SOURCE`: a directory or s3:// URL of backups, or a snapshot file"},
-		&ucli.StringFlag{Name: "identity", Usage: "`FILE` with the private age keys of encrypted backups"},
+		&ucli.GenericFlag{Name: "identity", Value: new(repeated.Values), Usage: "`FILE` with the private age keys of encrypted backups; may be repeated"},
 		&ucli.Int64Flag{Name: "to-revision", DefaultText: "the newest", Usage: "restore the last state that had this `REVISION`"},
 		&ucli.StringFlag{Name: "to-time", Usage: "restore the state at this `TIME`, such as 2026-05-01T12:00:00Z"},
 		&ucli.StringFlag{Name: "store-id", DefaultText: "the one that has the cluster", Usage: "use the backups of the store with this `ID`"},
@@ -51,9 +52,7 @@ func backupOf(ctx *ucli.Context) (b join.Backup, err error) {
 			return b, err
 		}
 	}
-	if ctx.IsSet("identity") {
-		b.Identities = []string{ctx.String("identity")}
-	}
+	b.Identities = repeated.Of(ctx, "identity")
 	b.Point.Revision = ctx.Int64("to-revision")
 	if ctx.IsSet("to-revision") && b.Point.Revision < 1 {
 		return b, cli.Usagef("invalid --to-revision: revisions start at 1")

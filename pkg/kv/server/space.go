@@ -34,7 +34,7 @@ func (s *Server) outgrown(quota string, limit int64) {
 	if s.hasAlarm(etcdserverpb.AlarmType_NOSPACE) || s.alarming != nil && len(s.alarming.result) == 0 {
 		return
 	}
-	s.config.Log.WithField(quota, limit).Warn("raising NOSPACE: the database exceeds its quota; delete keys and compact")
+	s.config.Log.WithField(quota, limit).Warnf("raising NOSPACE: the store exceeds --%s; delete keys and compact", quota)
 	s.outgrew.Store(true)
 	s.alarming = &proposal{request: s.spaceAlarm(), result: make(chan result, 1), tick: s.ticks}
 	s.proposeAll([]*proposal{s.alarming})
