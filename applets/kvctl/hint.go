@@ -18,7 +18,7 @@ func hint(err error) string {
 	}{
 		{context.DeadlineExceeded, "no member responded in time: is kvd running? Check --endpoints and --command-timeout; 'endpoint status' works without a quorum, and --debug shows TLS errors"},
 		{rpctypes.ErrNoLeader, "the cluster has no quorum; 'endpoint status --cluster' shows which members are down"},
-		{rpctypes.ErrNoSpace, "free disk space, or compact the history ('compaction REVISION'; 'endpoint status -w fields' shows it), run 'defrag --cluster', then 'alarm disarm'"},
+		{rpctypes.ErrNoSpace, "a disk is full, or the store exceeds its quota of disk space or memory (kvd's log says which): free disk space, or delete keys and compact the history ('compaction REVISION'; 'endpoint status -w fields' shows it); the alarm then ends by itself"},
 		{rpctypes.ErrCorrupt, "'alarm list' names the member; see its log for the repair"},
 		{rpctypes.ErrCompacted, "that revision was compacted: omit --rev or use a newer revision"},
 		{rpctypes.ErrUserEmpty, "authentication is enabled: pass --user NAME"},

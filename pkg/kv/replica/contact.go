@@ -12,7 +12,17 @@ type contact struct {
 	ticks    uint64 // since the start
 	election uint64 // ticks
 	heard    map[uint64]uint64
+	// catchingUp has the members that were sent a snapshot, until they need only entries in memory.
+	catchingUp map[uint64]bool
 }
+
+// For how many election timeouts of silence the leader keeps a member's entries. One that works off
+// what was written during a snapshot transfer may be busy with its disk for long. Another snapshot
+// would leave it as far behind again, without end.
+const (
+	patience           = 5
+	patienceCatchingUp = 600
+)
 
 // silent reports whether a member has sent nothing for so many election timeouts.
 func (c *contact) silent(id, elections uint64) bool {
@@ -38,8 +48,15 @@ func (r *Replica) needed() uint64 {
 		return needed
 	}
 	first, _ := r.memory.FirstIndex() // it has no errors
+	inMemory, _ := r.memory.MemoryStorage.FirstIndex()
 	r.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		has, present := p.Match, !r.contact.silent(id, 5)
+		if p.Match+1 >= inMemory {
+			delete(r.contact.catchingUp, id)
+		}
+		has, present := p.Match, !r.contact.silent(id, patience)
+		if r.contact.catchingUp[id] {
+			present = !r.contact.silent(id, patienceCatchingUp)
+		}
 		switch p.State {
 		case tracker.StateSnapshot:
 			has, present = p.PendingSnapshot, true

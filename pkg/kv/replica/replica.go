@@ -117,7 +117,7 @@ func New(config Config, log *wal.Log, state wal.State) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot start raft: %w", err)
 	}
-	heard := contact{election: uint64(config.ElectionTicks), heard: map[uint64]uint64{}}
+	heard := contact{election: uint64(config.ElectionTicks), heard: map[uint64]uint64{}, catchingUp: map[uint64]bool{}}
 	return &Replica{keep: keep, raw: raw, log: log, memory: memory, hard: hard, contact: heard}, nil
 }
 
@@ -228,6 +228,7 @@ func (r *Replica) SnapshotSent(id uint64, ok bool) {
 		status = raft.SnapshotFailure
 	} else {
 		r.contact.heard[id] = r.contact.ticks
+		r.contact.catchingUp[id] = true
 	}
 	r.raw.ReportSnapshot(id, status)
 }
