@@ -49,6 +49,11 @@ func (c *cluster) checkEnable() {
 	first.AwaitLines(len(c.Nodes), c.previous.version+" .* Ready", "nodectl kubernetes status")
 	c.awaitReady()
 	c.awaitNoToken()
+	for _, n := range c.Nodes {
+		if log := n.Run("journalctl -u corebox-kubernetes"); strings.Contains(log, "dl.k8s.io") {
+			c.T.Errorf("%s has asked upstream in spite of the mirror:\n%s", n.Name, log)
+		}
+	}
 	first.AwaitLines(2, "node", `kubectl get pods -n kube-system -l k8s-app=kube-dns --no-headers -o custom-columns=NODE:.spec.nodeName | sort -u`)
 	first.Await(`"spread":true`, "kvctl get --prefix "+layout.KubernetesSetup+"progress")
 	if again := first.Run("nodectl kubernetes enable --version " + previousMinor); strings.Contains(again, "rolling out") || strings.Contains(again, "working") {

@@ -33,7 +33,7 @@ const (
 
 var (
 	errNotFound = errors.New("not found")
-	errNoNode   = errors.New("it has no Node object; if that was deleted, reboot the node") // a kubelet registers only when it starts
+	errNoNode   = errors.New("it has no Node object yet; if one was deleted, reboot the node") // a kubelet registers only when it starts
 )
 
 // credentials reads the user of a kubeconfig that kubeadm has written.

@@ -45,13 +45,11 @@ func (r *round) createCAs(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it is in memory, and goes with the unit
-	for _, ca := range []string{"ca", "front-proxy-ca"} {
-		if err := do(ctx, r.kubeadm(), "init", "phase", "certs", ca, "--cert-dir", dir, "--kubernetes-version", r.cluster.Spec.Version.String()); err != nil {
+	for _, key := range []string{"ca", "front-proxy-ca", "sa"} {
+		// Without the version, kubeadm would ask upstream for one.
+		if err := do(ctx, r.kubeadm(), "init", "phase", "certs", key, "--cert-dir", dir, "--kubernetes-version", r.cluster.Spec.Version.String()); err != nil {
 			return err
 		}
-	}
-	if err := do(ctx, r.kubeadm(), "init", "phase", "certs", "sa", "--cert-dir", dir); err != nil {
-		return err
 	}
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // it never fails

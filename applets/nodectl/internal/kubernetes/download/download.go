@@ -77,7 +77,7 @@ func (m Mirror) Resolve(ctx context.Context, wanted string) (plan.Version, error
 	}
 	text, err := firstWord(ctx, m.latestURL(minor))
 	if err != nil {
-		return plan.Version{}, err
+		return plan.Version{}, fmt.Errorf("cannot find the latest release of 1.%d: %w; check the mirror, or give a whole version", minor.Minor, err)
 	}
 	latest, err := plan.ParseVersion(text)
 	if err == nil && latest.Minor != minor.Minor {
