@@ -50,7 +50,7 @@ func (c *cluster) checkAdoption() {
 	c.registerShop()
 	containers := func() (ids string) {
 		for _, n := range c.Nodes {
-			ids += n.Run("box ps --quiet | sort") + "\n"
+			ids += n.Run("box ps --quiet | sort; systemctl show -P InvocationID kubelet") + "\n"
 		}
 		return ids
 	}
@@ -61,7 +61,7 @@ func (c *cluster) checkAdoption() {
 	first.Await("", "nodectl kubernetes status")
 	c.wantNoFailure(stop)
 	if after := containers(); after != before {
-		c.T.Errorf("these containers ran before:\n%s\nand these afterwards:\n%s", before, after)
+		c.T.Errorf("these containers and kubelets ran before:\n%s\nand these afterwards:\n%s", before, after)
 	}
 	c.awaitNoToken()
 	if config := first.Run("nodectl group show kubernetes"); strings.Contains(config, "source:") || strings.Contains(config, "kubernetes-join") {
@@ -73,4 +73,5 @@ func (c *cluster) checkAdoptedReboot() {
 	c.cutAllPower()
 	c.awaitReady()
 	c.awaitShop()
+	c.Nodes[0].Await(`container="shop"`, `kubectl get --raw /api/v1/nodes/node2/proxy/metrics/cadvisor | grep -m1 'container="shop"'`)
 }

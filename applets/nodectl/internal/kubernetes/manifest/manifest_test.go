@@ -32,6 +32,21 @@ func group(t *testing.T, current []byte, keepPrograms bool) (text []byte, entrie
 	return text, entries
 }
 
+func kubeletUnit(t *testing.T, text []byte) string {
+	t.Helper()
+	config, err := parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, unit := range lookup(lookup(config, "systemd"), "units").Content {
+		if name(unit) == "kubelet.service" {
+			return lookup(unit, "contents").Value
+		}
+	}
+	t.Fatal("there is no kubelet.service")
+	return ""
+}
+
 func TestAdoptionKeepsTheNetworkAndTheOperatorsEdits(t *testing.T) {
 	released, err := os.ReadFile("../../../../../scripts/kubernetes/testdata/kubernetes-0.3.0.bu")
 	if err != nil {
@@ -53,6 +68,9 @@ func TestAdoptionKeepsTheNetworkAndTheOperatorsEdits(t *testing.T) {
 	}
 	if bytes.Contains(second, []byte("source:")) || !bytes.Contains(second, []byte("search example.com")) {
 		t.Errorf("the config downloads, or has lost the search domain:\n%s", second)
+	}
+	if before, after := kubeletUnit(t, released), kubeletUnit(t, second); after != before {
+		t.Errorf("a change to the unit restarts the kubelet, which takes its pods out of their Services for a moment:\n%s", after)
 	}
 	fresh, _ := group(t, nil, false)
 	if _, err := ScriptedVersion(fresh); err == nil {
