@@ -184,6 +184,9 @@ func (b *boot) provision(ctx context.Context) (err error) {
 		return errors.Join(err, b.admitOwner(c))
 	}
 	b.logf("applied the config from %s", d.Name)
+	if err := b.commit(b.lostPlatformChanges(c, data)); err != nil {
+		return err
+	}
 	return b.commit(b.defaultUserChanges(c, data))
 }
 

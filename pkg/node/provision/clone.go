@@ -7,15 +7,22 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"path"
+	"slices"
+	"strings"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/firstboot"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
+	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
@@ -101,6 +108,29 @@ func (n *Node) recordInstance(data source.Data) error {
 		return os.RemoveAll(n.path(instanceFile))
 	}
 	return atomicfile.Write(n.path(instanceFile), []byte(data.Instance()), 0o600)
+}
+
+// lostPlatformChanges restores a clone's host name and keys, if undoing the original's config has reverted them.
+func (n *Node) lostPlatformChanges(c *config.Config, data source.Data) []change.Change {
+	if !n.exists(cloneFile) {
+		return nil
+	}
+	return slices.DeleteFunc(n.platformChanges(data), func(made change.Change) bool {
+		return slices.ContainsFunc(c.Storage.Files, func(f types.File) bool { return strings.HasSuffix(made.Path, f.Path) }) // /home is /var/home
+	})
+}
+
+// leaveMounts makes the original's mount units a clone's own files, if its config says nothing of disks.
+// They would otherwise go with the original's config, and the data behind them with them.
+func (n *Node) leaveMounts(c *config.Config, original plan.Record) {
+	if !n.keepsDisks() || usesDisks(c) {
+		return
+	}
+	maps.DeleteFunc(original.Original, func(file string, _ change.Entry) bool {
+		isMount := path.Ext(file) == ".mount" || path.Ext(file) == ".swap"
+		isReplaced := slices.ContainsFunc(c.Systemd.Units, func(u types.Unit) bool { return u.Name == path.Base(file) })
+		return strings.HasPrefix(file, "/etc/systemd/system/") && isMount && !isReplaced
+	})
 }
 
 // keepsDisks reports whether this is a clone whose original has set up disks. Doing that again

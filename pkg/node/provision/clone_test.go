@@ -1,6 +1,8 @@
 package provision
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -77,6 +79,34 @@ func TestCloneGetsItsOwnIdentityAndKeepsItsData(t *testing.T) {
 		t.Error("a copy of a template reboots")
 	}
 	n.expect(data, "original", "/etc/role", "third")
+}
+
+func TestCloneKeepsThePlatformsNameOverTheOriginalsConfig(t *testing.T) {
+	const named = butane + "storage: {files: [{path: /etc/hostname, overwrite: true, contents: {inline: %s}}]}"
+	for config, want := range map[string]string{butane + withAdmin: "<platform\n>", fmt.Sprintf(named, "own"): "<own>"} {
+		n := newNode(t)
+		n.must(n.boot(fmt.Sprintf(named, "original")))
+		n.write(cloneFile, "")
+		n.drive.Hostname = "platform"
+		n.must(n.boot(config))
+		n.expect("/etc/hostname", want)
+	}
+}
+
+func TestCloneKeepsMountingTheOriginalsDisks(t *testing.T) {
+	const unit = "/etc/systemd/system/var-data.mount"
+	n := newNode(t)
+	n.must(n.boot(butane + `systemd: {units: [{name: var-data.mount, enabled: true, contents: "[Mount]\nWhat=/dev/sdb\nWhere=/var/data\n[Install]\nWantedBy=local-fs.target"}]}
+storage: {files: [{path: /etc/role, contents: {inline: web}}]}`))
+	state, _, err := n.applied()
+	n.must(err)
+	state.Storage = `{"filesystems":[{"device":"/dev/sdb","format":"ext4"}]}`
+	text, err := json.Marshal(state)
+	n.must(err)
+	n.write(appliedFile, string(text))
+	n.write(cloneFile, "")
+	n.must(n.boot(butane + withAdmin))
+	n.expect(unit, "What=/dev/sdb", "/etc/systemd/system/local-fs.target.wants/var-data.mount", unit, "/etc/role", "absent")
 }
 
 func TestCloneDoesNotSetUpDisksAgain(t *testing.T) {

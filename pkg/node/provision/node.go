@@ -156,6 +156,7 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	if err != nil {
 		return nil, err
 	}
+	n.leaveMounts(c, state.Record)
 	p := plan.Make(c, plan.Node{System: system{n.tree()}, Applied: state.Record, InService: inService, Others: groups.layers()}, report)
 	if report.Failed() {
 		return nil, ErrRefused
