@@ -51,7 +51,7 @@ func TestImageChecks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, advisory := range map[string]bool{"10-state": false, "11-state-errors": true, "12-state-space": true, "15-mounts": true} {
+	for name, advisory := range map[string]bool{"10-state": false, "11-state-errors": true, "12-state-space": true, "15-mounts": true, "28-boxd": true} {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == name && c.Advisory == advisory }) {
 			t.Errorf("there is no check %s with Advisory=%v", name, advisory)
 		}

@@ -52,6 +52,9 @@ func TestClone(t *testing.T) {
 	n.prints(settled, "", "cat /etc/role; hostname", "secondsecond", "sudo box ps -a --format '{{.Names}}'", "web",
 		"systemctl is-active 'systemd-fsck@*'", "active")
 	expectAll(t, command(t, exec.Command("dumpe2fs", "-h", images)), `Filesystem state: +clean\n`)
+
+	n.run("sudo sh -ec 'systemctl stop boxd.path boxd; systemctl mask --runtime var-lib-docker.mount; umount -l /var/lib/docker; systemctl start --no-block boxd'")
+	n.eventually("sudo nodectl health 2>&1 || true", "28-boxd")
 }
 
 // TestLiveISOAloneInTheBootOrder installs to a disk that the firmware does not look at.
