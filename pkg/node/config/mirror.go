@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -82,6 +83,47 @@ func (l *loader) mirrorBootDisk(c *Config) {
 		}
 		return isRoot || f.Device == arrayDir+bootArray || numbered(strings.TrimPrefix(f.Device, byLabel), "esp")
 	})
+	l.refuseOtherUses(c)
+}
+
+// refuseOtherUses reports what else a config wants to put on the disks of its mirror.
+func (l *loader) refuseOtherUses(c *Config) {
+	check := func(device string, at document.Position) {
+		for _, d := range c.Mirror.Disks {
+			if isOnDisk(device, d.Device) {
+				l.Errorf(at, "%s belongs to the mirror of the boot disk, which uses all of it", d.Device)
+			}
+		}
+	}
+	for i, f := range c.Storage.Filesystems {
+		check(f.Device, c.At("storage.filesystems.%d.device", i))
+	}
+	for i, v := range c.Storage.Luks {
+		if v.Device != nil {
+			check(*v.Device, c.At("storage.luks.%d.device", i))
+		}
+	}
+	for i, a := range c.Storage.Raid {
+		for j, device := range a.Devices {
+			check(string(device), c.At("storage.raid.%d.devices.%d", i, j))
+		}
+	}
+}
+
+// isOnDisk reports whether a device is a disk or, by the kernel's or udev's names, a partition of it.
+func isOnDisk(device, disk string) bool {
+	const digits = "0123456789"
+	separator := "-part"
+	switch {
+	case path.Dir(disk) != "/dev":
+	case strings.TrimRight(disk, digits) != disk:
+		separator = "p"
+	default:
+		separator = ""
+	}
+	number, found := strings.CutPrefix(device, disk+separator)
+	isPartition := found && number != "" && strings.Trim(number, digits) == ""
+	return device == disk || isPartition
 }
 
 // madeOf reports whether all devices of an array are numbered partitions with a name.
@@ -146,14 +188,14 @@ func (l *loader) takeMirrorDisk(c *Config, i int, d types.Disk, sized string) bo
 }
 
 // remove deletes the entries of a list for which taken is true, with their positions.
-func remove[T types.Disk | types.Raid | types.Filesystem](c *Config, path string, list []T, taken func(int, T) bool) []T {
+func remove[T types.Disk | types.Raid | types.Filesystem](c *Config, key string, list []T, taken func(int, T) bool) []T {
 	for i := 0; i < len(list); {
 		if !taken(i, list[i]) {
 			i++
 			continue
 		}
 		list = slices.Delete(list, i, i+1)
-		c.forget(path, i)
+		c.forget(key, i)
 	}
 	return list
 }

@@ -217,7 +217,11 @@ func (m mirrored) diverge() {
 	before := m.second + ".before"
 	m.restart(func() { m.putBack(m.Disk); command(m.t, exec.Command("cp", m.second, before)) })
 	m.reports(`/dev/vdb has run without the other disk`)
-	m.refuses("sudo nodectl mirror add /dev/vdb", "--erase --confirm vdb")
+	m.refuses("sudo nodectl mirror add /dev/vdb", "data that the other lacks.*--erase --confirm vdb")
+	m.refuses("sudo nodectl mirror add /dev/vda", "the disk that still works")
+	if !m.has(withEncryption) { // as the manual reads a half
+		m.prints(`sudo sh -ec 'half=$(losetup --find --show --read-only --offset 16M /dev/vdb6); mount -o ro,noload $half /mnt; cat /mnt/events; umount /mnt; losetup -d $half'`, "other")
+	}
 	command(m.t, exec.Command("cmp", m.second, before))
 	m.run("sudo nodectl mirror add --erase --confirm vdb /dev/vdb")
 	m.becomesWhole()

@@ -57,6 +57,9 @@ func (n Node) Active() bool {
 	return err == nil
 }
 
+// Booted ends the note of a disk that is left out, although the firmware has started it.
+const Booted = ", and the node has booted from it"
+
 // Note records a disk's problem until the reboot. A nil problem removes the note.
 func (n Node) Note(disk string, problem error) error {
 	if problem == nil {
@@ -149,8 +152,11 @@ func (s Status) Problem() error {
 	whole := s.Count(InSync) >= 2
 	var problems []string
 	for _, d := range s.Disks {
+		isUnused := !d.Works() && !strings.HasSuffix(d.Problem, Booted)
 		switch {
-		case whole && !d.Works(): // a third disk
+		case whole && isUnused: // a third disk
+		case whole && d.State == LeftOut:
+			problems = append(problems, d.Path+" "+d.Problem+"; power off, and detach it")
 		case d.State == Failed:
 			problems = append(problems, d.Path+" has failed")
 		case d.Problem != "":

@@ -59,6 +59,14 @@ func TestProblem(t *testing.T) {
 	}
 }
 
+func TestBootFromAReplacedDiskIsAProblem(t *testing.T) {
+	n := withMembers(t, "sdb6 in_sync", "sdc6 in_sync")
+	must(t, n.Note("/dev/sda", fmt.Errorf("is old%s", Booted)))
+	if got := fmt.Sprint(n.Status().Problem()); !strings.Contains(got, "/dev/sda is old, and the node has booted from it; power off") {
+		t.Error(got)
+	}
+}
+
 func TestListedBadBlocksAreAProblem(t *testing.T) {
 	n := withMembers(t, "sda6 in_sync", "sdb6 in_sync")
 	must(t, os.WriteFile(n.path(sysDir, "dev-sda6", "bad_blocks"), []byte("40960 8\n"), 0o644))

@@ -68,10 +68,21 @@ func examine(bootDisk, device string) (target, error) {
 		return target{}, fmt.Errorf("%s has sectors of %d bytes, and the boot disk of %d", device, d.Sector, own.Sector)
 	}
 	t := target{capacity: (d.Size-layout.MinDisk+layout.MinState)/gpt.Align*gpt.Align - mirror.DataOffset}
-	if !isStale(found.Path) {
+	switch {
+	case isStale(found.Path):
+	case areHalves(bootDisk, found.Path):
+		t.loses = "a half of this mirror, which may have data that the other lacks"
+	default:
 		t.loses, err = installer.DataOn(found.Path)
 	}
 	return t, err
+}
+
+// areHalves reports whether two disks have, or had, halves of one array.
+func areHalves(one, other string) bool {
+	a, errA := readHalf(one)
+	b, errB := readHalf(other)
+	return errA == nil && errB == nil && a.Array == b.Array
 }
 
 // member returns a disk that the array has, working or not.
@@ -116,11 +127,14 @@ func Add(ctx context.Context, device string, erase bool, say func(string)) error
 	isUnfinished := current.Problem == errUnfinished.Error()
 	mayRewrite := erase || isUnfinished
 	rewrite := mayRewrite && current.Problem != "" && path != bootDisk
+	working := status.Count(mirror.InSync) + status.Count(mirror.Rebuilding)
 	switch {
+	case current.Works() && working == 1:
+		return errors.New("it is the disk that still works; name its new partner")
 	case current.Works() && !rewrite:
 	case !slices.ContainsFunc(status.Disks, func(d mirror.Disk) bool { return d.Path != path && d.State == mirror.InSync }):
 		return errors.New("no other disk has all the data; see 'nodectl mirror'")
-	case !current.Works() && status.Count(mirror.InSync)+status.Count(mirror.Rebuilding) >= 2:
+	case !current.Works() && working >= 2:
 		return errors.New("the mirror has two disks already; detach the one to replace, and reboot")
 	case path == bootDisk:
 		err = readmit(ctx, bootDisk)

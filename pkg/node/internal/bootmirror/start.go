@@ -73,13 +73,17 @@ func Start(ctx context.Context, root, bootDisk string, wait bool) error {
 		time.Sleep(500 * time.Millisecond)
 		choice = mirror.Choose(own, otherHalves(bootDisk))
 	}
-	return assemble(ctx, root, choice)
+	return assemble(ctx, root, bootDisk, choice)
 }
 
-func assemble(ctx context.Context, root string, choice mirror.Choice) error {
+func assemble(ctx context.Context, root, bootDisk string, choice mirror.Choice) error {
 	for problem, halves := range map[error][]mirror.Half{errStale: choice.Stale, errDiverged: choice.Diverged} {
 		for _, h := range halves {
-			if err := mirror.Local.Note(h.Disk, problem); err != nil {
+			note := problem
+			if h.Disk == bootDisk {
+				note = fmt.Errorf("%w%s", problem, mirror.Booted)
+			}
+			if err := mirror.Local.Note(h.Disk, note); err != nil {
 				return err
 			}
 		}
