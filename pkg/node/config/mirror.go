@@ -39,7 +39,7 @@ func (l *loader) bootDeviceMirror(root, mirror *node) {
 	devices := l.Items(mirror.Take("devices"))
 	l.onlyKeys(mirror, "devices")
 	if len(devices) != 2 || l.Text(devices[0]) == l.Text(devices[1]) {
-		l.Errorf(mirror.At, "a mirror has two different devices")
+		l.Errorf(mirror.At, "a mirror must have exactly two different devices")
 		return
 	}
 	array := findOrAdd(root, "storage.raid", "name", mirror.NewScalar(rootArray))
@@ -73,7 +73,7 @@ func (l *loader) mirrorBootDisk(c *Config) {
 	sized := l.useMirrorForVar(c)
 	c.Storage.Disks = remove(c, "storage.disks", c.Storage.Disks, func(i int, d types.Disk) bool { return l.takeMirrorDisk(c, i, d, sized) })
 	if len(c.Mirror.Disks) != 2 || len(array.Devices) != 2 {
-		l.Errorf(c.Mirror.At, "a mirror has two different devices")
+		l.Errorf(c.Mirror.At, "a mirror must have exactly two different devices")
 	}
 	c.Storage.Raid = remove(c, "storage.raid", c.Storage.Raid, func(_ int, a types.Raid) bool { return a.Name == rootArray || a.Name == bootArray })
 	c.Storage.Filesystems = remove(c, "storage.filesystems", c.Storage.Filesystems, func(i int, f types.Filesystem) bool {

@@ -84,10 +84,12 @@ func (n *Node) finish() error {
 		return err
 	}
 	n.growState()
-	if err := os.RemoveAll(n.path(cloneFile)); err != nil {
-		return err
+	for _, file := range []string{cloneFile, refusedCheck, noticeFile} {
+		if err := os.RemoveAll(n.path(file)); err != nil {
+			return err
+		}
 	}
-	return os.RemoveAll(n.path(noticeFile))
+	return nil
 }
 
 func (n *Node) startTimer(after time.Duration) error {

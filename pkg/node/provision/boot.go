@@ -30,7 +30,9 @@ const (
 	firstBootFlag = "/run/systemd/first-boot"
 	// noticeFile is shown above the login prompt of every console.
 	noticeFile = "/run/issue.d/50-config.issue"
-	stateLost  = "/run/corebox/state-lost"
+	// refusedCheck fails until the node has a config.
+	refusedCheck = "/run/corebox/health.d/06-config"
+	stateLost    = "/run/corebox/state-lost"
 
 	// bootLimit leaves time to show an error before boot-complete.target gives up.
 	bootLimit = 8 * time.Minute
@@ -79,7 +81,7 @@ func (n *Node) Boot(ctx context.Context) error {
 	case b.installRule() != "": // install has left its own notice
 		return err
 	}
-	return errors.Join(err, b.notice(err))
+	return errors.Join(err, b.notice(err), b.failHealth(refusedCheck))
 }
 
 func (b *boot) run(ctx context.Context) (err error) {

@@ -163,3 +163,15 @@ func TestLocalFiles(t *testing.T) {
 	n.must(n.boot(string(text)))
 	n.expect(keys+"core", publicKey+"\n>", units+"a.service", "<[Unit]>", "/var/opt/bin/a", "0755", "/var/opt/secret", "0600 0:0 <s>")
 }
+
+func TestRefusedConfigFailsHealthUntilOneIsApplied(t *testing.T) {
+	n := newNode(t)
+	_ = n.boot(butane + withAdmin + "mistake: 1")
+	n.expect(refusedCheck, "false")
+	err := n.apply(butane+"storage: {filesystems: [{device: /dev/none, format: ext4}]}", 0)
+	if err == nil || !strings.Contains(n.log.String(), "a first boot again") {
+		t.Errorf("%v\n%s", err, &n.log)
+	}
+	n.must(n.apply(butane+withAdmin, 0))
+	n.expect(refusedCheck, "absent")
+}

@@ -67,7 +67,7 @@ func (b *boot) install(ctx context.Context, rule string) error {
 	i.tellServer(ctx, failure)
 	if failure != nil {
 		stayed := i.stayUp(ctx, "The unattended installation has failed: "+failure.Error())
-		return errors.Join(fmt.Errorf("cannot install: %w", failure), stayed, i.failHealth())
+		return errors.Join(fmt.Errorf("cannot install: %w", failure), stayed, i.failHealth(installFailedCheck))
 	}
 	err := errors.New("a BIOS cannot be told to boot it")
 	if installer.HasUEFI() {
@@ -201,8 +201,8 @@ func (i *installation) stayUp(ctx context.Context, reason string) error {
 }
 
 // failHealth keeps `nodectl health` from calling this node healthy.
-func (i *installation) failHealth() error {
-	return i.writeFile(installFailedCheck, "# advisory\ncat "+noticeFile+"; false\n")
+func (n *Node) failHealth(check string) error {
+	return n.writeFile(check, "# advisory\ncat "+noticeFile+"; false\n")
 }
 
 func (n *Node) writeFile(name, text string) error {

@@ -146,7 +146,11 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	if !inService {
 		state.Storage = string(storage)
 	} else if usesDisks(c) && state.Storage != string(storage) {
-		report.Errorf(c.At("storage.filesystems"), "disks and filesystems are set up only at the first boot; leave them as they were, or use mkfs.ext4 and a mount unit")
+		hint := "leave them as they were, or use mkfs.ext4 and a mount unit"
+		if old.Kind == change.Absent && n.exists(refusedCheck) {
+			hint = "the next one is a first boot again, so give this config to the node's config source, and reboot"
+		}
+		report.Errorf(c.At("storage.filesystems"), "disks and filesystems are set up only at the first boot; %s", hint)
 	}
 	if inService {
 		n.checkEncryption(c, report)
