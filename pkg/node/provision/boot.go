@@ -81,7 +81,10 @@ func (n *Node) Boot(ctx context.Context) error {
 	case b.installRule() != "": // install has left its own notice
 		return err
 	}
-	return errors.Join(err, b.notice(err), b.failHealth(refusedCheck))
+	if unwritten := b.notice(err); unwritten != nil {
+		return errors.Join(err, unwritten)
+	}
+	return errors.Join(err, b.failHealth(refusedCheck))
 }
 
 func (b *boot) run(ctx context.Context) (err error) {

@@ -53,7 +53,7 @@ func TestClone(t *testing.T) {
 		"systemctl is-active 'systemd-fsck@*'", "active")
 	expectAll(t, command(t, exec.Command("dumpe2fs", "-h", images)), `Filesystem state: +clean\n`)
 
-	n.run("sudo sh -ec 'systemctl stop boxd.path boxd; systemctl mask --runtime var-lib-docker.mount; umount -l /var/lib/docker; systemctl start --no-block boxd'")
+	n.run("sudo sh -ec 'systemctl stop boxd.path boxd; rm /etc/systemd/system/var-lib-docker.mount; systemctl daemon-reload; umount -l /var/lib/docker; systemctl start --no-block boxd'")
 	n.eventually("sudo nodectl health 2>&1 || true", "28-boxd")
 }
 
