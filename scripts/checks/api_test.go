@@ -48,8 +48,9 @@ func checkAPI(t *testing.T, version string) {
 	for command := range strings.FieldsSeq(run(t, source, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")) {
 		harmless = append(harmless, "package "+command+": removed")
 	}
-	for change := range strings.Lines(run(t, "../..", tool, "-m", "-incompatible", export, module)) {
-		if slices.ContainsFunc(harmless, func(text string) bool { return strings.Contains(change, text) }) {
+	changes := slices.Collect(strings.Lines(run(t, "../..", tool, "-m", "-incompatible", export, module)))
+	for _, change := range append(changes, movedMemberChanges(t, tool, source)...) {
+		if isOnlyMoved(change) || slices.ContainsFunc(harmless, func(text string) bool { return strings.Contains(change, text) }) {
 			continue
 		}
 		t.Errorf("restore this part of the released API, if need be as a wrapper around the new code: %s", change)
