@@ -201,7 +201,8 @@ func (k kubernetesVerbs) status(ctx *ucli.Context) error {
 		if c.Spec.ID == "" {
 			return record.ErrNotEnabled
 		}
-		status := kubernetesStatus{Version: c.Spec.Version, Addons: append([]plan.Addon{}, c.Spec.Addons...), Ready: c.Done()}
+		stray := c.CheckStrays()
+		status := kubernetesStatus{Version: c.Spec.Version, Addons: append([]plan.Addon{}, c.Spec.Addons...), Ready: c.Done() && stray == nil}
 		rows := [][]string{{"NODE", "ROLE", "API SERVER", "KUBELET", "CERTIFICATES EXPIRE", "STATE"}}
 		for _, m := range c.Members {
 			n := kubernetesNode{Name: m.Name, Role: m.Role, Kubelet: m.Kubelet, Expires: m.Expires}
@@ -216,6 +217,9 @@ func (k kubernetesVerbs) status(ctx *ucli.Context) error {
 		}
 		if err := printRows(k.Out, ctx, status, rows); err != nil {
 			return err
+		}
+		if stray != nil {
+			return stray
 		}
 		if !status.Ready {
 			return errors.New("not all nodes are Ready with Kubernetes " + c.Spec.Version.String())

@@ -133,6 +133,8 @@ func (c *cluster) checkMistakes() {
 	first.Run("nodectl label node4 kubernetes=control-plane")
 	c.refused(first, "node4: it joined as worker", "nodectl kubernetes enable")
 	c.refused(worker, "(?i)no such file", "ls /run/corebox/secrets/kubernetes-ca")
+	first.Run("nodectl label node4 kubernetes-")
+	c.refused(first, "node4 has lost its label", "nodectl kubernetes status")
 	first.Run("nodectl label node4 kubernetes=worker")
 	first.Await("", "nodectl kubernetes status")
 	c.refused(first, "cannot be changed", "nodectl kubernetes enable --pod-network 10.1.0.0/16")
@@ -167,6 +169,11 @@ func (c *cluster) checkDeletedNode() {
 // checkGracefulShutdown begins one shutdown through logind's interface, and one as the updater and the power button do.
 func (c *cluster) checkGracefulShutdown() {
 	first, worker := c.Nodes[0], c.Nodes[3]
+	const dnsOnWorker = "kubectl get pods -n kube-system -l k8s-app=kube-dns --field-selector spec.nodeName=node4"
+	first.Run(`kubectl cordon node1 node2 node3
+		kubectl delete -n kube-system $(kubectl get pods -n kube-system -l k8s-app=kube-dns -o name | head -n 1)`)
+	first.Await("1/1", dnsOnWorker)
+	first.Run("kubectl uncordon node1 node2 node3")
 	for _, command := range []string{"reboot", "systemctl start --no-block poweroff.target"} {
 		c.apply(first, "slow.yaml")
 		first.Await("Running", "kubectl get pod slow")
@@ -175,6 +182,9 @@ func (c *cluster) checkGracefulShutdown() {
 		c.AwaitShutdown()
 		if log := c.Read(worker.Dir + "/var/log/slow"); log != "preStop\nstopped\n" {
 			c.T.Errorf("after %q, the pod has logged %q", command, log)
+		}
+		if pods := first.Run(dnsOnWorker); strings.Contains(pods, "1/1") {
+			c.T.Errorf("after %q, CoreDNS on the node is still in its Service:\n%s", command, pods)
 		}
 		worker.PowerOn()
 		first.Await("imminent node shutdown", "kubectl get pod slow -o 'jsonpath={.status.message}'")

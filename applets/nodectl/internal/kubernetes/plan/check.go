@@ -100,10 +100,14 @@ func (c Cluster) CheckUpgrade(to Version) error {
 func (c Cluster) CheckStrays() error {
 	for _, name := range c.Strays {
 		if !c.leaves(name) {
-			return fmt.Errorf("%s has lost its label %s, and may still run pods; label it again, and then run 'nodectl kubernetes remove %[1]s'", name, Label)
+			return strayError(name)
 		}
 	}
 	return nil
+}
+
+func strayError(name string) error {
+	return fmt.Errorf("%s has lost its label %s, and may still run pods; label it again, and then run 'nodectl kubernetes remove %[1]s'", name, Label)
 }
 
 // CheckRemoval refuses to take a node out if the cluster cannot do without it, or if it cannot be drained.
@@ -111,6 +115,9 @@ func (c Cluster) CheckRemoval(name string, force bool) error {
 	m, isMember := c.Member(name)
 	if !isMember && c.leaves(name) { // the command was interrupted
 		return nil
+	}
+	if slices.Contains(c.Strays, name) {
+		return strayError(name)
 	}
 	if !isMember {
 		return fmt.Errorf("no node %.70q has the label %s", name, Label)

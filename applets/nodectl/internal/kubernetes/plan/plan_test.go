@@ -241,6 +241,7 @@ func TestChecks(t *testing.T) {
 		{upgrade(newer, func(c *Cluster) { c.Strays = []string{"x"} }), "x has lost its label"},
 		{removal("b", false, same), ""},
 		{removal("x", true, same), "has the label"},
+		{removal("x", true, func(c *Cluster) { c.Strays = []string{"x"} }), "label it again"},
 		{removal("a", false, func(c *Cluster) { c.each("a", down) }), "use --force"},
 		{removal("a", true, func(c *Cluster) { c.each("a", down) }), ""},
 		{removal("b", true, func(c *Cluster) { c.each("cd", down) }), "no other node"},

@@ -55,8 +55,9 @@ failSwapOn: false # pods still get no swap
 resolvConf: /etc/kubernetes/resolv.conf # only noded, and not the site's servers beside it
 serverTLSBootstrap: {{not .Spec.Adopted}}
 systemReserved: {memory: 512Mi, pid: "1000"} # so that pods cannot lock the operator out
-shutdownGracePeriod: 60s
-shutdownGracePeriodCriticalPods: 15s
+shutdownGracePeriod: 90s
+# CoreDNS takes 25 s to stop. If the kubelet cannot report that, the pod stays in its Service for five minutes.
+shutdownGracePeriodCriticalPods: 45s
 ---
 apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
