@@ -31,6 +31,7 @@ func TestClusterUnlocksANode(t *testing.T) {
 		expectAll(t, l.sh(`on 3 'cat >db.auth; `+enrollUnnoticed+`' <next/`+secureboot.TransitionFile), `^enrolled db`)
 		l.sh("on 3 sync")
 		member.PowerCut() // a shutdown would notice the change, and seal the key to it
+		member.powerOn()
 		member.expect(`STATE is encrypted and locked: the firmware's Secure Boot settings or keys have changed`)
 		member.expect(`run 'sudo nodectl unlock web'; the fingerprint is`)
 		l.await(`web +locked +the firmware's Secure Boot settings`, "on 2 sudo nodectl unlock")
