@@ -47,7 +47,6 @@ func TestClusterUnlocksANode(t *testing.T) {
 		member.PowerCut()
 		(&patient{node: member}).chooseInMenu()
 		member.expect(`the rescue entry never unlocks it`)
-		member.awaitLogin()
 		l.await(`^locked\n$`, "on 3 'test ! -e /etc/secret && test ! -e /dev/mapper/corebox-state && echo locked'")
 	})
 }
