@@ -16,6 +16,7 @@ func TestKubernetesAdoption(t *testing.T) {
 	c.Step("group config", c.installScripted)
 	c.Step("adoption", c.checkAdoption)
 	c.Step("reboot", c.checkAdoptedReboot)
+	c.Step("lost label", c.checkLostLabel)
 	c.Step("disable", c.checkDisable)
 }
 
@@ -74,4 +75,14 @@ func (c *cluster) checkAdoptedReboot() {
 	c.awaitReady()
 	c.awaitShop()
 	c.Nodes[0].Await(`container="shop"`, `kubectl get --raw /api/v1/nodes/node2/proxy/metrics/cadvisor | grep -m1 'container="shop"'`)
+}
+
+func (c *cluster) checkLostLabel() {
+	first, worker := c.Nodes[0], c.Nodes[1]
+	first.Run("nodectl label node2 kubernetes-")
+	worker.Await("inactive", "systemctl is-active corebox-kubernetes || true")
+	c.refused(first, "node2 has lost its label", "nodectl kubernetes status")
+	first.Run("nodectl label node2 kubernetes=worker")
+	first.Await("", "nodectl kubernetes status")
+	first.AwaitLines(len(c.Nodes), " current ", "nodectl group status kubernetes")
 }

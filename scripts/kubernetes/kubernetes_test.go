@@ -133,8 +133,6 @@ func (c *cluster) checkMistakes() {
 	first.Run("nodectl label node4 kubernetes=control-plane")
 	c.refused(first, "node4: it joined as worker", "nodectl kubernetes enable")
 	c.refused(worker, "(?i)no such file", "ls /run/corebox/secrets/kubernetes-ca")
-	first.Run("nodectl label node4 kubernetes-")
-	c.refused(first, "node4 has lost its label", "nodectl kubernetes status")
 	first.Run("nodectl label node4 kubernetes=worker")
 	first.Await("", "nodectl kubernetes status")
 	c.refused(first, "cannot be changed", "nodectl kubernetes enable --pod-network 10.1.0.0/16")
