@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
 
 // keysVariable holds a secret that the set-up has written: some files of the online key
@@ -96,6 +98,32 @@ func unpackSecret(secret, dir string) error {
 			return err
 		}
 	}
+}
+
+// restoreSecret writes the passphrase LAST, because a directory that has it counts as complete.
+func restoreSecret(secret, dir string) error {
+	unpacked, err := os.MkdirTemp(dir, ".unpacked-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(unpacked) }()
+	if err := unpackSecret(secret, unpacked); err != nil {
+		return err
+	}
+	keys, _ := fs.Glob(os.DirFS(unpacked), "*/*") // the pattern is valid
+	for _, name := range append(keys, passphraseFile) {
+		data, err := os.ReadFile(filepath.Join(unpacked, name))
+		if err != nil {
+			return err
+		}
+		if err := os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o700); err != nil {
+			return err
+		}
+		if err := atomicfile.Write(filepath.Join(dir, name), data, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // A keyring is an unpacked secret. It lasts as long as the run.

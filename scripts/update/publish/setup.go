@@ -149,7 +149,7 @@ func (s *setup) recoverOnlineKeys(passphrase string) error {
 	if lost == nil || missing != nil {
 		return nil
 	}
-	if err := unpackSecret(string(secret), s.online); err != nil {
+	if err := restoreSecret(string(secret), s.online); err != nil {
 		return fmt.Errorf("cannot recover %s from publish.secret: %w", s.online, err)
 	}
 	s.terminal.Logf("Recovered %s from publish.secret.", s.online)

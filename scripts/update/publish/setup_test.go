@@ -107,6 +107,26 @@ func TestSetUpAndRenew(t *testing.T) {
 	fails(t, r.job(), "content of publish.secret")
 }
 
+// A recovery that passed for complete without the Secure Boot keys would replace them, in the secret too.
+func TestInterruptedRecoveryOfTheKeys(t *testing.T) {
+	r, keys := inCheckout(t), t.TempDir()
+	for name, value := range map[string]string{"URL": "http://localhost", "TO": t.TempDir(), "KEYS": keys, "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
+		t.Setenv(name, value)
+	}
+	must(t, r.setUp())
+	boot := filepath.Join(keys, "online", bootKeys)
+	before := contentOf(t, boot+"/db.key")
+	must(t, os.RemoveAll(keys+"/online"))
+	must(t, os.Mkdir(keys+"/online", 0o700))
+	must(t, os.WriteFile(boot, nil, 0o600)) // which stops the recovery after the release keys
+	fails(t, r.setUp(), "cannot recover")
+	must(t, os.Remove(boot))
+	must(t, r.setUp())
+	if contentOf(t, boot+"/db.key") != before {
+		t.Error("the channel has another db key")
+	}
+}
+
 func TestOwnersMishaps(t *testing.T) {
 	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
 	for name, value := range map[string]string{"URL": "http://localhost/old", "TO": site, "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
