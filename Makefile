@@ -188,7 +188,7 @@ outdated: ## compare the lock with Debian, and run govulncheck; VULNDB=DIR|URL n
 	@scripts/install-needs build
 	@go run ./scripts/update/outdated -tags $(TAGS) -db '$(VULNDB)'
 
-refresh: needs-image needs-demo ## pin Debian's current packages, build, boot-test and publish a release on CHANNEL=; see docs/releases.md
+refresh: needs-image needs-demo ## pin Debian's current packages, build, boot-test and publish a release on CHANNEL=; see docs/security-fixes.md
 	@COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/update/publish refresh -channel '$(CHANNEL)' -waves '$(WAVES)' $(UPDATE) $(CONTENTS) \
 		$(NAMED_VERSION)
 

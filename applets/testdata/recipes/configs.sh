@@ -26,7 +26,7 @@ token=$(. ./block)
 sed "s/cbx1\.AAAA\.\.\./$token/" 'cluster/From the first-boot config.1' | nodectl config check --strict -
 
 silent updated --check-config 'updates/Set up.2'
-silent updated --check-config releases/updateserver.2
+silent updated --check-config 'updateserver/Run it.2'
 boxd --validate --config-file 'containers/Daemon configuration.1'
 
 mkdir -p units root/etc/ssh

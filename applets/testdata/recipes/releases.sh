@@ -52,7 +52,7 @@ set -- keys/root-*.key
 mv "$1" media/a
 mv "$2" media/b
 mv "$3" media/c
-run 'releases/Keys.1'
+run 'release-keys/Rotate keys.1'
 [ -s repository/metadata/2.root.json ]
 
 mkdir tokens
@@ -60,21 +60,21 @@ echo "directories.tokendir = $work/tokens" >softhsm2.conf
 export SOFTHSM2_CONF=$work/softhsm2.conf PKCS11_PIN=1234 PATH=$DOCS/examples:$PATH
 softhsm2-util --init-token --free --label releases --pin 1234 --so-pin 5678
 pkcs11-tool --module /usr/lib/softhsm/libsofthsm2.so --token-label releases --login --pin 1234 --keypairgen --key-type EC:prime256v1 --id 01
-run 'releases/Keys in an HSM or KMS.1'
+run 'release-keys/Keys in an HSM or KMS.1'
 
 # as runs a block on the host of a key's holder.
 as() (
 	export COREBOX_RELEASE_KEYS=$work/$1
-	run "releases/Root keys on separate hosts.$2"
+	run "release-keys/Root keys on separate hosts.$2"
 )
 for holder in a b c; do
 	as "holders/$holder" 1
 	mv holder.pub $holder.pub
 done
-run 'releases/Root keys on separate hosts.2'
+run 'release-keys/Root keys on separate hosts.2'
 cp repository/root.json root.json
 for holder in media/a media/b holders/a holders/c; do as $holder 3; done
-run 'releases/Root keys on separate hosts.4'
+run 'release-keys/Root keys on separate hosts.4'
 [ -s repository/metadata/4.root.json ]
 
 run 'releases/Serving.1'
@@ -89,8 +89,8 @@ mv www srv/repository
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=updates \
 	-addext subjectAltName=DNS:updates.example.com -keyout key.pem -out cert.pem
 export SSL_CERT_FILE=$work/cert.pem
-run 'releases/updateserver.1' '$s/$/ \&/'
+run 'updateserver/Run it.1' '$s/$/ \&/'
 eventually curl -fsS https://updates.example.com/healthz
 run 'releases/Serving.3'
-run 'releases/Admin API.1'
+run 'updateserver/Routes.1'
 curl -fsS -H "Authorization: Bearer $(cat /var/lib/updateserver/admin-token)" https://updates.example.com/api/v1/groups/edge | grep '"percent": *10\b'

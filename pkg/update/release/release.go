@@ -1,6 +1,6 @@
 // Package release writes update repositories: directories of static files, signed with TUF.
 // `updatectl release` calls it on the publisher's host, and updateserver reads through it.
-// Nodes use package fetch. docs/releases.md specifies the format.
+// Nodes use package fetch. docs/repository.md specifies the format.
 //
 // A change writes files under new names and then replaces the timestamp, so that after a
 // crash, and for a concurrent reader, it has either happened or not.

@@ -1,5 +1,5 @@
 // Command publish is behind the make targets that put releases on a channel. docs/publishing.md and
-// docs/releases.md describe their settings.
+// docs/security-fixes.md describe their settings.
 //
 //	setup    `make publisher`: keys, an empty repository, and rootfs/publisher.json
 //	job      `make publish`: everything that a day needs, on a host that keeps nothing
