@@ -1,9 +1,11 @@
 package token
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,5 +45,41 @@ func TestATokenNamesOneCA(t *testing.T) {
 	token.CA = sha256.Sum256(ours.Raw)
 	if token.Founds() || !token.Names(ours) || token.Names(other) {
 		t.Errorf("founds %t, names ours %t, names another %t", token.Founds(), token.Names(ours), token.Names(other))
+	}
+}
+
+func TestTokensAtTheLimitsAreValid(t *testing.T) {
+	peers := slices.Repeat([]string{strings.Repeat("a", 253)}, MaxPeers)
+	for uses, expires := range map[int]time.Time{1: time.Unix(0, 0), MaxUses: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)} {
+		token, err := Founding(peers, uses, expires)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Parse(fmt.Sprintf("%*s", maxLength, token)); err != nil {
+			t.Errorf("%d uses until %v: %v", uses, expires, err)
+		}
+	}
+}
+
+func TestAProofHoldsForOneTokenSideAndConnection(t *testing.T) {
+	token := sample(t)
+	altered := token
+	altered.Uses++
+	proof := token.Key().Prove("node", []byte("a"))
+	if !bytes.Equal(proof, token.Key().Prove("node", []byte("a"))) {
+		t.Error("the two ends get different proofs")
+	}
+	for name, other := range map[string][]byte{
+		"another token":      sample(t).Key().Prove("node", []byte("a")),
+		"an altered token":   altered.Key().Prove("node", []byte("a")),
+		"the other side":     token.Key().Prove("cluster", []byte("a")),
+		"another connection": token.Key().Prove("node", []byte("b")),
+	} {
+		if bytes.Equal(proof, other) {
+			t.Errorf("it also holds for %s", name)
+		}
+	}
+	if token.ID() == sample(t).ID() || strings.Contains(fmt.Sprintf("%x", token.Secret), token.ID()) {
+		t.Errorf("the ID %s is not unique, or is a part of the secret", token.ID())
 	}
 }
