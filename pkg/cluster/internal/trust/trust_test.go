@@ -2,6 +2,7 @@ package trust
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,5 +60,11 @@ func TestOnlyASealedTrustMustKeepItsHistory(t *testing.T) {
 		if Forgets(stored, seal(known), now) {
 			t.Errorf("a node waits for 0.2.0 to learn of %s", name)
 		}
+	}
+}
+
+func TestUnionHasEachNameOnce(t *testing.T) {
+	if got := Union([]string{"a", "c"}, []string{"a", "b"}); !slices.Equal(got, []string{"a", "b", "c"}) {
+		t.Errorf("got %q", got)
 	}
 }
