@@ -67,3 +67,13 @@ func FuzzSelector(f *testing.F) {
 		}
 	})
 }
+
+func TestEqualSelectorsHaveOneText(t *testing.T) {
+	var s Selector
+	if err := s.UnmarshalText([]byte("ssd, zone!=a, role==web, !canary, ssd")); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := s.MarshalText(); err != nil || string(text) != "!canary,role=web,ssd,zone!=a" {
+		t.Errorf("got %q, %v", text, err)
+	}
+}
