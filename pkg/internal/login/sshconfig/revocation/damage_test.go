@@ -1,6 +1,8 @@
 package revocation
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
 	"encoding/binary"
 	"testing"
 
@@ -15,6 +17,18 @@ func TestListOfKeysInText(t *testing.T) {
 	}
 	if list, err := Parse([]byte("# lost\n\n" + line)); err != nil || !list.Revokes(key) {
 		t.Errorf("the key is not revoked: %v", err)
+	}
+	signer, err := ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate := &ssh.Certificate{Key: key, CertType: ssh.UserCert, ValidPrincipals: []string{"a"}}
+	if err := certificate.SignCert(rand.Reader, signer); err != nil {
+		t.Fatal(err)
+	}
+	list, err := Parse(ssh.MarshalAuthorizedKey(certificate))
+	if err != nil || !list.Revokes(certificate) || !list.Revokes(key) || list.Revokes(signer.PublicKey()) {
+		t.Errorf("a line with a certificate does not revoke just that and its key: %v", err)
 	}
 	if !refuses([]byte("restrict "+line)) || !refuses([]byte(line[:40])) {
 		t.Error("a line that is no key is accepted")
@@ -34,6 +48,7 @@ func TestDamagedListsAreRefused(t *testing.T) {
 		"a short header":     header[:len(header)-4],
 		"an unknown section": header + section(99, ""),
 		"no section":         header + string([]byte{sectionKeys}),
+		"a cut section":      header + section(sectionKeys, sized("key"))[:5],
 		"a short key":        header + section(sectionKeys, sized("key")[:5]),
 		"no CA":              header + section(sectionCertificates, sized("")),
 		"an unknown part":    certificates(section(99, "")),
