@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/account"
 )
 
-// Decisions about commands are compared with sudo's in applets/become.
+// applets/become also compares decisions about commands with those of the original sudo.
 
 var core = Caller{Person: Person{User: account.User{Name: "core", UID: 1000}, Groups: []account.Group{{Name: "wheel", GID: 27}}}}
 
@@ -66,6 +66,7 @@ func TestDigestNeedsPathOfRoot(t *testing.T) {
 		"bin/own": {Mode: 0o755}, "bin/shared": {Mode: 0o775}, "bin/foreign": {Sys: &syscall.Stat_t{Uid: 1000}},
 		"tmp": {Mode: fs.ModeDir | 0o777}, "tmp/own": {Mode: 0o755}, "tmp/link": link("../bin/own"),
 		"bin/link": link("../bin/own"), "bin/out": link("../tmp/own"), "bin/detour": link("../tmp/link"),
+		"bin/near": link("shared"), "shared": {Mode: 0o755},
 	}
 	for _, text := range []string{
 		"core ALL=(ALL) NOPASSWD: KNOWN",
@@ -75,7 +76,7 @@ func TestDigestNeedsPathOfRoot(t *testing.T) {
 		policy := Load(Source{File: "sudoers", Text: fmt.Sprintf("Cmnd_Alias KNOWN = sha256:%x ALL\n%s", sha256.Sum256(nil), text)})
 		for name, runs := range map[string]bool{
 			"/bin/own": true, "/bin/link": true,
-			"/bin/shared": false, "/bin/foreign": false, "/tmp/own": false, "/tmp/link": false, "/bin/out": false, "/bin/detour": false,
+			"/bin/shared": false, "/bin/foreign": false, "/tmp/own": false, "/tmp/link": false, "/bin/out": false, "/bin/detour": false, "/bin/near": false,
 		} {
 			_, err := policy.Decide(Request{Caller: core, Command: Command{Files: files, Path: name}})
 			if (err == nil) != runs || err != nil && !strings.Contains(err.Error(), "must belong to root") {
@@ -119,6 +120,7 @@ func TestWhichFilesCount(t *testing.T) {
 	}{
 		"plain":     {fstest.MapFile{Data: rule, Mode: 0o440}, true, false},
 		"cr":        {fstest.MapFile{Data: append([]byte("# why\r"), rule...)}, false, true},
+		"readable":  {fstest.MapFile{Data: rule, Mode: 0o440, Sys: &syscall.Stat_t{Gid: 5}}, true, false},
 		"old.bak":   {fstest.MapFile{Data: rule}, false, false},
 		"open":      {fstest.MapFile{Data: rule, Mode: 0o666}, false, true},
 		"shared":    {fstest.MapFile{Data: rule, Mode: 0o660, Sys: &syscall.Stat_t{Gid: 5}}, false, true},
