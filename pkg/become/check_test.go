@@ -25,3 +25,25 @@ func TestCheckKeepsAnAdministrator(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatACheckRefuses(t *testing.T) {
+	const rule = "core ALL=NOPASSWD: ALL"
+	for _, test := range []struct {
+		installed, text string
+		strict, passes  bool
+	}{
+		{"", rule, true, true},
+		{"", "core ALL", false, false},
+		{"", "core ALL=NOPASSWD: UNDEFINED", false, true},
+		{"", "core ALL=NOPASSWD: UNDEFINED", true, false},
+		{"", "Defaults fqdn", true, true},
+		{"", "Defaults requiretty, fqdn", false, true},
+		{"", "Defaults fqdn\ncore ALL=!ALL", false, false},
+		{"core ALL=!ALL", "core ALL=NOEXEC: ALL", false, true}, // there was none to lose
+	} {
+		_, _, err := Check{Root: hostWith(test.installed), Group: "wheel", File: "new", Text: test.text, Strict: test.strict}.Run()
+		if (err == nil) != test.passes {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}

@@ -18,24 +18,18 @@ import (
 )
 
 func TestJoinTokensAreNotLogged(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	t.Chdir(t.TempDir()) // Serve changes the directory
 	secret, err := token.Founding([]string{"10.0.0.1"}, 1, time.Now())
-	must(err)
+	must(t, err)
 	socket := filepath.Join(t.TempDir(), "s")
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
-	must(err)
-	defer func() { must(listener.Close()) }()
+	must(t, err)
+	defer func() { must(t, listener.Close()) }()
 	client, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket, Net: "unix"})
-	must(err)
+	must(t, err)
 	conn, err := listener.AcceptUnix()
-	must(err)
-	defer func() { must(errors.Join(client.Close(), conn.Close())) }()
+	must(t, err)
+	defer func() { must(t, errors.Join(client.Close(), conn.Close())) }()
 
 	var logged bytes.Buffer
 	server := Server{Group: "wheel", Log: logrus.New(), Root: fstest.MapFS{
@@ -44,8 +38,8 @@ func TestJoinTokensAreNotLogged(t *testing.T) {
 	}}
 	server.Log.Out = &logged
 	command := []string{"no-such-program", secret.String(), "echo TOKEN=" + secret.String() + " >file"}
-	must(send(client, Request{User: "core", Command: command}, [3]*os.File{os.Stdin, os.Stdout, os.Stderr}))
-	must(server.Serve(conn))
+	must(t, send(client, Request{User: "core", Command: command}, [3]*os.File{os.Stdin, os.Stdout, os.Stderr}))
+	must(t, server.Serve(conn))
 	if want := "[no-such-program cbx1.REDACTED echo TOKEN=cbx1.REDACTED >file]"; !strings.Contains(logged.String(), want) {
 		t.Errorf("logged %s, want %s", &logged, want)
 	}
