@@ -39,6 +39,10 @@ func TestFind(t *testing.T) {
 		{`restrict,command="echo \"hi, you\"" ` + text, only, ""},
 		{`command="x",restrict,pty ` + text, Rights{Command: "x", Terminal: true}, ""},
 		{`no-port-forwarding,No-PTY,no-agent-forwarding,no-X11-forwarding ` + text, Rights{}, ""},
+		{`command="",no-pty ` + text, Rights{Command: ":", Forwarding: true, Agent: true}, ""},
+		{`permitlisten="80",permitlisten="a:*",restrict ` + text, Rights{Listen: []string{"80", "a:*"}}, ""},
+		{`pty="no" ` + text, Rights{}, "line 1: unknown option pty="},
+		{`expiry-time="202605011200Z" ` + text, Rights{}, "line 1 expired on 2026-05-01 12:00:00"},
 		{`environment="LD_PRELOAD=x" ` + text, Rights{}, "line 1: unknown option environment="},
 		{`tunnel="0" ` + text, Rights{}, "line 1: unknown option tunnel="},
 		{`no-fun ` + text, Rights{}, "line 1: unknown option no-fun"},
@@ -71,6 +75,18 @@ func TestMatches(t *testing.T) {
 		{"fe80::/10", "fe80::1%eth0", true},
 		{"2001:DB8::1", "2001:db8::1", true},
 		{"2001:DB8:*", "2001:db8::1", true},
+		{"10.0.0.1", "10.0.0.2", false},
+		{"10.0.0.0/8", "11.0.0.1", false},
+		{"*,!::ffff:10.0.0.1", "10.0.0.1", false},
+		{"*,!fe80::1%eth1", "fe80::1%eth0", false},
+		{"*,!10.9.*", "10.0.0.1", true},
+		{"::ffff:10.0.0.1", "10.0.0.1", false},
+		{"*,!2001:db8:0::1", "2001:db8::1", false},
+		{"2001:db8:0::1", "2001:db8::1", true},
+		{"0.0.0.1", "10.0.0.1", false},
+		{"0.0.0.?", "10.0.0.1", false},
+		{"10.0.0.1?", "10.0.0.1", false},
+		{"10.0.0.1*", "10.0.0.1", true},
 		{"*.example.com", "10.0.0.1", false},
 		{"1*.1*.1*.1*5", "10.11.12.135", true},
 	} {
@@ -88,8 +104,12 @@ func TestMayOpen(t *testing.T) {
 			t.Errorf("MayOpen(%s) is %t", target, !want)
 		}
 	}
-	if !open.MayListen("localhost", "8080") || open.MayListen("localhost", "22") || (Rights{}).MayOpen("localhost", "80") {
+	if !open.MayListen("localhost", "8080") || open.MayListen("localhost", "22") || (Rights{}).MayOpen("localhost", "80") || (Rights{}).MayListen("localhost", "80") {
 		t.Error("the wrong ports may be forwarded")
+	}
+	anyHost := Rights{Forwarding: true, Open: []string{"*:80"}}
+	if !anyHost.MayOpen("a", "80") || anyHost.MayOpen("a", "81") || !anyHost.MayListen("a", "81") {
+		t.Error("permitopen for any host does not limit just the port of ssh -L")
 	}
 }
 

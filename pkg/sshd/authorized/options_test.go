@@ -15,6 +15,7 @@ func TestMalformedOptionsDisableTheLine(t *testing.T) {
 		"command", "from", "cert-authority,principals", "expiry-time", "permitopen", "permitlisten",
 		`command=`, `command=a""`, `command=""a`, `command="a""b"`, `expiry-time="19700101Z"`,
 		`permitopen="80"`, `permitopen="a:0"`, `permitopen="a:65536"`, `permitopen="a/b:80"`, `permitlisten="a"`,
+		`cert-authority,no-fun="a"`, `command=a\""`, `command=""a\"`,
 		`from="*,"`, `from="*,!10.1.2"`, `from="*,!10.0.0.0/33"`,
 	} {
 		if Check(options+" "+text) == nil {
@@ -23,6 +24,19 @@ func TestMalformedOptionsDisableTheLine(t *testing.T) {
 	}
 	if Matches([]string{"*", "!10.1.2"}, netip.MustParseAddr("10.1.2.3")) {
 		t.Error("a list with a malformed exclusion matches")
+	}
+}
+
+func TestAKeyWithoutOptionsMayDoEverything(t *testing.T) {
+	own, text := key(t, 'a')
+	if r, err := Find([]byte(text), own, netip.Addr{}, time.Time{}); err != nil || !r.Terminal || !r.Forwarding || !r.Agent || r.NoTouch {
+		t.Errorf("got %+v, %v", r, err)
+	}
+}
+
+func TestMatchName(t *testing.T) {
+	if !MatchName("c?r*", "core") || MatchName("c?r*", "acore") || MatchName("ore", "core") || MatchName("Core", "core") {
+		t.Error("a pattern does not match just the whole name")
 	}
 }
 
