@@ -36,3 +36,9 @@ func TestGrant(t *testing.T) {
 		t.Errorf("one label too many: %v, granted %v", err, full.Granted)
 	}
 }
+
+func TestANodesNameIsChecked(t *testing.T) {
+	if CheckName("web-1") != nil || CheckName("a/b") == nil {
+		t.Error("CheckName does not want a DNS label")
+	}
+}
