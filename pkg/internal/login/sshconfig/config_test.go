@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
-// Access decisions are compared with OpenSSH's in applets/sshd.
+// applets/sshd also compares access decisions with those of OpenSSH.
 
 func load(main, dropIn string) (Config, []error, error) {
 	c, problems := Load(Source{Root: fstest.MapFS{"etc/ssh/sshd_config": {Data: []byte(main)}, dropIns + "/a.conf": {Data: []byte(dropIn)}}})

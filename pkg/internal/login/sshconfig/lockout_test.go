@@ -3,6 +3,7 @@ package sshconfig
 import (
 	"crypto/ed25519"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
@@ -135,6 +137,53 @@ func TestInvalidRestrictionRefusesItsLogins(t *testing.T) {
 		login := Login{User: user}
 		if _, err := c.For(login).Admit(login, false, authorized.Rights{}); (err == nil) != isAdmitted {
 			t.Errorf("%s: %v", user, err)
+		}
+	}
+}
+
+func TestLockoutDependsOnTheHost(t *testing.T) {
+	const home, system = "home/core/.ssh/authorized_keys", "etc/ssh/authorized_keys.d/core"
+	const withCA = "AuthorizedKeysFile none; AuthorizedPrincipalsFile /principals"
+	plain, directory := string(ssh.MarshalAuthorizedKey(publicKey())), &fstest.MapFile{Mode: fs.ModeDir}
+	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text)} }
+	key, sticky := file(plain), &fstest.MapFile{Mode: fs.ModeDir | fs.ModeSticky | 0o777}
+	for name, test := range map[string]struct {
+		text             string
+		files            fstest.MapFS
+		mayGetKey, locks bool
+	}{
+		"no key to lose":               {text: "AuthorizedKeysFile none"},
+		"a key that is yet to come":    {mayGetKey: true},
+		"and no file for it":           {text: "AuthorizedKeysFile none", mayGetKey: true, locks: true},
+		"a key that is refused":        {text: "PubkeyAcceptedAlgorithms rsa-*", files: fstest.MapFS{home: key}, mayGetKey: true, locks: true},
+		"an administrator's key":       {text: "AuthorizedKeysFile none", files: fstest.MapFS{home: key, system: key}},
+		"an invalid line":              {text: "AuthorizedKeysFile none", files: fstest.MapFS{home: key, system: file("no-fun " + plain)}, locks: true},
+		"a file that cannot be read":   {text: "AuthorizedKeysFile none", files: fstest.MapFS{home: key, system: directory}},
+		"only users without a shell":   {text: "AllowUsers kvd daemon", locks: true},
+		"root under another name":      {text: "AllowUsers toor; PermitRootLogin no", locks: true},
+		"only root has a key":          {text: "PermitRootLogin no", files: fstest.MapFS{"toor/.ssh/authorized_keys": key}, locks: true},
+		"and it forces no command":     {text: "PermitRootLogin forced-commands-only", files: fstest.MapFS{"toor/.ssh/authorized_keys": key}, locks: true},
+		"the key's user is denied":     {text: "DenyUsers core", files: fstest.MapFS{home: file(`from="10.9.9.9" ` + plain)}, locks: true},
+		"a key for another address":    {files: fstest.MapFS{home: file(`from="10.9.9.9" ` + plain)}},
+		"one algorithm of an RSA key":  {text: "PubkeyAcceptedAlgorithms rsa-sha2-512", files: fstest.MapFS{home: {Data: ssh.MarshalAuthorizedKey(rsaKey(2048))}}},
+		"the other one":                {text: "PubkeyAcceptedAlgorithms rsa-sha2-256", files: fstest.MapFS{home: {Data: ssh.MarshalAuthorizedKey(rsaKey(2048))}}},
+		"an open directory above home": {files: fstest.MapFS{home: key, "home": {Mode: fs.ModeDir | 0o777}, "toor/.ssh/authorized_keys": key}, text: "PermitRootLogin no"},
+		"a key in a sticky directory":  {text: "AuthorizedKeysFile /tmp/key", files: fstest.MapFS{home: key, "tmp": sticky, "tmp/key": key}, locks: true},
+		"a CA in a sticky directory":   {text: "AuthorizedKeysFile none; TrustedUserCAKeys /tmp/ca", files: fstest.MapFS{home: key, "tmp": sticky, "tmp/ca": key}},
+		"a CA with principals":         {text: withCA, files: fstest.MapFS{home: key, "etc/ssh/user_ca.pub": key, "principals": file("core")}},
+		"another local address":        {text: "ListenAddress 10.0.0.1; RefuseConnection yes; Match LocalAddress 10.0.0.2; RefuseConnection no", locks: true},
+		"any local address":            {text: "ListenAddress 0.0.0.0; RefuseConnection yes; Match LocalAddress 10.0.0.2; RefuseConnection no"},
+	} {
+		root := fstest.MapFS{
+			"etc/passwd": file("toor:x:0:0::/toor:/bin/sh\ncore:x:1000:1000::/home/core:/bin/sh\nkvd:x:9:9::/:/bin/false\ndaemon:x:8:8::/:/sbin/nologin\n"),
+			"etc/group":  {},
+		}
+		maps.Copy(root, test.files)
+		c, _ := parse(test.text)
+		mayGetKey := func(user account.User) bool { return test.mayGetKey && user.Name == "core" }
+		lockout := c.FindLockout(Host{Root: root, Files: root, MayGetKey: mayGetKey})
+		if (lockout != nil) != test.locks {
+			t.Errorf("%s: got %v", name, lockout)
 		}
 	}
 }
