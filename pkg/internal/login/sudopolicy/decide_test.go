@@ -138,6 +138,7 @@ func TestWhereAndWhenARuleHolds(t *testing.T) {
 		"other=": false, "node.other=": false, "ALL,!node=": false, "ALL,!HERE=": false, "node=/bin/sh : other=": false,
 		"10.1.2.3=": true, "10.1.2.0=": true, "10.0.0.0/8=": true, "10.1.0.0/255.255.0.0=": true, "fd00::/8=": true,
 		"10.1.2.4=": false, "10.2.0.0/16=": false, "10.2.0.0/255.255.0.0=": false, "10.2.0.0/x=": false, "fd01::/16=": false,
+		"10.9.2.0/255.0.255.0=": true, "10.2.0.0/255.227.0.0=": false, "fd01::/255.0.0.0=": false, "10.0.0.0/33=": false,
 		"ALL=NOTBEFORE=2026050100Z": true, "ALL=NOTAFTER=20260501000000Z": true, "ALL=NOTAFTER=202604302300-0200": true,
 		"ALL=NOTBEFORE=202605010001Z": false, "ALL=NOTAFTER=20260430235959Z": false, "ALL=NOTAFTER=soon": false,
 	} {

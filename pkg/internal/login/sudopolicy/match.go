@@ -143,14 +143,15 @@ func (h Host) is(m member) bool {
 		}
 		return m.isAll() || glob.Match(m.name, name, true)
 	}
-	bits, err := strconv.Atoi(mask)
-	if dotted, maskErr := netip.ParseAddr(mask); maskErr == nil {
-		bits, _ = net.IPMask(dotted.AsSlice()).Size()
-		err = nil
+	network := net.IPNet{IP: address.AsSlice()} // without a mask it contains nothing
+	if bits, err := strconv.Atoi(mask); err == nil {
+		network.Mask = net.CIDRMask(bits, address.BitLen())
+	} else if dotted, err := netip.ParseAddr(mask); err == nil {
+		network.Mask = dotted.AsSlice() // it need not be contiguous
 	}
 	return h.MatchesAll || slices.ContainsFunc(h.Addresses, func(own netip.Prefix) bool {
 		if hasMask {
-			return err == nil && netip.PrefixFrom(address, bits).Contains(own.Addr())
+			return network.Contains(own.Addr().AsSlice())
 		}
 		return address == own.Addr() || address == own.Masked().Addr()
 	})
