@@ -1,6 +1,8 @@
 package signer
 
 import (
+	"math/big"
+	"crypto/ecdh"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -71,6 +73,54 @@ func TestBadSigners(t *testing.T) {
 		}
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("got %v, want %q and not the command", err, c.want)
+		}
+	}
+}
+
+// rsaKey returns a public key of a size, to which nobody has the private key.
+func rsaKey(bits uint) *rsa.PublicKey {
+	modulus := new(big.Int).Lsh(big.NewInt(1), bits-1)
+	return &rsa.PublicKey{N: modulus.SetBit(modulus, 0, 1), E: 65537}
+}
+
+func TestUnsupportedKeys(t *testing.T) {
+	x25519, err := ecdh.X25519().GenerateKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{
+		"a short RSA key":    encode(t, rsaKey(2047)),
+		"a key for exchange": encode(t, x25519.PublicKey()),
+		"another PEM type":   strings.ReplaceAll(encode(t, rsaKey(2048)), "PUBLIC", "PRIVATE"),
+	} {
+		if _, err := ParsePublicKey([]byte(text)); err == nil {
+			t.Errorf("accepted %s", name)
+		}
+	}
+}
+
+func TestEverySchemeIsRequestedAndVerified(t *testing.T) {
+	p256, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, c := range map[string]struct {
+		public string
+		opts   crypto.SignerOpts
+	}{
+		"ecdsa-sha256":     {encode(t, &p256.PublicKey), crypto.SHA256},
+		"rsa-pkcs1-sha256": {encode(t, rsaKey(2048)), crypto.SHA256},
+		"rsa-pss-sha256":   {encode(t, rsaKey(2048)), &rsa.PSSOptions{Hash: crypto.SHA256}},
+	} {
+		const script = `run() { case $1 in public-key) printf %%s '%s';; sign) printf %%s "$2" >&2; head -c 256 /dev/zero;; esac; }; run`
+		var requested strings.Builder
+		key, err := Open(fmt.Sprintf(script, c.public), &requested)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = key.Sign(nil, make([]byte, sha256.Size), c.opts)
+		if !strings.Contains(fmt.Sprint(err), "not a binary "+want) || requested.String() != want {
+			t.Errorf("%s: requested %q, and got %v", want, requested.String(), err)
 		}
 	}
 }
