@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -54,9 +55,29 @@ func TestChangeText(t *testing.T) {
 	if got, want := (Changes{Packages: changes, Modules: changes[:1]}).Summary(), "3 packages and 1 Go module"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestChangesAreSafeToPrint(t *testing.T) {
+	const escape = "\x1b[2J"
+	for change, valid := range map[Change]bool{
+		{Name: "libc6", From: "2.41~rc1", To: "1:2.41+deb13"}: true,
+		{Name: strings.Repeat("a", maxChangeText)}:            true,
+		{Name: strings.Repeat("a", maxChangeText+1)}:          false,
+		{To: "1"}:                 false,
+		{Name: "a b"}:             false,
+		{Name: "a\u009b"}:         false,
+		{Name: "a", From: escape}: false,
+		{Name: "a", To: escape}:   false,
+	} {
+		r := published("2")
+		r.Changes = &Changes{Since: "1", Modules: []Change{change}}
+		if err := r.validate(); (err == nil) != valid {
+			t.Errorf("%q: %v", change, err)
+		}
+	}
 	r := published("2")
-	r.Changes = &Changes{Since: "1", Modules: []Change{{Name: "a", To: "\x1b[2J"}}}
+	r.Changes = &Changes{Since: escape}
 	if r.validate() == nil {
-		t.Error("accepted a control character")
+		t.Error("accepted a control character in the older version")
 	}
 }

@@ -67,9 +67,37 @@ func TestWaves(t *testing.T) {
 			t.Errorf("hour %d: %g%% are due, Percent says %g", hour, due, r.Percent(now))
 		}
 	}
-	for _, bad := range []string{"", "10", "0,5%@1h", "101%", "NaN%", "-1%", "5%@-1h", "5%@1", "50%@1h,10%@2h", "1%@2h,2%@1h", "1%@999d"} {
+	for _, bad := range []string{
+		"", "10", "0,5%@1h", "101%", "NaN%", "-1%", "5%@-1h", "5%@1", "50%@1h,10%@2h", "1%@2h,2%@1h", "1%@999d",
+		"x%@1h", "5%@xd", "5%@1d-1h", "5%@65535d2000000h", strings.Repeat("1%,", maxWaves) + "1%",
+	} {
 		if _, err := ParseWaves(bad); err == nil {
 			t.Errorf("accepted %q", bad)
+		}
+	}
+}
+
+func TestWavesAtTheirLimits(t *testing.T) {
+	for _, text := range []string{"0%,100%@366d", strings.Repeat("1%,", maxWaves-1) + "1%"} {
+		if waves, err := ParseWaves(text); err != nil || FormatWaves(waves) != text {
+			t.Errorf("%s: got %v, %v", text, waves, err)
+		}
+	}
+}
+
+func TestPercentStandsStillInAPause(t *testing.T) {
+	start, waves := time.Unix(1e9, 0), []Wave{{Seconds: 4 * 3600, Percent: 100}}
+	for name, c := range map[string]struct {
+		rollout Rollout
+		want    float64
+	}{
+		"paused":                {Rollout{Start: start, Waves: waves, Paused: true, PausedAt: start.Add(time.Hour)}, 25},
+		"paused without a time": {Rollout{Start: start, Waves: waves, Paused: true}, 50},
+		"not paused":            {Rollout{Start: start, Waves: waves, PausedAt: start.Add(time.Hour)}, 50},
+		"without waves":         {Rollout{Start: start}, 100},
+	} {
+		if got := c.rollout.Percent(start.Add(2 * time.Hour)); got != c.want {
+			t.Errorf("%s: %g%%, want %g%%", name, got, c.want)
 		}
 	}
 }
@@ -88,6 +116,13 @@ func TestParse(t *testing.T) {
 	}
 	for _, c := range [][3]string{
 		{`"format":1`, `"format":2`, "format 2"},
+		{`"format":1`, `"format":2,"site":{}`, "format 2"},
+		{`"format":1`, `"format":1,"site":{}`, "cannot unmarshal"},
+		{`"rootHash":"a`, `"rootHash":"`, "invalid root hash"},
+		{`"rootHash":"a`, `"rootHash":"/`, "invalid root hash"},
+		{`"sha256":"a`, `"sha256":"/`, "invalid path, size or hash"},
+		{`"size":1`, `"size":0`, "invalid path, size or hash"},
+		{`1.9/full`, `.`, "invalid path"},
 		{`"1.9"`, `"1.10"`, "repeated"},
 		{`"1.9"`, `"1/9"`, "cannot use the version"},
 		{`1.9/full`, `../full`, "invalid path"},
@@ -97,6 +132,16 @@ func TestParse(t *testing.T) {
 	} {
 		if _, err := Parse([]byte(strings.Replace(sample(), c[0], c[1], 1))); err == nil || !strings.Contains(err.Error(), c[2]) {
 			t.Errorf("%s: got %v, want %q", c[1], err, c[2])
+		}
+	}
+}
+
+func TestDeltaNamesARootHash(t *testing.T) {
+	for from, valid := range map[string]bool{strings.Repeat("b", 64): true, "1.0": false} {
+		r := published("2")
+		r.Payloads = append(r.Payloads, Payload{From: from, Path: "2/delta.payload", Info: r.Payloads[0].Info})
+		if err := (Manifest{Format: Format, Releases: []Release{r}}).Validate(); (err == nil) != valid {
+			t.Errorf("from %s: %v", from, err)
 		}
 	}
 }

@@ -25,6 +25,7 @@ func TestPlatformOf(t *testing.T) {
 		"VARIANT_ID=\"metal\"\r\n":                   "x86-64/metal",
 		"ARCHITECTURE='arm64'\n#VARIANT_ID=metal":    "arm64/default",
 		"VARIANT_ID=../metal\n":                      "",
+		"ARCHITECTURE=..\n":                          "",
 		"VARIANT_ID=Metal\n":                         "",
 		"VARIANT_ID=" + strings.Repeat("m", 33) + "": "",
 	} {
