@@ -110,7 +110,7 @@ func TestTrustedLeasesBelongToOneClient(t *testing.T) {
 	p := &Policy{Admin: "admin", Trusted: roles[:1], Rules: []Rule{{Read: roles, Write: roles}}}
 	admin, app := rightsOf(t, p, holder("root", "admin")), rightsOf(t, p, holder("a", "app"))
 	clients := []*Rights{admin, app, rightsOf(t, p, holder("a", "node")), rightsOf(t, p, holder("b", "node"))}
-	for _, owner := range clients[1:] {
+	for _, owner := range clients {
 		id := owner.NewLease()
 		for _, user := range clients {
 			want := user == owner || user == admin || owner == app
@@ -132,6 +132,38 @@ func TestWhoIsRefusedAltogether(t *testing.T) {
 	} {
 		if _, err := p.Rights(cert); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestPrefixWithTheHighestByteEnds(t *testing.T) {
+	p := &Policy{Admin: "admin", Rules: []Rule{{Prefix: "b\xff", Read: []string{"role"}}}}
+	rights := rightsOf(t, p, holder("me", "role"))
+	if rights.Hides([]byte("b\xff\xff"), nil) || !rights.Hides([]byte("c"), nil) {
+		t.Errorf("hides %q", rights.unreadable)
+	}
+}
+
+func TestInvalidPolicies(t *testing.T) {
+	for _, text := range []string{`{"format":2,"admin":"a"}`, `{"format":1}`, `{"format":1,"admin":"a","revokes":["eve"]}`} {
+		if _, err := Parse([]byte(text)); err == nil {
+			t.Errorf("accepted %s", text)
+		}
+	}
+}
+
+func TestDirectoriesOfWritableKeysAreWritable(t *testing.T) {
+	role := []string{"role"}
+	p := &Policy{Admin: "admin", Rules: []Rule{
+		{Read: role, Write: role}, {Prefix: "/open/", Read: role, Write: role}, {Prefix: "/fixed/below/", Read: role},
+	}}
+	rights := rightsOf(t, p, holder("me", "role"))
+	for key, want := range map[string]bool{
+		"/open": true, "v2dir:/open/": true, "/fix": true,
+		"/fixed": false, "v2dir:/fixed/": false, "v2dir:/fixed/below/x/": false, "kvquota:/open/": false,
+	} {
+		if err := rights.Write([]byte(key), nil); (err == nil) != want {
+			t.Errorf("%s: %v", key, err)
 		}
 	}
 }

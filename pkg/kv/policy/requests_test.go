@@ -89,3 +89,40 @@ func TestTheLongestPrefixDecidesInAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestWhoMayUseTheReserve(t *testing.T) {
+	roles := []string{"node", "app", "anyone"}
+	p := &Policy{Admin: "admin", Anonymous: "anyone", Trusted: roles[:1], Rules: []Rule{
+		{Read: roles, Write: roles}, {Prefix: "cluster", Read: roles, Write: roles[:2]},
+	}}
+	type request = pb.InternalRaftRequest
+	put := func(key string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key)}}}
+	}
+	nest := func(op *pb.RequestOp) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: []*pb.RequestOp{op}}}}
+	}
+	txn := func(ops ...*pb.RequestOp) *request { return &request{Txn: &pb.TxnRequest{Success: ops}} }
+	for name, test := range map[string]struct {
+		*request
+		essential bool
+	}{
+		"a protected key":    {&request{Put: put("cluster").GetRequestPut()}, true},
+		"an open key":        {&request{Put: put("open").GetRequestPut()}, false},
+		"protected keys":     {txn(put("cluster"), nest(put("cluster/x"))), true},
+		"both kinds of keys": {txn(put("cluster"), put("open")), false},
+		"a nested open key":  {txn(put("cluster"), nest(put("open"))), false},
+		"a lease":            {&request{LeaseGrant: &pb.LeaseGrantRequest{}}, true},
+		"a user":             {&request{AuthUserAdd: &pb.AuthUserAddRequest{}}, false},
+	} {
+		for role, privileged := range map[string]bool{"admin": true, "node": true, "app": false} {
+			want := test.essential && privileged
+			if got := rightsOf(t, p, holder("c", role)).Essential(test.request); got != want {
+				t.Errorf("%s, by %s: essential is %t", name, role, got)
+			}
+		}
+		if (*Rights)(nil).Essential(test.request) {
+			t.Errorf("%s is essential without a policy", name)
+		}
+	}
+}
