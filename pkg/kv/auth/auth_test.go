@@ -2,6 +2,7 @@ package auth
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -71,12 +72,31 @@ var requests = map[string]func(a []string) *request{
 	"revoke-lease": func([]string) *request {
 		return &request{LeaseRevoke: &etcdserverpb.LeaseRevokeRequest{ID: 7}}
 	},
+	"del-blind": func(a []string) *request {
+		return &request{DeleteRange: &etcdserverpb.DeleteRangeRequest{Key: []byte(a[0])}}
+	},
+	"txn-get": func(a []string) *request {
+		return txnOf(&etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestRange{RequestRange: &etcdserverpb.RangeRequest{Key: []byte(a[0])}}})
+	},
+	"txn-del": func(a []string) *request {
+		return txnOf(&etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestDeleteRange{RequestDeleteRange: &etcdserverpb.DeleteRangeRequest{Key: []byte(a[0])}}})
+	},
+	"txn-lease": func(a []string) *request {
+		return txnOf(&etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestPut{RequestPut: put([]string{a[0], "lease"})}})
+	},
+	"grant-lease": func([]string) *request { return &request{LeaseGrant: &etcdserverpb.LeaseGrantRequest{}} },
+	"users":       func([]string) *request { return &request{AuthUserList: &etcdserverpb.AuthUserListRequest{}} },
+	"roles":       func([]string) *request { return &request{AuthRoleList: &etcdserverpb.AuthRoleListRequest{}} },
 	"user-get": func(a []string) *request {
 		return &request{AuthUserGet: &etcdserverpb.AuthUserGetRequest{Name: a[0]}}
 	},
 	"role-get": func(a []string) *request {
 		return &request{AuthRoleGet: &etcdserverpb.AuthRoleGetRequest{Role: a[0]}}
 	},
+}
+
+func txnOf(op *etcdserverpb.RequestOp) *request {
+	return &request{Txn: &etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{op}}}
 }
 
 func put(a []string) *etcdserverpb.PutRequest {
@@ -166,6 +186,55 @@ func TestReplace(t *testing.T) {
 	}
 	if name, ok := store.Owner("token of bob", now); name != "bob" || !ok {
 		t.Error("bob's token is not good any more")
+	}
+}
+
+func TestTokensLiveAsLongAsConfigured(t *testing.T) {
+	start, store := time.Unix(1e9, 0), Load(true, 1, []*authpb.User{{Name: []byte("alice")}}, nil)
+	store.SetTTL(2 * time.Minute)
+	for i, token := range []string{"first", "second"} {
+		if _, _, err := store.Apply(requests["login"]([]string{"alice", token}), nil, start.Add(time.Duration(i)*90*time.Second)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, ok := store.Owner("first", start.Add(100*time.Second)); !ok {
+		t.Error("a token ended with the next login")
+	}
+	if _, ok := store.Owner("second", start.Add(4*time.Minute)); ok {
+		t.Error("a token outlived its TTL")
+	}
+}
+
+func TestNamesFitTheDisk(t *testing.T) {
+	for _, command := range []string{"user", "role"} {
+		for length, valid := range map[int]bool{maxNameBytes: true, maxNameBytes + 1: false} {
+			_, _, err := New().Apply(requests[command]([]string{strings.Repeat("a", length)}), nil, time.Time{})
+			if (err == nil) != valid {
+				t.Errorf("a %s with a name of %d bytes: %v", command, length, err)
+			}
+		}
+	}
+}
+
+// etcd stores the permissions of one key in any order.
+func TestGrantReplacesALoadedPermission(t *testing.T) {
+	role := &authpb.Role{Name: []byte("r")}
+	for _, end := range []string{"d", "c", "b"} {
+		role.KeyPermission = append(role.KeyPermission, &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: []byte("a"), RangeEnd: []byte(end)})
+	}
+	store := Load(true, 1, []*authpb.User{{Name: []byte("u"), Roles: []string{"r"}}}, []*authpb.Role{role})
+	if _, _, err := store.Apply(requests["grant"]([]string{"r", "read", "a", "d"}), nil, time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	if view := store.View(); view.Write(Caller{"u", view.Revision}, []byte("c"), nil) == nil {
+		t.Errorf("the role has %v", Permissions(view.Role("r")))
+	}
+}
+
+func TestNobodyIsCheckedUntilEnabled(t *testing.T) {
+	view := New().View()
+	if err := errors.Join(view.Admin(Caller{}), view.Read(Caller{}, []byte("a"), nil), view.Write(Caller{}, []byte("a"), nil)); err != nil {
+		t.Error(err)
 	}
 }
 
