@@ -1,7 +1,11 @@
 package tlsfile
 
 import (
+	"context"
 	"crypto/tls"
+	"encoding/pem"
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -28,6 +32,11 @@ func keep(t *testing.T, c Config) *Keeper {
 // shake connects two keepers over loopback and returns what the server thinks of it.
 func shake(t *testing.T, server, client *Keeper) (serverErr, clientErr error) {
 	t.Helper()
+	return shakeWith(t, server, client.Client())
+}
+
+func shakeWith(t *testing.T, server *Keeper, config *tls.Config) (serverErr, clientErr error) {
+	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -47,13 +56,34 @@ func shake(t *testing.T, server, client *Keeper) (serverErr, clientErr error) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	config := client.Client()
 	config.ServerName = "localhost"
 	clientErr = tls.Client(conn, config).HandshakeContext(t.Context())
 	return <-done, clientErr
 }
 
+// withoutDNS leaves the resolver only /etc/hosts.
+func withoutDNS(t *testing.T) {
+	original := net.DefaultResolver
+	t.Cleanup(func() { net.DefaultResolver = original })
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("no DNS")
+	}}
+}
+
+// asPEM returns a copy of a revocation list in the other encoding.
+func asPEM(t *testing.T, list string) string {
+	der, err := os.ReadFile(list)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(list+".pem", pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return list + ".pem"
+}
+
 func TestWhoMayCome(t *testing.T) {
+	withoutDNS(t)
 	ca, other := tlstest.New(t), tlstest.New(t)
 	pair := func(cert, key string) Config { return Config{Cert: cert, Key: key} }
 	base := pair(ca.Issue("server", "localhost", "127.0.0.1"))
@@ -63,6 +93,9 @@ func TestWhoMayCome(t *testing.T) {
 	strange := pair(other.Issue("one", "127.0.0.1"))
 	gone := pair(ca.Issue("gone"))
 	revoked := ca.Revoke()
+	separate := strange
+	separate.ClientCert, separate.ClientKey = good.Cert, good.Key
+	checkAddress := func(c *Config) { c.CheckAddress = true }
 	for _, test := range []struct {
 		what   string
 		client Config
@@ -80,6 +113,13 @@ func TestWhoMayCome(t *testing.T) {
 		{"one for this address", good, func(c *Config) { c.CheckAddress = true }, ""},
 		{"one for another address", far, func(c *Config) { c.CheckAddress = true }, "certificate is valid for 192.0.2.1, not 127.0.0.1"},
 		{"one without addresses", gone, func(c *Config) { c.CheckAddress = true }, ""},
+		{"one for another address, unchecked", far, func(*Config) {}, ""},
+		{"one for this host", pair(ca.Issue("named", "localhost")), checkAddress, ""},
+		{"one for another host", pair(ca.Issue("misnamed", "other.invalid")), checkAddress, "does not match any of DNSNames"},
+		{"a wildcard for this host", pair(ca.Issue("wild", "*host")), checkAddress, ""},
+		{"a wildcard for other hosts", pair(ca.Issue("foreign", "*.other.invalid")), checkAddress, "does not match any of DNSNames"},
+		{"one revoked in PEM", gone, func(c *Config) { c.Revoked = asPEM(t, revoked) }, "was revoked"},
+		{"a separate client certificate", separate, func(*Config) {}, ""},
 	} {
 		server := base
 		test.change(&server)
@@ -87,6 +127,64 @@ func TestWhoMayCome(t *testing.T) {
 		err, _ := shake(t, keep(t, server), keep(t, test.client))
 		if (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%s: %v, want %q", test.what, err, test.err)
+		}
+	}
+}
+
+func TestClientWithoutACertificate(t *testing.T) {
+	ca := tlstest.New(t)
+	cert, key := ca.Issue("server", "localhost")
+	for name, test := range map[string]struct {
+		server   Config
+		admitted bool
+	}{
+		"no check": {Config{Cert: cert, Key: key, CheckAddress: true}, true},
+		"a CA":     {Config{Cert: cert, Key: key, CA: ca.File}, false},
+		"required": {Config{Cert: cert, Key: key, RequireCert: true}, false},
+	} {
+		client := keep(t, Config{Cert: cert, Key: key, CA: ca.File}).Client()
+		client.GetClientCertificate = nil
+		if err, _ := shakeWith(t, keep(t, test.server), client); (err == nil) != test.admitted {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestClientChecksTheServer(t *testing.T) {
+	ca := tlstest.New(t)
+	pair := func(cert, key string) Config { return Config{Cert: cert, Key: key} }
+	client := pair(ca.Issue("client"))
+	good := pair(ca.Issue("member", "localhost"))
+	misnamed := pair(ca.Issue("outsider", "localhost"))
+	elsewhere := pair(ca.Issue("elsewhere", "other.invalid"))
+	gone := pair(ca.Issue("gone", "localhost"))
+	client.CA, client.Revoked, client.Names = ca.File, ca.Revoke(), []string{"member", "elsewhere", "gone"}
+	for want, server := range map[string]Config{"<nil>": good, "authentication failed": misnamed, "not localhost": elsewhere, "was revoked": gone} {
+		if _, err := shake(t, keep(t, server), keep(t, client)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestVersionsAndCiphersAreLimited(t *testing.T) {
+	ca := tlstest.New(t)
+	cert, key := ca.Issue("a", "localhost")
+	limited := func(lowest, highest string, ciphers ...string) *Keeper {
+		minVersion, errMin := Version(lowest)
+		maxVersion, errMax := Version(highest)
+		suites, errSuites := CipherSuites(ciphers)
+		if err := errors.Join(errMin, errMax, errSuites); err != nil {
+			t.Fatal(err)
+		}
+		return keep(t, Config{Cert: cert, Key: key, CA: ca.File, MinVersion: minVersion, MaxVersion: maxVersion, CipherSuites: suites})
+	}
+	const aes, chacha = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305"
+	client := limited("", "TLS1.2", aes)
+	for want, server := range map[string]*Keeper{
+		"<nil>": limited("TLS1.2", "", aes), "unsupported versions": limited("TLS1.3", ""), "no cipher suite": limited("", "", chacha),
+	} {
+		if err, _ := shake(t, server, client); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }
@@ -127,7 +225,7 @@ func TestReplaced(t *testing.T) {
 }
 
 func TestSelfSigned(t *testing.T) {
-	dir, now, year := t.TempDir(), time.Now(), 365*24*time.Hour
+	dir, now, year := t.TempDir()+"/new", time.Now(), 365*24*time.Hour
 	made := func(at time.Time) string {
 		config, err := SelfSigned(dir, []string{"127.0.0.1", "localhost"}, year, at)
 		if err != nil {
@@ -150,6 +248,14 @@ func TestSelfSigned(t *testing.T) {
 	if made(now.Add(year*19/20)) == first {
 		t.Error("a certificate that ends soon was not replaced")
 	}
+	if err := os.WriteFile(dir+"/cert.pem", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	made(now)
+	if err := os.Remove(dir + "/key.pem"); err != nil {
+		t.Fatal(err)
+	}
+	made(now)
 }
 
 func TestRefused(t *testing.T) {
@@ -161,6 +267,7 @@ func TestRefused(t *testing.T) {
 		err    string
 	}{
 		{Config{Cert: cert}, "both needed"},
+		{Config{Cert: cert, Key: key, ClientKey: key}, "both needed"},
 		{Config{Cert: cert, Key: otherKey}, "private key does not match public key"},
 		{Config{Cert: cert, Key: key, CA: key}, "cannot find a PEM certificate in"},
 		{Config{Cert: cert, Key: key, CA: "/no/such"}, "no such file"},
