@@ -21,6 +21,8 @@ func valid() [][2]string {
 		{"allow tcp 5432 from containers zone!=a,role=Web 0.0.0.0/0 ::/0", "allow tcp 5432 from 0.0.0.0/0 ::/0 role=Web,zone!=a containers"},
 		{"allow esp, ah from nodes", "allow esp,ah from nodes"},
 		{"allow all on wg0", "allow all on wg0"},
+		{"allow tcp 53 from containers", "allow tcp 53 from containers"},
+		{"allow all from 9.0.0.0/8 on fifteen-letters", "allow all from 9.0.0.0/8 on fifteen-letters"},
 		{"allow cluster from 10.0.0.0/24", "allow cluster from 10.0.0.0/24"},
 	}
 }
@@ -152,6 +154,21 @@ func TestRead(t *testing.T) {
 		if len(got.Files) != c.files || len(got.Rules) != c.rules || (err == nil) != (c.problem == "") || !strings.Contains(fmt.Sprint(err), c.problem) {
 			t.Errorf("got %d files, %d rules, %v; want %d, %d, %q", len(got.Files), len(got.Rules), err, c.files, c.rules, c.problem)
 		}
+	}
+}
+
+func TestIsFile(t *testing.T) {
+	for name, want := range map[string]bool{File: true, Dir + "/a.conf": true, Dir + "/old/a.conf": false, "/etc/corebox/update.conf": false} {
+		if got := IsFile(name); got != want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestEverybodyReachesSSHWithoutAFirewall(t *testing.T) {
+	root := files()
+	if got := Read(root).Audience(SSHPorts(root)); got != Networks {
+		t.Errorf("got %v", got)
 	}
 }
 
