@@ -1,7 +1,9 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +70,15 @@ func TestChoose(t *testing.T) {
 		{[]string{whole}, Point{Revision: 15}, "s10 l8-12 l13-20"},
 		{[]string{whole}, Point{Revision: 30}, "s20 l21-30 l31-40"}, // a lease may be granted before revision 31
 		{[]string{whole}, Point{Time: minute(11)}, "s10 l8-12"},
+		{[]string{whole}, Point{Time: minute(20)}, "s20"},
+		{[]string{whole}, Point{Time: minute(40)}, "s20 l21-30 l31-40"},
+		{[]string{whole}, Point{Time: minute(1)}, "no backup covers"},
+		{[]string{whole}, Point{Revision: 15, Time: minute(41)}, "s10 l8-12 l13-20"},
+		{[]string{"1:5 s10"}, Point{Time: minute(10)}, "s10"},
+		{[]string{"1:5 s10 l11-20"}, Point{Time: minute(15)}, "s10 l11-20"},
+		{[]string{"1:5 s10 l11-20 l15-30"}, Point{Time: minute(25)}, "s10 l11-20 l15-30"},
+		{[]string{"1:5 l8-12"}, Point{}, "the snapshot of"},
+		{[]string{whole, "2:50 s50 l50-60"}, Point{Revision: 15}, "s10 l8-12 l13-20"},
 		{[]string{whole}, Point{Revision: 9}, "no backup covers"},
 		{[]string{whole}, Point{Revision: 41}, "no backup covers"},
 		{[]string{whole}, Point{Time: minute(41)}, "no backup covers"},
@@ -102,6 +113,23 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+func TestHistoryCoversItsGaps(t *testing.T) {
+	h := right.store(t, "1:5 s10 l8-12 l21-30")[0]
+	for revision, want := range map[int64]bool{9: false, 11: true, 25: true, 31: false} {
+		if got := h.Covers(Point{Revision: revision}, right.labels); got != want {
+			t.Errorf("covers revision %d: %t", revision, got)
+		}
+	}
+}
+
+func TestTimeWithinAnUnreadableLog(t *testing.T) {
+	unreadable := func(Object) ([]Label, error) { return nil, io.ErrUnexpectedEOF }
+	_, err := Choose(right.store(t, "1:5 s10 l11-20"), Point{Time: minute(15)}, unreadable)
+	if !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestExpired(t *testing.T) {
 	const whole = "1:5 s10 l8-12 l13-20 s20 l21-30 s35 l31-40"
 	const retention = 100 * time.Minute
@@ -114,6 +142,8 @@ func TestExpired(t *testing.T) {
 		{[]string{whole}, 89, ""}, // the longest step, of 10 minutes, does not count
 		{[]string{whole}, 90, "s10 l8-12"},
 		{[]string{whole}, 100, "s10 s20 l8-12 l13-20 l21-30"},
+		{[]string{"1:5 s20 s10 l13-20 l8-12"}, 999, "s10 l8-12"},
+		{[]string{"1:5 s10 l8-20", "1:50 s20 l21-30"}, 999, ""},
 		{[]string{"1:5 s10 l8-12", "1:50 l50-60"}, 999, ""},
 		{[]string{"1:5 l8-12", "1:50 s50 l50-60"}, 999, "l8-12"},
 		{[]string{"1:5 s10 l8-40", "1:6 s11"}, 999, ""},
@@ -133,10 +163,10 @@ func TestExpired(t *testing.T) {
 
 func TestSpansEndAtGaps(t *testing.T) {
 	var got []Object
-	for _, span := range right.store(t, "1:5 s10 l8-12 s12 l21-30 s35 l31-40")[0].Chains[0].Spans() {
+	for _, span := range right.store(t, "1:5 s10 l8-12 s12 l21-30 s35 l31-40 s50")[0].Chains[0].Spans() {
 		got = append(got, span.From, span.To)
 	}
-	if want := "s10 l8-12 s35 l31-40"; short(got...) != want {
+	if want := "s10 l8-12 s35 l31-40 s50 s50"; short(got...) != want {
 		t.Errorf("got %q, want %q", short(got...), want)
 	}
 }

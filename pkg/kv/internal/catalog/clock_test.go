@@ -54,6 +54,15 @@ func TestWrongClocksChooseNothing(t *testing.T) {
 	}
 }
 
+// No name shows that the second log passes the time too.
+func TestClockThatIsSetBackBetweenTwoLogs(t *testing.T) {
+	setBack := wrong(21, 30, -12*time.Minute)
+	plan, err := Choose(setBack.store(t, "1:5 s10 l11-20 l21-30"), Point{Time: minute(15)}, setBack.labels)
+	if err == nil || !strings.Contains(err.Error(), "ambiguous") {
+		t.Errorf("got %+v, %v", plan.Target, err)
+	}
+}
+
 // A month of backups, with a log every hour and a snapshot every six.
 func TestRetentionSurvivesAWrongClock(t *testing.T) {
 	const retention, hours = 7 * 24 * time.Hour, 30 * 24

@@ -17,6 +17,10 @@ func TestWhatAChainLacks(t *testing.T) {
 		{[]string{"1:1 s5 l5-7", "1:2 l8-12 l13-16 s15"}, ""},
 		{[]string{"1:1 s5 l5-7", "1:2 l13-16 s15"}, "8-12"},
 		{[]string{"1:2 l8-9 l13-16 s15"}, ""},
+		{[]string{"1:1 s5 l5-7", "1:2 l16-20 s15"}, "8-15"},
+		{[]string{"1:1 s5", "1:2 l6-16 s15"}, ""},
+		{[]string{"1:1 s5 l5-7", "1:2 l8-16 s15 l21-30"}, ""}, // that gap is after the snapshot
+		{[]string{"1:1 s5 l5-6", "1:2 l8-12", "1:3 s12"}, ""},
 	} {
 		h, got := right.store(t, row.chains...)[0], ""
 		c := h.Chain(Object{Chain: ChainName(minute(2), 1)})
