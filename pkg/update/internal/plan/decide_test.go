@@ -60,6 +60,34 @@ func TestFleetRollback(t *testing.T) {
 	}
 }
 
+func TestWhoMayLeaveTheChannel(t *testing.T) {
+	for name, test := range map[string]struct {
+		orders Orders
+		want   string
+	}{
+		"an operator":            {Orders{InProgress: "4", Requested: true}, "4"},
+		"a pin":                  {Orders{Pin: "4"}, "4"},
+		"a server":               {Orders{Omaha: true, Granted: "4"}, ""},
+		"a step under way":       {Orders{Omaha: true, Granted: "4", InProgress: "4"}, "4"},
+		"another step under way": {Orders{Omaha: true, Granted: "4", InProgress: "5"}, ""},
+	} {
+		if got := Decide(releases("3 4,beta"), onThree(), test.orders); got.Version() != test.want {
+			t.Errorf("%s: offers %q, want %q", name, got.Version(), test.want)
+		}
+	}
+}
+
+func TestNamingAVersionRetriesItAndAllowsNoDowngrade(t *testing.T) {
+	m, p := releases("2 3 4"), onThree()
+	p.Rejected = map[string]string{"4": "bad"}
+	if got := Select(m, p.Named("4", false)); got.Version() != "4" || len(p.Rejected) != 1 {
+		t.Errorf("the hold is %q, and the node has rejected %v", got.Hold, p.Rejected)
+	}
+	if got := Select(m, p.Named("2", false)); got.Version() != "" {
+		t.Errorf("offers %s", got.Version())
+	}
+}
+
 func TestAcceptable(t *testing.T) {
 	p := onThree()
 	p.Rejected, p.AllowDowngrade = map[string]string{"5": "bad"}, true

@@ -88,6 +88,9 @@ func TestSelect(t *testing.T) {
 		if got.Version() != test.version || !strings.Contains(got.Hold, test.hold) || (got.Hold == "") != (test.hold == "") {
 			t.Errorf("%s, %+v: %q, %q", test.releases, test.policy, got.Version(), got.Hold)
 		}
+		if unknown := strings.HasPrefix(test.hold, "no "); got.Unknown != unknown {
+			t.Errorf("%s, %+v: unknown is %t", test.releases, test.policy, got.Unknown)
+		}
 		if test.hold == "wave" && !got.At.Equal(noon().Add(time.Hour)) {
 			t.Errorf("the middle of a two-hour wave is at %v", got.At)
 		}
@@ -125,7 +128,7 @@ func TestCheapest(t *testing.T) {
 		{Path: "large", From: "b", Info: payload.Info{Size: 60}},
 	}}
 	for _, test := range [][3]string{{"a", "", "small"}, {"a", "small", "full"}, {"b", "", "full"}, {"c", "", "full"}, {"c", "full", ""}} {
-		if p, _ := Cheapest(r, test[0], test[1:2]); p.Path != test[2] {
+		if p, ok := Cheapest(r, test[0], test[1:2]); p.Path != test[2] || ok != (test[2] != "") {
 			t.Errorf("%q: %s", test, p.Path)
 		}
 	}

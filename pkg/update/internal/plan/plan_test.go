@@ -56,6 +56,9 @@ func conditions() map[string]func(*Facts) {
 		"rechecked":    func(f *Facts) { f.Countdown.Prepared, f.Countdown.Rechecked = true, true },
 		"owed":         func(f *Facts) { f.Owed = true },
 		"unsent":       func(f *Facts) { f.Unsent = true },
+		"backoff":      func(f *Facts) { f.UnlockAt, f.ReportAt = later, later },
+		"rebooting":    func(f *Facts) { f.Rebooting = true },
+		"target":       func(f *Facts) { f.Config.Pin = "2" },
 	}
 }
 
@@ -72,15 +75,19 @@ func facts(words []string) Facts {
 
 func TestNext(t *testing.T) {
 	for words, want := range map[string]string{
-		"":                 "begin",
-		"due":              "check",
-		"due unconfigured": "wait updates are not set up",
-		"due invalid":      "wait the configuration is invalid",
-		"due manual":       "wait automatic updates are off",
-		"unreachable":      "wait the last check failed",
-		"paused":           "wait paused",
-		"trial":            "wait the running version",
-		"unsent":           "report",
+		"":                    "begin",
+		"due":                 "check",
+		"due unconfigured":    "wait updates are not set up",
+		"due invalid":         "wait the configuration is invalid",
+		"due manual":          "wait automatic updates are off",
+		"unreachable":         "wait the last check failed",
+		"paused":              "wait paused",
+		"trial":               "wait the running version",
+		"unsent":              "report",
+		"unsent invalid":      "wait the configuration is invalid",
+		"unsent owed backoff": "begin",
+		"failed":              "wait retrying",
+		"activated rebooting": "wait rebooting into 2",
 
 		"partial":                      "download",
 		"partial closed":               "download",
@@ -88,18 +95,26 @@ func TestNext(t *testing.T) {
 		"partial newer":                "cancel superseded by 3",
 		"partial manual requested":     "download",
 		"partial unconfigured offline": "download",
+		"partial due manual offline":   "download",
+		"partial force paused":         "wait paused",
+		"partial target":               "download",
 
-		"staged unvalidated":         "validate",
-		"staged booting":             "wait the node has not finished",
-		"staged":                     "drain",
-		"staged open":                "drain",
-		"staged drained":             "warn",
-		"staged closed":              "wait outside the reboot window",
-		"staged closed now":          "drain",
-		"staged force":               "warn",
-		"staged postponed":           "wait 2 was given up during an outage",
-		"staged postponed off":       "wait 2 was given up during an outage",
-		"staged postponed withdrawn": "cancel",
+		"staged unvalidated":           "validate",
+		"staged booting":               "wait the node has not finished",
+		"staged":                       "drain",
+		"staged open":                  "drain",
+		"staged drained":               "warn",
+		"staged closed":                "wait outside the reboot window",
+		"staged closed now":            "drain",
+		"staged force":                 "warn",
+		"staged force booting":         "warn",
+		"staged off now":               "drain",
+		"staged withdrawn":             "cancel no longer offered",
+		"staged withdrawn unreachable": "wait the last check failed",
+		"staged withdrawn invalid":     "wait the configuration is invalid",
+		"staged postponed":             "wait 2 was given up during an outage",
+		"staged postponed off":         "wait 2 was given up during an outage",
+		"staged postponed withdrawn":   "cancel",
 
 		"staged users":                                "prepare",
 		"staged users rechecked":                      "activate",
@@ -139,15 +154,18 @@ func TestNext(t *testing.T) {
 		"staged lock locked":         "drain",
 		"staged lock locked failed":  "abort retrying",
 
-		"staged off":                "prepare",
-		"staged off prepared":       "check",
-		"staged never rechecked":    "activate",
-		"activated off":             "wait 2 starts at the next reboot",
-		"activated off locked":      "abort",
-		"activated off paused":      "deactivate",
-		"activated off manual":      "deactivate",
-		"activated off withdrawn":   "cancel",
-		"activated off unreachable": "wait the last check failed",
+		"staged off":                       "prepare",
+		"staged off prepared":              "check",
+		"staged never rechecked":           "activate",
+		"activated off":                    "wait 2 starts at the next reboot",
+		"activated off locked":             "abort",
+		"activated off paused":             "deactivate",
+		"activated off manual":             "deactivate",
+		"activated off withdrawn":          "cancel",
+		"activated off unreachable":        "wait the last check failed",
+		"activated off invalid":            "wait the configuration is invalid",
+		"activated off manual unreachable": "deactivate",
+		"staged off prepared offline":      "activate",
 
 		"activated off unreachable pinned":           "cancel pinned to 1",
 		"activated off invalid pinned":               "cancel pinned to 1",
@@ -156,12 +174,36 @@ func TestNext(t *testing.T) {
 
 		"tried trial owed":        "wait the running version",
 		"tried":                   "conclude",
+		"tried failed":            "wait retrying",
 		"withdrawn owed booting":  "wait up to date",
 		"owed off manual invalid": "unlock",
 	} {
 		step := Next(facts(strings.Fields(words)))
 		if got := string(step.Action) + " " + step.Reason; !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s, want %s", words, got, want)
+		}
+	}
+}
+
+// The alerts tell by the cause whether a wait is intended.
+func TestCausesOfWaiting(t *testing.T) {
+	for cause, states := range map[Cause][]string{
+		ForLock:     {"staged lock", "staged lock refused"},
+		ForHook:     {"resuming", "staged", "staged deferred", "staged unresumed"},
+		ForWindow:   {"staged closed"},
+		ForOperator: {"unconfigured", "manual", "activated off"},
+		ForUsers:    {"activated users rechecked"},
+		ForRollout:  {"paused"},
+		ForRetry:    {"failed", "invalid", "unreachable", "staged postponed"},
+		ForBoot:     {"trial", "staged booting"},
+	} {
+		if !slices.Contains(Causes(), cause) {
+			t.Errorf("%s is not listed", cause)
+		}
+		for _, words := range states {
+			if got := Next(facts(strings.Fields(words))).Cause; got != cause {
+				t.Errorf("%q: waits for %s, want %s", words, got, cause)
+			}
 		}
 	}
 }
@@ -196,6 +238,7 @@ func TestDelayAndBackoff(t *testing.T) {
 	c := facts([]string{"open"}).Config
 	for i, test := range [][2]time.Duration{
 		{Delay(c, noon()), 5 * time.Minute},
+		{Delay(config.Default(), noon()), 5 * time.Minute},
 		{Delay(c, noon().Add(58*time.Minute)), time.Minute},
 		{Backoff(0, time.Hour, 0), 45 * time.Minute},
 		{Backoff(3, time.Hour, 0.5), 8 * time.Second},
