@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // cluster reads a letter a member: a healthy voter (v), one that is down (d), a learner (l).
@@ -73,6 +74,34 @@ func TestRelease(t *testing.T) {
 		if !slices.Equal(s.Holders, []Holder{operator, node(2, "a")}) || !slices.Equal(s.Halts, []Halt{halt}) {
 			t.Errorf("%+v", s)
 		}
+	}
+}
+
+func TestBlockReplacesOnlyTheSameLock(t *testing.T) {
+	s := Semaphore{Holders: []Holder{node(1, "a")}}
+	for _, h := range []Holder{node(1, "a"), node(1, "b"), node(2, "a"), node(1, "a")} {
+		s.Block(h)
+	}
+	var got []string
+	for _, h := range s.Holders {
+		got = append(got, fmt.Sprint(h.Name, " ", h.Group, " ", h.Operator))
+	}
+	if want := []string{"node1 a false", "node1 b true", "node2 a true", "node1 a true"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if err := s.Evict("node1"); err != nil || len(s.Holders) != 1 {
+		t.Errorf("evicting node1 leaves %+v: %v", s.Holders, err)
+	}
+}
+
+func TestOldestIsNeverAnOperator(t *testing.T) {
+	s := Semaphore{Holders: []Holder{{ID: "operator", Operator: true, Since: time.Unix(1, 0)}}}
+	if h, ok := s.Oldest(); ok {
+		t.Errorf("got %+v", h)
+	}
+	s.Holders = append(s.Holders, Holder{ID: "late", Since: time.Unix(3, 0)}, Holder{ID: "early", Since: time.Unix(2, 0)})
+	if h, ok := s.Oldest(); !ok || h.ID != "early" {
+		t.Errorf("got %+v, %t", h, ok)
 	}
 }
 

@@ -1,0 +1,28 @@
+package lock
+
+import (
+	"os"
+	"runtime"
+	"testing"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+func TestWhichURLsNameThisNode(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, for a network namespace")
+	}
+	runtime.LockOSThread() // the thread ends with the test
+	must(t, unix.Unshare(unix.CLONE_NEWNET))
+	lo, err := netlink.LinkByName("lo")
+	must(t, err)
+	address, err := netlink.ParseAddr("192.0.2.1/24")
+	must(t, err)
+	must(t, netlink.AddrAdd(lo, address))
+	for url, want := range map[string]bool{"http://127.0.0.1:2379": true, "https://192.0.2.1:2380": true, "https://192.0.2.2:2380": false, "://": false} {
+		if got := local(t.Context(), url); got != want {
+			t.Errorf("%s: got %t", url, got)
+		}
+	}
+}
