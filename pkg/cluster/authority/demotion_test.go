@@ -58,13 +58,7 @@ func TestDemotionsOutlastARestore(t *testing.T) {
 		"a promotion ends it": demoted(func(f *fixture, m *member, _ func()) {
 			stale := m.grant.Trust
 			f.setLive(m, "boot")
-			done := make(chan error)
-			go func() { done <- f.Promote(f.ctx, "n2") }()
-			for f.state().settings.MaxReplicas != 2 {
-				continue // each look waits for the store
-			}
-			f.isReplica(m)
-			f.must(<-done)
+			f.must(f.Promote(f.waiting(func() { f.isReplica(m) }), "n2"))
 			f.remembers(stale)
 			f.isReplica(m)
 		}),

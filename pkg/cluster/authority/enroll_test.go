@@ -2,6 +2,7 @@ package authority
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,6 +89,11 @@ func TestTokens(t *testing.T) {
 			f.must(f.ask(retry, t))
 			f.check(retry.request.Name == m.request.Name && m.request.Name != "n1", "names: %s, %s", m.request.Name, retry.request.Name)
 		},
+		"a revocation raises the serial, or no node would follow it": func(f *fixture) {
+			before := f.state().trust.Serial
+			f.must(f.RevokeToken(f.ctx, f.token(forReplicas).ID()))
+			f.check(f.state().trust.Serial > before && get(f.Tickets(f.ctx))[0].Used == 0, "the serial stays, or the token counts as used")
+		},
 		"a list has no keys": func(f *fixture) {
 			f.token(forReplicas)
 			f.check(get(f.Tickets(f.ctx))[0].Key == nil, "it has one")
@@ -105,6 +111,9 @@ func TestRequestsOfNewNodes(t *testing.T) {
 		"the clocks differ":       func(f *fixture, r *Request) { r.Time = f.now.Add(-pki.MaxSkew - time.Second) },
 		"cannot reach":            func(_ *fixture, r *Request) { r.Address = netip.MustParseAddr("127.0.0.1") },
 		"invalid machine ID":      func(_ *fixture, r *Request) { r.MachineID = "x" },
+		"the address fd00::1%a":   func(_ *fixture, r *Request) { r.Address = netip.MustParseAddr("fd00::1%a") },
+		`machine ID "abc"`:        func(_ *fixture, r *Request) { r.MachineID = "abc" },
+		`machine ID "xxx`:         func(_ *fixture, r *Request) { r.MachineID = strings.Repeat("x", 32) },
 		"invalid name":            func(_ *fixture, r *Request) { r.Name = pki.ReplicaName },
 		"invalid label":           func(_ *fixture, r *Request) { r.Labels = registry.Labels{"a": "<b>"} },
 		"next key is invalid": func(_ *fixture, r *Request) {
@@ -189,6 +198,16 @@ func TestMembers(t *testing.T) {
 				id := m.id()
 				f.must(f.ask(m.rekeying(), nil))
 				f.check(m.id() == id, "it has another")
+			},
+			"offers no key that it has, and no damaged one": func(f *fixture, m *member) {
+				m.request.Next = &NextKey{}
+				f.refused(f.ask(m, nil), Denied, "next key is invalid")
+				m.next = m.key
+				f.refused(f.ask(m, nil), Denied, "next key is invalid")
+			},
+			"sends invalid labels": func(f *fixture, m *member) {
+				m.request.Labels = registry.Labels{"a": "<b>"}
+				f.refused(f.ask(m, nil), Denied, "invalid label")
 			},
 			"claims no labels later": func(f *fixture, m *member) {
 				m.request.Labels = registry.Labels{"role": "db"}

@@ -162,6 +162,9 @@ func (f *fixture) ask(m *member, t *token.Token) error {
 	if g.Node.ID != m.id() {
 		m.key = m.next
 	}
+	if !g.Node.Replica {
+		f.check(m.key.PublicKey.Equal(pki.Certificates(g.NodeCert)[0].PublicKey), "%s has a certificate for another key", g.Node.Name)
+	}
 	m.next, m.grant = nil, g
 	m.request.Name, m.request.Member, m.request.Moves, m.request.Replica = g.Node.Name, true, g.Node.Moves, g.Node.Replica
 	m.request.Certificate = g.NodeCert
@@ -205,23 +208,15 @@ func (f *fixture) backup() (restore func()) {
 // rekey runs Rekey while the members respond to it.
 func (f *fixture) rekey(running ...*member) (down []string) {
 	f.t.Helper()
-	before := f.state().trust.Rekey
 	for _, m := range running {
 		f.setLive(m, "boot")
 	}
-	done := make(chan error)
-	go func() {
-		var err error
-		down, err = f.Rekey(f.ctx)
-		done <- err
-	}()
-	for f.state().trust.Rekey == before {
-		continue // each look waits for the store
-	}
-	for _, m := range running {
-		f.must(f.ask(m.rekeying(), nil))
-	}
-	f.must(<-done)
+	down, err := f.Rekey(f.waiting(func() {
+		for _, m := range running {
+			f.must(f.ask(m.rekeying(), nil))
+		}
+	}))
+	f.must(err)
 	return down
 }
 

@@ -71,6 +71,21 @@ func TestSurvivorsAgreeInAnyOrder(t *testing.T) {
 	}
 }
 
+func TestMergeTakesNoForeignOrRetiredSigner(t *testing.T) {
+	first, stranger := get(pki.NewCA(nil)), get(pki.NewCA(nil))
+	second := get(pki.NewCA(first))
+	unsealed := func(ca *pki.CA, retired ...string) Testimony { // as 0.2.0 writes it
+		return Testimony{Trust: registry.Trust{CAs: pki.Encode(ca.Cert), Retired: retired}, CA: ca}
+	}
+	if _, _, err := Merge(unsealed(first), unsealed(stranger), time.Now()); err == nil {
+		t.Error("another cluster's CA is merged")
+	}
+	merged, _, err := Merge(unsealed(first, trust.Name(second.Cert)), unsealed(second), time.Now())
+	if err != nil || merged.CA == first || merged.CA == second {
+		t.Errorf("a retired CA signs: %v", err)
+	}
+}
+
 // Anybody can send a trust to the join port.
 func FuzzReminder(f *testing.F) {
 	judge := history(rand.New(rand.NewPCG(1, 0)), 1)[0].Trust

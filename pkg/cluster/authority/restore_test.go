@@ -100,6 +100,15 @@ func TestSurvivorsRemindARestoredStore(t *testing.T) {
 			f.refused(f.ask(m, nil), Expelled, "was removed")
 			f.check(f.state().ca.Cert.Equal(own.CA.Cert) && f.state().trust.CAs == own.Trust.CAs, "the store has another CA")
 		},
+		"and before it believes a reminder": func(f *fixture) {
+			restore, leaked := f.backup(), f.testimony()
+			get(f.Rotate(f.ctx, true))
+			own := f.testimony()
+			restore()
+			f.Own = func() (Testimony, error) { return own, nil }
+			leaked.Trust.Revoked = map[string]time.Time{f.first.id(): {}}
+			f.refused(errOf(f.Remind(f.ctx, get(trust.Seal(leaked.Trust, leaked.CA)))), Denied, "has signed this")
+		},
 		"a store with another cluster's keys expels nobody": func(f *fixture) {
 			own := f.testimony()
 			other := found(f.t, f.Store, 1)

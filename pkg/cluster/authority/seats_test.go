@@ -19,14 +19,11 @@ func TestSeats(t *testing.T) {
 			f.fails(f.Promote(f.ctx, "n4"), "is down")
 			f.fails(f.Promote(f.ctx, "n9"), "no node is named")
 			f.setLive(m, "boot")
-			done := make(chan error)
-			go func() { done <- f.Promote(f.ctx, "n4") }()
-			for f.state().settings.MaxReplicas != 3 {
-				continue // each look waits for the store
-			}
-			f.isWatcher(other)
-			f.isReplica(m)
-			f.must(<-done)
+			f.must(f.Promote(f.waiting(func() {
+				f.isWatcher(other)
+				f.isReplica(m)
+			}), "n4"))
+			f.check(f.state().settings.MaxReplicas == 3, "%+v", f.state().settings)
 		},
 		"a demotion promotes nobody": func(f *fixture) {
 			m, other := f.join(forReplicas), f.join(forReplicas)
@@ -69,6 +66,7 @@ func TestSeats(t *testing.T) {
 			f.must(f.ask(back, nil))
 			after(time.Second, "n3")
 			f.refused(f.ask(dead, nil), Expelled, "was removed")
+			f.check(!f.state().trust.Revoked[dead.id()].IsZero(), "its certificates are not revoked")
 			after(time.Minute, "n4")
 		},
 		"a clock that is ahead reaps nobody who was just up": func(f *fixture) {
@@ -80,6 +78,17 @@ func TestSeats(t *testing.T) {
 			f.check(len(get(f.Reap(f.ctx))) == 0, "it was reaped by the wall clock")
 			f.SeenUp["n2"] = time.Now().Add(-time.Hour)
 			f.check(len(get(f.Reap(f.ctx))) == 1, "it was not reaped in time")
+		},
+		"a node that has just returned is not reaped": func(f *fixture) {
+			m := f.join(forWatchers)
+			get(f.Configure(f.ctx, func(s *registry.Settings) { s.ReapAfter = time.Hour }))
+			get(f.Reap(f.ctx))
+			f.now = f.now.Add(2 * time.Hour)
+			f.setLive(m, "boot")
+			f.check(get(f.reap(f.ctx, "n2")) == cleared && get(f.reap(f.ctx, "n9")) == spared && f.has("n2"), "it was")
+			f.SeenUp = map[string]time.Time{}
+			get(f.Reap(f.ctx))
+			f.check(!f.SeenUp["n2"].IsZero(), "it does not count as seen")
 		},
 		"turning reaping off forgets who was down": func(f *fixture) {
 			reapAfter := func(d time.Duration) {
