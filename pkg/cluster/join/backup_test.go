@@ -33,6 +33,9 @@ func TestWhichStoreARestoreTakes(t *testing.T) {
 		"a new cluster with fewer writes":  {[]snapshot.Range{first, store("c3", 1, 20, 90)}, false, ask},
 		"the restored one lost its keys":   {[]snapshot.Range{first, store("b3", revisionBump+900, revisionBump+950, 70)}, false, "b3"},
 		"and the clock was ahead":          {[]snapshot.Range{store("c1", 1, 900, 9999), store("b3", revisionBump+900, revisionBump+950, 70)}, false, ask},
+		"an earlier one that went on":      {[]snapshot.Range{store("c1", 1, revisionBump+900, 50), restored}, false, ask},
+		"a pruned one beside another":      {[]snapshot.Range{first, store("c3", 1000, 2000, 70)}, false, ask},
+		"a busy node and two clusters":     {[]snapshot.Range{store("b1", 1, 5000, 20), first, store("c3", 1, 20, 40)}, false, ask},
 		"a later one lost its keys":        {[]snapshot.Range{first, store("b3", 1, 5000, 70)}, false, ask},
 	} {
 		chosen, err := chooseStore(test.stores, test.byTime, func(r snapshot.Range) (bool, error) { return r.Store[0] == 'c', nil })

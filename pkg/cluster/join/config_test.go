@@ -20,7 +20,7 @@ func tokenLine(t testing.TB) string {
 func TestParseConfig(t *testing.T) {
 	line := tokenLine(t)
 	c, err := ParseConfig("\ufeff# comment\r\n" + line + " NAME = 'web-1' # note\rSUBNET=10.0.0.7/24\nLABELS=\"role=web, zone=\"")
-	if err != nil || c.Name != "web-1" || c.Subnet.String() != "10.0.0.0/24" || c.Labels.String() != "role=web,zone=" {
+	if err != nil || !c.SetAside || c.Name != "web-1" || c.Subnet.String() != "10.0.0.0/24" || c.Labels.String() != "role=web,zone=" {
 		t.Errorf("got %+v, %v", c.Options, err)
 	}
 	for text, want := range map[string]string{

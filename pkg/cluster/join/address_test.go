@@ -1,0 +1,52 @@
+package join
+
+import (
+	"net"
+	"net/netip"
+	"runtime"
+	"testing"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+func TestWhichAddressANodeChooses(t *testing.T) {
+	n := newNode(t)
+	runtime.LockOSThread() // the thread ends with the test
+	n.must(unix.Unshare(unix.CLONE_NEWNET))
+	n.fails(errOf(chooseAddress(netip.Prefix{}, nil)), "no network address")
+	n.must(netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "eth1"}))
+	add := func(name, text string) {
+		link, address := get(netlink.LinkByName(name)), get(netlink.ParseAddr(text))
+		n.must(netlink.LinkSetUp(link))
+		n.must(netlink.AddrAdd(link, address))
+	}
+	chooses := func(want string, peers ...netip.Addr) {
+		t.Helper()
+		if got, err := chooseAddress(netip.Prefix{}, peers); err != nil || got.link+" "+got.address.String() != want {
+			t.Errorf("got %+v, %v; want %s", got, err, want)
+		}
+	}
+	add("eth0", "fd00::2/64") // tentative while eth1 is down
+	add("eth0", "10.0.0.2/24")
+	chooses("eth0 10.0.0.2")
+	add("eth1", "10.1.0.9/32")
+	add("eth1", "10.1.0.8/16 eth1:1")
+	add("eth1", "10.2.0.2/24")
+	n.fails(errOf(chooseAddress(netip.Prefix{}, nil)), "several addresses")
+	n.must(netlink.RouteAdd(&netlink.Route{Gw: net.ParseIP("10.2.0.1")}))
+	chooses("eth1 10.2.0.2")
+	chooses("eth0 10.0.0.2", netip.MustParseAddr("10.0.0.7"))
+
+	s := local.State{Interface: "eth0"}
+	s.Node.Address = netip.MustParseAddr("10.0.0.2")
+	n.put(local.StateFile, "")
+	n.must(n.save(s))
+	add("eth0", "10.0.0.3/24")
+	get(n.ObserveAddresses(n.ctx))
+	if got := n.state().Addresses.Beside; len(got) != 1 || got[0].String() != "10.0.0.3" {
+		t.Errorf("the floating addresses are %v", got)
+	}
+}

@@ -1,0 +1,187 @@
+package join
+
+import (
+	"net/netip"
+	"os"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/kv/server"
+	"github.com/corebox-os/corebox/pkg/kv/snapshot"
+)
+
+func founded(t *testing.T) *node {
+	n := newNode(t)
+	n.must(n.Init(n.ctx, Options{}, registry.Settings{}))
+	return n
+}
+
+func (n *node) snapshot() Backup {
+	file := n.t.TempDir() + "/snapshot.db"
+	get(snapshot.Save(n.ctx, n.store(), file))
+	return Backup{Location: file}
+}
+
+// isAhead checks that no watch of a survivor goes on in the store.
+func (n *node) isAhead() {
+	n.t.Helper()
+	if keys := get(registry.ReadKeys(n.ctx, n.store())); keys.Revision < revisionBump || keys.Trust.Serial != n.state().Trust.Serial {
+		n.t.Errorf("the store has %+v", keys)
+	}
+}
+
+func TestAMemberRestoresItsKeysButNoRevokedCredentials(t *testing.T) {
+	n := founded(t)
+	cluster := authority.New(n.store())
+	get(cluster.Issue(n.ctx, "alice", layout.Operator, time.Hour))
+	get(snapshot.TakeBackup(n.ctx, cluster.Store))
+	backups := Backup{Location: t.TempDir()}
+	n.must(os.CopyFS(backups.Location, os.DirFS(n.Root.Path(backupDir))))
+	get(cluster.Revoke(n.ctx, "alice"))
+	get(cluster.Store.Put(n.ctx, "/later", ""))
+	n.update(func(s *local.State) { s.Trust = get(registry.ReadKeys(n.ctx, cluster.Store)).Trust })
+
+	n.fails(n.Restore(n.ctx, backups, Options{}), "add --set-aside")
+	n.fails(n.Restore(n.ctx, backups, Options{Name: "other", SetAside: true}), "in the cluster as web-1")
+	n.fail("stop noded.service")
+	n.fails(n.Restore(n.ctx, backups, Options{SetAside: true}), "systemctl stop")
+	n.fail("")
+	n.fails(n.Restore(n.ctx, Backup{Location: t.TempDir() + "/other"}, Options{SetAside: true}), "")
+	n.must(n.Restore(n.ctx, Backup{}, Options{}))
+	n.holds(replicaFiles)
+	n.keeps("before-restore")
+	n.isAhead()
+	if left := get(authority.New(n.store()).Review(n.ctx)); len(left) > 0 || n.has("/later") {
+		t.Errorf("the store has a later key, or the credentials %+v", left)
+	}
+}
+
+func TestWhichBackupsHaveACluster(t *testing.T) {
+	n := founded(t)
+	store := n.store()
+	for _, want := range []bool{true, false} {
+		get(snapshot.TakeBackup(n.ctx, store))
+		member := server.Config{Dir: t.TempDir(), Name: "a", PeerURLs: []string{"http://a:1"}, InitialCluster: map[string][]string{"a": {"http://a:1"}}}
+		if got, err := hasCluster(n.ctx, get(snapshot.OpenBackups(n.Root.Path(backupDir), nil)), snapshot.Point{}, member); got != want || err != nil {
+			t.Errorf("got %t, %v; want %t", got, err, want)
+		}
+		get(store.Delete(n.ctx, layout.CAKeys))
+	}
+}
+
+func TestAnInterruptedSwapKeepsTheRestoredStore(t *testing.T) {
+	n := newMember(t, asReplica)
+	n.fails(n.Recover(n.ctx, netip.Prefix{}), "has no replica")
+	n.put(dataDir+"/db", "old")
+	n.put(restoredDir+"/db", "restored")
+	n.put(takeoverFile, "{}")
+	for range 2 {
+		n.must(n.swapStore(n.ctx))
+		if got := n.read(dataDir + "/db"); got != "restored" {
+			t.Errorf("the store is %q", got)
+		}
+	}
+	n.must(n.discardRestored())
+	if n.Founding() {
+		t.Error("a discarded takeover is left")
+	}
+}
+
+func TestANewNodeRestoresACluster(t *testing.T) {
+	n := newNode(t)
+	c := startCluster(n, nil)
+	get(c.Store.Put(n.ctx, layout.Nodes+"watcher", `{"name":"watcher"}`))
+	get(registry.Change(n.ctx, c.Store, "peer", func(peer *registry.Node) error { return peer.Grant(registry.Labels{"a": "b"}, nil) }))
+	backup := Backup{Location: t.TempDir() + "/snapshot.db"}
+	get(snapshot.Save(n.ctx, c.Store, backup.Location))
+
+	get(n.store().Put(n.ctx, "/own", ""))
+	n.fails(n.Restore(n.ctx, backup, Options{}), "has 1 key(s)")
+	n.fails(n.Restore(n.ctx, n.snapshot(), Options{SetAside: true}), "has no cluster")
+	n.fails(n.Restore(n.ctx, Backup{Location: backup.Location, Point: snapshot.Point{Revision: 1}}, Options{SetAside: true}), "only one state")
+	n.fails(n.Restore(n.ctx, backup, Options{Name: "watcher", SetAside: true}), "that of a watcher")
+	running := n.listen(layout.PeerPort)
+	n.fails(n.Restore(n.ctx, backup, Options{SetAside: true}), "still runs on peer")
+	n.must(running.Close())
+	n.holds("")
+
+	n.put(foundingFile, "null")
+	n.put(restoredDir+"/db", "an attempt that did not commit")
+	n.put(unpackedDir+"/db", "the same")
+	n.must(n.Restore(n.ctx, backup, Options{Name: "peer", SetAside: true}))
+	n.holds(replicaFiles)
+	n.keeps("before-restore")
+	n.isAhead()
+	s := n.state()
+	if _, revoked := s.Trust.Revoked["peer"]; !revoked || s.Node.Granted.String() != "a=b" || s.Trust.CAs != c.trust().CAs {
+		t.Errorf("got %+v", s)
+	}
+}
+
+func TestRecoverKeepsTheKeysAndDropsTheOtherMembers(t *testing.T) {
+	n := founded(t)
+	store := n.store()
+	get(store.Put(n.ctx, "/own", ""))
+	get(store.MemberAddAsLearner(n.ctx, []string{"https://" + lostAddress + ":2380"}))
+	n.put(restoredDir+"/db", "an attempt that did not commit")
+	subnet := netip.MustParsePrefix("10.77.0.0/16")
+	n.fail("restart kvd.service")
+	n.fails(n.Recover(n.ctx, subnet), "systemctl restart")
+	n.fail("")
+	n.must(n.Recover(n.ctx, netip.Prefix{}))
+	if n.exists(restoredDir) {
+		t.Error("a repeated recovery could put that store in place")
+	}
+	n.holds(replicaFiles)
+	n.isAhead()
+	if members := get(n.store().MemberList(n.ctx)).Members; len(members) != 1 || !n.has("/own") || n.state().Subnet != subnet {
+		t.Errorf("the store has lost a key, or has the members %v", members)
+	}
+}
+
+func TestWhoCannotTakeOver(t *testing.T) {
+	n := founded(t)
+	backup, whole := n.snapshot(), n.state()
+	other := get(pki.NewCA(nil))
+	for _, test := range []struct {
+		spoil            func(*local.State)
+		recover, restore string
+	}{
+		{func(s *local.State) { s.Expelled = "removed" }, "nodectl leave", "nodectl leave"},
+		{func(s *local.State) { s.Node.Replica = false }, "has no replica", ""},
+		{func(s *local.State) { s.Replicas["n2"] = netip.MustParseAddr(peerAddress) }, "still runs on n2", "still runs on n2"},
+		{func(s *local.State) { s.Trust.Revoked = map[string]time.Time{s.Node.ID: {}} }, "was removed", "was removed"},
+		{func(s *local.State) { s.Trust.CAs = pki.Encode(other.Cert) }, "not the key of the cluster's CA", "another CA"},
+	} {
+		s := n.state()
+		test.spoil(&s)
+		n.must(n.save(s))
+		n.fails(n.Recover(n.ctx, netip.Prefix{}), test.recover)
+		if test.restore != "" {
+			n.fails(n.Restore(n.ctx, backup, Options{SetAside: true}), test.restore)
+		}
+		n.holds(replicaFiles)
+		n.must(n.save(whole))
+	}
+	n.put(ownEnvFile, "KVD_NAME=a")
+	n.fails(n.Restore(n.ctx, backup, Options{SetAside: true}), "sets KVD_NAME")
+}
+
+func TestAnHeirIsAReplicaAtItsCurrentAddress(t *testing.T) {
+	n := newMember(t, asReplica)
+	s := n.state()
+	s.Interface, s.Node.Address = "lo", netip.MustParseAddr(lostAddress)
+	s.Node.Replica, s.Node.WatchOnly, s.Node.Leaving = false, true, true
+	g := get(soleGrant(moved(s), s.Settings, get(n.Testimony())))
+	want := n.state().Node
+	want.Moves++
+	if !reflect.DeepEqual(g.Node, want) || len(g.Settings.Replicas) != 1 || g.Trust.Serial <= s.Trust.Serial || moved(n.state()).Moves != 0 {
+		t.Errorf("got %+v, %+v", g.Node, g.Settings)
+	}
+}
