@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -36,6 +37,12 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 	}
 	then := func(ops ...*pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: ops} }
 	valid := spec("web", func(_, _ *rollout.Revision) {})
+	history := func(all ...rollout.Revision) *pb.RequestOp {
+		return put(specsPrefix+"web", encode(rollout.Group{Revisions: all}))
+	}
+	first := f.open().groups["web"].Latest()
+	added := first
+	added.Number, added.Author = 2, "ci"
 	for name, request := range map[string]*pb.TxnRequest{
 		"another group":          then(spec("web2", func(_, _ *rollout.Revision) {})),
 		"a new group":            then(spec("new", func(_, _ *rollout.Revision) {})),
@@ -43,6 +50,12 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		"an earlier selector":    then(spec("web", func(old, _ *rollout.Revision) { old.Selector = nil })),
 		"another author":         then(spec("web", func(_, added *rollout.Revision) { added.Author = "alice" })),
 		"beyond a limit":         then(spec("web", func(_, added *rollout.Revision) { added.Parallel = 0 })),
+		"a number out of turn":   then(spec("web", func(_, added *rollout.Revision) { added.Number++ })),
+		"a shorter history":      then(history(added)),
+		"a longer history":       then(history(first, first, added)),
+		"an unknown field":       then(put(specsPrefix+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
+		"a lease":                then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(partKey("web", "x")), Lease: 1}}}),
+		"an ignored value":       then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(partKey("web", "x")), IgnoreValue: true}}}),
 		"no revision":            then(put(specsPrefix+"web", encode(rollout.Group{}))),
 		"erasing its group":      then(remove(specsPrefix + "web")),
 		"a revision in the else": {Failure: []*pb.RequestOp{valid}},
@@ -61,6 +74,36 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 	reply, err := who.carryOut(t.Context(), then(valid, put(parts+"x", "part"), read(parts, clientv3.GetPrefixRangeEnd(parts)), remove(documentKey("web", "old"))))
 	if err != nil || !reply.Succeeded || f.open().groups["web"].Latest().Author != "ci" {
 		t.Errorf("its own group: %v, %v", reply, err)
+	}
+}
+
+func TestWhichRevisionsADeployerMayForget(t *testing.T) {
+	who := deployer{name: "ci"}
+	revision := func(number int) rollout.Revision {
+		return rollout.Revision{Number: number, Author: who.name, Parallel: 1, Timeout: time.Minute}
+	}
+	last, added := revision(MaxHistory+1), revision(MaxHistory+2)
+	for number, forgets := range map[int]bool{1: false, 2: true, 3: false} { // the first is the stable one
+		old, next := rollout.Group{Revisions: []rollout.Revision{revision(number), last}}, rollout.Group{Revisions: []rollout.Revision{last, added}}
+		if err := who.checkRevisions("web", old, next, rollout.Rollout{Stable: revision(1)}); (err == nil) != forgets {
+			t.Errorf("revision %d: %v", number, err)
+		}
+	}
+}
+
+func TestADeployerGetsNoSelectorThatHasFailed(t *testing.T) {
+	narrow, err := rollout.ParseSelector("role=web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stable, wide := rollout.Revision{Number: 1, Selector: narrow}, rollout.Revision{Number: 2}
+	group := rollout.Group{Revisions: []rollout.Revision{stable, wide}}
+	failed, pending := rollout.Rollout{Stable: stable, Target: wide, Phase: rollout.Reverted}, rollout.Rollout{Stable: stable, Target: stable}
+	if checkSelector("web", wide, group, failed) == nil || checkSelector("web", stable, group, failed) != nil {
+		t.Error("after a failure, the selector in effect does not count")
+	}
+	if checkSelector("web", stable, group, pending) == nil || checkSelector("web", rollout.Revision{}, rollout.Group{}, rollout.Rollout{}) == nil {
+		t.Error("a deployer undoes an operator's selector, or creates a group for all nodes")
 	}
 }
 

@@ -255,3 +255,23 @@ func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
 		t.Errorf("an unknown document: %q, %v", text, err)
 	}
 }
+
+func TestADocumentThatWasReplacedIsNotUsed(t *testing.T) {
+	f := newFleet(t, 1)
+	text := file("/etc/a", "1")
+	f.expect("web", "", text, "revision 1 is on 1 of 1 nodes")
+	f.put(documentKey("web", Digest(text)), string(file("/etc/a", "2")))
+	node := follower{store: f.store, node: "n00"}
+	if got, err := node.fetch(t.Context(), "web", Digest(text)); got != nil {
+		t.Errorf("a node gets %q, %v", got, err)
+	}
+	_, err := f.open().Rollback(t.Context(), "web", 1)
+	f.refused(err, "cannot find the config")
+}
+
+func TestASelectorCannotEmptyAGroup(t *testing.T) {
+	f := newFleet(t, 1)
+	f.expect("web", "", file("/etc/a", "1"), "revision 1 is on 1 of 1 nodes")
+	_, err := f.set("web", "role=wbe", file("/etc/a", "1"))
+	f.refused(err, "matches no node")
+}
