@@ -46,3 +46,22 @@ func TestACloneLosesItsIdentityAndKeepsItsData(t *testing.T) {
 	has(data, CloneMark)
 	boot(false, 1)
 }
+
+func TestFailedRenewalIsRepeated(t *testing.T) {
+	for _, blocked := range []string{CloneMark, "lib/corebox/machine-id"} {
+		s := State(t.TempDir())
+		for _, dir := range []string{filepath.Dir(CloneMark), blocked + "/obstacle"} {
+			if err := os.MkdirAll(s.path(dir), 0o755); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := s.RequestIdentity(); err != nil {
+			t.Fatal(err)
+		}
+		for boot := range 2 {
+			if requested, err := s.RenewIdentity(func() {}); !requested || err == nil {
+				t.Errorf("boot %d with %s blocked: requested: %t, %v", boot, blocked, requested, err)
+			}
+		}
+	}
+}

@@ -25,3 +25,19 @@ func TestResetErasesOnlyOnRequest(t *testing.T) {
 		t.Errorf("left: %v, %v", left, err)
 	}
 }
+
+func TestCompleteFailsOnlyIfTheMarkStays(t *testing.T) {
+	s := State(t.TempDir())
+	if err := os.MkdirAll(s.marker()+"/obstacle", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Complete(); err == nil {
+		t.Error("the first boot has completed, and is still pending")
+	}
+	if err := os.RemoveAll(s.marker()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Complete(); err != nil {
+		t.Errorf("without a mark: %v", err)
+	}
+}
