@@ -2,6 +2,7 @@ package luks
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -167,6 +168,28 @@ func TestRefusedMetadata(t *testing.T) {
 		{slotKDF, `"kdf":{"type":"argon2id","time":4000000000,"memory":1024,"cpus":4`, "takes too long"},
 		{slotKDF, `"kdf":{"type":"argon2id","time":4,"memory":1024,"cpus":0`, "invalid"},
 		{`"digest":"`, `"digest":"","x":"`, "digest is invalid"},
+		{`"digest":"`, `"digest":"` + strings.Repeat("A", 88) + `","x":"`, "digest is invalid"},
+		{`"digests":{"0":{"type":"pbkdf2"`, `"digests":{"0":{"type":"other"`, "digest is invalid"},
+		{`"keyslots":["0"]`, `"keyslots":["1"]`, "opens none"},
+		{`"segments":["0"]`, `"segments":["1"]`, "opens none"},
+		{`"segments":{`, `"segments":{"1":{},`, "2 segments"},
+		{`"type":"crypt"`, `"type":"linear"`, "the cipher"},
+		{`"offset":"16777216"`, `"offset":"16776704"`, "invalid offset"},
+		{`"offset":"16777216"`, `"offset":"16777217"`, "invalid offset"},
+		{`"offset":"16777216"`, `"offset":"-9223372036854775808"`, "invalid offset"},
+		{`"keyslots_size":"`, `"keyslots_size":"-`, "invalid offset"},
+		{`"size":"dynamic"`, `"size":"0"`, "too small"},
+		{`"size":"dynamic"`, `"size":"513"`, "size of the data is invalid"},
+		{`"size":"dynamic"`, `"size":"all"`, "size of the data is invalid"},
+		{`"type":"luks2"`, `"type":"reencrypt"`, "its type"},
+		{`"type":"raw"`, `"type":"none"`, "its type"},
+		{`"type":"luks1"`, `"type":"other"`, "its type"},
+		{`"key_size":64}`, `"key_size":16}`, "its key size"},
+		{`"offset":"32768"`, `"offset":"-32768"`, "its area is invalid"},
+		{`"size":"258048"`, `"size":"4096"`, "its area is invalid"},
+		{`"iterations":1000`, `"iterations":0`, "iterations"},
+		{slotKDF, `"kdf":{"type":"argon2id","time":0,"memory":1024,"cpus":4`, "invalid"},
+		{slotKDF, `"kdf":{"type":"argon2id","time":4,"memory":31,"cpus":4`, "invalid"},
 	} {
 		rewrite(t, m, *h, strings.Replace(text(h.jsonArea), c.old, c.new, 1))
 		refused(t, unlock(m.data, testKey), c.want)
@@ -174,6 +197,57 @@ func TestRefusedMetadata(t *testing.T) {
 	huge := kdf{Type: "argon2id", Passes: 1, MemoryKiB: 4<<20 + 1, Lanes: 4}
 	_, err = huge.derive(nil, 64, 1<<40)
 	refused(t, err, "may use 4096")
+}
+
+func TestRefusedBinaryHeaders(t *testing.T) {
+	const version, size, label, offset, invalid = 6, 8, 24, 256, "version, size or offset is invalid"
+	valid := formatted(t, quickOptions()).data[:minHeaderSize]
+	for _, c := range []struct {
+		at          int
+		bytes, want string
+	}{
+		{version, "\x00\x01", "LUKS1"},
+		{version, "\x00\x03", invalid},
+		{size + 6, "\x20", invalid},
+		{size + 6, "\x60", invalid},
+		{size + 5, "\x80\x00", invalid},
+		{offset + 6, "\x40", invalid},
+		{label, "x", "checksum is wrong"},
+	} {
+		data := slices.Clone(valid)
+		copy(data[c.at:], c.bytes)
+		_, err := Read(section(data))
+		refused(t, err, c.want)
+	}
+}
+
+type failingDevice struct{}
+
+func (failingDevice) ReadAt([]byte, int64) (int, error) { return 0, errors.New("I/O error") }
+
+// Callers may format a device for which Read returns ErrNone.
+func TestOnlyAReadableDeviceHasNoHeader(t *testing.T) {
+	_, err := Read(failingDevice{})
+	refused(t, err, "I/O error")
+	for _, size := range []int{0, sectorSize / 2, minHeaderSize} {
+		if _, err := Read(section(make([]byte, size))); !errors.Is(err, ErrNone) {
+			t.Errorf("%d zeros: %v", size, err)
+		}
+	}
+}
+
+// The values are those of the reference implementation.
+func TestArgon2Variants(t *testing.T) {
+	for variant, want := range map[string]string{
+		"argon2i":  "b9c401d1844a67d50eae3967dc28870b22e508092e861a37",
+		"argon2id": "655ad15eac652dc59f7170a7332bf49b8469be1fdb9c28bb",
+	} {
+		k := kdf{Type: variant, Salt: []byte("somesalt"), Passes: 1, MemoryKiB: 64, Lanes: 1}
+		key, err := k.derive([]byte("password"), len(want)/2, 64<<10)
+		if err != nil || hex.EncodeToString(key) != want {
+			t.Errorf("%s: got %x, %v", variant, key, err)
+		}
+	}
 }
 
 func TestCheapKeySlotsAreTriedFirst(t *testing.T) {
