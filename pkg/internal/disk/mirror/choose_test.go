@@ -109,3 +109,30 @@ func added(h, partner Half, serial byte) Half {
 	}
 	return h
 }
+
+func TestSharesHistory(t *testing.T) {
+	stranger := half("x", 1, 10, 0)
+	stranger.Array = [16]byte{2}
+	for name, c := range map[string]struct {
+		a, b Half
+		want bool
+	}{
+		"in step":                         {half("a", 0, 10, 1), half("b", 1, 10, 0), true},
+		"one ran alone":                   {half("a", 0, 20), half("b", 1, 10, 0), true},
+		"one has just dropped the other":  {half("a", 0, 10), half("b", 1, 10, 0), true},
+		"both ran alone":                  {half("a", 0, 20), half("b", 1, 30), false},
+		"the dropped one has more events": {half("a", 0, 20), half("b", 1, 30, 0), false},
+		"another node's mirror":           {half("a", 0, 10, 1), stranger, false},
+	} {
+		if ab, ba := c.a.SharesHistory(c.b), c.b.SharesHistory(c.a); ab != c.want || ba != c.want {
+			t.Errorf("%s: got %t and %t", name, ab, ba)
+		}
+	}
+}
+
+func TestChooseEndsIfHalvesSupersedeEachOtherInACircle(t *testing.T) {
+	c := Choose(half("a", 0, 10, 1), []Half{half("b", 1, 10, 2), half("c", 2, 10, 0)})
+	if disks(c.Halves) != "a" || !c.Missing {
+		t.Errorf("got %+v", c)
+	}
+}

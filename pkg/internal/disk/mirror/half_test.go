@@ -51,6 +51,30 @@ func TestReadHalf(t *testing.T) {
 	}
 }
 
+func TestReadHalfRefusesOtherSuperblocks(t *testing.T) {
+	le := binary.LittleEndian
+	for name, c := range map[string]struct {
+		at    int
+		value uint32
+	}{"another magic number": {0, 1}, "RAID 5": {72, 5}, "more roles than fit": {220, 1921}} {
+		partition := partitionWith(1, 0, 1)
+		super := partition[4096:]
+		le.PutUint32(super[c.at:], c.value)
+		le.PutUint32(super[216:], 0)
+		le.PutUint32(super[216:], checksum(super))
+		if h, err := ReadHalf(bytes.NewReader(partition)); err == nil {
+			t.Errorf("%s: got %+v", name, h)
+		}
+	}
+}
+
+func TestChecksumEndsWithTheRoles(t *testing.T) {
+	partition := partitionWith(1, 0, 1)
+	partition[len(partition)-1] = 1
+	_, err := ReadHalf(bytes.NewReader(partition))
+	must(t, err)
+}
+
 func FuzzReadHalf(f *testing.F) {
 	f.Add(partitionWith(1, 0, 1))
 	f.Fuzz(func(t *testing.T, partition []byte) {
@@ -83,5 +107,37 @@ func TestRequestKeepsThatOfEncryption(t *testing.T) {
 			t.Error("the array asks to be mirrored too")
 		}
 		must(t, f.Close())
+	}
+}
+
+// A cachedSector is a first sector whose writes persist only after Sync.
+type cachedSector struct{ cached, stored [MarkSize]byte }
+
+func (s *cachedSector) ReadAt(b []byte, at int64) (int, error)  { return copy(b, s.cached[at:]), nil }
+func (s *cachedSector) WriteAt(b []byte, at int64) (int, error) { return copy(s.cached[at:], b), nil }
+
+func (s *cachedSector) Sync() error {
+	s.stored = s.cached
+	return nil
+}
+
+func TestRequestPersistsAndNeedsTheClaim(t *testing.T) {
+	s := &cachedSector{cached: [MarkSize]byte(bytes.Repeat([]byte{'x'}, MarkSize))}
+	must(t, Request(s, 5<<30))
+	size, first := Requested(bytes.NewReader(s.stored[:]))
+	if size != 5<<30 || string(bytes.TrimRight(first, "\x00")) != ext4.ClaimText {
+		t.Errorf("got %d bytes, and the sector %q", size, first)
+	}
+	s.stored[0]++
+	if size, _ := Requested(bytes.NewReader(s.stored[:])); size != 0 {
+		t.Error("a partition without the claim is given up")
+	}
+}
+
+func TestClaimAloneIsNoRequest(t *testing.T) {
+	sector := bytes.Repeat([]byte{'x'}, MarkSize)
+	copy(sector, ext4.ClaimText)
+	if size, _ := Requested(bytes.NewReader(sector)); size != 0 {
+		t.Errorf("%d bytes are requested", size)
 	}
 }

@@ -74,3 +74,32 @@ func TestListedBadBlocksAreAProblem(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestCheckReachesAll(t *testing.T) {
+	for _, c := range []struct{ members, noted, want string }{
+		{"sda6 in_sync|sdb6 in_sync", "", "<nil>"},
+		{"sda6 in_sync|sdb6 spare", "", "<nil>"},
+		{"sda6 in_sync|sdb6 in_sync", "/dev/sda", "<nil>"},
+		{"sda6 in_sync", "", "<nil>"},
+		{"sda6 in_sync|sdb6 faulty", "", "/dev/sdb is not in the mirror"},
+		{"sda6 in_sync|sdb6 in_sync", "/dev/sdc", "/dev/sdc is not in the mirror"},
+	} {
+		n := withMembers(t, strings.Split(c.members, "|")...)
+		if c.noted != "" {
+			must(t, n.Note(c.noted, fmt.Errorf("has a note")))
+		}
+		if got := fmt.Sprint(n.Status().CheckReachesAll()); !strings.Contains(got, c.want) {
+			t.Errorf("%s, %s: got %q, want %q", c.members, c.noted, got, c.want)
+		}
+	}
+}
+
+func TestRebuildEndsADisksProblem(t *testing.T) {
+	n := withMembers(t, "sda6 in_sync", "sdb6 spare")
+	must(t, n.Note("/dev/sdb", fmt.Errorf("is stale")))
+	must(t, n.Note("/dev/sdb", nil))
+	const want = "the mirror of the boot disk is degraded: /dev/sdb is being rebuilt (25%)"
+	if got := fmt.Sprint(n.Status().Problem()); !n.Active() || got != want {
+		t.Errorf("active: %t; %s", n.Active(), got)
+	}
+}
