@@ -14,7 +14,6 @@ import (
 	"unicode/utf16"
 
 	"github.com/corebox-os/corebox/pkg/arch"
-	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
@@ -29,7 +28,7 @@ const (
 // BootFirst makes UEFI firmware start the installation on a disk, at the next boot and from then on.
 // It fails if that was tried before, and the disk has not booted since.
 func BootFirst(path string) error {
-	d, err := disk.Open(path, os.O_RDONLY)
+	d, err := openDisk(path, os.O_RDONLY)
 	if err != nil {
 		return err
 	}

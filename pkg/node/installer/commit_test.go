@@ -215,3 +215,15 @@ func TestBootFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestOldSignaturesAreWiped(t *testing.T) {
+	d := newSparseDisk()
+	const start, end = gpt.Align - mbrSize, layout.MinDisk - 64<<10
+	for _, at := range []int64{start, end} {
+		_, _ = d.WriteAt([]byte("RAID metadata"), at)
+	}
+	must(t, writeAtomically(d, testPlan(), nothing))
+	if d.sectors[start] != [mbrSize]byte{} || d.sectors[end] != [mbrSize]byte{} {
+		t.Error("the ends of the disk are not wiped")
+	}
+}

@@ -49,7 +49,7 @@ func WriteHalf(path string, stateAttributes uint64, say func(string), join func(
 		return err
 	}
 	defer s.Close()
-	target, err := disk.Open(path, os.O_RDWR) // with O_EXCL, md could not take the partition
+	target, err := openDisk(path, os.O_RDWR) // with O_EXCL, md could not take the partition
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func tellKernel(d *disk.Disk, table *gpt.Table) error {
 
 // halfOn returns nil for a disk that is not in a mirror.
 func halfOn(path string) *mirror.Half {
-	d, err := disk.Open(path, os.O_RDONLY)
+	d, err := openDisk(path, os.O_RDONLY)
 	if err != nil {
 		return nil
 	}

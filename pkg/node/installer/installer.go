@@ -26,6 +26,9 @@ import (
 
 const cmdline = "/proc/cmdline"
 
+// Tests replace openDisk, so that files can be disks.
+var openDisk = disk.Open
+
 // A Source is the slot that this machine runs.
 type Source struct {
 	Version string
@@ -165,7 +168,7 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 	if inUse {
 		flags = os.O_RDWR
 	}
-	target, err := disk.Open(path, flags)
+	target, err := openDisk(path, flags)
 	if err != nil {
 		return err
 	}

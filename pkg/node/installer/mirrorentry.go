@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
@@ -29,7 +28,7 @@ func BootEither(disks []string) error {
 }
 
 func optionFor(title, path string) ([]byte, error) {
-	d, err := disk.Open(path, os.O_RDONLY)
+	d, err := openDisk(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
 
@@ -27,5 +28,30 @@ func TestMirrorEntriesFollowTheCurrentOne(t *testing.T) {
 	replaced, _ := v.read("Boot0003")
 	if !bytes.Equal(order, []byte{0, 0, 1, 0, 4, 0, 3, 0, 2, 0}) || !bytes.Equal(replaced, option) {
 		t.Errorf("the order is %v, and the entry %q", order, replaced)
+	}
+}
+
+func TestFirmwareGetsAnEntryForEachDisk(t *testing.T) {
+	h := newHost(t)
+	h.Mkdir(esp.Vars)
+	v := variables(esp.Vars)
+	first := h.addDisk("sda").install()
+	h.addDisk("sdb").install()
+	must(t, BootFirst("/dev/sda"))
+	must(t, BootEither([]string{"/dev/sda", "/dev/sdb"}))
+	if err := BootEither([]string{"/dev/absent"}); err == nil {
+		t.Error("a missing disk has an entry")
+	}
+	order, _ := v.read("BootOrder")
+	if len(order) != 6 || order[0] != 0 {
+		t.Errorf("the order is %v", order)
+	}
+
+	// Firmware compares the entry with the partition table, whose first entry has its ID here.
+	id := make([]byte, 16)
+	_, err := first.ReadAt(id, 2*512+16)
+	must(t, err)
+	if option, _ := v.read("Boot0000"); !bytes.Contains(option, id) {
+		t.Errorf("the entry %x lacks the ESP's ID %x", option, id)
 	}
 }

@@ -21,9 +21,12 @@ func TestParseRule(t *testing.T) {
 		if got, err := ParseRule(text); err != nil || got != want {
 			t.Errorf("%s: got %+v, %v", text, got, err)
 		}
+		if got, err := ParseRule(want.String()); err != nil || got != want {
+			t.Errorf("%s is printed as %q: %v", text, want, err)
+		}
 	}
 	for _, text := range []string{
-		"", "auto,", "Erase", "erase=no", "erase,erase", "size=1G", "size>1G", "size>=100", "size>=x", "size>=2T,size<=1T", "model=", "model=a b",
+		"", "auto,", "Erase", "erase=no", "erase,erase", "size=1G", "size>1G", "size>=100", "size>=x", "size>=2T,size<=1T", "model=", "serial=", "name=", "model=a b",
 		"model=a,model=b", "model='", "model=${x}", "serial=é", "reinstall", "reinstall=a/b", "reinstall=" + strings.Repeat("a", 65), "/dev/sda",
 		"model=" + strings.Repeat("a", 600), "size<=1G", fmt.Sprint("size<=", layout.MinDisk-1),
 	} {
@@ -64,9 +67,11 @@ func TestChoose(t *testing.T) {
 		{"auto", []Disk{large, data, small}, "write b"},
 		{"reinstall=1,erase", []Disk{left, renewed}, "keep r"},
 		{"auto", []Disk{left, alone}, "keep r"},
+		{"erase,reinstall=2,name=l", []Disk{left, right}, "write l"},
 		{"name=l,reinstall=1,erase", []Disk{left, right, snapshot}, "keep "},
 		{"name=l,reinstall=1,erase", []Disk{leftAlone, alone}, "keep r"},
 		{"size>=11G", []Disk{large, small}, "write a"},
+		{"size>=10G", []Disk{large, small}, "write b"},
 		{"size<=10G", []Disk{large, small}, "write b"},
 		{"size<=9G", []Disk{large, small}, "no disk matches"},
 		{"model=model?A", []Disk{large, small}, "write a"},
@@ -118,7 +123,7 @@ func TestChoose(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, c.want) {
+		if !strings.Contains(got, c.want) || err != nil && present {
 			t.Errorf("%s among %s: got %q, want %q", c.rule, fmt.Sprint(c.disks), got, c.want)
 		}
 	}

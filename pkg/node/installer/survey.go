@@ -13,7 +13,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/block"
-	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -95,7 +94,7 @@ func (r Rule) examineDevice(device block.Device) (use, string, error) {
 	if device.ReadOnly {
 		return unusable, "read-only", nil
 	}
-	f, err := disk.Open(device.Path, os.O_RDONLY)
+	f, err := openDisk(device.Path, os.O_RDONLY)
 	if err != nil {
 		return unreadable, "", err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -117,4 +118,67 @@ func TestExamineTwoSignatures(t *testing.T) {
 	if got != occupied || holds != "several filesystem signatures" || err != nil {
 		t.Errorf("got %d, %q, %v", got, holds, err)
 	}
+}
+
+func TestSurveyOfAHost(t *testing.T) {
+	const cidata = "\x01CD001" + "                                  " + "CIDATA                          "
+	h := newHost(t)
+	h.addDisk("blank")
+	h.addDisk("data").write(0, "x")
+	h.AddPartition("data", 1, gpt.Align)
+	h.Mkdir("/sys/class/block/data1/device")
+	h.addDisk("config")
+	testDisk{h.AddPartition("config", 1, gpt.Align), t}.write(32768, cidata)
+	h.addDisk("protected")
+	h.SetAttribute("protected", "ro", "1")
+	h.addDisk("gone")
+	h.Remove("/dev/gone")
+	h.addDisk("card")
+	h.SetAttribute("card", "removable", "1")
+	h.AddDevice("stick", layout.MinDisk)
+	h.Mkdir("/sys/devices/usb1")
+	h.Symlink("/sys/devices/usb1", "/sys/class/block/stick/device")
+	h.addDisk("reader")
+	h.SetAttribute("reader", "size", "0")
+	h.AddDevice("zram0", layout.MinDisk)
+	h.addDisk("new").install()
+	used := h.addDisk("used").install()
+	used.write(used.partition(gpt.Var).Start, strings.Repeat("data", 1024))
+	mark := unfinishedMark()
+	h.addDisk("cut").write(0, string(mark[:]))
+
+	found := h.survey(Rule{})
+	for name, want := range map[string]struct {
+		use       use
+		removable bool
+		dataOn    string
+	}{
+		"blank":     {blank, false, ""},
+		"data":      {occupied, false, "unrecognised data"},
+		"config":    {unusable, false, "cannot use /dev/config: it is a config drive"},
+		"protected": {unusable, false, "cannot use /dev/protected: it is read-only"},
+		"gone":      {unreadable, false, "cannot read /dev/gone"},
+		"card":      {blank, true, ""},
+		"stick":     {blank, true, ""},
+		"new":       {installed, false, ""},
+		"used":      {installed, false, "corebox"},
+		"cut":       {unfinished, false, ""},
+	} {
+		if got, listed := found[name]; !listed || got.use != want.use || got.Removable != want.removable {
+			t.Errorf("%s is of the kind %d: %v", name, got.use, got)
+		}
+		delete(found, name)
+		lost, err := DataOn("/dev/" + name)
+		if err != nil {
+			lost = err.Error()
+		}
+		if !strings.HasPrefix(lost, want.dataOn) || (lost == "") != (want.dataOn == "") {
+			t.Errorf("writing to %s loses %q", name, lost)
+		}
+	}
+	if len(found) > 0 {
+		t.Errorf("these are no disks: %v", found)
+	}
+	_, err := DataOn("/dev/absent")
+	refused(t, err, "cannot find")
 }

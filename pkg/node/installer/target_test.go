@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,4 +60,25 @@ func TestWhichDevicesAreTargets(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", all[i].Name, got, want)
 		}
 	}
+}
+
+func TestInspectSaysWhatWouldBeLost(t *testing.T) {
+	h := newHost(t)
+	h.addDisk("sda").install()
+	two := h.addDisk("sdb")
+	for at, text := range map[int64]string{1024: "\x01\x00\x00\x00\xff\xff", 4086: "SWAPSPACE2", 65536 + 64: "_BHRfS_M"} {
+		two.write(at, text)
+	}
+	h.addDisk("sdc")
+	h.Remove("/dev/sdc")
+	all, err := block.Host().Devices()
+	must(t, err)
+	for minor, want := range map[uint32]string{1: "a partition table (gpt)", 2: "several filesystem signatures", 3: "cannot read", 4: "not a whole disk"} {
+		target, err := inspect("it", unix.Stat_t{Mode: unix.S_IFBLK, Rdev: unix.Mkdev(8, minor)}, all, 0)
+		if got := fmt.Sprint(target.Holds, err); !strings.Contains(got, want) || target.InUse {
+			t.Errorf("got %+v, %v; want %q", target, err, want)
+		}
+	}
+	_, err = inspect("it", unix.Stat_t{Mode: unix.S_IFCHR, Rdev: unix.Mkdev(8, 1)}, all, 0)
+	refused(t, err, "not a whole disk")
 }
