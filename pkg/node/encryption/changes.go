@@ -18,7 +18,7 @@ import (
 const announcementTime = 24 * time.Hour
 
 func readClock() (uint64, error) {
-	t, err := tpm.Open()
+	t, err := openTPM()
 	if err != nil {
 		return 0, err
 	}

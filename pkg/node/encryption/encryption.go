@@ -20,6 +20,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/secureboot"
 )
 
+// Tests replace what needs the kernel's devices, or init.
+var (
+	openTPM   = tpm.Open
+	openDisk  = disk.Open
+	openCrypt = dm.OpenCrypt
+	cryptKey  = dm.CryptKey
+	parentID  = os.Getppid
+)
+
 var errPlain = errors.New("STATE is not encrypted; boot_device.luks in the config of a first boot encrypts it")
 
 func exists(path string) bool {
@@ -43,7 +52,7 @@ func withPartition(link string, use func(*disk.Disk) error) error {
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
 		return fmt.Errorf("cannot lock the header of STATE: %w", err)
 	}
-	d, err := disk.Open(link, os.O_RDWR)
+	d, err := openDisk(link, os.O_RDWR)
 	if err != nil {
 		return fmt.Errorf("cannot open STATE: %w", err)
 	}
@@ -64,7 +73,7 @@ func withVolume(use func(*sealed.Volume) error) error {
 		if !isOpen() {
 			return use(v)
 		}
-		key, err := dm.CryptKey(handover.Name)
+		key, err := cryptKey(handover.Name)
 		if err != nil {
 			return err
 		}
@@ -99,7 +108,7 @@ func currentPolicy() (tpm.Policy, error) {
 	if err != nil {
 		return tpm.Policy{}, err
 	}
-	t, err := tpm.Open()
+	t, err := openTPM()
 	if err != nil {
 		return tpm.Policy{}, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 	"github.com/corebox-os/corebox/pkg/node/internal/modules"
 )
 
@@ -21,7 +20,7 @@ import (
 // encrypts an empty one if that was requested, and reports whether the volume is new. In any case
 // it leaves what the header offers to a locked node.
 func Start(root, partition string) (isNew bool, err error) {
-	if os.Getppid() != 1 || !exists("/init") {
+	if parentID() != 1 || !exists("/init") {
 		return false, errors.New("only init runs this; see 'nodectl state --help'")
 	}
 	_ = OfferAccess(partition) // without a header there is none; sealed.Start says why
@@ -29,7 +28,7 @@ func Start(root, partition string) (isNew bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	t, err := tpm.Open()
+	t, err := openTPM()
 	if err != nil {
 		return false, err
 	}
@@ -69,7 +68,7 @@ func loadModules(root string) error {
 
 func openMapping(mapping dm.Crypt, partition string) error {
 	mapping.Device = partition
-	device, err := dm.OpenCrypt(mapping)
+	device, err := openCrypt(mapping)
 	if err != nil {
 		return err
 	}
