@@ -46,4 +46,21 @@ func TestCheckAndRepair(t *testing.T) {
 	if err := RepairFilesystem(device, tool); err != nil || !clean() {
 		t.Errorf("its repair: %v", err)
 	}
+
+	var ran string
+	note := func(name string, _ ...string) error {
+		ran = name
+		return nil
+	}
+	for signature, want := range map[string]string{"XFSB\x00\x00\x10\x00": "xfs_repair", "other data": ""} {
+		ran = ""
+		must(os.WriteFile(device, append([]byte(signature), make([]byte, 1<<20)...), 0o600))
+		must(CheckFilesystem(device, note))
+		if ran != "" {
+			t.Errorf("%q is checked with %s", signature, ran)
+		}
+		if err := RepairFilesystem(device, note); ran != want || (err == nil) != (want != "") {
+			t.Errorf("%q is repaired with %q: %v", signature, ran, err)
+		}
+	}
 }

@@ -26,6 +26,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
 )
 
+// Tests replace openDisk, so that files can be disks.
+var openDisk = disk.Open
+
 var errInUse = errors.New("in use, or on a disk that is in use")
 
 // A Host is the machine whose disks are set up.
@@ -131,7 +134,7 @@ func (h Host) ShareIDs() error {
 // open opens a device for one use. With unix.O_EXCL that fails if it or a partition of it is
 // in use.
 func open(device string, flag int, use func(*disk.Disk) error) error {
-	d, err := disk.Open(device, flag)
+	d, err := openDisk(device, flag)
 	if errors.Is(err, unix.EBUSY) {
 		return errInUse
 	} else if err != nil {
