@@ -29,6 +29,7 @@ func TestParseOptions(t *testing.T) {
 		"console=ttyS0 roothash=" + hash + " quiet\n":               {Root: root},
 		"roothash=" + strings.Repeat("0", 64) + " roothash=" + hash: {Root: root},
 		"roothash=" + hash + " corebox.dev corebox.break":           {Root: root, Dev: true, Break: "switch"},
+		`x="a corebox.dev b"` + "\troothash=" + hash:                {Root: root},
 		"corebox.break=etc roothash=" + hash:                        {Root: root, Break: "etc"},
 		`x="a roothash=bad b" "roothash=` + hash + `"`:              {Root: root},
 	} {

@@ -118,7 +118,7 @@ func (b *boot) preen(device string) error {
 		return fmt.Errorf("cannot check STATE: %w", err)
 	}
 	defer func() { _ = log.Close() }()
-	result, err := e2fsck(context.Background(), sysroot, log)("-p", "-f", device)
+	result, err := stateChecker(context.Background(), sysroot, log)("-p", "-f", device)
 	switch result {
 	case checkUncorrected:
 		return fmt.Errorf("STATE (%s) has errors that are not safe to repair automatically (see %s); %s", device, checkLog, repairHint)

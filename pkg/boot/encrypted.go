@@ -29,6 +29,9 @@ type crypt struct {
 	latched   bool
 }
 
+// Tests replace closeVolume, which needs the device mapper.
+var closeVolume = dm.Remove
+
 const unlockHint = "to unlock it, run 'sudo nodectl state reseal' with the recovery key"
 
 // openEncrypted mounts STATE if it is encrypted, or is to be. Otherwise it returns false.
@@ -198,7 +201,7 @@ func (b *boot) salvageLocked() {
 }
 
 func (b *boot) relock() error {
-	if err := dm.Remove(handover.Name); err != nil {
+	if err := closeVolume(handover.Name); err != nil {
 		return err
 	}
 	for _, path := range []string{handover.SystemCredentials, handover.Device, handover.NewFile, handover.UnlockedFile} {

@@ -9,12 +9,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Tests replace what needs a block device.
+var (
+	sysMount     = unix.Mount
+	stateChecker = e2fsck
+)
+
 // mount is mount(2) with an error that says what and where.
 func mount(source, target, kind string, flags uintptr, data string) error {
 	if err := os.MkdirAll(target, 0o755); err != nil {
 		return fmt.Errorf("cannot mount %s: %w", target, err)
 	}
-	if err := unix.Mount(source, target, kind, flags, data); err != nil {
+	if err := sysMount(source, target, kind, flags, data); err != nil {
 		return fmt.Errorf("cannot mount %s (%s) at %s: %w", source, kind, target, err)
 	}
 	return nil

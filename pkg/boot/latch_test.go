@@ -30,7 +30,7 @@ func TestLatchClosesTheSeal(t *testing.T) {
 	if _, err := host.TPM.Unseal(seal, nil); err != nil {
 		t.Fatalf("before the latch: %v", err)
 	}
-	b := boot{console: new(console)}
+	b := boot{console: new(console), line: commandLine{signed: true}}
 	b.firmware.openTPM = func() (io.ReadWriteCloser, error) { return keptOpen{transport.ToReadWriter(host.TPM)}, nil }
 	// A plain STATE: the latch must come before that is mounted.
 	if encrypted, err := b.openEncrypted(b.slot.data, t.TempDir()+"/absent"); encrypted || err != nil {

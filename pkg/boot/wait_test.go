@@ -28,6 +28,8 @@ func TestChoose(t *testing.T) {
 	clone.trace = owndisk.Absent
 	path1, path2 := home, twin
 	path1.wwid, path2.wwid = "naa.1", "naa.1"
+	lun2 := twin
+	lun2.wwid = "naa.2"
 	otherSystem := candidate{path: "windows", table: &gpt.Table{Partitions: []gpt.Partition{{ID: esp}}}}
 	for name, test := range map[string]struct {
 		disks  []candidate
@@ -48,6 +50,10 @@ func TestChoose(t *testing.T) {
 		"only a clone appears":                 {[]candidate{clone}, esp, time.Minute, "the root of clone"},
 		"a clone has counted the same boot":    {[]candidate{twin, home}, esp, 0, "the root of twin"},
 		"two paths to the disk":                {[]candidate{path1, path2}, esp, 0, "home"},
+		"two disks in a SAN":                   {[]candidate{path1, lun2}, esp, 0, "the root of home"},
+		"a slot that may be on a slow disk":    {[]candidate{wiped}, esp, time.Second, "wait"},
+		"no loader, and no disk with the slot": {[]candidate{blank}, none, time.Minute, "reboot"},
+		"no loader, and no driver":             {nil, none, time.Hour, "reboot"},
 		"no loader":                            {[]candidate{blank, home}, none, 0, "home"},
 		"no loader, and two disks":             {[]candidate{foreign, home}, none, 0, "the root of foreign"},
 		"another system's loader":              {[]candidate{otherSystem, foreign}, esp, 0, "foreign"},
