@@ -74,9 +74,12 @@ func TestLayerMustBeAsPromised(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := &v1.ConfigFile{RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{{Algorithm: "sha256", Hex: "00000000000000000000000000000000"}}}}
-	if _, err := s.Compose(context.Background(), config, []v1.Descriptor{{Digest: digest, Size: size}}, ""); err == nil {
-		t.Error("a layer with another content than promised was taken")
+	config := &v1.ConfigFile{RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{{Algorithm: "sha256", Hex: strings.Repeat("0", 64)}}}}
+	if _, err := s.Compose(context.Background(), config, []v1.Descriptor{{Digest: digest, Size: size}}, ""); err == nil || !strings.Contains(err.Error(), "but the image declares") {
+		t.Errorf("a layer with another content than promised: %v", err)
+	}
+	if left, err := os.ReadDir(s.layers); err != nil || len(left) > 0 {
+		t.Errorf("it has left %v, %v", left, err)
 	}
 }
 

@@ -3,6 +3,7 @@ package image_test
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -98,6 +99,13 @@ func TestWhichLayersTheSweepDeletes(t *testing.T) {
 			remove(s)
 		}, all},
 		"the list of images is unreadable": {func(s *twoImages) { must(s.t, s.Close()); s.Untidy(); s.usedBy() }, all},
+		"a restart before the sweep": {func(s *twoImages) {
+			s.Write()
+			remove(s)
+			must(s.t, s.Close())
+			s.open()
+			s.usedBy()
+		}, onlyB},
 		"the list of images is lost": {func(s *twoImages) {
 			must(s.t, s.Close())
 			must(s.t, os.Remove(s.dir+"/images.db"))
@@ -110,6 +118,9 @@ func TestWhichLayersTheSweepDeletes(t *testing.T) {
 			c.do(s)
 			if got := s.left(); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
+			}
+			if halves, _ := filepath.Glob(s.dir + "/layers/.*"); len(halves) > 0 {
+				t.Errorf("%q are left", halves)
 			}
 		})
 	}
