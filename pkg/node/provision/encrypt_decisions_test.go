@@ -9,6 +9,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
@@ -117,5 +119,49 @@ func TestWhichStatesCountAsUsed(t *testing.T) {
 		if got := n.hadLogins(); got != c.used {
 			t.Errorf("%s: used is %t", name, got)
 		}
+	}
+}
+
+// The header is unsigned, so what it offers must not reach a node that has its data.
+func TestWhichBootsTakeTheKeysOfTheHeader(t *testing.T) {
+	for marks, takes := range map[string]bool{"": false, stateLost: true, stateLost + " " + handover.UnlockedFile: false} {
+		n, _ := withTPM(t, strings.Fields(marks)...)
+		n.write(handover.AccessDir+"/"+handover.AccessEtc+"/ssh/authorized_keys.d/core", publicKey)
+		if keys := n.headerKeys(); (len(keys) > 0) != takes {
+			t.Errorf("with %q: got %q", marks, keys)
+		}
+	}
+}
+
+func TestOnlyAdministratorsReachALockedNode(t *testing.T) {
+	text := butane + "passwd: {users: [{name: guest, ssh_authorized_keys: [" + publicKey + " guest]}, {name: core, ssh_authorized_keys: [" + publicKey + "]}]}"
+	if got := adminKeys(config.Load("f", []byte(text), config.Options{}, new(document.Report))); got != publicKey+"\n" {
+		t.Errorf("the keys are %q", got)
+	}
+}
+
+func TestDiscardsReachTheRequestAndTheSeed(t *testing.T) {
+	text := butane + strings.Replace(byTPM, "true", "true, discard: true", 1) + withAdmin
+	n, f := withTPM(t)
+	n.must(n.boot(text))
+	f.expect(t, "request true")
+
+	n, f = withNewVolume(t)
+	n.must(n.boot(text))
+	if !strings.Contains(f.seed, `"discard":true`) {
+		t.Errorf("a reset would use the config %s", f.seed)
+	}
+	n.must(n.Reset())
+	if !strings.Contains(n.commands.String(), "reboot.target") {
+		t.Error("the node goes on without its keys")
+	}
+}
+
+// One key that is refused would leave a node that is reset without its config.
+func TestSeedHasOnlyValidKeys(t *testing.T) {
+	var report document.Report
+	c := config.Load("f", seedFor(encryption.Access{Keys: "not a key\n" + publicKey + "\n"}, false), config.Options{}, &report)
+	if report.Failed() || len(c.Passwd.Users[0].SSHAuthorizedKeys) != 1 {
+		t.Errorf("got %+v\n%s", c.Passwd, &report)
 	}
 }

@@ -1,12 +1,14 @@
 package provision
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -15,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/testing/roottest"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
 // A diskNode sees one disk, /dev/sda, which is a loop device.
@@ -84,6 +87,22 @@ func TestWhichLiveBootsBeginToInstall(t *testing.T) {
 	}
 }
 
+func TestInstallationWaitsForLateDisksBeforeItErases(t *testing.T) {
+	withDisk(t, func(n diskNode) {
+		for _, holdsData := range []bool{false, true} {
+			if holdsData {
+				_, err := n.disk.WriteAt([]byte("data"), 0)
+				n.must(err)
+			}
+			start := time.Now()
+			_ = n.bootLive("erase", butane) // this host has no slot to install
+			if waited := time.Since(start); waited < targetQuiet || (waited > targetWait) != holdsData {
+				n.t.Errorf("with data: %t; waited %v", holdsData, waited)
+			}
+		}
+	})
+}
+
 func TestLiveBootLeadsToAnInstallationOnce(t *testing.T) {
 	withDisk(t, func(n diskNode) {
 		n.addInstallation()
@@ -130,5 +149,62 @@ func TestWhichNodesRefuseATemplateOrAReset(t *testing.T) {
 		if err := n.Reset(); (err == nil) != resets || n.exists(reset) != resets || strings.Contains(n.commands.String(), "reboot.target") != resets {
 			t.Errorf("a reset with %s: %v", obstacle, err)
 		}
+	}
+}
+
+func TestCloneIsNotErasedToEncryptOrMirrorIt(t *testing.T) {
+	for _, asked := range []string{byTPM, twoDisks} {
+		n, f := withTwoDisks(t, cloneFile)
+		if err := n.boot(butane + asked + withAdmin); err == nil || !strings.Contains(n.log.String(), "erases") {
+			t.Errorf("%s: %v\n%s", asked, err, &n.log)
+		}
+		f.expect(t, "")
+	}
+}
+
+func TestStateIsNotGivenUpForHalfOfWhatIsAsked(t *testing.T) {
+	n, f := withTwoDisks(t)
+	if err := n.boot(butane + strings.Replace(twoDisks, "{mirror", "{luks: {tpm2: true}, mirror", 1)); err == nil {
+		t.Error("STATE is encrypted without an administrator")
+	}
+	f.expect(t, "")
+
+	f.refusal = errors.New("the disk fails")
+	if err := n.boot(butane + twoDisks); err == nil || strings.Contains(n.commands.String(), "reboot") {
+		t.Errorf("after a request that has failed: %v\n%s", err, &n.commands)
+	}
+}
+
+func TestWholeMirrorIsNotMadeAgain(t *testing.T) {
+	n, f := withTwoDisks(t)
+	n.must(os.MkdirAll(n.path(mirror.Dir), 0o755))
+	for member, state := range map[string]string{"sda6": "in_sync", "sdb6": "spare"} {
+		n.write("/sys/block/md0/md/dev-"+member+"/state", state)
+		n.write("/sys/class/block/"+member, "")
+	}
+	n.must(n.boot(butane + twoDisks + withAdmin))
+	f.expect(t, "")
+}
+
+func TestWhichClonesKeepTheirDisks(t *testing.T) {
+	for record, keeps := range map[string]bool{`{}`: false, `{"storage":"{}"}`: false, `{"storage":"{\"disks\":[{}]}"}`: true, `damaged`: true} {
+		n := newNode(t)
+		n.write(appliedFile, record)
+		if n.keepsDisks() {
+			t.Errorf("%s: the node is no clone", record)
+		}
+		n.write(cloneFile, "")
+		if n.keepsDisks() != keeps {
+			t.Errorf("%s: got %t", record, !keeps)
+		}
+	}
+}
+
+func TestFirstBootChecksTheDisksOfAConfig(t *testing.T) {
+	var report document.Report
+	text := butane + "storage: {filesystems: [{device: /dev/disk/by-label/STATE, format: xfs}]}"
+	newNode(t).load(t.Context(), Document{Name: "f", Text: []byte(text)}, &report)
+	if !strings.Contains(report.String(), "the system's partitions") {
+		t.Errorf("got %q", &report)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -16,7 +17,8 @@ func TestFailedInstallationAdmitsTheOwner(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == http.MethodPost:
-			reported.Store(true)
+			body, _ := io.ReadAll(r.Body) // a part of it fails the test
+			reported.Store(strings.Contains(string(body), `"status":"failed"`))
 		case reported.Load():
 			http.NotFound(w, r)
 		default:
@@ -31,5 +33,5 @@ func TestFailedInstallationAdmitsTheOwner(t *testing.T) {
 	if err := n.boot(""); err == nil || !reported.Load() {
 		t.Fatalf("reported: %t, %v", reported.Load(), err)
 	}
-	n.expect(keys+"core", publicKey)
+	n.expect(keys+"core", publicKey, noticeFile, "installation has failed", installFailedCheck, "false")
 }
