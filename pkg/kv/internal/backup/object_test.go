@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,6 +40,12 @@ func FuzzLog(f *testing.F) {
 			t.Errorf("%d bytes read as %+v: %v", len(data), got, err)
 		}
 	})
+}
+
+func TestLaterFormatIsRefused(t *testing.T) {
+	if h, err := readHeader(bufio.NewReader(strings.NewReader(`{"format":2}` + "\n"))); err == nil {
+		t.Errorf("read %+v", h)
+	}
 }
 
 func TestSnapshotFromTheFutureDelaysNoOther(t *testing.T) {
