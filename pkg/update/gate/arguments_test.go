@@ -68,6 +68,7 @@ func TestKernelArguments(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := newHost(t)
 			n := h.withDisk(absent)
+			h.enable("web.service", "")
 			h.write(file, `{"add": ["nosmt"]}`)
 			h.write(blessedFile, "")
 			must(t, n.syncArguments())
@@ -76,14 +77,14 @@ func TestKernelArguments(t *testing.T) {
 				t.Fatalf("the trial boot has %s", line)
 			}
 			trial, err := n.beginTrial(t.Context())
-			if err != nil || len(trial.Works) == 0 {
+			if err != nil || !trial.Works[unitPrefix+"web.service"] {
 				t.Errorf("the gate has no baseline: %v", err)
 			}
 			if reboot := test.trial(h, n); reboot != test.reboot {
 				t.Errorf("reboot is %v", reboot)
 			}
 			for range 2 {
-				if line := h.bootAgain(&n); strings.Contains(line, "nosmt") != test.kept || n.triesArguments() {
+				if line := h.bootAgain(&n); strings.Contains(line, "nosmt") != test.kept || n.triesArguments() || n.exists(trialFile) {
 					t.Errorf("a later boot has %s", line)
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 )
@@ -51,6 +52,49 @@ func TestOrdinaryBootNeedsOnlyItsTargetAndChecks(t *testing.T) {
 	wantOutcome(t, h, "rejected: unit multi-user.target: inactive, dead")
 }
 
+func TestOrdinaryBootFailsOnUnreadableChecks(t *testing.T) {
+	h := newHost(t)
+	h.write("/etc/corebox/health.d/shop/file", "")
+	if got := h.outcome(); !strings.HasPrefix(got, "rejected: health checks: cannot read") {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestDamagedBaselinePassesNothing(t *testing.T) {
+	h := newHost(t)
+	h.reboot(h.capture())
+	h.write(baselineFile(Dir, "2"), "{")
+	if h.node().Pass(t.Context(), 0) == nil {
+		t.Error("the version is kept")
+	}
+}
+
+func TestCondemnedVersionIsNoOutageUntilItIsForgotten(t *testing.T) {
+	dir := t.TempDir()
+	must(t, Baseline{Outage: true}.Save(dir, "2"))
+	must(t, Condemn(dir, "2", "broken"))
+	if b, err := Load(dir, "2"); err != nil || b.Verdict != "broken" || b.Outage {
+		t.Errorf("%+v, %v", b, err)
+	}
+	must(t, Forget(dir, "2"))
+	if b, err := Load(dir, "2"); err != nil || b.Verdict != "" {
+		t.Errorf("%+v, %v", b, err)
+	}
+}
+
+func TestOperatorsTimeoutCounts(t *testing.T) {
+	for argument, want := range map[time.Duration]time.Duration{0: time.Hour, 2 * time.Minute: 2 * time.Minute} {
+		h := newHost(t)
+		h.write("/etc/corebox/update.conf", "HEALTH_TIMEOUT=1h\n")
+		h.set(multiUser, neverRan)
+		h.clock = 0
+		err := h.node().Pass(t.Context(), argument)
+		if err == nil || h.clock < want || h.clock > want+time.Minute {
+			t.Errorf("gives up after %v, want %v: %v", h.clock, want, err)
+		}
+	}
+}
+
 // 0.2.0 recorded every running service that any unit wanted.
 func TestBaselineOfAnEarlierRelease(t *testing.T) {
 	h := newHost(t)
@@ -60,6 +104,9 @@ func TestBaselineOfAnEarlierRelease(t *testing.T) {
 	wantOutcome(t, h, kept)
 	h.set("web.service", failed)
 	wantOutcome(t, h, "rejected: unit web.service: failed")
+	h.set("web.service", "ActiveState=active")
+	h.set("tunnel.service", notFound)
+	wantOutcome(t, h, "rejected: unit tunnel.service: not found")
 }
 
 // After a rollback, 0.2.0 wants every "unit" active, and every "container" to have a restart policy.

@@ -1,6 +1,8 @@
 package gate
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -180,6 +182,47 @@ func TestShutdownRecordsTheBaselineAgain(t *testing.T) {
 			t.Errorf("%+v: %+v", test, b)
 		}
 	}
+}
+
+func TestShutdownRequiresTheRepositoryOnlyIfItStillWorks(t *testing.T) {
+	h := newHost(t)
+	n := h.withDisk(activated)
+	for _, test := range []struct {
+		before, now bool
+		err         error
+		want        bool
+	}{{true, true, nil, true}, {false, true, nil, false}, {true, false, nil, false}, {true, true, errors.New("EOF"), false}} {
+		must(t, Baseline{Works: map[string]bool{Repository: test.before}}.Save(n.path(Dir), "2"))
+		h.updater.Reachable, h.updaterErr = test.now, test.err
+		must(t, n.end(t.Context()))
+		if b, err := Load(n.path(Dir), "2"); err != nil || b.Works[Repository] != test.want {
+			t.Errorf("%+v: the baseline has %t, %v", test, b.Works[Repository], err)
+		}
+	}
+}
+
+func TestHungTrialRebootsEvenIfTheDiskFails(t *testing.T) {
+	for _, files := range [][]string{nil, {stateLostFile, trialFile}} {
+		h := newHost(t)
+		for _, file := range files {
+			h.write(file, "2")
+		}
+		n := h.node()
+		n.Disk = func() (*bootdisk.Disk, error) { return nil, os.ErrNotExist }
+		if n.watch(t.Context(), time.Minute) == nil {
+			t.Errorf("no reboot with the files %q", files)
+		}
+	}
+}
+
+func TestShutdownIsNoFailureOfTheTrial(t *testing.T) {
+	h := newHost(t)
+	n := h.withDisk(booted)
+	n.sleep = func(_ context.Context, d time.Duration) error {
+		h.clock += d
+		return context.Canceled
+	}
+	must(t, n.watch(t.Context(), time.Minute))
 }
 
 func TestTrialWithoutState(t *testing.T) {

@@ -52,11 +52,19 @@ func TestValidateUsesEachVersionsPrograms(t *testing.T) {
 	must(t, validate(t.Context(), strict, lenient))
 	must(t, validate(t.Context(), strict, strict))
 	must(t, validate(t.Context(), strict, t.TempDir()))
+	must(t, validate(t.Context(), lenient, lenient))
+	if validate(t.Context(), tree(t, map[string]string{validators + "/b.conf": "exit 1"}), strict) == nil {
+		t.Error("the failure of another validator is an excuse")
+	}
 }
 
 func TestCheckStoreSettings(t *testing.T) {
 	dir := tree(t, map[string]string{"good": "# KVD_HEARTBEAT_INTERVAL=x\nKVD_HEARTBEAT_INTERVAL=\"50\"\n", "bad": "KVD_HEARTBEAT_INTERVAL=soon\n"})
 	must(t, CheckStoreSettings(dir+"/good"))
+	must(t, CheckStoreSettings(dir+"/absent"))
+	if CheckStoreSettings(dir) == nil {
+		t.Error("an unreadable file was accepted")
+	}
 	if CheckStoreSettings(dir+"/bad") == nil {
 		t.Error("a bad value was accepted")
 	}

@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +18,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -45,6 +49,7 @@ type host struct {
 	sick       map[string]bool // containers whose health check fails
 	warnings   []string
 	services   []service
+	updater    control.Status
 
 	storeErr, engineErr, updaterErr, repositoryErr error
 
@@ -119,6 +124,19 @@ func (h *host) register(services ...service) {
 	h.write(discoveryFile, string(text))
 }
 
+// checkNow serves noded's socket, with the results of checks that run on request.
+func (h *host) checkNow(results ...noded.Result) {
+	h.t.Chdir(h.root) // the whole path may be too long for a socket
+	h.root = "."
+	listener, err := net.Listen("unix", filepath.Join(h.root, noded.Socket))
+	must(h.t, err)
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(results) // the gate's verdict shows a failure
+	})}}
+	server.Start()
+	h.t.Cleanup(server.Close)
+}
+
 func (h *host) systemctl(_ context.Context, args ...string) (string, error) {
 	if args[0] != "show" {
 		return "", nil
@@ -151,7 +169,7 @@ func (h *host) node() Node {
 			}
 			return nil
 		},
-		updaterStatus: func(context.Context) (control.Status, error) { return control.Status{}, h.updaterErr },
+		updaterStatus: func(context.Context) (control.Status, error) { return h.updater, h.updaterErr },
 		updaterCheck:  func(context.Context) error { return h.repositoryErr },
 		uptime:        func() time.Duration { return h.clock },
 		sleep: func(_ context.Context, d time.Duration) error {

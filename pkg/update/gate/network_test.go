@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"net"
 	"os"
 	"runtime"
 	"testing"
@@ -34,6 +35,30 @@ func TestSurveyOfARealNetwork(t *testing.T) {
 		t.Errorf("while a DHCP client waits: %+v", got)
 	}
 	must(t, unix.Close(client))
+
+	for _, test := range []struct{ destination, problem string }{{"192.0.2.0/24", "missing"}, {"0.0.0.0/0", ""}} {
+		_, destination, err := net.ParseCIDR(test.destination)
+		must(t, err)
+		must(t, netlink.RouteAdd(&netlink.Route{Dst: destination, LinkIndex: lo.Attrs().Index}))
+		if got := network()["IPv4 default route"]; got.problem != test.problem {
+			t.Errorf("with a route to %s: %+v", destination, got)
+		}
+	}
+}
+
+func TestWhichAddressesAreExternal(t *testing.T) {
+	const card, itsBridge, containerBridge = 2, 3, 4
+	cards := []netlink.Link{&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: card, MasterIndex: itsBridge}}}
+	for _, test := range []struct {
+		address string
+		link    int
+		want    bool
+	}{{"192.0.2.1", card, true}, {"2001:db8::1", itsBridge, true}, {"fe80::1", card, false}, {"172.17.0.1", containerBridge, false}} {
+		address := netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(test.address)}, LinkIndex: test.link}
+		if got := external(address, cards); got != test.want {
+			t.Errorf("%+v: got %t", test, got)
+		}
+	}
 }
 
 func TestNetworkOutages(t *testing.T) {
@@ -49,6 +74,13 @@ func TestNetworkOutages(t *testing.T) {
 			noDHCP(h)
 			h.set("sshd.service", failed)
 		}, "rejected: IPv4 address: unanswered; unit sshd.service: failed"},
+		{"no DHCP, and IPv6 is broken", func(h *host) { h.network["IPv6 address"] = result{} }, func(h *host) {
+			noDHCP(h)
+			h.network["IPv6 address"] = result{problem: "missing"}
+		}, "rejected: IPv4 address: unanswered; IPv6 address: missing"},
+		{"IPv6 alone is left", func(h *host) { h.network["IPv6 address"] = result{} }, func(h *host) {
+			h.network["IPv4 address"] = result{problem: "missing"}
+		}, "rejected: IPv4 address: missing"},
 		{"a site without IPv6 excuses nothing", web, func(h *host) {
 			h.network["IPv6 address"] = result{problem: "unanswered", outage: true}
 			h.set("web.service", failed)
@@ -66,6 +98,16 @@ func TestBaselineThatCountedLoopback(t *testing.T) {
 		h.network["IPv4 address"] = result{problem: "missing"}
 		if got := h.outcome(); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestOldBaselineKeepsAnAddressThatWasInUse(t *testing.T) {
+	for _, works := range []map[string]bool{{}, {"IPv6 address": true, "IPv4 default route": true}} {
+		works["IPv4 address"] = true
+		Baseline{Works: works}.dropLoopback()
+		if !works["IPv4 address"] {
+			t.Errorf("only %v is left", works)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
 
@@ -71,6 +72,19 @@ func TestUnits(t *testing.T) {
 			h.at(4*time.Minute, func() { h.set(web, "ActiveState=active") })
 		}, kept},
 		{"service failed before", enabled(web, failed), nothing, kept},
+		{"service crashed long before", enabled(web, "NRestarts=9"), becomes(web, failed), "rejected: unit web.service: failed"},
+		{"service was started a moment before", enabled(web, "NRestarts=0 ActiveEnterTimestampMonotonic=3599000000"), becomes(web, failed), "rejected: unit web.service: failed"},
+		{"service reloads", enabled(web, ""), becomes(web, "ActiveState=reloading"), kept},
+		{"service fails after its condition", enabled(web, ""), becomes(web, failed+" ConditionResult=yes ConditionTimestampMonotonic=9"), "rejected: unit web.service: failed"},
+		{"service is never considered", enabled(web, ""), becomes(web, neverRan+" ConditionResult=no"), "rejected: unit web.service: inactive, dead"},
+		{"service is no longer pulled in", enabled(web, ""), func(h *host) {
+			h.set(web, neverRan)
+			h.set(multiUser, "Wants=")
+		}, "rejected: unit web.service: inactive, dead"},
+		{"service now waits for the gate", enabled(web, ""), func(h *host) {
+			h.set(web, neverRan)
+			h.link("boot-complete.target", "Before", web)
+		}, kept},
 		{"service crashed before", enabled(web, "NRestarts=9 ActiveEnterTimestampMonotonic=3599000000"), becomes(web, failed), kept},
 		{"service was stopped", enabled(web, stopped), becomes(web, failed), kept},
 		{"service was stopped and exited well", enabled(web, stopped+" ExecMainCode=1"), becomes(web, failed), kept},
@@ -100,10 +114,16 @@ func TestUnits(t *testing.T) {
 		{"finished oneshot never starts", enabled(firewall, done), becomes(firewall, "InactiveEnterTimestampMonotonic=0"), "rejected: boot unit firewall.service: inactive, dead"},
 		{"oneshot hangs", enabled(firewall, done), becomes(firewall, starting), "rejected: boot unit firewall.service: activating, start"},
 		{"oneshot was stopped", enabled(firewall, done+" RemainAfterExit=yes"), becomes(firewall, failed), kept},
+		{"oneshot failed before", enabled(firewall, failed+" Type=oneshot"), nothing, kept},
+		{"oneshot ends badly", enabled(firewall, done), becomes(firewall, "Result=timeout"), "rejected: boot unit firewall.service: inactive, dead"},
+		{"simple unit that was killed", enabled(firewall, done+" Type=simple ExecMainCode=2"), becomes(firewall, failed), kept},
 		{"simple unit that is a job", enabled(firewall, done+" Type=simple ExecMainCode=1"), becomes(firewall, failed), "rejected: boot unit firewall.service: failed"},
 		{"first boot only", conditional("ConditionFirstBoot=yes"), becomes(firewall, skipped), kept},
 		{"leaves a stamp", conditional("ConditionPathExists=!/var/lib/stamp"), becomes(firewall, skipped), kept},
 		{"consumes its input", conditional("ConditionPathExists=/usr/bin/present\nConditionPathExists=/var/lib/input"), becomes(firewall, skipped), kept},
+		{"needs a file of the operator's", conditional("ConditionPathExists=/usr/local/bin/x"), becomes(firewall, skipped), kept},
+		{"needs a file with a specifier", conditional("ConditionPathExists=/dev/%i"), becomes(firewall, skipped), kept},
+		{"names a file outside its conditions", conditional("ExecStart=/usr/bin/absent"), becomes(firewall, skipped), kept},
 		{"ExecCondition says no", conditional(""), becomes(firewall, neverRan+" Result=exec-condition"), kept},
 		{"its program left the image", conditional("ConditionPathExists=/usr/bin/nft"), becomes(firewall, skipped), "rejected: boot unit firewall.service: inactive, dead"},
 		{"slow oneshot", func(h *host) {
@@ -131,12 +151,28 @@ func TestUnits(t *testing.T) {
 		{"swap fails", enabled("a.swap", ""), becomes("a.swap", failed), "rejected: boot unit a.swap: failed"},
 		{"socket fails", enabled("a.socket", ""), becomes("a.socket", failed), "rejected: boot unit a.socket: failed"},
 		{"timer does not start", enabled("a.timer", ""), becomes("a.timer", neverRan), "rejected: boot unit a.timer: inactive, dead"},
+		{"timer has elapsed", enabled("a.timer", ""), becomes("a.timer", done), kept},
+		{"socket failed before", enabled("a.socket", failed), nothing, kept},
 		{"path fails", enabled("a.path", ""), becomes("a.path", failed), "rejected: boot unit a.path: failed"},
 
 		{"image drops a unit", enabled("noded.service", inImage), becomes("noded.service", notFound), kept},
 		{"network comes late", enabled("systemd-networkd-wait-online.service", inImage), becomes("systemd-networkd-wait-online.service", failed), kept},
 		{"image breaks a unit", enabled("noded.service", inImage), becomes("noded.service", failed), "rejected: system unit noded.service: failed"},
 		{"image's unit restarts", enabled("noded.service", inImage), becomes("noded.service", "ActiveState=activating SubState=auto-restart"), "rejected: system unit noded.service: activating, auto-restart"},
+		{"image's unit keeps crashing", enabled("noded.service", inImage), func(h *host) {
+			h.tick = func() {
+				h.set("noded.service", fmt.Sprint("NRestarts=3 ActiveEnterTimestampMonotonic=", h.clock.Microseconds()))
+			}
+			h.tick()
+		}, "rejected: system unit noded.service: has not stayed up for 10s"},
+		{"image's unit crashed before", enabled("noded.service", "NRestarts=9 ActiveEnterTimestampMonotonic=3599000000"+inImage), becomes("noded.service", failed), kept},
+		{"image's unit failed before", enabled("noded.service", failed+inImage), nothing, kept},
+		{"image breaks a job", enabled("job.service", done+inImage), becomes("job.service", failed), "rejected: system unit job.service: failed"},
+		{"image breaks the wait for the network", enabled("systemd-networkd-wait-online.service", inImage), becomes("systemd-networkd-wait-online.service", failed+" Result=signal"), "rejected: system unit systemd-networkd-wait-online.service: failed"},
+		{"updated was masked before", becomes("updated.service", masked), func(h *host) { h.updaterErr = errors.New("refused") }, kept},
+		{"updated failed before", becomes("updated.service", failed), func(h *host) { h.updaterErr = errors.New("refused") }, "rejected: updater: refused"},
+		{"kvd was off before", becomes("kvd.service", neverRan), func(h *host) { h.storeErr = errors.New("refused") }, kept},
+		{"boxd was off before", becomes("boxd.service", neverRan), func(h *host) { h.engineErr = errors.New("refused") }, kept},
 		{"image masks sshd", nothing, becomes("sshd.service", masked), "rejected: unit sshd.service: inactive, dead"},
 		{"image skips updated", nothing, becomes("updated.service", skipped), "rejected: unit updated.service: inactive, dead"},
 		{"operator masks kvd", nothing, func(h *host) {
@@ -189,6 +225,26 @@ func TestContainers(t *testing.T) {
 			h.exit("app")
 		}, nothing, kept},
 		{"keeps crashing", runs("always", ""), func(h *host) { h.change("app", func(c *containerState) { c.age = 0 }) }, "rejected: container app: has not stayed up for 10s"},
+		{"crashed before", func(h *host) {
+			h.run("app", "always", "")
+			h.change("app", func(c *containerState) { c.restarts, c.age = 9, time.Second })
+		}, exits, kept},
+		{"crashed long before", func(h *host) {
+			h.run("app", "always", "")
+			h.change("app", func(c *containerState) { c.restarts = 9 })
+		}, exits, "rejected: " + died},
+		{"started a moment before", func(h *host) {
+			h.run("app", "always", "")
+			h.change("app", func(c *containerState) { c.age = time.Second })
+		}, exits, "rejected: " + died},
+		{"only another one is left", runs("always", ""), func(h *host) {
+			clear(h.containers)
+			h.run("other", "always", "")
+		}, "rejected: container app: missing"},
+		{"not yet healthy before", func(h *host) {
+			h.run("app", "always", container.Starting)
+			h.sick["app"] = true
+		}, nothing, kept},
 		{"unhealthy", runs("always", container.Healthy), sick(container.Unhealthy), "rejected: " + unhealthy},
 		{"unhealthy before", runs("always", container.Unhealthy), sick(container.Unhealthy), kept},
 		{"drained a moment before", func(h *host) {
@@ -211,6 +267,7 @@ func TestContainers(t *testing.T) {
 		{"unit that attaches", byUnit((*host).enable, "docker container start -a app"), exits, "rejected: managed " + died},
 		{"unit that follows another container", byUnit((*host).enable, "box follow app2"), exits, kept},
 		{"unit that only looks at it", byUnit((*host).enable, "docker logs -f app"), exits, kept},
+		{"unit without arguments", byUnit((*host).enable, "box"), exits, kept},
 		{"unit of another program", byUnit((*host).enable, "systemctl start app"), exits, kept},
 		{"unit of another container", byUnit((*host).enable, "box run --name app2 image"), exits, kept},
 		{"unit that is not enabled", byUnit((*host).set, "box run --name app image"), exits, kept},
@@ -263,6 +320,22 @@ func TestServices(t *testing.T) {
 			h.run("app", "always", container.Healthy)
 			h.sick["app"] = true
 		}, fails, kept},
+		{"of a group's container", func(h *host) {
+			published("no", "tcp")(h)
+			h.change("app", func(c *containerState) { c.labels = map[string]string{"io.corebox.group": "shop"} })
+		}, fails, "rejected: service www of app: connection refused"},
+		{"of a unit's container", func(h *host) {
+			published("no", "tcp")(h)
+			h.enable("app.service", "")
+			h.units["app.service"]["ExecStart"] = "box run --name app image"
+		}, fails, "rejected: service www of app: connection refused"},
+		{"has failed since its last regular check", declared(""), func(h *host) {
+			h.checkNow(noded.Result{Kind: noded.Service, ID: "db", Problem: "timeout"}, noded.Result{Kind: "template", ID: "db"})
+		}, "rejected: service db: timeout"},
+		{"has recovered since its last regular check", declared(""), func(h *host) {
+			fails(h)
+			h.checkNow(noded.Result{Kind: noded.Service, ID: "db"})
+		}, kept},
 		{"on another random port", published("always", "tcp"), func(h *host) { h.register(service{Name: "www", ID: "app:40000", Passing: true}) }, kept},
 		{"of a container that stays down", published("no", "tcp"), fails, kept},
 		{"waits for the container's interval", published("always", "container"), fails, kept},
@@ -310,10 +383,16 @@ func TestOutages(t *testing.T) {
 		}, kept},
 		{"workload stays down after the quorum", web, both(both(noQuorum, ends), becomes("web.service", failed)), "postponed: unit web.service: failed"},
 		{"no quorum and no sshd", nothing, both(noQuorum, becomes("sshd.service", failed)), "rejected: kvd: no quorum; unit sshd.service: failed"},
+		{"no quorum, which hides a broken unit of the image", both(web, enabled("noded.service", inImage)), func(h *host) {
+			noQuorum(h)
+			h.set("web.service", failed)
+			h.set("noded.service", failed)
+		}, "rejected: kvd: no quorum; system unit noded.service: failed; unit web.service: failed"},
 		{"no quorum for want of an address", nothing, both(noQuorum, noAddress), "rejected: IPv4 address: missing; kvd: no quorum"},
 		{"no repository", nothing, noRepository, "postponed: update repository: 503"},
 		{"repository returns after the deadline", nothing, both(noRepository, ends), kept},
 		{"no repository and a broken workload", web, both(noRepository, becomes("web.service", failed)), "rejected: unit web.service: failed"},
+		{"repository was reached earlier in this boot", nothing, both(noRepository, func(h *host) { h.updater.LastCheck = time.Unix(1, 0) }), kept},
 		{"no trusted root", nothing, func(h *host) { must(h.t, os.Remove(h.root+"/etc/corebox/update-root.json")) }, "rejected: update repository: this version has no REPOSITORY or no trusted root"},
 		{"updater does not respond", nothing, func(h *host) { h.updaterErr = errors.New("EOF") }, "rejected: updater: EOF"},
 	})
