@@ -1,12 +1,14 @@
 package fetch_test
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +64,10 @@ func TestDownload(t *testing.T) {
 			"truncated or corrupt":      ranged(data[:5000]),
 			"interrupted at byte 50000": send(data[:50_000]),
 			"sends the range":           status(http.StatusPartialContent),
+			`the range "bytes 5-`: func(w http.ResponseWriter, r *http.Request) {
+				r.Header.Set("Range", "bytes=5-")
+				ranged(data)(w, r)
+			},
 		} {
 			_, err := download(t.Context(), connect(t, node, mirror), p, 1)
 			fails(t, err, want)
@@ -91,6 +97,37 @@ func TestDownload(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func withoutPayload(t *testing.T, bundle []byte) []byte {
+	var shorter bytes.Buffer
+	from, to := tar.NewReader(bytes.NewReader(bundle)), tar.NewWriter(&shorter)
+	for header, err := from.Next(); err == nil; header, err = from.Next() {
+		if strings.HasSuffix(header.Name, ".payload") {
+			continue
+		}
+		must(t, to.WriteHeader(header))
+		_, err := io.Copy(to, from)
+		must(t, err)
+	}
+	must(t, to.Close())
+	return shorter.Bytes()
+}
+
+func TestRepositoryInADirectory(t *testing.T) {
+	r, node := clone(t, template), newNode(t)
+	p := add(t, r, "1")
+	node.URLs = []string{"file://" + r.Dir}
+	sees(t, 1, node)
+	c, file := connect(t, node), r.Dir+"/"+fetch.TargetFile(p.Path, p.Info.SHA256)
+	if got, err := download(t.Context(), c, p, 7); err != nil || !bytes.Equal(got, read(t, file)[7:]) {
+		t.Errorf("got %d bytes, %v", len(got), err)
+	}
+	must(t, os.Truncate(file, 100))
+	for offset, want := range map[int64]string{0: "truncated or corrupt", -1: "from byte -1", p.Info.Size + 1: "from byte"} {
+		_, err := c.Open(t.Context(), p, offset)
+		fails(t, err, want)
+	}
 }
 
 func TestBundle(t *testing.T) {
@@ -124,6 +161,7 @@ func TestBundle(t *testing.T) {
 		want    string
 	}{
 		{whole, now.AddDate(2, 0, 0), "targets metadata expired"},
+		{whole, now.AddDate(100, 0, 0), "root metadata expired"},
 		{whole, time.Unix(0, 0), "set the clock"},
 		{whole[:len(whole)-5000], now, "truncated"},
 		{nil, now, "no metadata"},
@@ -133,6 +171,15 @@ func TestBundle(t *testing.T) {
 		_, err := open(c.content, c.now)
 		fails(t, err, c.want)
 	}
+
+	must(t, os.WriteFile(file, withoutPayload(t, whole), 0o644))
+	incomplete, err := fetch.OpenBundle(file, node)
+	must(t, err)
+	_, err = incomplete.Manifest(t.Context())
+	fails(t, err, "holds 0 signed payloads")
+	must(t, incomplete.Close())
+	_, err = fetch.OpenBundle(t.TempDir(), node)
+	fails(t, err, "not a regular file")
 
 	must(t, r.Withdraw("2", "broken"))
 	sees(t, 2, node, files(r))

@@ -116,6 +116,31 @@ func TestNewestMirrorWins(t *testing.T) {
 	}
 }
 
+// Without stored metadata, nothing but the comparison of the mirrors refuses the stale one.
+func TestNewestMirrorWinsWithoutACache(t *testing.T) {
+	r, node := clone(t, template), fetch.Config{Root: newNode(t).Root}
+	add(t, r, "1")
+	sees(t, 1, node, files(template), files(r), files(template))
+}
+
+// A proxy's copy of these files would hide a withdrawal or a revocation.
+func TestOnlyChangingFilesBypassCaches(t *testing.T) {
+	sees(t, 0, newNode(t), func(w http.ResponseWriter, r *http.Request) {
+		changes := strings.HasSuffix(r.URL.Path, "timestamp.json") || strings.HasSuffix(r.URL.Path, ".root.json")
+		if got := r.Header.Get("Cache-Control"); (got == "no-cache") != changes {
+			t.Errorf("%s is requested with Cache-Control %q", r.URL.Path, got)
+		}
+		files(template)(w, r)
+	})
+}
+
+// The stored roots may hold a revocation.
+func TestUnreadableCacheIsNotTakenForAnEmptyOne(t *testing.T) {
+	node := newNode(t)
+	must(t, os.WriteFile(node.Dir, nil, 0o644))
+	rejects(t, "cannot read stored metadata", node, files(template))
+}
+
 func TestUnwritableCacheDoesNotFavorAStaleMirror(t *testing.T) {
 	r, node := clone(t, template), newNode(t)
 	add(t, r, "1")
@@ -175,6 +200,13 @@ func TestConfiguration(t *testing.T) {
 	} {
 		_, err := fetch.New(cfg)
 		fails(t, err, want)
+	}
+	for address, valid := range map[string]bool{
+		"https://updates.invalid": true, "ftp://updates.invalid": false, "https:///x": false, "file://host/x": false, "file://": false, "http://[": false,
+	} {
+		if _, err := fetch.New(fetch.Config{Root: root, URLs: []string{address}}); (err == nil) != valid {
+			t.Errorf("%s: %v", address, err)
+		}
 	}
 	address := strings.Replace(serve(t, status(500)), "//", "//user:hunter2@", 1) + "/?token=hunter2"
 	if _, err := connect(t, fetch.Config{Root: root, URLs: []string{address}}).Manifest(t.Context()); err == nil || strings.Contains(err.Error(), "hunter2") {
