@@ -3,6 +3,7 @@ package bootdisk
 import (
 	"io/fs"
 
+	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 )
 
@@ -19,6 +20,11 @@ func (d *Disk) SetRoot(dir string) { d.root = dir }
 
 // SetSeals gives an image an encrypted STATE.
 func (d *Disk) SetSeals(check sealCheck) { d.seals = func() (sealCheck, error) { return check, nil } }
+
+// BreakSeals gives an image an encrypted STATE whose seals cannot be read.
+func (d *Disk) BreakSeals(err error) {
+	d.seals = func() (sealCheck, error) { return func(_, _ forecast.Boot) error { return nil }, err }
+}
 
 // SetPeer makes a simulated disk one of a mirror, whose other disk may be missing.
 func (d *Disk) SetPeer(other medium, note func(error)) {

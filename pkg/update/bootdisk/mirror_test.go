@@ -185,9 +185,13 @@ func TestFailingSecondDiskStopsNoUpdate(t *testing.T) {
 func TestMirrorCopiesAndRemovesOtherFiles(t *testing.T) {
 	p := newPair(newNode(t, newReleases(t), 512, "1"))
 	second := p.with(p.second)
-	second.run("write loader/keys/auto/db.auth withdrawn; write loader/random-seed own")
-	p.run("write loader/loader.conf timeout 5; write loader/random-seed other; bless")
-	for name, want := range map[string]string{"loader/loader.conf": "timeout 5", "loader/random-seed": "own", "loader/keys/auto/db.auth": ""} {
+	second.run("write loader/keys/auto/db.auth withdrawn; write loader/random-seed own; write EFI/vendor/tool own")
+	second.run("write EFI/BOOT/shim own")
+	p.run("write loader/loader.conf timeout 5; write loader/random-seed other; write EFI/extra/a copied; bless")
+	for name, want := range map[string]string{
+		"loader/loader.conf": "timeout 5", "loader/random-seed": "own", "loader/keys/auto/db.auth": "",
+		"EFI/vendor/tool": "own", "EFI/BOOT/shim": "own", "EFI/extra/a": "copied",
+	} {
 		got, err := second.files().ReadFile(name, 100)
 		if string(got) != want || errors.Is(err, os.ErrNotExist) != (want == "") {
 			t.Errorf("%s is %q, %v", name, got, err)

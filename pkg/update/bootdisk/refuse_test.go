@@ -125,6 +125,13 @@ func TestStageRefuses(t *testing.T) {
 	}
 }
 
+func TestRunningVersionIsNotStagedWithAnotherRoot(t *testing.T) {
+	for running, other := range map[string]string{"1.0~rc1": "1.0~RC1", "1.1": "1.01"} {
+		n := newNode(t, releases{running: release(t, running), other: release(t, other)}, 512, running)
+		n.refuses("same version", func() error { return stageKernel(n.releases[other])(n.disk()) })
+	}
+}
+
 func TestFaultyMedium(t *testing.T) {
 	all := newReleases(t)
 	tail := func(b []byte) []byte { return b[len(b)-512:] }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -157,6 +158,75 @@ func TestNoChangeLocksStateOrItsFallback(t *testing.T) {
 	refused("a bootloader for the other version", d.UpdateLoader(second.Loader))
 	loader = first.Loader
 	refused("the next boot, of the update", d.CheckNextBoot())
+}
+
+// A change of the Secure Boot keys has to leave all of the programs bootable.
+func TestWhichKernelsABootMayStart(t *testing.T) {
+	all := newReleases(t)
+	for script, want := range map[string]string{
+		"stage 2":                  "1",
+		"stage 2; activate":        "1 2",
+		updated:                    "2 1",
+		onTrial + "reject":         "2 1",
+		onTrial + "reject; boot 1": "1",
+	} {
+		n := newNode(t, all, 512, "1").run(script)
+		programs, err := n.disk().Programs()
+		check(t, err)
+		var versions []string
+		for _, p := range programs {
+			if version, isKernel := strings.CutPrefix(p.Name, "version "); isKernel && holds(p.Data, all[version].UKI) {
+				versions = append(versions, version)
+			}
+		}
+		if got := strings.Join(versions, " "); got != want || len(programs) != 2+len(versions) {
+			t.Errorf("after %q: %d programs, with the versions %s; want %s and two bootloaders", script, len(programs), got, want)
+		}
+	}
+}
+
+func TestNewBootloaderHasToUnlockOnlyWhatMayBoot(t *testing.T) {
+	all, locked := newReleases(t), errors.New("not sealed")
+	for script, want := range map[string]error{"stage 2": nil, updated + "activate; boot 1; bless": locked} {
+		d := newNode(t, all, 512, "1").run(script).disk()
+		d.SetSeals(func(next, _ forecast.Boot) error {
+			if holds(next.Kernel, all["2"].UKI) {
+				return locked
+			}
+			return nil
+		})
+		if err := d.UpdateLoader(all["3"].Loader); !errors.Is(err, want) {
+			t.Errorf("after %q: %v", script, err)
+		}
+	}
+}
+
+func TestOnlyOlderReleasesNeedAnExactForecast(t *testing.T) {
+	all := releases{}
+	for _, version := range []string{"0.3.0", "0.3.1", "0.4"} {
+		all[version] = release(t, version)
+	}
+	for version, want := range map[string]string{"0.3.1": "[true true false false]", "0.4": "[false false false false]"} {
+		d := newNode(t, all, 512, "0.3.0").run("stage " + version).disk()
+		var exact []bool // of the update and then of the running version, each with both bootloaders
+		d.SetSeals(func(next, _ forecast.Boot) error {
+			exact = append(exact, next.Exact)
+			return nil
+		})
+		check(t, d.Activate())
+		if got := fmt.Sprint(exact); got != want {
+			t.Errorf("%s: got %s, want %s", version, got, want)
+		}
+	}
+}
+
+func TestUnreadableSealsStopAnActivation(t *testing.T) {
+	n := newNode(t, newReleases(t), 512, "1").run("stage 2")
+	d := n.disk()
+	d.BreakSeals(errors.New("no TPM"))
+	n.refuses("no TPM", d.Activate)
+	d.SetSeals(nil) // STATE is not encrypted
+	check(t, d.Activate())
 }
 
 func holds(r *io.SectionReader, want []byte) bool {
