@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/theupdateframework/go-tuf/v2/metadata"
+
 	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 )
 
@@ -123,6 +125,46 @@ func TestRequestRefusals(t *testing.T) {
 	fails(t, rotate("targets", Quorum{}, "targets", fresh), "missing key targets-")
 	r.Now = func() time.Time { return time.Now().Add(2 * rootLifetime) }
 	fails(t, r.Accept(latest, 0), "expired")
+}
+
+func TestRequestWithAnUnusableRoleIsNotSigned(t *testing.T) {
+	for _, change := range []func(*metadata.Role){
+		func(role *metadata.Role) { role.Threshold = 0 },
+		func(role *metadata.Role) { role.Threshold = len(role.KeyIDs) + 1 },
+		func(role *metadata.Role) { role.KeyIDs[0] = "absent" },
+	} {
+		root, err := readRoot(template.besideKeys(RootFile))
+		must(t, err)
+		change(root.Signed.Roles[metadata.ROOT])
+		file := filepath.Join(t.TempDir(), "request")
+		must(t, root.ToFile(file, false))
+		fails(t, second(template.Keys.Sign(file, SignOptions{})), "the role root")
+	}
+}
+
+// A forged first root has no predecessor whose keys would have to agree.
+func TestFirstRootIsNoSuccessor(t *testing.T) {
+	r := clone(t, template)
+	current := filepath.Join(r.Dir, RootFile)
+	fails(t, second(r.Keys.Sign(r.besideKeys(RootFile), SignOptions{Current: current})), "the current root is 1")
+}
+
+func TestQuorumOfGivenKeys(t *testing.T) {
+	previous := Quorum{Keys: 3, Threshold: 3}
+	for _, c := range []struct {
+		given       int
+		asked, want Quorum
+	}{
+		{3, Quorum{}, previous},
+		{3, Quorum{Keys: 3, Threshold: 2}, Quorum{Keys: 3, Threshold: 2}},
+		{5, Quorum{}, Quorum{Keys: 5, Threshold: 3}},
+		{2, Quorum{Threshold: 1}, Quorum{Keys: 2, Threshold: 1}},
+	} {
+		ceremony := &Ceremony{PublicKeys: map[string][]crypto.PublicKey{"root": make([]crypto.PublicKey, c.given)}}
+		if got, err := ceremony.quorum(c.asked, previous); err != nil || got != c.want {
+			t.Errorf("%+v: got %+v, %v", c, got, err)
+		}
+	}
 }
 
 func TestFailingSignerPublishesNothing(t *testing.T) {

@@ -123,6 +123,13 @@ func TestBundlesThatNodesWouldRefuse(t *testing.T) {
 	}
 }
 
+func TestBundleReplacesOnlyARegularFile(t *testing.T) {
+	r, link := clone(t, template), filepath.Join(t.TempDir(), "link")
+	add(t, r, "1", AddOptions{})
+	must(t, os.Symlink("elsewhere", link))
+	fails(t, second(r.Bundle("1", link)), "not a regular file")
+}
+
 func TestPausedReleaseReachesNoFurtherChannel(t *testing.T) {
 	r := guarded(t)
 	add(t, r, "1", AddOptions{Schedule: on("beta")})

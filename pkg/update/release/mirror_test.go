@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -92,6 +93,24 @@ func TestMirrorRefusals(t *testing.T) {
 	}
 	verified(t, mirror)
 	fails(t, Compare(t.Context(), mirror.Dir, other.Dir, nil), ErrOtherRepository.Error())
+}
+
+func TestExpiredSourceIsNotMirrored(t *testing.T) {
+	mirror := &Repository{Dir: t.TempDir(), Now: func() time.Time { return time.Now().Add(2 * defaultLifetime) }}
+	fails(t, second(mirror.Mirror(t.Context(), template.Dir, MirrorOptions{})), "expired")
+}
+
+// Both copies have a second root, and each is valid.
+func TestForkOfTheRootsIsNotMirrored(t *testing.T) {
+	trusted, fork := clone(t, template), clone(t, template)
+	fork.Now = func() time.Time { return time.Now().Add(time.Hour) }
+	for _, r := range []*Repository{trusted, fork} {
+		must(t, r.Refresh(RefreshOptions{Root: true}))
+	}
+	root, err := os.ReadFile(filepath.Join(trusted.Dir, RootFile))
+	must(t, err)
+	mirror := &Repository{Dir: t.TempDir()}
+	fails(t, second(mirror.Mirror(t.Context(), fork.Dir, MirrorOptions{Root: root})), "not among its roots")
 }
 
 func TestDamagedMirrorDoesNotGoBack(t *testing.T) {

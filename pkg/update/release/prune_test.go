@@ -56,7 +56,10 @@ func TestWhichUnusedFilesAreGarbage(t *testing.T) {
 		"targets/" + hash + ".manifest.json":  {false, true},
 		"metadata/7.snapshot.json":            {false, true},
 		"metadata/7.targets.json":             {false, true},
+		"files/" + hash[:16] + "/corebox.iso": {true, true},
 
+		"files/2024/corebox.iso":                                 {},
+		"files/sixteen-letters-/corebox.iso":                     {},
 		"metadata/7.root.json":                                   {},
 		"metadata/timestamp.json":                                {},
 		"metadata/old.targets.json":                              {},

@@ -251,6 +251,69 @@ func TestAlteredFilesAreNotSigned(t *testing.T) {
 	fails(t, r.Refresh(RefreshOptions{Targets: true}), "does not match its signed hash")
 }
 
+// Whoever can write to the served directory must not get the keys to sign what they put there.
+func TestOnlyTheRootBesideTheKeysIsTrusted(t *testing.T) {
+	r := clone(t, template)
+	root, err := readRoot(r.besideKeys(RootFile))
+	must(t, err)
+	roles := root.Signed.Roles
+	roles["targets"].KeyIDs = roles["snapshot"].KeyIDs
+	keys, err := r.unlock(root, "root")
+	must(t, err)
+	data, err := sign(root, keys["root"])
+	must(t, err)
+	must(t, os.WriteFile(r.besideKeys(RootFile), data, 0o644))
+	fails(t, r.Refresh(RefreshOptions{}), "targets.json is not signed by enough")
+}
+
+func TestAlteredMetadataIsNotSigned(t *testing.T) {
+	s, err := loadPublic(template.Dir)
+	must(t, err)
+	forged := file{fetch.MetadataFile("root", 2), bytes.Replace(s.rootData, []byte(`"version": 1`), []byte(`"version": 2`), 1)}
+	for _, f := range append(s.files[:3:3], forged) {
+		r := clone(t, template)
+		must(t, os.WriteFile(filepath.Join(r.Dir, f.name), bytes.Replace(f.data, []byte(`"expires": "2`), []byte(`"expires": "3`), 1), 0o644))
+		fails(t, r.Refresh(RefreshOptions{}), f.name)
+	}
+}
+
+func TestManifestLosesNoUnknownField(t *testing.T) {
+	r := clone(t, template)
+	fails(t, r.locked(func(s *state) error {
+		s.manifestData = []byte(`{"format":1,"revoked":["1"]}`)
+		return r.publishManifest(s)
+	}), "a newer updatectl wrote")
+}
+
+func TestInvalidManifestIsNotSigned(t *testing.T) {
+	fails(t, clone(t, template).edit(func(m *manifest.Manifest) error {
+		m.Releases = []manifest.Release{{}}
+		return nil
+	}), "cannot publish the manifest")
+}
+
+func TestImpossibleSettingsAreRefused(t *testing.T) {
+	r := clone(t, template)
+	r.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
+	fresh := &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "")}
+	for _, lifetime := range []time.Duration{time.Minute - 1, targetsLifetime + 1} {
+		fails(t, r.Refresh(RefreshOptions{Lifetime: lifetime}), "use 1m to 365d")
+		fails(t, r.Accept("request", lifetime), "use 1m to 365d")
+		fails(t, fresh.Init(InitOptions{Lifetime: lifetime}), "use 1m to 365d")
+	}
+	for _, q := range []Quorum{{Threshold: -1}, {Keys: maxRootKeys + 1}} {
+		fails(t, fresh.Init(InitOptions{Root: q}), "cannot require")
+	}
+	for _, roles := range [][]string{nil, {"targets", "mirror"}} {
+		fails(t, r.Rotate(roles, Quorum{}), "the roles are")
+	}
+	r.Keys.Dirs = append(r.Keys.Dirs, r.Dir+"/keys")
+	fails(t, r.Refresh(RefreshOptions{}), "is published")
+	fails(t, r.Accept("request", 0), "is published")
+	r.Keys = nil
+	fails(t, r.Refresh(RefreshOptions{}), "without a key directory")
+}
+
 func TestCrashBeforeEveryWrite(t *testing.T) {
 	for name, c := range map[string]struct {
 		lost   bool // nodes fail until the next command

@@ -1,12 +1,14 @@
 package release
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
@@ -96,6 +98,40 @@ func TestRestore(t *testing.T) {
 	fails(t, second(restored.Add(t.Context(), slot(t, "4"), AddOptions{})), "withdrawn")
 	add(t, restored, "5", AddOptions{})
 	verified(t, restored)
+}
+
+func TestWhatARestoreMakesOfABackup(t *testing.T) {
+	describe := func(m manifest.Manifest) (text string) {
+		for _, r := range m.Releases {
+			text += fmt.Sprintf("%s required %t, withdrawn %q, rollback %t; ", r.Image.Version, r.Required, r.Withdrawn, r.Rollback != nil)
+		}
+		return text + fmt.Sprint(len(m.Pruned), " pruned")
+	}
+	for name, c := range map[string]struct {
+		backup, signed, want string
+		pruned               bool // version 1, since the backup
+	}{
+		"required since":         {backup: "2", signed: "2 required", want: "2 required"},
+		"decided in the backup":  {backup: "2 required withdrawn to=1", signed: "2", want: "2 required withdrawn to=1"},
+		"pruned since":           {backup: "1 stable; 2", signed: "2", pruned: true, want: "2"},
+		"withdrawn, then pruned": {backup: "1; 2", signed: "1 withdrawn; 2", pruned: true, want: "1 withdrawn; 2"},
+	} {
+		m, want, last := history(t, c.backup), history(t, c.want), lastSigned{Manifest: history(t, c.signed)}
+		if c.pruned {
+			want.Pruned = []manifest.Pruned{{Platform: manifest.DefaultPlatform, Version: "1"}}
+			last.Manifest.Pruned = want.Pruned
+		}
+		if lost := last.restore(&m); len(lost) > 0 || describe(m) != describe(want) {
+			t.Errorf("%s: lost %q, and got %s", name, lost, describe(m))
+		}
+	}
+
+	fork := history(t, "2 stable")
+	fork.Releases[0].Image.RootHash = "another"
+	lastSigned{Manifest: history(t, "2 stable")}.restore(&fork)
+	if fork.Releases[0].Withdrawn == "" {
+		t.Error("a second image under one version is still offered")
+	}
 }
 
 func TestDamagedRecord(t *testing.T) {
