@@ -57,7 +57,8 @@ func TestWhatRemovingAnImageDeletes(t *testing.T) {
 	p.removes(used+"?force=1", 200, "used")
 }
 
-func TestWhatRemovingAContainerOrAVolumeDeletes(t *testing.T) {
+// withContainers returns an engine with stopped containers. Each has the volume "named", and one of its own.
+func withContainers(t *testing.T) *pruned {
 	p := newPruned(t, "/")
 	p.list = func() (names []string) {
 		for _, c := range p.engine.List() {
@@ -72,13 +73,23 @@ func TestWhatRemovingAContainerOrAVolumeDeletes(t *testing.T) {
 	}
 	enginetest.Load(t, p.engine)
 	p.call("POST /volumes/create", `{"Name":"named","Labels":{"is":"named"}}`, 201, "")
-	for name, autoRemove := range map[string]bool{"running": false, "plain": false, "passing": true} {
+	for name, autoRemove := range map[string]bool{"app": false, "plain": false, "passing": true} {
 		p.create(name, fmt.Sprintf(`{"Image":"busybox","Cmd":["/bin/busybox","sleep","3600"],"HostConfig":{"NetworkMode":"none","AutoRemove":%t,
 			"Binds":["named:/named"],"Mounts":[{"Type":"volume","Target":"/own","VolumeOptions":{"Labels":{"is":"of-%s"}}}]}}`, autoRemove, name))
 	}
-	p.call("POST /containers/running/start", "", 204, "")
-	p.removes("containers/running?v=1", 409, "")
-	p.removes("containers/running?force=1&v=1", 204, "of-running running")
+	return p
+}
+
+func TestRunningContainerIsRemovedOnlyByForce(t *testing.T) {
+	p := withContainers(t)
+	p.call("POST /containers/app/start", "", 204, "")
+	p.removes("containers/app?v=1", 409, "")
+	p.removes("containers/app?force=1", 204, "app")
+}
+
+func TestWhatRemovingAContainerOrAVolumeDeletes(t *testing.T) {
+	p := withContainers(t)
+	p.removes("containers/app?v=1", 204, "app of-app")
 	p.removes("containers/plain?link=1", 409, "")
 	p.removes("containers/plain?force=false&v=0", 204, "plain")
 	p.removes("volumes/named?force=1", 409, "")
