@@ -14,6 +14,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
 // withOwnTimestampKey returns a root for the template repository, and a function that serves the
@@ -89,6 +90,16 @@ func TestTimestampHasAFloor(t *testing.T) {
 		sees(t, 0, node, newer)
 		rejects(t, "timestamp.json is older", node, seen)
 	})
+}
+
+// The online keys alone can sign a newer snapshot that lists older releases.
+func TestTargetsHaveAFloor(t *testing.T) {
+	r, stale, node := clone(t, template), clone(t, template), newNode(t)
+	add(t, r, "1")
+	sees(t, 1, node, files(r))
+	stale.Now = func() time.Time { return time.Now().Add(time.Hour) }
+	must(t, stale.Refresh(release.RefreshOptions{}))
+	rejects(t, "snapshot.json is older", node, files(stale))
 }
 
 func TestTimestampCannotOutliveTheRoot(t *testing.T) {
