@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,11 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/ruleset"
 )
 
 // A threadHost is a node of a cluster, in a network namespace that only the test's thread is in.
@@ -178,6 +181,29 @@ func TestStatusComparesTheKernelWithTheFiles(t *testing.T) {
 		if got := h.status().Problem; !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestStatusNoticesThatTheEnginesRulesAreGone(t *testing.T) {
+	t.Parallel()
+	h := newThreadHost(t)
+	seal := ruleset.Seal{{Family: nftables.TableFamilyINet, Table: "boxd", Digest: "of its last write"}}
+	h.must(seal.Save(h.Root.Path(engineSealFile)))
+	if got := h.status().Problem; !strings.Contains(got, "containers may be exposed") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestChangesExcludeEachOther(t *testing.T) {
+	h := threadHost{Host{Root: local.Root(t.TempDir())}, t}
+	err := h.locked(func() error {
+		other, err := os.Open(h.Root.Path(lockFile))
+		h.must(err)
+		defer func() { _ = other.Close() }() // it is empty
+		return unix.Flock(int(other.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	})
+	if !errors.Is(err, unix.EWOULDBLOCK) {
+		t.Errorf("a second lock gives %v", err)
 	}
 }
 
