@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -92,6 +93,12 @@ func TestChangesOfMembers(t *testing.T) {
 			m := f.newMember()
 			get(f.race(m, f.token(forReplicas), func() { f.join(forReplicas) }))
 			f.check(!m.grant.Node.Replica, "%+v", m.grant.Settings)
+		},
+		"a demotion keeps a seat that was free, and waits for no node that is down": func(f *fixture) {
+			f.restartTime = time.Hour
+			f.join(forReplicas)
+			get(f.Demote(f.ctx, "n2"))
+			f.check(f.state().settings.MaxReplicas == 3, "%+v", f.state().settings)
 		},
 		"a replica's member moves with it": func(f *fixture) {
 			m := f.join(forReplicas)

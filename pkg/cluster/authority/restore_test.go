@@ -373,3 +373,49 @@ func TestRepeatedRemovals(t *testing.T) {
 		}),
 	})
 }
+
+func TestWhatATakeoverRevokes(t *testing.T) {
+	t.Parallel()
+	takeOver := func(f *fixture, name string, at int, known Testimony) {
+		f.members.list = f.members.list[:1]
+		f.members.list[0].Name = name
+		g := get(f.TakeOver(f.ctx, registry.Node{Name: name, Address: address(at), ID: name + " as the heir", Replica: true}, known))
+		f.check(g.Current && g.Settings.Seats() <= g.Settings.MaxReplicas, "current %t, %+v", g.Current, g.Settings)
+	}
+	revoked := func(f *fixture, m *member, want bool) {
+		f.t.Helper()
+		s := f.state()
+		f.check(s.revokes(m.id()) == want, "%s: want revoked %t", m.request.Name, want)
+	}
+	each(t, 2, map[string]func(*fixture){
+		"the node with the heir's name": func(f *fixture) {
+			f.setLive(f.first, "boot")
+			takeOver(f, "n1", 9, f.testimony())
+			revoked(f, f.first, true)
+			f.check(f.count(layout.Live) == 0, "its status is left")
+		},
+		"a replica at the heir's address, also a lost one": func(f *fixture) {
+			lost := f.join(forReplicas)
+			takeOver(f, "a", 1, f.testimony())
+			takeOver(f, "b", 2, f.testimony())
+			revoked(f, f.first, true)
+			revoked(f, lost, true)
+		},
+		"but no watcher": func(f *fixture) {
+			f.join(forReplicas)
+			m := f.join(forWatchers)
+			takeOver(f, "a", 3, f.testimony())
+			revoked(f, m, false)
+		},
+		"what the heir knows from after the backup": func(f *fixture) {
+			f.join(forWatchers)
+			restore := f.backup()
+			get(f.Remove(f.ctx, "n2"))
+			get(f.Rotate(f.ctx, true))
+			known := f.testimony()
+			restore()
+			takeOver(f, "a", 9, known)
+			f.check(!f.has("n2") && f.state().ca.Cert.Equal(known.CA.Cert), "a removed node or a retired CA is back")
+		},
+	})
+}

@@ -15,8 +15,8 @@ func TestLeakedDisks(t *testing.T) {
 	for role, watchOnly := range map[string]bool{"replica": forReplicas, "watcher": forWatchers} {
 		for name, run := range map[string]func(*fixture, *member){
 			"a routine rotation spares a node that is down": func(f *fixture, m *member) {
-				get(f.Rotate(f.ctx, false))
-				get(f.Retire(f.ctx))
+				rotated := get(f.Rotate(f.ctx, false))
+				f.check(get(f.Retire(f.ctx)) > rotated, "no node would follow the retirement")
 				f.must(f.ask(m, nil))
 			},
 			"a copy of a running node": func(f *fixture, m *member) {
