@@ -61,8 +61,11 @@ func TestARevocationReachesTheNodesServers(t *testing.T) {
 	id := get(cluster.Credentials(t.Context()))[0].ID
 	get(cluster.Revoke(t.Context(), id))
 	get(registry.Change(t.Context(), f.Store, "c", func(n *registry.Node) error { return n.Grant(registry.Labels{"a": "b"}, nil) }))
+	f.must(os.Remove(f.Root.Path(local.KeyFile))) // so that no grant brings the news
+	f.write("/etc/corebox/kvd.env", "KVD_NAME=a")
 	f.follow(k)
 	f.start(k.run)
+	f.awaitProblem("membership", true)
 	await(f.state, func(s local.State) bool { return len(s.Trust.Revoked) > 0 })
 	node, _ := f.Node()
 	_, revoked := f.trust().Revoked[id]

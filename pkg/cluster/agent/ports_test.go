@@ -86,6 +86,9 @@ func TestDockerPortFollowsRevocations(t *testing.T) {
 			t.Errorf("%s: got %d", name, got)
 		}
 	}
+	if got := ping(dial(c.Issue("bob", "1", layout.Reader))); got != http.StatusForbidden {
+		t.Errorf("a reader gets %d", got)
+	}
 	conn := dial(c.Issue("alice", "stolen", layout.Operator))
 	if got := ping(conn); got != http.StatusOK {
 		t.Fatalf("got %d", got)

@@ -53,6 +53,7 @@ func TestTheStatusFollowsTheProblemsAndTheLease(t *testing.T) {
 	stop := f.start(func(ctx context.Context) { f.agent.stayLive(ctx, f.Env) })
 	session := get(f.Session(t.Context()))
 	f.Report("disk", errors.New("full"))
+	f.Report("clock", nil)
 	awaitStatus(func(s *registry.Status) bool { return slices.Equal(s.Problems, []string{"disk: full"}) })
 	f.Report("disk", nil)
 	awaitStatus(func(s *registry.Status) bool { return s.Problems == nil && s.Trust == 1 })
@@ -85,6 +86,7 @@ func TestWhichPhaseANodeReports(t *testing.T) {
 			{func() {
 				f.node.set(registry.Node{Replica: true})
 				f.linkChanged(uplink.State{Replica: netip.AddrPortFrom(host(1), layout.ClientPort)})
+				f.awaitProblem("replica", true)
 			}, local.Connected, true},
 			{func() { f.linkChanged(uplink.State{Replica: f.ownReplica()}) }, local.Connected, false},
 			{func() { f.Report(caTopic, errors.New("missing")) }, local.Damaged, true},
