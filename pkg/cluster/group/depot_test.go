@@ -156,6 +156,7 @@ func TestADepotRefusesMalformedRequests(t *testing.T) {
 	for _, call := range [][2]string{
 		{http.MethodPut, ".." + blobs + Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + Digest(nil)[3:]}, {http.MethodGet, "shop" + parts + saltID},
 		{http.MethodGet, "shop" + blobs + partID(1)}, {http.MethodGet, "shop" + parts + Digest(nil)},
+		{http.MethodGet, "shop" + blobs + strings.Repeat("z", 64)},
 		{http.MethodPut, "shop" + parts + partID(1)}, {http.MethodDelete, "shop" + blobs + Digest(nil)},
 	} {
 		if response := f.ask(operator, call[0], call[1], ""); response.Code != http.StatusBadRequest {
@@ -203,10 +204,13 @@ func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
 	for _, name := range []string{"first", "second"} {
 		f.must(f.setProject(project.Service{Name: name}))
 	}
+	if value, err := get(t.Context(), f.store, partKey("shop", "unused")); value != nil || err != nil {
+		t.Errorf("a new revision leaves an unused part: %v", err)
+	}
 	c := f.open()
 	f.put(partKey("shop", "of another operator"), "x")
 	f.must(c.sweepParts(t.Context(), "shop", c.groups["shop"].Revisions, c.loaded))
-	want := map[string]bool{partKey("shop", "unused"): false, partKey("shop2", "unused"): true, partKey("shop", "of another operator"): true, partKey("shop", saltID): true}
+	want := map[string]bool{partKey("shop2", "unused"): true, partKey("shop", "of another operator"): true, partKey("shop", saltID): true}
 	for _, r := range c.groups["shop"].Revisions {
 		m, err := c.manifest(t.Context(), "shop", r)
 		f.must(err)

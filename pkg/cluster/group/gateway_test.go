@@ -2,11 +2,13 @@ package group
 
 import (
 	"errors"
+	"net/http"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -70,10 +72,35 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+	stranger := deployer{name: "ci", groups: []string{"web2"}, store: f.store}
+	if _, err := stranger.carryOut(t.Context(), then(valid)); !errors.As(err, new(denial)) {
+		t.Errorf("a valid revision from another group's deployer: %v", err)
+	}
 	parts := partKey("web", "")
 	reply, err := who.carryOut(t.Context(), then(valid, put(parts+"x", "part"), read(parts, clientv3.GetPrefixRangeEnd(parts)), remove(documentKey("web", "old"))))
 	if err != nil || !reply.Succeeded || f.open().groups["web"].Latest().Author != "ci" {
 		t.Errorf("its own group: %v, %v", reply, err)
+	}
+}
+
+func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
+	f := newDepotFleet(t)
+	stable := rollout.Revision{Number: 1, Selector: f.selector("role=web")}
+	failed := rollout.Revision{Number: 2, Parallel: 1, Timeout: time.Minute, Author: "ci"}
+	f.put(specsPrefix+"shop", encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
+	f.put(rolloutsPrefix+"shop", encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
+	for _, test := range []struct {
+		selector string
+		want     int
+	}{{"", http.StatusForbidden}, {"role=web", http.StatusOK}} {
+		added := failed
+		added.Number, added.Selector = 3, f.selector(test.selector)
+		put := &pb.PutRequest{Key: []byte(specsPrefix + "shop"), Value: []byte(encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
+		body, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
+		f.must(err)
+		if response := f.ask(f.deployer("ci", true), http.MethodPost, txnPath, string(body)); response.Code != test.want {
+			t.Errorf("%q: got %d %s", test.selector, response.Code, response.Body)
+		}
 	}
 }
 
