@@ -3,15 +3,16 @@ package daemon
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/discovery"
-	"github.com/corebox-os/corebox/pkg/kv/tlsfile"
 )
 
 // firstMembers returns who begins the cluster, as --initial-cluster has it.
@@ -50,18 +51,37 @@ func (s *service) discoveryStore(d *config.Discovery) (discovery.Store, error) {
 	if name, password, ok := strings.Cut(d.User, ":"); ok && d.Password == "" {
 		store.User, store.Password = name, password
 	}
-	switch {
-	case d.Cert != "" || d.CA != "":
-		keeper, err := tlsfile.New(tlsfile.Config{Cert: d.Cert, Key: d.Key, CA: d.CA}, s.log)
-		if err != nil {
-			return store, fmt.Errorf("cannot use the certificates for discovery: %w", err)
-		}
-		store.TLS = keeper.Client()
-	case !d.Insecure:
-		store.TLS = &tls.Config{}
+	if d.Insecure && d.Cert == "" && d.CA == "" {
+		return store, nil
 	}
-	if store.TLS != nil && d.SkipVerify {
-		store.TLS.InsecureSkipVerify, store.TLS.VerifyConnection = true, nil
+	var err error
+	store.TLS, err = discoveryTLS(d)
+	if err != nil {
+		return store, fmt.Errorf("cannot use the certificates for discovery: %w", err)
 	}
 	return store, nil
+}
+
+// discoveryTLS leaves the verification to crypto/tls, which also checks an endpoint's IP address.
+func discoveryTLS(d *config.Discovery) (*tls.Config, error) {
+	secure := &tls.Config{InsecureSkipVerify: d.SkipVerify}
+	if d.Cert != "" || d.Key != "" {
+		pair, err := tls.LoadX509KeyPair(d.Cert, d.Key)
+		if err != nil {
+			return nil, err
+		}
+		secure.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	if d.CA == "" {
+		return secure, nil
+	}
+	text, err := os.ReadFile(d.CA)
+	if err != nil {
+		return nil, err
+	}
+	secure.RootCAs = x509.NewCertPool()
+	if !secure.RootCAs.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("cannot find a PEM certificate in %s", d.CA)
+	}
+	return secure, nil
 }

@@ -83,6 +83,8 @@ func (k *Keeper) Server(protocols func(offered []string) []string) *tls.Config {
 }
 
 // Client is for connections that go out, to hosts whose certificate the CA has signed.
+// The certificate must have the DNS name that is dialed. An IP address is NOT checked, because
+// crypto/tls does not pass it on.
 func (k *Keeper) Client() *tls.Config {
 	c := k.base()
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
