@@ -62,7 +62,7 @@ func options(c *Config) []Option {
 		{"discovery-token", &c.Discovery.Token, "v3 discovery token", ""},
 		{"discovery-dial-timeout", &c.Discovery.Dial, "dial timeout for the discovery service", ""},
 		{"discovery-request-timeout", &c.Discovery.Request, "request timeout for the discovery service", ""},
-		{"discovery-keepalive-time", &c.Discovery.Keepalive, "keepalive interval for the discovery service", ""},
+		{"discovery-keepalive-time", &c.Discovery.Keepalive, "keepalive interval for the discovery service (gRPC raises it to 10s; 0 disables)", ""},
 		{"discovery-keepalive-timeout", &c.Discovery.KeepaliveExpire, "keepalive timeout for the discovery service", ""},
 		{"discovery-insecure-transport", &c.Discovery.Insecure, "connect to the discovery service without TLS", ""},
 		{"discovery-insecure-skip-tls-verify", &c.Discovery.SkipVerify, "skip verifying the discovery service's certificate (for tests only)", ""},

@@ -47,7 +47,10 @@ func (s *service) firstMembers(ctx context.Context) (string, error) {
 
 // discoveryStore says how to reach the store that knows a token.
 func (s *service) discoveryStore(d *config.Discovery) (discovery.Store, error) {
-	store := discovery.Store{Endpoints: d.Endpoints, User: d.User, Password: d.Password, Timeout: d.Request}
+	store := discovery.Store{
+		Endpoints: d.Endpoints, User: d.User, Password: d.Password, Timeout: d.Request,
+		DialTimeout: d.Dial, KeepaliveTime: d.Keepalive, KeepaliveTimeout: d.KeepaliveExpire,
+	}
 	if name, password, ok := strings.Cut(d.User, ":"); ok && d.Password == "" {
 		store.User, store.Password = name, password
 	}

@@ -2,12 +2,19 @@ package daemon
 
 import (
 	"crypto/tls"
+	"errors"
+	"io"
 	"net"
+	"os"
 	"testing"
+	"time"
 
+	"github.com/sirupsen/logrus"
+	"github.com/sirupsen/logrus/hooks/test"
 	"google.golang.org/grpc/credentials"
 
 	"github.com/corebox-os/corebox/pkg/kv/config"
+	"github.com/corebox-os/corebox/pkg/kv/discovery"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile/tlstest"
 )
 
@@ -74,6 +81,54 @@ func TestWhichDiscoveryServiceIsBelieved(t *testing.T) {
 			client, err := handshake(t, store.TLS, c.endpoint, shown)
 			if believed := err == nil; believed != c.believed || client != c.client {
 				t.Errorf("the handshake gave %v, and the server saw the client %q", err, client)
+			}
+		})
+	}
+}
+
+func TestSilentDiscoveryServiceIsGivenUp(t *testing.T) {
+	const emptySettings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00" // an HTTP/2 server's preface
+	for name, c := range map[string]struct {
+		flags    config.Discovery
+		greeting string
+		within   time.Duration
+	}{
+		// Without the flag, gRPC waits for 20 s.
+		"while connecting": {config.Discovery{Dial: time.Second}, "", 19 * time.Second},
+		// The ping comes after 10 s. Without the flag, gRPC waits 20 s more for the answer.
+		"once connected": {config.Discovery{Keepalive: time.Second, KeepaliveExpire: time.Millisecond}, emptySettings, 29 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer listener.Close()
+			c.flags.Endpoints = []string{listener.Addr().String()}
+			c.flags.Insecure = true
+			c.flags.Request = time.Hour
+			store, err := new(service).discoveryStore(&c.flags)
+			if err != nil {
+				t.Fatal(err)
+			}
+			log, _ := test.NewNullLogger()
+			go func() {
+				_, _ = discovery.JoinToken(t.Context(), store, "token", "m=http://127.0.0.1:1", logrus.NewEntry(log)) // ends with the test
+			}()
+			conn, err := listener.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			if err := conn.SetDeadline(time.Now().Add(c.within)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.WriteString(conn, c.greeting); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("the connection is still open after %v", c.within)
 			}
 		})
 	}

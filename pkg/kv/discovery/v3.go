@@ -13,8 +13,10 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
@@ -26,6 +28,10 @@ type Store struct {
 	TLS            *tls.Config // nil to go without
 	User, Password string
 	Timeout        time.Duration // for one question; 5 s when zero
+	DialTimeout    time.Duration // for one attempt to connect; 20 s when zero
+	// A connection that is silent for KeepaliveTime (at least 10 s; never when zero) gets a
+	// ping, and is closed if that is not answered within KeepaliveTimeout.
+	KeepaliveTime, KeepaliveTimeout time.Duration
 }
 
 // JoinToken is Join for a list in another store that is known by its token.
@@ -59,7 +65,14 @@ func (s Store) dial() (*grpc.ClientConn, error) {
 	if s.TLS != nil {
 		secure = credentials.NewTLS(s.TLS)
 	}
-	return grpc.NewClient("endpoints:///", grpc.WithResolvers(endpoints), grpc.WithTransportCredentials(secure))
+	options := []grpc.DialOption{grpc.WithResolvers(endpoints), grpc.WithTransportCredentials(secure)}
+	if s.DialTimeout > 0 {
+		options = append(options, grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: s.DialTimeout}))
+	}
+	if s.KeepaliveTime > 0 {
+		options = append(options, grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: s.KeepaliveTime, Timeout: s.KeepaliveTimeout}))
+	}
+	return grpc.NewClient("endpoints:///", options...)
 }
 
 // v3 is a range of keys in a store.
