@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/hex"
@@ -54,6 +55,35 @@ func TransportFrom(source net.IP, config *tls.Config, timeout time.Duration) *ht
 	if config != nil {
 		transport.TLSClientConfig = config.Clone()
 		transport.TLSClientConfig.NextProtos = []string{"http/1.1"} // streams leave HTTP, which version 2 does not know
+		transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			ctx, cancel := context.WithTimeout(ctx, transport.TLSHandshakeTimeout)
+			defer cancel()
+			host, _, _ := net.SplitHostPort(address)
+			return handshake(ctx, conn, transport.TLSClientConfig, host)
+		}
 	}
 	return transport
+}
+
+// handshake starts TLS with a host. Unlike crypto/tls, it tells VerifyConnection the server's
+// name also if that is an IP address.
+func handshake(ctx context.Context, conn net.Conn, shared *tls.Config, host string) (net.Conn, error) {
+	config := shared.Clone()
+	config.ServerName = cmp.Or(config.ServerName, host)
+	if shared.VerifyConnection != nil {
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			state.ServerName = config.ServerName
+			return shared.VerifyConnection(state)
+		}
+	}
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return secure, nil
 }

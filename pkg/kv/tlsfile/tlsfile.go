@@ -21,7 +21,7 @@ type Config struct {
 	// Of a certificate that comes, the common name has to be one of Names or it has to be
 	// for one of Hosts. Any will do when both are empty.
 	Names, Hosts []string
-	CheckAddress bool // it has to be for the address that it comes from
+	CheckAddress bool // it has to be for the address that it comes from, or that was dialed
 	SelfSigned   bool // everybody made their own certificate, so there is nothing to verify
 
 	MinVersion, MaxVersion uint16
@@ -83,8 +83,9 @@ func (k *Keeper) Server(protocols func(offered []string) []string) *tls.Config {
 }
 
 // Client is for connections that go out, to hosts whose certificate the CA has signed.
-// The certificate must have the DNS name that is dialed. An IP address is NOT checked, because
-// crypto/tls does not pass it on.
+// The certificate must have the DNS name that is dialed. With CheckAddress, it must be for the IP
+// address that is dialed, but only if the dialer passes that to VerifyConnection as the server's
+// name, as package peer does: crypto/tls does not.
 func (k *Keeper) Client() *tls.Config {
 	c := k.base()
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -95,7 +96,7 @@ func (k *Keeper) Client() *tls.Config {
 	if !k.config.SelfSigned {
 		c.VerifyConnection = func(state tls.ConnectionState) error {
 			now := k.files.now(k.config, k.log)
-			if err := verify(state, now.authorities); err != nil {
+			if err := k.verifyServer(state, now.authorities); err != nil {
 				return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 			}
 			return k.admit(now, state.PeerCertificates)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -19,6 +20,20 @@ func verify(state tls.ConnectionState, authorities *x509.CertPool) error {
 	}
 	_, err := state.PeerCertificates[0].Verify(options)
 	return err
+}
+
+// verifyServer is verify for a server's name that may be an IP address, to which the rule for
+// incoming connections applies.
+func (k *Keeper) verifyServer(state tls.ConnectionState, authorities *x509.CertPool) error {
+	dialed, notAddress := netip.ParseAddr(state.ServerName)
+	if notAddress != nil {
+		return verify(state, authorities)
+	}
+	state.ServerName = ""
+	if err := verify(state, authorities); err != nil || !k.config.CheckAddress {
+		return err
+	}
+	return checkAddress(context.Background(), state.PeerCertificates[0], &net.TCPAddr{IP: dialed.AsSlice()})
 }
 
 // admit says whether a verified certificate is among those that may come.
