@@ -104,7 +104,7 @@ func TestSilentDiscoveryServiceIsGivenUp(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer listener.Close()
+			t.Cleanup(func() { _ = listener.Close() })
 			c.flags.Endpoints = []string{listener.Addr().String()}
 			c.flags.Insecure = true
 			c.flags.Request = time.Hour
@@ -120,7 +120,7 @@ func TestSilentDiscoveryServiceIsGivenUp(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer conn.Close()
+			t.Cleanup(func() { _ = conn.Close() })
 			if err := conn.SetDeadline(time.Now().Add(c.within)); err != nil {
 				t.Fatal(err)
 			}

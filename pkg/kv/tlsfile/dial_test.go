@@ -47,7 +47,7 @@ func TestWhichMemberIsBelievedWhenDialed(t *testing.T) {
 			}
 			response, err := peer.NewTransport(dialing.Client(), time.Minute).RoundTrip(request)
 			if err == nil {
-				defer response.Body.Close()
+				_ = response.Body.Close()
 			}
 			if believed := err == nil; believed != c.believed {
 				t.Errorf("the request gave %v", err)
