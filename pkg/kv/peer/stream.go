@@ -20,6 +20,8 @@ const (
 	maxBuffer = 1 << 20
 )
 
+var errStalled = errors.New("the member has not answered in time")
+
 // A remote is another member.
 type remote struct {
 	// said is where the member says that it listens, tried after urls. A member that has moved
@@ -39,16 +41,24 @@ type remote struct {
 func (r *remote) run(ctx context.Context) {
 	log := r.network.config.Log.WithField("peer", Hex(r.id))
 	var last string
+	var took time.Duration // the last attempt to connect
 	for ctx.Err() == nil {
-		stream, err := r.open(ctx)
+		// A connection that stalls is given up soon, and a slow member gets more time with each attempt.
+		attempt, cancel := context.WithCancelCause(ctx)
+		timer := time.AfterFunc(max(r.network.config.Timeout, 2*took), func() { cancel(errStalled) })
+		begin := time.Now()
+		stream, err := r.open(attempt)
+		timer.Stop()
+		took = time.Since(begin)
 		if err == nil {
 			log.Info("connected to peer")
 			last = ""
 			now := time.Now()
 			r.connected.Store(&now)
-			err = r.write(ctx, stream)
+			err = r.write(attempt, stream)
 			r.connected.Store(nil)
 		}
+		cancel(nil)
 		if ctx.Err() != nil {
 			return
 		}
