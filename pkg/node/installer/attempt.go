@@ -14,8 +14,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 )
 
-// attemptVariable has the progress of the disk that the firmware was last told to boot.
+// attemptVariable has the progress of the disk that the firmware was last told to boot, and a byte
+// that counts the attempts since it changed.
 const attemptVariable = "CoreboxBootAttempt-6f1c0f0e-3b5a-4d53-9a57-c0eb0c5e7a11"
+
+// maxAttempts allows for one boot that a power cut ends before it has mounted STATE.
+const maxAttempts = 2
 
 // errIgnored keeps a medium that comes first from rebooting for ever. OVMF, for one, does not
 // even look at a disk that QEMU's boot order lacks.
@@ -35,15 +39,21 @@ func progress(disk io.ReaderAt, table *gpt.Table) ([]byte, error) {
 	return sum.Sum(nil), nil
 }
 
-// noteAttempt returns errIgnored if the disk has not booted since the last one.
+// noteAttempt returns errIgnored if the disk has not booted in maxAttempts. It then starts to count
+// again, so that the next start of the medium tries the disk once more.
 func (v variables) noteAttempt(progress []byte) error {
-	file, value := filepath.Join(string(v), attemptVariable), append([]byte(persistent), progress...)
+	file, prefix := filepath.Join(string(v), attemptVariable), append([]byte(persistent), progress...)
+	var attempts byte
 	if old, err := os.Open(file); err == nil {
 		defer func() { _ = old.Close() }()
-		if data, _ := io.ReadAll(old); bytes.Equal(data, value) {
-			return errIgnored
+		data, _ := io.ReadAll(old) // an unreadable count is none
+		if count, same := bytes.CutPrefix(data, prefix); same && len(count) == 1 {
+			attempts = count[0]
 		}
 		_ = unix.IoctlSetPointerInt(int(old.Fd()), unix.FS_IOC_SETFLAGS, 0) // efivarfs has made it immutable
 	}
-	return os.WriteFile(file, value, 0o644)
+	if attempts >= maxAttempts {
+		return errors.Join(errIgnored, os.Remove(file))
+	}
+	return os.WriteFile(file, append(prefix, attempts+1), 0o644)
 }

@@ -22,11 +22,11 @@ func TestMediumDoesNotRebootForEver(t *testing.T) {
 	const mountTimeAt = 1024 + 0x2c
 	for name, superblock := range map[string]int64{"plain": 0, "encrypted": luks.DataOffset} {
 		_, _ = d.WriteAt([]byte(name), state.Start+superblock+mountTimeAt)
-		if err := vars.bootDisk(d, table, 512); err != nil {
-			t.Errorf("after a boot with a %s STATE: %v", name, err)
-		}
-		if err := vars.bootDisk(d, table, 512); !errors.Is(err, errIgnored) {
-			t.Errorf("without a boot in between: %v", err)
+		// A power cut may have ended the first attempt. After the refusal, somebody restarts the host.
+		for attempt, want := range []error{nil, nil, errIgnored, nil, nil} {
+			if err := vars.bootDisk(d, table, 512); !errors.Is(err, want) {
+				t.Errorf("attempt %d after a boot with a %s STATE: %v, want %v", attempt+1, name, err, want)
+			}
 		}
 	}
 }

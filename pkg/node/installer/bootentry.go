@@ -26,7 +26,7 @@ const (
 )
 
 // BootFirst makes UEFI firmware start the installation on a disk, at the next boot and from then on.
-// It fails if that was tried before, and the disk has not booted since.
+// It fails if that was tried twice before, and the disk has not booted since.
 func BootFirst(path string) error {
 	d, err := openDisk(path, os.O_RDONLY)
 	if err != nil {
