@@ -1,6 +1,7 @@
 # A tour. Paste it into a shell in this directory, whole or a step at a time.
 export COREBOX_VM_DIR=build/cluster/vm
 on() { node=$1; shift; build/corebox vm ssh "$node" sudo "$@" </dev/null; }
+until [ "$(on node1 nodectl nodes | grep -cw healthy)" = 3 ]; do sleep 2; done
 on node1 nodectl nodes
 
 # 1. Write on one node, read on another.
