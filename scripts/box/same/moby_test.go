@@ -35,6 +35,9 @@ func TestMoby(t *testing.T) {
 			t.Run(fmt.Sprint(suite, i), func(t *testing.T) { // the name would make the paths of sockets too long
 				t.Parallel()
 				err := m.run(t, program, test)
+				if errors.Is(err, errTwoEngines) {
+					err = m.run(t, program, test, "--iptables=false")
+				}
 				judging.Lock()
 				defer judging.Unlock()
 				list.judge(t, name, err)
@@ -85,9 +88,13 @@ func (m mobyHost) tests(t *testing.T, program string) (names []string) {
 	return names
 }
 
+// errTwoEngines is the failure of a test that has started an engine of its own. If both engines
+// write firewall rules, each replaces the other's, at moments that vary.
+var errTwoEngines = errors.New("two engines have shared the firewall")
+
 // run gives a test an engine and a network namespace of its own, because many change the host's
 // interfaces, sysctls and firewall. It returns why the test did not pass.
-func (m mobyHost) run(t *testing.T, program, test string) error {
+func (m mobyHost) run(t *testing.T, program, test string, options ...string) error {
 	t.Helper()
 	var s side
 	sweep := m.tools + "/sweep"
@@ -95,9 +102,13 @@ func (m mobyHost) run(t *testing.T, program, test string) error {
 		sweep = m.tools + "/peer/sweep"
 		s = startDockerd(t, m.path, "--userland-proxy=true")
 	} else {
-		s = startBoxd(t, "moby", m.path)
+		s = startBoxd(t, "moby", m.path, options...)
 	}
 	out, err := s.output(strings.Join([]string{m.tools + "/run", m.images, program, test, sweep}, " "))
+	engines, _ := os.ReadDir(s.dir + "/daemons") // mobyResult reports a test that did not start
+	if err != nil && len(engines) > 0 && len(options) == 0 && !*peer {
+		err = fmt.Errorf("%w: %w", errTwoEngines, err)
+	}
 	return mobyResult(t, test, out, err)
 }
 
