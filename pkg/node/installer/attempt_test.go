@@ -2,6 +2,8 @@ package installer
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -26,6 +28,23 @@ func TestMediumDoesNotRebootForEver(t *testing.T) {
 		for attempt, want := range []error{nil, nil, errIgnored, nil, nil} {
 			if err := vars.bootDisk(d, table, 512); !errors.Is(err, want) {
 				t.Errorf("attempt %d after a boot with a %s STATE: %v, want %v", attempt+1, name, err, want)
+			}
+		}
+	}
+	table.ID[0]++
+	if err := vars.bootDisk(d, table, 512); err != nil {
+		t.Errorf("the attempts at one disk have counted for another: %v", err)
+	}
+}
+
+func TestDamagedCountOfAttemptsIsNone(t *testing.T) {
+	const progress = "progress"
+	for _, damaged := range []string{"", "\x09", persistent + progress, persistent + progress + "\x09\x09"} {
+		vars := variables(t.TempDir())
+		must(t, os.WriteFile(filepath.Join(string(vars), attemptVariable), []byte(damaged), 0o600))
+		for attempt, want := range []error{nil, nil, errIgnored} {
+			if err := vars.noteAttempt([]byte(progress)); !errors.Is(err, want) {
+				t.Errorf("attempt %d after the value %q: %v, want %v", attempt+1, damaged, err, want)
 			}
 		}
 	}
