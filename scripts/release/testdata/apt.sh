@@ -12,7 +12,7 @@ for name in $names corebox-live corebox-vm; do
 	man --warnings "$name" >/tmp/page 2>/tmp/warnings
 	[ ! -s /tmp/warnings ] || { cat /tmp/warnings; exit 1; }
 done
-man nodectl | grep -A 20 '^ *nodectl group set$' | grep -q -e --selector
+man nodectl | sed -n '/^ *nodectl group set$/,/Example:/p' | grep -q -e '--selector LABELS'
 printf '#cloud-config\nhostname: web1\n' | nodectl config check -
 nodectl status 2>&1 | grep -q 'not a corebox node'
 
