@@ -107,7 +107,7 @@ func TestLiveBootLeadsToAnInstallationOnce(t *testing.T) {
 	withDisk(t, func(n diskNode) {
 		n.addInstallation()
 		n.host.Mkdir(esp.Vars)
-		for _, reboots := range []bool{true, false} { // the second time, the firmware has not obeyed
+		for _, reboots := range []bool{true, true, false} { // a power cut explains one return; after two, the firmware has not obeyed
 			n.commands.Reset()
 			n.must(n.bootLive("auto", butane))
 			if n.hasRebooted() != reboots {
