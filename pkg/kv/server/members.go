@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/cluster"
@@ -46,6 +47,9 @@ func (s *Server) AddMember(ctx context.Context, r *etcdserverpb.MemberAddRequest
 
 // RemoveMember takes a member out for ever.
 func (s *Server) RemoveMember(ctx context.Context, id uint64) error {
+	if err := s.awaitMember(ctx, id); err != nil {
+		return err
+	}
 	c, there := s.Cluster(), s.alive(id)
 	if err := s.checkQuorumAfter(ctx, func(steady func(uint64) bool) error { return c.CheckRemove(id, there, steady) }); err != nil {
 		return err
@@ -74,6 +78,16 @@ func (s *Server) UpdateMember(ctx context.Context, id uint64, peerURLs []string)
 	return s.changeMembers(ctx, cluster.Step{Verb: cluster.Update, Member: cluster.Member{ID: id, PeerURLs: peerURLs}})
 }
 
+// awaitMember catches up with the cluster if the id is unknown here. The member may have been
+// added through another one, which can apply an entry even before the leader does.
+func (s *Server) awaitMember(ctx context.Context, id uint64) error {
+	if s.Cluster().Member(id) != nil {
+		return nil
+	}
+	_, err := s.Read(ctx)
+	return err
+}
+
 // alive says whether this member can speak to another.
 func (s *Server) alive(id uint64) bool { return id == s.ID() || s.network.Connected(id) > 0 }
 
@@ -88,7 +102,10 @@ func (s *Server) PromoteMember(ctx context.Context, id uint64) error {
 		if leader == 0 {
 			return rpctypes.ErrGRPCNoLeader
 		}
-		return s.network.Call(ctx, leader, "/members/promote", id, &struct{}{})
+		return s.forwardPromotion(ctx, leader, id)
+	}
+	if err := s.awaitMember(ctx, id); err != nil {
+		return err
 	}
 	m := s.Cluster().Member(id)
 	switch {
@@ -97,14 +114,27 @@ func (s *Server) PromoteMember(ctx context.Context, id uint64) error {
 	case !m.IsLearner:
 		return rpctypes.ErrGRPCMemberNotLearner
 	}
-	status, err := s.progress(ctx)
+	progress, err := s.progress(ctx)
 	if err != nil {
 		return err
 	}
-	if !current(status, id) {
+	if !current(progress, id) {
 		return rpctypes.ErrGRPCLearnerNotReady
 	}
 	return s.changeMembers(ctx, cluster.Step{Verb: cluster.Promote, Member: cluster.Member{ID: id}})
+}
+
+// forwardPromotion reports a leader that does not respond as an outage, so that clients retry.
+func (s *Server) forwardPromotion(ctx context.Context, leader, id uint64) error {
+	err := s.network.Call(ctx, leader, "/members/promote", id, &struct{}{})
+	if _, responded := status.FromError(err); responded {
+		return err
+	}
+	if ctx.Err() != nil {
+		return ctxError(ctx)
+	}
+	s.config.Log.WithError(err).Warn("cannot forward a promotion to the leader")
+	return rpctypes.ErrGRPCTimeoutDueToConnectionLost
 }
 
 func checkURLs(urls []string) error {
