@@ -2,16 +2,11 @@ package kvctl
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	ucli "github.com/urfave/cli/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
@@ -140,89 +135,4 @@ func (r *request) addMember(ctx context.Context, name string, learner bool) (id 
 	return response.Member.GetID(), r.out.Say((*pb.MemberAddResponse)(response),
 		"Member %16x added%sto cluster %16x\n\nETCD_NAME=%q\nETCD_INITIAL_CLUSTER=%q\nETCD_INITIAL_ADVERTISE_PEER_URLS=%q\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
 		response.Member.GetID(), as, response.Header.GetClusterId(), name, strings.Join(cluster, ","), urls)
-}
-
-// memberReplace never leaves the cluster with fewer members that have the data than before.
-func memberReplace(ctx context.Context, r *request) error {
-	old, err := strconv.ParseUint(r.args[0], 16, 64)
-	if err != nil {
-		return exitcode.Errorf(exitcode.BadArgs, "bad member ID arg (%w), expecting ID in Hex", err)
-	}
-	if r.String("peer-urls") == "" {
-		return exitcode.Errorf(exitcode.BadArgs, "member peer urls not provided")
-	}
-	var removed *clientv3.MemberRemoveResponse
-	added, err := r.addMember(ctx, r.args[1], true)
-	if errors.Is(err, rpctypes.ErrUnhealthy) && !r.answers(ctx, old) {
-		// Nobody is added while it counts, and it has nothing to give.
-		if removed, err = r.store.MemberRemove(ctx, old); err == nil {
-			err = patiently(ctx, func() (err error) {
-				added, err = r.addMember(ctx, r.args[1], true)
-				return err
-			})
-		}
-	}
-	if err != nil {
-		return err
-	}
-	r.tool.Out.Flush()
-	fmt.Fprintf(r.tool.Err, "\nStart the new member with these settings. The old one is removed once the new one has caught up.\n")
-	err = patiently(ctx, func() error {
-		_, err := r.store.MemberPromote(ctx, added)
-		if errors.Is(err, rpctypes.ErrMemberNotLearner) {
-			return nil // kvd has promoted it by itself
-		}
-		return err
-	})
-	if err == nil && removed == nil {
-		err = patiently(ctx, func() (err error) {
-			removed, err = r.store.MemberRemove(ctx, old)
-			return err
-		})
-	}
-	if err != nil {
-		return fmt.Errorf("%w; finish with 'member promote %x' and 'member remove %x'", err, added, old)
-	}
-	return r.out.Say((*pb.MemberRemoveResponse)(removed), "Member %16x replaced by %16x\n", old, added)
-}
-
-// answers says whether a member does.
-func (r *request) answers(ctx context.Context, id uint64) bool {
-	ctx, cancel := r.within(ctx)
-	defer cancel()
-	list, err := r.store.MemberList(ctx)
-	if err != nil {
-		return true // nobody knows better
-	}
-	i := slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.GetID() == id })
-	if i < 0 || len(list.Members[i].GetClientURLs()) == 0 {
-		return false
-	}
-	url := list.Members[i].ClientURLs[0]
-	client, err := r.only(url)
-	if err != nil {
-		return true
-	}
-	defer client.Close()
-	ctx, cancel = context.WithTimeout(ctx, r.Duration("dial-timeout"))
-	defer cancel()
-	_, err = client.Status(ctx, url)
-	return err == nil
-}
-
-// patiently repeats a change of members while one of them has yet to catch up.
-func patiently(ctx context.Context, change func() error) error {
-	again := time.NewTicker(time.Second)
-	defer again.Stop()
-	for {
-		err := change()
-		if !errors.Is(err, rpctypes.ErrMemberLearnerNotReady) && !errors.Is(err, rpctypes.ErrMemberNotEnoughStarted) && !errors.Is(err, rpctypes.ErrUnhealthy) {
-			return err
-		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return errors.New("interrupted before the new member had caught up")
-		}
-	}
 }

@@ -1,0 +1,145 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+)
+
+// maxOutage is how long a replacement waits for a cluster that is unavailable, as in an election.
+const maxOutage = time.Minute
+
+// memberReplace never leaves the cluster with fewer members that have the data than before.
+func memberReplace(ctx context.Context, r *request) error {
+	id, err := strconv.ParseUint(r.args[0], 16, 64)
+	if err != nil {
+		return exitcode.Errorf(exitcode.BadArgs, "bad member ID arg (%w), expecting ID in Hex", err)
+	}
+	if r.String("peer-urls") == "" {
+		return exitcode.Errorf(exitcode.BadArgs, "member peer urls not provided")
+	}
+	old, err := r.findMember(ctx, id)
+	if err != nil {
+		return err
+	}
+	added, err := r.addMember(ctx, r.args[1], true)
+	if errors.Is(err, rpctypes.ErrUnhealthy) && !r.answers(ctx, old) {
+		// Nobody is added while it counts, and it has nothing to give.
+		if _, err = r.store.MemberRemove(ctx, id); err == nil {
+			err = patiently(ctx, func() (err error) {
+				added, err = r.addMember(ctx, r.args[1], true)
+				return err
+			})
+		}
+	}
+	if err != nil {
+		return err
+	}
+	_ = r.tool.Out.Flush() // a failed write is reported when the command ends
+	_, _ = fmt.Fprintf(r.tool.Err, "\nStart the new member with these settings. The old one is removed once the new one has caught up.\n")
+	removed, err := promoteAndRemove(ctx, r.store, added, id)
+	if err != nil {
+		return fmt.Errorf("%w; finish with 'member promote %x' and 'member remove %x'", err, added, id)
+	}
+	return r.out.Say((*pb.MemberRemoveResponse)(removed), "Member %16x replaced by %16x\n", id, added)
+}
+
+func (r *request) findMember(ctx context.Context, id uint64) (*pb.Member, error) {
+	ctx, cancel := r.within(ctx)
+	defer cancel()
+	list, err := r.store.MemberList(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.GetID() == id })
+	if i < 0 {
+		return nil, fmt.Errorf("cannot replace %x: %w", id, rpctypes.ErrMemberNotFound)
+	}
+	return list.Members[i], nil
+}
+
+// answers says whether a member does.
+func (r *request) answers(ctx context.Context, m *pb.Member) bool {
+	if len(m.GetClientURLs()) == 0 {
+		return false
+	}
+	url := m.GetClientURLs()[0]
+	client, err := r.only(url)
+	if err != nil {
+		return true // nobody knows better
+	}
+	defer func() { _ = client.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, r.Duration("dial-timeout"))
+	defer cancel()
+	_, err = client.Status(ctx, url)
+	return err == nil
+}
+
+// promoteAndRemove accepts that either has happened already: a request that timed out may have
+// taken effect, and kvd promotes learners by itself.
+func promoteAndRemove(ctx context.Context, cluster clientv3.Cluster, added, old uint64) (*clientv3.MemberRemoveResponse, error) {
+	err := patiently(ctx, func() error {
+		_, err := cluster.MemberPromote(ctx, added)
+		return err
+	})
+	if err != nil && !errors.Is(err, rpctypes.ErrMemberNotLearner) {
+		return nil, err
+	}
+	var removed *clientv3.MemberRemoveResponse
+	err = patiently(ctx, func() (err error) {
+		removed, err = cluster.MemberRemove(ctx, old)
+		if !errors.Is(err, rpctypes.ErrMemberNotFound) {
+			return err
+		}
+		list, err := cluster.MemberList(ctx)
+		if err == nil {
+			removed = &clientv3.MemberRemoveResponse{Header: list.Header, Members: list.Members}
+		}
+		return err
+	})
+	return removed, err
+}
+
+// patiently repeats a change of members while one of them has yet to catch up, and through an
+// outage of up to maxOutage.
+func patiently(ctx context.Context, change func() error) error {
+	again := time.NewTicker(time.Second)
+	defer again.Stop()
+	available := time.Now()
+	for {
+		err := change()
+		switch {
+		case catchingUp(err):
+			available = time.Now()
+		case !unavailable(err) || time.Since(available) >= maxOutage:
+			return err
+		}
+		select {
+		case <-again.C:
+		case <-ctx.Done():
+			return errors.New("interrupted before the new member had caught up")
+		}
+	}
+}
+
+func catchingUp(err error) bool {
+	return errors.Is(err, rpctypes.ErrMemberLearnerNotReady) || errors.Is(err, rpctypes.ErrMemberNotEnoughStarted) || errors.Is(err, rpctypes.ErrUnhealthy)
+}
+
+func unavailable(err error) bool {
+	if known, ok := errors.AsType[rpctypes.EtcdError](err); ok {
+		return known.Code() == codes.Unavailable
+	}
+	return status.Code(err) == codes.Unavailable
+}
