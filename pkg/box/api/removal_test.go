@@ -137,3 +137,37 @@ func TestWhichBuildCacheAPruneAsksFor(t *testing.T) {
 		}
 	}
 }
+
+// Clients print the response, and monitors follow the events.
+func TestDeletionsAreReported(t *testing.T) {
+	p := newPruned(t, "")
+	p.addImage("removed", "", true, v1.ConfigFile{})
+	dangling := p.addImage("dangling", "", false, v1.ConfigFile{})
+	p.create("stopped", `{"Image":"removed"}`)
+	p.call("POST /volumes/create", `{"Name":"removed"}`, 201, "")
+	p.call("POST /volumes/create", `{"Name":"pruned"}`, 201, "")
+	p.call("POST /networks/create", `{"Name":"pruned"}`, 201, "")
+	for _, c := range []struct {
+		route, response, events string
+		code                    int
+	}{
+		{"POST /containers/prune", `"ContainersDeleted":["`, "container destroy, container prune", 200},
+		{"DELETE /images/removed", `"Untagged":"removed:latest"`, "image untag, image delete", 200},
+		{"POST /images/prune", dangling, "image delete, image prune", 200},
+		{"DELETE /volumes/removed", "", "volume destroy", 204},
+		{`POST /volumes/prune?filters={"all":["1"]}`, `["pruned"]`, "volume destroy, volume prune", 200},
+		{"POST /networks/prune", `["pruned"]`, "network destroy, network prune", 200},
+	} {
+		start := time.Now()
+		p.call(c.route, "", c.code, c.response)
+		past, _, end := p.engine.Events.Listen(start)
+		end()
+		var told []string
+		for _, event := range past {
+			told = append(told, fmt.Sprint(event.Type, " ", event.Action))
+		}
+		if got := strings.Join(told, ", "); got != c.events {
+			t.Errorf("%s: got %s, want %s", c.route, got, c.events)
+		}
+	}
+}
