@@ -11,9 +11,10 @@ import (
 
 // A target is a line of packages.txt.
 type target struct {
-	dir    string
-	limit  int      // of the mutants that survive without a reason
-	suites []string // the packages whose tests guard it
+	dir     string
+	limit   int      // of the mutants that survive without a reason
+	suites  []string // the packages whose tests guard it
+	without []string // tests that are too slow to run for each mutant
 }
 
 const noLimit = -1
@@ -22,6 +23,11 @@ func parseTargets(text string) (targets []target, err error) {
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		if len(words) == 0 || words[0] == "#" {
+			continue
+		}
+		if words[0] == "without" && len(targets) > 0 {
+			last := &targets[len(targets)-1]
+			last.without = append(last.without, words[1:]...)
 			continue
 		}
 		if len(words) < 2 {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -19,6 +20,11 @@ func TestListsNameWhatExists(t *testing.T) {
 	for _, target := range targets {
 		if _, err := versionOf(target.suites, ""); err != nil {
 			t.Errorf("packages.txt: %v", err)
+		}
+		for _, name := range target.without {
+			if exec.Command("git", "grep", "-q", "^func "+name+"(", "--", target.dir).Run() != nil {
+				t.Errorf("packages.txt leaves out a test that %s does not have: %s", target.dir, name)
+			}
 		}
 	}
 	reasons, err := parseSurvivors(survivorsText)

@@ -28,7 +28,7 @@ type record struct {
 // openRecord knows the fates that were found with the present files. With keepKills, it also
 // knows the mutants that other versions have killed.
 func openRecord(t target, tests string, keepKills bool) (*record, error) {
-	version, err := versionOf(t.suites, tests)
+	version, err := versionOf(t.suites, tests+strings.Join(t.without, " "))
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func (p *program) try(t target, pattern string, mutants []mutant, results *recor
 		if err != nil {
 			return err
 		}
-		own, err := s.trace(pattern)
+		own, err := s.trace(pattern, t.without)
 		if err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (s suite) run(variable string, cpu time.Duration, args ...string) (string, 
 func failed(err error) bool { return errors.As(err, new(*exec.ExitError)) }
 
 // trace runs each test without a mutant, and returns those that pass.
-func (s suite) trace(pattern string) ([]test, error) {
+func (s suite) trace(pattern string, without []string) ([]test, error) {
 	const limit = 10 * time.Minute
 	if _, err := os.Stat(s.binary); err != nil {
 		return nil, nil // the package has no tests of its own
@@ -129,6 +129,9 @@ func (s suite) trace(pattern string) ([]test, error) {
 	var tests []test
 	file := filepath.Join(filepath.Dir(s.binary), "trace")
 	for name := range strings.FieldsSeq(names) {
+		if slices.Contains(without, name) {
+			continue
+		}
 		if err := os.WriteFile(file, nil, 0o600); err != nil {
 			return nil, err
 		}

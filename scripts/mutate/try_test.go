@@ -28,3 +28,15 @@ func TestFatesAndLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestTestsAreLeftOut(t *testing.T) {
+	targets, err := parseTargets("p 0\n  without TestOther\n  without TestDecide\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	inSample(t)
+	o := options{mutants: regexp.MustCompile(""), tests: "^Test"}
+	if err := o.check(targets[0], nil); err == nil || !strings.Contains(err.Error(), "found no test") {
+		t.Errorf("without the only test: %v", err)
+	}
+}
