@@ -23,6 +23,9 @@ import (
 // keyType is cosign's format: PKCS #8, encrypted with scrypt and NaCl's secretbox.
 const keyType = "ENCRYPTED SIGSTORE PRIVATE KEY"
 
+// Tests replace these, because scrypt is slow by design.
+var encryptKey, decryptKey = encrypted.Encrypt, encrypted.Decrypt
+
 const passphraseAttempts = 4
 
 // Keys are the private keys at hand, one file each: an encrypted Ed25519 key, or the command
@@ -127,7 +130,7 @@ func (k *Keys) decrypt(data []byte, prompt Prompt) error {
 			break
 		}
 		last, prompt.Retry = passphrase, true
-		der, err := encrypted.Decrypt(block.Bytes, passphrase)
+		der, err := decryptKey(block.Bytes, passphrase)
 		if err != nil {
 			continue
 		}
@@ -256,7 +259,7 @@ func (k *Keys) generate(role string) (newKey, error) {
 	if err != nil {
 		return newKey{}, err
 	}
-	sealed, err := encrypted.Encrypt(der, passphrase)
+	sealed, err := encryptKey(der, passphrase)
 	if err != nil {
 		return newKey{}, err
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
-// template is an empty repository that tests copy, because encrypting keys is slow.
+// template is an empty repository that tests copy.
 var template *Repository
 
 func TestMain(m *testing.M) {
@@ -33,6 +33,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	skipScrypt("secret")
 	template = &Repository{Dir: dir + "/repo", Keys: NewKeys(dir+"/keys", "secret")}
 	if err := template.Init(InitOptions{}); err != nil {
 		panic(err)
