@@ -3,12 +3,21 @@ package provision
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
+
+	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
@@ -116,4 +125,34 @@ func TestCloneDoesNotSetUpDisksAgain(t *testing.T) {
 	n.write(cloneFile, "")
 	n.must(n.boot(config))
 	n.expect(appliedFile, "document", cloneFile, "absent")
+}
+
+func TestWhichUnitsOfTheOriginalACloneKeeps(t *testing.T) {
+	const dir = "/etc/systemd/system/"
+	n := newNode(t)
+	n.write(appliedFile, `{"storage":"{\"filesystems\":[{\"device\":\"/dev/sdb\"}]}"}`)
+	n.write(cloneFile, "")
+	replacing, formatting := new(config.Config), new(config.Config)
+	replacing.Systemd.Units = []types.Unit{{Name: "b.mount"}}
+	formatting.Storage.Filesystems = []types.Filesystem{{Device: "/dev/sdb"}}
+	for c, want := range map[*config.Config]string{replacing: "b.mount d.service e.mount", formatting: "a.mount b.mount c.swap d.service e.mount"} {
+		record := plan.Record{Original: map[string]change.Entry{dir + "a.mount": {}, dir + "b.mount": {}, dir + "c.swap": {}, dir + "d.service": {}, "/var/e.mount": {}}}
+		n.leaveMounts(c, record)
+		var undone []string
+		for _, file := range slices.Sorted(maps.Keys(record.Original)) {
+			undone = append(undone, path.Base(file))
+		}
+		if got := strings.Join(undone, " "); got != want {
+			t.Errorf("undoes %q, want %q", got, want)
+		}
+	}
+}
+
+func TestWhichNodesCannotBeTemplates(t *testing.T) {
+	n := newNode(t)
+	n.must(n.boot(butane))
+	n.fails(n.MakeTemplate(), "STATE is not mounted")
+	n.write(stateDevice, "")
+	n.must(n.apply(butane+withAdmin, time.Minute))
+	n.fails(n.MakeTemplate(), errOnTrial.Error())
 }

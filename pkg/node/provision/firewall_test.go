@@ -1,7 +1,9 @@
 package provision
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -87,4 +89,27 @@ func TestFirewallOnTrialNeedsANewConnection(t *testing.T) {
 
 	n.must(n.apply(withFiles(firewallFile, "allow tcp 22", "/etc/other", "x"), time.Minute))
 	n.must(n.RequireNewConnection())
+}
+
+func TestGroupCannotCloseSSH(t *testing.T) {
+	const sshd, wanted = "/etc/systemd/system/sshd.service", "/etc/systemd/system/multi-user.target.wants/sshd.service"
+	for name, c := range map[string]struct {
+		rule    string
+		prepare func(*testNode)
+		refused bool
+	}{
+		"closed":         {"allow tcp 80", func(*testNode) {}, true},
+		"open":           {"allow tcp 22", func(*testNode) {}, false},
+		"closed already": {"allow tcp 80", func(n *testNode) { n.write("/etc/corebox/firewall.d/own.conf", "allow tcp 81") }, false},
+		"masked":         {"allow tcp 80", func(n *testNode) { n.must(os.Symlink(os.DevNull, n.path(sshd))) }, false},
+		"disabled":       {"allow tcp 80", func(n *testNode) { n.must(os.Remove(n.path(wanted))) }, false},
+	} {
+		n := groupNode(t, "")
+		n.write(wanted, "")
+		c.prepare(n)
+		err := n.setGroups("web", oneFile(firewallFile, c.rule))
+		if errors.Is(err, errClosesSSH) != c.refused || (err != nil) != c.refused || n.exists(firewallFile) == c.refused {
+			t.Errorf("%s: got %v, and the file is %s", name, err, n.describe(firewallFile))
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
 // Like nodectl's boot server, this one has no config for a host that has reported.
@@ -34,4 +36,20 @@ func TestFailedInstallationAdmitsTheOwner(t *testing.T) {
 		t.Fatalf("reported: %t, %v", reported.Load(), err)
 	}
 	n.expect(keys+"core", publicKey, noticeFile, "installation has failed", installFailedCheck, "false")
+}
+
+func TestConfigIsCheckedBeforeADiskIsErased(t *testing.T) {
+	for config, want := range map[string]error{
+		" \n":                           nil,
+		butane + withAdmin:              nil,
+		butane + "pasword: {}":          ErrRefused,
+		butane + oneFile("/usr/a", "a"): ErrRefused,
+		butane + "storage: {filesystems: [{device: /dev/disk/by-partlabel/STATE, format: ext4, wipe_filesystem: true}]}": ErrRefused,
+	} {
+		n := newNode(t)
+		i := installation{boot: &boot{Node: &n.Node}}
+		if err := i.check(source.Data{Name: "f", Config: []byte(config)}); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, want %v\n%s", config, err, want, &i.report)
+		}
+	}
 }

@@ -1,0 +1,79 @@
+package provision
+
+import (
+	"errors"
+	"os"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// withUsers returns a node on which a config has given keys to ann and bob, and none to cy.
+func withUsers(t *testing.T) *testNode {
+	n := newNode(t)
+	n.must(n.boot(butane + "passwd: {users: [{name: ann, ssh_authorized_keys: [" + publicKey + " ann]}, " +
+		"{name: bob, ssh_authorized_keys: [" + publicKey + " bob]}, {name: cy}]}"))
+	return n
+}
+
+func (n *testNode) renameUser(from, to string) error {
+	return EditAccounts(n.Root, map[string]string{from: to}, func(a *Accounts) error {
+		a.Passwd.Find(from)[0] = to
+		return nil
+	})
+}
+
+func (n *testNode) deleteUser(name string) error {
+	return EditAccounts(n.Root, nil, func(a *Accounts) error {
+		a.Passwd.Delete(name)
+		return nil
+	})
+}
+
+func TestNoUserInheritsAnothersKeys(t *testing.T) {
+	n := withUsers(t)
+	n.must(n.renameUser("ann", "anna"))
+	n.expect("/etc/passwd", "\nanna:", keys+"ann", "absent", keys+"anna", publicKey+" ann", keys+"bob", publicKey+" bob")
+	n.must(n.deleteUser("bob"))
+	n.expect(keys+"bob", "absent", keys+"anna", publicKey+" ann")
+
+	n.write(keys+"stale", publicKey)
+	n.must(n.renameUser("cy", "stale"))
+	n.must(n.Boot(t.Context())) // it would roll back what is not committed
+	n.expect(keys+"stale", "absent", "/etc/passwd", "\nstale:")
+}
+
+func TestRefusedEditOfAccountsChangesNothing(t *testing.T) {
+	n := withUsers(t)
+	unchanged, refusal := n.unchanged(), errors.New("refused")
+	n.fails(EditAccounts(n.Root, nil, func(a *Accounts) error {
+		a.Passwd.Delete("ann")
+		return refusal
+	}), "refused")
+	unchanged()
+
+	n.must(n.apply(butane+"passwd: {users: [{name: ann}]}", time.Minute))
+	unchanged = n.unchanged()
+	if err := n.deleteUser("ann"); !errors.Is(err, errOnTrial) {
+		t.Errorf("during a trial: %v", err)
+	}
+	unchanged()
+
+	n.must(n.Confirm())
+	n.must(os.Remove(n.path("/etc/shadow")))
+	n.fails(n.deleteUser("ann"), "/etc/shadow is not a regular file")
+}
+
+func TestEditOfAccountsExcludesOtherChanges(t *testing.T) {
+	n := newNode(t)
+	err := EditAccounts(n.Root, nil, func(*Accounts) error {
+		other, err := os.Open(n.path(stateDir))
+		n.must(err)
+		defer func() { _ = other.Close() }() // it was only read
+		return unix.Flock(int(other.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	})
+	if !errors.Is(err, unix.EWOULDBLOCK) {
+		t.Errorf("a second lock gives %v", err)
+	}
+}
