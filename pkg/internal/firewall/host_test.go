@@ -229,3 +229,29 @@ func TestWhichFilesCloseSSH(t *testing.T) {
 		}
 	}
 }
+
+func TestReloadTakesOnlyValidFiles(t *testing.T) {
+	h := newThreadHost(t)
+	h.load(fromWeb)
+	h.must(h.Update(webNodes(1)))
+	h.write(rules.File, "allow tcp http")
+	if h.Reload() == nil || h.HasProblem() {
+		t.Error("an invalid file was loaded")
+	}
+	h.admits(1)
+
+	if h.Load() == nil || !h.HasProblem() {
+		t.Error("a load has skipped a rule silently")
+	}
+	h.write(rules.File, "allow tcp 22")
+	h.must(h.Reload())
+	if list, err := h.loaded(); err != nil || h.HasProblem() || list[0].String() != "allow tcp 22" {
+		t.Errorf("after the repair: %v, %v", list, err)
+	}
+
+	h.must(os.Remove(h.Root.Path(rules.File)))
+	h.must(h.Reload())
+	if !h.LoadedAt().IsZero() {
+		t.Error("the firewall is on without files")
+	}
+}
