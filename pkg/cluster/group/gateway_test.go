@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -143,5 +145,41 @@ func TestOptionsInAComment(t *testing.T) {
 	o, err := parseOptions([]byte(` {selector: "role=web,!canary", parallel: 2, settle: 0} # two at a time`))
 	if err != nil || o.Selector.String() != "!canary,role=web" || *o.Parallel != 2 || *o.Settle != 0 || o.Timeout != nil {
 		t.Errorf("%+v, %v", o, err)
+	}
+}
+
+func TestOnlyADeployersCertificateNamesGroups(t *testing.T) {
+	f := newDepotFleet(t)
+	operator := f.as(layout.Operator)[0]
+	operator.Subject.OrganizationalUnit = []string{"shop"}
+	if groups := groupsOf(operator); groups != nil {
+		t.Errorf("an operator is limited to %v", groups)
+	}
+}
+
+// A recordingKV is a store that has only transactions, and accepts each.
+type recordingKV struct {
+	pb.KVClient
+	direct bool
+}
+
+func (kv *recordingKV) Txn(context.Context, *pb.TxnRequest, ...grpc.CallOption) (*pb.TxnResponse, error) {
+	kv.direct = true
+	return new(pb.TxnResponse), nil
+}
+
+func TestWhichTransactionsADeployerRelays(t *testing.T) {
+	f := newDepotFleet(t)
+	read := func(key string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key)}}}
+	}
+	for op, direct := range map[*pb.RequestOp]bool{
+		read(specsPrefix): true, read(partKey("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
+	} {
+		kv := new(recordingKV)
+		_, err := relay{KVClient: kv, store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(specsPrefix)}, Failure: []*pb.RequestOp{op}})
+		if kv.direct != direct || (err == nil) != direct {
+			t.Errorf("%v: went to the store: %t, %v", op, kv.direct, err)
+		}
 	}
 }
