@@ -1,7 +1,12 @@
 package group
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"testing"
+
+	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -24,6 +29,39 @@ func TestAMigrationIsDueOnceForARevision(t *testing.T) {
 		held, err = (&preparation{restore: turn.restore}).assign(m, project.ParseShare(turn.share), held)
 		if err != nil || held.Services[0].Changed != turn.due {
 			t.Fatalf("%s: %+v, %v", turn.why, held, err)
+		}
+	}
+}
+
+// A Depot gives a private part only to nodes whose labels an operator has granted.
+func TestAServiceWithHiddenValuesIsPrivate(t *testing.T) {
+	p := &parts{salt: []byte("salt"), fresh: map[string][]byte{}}
+	m, err := p.seal(project.Loaded{
+		Services:   []project.Service{{Name: "web"}, {Name: "db", Hidden: []string{"password"}}},
+		Placements: []project.Placement{{Name: "web"}, {Name: "db"}},
+	})
+	if err != nil || m.Services[0].Private || !m.Services[1].Private {
+		t.Errorf("%+v, %v", m, err)
+	}
+}
+
+func TestAGroupDoesNotTakeOverAProjectThatWasStartedByHand(t *testing.T) {
+	for owner, free := range map[string]bool{"shop": true, "": false} {
+		engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.FormValue("all") != "1" { // the container has stopped
+				_, _ = fmt.Fprint(w, "[]")
+				return
+			}
+			_, _ = fmt.Fprintf(w, `[{"Labels":{%q:%q}}]`, project.GroupLabel, owner)
+		}))
+		t.Cleanup(engine.Close)
+		boxd, err := client.New(client.WithHost("tcp://"+engine.Listener.Addr().String()), client.WithAPIVersion("1.44"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := &preparation{Local: project.Local{Group: "shop"}}
+		if err := p.checkNameIsFree(t.Context(), boxd); (err == nil) != free {
+			t.Errorf("a container of the group %q: %v", owner, err)
 		}
 	}
 }
