@@ -1,6 +1,7 @@
 package bootdisk_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -208,4 +209,39 @@ func TestMirrorRefusesOlderReleases(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	check(t, release(t, "0.4.0").Stage(d))
+}
+
+func TestDamagedSlotIsNotCopied(t *testing.T) {
+	all := newReleases(t)
+	uki := all["2"].UKI
+	for part, sector := range map[string][]byte{"root": all["2"].Root[:512], "kernel": uki[len(uki)-512:]} {
+		p := newPair(newNode(t, all, 512, "1"))
+		stale := p.second
+		p.second = nil
+		p.run(updated)
+		for _, w := range p.memory.writes() {
+			if bytes.HasPrefix(w.data, sector) {
+				p.memory.apply(write{w.at, []byte("rot")})
+			}
+		}
+		behind := (&pair{second: p.memory}).on(p.with(stale))
+		behind.run("boot 1")
+		if reboot, err := behind.disk().CatchUp(); reboot || err == nil {
+			t.Errorf("a damaged %s: got %t, %v", part, reboot, err)
+		}
+		for _, boot := range p.future(stale) {
+			if !strings.HasPrefix(boot, "1 ") {
+				t.Errorf("after the copy of a damaged %s, the other disk boots %s", part, boot)
+			}
+		}
+	}
+}
+
+func TestNewerDiskTakesNothingFromAStaleOne(t *testing.T) {
+	p := newPair(newNode(t, newReleases(t), 512, "1"))
+	stale := p.second.clone()
+	p.run(updated)
+	if started := p.startFrom(p.memory.clone(), stale); started.running != "2" || started.state().Running.Status != bootdisk.Good {
+		t.Errorf("it runs %s: %+v", started.running, started.state())
+	}
 }
