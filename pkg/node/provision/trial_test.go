@@ -17,3 +17,17 @@ func TestUnstoredTrialSetsNoTimer(t *testing.T) {
 	}
 	n.expect("/etc/a", "absent")
 }
+
+func TestRevertLeavesTheConfirmedGroups(t *testing.T) {
+	n := groupNode(t, "")
+	confirmed := oneFile("/etc/a", "confirmed")
+	n.must(n.setGroups("web", confirmed))
+	trial := trialOf("web", oneFile("/etc/a", "on trial"), "db", oneFile("/etc/b", "on trial"))
+	n.must(n.TryGroups(t.Context(), trial))
+	held, err := n.RevertGroups("the operator has cancelled it")
+	if err != nil || len(held) != 1 || held["web"] != confirmed {
+		t.Errorf("held: %v, %v", held, err)
+	}
+	n.expect("/etc/a", "<confirmed>", "/etc/b", "absent")
+	n.fails(n.ConfirmGroups(trial.ID), "the operator has cancelled it")
+}
