@@ -366,7 +366,7 @@ func TestConcurrentPublishersLoseNothing(t *testing.T) {
 
 func TestReadSecret(t *testing.T) {
 	good := []string{"a é ", "a é \n", "\ufeffa é \r\n  \r\n"}
-	for _, text := range append(good, "", "\n", "a\nb", "\xff\xfea\x00", strings.Repeat("a", 5000)) {
+	for _, text := range append(good, "", "\n", "a\nb", "\xff\xfea", "a\x00", strings.Repeat("a", 5000)) {
 		file := t.TempDir() + "/secret"
 		must(t, os.WriteFile(file, []byte(text), 0o600))
 		if got, err := ReadSecret(file); (err == nil) != slices.Contains(good, text) || err == nil && got != good[0] {
