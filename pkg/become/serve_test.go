@@ -192,3 +192,25 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestEachRelayedSignalArrives(t *testing.T) {
+	workspace(t)
+	for _, signal := range []unix.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGCONT} {
+		client, output := serve(t, hostWith(""), 0, shell("trap 'exit 7' USR1 USR2 CONT; echo ready; for _ in $(seq 100); do sleep 0.1; done"))
+		_, err := output.ReadString('\n')
+		must(t, err)
+		_, err = client.Write([]byte{byte(signal)})
+		must(t, err)
+		if result, err := await(client); err != nil || result.Code != 7 {
+			t.Errorf("%v: got %+v, %v", signal, result, err)
+		}
+	}
+}
+
+func TestOversizedRequestIsNotSent(t *testing.T) {
+	client, server := connect(t, os.Geteuid())
+	must(t, server.Close())
+	if err := send(client, shell(strings.Repeat("a", maxRequest)), [3]*os.File{os.Stdin, os.Stdout, os.Stderr}); !errors.Is(err, unix.E2BIG) {
+		t.Errorf("got %v", err)
+	}
+}
