@@ -55,3 +55,10 @@ func TestSnapshotFromTheFutureDelaysNoOther(t *testing.T) {
 		}
 	}
 }
+
+// After a restore, another request can have the same index, term and revision.
+func TestMarkDependsOnTheRequest(t *testing.T) {
+	if mark(tail.Entry{Index: 7, Data: []byte("a")}) == mark(tail.Entry{Index: 7, Data: []byte("b")}) {
+		t.Error("two requests have one mark")
+	}
+}
