@@ -121,3 +121,17 @@ func TestFirstEnrollment(t *testing.T) {
 	_, err = setup.PlanEnrollment(append(all, all[1]), signed, false)
 	wantError(t, err, "more than one")
 }
+
+// The directory protects them too, but a copy of a file keeps only its own mode.
+func TestOnlyTheOwnerCanReadPrivateKeys(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "new", "keys")
+	_, err := secureboot.Generate(dir, secureboot.KeyOptions{})
+	check(t, err)
+	for name, private := range map[string]bool{".": true, "PK.key": true, "KEK.key": true, "db.key": true, "db.crt": false} {
+		info, err := os.Stat(filepath.Join(dir, name))
+		check(t, err)
+		if (info.Mode().Perm()&0o077 == 0) != private {
+			t.Errorf("%s has the mode %v", name, info.Mode())
+		}
+	}
+}
