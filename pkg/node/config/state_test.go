@@ -148,3 +148,19 @@ func TestSpec2ErasesOnlyWithForce(t *testing.T) {
 		}
 	}
 }
+
+func TestMistakesInTheBootDeviceAreRefused(t *testing.T) {
+	for device, refusal := range map[string]string{
+		"mirror: {devices: [/dev/sda]}":                      "exactly two different",
+		"mirror: {devices: [/dev/sda, /dev/sda]}":            "exactly two different",
+		"mirror: {devices: [/dev/sda, /dev/sdb, /dev/sdc]}":  "exactly two different",
+		"mirror: {devices: [/dev/sda, /dev/sdb], spares: 1}": "spares",
+		"luks: {tpm2: true, cex: {enabled: true}}":           "Crypto Express",
+	} {
+		load(t, butane+"boot_device: {"+device+"}", Options{}, refusal)
+	}
+	for _, property := range []string{"guid", "type_guid"} {
+		partition := "{label: root-1, " + property + ": 0fc63daf-8483-4772-8e79-3d69d8477de4}"
+		load(t, butane+"boot_device: {mirror: {devices: [/dev/sda, /dev/sdb]}}\nstorage: {disks: [{device: /dev/sda, partitions: ["+partition+"]}]}", Options{}, "only the size")
+	}
+}
