@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
@@ -126,8 +127,8 @@ func (s *Server) PromoteMember(ctx context.Context, id uint64) error {
 
 // forwardPromotion reports a leader that does not respond as an outage, so that clients retry.
 func (s *Server) forwardPromotion(ctx context.Context, leader, id uint64) error {
-	err := s.network.Call(ctx, leader, "/members/promote", id, &struct{}{})
-	if _, responded := status.FromError(err); responded {
+	err := s.callLeader(ctx, leader, "/members/promote", id, &struct{}{})
+	if status.Code(err) != codes.Unknown { // the leader's own answer
 		return err
 	}
 	if ctx.Err() != nil {

@@ -3,6 +3,11 @@ package server
 import (
 	"context"
 	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,14 +47,41 @@ func TestLaggingMemberDoesNotDenyANewOne(t *testing.T) {
 }
 
 func TestPromotionWithAnUnreachableLeaderIsAnOutage(t *testing.T) {
-	g := readyGroup(t, voting(3), "a", "b", "c")
-	asked := g.members["a"]
-	err := asked.forwardPromotion(t.Context(), g.members["b"].ID(), 123)
-	if err == nil || errors.Is(err, rpctypes.ErrGRPCTimeoutDueToConnectionLost) {
-		t.Errorf("an unknown member: %v", err)
+	g := readyGroup(t, nil, "a")
+	leader := g.members["a"]
+	frozen := g.addLearner("b", func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/members/promote" {
+			_, _ = io.Copy(io.Discard, r.Body) // or the server would not notice that the client has gone
+			<-r.Context().Done()
+		}
+		return true
+	})
+	g.ready("b")
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if err := leader.forwardPromotion(ctx, frozen.ID(), 123); !errors.Is(err, rpctypes.ErrGRPCTimeoutDueToConnectionLost) {
+		t.Errorf("a frozen member that no longer leads: %v", err)
 	}
-	check(t, g.members["b"].peers.Close())
-	if err := asked.forwardPromotion(t.Context(), g.members["b"].ID(), 123); !errors.Is(err, rpctypes.ErrGRPCTimeoutDueToConnectionLost) {
+
+	g.wait("the leader's refusal is passed on", func() bool {
+		return errors.Is(rpctypes.Error(frozen.PromoteMember(ctx, 123)), rpctypes.ErrMemberNotFound)
+	})
+
+	check(t, leader.peers.Close())
+	if err := frozen.forwardPromotion(ctx, leader.ID(), 123); !errors.Is(err, rpctypes.ErrGRPCTimeoutDueToConnectionLost) {
 		t.Errorf("a leader that is gone: %v", err)
+	}
+
+	starting := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "this member is starting", http.StatusServiceUnavailable)
+	}))
+	check(t, starting.Listener.Close())
+	var err error
+	starting.Listener, err = net.Listen("tcp", strings.TrimPrefix(leader.config.PeerURLs[0], "http://"))
+	check(t, err)
+	starting.Start()
+	defer starting.Close()
+	if err := frozen.forwardPromotion(ctx, leader.ID(), 123); !errors.Is(err, rpctypes.ErrGRPCTimeoutDueToConnectionLost) {
+		t.Errorf("a leader that is starting: %v", err)
 	}
 }
