@@ -17,8 +17,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
 )
 
-// maxOutage is how long a replacement waits for a cluster that is unavailable, as in an election.
-const maxOutage = time.Minute
+const (
+	// maxOutage is how long a replacement waits for a cluster that is unavailable, as in an election.
+	maxOutage = time.Minute
+	// maxAttempt ends a request to an endpoint that is gone, for which the client would wait for ever.
+	maxAttempt = 15 * time.Second
+)
 
 // memberReplace never leaves the cluster with fewer members that have the data than before.
 func memberReplace(ctx context.Context, r *request) error {
@@ -33,16 +37,7 @@ func memberReplace(ctx context.Context, r *request) error {
 	if err != nil {
 		return err
 	}
-	added, err := r.addMember(ctx, r.args[1], true)
-	if errors.Is(err, rpctypes.ErrUnhealthy) && !r.answers(ctx, old) {
-		// Nobody is added while it counts, and it has nothing to give.
-		if _, err = r.store.MemberRemove(ctx, id); err == nil {
-			err = patiently(ctx, func() (err error) {
-				added, err = r.addMember(ctx, r.args[1], true)
-				return err
-			})
-		}
-	}
+	added, err := r.addSuccessor(ctx, old)
 	if err != nil {
 		return err
 	}
@@ -53,6 +48,25 @@ func memberReplace(ctx context.Context, r *request) error {
 		return fmt.Errorf("%w; finish with 'member promote %x' and 'member remove %x'", err, added, id)
 	}
 	return r.out.Say((*pb.MemberRemoveResponse)(removed), "Member %16x replaced by %16x\n", id, added)
+}
+
+// addSuccessor first removes an old member that is down, if nobody can be added while it counts.
+func (r *request) addSuccessor(ctx context.Context, old *pb.Member) (added uint64, err error) {
+	add := func(ctx context.Context) (err error) {
+		added, err = r.addMember(ctx, r.args[1], true)
+		return err
+	}
+	err = attempt(ctx, add)
+	if !errors.Is(err, rpctypes.ErrUnhealthy) || r.answers(ctx, old) {
+		return added, err
+	}
+	if _, err := removeMember(ctx, r.store, old.GetID()); err != nil {
+		return 0, err
+	}
+	if err := patiently(ctx, add); err != nil {
+		return 0, fmt.Errorf("%w; member %x was removed: check 'member list', and continue with 'member add --learner'", err, old.GetID())
+	}
+	return added, nil
 }
 
 func (r *request) findMember(ctx context.Context, id uint64) (*pb.Member, error) {
@@ -89,16 +103,19 @@ func (r *request) answers(ctx context.Context, m *pb.Member) bool {
 // promoteAndRemove accepts that either has happened already: a request that timed out may have
 // taken effect, and kvd promotes learners by itself.
 func promoteAndRemove(ctx context.Context, cluster clientv3.Cluster, added, old uint64) (*clientv3.MemberRemoveResponse, error) {
-	err := patiently(ctx, func() error {
+	err := patiently(ctx, func(ctx context.Context) error {
 		_, err := cluster.MemberPromote(ctx, added)
 		return err
 	})
 	if err != nil && !errors.Is(err, rpctypes.ErrMemberNotLearner) {
 		return nil, err
 	}
-	var removed *clientv3.MemberRemoveResponse
-	err = patiently(ctx, func() (err error) {
-		removed, err = cluster.MemberRemove(ctx, old)
+	return removeMember(ctx, cluster, old)
+}
+
+func removeMember(ctx context.Context, cluster clientv3.Cluster, id uint64) (removed *clientv3.MemberRemoveResponse, err error) {
+	err = patiently(ctx, func(ctx context.Context) (err error) {
+		removed, err = cluster.MemberRemove(ctx, id)
 		if !errors.Is(err, rpctypes.ErrMemberNotFound) {
 			return err
 		}
@@ -111,16 +128,16 @@ func promoteAndRemove(ctx context.Context, cluster clientv3.Cluster, added, old 
 	return removed, err
 }
 
-// patiently repeats a change of members while one of them has yet to catch up, and through an
+// patiently repeats a change of members while a learner has yet to catch up, and through an
 // outage of up to maxOutage.
-func patiently(ctx context.Context, change func() error) error {
+func patiently(ctx context.Context, change func(context.Context) error) error {
 	again := time.NewTicker(time.Second)
 	defer again.Stop()
 	available := time.Now()
 	for {
-		err := change()
+		err := attempt(ctx, change)
 		switch {
-		case catchingUp(err):
+		case errors.Is(err, rpctypes.ErrMemberLearnerNotReady):
 			available = time.Now()
 		case !unavailable(err) || time.Since(available) >= maxOutage:
 			return err
@@ -133,13 +150,15 @@ func patiently(ctx context.Context, change func() error) error {
 	}
 }
 
-func catchingUp(err error) bool {
-	return errors.Is(err, rpctypes.ErrMemberLearnerNotReady) || errors.Is(err, rpctypes.ErrMemberNotEnoughStarted) || errors.Is(err, rpctypes.ErrUnhealthy)
+func attempt(ctx context.Context, change func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, maxAttempt)
+	defer cancel()
+	return change(ctx)
 }
 
 func unavailable(err error) bool {
 	if known, ok := errors.AsType[rpctypes.EtcdError](err); ok {
-		return known.Code() == codes.Unavailable
+		return known.Code() == codes.Unavailable || errors.Is(err, rpctypes.ErrMemberNotEnoughStarted)
 	}
-	return status.Code(err) == codes.Unavailable
+	return status.Code(err) == codes.Unavailable || errors.Is(err, context.DeadlineExceeded)
 }

@@ -71,6 +71,7 @@ func TestReplacementOutlastsAnElection(t *testing.T) {
 func TestReplacementKeepsTheOldMemberIfPromotionFails(t *testing.T) {
 	for failure, wait := range map[error]time.Duration{
 		rpctypes.ErrNoLeader:         time.Minute,
+		rpctypes.ErrUnhealthy:        time.Minute,
 		rpctypes.ErrMemberNotFound:   0,
 		rpctypes.ErrPermissionDenied: 0,
 	} {
@@ -83,4 +84,17 @@ func TestReplacementKeepsTheOldMemberIfPromotionFails(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReplacementDoesNotWaitForEverForALostEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		err := patiently(t.Context(), func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		if took := time.Since(start); !errors.Is(err, context.DeadlineExceeded) || took != time.Minute {
+			t.Errorf("got %v after %v", err, took)
+		}
+	})
 }
