@@ -23,7 +23,7 @@ func hint(err error) string {
 		{rpctypes.ErrCompacted, "that revision was compacted: omit --rev or use a newer revision"},
 		{rpctypes.ErrUserEmpty, "authentication is enabled: pass --user NAME"},
 		{rpctypes.ErrPermissionDenied, "'user get' and 'role get' show a user's permissions; root can change them"},
-		{rpctypes.ErrUnhealthy, "'endpoint health --cluster' shows which member is unhealthy"},
+		{rpctypes.ErrUnhealthy, "'endpoint health --cluster' shows which member is unhealthy; one that has just started counts only after a few seconds"},
 	} {
 		if errors.Is(err, known.err) {
 			return known.next

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -33,54 +34,80 @@ func memberReplace(ctx context.Context, r *request) error {
 	if r.String("peer-urls") == "" {
 		return exitcode.Errorf(exitcode.BadArgs, "member peer urls not provided")
 	}
-	old, err := r.findMember(ctx, id)
+	old, err := r.findReplaceable(ctx, id)
 	if err != nil {
 		return err
 	}
-	added, err := r.addSuccessor(ctx, old)
+	added, removedFirst, err := r.addSuccessor(ctx, old)
 	if err != nil {
 		return err
 	}
 	_ = r.tool.Out.Flush() // a failed write is reported when the command ends
-	_, _ = fmt.Fprintf(r.tool.Err, "\nStart the new member with these settings. The old one is removed once the new one has caught up.\n")
+	next := "The old one is removed once the new one has caught up."
+	if removedFirst {
+		next = "The old one was down, and has been removed."
+	}
+	_, _ = fmt.Fprintf(r.tool.Err, "\nStart the new member with these settings. %s\n", next)
 	removed, err := promoteAndRemove(ctx, r.store, added, id)
 	if err != nil {
-		return fmt.Errorf("%w; finish with 'member promote %x' and 'member remove %x'", err, added, id)
+		return fmt.Errorf("%w; %s", err, nextSteps(err, added, id, removedFirst))
 	}
 	return r.out.Say((*pb.MemberRemoveResponse)(removed), "Member %16x replaced by %16x\n", id, added)
 }
 
+// nextSteps says how to go on by hand after promoteAndRemove has failed.
+func nextSteps(err error, added, old uint64, removedFirst bool) string {
+	switch {
+	case errors.Is(err, rpctypes.ErrMemberNotFound):
+		return fmt.Sprintf("the new member %x was removed meanwhile", added)
+	case removedFirst:
+		return fmt.Sprintf("once the new member runs, finish with 'member promote %x'", added)
+	}
+	return fmt.Sprintf("once the new member runs, finish with 'member promote %[1]x' and 'member remove %[2]x', or cancel with 'member remove %[1]x'", added, old)
+}
+
 // addSuccessor first removes an old member that is down, if nobody can be added while it counts.
-func (r *request) addSuccessor(ctx context.Context, old *pb.Member) (added uint64, err error) {
+func (r *request) addSuccessor(ctx context.Context, old *pb.Member) (added uint64, removedFirst bool, err error) {
 	add := func(ctx context.Context) (err error) {
 		added, err = r.addMember(ctx, r.args[1], true)
 		return err
 	}
 	err = attempt(ctx, add)
 	if !errors.Is(err, rpctypes.ErrUnhealthy) || r.answers(ctx, old) {
-		return added, err
+		return added, false, err
 	}
 	if _, err := removeMember(ctx, r.store, old.GetID()); err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	if err := patiently(ctx, add); err != nil {
-		return 0, fmt.Errorf("%w; member %x was removed: check 'member list', and continue with 'member add --learner'", err, old.GetID())
+		return 0, true, fmt.Errorf("%w; member %x was removed: check 'member list', and continue with 'member add --learner'", err, old.GetID())
 	}
-	return added, nil
+	return added, true, nil
 }
 
-func (r *request) findMember(ctx context.Context, id uint64) (*pb.Member, error) {
+// findReplaceable refuses what would fail only after the old member has been removed.
+func (r *request) findReplaceable(ctx context.Context, id uint64) (old *pb.Member, err error) {
 	ctx, cancel := r.within(ctx)
 	defer cancel()
 	list, err := r.store.MemberList(ctx)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.GetID() == id })
-	if i < 0 {
+	urls := strings.Split(r.String("peer-urls"), ",")
+	for _, m := range list.Members {
+		switch {
+		case m.GetID() == id:
+			old = m
+		case m.GetName() == r.args[1]:
+			return nil, fmt.Errorf("cannot replace %x: member %x has the name %q", id, m.GetID(), m.GetName())
+		case slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(m.GetPeerURLs(), url) }):
+			return nil, fmt.Errorf("cannot replace %x: %w: member %x has it", id, rpctypes.ErrPeerURLExist, m.GetID())
+		}
+	}
+	if old == nil {
 		return nil, fmt.Errorf("cannot replace %x: %w", id, rpctypes.ErrMemberNotFound)
 	}
-	return list.Members[i], nil
+	return old, nil
 }
 
 // answers says whether a member does.

@@ -98,3 +98,15 @@ func TestReplacementDoesNotWaitForEverForALostEndpoint(t *testing.T) {
 		}
 	})
 }
+
+func TestNoAdviceRemovesAMemberThatHasNoSuccessor(t *testing.T) {
+	for want, got := range map[string]string{
+		"the new member b was removed meanwhile":                                                                           nextSteps(rpctypes.ErrMemberNotFound, 0xb, 0xa, false),
+		"once the new member runs, finish with 'member promote b'":                                                         nextSteps(context.Canceled, 0xb, 0xa, true),
+		"once the new member runs, finish with 'member promote b' and 'member remove a', or cancel with 'member remove b'": nextSteps(context.Canceled, 0xb, 0xa, false),
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
