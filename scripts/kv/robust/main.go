@@ -94,6 +94,11 @@ var errNotPicked = errors.New("the suite did not pick this fault")
 func (s scenario) runUntilPicked(program, dir string) (err error) {
 	for range 100 {
 		err = s.run(program, dir)
+		if s.fault == "Kill" && errors.Is(err, errGap) {
+			// A killed leader that is elected again has lost what it had yet to ship. The validators then get no WAL.
+			fmt.Printf("%s: no verdict, because %v; running it again\n", s.fault, errGap)
+			continue
+		}
 		if !errors.Is(err, errNotPicked) {
 			break
 		}

@@ -57,6 +57,8 @@ func fillWhenOpened(ctx context.Context, file *os.File, backups string) error {
 	return err
 }
 
+var errGap = errors.New("the backups lack the entries")
+
 // readBackups returns the whole log, with membership entries for those before the first backup.
 // It reads the format as docs/adr/0043-kv-backups.md describes it.
 func readBackups(dir string) ([]*raftpb.Entry, error) {
@@ -82,7 +84,7 @@ func readBackups(dir string) ([]*raftpb.Entry, error) {
 				entries = append(entries, &raftpb.Entry{Index: new(uint64(len(entries)) + 1), Type: raftpb.EntryConfChange.Enum()})
 			}
 			if uint64(len(entries))+1 < index {
-				return nil, fmt.Errorf("the backups lack the entries before %d", index)
+				return nil, fmt.Errorf("%w before %d", errGap, index)
 			}
 			if uint64(len(entries))+1 == index {
 				entries = append(entries, e)
