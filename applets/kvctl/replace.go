@@ -18,12 +18,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
 )
 
-const (
-	// maxOutage is how long a replacement waits for a cluster that is unavailable, as in an election.
-	maxOutage = time.Minute
-	// maxAttempt ends a request to an endpoint that is gone, for which the client would wait for ever.
-	maxAttempt = 15 * time.Second
-)
+// maxOutage is how long a replacement waits for a cluster that is unavailable, as in an election.
+const maxOutage = time.Minute
+
+// errRemoval leaves open whether the old member is gone: a request that timed out may have taken effect.
+var errRemoval = errors.New("cannot remove the old member")
 
 // memberReplace never leaves the cluster with fewer members that have the data than before.
 func memberReplace(ctx context.Context, r *request) error {
@@ -48,7 +47,7 @@ func memberReplace(ctx context.Context, r *request) error {
 		next = "The old one was down, and has been removed."
 	}
 	_, _ = fmt.Fprintf(r.tool.Err, "\nStart the new member with these settings. %s\n", next)
-	removed, err := promoteAndRemove(ctx, r.store, added, id)
+	removed, err := promoteAndRemove(ctx, r.store, r.Duration("command-timeout"), added, id)
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, nextSteps(err, added, id, removedFirst))
 	}
@@ -60,6 +59,8 @@ func nextSteps(err error, added, old uint64, removedFirst bool) string {
 	switch {
 	case errors.Is(err, rpctypes.ErrMemberNotFound):
 		return fmt.Sprintf("the new member %x was removed meanwhile", added)
+	case errors.Is(err, errRemoval):
+		return fmt.Sprintf("if 'member list' still shows it, finish with 'member remove %x'", old)
 	case removedFirst:
 		return fmt.Sprintf("once the new member runs, finish with 'member promote %x'", added)
 	}
@@ -72,14 +73,17 @@ func (r *request) addSuccessor(ctx context.Context, old *pb.Member) (added uint6
 		added, err = r.addMember(ctx, r.args[1], true)
 		return err
 	}
-	err = attempt(ctx, add)
+	first, cancel := r.within(ctx)
+	defer cancel()
+	err = add(first)
 	if !errors.Is(err, rpctypes.ErrUnhealthy) || r.answers(ctx, old) {
 		return added, false, err
 	}
-	if _, err := removeMember(ctx, r.store, old.GetID()); err != nil {
+	timeout := r.Duration("command-timeout")
+	if _, err := removeMember(ctx, r.store, timeout, old.GetID()); err != nil {
 		return 0, false, err
 	}
-	if err := patiently(ctx, add); err != nil {
+	if err := patiently(ctx, timeout, add); err != nil {
 		return 0, true, fmt.Errorf("%w; member %x was removed: check 'member list', and continue with 'member add --learner'", err, old.GetID())
 	}
 	return added, true, nil
@@ -98,8 +102,6 @@ func (r *request) findReplaceable(ctx context.Context, id uint64) (old *pb.Membe
 		switch {
 		case m.GetID() == id:
 			old = m
-		case m.GetName() == r.args[1]:
-			return nil, fmt.Errorf("cannot replace %x: member %x has the name %q", id, m.GetID(), m.GetName())
 		case slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(m.GetPeerURLs(), url) }):
 			return nil, fmt.Errorf("cannot replace %x: %w: member %x has it", id, rpctypes.ErrPeerURLExist, m.GetID())
 		}
@@ -129,19 +131,19 @@ func (r *request) answers(ctx context.Context, m *pb.Member) bool {
 
 // promoteAndRemove accepts that either has happened already: a request that timed out may have
 // taken effect, and kvd promotes learners by itself.
-func promoteAndRemove(ctx context.Context, cluster clientv3.Cluster, added, old uint64) (*clientv3.MemberRemoveResponse, error) {
-	err := patiently(ctx, func(ctx context.Context) error {
+func promoteAndRemove(ctx context.Context, cluster clientv3.Cluster, timeout time.Duration, added, old uint64) (*clientv3.MemberRemoveResponse, error) {
+	err := patiently(ctx, timeout, func(ctx context.Context) error {
 		_, err := cluster.MemberPromote(ctx, added)
 		return err
 	})
 	if err != nil && !errors.Is(err, rpctypes.ErrMemberNotLearner) {
 		return nil, err
 	}
-	return removeMember(ctx, cluster, old)
+	return removeMember(ctx, cluster, timeout, old)
 }
 
-func removeMember(ctx context.Context, cluster clientv3.Cluster, id uint64) (removed *clientv3.MemberRemoveResponse, err error) {
-	err = patiently(ctx, func(ctx context.Context) (err error) {
+func removeMember(ctx context.Context, cluster clientv3.Cluster, timeout time.Duration, id uint64) (removed *clientv3.MemberRemoveResponse, err error) {
+	err = patiently(ctx, timeout, func(ctx context.Context) (err error) {
 		removed, err = cluster.MemberRemove(ctx, id)
 		if !errors.Is(err, rpctypes.ErrMemberNotFound) {
 			return err
@@ -152,17 +154,22 @@ func removeMember(ctx context.Context, cluster clientv3.Cluster, id uint64) (rem
 		}
 		return err
 	})
-	return removed, err
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errRemoval, err)
+	}
+	return removed, nil
 }
 
 // patiently repeats a change of members while a learner has yet to catch up, and through an
-// outage of up to maxOutage.
-func patiently(ctx context.Context, change func(context.Context) error) error {
+// outage of up to maxOutage. Each attempt has a timeout, or it would wait for ever for a lost endpoint.
+func patiently(ctx context.Context, timeout time.Duration, change func(context.Context) error) error {
 	again := time.NewTicker(time.Second)
 	defer again.Stop()
 	available := time.Now()
 	for {
-		err := attempt(ctx, change)
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		err := change(attempt)
+		cancel()
 		switch {
 		case errors.Is(err, rpctypes.ErrMemberLearnerNotReady):
 			available = time.Now()
@@ -172,15 +179,9 @@ func patiently(ctx context.Context, change func(context.Context) error) error {
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			return errors.New("interrupted before the new member had caught up")
+			return errors.New("interrupted")
 		}
 	}
-}
-
-func attempt(ctx context.Context, change func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, maxAttempt)
-	defer cancel()
-	return change(ctx)
 }
 
 func unavailable(err error) bool {

@@ -60,7 +60,7 @@ func TestReplacementOutlastsAnElection(t *testing.T) {
 		"the quorum is not steady":      {remove: []error{rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrUnhealthy}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			removed, err := promoteAndRemove(t.Context(), cluster, 2, 1)
+			removed, err := promoteAndRemove(t.Context(), cluster, time.Second, 2, 1)
 			if err != nil || !slices.Equal(removed.Members, remaining) || len(cluster.promote)+len(cluster.remove) > 0 {
 				t.Errorf("%s: got %v, %v", name, removed, err)
 			}
@@ -78,7 +78,7 @@ func TestReplacementKeepsTheOldMemberIfPromotionFails(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := &scriptedCluster{promote: slices.Repeat([]error{failure}, 100)}
 			start := time.Now()
-			_, err := promoteAndRemove(t.Context(), cluster, 2, 1)
+			_, err := promoteAndRemove(t.Context(), cluster, time.Second, 2, 1)
 			if took := time.Since(start); !errors.Is(err, failure) || took != wait || cluster.removals > 0 {
 				t.Errorf("%v: got %v after %v and %d removals", failure, err, took, cluster.removals)
 			}
@@ -89,7 +89,7 @@ func TestReplacementKeepsTheOldMemberIfPromotionFails(t *testing.T) {
 func TestReplacementDoesNotWaitForEverForALostEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		err := patiently(t.Context(), func(ctx context.Context) error {
+		err := patiently(t.Context(), 5*time.Second, func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
@@ -109,4 +109,15 @@ func TestNoAdviceRemovesAMemberThatHasNoSuccessor(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+}
+
+// The old member may be gone although its removal has failed, so the new one must stay.
+func TestNoAdviceCancelsAfterThePromotion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := &scriptedCluster{remove: slices.Repeat([]error{rpctypes.ErrTimeout}, 100)}
+		_, err := promoteAndRemove(t.Context(), cluster, time.Second, 0xb, 0xa)
+		if got := nextSteps(err, 0xb, 0xa, false); got != "if 'member list' still shows it, finish with 'member remove a'" {
+			t.Errorf("%v: %s", err, got)
+		}
+	})
 }
