@@ -56,8 +56,9 @@ func TestSlotThatChangesDuringAnAddIsNotSigned(t *testing.T) {
 		must(t, os.Remove(link))
 		must(t, os.Symlink(other, link))
 	}
-	if _, err := r.Add(t.Context(), link, AddOptions{}); err == nil || len(verified(t, r).Releases) > 0 {
-		t.Errorf("got %v", err)
+	fails(t, second(r.Add(t.Context(), link, AddOptions{})), "it changed while")
+	if signed := verified(t, r).Releases; len(signed) > 0 {
+		t.Errorf("signed %v", signed)
 	}
 }
 
