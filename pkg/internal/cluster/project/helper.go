@@ -68,6 +68,8 @@ const (
 	Try     Verb = "try"     // also runs the services that complete, and fails if a changed one does
 	Restore Verb = "restore" // goes on after failures
 	Check   Verb = "check"   // judges the changed services
+	Mend    Verb = "mend"    // brings back what is missing, and leaves what has ended or was stopped
+	Repair  Verb = "repair"  // also starts those, and waits until all services run
 )
 
 // A Verdict is the outcome of a Verb. It has no hidden value.
@@ -87,10 +89,14 @@ func Run(ctx context.Context, root string, verb Verb, groups []string, log io.Wr
 	backstop, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit+time.Minute)
 	defer cancel()
 	cmd := helper(backstop, log, append([]string{string(verb), limit.String()}, groups...)...)
-	cmd.Env = []string{"COREBOX_ROOT=" + root, "DOCKER_HOST=unix://" + filepath.Join(root, "run/docker.sock")}
+	cmd.Env = nodeEnvironment(root)
 	var v Verdict
 	err := call(cmd, &v)
 	return v, err
+}
+
+func nodeEnvironment(root string) []string {
+	return []string{"COREBOX_ROOT=" + root, "DOCKER_HOST=unix://" + filepath.Join(root, "run/docker.sock")}
 }
 
 func helper(ctx context.Context, log io.Writer, args ...string) *exec.Cmd {
@@ -99,7 +105,7 @@ func helper(ctx context.Context, log io.Writer, args ...string) *exec.Cmd {
 	return cmd
 }
 
-func call[T Loaded | Verdict](cmd *exec.Cmd, into *T) error {
+func call[T Loaded | Verdict | []Problem](cmd *exec.Cmd, into *T) error {
 	output, err := cmd.Output()
 	if err == nil {
 		err = json.Unmarshal(output, into)

@@ -1,0 +1,40 @@
+package project
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+)
+
+// RunDir has what a node knows of its projects until the next boot.
+const RunDir = "/run/corebox/compose"
+
+// LocksFile has a LockVerdict by the name of each lock that has a problem. noded writes it after each comparison.
+const LocksFile = RunDir + "/locks"
+
+// A LockVerdict says why a node should not have a lock.
+type LockVerdict struct {
+	CannotStart string `json:"cannotStart,omitempty"` // a service lacks its container, a network or a secret
+	Broken      string `json:"broken,omitempty"`      // the node has the lock, and a service does not work
+}
+
+// JudgeLock returns the last LockVerdict. It does not block. A lock that no Compose service has gets nil twice.
+func JudgeLock(root, lock string) (cannotStart, broken error) {
+	var all map[string]LockVerdict
+	text, _ := os.ReadFile(filepath.Join(root, LocksFile)) // it is missing until the first problem
+	_ = json.Unmarshal(text, &all)
+	if reason := all[lock].CannotStart; reason != "" {
+		cannotStart = errors.New(reason)
+	}
+	if reason := all[lock].Broken; reason != "" {
+		broken = errors.New(reason)
+	}
+	return cannotStart, broken
+}
+
+// Holds reports whether the node with this root directory has the lock.
+func (l Lock) Holds(root string) bool {
+	_, err := os.Stat(filepath.Join(root, "/run/corebox/locks", l.Name+".held"))
+	return err == nil
+}

@@ -1,0 +1,89 @@
+package project
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"io"
+	"slices"
+	"strings"
+	"time"
+)
+
+// MaxOutline bounds an Outline as JSON.
+const MaxOutline = 32 << 20
+
+// An Outline is what a node needs to say whether some services would start on it.
+type Outline struct {
+	Group    string
+	Services []Service // see Outlined
+	Consents Consents
+	// NoEngine says that the node has never had a container, so that nobody starts boxd to ask.
+	NoEngine bool
+}
+
+// Outlined returns a service without its variables, and with the SHA-256 of each file in the place of its content.
+func (s Service) Outlined() Service {
+	outline := Service{Name: s.Name, Images: s.Images, Once: s.Once, Lock: s.Lock, Definition: map[string]json.RawMessage{}}
+	outline.Resources = map[string]map[string]json.RawMessage{"networks": s.Resources["networks"], "volumes": s.Resources["volumes"]}
+	for _, key := range []string{"container_name", "devices", "image", "network_mode", "networks", "ports", "tmpfs", "volumes", "volumes_from"} {
+		if value, given := s.Definition[key]; given {
+			outline.Definition[key] = value
+		}
+	}
+	for _, f := range s.Files {
+		sum := sha256.Sum256(f.Data)
+		outline.Files = append(outline.Files, File{Path: f.Path, Mode: f.Mode, Data: sum[:]})
+	}
+	return outline
+}
+
+// A Problem is what a node expects of a service.
+type Problem struct {
+	Service string `json:"service"`
+	Text    string `json:"text"`            // completes the sentence "service NAME ...", and has the fix
+	Fatal   bool   `json:"fatal,omitempty"` // the turn would fail
+}
+
+func (p Problem) String() string { return "service " + p.Service + " " + p.Text }
+
+// Foresee returns the problems of an outline on the node that has this root directory. It changes nothing.
+func Foresee(ctx context.Context, root string, o Outline, log io.Writer) ([]Problem, error) {
+	input, _ := json.Marshal(o) // it was JSON before
+	cmd := helper(ctx, log, "foresee")
+	cmd.Stdin, cmd.Env = bytes.NewReader(input), nodeEnvironment(root)
+	var problems []Problem
+	err := call(cmd, &problems)
+	return problems, err
+}
+
+// IsSystemPath reports whether a path is none that applications keep data in.
+func IsSystemPath(name string) bool {
+	return name == "/" || slices.ContainsFunc([]string{"/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/lib/docker", "/var/log", "/var/run"}, func(dir string) bool {
+		return name == dir || strings.HasPrefix(name, dir+"/")
+	})
+}
+
+// StopGrace returns how long the containers of a service may take to stop.
+func (s Service) StopGrace() time.Duration {
+	var text string
+	_ = json.Unmarshal(s.Definition["stop_grace_period"], &text) // most have none
+	grace, err := time.ParseDuration(text)
+	if err != nil {
+		return 10 * time.Second // Docker's default
+	}
+	return grace
+}
+
+// Scale returns the number of a service's containers on each of its nodes.
+func (s Service) Scale() int {
+	var deploy struct{ Replicas *int }
+	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
+	scale := 1
+	if deploy.Replicas != nil {
+		scale = *deploy.Replicas
+	}
+	_ = json.Unmarshal(s.Definition["scale"], &scale) // likewise
+	return scale
+}
