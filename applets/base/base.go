@@ -6,30 +6,26 @@
 package base
 
 import (
-	"github.com/corebox-os/corebox/applets/become"
+	"slices"
+	"strings"
+
 	"github.com/corebox-os/corebox/applets/boxgenerator"
-	"github.com/corebox-os/corebox/applets/boxnet"
-	"github.com/corebox-os/corebox/applets/busd"
 	"github.com/corebox-os/corebox/applets/curl"
 	"github.com/corebox-os/corebox/applets/dig"
 	"github.com/corebox-os/corebox/applets/getent"
-	"github.com/corebox-os/corebox/applets/getty"
-	"github.com/corebox-os/corebox/applets/guestd"
 	"github.com/corebox-os/corebox/applets/gzip"
 	"github.com/corebox-os/corebox/applets/hostname"
+	"github.com/corebox-os/corebox/applets/internal/light"
 	"github.com/corebox-os/corebox/applets/ip"
 	"github.com/corebox-os/corebox/applets/jq"
 	"github.com/corebox-os/corebox/applets/kvctl"
 	"github.com/corebox-os/corebox/applets/kvd"
-	"github.com/corebox-os/corebox/applets/login"
 	"github.com/corebox-os/corebox/applets/mkfs"
 	"github.com/corebox-os/corebox/applets/mountnfs"
 	"github.com/corebox-os/corebox/applets/noded"
 	"github.com/corebox-os/corebox/applets/ping"
-	"github.com/corebox-os/corebox/applets/scp"
 	"github.com/corebox-os/corebox/applets/setfacl"
 	"github.com/corebox-os/corebox/applets/ss"
-	"github.com/corebox-os/corebox/applets/sshd"
 	"github.com/corebox-os/corebox/applets/tar"
 	"github.com/corebox-os/corebox/applets/toolbox"
 	"github.com/corebox-os/corebox/applets/updatectl"
@@ -50,13 +46,13 @@ func init() {
 	<-declined
 }
 
-// Table is sorted by name.
-var Table = cli.Table{
-	{Name: "agetty", Group: "terminal", Summary: "Prompt for a login name on a terminal (alias of getty)", Main: getty.Main},
-	{Name: "become", Group: "system", Summary: "Run a command as root (for members of the wheel group)", Main: become.Main},
+// Table is sorted by name. It includes the applets of package light.
+var Table = cli.Table(slices.SortedFunc(slices.Values(slices.Concat(light.Table, own)), byName))
+
+func byName(a, b cli.Applet) int { return strings.Compare(a.Name, b.Name) }
+
+var own = cli.Table{
 	{Name: "boxgenerator", Group: "containers", Summary: "Generate systemd services from .container files", Main: boxgenerator.Main},
-	{Name: "boxnet", Group: "containers", Summary: "Serve container DNS and proxy IPv6 ports for boxd", Main: boxnet.Main},
-	{Name: "busd", Group: "system", Summary: "Run the D-Bus system bus", Main: busd.Main},
 	{Name: "chage", Group: "system", Summary: "Change when a password or account expires", Main: useradd.Chage},
 	{Name: "curl", Group: "network", Summary: "Transfer data over HTTP", Main: curl.Main},
 	{Name: "dig", Group: "network", Summary: "Query DNS servers", Main: dig.Main},
@@ -64,11 +60,9 @@ var Table = cli.Table{
 	{Name: "etcdctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 	{Name: "etcdutl", Group: "node", Summary: "Operate on kvd or etcd data files offline", Main: kvctl.Etcdutl},
 	{Name: "getent", Group: "system", Summary: "Look up users, groups, hosts and services", Main: getent.Main},
-	{Name: "getty", Group: "terminal", Summary: "Prompt for a login name on a terminal", Main: getty.Main},
 	{Name: "groupadd", Group: "system", Summary: "Create a group", Main: useradd.Groupadd},
 	{Name: "groupdel", Group: "system", Summary: "Delete a group", Main: useradd.Groupdel},
 	{Name: "groupmod", Group: "system", Summary: "Change a group", Main: useradd.Groupmod},
-	{Name: "guestd", Group: "system", Summary: "Run the guest agent for QEMU, Proxmox and libvirt", Main: guestd.Main},
 	{Name: "gunzip", Group: "archives", Summary: "Decompress .gz files", Main: gzip.Gunzip},
 	{Name: "gzip", Group: "archives", Summary: "Compress files with gzip", Main: gzip.Gzip},
 	{Name: "hostname", Group: "system", Summary: "Print or set the hostname", Main: hostname.Main},
@@ -77,22 +71,14 @@ var Table = cli.Table{
 	{Name: "jq", Group: "text", Summary: "Process JSON", Main: jq.Main},
 	{Name: "kvctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 	{Name: "kvd", Group: "node", Summary: "Run a member of the key-value store (etcd-compatible)", Main: kvd.Main},
-	{Name: "login", Group: "terminal", Summary: "Authenticate a user and start a login shell", Main: login.Main},
 	{Name: "mkfs.ext4", Group: "system", Summary: "Create an ext4 filesystem on a block device", Main: mkfs.Ext4},
 	{Name: "mount.nfs", Group: "disk", Summary: "Mount a directory of an NFS server (run by mount)", Main: mountnfs.Main},
 	{Name: "netstat", Group: "network", Summary: "List open sockets (net-tools syntax)", Main: ss.Netstat},
 	{Name: "noded", Group: "node", Summary: "Keep this node in its cluster", Main: noded.Main},
 	{Name: "nslookup", Group: "network", Summary: "Look up DNS names and addresses", Main: dig.Nslookup},
-	{Name: "passwd", Group: "terminal", Summary: "Change a password", Main: login.Passwd},
 	{Name: "ping", Group: "network", Summary: "Send ICMP echo requests to a host", Main: ping.Main},
-	{Name: "scp", Group: "network", Summary: "Serve the legacy SCP protocol (for scp -O clients)", Main: scp.Main},
 	{Name: "setfacl", Group: "files", Summary: "Give named users and groups access to files", Main: setfacl.Main},
-	{Name: "sftp-server", Group: "network", Summary: "Serve files to an SFTP client on standard input", Main: sshd.SFTP},
 	{Name: "ss", Group: "network", Summary: "List open sockets", Main: ss.Main},
-	{Name: "sshd", Group: "network", Summary: "Run the SSH server", Main: sshd.Main},
-	{Name: "su", Group: "system", Summary: "Run a shell as another user", Main: become.Su},
-	{Name: "sudo", Group: "system", Summary: "Run a command as another user (become with sudo's options)", Main: become.Sudo},
-	{Name: "sulogin", Group: "terminal", Summary: "Open an emergency shell on a node that cannot boot", Main: login.Sulogin},
 	{Name: "tar", Group: "archives", Summary: "Create, list and extract tar archives", Main: tar.Main},
 	{Name: "toolbox", Group: "containers", Summary: "Run a privileged container with the node mounted, for debugging", Main: toolbox.Main},
 	{Name: "unxz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Unxz},
@@ -103,7 +89,6 @@ var Table = cli.Table{
 	{Name: "useradd", Group: "system", Summary: "Create a user", Main: useradd.Main},
 	{Name: "userdel", Group: "system", Summary: "Delete a user", Main: useradd.Userdel},
 	{Name: "usermod", Group: "system", Summary: "Change a user", Main: useradd.Usermod},
-	{Name: "visudo", Group: "system", Summary: "Check or edit sudoers files", Main: become.Visudo},
 	{Name: "wget", Group: "network", Summary: "Download files over HTTP", Main: wget.Main},
 	{Name: "xz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Xz},
 	{Name: "xzcat", Group: "archives", Summary: "Decompress .xz files to standard output", Main: gzip.Xzcat},

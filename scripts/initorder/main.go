@@ -27,6 +27,7 @@ var first = []string{
 	"github.com/corebox-os/corebox/applets/oci",
 	"github.com/corebox-os/corebox/applets/next",
 	"github.com/corebox-os/corebox/applets/shell",
+	"github.com/corebox-os/corebox/applets/internal/light",
 	"github.com/corebox-os/corebox/applets/base",
 	"github.com/corebox-os/corebox/applets/clients",
 }
