@@ -140,6 +140,7 @@ func TestRelease(t *testing.T) {
 	h.tools()
 	h.user("updatectl release verify release/repository", "")
 	h.user(`zstd -qd --sparse release/corebox-$(cat VERSION).raw.zst -o disk.raw; tar -xf release/*.ova corebox.vmdk
+		xz -dc release/corebox-$(cat VERSION).raw.xz | cmp - disk.raw
 		for image in release/corebox-$(cat VERSION).qcow2 release/*.vdi corebox.vmdk; do qemu-img compare -q disk.raw $image; done`, "")
 
 	var sbom spdx.Document

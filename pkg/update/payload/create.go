@@ -21,6 +21,24 @@ func Create(ctx context.Context, w io.Writer, fromDir, toDir string) (Info, erro
 	return create(ctx, w, fromDir, toDir, delta.MaxLiterals)
 }
 
+// CreateSmall writes a full payload as Create does, but has the reference zstd program compress it.
+// That takes minutes for an image, and the bytes depend on the program's version.
+func CreateSmall(ctx context.Context, w io.Writer, toDir, zstd string) (Info, error) {
+	to, err := Describe(toDir)
+	if err != nil {
+		return Info{}, err
+	}
+	dst, err := load(toDir, to.parts())
+	if err != nil {
+		return Info{}, err
+	}
+	patches, err := delta.EncodeFull(ctx, zstd, dst, delta.MaxLiterals)
+	if err != nil {
+		return Info{}, fmt.Errorf("cannot create the payload: %w", err)
+	}
+	return writeChunks(w, Image{}, to, patches)
+}
+
 func create(ctx context.Context, w io.Writer, fromDir, toDir string, literals int) (Info, error) {
 	to, err := Describe(toDir)
 	if err != nil {
