@@ -45,13 +45,16 @@ func TestOnlyTheLongSuitesResume(t *testing.T) {
 		{"FAIL='make build' scripts/test --resume kv boot", true, "TestNode", "kv/compat"},
 		{"FAIL='*-distant' scripts/test --resume kv boot", true, "robust", "TestNode"},
 		{"scripts/test --resume kv", false, "-distant", "robust"},
-		{`scripts/test --resume kv boot; grep "^$(git rev-parse HEAD) .* kv$" build/passed.txt`, false, "", "make"},
+		{`scripts/test --resume kv boot; grep ' kv [0-9]*s$' build/passed.txt`, false, "", "make"},
 		{"scripts/test boot", false, "TestNode", "robust"},
 		{"FAIL='*box/same' scripts/test --resume box", true, "-skip ^(TestKubelet)$", "TestOne"},
 		{"scripts/test --resume box", false, "-skip ^(TestKubelet|TestOne)$", "robust"},
 		{"echo a >new; scripts/test --resume boot", false, "TestNode", "robust"},
 		{"echo b >new; scripts/test --resume boot", false, "TestNode", "robust"},
-		{"git add new; git commit -qm second; EDIT='make disk' scripts/test --resume boot", false, "TestNode", "robust"},
+		{"git add new; git commit -qm second; scripts/test --resume boot", false, "", "TestNode"},
+		{"echo prose >page.md; scripts/test --resume boot", false, "", "TestNode"},
+		{"printf '```\\nrecipe\\n```\\n' >>page.md; scripts/test --resume boot", false, "TestNode", "robust"},
+		{"echo c >new; EDIT='make disk' scripts/test --resume boot", false, "TestNode", "robust"},
 		{"git checkout Makefile; scripts/test --resume boot", false, "TestNode", "robust"},
 	} {
 		output, err := shell(": >build/calls; " + c.command)
