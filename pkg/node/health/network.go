@@ -10,24 +10,30 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Connected returns an error, with the next step, if no other host can reach this one. The addresses
-// of loopback, of container networks and of VPNs do not count, because they need no cable.
+// Connected returns an error, with the next step, if the host has none of the Addresses.
 func Connected() error {
+	addresses, err := Addresses()
+	if err == nil && len(addresses) == 0 {
+		return errors.New("this node has no network address; check the cable, DHCP and /etc/systemd/network, and see 'networkctl'")
+	}
+	return err
+}
+
+// Addresses returns those at which other hosts can reach this one. The addresses of loopback, of
+// container networks and of VPNs do not count, because they need no cable.
+func Addresses() ([]string, error) {
 	links, err := netlink.LinkList()
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return fmt.Errorf("cannot list the network interfaces: %w", err)
+		return nil, fmt.Errorf("cannot list the network interfaces: %w", err)
 	}
 	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return fmt.Errorf("cannot list the network addresses: %w", err)
+		return nil, fmt.Errorf("cannot list the network addresses: %w", err)
 	}
-	if !connected(links, addresses) {
-		return errors.New("this node has no network address; check the cable, DHCP and /etc/systemd/network, and see 'networkctl'")
-	}
-	return nil
+	return reachable(links, addresses), nil
 }
 
-func connected(links []netlink.Link, addresses []netlink.Addr) bool {
+func reachable(links []netlink.Link, addresses []netlink.Addr) []string {
 	uplinks := map[int]bool{}
 	for _, link := range links {
 		a := link.Attrs()
@@ -38,5 +44,11 @@ func connected(links []netlink.Link, addresses []netlink.Addr) bool {
 			uplinks[a.Index], uplinks[a.MasterIndex] = true, true
 		}
 	}
-	return slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return uplinks[a.LinkIndex] && a.IP.IsGlobalUnicast() })
+	var found []string
+	for _, a := range addresses {
+		if uplinks[a.LinkIndex] && a.IP.IsGlobalUnicast() {
+			found = append(found, a.IP.String())
+		}
+	}
+	return found
 }

@@ -28,7 +28,7 @@ func TestWhichAddressesCount(t *testing.T) {
 		{3, "192.0.2.1", false}, {4, "172.17.0.1", false}, {6, "192.0.2.1", true}, {8, "10.0.0.1", false}, {9, "10.0.0.1", true},
 	} {
 		address := netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(c.address)}, LinkIndex: c.link}
-		if got := connected(links, []netlink.Addr{address}); got != c.want {
+		if got := reachable(links, []netlink.Addr{address}); (len(got) > 0) != c.want {
 			t.Errorf("%s on %s: %v", c.address, links[c.link-1].Attrs().Name, got)
 		}
 	}

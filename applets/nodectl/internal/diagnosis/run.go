@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,7 +35,8 @@ func Run(ctx context.Context) (notice string, err error) {
 
 func gather(ctx context.Context) (Facts, error) {
 	consoles, _ := os.ReadFile("/sys/class/tty/console/active") // a host may have none
-	f := Facts{Consoles: strings.Fields(string(consoles)), Addresses: addresses()}
+	addresses, addressErr := health.Addresses()
+	f := Facts{Consoles: strings.Fields(string(consoles)), Addresses: addresses}
 	state, stateErr := health.ReadState()
 	f.State = state.Damaged()
 	if f.State == nil {
@@ -47,7 +47,7 @@ func gather(ctx context.Context) (Facts, error) {
 	if err == nil && !f.Units["basic.target"].active() {
 		f.Running, err = runningJobs(ctx)
 	}
-	return f, errors.Join(stateErr, err)
+	return f, errors.Join(addressErr, stateErr, err)
 }
 
 func runningJobs(ctx context.Context) ([]string, error) {
@@ -61,17 +61,6 @@ func runningJobs(ctx context.Context) ([]string, error) {
 		}
 	}
 	return units, err
-}
-
-func addresses() []string {
-	all, _ := net.InterfaceAddrs() // they only add detail
-	var found []string
-	for _, address := range all {
-		if network, ok := address.(*net.IPNet); ok && network.IP.IsGlobalUnicast() {
-			found = append(found, network.IP.String())
-		}
-	}
-	return found
 }
 
 // lastErrors returns this boot's last errors of systemd itself. The early ones come through the
