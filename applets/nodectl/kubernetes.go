@@ -3,7 +3,6 @@ package nodectl
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -15,10 +14,8 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/kubernetes/operator"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/kubernetes/plan"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/kubernetes/record"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/kubernetes"
 )
 
 // kubernetesVerbs are the verbs of `nodectl kubernetes`.
@@ -37,14 +34,14 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 		Subcommands: append([]*ucli.Command{{
 			Name: "enable", Usage: "Set Kubernetes up on the nodes with the label kubernetes, or on all", Description: "sudo nodectl kubernetes enable --version 1.36", Action: k.enable,
 			Flags: flags(30*time.Minute,
-				&ucli.StringFlag{Name: "version", Usage: "install `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", plan.DefaultMinor)},
+				&ucli.StringFlag{Name: "version", Usage: "install `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", kubernetes.DefaultMinor)},
 				&ucli.StringFlag{Name: "addons", Usage: "install the add-ons in `LIST`; '' is none", DefaultText: "as before, or flannel,local-path,metrics-server"},
 				&ucli.StringFlag{Name: "pod-network", Usage: "give pods addresses from `CIDR`", DefaultText: "10.244.0.0/16"},
 				&ucli.StringFlag{Name: "service-network", Usage: "give Services addresses from `CIDR`", DefaultText: "10.96.0.0/12"},
 				&ucli.StringFlag{Name: "mirror", Usage: "take the programs from `URL`, or from a bundle's directory", DefaultText: "as before, or upstream"},
 				&ucli.StringFlag{Name: "registry", Usage: "pull the images from `HOST[/PATH]`", DefaultText: "as before, or upstream"}),
 		}, {
-			Name: "status", Usage: "Show each node's part in Kubernetes; fails unless all are Ready", Description: "nodectl kubernetes status -o json", Action: k.status,
+			Name: "status", Usage: "Show each node's part in Kubernetes; fails unless all, DNS and the add-ons are ready", Description: "nodectl kubernetes status -o json", Action: k.status,
 			Flags: flags(10*time.Second, formatFlag()),
 		}, {
 			Name: "kubeconfig", Usage: "Print a kubeconfig for an administrator", Description: "ssh core@node1 sudo nodectl kubernetes kubeconfig > kubeconfig", Action: k.kubeconfig,
@@ -58,7 +55,7 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 			Name: "bundle", ArgsUsage: "DIRECTORY", Usage: "Download the programs and images, for nodes without the Internet", Action: k.bundle,
 			Description: "nodectl kubernetes bundle --version 1.36 ./bundle",
 			Flags: []ucli.Flag{
-				&ucli.StringFlag{Name: "version", Usage: "add `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", plan.DefaultMinor)},
+				&ucli.StringFlag{Name: "version", Usage: "add `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", kubernetes.DefaultMinor)},
 				&ucli.StringFlag{Name: "arch", Usage: "for nodes of the architecture `ARCH`: amd64 or arm64", DefaultText: "this host's"},
 				&ucli.StringFlag{Name: "mirror", Usage: "download the programs from `URL`", DefaultText: "upstream"},
 				&ucli.StringFlag{Name: "registry", Usage: "pull the images from `HOST[/PATH]`", DefaultText: "upstream"},
@@ -66,7 +63,7 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 		}, {
 			Name: "renew", Usage: "Renew the control plane's certificates now", Description: "sudo nodectl kubernetes renew", Flags: flags(30 * time.Minute),
 			Action: func(ctx *ucli.Context) error {
-				return k.operate(ctx, func(call context.Context, o operator.Operator) error { return o.Renew(call) })
+				return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Renew(call) })
 			},
 		}, {
 			Name: "remove", ArgsUsage: "NODE", Usage: "Drain a node, and take it out of Kubernetes", Description: "sudo nodectl kubernetes remove node4", Action: k.remove,
@@ -78,11 +75,11 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 	}
 }
 
-func (k kubernetesVerbs) operate(ctx *ucli.Context, command func(context.Context, operator.Operator) error) error {
+func (k kubernetesVerbs) operate(ctx *ucli.Context, command func(context.Context, kubernetes.Operator) error) error {
 	return withStore(ctx, func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 		defer cancel()
-		o := operator.Operator{Store: store, Author: author(ctx), Problems: k.Err, Say: func(line string) {
+		o := kubernetes.Operator{Store: store, Author: author(ctx), Problems: k.Err, Say: func(line string) {
 			_, _ = fmt.Fprintln(k.Out, oneLine(line)) // a lost terminal is no reason to stop
 			_ = k.Out.Flush()
 		}}
@@ -94,7 +91,7 @@ func (k kubernetesVerbs) operate(ctx *ucli.Context, command func(context.Context
 }
 
 func (k kubernetesVerbs) enable(ctx *ucli.Context) error {
-	options := operator.Options{Version: ctx.String("version")}
+	options := kubernetes.Options{Version: ctx.String("version")}
 	for name, to := range map[string]**string{"mirror": &options.Mirror, "registry": &options.Registry} {
 		if ctx.IsSet(name) {
 			*to = new(ctx.String(name))
@@ -106,20 +103,20 @@ func (k kubernetesVerbs) enable(ctx *ucli.Context) error {
 		}
 	}
 	if ctx.IsSet("addons") {
-		addons := []plan.Addon{}
+		addons := []kubernetes.Addon{}
 		for name := range strings.FieldsSeq(strings.ReplaceAll(ctx.String("addons"), ",", " ")) {
-			addons = append(addons, plan.Addon(name))
+			addons = append(addons, kubernetes.Addon(name))
 		}
 		options.Addons = &addons
 	}
-	return k.operate(ctx, func(call context.Context, o operator.Operator) error { return o.Enable(call, options) })
+	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Enable(call, options) })
 }
 
 func (k kubernetesVerbs) upgrade(ctx *ucli.Context) error {
 	if err := wantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
-	return k.operate(ctx, func(call context.Context, o operator.Operator) error { return o.Upgrade(call, ctx.Args().First()) })
+	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Upgrade(call, ctx.Args().First()) })
 }
 
 func (k kubernetesVerbs) bundle(ctx *ucli.Context) error {
@@ -134,7 +131,7 @@ func (k kubernetesVerbs) bundle(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	version, err := operator.Bundle(ctx.Context, dir, arch, ctx.String("version"), ctx.String("mirror"), ctx.String("registry"))
+	version, err := kubernetes.Bundle(ctx.Context, dir, arch, ctx.String("version"), ctx.String("mirror"), ctx.String("registry"))
 	if err != nil {
 		return err
 	}
@@ -146,7 +143,7 @@ func (k kubernetesVerbs) remove(ctx *ucli.Context) error {
 	if err := wantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
-	return k.operate(ctx, func(call context.Context, o operator.Operator) error {
+	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error {
 		return o.Remove(call, ctx.Args().First(), ctx.Bool("force"))
 	})
 }
@@ -155,7 +152,7 @@ func (k kubernetesVerbs) disable(ctx *ucli.Context) error {
 	if !ctx.Bool("delete-objects") {
 		return cli.Usagef("this stops every pod, and deletes all of Kubernetes' objects; add --delete-objects to do so")
 	}
-	return k.operate(ctx, func(call context.Context, o operator.Operator) error { return o.Disable(call) })
+	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Disable(call) })
 }
 
 func (k kubernetesVerbs) kubeconfig(ctx *ucli.Context) error {
@@ -166,7 +163,7 @@ func (k kubernetesVerbs) kubeconfig(ctx *ucli.Context) error {
 	if ttl := ctx.Duration("ttl"); ttl < time.Minute || ttl > 366*24*time.Hour {
 		return cli.Usagef("--ttl takes 1m to 8784h, because Kubernetes cannot revoke a certificate")
 	}
-	return k.operate(ctx, func(call context.Context, o operator.Operator) error {
+	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error {
 		text, err := o.Kubeconfig(call, server, ctx.Duration("ttl"))
 		if err != nil {
 			return err
@@ -176,54 +173,23 @@ func (k kubernetesVerbs) kubeconfig(ctx *ucli.Context) error {
 	})
 }
 
-type kubernetesStatus struct {
-	Version plan.Version     `json:"version"`
-	Addons  []plan.Addon     `json:"addons"`
-	Ready   bool             `json:"ready"`
-	Nodes   []kubernetesNode `json:"nodes"`
-}
-
-type kubernetesNode struct {
-	Name      string       `json:"name"`
-	Role      plan.Role    `json:"role"`
-	APIServer plan.Version `json:"apiServer,omitzero"`
-	Kubelet   plan.Version `json:"kubelet,omitzero"`
-	Expires   time.Time    `json:"certificatesExpire,omitzero"`
-	State     string       `json:"state"`
-}
-
 func (k kubernetesVerbs) status(ctx *ucli.Context) error {
-	return k.operate(ctx, func(call context.Context, o operator.Operator) error {
-		c, err := record.Read(call, o.Store)
+	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error {
+		status, err := o.Status(call)
 		if err != nil {
 			return err
 		}
-		if c.Spec.ID == "" {
-			return record.ErrNotEnabled
-		}
-		stray := c.CheckStrays()
-		status := kubernetesStatus{Version: c.Spec.Version, Addons: append([]plan.Addon{}, c.Spec.Addons...), Ready: c.Done() && stray == nil}
 		rows := [][]string{{"NODE", "ROLE", "API SERVER", "KUBELET", "CERTIFICATES EXPIRE", "STATE"}}
-		for _, m := range c.Members {
-			n := kubernetesNode{Name: m.Name, Role: m.Role, Kubelet: m.Kubelet, Expires: m.Expires}
-			n.State, _ = c.State(m)
+		for _, n := range status.Nodes {
 			expires := ""
-			if m.Joined == plan.ControlPlane {
-				n.APIServer, expires = m.APIServer, m.Expires.Format(time.DateOnly)
+			if !n.Expires.IsZero() {
+				expires = n.Expires.Format(time.DateOnly)
 			}
-			status.Ready = status.Ready && m.Active && m.Ready
-			status.Nodes = append(status.Nodes, n)
 			rows = append(rows, []string{n.Name, string(n.Role), n.APIServer.String(), n.Kubelet.String(), expires, n.State})
 		}
 		if err := printRows(k.Out, ctx, status, rows); err != nil {
 			return err
 		}
-		if stray != nil {
-			return stray
-		}
-		if !status.Ready {
-			return errors.New("not all nodes are Ready with Kubernetes " + c.Spec.Version.String())
-		}
-		return nil
+		return status.Err()
 	})
 }

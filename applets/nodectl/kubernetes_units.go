@@ -11,18 +11,19 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/kubernetes/agent"
+	"github.com/corebox-os/corebox/pkg/kubernetes"
 )
 
 // kubernetesUnitCommands are run by the units and hooks of a node.
 func kubernetesUnitCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{Name: "agent", Hidden: true, Action: runKubernetesAgent},
+		{Name: "pre-kubelet", Hidden: true, Action: func(*ucli.Context) error { return kubernetes.BeforeKubelet() }},
 		{Name: "pre-reboot", Hidden: true, Action: func(ctx *ucli.Context) error {
-			return withStore(ctx, func(store *clientv3.Client) error { return agent.BeforeReboot(ctx.Context, store) })
+			return withStore(ctx, func(store *clientv3.Client) error { return kubernetes.BeforeReboot(ctx.Context, store) })
 		}},
 		{Name: "post-reboot", Hidden: true, Action: func(ctx *ucli.Context) error {
-			return agent.AfterReboot(ctx.Context, os.Getenv("UPDATE_OUTCOME") != "cancelled")
+			return kubernetes.AfterReboot(ctx.Context, os.Getenv("UPDATE_OUTCOME") != "cancelled")
 		}},
 	}
 }
@@ -32,5 +33,5 @@ func runKubernetesAgent(ctx *ucli.Context) error {
 	defer stop()
 	log := logrus.New()
 	log.SetFormatter(&logrus.TextFormatter{DisableTimestamp: true})
-	return agent.Run(running, log)
+	return kubernetes.RunAgent(running, log)
 }

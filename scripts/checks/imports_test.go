@@ -22,7 +22,7 @@ type layer map[string][]string
 func layers() []layer {
 	return []layer{
 		{"test support": inPkg("internal/testing")},
-		{"applications": inPkg("application"), "vm": inPkg("vm")},
+		{"applications": inPkg("application"), "kubernetes": inPkg("kubernetes"), "vm": inPkg("vm")},
 		{"cluster": inPkg("cluster")},
 		{"node": inPkg("node internal/firewall")},
 		{"update": inPkg("update")},
@@ -102,7 +102,7 @@ func rules() []rule {
 			reason: "pkg is a library that other programs import; applets and scripts are its callers"},
 		{from: []string{"applets"}, to: []string{"scripts"},
 			reason: "scripts build and test the binary and are no part of it"},
-		{from: slices.Concat(daemons, in("applications", "vm", "login", "tools", "leaves", "disk")),
+		{from: slices.Concat(daemons, in("applications", "kubernetes", "vm", "login", "tools", "leaves", "disk")),
 			to:     []string{"github.com/urfave/cli/v2", "github.com/pborman/getopt/v2"},
 			reason: "applets parse options; packages take values, readers and writers"},
 		{from: in("login"), to: slices.Concat(in("disk"), inPkg("node cluster update")),

@@ -16,6 +16,9 @@ func TestKubernetesAdoption(t *testing.T) {
 	c.Step("group config", c.installScripted)
 	c.Step("adoption", c.checkAdoption)
 	c.Step("reboot", c.checkAdoptedReboot)
+	c.Step("thresholds", c.checkThresholds)
+	c.Step("broken DNS", c.checkBrokenDNS)
+	c.Step("deleted Node", c.checkNodeReturns)
 	c.Step("lost label", c.checkLostLabel)
 	c.Step("disable", c.checkDisable)
 }
@@ -75,6 +78,28 @@ func (c *cluster) checkAdoptedReboot() {
 	c.awaitReady()
 	c.awaitShop()
 	c.Nodes[0].Await(`container="shop"`, `kubectl get --raw /api/v1/nodes/node2/proxy/metrics/cadvisor | grep -m1 'container="shop"'`)
+}
+
+// checkThresholds reads what the kubelet has loaded. The test's own flags replace the thresholds of eviction.
+func (c *cluster) checkThresholds() {
+	c.Nodes[0].Await(`"pid":"1000"`, "kubectl get --raw /api/v1/nodes/node2/proxy/configz")
+	c.Nodes[1].Await("--config-dir=/run/corebox-kubelet/config.d", `tr '\0' ' ' </proc/$(systemctl show -P MainPID kubelet)/cmdline`)
+}
+
+func (c *cluster) checkBrokenDNS() {
+	first := c.Nodes[0]
+	first.Run(`kubectl patch deployment -n kube-system coredns --type json -p '[{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": "-misspelt"}]'`)
+	first.Await("coredns: its pod on", "nodectl kubernetes status 2>&1 || true")
+	first.Await("unhealthy", "nodectl nodes || true")
+	first.Run("kubectl rollout undo -n kube-system deployment/coredns")
+	first.Await("", "nodectl kubernetes status")
+}
+
+func (c *cluster) checkNodeReturns() {
+	first := c.Nodes[0]
+	first.Run("kubectl delete node node2")
+	first.Await("it has no Node object", "nodectl kubernetes status || true")
+	c.awaitReady()
 }
 
 func (c *cluster) checkLostLabel() {

@@ -155,7 +155,7 @@ func (c *cluster) checkDeletedNode() {
 	first.Await("it has no Node object", "nodectl kubernetes status || true")
 	first.AwaitLines(0, "pod/", "kubectl get pods --all-namespaces -o name --field-selector spec.nodeName=node4")
 	first.Run(`echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "other"}, "spec": {"podCIDR": "` + former + `"}}' | kubectl create -f -`)
-	worker.Run("hostname renamed; systemctl restart kubelet")
+	worker.Run("hostname renamed")
 	first.Await("/24", subnet+" | grep -vF "+former)
 	first.Run("kubectl delete node other")
 	c.awaitReady()

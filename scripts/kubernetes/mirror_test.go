@@ -82,7 +82,7 @@ func (c *cluster) offer(r release) (images []string) {
 }
 
 func (c *cluster) offerAddons() {
-	manifests := c.Host("sh", "-c", "cat ../../applets/nodectl/internal/kubernetes/manifest/files/*.yaml")
+	manifests := c.Host("sh", "-c", "cat ../../pkg/kubernetes/internal/manifest/files/*.yaml")
 	for _, image := range regexp.MustCompile(`image: (\S+)`).FindAllStringSubmatch(manifests, -1) {
 		c.push(image[1], "")
 	}

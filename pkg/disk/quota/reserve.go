@@ -46,13 +46,16 @@ func Reserve(mountPoint string, dirs ...string) error {
 // ReserveSize returns how many bytes Reserve keeps free on a filesystem of size bytes.
 func ReserveSize(size uint64) uint64 { return min(size/5, maxReserve) }
 
+// ReserveInodes returns how many of the inodes of a filesystem Reserve keeps free.
+func ReserveInodes(inodes uint64) uint64 { return inodes / 50 }
+
 // unreserved returns the limits of project 0. A limit of 0 would mean none.
 func unreserved(disk unix.Statfs_t, used limits) limits {
 	size := uint64(disk.Bsize)
 	less := func(all, reserve uint64) uint64 { return all - min(all, reserve) }
 	return limits{
 		HardBlocks: max(1, less(used.Bytes+disk.Bavail*size, ReserveSize(disk.Blocks*size))/blockSize),
-		HardFiles:  max(1, less(used.Files+disk.Ffree, disk.Files/50)),
+		HardFiles:  max(1, less(used.Files+disk.Ffree, ReserveInodes(disk.Files))),
 		Valid:      blockLimits | inodeLimits,
 	}
 }

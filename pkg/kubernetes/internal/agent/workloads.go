@@ -1,0 +1,127 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
+)
+
+// A getter returns the API's response to a GET of a path.
+type getter func(ctx context.Context, path string) ([]byte, error)
+
+func asAdministrator(ctx context.Context, path string) ([]byte, error) {
+	return get(ctx, adminConfig, localAPI, path)
+}
+
+// observeWorkloads reads the state of DNS and of the add-ons.
+func observeWorkloads(ctx context.Context, spec plan.Spec, get getter) plan.Observed {
+	// An API server that hangs must leave the rest of the round its time.
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	seen := plan.Observed{Workloads: spec.Workloads()}
+	seen.DNS, seen.DNSErr = hasDNS(ctx, get)
+	for i := range seen.Workloads {
+		w := &seen.Workloads[i]
+		w.Err = observeWorkload(ctx, get, w)
+	}
+	return seen
+}
+
+func hasDNS(ctx context.Context, get getter) (bool, error) {
+	text, err := get(ctx, "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=kubernetes.io/service-name=kube-dns")
+	if err != nil {
+		return false, err
+	}
+	var list struct {
+		Items []struct {
+			Endpoints []struct{ Conditions struct{ Ready *bool } }
+		}
+	}
+	if err := json.Unmarshal(text, &list); err != nil {
+		return false, err
+	}
+	for _, slice := range list.Items {
+		for _, endpoint := range slice.Endpoints {
+			ready := endpoint.Conditions.Ready
+			if ready == nil || *ready { // the API says to take nil for true
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
+	text, err := get(ctx, fmt.Sprintf("/apis/apps/v1/namespaces/%s/%s/%s", w.Namespace, w.Resource, w.Name))
+	if errors.Is(err, errNotFound) {
+		w.Deleted = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var object struct {
+		Metadata struct{ Generation int }
+		Status   struct{ ObservedGeneration int }
+	}
+	if err := json.Unmarshal(text, &object); err != nil {
+		return err
+	}
+	w.Changed = object.Status.ObservedGeneration < object.Metadata.Generation
+
+	text, err = get(ctx, fmt.Sprintf("/api/v1/namespaces/%s/pods?labelSelector=k8s-app=%s", w.Namespace, w.App))
+	if err != nil {
+		return err
+	}
+	var list struct{ Items []podObject }
+	if err := json.Unmarshal(text, &list); err != nil {
+		return err
+	}
+	for _, pod := range list.Items {
+		// Evictions and shutdowns leave finished pods behind.
+		finished := pod.Status.Phase == "Failed" || pod.Status.Phase == "Succeeded"
+		if !finished && pod.Metadata.DeletionTimestamp == "" {
+			w.Pods = append(w.Pods, pod.summary())
+		}
+	}
+	return nil
+}
+
+type podObject struct {
+	Metadata struct{ DeletionTimestamp string }
+	Spec     struct{ NodeName string }
+	Status   struct {
+		Phase             string
+		Conditions        []struct{ Type, Status string }
+		ContainerStatuses []struct {
+			RestartCount int
+			State        struct{ Waiting struct{ Reason string } }
+			LastState    struct {
+				Terminated struct{ StartedAt, FinishedAt time.Time }
+			}
+		}
+	}
+}
+
+func (p podObject) summary() plan.Pod {
+	pod := plan.Pod{Node: p.Spec.NodeName}
+	for _, condition := range p.Status.Conditions {
+		if condition.Type == "Ready" {
+			pod.Ready = condition.Status == "True"
+		}
+	}
+	for _, container := range p.Status.ContainerStatuses {
+		pod.Reason = cmp.Or(pod.Reason, container.State.Waiting.Reason)
+		last := container.LastState.Terminated
+		wasShort := last.FinishedAt.Sub(last.StartedAt) < plan.CrashWindow
+		if container.RestartCount > 1 && wasShort && last.FinishedAt.After(pod.Crashed) {
+			pod.Crashed = last.FinishedAt
+		}
+	}
+	return pod
+}

@@ -1,0 +1,84 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
+)
+
+const (
+	readyPod    = `{"spec": {"nodeName": "up"}, "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}`
+	pendingPod  = `{"status": {"phase": "Pending"}}`
+	evictedPod  = `{"spec": {"nodeName": "up"}, "status": {"phase": "Failed"}}`
+	strandedPod = `{"spec": {"nodeName": "down"}, "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}]}}`
+	leavingPod  = `{"metadata": {"deletionTimestamp": "2030-01-01T00:00:00Z"}, "spec": {"nodeName": "up"}, "status": {"phase": "Running"}}`
+	waitingPod  = `{"spec": {"nodeName": "up"}, "status": {"containerStatuses": [{"state": {"waiting": {"reason": "CrashLoopBackOff"}}}]}}`
+	flappingPod = `{"spec": {"nodeName": "up"}, "status": {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"restartCount": 4,
+		"lastState": {"terminated": {"startedAt": "2030-01-01T00:00:00Z", "finishedAt": "2030-01-01T00:00:02Z"}}}]}}`
+)
+
+// apiWith stands for an API server on which all is well, but for the paths that end in suffix.
+func apiWith(suffix, response string, err error) getter {
+	return func(_ context.Context, path string) ([]byte, error) {
+		switch {
+		case strings.HasSuffix(path, suffix):
+			return []byte(response), err
+		case strings.Contains(path, "/endpointslices"):
+			return []byte(`{"items": [{"endpoints": [{"conditions": {"ready": false}}, {"conditions": {"ready": true}}]}]}`), nil
+		case strings.Contains(path, "/pods"):
+			return []byte(pods(readyPod)), nil
+		}
+		return []byte(`{"metadata": {"generation": 2}, "status": {"observedGeneration": 2}}`), nil
+	}
+}
+
+func pods(list ...string) string { return `{"items": [` + strings.Join(list, ",") + `]}` }
+
+func TestReadyMeansUsable(t *testing.T) {
+	crash := time.Date(2030, 1, 1, 0, 0, 2, 0, time.UTC)
+	for _, c := range []struct {
+		suffix, response string
+		err              error
+		later            time.Duration
+		want             string
+	}{
+		{suffix: "nothing"},
+		{suffix: "app=kube-dns", response: pods(readyPod, pendingPod), want: "coredns: a pod is not scheduled"},
+		{suffix: "app=kube-dns", response: pods(), want: "coredns: no pod is ready"},
+		{suffix: "name=kube-dns", response: `{"items": [{"endpoints": [{"conditions": {"ready": false}}]}]}`, want: "DNS: the Service kube-dns has no ready endpoint"},
+		{suffix: "deployments/coredns", err: errNotFound},
+		{suffix: "daemonsets/kube-proxy", err: errNotFound},
+		{suffix: "kube-system/daemonsets/flannel", err: errNotFound, want: "flannel: it is not installed"},
+		{suffix: "corebox-local-path/deployments/local-path", err: errors.New("timeout"), want: "local-path: cannot read its state: timeout"},
+		{suffix: "deployments/metrics-server", response: `{"metadata": {"generation": 2}}`, want: "metrics-server: it is being rolled out"},
+		{suffix: "app=flannel", response: pods(readyPod, evictedPod, strandedPod, leavingPod)},
+		{suffix: "app=local-path", response: pods(strandedPod), want: "local-path: no pod is ready"},
+		{suffix: "app=local-path", response: pods(waitingPod), want: "local-path: its pod on up is not ready (CrashLoopBackOff)"},
+		{suffix: "app=local-path", response: pods(flappingPod), want: "local-path: its pod on up keeps crashing"},
+		{suffix: "app=local-path", response: pods(flappingPod), later: 2 * plan.CrashWindow},
+	} {
+		spec := plan.Spec{Version: plan.Version{Minor: 36, Patch: 1}, Addons: plan.AllAddons()}
+		report := plan.Report{Prepared: spec.Release(), Joined: plan.ControlPlane, Configured: spec.Version, Kubelet: spec.Version, Ready: true, Serving: true}
+		cluster := plan.Cluster{Spec: spec, Progress: plan.Progress{Applied: spec.Release()}, Members: []plan.Member{
+			{Name: "down", Role: plan.Worker, Granted: true},
+			{Name: "up", Role: plan.ControlPlane, Granted: true, Replica: true, Live: true, Active: true, Report: report},
+		}}
+		leader := &cluster.Members[1]
+		now := crash.Add(cmp.Or(c.later, time.Second))
+		leader.Workloads = cluster.Judge(now, observeWorkloads(t.Context(), spec, apiWith(c.suffix, c.response, c.err)))
+
+		require.Equal(t, c.want == "", cluster.Done(), "%+v: %q", c, cluster.Unusable())
+		require.Equal(t, c.want == "", cluster.Problem(*leader) == "", c)
+		require.Contains(t, cluster.Problem(*leader), c.want)
+
+		cluster.Members[1].Workloads.Applied = "an earlier release"
+		require.False(t, cluster.Done(), "a verdict from before the add-ons were installed")
+	}
+}

@@ -1,0 +1,262 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/download"
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/manifest"
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/record"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// Options are what an operator has given to Enable. What is nil or zero stays as it is, or has its default.
+type Options struct {
+	Version                    string
+	Mirror, Registry           *string
+	PodNetwork, ServiceNetwork netip.Prefix
+	Addons                     *[]plan.Addon
+}
+
+// Enable sets Kubernetes up, adopts a cluster of kubernetes.bu, or changes the options of one that is enabled.
+func (o Operator) Enable(ctx context.Context, options Options) error {
+	c, err := o.read(ctx)
+	if err != nil {
+		return err
+	}
+	if c.Spec.Disabled {
+		return errDisabling
+	}
+	stored := c.Spec
+	if stored.ID == "" {
+		c.Spec, err = o.firstSpec(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	if err := apply(ctx, &c, options, stored.ID != ""); err != nil {
+		return err
+	}
+	unlabelled := len(c.Members) == 0 || c.Progress.Labelling
+	if unlabelled {
+		c.Members, err = o.allNodes(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	if err := c.CheckSetup(); err != nil {
+		return err
+	}
+	if unlabelled {
+		if err := o.labelAll(ctx, c.Members); err != nil {
+			return err
+		}
+	}
+	saveSpec := func() error {
+		return o.store(ctx, stored, func(s *plan.Spec) {
+			c.Spec.Leaving, c.Spec.Undrained = s.Leaving, s.Undrained
+			*s = c.Spec
+		})
+	}
+	if c.Spec.Adopted {
+		return o.adopt(ctx, saveSpec)
+	}
+	// The spec comes last. A node's turn would wait for its API server, and that for the other nodes' reports.
+	if err := o.configure(ctx, false); err != nil {
+		return err
+	}
+	if err := saveSpec(); err != nil {
+		return err
+	}
+	if !c.Spec.Has(plan.Flannel) {
+		o.Say("without flannel, nodes are NotReady until you install a network add-on")
+	}
+	return o.settle(ctx)
+}
+
+// labelAll notes its intention first. Otherwise the labels of an interrupted run would pass for the operator's choice.
+func (o Operator) labelAll(ctx context.Context, members []plan.Member) error {
+	if err := record.ChangeProgress(ctx, o.Store, func(p *plan.Progress) { p.Labelling = true }); err != nil {
+		return err
+	}
+	for _, m := range members {
+		if err := o.label(ctx, m.Name, m.Role); err != nil {
+			return err
+		}
+		o.Say(fmt.Sprintf("labelled %s %s=%s", m.Name, plan.Label, m.Role))
+	}
+	return record.ChangeProgress(ctx, o.Store, func(p *plan.Progress) { p.Labelling = false })
+}
+
+// adopt stores the spec first, because the config that says what the cluster is goes with the rollout.
+func (o Operator) adopt(ctx context.Context, saveSpec func() error) error {
+	if err := saveSpec(); err != nil {
+		return err
+	}
+	if err := o.configure(ctx, true); err != nil {
+		return err
+	}
+	if err := o.settle(ctx); err != nil {
+		return err
+	}
+	c, err := o.read(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range c.Members {
+		if m.Configured == (plan.Version{}) {
+			return fmt.Errorf("%s is down and not adopted yet; run the command again when it is back", m.Name)
+		}
+	}
+	return o.configure(ctx, false)
+}
+
+// firstSpec returns the defaults of a new cluster, or what is known of one that kubernetes.bu has made.
+func (o Operator) firstSpec(ctx context.Context) (plan.Spec, error) {
+	s := plan.Spec{ID: rand.Text()}
+	cas, err := record.Secret(ctx, o.Store, record.CASecret)
+	if err != nil {
+		return s, err
+	}
+	_, config, err := o.config(ctx)
+	if err != nil {
+		return s, err
+	}
+	version, notScripted := manifest.ScriptedVersion(config)
+	switch {
+	case cas.Value == nil && notScripted == nil:
+		return s, fmt.Errorf("the group %s has not created its cluster yet; wait for it, or run 'nodectl group delete %[1]s'", plan.Label)
+	case cas.Value == nil:
+		s.PodNetwork, s.ServiceNetwork, s.Addons = netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("10.96.0.0/12"), plan.AllAddons()
+		return s, nil
+	case notScripted != nil:
+		return s, fmt.Errorf("the secret %s exists, but the config of the group %s cannot be adopted: %w", record.CASecret, plan.Label, notScripted)
+	}
+	o.Say("adopting the cluster that kubernetes.bu has made")
+	s.Adopted, s.Version = true, version
+	return s, nil
+}
+
+// apply puts the options into the cluster's spec, and pins the programs.
+func apply(ctx context.Context, c *plan.Cluster, o Options, exists bool) error {
+	s := &c.Spec
+	before := *s
+	if o.Mirror != nil {
+		s.Mirror = *o.Mirror
+	}
+	if o.Registry != nil {
+		s.Registry = *o.Registry
+	}
+	if o.Addons != nil {
+		s.Addons = slices.Compact(slices.Sorted(slices.Values(*o.Addons)))
+	}
+	s.PodNetwork, s.ServiceNetwork = cmp.Or(o.PodNetwork.Masked(), s.PodNetwork), cmp.Or(o.ServiceNetwork.Masked(), s.ServiceNetwork)
+	mirror := download.Mirror(s.Mirror)
+	if err := checkSources(*s); err != nil {
+		return err
+	}
+	begun := exists && slices.ContainsFunc(c.Members, func(m plan.Member) bool { return m.Joined != "" || m.Begun })
+	isFixed := s.Adopted || begun || c.Progress.Created
+	otherNetwork := s.PodNetwork != before.PodNetwork || s.ServiceNetwork != before.ServiceNetwork || s.Has(plan.Flannel) != before.Has(plan.Flannel)
+	if isFixed && otherNetwork {
+		return errors.New("the networks of a cluster, and whether it has flannel, cannot be changed")
+	}
+
+	wanted := cmp.Or(o.Version, s.Version.String())
+	if wanted == "" && s.Adopted {
+		return errors.New("cannot tell the cluster's version from its config; give --version")
+	}
+	sameMinor := exists && "1."+fmt.Sprint(s.Version.Minor) == o.Version // the same command again must not upgrade
+	if !sameMinor {
+		version, err := mirror.Resolve(ctx, cmp.Or(wanted, fmt.Sprint("1.", plan.DefaultMinor)))
+		if err != nil {
+			return err
+		}
+		s.Version = version
+	}
+	runs := slices.ContainsFunc(c.Members, func(m plan.Member) bool { return m.Configured != plan.Version{} })
+	isSettled := runs || c.Progress.Created
+	if isSettled && s.Version != before.Version {
+		return fmt.Errorf("the cluster has %s; 'nodectl kubernetes upgrade' changes that", before.Version)
+	}
+	var err error
+	s.Programs, err = pin(ctx, before, mirror, s.Version)
+	return err
+}
+
+func checkSources(s plan.Spec) error {
+	if s.Registry != "" && !regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9.-]*(:\d+)?(/[a-z0-9][a-z0-9._-]*)*$`).MatchString(s.Registry) {
+		return errors.New("invalid registry: use HOST[:PORT][/PATH], without a scheme")
+	}
+	return download.Mirror(s.Mirror).Check()
+}
+
+// Bundle adds a version with all add-ons to a directory, from which nodes need no network to install it. It needs no cluster.
+func Bundle(ctx context.Context, dir, arch, version, mirror, registry string) (_ plan.Version, err error) {
+	s := plan.Spec{Mirror: mirror, Registry: registry, Addons: plan.AllAddons()}
+	if err := checkSources(s); err != nil {
+		return s.Version, err
+	}
+	s.Version, err = download.Mirror(mirror).Resolve(ctx, cmp.Or(version, fmt.Sprint("1.", plan.DefaultMinor)))
+	if err != nil {
+		return s.Version, err
+	}
+	return s.Version, download.Bundle(ctx, s, arch, dir)
+}
+
+// allNodes makes every replica a control-plane node, and every watcher a worker.
+func (o Operator) allNodes(ctx context.Context) (members []plan.Member, err error) {
+	nodes, _, err := registry.List(ctx, o.Store)
+	for _, n := range nodes {
+		m := plan.Member{Name: n.Name, Address: n.Address, Role: plan.Worker, Granted: true, Replica: n.Replica}
+		if n.Replica {
+			m.Role = plan.ControlPlane
+		}
+		members = append(members, m)
+	}
+	return members, err
+}
+
+// config returns that of the group, or nil.
+func (o Operator) config(ctx context.Context) (*group.Catalog, []byte, error) {
+	catalog, err := group.Open(ctx, o.Store, o.Applets)
+	if err != nil {
+		return nil, nil, err
+	}
+	text, err := catalog.Document(ctx, plan.Label, catalog.InEffect(plan.Label))
+	return catalog, text, err
+}
+
+// configure gives the nodes the agent, the kubelet's unit and the updater's hooks.
+func (o Operator) configure(ctx context.Context, keepPrograms bool) error {
+	catalog, current, err := o.config(ctx)
+	if err != nil {
+		return err
+	}
+	text, err := manifest.Group(current, keepPrograms)
+	if err != nil {
+		return err
+	}
+	text, err = group.Bundle(plan.Label, provision.Document{Name: plan.Label + ".bu", Text: text}, o.Applets, o.Problems)
+	if err != nil {
+		return err
+	}
+	d := catalog.Draft(plan.Label, text)
+	d.Selector, err = rollout.ParseSelector(plan.Label)
+	if err != nil {
+		return err
+	}
+	d.Timeout = 20 * time.Minute // the turn of a node that is added later includes its join
+	return o.rollOut(ctx, catalog, d)
+}

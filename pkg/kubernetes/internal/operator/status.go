@@ -1,0 +1,71 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
+	"github.com/corebox-os/corebox/pkg/kubernetes/internal/record"
+)
+
+// Status is the output of `nodectl kubernetes status`.
+type Status struct {
+	Version  plan.Version `json:"version"`
+	Addons   []plan.Addon `json:"addons"`
+	Ready    bool         `json:"ready"`
+	Nodes    []NodeStatus `json:"nodes"`
+	Problems []string     `json:"problems,omitempty"` // why it is not Ready
+}
+
+// NodeStatus is a node's part of a Status.
+type NodeStatus struct {
+	Name      string       `json:"name"`
+	Role      plan.Role    `json:"role"`
+	APIServer plan.Version `json:"apiServer,omitzero"`
+	Kubelet   plan.Version `json:"kubelet,omitzero"`
+	Expires   time.Time    `json:"certificatesExpire,omitzero"`
+	State     string       `json:"state"`
+}
+
+// Err returns the problems as an error, or nil if the cluster is ready.
+func (s Status) Err() error {
+	if s.Ready {
+		return nil
+	}
+	return errors.New(strings.Join(s.Problems, "; "))
+}
+
+// Status reads how the cluster is doing.
+func (o Operator) Status(ctx context.Context) (Status, error) {
+	c, err := record.Read(ctx, o.Store)
+	if err != nil {
+		return Status{}, err
+	}
+	if c.Spec.ID == "" {
+		return Status{}, record.ErrNotEnabled
+	}
+	status := Status{Version: c.Spec.Version, Addons: append([]plan.Addon{}, c.Spec.Addons...)}
+	nodesAreReady := true
+	for _, m := range c.Members {
+		n := NodeStatus{Name: m.Name, Role: m.Role, Kubelet: m.Kubelet, Expires: m.Expires}
+		n.State, _ = c.State(m)
+		if m.Joined == plan.ControlPlane {
+			n.APIServer = m.APIServer
+		}
+		nodesAreReady = nodesAreReady && m.Active && m.Ready
+		status.Nodes = append(status.Nodes, n)
+	}
+	if err := c.CheckStrays(); err != nil {
+		status.Problems = append(status.Problems, err.Error())
+	}
+	unusable := c.Unusable()
+	otherwiseBehind := !c.Done() && len(unusable) == 0
+	if !nodesAreReady || otherwiseBehind {
+		status.Problems = append(status.Problems, "not all nodes are Ready with Kubernetes "+c.Spec.Version.String())
+	}
+	status.Problems = append(status.Problems, unusable...)
+	status.Ready = len(status.Problems) == 0
+	return status, nil
+}

@@ -1,0 +1,105 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+)
+
+// State says in a few words how a member is doing, and whether that is what the spec asks for.
+func (c Cluster) State(m Member) (state string, done bool) {
+	ends := c.Spec.Disabled || c.leaves(m.Name)
+	current := m.Generation == c.Spec.Generation
+	switch {
+	case !m.Live:
+		return "down", false
+	case !ends && m.Obstacle() != "":
+		return m.Obstacle(), false
+	case !m.Active:
+		return "corebox-kubernetes.service does not report", false
+	case m.Failure != nil:
+		return m.Failure.String(), false
+	case m.Step != "":
+		return "working: " + string(m.Step), false
+	case ends && m.Joined == "" && !m.Begun:
+		return "reset", current
+	case m.Waiting != "":
+		return "waiting for " + m.Waiting, false
+	case ends, !current, c.isBehind(m):
+		return "pending", false
+	case m.Joined == ControlPlane && !m.Serving:
+		return "its API server is not ready", false
+	case !m.Ready:
+		// Without a network add-on, it is the operator who makes the nodes ready.
+		ownNetwork := !c.Spec.Has(Flannel) && !c.Spec.Adopted
+		return "NotReady: " + m.NotReady, ownNetwork
+	}
+	return "Ready", true
+}
+
+func (c Cluster) isBehind(m Member) bool {
+	if m.Joined == ControlPlane && m.Renewals < c.Spec.Renewals {
+		return true
+	}
+	return m.Joined == "" || m.Stale || m.Prepared != c.Spec.Release() || c.apiServerOutdated(m) || c.kubeletOutdated(m)
+}
+
+// Done reports whether the cluster is what the spec asks for, on all nodes that are up.
+func (c Cluster) Done() bool {
+	_, busy := c.staying().first(func(m Member) bool {
+		_, done := c.State(m)
+		return m.Live && !done
+	})
+	_, serves := c.Leader()
+	return !busy && serves && c.Progress.Applied == c.Spec.Release() && len(c.Unusable()) == 0
+}
+
+// Unusable returns what is wrong with DNS and the add-ons, as the leader sees them.
+func (c Cluster) Unusable() []string {
+	leader, _ := c.Leader()
+	_, someAreReady := c.first(func(m Member) bool { return m.Active && m.Ready })
+	switch {
+	case leader.Workloads == nil:
+		return nil
+	case !someAreReady: // no pod can run, and the nodes say why
+		return nil
+	case leader.Workloads.Applied != c.Progress.Applied:
+		return []string{"the add-ons have just been installed"}
+	}
+	return leader.Workloads.Problems
+}
+
+// patience is how often a step may fail before a command that waits gives up. The node keeps trying.
+// It covers the minute for which a restored cluster takes a lost node for Ready, and refuses its name.
+const patience = 5
+
+// Stuck returns why the operator's last command will not succeed by waiting, or nil.
+func (c Cluster) Stuck(m Member) error {
+	ends := c.Spec.Disabled || c.leaves(m.Name)
+	if !ends && m.Obstacle() != "" {
+		return fmt.Errorf("%s: %s", m.Name, m.Obstacle())
+	}
+	if m.Active && m.Generation == c.Spec.Generation && m.Failure != nil && m.Failure.Attempts >= patience {
+		return fmt.Errorf("%s: %s", m.Name, m.Failure)
+	}
+	return nil
+}
+
+// Problem returns what makes a member unhealthy, or "". Work that is under way does not.
+func (c Cluster) Problem(m Member) string {
+	switch {
+	case m.Obstacle() != "":
+		return m.Obstacle()
+	case m.Failure != nil:
+		return m.Failure.String()
+	case m.Joined == "":
+		return ""
+	case m.Joined == ControlPlane && !m.Serving:
+		return "its API server is not ready"
+	case !m.Ready:
+		return "NotReady: " + m.NotReady
+	}
+	if leader, _ := c.Leader(); leader.Name == m.Name {
+		return strings.Join(c.Unusable(), "; ")
+	}
+	return ""
+}

@@ -1,0 +1,115 @@
+package plan
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"net/netip"
+	"slices"
+)
+
+// upkeep returns the steps that keep a node and the cluster running, whatever their version.
+func upkeep(c Cluster, self Member, f Facts) (steps []Step) {
+	if self.Configured == (Version{}) {
+		return nil
+	}
+	add := func(s Step, due bool) {
+		if due {
+			steps = append(steps, s)
+		}
+	}
+	add(WriteNetwork, c.Spec.Has(Flannel) && f.NetworkStale)
+	add(Register, f.NodeMissing >= RegisterAfter)
+	if self.Joined != ControlPlane {
+		add(Enroll, self.Lapsed && f.HasToken)
+		return steps
+	}
+	expiresSoon := self.Expires.Sub(f.Now) < RenewBefore
+	add(Renew, expiresSoon || self.Renewals < c.Spec.Renewals)
+	add(Enroll, self.Lapsed && !expiresSoon)
+	add(Restart, self.Stale && c.canSpare(self))
+	if leader, _ := c.Leader(); leader.Name != self.Name {
+		return steps
+	}
+
+	// A node that has not reported yet may be one that still runs the scripts of kubernetes.bu.
+	_, needed := c.staying().first(Member.needsToken)
+	hasToken := !f.TokenIssued.IsZero()
+	tokenIsFresh := hasToken && f.Now.Sub(f.TokenIssued).Abs() < TokenLifetime/2
+	add(IssueToken, needed && !tokenIsFresh)
+	add(RevokeToken, hasToken && !needed)
+	add(Approve, len(c.Approvable(f.Requests)) > 0)
+	add(Forget, len(c.Gone()) > 0)
+
+	_, unprepared := c.staying().first(func(m Member) bool { return m.Active && m.Joined != "" && m.Prepared != c.Spec.Release() })
+	_, outdated := c.staying().first(c.apiServerOutdated)
+	// A deleted add-on returns with the operator's next command, and not while somebody replaces it.
+	restoreAsked := self.Workloads != nil && self.Workloads.Missing && c.Progress.Reapplied != c.Spec.Generation
+	addonsDue := c.Progress.Applied != c.Spec.Release() || restoreAsked
+	add(ApplyAddons, addonsDue && !unprepared && !outdated)
+
+	_, anotherIsReady := c.staying().first(func(m Member) bool { return m.Name != self.Name && m.Active && m.Ready })
+	add(SpreadDNS, !c.Progress.Spread && !c.Spec.Adopted && self.Ready && anotherIsReady)
+	return steps
+}
+
+func (m Member) needsToken() bool {
+	lapsedWorker := m.Lapsed && m.Joined == Worker
+	return m.Live && m.Obstacle() == "" && (m.Joined == "" || lapsedWorker)
+}
+
+// canSpare reports whether a node's API server may be stopped now.
+func (c Cluster) canSpare(self Member) bool {
+	_, otherServes := c.first(func(m Member) bool { return m.Name != self.Name && m.serves() })
+	_, otherRuns := c.first(func(m Member) bool { return m.Name != self.Name && m.Live && m.Joined == ControlPlane })
+	return !self.Serving || otherServes || !otherRuns
+}
+
+// Gone returns the nodes whose Node objects are to be deleted. One that has only lost its label is not
+// among them, because its pods may still run.
+func (c Cluster) Gone() []string {
+	gone := slices.Clone(c.Departed)
+	for _, name := range c.Spec.Leaving {
+		if _, isMember := c.Member(name); !isMember && !slices.Contains(gone, name) {
+			gone = append(gone, name)
+		}
+	}
+	return gone
+}
+
+// A Request is a CertificateSigningRequest for a kubelet's serving certificate.
+type Request struct {
+	Name string
+	User string // who made it
+	PEM  []byte
+}
+
+// Approvable returns the names of the requests in which a member asks for its own name and address, and nothing else.
+func (c Cluster) Approvable(requests []Request) (names []string) {
+	for _, r := range requests {
+		m, found := c.first(func(m Member) bool { return m.Granted && r.User == "system:node:"+m.Name })
+		if found && r.isOnlyFor(m) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+func (r Request) isOnlyFor(m Member) bool {
+	block, _ := pem.Decode(r.PEM)
+	if block == nil {
+		return false
+	}
+	csr, err := x509.ParseCertificateRequest(block.Bytes)
+	if err != nil {
+		return false
+	}
+	for _, ip := range csr.IPAddresses {
+		if address, _ := netip.AddrFromSlice(ip); address.Unmap() != m.Address {
+			return false
+		}
+	}
+	// A node called kubernetes would get a name of the API server.
+	isOtherName := func(name string) bool { return name != m.Name || name == "kubernetes" }
+	hasOthers := slices.ContainsFunc(csr.DNSNames, isOtherName) || len(csr.EmailAddresses)+len(csr.URIs) > 0
+	return csr.Subject.CommonName == r.User && !hasOthers
+}

@@ -1,0 +1,121 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// A Workload is a Deployment or a DaemonSet that the cluster needs, with what the API says of it.
+type Workload struct {
+	Name      string // of the object, and in messages
+	Namespace string
+	Resource  string // deployments or daemonsets
+	App       string // its pods' label k8s-app
+	// Optional is for what the operator may replace with something of another name.
+	Optional bool
+
+	Err     error // it could not be read
+	Deleted bool
+	Changed bool // its controller has not seen the last change yet
+	Pods    []Pod
+}
+
+// A Pod is one of a Workload's that is neither terminating nor finished.
+type Pod struct {
+	Node   string // "" until it is scheduled
+	Ready  bool
+	Reason string // why it is not ready, such as ImagePullBackOff
+	// Crashed is when a container that has restarted before last failed soon after its start.
+	// A container that crashes again and again is ready for a moment each time.
+	Crashed time.Time
+}
+
+// CrashWindow is how long a container must run before it no longer counts as crash-looping.
+const CrashWindow = time.Minute
+
+// Observed is what the API says of all that the cluster needs.
+type Observed struct {
+	Workloads []Workload
+	// DNS is whether the Service kube-dns has a ready endpoint, whichever program that is.
+	DNS    bool
+	DNSErr error
+}
+
+// A Verdict is a control-plane node's view of DNS and the add-ons.
+type Verdict struct {
+	Applied  string   `json:"applied"`           // Progress.Applied BEFORE the API was read
+	Missing  bool     `json:"missing,omitempty"` // an add-on does not exist
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Workloads returns those that a spec needs, without any observation.
+func (s Spec) Workloads() []Workload {
+	needed := []Workload{
+		{Name: "coredns", Namespace: "kube-system", Resource: "deployments", App: "kube-dns", Optional: true},
+		{Name: "kube-proxy", Namespace: "kube-system", Resource: "daemonsets", App: "kube-proxy", Optional: true},
+	}
+	for _, addon := range s.Addons {
+		w := Workload{Name: string(addon), Namespace: "kube-system", Resource: "deployments", App: string(addon)}
+		switch addon {
+		case Flannel:
+			w.Resource = "daemonsets"
+		case LocalPath:
+			w.Namespace = "corebox-local-path"
+		}
+		needed = append(needed, w)
+	}
+	return needed
+}
+
+// Judge says what keeps pods from using DNS and the add-ons.
+func (c Cluster) Judge(now time.Time, seen Observed) *Verdict {
+	v := &Verdict{Applied: c.Progress.Applied}
+	switch {
+	case seen.DNSErr != nil:
+		v.Problems = append(v.Problems, "cannot read the endpoints of DNS: "+seen.DNSErr.Error())
+	case !seen.DNS:
+		v.Problems = append(v.Problems, "DNS: the Service kube-dns has no ready endpoint")
+	}
+	for _, w := range seen.Workloads {
+		v.Missing = v.Missing || w.Deleted && !w.Optional
+		if problem := c.judgeWorkload(now, w); problem != "" {
+			v.Problems = append(v.Problems, w.Name+": "+problem)
+		}
+	}
+	return v
+}
+
+func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
+	switch {
+	case w.Err != nil:
+		return "cannot read its state: " + w.Err.Error()
+	case w.Deleted && w.Optional:
+		return ""
+	case w.Deleted:
+		return "it is not installed; 'nodectl kubernetes enable' installs it"
+	case w.Changed:
+		return "it is being rolled out"
+	}
+	ready := 0
+	for _, pod := range w.Pods {
+		node, isMember := c.Member(pod.Node)
+		// Such a node reports its own trouble, and must not hold up the operator's commands.
+		nodeIsOut := isMember && !node.Live || c.leaves(pod.Node)
+		switch {
+		case nodeIsOut:
+		case pod.Node == "":
+			return "a pod is not scheduled"
+		case !pod.Ready:
+			return fmt.Sprintf("its pod on %s is not ready (%s)", pod.Node, cmp.Or(pod.Reason, "starting"))
+		case now.Sub(pod.Crashed).Abs() < CrashWindow:
+			return fmt.Sprintf("its pod on %s keeps crashing", pod.Node)
+		default:
+			ready++
+		}
+	}
+	if ready == 0 {
+		return "no pod is ready"
+	}
+	return ""
+}
