@@ -43,7 +43,7 @@ func (b *builder) export(format string) error {
 	}
 	switch format {
 	case "qcow2":
-		err = b.convert(target, "qcow2", "-c", "-o", "compression_type=zstd")
+		err = b.writeQcow2(target)
 	case "vdi":
 		if err = b.convert(target, "vdi"); err == nil {
 			err = patchVDI(target, seed)
