@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,6 +24,8 @@ import (
 // It begins its line, so the text of a file within a Butane config cannot be mistaken for it.
 var optionsComment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?mi)^#[ \t]*x-corebox[ \t]*:(.*)$`) })
 
+const optionsHint = `write one line such as '# x-corebox: {selector: "role=web,zone=a", parallel: 2, timeout: 5m, settle: 5s}'`
+
 // commentedOptions returns the options of a config, or of the Quadlet files that it was made from.
 func commentedOptions(path string, d provision.Document) (o project.Options, err error) {
 	texts := [][]byte{d.Text}
@@ -33,6 +36,9 @@ func commentedOptions(path string, d provision.Document) (o project.Options, err
 		}
 	} else {
 		texts = append(texts, quadletText(path))
+	}
+	if err := checkPlacesOfOptions(path, d); err != nil {
+		return o, err
 	}
 	var found [][][]byte
 	for _, text := range texts {
@@ -47,9 +53,30 @@ func commentedOptions(path string, d provision.Document) (o project.Options, err
 		err = errors.New("there is more than one")
 	}
 	if err != nil {
-		return o, fmt.Errorf("%s: invalid x-corebox comment: %w; write one line such as '# x-corebox: {selector: \"role=web,zone=a\", parallel: 2, timeout: 5m, settle: 5s}'", d.Name, err)
+		return o, fmt.Errorf("%s: invalid x-corebox comment: %w; %s", d.Name, err, optionsHint)
 	}
 	return o, nil
+}
+
+// checkPlacesOfOptions looks at a config, or at the Quadlet files that it was made from.
+func checkPlacesOfOptions(path string, d provision.Document) error {
+	info, err := os.Stat(path)
+	isDir := err == nil && info.IsDir()
+	if !isDir && !isQuadlet(path) {
+		return checkNoStrayOptions(d.Name, d.Text, true)
+	}
+	var config butane
+	if err := json.Unmarshal(d.Text, &config); err != nil {
+		return err
+	}
+	for _, f := range config.Storage.Files {
+		name := f.Contents["local"]
+		text, _ := fs.ReadFile(d.Files, name) // Bundle reports a file that cannot be read
+		if err := checkNoStrayOptions(name, text, isQuadlet(name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // quadletText returns nil for any other file.

@@ -143,6 +143,9 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 		request.Auth, request.AuthKnown = c.secretValue(ctx, loaded.NeedsAuth), true
 		loaded, err = project.Load(ctx, request, p.spool, log)
 	}
+	if err == nil && loaded.Options.Selector == nil {
+		err = checkNoCommentedOptions(loaded.Source)
+	}
 	if err != nil {
 		return Draft{}, project.Options{}, err
 	}
