@@ -66,6 +66,7 @@ type daemon struct {
 	files      serviceFiles
 	renderings renderings
 	drains     drains
+	barred     barred
 }
 
 // Run works until ctx ends. It needs neither quorum nor a reachable store to start.
@@ -88,7 +89,7 @@ func Run(ctx context.Context, c Config) error {
 	d.locks = d.newLocks()
 	d.applyHolds() // BEFORE any service can be published
 	var tasks sync.WaitGroup
-	for _, task := range []func(context.Context){d.followOrder, d.reportDrains, d.serveSocket} {
+	for _, task := range []func(context.Context){d.followOrder, d.followBars, d.reportDrains, d.serveSocket} {
 		tasks.Go(func() { task(ctx) })
 	}
 	for _, task := range []func(context.Context){d.serveDNS, d.followServices, d.followNodes, d.watchFiles, d.watchContainers, d.publish, d.renderTemplates, d.writeStatus} {
@@ -108,7 +109,7 @@ func (d *daemon) publish(ctx context.Context) {
 		defer own.stop()
 		session = own.session
 	}
-	d.publisher.Run(ctx, session, func(err error) { d.board.set("store", problems{"store": err}) })
+	d.publisher.Run(ctx, d.afterBars(ctx, session), func(err error) { d.board.set("store", problems{"store": err}) })
 }
 
 // withdrawAtShutdown spares clients the seconds until the lease expires.

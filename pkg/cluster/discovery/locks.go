@@ -31,7 +31,7 @@ func (d *daemon) newLocks() *standby.Locks {
 	}
 	return &standby.Locks{
 		Root: string(d.Root), Node: d.Node, BootID: strings.TrimSpace(string(bootID)),
-		Store: d.Store, Log: d.Log, HasContainer: hasContainer, Changed: changed,
+		Store: d.Store, Log: d.Log, HasContainer: hasContainer, IsBarred: d.isBarred, Changed: changed,
 	}
 }
 

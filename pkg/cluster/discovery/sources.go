@@ -4,6 +4,7 @@ package discovery
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
@@ -68,7 +69,7 @@ func (d *daemon) watchContainers(ctx context.Context) {
 		switch running := exists(d.Root.Path(engine.Marker)) || !hasSystemd(d.Root); {
 		case running && stop == nil:
 			stop = start(ctx, func(connection context.Context) {
-				d.engine.Run(connection, d.Log, func(containers []service.Container) { d.declareContainers(ctx, containers) })
+				d.engine.Run(connection, d.Log, func([]service.Container) { d.declareContainers(ctx) })
 			})
 		case !running && stop != nil:
 			stop()
@@ -80,10 +81,15 @@ func (d *daemon) watchContainers(ctx context.Context) {
 	}
 }
 
-func (d *daemon) declareContainers(ctx context.Context, containers []service.Container) {
+func (d *daemon) declareContainers(ctx context.Context) {
+	d.barred.mu.Lock()
+	defer d.barred.mu.Unlock()
 	var definitions []service.Definition
 	invalid := problems{}
-	for _, c := range containers {
+	for _, c := range d.engine.List() {
+		if slices.ContainsFunc(d.barred.services, func(s barredService) bool { return s.owns(c) }) {
+			continue
+		}
 		own, err := c.Definitions()
 		definitions, invalid["container "+c.Name] = append(definitions, own...), err
 	}

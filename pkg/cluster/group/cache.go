@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -37,7 +38,7 @@ const (
 
 func documentKey(group, digest string) string { return documentsPrefix + group + "/" + digest }
 
-func encode[T rollout.Group | rollout.Rollout | rollout.Progress](value T) string {
+func encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars](value T) string {
 	text, _ := json.Marshal(value) // none of these types can fail
 	return string(text)
 }
@@ -67,6 +68,8 @@ type cache struct {
 	progress map[string]rollout.Progress
 	nodes    map[string]registry.Node
 	live     map[string]abilities
+	bars     map[string]stage.Bars
+	queued   map[string]bool // the keys below layout.Locks, for the coordinator
 }
 
 // abilities is the part of a registry.Status that groups depend on.
@@ -88,13 +91,17 @@ type version struct {
 
 // load copies what everybody may read and, with specs, what operators have asked for.
 func load(ctx context.Context, store clientv3.KV, specs bool, options ...clientv3.OpOption) (*cache, error) {
-	m := &cache{
-		prefixes: []string{layout.Rollouts, layout.Nodes, layout.Live}, versions: map[string]version{},
-		groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}, progress: map[string]rollout.Progress{},
-		nodes: map[string]registry.Node{}, live: map[string]abilities{},
-	}
 	if specs {
-		m.prefixes = append(m.prefixes, specsPrefix)
+		return loadWith(ctx, store, []string{specsPrefix}, options...)
+	}
+	return loadWith(ctx, store, nil, options...)
+}
+
+func loadWith(ctx context.Context, store clientv3.KV, more []string, options ...clientv3.OpOption) (*cache, error) {
+	m := &cache{
+		prefixes: append([]string{layout.Rollouts, layout.Nodes, layout.Live}, more...), versions: map[string]version{},
+		groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}, progress: map[string]rollout.Progress{},
+		nodes: map[string]registry.Node{}, live: map[string]abilities{}, bars: map[string]stage.Bars{}, queued: map[string]bool{},
 	}
 	var ops []clientv3.Op
 	for _, prefix := range m.prefixes {
@@ -124,6 +131,12 @@ func (m *cache) put(key string, value []byte, revision int64, deleted bool) {
 	decode(m.progress, progressPrefix, key, value)
 	decode(m.nodes, layout.Nodes, key, value)
 	decode(m.live, layout.Live, key, value)
+	decode(m.bars, stage.BarsPrefix, key, value)
+	if place, isPlace := strings.CutPrefix(key, layout.Locks); isPlace && deleted {
+		delete(m.queued, place)
+	} else if isPlace {
+		m.queued[place] = true
+	}
 	name, isNode := strings.CutPrefix(key, layout.Nodes)
 	if n, exists := m.nodes[name]; isNode && exists {
 		m.nodes[name] = withFacts(n)

@@ -35,8 +35,8 @@ func Bundle(name string, d provision.Document, applets []string, problems io.Wri
 func (c *Catalog) inUse(name string) []rollout.Revision {
 	r := c.rollouts[name]
 	return slices.DeleteFunc(slices.Clone(c.groups[name].Revisions), func(v rollout.Revision) bool {
-		halted := v.Is(r.Target) && r.Halted()
-		passed := v.Number < r.Target.Number || halted
+		reverted := v.Is(r.Target) && !v.Is(r.Goal())
+		passed := v.Number < r.Target.Number || reverted
 		abandoned := passed && !v.Is(r.Stable)
 		return v.Digest == "" || abandoned
 	})

@@ -11,7 +11,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
 // Coordinate runs on every replica until ctx ends, with the operator role. On one at a time, the
@@ -36,12 +38,12 @@ func Coordinate(ctx context.Context, store *clientv3.Client, node string, ttl ti
 			if err != nil || !reply.Succeeded {
 				return err
 			}
-			m, err := load(ctx, store, true)
+			m, err := loadWith(ctx, store, []string{specsPrefix, layout.Locks})
 			if err != nil {
 				return err
 			}
 			log.Debug("coordinating rollouts")
-			c := coordinator{m, store, reply.Header.Revision, log}
+			c := &coordinator{cache: m, store: store, term: reply.Header.Revision, log: log}
 			return m.follow(ctx, store, func() (bool, error) { return c.work(ctx) })
 		})
 	}, func(err error) { log.WithError(err).Debug("not coordinating rollouts") })
@@ -74,11 +76,13 @@ type coordinator struct {
 	store *clientv3.Client
 	term  int64 // every write is conditional on it
 	log   *logrus.Entry
+
+	details map[string][]stage.Details // by document
 }
 
 // work writes all steps that are due. A write that loses a race is no error: the winner's
 // arrives through the watch.
-func (c coordinator) work(ctx context.Context) (poll bool, err error) {
+func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
 	if c.versions[coordinatorKey].revision != c.term {
 		return false, errors.New("the coordinator's lease has ended")
 	}
@@ -86,23 +90,18 @@ func (c coordinator) work(ctx context.Context) (poll bool, err error) {
 		return false, err
 	}
 	for {
-		step, due := c.state().Next()
+		state := c.state()
+		known, err := c.known(ctx, state)
+		if err != nil {
+			return false, err
+		}
+		step, bars, due := state.NextKnowing(known)
 		if !due {
 			break
 		}
-		key, value := rolloutsPrefix+step.Group, encode(step.Rollout)
-		if step.Node != "" {
-			if turn := step.Progress.Turn; turn != nil && turn.ID == "" {
-				turn.ID = rand.Text()
-			}
-			key, value = progressPrefix+step.Node, encode(step.Progress)
-		}
-		written, err := c.write(ctx, clientv3.OpPut(key, value))
+		written, err := c.take(ctx, step, bars)
 		if !written {
 			return true, err
-		}
-		if step.Node == "" {
-			c.log.WithFields(logrus.Fields{"group": step.Group, "revision": step.Rollout.Target.Number, "phase": step.Rollout.Phase}).Info("rollout")
 		}
 	}
 	for _, p := range c.progress {
@@ -111,12 +110,36 @@ func (c coordinator) work(ctx context.Context) (poll bool, err error) {
 	return poll, nil
 }
 
+func (c *coordinator) take(ctx context.Context, step rollout.Step, bars stage.Bars) (written bool, err error) {
+	if bars != nil {
+		return c.storeBars(ctx, step.Node, bars)
+	}
+	if step.Node != "" {
+		if turn := step.Progress.Turn; turn != nil && turn.ID == "" {
+			turn.ID = rand.Text()
+		}
+		return c.write(ctx, clientv3.OpPut(progressPrefix+step.Node, encode(step.Progress)))
+	}
+	before := c.rollouts[step.Group]
+	written, err = c.write(ctx, clientv3.OpPut(rolloutsPrefix+step.Group, encode(step.Rollout)))
+	isNews := before.Phase != step.Rollout.Phase || !before.Target.Is(step.Rollout.Target)
+	if written && isNews {
+		c.log.WithFields(logrus.Fields{"group": step.Group, "revision": step.Rollout.Target.Number, "phase": step.Rollout.Phase}).Info("rollout")
+	}
+	return written, err
+}
+
 // sweep deletes what is left of removed nodes and of groups that were erased from the store.
-func (c coordinator) sweep(ctx context.Context) error {
+func (c *coordinator) sweep(ctx context.Context) error {
 	orphans := map[string]string{} // to the key that must be absent
 	for name := range c.progress {
 		if _, member := c.nodes[name]; !member {
 			orphans[progressPrefix+name] = layout.Nodes + name
+		}
+	}
+	for name := range c.bars {
+		if _, member := c.nodes[name]; !member {
+			orphans[stage.BarsPrefix+name] = layout.Nodes + name
 		}
 	}
 	for name := range c.rollouts {
@@ -132,7 +155,7 @@ func (c coordinator) sweep(ctx context.Context) error {
 	return nil
 }
 
-func (c coordinator) write(ctx context.Context, op clientv3.Op, conditions ...clientv3.Cmp) (written bool, err error) {
+func (c *coordinator) write(ctx context.Context, op clientv3.Op, conditions ...clientv3.Cmp) (written bool, err error) {
 	key := string(op.KeyBytes())
 	reply, err := commit(ctx, c.store, append(conditions, unchanged(coordinatorKey, c.term), c.unchanged(key)), op)
 	if err != nil {

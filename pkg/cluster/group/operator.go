@@ -138,7 +138,7 @@ func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft,
 		return Draft{}, err
 	}
 	if number == 0 {
-		if r.Halted() && r.Target.Is(group.Latest()) {
+		if r.Halted() && r.Phase != rollout.Paused && r.Target.Is(group.Latest()) {
 			return Draft{}, fmt.Errorf("revision %d of group %s is %s already; name a revision with --to", r.Target.Number, name, r.Phase)
 		}
 		for _, earlier := range group.Revisions {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -58,7 +59,10 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	}
 	d.Text = m.Encode()
 	d.Digest = Digest(d.Text)
-	return d, c.checkReleases(d)
+	if err := c.checkReleases(d); err != nil {
+		return d, err
+	}
+	return d, c.checkStops(ctx, d)
 }
 
 // servicesInUse leaves out what cannot be read, so that a new revision can repair that.
@@ -77,8 +81,8 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 	r := c.rollouts[name]
 	var failed, others []rollout.Revision
 	for _, old := range c.groups[name].Revisions {
-		halted := old.Is(r.Target) && r.Halted()
-		if halted || r.Earlier[old.Number] == rollout.Reverted {
+		reverted := old.Is(r.Target) && !old.Is(r.Goal())
+		if reverted || r.Earlier[old.Number] == rollout.Reverted {
 			failed = append(failed, old)
 		} else {
 			others = append(others, old)
@@ -112,6 +116,40 @@ func (c *Catalog) checkReleases(d Draft) error {
 		return fmt.Errorf("a Compose project needs release 0.4.0 on its nodes and on all replicas; update %s first", strings.Join(old, ", "))
 	}
 	return nil
+}
+
+// checkStops refuses a draft whose order a node or a coordinator of release 0.4.0 would not keep.
+func (c *Catalog) checkStops(ctx context.Context, d Draft) error {
+	var old []string
+	for _, name := range slices.Sorted(maps.Keys(c.live)) {
+		concerned := c.nodes[name].Replica || c.progress[name].Held[d.Group] != ""
+		if concerned && c.live[name].Compose < project.Stopping {
+			old = append(old, name)
+		}
+	}
+	if len(old) == 0 || len(c.nodes) == 1 {
+		return nil
+	}
+	before := c.InEffect(d.Group)
+	text, _ := c.Document(ctx, d.Group, before) // a new revision may repair that
+	change := stage.Change{Goal: c.staged(ctx, d), History: []stage.Revision{c.staged(ctx, Draft{d.Group, before, text})}}
+	for _, n := range c.nodes {
+		if _, needed := change.Stop(stage.Node{Facts: n.Labels, Held: project.ParseShare(before.For(n.Labels))}); needed {
+			return fmt.Errorf("a service with data or standbys would move or get another name, and could run twice under release 0.4.0; update %s first", strings.Join(old, ", "))
+		}
+	}
+	return nil
+}
+
+// staged leaves out what cannot be read.
+func (c *Catalog) staged(ctx context.Context, d Draft) stage.Revision {
+	r := stage.Revision{Document: d.Digest, Selector: d.Selector}
+	m, _ := project.ParseManifest(d.Text)
+	for _, e := range m.Services {
+		s, _ := c.parts(d.Group).service(ctx, e.Part)
+		r.Services = append(r.Services, stage.Service{Placement: e.Placement, Details: detailsOf(e.Part, s)})
+	}
+	return r
 }
 
 // checkSecrets refuses a service whose secrets would never reach one of its nodes.

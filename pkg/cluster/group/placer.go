@@ -103,6 +103,10 @@ func (p placer) placeData(i int) error {
 	if len(s.Data) == 0 || s.PerNode {
 		return nil
 	}
+	if s.Lock != nil {
+		return fmt.Errorf("keeps data in %s, which ties it to one node, so it would have no standbys; add 'volumes: per-node' to its x-corebox if a standby may start with data of its own, or else remove 'standby'",
+			project.Redact(s.Data[0], s.Hidden))
+	}
 	// Of the nodes that match, one that has the data wins, so that a new node changes nothing.
 	for _, data := range s.Data {
 		home, known := p.homes[p.hash([]byte(data))]

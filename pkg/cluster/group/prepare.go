@@ -77,7 +77,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 		return nil, err
 	}
 	share := project.ParseShare(d.Digest)
-	if share.Services == 0 {
+	if share.Services == 0 && !share.Partial {
 		return nil, errors.New("the coordinator does not know Compose projects; update all replicas to release 0.4.0")
 	}
 	p.depots, err = replicasOf(local.Root(p.Root), local.NodeFile)
@@ -185,7 +185,7 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 			return a, fmt.Errorf("cannot read service %s: %w", old.Name, err)
 		}
 		isInTheWay := s.ClaimOn(claims) != ""
-		if !runs(old.Name) && !isInTheWay {
+		if share.Keeps(old.Part) && !runs(old.Name) && !isInTheWay {
 			old.Changed, p.services[old.Part] = false, s
 			a.Services = append(a.Services, old)
 		}

@@ -27,6 +27,16 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
+// FetchImages gets the images of a node's services that its engine lacks, as after a prune.
+func FetchImages(ctx context.Context, l project.Local, services []project.Service) error {
+	depots, err := replicasOf(local.Root(l.Root), local.NodeFile)
+	if err != nil {
+		return err
+	}
+	p := preparation{Local: l, depots: depots}
+	return p.prepareEngine(ctx, services, false)
+}
+
 // prepareEngine gets what the services need to start: their secrets and their images.
 func (p *preparation) prepareEngine(ctx context.Context, services []project.Service, isNew bool) error {
 	boxd, err := engine.Client(local.Root(p.Root))

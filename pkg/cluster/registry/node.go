@@ -58,7 +58,7 @@ type Status struct {
 	// Secrets has the versions of secrets that the node was given: true if it is in use, false if
 	// the node failed to write it or to restart its users. It is nil on release 0.2.0.
 	Secrets map[string]bool `json:"secrets,omitzero"`
-	// Compose is the format of the Compose groups that the node can run. It is 0 on release 0.3.0.
+	// Compose is how much of Compose groups the node knows: 0 on release 0.3.0, 1 on 0.4.0, and 2 since.
 	Compose int `json:"compose,omitempty"`
 }
 

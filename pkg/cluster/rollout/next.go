@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Step is one write: of a group's Rollout, or else of a node's Progress.
@@ -15,18 +18,36 @@ type Step struct {
 	Progress Progress // a new turn has no ID yet
 }
 
-// Next returns what the coordinator has to write, if anything.
+// Next returns what the coordinator has to write, if anything. It knows of no service's data or standbys.
 func (s State) Next() (Step, bool) {
+	step, _, due := s.NextKnowing(stage.Known{})
+	return step, due
+}
+
+// NextKnowing is Next for corebox's own coordinator. If bars is not nil, the step is to store them for Step.Node.
+func (s State) NextKnowing(known stage.Known) (step Step, bars stage.Bars, due bool) {
+	d := decider{s, known, map[string]stage.Plan{}}
 	var groups []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		if len(s.Groups[name].Revisions) == 0 {
 			continue
 		}
-		if next, changed := s.advance(name); changed {
-			return Step{Group: name, Rollout: next}, true
+		if next, changed := d.advance(name); changed {
+			return Step{Group: name, Rollout: next}, nil, true
 		}
 		groups = append(groups, name)
 	}
+	for _, n := range s.Nodes { // BEFORE any turn starts a successor
+		if bars := d.bars(n, groups); !maps.Equal(bars, known.Bars[n.Name]) {
+			return Step{Node: n.Name}, bars, true
+		}
+	}
+	step, due = d.nextTurn(groups)
+	return step, nil, due
+}
+
+// nextTurn returns a write of a node's Progress.
+func (s decider) nextTurn(groups []string) (Step, bool) {
 	busy := map[string]int{}
 	for _, n := range s.Nodes {
 		if n.Progress == nil || n.Progress.Turn == nil {
@@ -44,7 +65,7 @@ func (s State) Next() (Step, bool) {
 			continue
 		}
 		next := *n.Progress
-		granted := s.grant(&next, n, groups, busy)
+		granted := s.grantStop(&next, n, groups, busy) || s.grant(&next, n, groups, busy)
 		if granted {
 			return Step{Node: n.Name, Progress: next}, true
 		}
@@ -53,7 +74,7 @@ func (s State) Next() (Step, bool) {
 }
 
 // advance moves a group to its next phase.
-func (s State) advance(name string) (Rollout, bool) {
+func (s decider) advance(name string) (Rollout, bool) {
 	group, r := s.Groups[name], s.Rollouts[name]
 	if !r.Target.Is(group.Latest()) {
 		return r.begin(group), true
@@ -64,15 +85,20 @@ func (s State) advance(name string) (Rollout, bool) {
 	if r.Phase != Rolling && r.Phase != Reverting {
 		return r, false
 	}
-	if f, failed := s.stranded(name); failed && r.Phase == Rolling {
-		r.Phase, r.Failure = Reverting, &f
+	canRevert := r.Phase == Rolling && r.Earlier[r.Target.Number] != writing
+	if canRevert && len(r.Stable.Services) > 0 && s.plan(name).Wrote(s.pausedBefore(name)...) {
+		earlier := map[int]Phase{r.Target.Number: writing}
+		maps.Copy(earlier, r.Earlier)
+		r.Earlier = earlier
 		return r, true
+	}
+	if f, failed := s.stranded(name); failed && r.Phase == Rolling {
+		return s.halt(name, f), true
 	}
 	status := s.Status(name)
 	for _, n := range s.Nodes {
 		if f, failed := n.failure(name, r); failed && r.Phase == Rolling {
-			r.Phase, r.Failure = Reverting, &f
-			return r, true
+			return s.halt(name, f), true
 		}
 	}
 	// A document that no node has tried must not become what later failures are reverted to.
@@ -84,7 +110,8 @@ func (s State) advance(name string) (Rollout, bool) {
 	case r.Phase == Reverting:
 		r.Phase = Reverted
 	case tried:
-		r.Phase, r.Stable = Done, r.Target
+		r.Phase, r.Stable, r.Earlier = Done, r.Target, maps.Clone(r.Earlier)
+		delete(r.Earlier, r.Target.Number)
 	default:
 		return r, false
 	}
@@ -97,10 +124,12 @@ func (r Rollout) begin(group Group) Rollout {
 	for _, earlier := range group.Revisions[:len(group.Revisions)-1] {
 		phase := r.Earlier[earlier.Number]
 		switch {
-		case earlier.Is(r.Target) && r.Halted():
+		case earlier.Is(r.Target) && r.goesBack():
 			phase = Reverted
 		case earlier.Is(r.Target) && r.Phase == Done:
 			phase = Done
+		case phase == writing:
+			phase = Paused
 		case phase == "":
 			phase = Superseded
 		}
@@ -144,12 +173,39 @@ func retryDelay(failures int) time.Duration {
 	return min(time.Minute<<min(max(failures-1, 0), 6), time.Hour)
 }
 
+// grantStop gives a node a turn that only stops what a group's goal displaces. Outside a rollout
+// a successor may be running already, so that turn waits for no slot and is never reverted.
+func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string]int) bool {
+	for _, name := range groups {
+		share, needed := s.stop(name, n)
+		if !needed {
+			continue
+		}
+		r, digest := s.Rollouts[name], share.String()
+		if r.Goal().For(n.Labels) == "" {
+			digest = ""
+		}
+		f, failed := n.failure(name, r)
+		_, barred := s.known.Bars[n.Name][name]
+		switch {
+		case failed && f.Digest == digest && n.Age < retryDelay(f.Count):
+		case r.Phase == Paused && !barred: // no successor has started
+		case r.Phase == Rolling && !barred && busy[name] >= r.Limits().Parallel:
+		default:
+			// It has no settle time, because the other services may suffer until the successor runs.
+			p.Turn = &Turn{Moves: map[string]Move{name: {r.Target.Number, digest}}, Timeout: r.Limits().Timeout, Restore: r.Phase != Rolling || barred}
+			return true
+		}
+	}
+	return false
+}
+
 // grant gives a node a turn if it needs one and its groups have a free slot.
 //
 // Operators cannot make Target and Stable revisions conflict across groups, but an outdated
 // document may conflict with them. So a node first replaces all its outdated documents in
 // one turn, and then changes one group at a time.
-func (s State) grant(p *Progress, n Node, groups []string, busy map[string]int) bool {
+func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int) bool {
 	var outdated, behind []string
 	stages := map[string]string{}
 	for _, name := range groups {
@@ -159,8 +215,8 @@ func (s State) grant(p *Progress, n Node, groups []string, busy map[string]int) 
 		if held == r.Goal().For(n.Labels) || backsOff {
 			continue
 		}
-		stage, due := s.stage(name, n)
-		stages[name] = stage
+		digest, due := s.stage(name, n)
+		stages[name] = digest
 		switch {
 		case !due:
 		case held != "" && held != r.Stable.For(n.Labels):
@@ -184,7 +240,8 @@ func (s State) grant(p *Progress, n Node, groups []string, busy map[string]int) 
 		p.Turn.Moves[name] = Move{r.Target.Number, stages[name]}
 		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.Limits().Timeout), max(p.Turn.Settle, r.Limits().Settle)
 		hasChange := p.Held[name] != "" || r.Phase == Reverting
-		p.Turn.Restore = p.Turn.Restore && r.Halted() && leadsTo(p.Held[name], r.Target.For(n.Labels)) && hasChange
+		cameFromTarget := leadsTo(p.Held[name], r.Target.For(n.Labels)) || project.ParseShare(p.Held[name]).OnlyStops()
+		p.Turn.Restore = p.Turn.Restore && r.goesBack() && cameFromTarget && hasChange
 	}
 	return true
 }

@@ -2,14 +2,14 @@ package rollout
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file orders the services of a Compose project across nodes. A node whose services wait for
-// those of other nodes gets several turns, each with more of its share.
+// This file applies package stage, which orders the services of a Compose project across nodes.
 
 // share returns the services that a node runs.
 func (r Revision) share(labels registry.Labels) (set project.Set) {
@@ -22,11 +22,6 @@ func (r Revision) share(labels registry.Labels) (set project.Set) {
 		}
 	}
 	return set
-}
-
-// index returns the position of a service, or -1.
-func (r Revision) index(name string) int {
-	return slices.IndexFunc(r.Services, func(p project.Placement) bool { return p.Name == name })
 }
 
 // documentOf takes what For returns, or what a node holds.
@@ -48,58 +43,126 @@ func (n Node) has(group string, r Revision) project.Set {
 	return held.Services
 }
 
-// lagging returns the services of the target that an online node still lacks.
-func (s State) lagging(group string) (set project.Set) {
-	target := s.Rollouts[group].Target
-	for _, n := range s.Nodes {
-		if n.Online {
-			set |= target.share(n.Labels) &^ n.has(group, target)
+// A decider makes one decision.
+type decider struct {
+	State
+	known stage.Known
+	plans map[string]stage.Plan // by group, as far as they were needed
+}
+
+func (d decider) revision(r Revision) stage.Revision {
+	staged, details := stage.Revision{Document: r.Digest, Selector: r.Selector}, d.known.Details[r.Digest]
+	for i, placement := range r.Services {
+		s := stage.Service{Placement: placement}
+		if i < len(details) {
+			s.Details = details[i]
 		}
+		staged.Services = append(staged.Services, s)
 	}
-	return set
+	return staged
+}
+
+func (d decider) node(group string, n Node) stage.Node {
+	staged := stage.Node{Facts: n.Labels, Online: n.Online, Queues: d.known.Queues[n.Name], Legacy: d.known.Legacy[n.Name], Bar: d.known.Bars[n.Name][group]}
+	if n.Progress == nil {
+		return staged
+	}
+	staged.Held = project.ParseShare(n.Progress.Held[group])
+	if turn := n.Progress.Turn; turn != nil {
+		staged.Trying = project.ParseShare(turn.Moves[group].Digest)
+	}
+	if f := n.Progress.Failures[group]; f.Revision == d.Rollouts[group].Target.Number {
+		staged.Failed = project.ParseShare(f.Digest)
+	}
+	return staged
+}
+
+func (d decider) plan(group string) stage.Plan {
+	if p, made := d.plans[group]; made {
+		return p
+	}
+	r := d.Rollouts[group]
+	c := stage.Change{Goal: d.revision(r.Goal()), Stable: d.revision(r.Stable), Rolling: r.Phase == Rolling}
+	for _, old := range d.Groups[group].Revisions {
+		c.History = append(c.History, d.revision(old))
+	}
+	for _, n := range d.Nodes {
+		c.Nodes = append(c.Nodes, d.node(group, n))
+	}
+	d.plans[group] = stage.New(c)
+	return d.plans[group]
 }
 
 // stage returns what a node's next turn in a group brings it to, or false if it has to wait for others.
-func (s State) stage(group string, n Node) (digest string, due bool) {
-	r := s.Rollouts[group]
-	if r.Phase != Rolling || len(r.Target.Services) == 0 {
-		return r.Goal().For(n.Labels), true
+func (d decider) stage(group string, n Node) (digest string, due bool) {
+	r := d.Rollouts[group]
+	if len(r.Goal().Services) == 0 {
+		return r.Goal().For(n.Labels), r.Phase != Paused
 	}
-	own, lagging := r.Target.share(n.Labels), s.lagging(group)
-	had := n.has(group, r.Target) & own
-	ready := had
-	for i, service := range r.Target.Services {
-		blocked := slices.ContainsFunc(service.After, func(name string) bool {
-			other := r.Target.index(name)
-			if other < 0 {
-				return false
-			}
-			if own.Has(other) { // the node starts them in order
-				return !ready.Has(other)
-			}
-			return lagging.Has(other)
-		})
-		if own.Has(i) && !blocked {
-			ready |= 1 << i
+	_, mustStop := d.stop(group, n)
+	share, due := d.plan(group).Next(d.node(group, n))
+	return share.String(), due && !mustStop && r.Phase != Paused
+}
+
+// stop returns the share that stops what a group's goal displaces on a node, if there is anything.
+func (d decider) stop(group string, n Node) (share project.Share, needed bool) {
+	goal := d.Rollouts[group].Goal()
+	if n.Progress == nil || len(goal.Services) == 0 {
+		return share, false
+	}
+	staged := d.node(group, n)
+	if staged.Held.Document == goal.Digest && n.Progress.Turn == nil {
+		return share, false // which spares an idle group its plan
+	}
+	return d.plan(group).Stop(staged)
+}
+
+// bars returns those that a node should have. It gets one while it is down, and keeps it until its turn.
+func (d decider) bars(n Node, groups []string) stage.Bars {
+	bars := stage.Bars{}
+	for _, group := range groups {
+		_, barred := d.known.Bars[n.Name][group]
+		if !barred && !d.displacedWhileDown(group, n) {
+			continue
+		}
+		if bar := d.plan(group).Bar(d.node(group, n)); bar != (stage.Bar{}) {
+			bars[group] = bar
 		}
 	}
-	// A service that moves away stops only when it runs on its new nodes.
-	handsOver := false
-	before := n.has(group, r.Stable)
-	if had != 0 { // an earlier turn has left its other services as they were
-		before = r.Stable.share(n.Labels)
+	return bars
+}
+
+func (d decider) displacedWhileDown(group string, n Node) bool {
+	if n.Online {
+		return false
 	}
-	for i, old := range r.Stable.Services {
-		now := r.Target.index(old.Name)
-		moves := before.Has(i) && now >= 0 && !own.Has(now) && old.Home == project.Home{}
-		if moves && lagging.Has(now) {
-			handsOver = true
+	_, displaced := d.stop(group, n)
+	return displaced
+}
+
+// pausedBefore returns the revisions since the stable one under which services may have written to new places.
+func (d decider) pausedBefore(group string) (between []stage.Revision) {
+	r := d.Rollouts[group]
+	for _, old := range d.Groups[group].Revisions {
+		if old.Number > r.Stable.Number && r.Earlier[old.Number] == Paused {
+			between = append(between, d.revision(old))
 		}
 	}
-	if ready == own && !handsOver {
-		return r.Target.For(n.Labels), true
+	return between
+}
+
+// halt returns the rollout of a group after a failure.
+func (d decider) halt(group string, f Failure) Rollout {
+	r := d.Rollouts[group]
+	r.Phase, r.Failure = Reverting, &f
+	if r.Earlier[r.Target.Number] != writing {
+		return r
 	}
-	return project.Share{Document: r.Target.Digest, Services: ready, Partial: true}.String(), ready != had
+	services := d.plan(group).Outgrown(d.pausedBefore(group)...)
+	r.Phase = Paused
+	f.Reason += fmt.Sprintf("; not reverted, because revision %d would abandon what %s may have written since; set a corrected revision, or give that data up with 'nodectl group rollback %s --empty-volumes %s'",
+		r.Stable.Number, strings.Join(services, " and "), group, strings.Join(services, " --empty-volumes "))
+	return r
 }
 
 // stranded returns the failure of a service that must run once, and whose node is down. Other

@@ -3,6 +3,7 @@ package rollout
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -127,7 +128,7 @@ func (w *world) checkOrder(n *Node) {
 	gets := project.ParseShare(n.Progress.Turn.Moves["v"].Digest).Services
 	for i, service := range target.Services {
 		for _, name := range service.After {
-			j := target.index(name)
+			j := slices.IndexFunc(target.Services, func(p project.Placement) bool { return p.Name == name })
 			if !gets.Has(i) || gets.Has(j) {
 				continue
 			}

@@ -105,6 +105,9 @@ func (s Status) Settled() bool {
 		return !s.Busy() && current == 0 && s.Target.Digest != "" && s.Target.Digest != s.Stable.Digest &&
 			!slices.ContainsFunc(s.Members, func(m Member) bool { return m.Standing == Failed })
 	}
+	if s.Phase == Paused {
+		return !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Standing == Applying })
+	}
 	return s.Phase != Reverting && !s.Busy()
 }
 
@@ -128,6 +131,9 @@ func (s Status) Summary() string {
 		text += "; no node is up"
 	case live < selected:
 		text += fmt.Sprintf("; %d down", selected-live)
+	}
+	if s.Phase == Paused {
+		text = "paused; " + text
 	}
 	if s.Failure != nil {
 		return fmt.Sprintf("revision %d failed on %s; %s", s.Target.Number, s.Failure.Node, text)

@@ -69,13 +69,17 @@ func (g Group) Find(number int) (Revision, bool) {
 // A Phase is how far a revision has come.
 type Phase string
 
-// A revision goes from Rolling to Done, or through Reverting to Reverted.
+// A revision goes from Rolling to Done or, after a failure, to Paused or through Reverting to Reverted.
 const (
 	Rolling    Phase = "rolling"
 	Done       Phase = "done"
 	Reverting  Phase = "reverting"
 	Reverted   Phase = "reverted"
 	Superseded Phase = "superseded" // by the next revision, before it was done
+	Paused     Phase = "paused"     // a revert would abandon what a service has written, so the nodes stay as they are
+
+	// writing is in Earlier under the number of a Target that can no longer be reverted.
+	writing Phase = "writing"
 )
 
 // A Rollout is the state of a group. Only the coordinator writes it.
@@ -88,11 +92,13 @@ type Rollout struct {
 }
 
 // Halted reports whether Target has failed.
-func (r Rollout) Halted() bool { return r.Phase == Reverting || r.Phase == Reverted }
+func (r Rollout) Halted() bool { return r.goesBack() || r.Phase == Paused }
+
+func (r Rollout) goesBack() bool { return r.Phase == Reverting || r.Phase == Reverted }
 
 // Goal returns the revision that nodes are brought to.
 func (r Rollout) Goal() Revision {
-	if r.Halted() {
+	if r.goesBack() {
 		return r.Stable
 	}
 	return r.Target

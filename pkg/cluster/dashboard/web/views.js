@@ -47,7 +47,7 @@ export function figures({ nodes, store, groups, services }) {
   const versions = [...Map.groupBy(nodes.filter((node) => node.status), (node) => node.status.version)]
     .sort(([a], [b]) => b.localeCompare(a, "en", { numeric: true }));
   const phase = (...phases) => groups.filter((group) => phases.includes(group.phase)).length;
-  const [rolling, halted] = [phase("rolling"), phase("reverting", "reverted")];
+  const [rolling, halted] = [phase("rolling"), phase("reverting", "reverted", "paused")];
   const troubled = groups.filter((group) => group.problem).length;
   const done = groups.filter((group) => group.phase === "done" && !group.problem).length;
   const names = Map.groupBy(services, (instance) => instance.service);
@@ -90,7 +90,7 @@ export function nodes({ nodes }, filter) {
   return [table(["Name", "Status", "Last seen", "Address", "Store", "Version", "Update", "Labels", "Problems"], rows), ...beyond(found, "node")];
 }
 
-const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Halted, reverting", "bad"], reverted: ["Halted and reverted", "bad"], orphaned: ["Not in the store", "bad"] };
+const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Halted, reverting", "bad"], reverted: ["Halted and reverted", "bad"], paused: ["Halted, not reverted", "bad"], orphaned: ["Not in the store", "bad"] };
 
 // A node's place with respect to the LATEST revision. After a halt, "current" means back on the earlier one.
 function standing(group, { node, state, selected, revision, down }) {

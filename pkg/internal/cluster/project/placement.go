@@ -3,6 +3,7 @@ package project
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,14 +62,44 @@ type Share struct {
 	Services Set // empty for a document that is no Manifest
 	// Partial says that the node's other services stay as they are, until a later turn.
 	Partial bool
+	// keeps has the parts that stay in a share that only stops services, shortened and joined by commas.
+	keeps string
+}
+
+// Stopping is the ability, in a node's status, to take a share of StopAllBut. Release 0.4.0 has Format there.
+const Stopping = 2
+
+// shortPart is enough of a part's ID to tell it from the others of its group.
+func shortPart(id string) string { return id[:min(len(id), 12)] }
+
+// StopAllBut returns the step towards a document that starts nothing, and leaves a node only the
+// services with these parts.
+func StopAllBut(document string, parts []string) Share {
+	var short []string
+	for _, id := range parts {
+		short = append(short, shortPart(id))
+	}
+	slices.Sort(short)
+	return Share{Document: document, Partial: true, keeps: strings.Join(slices.Compact(short), ",")}
+}
+
+// OnlyStops reports whether the share is one of StopAllBut.
+func (s Share) OnlyStops() bool { return s.Partial && s.Services == 0 }
+
+// Keeps reports whether a service that the share does not have may stay on the node.
+func (s Share) Keeps(part string) bool {
+	if s.OnlyStops() {
+		return slices.Contains(strings.Split(s.keeps, ","), shortPart(part))
+	}
+	return s.Partial
 }
 
 func (s Share) String() string {
 	switch {
+	case s.Partial:
+		return fmt.Sprintf("%s+%x+%s", s.Document, uint64(s.Services), s.keeps)
 	case s.Services == 0:
 		return s.Document
-	case s.Partial:
-		return fmt.Sprintf("%s+%x+", s.Document, uint64(s.Services))
 	}
 	return fmt.Sprintf("%s+%x", s.Document, uint64(s.Services))
 }
@@ -76,12 +107,12 @@ func (s Share) String() string {
 // ParseShare undoes String.
 func ParseShare(text string) Share {
 	document, rest, _ := strings.Cut(text, "+")
-	digits, partial := strings.CutSuffix(rest, "+")
+	digits, keeps, partial := strings.Cut(rest, "+")
 	services, err := strconv.ParseUint(digits, 16, 64)
 	if err != nil {
 		return Share{Document: document}
 	}
-	return Share{document, Set(services), partial}
+	return Share{document, Set(services), partial, keeps}
 }
 
 // LeadsTo reports whether a share is the goal, or a step towards it.

@@ -54,6 +54,7 @@ type candidate struct {
 	host     *host
 	yielding bool      // it has begun to give the lock up, and must finish that
 	yielded  time.Time // when it last stopped its units for a successor
+	barred   bool      // it stays out of the queue
 
 	mu   sync.Mutex
 	wish wish
@@ -178,10 +179,26 @@ func (c *candidate) round(ctx context.Context, w wish) (now outcome, gone bool) 
 			return now, known
 		}
 	}
-	if err := c.queue(ctx, w, report, &now); err != nil {
+	err := c.recheckBar(ctx)
+	if err == nil && !c.barred {
+		err = c.queue(ctx, w, report, &now)
+	}
+	if err != nil {
 		now.problem, now.ofUnits = err, false
 	}
 	return now, false
+}
+
+// recheckBar lets a barred candidate queue again, if a revert has brought its services back.
+func (c *candidate) recheckBar(ctx context.Context) error {
+	if !c.barred {
+		return nil
+	}
+	barred, err := c.locks.IsBarred(ctx, c.files.Name)
+	if err == nil {
+		c.barred = barred
+	}
+	return err
 }
 
 // queue extends the term if a quorum confirms that this node holds the lock.
@@ -210,6 +227,13 @@ func (c *candidate) queue(ctx context.Context, w wish, report report, now *outco
 		}
 		now.moving = time.Since(c.yielded) < successorWithin
 		return c.endTerm()
+	}
+	if !term.Running() && !c.yielding { // AFTER the node is in the queue, where the coordinator sees it
+		barred, err := c.locks.IsBarred(ctx, c.files.Name)
+		if err != nil || barred {
+			c.barred, c.yielding = barred, barred
+			return err
+		}
 	}
 	c.yielding = c.yielding || role == lockqueue.Yield
 	now.holder, now.moving = true, c.yielding

@@ -30,7 +30,9 @@ type Locks struct {
 	Log                *logrus.Entry
 	// HasContainer reports whether a container with the label of a lock runs on the node.
 	HasContainer func(lock string) bool
-	Changed      func() // States has changed; must not block
+	// IsBarred asks a quorum whether the lock's services have got another name or lock while the node was down.
+	IsBarred func(ctx context.Context, lock string) (bool, error)
+	Changed  func() // States has changed; must not block
 
 	mu         sync.Mutex
 	candidates map[string]*candidate

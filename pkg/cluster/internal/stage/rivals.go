@@ -1,0 +1,104 @@
+package stage
+
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// An instance is a service of another document than the goal's that a node may be running.
+type instance struct {
+	Service
+	// rivals are the services of the goal that must not start while it runs. With any, it is displaced.
+	rivals project.Set
+}
+
+// instances errs on the side of too many.
+func (c Change) instances(n Node) []instance {
+	if n.Legacy || len(c.Goal.Services) == 0 {
+		return nil
+	}
+	return slices.Concat(c.instancesOf(n, n.Held), c.instancesOf(n, n.Trying))
+}
+
+func (c Change) instancesOf(n Node, share project.Share) (all []instance) {
+	isProject := share.Services != 0 || share.Partial
+	if !isProject || share.Document == c.Goal.Document { // the first turn for a document stops what it displaces
+		return nil
+	}
+	if !slices.ContainsFunc(c.History, func(r Revision) bool { return r.Document == share.Document }) {
+		return c.forgottenInstances(n)
+	}
+	for _, r := range c.History {
+		for i, s := range r.Services {
+			fits := s.Home == project.Home{} || n.is(s.Home)
+			leftOver := share.Keeps(s.Part) && fits // from before a turn that did not change everything
+			if r.in(share).Has(i) || leftOver {
+				all = append(all, instance{s, c.rivalsOf(n, r, s)})
+			}
+		}
+	}
+	return all
+}
+
+// forgottenInstances stands for a document that has left the history. Only what the goal would run
+// on the node unchanged is known to be harmless.
+func (c Change) forgottenInstances(n Node) (all []instance) {
+	var unknown instance
+	own := c.Goal.share(n)
+	for i, s := range c.Goal.Services {
+		if own.Has(i) {
+			all = append(all, instance{Service: s})
+		}
+		if s.single() {
+			unknown.rivals |= 1 << i
+		}
+	}
+	return append(all, unknown)
+}
+
+// rivalsOf takes a service that a node has from some revision.
+func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set) {
+	for i, next := range c.Goal.Services {
+		var isRival bool
+		if next.Name == old.Name {
+			shareLock := old.Lock != "" && old.Lock == next.Lock
+			replacedInPlace := next.pinned() && n.is(next.Home)
+			isRival = (old.single() || next.single()) && !shareLock && !replacedInPlace
+		} else {
+			// Nothing tells a new name from a removal beside an addition.
+			mayBeRenamed := !c.Goal.has(old.Name) && !from.has(next.Name)
+			isRival = mayBeRenamed && (old.single() || next.Lock != "")
+		}
+		if isRival {
+			rivals |= 1 << i
+		}
+	}
+	return rivals
+}
+
+// contested returns the services of the goal that have to wait for a node.
+func (c Change) contested(n Node) (rivals project.Set) {
+	for _, old := range c.instances(n) {
+		// A holder that is cut off stops its units before it leaves the queue.
+		mayHold := old.Lock != "" && slices.Contains(n.Queues, old.Lock)
+		if n.Online || mayHold {
+			rivals |= old.rivals
+		}
+	}
+	return rivals
+}
+
+// Stop returns the share that stops the displaced instances of a node, if it may have any.
+func (c Change) Stop(n Node) (share project.Share, needed bool) {
+	var kept, displaced []string
+	for _, old := range c.instances(n) {
+		if old.rivals == 0 && !n.Bar.stops(old.Part) { // its successor may be on another node that is down
+			kept = append(kept, old.Part)
+		} else {
+			displaced = append(displaced, old.Part)
+		}
+	}
+	kept = slices.DeleteFunc(kept, func(part string) bool { return slices.Contains(displaced, part) })
+	return project.StopAllBut(c.Goal.Document, kept), len(displaced) > 0
+}
