@@ -144,7 +144,7 @@ func GuardLock(ctx context.Context, root local.Root, name string, log *logrus.En
 	if err := lockfile.CheckName(name); err != nil {
 		return err
 	}
-	return fence.Guard(ctx, fence.Files{Root: string(root), Name: name}, log)
+	return fence.Guard(ctx, fence.Files{Root: string(root), Name: name, System: fence.ThisSystem()}, log)
 }
 
 // writeStatus keeps the status file and the failures in the node's status, for as long as it runs.

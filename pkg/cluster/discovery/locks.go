@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/standby"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
@@ -31,7 +32,7 @@ func (d *daemon) newLocks() *standby.Locks {
 	}
 	return &standby.Locks{
 		Root: string(d.Root), Node: d.Node, BootID: strings.TrimSpace(string(bootID)),
-		Store: d.Store, Log: d.Log, HasContainer: hasContainer, IsBarred: d.isBarred, Changed: changed,
+		System: fence.ThisSystem(), Store: d.Store, Log: d.Log, HasContainer: hasContainer, IsBarred: d.isBarred, Changed: changed,
 	}
 }
 

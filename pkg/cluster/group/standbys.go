@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
@@ -28,6 +29,10 @@ Restart=always
 RestartSec=1
 `
 
+// longGrace is the stop_grace_period up to which the node's default for units leaves time for a drain too.
+// Another text would restart the services that have the unit already.
+const longGrace = 15 * time.Second
+
 // addStandbys adds the units and the lock files of the services that run on one node at a time.
 func addStandbys(config *butane, group string, services []project.Service) {
 	units, locks := map[string][]string{}, map[string]project.Lock{}
@@ -37,6 +42,9 @@ func addStandbys(config *butane, group string, services []project.Service) {
 		}
 		unit := "compose-" + group + "." + s.Name + ".service"
 		follow := strings.Join(quadlet.Follow(s.Lock.Container), "\n")
+		if grace := s.StopGrace(); grace > longGrace {
+			follow += fmt.Sprintf("\nTimeoutStopSec=%.0f", (grace + longGrace).Seconds())
+		}
 		config.add("/etc/systemd/system/"+unit, 0o644, "inline", fmt.Sprintf(standbyUnit, group, s.Name, follow))
 		name := s.Lock.Name
 		units[name] = append(units[name], unit)

@@ -17,6 +17,7 @@ import (
 // floating keeps the addresses of a lock on this node. Each has a lifetime that ends with the term,
 // so the kernel removes it even if the guard cannot.
 type floating struct {
+	now  func() time.Duration
 	lock lockfile.Lock
 	log  *logrus.Entry
 
@@ -85,7 +86,7 @@ func (f *floating) keep(term Term) {
 	for _, address := range f.lock.Addresses {
 		link, err := linkFor(address)
 		if err == nil {
-			err = netlink.AddrReplace(link, hostAddress(address, f.until-Now()))
+			err = netlink.AddrReplace(link, hostAddress(address, f.until-f.now()))
 		}
 		f.complain("cannot add a floating address", err)
 	}
@@ -93,7 +94,7 @@ func (f *floating) keep(term Term) {
 
 // announce tells the neighbors three times at first, and then twice a minute for those that were cut off.
 func (f *floating) announce() {
-	if Now() < f.announceAt {
+	if f.now() < f.announceAt {
 		return
 	}
 	f.announcements++
@@ -101,7 +102,7 @@ func (f *floating) announce() {
 	if f.announcements < 3 {
 		pause = time.Second
 	}
-	f.announceAt = Now() + pause
+	f.announceAt = f.now() + pause
 	for _, address := range f.lock.Addresses {
 		link, err := linkFor(address)
 		if err == nil {

@@ -45,7 +45,7 @@ func Guard(ctx context.Context, f Files, log *logrus.Entry) error {
 		log.Info("this node does not hold the lock")
 		return nil
 	}
-	g := &guard{Files: f, log: log, lock: before.Lock, floating: &floating{lock: before.Lock, log: log}}
+	g := &guard{Files: f, log: log, lock: before.Lock, floating: &floating{lock: before.Lock, now: f.Now, log: log}}
 	if err := g.enter(before.Phase); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (g *guard) reasonToStop(ctx context.Context) string {
 	switch {
 	case g.term.Ending:
 		return "noded is giving the lock up"
-	case !g.term.Running():
+	case !g.term.Running(g.Now()):
 		return "noded has not renewed the lock in time"
 	case !g.term.Lock.SameWork(g.lock):
 		return "the lock's file has changed"
@@ -128,8 +128,8 @@ func (g *guard) heldFile() string { return filepath.Join(g.Root, lockfile.HeldFi
 
 // start returns when the units have started and their services work, or have had their time.
 func (g *guard) start(ctx context.Context) {
-	_, _ = systemctl(ctx, "reset-failed", g.lock.Guarded()) // a unit that is not loaded has nothing to reset
-	if _, err := systemctl(ctx, "start", g.lock.Units); err != nil {
+	_, _ = g.onUnits(ctx, "reset-failed", g.lock.Guarded()) // a unit that is not loaded has nothing to reset
+	if _, err := g.onUnits(ctx, "start", g.lock.Units); err != nil {
 		g.log.WithError(err).Warn("a unit has not started") // noded reports it
 		return
 	}
@@ -155,8 +155,8 @@ func (g *guard) stepDown() error {
 	}
 	units := g.lock.Guarded()
 	if g.term.Removed {
-		ctx, cancel := context.WithTimeout(context.Background(), g.term.stopAt()-Now())
-		units = withoutEnabled(ctx, units)
+		ctx, cancel := context.WithTimeout(context.Background(), g.term.stopAt()-g.Now())
+		units = g.withoutEnabled(ctx, units)
 		cancel()
 	}
 	g.floating.delayConnections()
@@ -165,7 +165,7 @@ func (g *guard) stepDown() error {
 		if planned {
 			time.Sleep(lastRequests)
 		}
-		stop(ctx, units)
+		g.stop(ctx, units)
 	})
 	keepsUnits := len(units) < len(g.lock.Guarded())
 	addressErr := g.floating.remove()
@@ -185,12 +185,12 @@ func (g *guard) untilKill(work func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	done := background(func() { work(ctx) })
-	for Now() < g.term.killAt() {
+	for g.Now() < g.term.killAt() {
 		g.floating.keep(g.term)
 		select {
 		case <-done:
 			return
-		case <-time.After(min(tick, g.term.killAt()-Now())):
+		case <-time.After(min(tick, g.term.killAt()-g.Now())):
 		}
 		g.readTerm()
 	}

@@ -18,7 +18,7 @@ import (
 // by side, so that a slow systemd does not spare the containers.
 func (g *guard) kill(units []string, withContainers bool) bool {
 	var unitsGone bool
-	asked := background(func() { unitsGone = killUnits(units) })
+	asked := background(func() { unitsGone = g.killUnits(units) })
 	if withContainers {
 		g.KillContainers(g.log)
 	}
@@ -29,13 +29,13 @@ func (g *guard) kill(units []string, withContainers bool) bool {
 	return !withContainers || !g.KillContainers(g.log) // a unit may have started one until just now
 }
 
-func killUnits(units []string) (gone bool) {
+func (s System) killUnits(units []string) (gone bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	// Errors are about units that are missing or have no process. The states below decide.
-	_, _ = systemctl(ctx, "stop --no-block", units) // first, or Restart= would bring them back
-	_, _ = systemctl(ctx, "kill --signal=KILL", units)
-	states, err := Show(ctx, units)
+	_, _ = s.onUnits(ctx, "stop --no-block", units) // first, or Restart= would bring them back
+	_, _ = s.onUnits(ctx, "kill --signal=KILL", units)
+	states, err := s.Show(ctx, units)
 	if err != nil {
 		return false
 	}
@@ -44,7 +44,7 @@ func killUnits(units []string) (gone bool) {
 			return false
 		}
 	}
-	_, _ = systemctl(ctx, "reset-failed", units) // a standby has no failed workload
+	_, _ = s.onUnits(ctx, "reset-failed", units) // a standby has no failed workload
 	return true
 }
 

@@ -16,23 +16,14 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
 
-// Now is the time since boot. Nobody can set that clock, and it goes on during a suspend.
-func Now() time.Duration {
-	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel since 2.6.39 has it
-	return time.Duration(now.Nano())
-}
-
 // A Term is the time for which no other node can get a lock.
 type Term struct {
 	Lock lockfile.Lock `json:"lock"`
-	// Expires is the TTL after the last successful renewal was SENT, by Now.
+	// Expires is the TTL after the last successful renewal was SENT, by System.Now.
 	Expires time.Duration `json:"expires"`
 	// Ending asks the guard to stop the units. noded goes on extending the term meanwhile.
 	Ending bool `json:"ending,omitempty"`
@@ -46,8 +37,8 @@ func (t Term) stopAt() time.Duration { return t.Expires - t.Lock.TTL/3 }
 // killAt is when it kills what is left.
 func (t Term) killAt() time.Duration { return t.Expires - max(t.Lock.TTL/10, time.Second) }
 
-// Running reports whether the units may run.
-func (t Term) Running() bool { return !t.Ending && Now() < t.stopAt() }
+// Running reports whether the units may run at a time.
+func (t Term) Running(now time.Duration) bool { return !t.Ending && now < t.stopAt() }
 
 // A Phase is how far the guard is.
 type Phase string
@@ -66,7 +57,10 @@ type state struct {
 }
 
 // Files are those of one lock, on the node whose files are below Root.
-type Files struct{ Root, Name string }
+type Files struct {
+	Root, Name string
+	System
+}
 
 func (f Files) path(extension string) string {
 	return filepath.Join(f.Root, lockfile.RunDir, f.Name+extension)

@@ -63,7 +63,7 @@ type candidate struct {
 
 func newCandidate(l *Locks, w wish) *candidate {
 	name := w.lock.Name
-	c := &candidate{locks: l, wish: w, files: fence.Files{Root: l.Root, Name: name}, log: l.Log.WithField("lock", name), wake: make(chan struct{}, 1)}
+	c := &candidate{locks: l, wish: w, files: fence.Files{Root: l.Root, Name: name, System: l.System}, log: l.Log.WithField("lock", name), wake: make(chan struct{}, 1)}
 	c.place = place{store: l.Store, prefix: lockqueue.Prefix(name), key: lockqueue.Key(name, l.Node, l.BootID)}
 	c.host = newHost(c)
 	return c
@@ -208,7 +208,7 @@ func (c *candidate) queue(ctx context.Context, w wish, report report, now *outco
 		claim.Unfit = "drained"
 	}
 	term := c.files.Term()
-	expires := fence.Now() + w.lock.TTL
+	expires := c.files.Now() + w.lock.TTL
 	if term.Expires > expires { // the TTL has become shorter
 		term.Lock.TTL, term.Expires = w.lock.TTL, expires
 		if err := c.files.SetTerm(term); err != nil {
@@ -228,7 +228,7 @@ func (c *candidate) queue(ctx context.Context, w wish, report report, now *outco
 		now.moving = time.Since(c.yielded) < successorWithin
 		return c.endTerm()
 	}
-	if !term.Running() && !c.yielding { // AFTER the node is in the queue, where the coordinator sees it
+	if !term.Running(c.files.Now()) && !c.yielding { // AFTER the node is in the queue, where the coordinator sees it
 		barred, err := c.locks.IsBarred(ctx, c.files.Name)
 		if err != nil || barred {
 			c.barred, c.yielding = barred, barred

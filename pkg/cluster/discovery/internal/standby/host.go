@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -18,19 +20,17 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const (
 	systemdTimeout = 30 * time.Second
 	inspectEvery   = 5 * time.Second
-	// failedFor is how long a unit has to stay failed before another node gets the lock. A rollout
-	// has reverted its own mistake by then.
-	failedFor = 15 * time.Second
-	// retryAfter is how long the node then lets the others go first.
-	retryAfter = time.Minute
 	// restOfConfig is how long a config that has changed a lock's file gets to write its units.
 	restOfConfig = time.Second
 )
+
+const cannotStartYet = "cannot start"
 
 // A report is what a host has found.
 type report struct {
@@ -49,9 +49,9 @@ type host struct {
 	c    *candidate
 	wake chan struct{}
 
-	failedSince time.Time
-	failure     error // of the units, when the node last called itself unfit
-	failedAt    time.Time
+	fitness  fitness
+	restarts map[string]string // by unit, at the last inspection
+	checked  atomic.Int64      // when a trial last asked, by System.Now
 
 	mu   sync.Mutex
 	last report
@@ -72,13 +72,17 @@ func (h *host) run(ctx context.Context) {
 		h.mu.Lock()
 		h.last = now
 		h.mu.Unlock()
-		if now.ready.differs(before.ready) {
+		if now.ready.differs(before.ready) || now.unfit != before.unfit {
 			poke(h.c.wake)
+		}
+		pause := inspectEvery
+		if now.unfit == cannotStartYet {
+			pause = time.Second // the node is repairing that
 		}
 		select {
 		case <-ctx.Done():
 		case <-h.wake:
-		case <-time.After(inspectEvery):
+		case <-time.After(pause):
 		}
 	}
 }
@@ -95,17 +99,15 @@ func (h *host) inspect(ctx context.Context, before report) report {
 	}
 	now := report{ready: w}
 	if err := h.startGuard(ctx); err != nil {
-		now.unfit, now.problem = "cannot start", err
+		now.unfit, now.problem = cannotStartYet, err
 		return now
 	}
 	if err := fence.CheckAddresses(w.lock); err != nil {
 		now.unfit, now.problem = "cannot carry the address", err
 		return now
 	}
-	now.problem, now.ofUnits = h.watchUnits(ctx, w.lock), true
-	if h.failure != nil {
-		now.unfit = "failed"
-	}
+	now.unfit, now.problem = h.watchUnits(ctx, w.lock)
+	now.ofUnits = true
 	return now
 }
 
@@ -117,7 +119,7 @@ func (h *host) prepare(ctx context.Context, w wish) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*systemdTimeout)
 	defer cancel()
 	if h.needsReload(w) {
-		if err := fence.Reload(ctx); err != nil {
+		if err := h.c.files.Reload(ctx); err != nil {
 			return err
 		}
 	}
@@ -130,7 +132,7 @@ func (h *host) prepare(ctx context.Context, w wish) error {
 	if h.c.files.Phase() != fence.Idle {
 		return nil
 	}
-	return fence.StopStrays(ctx, w.lock)
+	return h.c.files.StopStrays(ctx, w.lock)
 }
 
 // checkAddressesAreFree keeps a mistyped address from cutting off a node of the cluster, or another lock.
@@ -174,38 +176,61 @@ func (h *host) needsReload(w wish) bool {
 // boxd has carried out a request of the last term.
 func (h *host) killStrays() {
 	files := h.c.files
-	mayRun := files.Term().Running() || files.Phase() != fence.Idle
+	mayRun := files.Term().Running(files.Now()) || files.Phase() != fence.Idle
 	if !mayRun && h.c.locks.HasContainer(files.Name) && files.KillContainers(h.c.log) {
 		h.c.log.Warn("killed a container that ran without the lock")
 	}
 }
 
 func (h *host) startGuard(ctx context.Context) error {
-	if !h.c.files.Term().Running() || h.c.files.Phase() != fence.Idle {
+	if !h.c.files.Term().Running(h.c.files.Now()) || h.c.files.Phase() != fence.Idle {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, systemdTimeout)
 	defer cancel()
-	return fence.StartGuard(ctx, h.c.files.Name)
+	return h.c.files.StartGuard(ctx, h.c.files.Name)
 }
 
-// watchUnits returns the problem of the units, and sets failure while the node is unfit.
-func (h *host) watchUnits(ctx context.Context, lock lockfile.Lock) error {
-	if h.c.files.Phase() != fence.Active {
-		h.failedSince = time.Time{}
-		if time.Since(h.failedAt) > retryAfter {
-			h.failure = nil
+// watchUnits returns the problem of the units, and why the node would rather not hold the lock.
+func (h *host) watchUnits(ctx context.Context, lock lockfile.Lock) (unfit string, problem error) {
+	files := h.c.files
+	cannotStart, broken := project.JudgeLock(files.Root, files.Name)
+	checked := time.Duration(h.checked.Load())
+	switch files.Phase() {
+	case fence.Active:
+		var units []fence.Unit
+		units, problem = h.c.locks.checkUnits(ctx, lock)
+		h.fitness.holding(files.Now(), checked, cmp.Or(h.crashed(units), broken))
+	case fence.Starting:
+		h.fitness.holding(files.Now(), checked, cmp.Or(cannotStart, broken))
+		problem = h.fitness.failure
+	default:
+		h.restarts = nil
+		h.fitness.waiting(files.Now(), checked)
+		problem = h.fitness.failure
+		if cannotStart != nil {
+			return cannotStartYet, problem // the node reports the service itself
 		}
-		return h.failure
 	}
-	failed, problem := checkUnits(ctx, lock)
-	switch {
-	case !failed:
-		h.failedSince, h.failure = time.Time{}, nil
-	case h.failedSince.IsZero():
-		h.failedSince = time.Now()
-	case time.Since(h.failedSince) >= failedFor:
-		h.failure, h.failedAt = fmt.Errorf("%w, so this node has offered the lock to the others", problem), time.Now()
+	if h.fitness.failure != nil {
+		return "failed", problem
+	}
+	return "", problem
+}
+
+// crashed returns the problem of a unit that has failed, or that systemd has restarted since the last call.
+func (h *host) crashed(units []fence.Unit) (problem error) {
+	before := h.restarts
+	h.restarts = map[string]string{}
+	for _, u := range units {
+		h.restarts[u.Name] = u.Restarts
+		last, known := before[u.Name]
+		switch {
+		case u.Failed(), u.Restarting():
+			problem = u.Problem()
+		case known && last != u.Restarts:
+			problem = fmt.Errorf("%s keeps restarting", u.Name)
+		}
 	}
 	return problem
 }

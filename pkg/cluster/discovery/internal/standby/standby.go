@@ -26,6 +26,7 @@ const MaxLocks = 64
 // Locks are those of one node. Set the fields before the first call.
 type Locks struct {
 	Root, Node, BootID string
+	System             fence.System
 	Store              *clientv3.Client
 	Log                *logrus.Entry
 	// HasContainer reports whether a container with the label of a lock runs on the node.
@@ -185,6 +186,7 @@ func (l *Locks) States() (states []State) {
 // CheckNow is States for a trial. It asks systemd now, and counts as a problem whatever is unfinished.
 func (l *Locks) CheckNow(ctx context.Context) (states []State) {
 	for _, c := range l.all() {
+		c.host.checked.Store(int64(l.System.Now()))
 		s, seen := c.state(), c.seen()
 		phase := c.files.Phase()
 		switch {
@@ -192,7 +194,7 @@ func (l *Locks) CheckNow(ctx context.Context) (states []State) {
 		case seen.wish.differs(c.wanted()), seen.wish.removed:
 			s.Problem = errors.New("noded has not yet applied its file")
 		case phase == fence.Active:
-			_, s.Problem = checkUnits(ctx, s.Lock)
+			_, s.Problem = l.checkUnits(ctx, s.Lock)
 		case phase != fence.Idle, seen.holder:
 			s.Problem = errors.New("its units are starting or stopping")
 		}
@@ -201,16 +203,15 @@ func (l *Locks) CheckNow(ctx context.Context) (states []State) {
 	return states
 }
 
-// checkUnits returns the first problem of the holder's units, and whether systemd has given up on one.
-func checkUnits(ctx context.Context, lock lockfile.Lock) (failed bool, problem error) {
+// checkUnits returns the first problem of the holder's units.
+func (l *Locks) checkUnits(ctx context.Context, lock lockfile.Lock) (units []fence.Unit, problem error) {
 	ctx, cancel := context.WithTimeout(ctx, systemdTimeout)
 	defer cancel()
-	units, problem := fence.Show(ctx, lock.Units)
+	units, problem = l.System.Show(ctx, lock.Units)
 	for _, u := range slices.Backward(units) {
-		failed = failed || u.Failed()
 		if err := u.Problem(); err != nil {
 			problem = err
 		}
 	}
-	return failed, problem
+	return units, problem
 }

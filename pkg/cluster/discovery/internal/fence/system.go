@@ -1,0 +1,49 @@
+package fence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A System is the clock and the systemd of a node.
+type System struct {
+	Now func() time.Duration
+	// Systemctl returns the standard output, also with an error.
+	Systemctl func(ctx context.Context, args ...string) (string, error)
+}
+
+// ThisSystem returns that of the node.
+func ThisSystem() System { return System{Now: sinceBoot, Systemctl: runSystemctl} }
+
+// sinceBoot is a clock that nobody can set, and that goes on during a suspend.
+func sinceBoot() time.Duration {
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel since 2.6.39 has it
+	return time.Duration(now.Nano())
+}
+
+func runSystemctl(ctx context.Context, args ...string) (string, error) {
+	output, err := exec.CommandContext(ctx, "systemctl", args...).Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(exit.Stderr)))
+	}
+	if err != nil {
+		err = fmt.Errorf("cannot run systemctl %s: %w", args[0], err)
+	}
+	return string(output), err
+}
+
+// onUnits runs a verb, with its options. Without units it does nothing.
+func (s System) onUnits(ctx context.Context, verb string, units []string) (string, error) {
+	if len(units) == 0 {
+		return "", nil
+	}
+	return s.Systemctl(ctx, slices.Concat(strings.Fields(verb), []string{"--"}, units)...)
+}
