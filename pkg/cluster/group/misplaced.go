@@ -34,7 +34,8 @@ func resemblesOptions(word string, sure bool) bool {
 	word = strings.NewReplacer("-", "", "_", "", ".", "", " ", "").Replace(strings.ToLower(word))
 	rest, isExtension := strings.CutPrefix(word, "x")
 	isOtherProduct := rest == "coreos"
-	return (isExtension || sure) && !isOtherProduct && cli.Table{{Name: "corebox"}}.Nearest(rest) != ""
+	counts := isExtension || sure
+	return counts && !isOtherProduct && cli.Table{{Name: "corebox"}}.Nearest(rest) != ""
 }
 
 func looksLikeOptions(line string) bool {

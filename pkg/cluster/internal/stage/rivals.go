@@ -64,11 +64,13 @@ func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set
 		if next.Name == old.Name {
 			shareLock := old.Lock != "" && old.Lock == next.Lock
 			replacedInPlace := next.pinned() && n.is(next.Home)
-			isRival = (old.single() || next.single()) && !shareLock && !replacedInPlace
+			single := old.single() || next.single()
+			isRival = single && !shareLock && !replacedInPlace
 		} else {
 			// Nothing tells a new name from a removal beside an addition.
 			mayBeRenamed := !c.Goal.has(old.Name) && !from.has(next.Name)
-			isRival = mayBeRenamed && (old.single() || next.Lock != "")
+			single := old.single() || next.Lock != ""
+			isRival = mayBeRenamed && single
 		}
 		if isRival {
 			rivals |= 1 << i
