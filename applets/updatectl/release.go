@@ -131,6 +131,9 @@ func releaseVerbs() []releaseVerb {
 		name: "restore", signs: true, run: releaseCall.restore,
 		usage: "Make a backup the current repository, and repeat the later withdrawals and schedules", example: "--repo restored",
 	}, {
+		name: "repair", signs: true, run: releaseCall.repair,
+		usage: "Sign a damaged repository anew, from what it still holds", example: "--repo s3://updates",
+	}, {
 		name: "prune", signs: true, run: releaseCall.prune,
 		usage: "Delete old releases and unused files", example: "--keep 3 --dry-run",
 		flags: []ucli.Flag{

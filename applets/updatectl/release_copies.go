@@ -155,3 +155,10 @@ func (r releaseCall) restore() error {
 	}
 	return r.show(r.printAll)
 }
+
+func (r releaseCall) repair() error {
+	if err := r.repo.Repair(); err != nil {
+		return err
+	}
+	return r.show(r.printAll)
+}

@@ -31,7 +31,7 @@ type AddOptions struct {
 }
 
 // Add publishes a slot directory as a release of the platform that its os-release names. Adding
-// the same bits again creates only what is missing; other bits under a published version are
+// the same bits again creates only what is missing, or has been lost; other bits under a published version are
 // an error.
 func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (added manifest.Release, err error) {
 	c, err := inspect(slotDir)
@@ -60,6 +60,10 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		if err != nil {
 			return err
 		}
+		if err := r.setSite(&s.manifest, o.Site); err != nil {
+			return err
+		}
+		w.listed = release.Files
 		if err := w.plan(s.manifest, release, o); err != nil {
 			return err
 		}
@@ -86,6 +90,11 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 	if again, err := payload.Describe(slotDir); err != nil || again != c.image {
 		return added, fmt.Errorf("cannot add %s: it changed while its payloads were created", slotDir)
 	}
+	if r.remote != nil { // an upload is slow too
+		if err := w.upload(); err != nil {
+			return added, err
+		}
+	}
 	if !o.Start.IsZero() && r.Guarded && o.Start.Before(r.now()) {
 		o.Start = r.now() // waves must not pass while there is nothing to install
 	}
@@ -101,7 +110,9 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		if err := w.deliverDownloads(release.Release); err != nil {
 			return err
 		}
-		m.Site = cmp.Or(o.Site, m.Site)
+		if err := r.setSite(m, o.Site); err != nil {
+			return err
+		}
 		added = *release.Release
 		if lacksTwin(*m, c.platform, c.image.Version, nil) {
 			r.logf("warning: nodes with Secure Boot get %s only after 'updatectl secure-boot sign' has added it too", c.name())

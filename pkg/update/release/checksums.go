@@ -46,8 +46,8 @@ func (r *Repository) signChecksums(s *state, keys []signature.Signer) error {
 		if err != nil {
 			return fmt.Errorf("cannot sign the checksums of %s: %w", release.Image.Version, err)
 		}
-		sum := sha256.Sum256(signed)
-		f := manifest.File{Name: signatureFile, Size: int64(len(signed)), SHA256: hex.EncodeToString(sum[:]), KeyID: wanted}
+		f := describeBytes(signatureFile, signed)
+		f.KeyID = wanted
 		if err := r.write(f.Path(), signed); err != nil {
 			return err
 		}
@@ -55,4 +55,9 @@ func (r *Repository) signChecksums(s *state, keys []signature.Signer) error {
 		release.Files = append(others, f)
 	}
 	return nil
+}
+
+func describeBytes(name string, data []byte) manifest.File {
+	sum := sha256.Sum256(data)
+	return manifest.File{Name: name, Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])}
 }

@@ -74,16 +74,19 @@ func (w *workshop) prepareDownloads(dir string) (err error) {
 	return err
 }
 
-// deliverDownloads leaves the files of a release that has some as they are.
+// deliverDownloads leaves the list of a release that has files as it is, and stores the lost ones again.
 func (w *workshop) deliverDownloads(release *manifest.Release) error {
-	if len(release.Files) > 0 {
-		return nil
-	}
+	isNew := len(release.Files) == 0
 	for _, d := range w.downloads {
+		if isNew {
+			release.Files = append(release.Files, d.File)
+		}
+		if !slices.Contains(release.Files, d.File) {
+			continue
+		}
 		if err := w.storeDownload(d); err != nil {
 			return err
 		}
-		release.Files = append(release.Files, d.File)
 	}
 	return nil
 }

@@ -20,16 +20,22 @@ const (
 	incomingFile = ".incoming"
 )
 
-// lock waits until no other process is changing the repository.
+// lock waits until no other process is changing the repository. For a destination that holds only
+// among the users of one key directory, whose files they change too; commit sees to the others.
 func (r *Repository) lock() (unlock func(), err error) {
-	f, err := os.OpenFile(filepath.Join(r.Dir, lockFile), os.O_CREATE|os.O_RDWR, 0o660)
+	name, flags := filepath.Join(r.Dir, lockFile), os.O_CREATE|os.O_RDWR
+	if r.remote != nil && r.checkKeyDirs() == nil && exists(r.Keys.Dirs[0]) {
+		name, flags = r.Keys.Dirs[0], os.O_RDONLY
+	}
+	f, err := os.OpenFile(name, flags, 0o660)
 	if err != nil {
 		return nil, fmt.Errorf("cannot lock the repository: %w", err)
 	}
 	for err = unix.EINTR; err == unix.EINTR; {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
 	}
-	if err != nil {
+	isUnlockable := err == unix.EBADF && flags == os.O_RDONLY // NFS locks only what is open for writing
+	if err != nil && !isUnlockable {
 		_ = f.Close()
 		return nil, fmt.Errorf("cannot lock the repository: %w", err)
 	}
@@ -44,7 +50,8 @@ func (r *Repository) write(name string, data []byte) error {
 	return r.copy(name, bytes.NewReader(data))
 }
 
-// copy puts a file into the repository, whole or not at all, and syncs it.
+// copy puts a file into the repository, whole or not at all, and syncs it. In a destination the name
+// must have the content's hash: other files go through commit.
 func (r *Repository) copy(name string, content io.Reader) error {
 	if r.beforeWrite != nil {
 		if err := r.beforeWrite(name); err != nil {
@@ -70,6 +77,16 @@ func (r *Repository) store(name string, content io.Reader) error {
 	}
 	_, err = io.Copy(f, content)
 	return commitFile(f, path, err)
+}
+
+// holds reports whether the repository has a file of that name.
+func (r *Repository) holds(name string) bool {
+	if r.remote != nil {
+		_, found := r.remote.listed[name]
+		return found
+	}
+	_, err := os.Lstat(filepath.Join(r.Dir, name))
+	return err == nil
 }
 
 // has reports whether the repository holds a file whole. A destination shows only whole files, and

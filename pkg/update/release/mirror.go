@@ -11,6 +11,7 @@ import (
 	"hash"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,7 +76,7 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 		return done, fmt.Errorf("cannot mirror into %s: %w", r.Dir, err)
 	}
 	for _, p := range storedPayloads(s.manifest) {
-		if r.has(fetch.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256) {
+		if r.hasPayload(p) {
 			continue
 		}
 		r.logf("copying %s", p.Path)
@@ -96,9 +97,6 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 		done.Bytes += f.Size
 	}
 	if err := r.copyMetadata(s); err != nil {
-		return done, err
-	}
-	if err := r.writeSite(s); err != nil {
 		return done, err
 	}
 	if o.Delete {
@@ -201,16 +199,20 @@ func (r *Repository) copyPayload(ctx context.Context, client *fetch.Client, p ma
 func (r *Repository) copyMetadata(s *state) error {
 	files := slices.Clone(s.files)
 	slices.Reverse(files)
+	site, err := r.siteChanges(s)
+	if err != nil {
+		return err
+	}
+	c := change{repairs: true, needs: slices.Collect(maps.Keys(contents(s.manifest)))}
 	for _, f := range slices.Concat(files, s.roots, []file{{RootFile, s.rootData}}) {
 		present, _ := os.ReadFile(filepath.Join(r.Dir, f.name)) // what is unreadable is replaced
-		if bytes.Equal(present, f.data) {
-			continue
-		}
-		if err := r.write(f.name, f.data); err != nil {
-			return err
+		if !bytes.Equal(present, f.data) {
+			c.files = append(c.files, f)
 		}
 	}
-	return nil
+	c.files = append(c.files, site...)
+	_, err = r.commit(c)
+	return err
 }
 
 // checkHash returns a reader that ends with an error unless it has read bytes with that SHA-256.

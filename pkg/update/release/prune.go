@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -39,6 +38,7 @@ func (r *Repository) Prune(o PruneOptions) (removed Removed, err error) {
 	if o.Keep < 1 {
 		return removed, errors.New("cannot keep fewer than one release")
 	}
+	var pruned []string
 	err = r.locked(func(s *state) error {
 		names := prune(&s.manifest, o, r.now())
 		if len(names) > 0 && !o.DryRun {
@@ -52,10 +52,11 @@ func (r *Repository) Prune(o PruneOptions) (removed Removed, err error) {
 			}
 			s = published
 		}
+		pruned = append(pruned, names...)
 		removed, err = r.sweep(s, o.DryRun)
-		removed.Releases = names
 		return err
 	})
+	removed.Releases = pruned
 	return removed, err
 }
 
@@ -131,33 +132,44 @@ func (r *Repository) sweep(s *state, dryRun bool) (removed Removed, err error) {
 	for _, f := range s.files {
 		used[f.name] = true
 	}
-	for _, p := range storedPayloads(s.manifest) {
-		used[fetch.TargetFile(p.Path, p.Info.SHA256)] = true
-	}
-	for _, f := range storedFiles(s.manifest) {
-		used[f.Path()] = true
+	for name := range contents(s.manifest) {
+		used[name] = true
 	}
 	all, err := r.stored("metadata", "targets", "files")
 	if err != nil {
 		return removed, fmt.Errorf("cannot list the files of %s: %w", r.Dir, err)
 	}
+	var names []string
 	for _, info := range all {
 		age := r.now().Sub(info.Modified)
-		// No lock keeps another publisher from uploading to a destination just now.
-		mayBeArriving := r.remote != nil && age < metadataGrace
+		// A bucket shows the uploads of another publisher before that commits them.
+		mayBeArriving := r.inBucket() && age < metadataGrace
 		if used[info.Name] || mayBeArriving || !isGarbage(info.Name, age) {
 			continue
 		}
 		removed.Files++
 		removed.Bytes += info.Size
-		if dryRun {
-			continue
-		}
-		if err := r.remove(info.Name); err != nil {
-			return removed, fmt.Errorf("cannot delete unused files in %s: %w", r.Dir, err)
-		}
+		names = append(names, info.Name)
+	}
+	if dryRun {
+		return removed, nil
+	}
+	if err := r.removeAll(names); err != nil {
+		return removed, fmt.Errorf("cannot delete unused files in %s: %w", r.Dir, err)
 	}
 	return removed, nil
+}
+
+func (r *Repository) removeAll(names []string) error {
+	if to, ok := r.inRegistry(); ok {
+		return r.removeFromRegistry(to, names)
+	}
+	for some := range slices.Chunk(names, deletionsAtOnce) {
+		if _, err := r.commit(change{deletes: some}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isGarbage says whether an unused file of some age is ours to delete.
@@ -180,9 +192,6 @@ func isGarbage(name string, age time.Duration) bool {
 
 // remove deletes a file, and the directories of a release that this leaves empty.
 func (r *Repository) remove(name string) error {
-	if r.remote != nil {
-		return r.remote.Delete(r.remote.ctx, name)
-	}
 	if err := os.Remove(filepath.Join(r.Dir, name)); err != nil {
 		return err
 	}

@@ -45,17 +45,76 @@ func (r *Repository) addIncomingKeys(keys signers, root *rootMetadata, roles []s
 }
 
 // publish signs a new snapshot and timestamp and, given its key, new targets metadata for
-// s.manifest. A lifetime of 0 is that of the previous timestamp.
-func (r *Repository) publish(s *state, keys signers, lifetime time.Duration) (err error) {
+// s.manifest. A lifetime of 0 is that of the previous timestamp. roots follow the timestamp.
+func (r *Repository) publish(s *state, keys signers, lifetime time.Duration, roots ...file) error {
+	metadataFiles, signed, err := r.signMetadata(s, keys, lifetime)
+	if err != nil {
+		return err
+	}
+	site, err := r.siteChanges(s)
+	if err != nil {
+		return err
+	}
+	c := change{files: slices.Concat(metadataFiles, roots, site)}
+	if signed.Targets == signed.Timestamp {
+		c.needs = newFiles(s)
+	}
+	written, err := r.commit(c)
+	if written < len(metadataFiles) {
+		return err
+	}
+	r.remember(signed)
+	if err != nil { // not wrapped, because no conflict may make it happen twice
+		return fmt.Errorf("cannot finish a change that is already published; run 'updatectl release refresh': %v", err)
+	}
+	return nil
+}
+
+// newFiles lists what s.manifest refers to, and the published manifest does not.
+func newFiles(s *state) []string {
+	published, _ := manifest.Parse(s.manifestData) // a new repository has none
+	old := contents(published)
+	names := []string{s.manifestFile()}
+	for name := range contents(s.manifest) {
+		if _, found := old[name]; !found {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// contents returns the sizes of the payloads and downloads that a repository must have, by name.
+func contents(m manifest.Manifest) map[string]int64 {
+	sizes := map[string]int64{}
+	for _, p := range storedPayloads(m) {
+		sizes[fetch.TargetFile(p.Path, p.Info.SHA256)] = p.Info.Size
+	}
+	for _, f := range storedFiles(m) {
+		sizes[f.Path()] = f.Size
+	}
+	return sizes
+}
+
+// nextVersion follows the clock, so that a repository restored from a backup does not repeat numbers
+// that nodes and caches have seen. It passes over those that an interrupted change has used.
+func (r *Repository) nextVersion(s *state, now time.Time) int64 {
+	version := max(now.Unix(), s.timestamp.Version+1, s.snapshot.Version+1, s.targets.Version+1, s.lastVersion+1)
+	for r.holds(fetch.MetadataFile(metadata.TARGETS, version)) || r.holds(fetch.MetadataFile(metadata.SNAPSHOT, version)) {
+		version++
+	}
+	return version
+}
+
+// signMetadata returns each file AFTER those that it refers to. It writes only the manifest and the
+// signatures of checksums, whose names have their hashes.
+func (r *Repository) signMetadata(s *state, keys signers, lifetime time.Duration) (files []file, signed lastSigned, err error) {
 	now := r.now()
 	// The previous timestamp may have been signed with a stolen key.
 	if previous := s.timestamp.Expires.Sub(fetch.SignedAt(s.timestamp.UnrecognizedFields)); validLifetime(previous) == nil {
 		lifetime = cmp.Or(lifetime, previous)
 	}
 	expires := now.Add(cmp.Or(lifetime, defaultLifetime)).Truncate(time.Second)
-	// Versions follow the clock, so that a repository restored from a backup does not
-	// repeat numbers that nodes and caches have seen.
-	version := max(now.Unix(), s.timestamp.Version+1, s.snapshot.Version+1, s.targets.Version+1, s.lastVersion+1)
+	version := r.nextVersion(s, now)
 	signedAt := map[string]any{fetch.SignedField: now.Format(time.RFC3339)}
 
 	snapshot := metadata.Snapshot(expires)
@@ -63,34 +122,32 @@ func (r *Repository) publish(s *state, keys signers, lifetime time.Duration) (er
 	snapshot.Signed.Meta[targetsEntry] = s.snapshot.Meta[targetsEntry]
 	if len(keys[metadata.TARGETS]) > 0 {
 		if err := r.signChecksums(s, keys[metadata.TARGETS]); err != nil {
-			return err
+			return nil, signed, err
 		}
 		targets := metadata.Targets(now.Add(targetsLifetime))
 		targets.Signed.Version, targets.Signed.UnrecognizedFields = version, signedAt
 		targets.Signed.Targets, err = r.writeManifest(s)
 		if err != nil {
-			return err
+			return nil, signed, err
 		}
-		snapshot.Signed.Meta[targetsEntry], err = writeListed(r, metadata.TARGETS, version, targets, keys)
+		data, err := sign(targets, keys[metadata.TARGETS])
 		if err != nil {
-			return err
+			return nil, signed, err
 		}
+		s.targets = targets.Signed
+		snapshot.Signed.Meta[targetsEntry] = entryFor(version, data)
+		files = append(files, file{fetch.MetadataFile(metadata.TARGETS, version), data})
+	}
+	snapshotData, err := sign(snapshot, keys[metadata.SNAPSHOT])
+	if err != nil {
+		return nil, signed, err
 	}
 	timestamp := metadata.Timestamp(expires)
 	timestamp.Signed.Version, timestamp.Signed.UnrecognizedFields = version, signedAt
-	timestamp.Signed.Meta[snapshotEntry], err = writeListed(r, metadata.SNAPSHOT, version, snapshot, keys)
-	if err != nil {
-		return err
-	}
-	data, err := sign(timestamp, keys[metadata.TIMESTAMP])
-	if err != nil {
-		return err
-	}
-	if err := r.write(fetch.TimestampFile, data); err != nil {
-		return err
-	}
-	r.remember(lastSigned{Timestamp: version, Targets: snapshot.Signed.Meta[targetsEntry].Version, Manifest: s.manifest})
-	return r.writeSite(s)
+	timestamp.Signed.Meta[snapshotEntry] = entryFor(version, snapshotData)
+	timestampData, err := sign(timestamp, keys[metadata.TIMESTAMP])
+	files = append(files, file{fetch.MetadataFile(metadata.SNAPSHOT, version), snapshotData}, file{fetch.TimestampFile, timestampData})
+	return files, lastSigned{Timestamp: version, Targets: snapshot.Signed.Meta[targetsEntry].Version, Manifest: s.manifest}, err
 }
 
 // writeManifest returns the targets: the manifest and, for other TUF clients, every payload.
@@ -119,15 +176,10 @@ func (r *Repository) writeManifest(s *state) (map[string]*metadata.TargetFiles, 
 	return targets, r.write(fetch.TargetFile(manifest.Target, hex.EncodeToString(sum[:])), data)
 }
 
-// writeListed signs and writes metadata, and returns the entry that refers to it.
-func writeListed[T metadata.Roles](r *Repository, role string, version int64, m *metadata.Metadata[T], keys signers) (*metadata.MetaFiles, error) {
-	data, err := sign(m, keys[role])
-	if err != nil {
-		return nil, err
-	}
+// entryFor returns the entry that refers to a version of metadata.
+func entryFor(version int64, data []byte) *metadata.MetaFiles {
 	sum := sha256.Sum256(data)
-	entry := &metadata.MetaFiles{Version: version, Length: int64(len(data)), Hashes: metadata.Hashes{"sha256": sum[:]}}
-	return entry, r.write(fetch.MetadataFile(role, version), data)
+	return &metadata.MetaFiles{Version: version, Length: int64(len(data)), Hashes: metadata.Hashes{"sha256": sum[:]}}
 }
 
 func sign[T metadata.Roles](m *metadata.Metadata[T], keys []signature.Signer) ([]byte, error) {

@@ -32,6 +32,7 @@ const (
 	targetsLifetime = 365 * day
 	rootLifetime    = 5 * 365 * day
 	maxRootKeys     = 16
+	maxAttempts     = 5
 )
 
 // A Repository is a directory to publish to, with the keys to sign it. Several processes
@@ -118,6 +119,9 @@ func (r *Repository) create(use func(*state) error) error {
 	if exists(filepath.Join(r.Dir, fetch.TimestampFile)) || exists(filepath.Join(r.Dir, RootFile)) {
 		return fmt.Errorf("cannot create a repository in %s: there is one already", r.Dir)
 	}
+	if first := fetch.MetadataFile(metadata.ROOT, 1); exists(filepath.Join(r.Dir, first)) {
+		return fmt.Errorf("cannot create a repository in %s: it has %s of another one; 'updatectl release repair' repairs that", r.Dir, first)
+	}
 	if exists(r.besideKeys(RootFile)) {
 		return fmt.Errorf("cannot create keys in %s: it holds those of another repository", r.Keys.Dirs[0])
 	}
@@ -166,7 +170,9 @@ func (r *Repository) Refresh(o RefreshOptions) error {
 		if err != nil {
 			return err
 		}
-		s.manifest.Site = cmp.Or(o.Site, s.manifest.Site)
+		if err := r.setSite(&s.manifest, o.Site); err != nil {
+			return err
+		}
 		if o.Root {
 			s.root.Signed.Version++
 			return r.publishRoot(s, keys, o.Lifetime)
@@ -219,24 +225,40 @@ func (r *Repository) lockedEvenIfStale(use func(*state) error) error {
 	if err := cmp.Or(r.checkKeyDirs(), isRepository(r.Dir)); err != nil {
 		return err
 	}
-	unlock, err := r.lock()
-	if err != nil {
-		return err
+	return r.lockedEvenIfDamaged(func() error {
+		s, err := r.loadTrusted()
+		if err != nil {
+			return fmt.Errorf("%w; if it is damaged, run 'updatectl release repair'", err)
+		}
+		for version := range s.root.Signed.Version {
+			if name := fetch.MetadataFile(metadata.ROOT, version+1); !exists(filepath.Join(r.Dir, name)) {
+				return fmt.Errorf("cannot change the repository %s: it lacks %s, so it is an outdated or incomplete copy; restore it from a mirror", r.Dir, name)
+			}
+		}
+		return use(s)
+	})
+}
+
+// lockedEvenIfDamaged calls use again, with the new state, if another publisher was faster.
+func (r *Repository) lockedEvenIfDamaged(use func() error) (err error) {
+	once := func() error {
+		unlock, err := r.lock()
+		if err != nil {
+			return err
+		}
+		defer unlock()
+		if err := r.recoverRoot(); err != nil {
+			return err
+		}
+		return use()
 	}
-	defer unlock()
-	if err := r.recoverRoot(); err != nil {
-		return err
-	}
-	s, err := r.loadTrusted()
-	if err != nil {
-		return err
-	}
-	for version := range s.root.Signed.Version {
-		if name := fetch.MetadataFile(metadata.ROOT, version+1); !exists(filepath.Join(r.Dir, name)) {
-			return fmt.Errorf("cannot change the repository %s: it lacks %s, so it is an outdated or incomplete copy; restore it from a mirror", r.Dir, name)
+	for range maxAttempts {
+		err = once()
+		if !errors.Is(err, errConflict) {
+			break
 		}
 	}
-	return use(s)
+	return err
 }
 
 func (r *Repository) loadTrusted() (*state, error) {

@@ -18,27 +18,36 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/mutex"
 	"github.com/corebox-os/corebox/pkg/update/internal/registry"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 // A destination is a bucket or a registry that holds a repository.
 type destination interface {
+	mutex.Store
 	List(ctx context.Context) ([]objects.Info, error)
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
+	// Publish uploads a file whose name has its hash, and so needs no lock.
 	Publish(ctx context.Context, name, file string) error
-	Delete(ctx context.Context, name string) error
+	// prepare does the part of a change that readers cannot see. The rest is for under the lock,
+	// and is nil if there is nothing to do.
+	prepare(ctx context.Context, c change) (applier, error)
 }
 
+// An applier makes a change visible, and says how many of its files are. base is the timestamp that
+// the change succeeds.
+type applier func(ctx context.Context, base []byte) (written int, err error)
+
 // A remote is a destination for which a Repository's directory is a cache. That has the current
-// metadata, and the payloads that were needed. Each write goes through at once and in its order,
-// so an interruption leaves what it would leave in a directory.
+// metadata, and the payloads that were needed.
 type remote struct {
 	destination
 	ctx    context.Context
-	commit func(context.Context) error // makes the writes visible, if they are not yet
 	listed map[string]objects.Info
-	base   []byte // the timestamp that the next one succeeds
+	// The state that the next change succeeds:
+	base  []byte // the timestamp
+	roots int    // how many there are
 }
 
 // At calls use with r set to the repository at a location: a directory, s3://BUCKET/PREFIX or
@@ -62,9 +71,6 @@ func (r *Repository) At(ctx context.Context, location string, use func() error) 
 	err = r.pull()
 	if err == nil {
 		err = use()
-	}
-	if err == nil {
-		err = to.commit(ctx)
 	}
 	if err != nil {
 		return renamed{err, dir, name}
@@ -98,11 +104,11 @@ func openRemote(ctx context.Context, location string) (to *remote, name string, 
 		return nil, "", fmt.Errorf("cannot write to %s: name a directory, s3://BUCKET/PREFIX or oci://HOST/NAME", u.Redacted())
 	}
 	if u.Scheme == "s3" {
-		bucket, err := objects.OpenSite(location)
+		site, err := objects.OpenSite(location)
 		if err != nil {
 			return nil, "", fmt.Errorf("cannot use the bucket: %w", err)
 		}
-		return &remote{destination: bucket, ctx: ctx, commit: func(context.Context) error { return nil }}, "s3://" + u.Host + u.Path, nil
+		return &remote{destination: bucket{site}, ctx: ctx}, "s3://" + u.Host + u.Path, nil
 	}
 	place, err := registry.New(u, nil)
 	if err != nil {
@@ -112,11 +118,11 @@ func openRemote(ctx context.Context, location string) (to *remote, name string, 
 	if err != nil {
 		return nil, "", err
 	}
-	return &remote{destination: writer, ctx: ctx, commit: writer.Commit}, place.String(), nil
+	return &remote{destination: artifact{writer}, ctx: ctx}, place.String(), nil
 }
 
-func (to *remote) list() error {
-	all, err := to.List(to.ctx)
+func (to *remote) list(ctx context.Context) error {
+	all, err := to.List(ctx)
 	to.listed = map[string]objects.Info{}
 	for _, info := range all {
 		to.listed[info.Name] = info
@@ -124,17 +130,42 @@ func (to *remote) list() error {
 	return err
 }
 
-// read returns nil for a metadata file that the destination lacks.
-func (to *remote) read(name string) ([]byte, error) {
-	if _, found := to.listed[name]; !found {
-		return nil, nil
+func (to *remote) listedRoots() (names []string) {
+	for name := range to.listed {
+		if isRoot, _ := filepath.Match("metadata/*.root.json", name); isRoot { // the pattern is valid
+			names = append(names, name)
+		}
 	}
-	body, err := to.Get(to.ctx, name)
+	return names
+}
+
+// read returns nil for a small file that the destination lacks.
+func (to *remote) read(ctx context.Context, name string) ([]byte, error) {
+	data, err := readSmall(to.Get(ctx, name))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	return data, nil
+}
+
+// readSmall takes the result of opening a file, and returns nil if there is none.
+func readSmall(body io.ReadCloser, err error) ([]byte, error) {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
 	defer func() { _ = body.Close() }()
 	return io.ReadAll(io.LimitReader(body, manifest.MaxSize+1))
+}
+
+// readFile returns a small file as the repository has it now, or nil.
+func (r *Repository) readFile(name string) ([]byte, error) {
+	if r.remote != nil {
+		return r.remote.read(r.remote.ctx, name)
+	}
+	return readSmall(os.Open(filepath.Join(r.Dir, name)))
 }
 
 // pull brings the metadata in the cache up to date. It verifies nothing: load does.
@@ -149,17 +180,16 @@ func (r *Repository) pull() error {
 }
 
 func (r *Repository) pullMetadata() error {
-	if err := r.remote.list(); err != nil {
+	if err := r.remote.list(r.remote.ctx); err != nil {
 		return err
 	}
-	for name := range r.remote.listed {
-		isRoot, _ := filepath.Match("metadata/*.root.json", name) // the pattern is valid
-		if isRoot || name == RootFile {
-			if _, err := r.pullFile(name); err != nil {
-				return err
-			}
+	roots := r.remote.listedRoots()
+	for _, name := range append(roots, RootFile) {
+		if _, err := r.pullFile(name); err != nil {
+			return err
 		}
 	}
+	r.remote.roots = len(roots)
 	r.remote.base = nil
 	for name, depth := fetch.TimestampFile, 0; name != ""; depth++ {
 		data, err := r.pullFile(name)
@@ -200,7 +230,7 @@ func (r *Repository) pullFile(name string) ([]byte, error) {
 	if !filepath.IsLocal(name) {
 		return nil, fmt.Errorf("its metadata names the file %.100q", name)
 	}
-	data, err := r.remote.read(name)
+	data, err := r.readFile(name)
 	if err != nil || data == nil {
 		return nil, err
 	}
@@ -223,43 +253,22 @@ func (r *Repository) localFile(name string) (string, error) {
 
 // upload passes a file of the cache on to the destination.
 func (r *Repository) upload(name string) error {
-	to, file := r.remote, filepath.Join(r.Dir, name)
-	if name == fetch.TimestampFile {
-		if err := to.checkBase(); err != nil {
-			return fmt.Errorf("cannot change %s: %w", r.Dir, err)
-		}
-	}
-	err := to.Publish(to.ctx, name, file)
-	// These decide what nodes see, and the key directory records them next.
-	decisive := name == fetch.TimestampFile || name == RootFile
-	if err == nil && decisive {
-		err = to.commit(to.ctx)
+	file := filepath.Join(r.Dir, name)
+	info, err := os.Stat(file)
+	if err == nil {
+		err = r.remote.Publish(r.remote.ctx, name, file)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot upload %s: %w", file, err)
 	}
-	if name == fetch.TimestampFile {
-		to.base, err = os.ReadFile(file)
-	}
-	return err
-}
-
-// checkBase stands in for the lock, which a destination does not have.
-func (to *remote) checkBase() error {
-	if err := to.list(); err != nil {
-		return err
-	}
-	current, err := to.read(fetch.TimestampFile)
-	if err == nil && !bytes.Equal(current, to.base) {
-		return errors.New("another publisher has changed it meanwhile; run the command again")
-	}
-	return err
+	r.remote.listed[name] = objects.Info{Name: name, Size: info.Size(), Modified: r.now()}
+	return nil
 }
 
 // stored lists the files below some directories, with their sizes and times.
 func (r *Repository) stored(dirs ...string) (all []objects.Info, err error) {
 	if r.remote != nil {
-		err := r.remote.list()
+		err := r.remote.list(r.remote.ctx)
 		for name, info := range r.remote.listed {
 			top, _, _ := strings.Cut(name, "/")
 			if slices.Contains(dirs, top) {

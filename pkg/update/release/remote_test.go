@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
@@ -77,7 +76,6 @@ func TestAnotherPublishersChangeIsKept(t *testing.T) {
 		r.beforeWrite = nil
 		return other.At(t.Context(), location, func() error { return other.Withdraw("1", "broken") })
 	}
-	fails(t, addAt(t, r, location, "2"), location+":repository: another publisher has changed it")
 	must(t, addAt(t, r, location, "2"))
 	if releases := verifiedAt(t, location).Releases; releases[0].Withdrawn == "" || len(releases) != 2 {
 		t.Errorf("the registry has %+v", releases)
@@ -102,11 +100,7 @@ func TestPruningARegistry(t *testing.T) {
 		}))
 		return removed, names
 	}
-	if removed, _ := prune(); len(removed.Releases) != 1 || removed.Files != 0 {
-		t.Errorf("files that may be another publisher's upload were deleted: %+v", removed)
-	}
-	r.Now = func() time.Time { return time.Now().Add(2 * day) }
-	if _, names := prune(); strings.Contains(names, "targets/1/") || strings.Contains(names, "corebox-1.iso") || !strings.Contains(names, "corebox-2.iso") {
+	if removed, names := prune(); len(removed.Releases) != 1 || strings.Contains(names, "targets/1/") || strings.Contains(names, "corebox-1.iso") || !strings.Contains(names, "corebox-2.iso") {
 		t.Errorf("the registry has %s", names)
 	}
 	verifiedAt(t, location)

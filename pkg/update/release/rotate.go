@@ -101,21 +101,21 @@ func (r *Repository) publishSignedRoot(s *state, data []byte, keys signers, life
 	if err := atomicfile.Write(r.besideKeys(nextRootFile), data, 0o644); err != nil {
 		return err
 	}
-	if err := r.publish(s, keys, lifetime); err != nil {
-		return err
+	err := r.publish(s, keys, lifetime, rootFiles(s.root.Signed.Version, data)...)
+	if err == nil {
+		err = r.trustNextRoot()
 	}
-	if err := r.installRoot(s.root.Signed.Version, data); err != nil {
+	if err != nil {
 		return fmt.Errorf("%w; keep every file in %s until 'updatectl release refresh' has shown which keys are in use", err, r.Keys.Dirs[0])
 	}
 	return nil
 }
 
-func (r *Repository) installRoot(version int64, data []byte) error {
-	for _, name := range []string{fetch.MetadataFile(metadata.ROOT, version), RootFile} {
-		if err := r.write(name, data); err != nil {
-			return err
-		}
-	}
+func rootFiles(version int64, data []byte) []file {
+	return []file{{fetch.MetadataFile(metadata.ROOT, version), data}, {RootFile, data}}
+}
+
+func (r *Repository) trustNextRoot() error {
 	if err := os.Rename(r.besideKeys(nextRootFile), r.besideKeys(RootFile)); err != nil {
 		return fmt.Errorf("cannot update the trusted root: %w", err)
 	}
@@ -148,5 +148,8 @@ func (r *Repository) recoverRoot() error {
 		}
 	}
 	r.logf("completing the interrupted publication of root %d", version)
-	return r.installRoot(version, data)
+	if _, err := r.commit(change{files: rootFiles(version, data)}); err != nil {
+		return err
+	}
+	return r.trustNextRoot()
 }

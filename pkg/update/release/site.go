@@ -1,12 +1,18 @@
 package release
 
 import (
+	"bytes"
 	"cmp"
 	_ "embed"
 	"fmt"
 	"html"
+	"io/fs"
 	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/sigstore/sigstore/pkg/cryptoutils"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
@@ -31,34 +37,104 @@ func checkSite(address string) error {
 	return nil
 }
 
-// writeSite writes the download page and the install script of a repository that has a site. Both
-// follow from the manifest, and so offer no release that is paused or withdrawn.
-func (r *Repository) writeSite(s *state) error {
-	if s.manifest.Site == "" {
-		return nil
+// The files of a site.
+const (
+	pageFile   = "index.html"
+	scriptFile = "install.sh"
+	keyFile    = "targets.pem"
+)
+
+// setSite gives a repository an address, unless that is "".
+func (r *Repository) setSite(m *manifest.Manifest, address string) error {
+	if address != "" && m.Site == "" {
+		if err := r.CheckSiteFiles(); err != nil {
+			return err
+		}
 	}
+	m.Site = cmp.Or(address, m.Site)
+	return nil
+}
+
+// CheckSiteFiles fails if the name of the download page, the install script or the key is taken by
+// somebody else's file.
+func (r *Repository) CheckSiteFiles() error {
+	for _, name := range []string{pageFile, scriptFile, keyFile} {
+		present, err := r.readFile(name)
+		if err != nil {
+			return fmt.Errorf("cannot read %s: %w", r.Dir, err)
+		}
+		if r.isForeign(name, present) {
+			return fmt.Errorf("cannot put a download page into %s: it has its own %s; move that away, or publish to a subdirectory", r.Dir, name)
+		}
+	}
+	return nil
+}
+
+// isForeign recognizes the page and the script by a line that every release has written.
+func (r *Repository) isForeign(name string, content []byte) bool {
+	switch {
+	case content == nil:
+		return false
+	case name == pageFile:
+		return !bytes.Contains(content, []byte("\n<title>Download corebox</title>\n"))
+	case name == scriptFile:
+		return !bytes.Contains(content, []byte("\n# Installs corebox's tools under $PREFIX"))
+	}
+	roots, _ := fs.Glob(os.DirFS(r.Dir), "metadata/*.root.json") // the pattern is valid
+	return !slices.ContainsFunc(roots, func(name string) bool {
+		root, err := readRoot(filepath.Join(r.Dir, name))
+		if err != nil {
+			return false
+		}
+		key, err := targetsKey(root)
+		return err == nil && bytes.Equal(key, content)
+	})
+}
+
+// siteChanges returns the files of the site that have to be written. It leaves somebody else's alone.
+func (r *Repository) siteChanges(s *state) (changed []file, err error) {
+	if _, servesNoPage := r.inRegistry(); servesNoPage || s.manifest.Site == "" {
+		return nil, nil
+	}
+	files, err := siteFiles(s, r.now())
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		present, err := r.readFile(f.name)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("cannot read the download page: %w", err)
+		case bytes.Equal(present, f.data):
+		case r.isForeign(f.name, present):
+			r.logf("warning: %s in %s is not corebox's, so it is not updated", f.name, r.Location())
+		default:
+			changed = append(changed, f)
+		}
+	}
+	return changed, nil
+}
+
+// siteFiles returns the download page, the install script and the key. The first two follow from the
+// manifest, and so offer no release that is paused or withdrawn.
+func siteFiles(s *state, now time.Time) ([]file, error) {
 	if err := checkSite(s.manifest.Site); err != nil {
-		return err
+		return nil, err
 	}
 	var sections, packages strings.Builder
 	for _, platform := range s.manifest.Platforms() {
-		release := newestStable(s.manifest.For(platform), r.now())
+		release := newestStable(s.manifest.For(platform), now)
 		sections.WriteString(pageSection(platform, release))
 		packages.WriteString(scriptCases(release))
 	}
 	key, err := targetsKey(s.root)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	site := strings.TrimRight(s.manifest.Site, "/")
 	page := strings.NewReplacer("@SITE@", site, "@RELEASES@", cmp.Or(sections.String(), "<p>There is no stable release at the moment.</p>\n"))
 	script := strings.NewReplacer("@SITE@", site, "@PACKAGES@\n", packages.String())
-	for _, f := range []file{{"targets.pem", key}, {"install.sh", []byte(script.Replace(scriptTemplate))}, {"index.html", []byte(page.Replace(pageTemplate))}} {
-		if err := r.write(f.name, f.data); err != nil {
-			return fmt.Errorf("cannot update the download page, although the change is published; run 'updatectl release refresh': %w", err)
-		}
-	}
-	return nil
+	return []file{{keyFile, key}, {scriptFile, []byte(script.Replace(scriptTemplate))}, {pageFile, []byte(page.Replace(pageTemplate))}}, nil
 }
 
 func targetsKey(root *rootMetadata) ([]byte, error) {

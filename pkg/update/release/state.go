@@ -127,14 +127,21 @@ func loadPublic(dir string) (*state, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the repository: %w", err)
 	}
-	return load(dir, root)
+	s, err := load(dir, root)
+	if err != nil {
+		return nil, fmt.Errorf("%w; its publisher can run 'updatectl release repair'", err)
+	}
+	return s, nil
 }
 
 func isRepository(dir string) error {
-	if !exists(filepath.Join(dir, fetch.TimestampFile)) {
-		return fmt.Errorf("cannot find a repository in %s: 'updatectl release init' creates one", dir)
+	if exists(filepath.Join(dir, fetch.TimestampFile)) {
+		return nil
 	}
-	return nil
+	if exists(filepath.Join(dir, fetch.MetadataFile(metadata.ROOT, 1))) {
+		return fmt.Errorf("cannot find a repository in %s: it has lost %s; its publisher can run 'updatectl release repair'", dir, fetch.TimestampFile)
+	}
+	return fmt.Errorf("cannot find a repository in %s: 'updatectl release init' creates one", dir)
 }
 
 func (s *state) manifestFile() string {

@@ -28,6 +28,7 @@ type workshop struct {
 
 	payloads  []manifest.Payload
 	downloads []download
+	listed    []manifest.File // the downloads that the release has already
 	changes   *manifest.Changes
 }
 
@@ -46,7 +47,7 @@ func publishedOrigin(r manifest.Release) origin {
 // plan lists the payloads that a release should have and does not.
 func (w *workshop) plan(m manifest.Manifest, release listing, o AddOptions) error {
 	want := func(from origin) {
-		_, has := release.Payload(from.image.RootHash)
+		has := w.isDelivered(*release.Release, from.image.RootHash)
 		planned := slices.ContainsFunc(w.origins, func(other origin) bool { return other.image.RootHash == from.image.RootHash })
 		if !has && !planned {
 			w.origins = append(w.origins, from)
@@ -199,18 +200,42 @@ func (w *workshop) createPayload(ctx context.Context, from origin) (p manifest.P
 func (w *workshop) deliver(release *manifest.Release) error {
 	release.Changes = cmp.Or(release.Changes, w.changes)
 	for _, p := range w.payloads {
-		if _, ok := release.Payload(p.From); ok {
+		if w.isDelivered(*release, p.From) {
 			continue
 		}
 		if err := w.store(p); err != nil {
 			return err
 		}
+		release.Payloads = slices.DeleteFunc(release.Payloads, func(lost manifest.Payload) bool { return lost.From == p.From })
 		release.Payloads = append(release.Payloads, p)
 	}
 	return nil
 }
 
+// isDelivered reports whether a release lists the payload from a root hash, and the repository has it.
+func (w *workshop) isDelivered(release manifest.Release, from string) bool {
+	p, listed := release.Payload(from)
+	return listed && w.repository.hasPayload(p)
+}
+
+func (r *Repository) hasPayload(p manifest.Payload) bool {
+	return r.has(fetch.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256)
+}
+
+// upload does the copying for deliver and deliverDownloads ahead of them.
+func (w *workshop) upload() error {
+	for _, p := range w.payloads {
+		if err := w.store(p); err != nil {
+			return err
+		}
+	}
+	return w.deliverDownloads(&manifest.Release{Files: w.listed})
+}
+
 func (w *workshop) store(p manifest.Payload) error {
+	if w.repository.hasPayload(p) {
+		return nil
+	}
 	f, err := os.Open(filepath.Join(w.dir, path.Base(p.Path)))
 	if err != nil {
 		return err

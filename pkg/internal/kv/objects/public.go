@@ -1,9 +1,13 @@
 package objects
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"io"
+	"io/fs"
+	"net/http"
 	"path"
 	"strings"
 
@@ -23,9 +27,60 @@ func OpenSite(location string) (Site, error) {
 	return Site{b}, err
 }
 
-// Publish uploads a local file with the headers that browsers and caches need. Only a file whose
-// name is never given to other bytes may be cached.
+// Get fails with fs.ErrNotExist for a missing object.
+func (s Site) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	body, _, err := s.GetTagged(ctx, name)
+	return body, err
+}
+
+// GetTagged is Get that also returns the object's ETag.
+func (s Site) GetTagged(ctx context.Context, name string) (body io.ReadCloser, etag string, err error) {
+	body, info, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.name, s.prefix+name, minio.GetObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil, "", fs.ErrNotExist
+	}
+	return body, info.ETag, err
+}
+
+// Publish uploads a local file.
 func (s Site) Publish(ctx context.Context, name, file string) error {
+	_, err := s.client.FPutObject(ctx, s.name, s.prefix+name, file, siteOptions(name))
+	return err
+}
+
+// Write uploads a small file.
+func (s Site) Write(ctx context.Context, name string, data []byte) error {
+	return s.write(ctx, name, data, siteOptions(name))
+}
+
+// ErrCondition means that a store has refused a conditional write: the condition does not hold,
+// or the store does not know it.
+var ErrCondition = errors.New("the conditional write was refused")
+
+// WriteIf is Write if the object has an ETag or, for "", does not exist. Some stores ignore the condition.
+func (s Site) WriteIf(ctx context.Context, name string, data []byte, etag string) error {
+	options := siteOptions(name)
+	if etag == "" {
+		options.SetMatchETagExcept("*")
+	} else {
+		options.SetMatchETag(etag)
+	}
+	err := s.write(ctx, name, data, options)
+	switch minio.ToErrorResponse(err).StatusCode {
+	case http.StatusPreconditionFailed, http.StatusConflict, http.StatusNotImplemented, http.StatusBadRequest:
+		return ErrCondition
+	}
+	return err
+}
+
+func (s Site) write(ctx context.Context, name string, data []byte, options minio.PutObjectOptions) error {
+	_, err := s.client.PutObject(ctx, s.name, s.prefix+name, bytes.NewReader(data), int64(len(data)), options)
+	return err
+}
+
+// siteOptions has the headers that browsers and caches need. Only a file whose name is never given
+// to other bytes may be cached.
+func siteOptions(name string) minio.PutObjectOptions {
 	types := map[string]string{".html": "text/html; charset=utf-8", ".json": "application/json", ".sh": "text/plain", ".pem": "text/plain"}
 	options := minio.PutObjectOptions{
 		ContentType: cmp.Or(types[path.Ext(name)], "application/octet-stream"), CacheControl: "max-age=86400", PartSize: partSize, SendContentMd5: true,
@@ -33,6 +88,5 @@ func (s Site) Publish(ctx context.Context, name, file string) error {
 	if !strings.Contains(name, "/") || path.Base(name) == "timestamp.json" {
 		options.CacheControl = "no-cache"
 	}
-	_, err := s.client.FPutObject(ctx, s.name, s.prefix+name, file, options)
-	return err
+	return options
 }

@@ -43,7 +43,7 @@ func (a *artifact) find(ctx context.Context, name string) (*mirror, string, erro
 	if _, known := a.index.Files[name]; !known {
 		ctx, cancel := context.WithTimeout(ctx, a.settings.stall)
 		defer cancel()
-		index, err := a.Read(ctx)
+		index, err := a.Read(ctx, a.index)
 		if err != nil {
 			return nil, "", err
 		}

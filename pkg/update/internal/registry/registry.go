@@ -6,10 +6,8 @@ package registry
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -18,16 +16,16 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
-	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
 const (
-	defaultTag  = "repository"
-	configType  = "application/vnd.corebox.repository.v1+json"
-	fileType    = "application/octet-stream"
-	nameKey     = "org.opencontainers.image.title"
-	createdKey  = "org.opencontainers.image.created"
-	maxManifest = 4 << 20 // as in the OCI Distribution Specification
+	defaultTag    = "repository"
+	configType    = "application/vnd.corebox.repository.v1+json"
+	fileType      = "application/octet-stream"
+	nameKey       = "org.opencontainers.image.title"
+	createdKey    = "org.opencontainers.image.created"
+	supersededKey = "io.corebox.superseded"
+	maxManifest   = 4 << 20 // as in the OCI Distribution Specification
 )
 
 // IsScheme reports whether a URL's scheme names a registry: oci, or oci+http for one without TLS.
@@ -93,45 +91,33 @@ type Index struct {
 	Files  map[string]v1.Descriptor // by name in the repository; empty if there is no artifact
 	Client *http.Client             // authorized to read the files
 	Blobs  *url.URL                 // has each file under its digest
+
+	digest     string   // of its manifest; "" if there is none
+	superseded []string // the digests of earlier manifests that the registry may still hold
 }
 
-// Read returns the current index.
-func (r *Registry) Read(ctx context.Context) (Index, error) {
-	return r.read(ctx, transport.PullScope)
+// Read returns the current index. It downloads no manifest while known, which may be zero, is
+// current: Docker Hub counts that as a pull, and does not count a HEAD request.
+func (r *Registry) Read(ctx context.Context, known Index) (Index, error) {
+	c, err := r.connect(ctx, transport.PullScope)
+	if err != nil {
+		return Index{}, err
+	}
+	return c.index(ctx, known)
 }
 
-func (r *Registry) read(ctx context.Context, scope string) (Index, error) {
-	authorized, err := transport.NewWithContext(ctx, r.tag.Registry, r.auth, r.inner, []string{r.tag.Scope(scope)})
-	if err != nil {
-		return Index{}, fmt.Errorf("cannot connect to the registry: %w", err)
+func (c connection) index(ctx context.Context, known Index) (Index, error) {
+	index := Index{Files: map[string]v1.Descriptor{}, Client: c.client, Blobs: c.base.JoinPath("blobs")}
+	if known.digest != "" {
+		current, _ := c.digestOf(ctx, c.tag.TagStr()) // the download reports what is wrong
+		if current == known.digest {
+			known.Client = c.client
+			return known, nil
+		}
 	}
-	base := &url.URL{Scheme: "https", Host: r.tag.RegistryStr(), Path: "/v2/" + r.tag.RepositoryStr()}
-	if r.plain {
-		base.Scheme = "http"
-	}
-	index := Index{Files: map[string]v1.Descriptor{}, Client: &http.Client{Transport: authorized}, Blobs: base.JoinPath("blobs")}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("manifests", r.tag.TagStr()).String(), nil)
-	if err != nil {
+	artifact, digest, err := c.manifest(ctx, c.tag.TagStr())
+	if err != nil || digest == "" {
 		return index, err
-	}
-	// The other types are accepted so that an image under the tag is seen, and not overwritten.
-	for _, kind := range []types.MediaType{types.OCIManifestSchema1, types.OCIImageIndex, types.DockerManifestSchema2, types.DockerManifestList} {
-		request.Header.Add("Accept", string(kind))
-	}
-	response, err := index.Client.Do(request)
-	if err != nil {
-		return index, err
-	}
-	defer func() { _ = response.Body.Close() }()
-	if response.StatusCode == http.StatusNotFound {
-		return index, nil
-	}
-	if response.StatusCode != http.StatusOK {
-		return index, fmt.Errorf("the registry responds with HTTP %s; check the name and the credentials", response.Status)
-	}
-	var artifact v1.Manifest
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxManifest)).Decode(&artifact); err != nil {
-		return index, fmt.Errorf("cannot read the artifact's manifest: %w", err)
 	}
 	if artifact.Config.MediaType != configType {
 		return index, errors.New("the tag names something else than an update repository")
@@ -139,5 +125,6 @@ func (r *Registry) read(ctx context.Context, scope string) (Index, error) {
 	for _, layer := range artifact.Layers {
 		index.Files[layer.Annotations[nameKey]] = layer
 	}
+	index.digest, index.superseded = digest, strings.Fields(artifact.Annotations[supersededKey])
 	return index, nil
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/authn"
@@ -23,11 +24,18 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 )
 
-// A Writer changes the artifact. Readers see nothing of that before Commit.
+// maxSuperseded limits the list of earlier manifests, for a registry that never deletes one.
+const maxSuperseded = 2000
+
+// A Writer changes the artifact. Readers see nothing of that before Commit. A registry has no
+// conditional write, so the caller holds a lock from the List before a Commit until that returns.
 type Writer struct {
-	*Registry
-	index   Index
-	changes map[string]*v1.Descriptor // nil deletes
+	connection
+	index    Index
+	uploaded map[string]v1.Descriptor // for the next Commit
+	config   *v1.Descriptor           // nil until its blob is uploaded
+	values   []string                 // the digests of the manifests that SetValue has written
+	deleted  []string                 // those of the manifests that DeleteSuperseded has deleted
 }
 
 // Writer uses the credentials of `docker login`, unless the location has its own.
@@ -39,35 +47,32 @@ func (r *Registry) Writer(ctx context.Context) (*Writer, error) {
 		}
 		r.auth = auth
 	}
-	return &Writer{Registry: r, changes: map[string]*v1.Descriptor{}}, nil
+	c, err := r.connect(ctx, transport.PushScope)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", r, err)
+	}
+	return &Writer{connection: c, uploaded: map[string]v1.Descriptor{}}, nil
 }
 
-// reload returns the files that the artifact would have after a commit now.
-func (w *Writer) reload(ctx context.Context) (map[string]v1.Descriptor, error) {
-	index, err := w.read(ctx, transport.PushScope)
+// List asks the registry again. It includes the files that Publish has uploaded.
+func (w *Writer) List(ctx context.Context) ([]objects.Info, error) {
+	index, err := w.connection.index(ctx, w.index)
 	if err != nil {
 		return nil, err
 	}
 	w.index = index
-	files := maps.Clone(index.Files)
-	for name, file := range w.changes {
-		delete(files, name)
-		if file != nil {
-			files[name] = *file
-		}
-	}
-	return files, nil
-}
-
-// List asks the registry again.
-func (w *Writer) List(ctx context.Context) ([]objects.Info, error) {
-	files, err := w.reload(ctx)
 	var all []objects.Info
-	for name, file := range files {
+	for name, file := range w.files() {
 		created, _ := time.Parse(time.RFC3339, file.Annotations[createdKey]) // without one it is old
 		all = append(all, objects.Info{Name: name, Size: file.Size, Modified: created})
 	}
-	return all, err
+	return all, nil
+}
+
+func (w *Writer) files() map[string]v1.Descriptor {
+	files := maps.Clone(w.index.Files)
+	maps.Copy(files, w.uploaded)
+	return files
 }
 
 // Get returns a file as of the last List.
@@ -76,22 +81,14 @@ func (w *Writer) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	if !found {
 		return nil, fs.ErrNotExist
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, w.index.Blobs.JoinPath(file.Digest.String()).String(), nil)
+	response, err := w.send(ctx, http.MethodGet, w.base.JoinPath("blobs", file.Digest.String()), nil)
 	if err != nil {
-		return nil, err
-	}
-	response, err := w.index.Client.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	if err := transport.CheckError(response, http.StatusOK); err != nil {
-		_ = response.Body.Close()
 		return nil, err
 	}
 	return response.Body, nil
 }
 
-// Publish uploads a local file.
+// Publish uploads a local file, which the next Commit lists.
 func (w *Writer) Publish(ctx context.Context, name, file string) error {
 	b, err := readBlob(file)
 	if err != nil {
@@ -101,48 +98,73 @@ func (w *Writer) Publish(ctx context.Context, name, file string) error {
 	if err != nil {
 		return err
 	}
-	if err := remote.WriteLayer(w.tag.Repository, layer, w.options(ctx)...); err != nil {
-		return err
-	}
-	annotations := map[string]string{nameKey: name, createdKey: time.Now().UTC().Format(time.RFC3339)}
-	w.changes[name] = &v1.Descriptor{MediaType: fileType, Digest: b.digest, Size: b.size, Annotations: annotations}
-	return nil
-}
-
-// Delete leaves the blob to the registry's garbage collection.
-func (w *Writer) Delete(_ context.Context, name string) error {
-	w.changes[name] = nil
-	return nil
-}
-
-// Commit moves the tag to an artifact with the changes.
-func (w *Writer) Commit(ctx context.Context) error {
-	if len(w.changes) == 0 {
-		return nil
-	}
-	config := static.NewLayer([]byte("{}"), configType)
-	if err := remote.WriteLayer(w.tag.Repository, config, w.options(ctx)...); err != nil {
-		return err
-	}
-	described, err := partial.Descriptor(config)
+	described, err := w.upload(ctx, name, layer)
 	if err != nil {
 		return err
 	}
-	// A registry has no conditional write, so as little as possible comes between this read and the write.
-	before := w.index.Files
-	files, err := w.reload(ctx)
-	if err != nil {
-		return err
+	w.uploaded[name] = described
+	return nil
+}
+
+// Upload stores a small file. Only a Commit that is given the result lists it.
+func (w *Writer) Upload(ctx context.Context, name string, data []byte) (v1.Descriptor, error) {
+	return w.upload(ctx, name, static.NewLayer(data, fileType))
+}
+
+func (w *Writer) upload(ctx context.Context, name string, layer v1.Layer) (v1.Descriptor, error) {
+	if err := w.writeLayer(ctx, layer); err != nil {
+		return v1.Descriptor{}, err
 	}
-	for name := range w.changes {
-		if w.index.Files[name].Digest != before[name].Digest {
-			return fmt.Errorf("another publisher has changed %s meanwhile; run the command again", name)
+	described, err := partial.Descriptor(layer)
+	if err != nil {
+		return v1.Descriptor{}, err
+	}
+	described.Annotations = map[string]string{nameKey: name, createdKey: time.Now().UTC().Format(time.RFC3339)}
+	return *described, nil
+}
+
+func (w *Writer) writeLayer(ctx context.Context, layer v1.Layer) error {
+	return w.explain(remote.WriteLayer(w.tag.Repository, layer, w.options(ctx)...))
+}
+
+func (w *Writer) options(ctx context.Context) []remote.Option {
+	return []remote.Option{remote.WithContext(ctx), remote.WithAuth(w.auth), remote.WithTransport(w.inner)}
+}
+
+// newManifest returns one without layers.
+func (w *Writer) newManifest(ctx context.Context, kind types.MediaType) (v1.Manifest, error) {
+	if w.config == nil {
+		described, err := w.Upload(ctx, "", []byte("{}"))
+		if err != nil {
+			return v1.Manifest{}, err
 		}
+		w.config = &described
 	}
-	artifact := v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: *described}
+	config := v1.Descriptor{MediaType: kind, Digest: w.config.Digest, Size: w.config.Size}
+	return v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: config}, nil
+}
+
+// Commit moves the tag to an artifact that has the files of the last List, with these changes.
+func (w *Writer) Commit(ctx context.Context, added []v1.Descriptor, removed []string) error {
+	files := w.files()
+	for _, file := range added {
+		files[file.Annotations[nameKey]] = file
+	}
+	for _, name := range removed {
+		delete(files, name)
+	}
+	artifact, err := w.newManifest(ctx, configType)
+	if err != nil {
+		return err
+	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		artifact.Layers = append(artifact.Layers, files[name])
 	}
+	// A registry cannot list the manifests that have lost their tag, so the artifact does.
+	superseded := slices.Concat(w.index.superseded, slices.Compact(w.values), strings.Fields(w.index.digest))
+	superseded = slices.DeleteFunc(superseded, func(digest string) bool { return slices.Contains(w.deleted, digest) })
+	superseded = superseded[max(0, len(superseded)-maxSuperseded):]
+	artifact.Annotations = map[string]string{supersededKey: strings.Join(superseded, " ")}
 	data, err := json.Marshal(artifact)
 	if err != nil {
 		return err
@@ -150,22 +172,18 @@ func (w *Writer) Commit(ctx context.Context) error {
 	if len(data) > maxManifest {
 		return fmt.Errorf("a registry cannot list %d files; run 'updatectl release prune'", len(files))
 	}
-	if err := remote.Put(w.tag, rawManifest(data), w.options(ctx)...); err != nil {
+	digest, err := w.putManifest(ctx, w.tag.TagStr(), data)
+	if err != nil {
 		return err
 	}
-	clear(w.changes)
-	w.index.Files = files
+	clear(w.uploaded)
+	w.values = nil
+	w.index.Files, w.index.digest, w.index.superseded = files, digest, superseded
 	return nil
 }
 
-func (w *Writer) options(ctx context.Context) []remote.Option {
-	return []remote.Option{remote.WithContext(ctx), remote.WithAuth(w.auth), remote.WithTransport(w.inner)}
-}
-
-type rawManifest []byte
-
-func (m rawManifest) RawManifest() ([]byte, error)        { return m, nil }
-func (m rawManifest) MediaType() (types.MediaType, error) { return types.OCIManifestSchema1, nil }
+// HasUploads reports whether files of Publish are waiting for a Commit.
+func (w *Writer) HasUploads() bool { return len(w.uploaded) > 0 }
 
 // A blob is a local file as a layer.
 type blob struct {

@@ -26,7 +26,7 @@ check_names() {
 main() {
 	case $(uname -sm) in
 @PACKAGES@
-	*) die "cannot find a stable release for $(uname -sm): there may be none at the moment; @SITE@ lists what there is" ;;
+	*) die "cannot find a stable release for $(uname -sm): there may be none at the moment; @SITE@/index.html lists what there is" ;;
 	esac
 	site='@SITE@' prefix=/usr/local
 	[ "$(id -u)" = 0 ] || prefix=$HOME/.local
