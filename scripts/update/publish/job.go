@@ -14,9 +14,6 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
 )
 
-// servingDelay is how long a web server or CDN may take to show an upload.
-const servingDelay = 5 * time.Minute
-
 // A job works on the channel of rootfs/publisher.json. All that it knows of earlier runs is in
 // the repository, so it can be interrupted anywhere and run again on another host.
 type job struct {
@@ -60,7 +57,7 @@ func (r *run) renew() error {
 	if err := j.renewMetadata(release.RefreshOptions{}); err != nil {
 		return err
 	}
-	if err := j.verifyMetadata(); err != nil {
+	if err := j.verifyWhole(); err != nil {
 		return err
 	}
 	return j.at(func(published release.Summary) error {
@@ -140,7 +137,7 @@ func (r *run) job() error {
 		return err
 	}
 	failures := j.publishPlatforms(version)
-	for _, step := range []func() error{j.promote, j.prune, j.verifyMetadata} {
+	for _, step := range []func() error{j.promote, j.prune, j.verifyWhole} {
 		if err := j.terminal.Context().Err(); err != nil {
 			return err
 		}
@@ -217,7 +214,7 @@ func (j *job) promote() error {
 
 func (j *job) promoteOne(platform manifest.Platform, p promotion) (err error) {
 	j.step("Promoting %s to stable", release.Name(platform, p.version))
-	if err := j.verify(release.VerifyOptions{Version: p.version, Platform: platform}); err != nil {
+	if err := j.verifyRelease(platform, p.version); err != nil {
 		return err
 	}
 	schedule := release.Schedule{Channels: []string{stable}, AllowDropping: j.allowDropping}
@@ -240,39 +237,4 @@ func (j *job) prune() error {
 		}
 		return err
 	})
-}
-
-func (j *job) verifyMetadata() error { return j.verify(release.VerifyOptions{MetadataOnly: true}) }
-
-// verify reads the public URL as a node does, and compares it with the destination.
-func (j *job) verify(o release.VerifyOptions) error {
-	ctx, source := j.terminal.Context(), release.Repository{}
-	o.Root = j.settings.Root
-	err := source.At(ctx, j.settings.Destination, func() error {
-		deadline := time.Now().Add(servingDelay)
-		for {
-			err := release.Compare(ctx, j.settings.URL, source.Dir, o.Root)
-			if err == nil || time.Now().After(deadline) {
-				return err
-			}
-			j.terminal.Logf("waiting for %s: %v", j.settings.URL, err)
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(servingDelay / 10):
-			}
-		}
-	})
-	if err == nil {
-		_, err = release.Verify(ctx, j.settings.URL, o)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot verify %s: %w", j.settings.URL, err)
-	}
-	what := "metadata"
-	if !o.MetadataOnly {
-		what = "release"
-	}
-	j.terminal.Logf("%s serves the %s that was uploaded.", j.settings.URL, what)
-	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
@@ -28,6 +29,8 @@ type run struct {
 	options
 	terminal *lab.Terminal
 	secrets  []string // the environment of the commands that sign
+	// servingDelay is how long a web server or CDN may take to show an upload.
+	servingDelay time.Duration
 }
 
 func main() {
@@ -41,7 +44,7 @@ func main() {
 	}
 	// A web server must be able to read the directories of a destination. Keys have modes of their own.
 	syscall.Umask(syscall.Umask(0) & 0o022)
-	r := run{options: parseOptions(os.Args[2:]), terminal: lab.NewTerminal("publish")}
+	r := run{options: parseOptions(os.Args[2:]), terminal: lab.NewTerminal("publish"), servingDelay: 5 * time.Minute}
 	if os.Args[1] == "refresh" {
 		r.terminal = lab.NewTerminal("refresh")
 	}

@@ -58,7 +58,7 @@ func (r *run) publishPlatform() error {
 			return err
 		}
 	}
-	return p.verify(release.VerifyOptions{Version: p.next.next, Platform: p.platform})
+	return p.verifyRelease(p.platform, p.next.next)
 }
 
 // followsLast is false if there is no release, or if a person has asked for a new one.

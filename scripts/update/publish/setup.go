@@ -38,7 +38,7 @@ func (r *run) setUp() (err error) {
 	if err != nil {
 		return err
 	}
-	for _, step := range []func() error{s.makeDirectories, s.makeRepository, s.makeBootKeys, s.moveKeysOffline, s.writeSecrets} {
+	for _, step := range []func() error{s.makeDirectories, s.checkOwnFiles, s.makeRepository, s.makeBootKeys, s.moveKeysOffline, s.writeSecrets} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -50,7 +50,19 @@ func (r *run) setUp() (err error) {
 	if warning := s.abandons(previous); warning != "" {
 		r.terminal.Logf("\nWARNING: %s", warning)
 	}
+	r.terminal.Logf("\n%s", s.tryURL())
 	return nil
+}
+
+// tryURL is no reason to fail, because a web server or a package's visibility is often set up afterwards.
+func (s *setup) tryURL() string {
+	if err := s.checkServed(s.settings); err != nil {
+		return fmt.Sprintf("WARNING: nodes cannot read %s yet, and both jobs fail until they can: %v\nRun 'make publisher' again to try it.", s.settings.URL, err)
+	}
+	if s.settings.HasSite() { // a bucket has no page at its bare URL
+		return fmt.Sprintf("%s serves the channel. Its download page is %[1]s/index.html.", s.settings.URL)
+	}
+	return s.settings.URL + " serves the channel."
 }
 
 // abandons says what becomes of the nodes that follow the checkout's previous channel.
@@ -185,6 +197,40 @@ func (s *setup) passphrase(offline bool) ([]byte, error) {
 	return typed[0], nil
 }
 
+// checkOwnFiles refuses a key directory in which writeSecrets would replace somebody else's file.
+func (s *setup) checkOwnFiles() error {
+	isSecret := func(text string) bool { return unpackSecret(text, s.terminal.TempDir()) == nil }
+	isEnv := func(text string) bool { return strings.HasPrefix(text, "export COREBOX_RELEASE_REPO=") }
+	for name, isOwn := range map[string]func(string) bool{"publish.secret": isSecret, "renew.secret": isSecret, "env": isEnv} {
+		text, _ := os.ReadFile(filepath.Join(s.dir, name)) // what cannot be read is not the set-up's
+		if isOwn(string(text)) {
+			continue
+		}
+		if err := s.checkAbsent(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkVacant refuses to create a channel where it would replace a page, or what is left of another's keys.
+func (s *setup) checkVacant(repository *release.Repository) error {
+	if err := s.checkAbsent("publish.secret", "renew.secret", "env"); err != nil || !s.settings.HasSite() {
+		return err
+	}
+	return repository.CheckSiteFiles()
+}
+
+func (s *setup) checkAbsent(names ...string) error {
+	for _, name := range names {
+		file := filepath.Join(s.dir, name)
+		if _, err := os.Lstat(file); err == nil {
+			return fmt.Errorf("cannot replace %s, which this set-up did not write: move it away, or name another directory with KEYS=", file)
+		}
+	}
+	return nil
+}
+
 func (s *setup) makeRepository() error {
 	dir := filepath.Join(s.online, releaseKeys)
 	repository := release.Repository{Guarded: true, Keys: &release.Keys{
@@ -194,18 +240,22 @@ func (s *setup) makeRepository() error {
 		_, noKeys := os.Stat(filepath.Join(dir, release.RootFile))
 		_, noRepository := os.Stat(filepath.Join(repository.Dir, "metadata/timestamp.json")) // which Init writes before the root
 		if noKeys != nil && noRepository != nil {
+			if err := s.checkVacant(&repository); err != nil {
+				return err
+			}
 			if err := repository.Init(release.InitOptions{}); err != nil {
 				return err
 			}
 			s.isNew = true
 		}
-		var o release.RefreshOptions
-		if s.settings.HasSite() {
-			o.Site = s.settings.URL
-		}
 		// This completes an interrupted Init, and proves that the keys are this repository's.
-		if err := repository.Refresh(o); err != nil {
+		if err := repository.Refresh(release.RefreshOptions{}); err != nil {
 			return fmt.Errorf("%w; KEYS= and TO= must belong together; docs/publishing.md says what to do about lost keys", err)
+		}
+		if s.settings.HasSite() {
+			if err := repository.Refresh(release.RefreshOptions{Site: s.settings.URL}); err != nil {
+				return err
+			}
 		}
 		root, err := os.ReadFile(filepath.Join(repository.Dir, release.RootFile))
 		s.settings.Root = root
@@ -223,6 +273,9 @@ func (s *setup) makeBootKeys() error {
 	}
 	if !isWanted {
 		return nil
+	}
+	if err := s.checkAbsent("offline/PK.key", "offline/KEK.key"); err != nil {
+		return err
 	}
 	_, err := secureboot.Generate(dir, secureboot.KeyOptions{VendorCAs: vendors, Access: secureboot.Access{Passphrase: func(file string, _, _ bool) ([]byte, error) {
 		name := filepath.Base(file)

@@ -49,6 +49,13 @@ func inCheckout(t *testing.T) *run {
 	return &run{terminal: lab.NewTerminal("test")}
 }
 
+// serve returns the URL of a web server for a directory.
+func serve(t *testing.T, dir string) string {
+	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
 // keyNames lists the private keys below a directory, without their IDs.
 func keyNames(t *testing.T, dir string) string {
 	var names []string
@@ -110,7 +117,7 @@ func TestSetUpAndRenew(t *testing.T) {
 // A recovery that passed for complete without the Secure Boot keys would replace them, in the secret too.
 func TestInterruptedRecoveryOfTheKeys(t *testing.T) {
 	r, keys := inCheckout(t), t.TempDir()
-	for name, value := range map[string]string{"URL": "http://localhost", "TO": t.TempDir(), "KEYS": keys, "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
+	for name, value := range map[string]string{"URL": serve(t, t.TempDir()), "TO": t.TempDir(), "KEYS": keys, "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
 		t.Setenv(name, value)
 	}
 	must(t, r.setUp())
@@ -129,7 +136,8 @@ func TestInterruptedRecoveryOfTheKeys(t *testing.T) {
 
 func TestOwnersMishaps(t *testing.T) {
 	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
-	for name, value := range map[string]string{"URL": "http://localhost/old", "TO": site, "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
+	url := serve(t, t.TempDir())
+	for name, value := range map[string]string{"URL": url + "/old", "TO": site, "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
 		t.Setenv(name, value)
 	}
 	must(t, r.setUp())
@@ -138,14 +146,14 @@ func TestOwnersMishaps(t *testing.T) {
 	secret := contentOf(t, keys+"/renew.secret")
 
 	must(t, os.RemoveAll(keys+"/online"))
-	t.Setenv("URL", "http://localhost/new")
+	t.Setenv("URL", url+"/new")
 	must(t, r.setUp())
 	moved, err := publisher.Read()
 	must(t, err)
-	if string(moved.Root) != string(first.Root) || !strings.Contains(contentOf(t, site+"/install.sh"), "site='http://localhost/new'") {
+	if string(moved.Root) != string(first.Root) || !strings.Contains(contentOf(t, site+"/install.sh"), "site='"+url+"/new'") {
 		t.Error("the channel has lost its root, or its script has the old address")
 	}
-	for want, s := range map[string]setup{"^$": {settings: *first}, "nodes read http://localhost/old": {settings: *moved}, "never trust": {settings: *first, isNew: true}} {
+	for want, s := range map[string]setup{"^$": {settings: *first}, "nodes read " + url + "/old": {settings: *moved}, "never trust": {settings: *first, isNew: true}} {
 		if got := s.abandons(first); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("the warning is %q, want %s", got, want)
 		}
@@ -164,7 +172,7 @@ func TestOwnersMishaps(t *testing.T) {
 
 func TestSecureBootTurnedOnWithoutKeys(t *testing.T) {
 	r, keys := inCheckout(t), t.TempDir()
-	for name, value := range map[string]string{"URL": "http://localhost", "TO": t.TempDir(), "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
+	for name, value := range map[string]string{"URL": serve(t, t.TempDir()), "TO": t.TempDir(), "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
 		t.Setenv(name, value)
 	}
 	must(t, r.setUp())
