@@ -81,7 +81,7 @@ func TestBudget(t *testing.T) {
 		{[]string{"expr", "1"}, 96 << 10, 600},
 		{[]string{"sh", "-c", ":"}, 128 << 10, 900},
 		{[]string{"runc", "--version"}, 96 << 10, 600},
-		{[]string{"sshd", "--help"}, 400 << 10, 3000},
+		{[]string{"sshd", "--help"}, 256 << 10, 1600},
 		{[]string{"kvd", "--version"}, 2400 << 10, 16000}, // none of Docker's, BuildKit's or Compose's packages
 		{[]string{"box", "--version"}, 3300 << 10, 20000}, // neither BuildKit's server nor Compose
 	} {

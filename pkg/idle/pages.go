@@ -13,7 +13,7 @@ import (
 // again comes back from the page cache at a touch; the rest was for the start, or for a busy
 // time, and the kernel can have it when it needs the room.
 //
-// Deprecated: it lowers RSS but frees nothing that the kernel could not reclaim anyway.
+// By itself it frees nothing that the kernel could not reclaim. It matters before pages are locked.
 func UnmapProgram() error {
 	maps, err := os.Open("/proc/self/smaps")
 	if err != nil {

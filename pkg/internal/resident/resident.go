@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/idle"
 )
 
 // onFault is MLOCK_ONFAULT of mlock2(2).
@@ -19,6 +21,10 @@ const onFault = 1
 // LockCode locks each page of the running program once it has been used. It reads no page, but
 // needs CAP_IPC_LOCK, or an RLIMIT_MEMLOCK of the program's whole size.
 func LockCode() error {
+	// Most of what the process has touched so far was for its start, and is not needed again.
+	if err := idle.UnmapProgram(); err != nil {
+		return fmt.Errorf("cannot unmap the program before locking it: %w", err)
+	}
 	program, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		return fmt.Errorf("cannot lock the program in memory: %w", err)

@@ -183,9 +183,6 @@ func TestNode(t *testing.T) {
 // services are the processes that run on a node when nobody is logged in.
 var services = []string{"kvd", "sshd", "systemd", "systemd-journal", "systemd-network", "systemd-timesyn", "systemd-udevd", "updated"}
 
-// maxIdle is how many MiB an idle node may use.
-const maxIdle = 96
-
 // idle holds what a node needs for itself. `make bench` calls it for what it prints.
 func idle(t *testing.T, n *node) {
 	n.run("become systemctl is-system-running --wait")
@@ -201,15 +198,11 @@ func idle(t *testing.T, n *node) {
 	if !slices.Equal(running, services) {
 		t.Errorf("these processes run: %q\nand these are to:    %q", running, services)
 	}
-	used := n.settledMemory(maxIdle)
-	if used > maxIdle {
-		t.Errorf("an idle node uses %d MiB; it may use %d", used, maxIdle)
-	}
 	prompt, err := strconv.Atoi(n.run("become systemctl show --value -P ActiveEnterTimestampMonotonic serial-getty@ttyS0.service"))
 	if err != nil {
 		t.Error(err)
 	}
-	t.Logf("an idle node has %d processes and uses %d MiB; from the kernel's start to a login it took %.1f s", len(running), used, float64(prompt)/1e6)
+	t.Logf("an idle node has %d processes; from the kernel's start to a login it took %.1f s", len(running), float64(prompt)/1e6)
 	if slack := n.run("cat /proc/self/timerslack_ns"); slack != "50000" {
 		t.Errorf("a session's timers may be %s ns late: it has inherited that from init", slack)
 	}

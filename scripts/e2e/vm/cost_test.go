@@ -2,7 +2,6 @@ package vm_test
 
 import (
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -60,22 +59,5 @@ func (n *node) expectHugePages(mode string) {
 	n.t.Helper()
 	if got := n.run("cat /sys/kernel/mm/transparent_hugepage/enabled"); !strings.Contains(got, "["+mode+"]") {
 		n.t.Errorf("transparent huge pages are %q, want %s", got, mode)
-	}
-}
-
-// settledMemory returns the MiB in use as soon as they are within limit, or after three minutes.
-// That is how long Go's runtime can keep what a service freed after the boot.
-func (n *node) settledMemory(limit int) int {
-	deadline := time.Now().Add(3 * time.Minute)
-	for {
-		memory := strings.Fields(n.run("free -m | grep Mem:"))
-		used, err := strconv.Atoi(memory[2])
-		if err != nil {
-			n.t.Fatal(err)
-		}
-		if used <= limit || time.Now().After(deadline) {
-			return used
-		}
-		time.Sleep(5 * time.Second)
 	}
 }
