@@ -23,6 +23,8 @@ func (b *boot) findSlot() error {
 	origin := b.loader()
 	loader := origin.Partition
 	started := owndisk.Boot{Counted: owndisk.CountedFile(os.DirFS(esp.Vars)), GRUB: origin.BIOS, Root: b.options.Root, Rescue: b.options.Rescue}
+	commandLine, _ := os.ReadFile("/proc/cmdline") // run has read it
+	started.Uncounted = owndisk.GRUBFailedToCount(string(commandLine))
 	aliases, err := os.ReadFile(aliasList)
 	if err != nil {
 		return fmt.Errorf("cannot read the list of drivers: %w", err)

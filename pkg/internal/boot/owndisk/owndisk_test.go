@@ -206,6 +206,7 @@ func TestOnlyTheStartedCopyHasATrace(t *testing.T) {
 		"systemd-boot":            {owndisk.Boot{Counted: owndisk.CountedFile(vars)}, owndisk.Absent},
 		"an entry with no count":  {owndisk.Boot{Counted: owndisk.CountedFile(fstest.MapFS{})}, owndisk.Possible},
 		"GRUB":                    {owndisk.Boot{GRUB: true, Root: release.RootHash}, owndisk.Absent},
+		"GRUB could not write":    {owndisk.Boot{GRUB: true, Root: release.RootHash, Uncounted: owndisk.GRUBFailedToCount("quiet corebox.uncounted\n")}, owndisk.Possible},
 		"GRUB's rescue entry":     {owndisk.Boot{GRUB: true, Root: release.RootHash, Rescue: true}, owndisk.Possible},
 		"GRUB's fallback version": {owndisk.Boot{GRUB: true}, owndisk.Possible},
 	} {

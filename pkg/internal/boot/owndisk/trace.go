@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"unicode/utf16"
 
@@ -35,6 +36,8 @@ type Boot struct {
 	GRUB    bool
 	Root    verity.Hash
 	Rescue  bool
+	// Uncounted says that GRUB could not write to its disk. See GRUBFailedToCount.
+	Uncounted bool
 }
 
 // CountedFile returns Boot.Counted from the EFI variables.
@@ -46,6 +49,11 @@ func CountedFile(vars fs.FS) string {
 		text = append(text, binary.LittleEndian.Uint16(data[at:]))
 	}
 	return strings.Trim(strings.ReplaceAll(string(utf16.Decode(text)), `\`, "/"), "/\x00")
+}
+
+// GRUBFailedToCount returns Boot.Uncounted from the kernel command line.
+func GRUBFailedToCount(commandLine string) bool {
+	return slices.Contains(strings.Fields(commandLine), "corebox.uncounted")
 }
 
 // Trace reads the ESP of a disk.
@@ -78,7 +86,8 @@ func (b Boot) traceGRUB(files *fat.FS) Trace {
 	}
 	isFirst := strings.Contains(state.First.Arguments, b.Root.String())
 	counted := state.Used > 0 || state.ProposalUsed
-	if isFirst && !counted && !b.Rescue {
+	wouldCount := isFirst && !b.Rescue && !b.Uncounted
+	if wouldCount && !counted {
 		return Absent
 	}
 	return Possible
