@@ -41,6 +41,18 @@ func DataOn(path string) (string, error) {
 	return holds, nil
 }
 
+// IsUnfinished reports whether an installation on a disk has begun, and has not come to make it bootable.
+func IsUnfinished(path string) bool {
+	d, err := openDisk(path, os.O_RDONLY)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = d.Close() }()
+	var first [mbrSize]byte
+	_, err = d.ReadAt(first[:], 0)
+	return err == nil && first == unfinishedMark()
+}
+
 // WriteHalf installs the running version on the second disk of a mirror. It calls join with the
 // disk's STATE BEFORE the disk can boot, which it would otherwise do as a new node.
 func WriteHalf(path string, stateAttributes uint64, say func(string), join func(partition string) error) error {

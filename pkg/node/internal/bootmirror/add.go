@@ -122,29 +122,57 @@ func Add(ctx context.Context, device string, erase bool, say func(string)) error
 	if err != nil {
 		return err
 	}
-	status := mirror.Local.Status()
-	current, _ := status.Find(path)
-	isUnfinished := current.Problem == errUnfinished.Error()
-	mayRewrite := erase || isUnfinished
-	rewrite := mayRewrite && current.Problem != "" && path != bootDisk
-	working := status.Count(mirror.InSync) + status.Count(mirror.Rebuilding)
-	switch {
-	case current.Works() && working == 1:
-		return errors.New("it is the disk that still works; name its new partner")
-	case current.Works() && !rewrite:
-	case !slices.ContainsFunc(status.Disks, func(d mirror.Disk) bool { return d.Path != path && d.State == mirror.InSync }):
-		return errors.New("no other disk has all the data; see 'nodectl mirror'")
-	case !current.Works() && working >= 2:
-		return errors.New("the mirror has two disks already; detach the one to replace, and reboot")
-	case path == bootDisk:
+	next, err := decide(mirror.Local.Status(), addition{path: path, isBootDisk: path == bootDisk, erase: erase, unfinished: installer.IsUnfinished(path)})
+	switch next {
+	case readmitHalf:
 		err = readmit(ctx, bootDisk)
-	default:
+	case writeDisk:
 		err = replace(ctx, bootDisk, path, erase, say)
 	}
 	if err != nil {
 		return err
 	}
 	return finish(bootDisk, path, say)
+}
+
+// An addition is a disk that Add was given.
+type addition struct {
+	path       string
+	isBootDisk bool
+	erase      bool
+	unfinished bool // an earlier Add was interrupted before the disk could boot
+}
+
+// A step is what a disk needs before it gets the slots.
+type step int
+
+const (
+	nothing step = iota
+	readmitHalf
+	writeDisk
+)
+
+// decide never touches the only disk with all the data. Whether the disk's own data may go is for replace to check.
+func decide(status mirror.Status, a addition) (step, error) {
+	current, _ := status.Find(a.path)
+	givenUp := a.erase && current.Problem != ""
+	unusable := givenUp || a.unfinished
+	rewrite := unusable && !a.isBootDisk
+	working := status.Count(mirror.InSync) + status.Count(mirror.Rebuilding)
+	otherIsWhole := slices.ContainsFunc(status.Disks, func(d mirror.Disk) bool { return d.Path != a.path && d.State == mirror.InSync })
+	switch {
+	case current.Works() && working == 1:
+		return nothing, errors.New("it is the disk that still works; name its new partner")
+	case current.Works() && !rewrite:
+		return nothing, nil
+	case !otherIsWhole:
+		return nothing, errors.New("no other disk has all the data; see 'nodectl mirror'")
+	case !current.Works() && working >= 2:
+		return nothing, errors.New("the mirror has two disks already; detach the one to replace, and reboot")
+	case a.isBootDisk:
+		return readmitHalf, nil
+	}
+	return writeDisk, nil
 }
 
 // finish can be repeated.

@@ -34,7 +34,10 @@ var (
 	errDiverged = errors.New("has run without the other disk, and so has other data")
 )
 
-func mdadm(ctx context.Context, root string, args ...string) error {
+// Tests replace mdadm.
+var mdadm = runMdadm
+
+func runMdadm(ctx context.Context, root string, args ...string) error {
 	var output bytes.Buffer
 	err := toolsimage.Command{Root: root, Name: "mdadm", Args: args, Stdout: &output, Stderr: &output}.Run(ctx)
 	if err != nil {
