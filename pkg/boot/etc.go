@@ -50,7 +50,7 @@ func (b *boot) assembleEtc() error {
 	if requested, err := state.RenewIdentity(b.renewStateUUID); err != nil {
 		b.say(problem, "cannot give this clone an identity of its own: %v", err)
 	} else if requested {
-		b.say(problem, "this is a clone: it gets a new machine ID, new host keys and its own config")
+		b.say(problem, "this is a clone: it gets a new machine ID and new host keys")
 	}
 	if err := reserveSpace(); err != nil {
 		b.say(note, "no space is reserved for kvd and the updater: %v", err)

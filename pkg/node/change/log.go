@@ -70,7 +70,7 @@ func (l Log) begin(changes []Change) error {
 	if l.Open() {
 		return errors.New("cannot begin a transaction: another is open")
 	}
-	text, err := json.Marshal(changes)
+	text, err := encodeLog(changes)
 	if err != nil {
 		return err
 	}

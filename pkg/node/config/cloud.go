@@ -27,6 +27,7 @@ func (l *loader) cloudConfig(root *node, parts scripts) *node {
 	needsEnvironment := c.substitute(root)
 	c.takeRefused(root)
 	c.takeHarmless(root)
+	c.takeIdentitySettings(root)
 	c.onlyKeys(root, "hostname", "fqdn", "prefer_fqdn_over_hostname", "preserve_hostname", "manage_etc_hosts", "timezone",
 		"ssh_authorized_keys", "ssh_import_id", "ssh_keys", "disable_root", "user", "system_info", "password", "chpasswd", "users", "groups",
 		"write_files", "bootcmd", "runcmd", "power_state", "mounts", "mount_default_fields", "ntp", "ca_certs",
@@ -83,13 +84,24 @@ func (c cloud) require(n *node, key string) bool {
 	return c.Expect(n.Get(key), document.String)
 }
 
+// takeIdentitySettings removes the keys that say what a new instance ID does to a node.
+func (c cloud) takeIdentitySettings(root *node) {
+	if manual := root.Take("manual_cache_clean"); c.Bool(manual) {
+		c.file(manual.NewScalar("/var/lib/cloud/instance/manual-clean")) // cloud-init's own mark
+	}
+	if renew := root.Take("ssh_deletekeys"); renew != nil && !c.Bool(renew) {
+		c.Warnf(renew.At, "has no effect: a node keeps its host keys, and a copy of it gets new ones unless manual_cache_clean is true")
+	}
+	c.preserveHostname = c.preserveHostname || c.Bool(root.Get("preserve_hostname"))
+}
+
 func (c cloud) hostname(root *node) {
 	name, fqdn := root.Get("hostname"), root.Get("fqdn")
 	if name == nil && fqdn != nil {
 		short, _, _ := strings.Cut(c.Text(fqdn), ".")
 		name = fqdn.NewScalar(short)
 	}
-	if name == nil || c.Bool(root.Get("preserve_hostname")) {
+	if name == nil || c.preserveHostname {
 		return // /etc/hosts lists the default name already
 	}
 	static := name

@@ -39,7 +39,7 @@ func (c cloud) takeRefused(root *node) {
 func (c cloud) takeHarmless(root *node) {
 	// A node updates itself as a whole.
 	for key := range strings.FieldsSeq(`package_update package_upgrade package_reboot_if_required apt_update apt_upgrade
-		apt_reboot_if_required ssh_deletekeys ssh_quiet_keygen no_ssh_fingerprints create_hostname_file`) {
+		apt_reboot_if_required ssh_quiet_keygen no_ssh_fingerprints create_hostname_file`) {
 		c.Bool(root.Take(key))
 	}
 	for key := range strings.FieldsSeq(`final_message output repo_update repo_upgrade ssh_genkeytypes ssh_fp_console_blacklist

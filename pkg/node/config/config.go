@@ -56,6 +56,8 @@ type Config struct {
 	OwnsParents []string
 	// DefaultUser is the user whom a cloud-config gives the platform's keys, or "".
 	DefaultUser string
+	// PreserveHostname says that a later change at the platform does not rename the node.
+	PreserveHostname bool
 
 	positions map[string]document.Position
 }
@@ -83,6 +85,7 @@ type loader struct {
 	parts, scripts, plainPasswords int // of user data, so far
 	ownsParents                    []string
 	defaultUser                    string
+	preserveHostname               bool
 }
 
 // Load reads a document and adds its problems to report. It returns as much as it
@@ -97,6 +100,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 	l.useStateForVar(c)
 	l.useStateForRoot(c)
 	c.Partial, c.OwnsParents, c.DefaultUser = l.partial, l.ownsParents, l.defaultUser
+	c.PreserveHostname = l.preserveHostname
 	if l.OnlyConfigs {
 		l.Fetch = nil
 	}

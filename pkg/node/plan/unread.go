@@ -54,7 +54,7 @@ func unreadRules() []unreadRule {
 
 // lintUnread warns of a path that nothing reads.
 func (p *planner) lintUnread(at position, name string) {
-	if config.DescribesNetwork(name) || name == dockerRoot {
+	if config.DescribesNetwork(name) || name == dockerRoot || name == "/etc/cloud/cloud-init.disabled" {
 		return
 	}
 	for _, rule := range unreadRules() {

@@ -23,7 +23,7 @@ import (
 // owner has edited since an earlier, failed first boot stays.
 func (n *Node) platformChanges(data source.Data) (changes []change.Change) {
 	if data.Hostname != "" {
-		changes = n.platformFile(types.File{Node: types.Node{Path: "/etc/hostname"}}, data.Hostname)
+		changes = n.platformFile(hostnameOf(), data.Hostname)
 	}
 	for i, key := range data.Keys {
 		if err := authorized.Check(key); err != nil {
@@ -58,14 +58,22 @@ func (n *Node) platformKeys(user string, given []string) []change.Change {
 }
 
 func (n *Node) platformFile(file types.File, text string, directories ...types.Directory) []change.Change {
+	return n.platformFileOn(system{n.tree()}, n.exists(cloneFile), file, text, directories...) // a clone replaces the original's
+}
+
+func hostnameOf() types.File { return types.File{Node: types.Node{Path: hostnameFile}} }
+
+func setsFile(c *config.Config, name string) bool {
+	return slices.ContainsFunc(c.Storage.Files, func(f types.File) bool { return f.Path == name })
+}
+
+func (n *Node) platformFileOn(files plan.System, overwrite bool, file types.File, text string, directories ...types.Directory) []change.Change {
 	c := &config.Config{Contents: map[string][]byte{file.Path: []byte(text + "\n")}}
 	file.Contents.Source = new("")
-	if n.exists(cloneFile) {
-		file.Overwrite = new(true) // the original's
-	}
+	file.Overwrite = &overwrite
 	c.Storage = types.Storage{Files: []types.File{file}, Directories: directories}
 	var report document.Report
-	p := plan.Make(c, plan.Node{System: system{n.tree()}, InService: true}, &report)
+	p := plan.Make(c, plan.Node{System: files, InService: true}, &report)
 	for _, problem := range report.Problems() {
 		n.logf("warning: the platform's metadata: %s", problem.Message)
 	}

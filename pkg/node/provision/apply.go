@@ -64,7 +64,7 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 				return err
 			}
 		}
-		if err := log.Apply(changes); err != nil {
+		if err := n.begin(changes); err != nil {
 			return errors.Join(err, n.stopTimer())
 		}
 		made = visible(changes)
@@ -128,6 +128,7 @@ func (n *Node) Revert() (made []change.Change, err error) {
 			made, err = n.revertGroups("reverted on the node, by its timer or by 'nodectl config revert'")
 			return err
 		}
+		n.keepEdits()
 		made, err = n.undoLog().Rollback()
 		if err == nil { // otherwise the timer stays, and tries again
 			err = n.stopTimer()

@@ -21,6 +21,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/firstboot"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
+	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
 	"github.com/corebox-os/corebox/pkg/session"
 )
@@ -55,6 +57,10 @@ type boot struct {
 	holdState bool
 	// used says that somebody could log in to an earlier boot, so that STATE may hold their data.
 	used bool
+	// network has the files of the platform's network.
+	network []network.File
+	// filledDisks says that a template's copy has set up blank disks.
+	filledDisks bool
 }
 
 func (n *Node) state() firstboot.State { return firstboot.State(n.path("/var")) }
@@ -88,6 +94,7 @@ func (n *Node) Boot(ctx context.Context) error {
 }
 
 func (b *boot) run(ctx context.Context) (err error) {
+	b.keepEdits()
 	b.changes, err = b.undoLog().Rollback()
 	if err != nil {
 		return err
@@ -100,6 +107,9 @@ func (b *boot) run(ctx context.Context) (err error) {
 	}
 	if rule := b.installRule(); rule != "" {
 		return b.install(ctx, rule)
+	}
+	if b.exists(copyFile) {
+		return b.completeCopy(ctx)
 	}
 	unprovisioned := !b.exists(appliedFile) || b.exists(cloneFile)
 	if unprovisioned {
@@ -123,7 +133,7 @@ func (b *boot) run(ctx context.Context) (err error) {
 		return err
 	}
 	if unprovisioned {
-		b.rebooting = b.rebootForArguments()
+		b.rebooting = b.rebootForArguments() || b.rebootForDisks()
 	}
 	if b.rebooting {
 		return nil
@@ -162,7 +172,7 @@ func (b *boot) provision(ctx context.Context) (err error) {
 		if len(data.Keys) == 0 && !b.reachable() {
 			return errNoConfig
 		}
-		return nil
+		return b.recordOffer(data, b.network, d, new(config.Config), plan.Record{})
 	}
 	c := b.load(ctx, d, &b.report)
 	b.holdState = mayPartition(d, c)
@@ -180,8 +190,13 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	if b.rebooting {
 		return err
 	}
-	if err == nil && usesDisks(c) && !keepsDisks {
-		err = b.applyWithDisks(ctx, d, c, data)
+	toSetUp := c
+	if err == nil && keepsDisks {
+		toSetUp, err = b.blankDisks(ctx, c)
+	}
+	if err == nil && usesDisks(toSetUp) {
+		b.filledDisks = keepsDisks
+		err = b.applyWithDisks(ctx, d, c, toSetUp, data)
 	} else if err == nil {
 		err = b.commit(changes)
 	}
@@ -192,7 +207,14 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	if err := b.commit(b.lostPlatformChanges(c, data)); err != nil {
 		return err
 	}
-	return b.commit(b.defaultUserChanges(c, data))
+	if err := b.commit(b.defaultUserChanges(c, data)); err != nil {
+		return err
+	}
+	own, _, err := b.applied()
+	if err != nil {
+		return err
+	}
+	return b.recordOffer(data, b.network, d, c, own.Record)
 }
 
 func (b *boot) find(ctx context.Context) (data source.Data, err error) {
@@ -223,7 +245,7 @@ func (b *boot) commit(changes []change.Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	if err := b.undoLog().Apply(changes); err != nil {
+	if err := b.begin(changes); err != nil {
 		return err
 	}
 	b.changes = append(b.changes, changes...)

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,10 +28,9 @@ import (
 )
 
 const (
-	// instanceFile has source.Data.Instance. corebox-instance.service has a condition on it.
-	instanceFile = stateDir + "/instance-id"
-	cloneFile    = "/var/" + firstboot.CloneMark
-	memberFile   = "/var/lib/corebox/cluster/state.json"
+	cloneFile  = "/var/" + firstboot.CloneMark
+	hostKeyDir = "/var/lib/corebox/ssh"
+	memberFile = "/var/lib/corebox/cluster/state.json"
 )
 
 // MakeTemplate powers the node off. Its next boot, and that of each copy of its disk, is the first
@@ -39,7 +39,10 @@ func (n *Node) MakeTemplate() error {
 	if err := n.checkClonable(); err != nil {
 		return fmt.Errorf("cannot make a template: %w", err)
 	}
-	return n.renewAfter("poweroff.target")
+	if err := n.requestIdentity(false); err != nil {
+		return err
+	}
+	return n.shutDown("poweroff.target")
 }
 
 func (n *Node) checkClonable() error {
@@ -58,56 +61,60 @@ func (n *Node) checkClonable() error {
 	return nil
 }
 
-func (n *Node) renewAfter(target string) error {
+// requestIdentity makes the next boot renew the machine ID, the host keys and the disk's IDs. Unless
+// it is for a copy, that boot also starts over with the config that it is given.
+func (n *Node) requestIdentity(isCopy bool) error {
+	if err := n.markCopy(isCopy); err != nil {
+		return err
+	}
 	if n.grow != nil { // a node in a directory has no disk
 		if err := (disks.Host{State: n.path("/var")}).ShareIDs(); err != nil {
 			return err
 		}
 	}
-	if err := n.state().RequestIdentity(); err != nil {
-		return err
+	keptHostKeys, _ := filepath.Glob(n.path(replacedDir + "/*" + hostKeyDir)) // the pattern is valid
+	for _, dir := range keptHostKeys {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
 	}
+	return n.state().RequestIdentity()
+}
+
+func (n *Node) markCopy(isCopy bool) error {
+	if isCopy {
+		return atomicfile.Write(n.path(copyFile), nil, 0o600)
+	}
+	for _, name := range []string{manualCleanFile, copyFile} {
+		if !n.exists(name) {
+			continue
+		}
+		if err := os.Remove(n.path(name)); err != nil {
+			return err
+		}
+		if err := atomicfile.SyncDir(filepath.Dir(n.path(name))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *Node) shutDown(target string) error {
 	return n.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", target)
 }
 
-// CheckInstance reboots into a new identity if the config drive or the cloud names another
-// instance than the one that was provisioned.
-func (n *Node) CheckInstance(ctx context.Context) error {
-	earlier, err := os.ReadFile(n.path(instanceFile))
-	if err != nil {
+// completeCopy is all the first boot of a copy, which has taken the platform's changes before it
+// rebooted. Units see no first boot, because they would set up again what is in use.
+func (b *boot) completeCopy(ctx context.Context) error {
+	b.tellPlatform(ctx, nil)
+	b.growState()
+	if err := os.RemoveAll(b.path(cloneFile)); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, bootLimit)
-	defer cancel()
-	n.settle()
-	current, cloned, err := n.Host.CurrentInstance(ctx, string(earlier))
-	switch {
-	case err != nil:
-		n.logf("warning: cannot read the instance ID: %v", err) // the node works without its source
-		return nil
-	case current == string(earlier):
-		return nil
-	case !cloned:
-		return atomicfile.Write(n.path(instanceFile), []byte(current), 0o600)
+	if err := b.state().Complete(); err != nil {
+		return err
 	}
-	err = n.checkClonable()
-	if n.exists(cloneFile) { // its source could not be read early in this boot, and a reboot would not help
-		err = errors.New("its first boot as a clone has failed")
-	}
-	if err != nil {
-		n.logf("warning: the instance ID has changed, but the node keeps its identity and its config: %v", err)
-		return nil
-	}
-	n.logf("the instance ID has changed from %q to %q: rebooting as a new node with the same data", earlier, current)
-	return n.renewAfter("reboot.target")
-}
-
-// recordInstance comes before anything that may fail, or a clone would reboot for ever.
-func (n *Node) recordInstance(data source.Data) error {
-	if data.Instance() == "" || !n.exists(stateDevice) || n.exists(stateLost) {
-		return os.RemoveAll(n.path(instanceFile))
-	}
-	return atomicfile.Write(n.path(instanceFile), []byte(data.Instance()), 0o600)
+	return os.Remove(b.path(copyFile))
 }
 
 // lostPlatformChanges restores a clone's host name and keys, if undoing the original's config has reverted them.
@@ -127,9 +134,8 @@ func (n *Node) leaveMounts(c *config.Config, original plan.Record) {
 		return
 	}
 	maps.DeleteFunc(original.Original, func(file string, _ change.Entry) bool {
-		isMount := path.Ext(file) == ".mount" || path.Ext(file) == ".swap"
 		isReplaced := slices.ContainsFunc(c.Systemd.Units, func(u types.Unit) bool { return u.Name == path.Base(file) })
-		return strings.HasPrefix(file, "/etc/systemd/system/") && isMount && !isReplaced
+		return isMountUnit(file) && !isReplaced
 	})
 }
 
@@ -140,7 +146,10 @@ func (n *Node) keepsDisks() bool {
 		return false
 	}
 	state, _, err := n.applied()
+	return err != nil || state.hasDisks()
+}
+
+func (a applied) hasDisks() bool {
 	none, _ := json.Marshal(types.Storage{}) // always marshals
-	hasDisks := state.Storage != "" && state.Storage != string(none)
-	return err != nil || hasDisks
+	return a.Storage != "" && a.Storage != string(none)
 }

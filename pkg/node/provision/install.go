@@ -179,8 +179,7 @@ func (i *installation) tellServer(ctx context.Context, failure error) {
 
 // stayUp puts the reason on the consoles, and lets the config's owner log in.
 func (i *installation) stayUp(ctx context.Context, reason string) error {
-	text := fmt.Sprintf("%.1000s.\n\n", strings.ReplaceAll(reason, `\`, `\\`))
-	if err := i.writeFile(noticeFile, text); err != nil {
+	if err := i.writeNotice(reason); err != nil {
 		return err
 	}
 	data, err := i.data()
@@ -198,6 +197,11 @@ func (i *installation) stayUp(ctx context.Context, reason string) error {
 	i.report = problems
 	d := i.document(data)
 	return i.admitOwner(config.Load(d.Name, d.Text, config.Options{}, new(document.Report)))
+}
+
+// writeNotice puts a sentence on the consoles.
+func (n *Node) writeNotice(reason string) error {
+	return n.writeFile(noticeFile, fmt.Sprintf("%.1000s.\n\n", strings.ReplaceAll(reason, `\`, `\\`)))
 }
 
 // failHealth keeps `nodectl health` from calling this node healthy.

@@ -56,6 +56,10 @@ type applied struct {
 	Document []byte      `json:"document"`
 	Record   plan.Record `json:"record"`
 	Storage  string      `json:"storage"` // the disks and filesystems of the first boot
+	// Superseded says that the platform's config has changed since the owner applied this one. Later
+	// lists the paths in Record, and the lines of keys, that came with those changes.
+	Superseded bool     `json:"superseded,omitempty"`
+	Later      []string `json:"later,omitempty"`
 }
 
 func (n *Node) path(name string) string { return filepath.Join(n.Root, name) }
@@ -139,22 +143,14 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 			return nil, err
 		}
 	}
-	storage, err := json.Marshal(types.Storage{Disks: c.Storage.Disks, Raid: c.Storage.Raid, Luks: c.Storage.Luks, Filesystems: c.Storage.Filesystems})
-	if err != nil {
-		return nil, err
-	}
-	if !inService {
-		state.Storage = string(storage)
-	} else if usesDisks(c) && state.Storage != string(storage) {
+	if inService {
 		hint := "leave them as they were, or use mkfs.ext4 and a mount unit"
 		if old.Kind == change.Absent && n.exists(refusedCheck) {
 			hint = "the next one is a first boot again, so give this config to the node's config source, and reboot"
 		}
-		report.Errorf(c.At("storage.filesystems"), "disks and filesystems are set up only at the first boot; %s", hint)
-	}
-	if inService {
-		n.checkEncryption(c, report)
-		n.checkMirror(c, report)
+		n.checkUnchangedDisks(c, state, hint, report)
+	} else {
+		state.Storage = storageOf(c)
 	}
 	groups, _, err := n.groups()
 	if err != nil {
@@ -165,9 +161,24 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	if report.Failed() {
 		return nil, ErrRefused
 	}
-	state.Document, state.Record = d.Text, p.Record
+	state = applied{Document: d.Text, Record: p.Record, Storage: state.Storage}
 	text, err := json.Marshal(state)
 	return append(p.Changes, change.Change{Path: appliedFile, Old: old, New: change.NewFile(0o600, string(text))}), err
+}
+
+func storageOf(c *config.Config) string {
+	s := c.Storage
+	text, _ := json.Marshal(types.Storage{Disks: s.Disks, Raid: s.Raid, Luks: s.Luks, Filesystems: s.Filesystems}) // always marshals
+	return string(text)
+}
+
+// checkUnchangedDisks refuses what only a first boot can set up.
+func (n *Node) checkUnchangedDisks(c *config.Config, state applied, hint string, report *document.Report) {
+	if usesDisks(c) && state.Storage != storageOf(c) {
+		report.Errorf(c.At("storage.filesystems"), "disks and filesystems are set up only at the first boot; %s", hint)
+	}
+	n.checkEncryption(c, report)
+	n.checkMirror(c, report)
 }
 
 // activate goes on after an error: each command that succeeds brings the node closer to its files.

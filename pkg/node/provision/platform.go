@@ -41,7 +41,28 @@ func (n *Node) cards() network.Cards {
 // platformNetwork brings up the network that the source describes, BEFORE anything of the
 // config is downloaded. It is no part of the config, so `config apply` leaves it alone.
 func (b *boot) platformNetwork(ctx context.Context, data source.Data) error {
-	var files []network.File
+	files, err := b.networkFiles(ctx, data)
+	if err != nil {
+		return err
+	}
+	changes, err := b.networkChanges(files)
+	if err != nil {
+		return err
+	}
+	b.network = files
+	earlier := b.changes
+	if err := b.commit(changes); err != nil {
+		return err
+	}
+	b.changes = earlier // these are activated now
+	if err := b.activate(changes, true); err != nil {
+		b.logf("warning: %v", err)
+	}
+	return nil
+}
+
+// networkFiles translates the network that the source describes, once its cards are there.
+func (b *boot) networkFiles(ctx context.Context, data source.Data) (files []network.File, err error) {
 	described := data.Network(&b.report)
 	if described != nil && !b.report.Failed() {
 		var cards network.Cards
@@ -54,24 +75,12 @@ func (b *boot) platformNetwork(ctx context.Context, data source.Data) error {
 		files = described.Files(platformPrefix, cards, &b.report)
 	}
 	if b.report.Failed() {
-		return errNetwork
-	}
-	changes, err := b.networkChanges(files)
-	if err != nil {
-		return err
+		return nil, errNetwork
 	}
 	if described != nil {
 		b.staticAddresses = described.Addresses()
 	}
-	earlier := b.changes
-	if err := b.commit(changes); err != nil {
-		return err
-	}
-	b.changes = earlier // these are activated now
-	if err := b.activate(changes, true); err != nil {
-		b.logf("warning: %v", err)
-	}
-	return nil
+	return files, nil
 }
 
 // networkChanges also removes the files of an earlier first boot that failed.
@@ -150,6 +159,12 @@ func (n *Node) offlineErrors(d Document) []document.Problem {
 	var report document.Report
 	plan.Make(config.Load(d.Name, d.Text, config.Options{}, &report), plan.Node{System: system{n.tree()}}, &report)
 	return report.Errors()
+}
+
+// offlineRecord tells what a config would write, without its remote content.
+func (n *Node) offlineRecord(d Document) plan.Record {
+	var report document.Report
+	return plan.Make(config.Load(d.Name, d.Text, config.Options{}, &report), plan.Node{System: system{n.tree()}}, &report).Record
 }
 
 // onlyLogins returns a config with the accounts and keys of another, as after a refusal.

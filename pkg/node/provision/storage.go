@@ -36,14 +36,15 @@ func (n *Node) disks() disks.Host {
 }
 
 // applyWithDisks plans again once the filesystems are mounted, because they may hold files.
-func (b *boot) applyWithDisks(ctx context.Context, d Document, c *config.Config, data source.Data) error {
+// toSetUp has the disks of c or, for a template's copy, some of them.
+func (b *boot) applyWithDisks(ctx context.Context, d Document, c, toSetUp *config.Config, data source.Data) error {
 	b.settle()
 	poll(ctx, diskWait, func() bool {
 		var report document.Report
-		b.disks().Survey(c, &report)
+		b.disks().Survey(toSetUp, &report)
 		return !report.Failed()
 	})
-	work := b.disks().Survey(c, &b.report)
+	work := b.disks().Survey(toSetUp, &b.report)
 	defer func() { b.noteLocked(work.VolumeError()) }()
 	if b.report.Failed() {
 		return ErrRefused
@@ -60,7 +61,7 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c *config.Config,
 	if err := b.populate(work.Mounted(), data); err != nil {
 		return err
 	}
-	changes, err := b.plan(d, c, false, &b.report)
+	changes, err := b.plan(d, c, b.filledDisks, &b.report)
 	if errors.Is(err, ErrRefused) {
 		return errors.New("the disks are set up, but the config conflicts with files on them")
 	} else if err != nil {

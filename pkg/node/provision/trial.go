@@ -156,7 +156,7 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 		return state, err
 	}
 	sshWasClosed := n.firewallClosesSSH()
-	if err := log.Apply(changes); err != nil {
+	if err := n.begin(changes); err != nil {
 		return state, errors.Join(err, n.stopTimer())
 	}
 	if err := n.activateTrial(changes, sshWasClosed); err != nil && !t.Restore {
@@ -197,6 +197,7 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	if err := n.saveTrial(state); err != nil {
 		n.logf("warning: cannot store the trial: %v", err)
 	}
+	n.keepEdits()
 	// The log stays open until systemd has been told, so that the next call repeats that too.
 	undone, err := log.Undo()
 	if err != nil {

@@ -1,0 +1,57 @@
+//go:build !client
+
+package provision
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/coreos/ignition/v2/config/v3_5/types"
+
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/internal/disks"
+)
+
+// blankDisks returns a config with what a template's copy has to set up, because it got a blank
+// disk in place of one of the template's. It reports the devices that it can do nothing about.
+func (b *boot) blankDisks(ctx context.Context, c *config.Config) (*config.Config, error) {
+	storage := c.Storage
+	if !usesDisks(c) { // the copy has the template's mounts
+		own, _, err := b.applied()
+		if err != nil {
+			return nil, err
+		}
+		storage = types.Storage{}
+		if err := json.Unmarshal([]byte(own.Storage), &storage); err != nil {
+			return nil, fmt.Errorf("cannot read %s: %w", appliedFile, err)
+		}
+	}
+	b.settle()
+	var rest disks.Remainder
+	poll(ctx, diskWait, func() bool {
+		rest = disks.Blank(storage)
+		return len(rest.Skipped) == 0 || b.grow == nil // a node in a directory has no disks to wait for
+	})
+	for _, device := range slices.Compact(rest.Skipped) {
+		b.logf("warning: %s is not set up: it is missing, or is blank beside disks of the template that hold data", device)
+	}
+	blank := *c
+	blank.Storage = rest.Storage
+	return &blank, nil
+}
+
+// rebootForDisks reboots a template's copy that has set up a disk. This boot has tried to mount
+// the blank one, and has given up the units that need it.
+func (b *boot) rebootForDisks() (rebooting bool) {
+	if !b.filledDisks {
+		return false
+	}
+	b.logf("rebooting to mount the new disks")
+	if err := b.shutDown("reboot.target"); err != nil {
+		b.logf("warning: %v", err)
+		return false
+	}
+	return true
+}

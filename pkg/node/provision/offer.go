@@ -1,0 +1,94 @@
+//go:build !client
+
+package provision
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+const (
+	offerFile    = stateDir + "/platform.json"
+	hostnameFile = "/etc/hostname"
+)
+
+// An offer is what the platform gave the node when it last looked. The next offer is compared with
+// it, so that only differences are applied. `nodectl config apply` does not change it.
+type offer struct {
+	Instance string      `json:"instance"` // as in instanceFile
+	Document []byte      `json:"document"`
+	Record   plan.Record `json:"record"` // of Document
+	// Files are the network files and the host name that came beside Document.
+	Files plan.Record `json:"files"`
+	// The user data's settings that still count while it does not change.
+	DefaultUser      string `json:"defaultUser,omitempty"`
+	PreserveHostname bool   `json:"preserveHostname,omitempty"`
+
+	Keys         []grant `json:"keys,omitempty"`         // of Document
+	PlatformKeys []grant `json:"platformKeys,omitempty"` // of the metadata
+	// Revoked are the keys of all earlier offers that the owner has removed, as keyOf returns them.
+	Revoked []string `json:"revoked,omitempty"`
+}
+
+// offer returns the zero value if none is stored, as after a first boot with 0.4.0.
+func (n *Node) offer() (o offer, file change.Entry, err error) {
+	file, err = n.tree().Lookup(offerFile)
+	if err != nil || file.Kind == change.Absent {
+		return o, file, err
+	}
+	if err := json.Unmarshal(file.Data, &o); err != nil {
+		return offer{}, file, fmt.Errorf("cannot read %s: %w", offerFile, err)
+	}
+	return o, file, nil
+}
+
+// setConfig stores the user data, whose plan has that record.
+func (o *offer) setConfig(d Document, c *config.Config, record plan.Record) {
+	o.Document, o.Record = d.Text, record
+	o.Record.Accounts = plan.AccountSettings(c)
+	o.DefaultUser, o.PreserveHostname = c.DefaultUser, c.PreserveHostname
+	o.Keys = configGrants(c)
+}
+
+// sideFiles returns the record of the files that come beside the user data.
+func sideFiles(hostname string, files []network.File) plan.Record {
+	record := plan.Record{Original: map[string]change.Entry{}, Written: map[string]string{}}
+	add := func(name, text string) {
+		record.Original[name] = change.Entry{}
+		record.Written[name] = change.NewFile(0o644, text).Fingerprint()
+	}
+	if hostname != "" {
+		add(hostnameFile, hostname+"\n")
+	}
+	for _, f := range files {
+		add(network.Dir+f.Name, f.Text)
+	}
+	return record
+}
+
+// recordOffer stores an offer that the node has taken as a whole.
+func (n *Node) recordOffer(data source.Data, files []network.File, d Document, c *config.Config, record plan.Record) error {
+	instance, found := n.instance()
+	if !found {
+		return nil // nothing tells when to look again
+	}
+	o := offer{Instance: instance, Files: sideFiles(data.Hostname, files)}
+	o.setConfig(d, c, record)
+	o.PlatformKeys = platformGrants(data.Keys, o.DefaultUser)
+	return n.saveOffer(o)
+}
+
+func (n *Node) saveOffer(o offer) error {
+	text, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(n.path(offerFile), text, 0o600)
+}

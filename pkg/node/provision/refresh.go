@@ -1,0 +1,240 @@
+//go:build !client
+
+package provision
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+// A refresh applies the difference between the platform's last offer and its present one to a
+// running node. It has two transactions: the network, which downloads may need, and then the rest.
+// Each stores the offer as far as it has been taken, so that a power cut repeats no decision.
+type refresh struct {
+	*boot
+	data source.Data
+	// last is the offer before this refresh, and next becomes the one after it.
+	last, next offer
+	own        applied
+	// superseded says that the owner has applied a config in place of the platform's.
+	superseded bool
+	pending    plan.Overlay
+}
+
+// adoptOffer takes the platform's present offer as the one that the node has, and applies nothing.
+// A first boot with 0.4.0 has stored none.
+func (b *boot) adoptOffer(ctx context.Context, data source.Data, files []network.File) error {
+	own, _, err := b.applied()
+	if err != nil {
+		return err
+	}
+	d, c, record := b.document(data), new(config.Config), plan.Record{}
+	if len(bytes.TrimSpace(d.Text)) > 0 {
+		c = b.load(ctx, d, &b.report)
+		// Only what the config would write matters here, not whether the node would accept that.
+		record = plan.Make(c, plan.Node{System: system{b.tree()}}, new(document.Report)).Record
+	}
+	if b.report.Failed() {
+		return ErrRefused
+	}
+	if bytes.Equal(own.Document, d.Text) {
+		record = own.Record
+	}
+	return b.recordOffer(data, files, d, c, record)
+}
+
+// takeOffer brings the node up to date with the offer for an instance. A copy reads unchanged
+// user data again, because that may refer to its addresses.
+func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string, isCopy bool) error {
+	r := &refresh{boot: b, data: data}
+	var err error
+	r.last, _, err = b.offer()
+	if err != nil {
+		return err
+	}
+	r.own, _, err = b.applied()
+	if err != nil {
+		return err
+	}
+	differs := r.own.Document != nil && !bytes.Equal(r.own.Document, r.last.Document)
+	r.superseded = r.own.Superseded || differs
+	r.next = r.last
+	r.pending = plan.Overlay{System: system{b.tree()}}
+
+	networkErr := r.takeNetwork(ctx)
+	if err := r.store(false); err != nil {
+		return err
+	}
+	r.findRevoked()
+	configErr := r.takeConfig(ctx, isCopy)
+	r.takeHostname()
+	r.next.PlatformKeys = platformGrants(data.Keys, r.next.DefaultUser)
+	r.takeKeys()
+	failure := errors.Join(networkErr, configErr)
+	if failure == nil { // otherwise the next boot tries again
+		r.next.Instance = instance
+	}
+	return errors.Join(failure, r.store(isCopy))
+}
+
+// store commits the pending changes with the records that describe them, and activates them.
+// Before a reboot it starts no unit, which would be cut short.
+func (r *refresh) store(beforeReboot bool) error {
+	changes := r.pending.Net()
+	r.pending = plan.Overlay{System: r.pending.System}
+	all := slices.Clone(changes)
+	offered, err := json.Marshal(r.next)
+	if err != nil {
+		return err
+	}
+	records := map[string][]byte{offerFile: offered}
+	if r.own.Document != nil {
+		records[appliedFile], err = json.Marshal(r.own)
+	}
+	if err != nil {
+		return err
+	}
+	for name, text := range records {
+		old, err := r.tree().Lookup(name)
+		if err != nil {
+			return err
+		}
+		all = append(all, change.Change{Path: name, Old: old, New: change.NewFile(0o600, string(text))})
+	}
+	if err := r.commit(all); err != nil {
+		return err
+	}
+	for _, c := range changes {
+		r.logf("%v", c)
+	}
+	if beforeReboot {
+		changes = slices.DeleteFunc(changes, func(c change.Change) bool { return path.Dir(c.Path) != kargs.Dir })
+	}
+	if err := r.activate(changes, false); err != nil {
+		r.logf("warning: %v", err)
+	}
+	return nil
+}
+
+// merge returns a Merge from an earlier record, on top of the pending changes.
+func (r *refresh) merge(before plan.Record) plan.Merge {
+	m := plan.Merge{System: &r.pending, Before: before}
+	if r.superseded {
+		m.Owner = r.own.Record
+		m.Owner.Written = maps.Clone(m.Owner.Written)
+		maps.DeleteFunc(m.Owner.Written, func(name, _ string) bool { return slices.Contains(r.own.Later, name) })
+	}
+	return m
+}
+
+func (r *refresh) take(merged plan.Merged) {
+	for _, what := range merged.Left {
+		r.logf("the platform has changed %s, but the node keeps its own", what)
+	}
+	r.pending.Add(merged.Changes)
+}
+
+func (r *refresh) takeNetwork(ctx context.Context) error {
+	files, err := r.networkFiles(ctx, r.data)
+	if err != nil {
+		return errors.New("the network cannot be set up as described, so it stays as it was")
+	}
+	changes, err := r.networkChanges(files)
+	if err != nil {
+		return err
+	}
+	r.next.Files = sideFiles("", files)
+	r.take(r.merge(r.last.Files).Files(changes, r.next.Files))
+	r.next.Files = r.next.Files.With([]change.Change{{Path: hostnameFile}}, r.last.Files)
+	return nil
+}
+
+func (r *refresh) takeHostname() {
+	if r.data.Hostname == "" {
+		return
+	}
+	name := sideFiles(r.data.Hostname, nil)
+	r.next.Files = r.next.Files.With([]change.Change{{Path: hostnameFile}}, name)
+	if _, inConfig := r.next.Record.Written[hostnameFile]; inConfig || r.next.PreserveHostname {
+		return
+	}
+	changes := r.platformFileOn(&r.pending, true, hostnameOf(), r.data.Hostname)
+	r.take(r.merge(r.last.Files).Files(changes, name))
+}
+
+// takeConfig merges the user data. If that has an error, the node keeps all of the earlier one.
+func (r *refresh) takeConfig(ctx context.Context, isCopy bool) error {
+	d := r.document(r.data)
+	isEmpty := len(bytes.TrimSpace(d.Text)) == 0
+	isSame := bytes.Equal(d.Text, r.last.Document) && !isCopy
+	if isEmpty || isSame { // owners delete user data because of the secrets in it
+		return nil
+	}
+	var report document.Report
+	defer func() { r.logf("%s", &report) }()
+	c := r.load(ctx, d, &report)
+	r.checkUnchangedDisks(c, r.own, "leave them as they were, or use mkfs.ext4 and a mount unit", &report)
+	before := r.last.Record
+	if _, inConfig := before.Written[hostnameFile]; !inConfig && setsFile(c, hostnameFile) {
+		before = before.With([]change.Change{{Path: hostnameFile}}, r.last.Files)
+	}
+	merged := r.merge(before).Config(c, &report)
+	if report.Failed() {
+		return fmt.Errorf("%w: %s", ErrRefused, report.Errors()[0])
+	}
+	merged.Changes = slices.DeleteFunc(merged.Changes, func(made change.Change) bool { return r.holdsBack(c, made) })
+	r.take(merged)
+	r.next.setConfig(d, c, merged.Record)
+
+	r.own.Record = r.own.Record.With(merged.Changes, merged.Record)
+	r.own.Superseded = r.superseded
+	if r.superseded {
+		for _, made := range merged.Changes {
+			r.markLater(made.Path)
+		}
+		return nil
+	}
+	r.own.Document = d.Text
+	r.own.Record.Users, r.own.Record.Accounts, r.own.Record.Enabled = merged.Record.Users, merged.Record.Accounts, merged.Record.Enabled
+	return nil
+}
+
+func (r *refresh) markLater(what string) {
+	if r.superseded && !slices.Contains(r.own.Later, what) {
+		r.own.Later = append(r.own.Later, what)
+	}
+}
+
+// holdsBack reports whether a change that the user data asks for must not be made.
+func (r *refresh) holdsBack(c *config.Config, made change.Change) bool {
+	bringsBack := func(key string) bool { return bytes.Contains(made.New.Data, []byte(key)) }
+	switch {
+	case holdsKeys(made.Path) && slices.ContainsFunc(r.next.Revoked, bringsBack):
+		r.logf("not writing %s: it has an SSH key that was removed on this node", made.Path)
+		return true
+	case made.Path == hostnameFile:
+		return c.PreserveHostname
+	}
+	// Without its mount, a service would start on an empty directory.
+	return isMountUnit(made.Path) && made.New.Kind == change.Absent && !usesDisks(c) && r.own.hasDisks()
+}
+
+func isMountUnit(file string) bool {
+	mounts := path.Ext(file) == ".mount" || path.Ext(file) == ".swap"
+	return mounts && strings.HasPrefix(file, "/etc/systemd/system/")
+}

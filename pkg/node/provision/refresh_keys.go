@@ -1,0 +1,77 @@
+//go:build !client
+
+package provision
+
+import (
+	"path"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+func (o offer) grants() []grant { return slices.Concat(o.Keys, o.PlatformKeys) }
+
+// findRevoked notes the keys of the last offer that are no longer where the node put them. No later
+// offer brings one of them back, for any user.
+func (r *refresh) findRevoked() {
+	files := keyFiles{&r.pending}
+	r.next.Revoked = slices.Clone(r.last.Revoked)
+	for _, g := range r.last.grants() {
+		key := keyOf(g.Line)
+		if key != "" && !files.has(g) && !slices.Contains(r.next.Revoked, key) {
+			r.next.Revoked = append(r.next.Revoked, key)
+		}
+	}
+}
+
+// takeKeys adds the keys that are new in the offer, and removes those that it no longer has.
+func (r *refresh) takeKeys() {
+	files := keyFiles{&r.pending}
+	before, after := r.last.grants(), r.next.grants()
+	for _, g := range after {
+		switch {
+		case slices.Contains(before, g), files.has(g):
+		case slices.Contains(r.next.Revoked, keyOf(g.Line)):
+			r.logf("not adding an SSH key for %s, because it was removed on this node: %s", g.User, g.Line)
+		case files.add(g):
+			r.markLater(g.Line)
+		default:
+			r.logf("warning: cannot add an SSH key for %s: there is no such user, or no place for its keys", g.User)
+		}
+	}
+	for _, g := range before {
+		switch {
+		case slices.Contains(after, g), !files.has(g):
+		case r.ownerLists(g):
+			r.logf("the platform has withdrawn an SSH key of %s, but the applied config has it: %s", g.User, g.Line)
+		case files.count(r.Host.Root) == 1:
+			r.logf("the platform has withdrawn an SSH key of %s, but it is the node's last one: %s", g.User, g.Line)
+			r.next.PlatformKeys = append(r.next.PlatformKeys, g) // it goes when there is another
+		default:
+			files.remove(g)
+		}
+	}
+	r.recordKeyFiles()
+}
+
+// ownerLists reports whether the config that the owner has applied gives a key.
+func (r *refresh) ownerLists(g grant) bool {
+	name, _, _, _ := keyFiles{&r.pending}.locate(g)
+	_, inConfig := r.own.Record.Written[name]
+	return r.superseded && inConfig && !slices.Contains(r.own.Later, g.Line)
+}
+
+// recordKeyFiles counts the changed files in plan.KeysDir to the node's config, as at a first
+// boot. The next `nodectl config apply` then revokes the keys that it does not list.
+func (r *refresh) recordKeyFiles() {
+	for _, c := range r.pending.Net() {
+		intact := r.own.Record.Written[c.Path] == c.Old.Fingerprint() || c.Old.Kind == change.Absent
+		if path.Dir(c.Path) != plan.KeysDir || !intact {
+			continue
+		}
+		r.own.Record = r.own.Record.With([]change.Change{c}, plan.Record{
+			Original: map[string]change.Entry{c.Path: {}}, Written: map[string]string{c.Path: c.New.Fingerprint()},
+		})
+	}
+}
