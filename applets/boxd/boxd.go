@@ -117,9 +117,19 @@ func Main(c *cli.Call) error {
 		server.Close()
 	}
 	if machineStops() {
+		if _, err := daemon.SdNotify(false, extendTimeout(e.ShutdownTime())); err != nil {
+			log.WithError(err).Warn("cannot ask systemd to wait for the containers")
+		}
 		e.Shutdown()
 	}
 	return errors.Join(err, builder.Close(), e.Close())
+}
+
+// extendTimeout asks systemd to wait for containers with a stop timeout, and for their clean-up.
+// systemd itself ends a shutdown after 30 minutes.
+func extendTimeout(stopTimeout time.Duration) string {
+	wait := min(stopTimeout, 30*time.Minute) + time.Minute
+	return fmt.Sprint("EXTEND_TIMEOUT_USEC=", wait.Microseconds())
 }
 
 // machineStops says whether systemd is ending everything. Containers that run without the

@@ -97,14 +97,17 @@ func (s *Store) Add(ctx context.Context, manifest v1.Hash, parent string, names 
 	}
 	r := record{Manifest: manifest, Size: size, Added: time.Now(), Parent: parent}
 	id := m.Config.Digest.String()
-	err = s.db.Update(func(tx *bbolt.Tx) error {
+	s.naming.RLock()
+	defer s.naming.RUnlock()
+	err = s.update(func(tx *bbolt.Tx) error {
 		before, _ := storedRecord(tx, id)
 		r.Pinned = before.Pinned || !isCaching(ctx)
 		if err := recorddb.Put(tx.Bucket(imagesBucket), id, r); err != nil {
 			return err
 		}
+		tx.OnCommit(func() { s.index.add(id, parent) })
 		for _, n := range names {
-			if err := tx.Bucket(namesBucket).Put([]byte(Familiar(n)), []byte(id)); err != nil {
+			if err := s.setName(tx, Familiar(n), id); err != nil {
 				return err
 			}
 		}
@@ -113,7 +116,7 @@ func (s *Store) Add(ctx context.Context, manifest v1.Hash, parent string, names 
 	if err != nil {
 		return nil, fmt.Errorf("cannot store the image %s: %w", id, err)
 	}
-	return s.Find(id)
+	return s.hold(ctx, id)
 }
 
 func (s *Store) sizeOf(diffs []v1.Hash) (size int64, err error) {

@@ -16,14 +16,12 @@ import (
 // Find returns the image that a person means: by name, by ID, or by the first digits of one.
 func (s *Store) Find(what string) (*Image, error) {
 	var found *Image
-	err := s.db.View(func(tx *bbolt.Tx) error {
+	err := s.view(func(tx *bbolt.Tx) error {
 		id, err := resolve(tx, what)
 		if err != nil {
 			return err
 		}
-		if found, err = s.image(tx, id); err == nil {
-			err = addNames(tx, map[string]*Image{id.String(): found})
-		}
+		found, err = s.image(tx, id)
 		return err
 	})
 	return found, err
@@ -59,37 +57,16 @@ func resolve(tx *bbolt.Tx, what string) (v1.Hash, error) {
 // List returns all images that can be read, the newest first. Unreadable reports the others.
 func (s *Store) List() ([]*Image, error) {
 	var all []*Image
-	err := s.db.View(func(tx *bbolt.Tx) error {
-		byID := map[string]*Image{}
-		err := tx.Bucket(imagesBucket).ForEach(func(key, _ []byte) error {
+	err := s.view(func(tx *bbolt.Tx) error {
+		return tx.Bucket(imagesBucket).ForEach(func(key, _ []byte) error {
 			if id, err := v1.NewHash(string(key)); err == nil {
 				if image, err := s.image(tx, id); err == nil {
-					byID[string(key)] = image
 					all = append(all, image)
 				}
 			}
 			return nil
 		})
-		if err != nil {
-			return err
-		}
-		return addNames(tx, byID)
 	})
 	slices.SortStableFunc(all, func(a, b *Image) int { return b.Config.Created.Compare(a.Config.Created.Time) })
 	return all, err
-}
-
-func addNames(tx *bbolt.Tx, byID map[string]*Image) error {
-	return tx.Bucket(namesBucket).ForEach(func(key, id []byte) error {
-		image := byID[string(id)]
-		if image == nil {
-			return nil
-		}
-		if strings.Contains(string(key), "@") {
-			image.Digests = append(image.Digests, string(key))
-		} else {
-			image.Names = append(image.Names, string(key))
-		}
-		return nil
-	})
 }

@@ -17,20 +17,22 @@ import (
 
 // Tag gives an image one more name, which another image may lose.
 func (s *Store) Tag(id v1.Hash, as name.Reference) error {
-	return s.db.Update(func(tx *bbolt.Tx) error {
+	s.naming.RLock()
+	defer s.naming.RUnlock()
+	return s.update(func(tx *bbolt.Tx) error {
 		if tx.Bucket(imagesBucket).Get([]byte(id.String())) == nil {
 			return fmt.Errorf("%w: %s", ErrNotFound, id)
 		}
 		if err := pin(tx, id.String()); err != nil {
 			return err
 		}
-		return tx.Bucket(namesBucket).Put([]byte(Familiar(as)), []byte(id.String()))
+		return s.setName(tx, Familiar(as), id.String())
 	})
 }
 
 // Untag takes a familiar name away. The image stays, even without any.
 func (s *Store) Untag(familiar string) error {
-	return s.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(namesBucket).Delete([]byte(familiar)) })
+	return s.update(func(tx *bbolt.Tx) error { return s.setName(tx, familiar, "") })
 }
 
 // Remove removes an image and its names. Layers that no other image has are gone when it
@@ -38,21 +40,14 @@ func (s *Store) Untag(familiar string) error {
 // stay: see Collect.
 func (s *Store) Remove(id v1.Hash) error {
 	done := s.Write()
-	err := s.db.Update(func(tx *bbolt.Tx) error {
-		if err := tx.Bucket(imagesBucket).Delete([]byte(id.String())); err != nil {
-			return err
-		}
-		var names []string // a cursor that deletes skips the next key
-		err := tx.Bucket(namesBucket).ForEach(func(key, value []byte) error {
-			if string(value) == id.String() {
-				names = append(names, string(key))
+	err := s.update(func(tx *bbolt.Tx) error {
+		for _, name := range s.index.names[id.String()] {
+			if err := s.setName(tx, name, ""); err != nil {
+				return err
 			}
-			return nil
-		})
-		for _, name := range names {
-			err = errors.Join(err, tx.Bucket(namesBucket).Delete([]byte(name)))
 		}
-		return err
+		tx.OnCommit(func() { s.index.remove(id.String()) })
+		return tx.Bucket(imagesBucket).Delete([]byte(id.String()))
 	})
 	s.Untidy()
 	return errors.Join(err, done())
@@ -87,6 +82,7 @@ func (s *Store) sweep() error {
 	err := s.db.View(func(tx *bbolt.Tx) error {
 		return tx.Bucket(imagesBucket).ForEach(func(id, value []byte) error {
 			if s.mark(string(id), value, blobs, layers) != nil {
+				s.index.suspect(string(id))
 				return ErrUnreadable
 			}
 			return nil

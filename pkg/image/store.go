@@ -79,7 +79,10 @@ func Open(dir string) (*Store, error) {
 		if err == nil {
 			_, err = tx.CreateBucketIfNotExists(namesBucket)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return s.index.load(tx)
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -106,6 +109,18 @@ func (s *Store) Close() error { return s.db.Close() }
 
 // image reads what the store knows of an ID.
 func (s *Store) image(tx *bbolt.Tx, id v1.Hash) (*Image, error) {
+	image, err := s.decode(tx, id)
+	if errors.Is(err, ErrUnreadable) {
+		s.index.suspect(id.String())
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.index.describe(image)
+	return image, nil
+}
+
+func (s *Store) decode(tx *bbolt.Tx, id v1.Hash) (*Image, error) {
 	data := tx.Bucket(imagesBucket).Get([]byte(id.String()))
 	if data == nil {
 		return nil, fmt.Errorf("%w: %s", ErrNotFound, id)

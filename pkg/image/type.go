@@ -21,4 +21,18 @@ type Store struct {
 	used    func() []string // see Collect
 
 	leftover error // see Leftover
+
+	naming sync.RWMutex // read-locked by whoever adds, tags or holds an image; see Freeze
+	index  index
+}
+
+// An index holds what would otherwise take a scan of the database.
+type index struct {
+	mu       sync.RWMutex        // locked around each transaction that changes what is below
+	parents  map[string]string   // by ID, for every image
+	children map[string]int      // by ID
+	names    map[string][]string // by ID, sorted
+	holds    map[string]int      // by ID; see Holding
+
+	suspects sync.Map // IDs of the images that may be unreadable
 }

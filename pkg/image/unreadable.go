@@ -15,16 +15,21 @@ const format = 1
 var ErrUnreadable = errors.New("unreadable image")
 
 // Unreadable returns the images whose parts are unknown, by ID, with the reason. Their
-// records are kept, and no blob or layer is deleted until each is added again or removed.
+// records are kept, and no blob or layer is deleted until each is added again or removed. It reads
+// each image once, and again only if another call could not.
 func (s *Store) Unreadable() (map[string]error, error) {
 	found := map[string]error{}
 	err := s.db.View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(imagesBucket).ForEach(func(id, value []byte) error {
-			if err := s.mark(string(id), value, map[string]bool{}, map[string]bool{}); err != nil {
-				found[string(id)] = err
+		for key := range s.index.suspects.Range {
+			id := key.(string)
+			value := tx.Bucket(imagesBucket).Get([]byte(id))
+			if err := s.mark(id, value, map[string]bool{}, map[string]bool{}); err != nil && value != nil {
+				found[id] = err
+			} else {
+				s.index.suspects.Delete(id)
 			}
-			return nil
-		})
+		}
+		return nil
 	})
 	return found, err
 }

@@ -197,7 +197,7 @@ func (a *API) removeContainer(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	return a.done(w, r, func(c *engine.Container) error {
-		return a.Engine.Remove(c, engine.Removal{Force: flag(r, "force"), Volumes: flag(r, "v") || c.Record().Host.AutoRemove})
+		return a.Engine.Remove(c, engine.Removal{Force: flag(r, "force"), Volumes: flag(r, "v")})
 	})
 }
 

@@ -107,18 +107,9 @@ func (a *API) pruneContainers(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	report := container.PruneReport{ContainersDeleted: []string{}}
-	for _, c := range a.Engine.List() {
-		record := c.Record()
-		if active(&record) || !wanted.labels(record.Config.Labels) || !before(record.Created, until) {
-			continue
-		}
-		own, _ := a.Engine.Sizes(&record)
-		if err := a.Engine.Remove(c, engine.Removal{}); err != nil {
-			return err
-		}
-		report.ContainersDeleted = append(report.ContainersDeleted, record.ID)
-		report.SpaceReclaimed += uint64(own)
+	report, err := a.Engine.PruneContainers(func(r *engine.Record) bool { return wanted.labels(r.Config.Labels) && before(r.Created, until) })
+	if err != nil {
+		return err
 	}
 	a.tellPrune(events.ContainerEventType, report.SpaceReclaimed)
 	return reply(w, http.StatusOK, report)

@@ -166,6 +166,7 @@ func (a *API) saveImages(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *API) save(w http.ResponseWriter, r *http.Request, names []string) error {
+	defer a.keepImageFiles()()
 	var images []*image.Image
 	for _, what := range a.withTags(names) {
 		i, err := a.findFor(r, what)
@@ -187,6 +188,16 @@ func (a *API) save(w http.ResponseWriter, r *http.Request, names []string) error
 		}
 	}
 	return a.late(err, true)
+}
+
+// keepImageFiles lets a request read an image to the end, even if another removes it meanwhile.
+func (a *API) keepImageFiles() (release func()) {
+	done := a.Engine.Images.Write()
+	return func() {
+		if err := done(); err != nil {
+			a.Log.WithError(err).Warn("cannot delete the files of removed images")
+		}
+	}
 }
 
 // withTags puts all tags of a repository in place of its bare name.
@@ -246,6 +257,7 @@ type pushResult struct {
 
 // pushImage brings one tag of a repository to its registry, or all that are here.
 func (a *API) pushImage(w http.ResponseWriter, r *http.Request, what string) error {
+	defer a.keepImageFiles()()
 	repository := what
 	if tag := r.FormValue("tag"); tag != "" {
 		what += ":" + tag

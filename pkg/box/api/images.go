@@ -38,7 +38,7 @@ func (a *API) listImages(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	l, err := a.lineage()
+	all, err := a.Engine.Images.List()
 	if err != nil {
 		return err
 	}
@@ -52,11 +52,11 @@ func (a *API) listImages(w http.ResponseWriter, r *http.Request) error {
 	}
 	var layers *layerUsage
 	if flag(r, "shared-size") {
-		layers = new(a.layerUsage(l))
+		layers = new(a.layerUsage(all))
 	}
 	list := []apiimage.Summary{}
-	for _, i := range l.all {
-		if l.step(i) && !flag(r, "all") {
+	for _, i := range all {
+		if a.Engine.IsBuildStep(i) && !flag(r, "all") {
 			continue
 		}
 		created := i.Config.Created.Time
@@ -70,6 +70,9 @@ func (a *API) listImages(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 		s := imageSummary(i)
+		if !older(r, 51) {
+			s.Containers = int64(a.Engine.UserCount(s.ID))
+		}
 		if layers != nil {
 			s.Size, s.SharedSize = layers.of(i)
 		}

@@ -70,6 +70,7 @@ func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 	}
 	i.HostConfig = &host
 	i.State.Health = c.Health()
+	i.ExecIDs = a.Engine.ExecIDs(c)
 	i.LogPath, i.ResolvConfPath, i.HostnamePath, i.HostsPath = a.Engine.Files(r.ID)
 	n := networkSettings{Ports: ports(&r), Networks: namedEndpoints(request, &r)}
 	if n.SandboxKey = a.Engine.Sandbox(&r); n.SandboxKey != "" {

@@ -139,7 +139,8 @@ func (m *moby) volumes(t *testing.T) {
 		t.Errorf("after its removal: %v", err)
 	}
 	pruned := need(m.VolumePrune(ctx, client.VolumePruneOptions{All: true, Filters: client.Filters{}.Add("label", "vol")}))(t).Report
-	if slices.Sort(pruned.VolumesDeleted); !slices.Equal(pruned.VolumesDeleted, []string{"vol-a", "vol-b"}) || pruned.SpaceReclaimed == 0 {
+	if slices.Sort(pruned.VolumesDeleted); !slices.Equal(pruned.VolumesDeleted, []string{"vol-a"}) || pruned.SpaceReclaimed == 0 {
 		t.Errorf("pruned %+v", pruned)
 	}
+	need(m.VolumeRemove(ctx, "vol-b", client.VolumeRemoveOptions{}))(t) // a prune spares volumes with options
 }

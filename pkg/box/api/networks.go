@@ -25,17 +25,23 @@ func (a *API) listNetworks(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	needed := a.neededNetworks()
+	var needed map[string]bool
+	if only {
+		needed = a.Engine.NeededNetworks()
+	}
 	list := []network.Inspect{}
 	for _, n := range a.Engine.Networks.List() {
 		if wanted.matches("name", n.Name) && wanted.any("id", func(v string) bool { return strings.HasPrefix(n.ID, v) }) &&
 			wanted.any("driver", func(v string) bool { return n.Driver == v }) && wanted.any("scope", func(v string) bool { return n.Scope == v }) &&
 			wanted.any("type", func(v string) bool { return predefined(n) == v }) && wanted.labels(n.Labels) &&
-			(!only || dangling != (needed[n.Name] || needed[n.ID])) {
-			list = append(list, network.Inspect{Network: *n, Containers: a.Engine.Networks.Members(n.ID)})
+			(!only || dangling != needed[n.ID]) {
+			list = append(list, network.Inspect{Network: *n})
 		}
 	}
 	if older(r, 28) {
+		for at, n := range list {
+			list[at].Containers = a.Engine.Networks.Members(n.ID)
+		}
 		return reply(w, http.StatusOK, list)
 	}
 	summaries := []network.Summary{}
@@ -128,20 +134,6 @@ func (a *API) disconnectNetwork(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// neededNetworks returns the names and IDs of networks that stay: the machine's own, and those of
-// containers, running or not.
-func (a *API) neededNetworks() map[string]bool {
-	needed := map[string]bool{"bridge": true, "host": true, "none": true}
-	for _, c := range a.Engine.List() {
-		record := c.Record()
-		needed[string(record.Host.NetworkMode)] = true
-		for name := range record.Networks {
-			needed[name] = true
-		}
-	}
-	return needed
-}
-
 // pruneNetworks removes the networks that nobody needs.
 func (a *API) pruneNetworks(w http.ResponseWriter, r *http.Request) error {
 	wanted, err := parseFilters(r, "label", "label!", "until")
@@ -152,20 +144,14 @@ func (a *API) pruneNetworks(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	needed := a.neededNetworks()
+	removed, err := a.Engine.PruneNetworks(func(n *network.Network) bool { return wanted.labels(n.Labels) && before(n.Created, until) })
 	report := network.PruneReport{NetworksDeleted: []string{}}
-	for _, n := range a.Engine.Networks.List() {
-		if len(a.Engine.Unreadable()) > 0 || n.ConfigOnly || needed[n.Name] || needed[n.ID] || !wanted.labels(n.Labels) || !before(n.Created, until) {
-			continue
-		}
-		if _, err := a.Engine.Networks.Remove(n.ID); err != nil {
-			if errdefs.IsPermissionDenied(err) { // somebody was quicker to use it
-				continue
-			}
-			return err
-		}
+	for _, n := range removed {
 		a.tellNetwork(events.ActionDestroy, n, nil)
 		report.NetworksDeleted = append(report.NetworksDeleted, n.Name)
+	}
+	if err != nil {
+		return err
 	}
 	a.tellPrune(events.NetworkEventType, 0)
 	return reply(w, http.StatusOK, report)

@@ -266,19 +266,3 @@ func TestWhichImagesPruneDeletes(t *testing.T) {
 	p.call("DELETE /images/top?noprune=1", "", 200, "Deleted")
 	p.deletes("", "step")
 }
-
-func TestWhichImagesAreSteps(t *testing.T) {
-	for _, c := range []struct {
-		image    image.Image
-		children int
-		want     bool
-	}{
-		{image.Image{}, 1, true}, {image.Image{}, 0, false},
-		{image.Image{Names: []string{"a:1"}}, 1, false}, {image.Image{Digests: []string{"a@sha256:1"}}, 1, false},
-	} {
-		l := lineage{children: map[string]int{c.image.ID.String(): c.children}}
-		if got := l.step(&c.image); got != c.want {
-			t.Errorf("%+v: got %t", c, got)
-		}
-	}
-}

@@ -53,8 +53,7 @@ func TestWhatRemovingAnImageDeletes(t *testing.T) {
 	p.create("stopped", `{"Image":"used"}`)
 	p.removes("used", 409, "")
 	p.removes(used, 409, "")
-	p.removes("used?force=1", 200, "used:latest")
-	p.removes(used+"?force=1", 200, "used")
+	p.removes("used?force=1", 200, "used used:latest")
 }
 
 // withContainers returns an engine with stopped containers. Each has the volume "named", and one of its own.
@@ -93,7 +92,7 @@ func TestWhatRemovingAContainerOrAVolumeDeletes(t *testing.T) {
 	p.removes("containers/plain?link=1", 409, "")
 	p.removes("containers/plain?force=false&v=0", 204, "plain")
 	p.removes("volumes/named?force=1", 409, "")
-	p.removes("containers/passing", 204, "of-passing passing")
+	p.removes("containers/passing", 204, "passing") // --rm is about its exit
 	p.removes("volumes/named", 204, "named")
 	p.removes("volumes/named", 404, "")
 	p.removes("volumes/named?force=1", 204, "")

@@ -57,10 +57,6 @@ func (a *API) version(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *API) info(w http.ResponseWriter, r *http.Request) error {
-	images, err := a.Engine.Images.List()
-	if err != nil {
-		return err
-	}
 	var machine unix.Sysinfo_t
 	if err := unix.Sysinfo(&machine); err != nil {
 		return err
@@ -72,7 +68,7 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 	machineID, _ := os.ReadFile("/etc/machine-id") // not every machine has one
 	i := system.Info{
 		ID: fmt.Sprintf("%.16x", sha256.Sum256(append(machineID, a.Engine.Root()...))), Labels: a.Engine.Labels(), DriverStatus: [][2]string{},
-		Name: hostname, Images: len(images), Driver: driver, ServerVersion: dockerVersion, KernelVersion: kernel(), OSType: "linux",
+		Name: hostname, Images: a.Engine.Images.Count(), Driver: driver, ServerVersion: dockerVersion, KernelVersion: kernel(), OSType: "linux",
 		Architecture: machineName(), NCPU: runtime.NumCPU(), MemTotal: int64(machine.Totalram) * int64(machine.Unit), OperatingSystem: "corebox",
 		SystemTime: time.Now().Format(time.RFC3339Nano), LoggingDriver: a.Engine.LogDriver(), CgroupDriver: "cgroupfs", CgroupVersion: engine.CgroupVersion(), LiveRestoreEnabled: true, DockerRootDir: a.Engine.Root(), NGoroutines: runtime.NumGoroutine(),
 		DefaultRuntime: "runc", Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: securityOptions(r, a.Engine.Security()),

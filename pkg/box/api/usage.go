@@ -1,7 +1,6 @@
 package api
 
 import (
-	"maps"
 	"net/http"
 	"slices"
 
@@ -30,14 +29,14 @@ type layerUsage struct {
 	users map[v1.Hash]int // the steps of a build do not count
 }
 
-func (a *API) layerUsage(l lineage) layerUsage {
+func (a *API) layerUsage(all []*image.Image) layerUsage {
 	u := layerUsage{map[v1.Hash]int64{}, map[v1.Hash]int{}}
-	for _, i := range l.all {
+	for _, i := range all {
 		for _, diff := range i.Config.RootFS.DiffIDs {
 			if _, known := u.sizes[diff]; !known {
 				u.sizes[diff], _ = a.Engine.Images.LayerSize(diff) // it may have been removed just now
 			}
-			if !l.step(i) {
+			if !a.Engine.IsBuildStep(i) {
 				u.users[diff]++
 			}
 		}
@@ -45,15 +44,9 @@ func (a *API) layerUsage(l lineage) layerUsage {
 	return u
 }
 
-// without returns the size of all layers that none of the images has.
-func (u layerUsage) without(images []*image.Image) (sum int64) {
-	sizes := maps.Clone(u.sizes)
-	for _, i := range images {
-		for _, diff := range i.Config.RootFS.DiffIDs {
-			delete(sizes, diff)
-		}
-	}
-	for _, size := range sizes {
+// total returns the size of all layers.
+func (u layerUsage) total() (sum int64) {
+	for _, size := range u.sizes {
 		sum += size
 	}
 	return sum
@@ -74,31 +67,25 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 	r.ParseForm()
 	wanted := func(kind string) bool { return len(r.Form["type"]) == 0 || slices.Contains(r.Form["type"], kind) }
 	var d diskUsage
-	containers := a.Engine.List()
 	if wanted("image") {
-		l, err := a.lineage()
+		all, err := a.Engine.Images.List()
 		if err != nil {
 			return err
 		}
-		layers := a.layerUsage(l)
-		d.LayersSize = layers.without(nil)
-		for _, i := range l.all {
-			if l.step(i) {
+		layers := a.layerUsage(all)
+		d.LayersSize = layers.total()
+		for _, i := range all {
+			if a.Engine.IsBuildStep(i) {
 				continue
 			}
 			s := imageSummary(i)
 			s.Size, s.SharedSize = layers.of(i)
-			s.Containers = 0
-			for _, c := range containers {
-				if c.Record().ImageID == s.ID {
-					s.Containers++
-				}
-			}
+			s.Containers = int64(a.Engine.UserCount(s.ID))
 			d.Images = append(d.Images, s)
 		}
 	}
 	if wanted("container") {
-		for _, c := range containers {
+		for _, c := range a.Engine.List() {
 			record := c.Record()
 			s := summary(&record)
 			s.SizeRw, s.SizeRootFs = a.Engine.Sizes(&record)
@@ -111,7 +98,10 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		for _, v := range volumes {
-			v.UsageData = &volume.UsageData{RefCount: int64(len(a.users(v.Name))), Size: engine.Size(v.Mountpoint)}
+			v.UsageData = &volume.UsageData{RefCount: int64(a.Engine.VolumeUserCount(v.Name)), Size: -1}
+			if v.Options["device"] == "" { // otherwise its files are elsewhere
+				v.UsageData.Size = engine.Size(v.Mountpoint)
+			}
 			d.Volumes = append(d.Volumes, v)
 		}
 	}

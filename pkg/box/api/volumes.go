@@ -3,11 +3,8 @@ package api
 import (
 	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/volume"
 
@@ -30,22 +27,11 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	list := volume.ListResponse{Volumes: []volume.Volume{}}
 	for _, v := range all {
 		if wanted.matches("name", v.Name) && wanted.any("driver", func(s string) bool { return s == v.Driver }) &&
-			wanted.labels(v.Labels) && (!only || dangling == (len(a.users(v.Name)) == 0)) {
+			wanted.labels(v.Labels) && (!only || dangling == (a.Engine.VolumeUserCount(v.Name) == 0)) {
 			list.Volumes = append(list.Volumes, v)
 		}
 	}
 	return reply(w, http.StatusOK, list)
-}
-
-// users returns the IDs of the containers that have a volume.
-func (a *API) users(name string) (ids []string) {
-	for _, c := range a.Engine.List() {
-		r := c.Record()
-		if slices.ContainsFunc(r.Mounts, func(m container.MountPoint) bool { return m.Name == name }) {
-			ids = append(ids, r.ID)
-		}
-	}
-	return append(ids, a.Engine.Unreadable()...) // they may have any volume
 }
 
 func (a *API) inspectVolume(w http.ResponseWriter, r *http.Request) error {
@@ -82,14 +68,11 @@ func (a *API) createVolume(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *API) removeVolume(w http.ResponseWriter, r *http.Request) error {
-	name := r.PathValue("name")
-	if users := a.users(name); len(users) > 0 {
-		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("remove %s: volume is in use - [%s]", name, strings.Join(users, ", ")))
-	}
-	if err := a.Engine.Volumes.Remove(name); err != nil && !(errdefs.IsNotFound(err) && flag(r, "force")) {
+	err := a.Engine.RemoveVolume(r.PathValue("name"))
+	forgiven := errdefs.IsNotFound(err) && flag(r, "force")
+	if err != nil && !forgiven {
 		return err
 	}
-	a.Engine.Events.Tell(events.VolumeEventType, events.ActionDestroy, name, map[string]string{"driver": "local"})
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -105,22 +88,9 @@ func (a *API) pruneVolumes(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	everything = everything || older(r, 42) // which has no such filter, and whose clients warn of all
-	all, err := a.Engine.Volumes.List()
+	report, err := a.Engine.PruneVolumes(func(v *volume.Volume) bool { return (everything || engine.Anonymous(v)) && wanted.labels(v.Labels) })
 	if err != nil {
 		return err
-	}
-	report := volume.PruneReport{VolumesDeleted: []string{}}
-	for _, v := range all {
-		if !everything && !engine.Anonymous(&v) || !wanted.labels(v.Labels) || len(a.users(v.Name)) > 0 {
-			continue
-		}
-		size := engine.Size(v.Mountpoint)
-		if err := a.Engine.Volumes.Remove(v.Name); err != nil {
-			return err
-		}
-		a.Engine.Events.Tell(events.VolumeEventType, events.ActionDestroy, v.Name, map[string]string{"driver": v.Driver})
-		report.VolumesDeleted = append(report.VolumesDeleted, v.Name)
-		report.SpaceReclaimed += uint64(size)
 	}
 	a.tellPrune(events.VolumeEventType, report.SpaceReclaimed)
 	return reply(w, http.StatusOK, report)

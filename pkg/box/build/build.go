@@ -95,7 +95,9 @@ func (b Builder) Run(ctx context.Context, o Options, files io.Reader, out io.Wri
 	if err := unpackContext(dir, files); err != nil {
 		return nil, errdefs.ErrInvalidArgument.WithMessage("cannot read the build context: " + err.Error())
 	}
-	io.Copy(io.Discard, files) // a server notices that its client has gone only behind the end of the request
+	io.Copy(io.Discard, files)                   // a server notices that its client has gone only behind the end of the request
+	ctx, release := b.Engine.Images.Holding(ctx) // each step is a dangling image until the next is built on it
+	defer release()
 	j := &job{Builder: b, Options: o, ctx: ctx, out: out, context: dir}
 	stages, err := j.parse()
 	if err != nil {
@@ -245,7 +247,7 @@ func (j *job) base(what string) (*image.Image, error) {
 		return s.image, nil
 	}
 	if !j.Pull {
-		if i, err := j.Engine.Images.Find(what); err == nil {
+		if i, err := j.Engine.Images.Hold(j.ctx, what); err == nil {
 			return i, nil
 		}
 	}

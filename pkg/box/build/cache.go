@@ -30,7 +30,7 @@ func (s *stage) cached(key string) bool {
 		s.fresh = true
 		return false
 	}
-	found, err := s.Engine.Images.Find(string(id))
+	found, err := s.Engine.Images.Hold(s.ctx, string(id))
 	if err != nil {
 		s.fresh = true
 		return false

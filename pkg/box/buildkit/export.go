@@ -133,6 +133,8 @@ func (e *storeExport) store(ctx context.Context, d ocispec.Descriptor, src *expo
 	}
 	engine := e.worker.images.engine
 	defer engine.Images.Attempt()(&err)
+	ctx, release := engine.Images.Holding(ctx) // it is dangling until it has its tags
+	defer release()
 	done := progress.OneOff(ctx, "writing image "+manifest.Config.Digest.String())
 	for _, part := range slices.Concat(manifest.Layers, []ocispec.Descriptor{manifest.Config}) {
 		if err := copyBlob(ctx, engine.Images, blobs, part); err != nil {

@@ -111,12 +111,11 @@ func (s *Server) RemoveImage(_ context.Context, ask *runtime.RemoveImageRequest)
 	if err != nil {
 		return nil, invalid(err.Error())
 	}
-	for _, c := range s.Engine.List() {
-		if r := c.Record(); r.Needs(i.ID.String()) {
-			return nil, errdefs.ErrFailedPrecondition.WithMessage("cannot remove the image " + i.ID.String() + ": the container " + r.ID + " needs it")
-		}
+	err = s.Engine.DeleteImage(i.ID)
+	if errdefs.IsConflict(err) {
+		return nil, errdefs.ErrFailedPrecondition.WithMessage(err.Error())
 	}
-	if err := s.Engine.Images.Remove(i.ID); err != nil && !errors.Is(err, image.ErrNotFound) {
+	if err != nil {
 		return nil, err
 	}
 	return &runtime.RemoveImageResponse{}, nil

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"strings"
 	"sync"
@@ -33,6 +32,14 @@ type Record struct {
 	Links    map[string]string               `json:",omitempty"` // IDs of other containers by the names that this one has for them
 	MACs     map[string]network.HardwareAddr `json:",omitempty"` // that were asked for, by network
 	Args     []string                        // program and arguments
+
+	// Anonymous lists the destinations of the unnamed volumes that Host does not show: those of
+	// Config.Volumes, and those of other containers. Releases up to 0.4.0 did not record it.
+	Anonymous []string `json:",omitempty"`
+
+	// Filled says that its volumes got the image's files when it was created. Releases up to 0.4.0
+	// filled them at each start.
+	Filled bool `json:",omitempty"`
 
 	// DefaultProfile is false for containers of 0.3.0 and before, which stay without AppArmor.
 	DefaultProfile bool `json:",omitempty"`
@@ -90,28 +97,36 @@ func (r *Record) Running() bool {
 	return r.Status == container.StateRunning || r.Status == container.StatePaused
 }
 
+// active is Running, or waiting for a restart.
+func (r *Record) active() bool { return r.Running() || r.Status == container.StateRestarting }
+
 // A Container is one that the engine keeps.
 type Container struct {
 	work sync.Mutex // held by whoever starts, stops or removes it; taken BEFORE mu
 
-	mu      sync.Mutex
-	record  Record
-	changed chan struct{}     // closed at the next change
-	removed bool              // set under work AND mu
-	wait    time.Duration     // before the last restart
-	waiting []chan<- attached // attach as soon as there is a shim
-	health  *container.Health // nil without checks
+	mu        sync.Mutex
+	record    Record
+	reads     int               // of record, by which tests hold the cost of calls
+	changed   chan struct{}     // closed at the next change
+	removed   bool              // set under work AND mu
+	forgotten bool              // its record is deleted, and must not be stored again
+	wait      time.Duration     // before the last restart
+	waiting   []chan<- attached // attach as soon as there is a shim
+	stops     []*stopRequest
+	health    *container.Health // nil without checks
 
 	settling atomic.Bool // a task retries its clean-up
 
-	kills   atomic.Int64 // for memory, in this run, that were told of
-	retired []string     // IDs of its execs that have ended, the oldest first; under the ENGINE's mu
+	kills   atomic.Int64     // for memory, in this run, that were told of
+	retired []string         // IDs of its execs that have ended, the oldest first; under the ENGINE's mu
+	execs   map[string]*Exec // by ID; likewise
 }
 
 // Record returns a copy. What its pointers lead to is never changed in place.
 func (c *Container) Record() Record {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.reads++
 	return c.record
 }
 
@@ -121,7 +136,7 @@ var containersBucket = []byte("containers")
 func (e *Engine) update(c *Container, change func(*Record)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.removed { // while the caller waited for it
+	if c.forgotten { // while the caller waited for it
 		return errdefs.ErrNotFound.WithMessage("No such container: " + c.record.ID)
 	}
 	next := c.record
@@ -154,7 +169,7 @@ func (e *Engine) load() error {
 			if r, err := decodeRecord(string(id), data); err != nil {
 				e.setAside(string(id), data, err)
 			} else {
-				e.containers[r.ID] = &Container{record: r, changed: make(chan struct{})}
+				e.list(&Container{record: r, changed: make(chan struct{})})
 			}
 			return nil
 		})
@@ -208,27 +223,23 @@ func (e *Engine) find(what string) (*Container, error) {
 	}
 	name := strings.TrimPrefix(what, "/")
 	name, link, linked := strings.Cut(name, "/")
-	var found []*Container
-	for id, c := range e.containers {
-		if r := c.Record(); r.Name == name {
-			if other := e.containers[r.Links[link]]; linked && other != nil {
-				return other, nil
-			} else if !linked {
-				return c, nil
-			}
+	if c := e.index.names[name]; c != nil {
+		if !linked {
+			return c, nil
 		}
-		if what != "" && strings.HasPrefix(id, what) {
-			found = append(found, c)
+		if other := e.containers[c.Record().Links[link]]; other != nil {
+			return other, nil
 		}
 	}
 	if err := e.checkUnreadable(name); err != nil {
 		return nil, err
 	}
+	found := e.index.withPrefix(what)
 	switch len(found) {
 	case 0:
 		return nil, errdefs.ErrNotFound.WithMessage("No such container: " + what)
 	case 1:
-		return found[0], nil
+		return e.containers[found[0]], nil
 	}
 	return nil, errdefs.ErrInvalidArgument.WithMessage("multiple IDs found with provided prefix: " + what)
 }
@@ -252,8 +263,12 @@ type Removal struct {
 
 // Remove removes a container with all that it has written.
 func (e *Engine) Remove(c *Container, how Removal) error {
-	c.work.Lock()
-	defer c.work.Unlock()
+	if how.Force {
+		defer c.lockToStop(0)()
+	} else {
+		c.work.Lock()
+		defer c.work.Unlock()
+	}
 	r := c.Record()
 	if r.Running() || r.Status == container.StateRestarting {
 		if !how.Force {
@@ -276,19 +291,11 @@ func (e *Engine) remove(c *Container, volumes bool) error {
 	if err := errors.Join(e.clean(r.ID), e.freeDisk(&r), os.RemoveAll(e.dir(r.ID))); err != nil {
 		return fmt.Errorf("cannot remove the files of container %s: %w", r.ID, err)
 	}
-	if volumes {
-		if err := e.removeVolumes(&r); err != nil {
-			return err
-		}
-	}
-	err := e.db.Update(func(tx *bbolt.Tx) error { return forget(tx, &r) })
+	detached, err := e.release(c, volumes)
+	leftover := deleteVolumes(detached...)
 	if err != nil {
-		return fmt.Errorf("cannot delete the record of container %s: %w", r.ID, err)
+		return errors.Join(err, leftover)
 	}
-	e.mu.Lock()
-	delete(e.containers, r.ID)
-	maps.DeleteFunc(e.execs, func(_ string, x *Exec) bool { return x.Container == c })
-	e.mu.Unlock()
 	c.mu.Lock()
 	c.removed = true
 	c.tell()
@@ -296,5 +303,27 @@ func (e *Engine) remove(c *Container, volumes bool) error {
 	c.refuse(errdefs.ErrNotFound.WithMessage("No such container: " + r.ID))
 	e.Events.Container("destroy", &r, nil)
 	e.releaseImages(&r)
-	return nil
+	return leftover
+}
+
+// release deletes a container's record, after its anonymous volumes if those are to go. It returns
+// the directories that the volumes have left, also with an error.
+func (e *Engine) release(c *Container, volumes bool) (detached []string, err error) {
+	r := c.Record()
+	if volumes && len(r.Mounts) > 0 {
+		e.deleting.Lock()
+		defer e.deleting.Unlock() // AFTER unlist, or a new container could take its volumes from this one
+		if detached, err = e.detachAnonymous(&r); err != nil {
+			return detached, err
+		}
+	}
+	c.mu.Lock()
+	err = e.db.Update(func(tx *bbolt.Tx) error { return forget(tx, &r) })
+	c.forgotten = err == nil
+	c.mu.Unlock()
+	if err != nil {
+		return detached, fmt.Errorf("cannot delete the record of container %s: %w", r.ID, err)
+	}
+	e.unlist(c)
+	return detached, nil
 }

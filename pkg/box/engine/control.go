@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -84,14 +83,15 @@ func (e *Engine) Rename(c *Container, name string) error {
 	if err := e.checkUnreadable(name); err != nil {
 		return err
 	}
-	for id, other := range e.containers {
-		if other.Record().Name == name {
-			return errdefs.ErrConflict.WithMessage(fmt.Sprintf("Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name.", "/"+name, id))
-		}
+	if other := e.index.names[name]; other != nil {
+		return nameConflict(name, other)
 	}
+	old = c.Record() // another rename may have been quicker
 	if err := e.update(c, func(r *Record) { r.Name = name }); err != nil {
 		return err
 	}
+	delete(e.index.names, old.Name)
+	e.index.names[name] = c
 	e.Networks.Rename(old.ID, name)
 	e.Events.Container("rename", &old, map[string]string{"name": name, "oldName": "/" + old.Name})
 	return nil

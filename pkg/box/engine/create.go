@@ -125,11 +125,14 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if _, err := spec.Make(spec.Input{ID: r.ID, Config: config, Host: &now, Args: args, Allowed: bounding(), Pod: more.ofPod()}); err != nil {
 		return nil, err
 	}
-	var err error
 	if err := e.checkDiskLimit(host); err != nil {
 		return nil, err
 	}
-	if r.Mounts, err = e.mountPoints(&r); err != nil {
+	donors, err := e.donors(host)
+	if err != nil {
+		return nil, err
+	}
+	if r.Mounts, err = e.mountPoints(&r, donors); err != nil {
 		return nil, err
 	}
 	if r.Links, err = e.link(host.Links); err != nil {
@@ -139,7 +142,9 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 		return nil, fmt.Errorf("cannot create the container's directory: %w", err)
 	}
 	c := &Container{changed: make(chan struct{})}
-	if err := e.claim(c, &r); err != nil {
+	c.work.Lock() // nobody starts or removes it before it is whole
+	defer c.work.Unlock()
+	if err := e.claim(c, &r, donors); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(e.dir(r.ID)))
 	}
 	if host.LogConfig.Type != "none" {
@@ -149,37 +154,64 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 		err = e.update(c, func(to *Record) { *to = r })
 	}
 	if err != nil {
-		e.mu.Lock()
-		delete(e.containers, r.ID)
-		e.mu.Unlock()
+		e.abandon(c)
 		return nil, errors.Join(err, os.RemoveAll(e.dir(r.ID)))
 	}
 	if err := e.makeVolumes(&r); err != nil {
-		return nil, errors.Join(err, e.Remove(c, Removal{Volumes: true}))
+		return nil, errors.Join(err, e.remove(c, true))
+	}
+	if err := e.fillVolumes(c, donors); err != nil {
+		return nil, errors.Join(err, e.remove(c, true))
 	}
 	e.Events.Container("create", &r, nil)
 	return c, nil
 }
 
-// claim takes the name for a container, so that nobody else gets it.
-func (e *Engine) claim(c *Container, r *Record) error {
+// claim lists a container, so that nobody else gets its name, and nobody removes its images and
+// volumes. It fails if an image or a donor of volumes has gone since the caller found it.
+func (e *Engine) claim(c *Container, r *Record, donors []donor) error {
+	e.deleting.Lock()
+	defer e.deleting.Unlock()
+	for _, id := range r.images() {
+		if id == "" || e.UserCount(id) > 0 {
+			continue
+		}
+		if _, err := e.Images.Find(id); errors.Is(err, image.ErrNotFound) {
+			return errdefs.ErrNotFound.WithMessage("No such image: " + id)
+		}
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	taken := map[string]string{}
+	for _, d := range donors {
+		if e.containers[d.ID] == nil {
+			return wrong("No such container: %s", d.Name)
+		}
+	}
 	if err := errors.Join(e.checkUnreadable(r.ID), e.checkUnreadable(r.Name)); err != nil {
 		return err
 	}
-	for id, other := range e.containers {
-		taken[other.Record().Name] = id
-	}
 	if r.Name == "" {
-		r.Name = newName(taken)
-	} else if id, ok := taken[r.Name]; ok {
-		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name.", "/"+r.Name, id))
+		r.Name = newName(e.index.names)
+	}
+	if other := cmp.Or(e.index.names[r.Name], e.containers[r.ID]); other != nil {
+		return nameConflict(r.Name, other)
 	}
 	c.record = *r
-	e.containers[r.ID] = c
+	e.list(c)
 	return nil
+}
+
+// abandon undoes claim for a container that could not be stored. The caller holds work.
+func (e *Engine) abandon(c *Container) {
+	c.mu.Lock()
+	c.forgotten, c.removed = true, true
+	c.tell()
+	c.mu.Unlock()
+	e.unlist(c)
+}
+
+func nameConflict(name string, with *Container) error {
+	return errdefs.ErrConflict.WithMessage(fmt.Sprintf("Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name.", "/"+name, with.Record().ID))
 }
 
 func tagged(name string) string {

@@ -22,7 +22,13 @@ func (e *Engine) drain(c *Container) (exited bool) {
 	if e.config.Drain == nil || e.ending.Load() {
 		return false
 	}
-	if err := e.config.Drain(e.ctx, before.ID); err != nil {
+	ctx, cancel := context.WithCancel(e.ctx)
+	defer cancel()
+	go func() {
+		c.awaitUrgent(ctx)
+		cancel()
+	}()
+	if err := e.config.Drain(ctx, before.ID); err != nil && ctx.Err() == nil {
 		e.config.Log.WithError(err).WithField("container", before.ID).Warn("cannot withdraw the container's services before it stops")
 	}
 	now := c.Record()

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
@@ -86,11 +85,12 @@ func (e *Engine) ended(c *Container, atStart bool) {
 // autoRemove removes a container that was made with --rm, and has exited.
 func (e *Engine) autoRemove(c *Container) {
 	e.retry("the exited container "+c.Record().ID, func() error {
-		err := e.Remove(c, Removal{Volumes: true})
-		if errdefs.IsConflict(err) { // a restart
+		c.work.Lock()
+		defer c.work.Unlock()
+		if r := c.Record(); !r.idle() { // a restart or a migration was quicker
 			return nil
 		}
-		return err
+		return e.remove(c, true)
 	})
 }
 
@@ -147,7 +147,7 @@ func (e *Engine) restartLater(c *Container, lasted time.Duration) {
 func (e *Engine) adopt(c *Container) {
 	r := c.Record()
 	if len(r.Arriving) > 0 {
-		if err := e.arrived(c); err != nil {
+		if _, err := e.arrived(c); err != nil {
 			e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot complete the incoming migration")
 		}
 	}

@@ -73,7 +73,13 @@ type Engine struct {
 	runtime runtime.Runtime
 	db      *bbolt.DB
 
+	// deleting makes one step of "nobody uses it" and "it is gone", for volumes, images and networks.
+	// Whoever gives a container one of them holds it too. It is taken AFTER a container's work and
+	// BEFORE mu, and no files are deleted under it.
+	deleting sync.Mutex
+
 	mu         sync.Mutex
+	index      index
 	containers map[string]*Container  // by ID
 	unreadable map[string]*unreadable // by ID
 	execs      map[string]*Exec       // by ID
@@ -110,6 +116,7 @@ func Open(config Config) (*Engine, error) {
 		Images: images, Events: newEvents(), config: config, db: db,
 		plugins:    make(chan struct{}, pluginsAtOnce),
 		runtime:    runtime.Runtime{Root: filepath.Join(config.Run, "runtime")},
+		index:      index{names: map[string]*Container{}, users: map[string]map[string]*Container{}},
 		containers: map[string]*Container{}, execs: map[string]*Exec{}, unreadable: map[string]*unreadable{},
 	}
 	e.protectSelf()

@@ -64,7 +64,10 @@ func (e *Engine) Exec(c *Container, ask container.ExecCreateRequest) (*Exec, err
 	}
 	x := &Exec{ID: NewID(), Container: c, Ask: ask, done: make(chan struct{})}
 	e.mu.Lock()
-	e.execs[x.ID] = x
+	if c.execs == nil {
+		c.execs = map[string]*Exec{}
+	}
+	e.execs[x.ID], c.execs[x.ID] = x, x
 	e.mu.Unlock()
 	e.Events.Container(events.Action("exec_create: "+strings.Join(ask.Cmd, " ")), &r, map[string]string{"execID": x.ID})
 	return x, nil
@@ -143,6 +146,7 @@ func (e *Engine) retire(x *Exec) {
 	c := x.Container
 	if c.retired = append(c.retired, x.ID); len(c.retired) > execsKept {
 		delete(e.execs, c.retired[0])
+		delete(c.execs, c.retired[0])
 		c.retired = c.retired[1:]
 	}
 }

@@ -9,3 +9,13 @@ func (e *Engine) KillNow(c *Container) error {
 
 // ReadInside reads a file of a container, as for its users.
 var ReadInside = inside
+
+// Change edits a container's record.
+func (e *Engine) Change(c *Container, change func(*Record)) error { return e.update(c, change) }
+
+// Reads returns how often a container's record was read.
+func (c *Container) Reads() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reads
+}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/url"
@@ -36,9 +37,12 @@ func (r *Record) images() []string {
 
 // usedImages returns the IDs of the images that any container needs.
 func (e *Engine) usedImages() (ids []string) {
-	for _, c := range e.List() {
-		r := c.Record()
-		ids = append(ids, r.images()...)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for what := range e.index.users {
+		if strings.Contains(what, ":") {
+			ids = append(ids, what)
+		}
 	}
 	return ids
 }
@@ -46,7 +50,10 @@ func (e *Engine) usedImages() (ids []string) {
 // releaseImages removes the files of images that were only kept for a container which is gone.
 func (e *Engine) releaseImages(r *Record) {
 	for _, id := range r.images() {
-		if _, err := e.Images.Find(id); id != "" && errors.Is(err, image.ErrNotFound) {
+		if id == "" || e.UserCount(id) > 0 {
+			continue
+		}
+		if _, err := e.Images.Find(id); errors.Is(err, image.ErrNotFound) {
 			e.Images.Untidy()
 			e.Images.Collect(e.usedImages)
 		}
@@ -76,7 +83,11 @@ func (e *Engine) imagePoint(id string, m mount.Mount) (p container.MountPoint, e
 // partPath is where the image, or the folder of a volume, that a container wants at a place is
 // mounted for it.
 func (e *Engine) partPath(id, place string) string {
-	return filepath.Join(e.run(id), "images", url.PathEscape(strings.Trim(place, "/")))
+	name := url.PathEscape(strings.Trim(place, "/"))
+	if name == "" || len(name) >= unix.NAME_MAX { // mountImage adds a character
+		name = fmt.Sprintf("%%%%%x", sha256.Sum256([]byte(name))) // no escaped name begins with %%
+	}
+	return filepath.Join(e.run(id), "images", name)
 }
 
 // imageLayers returns the folders of an image's layers, the topmost first.
@@ -106,6 +117,9 @@ func (e *Engine) mountImage(id string, p container.MountPoint) error {
 		}
 	}
 	dirs := e.imageLayers(i)
+	if len(dirs) == 0 {
+		return nil // it has no files, and no subpath
+	}
 	err = thread.Run(func() error { // as in mountOverlay
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
 			return err

@@ -49,7 +49,7 @@ func (e *Engine) Logs(ctx context.Context, c *Container, q LogQuery, show func(L
 		return err
 	}
 	r := c.Record()
-	l := &logReader{path: cmp.Or(r.More.Log, e.logPath(r.ID)), query: q, show: show}
+	l := &logReader{path: cmp.Or(r.More.Log, e.logPath(r.ID)), query: q, show: show, created: r.Created}
 	defer l.close()
 	if err := l.past(); err != nil || !q.Follow {
 		return err
@@ -65,9 +65,10 @@ func (e *Engine) Logs(ctx context.Context, c *Container, q LogQuery, show func(L
 }
 
 type logReader struct {
-	path  string
-	query LogQuery
-	show  func(Line) error
+	path    string
+	query   LogQuery
+	show    func(Line) error
+	created time.Time // of the container
 
 	file *os.File
 	rest []byte // the start of a line that is being written
@@ -79,28 +80,18 @@ func (l *logReader) close() {
 	}
 }
 
-// past shows what is in the files that were put aside, the oldest first, and then in the
+// past shows the wanted lines of the rotated files, the oldest first, and then those of the
 // current one, which stays open.
 func (l *logReader) past() error {
-	show, last := l.show, []Line{}
-	if l.query.Tail >= 0 {
-		l.show = func(line Line) error {
-			if last = append(last, line); len(last) > l.query.Tail {
-				last = last[1:]
-			}
-			return nil
-		}
+	files, err := l.newer()
+	if err == nil {
+		files, err = l.seek(files)
 	}
-	if err := l.catchUp(); err != nil {
-		return err
-	}
-	l.show = show
-	for _, line := range last {
-		if err := show(line); err != nil {
-			return err
-		}
-	}
-	return nil
+	return l.readAll(files, err)
+}
+
+func (q *LogQuery) wants(line Line) bool {
+	return !line.Time.Before(q.Since) && (q.Until.IsZero() || !line.Time.After(q.Until))
 }
 
 // read shows the whole lines that the open file holds behind what was read.
@@ -123,7 +114,7 @@ func (l *logReader) read() error {
 		}
 		line, err := parseLine(l.rest)
 		l.rest = l.rest[:0]
-		if err != nil || line.Time.Before(l.query.Since) || !l.query.Until.IsZero() && line.Time.After(l.query.Until) {
+		if err != nil || !l.query.wants(line) {
 			continue // a line that a full disk cut is passed over
 		}
 		if err := l.show(line); err != nil {
@@ -204,7 +195,13 @@ func (l *logReader) catchUp() error {
 	if err == nil {
 		err = l.read() // AFTER the look: with a newer one there, this one is whole
 	}
-	for _, file := range slices.Backward(newer) {
+	return l.readAll(newer, err)
+}
+
+// readAll shows files, which are the newest first, and leaves that one open. After an error, also
+// the caller's, it only closes the others.
+func (l *logReader) readAll(files []*os.File, err error) error {
+	for _, file := range slices.Backward(files) {
 		l.close()
 		if l.file, l.rest = file, nil; err == nil {
 			err = l.read()

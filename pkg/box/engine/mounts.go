@@ -26,7 +26,7 @@ func wrong(format string, args ...any) error {
 
 // mountPoints reads what a request says of volumes and folders of the machine. The
 // volumes are made later, see makeVolumes.
-func (e *Engine) mountPoints(r *Record) ([]container.MountPoint, error) {
+func (e *Engine) mountPoints(r *Record, donors []donor) ([]container.MountPoint, error) {
 	if err := checkMounts(r.Host.Mounts); err != nil {
 		return nil, err
 	}
@@ -75,13 +75,10 @@ func (e *Engine) mountPoints(r *Record) ([]container.MountPoint, error) {
 		}
 		points = append(points, p)
 	}
-	others, err := e.volumesFrom(r, points)
-	if err != nil {
-		return nil, err
-	}
-	points = append(points, others...)
+	points = append(points, e.volumesFrom(r, donors, points)...)
 	for target := range r.Config.Volumes {
 		if target = path.Join("/", target); !taken(points, target) && !hasTmpfs(r.Host, target) {
+			r.Anonymous = append(r.Anonymous, target)
 			points = append(points, container.MountPoint{Type: mount.TypeVolume, Name: NewID(), Destination: target, Driver: "local", RW: true})
 		}
 	}
@@ -117,10 +114,14 @@ func hasTmpfs(host *container.HostConfig, target string) bool {
 	return slices.ContainsFunc(host.Mounts, func(m mount.Mount) bool { return m.Type == mount.TypeTmpfs && path.Clean(m.Target) == target })
 }
 
-// volumesFrom returns the volumes and folders of other containers that a new one wants, too, where
-// it has none of its own. Of two at one place the later counts.
-func (e *Engine) volumesFrom(r *Record, own []container.MountPoint) (points []container.MountPoint, err error) {
-	for _, text := range r.Host.VolumesFrom {
+// A donor is a container that --volumes-from names.
+type donor struct {
+	Record
+	readOnly bool
+}
+
+func (e *Engine) donors(host *container.HostConfig) (donors []donor, err error) {
+	for _, text := range host.VolumesFrom {
 		name, mode, _ := strings.Cut(text, ":")
 		if !slices.Contains([]string{"", "rw", "ro", "z", "Z"}, mode) {
 			return nil, wrong("invalid mode: %s", mode)
@@ -129,7 +130,15 @@ func (e *Engine) volumesFrom(r *Record, own []container.MountPoint) (points []co
 		if err != nil {
 			return nil, wrong("%v", err)
 		}
-		from := c.Record()
+		donors = append(donors, donor{c.Record(), mode == "ro"})
+	}
+	return donors, nil
+}
+
+// volumesFrom returns the volumes and folders of other containers that a new one wants, too, where
+// it has none of its own. Of two at one place the later counts.
+func (e *Engine) volumesFrom(r *Record, donors []donor, own []container.MountPoint) (points []container.MountPoint) {
+	for _, from := range donors {
 		for _, p := range from.Mounts {
 			if taken(own, p.Destination) || hasTmpfs(r.Host, p.Destination) {
 				continue
@@ -138,12 +147,48 @@ func (e *Engine) volumesFrom(r *Record, own []container.MountPoint) (points []co
 			if p.Type == mount.TypeImage {
 				p.Source = e.partPath(r.ID, p.Destination)
 			}
-			p.RW = p.RW && mode != "ro"
+			p.RW = p.RW && !from.readOnly
+			r.Anonymous = slices.DeleteFunc(r.Anonymous, func(earlier string) bool { return earlier == p.Destination })
+			if from.unnamed(p) {
+				r.Anonymous = append(r.Anonymous, p.Destination)
+			}
 			points = slices.DeleteFunc(points, func(earlier container.MountPoint) bool { return earlier.Destination == p.Destination })
 			points = append(points, p)
 		}
 	}
-	return points, nil
+	return points
+}
+
+// unnamed reports whether the container got a volume without naming it. Only such a volume goes
+// with it, whatever the volume's name and labels are.
+func (r *Record) unnamed(p container.MountPoint) bool {
+	if p.Type != mount.TypeVolume {
+		return false
+	}
+	if source, requested := r.source(p); requested {
+		return source == ""
+	}
+	// It is from Config.Volumes or from a donor. An old record does not say which, or how the donor got it.
+	return len(r.Host.VolumesFrom) == 0 || slices.Contains(r.Anonymous, p.Destination)
+}
+
+// source returns what Host.Binds or Host.Mounts names for a mount, if either has it.
+func (r *Record) source(p container.MountPoint) (source string, requested bool) {
+	for _, bind := range r.Host.Binds {
+		parts := strings.Split(bind, ":")
+		if len(parts) == 1 {
+			parts = []string{"", bind}
+		}
+		if path.Clean(parts[1]) == p.Destination {
+			return parts[0], true
+		}
+	}
+	for _, m := range r.Host.Mounts {
+		if path.Clean(m.Target) == p.Destination {
+			return m.Source, true
+		}
+	}
+	return "", false
 }
 
 func volumeOptions(r *Record, target string) mount.VolumeOptions {

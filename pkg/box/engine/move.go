@@ -119,15 +119,13 @@ func (e *Engine) Gone(c *Container) error {
 	if err := e.Remove(c, Removal{Volumes: true}); err != nil {
 		return err
 	}
-	var failed error
+	var names []string
 	for _, p := range r.Mounts {
-		if p.Type == mount.TypeVolume && !e.needed(p.Name, r.ID) {
-			if err := e.Volumes.Remove(p.Name); !errdefs.IsNotFound(err) {
-				failed = errors.Join(failed, err)
-			}
+		if p.Type == mount.TypeVolume {
+			names = append(names, p.Name)
 		}
 	}
-	return failed
+	return e.removeUnused(names)
 }
 
 // departing refuses to start a container that is on its way.
@@ -140,12 +138,14 @@ func departing(r *Record) error {
 
 // Shares returns the name of another container that has one of the volumes of this one, or "".
 func (e *Engine) Shares(r *Record) string {
-	for _, c := range e.List() {
-		other := c.Record()
-		if other.ID != r.ID && slices.ContainsFunc(other.Mounts, func(p container.MountPoint) bool {
-			return p.Type == mount.TypeVolume && slices.ContainsFunc(r.Mounts, func(own container.MountPoint) bool { return own.Name == p.Name })
-		}) {
-			return other.Name
+	for _, p := range r.Mounts {
+		if p.Type != mount.TypeVolume {
+			continue
+		}
+		for _, c := range e.users(p.Name) {
+			if other := c.Record(); other.ID != r.ID {
+				return other.Name
+			}
 		}
 	}
 	return ""
@@ -204,13 +204,7 @@ func (e *Engine) suitsMount(p container.MountPoint) error {
 // Place returns an empty folder for what a container that arrives has changed of its image. It
 // is gone when the engine starts and there is no such container.
 func (e *Engine) Place(id string) (string, error) {
-	e.mu.Lock()
-	err := e.checkUnreadable(id)
-	e.mu.Unlock()
-	if err != nil {
-		return "", err
-	}
-	if err := os.RemoveAll(e.dir(id)); err != nil {
+	if err := e.Displace(id); err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(e.dir(id), 0o710); err != nil {
@@ -222,8 +216,20 @@ func (e *Engine) Place(id string) (string, error) {
 // placeMark tells a Place from the folder of a container whose record was lost.
 func (e *Engine) placeMark(id string) string { return filepath.Join(e.dir(id), "arriving") }
 
-// Displace removes the Place of a container that did not arrive.
-func (e *Engine) Displace(id string) error { return os.RemoveAll(e.dir(id)) }
+// Displace removes the Place of a container that did not arrive. It fails if the directory is that
+// of a container here, readable or not.
+func (e *Engine) Displace(id string) error {
+	e.mu.Lock()
+	err := e.checkUnreadable(id)
+	if e.containers[id] != nil {
+		err = errdefs.ErrConflict.WithMessage("container " + id + " exists")
+	}
+	e.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(e.dir(id))
+}
 
 // An IncomingVolume is one that is in a folder which volume.Store.Incoming made.
 type IncomingVolume struct{ Folder, Name string }
@@ -237,41 +243,35 @@ func (e *Engine) Arrive(r Record, volumes []IncomingVolume) (*Container, error) 
 	}
 	r.Arrived, r.Arriving, r.Mounts, r.Networks = true, volumes, slices.Clone(r.Mounts), unplugged(&r)
 	c := &Container{changed: make(chan struct{})}
-	if err := e.claim(c, &r); err != nil {
+	c.work.Lock()
+	defer c.work.Unlock()
+	if err := e.claim(c, &r, nil); err != nil {
 		return nil, err
 	}
 	err := e.update(c, func(to *Record) { *to = r })
 	if err != nil {
-		e.mu.Lock()
-		delete(e.containers, r.ID)
-		e.mu.Unlock()
+		e.abandon(c)
 		return nil, err
 	}
 	os.Remove(e.placeMark(r.ID)) // or heal does
-	if err := e.arrived(c); err != nil {
+	if made, err := e.arrived(c); err != nil {
 		if dropped := e.dropReceipt(c); dropped != nil {
 			return nil, errors.Join(err, dropped)
 		}
-		return nil, errors.Join(err, e.Remove(c, Removal{}))
+		left := e.remove(c, false)
+		return nil, errors.Join(err, left, e.removeUnused(made))
 	}
 	e.Events.Container("create", &r, nil)
 	return c, nil
 }
 
-// arrived makes the volumes of a container that has arrived, all or none.
-func (e *Engine) arrived(c *Container) (err error) {
+// arrived makes the volumes of a container that has arrived, and returns their names, also with an
+// error. It can be called again.
+func (e *Engine) arrived(c *Container) (made []string, err error) {
 	r := c.Record()
-	var made []string
-	defer func() {
-		for _, name := range made {
-			if err != nil {
-				err = errors.Join(err, e.Volumes.Remove(name))
-			}
-		}
-	}()
 	for _, v := range r.Arriving {
 		if err := e.Volumes.Arrive(v.Folder, v.Name); err != nil {
-			return err
+			return made, err
 		}
 		made = append(made, v.Name)
 	}
@@ -280,12 +280,12 @@ func (e *Engine) arrived(c *Container) (err error) {
 		if p.Type == mount.TypeVolume {
 			v, err := e.Volumes.Find(p.Name)
 			if err != nil {
-				return err
+				return made, err
 			}
 			mounts[i].Source = v.Mountpoint
 		} else if p.Type == mount.TypeImage {
 			mounts[i].Source = e.partPath(r.ID, p.Destination)
 		}
 	}
-	return e.update(c, func(r *Record) { r.Arriving, r.Mounts = nil, mounts })
+	return made, e.update(c, func(r *Record) { r.Arriving, r.Mounts = nil, mounts })
 }

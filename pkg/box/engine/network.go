@@ -335,6 +335,11 @@ func (e *Engine) Connect(c *Container, name string, ask *api.EndpointSettings) e
 			}
 		}
 	}
+	e.deleting.Lock()
+	defer e.deleting.Unlock()
+	if _, err := e.Networks.Find(name); err != nil { // a prune was quicker
+		return err
+	}
 	return e.update(c, func(to *Record) {
 		to.Networks = with(to.Networks, name, settings)
 		if to.Running() {

@@ -1,14 +1,12 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -124,83 +122,4 @@ func stopSignal(r *Record) syscall.Signal {
 type Halt struct {
 	Signal syscall.Signal // that asks it to
 	Wait   *time.Duration // until it is killed; negative for ever
-}
-
-// Stop asks a container to end, and kills it when it has not in time.
-func (e *Engine) Stop(c *Container, how Halt) error {
-	c.work.Lock()
-	defer c.work.Unlock()
-	return e.stop(c, how)
-}
-
-func (e *Engine) stop(c *Container, how Halt) error {
-	r := c.Record()
-	if !r.Running() && r.Status != container.StateRestarting {
-		return errdefs.ErrNotModified
-	}
-	if noted, err := e.halt(c); err != nil || !noted.Running() {
-		return err
-	}
-	limit := patience
-	if seconds := r.Config.StopTimeout; seconds != nil {
-		limit = time.Duration(*seconds) * time.Second
-	}
-	if how.Wait != nil {
-		limit = *how.Wait
-	}
-	if limit != 0 && e.drain(c) {
-		return nil
-	}
-	ctx, cancel := e.ctx, func() {}
-	if limit >= 0 {
-		ctx, cancel = context.WithTimeout(e.ctx, limit)
-	}
-	defer cancel()
-	if err := e.send(&r, cmp.Or(how.Signal, stopSignal(&r))); err == nil {
-		if r.Status == container.StatePaused {
-			_ = e.runtime.Thaw(r.ID) // or it is killed
-		}
-		if _, err = e.Wait(ctx, c, container.WaitConditionNotRunning); err == nil {
-			e.Events.Container("stop", &r, nil)
-			return nil
-		}
-	}
-	if err := e.kill(c); err != nil {
-		return err
-	}
-	e.Events.Container("stop", &r, nil)
-	return nil
-}
-
-// Shutdown stops all containers because the machine ends. Those whose policy says so start
-// again with it, as if nobody had stopped them.
-func (e *Engine) Shutdown() {
-	e.ending.Store(true)
-	var all sync.WaitGroup
-	for _, c := range e.List() {
-		if r := c.Record(); !r.Running() {
-			continue
-		}
-		all.Go(func() {
-			if err := e.Stop(c, Halt{}); err != nil {
-				e.config.Log.WithError(err).WithField("container", c.Record().ID).Error("cannot stop the container")
-			}
-		})
-	}
-	all.Wait()
-}
-
-// Restart stops a container if it runs, and starts it.
-func (e *Engine) Restart(c *Container, how Halt) error {
-	c.work.Lock()
-	defer c.work.Unlock()
-	if err := e.stop(c, how); err != nil && !errdefs.IsNotModified(err) {
-		return err
-	}
-	if err := e.start(c); err != nil {
-		return err
-	}
-	r := c.Record()
-	e.Events.Container("restart", &r, nil)
-	return nil
 }

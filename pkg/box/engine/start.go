@@ -44,6 +44,12 @@ func (e *Engine) start(c *Container) error {
 	if err := departing(&r); err != nil {
 		return err
 	}
+	if len(r.Arriving) > 0 { // or it would start with empty volumes
+		if _, err := e.arrived(c); err != nil {
+			return fmt.Errorf("cannot complete the incoming migration: %w", err)
+		}
+		r = c.Record()
+	}
 	starting, err := e.launch(&r)
 	if err != nil {
 		c.refuse(err)

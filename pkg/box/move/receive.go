@@ -49,6 +49,8 @@ func (m *Mover) Receive(ctx context.Context, conn io.ReadWriteCloser) error {
 	}
 	a := m.begin(*first.Offer, conn)
 	defer m.end(a)
+	ctx, release := m.Engine.Images.Holding(ctx)
+	defer release()
 	if c, err := m.Engine.Find(a.offer.ID); err == nil {
 		return m.again(w, c, &a.offer)
 	}
@@ -132,7 +134,7 @@ func (m *Mover) end(a *arrival) {
 			os.RemoveAll(v.Folder)
 		}
 		if a.image != (v1.Hash{}) {
-			m.Engine.Images.Remove(a.image)
+			_ = m.Engine.DeleteImage(a.image) // it stays if another container has it by now
 		}
 	}
 	m.mu.Lock()
@@ -256,7 +258,7 @@ func (m *Mover) prepare(ctx context.Context, a *arrival) error {
 // stay with that.
 func (m *Mover) image(ctx context.Context, a *arrival) error {
 	images := m.Engine.Images
-	if _, err := images.Find(a.offer.ImageID); err == nil {
+	if _, err := images.Hold(ctx, a.offer.ImageID); err == nil {
 		return nil
 	}
 	var names []name.Reference

@@ -408,6 +408,11 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 	if slices.Contains([]string{"bridge", "host", "none"}, one.Name) {
 		return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("%s is a pre-defined network and cannot be removed", one.Name))
 	}
+	for _, other := range n.all {
+		if one.ConfigOnly && other.ConfigFrom.Network == one.Name {
+			return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("configuration network %q is in use", one.Name))
+		}
+	}
 	for _, m := range n.members {
 		if m.plugs[one.ID] != nil {
 			return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("error while removing network: network %s has active endpoints (name:%q id:%q)", one.Name, m.name, m.id[:12]))

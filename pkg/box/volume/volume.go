@@ -2,6 +2,7 @@
 package volume
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ const (
 type Store struct {
 	dir string
 	mu  sync.Mutex
+
+	mounting map[string]*sync.Mutex // by volume: a server that hangs must not block the others
 }
 
 // Open returns the volumes in dir, which it makes when it is missing.
@@ -38,7 +41,7 @@ func Open(dir string) (*Store, error) {
 		return nil, fmt.Errorf("cannot create the volume directory: %w", err)
 	}
 	_ = sweep(dir) // Sweep reports it
-	return &Store{dir: dir}, nil
+	return &Store{dir: dir, mounting: map[string]*sync.Mutex{}}, nil
 }
 
 // Sweep deletes the files of removed volumes that are still there.
@@ -205,48 +208,76 @@ func (s *Store) List() ([]api.Volume, error) {
 
 // Remove removes a volume and what is in it. The caller knows that no container needs it.
 func (s *Store) Remove(name string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	v, err := s.find(name)
+	files, err := s.Detach(name)
 	if err != nil {
 		return err
 	}
-	if v.Options["size"] != "" {
-		_ = quota.Release(project(name), s.dir) // a limit without files does no harm
-	}
-	if err := unmount(s.Path(name)); err != nil {
-		return fmt.Errorf("cannot unmount the volume %s: %w", name, err)
-	}
-	gone := filepath.Join(s.dir, removing+name)
-	if err := os.Rename(filepath.Join(s.dir, name), gone); err != nil { // first: half a volume is none
-		return fmt.Errorf("cannot remove the volume %s: %w", name, err)
-	}
-	if err := os.RemoveAll(gone); err != nil {
+	if err := os.RemoveAll(files); err != nil {
 		return fmt.Errorf("cannot remove the volume %s: %w", name, err)
 	}
 	return nil
 }
 
-func unmount(path string) error {
-	if err := unix.Unmount(path, unix.MNT_DETACH); err != nil && err != unix.EINVAL {
-		return err
-	}
-	return nil
-}
-
-// Mount makes a volume ready to be used and returns its folder: one with the option device is
-// a file system of its own, such as NFS or a tmpfs.
-// shared says that another container has it now: both get the same file system.
-func (s *Store) Mount(name string, shared bool) (string, error) {
+// Detach is the quick part of Remove. The volume is gone when it returns, and the caller deletes
+// the directory files, or else Sweep does.
+func (s *Store) Detach(name string) (files string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, err := s.find(name)
 	if err != nil {
 		return "", err
 	}
+	if v.Options["size"] != "" {
+		_ = quota.Release(project(name), s.dir) // a limit without files does no harm
+	}
+	if err := unmount(s.Path(name)); err != nil {
+		return "", fmt.Errorf("cannot unmount the volume %s: %w", name, err)
+	}
+	files = filepath.Join(s.dir, removing+rand.Text())
+	if err := os.Rename(filepath.Join(s.dir, name), files); err != nil {
+		return "", fmt.Errorf("cannot remove the volume %s: %w", name, err)
+	}
+	delete(s.mounting, name)
+	return files, nil
+}
+
+// unmount removes ALL mounts at path: the files of one that stayed would be deleted with the volume.
+// If path is a symbolic link, its target is not the volume's to unmount.
+func unmount(path string) error {
+	for {
+		err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
+		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (s *Store) mountLock(name string) *sync.Mutex {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mounting[name] == nil {
+		s.mounting[name] = &sync.Mutex{}
+	}
+	return s.mounting[name]
+}
+
+// Mount makes a volume ready to be used and returns its folder: one with the option device is
+// a file system of its own, such as NFS or a tmpfs.
+// shared says that another container has it now: both get the same file system.
+func (s *Store) Mount(name string, shared bool) (string, error) {
+	v, err := s.Find(name)
+	if err != nil {
+		return "", err
+	}
 	if v.Options["device"] == "" && v.Options["type"] == "" {
 		return v.Mountpoint, nil
 	}
+	lock := s.mountLock(name)
+	lock.Lock()
+	defer lock.Unlock()
 	var info unix.Statx_t
 	if shared && unix.Statx(unix.AT_FDCWD, v.Mountpoint, 0, 0, &info) == nil && info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
 		return v.Mountpoint, nil

@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/archive"
+	mountoptions "github.com/corebox-os/corebox/pkg/mount"
+)
+
+// fillVolumes gives the empty volumes of a new container what its image has at their destination.
+// As in dockerd, the first container to be CREATED decides that, and one that is never started can
+// hand files to others. If a volume has to wait for its device, each start fills the empty ones.
+func (e *Engine) fillVolumes(c *Container, donors []donor) error {
+	r := c.Record()
+	volumes := slices.DeleteFunc(slices.Clone(r.Mounts), func(p container.MountPoint) bool { return p.Type != mount.TypeVolume })
+	if len(volumes) == 0 || r.More.Pause || r.More.Fleeting { // most steps of a build are never started
+		return nil
+	}
+	own := slices.DeleteFunc(volumes, func(p container.MountPoint) bool { return r.inherited(p, donors) })
+	ready := slices.DeleteFunc(slices.Clone(own), func(p container.MountPoint) bool { return !e.mountLocal(&r, p.Name) })
+	filled := e.fillFromImage(&r, ready)
+	if err := e.unmountParts(r.ID); err != nil {
+		return errors.Join(filled, err)
+	}
+	if err := errors.Join(filled, os.RemoveAll(e.run(r.ID))); err != nil || len(ready) < len(own) {
+		return err
+	}
+	return e.update(c, func(r *Record) { r.Filled = true })
+}
+
+func (e *Engine) fillFromImage(r *Record, volumes []container.MountPoint) error {
+	if len(volumes) == 0 {
+		return nil
+	}
+	root := e.partPath(r.ID, "/")
+	if err := e.mountImage(r.ID, container.MountPoint{Name: r.ImageID, Source: root}); err != nil {
+		return fmt.Errorf("cannot mount the image to fill the volumes: %w", err)
+	}
+	for _, p := range volumes {
+		dir := p.Source
+		if part := r.Parts[p.Destination]; part != "" {
+			dir = e.partPath(r.ID, p.Destination)
+			if bindPart(p.Source, part, dir) != nil { // it may exist by the start, which reports it otherwise
+				continue
+			}
+		}
+		if err := fill(r, p, root, dir, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inherited reports whether the container has a volume through --volumes-from.
+func (r *Record) inherited(p container.MountPoint, donors []donor) bool {
+	_, requested := r.source(p)
+	return !requested && slices.ContainsFunc(donors, func(d donor) bool { return slices.Contains(d.needs(), p.Name) })
+}
+
+// mountLocal mounts a volume if that needs no server or disk, and reports whether it has.
+func (e *Engine) mountLocal(r *Record, name string) bool {
+	v, err := e.Volumes.Find(name)
+	if err != nil {
+		return false
+	}
+	bind := mountoptions.ParseOptions(v.Options["o"]).Flags&unix.MS_BIND != 0
+	if v.Options["type"] != "" && !bind {
+		return false
+	}
+	_, err = e.Volumes.Mount(name, e.inUse(name, r.ID))
+	return err == nil // or the start reports it
+}
+
+// fill copies what root has at a volume's destination into the directory to, if that is empty.
+func fill(r *Record, p container.MountPoint, root, to string, change func(*tar.Header)) error {
+	if strings.Contains(p.Mode, "nocopy") || volumeOptions(r, p.Destination).NoCopy || !isEmpty(to) {
+		return nil
+	}
+	read, write := io.Pipe()
+	go func() {
+		write.CloseWithError(Within(root, nil, func() error {
+			if info, err := os.Stat(p.Destination); errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+				return tar.NewWriter(write).Close()
+			}
+			return archive.Pack(write, p.Destination+"/.", ".", change) // what a link leads to
+		}))
+	}()
+	err := archive.Unpack(to, read)
+	read.CloseWithError(err)
+	if err != nil {
+		return fmt.Errorf("cannot copy the image's %s to the volume %s: %w", p.Destination, p.Name, err)
+	}
+	return nil
+}
+
+func isEmpty(dir string) bool {
+	file, err := os.Open(dir + "/") // the slash refuses a FIFO, which would block
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	_, err = file.Readdirnames(1)
+	return errors.Is(err, io.EOF)
+}

@@ -1,0 +1,107 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+)
+
+// An index finds containers without a scan. The engine's mu guards it.
+type index struct {
+	ids   []string // sorted
+	names map[string]*Container
+	users map[string]map[string]*Container // by volume name or image ID, and then by ID
+}
+
+// needs returns the names of a container's volumes and the IDs of its images. They never change.
+// No volume has a colon in its name, and every image ID has one.
+func (r *Record) needs() []string {
+	needs := r.images()
+	for _, p := range r.Mounts {
+		if p.Type == mount.TypeVolume {
+			needs = append(needs, p.Name)
+		}
+	}
+	return needs
+}
+
+// list adds a container. The caller holds mu.
+func (e *Engine) list(c *Container) {
+	r, x := c.Record(), &e.index
+	e.containers[r.ID] = c
+	at, _ := slices.BinarySearch(x.ids, r.ID)
+	x.ids = slices.Insert(x.ids, at, r.ID)
+	x.names[r.Name] = c
+	for _, what := range r.needs() {
+		if x.users[what] == nil {
+			x.users[what] = map[string]*Container{}
+		}
+		x.users[what][r.ID] = c
+	}
+}
+
+// unlist undoes list.
+func (e *Engine) unlist(c *Container) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r, x := c.Record(), &e.index
+	if e.containers[r.ID] != c {
+		return
+	}
+	delete(e.containers, r.ID)
+	at, _ := slices.BinarySearch(x.ids, r.ID)
+	x.ids = slices.Delete(x.ids, at, at+1)
+	delete(x.names, r.Name)
+	for _, what := range r.needs() {
+		delete(x.users[what], r.ID)
+		if len(x.users[what]) == 0 {
+			delete(x.users, what)
+		}
+	}
+	for id := range c.execs {
+		delete(e.execs, id)
+	}
+}
+
+// withPrefix returns at most two of the IDs that begin with prefix.
+func (x *index) withPrefix(prefix string) (ids []string) {
+	at, _ := slices.BinarySearch(x.ids, prefix)
+	for _, id := range x.ids[at:min(at+2, len(x.ids))] {
+		if prefix != "" && strings.HasPrefix(id, prefix) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// users returns the containers that have a volume or an image, in no order.
+func (e *Engine) users(what string) []*Container {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Collect(maps.Values(e.index.users[what]))
+}
+
+// UserCount returns how many containers have the volume with a name, or the image with an ID.
+func (e *Engine) UserCount(what string) int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.index.users[what])
+}
+
+// ExecIDs returns the execs of a container that have not ended.
+func (e *Engine) ExecIDs(c *Container) (ids []string) {
+	e.mu.Lock()
+	execs := slices.Collect(maps.Values(c.execs))
+	e.mu.Unlock()
+	for _, x := range execs {
+		select {
+		case <-x.Done():
+		default:
+			ids = append(ids, x.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}

@@ -1,0 +1,123 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/events"
+	api "github.com/moby/moby/api/types/volume"
+
+	"github.com/corebox-os/corebox/pkg/box/volume"
+)
+
+// VolumeUserCount returns how many containers have a volume. An unreadable one may have any.
+func (e *Engine) VolumeUserCount(name string) int { return e.UserCount(name) + len(e.Unreadable()) }
+
+// RemoveVolume removes a volume, or fails with a conflict if a container has it.
+func (e *Engine) RemoveVolume(name string) error {
+	files, err := e.detachUnused(name, func(*api.Volume) bool { return true })
+	if err != nil {
+		return err
+	}
+	return deleteVolumes(files)
+}
+
+// PruneVolumes removes the volumes that no container has, and for which wanted is true. As in
+// dockerd, a volume with driver options stays.
+func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, error) {
+	report := api.PruneReport{VolumesDeleted: []string{}}
+	all, err := e.Volumes.List()
+	if err != nil {
+		return report, err
+	}
+	for _, v := range all {
+		if e.VolumeUserCount(v.Name) > 0 {
+			continue
+		}
+		files, err := e.detachUnused(v.Name, func(now *api.Volume) bool { return len(now.Options) == 0 && wanted(now) })
+		if errdefs.IsConflict(err) || errdefs.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return report, err
+		}
+		report.VolumesDeleted = append(report.VolumesDeleted, v.Name)
+		report.SpaceReclaimed += uint64(Size(volume.Data(files)))
+		if err := deleteVolumes(files); err != nil {
+			return report, err
+		}
+	}
+	return report, nil
+}
+
+// detachUnused decides and removes in one step. It fails with a conflict if the volume stays.
+func (e *Engine) detachUnused(name string, wanted func(*api.Volume) bool) (files string, err error) {
+	e.deleting.Lock()
+	defer e.deleting.Unlock()
+	v, err := e.Volumes.Find(name)
+	if err != nil {
+		return "", err
+	}
+	if !wanted(v) {
+		return "", errdefs.ErrConflict
+	}
+	ids := e.Unreadable()
+	for _, c := range e.users(name) {
+		ids = append(ids, c.Record().ID)
+	}
+	if len(ids) > 0 {
+		slices.Sort(ids)
+		return "", errdefs.ErrConflict.WithMessage(fmt.Sprintf("remove %s: volume is in use - [%s]", name, strings.Join(ids, ", ")))
+	}
+	return e.detach(name)
+}
+
+// detachAnonymous detaches the unnamed volumes that only this container has. The caller holds deleting.
+func (e *Engine) detachAnonymous(r *Record) (detached []string, err error) {
+	for _, p := range r.Mounts {
+		if !r.unnamed(p) || e.VolumeUserCount(p.Name) > 1 {
+			continue
+		}
+		files, err := e.detach(p.Name)
+		if errdefs.IsNotFound(err) { // an earlier attempt has removed it
+			continue
+		}
+		if err != nil {
+			return detached, err
+		}
+		detached = append(detached, files)
+	}
+	return detached, nil
+}
+
+func (e *Engine) detach(name string) (files string, err error) {
+	files, err = e.Volumes.Detach(name)
+	if err == nil {
+		e.Events.Tell(events.VolumeEventType, events.ActionDestroy, name, map[string]string{"driver": "local"})
+	}
+	return files, err
+}
+
+// deleteVolumes deletes what detach has left.
+func deleteVolumes(detached ...string) (failed error) {
+	for _, files := range detached {
+		if err := os.RemoveAll(files); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("cannot delete the files of a removed volume: %w", err))
+		}
+	}
+	return failed
+}
+
+// removeUnused removes those of some volumes that no container has.
+func (e *Engine) removeUnused(names []string) (failed error) {
+	for _, name := range names {
+		if err := e.RemoveVolume(name); !errdefs.IsNotFound(err) && !errdefs.IsConflict(err) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
+}
