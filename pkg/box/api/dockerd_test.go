@@ -205,10 +205,10 @@ func TestImageSizesAgree(t *testing.T) {
 	c.expect("POST /images/prune", "", 200, `"SpaceReclaimed":10}`)
 }
 
-func TestForcedRemovalOfAutoRemoveTakesItsVolumes(t *testing.T) {
+func TestForcedRemovalOfAutoRemoveKeepsItsVolumes(t *testing.T) {
 	c := newRawClient(t)
 	c.expect("POST /containers/create?name=brief", `{"Image": "busybox", "Cmd": ["sleep", "600"], "Volumes": {"/d": {}}, "HostConfig": {"NetworkMode": "none", "AutoRemove": true}}`, 201)
 	c.expect("POST /containers/brief/start", "", 204)
 	c.expect("DELETE /containers/brief?force=1", "", 204)
-	c.expect("GET /volumes", "", 200, `"Volumes":[]`)
+	c.expect("GET /volumes", "", 200, "com.docker.volume.anonymous")
 }
