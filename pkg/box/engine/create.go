@@ -173,7 +173,7 @@ func (e *Engine) claim(c *Container, r *Record, donors []donor) error {
 	e.deleting.Lock()
 	defer e.deleting.Unlock()
 	for _, id := range r.images() {
-		if id == "" || e.UserCount(id) > 0 {
+		if id == "" || r.Arrived || e.UserCount(id) > 0 { // a migration holds its image
 			continue
 		}
 		if _, err := e.Images.Find(id); errors.Is(err, image.ErrNotFound) {
