@@ -54,6 +54,8 @@ func TestOnlyTheLongSuitesResume(t *testing.T) {
 		{"git add new; git commit -qm second; scripts/test --resume boot", false, "", "TestNode"},
 		{"echo prose >page.md; scripts/test --resume boot", false, "", "TestNode"},
 		{"printf '```\\nrecipe\\n```\\n' >>page.md; scripts/test --resume boot", false, "TestNode", "robust"},
+		{"ln -s nowhere link; scripts/test --resume boot", false, "TestNode", "robust"},
+		{"chmod +x new; scripts/test --resume boot", false, "TestNode", "robust"},
 		{"echo c >new; EDIT='make disk' scripts/test --resume boot", false, "TestNode", "robust"},
 		{"git checkout Makefile; scripts/test --resume boot", false, "TestNode", "robust"},
 	} {
