@@ -222,7 +222,8 @@ func (r *round) steps() map[plan.Step]func(context.Context) error {
 		plan.Download: r.download, plan.Pin: r.pin, plan.Pull: r.pull,
 		plan.Create: r.create, plan.Join: r.join, plan.Adopt: r.adopt, plan.Leave: r.leave, plan.Reset: r.reset,
 		plan.UpgradeCluster: r.upgradeCluster, plan.UpgradeControlPlane: r.upgradeNode, plan.UpgradeKubelet: r.upgradeKubelet,
-		plan.WriteNetwork: r.writeNetwork, plan.Renew: r.renew, plan.Enroll: r.enroll, plan.Restart: r.restart, plan.Register: r.register,
+		plan.WriteNetwork: r.writeNetwork, plan.Renew: r.renew, plan.Enroll: r.enroll, plan.Restart: r.restart,
+		plan.Register: r.register, plan.LabelNode: r.labelNode,
 		plan.IssueToken: r.issueToken, plan.RevokeToken: r.revokeToken,
 		plan.ApplyAddons: r.applyAddons, plan.SpreadDNS: r.spreadDNS, plan.Approve: r.approve, plan.Forget: r.forget,
 	}

@@ -92,7 +92,8 @@ func checkServing(ctx context.Context) error {
 }
 
 type nodeObject struct {
-	Spec struct {
+	Metadata struct{ Labels map[string]string }
+	Spec     struct {
 		Unschedulable bool
 		PodCIDR       netip.Prefix
 	}

@@ -155,6 +155,8 @@ func (r *round) askKubernetes(ctx context.Context) {
 		r.facts.NetworkStale = r.network != current
 	}
 	if err == nil {
+		_, labelled := n.Metadata.Labels[roleLabel]
+		r.facts.Unlabelled = !labelled
 		err = n.checkReady(plan.Version{})
 	}
 	r.self.Ready = err == nil

@@ -26,6 +26,9 @@ const (
 // BeforeKubelet writes the kubelet's thresholds for this node, and the flag that makes it read them.
 // kubeadm gives all nodes one configuration, and their disks differ.
 func BeforeKubelet() error {
+	if !exists(stateFile) && !exists(begunFile) { // the operator's own kubelet, which may not know the flag
+		return os.RemoveAll(dropInDir)
+	}
 	return prepareKubelet(kubeletDir, dropInDir, measure)
 }
 
@@ -93,8 +96,13 @@ func measureDisk(dir string) (bytes, inodes manifest.Resource, err error) {
 		return bytes, inodes, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	bytes.Total, inodes.Total = disk.Blocks*uint64(disk.Bsize), disk.Files
-	if quota.Unreserved(dir) != math.MaxInt64 {
-		bytes.Reserved, inodes.Reserved = quota.ReserveSize(bytes.Total), quota.ReserveInodes(inodes.Total)
+	writable := quota.Unreserved(dir)
+	if writable == math.MaxInt64 { // there is no reserve
+		return bytes, inodes, nil
 	}
+	// What the node's own directories have freed since the boot looks free, and is outside the quota.
+	free := disk.Bavail * uint64(disk.Bsize)
+	hidden := free - min(free, uint64(writable))
+	bytes.Reserved, inodes.Reserved = max(hidden, quota.ReserveSize(bytes.Total)), quota.ReserveInodes(inodes.Total)
 	return bytes, inodes, nil
 }

@@ -139,7 +139,7 @@ func (r *round) applyAddons(ctx context.Context) error {
 		return err
 	}
 	return record.ChangeProgress(ctx, r.store, func(p *plan.Progress) {
-		p.Applied, p.Addons, p.Reapplied = spec.Release(), spec.Addons, spec.Generation
+		p.Applied, p.Addons, p.Restores = spec.Release(), spec.Addons, spec.Restores
 	})
 }
 

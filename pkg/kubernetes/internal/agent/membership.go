@@ -203,15 +203,17 @@ func (r *round) register(ctx context.Context) error {
 	if err := do(ctx, "systemctl", "try-restart", "kubelet.service"); err != nil {
 		return err
 	}
-	err := await(ctx, startTime, func() error {
+	return await(ctx, startTime, func() error {
 		_, err := getNode(ctx, r.self.Name)
 		return err
 	})
-	if err != nil || r.self.Joined != plan.ControlPlane {
-		return err
-	}
-	// A kubelet may not give itself this label of kubeadm's.
-	return administer(ctx, nil, "label", "node", "--overwrite", "--", r.self.Name, "node-role.kubernetes.io/control-plane=")
+}
+
+// roleLabel is kubeadm's. A kubelet that registers again may not give it to itself.
+const roleLabel = "node-role.kubernetes.io/control-plane"
+
+func (r *round) labelNode(ctx context.Context) error {
+	return administer(ctx, nil, "label", "node", "--overwrite", "--", r.self.Name, roleLabel+"=")
 }
 
 func (r *round) leave(ctx context.Context) error {

@@ -67,12 +67,13 @@ func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
 	}
 	var object struct {
 		Metadata struct{ Generation int }
-		Status   struct{ ObservedGeneration int }
+		Status   struct{ ObservedGeneration, DesiredNumberScheduled int }
 	}
 	if err := json.Unmarshal(text, &object); err != nil {
 		return err
 	}
 	w.Changed = object.Status.ObservedGeneration < object.Metadata.Generation
+	w.Nodes = object.Status.DesiredNumberScheduled
 
 	text, err = get(ctx, fmt.Sprintf("/api/v1/namespaces/%s/pods?labelSelector=k8s-app=%s", w.Namespace, w.App))
 	if err != nil {

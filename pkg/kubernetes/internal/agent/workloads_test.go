@@ -54,7 +54,8 @@ func TestReadyMeansUsable(t *testing.T) {
 		{suffix: "app=kube-dns", response: pods(), want: "coredns: no pod is ready"},
 		{suffix: "name=kube-dns", response: `{"items": [{"endpoints": [{"conditions": {"ready": false}}]}]}`, want: "DNS: the Service kube-dns has no ready endpoint"},
 		{suffix: "deployments/coredns", err: errNotFound},
-		{suffix: "daemonsets/kube-proxy", err: errNotFound},
+		{suffix: "daemonsets/kube-proxy", err: errNotFound, want: "kube-proxy: it is not installed"},
+		{suffix: "daemonsets/flannel", response: `{"status": {"desiredNumberScheduled": 2}}`}, // the other node is down
 		{suffix: "kube-system/daemonsets/flannel", err: errNotFound, want: "flannel: it is not installed"},
 		{suffix: "corebox-local-path/deployments/local-path", err: errors.New("timeout"), want: "local-path: cannot read its state: timeout"},
 		{suffix: "deployments/metrics-server", response: `{"metadata": {"generation": 2}}`, want: "metrics-server: it is being rolled out"},

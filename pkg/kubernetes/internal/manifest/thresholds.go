@@ -81,12 +81,14 @@ func Thresholds(config []byte, r Resources) ([]byte, error) {
 	return yaml.Marshal(s)
 }
 
-// hardThresholds follows the kubelet, which drops its defaults as soon as one threshold is given.
+// hardThresholds keeps the defaults that guard the reserves. The kubelet would drop all of its
+// defaults as soon as one threshold is given.
 func hardThresholds(s kubeletSettings) map[string]string {
-	if s.Hard == nil || s.MergeDefaults {
-		return withDefaults(s.Hard, defaultEviction())
+	defaults := defaultEviction()
+	if s.Hard != nil && !s.MergeDefaults {
+		delete(defaults, "memory.available")
 	}
-	return s.Hard
+	return withDefaults(s.Hard, defaults)
 }
 
 func withDefaults(given, defaults map[string]string) map[string]string {

@@ -55,7 +55,8 @@ evictionHard: {nodefs.available: 1Gi, imagefs.available: 0%}
 evictionSoft: {nodefs.available: 50%}
 imageGCHighThresholdPercent: 100
 systemReserved: {memory: 2Gi, cpu: 500m}`, r)
-	require.Equal(t, map[string]string{"nodefs.available": strconv.Itoa(3 * gib), "imagefs.available": "0%"}, s.Hard)
+	require.Subset(t, s.Hard, map[string]string{"nodefs.available": strconv.Itoa(3 * gib), "imagefs.available": "0%", "pid.available": "1700"})
+	require.NotContains(t, s.Hard, "memory.available")
 	require.Equal(t, map[string]string{"nodefs.available": strconv.Itoa(7 * gib)}, s.Soft)
 	require.Equal(t, 100, *s.ImageGCHigh)
 	require.Equal(t, map[string]string{"memory": "2Gi", "cpu": "500m", "pid": "1000"}, s.SystemReserved)

@@ -168,7 +168,13 @@ func apply(ctx context.Context, c *plan.Cluster, o Options, exists bool) error {
 	}
 	begun := exists && slices.ContainsFunc(c.Members, func(m plan.Member) bool { return m.Joined != "" || m.Begun })
 	isFixed := s.Adopted || begun || c.Progress.Created
-	otherNetwork := s.PodNetwork != before.PodNetwork || s.ServiceNetwork != before.ServiceNetwork || s.Has(plan.Flannel) != before.Has(plan.Flannel)
+	missing := c.MissingAddons()
+	if slices.ContainsFunc(missing, s.Has) {
+		s.Restores++
+	}
+	// An operator who has deleted Flannel has another network.
+	flannelChanges := s.Has(plan.Flannel) != before.Has(plan.Flannel) && !slices.Contains(missing, plan.Flannel)
+	otherNetwork := s.PodNetwork != before.PodNetwork || s.ServiceNetwork != before.ServiceNetwork || flannelChanges
 	if isFixed && otherNetwork {
 		return errors.New("the networks of a cluster, and whether it has flannel, cannot be changed")
 	}

@@ -53,6 +53,7 @@ type Spec struct {
 	// Adopted says that the config kubernetes.bu of corebox 0.3.0 made the cluster.
 	Adopted   bool     `json:"adopted,omitempty"`
 	Renewals  int      `json:"renewals,omitempty"`  // how often the operator has asked for new certificates
+	Restores  int      `json:"restores,omitempty"`  // and for deleted add-ons to be installed again
 	Leaving   []string `json:"leaving,omitempty"`   // nodes
 	Undrained []string `json:"undrained,omitempty"` // those of them that do not wait for their pods
 	Disabled  bool     `json:"disabled,omitempty"`
@@ -93,7 +94,7 @@ type Progress struct {
 	Images    map[string]string `json:"images,omitempty"`    // digests by name, which are empty in a bundle
 	Applied   string            `json:"applied,omitempty"`   // the Release whose add-ons are installed
 	Addons    []Addon           `json:"addons,omitempty"`    // those that may be installed
-	Reapplied int               `json:"reapplied,omitempty"` // the Spec.Generation for which they were last installed
+	Restores  int               `json:"restores,omitempty"`  // Spec.Restores when they were last installed
 }
 
 // A Report is what a node says about itself. It stays in the store while the node is down.

@@ -28,6 +28,7 @@ const (
 	Enroll       Step = "replace the kubelet's expired certificate"
 	Restart      Step = "restart the control plane"
 	Register     Step = "register the node again"
+	LabelNode    Step = "label the control-plane node"
 
 	IssueToken  Step = "issue a join token"
 	RevokeToken Step = "revoke the join token"
@@ -62,6 +63,7 @@ type Facts struct {
 	HasToken     bool
 	NetworkStale bool          // the CNI configuration does not fit the Node's subnet or Flannel's lease
 	NodeMissing  time.Duration // for how long the API has had no Node object for it
+	Unlabelled   bool          // its Node object lacks the label of a control-plane node
 
 	// Only the leader knows these.
 	TokenIssued time.Time // zero without a token

@@ -64,11 +64,13 @@ func TestNext(t *testing.T) {
 		{"nothing to do", "b", func(*Cluster, *Facts) {}, nil, ""},
 		{"a Node was just deleted", "a", func(_ *Cluster, f *Facts) { f.NodeMissing = time.Minute }, nil, ""},
 		{"its pods are gone", "a", func(_ *Cluster, f *Facts) { f.NodeMissing = RegisterAfter }, []Step{Register}, ""},
-		{"a deleted add-on stays so", "b", func(c *Cluster, _ *Facts) { c.Members[1].Workloads = &Verdict{Missing: true} }, nil, ""},
-		{"until the next command", "b", func(c *Cluster, _ *Facts) {
-			c.Members[1].Workloads = &Verdict{Missing: true}
+		{"it has no role any more", "c", func(_ *Cluster, f *Facts) { f.Unlabelled = true }, []Step{LabelNode}, ""},
+		{"a worker has none", "a", func(_ *Cluster, f *Facts) { f.Unlabelled = true }, nil, ""},
+		{"a deleted add-on stays so", "b", func(c *Cluster, _ *Facts) {
+			c.Members[1].Workloads = &Verdict{Missing: []Addon{Flannel}}
 			c.Spec.Generation++
-		}, []Step{ApplyAddons}, ""},
+		}, nil, ""},
+		{"until it is asked for", "b", func(c *Cluster, _ *Facts) { c.Spec.Restores++ }, []Step{ApplyAddons}, ""},
 		{"no label", "x", func(*Cluster, *Facts) {}, nil, "the label"},
 		{"own label", "a", func(c *Cluster, _ *Facts) { c.each("a", func(m *Member) { blank(m); m.Granted = false }) }, nil, "an operator"},
 		{"no replica", "d", func(c *Cluster, _ *Facts) { c.each("d", func(m *Member) { blank(m); m.Replica = false }) }, nil, "an operator"},
@@ -281,5 +283,13 @@ func TestApprovable(t *testing.T) {
 	})
 	if !slices.Equal(got, []string{"own"}) {
 		t.Errorf("approves %q", got)
+	}
+}
+
+func TestDaemonSetMustRunOnEveryReadyNode(t *testing.T) {
+	pods := []Pod{{Node: "a", Ready: true}, {Node: "b", Ready: true}, {Node: "c", Ready: true}}
+	verdict := running().Judge(now, Observed{DNS: true, Workloads: []Workload{{Name: "flannel", Nodes: 4, Pods: pods}}})
+	if !slices.Equal(verdict.Problems, []string{"flannel: it runs on 3 of 4 nodes"}) {
+		t.Errorf("got %q", verdict.Problems)
 	}
 }

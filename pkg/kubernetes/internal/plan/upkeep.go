@@ -23,6 +23,7 @@ func upkeep(c Cluster, self Member, f Facts) (steps []Step) {
 		add(Enroll, self.Lapsed && f.HasToken)
 		return steps
 	}
+	add(LabelNode, f.Unlabelled && self.Serving)
 	expiresSoon := self.Expires.Sub(f.Now) < RenewBefore
 	add(Renew, expiresSoon || self.Renewals < c.Spec.Renewals)
 	add(Enroll, self.Lapsed && !expiresSoon)
@@ -42,8 +43,8 @@ func upkeep(c Cluster, self Member, f Facts) (steps []Step) {
 
 	_, unprepared := c.staying().first(func(m Member) bool { return m.Active && m.Joined != "" && m.Prepared != c.Spec.Release() })
 	_, outdated := c.staying().first(c.apiServerOutdated)
-	// A deleted add-on returns with the operator's next command, and not while somebody replaces it.
-	restoreAsked := self.Workloads != nil && self.Workloads.Missing && c.Progress.Reapplied != c.Spec.Generation
+	// A deleted add-on returns only when asked for, because the operator may have replaced it.
+	restoreAsked := c.Progress.Restores < c.Spec.Restores
 	addonsDue := c.Progress.Applied != c.Spec.Release() || restoreAsked
 	add(ApplyAddons, addonsDue && !unprepared && !outdated)
 

@@ -14,10 +14,12 @@ type Workload struct {
 	App       string // its pods' label k8s-app
 	// Optional is for what the operator may replace with something of another name.
 	Optional bool
+	Install  string // the command that brings it back
 
 	Err     error // it could not be read
 	Deleted bool
 	Changed bool // its controller has not seen the last change yet
+	Nodes   int  // on how many a DaemonSet should run
 	Pods    []Pod
 }
 
@@ -44,19 +46,20 @@ type Observed struct {
 
 // A Verdict is a control-plane node's view of DNS and the add-ons.
 type Verdict struct {
-	Applied  string   `json:"applied"`           // Progress.Applied BEFORE the API was read
-	Missing  bool     `json:"missing,omitempty"` // an add-on does not exist
+	Applied  string   `json:"applied"` // Progress.Applied BEFORE the API was read
+	Missing  []Addon  `json:"missing,omitempty"`
 	Problems []string `json:"problems,omitempty"`
 }
 
 // Workloads returns those that a spec needs, without any observation.
 func (s Spec) Workloads() []Workload {
+	ownNetwork := !s.Has(Flannel) && !s.Adopted
 	needed := []Workload{
 		{Name: "coredns", Namespace: "kube-system", Resource: "deployments", App: "kube-dns", Optional: true},
-		{Name: "kube-proxy", Namespace: "kube-system", Resource: "daemonsets", App: "kube-proxy", Optional: true},
+		{Name: "kube-proxy", Namespace: "kube-system", Resource: "daemonsets", App: "kube-proxy", Optional: ownNetwork, Install: "kubeadm init phase addon kube-proxy"},
 	}
 	for _, addon := range s.Addons {
-		w := Workload{Name: string(addon), Namespace: "kube-system", Resource: "deployments", App: string(addon)}
+		w := Workload{Name: string(addon), Namespace: "kube-system", Resource: "deployments", App: string(addon), Install: "nodectl kubernetes enable"}
 		switch addon {
 		case Flannel:
 			w.Resource = "daemonsets"
@@ -78,7 +81,9 @@ func (c Cluster) Judge(now time.Time, seen Observed) *Verdict {
 		v.Problems = append(v.Problems, "DNS: the Service kube-dns has no ready endpoint")
 	}
 	for _, w := range seen.Workloads {
-		v.Missing = v.Missing || w.Deleted && !w.Optional
+		if w.Deleted && c.Spec.Has(Addon(w.Name)) {
+			v.Missing = append(v.Missing, Addon(w.Name))
+		}
 		if problem := c.judgeWorkload(now, w); problem != "" {
 			v.Problems = append(v.Problems, w.Name+": "+problem)
 		}
@@ -93,7 +98,7 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 	case w.Deleted && w.Optional:
 		return ""
 	case w.Deleted:
-		return "it is not installed; 'nodectl kubernetes enable' installs it"
+		return "it is not installed; '" + w.Install + "' installs it"
 	case w.Changed:
 		return "it is being rolled out"
 	}
@@ -117,5 +122,27 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 	if ready == 0 {
 		return "no pod is ready"
 	}
+	wanted := min(w.Nodes, c.readyNodes())
+	if ready < wanted {
+		return fmt.Sprintf("it runs on %d of %d nodes", ready, wanted)
+	}
 	return ""
+}
+
+func (c Cluster) readyNodes() (count int) {
+	for _, m := range c.staying().Members {
+		if m.Live && m.Active && m.Ready {
+			count++
+		}
+	}
+	return count
+}
+
+// MissingAddons returns those of the spec that the leader cannot find.
+func (c Cluster) MissingAddons() []Addon {
+	leader, _ := c.Leader()
+	if leader.Workloads == nil {
+		return nil
+	}
+	return leader.Workloads.Missing
 }
