@@ -89,6 +89,9 @@ func (g groupVerbs) preview(ctx *ucli.Context, c *group.Catalog, drafts []group.
 		if err := g.printPlan(ctx, p); err != nil {
 			return err
 		}
+		if err := g.foresee(ctx.Context, c, d); err != nil {
+			return err
+		}
 	}
 	if len(drafts) > 0 {
 		return cli.Exit(exitDiffers)
@@ -100,12 +103,18 @@ func (g groupVerbs) rollOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 	if err := c.Reload(ctx.Context, d); err != nil {
 		return fmt.Errorf("group %s: %w", d.Group, err)
 	}
+	if err := g.foresee(ctx.Context, c, d); err != nil {
+		return err
+	}
 	r, _, err := setAmongOthers(ctx, c, d)
 	if err != nil {
 		return fmt.Errorf("group %s: %w", d.Group, err)
 	}
 	g.say("%s: stored revision %d", d.Group, r.Number)
-	return g.follow(ctx.Context, store, d.Group, r.Number)
+	if err := g.follow(ctx.Context, store, d.Group, r.Number); err != nil {
+		return err
+	}
+	return g.repair(ctx.Context, store, c, d.Group)
 }
 
 func withRemaining(err error, drafts []group.Draft) error {
@@ -136,6 +145,9 @@ func (g groupVerbs) awaitUnchanged(ctx context.Context, store *clientv3.Client, 
 		spec, _, err := c.History(name)
 		if err == nil && done[name] != spec.Latest().Number {
 			err = g.follow(ctx, store, name, spec.Latest().Number)
+		}
+		if err == nil {
+			err = g.repair(ctx, store, c, name)
 		}
 		if err != nil {
 			return err

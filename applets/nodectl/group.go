@@ -29,7 +29,9 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(repeated.Values), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files (default: as before)"}
 	envFile := &ucli.GenericFlag{Name: "env-file", Value: new(repeated.Values), Usage: "read Compose's variables from `FILE`; may be repeated (default: .env)"}
 	profile := &ucli.GenericFlag{Name: "profile", Value: new(repeated.Values), Usage: "enable the Compose services of a `PROFILE`; may be repeated"}
-	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` start on another node than the one with its data; may be repeated"}
+	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` start without its data, on another node or with other mounts; may be repeated"}
+	replace := &ucli.GenericFlag{Name: "replace-files", Value: new(repeated.Values), Usage: "overwrite what a Compose `SERVICE` has written with the project's files; may be repeated"}
+	keep := &ucli.GenericFlag{Name: "keep-files", Value: new(repeated.Values), Usage: "keep what a Compose `SERVICE` has written, although the project's files differ; may be repeated"}
 	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(onePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
 	selector := &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
 	parallel := &ucli.IntFlag{Name: "parallel", Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
@@ -44,9 +46,9 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",
 		Subcommands: []*ucli.Command{
 			verb("set", "Store a group's config and roll it out", "sudo nodectl group set shop -f compose.yaml\nsudo nodectl group set web -f web.bu --selector role=web --parallel 2",
-				g.change(g.fromFile), file, files, envFile, profile, empty, selector, parallel, timeout, settle, noWait),
+				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, selector, parallel, timeout, settle, noWait),
 			verb("diff", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
-				g.plan, file, files, envFile, profile, empty, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
+				g.plan, file, files, envFile, profile, empty, replace, keep, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
 			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{output, credentialsFlag()}, Action: g.list},
 			verb("status", "Show a group's rollout, node by node", "nodectl group status web --wait",
 				g.status, output, &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"}),
@@ -54,7 +56,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.document, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
 			verb("history", "List a group's revisions", "sudo nodectl group history web", g.history, output),
 			verb("rollback", "Roll out an earlier revision again", "sudo nodectl group rollback web --to 3",
-				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, parallel, timeout, settle, noWait),
+				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, replace, keep, parallel, timeout, settle, noWait),
 			verb("delete", "Remove a group's config from its nodes", "sudo nodectl group delete web",
 				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
 		},
@@ -91,7 +93,7 @@ func (g groupVerbs) keepConfig(ctx *ucli.Context, c *group.Catalog) (group.Draft
 	name := ctx.Args().First()
 	r := c.InEffect(name)
 	needsFile := slices.ContainsFunc([]string{"file", "files-dir", "env-file", "profile"}, ctx.IsSet)
-	if r.Digest == "" || needsFile || !slices.ContainsFunc([]string{"selector", "parallel", "timeout", "settle", "empty-volumes"}, ctx.IsSet) {
+	if r.Digest == "" || needsFile || !slices.ContainsFunc([]string{"selector", "parallel", "timeout", "settle", "empty-volumes", "replace-files", "keep-files"}, ctx.IsSet) {
 		return group.Draft{}, cli.Usagef("missing config: give -f FILE, or -f - for standard input")
 	}
 	if ctx.Command.Name == "set" {
@@ -115,6 +117,7 @@ func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafte
 		return nil, group.Draft{}, err
 	}
 	c.EmptyVolumes = repeated.Of(ctx, "empty-volumes")
+	c.ReplaceFiles, c.KeepFiles = repeated.Of(ctx, "replace-files"), repeated.Of(ctx, "keep-files")
 	d, err := from(ctx, c)
 	if err == nil && ctx.IsSet("selector") {
 		d.Selector, err = rollout.ParseSelector(ctx.String("selector"))
@@ -137,6 +140,9 @@ func (g groupVerbs) change(from drafter) groupAction {
 		if err != nil {
 			return err
 		}
+		if err := g.foresee(ctx.Context, c, d); err != nil {
+			return err
+		}
 		r, stored, err := setAmongOthers(ctx, c, d)
 		if err != nil {
 			return err
@@ -154,7 +160,10 @@ func (g groupVerbs) change(from drafter) groupAction {
 			_, _ = group.Wait(brief, store, name, r.Number, func(rollout.Status) { begun() }, func(error) {})
 			return nil
 		}
-		return g.follow(ctx.Context, store, name, r.Number)
+		if err := g.follow(ctx.Context, store, name, r.Number); err != nil {
+			return err
+		}
+		return g.repair(ctx.Context, store, c, name)
 	}
 }
 

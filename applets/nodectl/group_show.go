@@ -258,6 +258,13 @@ func (g groupVerbs) plan(ctx *ucli.Context, store *clientv3.Client, _ string) er
 	if err != nil {
 		return err
 	}
+	if err := g.showPlan(ctx, p); err != nil {
+		return err
+	}
+	return g.foresee(ctx.Context, c, d)
+}
+
+func (g groupVerbs) showPlan(ctx *ucli.Context, p group.Plan) error {
 	if ctx.String("output") == "json" {
 		return json.NewEncoder(g.Out).Encode(struct {
 			Nodes    map[string][]string `json:"nodes"`

@@ -37,8 +37,9 @@ func Command(docker command.Cli) *cobra.Command {
 	}
 	add("load", cobra.NoArgs, func(ctx context.Context, _ []string) error { return load(ctx, docker) })
 	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.Boot(ctx) })
+	add("foresee", cobra.NoArgs, func(ctx context.Context, _ []string) error { return foresee(ctx, node) })
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.Start(ctx, args[0], args[1]) })
-	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check} {
+	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check, project.Mend, project.Repair} {
 		add(string(verb), cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
 			limit, err := time.ParseDuration(args[0])
 			if err != nil {
@@ -65,4 +66,17 @@ func load(ctx context.Context, docker command.Cli) error {
 	response := json.NewEncoder(os.Stdout)
 	os.Stdout = os.Stderr // where a build prints its progress
 	return response.Encode(reader.Load(ctx, docker, request, os.NewFile(spoolFD, "spool")))
+}
+
+// foresee is the other side of project.Foresee.
+func foresee(ctx context.Context, node runner.Node) error {
+	var outline project.Outline
+	if err := json.NewDecoder(os.Stdin).Decode(&outline); err != nil {
+		return err
+	}
+	problems, err := node.Foresee(ctx, outline)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(problems)
 }

@@ -39,8 +39,7 @@ func TestOperatorsMistakes(t *testing.T) {
 	n.says(get, "one")
 
 	n.sh("box compose -p shop down")
-	n.await("warning: n1: workload shop/gate: it has no container", "nodectl group status shop 2>&1")
-	n.says(set+" --timeout 1m 2>&1", "unchanged", "nodectl restart corebox-compose.service")
+	n.says(set+" --timeout 1m 2>&1; "+get, "unchanged", "one")
 
 	// The first command has read the groups when it opens the pipe.
 	n.WriteFile("/empty.bu", "variant: fcos\nversion: 1.5.0\n")

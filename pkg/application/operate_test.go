@@ -40,6 +40,6 @@ services:
 
 	n.sh("box stop shop-web-1")
 	n.await("n1: workload shop-web-1: it has exited", "nodectl nodes")
-	n.sh("box rm shop-web-1")
-	n.await("n1: workload shop/web: it has no container", "nodectl nodes")
+	n.sh("box system prune -af")
+	n.says(apply+"; box exec shop-web-1 sh -c 'echo $BUILT'", "shop: unchanged", "yes")
 }

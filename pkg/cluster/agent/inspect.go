@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"syscall"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/inspect"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // runInspect shows the node's logs and containers to operators.
@@ -21,5 +24,8 @@ func runInspect(ctx context.Context, env *Env) error {
 	if err != nil {
 		return err
 	}
-	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log}.Serve(ctx, listener)
+	repair := func(ctx context.Context, name string) (project.Verdict, error) {
+		return group.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
+	}
+	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Repair: repair}.Serve(ctx, listener)
 }

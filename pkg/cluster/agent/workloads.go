@@ -2,45 +2,117 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const (
 	workloadInterval = 10 * time.Second
+	// eventPause makes one comparison of a burst of events.
+	eventPause = 500 * time.Millisecond
+	// mendTimeout allows for pulling images.
+	mendTimeout = 15 * time.Minute
 	// maxWorkloads keeps the node's status small.
 	maxWorkloads = 10
 )
 
-// runWorkloads reports the units and containers that should run, and are failed or crash-looping.
+// runWorkloads compares what should run with what does, after boxd's events and now and then. It
+// repairs what is missing, and reports the rest.
 func runWorkloads(ctx context.Context, env *Env) error {
-	watch := workload.Watch{Node: workload.Node{Root: env.Root}}
+	watch := workload.NewWatch(workload.Node{Root: env.Root})
 	if err := watch.EndStaleDrain(ctx); err != nil {
 		return err
 	}
-	var reported map[string]string
-	for failures := 0; ; {
-		call, cancel := context.WithTimeout(ctx, 3*workloadInterval)
-		dead, err := watch.Dead(call, time.Now())
-		cancel()
-		failures++
-		if err == nil {
-			failures = 0
+	wake := make(chan struct{}, 1)
+	changed := func() {
+		select {
+		case wake <- struct{}{}:
+		default:
 		}
-		if failures != 1 { // boxd may be restarting
-			problems := workloadProblems(dead, err)
-			replaceProblems(env, reported, problems)
-			reported = problems
+	}
+	var follower sync.WaitGroup
+	defer follower.Wait()
+	follower.Go(func() { watch.FollowEngine(ctx, changed) })
+	w := workloads{env: env, watch: watch, mender: &workload.Mender{Mend: env.mend, Changed: changed}}
+	defer w.mender.Wait()
+	for {
+		pause := w.round(ctx)
+		select {
+		case <-ctx.Done():
+		case <-wake:
+		case <-time.After(pause):
 		}
-		if !clock.Sleep(ctx, workloadInterval) {
+		if !clock.Sleep(ctx, eventPause) {
 			return nil
 		}
 	}
+}
+
+type workloads struct {
+	env    *Env
+	watch  *workload.Watch
+	mender *workload.Mender
+
+	units        map[string]string // the dead ones
+	unitsErr     error
+	unitsAt      time.Time
+	failingSince time.Time
+	reported     map[string]string
+}
+
+// round returns the longest time until the next one.
+func (w *workloads) round(ctx context.Context) time.Duration {
+	call, cancel := context.WithTimeout(ctx, 3*workloadInterval)
+	defer cancel()
+	now := time.Now()
+	if now.Sub(w.unitsAt) >= workloadInterval { // it takes a process, and no event of boxd concerns it
+		w.units, w.unitsErr = w.watch.DeadUnits(call, now)
+		w.unitsAt = now
+	}
+	comparison, err := w.watch.Compare(call, now)
+	waiting := w.mender.Update(ctx, comparison.Incomplete(), now)
+	dead := comparison.Dead()
+	maps.Copy(dead, w.units)
+	maps.Copy(dead, w.mender.Failures())
+	w.report(dead, errors.Join(w.unitsErr, err), now)
+	awaitsTrial := comparison.OnTrial && len(comparison.Findings) > 0 // no event says when it ends
+	if waiting || awaitsTrial {
+		return time.Second
+	}
+	return workloadInterval
+}
+
+func (w *workloads) report(dead map[string]string, err error, now time.Time) {
+	if err == nil || w.failingSince.IsZero() {
+		w.failingSince = now
+	}
+	if err != nil && now.Sub(w.failingSince) < 2*workloadInterval { // boxd may be restarting
+		return
+	}
+	problems := workloadProblems(dead, err)
+	replaceProblems(w.env, w.reported, problems)
+	w.reported = problems
+}
+
+func (env *Env) mend(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, mendTimeout)
+	defer cancel()
+	env.Log.WithField("group", name).Info("bringing back missing containers")
+	v, err := group.Repair(ctx, env.Root, project.Mend, name, os.Stderr)
+	if err == nil && v.Problem != "" {
+		err = errors.New(v.Problem)
+	}
+	return err
 }
 
 func workloadProblems(dead map[string]string, err error) map[string]string {

@@ -39,6 +39,8 @@ type Catalog struct {
 	Access local.Access
 	// EmptyVolumes are the Compose services that may start on another node than the one with their data.
 	EmptyVolumes []string
+	// ReplaceFiles and KeepFiles decide for the services that have written to a mount whose files differ in the project.
+	ReplaceFiles, KeepFiles []string
 
 	*cache
 	allowed  []string // the groups of a deployer; nil for an operator

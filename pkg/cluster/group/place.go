@@ -21,8 +21,8 @@ import (
 // selects. Set and Plan call it.
 func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if !project.IsManifest(d.Text) {
-		if len(c.EmptyVolumes) > 0 {
-			return d, fmt.Errorf("--empty-volumes is for Compose projects, and group %s is none", d.Group)
+		if !c.consents().IsZero() {
+			return d, fmt.Errorf("--empty-volumes, --keep-files and --replace-files are for Compose projects, and group %s is none", d.Group)
 		}
 		return d, nil
 	}
@@ -56,6 +56,9 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	m.Homes, d.Services = pl.homes, nil
 	for _, e := range m.Services {
 		d.Services = append(d.Services, e.Placement)
+	}
+	if err := c.addConsents(ctx, d, &m); err != nil {
+		return d, err
 	}
 	d.Text = m.Encode()
 	d.Digest = Digest(d.Text)

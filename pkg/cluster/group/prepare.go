@@ -157,6 +157,9 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 		next.Changed = !slices.ContainsFunc(before.Services, func(old project.Assigned) bool {
 			return old.Part == next.Part && old.Balanced == next.Balanced
 		})
+		if consent := m.ConsentOf(e); consent != (project.Consent{}) && !p.restore {
+			next.Consent, next.Changed = consent, true
+		}
 		if e.Once {
 			next.Ran = share.Document
 			hasRun := slices.ContainsFunc(before.Services, func(old project.Assigned) bool { return old.Name == next.Name && old.Ran == next.Ran })
@@ -186,7 +189,7 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 		}
 		isInTheWay := s.ClaimOn(claims) != ""
 		if share.Keeps(old.Part) && !runs(old.Name) && !isInTheWay {
-			old.Changed, p.services[old.Part] = false, s
+			old.Changed, old.Consent, p.services[old.Part] = false, project.Consent{}, s
 			a.Services = append(a.Services, old)
 		}
 	}

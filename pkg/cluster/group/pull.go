@@ -4,6 +4,7 @@ package group
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -27,16 +28,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// FetchImages gets the images of a node's services that its engine lacks, as after a prune.
-func FetchImages(ctx context.Context, l project.Local, services []project.Service) error {
-	depots, err := replicasOf(local.Root(l.Root), local.NodeFile)
-	if err != nil {
-		return err
-	}
-	p := preparation{Local: l, depots: depots}
-	return p.prepareEngine(ctx, services, false)
-}
-
 // prepareEngine gets what the services need to start: their secrets and their images.
 func (p *preparation) prepareEngine(ctx context.Context, services []project.Service, isNew bool) error {
 	boxd, err := engine.Client(local.Root(p.Root))
@@ -55,10 +46,43 @@ func (p *preparation) prepareEngine(ctx context.Context, services []project.Serv
 				return fmt.Errorf("service %s: %w", s.Name, err)
 			}
 		}
-		for _, image := range s.Images {
-			if err := p.getImage(ctx, boxd, image, s.RegistryAuth); err != nil {
-				return fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err)
-			}
+		if err := p.getImages(ctx, boxd, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreImages gets those of the assigned services. One that fails does not hold up the others.
+func (p *preparation) restoreImages(ctx context.Context) error {
+	a, err := p.Assignment()
+	if err != nil || len(a.Services) == 0 {
+		return err
+	}
+	p.depots, err = replicasOf(local.Root(p.Root), local.NodeFile)
+	if err != nil {
+		return err
+	}
+	boxd, err := engine.Client(local.Root(p.Root))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = boxd.Close() }() // idle connections
+	var failure error
+	for _, assigned := range a.Services {
+		s, err := p.Service(assigned.Part)
+		if err != nil || s.Once { // the repair reports the first, and does not run the second
+			continue
+		}
+		failure = cmp.Or(failure, p.getImages(ctx, boxd, s))
+	}
+	return failure
+}
+
+func (p *preparation) getImages(ctx context.Context, boxd *client.Client, s project.Service) error {
+	for _, image := range s.Images {
+		if err := p.getImage(ctx, boxd, image, s.RegistryAuth); err != nil {
+			return fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err)
 		}
 	}
 	return nil

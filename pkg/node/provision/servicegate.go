@@ -160,6 +160,9 @@ func find(results []noded.Result, like noded.Result) (noded.Result, bool) {
 func describe(r noded.Result) error {
 	switch r.Kind {
 	case noded.Service:
+		if r.Container {
+			return fmt.Errorf("service %s fails its check: %s; the label io.corebox.service.PORT.ignore=true exempts a container's port on which nothing listens", r.Name, r.Problem)
+		}
 		return fmt.Errorf("service %s fails its check: %s", r.Name, r.Problem)
 	case noded.Template:
 		return fmt.Errorf("template %s: %s", strings.TrimSuffix(path.Base(r.ID), ".conf"), r.Problem)

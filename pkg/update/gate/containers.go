@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -139,15 +140,16 @@ func (n Node) surveyContainers(ctx context.Context, s survey, b Baseline) {
 // because the engine's next run may be hours away.
 func (n Node) containerResult(ctx context.Context, c containerState, recheck ...container.HealthStatus) result {
 	r := result{young: c.age < settle, flapping: c.restarts > 0 && c.age < steady}
+	now := condition.Of(&container.State{Status: c.status, Health: &container.Health{Status: c.health}})
 	switch {
-	case c.status != container.StateRunning:
+	case !now.Runs():
 		r.problem = fmt.Sprintf("%s with %s", c.status, c.exit)
 	case slices.Contains(recheck, c.health):
 		err := n.runHealthTest(ctx, c)
 		if err != nil {
 			r.problem = "its health check fails: " + err.Error()
 		}
-	case c.health == container.Unhealthy:
+	case now == condition.Unhealthy:
 		r.problem = "its health check fails"
 	}
 	return r

@@ -41,9 +41,10 @@ var ErrNotFound = errors.New("not found")
 
 // A Request is the same for every node.
 type Request struct {
-	Access local.Access // an operator's
-	Method string       // GET if empty
-	Path   string       // with its query
+	Access local.Access      // an operator's
+	Method string            // GET if empty
+	Path   string            // with its query
+	Bodies map[string][]byte // by node
 	// Timeout is for each node's whole response or, with Follow, for its start.
 	Timeout time.Duration
 	Follow  bool
@@ -98,7 +99,7 @@ func get[T any](ctx context.Context, r Request, n registry.Node, each func(T)) e
 }
 
 func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, r.Method, local.URL(n.Address, layout.InspectPort)+r.Path, nil)
+	request, err := http.NewRequestWithContext(ctx, r.Method, local.URL(n.Address, layout.InspectPort)+r.Path, bytes.NewReader(r.Bodies[n.Name]))
 	if err != nil {
 		return nil, err
 	}

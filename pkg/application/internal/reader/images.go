@@ -43,6 +43,7 @@ func (r *reader) pinImages(ctx context.Context, services []project.Service, spoo
 			return nil, fmt.Errorf("service %s: %w", services[i].Name, err)
 		}
 	}
+	r.shareData(services)
 	return p.offsets, nil
 }
 

@@ -39,13 +39,6 @@ func (r *reader) placeOf(source, written string) (string, error) {
 	return path.Join("project", relative), nil
 }
 
-// isSystemPath reports whether a node's path is none that applications keep data in.
-func isSystemPath(source string) bool {
-	return source == "/" || slices.ContainsFunc([]string{"/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/lib/docker", "/var/log", "/var/run"}, func(dir string) bool {
-		return source == dir || strings.HasPrefix(source, dir+"/")
-	})
-}
-
 // takeMounts packs the sources of relative bind mounts, and notes where the service keeps data.
 func (d *draft) takeMounts() error {
 	written := d.written.Services[d.Name]
@@ -89,7 +82,7 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 			err = fmt.Errorf("%s is a path of Windows, which no node has; write it relative to the project, or use an absolute path of the node", source)
 		case !path.IsAbs(source):
 			err = d.takeRelative(m, source)
-		case !m.ReadOnly && !isSystemPath(path.Clean(m.Source)):
+		case !m.ReadOnly && !project.IsSystemPath(path.Clean(m.Source)):
 			d.keepsData(path.Clean(m.Source))
 		}
 		if err != nil {
@@ -114,7 +107,7 @@ func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
 		mounted = append(mounted, path.Clean(target))
 	}
 	for _, target := range declared {
-		if !slices.Contains(mounted, path.Clean(target)) && !isSystemPath(path.Clean(target)) {
+		if !slices.Contains(mounted, path.Clean(target)) && !project.IsSystemPath(path.Clean(target)) {
 			data = append(data, anonymousVolume(c.Name, target))
 		}
 	}
@@ -168,10 +161,33 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 		return fmt.Errorf("cannot send %s to the nodes: %w", written, err)
 	}
 	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
-	if !m.ReadOnly && (info.IsDir() || isEmptyFile) {
+	if !m.ReadOnly && (info.IsDir() || isEmptyFile || isDatabase(name)) {
 		d.keepsData(cmp.Or(relativeName(name), written))
 	}
 	return nil
+}
+
+// isDatabase tells a file that its service writes to from a config that is just not marked read-only.
+func isDatabase(name string) bool {
+	return slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
+}
+
+// shareData gives a service the data that it can write to through volumes_from. services are in the order of their dependencies.
+func (r *reader) shareData(services []project.Service) {
+	for i := range services {
+		for _, from := range r.project.Services[services[i].Name].VolumesFrom {
+			name, mode, _ := strings.Cut(from, ":")
+			at := slices.IndexFunc(services, func(s project.Service) bool { return s.Name == name })
+			if at < 0 || mode == "ro" || services[at].PerNode {
+				continue
+			}
+			for _, data := range services[at].Data {
+				if !slices.Contains(services[i].Data, data) {
+					services[i].Data = append(services[i].Data, data)
+				}
+			}
+		}
+	}
 }
 
 // relativeName returns one spelling for a path in the project directory, and "" for another.

@@ -42,6 +42,7 @@ type reader struct {
 	written  *types.Project
 	settings projectSettings
 	warnings []string
+	included []string // the files of include
 
 	mu     sync.Mutex
 	values map[string]bool // of the variables that the files use
@@ -114,6 +115,9 @@ func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 	if err := r.checkProject(); err != nil {
 		return loaded, err
 	}
+	if err := r.checkExtensions(); err != nil {
+		return loaded, err
+	}
 	r.settings, err = readProjectSettings(r.project.Extensions)
 	if err != nil {
 		return loaded, err
@@ -172,6 +176,7 @@ func (r *reader) parse(ctx context.Context) (err error) {
 	options := api.ProjectLoadOptions{
 		ProjectName: r.request.Group, ConfigPaths: r.request.Files, WorkingDir: r.request.Dir, EnvFiles: r.request.EnvFiles, Profiles: r.request.Profiles,
 		OnUnsupportedAttribute: r.warnUnsupported,
+		LoadListeners:          []api.LoadListener{r.noteInclude},
 		ProjectOptionsFns:      []cli.ProjectOptionsFn{substituteWith(r.substitute)},
 	}
 	r.project, err = r.compose.LoadProject(ctx, options)

@@ -132,7 +132,7 @@ func TestWhatCannotWorkAcrossNodesNamesItsFix(t *testing.T) {
 func TestRefusalsNameTheCause(t *testing.T) {
 	for service, want := range map[string]string{
 		"x-corebox: {volume: per-node}":                              `no key "volume"`,
-		"deploy: {x-corebox: {standby: true}}":                       "beside deploy",
+		"deploy: {x-corebox: {standby: true}}":                       "directly in a service",
 		"x-corebox: {standby: true, ttl: 6500ms}":                    "whole seconds",
 		"x-corebox: {volumes: shared}":                               "only be per-node",
 		"x-corebox: {address: 10.0.0.9}":                             "standby: true",

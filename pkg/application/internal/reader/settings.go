@@ -13,7 +13,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -23,8 +22,7 @@ const extension = "x-corebox"
 // readExtension returns the values of x-corebox as text, and refuses other keys.
 func readExtension(extensions types.Extensions, keys ...string) (map[string]string, error) {
 	for name := range extensions {
-		isNear := cli.Table{{Name: "corebox"}}.Nearest(strings.ToLower(strings.TrimPrefix(name, "x-"))) != ""
-		if isNear && name != extension {
+		if isLikeExtension(name) && name != extension {
 			return nil, fmt.Errorf("%s would be ignored; write %s, or a name that is less like it", name, extension)
 		}
 	}
@@ -103,7 +101,7 @@ func parseSetting[T any](values map[string]string, key string, parse func(string
 
 // takeSettings reads a service's x-corebox.
 func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) error {
-	if config.Deploy != nil && config.Deploy.Extensions[extension] != nil {
+	if config.Deploy != nil && config.Deploy.Extensions[extension] != nil { // as from a file of extends
 		return fmt.Errorf("%s belongs beside deploy, and not below it", extension)
 	}
 	values, err := readExtension(config.Extensions, "volumes", "standby", "lock", "address", "ttl")

@@ -1,12 +1,13 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
@@ -18,9 +19,14 @@ func inProject(l project.Local) client.Filters {
 	return client.Filters{}.Add("label", api.ProjectLabel+"="+l.Group)
 }
 
-// containers returns those of a service or, without a name, of the group. Those of `docker compose run` do not count.
+// ofGroup leaves out the containers of `docker compose run`.
+func ofGroup(l project.Local) client.Filters {
+	return inProject(l).Add("label", project.GroupLabel+"="+l.Group, api.OneoffLabel+"=False", api.ConfigHashLabel)
+}
+
+// containers returns those of a service or, without a name, of the group.
 func (n Node) containers(ctx context.Context, l project.Local, service string) ([]container.Summary, error) {
-	filters := inProject(l).Add("label", project.GroupLabel+"="+l.Group, api.OneoffLabel+"=False", api.ConfigHashLabel)
+	filters := ofGroup(l)
 	if service != "" {
 		filters = filters.Add("label", api.ServiceLabel+"="+service)
 	}
@@ -40,46 +46,63 @@ func (n Node) remove(ctx context.Context, id string) error {
 	return err
 }
 
-// removeOthers removes the containers of the services that the node no longer runs. They go first,
-// because their successors may need their ports.
-func (n Node) removeOthers(ctx context.Context, l project.Local, kept []service) error {
-	containers, err := n.containers(ctx, l, "")
+func (r *run) stop(ctx context.Context, s service) error {
+	containers, err := r.containers(ctx, r.local, s.Name)
 	if err != nil {
 		return err
 	}
-	for _, c := range containers { // the newest first, which depend on the others
-		name := c.Labels[api.ServiceLabel]
-		if slices.ContainsFunc(kept, func(s service) bool { return s.Name == name }) {
+	for _, c := range containers {
+		if _, err := r.Docker.Client().ContainerStop(ctx, c.ID, client.ContainerStopOptions{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeOthers removes the containers of the services that the node no longer runs. They go first,
+// because their successors may need their ports.
+func (v *survey) removeOthers(ctx context.Context) error {
+	for _, c := range v.found.Containers { // the newest first, which depend on the others
+		name := c.Config.Labels[api.ServiceLabel]
+		if v.wants(name) {
 			continue
 		}
-		if err := keepVolumes(l, c); err != nil {
-			return fmt.Errorf("cannot keep the volumes of service %s: %w", name, err)
-		}
-		if err := n.remove(ctx, c.ID); err != nil {
+		if err := v.remove(ctx, c.ID); err != nil && !errdefs.IsNotFound(err) {
 			return fmt.Errorf("cannot remove service %s: %w", name, err)
+		}
+	}
+	for name, old := range v.records {
+		if v.wants(name) || old.GoneIn != "" {
+			continue
+		}
+		old.GoneIn = cmp.Or(v.document, "a deletion")
+		v.records[name] = old
+		if err := v.saveRecord(name); err != nil {
+			v.warnf(v.local, "%v", err) // a later service may then be taken for its successor
 		}
 	}
 	return nil
 }
 
 // takeDown leaves the volumes, and the files that the services have written.
-func (n Node) takeDown(ctx context.Context, l project.Local) error {
+func (n Node) takeDown(ctx context.Context, l project.Local, document string) error {
 	if _, err := os.Stat(l.Path(composeFile)); errors.Is(err, os.ErrNotExist) {
 		return nil // connecting would start boxd for nothing
 	}
-	if err := n.removeOthers(ctx, l, nil); err != nil {
-		return err
-	}
-	networks, err := n.Docker.Client().NetworkList(ctx, client.NetworkListOptions{Filters: inProject(l)})
+	v, err := n.survey(ctx, l, document, nil)
 	if err != nil {
 		return err
 	}
-	for _, network := range networks.Items {
-		if _, err := n.Docker.Client().NetworkRemove(ctx, network.ID, client.NetworkRemoveOptions{}); err != nil {
-			n.warnf(l, "the network %s stays: %v", network.Name, err) // another project may use it
-		}
+	if err := v.save(); err != nil {
+		return err
 	}
-	if err := newShipment(l, nil).sweep(); err != nil {
+	if err := v.removeOthers(ctx); err != nil {
+		return err
+	}
+	if err := n.removeNetworks(ctx, l); err != nil {
+		return err
+	}
+	if err := v.shipment().sweep(); err != nil {
 		return err
 	}
 	return os.Remove(l.Path(composeFile))
@@ -87,7 +110,7 @@ func (n Node) takeDown(ctx context.Context, l project.Local) error {
 
 // clearFailed removes what is left of a service that a reverted trial ran once, unless it completed.
 func (r *run) clearFailed(ctx context.Context, s service) error {
-	if done, _ := r.isIn(ctx, s, completed); done || r.mode.trial {
+	if r.mode.trial || r.isIn(ctx, s, completed) {
 		return nil
 	}
 	containers, err := r.containers(ctx, r.local, s.Name)

@@ -21,6 +21,17 @@ const inputsLabel = project.GroupLabel + ".inputs"
 type service struct {
 	project.Service
 	changed, balanced bool
+	consent           project.Consent
+	isOutline         bool     // its files have hashes in the place of their content
+	imageID           string   // if the node has the image
+	declared          []string // the image's VOLUMEs
+}
+
+func newService(s project.Service) service {
+	if len(s.Images) == 0 {
+		return service{Service: s}
+	}
+	return service{Service: s, declared: s.Images[0].Volumes}
 }
 
 type object = map[string]json.RawMessage

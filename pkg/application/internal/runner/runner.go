@@ -1,5 +1,5 @@
 // Package runner makes a node's containers equal to the assignments of its Compose groups. It runs
-// in a trial, after a revert and at boot, and needs neither noded nor the store.
+// in a trial, after a revert, for a repair and at boot, and needs neither noded nor the store.
 package runner
 
 import (
@@ -16,10 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-const pollInterval = 200 * time.Millisecond
+const (
+	pollInterval    = 200 * time.Millisecond
+	restorePatience = 20 * time.Second
+)
 
 // A Node is the host that runs the projects.
 type Node struct {
@@ -35,6 +39,8 @@ type mode struct {
 	boot bool
 	// patience is how long a service waits for its dependencies outside a trial. Then it starts anyway.
 	patience time.Duration
+	// repairs limits the run to the services that have findings of these kinds.
+	repairs []condition.Kind
 }
 
 var errReassigned = errors.New("another revision has taken over")
@@ -52,7 +58,11 @@ func (n Node) Run(ctx context.Context, verb project.Verb, groups []string) proje
 		case project.Try:
 			err = n.converge(ctx, l, mode{trial: true})
 		case project.Restore:
-			err = n.converge(ctx, l, mode{patience: 20 * time.Second})
+			err = n.converge(ctx, l, mode{patience: restorePatience})
+		case project.Mend:
+			err = n.mend(ctx, l, condition.Missing)
+		case project.Repair:
+			err = n.repair(ctx, l)
 		}
 		if err != nil {
 			v.Problem = err.Error()
@@ -106,13 +116,12 @@ func (n Node) converge(ctx context.Context, l project.Local, m mode) error {
 	}
 	defer unlock()
 	if len(a.Services) == 0 {
-		return n.takeDown(ctx, l)
+		return n.takeDown(ctx, l, a.Document)
 	}
-	r, err := n.open(ctx, l, a)
+	r, err := n.open(ctx, l, a, m)
 	if err != nil {
 		return err
 	}
-	r.mode = m
 	return r.up(ctx)
 }
 

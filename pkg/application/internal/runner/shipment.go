@@ -31,23 +31,53 @@ type shipment struct {
 	local   project.Local
 	wanted  map[string]project.File
 	mounted map[string]bool // the sources of bind mounts, also those without files
+	treat   func(name string) treatment
 }
 
-func newShipment(l project.Local, services []service) shipment {
-	s := shipment{l, map[string]project.File{}, map[string]bool{}}
-	for _, one := range slices.Backward(services) {
+func (v *survey) shipment() shipment {
+	seeds := v.seeds()
+	treatments := map[string]treatment{} // decided BEFORE the first file changes
+	for _, source := range seeds.sources {
+		treatments[source] = seeds.treat(seeds.sourceOf(source), v.services)
+	}
+	s := shipment{v.local, map[string]project.File{}, map[string]bool{}, func(name string) treatment { return treatments[seeds.sourceOf(name)] }}
+	for _, one := range slices.Backward(v.services) {
 		for _, f := range one.Files {
 			s.wanted[f.Path] = f
 		}
-		for _, volume := range field[[]object](one.Definition, "volumes") {
-			s.mounted[strings.TrimPrefix(field[string](volume, "source"), "./"+project.FilesDir+"/")] = true
+		for _, entry := range one.volumes() {
+			s.mounted[strings.TrimPrefix(entry.Source, filesPrefix)] = true
 		}
 	}
 	return s
 }
 
 func fingerprint(f project.File) string {
-	return fmt.Sprintf("%o %.16x", uint32(f.Mode), sha256.Sum256(f.Data))
+	sum := sha256.Sum256(f.Data)
+	return receiptOf(f.Mode, sum[:])
+}
+
+func receiptOf(mode fs.FileMode, sum []byte) string {
+	return fmt.Sprintf("%o %.16x", uint32(mode), sum)
+}
+
+// fingerprints returns those of a service's files, by path.
+func (s service) fingerprints() map[string]string {
+	all := map[string]string{}
+	for _, f := range s.Files {
+		all[f.Path] = fingerprint(f)
+		if s.isOutline {
+			all[f.Path] = receiptOf(f.Mode, f.Data)
+		}
+	}
+	return all
+}
+
+func readReceipts(l project.Local) map[string]string {
+	receipts := map[string]string{}
+	text, _ := os.ReadFile(l.Path(receiptFile)) // without receipts, every file is new
+	_ = json.Unmarshal(text, &receipts)
+	return receipts
 }
 
 // deliver updates the files of one service, just BEFORE it is replaced.
@@ -60,10 +90,9 @@ func (s shipment) deliver(to service) error {
 // sweep deletes the files of the services that are gone.
 func (s shipment) sweep() error { return s.update(func(string) bool { return true }, false) }
 
-func (s shipment) update(concerns func(name string) bool, write bool) error {
-	receipts := map[string]string{}
-	text, _ := os.ReadFile(s.local.Path(receiptFile)) // without receipts, every file is new
-	_ = json.Unmarshal(text, &receipts)
+func (s shipment) update(selects func(name string) bool, write bool) error {
+	concerns := func(name string) bool { return selects(name) && s.treat(name) == update }
+	receipts := readReceipts(s.local)
 	if err := os.MkdirAll(s.local.Path(project.FilesDir), 0o755); err != nil {
 		return err
 	}
@@ -80,6 +109,11 @@ func (s shipment) update(concerns func(name string) bool, write bool) error {
 		return err
 	}
 	before := maps.Clone(receipts)
+	for name, f := range s.wanted {
+		if write && selects(name) && s.treat(name) == adopt {
+			receipts[name] = fingerprint(f)
+		}
+	}
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(receipts))) {
 		f, isWanted := s.wanted[name]
 		changesType := isWanted && f.Mode.IsDir() != isDirReceipt(receipts[name])

@@ -27,6 +27,10 @@ func ship(l project.Local, files ...string) error {
 	return newShipment(l, []service{s}).deliver(s)
 }
 
+func newShipment(l project.Local, services []service) shipment {
+	return (&survey{local: l, services: services}).shipment()
+}
+
 func TestWhatAServiceWroteOutlastsRevisions(t *testing.T) {
 	l := project.Local{Root: t.TempDir(), Group: "shop"}
 	dir := l.Path(project.FilesDir, "conf")

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -16,9 +15,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/docker/compose/v5/pkg/compose"
-	"github.com/moby/moby/client"
+	"github.com/moby/moby/api/types/container"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/census"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -26,12 +25,11 @@ const composeFile = "compose.yaml"
 
 // A run brings up one assignment.
 type run struct {
-	Node
-	local    project.Local
-	mode     mode
-	services []service
-	compose  api.Compose
-	project  *types.Project
+	*survey
+	mode    mode
+	due     map[string]bool // the services that a repair concerns
+	compose api.Compose
+	project *types.Project
 
 	// changing is held while Compose changes containers: two calls would both create a network.
 	changing sync.Mutex
@@ -44,7 +42,9 @@ func readServices(l project.Local, a project.Assignment) ([]service, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 		}
-		services = append(services, service{Service: s, changed: assigned.Changed, balanced: assigned.Balanced})
+		one := newService(s)
+		one.changed, one.balanced, one.consent = assigned.Changed, assigned.Balanced, assigned.Consent
+		services = append(services, one)
 	}
 	return services, nil
 }
@@ -58,49 +58,116 @@ func (n Node) newCompose() (api.Compose, error) {
 	return compose.NewComposeService(n.Docker, compose.WithPrompt(refuse), compose.WithOutputStream(n.Docker.Err()))
 }
 
-// open writes the node's compose.yaml, and loads it.
-func (n Node) open(ctx context.Context, l project.Local, a project.Assignment) (*run, error) {
+// open decides what the services get, and writes the node's compose.yaml. It stops nothing.
+func (n Node) open(ctx context.Context, l project.Local, a project.Assignment, m mode) (*run, error) {
 	services, err := readServices(l, a)
 	if err != nil {
 		return nil, err
 	}
-	text := render(l, a.Document, services)
-	if old, _ := os.ReadFile(l.Path(composeFile)); !bytes.Equal(old, text) { // a full disk must not prevent a boot
-		if err := atomicfile.Write(l.Path(composeFile), text, 0o600); err != nil {
-			return nil, err
+	for i := range services {
+		if !m.trial { // the assignment may be one that a revert has brought back
+			services[i].consent = project.Consent{}
 		}
 	}
-	r := &run{Node: n, local: l, services: services}
-	r.compose, err = n.newCompose()
+	r := &run{mode: m}
+	r.survey, err = n.survey(ctx, l, a.Document, services)
 	if err != nil {
 		return nil, err
 	}
-	r.project, err = r.compose.LoadProject(ctx, api.ProjectLoadOptions{ProjectName: l.Group, ConfigPaths: []string{l.Path(composeFile)}, Offline: true})
-	if err != nil {
+	r.due = due(l, services, r.found, m.repairs)
+	if err := r.record(m); err != nil {
 		return nil, err
 	}
-	for _, s := range slices.Backward(services) {
-		maps.Copy(r.project.Environment, s.Variables)
+	if err := r.refuseLosses(ctx); err != nil {
+		return nil, err
 	}
-	return r, nil
+	if err := r.keepData(ctx); err != nil {
+		return nil, err
+	}
+	r.keepImages(ctx)
+	if err := writeIfChanged(l.Path(composeFile), render(l, a.Document, r.services)); err != nil {
+		return nil, err
+	}
+	r.compose, r.project, err = n.load(ctx, l, r.services)
+	return r, err
 }
 
-// Project returns an assignment as Compose reads it on the node.
+// refuseLosses ends a trial that would replace or abandon data without consent.
+func (r *run) refuseLosses(ctx context.Context) error {
+	seeds := r.seeds()
+	for _, s := range r.services {
+		if !r.mode.trial || !s.changed {
+			continue
+		}
+		for _, p := range slices.Concat(r.lossProblems(ctx, s), seeds.problems(s, r.services)) {
+			if p.Fatal {
+				return errors.New(p.String())
+			}
+		}
+	}
+	return nil
+}
+
+// keepImages leaves a service the name that it has for an image, because another would replace its containers.
+func (r *run) keepImages(ctx context.Context) {
+	for _, s := range r.services {
+		for _, c := range r.containersOf(s.Name) {
+			if c.Image != s.imageID || c.Config.Image == field[string](s.Definition, "image") {
+				continue
+			}
+			if old, err := r.Docker.Client().ImageInspect(ctx, c.Config.Image); err == nil && old.ID == s.imageID {
+				s.Definition["image"] = encode(c.Config.Image)
+			}
+		}
+	}
+}
+
+// load reads the node's compose.yaml.
+func (n Node) load(ctx context.Context, l project.Local, services []service) (api.Compose, *types.Project, error) {
+	service, err := n.newCompose()
+	if err != nil {
+		return nil, nil, err
+	}
+	loaded, err := service.LoadProject(ctx, api.ProjectLoadOptions{ProjectName: l.Group, ConfigPaths: []string{l.Path(composeFile)}, Offline: true})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, s := range slices.Backward(services) {
+		maps.Copy(loaded.Environment, s.Variables)
+	}
+	return service, loaded, nil
+}
+
+// Project returns an assignment as Compose reads it on a node that has no containers.
 func (n Node) Project(ctx context.Context, l project.Local, a project.Assignment) (*types.Project, error) {
-	r, err := n.open(ctx, l, a)
+	services, err := readServices(l, a)
 	if err != nil {
 		return nil, err
 	}
-	return r.project, nil
+	if err := writeIfChanged(l.Path(composeFile), render(l, a.Document, services)); err != nil {
+		return nil, err
+	}
+	_, loaded, err := n.load(ctx, l, services)
+	return loaded, err
 }
 
 // up replaces each service once its dependencies are ready, so that the old one serves until then.
 func (r *run) up(ctx context.Context) error {
-	if err := r.removeOthers(ctx, r.local, r.services); err != nil {
+	if r.mode.repairs != nil && len(r.due) == 0 {
+		return nil
+	}
+	replacesNetworks, err := r.planNetworks(ctx)
+	if err != nil {
 		return err
 	}
-	if err := r.replaceNetworks(ctx); err != nil {
+	if err := r.removeOthers(ctx); err != nil {
 		return err
+	}
+	if replacesNetworks {
+		if err := r.replaceNetworks(ctx); err != nil {
+			return err
+		}
+		r.mode.repairs = nil // that has stopped other services too
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -116,7 +183,8 @@ func (r *run) up(ctx context.Context) error {
 			for name := range r.project.Services[s.Name].DependsOn {
 				<-finished[name]
 			}
-			if ctx.Err() != nil {
+			isSpared := r.mode.repairs != nil && !r.due[s.Name]
+			if ctx.Err() != nil || isSpared {
 				return
 			}
 			err := r.upService(ctx, s)
@@ -142,7 +210,7 @@ func (r *run) up(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return errors.New("the services did not start in time")
 	}
-	return newShipment(r.local, r.services).sweep()
+	return r.shipment().sweep()
 }
 
 // firstFailure returns the failure that has ended the others' work, if there is one.
@@ -163,7 +231,7 @@ func (r *run) upService(ctx context.Context, s service) error {
 	if isJob && r.hasCompletedSinceBoot(ctx, s) {
 		return nil
 	}
-	if err := r.awaitSecrets(ctx, s); err != nil {
+	if err := awaitSecrets(ctx, r.local, s); err != nil {
 		return err
 	}
 	if err := r.awaitDependencies(ctx, s); err != nil {
@@ -184,21 +252,20 @@ func (r *run) upService(ctx context.Context, s service) error {
 
 // bootMark is the file that says that a service has been started in this boot.
 func (r *run) bootMark(s service) string {
-	return filepath.Join(r.Root, "/run/corebox/compose", r.local.Group+"."+s.Name)
+	return filepath.Join(r.Root, project.RunDir, r.local.Group+"."+s.Name)
 }
 
 func (r *run) hasCompletedSinceBoot(ctx context.Context, s service) bool {
 	if _, err := os.Stat(r.bootMark(s)); err != nil {
 		return false
 	}
-	done, _ := r.isIn(ctx, s, completed) // starting it reports an engine that fails
-	return done
+	return r.isIn(ctx, s, completed)
 }
 
-func (r *run) awaitSecrets(ctx context.Context, s service) error {
+func awaitSecrets(ctx context.Context, l project.Local, s service) error {
 	for _, name := range s.Secrets {
 		err := await(ctx, func() (bool, error) {
-			info, err := os.Stat(secretPath(r.local, name))
+			info, err := os.Stat(secretPath(l, name))
 			return err == nil && info.Mode().IsRegular(), nil
 		})
 		if err != nil {
@@ -221,7 +288,7 @@ func (r *run) awaitDependencies(ctx context.Context, s service) error {
 	dependencies := r.project.Services[s.Name].DependsOn
 	for _, other := range r.services {
 		dependency := dependencies[other.Name]
-		isElsewhere := other.Lock != nil && !r.isActive(other)
+		isElsewhere := other.Lock != nil && !other.Lock.Holds(r.Root)
 		if dependency.Condition != types.ServiceConditionHealthy || isElsewhere {
 			continue
 		}
@@ -256,19 +323,15 @@ func (r *run) replace(ctx context.Context, s service) error {
 		}
 		defer unlock()
 	}
-	if err := newShipment(r.local, r.services).deliver(s); err != nil {
+	if err := r.deliver(ctx, s); err != nil {
 		return err
 	}
-	if err := r.offerVolumes(ctx, s); err != nil {
+	defer r.remember(ctx, r.local)
+	if err := r.create(ctx, one, s); err != nil || s.Lock != nil {
 		return err
 	}
-	if err := r.compose.Create(ctx, one, createOptions(s.Name)); err != nil || s.Lock != nil {
-		return err
-	}
-	if s.Once {
-		if done, _ := r.isIn(ctx, s, completed); done { // in an earlier turn for this revision
-			return nil
-		}
+	if s.Once && r.isIn(ctx, s, completed) { // in an earlier turn for this revision
+		return nil
 	}
 	if err := r.stopIfStranded(ctx, s); err != nil {
 		return err
@@ -280,32 +343,41 @@ func createOptions(services ...string) api.CreateOptions {
 	return api.CreateOptions{Services: services, Recreate: api.RecreateDiverged, RecreateDependencies: api.RecreateNever, Inherit: true, IgnoreOrphans: true}
 }
 
-// replaceNetworks does at once for all services what one alone cannot: no container may be on a network that is replaced.
-func (r *run) replaceNetworks(ctx context.Context) error {
-	existing, err := r.Docker.Client().NetworkList(ctx, client.NetworkListOptions{Filters: inProject(r.local)})
+// deliver updates a service's files. It stops a service that could write to one of them meanwhile.
+func (r *run) deliver(ctx context.Context, s service) error {
+	if r.seeds().wouldChange(s, r.services) {
+		if err := r.stop(ctx, s); err != nil {
+			return err
+		}
+	}
+	for _, p := range r.seeds().problems(s, r.services) {
+		if p.Fatal && r.mode.trial && s.changed {
+			return errors.New("it " + p.Text)
+		}
+	}
+	return r.shipment().deliver(s)
+}
+
+func (r *run) create(ctx context.Context, one *types.Project, s service) error {
+	if err := r.createExternalNetworks(ctx, s); err != nil {
+		return err
+	}
+	if err := r.offerVolumes(ctx, s); err != nil {
+		return err
+	}
+	options := createOptions(s.Name)
+	if err := r.compose.Create(ctx, one, options); err != nil {
+		return err
+	}
+	facts, err := r.facts(ctx, r.local)
 	if err != nil {
 		return err
 	}
-	for _, network := range existing.Items {
-		wanted, isUsed := r.project.Networks[network.Labels[api.NetworkLabel]]
-		if !isUsed || bool(wanted.External) {
-			continue
-		}
-		hash, err := compose.NetworkHash(&wanted)
-		if err != nil {
-			return err
-		}
-		if hash != network.Labels[api.ConfigHashLabel] {
-			// Compose stops and reconnects the containers, and replaces none.
-			options := createOptions()
-			options.Recreate = api.RecreateNever
-			for _, s := range r.services { // it also creates those that are missing
-				if err := r.offerVolumes(ctx, s); err != nil {
-					return fmt.Errorf("service %s: %w", s.Name, err)
-				}
-			}
-			return r.compose.Create(context.WithoutCancel(ctx), r.project, options)
-		}
+	// Compose looks at the networks only of containers that run.
+	w := census.WantOf(r.local, s.Service)
+	if !slices.ContainsFunc(facts.Containers, func(c container.InspectResponse) bool { return w.Owns(c) && w.Detached(c, facts.Networks) != "" }) {
+		return nil
 	}
-	return nil
+	options.Recreate = api.RecreateForce
+	return r.compose.Create(ctx, one, options)
 }

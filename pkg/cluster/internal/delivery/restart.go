@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -88,7 +88,7 @@ func (s System) RestartContainer(ctx context.Context, name string) error {
 	if !named || c.State == nil {
 		return nil
 	}
-	stopped := !c.State.Running && c.State.Error == "" && !workload.Crashed(c)
+	stopped := !c.State.Running && c.State.Error == "" && !condition.Crashed(c)
 	if stopped {
 		return nil
 	}

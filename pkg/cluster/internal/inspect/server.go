@@ -1,5 +1,6 @@
 // Package inspect is the part of noded that shows a node's logs and containers to operators, for
-// nodectl logs and nodectl ps, and that carries out nodectl restart and nodectl reboot.
+// nodectl logs and nodectl ps, that carries out nodectl restart and nodectl reboot, and that
+// tells nodectl group what a Compose project would run into, and whether it runs.
 //
 // Every route responds with one JSON object a line. An object with the field
 // "error" is the last, and says why the response ended early.
@@ -23,9 +24,9 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const (
@@ -43,6 +44,7 @@ type Server struct {
 	Certificate func() (*tls.Certificate, error) // the node's
 	Trust       func() registry.Trust
 	Log         *logrus.Entry
+	Repair      func(ctx context.Context, group string) (project.Verdict, error)
 
 	stall time.Duration // zero is maxStall
 }
@@ -56,6 +58,8 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.Handle("GET /v1/containers", stream(stall, s.containers))
 	mux.Handle("POST /v1/restart", stream(stall, s.restart))
 	mux.Handle("POST /v1/reboot", stream(stall, s.reboot))
+	mux.Handle("POST "+groupsPath+"{name}/foresee", ofGroup(stall, s.foresee))
+	mux.Handle("POST "+groupsPath+"{name}/repair", ofGroup(stall, s.repair))
 	server := &http.Server{
 		Handler: s.forOperators(slots, mux), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },
@@ -69,10 +73,11 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	}))
 }
 
-// forOperators refuses everybody else, and ends a request whose certificate is revoked or expires.
+// forOperators refuses everybody else, except as roleFor says, and ends a request whose certificate is revoked or expires.
 func (s Server) forOperators(slots chan struct{}, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		verify := func() error { return caller.Verify(r.TLS.PeerCertificates, layout.Operator, s.Trust(), time.Now()) }
+		role := s.roleFor(r, r.TLS.PeerCertificates)
+		verify := func() error { return caller.Verify(r.TLS.PeerCertificates, role, s.Trust(), time.Now()) }
 		if err := verify(); err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return

@@ -11,12 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/census"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -25,47 +24,117 @@ import (
 // groupsFile has the records of the node's groups. Package provision writes it.
 const groupsFile = "/var/lib/corebox/config/groups.json"
 
-// A Watch finds the workloads that should run, and are failed or crash-looping.
+// A Watch compares what should run on the node with what does.
 type Watch struct {
 	Node
-	histories map[string]history // by unit, or by a container's ID
-	absent    map[string]bool    // the Compose services that had no container at the last look
-
+	census     census.Census
+	ofUnits    map[string]history // by name
+	ofEngine   map[string]history // by a container's ID
 	groupUnits []string
 	groupsRead time.Time // the modification time of groupsFile
 }
 
-// Dead returns what is wrong with each, by name. It starts no process on a node without workloads,
-// and never starts boxd. A text stays the same while its problem does.
-func (w *Watch) Dead(ctx context.Context, now time.Time) (map[string]string, error) {
+// NewWatch returns a watch that has seen nothing yet.
+func NewWatch(n Node) *Watch { return &Watch{Node: n, census: census.Census{Root: string(n.Root)}} }
+
+// A Comparison is the result of one look at the containers.
+type Comparison struct {
+	Findings []condition.Finding
+	OnTrial  bool
+}
+
+// DeadUnits returns what is wrong with each unit, by name. It starts no process on a node without
+// workloads. A text stays the same while its problem does.
+func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (map[string]string, error) {
 	dead, histories := map[string]string{}, map[string]history{}
-	loops := func(key string, restarts int, waiting bool) bool {
-		histories[key] = w.histories[key].observe(restarts, now)
-		return histories[key].loops(waiting, now)
-	}
-	units, unitsErr := showUnits(ctx, w.units())
+	units, err := showUnits(ctx, w.units())
 	for _, u := range units {
-		switch looping := loops(u.name, u.restarts, u.restarting()); {
+		histories[u.name] = w.ofUnits[u.name].observe(u.restarts, now)
+		switch {
 		case u.state == "failed":
 			dead[u.name] = fmt.Sprintf("it has failed (%s); see 'nodectl logs --unit %s'", u.result, u.name)
-		case looping && u.state != "inactive":
+		case u.state != "inactive" && histories[u.name].loops(u.restarting(), now):
 			dead[u.name] = fmt.Sprintf("it keeps restarting; see 'nodectl logs --unit %s'", u.name)
 		}
 	}
-	containers, containersErr := w.inspectAll(ctx)
-	for _, c := range containers {
-		name := strings.TrimPrefix(c.Name, "/")
-		if problem := judge(c, loops(c.ID, c.RestartCount, c.State.Restarting)); problem != "" {
-			dead[name] = fmt.Sprintf("%s; see 'nodectl logs --container %s'", problem, name)
+	w.ofUnits = histories
+	return dead, err
+}
+
+// Compare looks at the containers, and publishes the verdicts on the locks. It never starts boxd.
+func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) {
+	onTrial := project.IsOnTrial(string(w.Root))
+	wants, failures := w.census.Wants()
+	var facts condition.Facts
+	if !engine.Runs(w.Root) && len(wants) > 0 {
+		return Comparison{}, errors.New("boxd is not running")
+	}
+	if engine.Runs(w.Root) {
+		err := w.withEngine(func(boxd *client.Client) (err error) {
+			facts, err = w.census.Facts(ctx, boxd, nil)
+			return err
+		})
+		if err != nil {
+			return Comparison{}, err
 		}
 	}
-	if containersErr == nil {
-		for _, name := range w.missing(containers) {
-			dead[name] = "it has no container that has started; try 'nodectl restart corebox-compose.service', and see that unit's log"
+	c := Comparison{Findings: condition.Compare(wants, facts), OnTrial: onTrial || project.IsOnTrial(string(w.Root))}
+	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
+	for _, group := range slices.Sorted(maps.Keys(failures)) {
+		c.Findings = append(c.Findings, condition.Finding{Want: condition.Want{Group: group}, Kind: condition.Failing, Problem: "is damaged: " + failures[group].Error()})
+	}
+	if err := w.publishLocks(c.Findings); err != nil {
+		return c, err
+	}
+	return c, w.census.NoteCompletions(wants, facts)
+}
+
+// findLoops adds what one look cannot see.
+func (w *Watch) findLoops(wants []condition.Want, facts condition.Facts, now time.Time) (findings []condition.Finding) {
+	histories := map[string]history{}
+	for _, c := range facts.Containers {
+		histories[c.ID] = w.ofEngine[c.ID].observe(c.RestartCount, now)
+		goesOn := c.State.Running || c.State.Restarting
+		if !goesOn || !histories[c.ID].loops(c.State.Restarting, now) {
+			continue
+		}
+		f := condition.Finding{Container: strings.TrimPrefix(c.Name, "/"), Kind: condition.Failing, Problem: "keeps restarting"}
+		if at := slices.IndexFunc(wants, func(w condition.Want) bool { return w.Owns(c) }); at >= 0 {
+			f.Want = wants[at]
+		}
+		findings = append(findings, f)
+	}
+	w.ofEngine = histories
+	return findings
+}
+
+// Dead returns what makes the node unhealthy, by name. A text stays the same while its problem does.
+func (c Comparison) Dead() map[string]string {
+	dead := map[string]string{}
+	for _, f := range c.Findings {
+		isBetweenStarts := f.Kind == condition.Ended && f.Want.Lock != "" && f.Container != "" // the lock reports a unit that stays down
+		isBeingMade := f.Kind == condition.Missing && c.OnTrial
+		switch {
+		case f.Kind == condition.Pending, isBetweenStarts, isBeingMade:
+		case f.Container == "":
+			dead[strings.TrimSuffix(f.Want.Group+"/"+f.Want.Service, "/")] = "it " + f.Problem
+		case f.Kind == condition.Ended && f.Want.Group != "":
+			dead[f.Container] = fmt.Sprintf("it %s; see 'nodectl logs --container %s', and start it with 'nodectl restart %[2]s'", f.Problem, f.Container)
+		default:
+			dead[f.Container] = fmt.Sprintf("it %s; see 'nodectl logs --container %s'", f.Problem, f.Container)
 		}
 	}
-	w.histories = histories
-	return dead, errors.Join(unitsErr, containersErr)
+	return dead
+}
+
+// Incomplete returns the groups that miss something which the node can bring back by itself.
+func (c Comparison) Incomplete() (groups []string) {
+	for _, f := range c.Findings {
+		if f.Kind == condition.Missing && !f.Want.Once && !c.OnTrial && !slices.Contains(groups, f.Want.Group) {
+			groups = append(groups, f.Want.Group)
+		}
+	}
+	return groups
 }
 
 // units returns those of the node's groups, and those that own a container.
@@ -104,75 +173,6 @@ func (w *Watch) unitsOfGroups(text []byte) []string {
 	}
 	units, _ := plan.Units(files)
 	return units
-}
-
-// inspectAll returns nothing while boxd is stopped.
-func (w *Watch) inspectAll(ctx context.Context) (all []container.InspectResponse, err error) {
-	if !engine.Runs(w.Root) {
-		return nil, nil
-	}
-	list, err := w.containers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	err = w.withEngine(func(boxd *client.Client) error {
-		for _, c := range list {
-			found, err := boxd.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
-			if errdefs.IsNotFound(err) {
-				continue
-			}
-			if err != nil {
-				return fmt.Errorf("cannot inspect the container %s: %w", nameOf(c), err)
-			}
-			all = append(all, found.Container)
-		}
-		return nil
-	})
-	return all, err
-}
-
-// Crashed reports whether a container has exited with an error, and nothing starts it again. The
-// engine does not say whether somebody stopped it, but then most exit with 0, or by the signal.
-func Crashed(c container.InspectResponse) bool {
-	state, policy := c.State, c.HostConfig.RestartPolicy
-	stopped := slices.Contains([]int{0, 130, 137, 143}, state.ExitCode) && !state.OOMKilled
-	if state.Running || state.Restarting || stopped {
-		return false
-	}
-	gaveUp := policy.MaximumRetryCount > 0 && c.RestartCount >= policy.MaximumRetryCount
-	return policy.IsNone() || gaveUp // with any other policy, only a stop leaves it exited
-}
-
-// judge returns what is wrong with a container, or "". One that an operator has stopped is no
-// problem, unless a group wants it to run.
-func judge(c container.InspectResponse, loops bool) string {
-	state, labels, policy := c.State, c.Config.Labels, c.HostConfig.RestartPolicy
-	declares := slices.ContainsFunc(slices.Collect(maps.Keys(labels)), func(key string) bool { return strings.HasPrefix(key, service.LabelPrefix) })
-	ofGroup := labels[project.GroupLabel] != "" && labels[oneOffLabel] != "True"
-	shouldRun := ofGroup || declares || !policy.IsNone()
-	unhealthy := state.Health != nil && state.Health.Status == container.Unhealthy
-	switch {
-	case state.Running || state.Restarting:
-		if loops {
-			return "it keeps restarting"
-		}
-		if unhealthy && shouldRun && !declares { // otherwise its service has the problem
-			return "it fails its health check"
-		}
-		return ""
-	case !shouldRun, mayStandBy(labels):
-		return ""
-	case state.Error != "":
-		return "it cannot start"
-	case state.Status != container.StateExited && state.Status != container.StateDead:
-		return ""
-	}
-	completed := labels[project.CompletesLabel] != "" && state.ExitCode == 0
-	missed := ofGroup && !completed
-	if missed || Crashed(c) {
-		return fmt.Sprintf("it has exited with %d", state.ExitCode)
-	}
-	return ""
 }
 
 const (

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 )
 
@@ -241,10 +242,10 @@ func (n Node) lookAtContainer(ctx context.Context, name string) (started string,
 		}
 		state := found.Container.State
 		started = state.StartedAt
-		switch {
-		case state.Restarting || Crashed(found.Container):
+		switch now := condition.Of(state); {
+		case now == condition.Restarting || condition.Crashed(found.Container):
 			return failure{fmt.Errorf("the container %s has exited with %d", name, state.ExitCode)}
-		case state.Running && state.Health != nil && state.Health.Status != container.Healthy:
+		case now == condition.Starting || now == condition.Unhealthy:
 			return fmt.Errorf("the container %s is %s", name, state.Health.Status)
 		}
 		return nil

@@ -1,5 +1,5 @@
 // Package workload is the part of noded that deals with the node's units and containers: it finds
-// them by name, restarts them through a drain, and notices those that are dead.
+// them by name, restarts them through a drain, and compares them with what should run.
 package workload
 
 import (
@@ -19,14 +19,16 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // The labels that Compose gives to containers.
 const (
 	projectLabel = "com.docker.compose.project"
-	serviceLabel = "com.docker.compose.service"
-	oneOffLabel  = "com.docker.compose.oneoff"
+	serviceLabel = condition.ServiceLabel
+	oneOffLabel  = condition.OneOffLabel
 )
 
 // A Node is the one that noded runs on.
@@ -52,7 +54,7 @@ type unit struct {
 	name, load, state, sub, result string
 	invocation                     string // changes at each start
 	restarts                       int    // automatic ones
-	barred                         bool   // by a condition, as on a standby
+	barred                         bool   // by the condition of its lock, on a standby
 }
 
 func (u unit) restarting() bool { return strings.HasPrefix(u.sub, "auto-restart") }
@@ -73,7 +75,7 @@ func showUnits(ctx context.Context, names []string) (units []unit, err error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	const properties = "--property=Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic"
+	const properties = "--property=Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic,DropInPaths"
 	text, err := systemctl(ctx, append([]string{"show", properties, "--"}, names...)...)
 	for block := range strings.SplitSeq(text, "\n\n") {
 		p := map[string]string{}
@@ -83,7 +85,8 @@ func showUnits(ctx context.Context, names []string) (units []unit, err error) {
 		}
 		u := unit{name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], invocation: p["InvocationID"]}
 		u.restarts, _ = strconv.Atoi(p["NRestarts"]) // only services have it
-		u.barred = p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0"
+		wasSkipped := p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0"
+		u.barred = wasSkipped && strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
 		if u.name != "" {
 			units = append(units, u)
 		}

@@ -1,45 +1,12 @@
 package workload
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 )
-
-func TestJudge(t *testing.T) {
-	const (
-		always, threeTries, never = `{"Name":"always"}`, `{"Name":"on-failure","MaximumRetryCount":3}`, `{"Name":"no"}`
-		group, declared           = `"io.corebox.group":"shop"`, `"io.corebox.service.port":"80"`
-	)
-	exited := func(code int) string { return fmt.Sprintf(`{"Status":"exited","ExitCode":%d}`, code) }
-	for name, c := range map[string]struct{ state, policy, labels, want string }{
-		"running":                  {`{"Running":true}`, always, group, ""},
-		"stopped by hand":          {exited(1), always, "", ""},
-		"a one-off that failed":    {exited(1), never, "", ""},
-		"a service that crashed":   {exited(1), never, declared, "it has exited with 1"},
-		"a service that's stopped": {exited(143), never, declared, ""},
-		"out of memory":            {`{"Status":"exited","ExitCode":137,"OOMKilled":true}`, never, declared, "it has exited with 137"},
-		"out of retries":           {exited(2), threeTries, "", "it has exited with 2"},
-		"cannot start":             {`{"Status":"exited","ExitCode":128,"Error":"port is in use"}`, always, "", "it cannot start"},
-		"unhealthy":                {`{"Running":true,"Health":{"Status":"unhealthy"}}`, always, "", "it fails its health check"},
-		"a group's, stopped":       {exited(0), always, group, "it has exited with 0"},
-		"a migration":              {exited(0), never, group + `,"io.corebox.group.completes":"true"`, ""},
-		"a migration that failed":  {exited(1), never, group + `,"io.corebox.group.completes":"true"`, "it has exited with 1"},
-		"a standby":                {exited(137), never, group + `,"io.corebox.lock":"worker"`, ""},
-	} {
-		var inspected container.InspectResponse
-		text := fmt.Sprintf(`{"RestartCount":3,"State":%s,"HostConfig":{"RestartPolicy":%s},"Config":{"Labels":{%s}}}`, c.state, c.policy, c.labels)
-		if err := json.Unmarshal([]byte(text), &inspected); err != nil {
-			t.Fatal(err)
-		}
-		if got := judge(inspected, false); got != c.want {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
-		}
-	}
-}
 
 func TestCrashLoops(t *testing.T) {
 	// A digit is the count of restarts at one look, every 10 s. An L says that it loops then.

@@ -38,3 +38,9 @@ func (l Lock) Holds(root string) bool {
 	_, err := os.Stat(filepath.Join(root, "/run/corebox/locks", l.Name+".held"))
 	return err == nil
 }
+
+// IsOnTrial reports whether the node has a config that may still be reverted. Package provision writes the file.
+func IsOnTrial(root string) bool {
+	_, err := os.Stat(filepath.Join(root, "/var/lib/corebox/config/undo.json"))
+	return err == nil
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
 const (
@@ -40,7 +41,7 @@ type Watcher struct {
 
 type known struct {
 	service.Container
-	health container.HealthStatus
+	condition condition.Condition
 }
 
 // New returns a watcher of the node's engine. It does not connect yet.
@@ -159,7 +160,7 @@ func (w *Watcher) refresh(ctx context.Context, id string) error {
 	defer w.mu.Unlock()
 	delete(w.containers, id)
 	// Pods have Kubernetes' own discovery.
-	if c := result.Container; err == nil && c.State != nil && c.State.Status == container.StateRunning && !strings.HasPrefix(c.Name, "/k8s_") {
+	if c := result.Container; err == nil && c.State != nil && condition.Of(c.State).Runs() && !strings.HasPrefix(c.Name, "/k8s_") {
 		w.containers[id] = describe(c)
 	}
 	return nil
@@ -168,12 +169,13 @@ func (w *Watcher) refresh(ctx context.Context, id string) error {
 func describe(c container.InspectResponse) known {
 	k := known{Container: service.Container{Run: service.Run{ID: c.ID, Started: c.State.StartedAt}, Name: strings.TrimPrefix(c.Name, "/")}}
 	k.Process, _ = probe.Identify(c.State.Pid) // if it has exited, an event follows
-	if c.State.Health != nil {
-		k.health = c.State.Health.Status
-	}
+	k.condition = condition.Of(c.State)
 	if c.Config != nil {
 		k.Labels = c.Config.Labels
 		k.HasCheck = c.Config.Healthcheck != nil && len(c.Config.Healthcheck.Test) > 1
+	}
+	if k.HasCheck && c.State.Health == nil {
+		k.condition = condition.Starting
 	}
 	k.HostNetwork = c.HostConfig != nil && c.HostConfig.NetworkMode.IsHost()
 	if c.NetworkSettings == nil {

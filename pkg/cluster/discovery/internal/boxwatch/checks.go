@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/pkg/stdcopy"
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
 // Health returns the result of a container's own check. A restarted engine reports "starting"
@@ -23,9 +23,9 @@ func (w *Watcher) Health(run service.Run) error {
 	switch c, found := w.containers[run.ID]; {
 	case !found || c.Run != run:
 		return probe.Down("the container has exited")
-	case c.health == container.Unhealthy:
+	case c.condition == condition.Unhealthy:
 		return probe.Down("the container is unhealthy")
-	case c.health != container.Healthy:
+	case c.condition != condition.Healthy:
 		return fmt.Errorf("%w: the container's health is starting", probe.ErrUnknown)
 	}
 	return nil

@@ -1,0 +1,63 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func (c *Catalog) consents() project.Consents {
+	return project.Consents{EmptyVolumes: c.EmptyVolumes, ReplaceFiles: c.ReplaceFiles, KeepFiles: c.KeepFiles}
+}
+
+// addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.
+func (c *Catalog) addConsents(ctx context.Context, d Draft, m *project.Manifest) error {
+	if err := m.SetConsents(c.consents(), d.Number); err != nil || !c.consents().IsZero() {
+		return err
+	}
+	latest := c.groups[d.Group].Latest()
+	if !latest.Is(c.InEffect(d.Group)) || !latest.Is(c.rollouts[d.Group].Stable) {
+		return nil
+	}
+	last, _ := c.manifest(ctx, d.Group, latest) // a new revision may repair that
+	if slices.Equal(last.WithoutConsents().Encode(), m.Encode()) {
+		*m = last
+	}
+	return nil
+}
+
+// An Outline asks one node what a draft would run into there.
+type Outline struct {
+	Node    registry.Node
+	Request []byte // for noded's route /v1/groups/NAME/foresee
+}
+
+// Outlines returns one for each node that is online and would run services of a Compose project.
+func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, err error) {
+	d, err = c.Place(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	services, err := c.servicesOf(ctx, d.Group, d.Text)
+	if err != nil {
+		return nil, err
+	}
+	byNode := map[string][]project.Service{}
+	for i, s := range services {
+		outlined := s.Outlined()
+		for _, name := range c.nodesFor(d.Selector, d.Services[i]) {
+			byNode[name] = append(byNode[name], outlined)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byNode)) {
+		if _, online := c.live[name]; online {
+			request, _ := json.Marshal(project.Outline{Services: byNode[name], Consents: c.consents()}) // it was JSON before
+			outlines = append(outlines, Outline{c.nodes[name], request})
+		}
+	}
+	return outlines, nil
+}

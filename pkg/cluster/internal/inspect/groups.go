@@ -1,0 +1,77 @@
+package inspect
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// groupsPath + NAME/foresee takes a project.Outline, and NAME/repair brings up what does not run.
+const groupsPath = "/v1/groups/"
+
+// roleFor returns the role that a request needs. A deployer may ask about its groups on the nodes that run them.
+func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role {
+	rest, isGroups := strings.CutPrefix(r.URL.Path, groupsPath)
+	name, verb, _ := strings.Cut(rest, "/")
+	if !isGroups || !slices.Contains([]string{"foresee", "repair"}, verb) || len(chain) == 0 {
+		return layout.Operator
+	}
+	isOwn := pki.HasRole(chain[0], layout.Deployer) && slices.Contains(chain[0].Subject.OrganizationalUnit, name)
+	if _, err := os.Stat(s.Root.Path(project.AssignmentPath(name))); err != nil || !isOwn {
+		return layout.Operator
+	}
+	return layout.Deployer
+}
+
+// ofGroup is stream for a route that has a group's name and the parameter timeout.
+func ofGroup[T any](stall time.Duration, produce func(context.Context, *http.Request, *response[T]) error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Body = http.MaxBytesReader(w, r.Body, project.MaxOutline)
+		stream(stall, func(ctx context.Context, values url.Values, out *response[T]) error {
+			if err := registry.CheckName(r.PathValue("name")); err != nil {
+				return invalid("%v", err)
+			}
+			ctx, cancel, err := withTimeout(ctx, values)
+			if err != nil {
+				return err
+			}
+			defer cancel()
+			return produce(ctx, r, out)
+		}).ServeHTTP(w, r)
+	})
+}
+
+func (s Server) foresee(ctx context.Context, r *http.Request, out *response[project.Problem]) error {
+	var outline project.Outline
+	if err := json.NewDecoder(r.Body).Decode(&outline); err != nil {
+		return invalid("cannot read the services: %v", err)
+	}
+	outline.Group, outline.NoEngine = r.PathValue("name"), !engine.InUse(s.Root)
+	problems, err := project.Foresee(ctx, string(s.Root), outline, os.Stderr)
+	for _, p := range problems {
+		if err := out.send(p); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func (s Server) repair(ctx context.Context, r *http.Request, out *response[project.Verdict]) error {
+	v, err := s.Repair(ctx, r.PathValue("name"))
+	if err != nil {
+		return err
+	}
+	return out.send(v)
+}

@@ -1,0 +1,58 @@
+package workload
+
+import (
+	"context"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// FollowEngine calls changed after each event that concerns a group, until ctx ends. It never starts boxd.
+func (w *Watch) FollowEngine(ctx context.Context, changed func()) {
+	for {
+		if len(project.Locals(string(w.Root))) > 0 && engine.Runs(w.Root) {
+			_ = w.withEngine(func(boxd *client.Client) error { return w.follow(ctx, boxd, changed) }) // Compare reports an engine that fails
+		}
+		if !clock.Sleep(ctx, 2*time.Second) {
+			return
+		}
+	}
+}
+
+func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func()) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	filters := client.Filters{}.Add("type", "container", "network")
+	filters.Add("event", "create", "start", "die", "stop", "destroy", "pause", "unpause", "health_status", "disconnect")
+	stream := boxd.Events(ctx, client.EventsListOptions{Filters: filters})
+	changed() // AFTER subscribing, so that no change falls between
+	for {
+		select {
+		case err := <-stream.Err:
+			return err
+		case event := <-stream.Messages:
+			if event.Type == events.ContainerEventType && event.Actor.Attributes[project.GroupLabel] == "" {
+				continue
+			}
+			if err := w.noteStop(event); err != nil {
+				return err
+			}
+			changed()
+		}
+	}
+}
+
+func (w *Watch) noteStop(event events.Message) error {
+	switch event.Action {
+	case events.ActionStop:
+		return w.census.NoteStop(event.Actor.ID, true)
+	case events.ActionStart, events.ActionDestroy:
+		return w.census.NoteStop(event.Actor.ID, false)
+	}
+	return nil
+}

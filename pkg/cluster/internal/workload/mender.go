@@ -1,0 +1,86 @@
+package workload
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// grace lets a `docker compose down` or a prune finish before anything is brought back.
+	grace = 2 * time.Second
+	// maxPause is the longest time between two attempts.
+	maxPause = 5 * time.Minute
+)
+
+// A Mender repairs the groups that stay incomplete, each on its own, and less often while that fails.
+type Mender struct {
+	Mend    func(ctx context.Context, group string) error
+	Changed func() // an attempt has ended; must not block
+
+	mu       sync.Mutex
+	attempts map[string]*attempt // by group
+	running  sync.WaitGroup
+}
+
+type attempt struct {
+	due     time.Time
+	pause   time.Duration
+	busy    bool
+	failure error // of the last one
+}
+
+// Update takes the groups that are incomplete now, and starts the repairs that are due. It returns
+// whether others are to come.
+func (m *Mender) Update(ctx context.Context, incomplete []string, now time.Time) (waiting bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.attempts == nil {
+		m.attempts = map[string]*attempt{}
+	}
+	for group, a := range m.attempts {
+		if !a.busy && !slices.Contains(incomplete, group) {
+			delete(m.attempts, group)
+		}
+	}
+	for _, group := range incomplete {
+		if m.attempts[group] == nil {
+			m.attempts[group] = &attempt{due: now.Add(grace), pause: grace}
+		}
+		switch a := m.attempts[group]; {
+		case a.busy:
+		case now.Before(a.due):
+			waiting = waiting || a.due.Sub(now) <= 5*grace
+		default:
+			a.busy, a.pause = true, min(2*a.pause, maxPause)
+			a.due = now.Add(a.pause)
+			m.running.Go(func() { m.mend(ctx, group, a) })
+		}
+	}
+	return waiting
+}
+
+func (m *Mender) mend(ctx context.Context, group string, a *attempt) {
+	err := m.Mend(ctx, group)
+	m.mu.Lock()
+	a.busy, a.failure = false, err
+	m.mu.Unlock()
+	m.Changed()
+}
+
+// Failures returns why the last repair of each incomplete group has failed.
+func (m *Mender) Failures() map[string]string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	failures := map[string]string{}
+	for group, a := range m.attempts {
+		if a.failure != nil {
+			failures[group] = "cannot repair it, and will try again: " + a.failure.Error()
+		}
+	}
+	return failures
+}
+
+// Wait returns when no repair runs. Call it AFTER the last Update.
+func (m *Mender) Wait() { m.running.Wait() }

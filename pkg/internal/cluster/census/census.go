@@ -1,0 +1,157 @@
+// Package census reads what a node's Compose groups should run, and what its engine has, for package condition to compare.
+package census
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// secretsDir is local.SecretsDir, whose package is above this one.
+const secretsDir = "/run/corebox/secrets"
+
+// A Census is of the node that has this root directory.
+type Census struct {
+	Root  string
+	parts map[string]project.Service // those of the last call of Wants, by ID, without their files
+}
+
+// Wants returns the services of all groups, and why some groups are left out, by name.
+func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
+	parts, failures := map[string]project.Service{}, map[string]error{}
+	for _, l := range project.Locals(c.Root) {
+		a, err := l.Assignment()
+		if err != nil {
+			failures[l.Group] = err
+		}
+		for _, assigned := range a.Services {
+			s, known := c.parts[assigned.Part]
+			if !known {
+				s, err = l.Service(assigned.Part)
+			}
+			if !known && err != nil {
+				failures[l.Group] = fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
+				continue
+			}
+			s.Files = nil
+			parts[assigned.Part] = s
+			wants = append(wants, WantOf(l, s))
+		}
+	}
+	c.parts = parts
+	return wants, failures
+}
+
+// WantOf returns what a node should do about a service now.
+func WantOf(l project.Local, s project.Service) condition.Want {
+	w := condition.Want{Group: l.Group, Service: s.Name, Scale: s.Scale(), Networks: networksOf(s), Once: s.Once, MayEnd: s.Completes}
+	if s.Lock != nil {
+		w.Lock, w.StandsBy = s.Lock.Name, !s.Lock.Holds(l.Root)
+	}
+	w.HasCompleted = s.Completes && s.Lock == nil && exists(completedMark(l.Root, w))
+	for _, name := range slices.Sorted(maps.Values(s.Secrets)) {
+		if !exists(filepath.Join(l.Root, secretsDir, name)) {
+			w.LacksSecret = name
+		}
+	}
+	return w
+}
+
+func networksOf(s project.Service) (names []string) {
+	var keys map[string]json.RawMessage
+	_ = json.Unmarshal(s.Definition["networks"], &keys) // with network_mode it has none
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		var network struct{ Name string }
+		_ = json.Unmarshal(s.Resources["networks"][key], &network) // the reader has written it
+		names = append(names, network.Name)
+	}
+	return names
+}
+
+// Facts inspects the containers that the filters select, except those of pods, which Kubernetes looks after.
+func (c *Census) Facts(ctx context.Context, boxd client.APIClient, filters client.Filters) (condition.Facts, error) {
+	facts := condition.Facts{Networks: map[string]string{}, Stopped: map[string]bool{}}
+	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
+	if err != nil {
+		return facts, fmt.Errorf("cannot list the containers: %w", err)
+	}
+	inGroups := false
+	for _, summary := range list.Items {
+		if len(summary.Names) == 0 || strings.HasPrefix(summary.Names[0], "/k8s_") {
+			continue
+		}
+		found, err := boxd.ContainerInspect(ctx, summary.ID, client.ContainerInspectOptions{})
+		if errdefs.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return facts, fmt.Errorf("cannot inspect the container %s: %w", summary.Names[0][1:], err)
+		}
+		facts.Containers = append(facts.Containers, found.Container)
+		facts.Stopped[summary.ID] = exists(stoppedMark(c.Root, summary.ID))
+		inGroups = inGroups || summary.Labels[project.GroupLabel] != ""
+	}
+	if !inGroups {
+		return facts, nil
+	}
+	networks, err := boxd.NetworkList(ctx, client.NetworkListOptions{})
+	if err != nil {
+		return facts, fmt.Errorf("cannot list the networks: %w", err)
+	}
+	for _, network := range networks.Items {
+		facts.Networks[network.Name] = network.ID
+	}
+	return facts, nil
+}
+
+// NoteCompletions remembers which services have done their work in this boot. A prune removes their
+// containers, which must not make them run again.
+func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) (err error) {
+	for _, w := range wants {
+		for _, one := range facts.Containers {
+			if w.MayEnd && w.Owns(one) {
+				completed := condition.Of(one.State) == condition.Exited && one.State.ExitCode == 0 && !facts.Stopped[one.ID]
+				err = errors.Join(err, mark(completedMark(c.Root, w), completed))
+			}
+		}
+	}
+	return err
+}
+
+// NoteStop remembers whether somebody has stopped a container. The engine says that only in an event.
+func (c *Census) NoteStop(id string, stopped bool) error {
+	return mark(stoppedMark(c.Root, id), stopped)
+}
+
+func completedMark(root string, w condition.Want) string {
+	return filepath.Join(root, project.RunDir, "completed", w.Group+"."+w.Service)
+}
+
+func stoppedMark(root, id string) string { return filepath.Join(root, project.RunDir, "stopped", id) }
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}
+
+func mark(name string, set bool) error {
+	if !set {
+		return os.RemoveAll(name)
+	}
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(name, nil, 0o600)
+}

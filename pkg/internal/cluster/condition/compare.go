@@ -1,0 +1,212 @@
+package condition
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// The labels that Compose gives to containers.
+const (
+	ServiceLabel = "com.docker.compose.service"
+	OneOffLabel  = "com.docker.compose.oneoff"
+)
+
+// maxRestarts lets a service crash for about half a minute while it waits for a database.
+const maxRestarts = 8
+
+// A Want is a service that a group has assigned to the node.
+type Want struct {
+	Group, Service string
+	Scale          int
+	Networks       []string // by name
+	Lock           string
+	StandsBy       bool // another node has the lock
+	Once           bool // only a trial runs it
+	MayEnd         bool // an exit with 0 is no failure
+	HasCompleted   bool // in this boot, so that it needs no container
+	LacksSecret    string
+}
+
+// Facts are what the engine has.
+type Facts struct {
+	Containers []container.InspectResponse
+	Networks   map[string]string // the IDs, by name
+	Stopped    map[string]bool   // the IDs of the containers that somebody was seen to stop
+}
+
+// A Kind says what can be done about a Finding.
+type Kind int
+
+// The kinds.
+const (
+	Pending Kind = iota // it may pass
+	Missing             // the node can bring it back without overruling anybody
+	Ended               // it stays so until an operator asks for a start
+	Failing             // it runs or restarts, and does not work
+)
+
+// A Finding is one difference between what should run and what does.
+type Finding struct {
+	Want      Want   // the zero value for a container of no group
+	Container string // its name, if there is one
+	Kind      Kind
+	// Problem completes the sentence "service NAME ...". It stays the same while its cause does.
+	Problem string
+	// Detail continues Problem. It may have the container's output.
+	Detail string
+	Final  bool // waiting is of no use
+}
+
+// Owns reports whether a container is one of the service. Those of `docker compose run` are not.
+func (w Want) Owns(c container.InspectResponse) bool {
+	labels := c.Config.Labels
+	return labels[project.GroupLabel] == w.Group && labels[ServiceLabel] == w.Service && labels[OneOffLabel] != "True"
+}
+
+// Compare returns the findings about the wanted services, and then those about other containers.
+func Compare(wants []Want, facts Facts) (findings []Finding) {
+	for _, w := range wants {
+		findings = append(findings, w.Compare(facts)...)
+	}
+	for _, c := range facts.Containers {
+		isWanted := slices.ContainsFunc(wants, func(w Want) bool { return w.Owns(c) })
+		if f, found := judgeOther(c); found && !isWanted {
+			findings = append(findings, f)
+		}
+	}
+	return findings
+}
+
+// Compare returns the findings about one service.
+func (w Want) Compare(facts Facts) (findings []Finding) {
+	count := 0
+	for _, c := range facts.Containers {
+		if !w.Owns(c) {
+			continue
+		}
+		count++
+		if f := w.judge(c, facts); f.Problem != "" {
+			f.Want, f.Container = w, strings.TrimPrefix(c.Name, "/")
+			findings = append(findings, f)
+		}
+	}
+	needsContainers := !w.Once && !w.HasCompleted
+	switch {
+	case !needsContainers, count >= w.Scale:
+	case count == 0:
+		findings = append(findings, Finding{Want: w, Kind: Missing, Problem: "has no container"})
+	default:
+		findings = append(findings, Finding{Want: w, Kind: Missing, Problem: fmt.Sprintf("has %d of its %d containers", count, w.Scale)})
+	}
+	cannotStart := w.StandsBy || slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == Missing })
+	if w.LacksSecret != "" && cannotStart {
+		return []Finding{{Want: w, Kind: Ended, Problem: "lacks the secret " + w.LacksSecret}}
+	}
+	return findings
+}
+
+func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
+	now := Of(c.State)
+	needsNetworks := now.Runs() || w.Lock != ""
+	if network := w.Detached(c, facts.Networks); network != "" && needsNetworks && !w.Once {
+		return Finding{Kind: Missing, Problem: "is not on its network " + network}
+	}
+	if w.StandsBy {
+		return Finding{}
+	}
+	f := describe(c)
+	isSuccess := now == Exited && c.State.ExitCode == 0
+	switch {
+	case now == Exited && facts.Stopped[c.ID] && w.Lock == "":
+		f.Problem += ", after somebody stopped it"
+	case isSuccess && w.MayEnd && w.Lock == "":
+		return Finding{}
+	case isSuccess && w.Lock == "":
+		f.Detail = `; if it is meant to end, give it 'restart: "no"'`
+	case f.Kind == Missing && w.Lock != "": // its unit starts it
+		f.Kind = Ended
+	}
+	return f
+}
+
+// Detached returns a network of the service that a container is not on, or "". A container that does
+// not run may still refer to a network that was removed.
+func (w Want) Detached(c container.InspectResponse, networks map[string]string) string {
+	for _, name := range w.Networks {
+		endpoint, id := c.NetworkSettings.Networks[name], networks[name]
+		if endpoint == nil || id == "" {
+			return name
+		}
+		if endpoint.NetworkID != "" && endpoint.NetworkID != id {
+			return name
+		}
+	}
+	return ""
+}
+
+// describe returns the finding about a container that should run.
+func describe(c container.InspectResponse) Finding {
+	state := c.State
+	switch Of(state) {
+	case Created:
+		return Finding{Kind: Missing, Problem: "has not started"}
+	case CannotStart:
+		return Finding{Kind: Missing, Problem: "cannot start", Detail: ": " + state.Error, Final: true}
+	case Starting:
+		return Finding{Kind: Pending, Problem: "has not passed its health check", Detail: lastCheck(state.Health)}
+	case Unhealthy:
+		return Finding{Kind: Failing, Problem: "is unhealthy", Detail: lastCheck(state.Health), Final: true}
+	case Paused:
+		return Finding{Kind: Failing, Problem: "is paused", Final: true}
+	case Restarting:
+		return Finding{Kind: Pending, Problem: "keeps restarting", Detail: ": it " + describeExit(state), Final: c.RestartCount >= maxRestarts}
+	case Exited:
+		return Finding{Kind: Ended, Problem: describeExit(state), Final: true}
+	}
+	return Finding{}
+}
+
+func describeExit(state *container.State) string {
+	if state.OOMKilled {
+		return "has run out of memory"
+	}
+	return fmt.Sprint("has exited with code ", state.ExitCode)
+}
+
+func lastCheck(health *container.Health) string {
+	if len(health.Log) == 0 {
+		return ""
+	}
+	last := health.Log[len(health.Log)-1]
+	if output := strings.TrimSpace(last.Output); output != "" {
+		return ": " + output
+	}
+	return fmt.Sprintf(" (exit code %d)", last.ExitCode)
+}
+
+// judgeOther takes a container that no group wants. Its owner may stop it.
+func judgeOther(c container.InspectResponse) (Finding, bool) {
+	labels := c.Config.Labels
+	declares := slices.ContainsFunc(slices.Collect(maps.Keys(labels)), func(key string) bool { return strings.HasPrefix(key, service.LabelPrefix) })
+	shouldRun := declares || !c.HostConfig.RestartPolicy.IsNone()
+	mayStandBy := labels[project.LockLabel] != ""
+	f := describe(c)
+	f.Container = strings.TrimPrefix(c.Name, "/")
+	switch Of(c.State) {
+	case Unhealthy:
+		return f, shouldRun && !declares // otherwise its service has the problem
+	case CannotStart:
+		f.Kind = Ended
+		return f, shouldRun && !mayStandBy
+	case Exited:
+		return f, shouldRun && !mayStandBy && Crashed(c)
+	}
+	return f, false
+}
