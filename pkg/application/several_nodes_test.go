@@ -57,6 +57,7 @@ func TestAProjectOnSeveralNodes(t *testing.T) {
 	}
 	n1.refuses("for f in var/lib/corebox/compose/shop/parts/*; do gunzip <$f; done | grep canary")
 	n1.says(set, "unchanged at revision 1")
+	n1.says("box compose -f var/lib/corebox/compose/shop/compose.yaml run --rm -T --no-deps web nslookup -type=a db", "10.77.0.2")
 
 	// The front loses no request while both of its servers are replaced.
 	n2.await("first", "box logs shop-front-1")

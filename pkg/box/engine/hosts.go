@@ -21,6 +21,7 @@ func (e *Engine) join(r *Record, name string, ask *api.EndpointSettings) (*api.E
 	if r.Config.Hostname != "" {
 		request.DNSNames = []string{r.Config.Hostname}
 	}
+	request.DNSNames = slices.Concat(request.DNSNames, network.GroupNames(r.Config.Labels))
 	if disablesIPv6(r) {
 		request.DriverOpts = network.WithoutIPv6(ask.DriverOpts)
 	}

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
 )
 
 // table is what the engine's rules stand in, one for IPv4 and one for IPv6. Nobody else's
@@ -156,6 +159,9 @@ func (r ruler) incoming(w *wall) {
 	if r.v6 { // such packets cannot be routed to a container, so the proxy takes them
 		r.rule(ports, r.address(offsetTo(true), netip.PrefixFrom(netip.IPv6Loopback(), 128), true), verdict(expr.VerdictReturn))
 		r.rule(ports, r.address(offsetFrom(true), netip.MustParsePrefix("fe80::/10"), true), verdict(expr.VerdictReturn))
+	}
+	if !r.v6 && slices.ContainsFunc(w.ports, func(f forward) bool { return f.host.Port() == hostport.DNS }) { // the node's resolver keeps its own
+		r.rule(ports, r.address(offsetTo(false), netip.PrefixFrom(hostport.Resolver(), 32), true), verdict(expr.VerdictReturn))
 	}
 	r.marking(ports, w)
 	for _, f := range w.ports {

@@ -16,6 +16,15 @@ const (
 	balancedSuffix = ".balanced.corebox"
 )
 
+// GroupNames returns the alias for a group's container that has these labels, if `docker compose run` has left it out.
+func GroupNames(labels map[string]string) []string {
+	group := labels["io.corebox.group"]
+	if group == "" || labels["com.docker.compose.oneoff"] != "True" {
+		return nil
+	}
+	return []string{group + groupSuffix}
+}
+
 // groupService returns the name in the cluster's zone to try before anything else, or "". The caller holds mu.
 func (s *service) groupService(who *host, name string, isLocal bool) string {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))

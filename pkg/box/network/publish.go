@@ -14,6 +14,8 @@ import (
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
 )
 
 // published is a port of this machine that leads to a container. Nobody reads from its
@@ -263,6 +265,9 @@ func reserve(protocol string, host netip.Addr, want string) (socket interface{ C
 	}
 	for number := first; number <= last; number++ {
 		address := netip.AddrPortFrom(host, uint16(number)).String()
+		if host == netip.IPv4Unspecified() && number == hostport.DNS && !isDNSTaken(protocol) {
+			address = "127.0.0.1:53" // a socket on all addresses would shut out noded's, or be shut out by it
+		}
 		if protocol == "udp" {
 			var conn net.PacketConn
 			if conn, err = net.ListenPacket("udp"+family, address); err == nil {
@@ -280,6 +285,11 @@ func reserve(protocol string, host netip.Addr, want string) (socket interface{ C
 		return nil, 0, fmt.Errorf("Bind for %s:%s failed: port is already allocated", host, want)
 	}
 	return nil, 0, err
+}
+
+// isDNSTaken reports whether a program other than noded's resolver has port 53 on an IPv4 address.
+func isDNSTaken(protocol string) bool {
+	return slices.ContainsFunc(hostport.Listeners(protocol == "udp", hostport.DNS), netip.Addr.Is4)
 }
 
 // portRange reads "80", "8000-8010" or "", which is any port.

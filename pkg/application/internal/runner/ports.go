@@ -7,10 +7,8 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/node/resolv"
+	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
 )
 
 type publishedPort struct {
@@ -40,24 +38,8 @@ func (f *forecast) checkPorts(s service) {
 		case holder >= 0 && f.isOwn(f.containers[holder]):
 		case holder >= 0:
 			f.failf(s, "publishes the port %d/%s, which the container %s has; %s", number, p.Protocol, strings.TrimPrefix(f.containers[holder].Names[0], "/"), fix)
-		case !usesHostNetwork && s.Lock == nil && isBound(p, uint16(number)): // a standby's container may have started since the list was made
+		case !usesHostNetwork && slices.ContainsFunc(hostport.Listeners(p.Protocol == "udp", uint16(number)), p.overlaps):
 			f.failf(s, "publishes the port %d/%s, on which a program of the node listens; %s", number, p.Protocol, fix)
 		}
 	}
-}
-
-// isBound asks the kernel, because binding the port could take it from a container that is starting.
-func isBound(p publishedPort, number uint16) bool {
-	list := netlink.SocketDiagTCP
-	if p.Protocol == "udp" {
-		list = netlink.SocketDiagUDP
-	}
-	v4, _ := list(unix.AF_INET) // without an answer, the turn finds out
-	v6, _ := list(unix.AF_INET6)
-	return slices.ContainsFunc(slices.Concat(v4, v6), func(socket *netlink.Socket) bool {
-		address, _ := netip.AddrFromSlice(socket.ID.Source) // the kernel's is valid
-		listens := socket.ID.DestinationPort == 0
-		isResolver := address.Unmap().String() == resolv.Local // boxd publishes around it
-		return listens && socket.ID.SourcePort == number && p.overlaps(address.Unmap()) && !isResolver
-	})
 }
