@@ -1,11 +1,14 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -21,11 +24,12 @@ type nebraska struct {
 
 	mu            sync.Mutex
 	version       string // on offer
+	arch          string // of its only group
 	open, started bool
 }
 
 func newNebraska(w *world, version string) *nebraska {
-	s := &nebraska{version: version}
+	s := &nebraska{version: version, arch: "amd64"}
 	s.url = w.serve(s.serve)
 	return s
 }
@@ -38,6 +42,10 @@ func (s *nebraska) serve(out http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	app, status, check := request.Apps[0], "ok", ""
+	if nebraskaArch(request) != s.arch {
+		_, _ = fmt.Fprintf(out, `<response protocol="3.0"><app appid="%s" status="error-failedToRetrieveUpdatePackageInfo"/></response>`, app.ID)
+		return
+	}
 	for _, e := range app.Events {
 		s.events.add(fmt.Sprintf("%d/%d %s", e.Type, e.Result, e.Reason))
 		s.open = s.open && e.Type != 3
@@ -62,6 +70,26 @@ func (s *nebraska) serve(out http.ResponseWriter, r *http.Request) {
 		check = `<updatecheck status="ok"><manifest version="` + s.version + `"/></updatecheck>`
 	}
 	_, _ = fmt.Fprintf(out, `<response protocol="3.0"><app appid="%s" status="%s">%s</app></response>`, app.ID, status, check)
+}
+
+// nebraskaArch goes by the board, then by the names that Nebraska has for an architecture, and else is amd64.
+func nebraskaArch(request omaha.Request) string {
+	boards := map[string]string{"amd64-usr": "amd64", "arm64-usr": "aarch64"}
+	names := map[string]string{"arm": "aarch64", "aarch64": "aarch64", "x86": "x86"}
+	return cmp.Or(boards[request.Apps[0].Board], names[request.OS.Arch], "amd64")
+}
+
+func TestNebraskaFindsTheGroupOfTheArchitecture(t *testing.T) {
+	w := newWorld(t)
+	server := &nebraska{version: "2.0.0", arch: "aarch64"}
+	client := omaha.Client{URL: w.serve(server.serve), MachineID: "m", Version: "1", Platform: "x86-64/default"}
+	_, err := client.Check(t.Context())
+	require.ErrorContains(t, err, "check that it has the application")
+	for _, client.Platform = range []string{"arm64/default", "arm64/metal-signed"} {
+		version, err := client.Check(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "2.0.0", version)
+	}
 }
 
 func (s *nebraska) String() string {

@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"runtime"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -131,10 +129,13 @@ func (c Client) appID() string { return cmp.Or(c.AppID, DefaultAppID) }
 func (c Client) post(ctx context.Context, app AppRequest) (AppResponse, error) {
 	app.ID, app.Version, app.Track = c.appID(), ToSemver(c.Version), c.Track
 	app.MachineID, app.BootID, app.Alias, app.Platform = c.MachineID, c.BootID, c.Alias, c.Platform
-	body, err := xml.Marshal(Request{
-		Protocol: Protocol, IsMachine: "1", Apps: []AppRequest{app},
-		OS: OS{Platform: "corebox", Arch: strings.Replace(runtime.GOARCH, "amd64", "x64", 1)},
-	})
+	system := OS{Platform: "corebox", Arch: "x64"}
+	app.Board = "amd64-usr"
+	// Nebraska does not know Omaha's name for arm64, and without Flatcar's board would assume amd64.
+	if manifest.Platform(c.Platform).Architecture() == "arm64" {
+		system.Arch, app.Board = "arm64", "arm64-usr"
+	}
+	body, err := xml.Marshal(Request{Protocol: Protocol, IsMachine: "1", Apps: []AppRequest{app}, OS: system})
 	if err != nil {
 		return AppResponse{}, fmt.Errorf("cannot encode the Omaha request: %w", err)
 	}

@@ -52,6 +52,7 @@ type AppRequest struct {
 	MachineID   string         `xml:"machineid,attr"`
 	Alias       string         `xml:"machinealias,attr,omitempty"`
 	BootID      string         `xml:"bootid,attr,omitempty"`
+	Board       string         `xml:"board,attr,omitempty"`     // from which Nebraska takes the architecture
 	Platform    string         `xml:"_platform,attr,omitempty"` // corebox: a manifest.Platform; "" for the default one
 	Ping        *Ping          `xml:"ping"`
 	UpdateCheck *struct{}      `xml:"updatecheck"`
