@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"github.com/corebox-os/corebox/scripts/image/debian"
 )
+
+// freeFirmware has files under the GPL. The source packages of the other firmware hold only the same binaries.
+const freeFirmware = "firmware-linux-free"
 
 // sources writes the source of each Debian package in the image and in the binary to a directory, as
 // NAME_VERSION.source.tar. The same source gives the same bytes, so that releases share them.
@@ -18,6 +22,13 @@ func (b *builder) sources(out string) error {
 	packages, err := s.shipped(filesList, toolsImageList)
 	if err != nil {
 		return err
+	}
+	if b.flavor == metalFlavor {
+		firmware, err := s.shipped(firmwareList)
+		if err != nil {
+			return err
+		}
+		packages = append(packages, slices.DeleteFunc(firmware, func(p debian.Package) bool { return p.Name != freeFirmware })...)
 	}
 	libraries, err := b.staticLibraries()
 	if err != nil {
