@@ -26,7 +26,7 @@ type connection struct {
 }
 
 func (r *Registry) connect(ctx context.Context, scope string) (connection, error) {
-	authorized, err := transport.NewWithContext(ctx, r.tag.Registry, r.auth, r.inner, []string{r.tag.Scope(scope)})
+	authorized, err := transport.NewWithContext(ctx, r.tag.Registry, r.auth, rewinding{r.inner}, []string{r.tag.Scope(scope)})
 	if err != nil {
 		return connection{}, fmt.Errorf("cannot connect to the registry: %w", r.explain(err))
 	}
@@ -35,6 +35,22 @@ func (r *Registry) connect(ctx context.Context, scope string) (connection, error
 		base.Scheme = "http"
 	}
 	return connection{Registry: r, client: &http.Client{Transport: authorized}, base: base}, nil
+}
+
+// rewinding sends a body from its start, because the library repeats a request after renewing its token.
+type rewinding struct{ http.RoundTripper }
+
+func (t rewinding) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.GetBody == nil {
+		return t.RoundTripper.RoundTrip(request)
+	}
+	body, err := request.GetBody()
+	if err != nil {
+		return nil, err
+	}
+	request = request.Clone(request.Context())
+	request.Body = body
+	return t.RoundTripper.RoundTrip(request)
 }
 
 // send returns a response only if it is a success.
