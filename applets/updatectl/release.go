@@ -50,6 +50,7 @@ func addFlags() []ucli.Flag {
 		&ucli.IntFlag{Name: "deltas", Value: 3, Usage: "create deltas from the `N` preceding releases and the newest of each channel; 0 for none"},
 		&ucli.StringSliceFlag{Name: "from", Usage: "also create a delta from `SOURCE`, a version or slot directory; may be repeated"},
 		&ucli.BoolFlag{Name: "required", Usage: "older nodes must install this version before a later one"},
+		&ucli.StringFlag{Name: "zstd", EnvVars: []string{"COREBOX_RELEASE_ZSTD"}, Usage: "compress the full payload with the zstd `PROGRAM`, which is slower and makes it smaller", DefaultText: "built in"},
 	}, scheduleFlags())
 }
 
@@ -161,6 +162,15 @@ func releaseVerbs() []releaseVerb {
 			&ucli.BoolFlag{Name: "metadata-only", Usage: "do not read the payloads"},
 		},
 	}, {
+		name: "download", operands: "DIRECTORY|URL [NAME]", least: 1, most: 2, noRepo: true, run: releaseCall.download,
+		usage: "Download and verify the file of a release whose name ends in NAME, or list its files", example: "--root root.json oci://registry.example.com/corebox .iso",
+		flags: []ucli.Flag{
+			&ucli.StringFlag{Name: "root", Usage: "trust the root in `FILE`, which may be a publisher.json", DefaultText: "the directory's own"},
+			&ucli.StringFlag{Name: "release", Usage: "take it from `VERSION`", DefaultText: "the newest that has reached every node of stable"},
+			&ucli.StringFlag{Name: "platform", Usage: "take it from the release for `PLATFORM`", DefaultText: string(manifest.DefaultPlatform)},
+			&ucli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write it to `FILE`, which must not exist", DefaultText: "its name"},
+		},
+	}, {
 		name: "bundle", operands: "VERSION FILE", least: 2, most: 2, run: releaseCall.bundle,
 		usage: "Write a release to one file, for 'updatectl apply FILE' on offline nodes", example: "1.2.0 corebox-1.2.0.bundle",
 		flags: []ucli.Flag{
@@ -214,7 +224,7 @@ func (v releaseVerb) call(c *cli.Call, ctx *ucli.Context, group string) error {
 	r := releaseCall{Call: c, flags: ctx, operands: ctx.Args().Slice()}
 	r.repo = &release.Repository{Dir: ctx.String("repo"), Guarded: true, Log: func(line string) { _, _ = fmt.Fprintln(c.Err, line) }}
 	// An unset shell variable must not turn into the default, which is often the wider choice.
-	for _, name := range []string{"platform", "to", "request", "signer", "source", "disk", "files", "site"} {
+	for _, name := range []string{"platform", "to", "request", "signer", "source", "disk", "files", "site", "release", "output"} {
 		if ctx.IsSet(name) && ctx.String(name) == "" {
 			return cli.Usagef("cannot use an empty --%s", name)
 		}

@@ -2,6 +2,7 @@ package updatectl
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"os"
 	"strings"
@@ -89,7 +90,7 @@ func isDirectory(location string) bool {
 	return err == nil && info.IsDir()
 }
 
-// trustedRoot is nil without --root.
+// trustedRoot is nil without --root. The file may be a publisher.json, which has the root in it.
 func (r releaseCall) trustedRoot() ([]byte, error) {
 	if !r.flags.IsSet("root") {
 		return nil, nil
@@ -97,6 +98,10 @@ func (r releaseCall) trustedRoot() ([]byte, error) {
 	root, err := os.ReadFile(r.flags.String("root"))
 	if err != nil {
 		return nil, cli.Cannot("read", r.flags.String("root"), err)
+	}
+	var publisher struct{ Root json.RawMessage }
+	if json.Unmarshal(root, &publisher) == nil && publisher.Root != nil {
+		return publisher.Root, nil
 	}
 	return root, nil
 }
@@ -161,4 +166,38 @@ func (r releaseCall) repair() error {
 		return err
 	}
 	return r.show(r.printAll)
+}
+
+func (r releaseCall) download() error {
+	location := r.operands[0]
+	if strings.HasPrefix(location, "s3://") {
+		return cli.Usagef("cannot read a bucket as nodes do: name the URL at which they read it")
+	}
+	if len(r.operands) == 1 && r.flags.IsSet("output") {
+		return cli.Usagef("cannot use --output without the name of a file")
+	}
+	root, err := r.trustedRoot()
+	if err != nil {
+		return err
+	}
+	ctx, stop := r.interruptible()
+	defer stop()
+	o := release.FileOptions{Root: root, Platform: r.repo.Platform, Version: r.flags.String("release")}
+	if len(r.operands) == 2 {
+		o.Suffix = r.operands[1]
+		file, err := release.SaveFile(ctx, location, r.flags.String("output"), o)
+		if err == nil {
+			r.printf("wrote %s, which matches its signed hash\n", file)
+		}
+		return err
+	}
+	files, err := release.ListFiles(ctx, location, o)
+	if err != nil {
+		return err
+	}
+	rows := []string{"NAME\tSIZE"}
+	for _, f := range files {
+		rows = append(rows, f.Name+"\t"+size.HumanSI(uint64(f.Size))+"B")
+	}
+	return r.printTable(rows)
 }

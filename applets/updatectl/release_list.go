@@ -199,6 +199,9 @@ func (l listedRelease) channels() string {
 }
 
 func (r releaseCall) printChanges(item listedRelease, detailed bool) {
+	if ids := item.Vulnerabilities(); len(ids) > 0 {
+		r.printf("\n%s is vulnerable to %s\n", item.name(), strings.Join(ids, ", "))
+	}
 	if item.Changes == nil {
 		return
 	}

@@ -8,8 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/creack/pty"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
@@ -43,6 +45,18 @@ func TestReleaseVerbs(t *testing.T) {
 	run("init --root-keys 1 --expires 2d --passphrase-file root=secret", "root .* 1 of 1")
 	run("add --required --channel stable "+payloadtest.Slot(t, "1.0", nil), `1.0 \(required\) .* stable`)
 	run("add "+payloadtest.Slot(t, "1.1", nil), `(?s)1.0 \(.*on no channel`)
+	run("! add --zstd /missing/zstd "+payloadtest.Slot(t, "1.2", nil), "/missing/zstd")
+	require.NoError(t, os.CopyFS("files", fstest.MapFS{"a.iso": {Data: []byte("a")}, "a.raw": {}, "b.raw": {}}))
+	run("add --files files "+payloadtest.Slot(t, "1.0", nil), "stable")
+	run("download www", `a.iso +1B`)
+	run("! download www .raw", "cannot choose among a.raw, b.raw")
+	run("download www .iso", "wrote a.iso")
+	run("! download www .iso", "exists")
+	run("! download --release 1.1 www .iso", "cannot find any files")
+	require.NoError(t, os.Remove("www/metadata/timestamp.json"))
+	run("! list", "release repair")
+	run("repair", "1.1")
+	run("refresh --expires 2d", "timestamp")
 	run("! promote 1.1", "takes VERSION CHANNEL")
 	run("! promote 1.1 stable --start 01/02/2027", "with its zone")
 	run("promote 1.1 stable --waves 10%", `stable \(10.0%\)`)

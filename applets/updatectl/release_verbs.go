@@ -30,6 +30,7 @@ func (r releaseCall) add() error {
 func (r releaseCall) publish(ctx context.Context, slotDir string, o release.AddOptions) error {
 	o.Required = o.Required || r.flags.Bool("required")
 	o.Deltas, o.From = r.flags.Int("deltas"), r.flags.StringSlice("from")
+	r.repo.Zstd = r.flags.String("zstd")
 	added, err := r.repo.Add(ctx, slotDir, o)
 	if err := r.showRelease(added.Image.Version, err); err != nil {
 		return err

@@ -67,7 +67,8 @@ func (w *world) followAt(destination, url string, afterPrune func()) {
 		w.repo.Now = func() time.Time { return time.Now().Add(ahead) }
 		at(func() {
 			removed, err := w.repo.Prune(release.PruneOptions{Keep: 1})
-			if err != nil || (removed.Files > 0) != (ahead > 0) {
+			deletes := ahead > 0 || strings.HasPrefix(destination, "oci") // a bucket spares recent uploads
+			if err != nil || (removed.Files > 0) != deletes {
 				t.Fatalf("pruned %+v, %v", removed, err)
 			}
 		})
@@ -95,7 +96,7 @@ func TestUpdatesFromARealRegistry(t *testing.T) {
 	hash, err := bcrypt.GenerateFromPassword([]byte(testPassword), bcrypt.MinCost)
 	must(t, err)
 	must(t, os.WriteFile(dir+"/users", fmt.Appendf(nil, "%s:%s\n", testUser, hash), 0o600))
-	config := fmt.Sprintf("version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: %q}\nauth: {htpasswd: {realm: test, path: %[1]s/users}}\n", dir, address)
+	config := fmt.Sprintf("version: 0.1\nstorage: {filesystem: {rootdirectory: %s}, delete: {enabled: true}}\nhttp: {addr: %q}\nauth: {htpasswd: {realm: test, path: %[1]s/users}}\n", dir, address)
 	must(t, os.WriteFile(dir+"/config.yml", []byte(config), 0o600))
 	startServer(t, exec.Command(program, "serve", dir+"/config.yml"), "http://"+address+"/v2/", "401")
 
@@ -103,7 +104,7 @@ func TestUpdatesFromARealRegistry(t *testing.T) {
 	wrong := w.node("wrong", "REPOSITORY="+strings.Replace(location, testPassword, "wrong", 1))
 	wrong.await("HTTP 401.*credentials")
 	w.followAt(location, location, func() {
-		if report := printed(t, program, "garbage-collect", "--delete-untagged", dir+"/config.yml"); !strings.Contains(report, "blob eligible for deletion") {
+		if report := printed(t, program, "garbage-collect", dir+"/config.yml"); !strings.Contains(report, "blob eligible for deletion") {
 			t.Errorf("the registry frees nothing:\n%s", report)
 		}
 	})

@@ -43,6 +43,7 @@ func (g gauges) write(m *metrics.Writer, now time.Time) {
 	if !g.released.IsZero() {
 		m.Gauge("corebox_update_release_timestamp_seconds", "When the running version was first offered.", float64(g.released.Unix()))
 	}
+	m.Gauge("corebox_update_vulnerabilities", "Vulnerabilities that the publisher has found in the running version.", float64(len(g.vulnerabilities)))
 	var pending time.Duration
 	if !g.waits.started.IsZero() {
 		pending = now.Sub(g.waits.started)

@@ -164,3 +164,12 @@ func TestStatusShowsTheChangesOfTheAvailableOrTheRunningRelease(t *testing.T) {
 		t.Errorf("without a record: %+v", unknown)
 	}
 }
+
+func TestVulnerabilityOfTheRunningVersionIsShown(t *testing.T) {
+	w := newWorld(t)
+	n := w.node("a", "")
+	w.sign(func() error {
+		return w.repo.Advise([]release.Advisory{{Platform: manifest.DefaultPlatform, Version: "1", ID: "GO-2000-0001", Record: []byte("{}")}})
+	})
+	n.await("^idle: up to date.*vulnerable to GO-2000-0001")
+}

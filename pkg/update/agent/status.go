@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,8 @@ type gauges struct {
 	lock      lock.Holder // zero if the node knows of none
 	automatic bool
 	released  time.Time // see releaseTime
+	// vulnerabilities are the IDs of those that the running version is known to have.
+	vulnerabilities []string
 }
 
 func (b *board) readGauges() gauges {
@@ -50,7 +53,7 @@ func (a *agent) postGauges(step plan.Step) {
 	g := gauges{
 		waits: a.board.readGauges().waits.next(started, step.Cause, time.Now()),
 		lock:  a.oldestLock(), automatic: a.config.Automatic && a.config.Configured(),
-		released: releaseTime(a.source.manifest, a.slots.Running.Version),
+		released: releaseTime(a.source.manifest, a.slots.Running.Version), vulnerabilities: a.vulnerabilities(),
 	}
 	a.board.mu.Lock()
 	defer a.board.mu.Unlock()
@@ -94,6 +97,9 @@ func (a *agent) publish(step plan.Step) {
 	if step.Action == plan.Wait || step.Cause != "" {
 		s.Reason, s.Until = printable(step.Reason), step.Until
 	}
+	if ids := a.vulnerabilities(); len(ids) > 0 && s.State == control.Idle {
+		s.Reason = strings.TrimPrefix(s.Reason+"; the running version is vulnerable to "+strings.Join(ids, ", "), "; ")
+	}
 	if a.config.Automatic {
 		s.NextCheck = a.checks.next
 	}
@@ -119,6 +125,11 @@ func (a *agent) publish(step plan.Step) {
 	}
 	a.postGauges(step)
 	a.board.post(s, slices.Clone(a.record.History))
+}
+
+func (a *agent) vulnerabilities() []string {
+	running, _ := a.source.manifest.Find(a.slots.Running.Version)
+	return running.Vulnerabilities()
 }
 
 // changes returns what the available version changes, or else what the running one did.

@@ -28,3 +28,20 @@ func (f File) Validate() error {
 	}
 	return nil
 }
+
+// AdvisorySuffix ends the name of a file that is the OSV record of a vulnerability in its release. The
+// name begins with the record's ID. A publisher adds such a file at any time, so checksums leave it out.
+const AdvisorySuffix = ".osv.json"
+
+// IsAdvisory reports whether the file's name has AdvisorySuffix.
+func (f File) IsAdvisory() bool { return strings.HasSuffix(f.Name, AdvisorySuffix) }
+
+// Vulnerabilities returns the IDs of those that the publisher has found in a release.
+func (r Release) Vulnerabilities() (ids []string) {
+	for _, f := range r.Files {
+		if f.IsAdvisory() {
+			ids = append(ids, strings.TrimSuffix(f.Name, AdvisorySuffix))
+		}
+	}
+	return ids
+}

@@ -22,7 +22,7 @@ const (
 // checksums returns the content of a release's checksumsFile.
 func checksums(files []manifest.File) (sums []byte) {
 	for _, f := range files {
-		if f.Name != checksumsFile && f.Name != signatureFile {
+		if f.Name != checksumsFile && f.Name != signatureFile && !f.IsAdvisory() {
 			sums = fmt.Appendf(sums, "%s  %s\n", f.SHA256, f.Name)
 		}
 	}
@@ -39,7 +39,7 @@ func (r *Repository) signChecksums(s *state, keys []signature.Signer) error {
 	})
 	for _, release := range s.manifest.All() {
 		isSigned := slices.ContainsFunc(release.Files, func(f manifest.File) bool { return f.KeyID == wanted })
-		if isSigned || len(release.Files) == 0 || current < 0 {
+		if isSigned || !hasDownloads(*release) || current < 0 {
 			continue
 		}
 		signed, err := keys[current].SignMessage(bytes.NewReader(checksums(release.Files)))

@@ -76,9 +76,9 @@ func (w *workshop) prepareDownloads(dir string) (err error) {
 
 // deliverDownloads leaves the list of a release that has files as it is, and stores the lost ones again.
 func (w *workshop) deliverDownloads(release *manifest.Release) error {
-	isNew := len(release.Files) == 0
+	isNew := !hasDownloads(*release)
 	for _, d := range w.downloads {
-		if isNew {
+		if isNew && !slices.Contains(release.Files, d.File) {
 			release.Files = append(release.Files, d.File)
 		}
 		if !slices.Contains(release.Files, d.File) {
@@ -101,6 +101,10 @@ func (w *workshop) storeDownload(d download) error {
 	}
 	defer func() { _ = f.Close() }()
 	return w.repository.copy(d.Path(), checkHash(f, d.SHA256))
+}
+
+func hasDownloads(release manifest.Release) bool {
+	return slices.ContainsFunc(release.Files, func(f manifest.File) bool { return !f.IsAdvisory() })
 }
 
 // storedFiles lists the downloads that the repository must have, each once.

@@ -49,6 +49,8 @@ type Repository struct {
 	// Guarded refuses what is valid but probably a slip: signing a stale copy, publishing a
 	// development image, and schedules that expose more nodes than was meant. updatectl sets it.
 	Guarded bool
+	// Zstd is the zstd program, which makes full payloads smaller and takes minutes; "" for the built-in compressor.
+	Zstd string
 
 	remote      *remote // see At
 	remoteName  string

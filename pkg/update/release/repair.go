@@ -95,7 +95,7 @@ func (r *Repository) dropLostFiles(release *manifest.Release) error {
 		}
 		return lost
 	})
-	if len(release.Files) == 0 {
+	if !hasDownloads(*release) {
 		return nil
 	}
 	sums := checksums(release.Files)

@@ -46,7 +46,7 @@ func TestRepairOfEachFile(t *testing.T) {
 			}
 			var log string
 			r.Log = func(line string) { log += line }
-			require.Error(t, r.Refresh(RefreshOptions{}), f.name)
+			require.Error(t, second(Verify(t.Context(), r.Dir, VerifyOptions{})), f.name)
 			require.NoError(t, r.Repair(), f.name)
 
 			m := verified(t, r)

@@ -3,6 +3,7 @@ package release
 import (
 	"bytes"
 	"cmp"
+	"context"
 	_ "embed"
 	"fmt"
 	"html"
@@ -18,6 +19,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -96,7 +98,7 @@ func (r *Repository) siteChanges(s *state) (changed []file, err error) {
 	if _, servesNoPage := r.inRegistry(); servesNoPage || s.manifest.Site == "" {
 		return nil, nil
 	}
-	files, err := siteFiles(s, r.now())
+	files, err := siteFiles(s, r.now(), func(_ manifest.Platform, _ string, f manifest.File) string { return f.Path() })
 	if err != nil {
 		return nil, err
 	}
@@ -117,15 +119,16 @@ func (r *Repository) siteChanges(s *state) (changed []file, err error) {
 
 // siteFiles returns the download page, the install script and the key. The first two follow from the
 // manifest, and so offer no release that is paused or withdrawn.
-func siteFiles(s *state, now time.Time) ([]file, error) {
+func siteFiles(s *state, now time.Time, link Linker) ([]file, error) {
 	if err := checkSite(s.manifest.Site); err != nil {
 		return nil, err
 	}
 	var sections, packages strings.Builder
 	for _, platform := range s.manifest.Platforms() {
 		release := newestStable(s.manifest.For(platform), now)
-		sections.WriteString(pageSection(platform, release))
-		packages.WriteString(scriptCases(release))
+		address := func(f manifest.File) string { return link(platform, release.Image.Version, f) }
+		sections.WriteString(pageSection(platform, release, address))
+		packages.WriteString(scriptCases(release, address))
 	}
 	key, err := targetsKey(s.root)
 	if err != nil {
@@ -137,6 +140,52 @@ func siteFiles(s *state, now time.Time) ([]file, error) {
 	return []file{{keyFile, key}, {scriptFile, []byte(script.Replace(scriptTemplate))}, {pageFile, []byte(page.Replace(pageTemplate))}}, nil
 }
 
+// A Linker returns the address of a release's download. It must need no quoting in a page or a script.
+type Linker func(platform manifest.Platform, version string, f manifest.File) string
+
+// SiteOptions describe a site whose downloads are elsewhere.
+type SiteOptions struct {
+	Root    []byte // as in DownloadOptions
+	Address string // the URL that it is served at
+	Link    Linker
+	// Host is called with each release that the site offers, BEFORE the site is written.
+	Host func(manifest.Platform, manifest.Release) error
+}
+
+// ExportSite verifies a directory or URL as a node does, and writes its download page, its install
+// script and its public keys to a directory. It is for a registry, which serves no page.
+func ExportSite(ctx context.Context, location, dir string, o SiteOptions) (manifest.Manifest, error) {
+	client, err := openLocation(location, fetch.Config{Root: o.Root})
+	if err != nil {
+		return manifest.Manifest{}, err
+	}
+	defer func() { _ = client.Close() }()
+	m, err := client.Manifest(ctx)
+	if err != nil {
+		return m, err
+	}
+	s, err := loadWhole(ctx, client, o.Root)
+	if err != nil {
+		return m, err
+	}
+	now := time.Now()
+	s.manifest = m
+	s.manifest.Site = o.Address
+	files, err := siteFiles(s, now, o.Link)
+	if err != nil {
+		return m, err
+	}
+	for _, platform := range m.Platforms() {
+		if release := newestStable(m.For(platform), now); hasDownloads(release) {
+			if err := o.Host(platform, release); err != nil {
+				return m, err
+			}
+		}
+	}
+	_, err = (&Repository{Dir: dir}).commit(change{files: append(files, file{RootFile, s.rootData})})
+	return m, err
+}
+
 func targetsKey(root *rootMetadata) ([]byte, error) {
 	public, err := root.Signed.Keys[root.Signed.Roles[metadata.TARGETS].KeyIDs[0]].ToPublicKey()
 	if err != nil {
@@ -146,13 +195,13 @@ func targetsKey(root *rootMetadata) ([]byte, error) {
 }
 
 // pageSection folds the many files of source code away.
-func pageSection(platform manifest.Platform, release manifest.Release) string {
-	if len(release.Files) == 0 {
+func pageSection(platform manifest.Platform, release manifest.Release, address func(manifest.File) string) string {
+	if !hasDownloads(release) {
 		return ""
 	}
 	var downloads, sources string
 	for _, f := range release.Files {
-		row := fmt.Sprintf("<tr><td><a href=\"%s\">%s</a><td>%sB\n", f.Path(), f.Name, size.HumanSI(uint64(f.Size)))
+		row := fmt.Sprintf("<tr><td><a href=\"%s\">%s</a><td>%sB\n", address(f), f.Name, size.HumanSI(uint64(f.Size)))
 		if strings.Contains(f.Name, ".source.") {
 			sources += row
 		} else {
@@ -167,10 +216,10 @@ func pageSection(platform manifest.Platform, release manifest.Release) string {
 }
 
 // scriptCases returns the branches of the script's case statement, by `uname -sm`.
-func scriptCases(release manifest.Release) (cases string) {
+func scriptCases(release manifest.Release, address func(manifest.File) string) (cases string) {
 	for _, host := range [][2]string{{"Linux x86_64", "linux-amd64"}, {"Linux aarch64", "linux-arm64"}, {"Darwin x86_64", "darwin-amd64"}, {"Darwin arm64", "darwin-arm64"}} {
 		if f, found := findFile(release, "-"+host[1]+".tar.gz"); found {
-			cases += fmt.Sprintf("\t'%s') file=%s sum=%s ;;\n", host[0], f.Path(), f.SHA256)
+			cases += fmt.Sprintf("\t'%s') file=%s sum=%s ;;\n", host[0], address(f), f.SHA256)
 		}
 	}
 	return cases

@@ -192,7 +192,11 @@ func (w *workshop) createPayload(ctx context.Context, from origin) (p manifest.P
 	if err != nil {
 		return p, err
 	}
-	p.Info, err = payload.Create(ctx, f, from.dir, c.dir)
+	if p.From == "" && w.repository.Zstd != "" {
+		p.Info, err = payload.CreateSmall(ctx, f, c.dir, w.repository.Zstd)
+	} else {
+		p.Info, err = payload.Create(ctx, f, from.dir, c.dir)
+	}
 	return p, cmp.Or(err, f.Close())
 }
 
@@ -229,7 +233,7 @@ func (w *workshop) upload() error {
 			return err
 		}
 	}
-	return w.deliverDownloads(&manifest.Release{Files: w.listed})
+	return w.deliverDownloads(&manifest.Release{Files: slices.Clone(w.listed)})
 }
 
 func (w *workshop) store(p manifest.Payload) error {

@@ -35,8 +35,12 @@ main() {
 	trap 'rm -rf "$work"' EXIT
 	archive=$work/archive
 	echo "downloading ${file##*/}"
-	download "$site/$file" "$archive" || die "cannot download $site/$file"
-	[ "$(sha256 <"$archive")" = "$sum" ] || die "cannot use $site/$file: it does not match its checksum; nothing was installed"
+	case $file in
+	*://*) url=$file ;;
+	*) url=$site/$file ;;
+	esac
+	download "$url" "$archive" || die "cannot download $url"
+	[ "$(sha256 <"$archive")" = "$sum" ] || die "cannot use $url: it does not match its checksum; nothing was installed"
 	check_names "$archive"
 	# tar would replace a directory that is a symlink, and change the modes of the others.
 	tar -xzf "$archive" -C "$work" --strip-components 1 --no-same-owner
