@@ -27,7 +27,7 @@ $(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help needs needs-image needs-run needs-release needs-demo run cluster release clients install uninstall test test-full demo-update bench-reboot bench-update bench soak fuzz reference docs compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh publisher publish renew rebuild
+.PHONY: help needs needs-image needs-run needs-release needs-demo run cluster release clients install uninstall test test-full demo-update bench-reboot bench-update bench soak fuzz reference docs compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh publisher publish renew pages runner-kvm rebuild
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
@@ -195,11 +195,12 @@ refresh: needs-image needs-demo ## pin Debian's current packages, build, boot-te
 
 NAMED_VERSION = $(if $(filter command line,$(origin VERSION)),-version '$(VERSION)')
 # As variables of the environment, these need no quoting.
-export KEYS PLATFORMS SECURE_BOOT VENDOR_CA ALLOW_DROPPING EXPIRED
+export KEYS PLATFORMS SECURE_BOOT VENDOR_CA ALLOW_DROPPING EXPIRED VULNDB
 publisher: export URL := $(URL)
 publisher: export TO := $(TO)
+publisher: export GITHUB := $(GITHUB)
 
-publisher: ## once: create keys and a channel that is written TO= and read at URL=; see docs/publishing.md
+publisher: ## once: create keys and a channel on GITHUB=OWNER/NAME, or one that is written TO= and read at URL=; see docs/publishing.md
 	@scripts/install-needs go
 	@CGO_ENABLED=0 go run ./scripts/update/publish setup
 
@@ -209,6 +210,15 @@ publish: needs-image ## daily: build, test, sign and upload what has changed, pr
 renew: ## daily: sign the channel's metadata again before it expires; builds no image
 	@scripts/install-needs go
 	@CGO_ENABLED=0 go run ./scripts/update/publish renew
+
+pages: ## after those two, on GitHub: put stable's downloads into Releases, and write their page to build/pages
+	@scripts/install-needs go
+	@CGO_ENABLED=0 go run ./scripts/update/publish pages
+
+# GitHub's hosted runners have KVM, but not for the user that runs the steps.
+runner-kvm:
+	@[ "$$RUNNER_ENVIRONMENT" != github-hosted ] || [ ! -e /dev/kvm ] || { \
+		echo 'KERNEL=="kvm", MODE="0666"' | sudo tee /etc/udev/rules.d/99-kvm.rules >/dev/null && sudo chmod 666 /dev/kvm; }
 
 rebuild: needs-image ## build a published VERSION= again from its commit and locks, and compare the bytes
 	@go run ./scripts/update/publish rebuild -arch $(TARGET) -flavor "$$FLAVOR" $(NAMED_VERSION)

@@ -9,7 +9,7 @@ permissions:
 concurrency: manual
 jobs:
   build:
-    if: vars.COREBOX_MANUAL == 'yes'
+    if: vars.COREBOX_MANUAL == 'yes' && vars.COREBOX_PAGES != 'yes' # a repository has one site, and pages.yml then builds it
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:

@@ -34,6 +34,7 @@ jobs:
           REGISTRY: ${{ vars.COREBOX_REGISTRY }}
           USERNAME: ${{ vars.COREBOX_REGISTRY_USER || github.actor }}
           PASSWORD: ${{ secrets.COREBOX_REGISTRY_PASSWORD || github.token }}
+      - run: make runner-kvm
       - run: make publish ${NAMED:+"VERSION=$NAMED"}
         env:
           NAMED: ${{ inputs.version }}

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,11 +29,12 @@ type Settings struct {
 	Destination  string              `json:"destination"` // where the job writes
 	Platforms    []manifest.Platform `json:"platforms"`
 	SecureBoot   bool                `json:"secureBoot"`
-	Extra        string              `json:"extra"`        // a directory of the checkout, as for EXTRA=
-	PromoteAfter string              `json:"promoteAfter"` // time on beta
-	Waves        string              `json:"waves"`        // on stable; "" for all nodes at once
-	Keep         int                 `json:"keep"`         // releases, as in `updatectl release prune`
-	Root         json.RawMessage     `json:"root"`         // of TUF
+	Extra        string              `json:"extra"`            // a directory of the checkout, as for EXTRA=
+	PromoteAfter string              `json:"promoteAfter"`     // time on beta
+	Waves        string              `json:"waves"`            // on stable; "" for all nodes at once
+	Keep         int                 `json:"keep"`             // releases, as in `updatectl release prune`
+	GitHub       string              `json:"github,omitempty"` // OWNER/NAME of the repository whose workflows run the jobs
+	Root         json.RawMessage     `json:"root"`             // of TUF
 }
 
 // Platforms lists those that the image builder knows.
@@ -118,6 +120,12 @@ func (s Settings) Check() error {
 	}
 	if s.Extra != "" && !filepath.IsLocal(s.Extra) {
 		return errors.New("extra must be a relative path within the checkout, so that others can rebuild a release")
+	}
+	if s.GitHub != "" && !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]*/[A-Za-z0-9._-]+$`).MatchString(s.GitHub) {
+		return errors.New("the repository on GitHub must be like OWNER/NAME")
+	}
+	if s.GitHub != "" && filepath.IsAbs(s.Destination) {
+		return errors.New("the workflows on GitHub need a registry or a bucket as the destination, and not a directory")
 	}
 	if s.Keep < 1 {
 		return errors.New("keep must be at least 1")

@@ -32,7 +32,12 @@ func buildProduct(t *testing.T) product {
 
 // standIn is the job's git, make and go. A build gives the image that was published under its version.
 const standIn = `#!/bin/sh
-[ "$1" != rev-parse ] || echo 0000000000000000000000000000000000000000
+case $* in
+rev-parse*) echo 0000000000000000000000000000000000000000 ;;
+'env GOVERSION') echo go1.26.0 ;;
+'list -m'*) echo 1.26.0 ;;
+*outdated*) echo '{"config": {}}' ;;
+esac
 while [ $# -gt 1 ]; do
 	case $1 in -version) version=$2 ;; -out) out=$2 ;; esac
 	shift

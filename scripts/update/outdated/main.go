@@ -29,6 +29,7 @@ type check struct {
 	dir      string
 	tags     string // of the build
 	database string // a URL or directory; "" for govulncheck's default
+	json     bool   // only print what govulncheck finds, for the daily job
 	out      io.Writer
 }
 
@@ -36,6 +37,7 @@ func main() {
 	c := check{dir: ".", out: os.Stdout}
 	flag.StringVar(&c.tags, "tags", "", "build tags of the binary")
 	flag.StringVar(&c.database, "db", "", "URL or directory of a copy of the Go vulnerability database")
+	flag.BoolVar(&c.json, "json", false, "only print govulncheck's findings, as JSON; they are no failure")
 	flag.Parse()
 	if err := c.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "outdated:", strings.ReplaceAll(err.Error(), "\n", "\n  "))
@@ -45,7 +47,11 @@ func main() {
 
 // run makes both checks, so that an unreachable server hides nothing of the other.
 func (c check) run() error {
+	if c.json {
+		return c.modules()
+	}
 	packagesErr := c.packages()
+	c.printf("\n== Go modules\n")
 	modulesErr := c.modules()
 	return errors.Join(packagesErr, modulesErr)
 }
@@ -90,12 +96,14 @@ func (c check) packagesOf(a arch.Arch) error {
 }
 
 func (c check) modules() error {
-	c.printf("\n== Go modules\n")
 	govulncheck, err := c.installGovulncheck()
 	if err != nil {
 		return err
 	}
-	args := []string{"-tags", c.tags}
+	args, messages := []string{"-tags", c.tags}, c.out
+	if c.json {
+		args, messages = append(args, "-format", "json"), os.Stderr
+	}
 	if c.database != "" {
 		location, err := databaseURL(c.database)
 		if err != nil {
@@ -104,10 +112,10 @@ func (c check) modules() error {
 		args = append(args, "-db", location)
 	}
 	cmd := exec.Command(govulncheck, append(args, ".")...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, c.out, c.out
+	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, c.out, messages
 	err = cmd.Run()
 	if cmd.ProcessState.ExitCode() == vulnerableStatus {
-		return errors.New("the binary calls vulnerable code: raise the versions in go.mod, then run 'make refresh'")
+		return errors.New("the binary calls vulnerable code: 'make publish' takes the fixes; or raise the versions in go.mod, and run 'make refresh'")
 	}
 	if err != nil {
 		return fmt.Errorf("cannot check the Go modules: %w; VULNDB= names a copy of the vulnerability database", err)

@@ -61,7 +61,7 @@ func (w world) run(script, pattern string) {
 	source, err := filepath.Abs("../../..")
 	must(w.t, err)
 	inherited := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(COREBOX_(RELEASE|BOOT|PUBLISH)_|UPDATE_|MAKE|FLAVOR=|EXTRA=)`).MatchString)
-	cmd.Env = append(inherited, "W="+w.dir, "SOURCE="+source, "ZSTD_CLEVEL=1", "CLIENTS=darwin-arm64")
+	cmd.Env = append(inherited, "W="+w.dir, "SOURCE="+source, "ZSTD_CLEVEL=1", "CLIENTS=darwin-arm64", "VULNDB="+w.dir+"/vulndb")
 	var output bytes.Buffer
 	cmd.Stdout = io.MultiWriter(&output, w.t.Output())
 	cmd.Stderr = cmd.Stdout
@@ -95,6 +95,7 @@ func TestChannel(t *testing.T) {
 	go func() { _ = server.Serve(listener) }() // it ends with Close
 	defer func() { must(t, server.Close()) }()
 	must(t, os.WriteFile(w.dir+"/hosts", []byte(contentOf(t, "/etc/hosts")+"\n"+address+" updates.test\n"), 0o644))
+	writeAll(t, w.dir+"/vulndb/index", map[string]string{"db.json": `{"modified": "2000-01-01T00:00:00Z"}`, "modules.json": "[]"})
 	must(t, os.Mkdir(w.dir+"/bin", 0o755))
 	must(t, os.WriteFile(w.dir+"/bin/apt-get", []byte(withoutSources), 0o755))
 

@@ -122,6 +122,9 @@ func (r *run) job() error {
 	if err := j.keys.checkPublishes(j.settings.SecureBoot); err != nil {
 		return err
 	}
+	if err := j.restoreModules(); err != nil { // of a run that was killed
+		return err
+	}
 	if _, err := j.commit(); err != nil {
 		return err
 	}
@@ -166,24 +169,54 @@ func (j *job) versionArguments() (args []string, err error) {
 	return args, err
 }
 
-// publishPlatforms gives each platform a process, because a failed boot test exits.
 func (j *job) publishPlatforms(version []string) (failures []error) {
 	j.step("Pinning Debian's current packages")
 	if err := j.command("go", "run", "./scripts/image", "lock"); err != nil {
 		return []error{err}
 	}
-	self, err := os.Executable()
+	fixes, err := j.findGoFixes()
 	if err != nil {
 		return []error{err}
 	}
+	defer func() { failures = append(failures, j.restoreModules()) }()
 	for _, platform := range j.settings.Platforms {
-		cmd := j.prepareCommand(self, append([]string{"platform", "-arch", platform.Architecture(), "-flavor", platform.Flavor()}, version...)...)
-		cmd.Env = append(cmd.Env, keysVariable+"="+j.keys.secret)
-		if cmd.Run() != nil {
-			failures = append(failures, fmt.Errorf("cannot publish %s; the reason is above", platform))
-		}
+		failures = append(failures, j.publishWithFixes(platform, version, fixes))
 	}
-	return failures
+	return slices.Concat(fixes.failures, failures, []error{j.reportVulnerabilities(fixes.vulnerabilities)})
+}
+
+// publishWithFixes falls back on the Go code of the platform's last release, so that Debian's fixes
+// still ship, and no earlier fix is undone.
+func (j *job) publishWithFixes(platform manifest.Platform, version []string, fixes *goFixes) error {
+	err := j.publishWith(platform, version, fixes.wanted)
+	if err == nil || j.terminal.Context().Err() != nil {
+		return err
+	}
+	last := fixes.extend(fixes.checkout, fixes.shipped[platform].each())
+	if last.equal(fixes.wanted) {
+		return err
+	}
+	j.step("Trying %s again without the new fixes of Go code", platform)
+	err = fmt.Errorf("cannot publish %s with %s; the reason is above", platform, fixes.wanted)
+	return errors.Join(err, j.publishWith(platform, version, last))
+}
+
+// publishWith gives the platform a process, because a failed boot test exits.
+func (j *job) publishWith(platform manifest.Platform, version []string, updates goUpdates) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	if err := j.takeUpdates(updates); err != nil {
+		return err
+	}
+	args := []string{"platform", "-arch", platform.Architecture(), "-flavor", platform.Flavor(), "-modules", strings.Join(updates.list(), " ")}
+	cmd := j.prepareCommand(self, append(args, version...)...)
+	cmd.Env = append(cmd.Env, keysVariable+"="+j.keys.secret)
+	if cmd.Run() != nil {
+		return fmt.Errorf("cannot publish %s; the reason is above", platform)
+	}
+	return nil
 }
 
 func (j *job) promote() error {

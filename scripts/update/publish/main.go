@@ -4,6 +4,7 @@
 //	setup    `make publisher`: keys, an empty repository, and rootfs/publisher.json
 //	job      `make publish`: everything that a day needs, on a host that keeps nothing
 //	renew    `make renew`: only the metadata
+//	pages    `make pages`: the download page for GitHub Pages, and stable's downloads as GitHub Releases
 //	rebuild  `make rebuild`: a published release from its source, and a comparison
 //	refresh  `make refresh`: one platform's next release, into a repository that a person looks after
 package main
@@ -13,6 +14,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"go/version"
 	"os"
 	"os/exec"
 	"strings"
@@ -31,24 +33,31 @@ type run struct {
 	secrets  []string // the environment of the commands that sign
 	// servingDelay is how long a web server or CDN may take to show an upload.
 	servingDelay time.Duration
+	toolchain    string // the version of Go for all commands; "" for the host's
+	bootTests    func(platformJob) error
 }
 
 func main() {
+	r := run{servingDelay: 5 * time.Minute, bootTests: platformJob.boot}
+	r.main()
+}
+
+func (r *run) main() {
 	verbs := map[string]func(*run) error{
 		"setup": (*run).setUp, "job": (*run).job, "platform": (*run).publishPlatform, "renew": (*run).renew,
-		"rebuild": (*run).rebuild, "refresh": (*run).refresh,
+		"rebuild": (*run).rebuild, "refresh": (*run).refresh, "pages": (*run).pages,
 	}
 	if len(os.Args) < 2 || verbs[os.Args[1]] == nil {
-		_, _ = fmt.Fprintln(os.Stderr, "usage: publish setup|job|renew|rebuild|refresh [OPTION...]")
+		_, _ = fmt.Fprintln(os.Stderr, "usage: publish setup|job|renew|pages|rebuild|refresh [OPTION...]")
 		os.Exit(2)
 	}
 	// A web server must be able to read the directories of a destination. Keys have modes of their own.
 	syscall.Umask(syscall.Umask(0) & 0o022)
-	r := run{options: parseOptions(os.Args[2:]), terminal: lab.NewTerminal("publish"), servingDelay: 5 * time.Minute}
+	r.options, r.terminal = parseOptions(os.Args[2:]), lab.NewTerminal("publish")
 	if os.Args[1] == "refresh" {
 		r.terminal = lab.NewTerminal("refresh")
 	}
-	if err := verbs[os.Args[1]](&r); err != nil {
+	if err := verbs[os.Args[1]](r); err != nil {
 		r.terminal.Fatalf("%v", err)
 	}
 	r.terminal.Exit(0)
@@ -65,6 +74,10 @@ func parseOptions(args []string) options {
 	flags.StringVar(&o.waves, "waves", "", "schedule of the rollout (default: all at once)")
 	flags.StringVar(&o.version, "version", "", "publish this version, even if nothing has changed")
 	flags.StringVar(&o.ifChanged, "if-changed", "", "publish this version if anything has changed")
+	flags.Func("modules", "the updates of Go modules that a job has made, as PATH@VERSION...", func(list string) error {
+		o.modules = strings.Fields(list)
+		return nil
+	})
 	flags.StringVar(&o.flavor, "flavor", "default", "flavor of the image")
 	flags.StringVar(&o.extra, "extra", "", "directory of extra files")
 	flags.StringVar(&o.updateURL, "update-url", "", "URL of the repository (default: that in the previous release)")
@@ -95,6 +108,9 @@ func (r *run) prepareCommand(program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(r.terminal.Context(), program, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(cmd.Environ(), "COREBOX_DEBIAN_EXACT=1")
+	if version.IsValid(r.toolchain) {
+		cmd.Env = append(cmd.Env, "GOTOOLCHAIN="+r.toolchain)
+	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	return cmd
 }
@@ -123,5 +139,8 @@ func (r *run) output(program string, args ...string) (string, error) {
 func (r *run) updatectl(args ...string) error {
 	cmd := r.prepareCommand("build/corebox", append([]string{"updatectl"}, args...)...)
 	cmd.Env = append(cmd.Env, r.secrets...)
+	if os.Getenv("ZSTD_CLEVEL") == "" { // which trades size for time
+		cmd.Env = append(cmd.Env, "COREBOX_RELEASE_ZSTD=zstd")
+	}
 	return execute(cmd)
 }

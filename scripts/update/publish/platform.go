@@ -113,7 +113,9 @@ func (p platformJob) build() error {
 	return p.updatectl("secure-boot", "sign", "--no-publish", "--disk", signedDisk, newDir+"/slot")
 }
 
-func (p platformJob) test() error {
+func (p platformJob) test() error { return p.bootTests(p) }
+
+func (p platformJob) boot() error {
 	p.next.bootTest()
 	if p.settings.SecureBoot && p.arch == arch.AMD64 { // there is no such firmware for arm64 VMs
 		p.next.secureBootTest(signedDisk)
@@ -170,9 +172,14 @@ func (p platformJob) collectFiles() error {
 	return p.writeProvenance(commit)
 }
 
-// commit returns that of the checkout. Only the locks may differ from it, because a release has those.
+// commit returns that of the checkout. Only what a release records may differ from it: the locks, and
+// the job's updates of modules.
 func (r *run) commit() (string, error) {
-	changed, err := r.output("git", "status", "--porcelain", "--", ".", ":!rootfs/packages*.lock")
+	args := []string{"status", "--porcelain", "--", ".", ":!rootfs/packages*.lock"}
+	if len(r.modules) > 0 {
+		args = append(args, ":!go.mod", ":!go.sum")
+	}
+	changed, err := r.output("git", args...)
 	if err != nil {
 		return "", err
 	}

@@ -46,6 +46,7 @@ type parameters struct {
 	Platform manifest.Platform `json:"platform"`
 	Extra    string            `json:"extra,omitempty"`
 	Go       string            `json:"go"`
+	Modules  []string          `json:"modules,omitempty"` // updates beyond the commit's go.mod, as PATH@VERSION
 }
 
 func (p platformJob) writeProvenance(commit string) error {
@@ -61,7 +62,7 @@ func (p platformJob) writeProvenance(commit string) error {
 	s.Subject = []resource{{"root.erofs", map[string]string{"sha256": image.Root.SHA256}}, {"corebox.efi", map[string]string{"sha256": image.UKI.SHA256}}}
 	definition := &s.Predicate.BuildDefinition
 	definition.BuildType = "https://github.com/corebox-os/corebox/blob/main/docs/publishing.md#check-a-release"
-	definition.ExternalParameters = parameters{Commit: commit, Version: image.Version, Platform: p.platform, Extra: p.extra, Go: goVersion}
+	definition.ExternalParameters = parameters{Commit: commit, Version: image.Version, Platform: p.platform, Extra: p.extra, Go: goVersion, Modules: p.modules}
 	definition.ResolvedDependencies = []resource{{"corebox", map[string]string{"gitCommit": commit}}}
 	s.Predicate.RunDetails.Builder.ID = p.settings.URL
 	entries, err := os.ReadDir(filesDir)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -17,7 +18,8 @@ import (
 const rebuildDir = "build/rebuild"
 
 // rebuild takes the code from this clone's history, and from the publisher only the locks and
-// the names of the commit and of Go's version. apt checks the locks against Debian's signature.
+// the names of the commit, of Go's version and of modules' updates. apt checks the locks against
+// Debian's signature, and go the modules against its checksum database.
 func (r *run) rebuild() error {
 	settings, err := readSettings()
 	if err != nil {
@@ -30,7 +32,7 @@ func (r *run) rebuild() error {
 	if err := os.RemoveAll(rebuildDir); err != nil {
 		return err
 	}
-	from, err := r.readParameters(settings, platform)
+	from, err := r.readParameters(settings, platform, r.version)
 	if err != nil {
 		return err
 	}
@@ -40,7 +42,8 @@ func (r *run) rebuild() error {
 	if err := r.checkOut(settings, platform, from.Commit, source); err != nil {
 		return err
 	}
-	if err := os.Setenv("GOTOOLCHAIN", from.Go); err != nil {
+	r.toolchain = from.Go
+	if err := r.updateModules(source, from.Modules); err != nil {
 		return err
 	}
 	if err := os.Setenv("COREBOX_DEBIAN_SNAPSHOT", "1"); err != nil {
@@ -65,8 +68,8 @@ func (r *run) rebuild() error {
 	return nil
 }
 
-func (r *run) download(settings publisher.Settings, platform manifest.Platform, name string) ([]byte, error) {
-	o := release.FileOptions{Root: settings.Root, Platform: platform, Version: r.version, Suffix: name}
+func (r *run) download(settings publisher.Settings, platform manifest.Platform, version, name string) ([]byte, error) {
+	o := release.FileOptions{Root: settings.Root, Platform: platform, Version: version, Suffix: name}
 	file, err := release.DownloadFile(r.terminal.Context(), settings.URL, rebuildDir, o)
 	if err != nil {
 		return nil, err
@@ -75,8 +78,8 @@ func (r *run) download(settings publisher.Settings, platform manifest.Platform, 
 }
 
 // readParameters admits nothing that would be an option or another program to git, make or go.
-func (r *run) readParameters(settings publisher.Settings, platform manifest.Platform) (parameters, error) {
-	text, err := r.download(settings, platform, provenanceFile)
+func (r *run) readParameters(settings publisher.Settings, platform manifest.Platform, version string) (parameters, error) {
+	text, err := r.download(settings, platform, version, provenanceFile)
 	if err != nil {
 		return parameters{}, err
 	}
@@ -84,7 +87,8 @@ func (r *run) readParameters(settings publisher.Settings, platform manifest.Plat
 	err = json.Unmarshal(text, &s)
 	p := s.Predicate.BuildDefinition.ExternalParameters
 	plain := regexp.MustCompile(`^[0-9a-f]{40,64} go1\.[0-9a-z.]+$`).MatchString(p.Commit + " " + p.Go)
-	isAsked := r.version == "" || r.version == p.Version
+	plain = plain && !slices.ContainsFunc(p.Modules, func(update string) bool { return !isModuleUpdate(update) })
+	isAsked := version == "" || version == p.Version
 	if err != nil || !plain || !isAsked || manifest.ValidVersion(p.Version) != nil || !filepath.IsLocal("./"+p.Extra) {
 		return p, fmt.Errorf("cannot use the release's %s: it is malformed, or that of another version", provenanceFile)
 	}
@@ -101,7 +105,7 @@ func (r *run) checkOut(settings publisher.Settings, platform manifest.Platform, 
 		return err
 	}
 	for _, a := range arch.All() {
-		lock, err := r.download(settings, platform, filepath.Base(debian.LockFile(a)))
+		lock, err := r.download(settings, platform, r.version, filepath.Base(debian.LockFile(a)))
 		if err != nil {
 			return err
 		}

@@ -35,6 +35,7 @@ type options struct {
 	flavor, extra         string
 	updateURL, updateRoot string
 	allowDropping         []string
+	modules               []string // see goUpdates.list
 }
 
 // A refresh turns Debian's current packages into a signed release that has booted and updated a

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,7 +26,9 @@ type setup struct {
 	settings                    publisher.Settings
 	dir, online, offline        string
 	onlinePhrase, offlinePhrase string
-	isNew                       bool // this run has created the repository
+	destination                 string // with credentials, if gh provides them
+	login                       string // of gh's account
+	isNew                       bool   // this run has created the repository
 }
 
 func (r *run) setUp() (err error) {
@@ -38,7 +41,7 @@ func (r *run) setUp() (err error) {
 	if err != nil {
 		return err
 	}
-	for _, step := range []func() error{s.makeDirectories, s.checkOwnFiles, s.makeRepository, s.makeBootKeys, s.moveKeysOffline, s.writeSecrets} {
+	for _, step := range []func() error{s.makeDirectories, s.checkOwnFiles, s.signIn, s.makeRepository, s.makeBootKeys, s.moveKeysOffline, s.writeSecrets} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -51,12 +54,17 @@ func (r *run) setUp() (err error) {
 		r.terminal.Logf("\nWARNING: %s", warning)
 	}
 	r.terminal.Logf("\n%s", s.tryURL())
-	return nil
+	if s.settings.GitHub == "" {
+		return nil
+	}
+	return s.setUpGitHub()
 }
 
 // tryURL is no reason to fail, because a web server or a package's visibility is often set up afterwards.
 func (s *setup) tryURL() string {
-	if err := s.checkServed(s.settings); err != nil {
+	settings := s.settings
+	settings.Destination = cmp.Or(s.destination, settings.Destination)
+	if err := s.checkServed(settings); err != nil {
 		return fmt.Sprintf("WARNING: nodes cannot read %s yet, and both jobs fail until they can: %v\nRun 'make publisher' again to try it.", s.settings.URL, err)
 	}
 	if s.settings.HasSite() { // a bucket has no page at its bare URL
@@ -97,12 +105,20 @@ func wantedSettings(getenv func(string) string) (publisher.Settings, error) {
 		return publisher.Settings{}, err
 	}
 	s := *cmp.Or(existing, new(publisher.Defaults()))
-	s.URL, s.Destination = strings.TrimRight(cmp.Or(getenv("URL"), s.URL), "/"), cmp.Or(getenv("TO"), s.Destination)
-	if getenv("URL") != "" && !s.HasSite() { // a registry is read where it is written
+	address := getenv("URL")
+	// A fork has the settings of the repository that it was forked from.
+	if named := getenv("GITHUB"); named != "" && !strings.EqualFold(named, s.GitHub) {
+		if s.URL == "" || s.GitHub != "" {
+			address = cmp.Or(address, "oci://"+githubRegistry+"/"+strings.ToLower(named))
+		}
+		s.GitHub = named
+	}
+	s.URL, s.Destination = strings.TrimRight(cmp.Or(address, s.URL), "/"), cmp.Or(getenv("TO"), s.Destination)
+	if address != "" && !s.HasSite() { // a registry is read where it is written
 		s.Destination = cmp.Or(getenv("TO"), s.URL)
 	}
 	if s.URL == "" || s.Destination == "" {
-		return s, errors.New("cannot set up a channel without its place: run make publisher URL=https://updates.example.com TO=s3://BUCKET")
+		return s, errors.New("cannot set up a channel without its place: run make publisher GITHUB=OWNER/NAME, or make publisher URL=https://updates.example.com TO=s3://BUCKET")
 	}
 	if names := strings.Fields(strings.ReplaceAll(getenv("PLATFORMS"), ",", " ")); len(names) > 0 {
 		s.Platforms = nil
@@ -215,6 +231,9 @@ func (s *setup) checkOwnFiles() error {
 
 // checkVacant refuses to create a channel where it would replace a page, or what is left of another's keys.
 func (s *setup) checkVacant(repository *release.Repository) error {
+	if err := s.checkNoSecretOnGitHub(); err != nil {
+		return err
+	}
 	if err := s.checkAbsent("publish.secret", "renew.secret", "env"); err != nil || !s.settings.HasSite() {
 		return err
 	}
@@ -236,7 +255,7 @@ func (s *setup) makeRepository() error {
 	repository := release.Repository{Guarded: true, Keys: &release.Keys{
 		Dirs: []string{dir}, Passphrase: func(p release.Prompt) ([]byte, error) { return s.passphrase(p.Role == "root") },
 	}}
-	return repository.At(s.terminal.Context(), s.settings.Destination, func() error {
+	return repository.At(s.terminal.Context(), s.destination, func() error {
 		_, noKeys := os.Stat(filepath.Join(dir, release.RootFile))
 		_, noRepository := os.Stat(filepath.Join(repository.Dir, "metadata/timestamp.json")) // which Init writes before the root
 		if noKeys != nil && noRepository != nil {
@@ -317,6 +336,9 @@ func (s *setup) writeSecrets() error {
 		{"COREBOX_RELEASE_PASSPHRASE_TIMESTAMP", s.onlinePhrase},
 	} {
 		text = fmt.Appendf(text, "export %s='%s'\n", v[0], strings.ReplaceAll(v[1], "'", `'\''`))
+	}
+	if s.usesGitHubsRegistry() { // the token stays with gh
+		text = fmt.Appendf(text, "COREBOX_RELEASE_REPO=\"oci://%s:$(gh auth token --hostname github.com)@${COREBOX_RELEASE_REPO#oci://}\"\n", url.User(s.login))
 	}
 	return atomicfile.Write(filepath.Join(s.dir, "env"), text, 0o600)
 }

@@ -43,7 +43,7 @@ func inCheckout(t *testing.T) *run {
 	t.Chdir(t.TempDir())
 	must(t, os.Mkdir("rootfs", 0o755))
 	t.Setenv("TMPDIR", t.TempDir())
-	for _, name := range []string{"URL", "TO", "KEYS", "PLATFORMS", "SECURE_BOOT", "VENDOR_CA", "EXPIRED", keysVariable} {
+	for _, name := range []string{"URL", "TO", "KEYS", "PLATFORMS", "SECURE_BOOT", "VENDOR_CA", "GITHUB", "EXPIRED", keysVariable} {
 		t.Setenv(name, "")
 	}
 	return &run{terminal: lab.NewTerminal("test")}

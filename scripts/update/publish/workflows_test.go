@@ -53,7 +53,7 @@ func TestWorkflows(t *testing.T) {
 		}
 	}
 	makefile := contentOf(t, "../../../Makefile")
-	for _, target := range []string{"test", "clients", "publish", "renew", "docs"} {
+	for _, target := range []string{"test", "clients", "publish", "renew", "pages", "docs"} {
 		if !slices.Contains(targets, target) || !strings.Contains(makefile, "\n"+target+":") {
 			t.Errorf("no workflow runs make %s, or there is no such target", target)
 		}
