@@ -51,7 +51,12 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 		if err := r.checkSchedule(&s.manifest, o.Schedule); err != nil {
 			return err
 		}
-		before, _ := s.manifest.For(c.platform).Find(c.image.Version)
+		before, isRepeated := s.manifest.For(c.platform).Find(c.image.Version)
+		if isRepeated {
+			if err := r.findLost(); err != nil {
+				return err
+			}
+		}
 		before.Image = c.image
 		if r.Guarded {
 			w.steps = steps(s.manifest, listing{&before, c.platform, s.manifest.For(c.platform)}, o.Channels)

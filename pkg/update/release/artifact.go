@@ -57,3 +57,15 @@ func (r *Repository) removeFromRegistry(to artifact, names []string) error {
 	}
 	return err
 }
+
+// findLost keeps a registry's list of files from vouching for blobs that are gone.
+func (r *Repository) findLost() error {
+	to, ok := r.inRegistry()
+	if !ok {
+		return nil
+	}
+	if err := to.ForgetLost(r.remote.ctx); err != nil {
+		return fmt.Errorf("cannot read %s: %w", r.Dir, err)
+	}
+	return r.remote.list(r.remote.ctx)
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // deletionsAtOnce is how many requests fit well into one turn of a bucket's lock.
-const deletionsAtOnce = 16
+const deletionsAtOnce = 8
 
 // A bucket shows each write at once, so an interruption leaves what it would leave in a directory.
 type bucket struct{ objects.Site }
@@ -75,7 +75,8 @@ func (b bucket) put(ctx context.Context, c change, f file, base []byte) error {
 
 func (b bucket) putIf(ctx context.Context, f file, etag string) error {
 	err := b.WriteIf(ctx, f.name, f.data, etag)
-	if !errors.Is(err, objects.ErrCondition) {
+	isRefused := errors.Is(err, objects.ErrCondition)
+	if !isRefused && !errors.Is(err, objects.ErrContended) {
 		return err
 	}
 	present, current, err := b.readTagged(ctx, f.name)
@@ -84,7 +85,7 @@ func (b bucket) putIf(ctx context.Context, f file, etag string) error {
 		return err
 	case bytes.Equal(present, f.data): // the request was repeated, because its response was lost
 		return nil
-	case current == etag: // the condition holds, so this store knows none, and the lock has to do
+	case isRefused && current == etag: // the condition holds, so this store knows none, and the lock has to do
 		return b.Write(ctx, f.name, f.data)
 	}
 	return errConflict

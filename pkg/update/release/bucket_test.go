@@ -28,6 +28,7 @@ func TestConditionalWrites(t *testing.T) {
 		{snapshot, "", "theirs", http.StatusPreconditionFailed, "theirs", errConflict},
 		{snapshot, "", "", http.StatusNotImplemented, "ours", nil},
 		{fetch.TimestampFile, "base", "theirs", http.StatusPreconditionFailed, "theirs", errConflict},
+		{fetch.TimestampFile, "base", "base", http.StatusConflict, "base", errConflict},
 		{fetch.TimestampFile, "base", "ours", http.StatusPreconditionFailed, "ours", nil},
 		{fetch.TimestampFile, "base", "base", http.StatusNotImplemented, "ours", nil},
 	} {

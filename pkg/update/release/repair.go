@@ -22,6 +22,9 @@ func (r *Repository) Repair() error {
 		return isRepository(r.Dir)
 	}
 	return r.lockedEvenIfDamaged(func() error {
+		if err := r.findLost(); err != nil {
+			return err
+		}
 		s, err := r.salvage()
 		if err != nil {
 			return fmt.Errorf("cannot repair %s: %w", r.Dir, err)

@@ -1,14 +1,17 @@
 package release
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 func matching(t *testing.T, r *Repository, pattern string) []string {
@@ -136,4 +139,49 @@ func TestOwnersPageIsLeftAlone(t *testing.T) {
 	content, err := os.ReadFile(page)
 	require.NoError(t, err)
 	require.Equal(t, "mine", string(content))
+}
+
+func TestPageOfAForksTemplateIsReplaced(t *testing.T) {
+	defer func(original string) { pageTemplate = original }(pageTemplate)
+	pageTemplate = "@SITE@\n"
+	r := clone(t, template)
+	for _, site := range []string{"https://old.example.com", "https://new.example.com"} {
+		require.NoError(t, r.Refresh(RefreshOptions{Site: site}))
+		page, err := r.readFile(pageFile)
+		require.NoError(t, err)
+		require.Contains(t, string(page), site)
+	}
+}
+
+func TestRepairAfterAnOldTimestampHasComeBack(t *testing.T) {
+	r := clone(t, template)
+	add(t, r, "1", AddOptions{Schedule: on("stable")})
+	old, err := r.readFile(fetch.TimestampFile)
+	require.NoError(t, err)
+	require.NoError(t, r.Pause("1"))
+	require.NoError(t, r.write(fetch.TimestampFile, old))
+	require.NoError(t, r.Repair())
+	require.True(t, verified(t, r).Releases[0].Channels["stable"].Paused)
+}
+
+func TestRepairOfARegistrysLostBlobs(t *testing.T) {
+	location, r := inRegistry(t)
+	lose := func(p manifest.Payload) {
+		address := strings.Replace(strings.TrimPrefix(location, "oci+"), "/corebox", "/v2/corebox", 1)
+		request, err := http.NewRequest(http.MethodDelete, address+"/blobs/sha256:"+p.Info.SHA256, nil)
+		require.NoError(t, err)
+		response, err := http.DefaultClient.Do(request)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		require.Equal(t, http.StatusAccepted, response.StatusCode)
+	}
+	require.NoError(t, addAt(t, r, location, "1"))
+	require.NoError(t, addAt(t, r, location, "2"))
+	payloads := verifiedAt(t, location).Releases[1].Payloads
+	lose(payloads[0])
+	require.NoError(t, addAt(t, r, location, "2"))
+	require.Len(t, verifiedAt(t, location).Releases[1].Payloads, 2)
+	lose(payloads[1])
+	require.NoError(t, r.At(t.Context(), location, r.Repair))
+	require.Len(t, verifiedAt(t, location).Releases[1].Payloads, 1)
 }

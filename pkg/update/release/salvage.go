@@ -40,7 +40,7 @@ func (r *Repository) salvage() (*state, error) {
 		return nil, err
 	}
 	s.lastVersion = max(s.lastVersion, last.Timestamp)
-	best, err := chooseManifest(held, published, last)
+	best, err := chooseManifest(held, published, s.timestamp.Version, last)
 	if err != nil {
 		return nil, err
 	}
@@ -141,13 +141,14 @@ func (r *Repository) manifestOf(s *state, name string) (found lastSigned, err er
 	return found, err
 }
 
-// chooseManifest prefers what was published to what an interrupted or refused command has left, and
-// the keys' own record to anything that is not newer.
-func chooseManifest(held []lastSigned, published int64, last lastSigned) (lastSigned, error) {
+// chooseManifest takes the newest, but none that the timestamp has passed over: an interrupted command
+// has left that. One that is newer than the timestamp counts, because the timestamp may be an old copy.
+// The keys' own record comes before anything that is not newer.
+func chooseManifest(held []lastSigned, published, timestamp int64, last lastSigned) (lastSigned, error) {
 	var best lastSigned
 	for _, candidate := range held {
-		isPublished := published == 0 || candidate.Targets <= published
-		if isPublished || best.Targets == 0 {
+		wasPassedOver := candidate.Targets > published && candidate.Targets <= timestamp
+		if !wasPassedOver || best.Targets == 0 {
 			best = candidate
 		}
 	}

@@ -60,7 +60,7 @@ func (r *Repository) repairRoots(s *state) error {
 	for _, f := range append(slices.Clone(s.roots), file{RootFile, s.rootData}) {
 		known[f.name] = f.data
 		present, _ := os.ReadFile(filepath.Join(r.Dir, f.name)) // what is unreadable is replaced
-		if !bytes.Equal(present, f.data) {
+		if !bytes.Equal(present, f.data) || !r.holds(f.name) {
 			c.files = append(c.files, f)
 		}
 	}

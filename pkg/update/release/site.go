@@ -46,6 +46,9 @@ const (
 	keyFile    = "targets.pem"
 )
 
+// siteMark ends the page and the script, whatever a fork makes of their templates.
+const siteMark = "Written by updatectl release, which replaces this file at each change."
+
 // setSite gives a repository an address, unless that is "".
 func (r *Repository) setSite(m *manifest.Manifest, address string) error {
 	if address != "" && m.Site == "" {
@@ -72,10 +75,10 @@ func (r *Repository) CheckSiteFiles() error {
 	return nil
 }
 
-// isForeign recognizes the page and the script by a line that every release has written.
+// isForeign recognizes the page and the script by siteMark, or by a line that 0.4.0 has written.
 func (r *Repository) isForeign(name string, content []byte) bool {
 	switch {
-	case content == nil:
+	case content == nil, bytes.Contains(content, []byte(siteMark)):
 		return false
 	case name == pageFile:
 		return !bytes.Contains(content, []byte("\n<title>Download corebox</title>\n"))
@@ -137,7 +140,11 @@ func siteFiles(s *state, now time.Time, link Linker) ([]file, error) {
 	site := strings.TrimRight(s.manifest.Site, "/")
 	page := strings.NewReplacer("@SITE@", site, "@RELEASES@", cmp.Or(sections.String(), "<p>There is no stable release at the moment.</p>\n"))
 	script := strings.NewReplacer("@SITE@", site, "@PACKAGES@\n", packages.String())
-	return []file{{keyFile, key}, {scriptFile, []byte(script.Replace(scriptTemplate))}, {pageFile, []byte(page.Replace(pageTemplate))}}, nil
+	return []file{
+		{keyFile, key},
+		{scriptFile, []byte(script.Replace(scriptTemplate) + "# " + siteMark + "\n")},
+		{pageFile, []byte(page.Replace(pageTemplate) + "<!-- " + siteMark + " -->\n")},
+	}, nil
 }
 
 // A Linker returns the address of a release's download. It must need no quoting in a page or a script.

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/term"
@@ -216,7 +217,9 @@ func (s *setup) passphrase(offline bool) ([]byte, error) {
 // checkOwnFiles refuses a key directory in which writeSecrets would replace somebody else's file.
 func (s *setup) checkOwnFiles() error {
 	isSecret := func(text string) bool { return unpackSecret(text, s.terminal.TempDir()) == nil }
-	isEnv := func(text string) bool { return strings.HasPrefix(text, "export COREBOX_RELEASE_REPO=") }
+	isEnv := func(text string) bool {
+		return strings.Contains(text, "\nexport COREBOX_RELEASE_PASSPHRASE_TIMESTAMP=")
+	}
 	for name, isOwn := range map[string]func(string) bool{"publish.secret": isSecret, "renew.secret": isSecret, "env": isEnv} {
 		text, _ := os.ReadFile(filepath.Join(s.dir, name)) // what cannot be read is not the set-up's
 		if isOwn(string(text)) {
@@ -328,7 +331,13 @@ func (s *setup) writeSecrets() error {
 			return err
 		}
 	}
+	return s.writeEnv()
+}
+
+// writeEnv keeps the lines that the owner has added, such as a bucket's credentials.
+func (s *setup) writeEnv() error {
 	var text []byte
+	own := []string{"COREBOX_RELEASE_REPO="} // the beginnings of lines
 	for _, v := range [][2]string{
 		{"COREBOX_RELEASE_REPO", s.settings.Destination}, {"COREBOX_RELEASE_KEYS", filepath.Join(s.online, releaseKeys)},
 		{"COREBOX_BOOT_KEYS", filepath.Join(s.online, bootKeys)}, {"COREBOX_RELEASE_PASSPHRASE_BOOT", s.onlinePhrase},
@@ -336,9 +345,17 @@ func (s *setup) writeSecrets() error {
 		{"COREBOX_RELEASE_PASSPHRASE_TIMESTAMP", s.onlinePhrase},
 	} {
 		text = fmt.Appendf(text, "export %s='%s'\n", v[0], strings.ReplaceAll(v[1], "'", `'\''`))
+		own = append(own, "export "+v[0]+"=")
 	}
 	if s.usesGitHubsRegistry() { // the token stays with gh
-		text = fmt.Appendf(text, "COREBOX_RELEASE_REPO=\"oci://%s:$(gh auth token --hostname github.com)@${COREBOX_RELEASE_REPO#oci://}\"\n", url.User(s.login))
+		text = fmt.Appendf(text, `COREBOX_RELEASE_REPO="oci://%s:$(gh auth token --hostname github.com)@${COREBOX_RELEASE_REPO#oci://}"`+"\n", url.User(s.login))
 	}
-	return atomicfile.Write(filepath.Join(s.dir, "env"), text, 0o600)
+	file := filepath.Join(s.dir, "env")
+	previous, _ := os.ReadFile(file) // checkOwnFiles has refused one that is there and cannot be read
+	for line := range strings.Lines(string(previous)) {
+		if !slices.ContainsFunc(own, func(beginning string) bool { return strings.HasPrefix(line, beginning) }) {
+			text = append(text, line...)
+		}
+	}
+	return atomicfile.Write(file, text, 0o600)
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/release"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
 	"github.com/corebox-os/corebox/scripts/update/lab"
@@ -92,7 +94,10 @@ func TestSetUpAndRenew(t *testing.T) {
 
 	must(t, os.RemoveAll(keys+"/offline"))
 	t.Setenv("URL", "")
+	env := contentOf(t, keys+"/env") + "export AWS_ACCESS_KEY_ID=mine\n"
+	require.NoError(t, os.WriteFile(keys+"/env", []byte(env), 0o600))
 	must(t, r.setUp())
+	require.Equal(t, env, contentOf(t, keys+"/env"))
 	if again := contentOf(t, publisher.File); again != first || !strings.Contains(first, `"url": "`+server.URL+`"`) {
 		t.Errorf("the set-up wrote\n%s\nand then\n%s", first, again)
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -53,9 +54,13 @@ func (s Site) Write(ctx context.Context, name string, data []byte) error {
 	return s.write(ctx, name, data, siteOptions(name))
 }
 
-// ErrCondition means that a store has refused a conditional write: the condition does not hold,
-// or the store does not know it.
-var ErrCondition = errors.New("the conditional write was refused")
+var (
+	// ErrCondition means that a store has refused a conditional write: the condition does not hold,
+	// or the store does not know it.
+	ErrCondition = errors.New("the conditional write was refused")
+	// ErrContended means that another write of the object was under way.
+	ErrContended = errors.New("the conditional write has met another")
+)
 
 // WriteIf is Write if the object has an ETag or, for "", does not exist. Some stores ignore the condition.
 func (s Site) WriteIf(ctx context.Context, name string, data []byte, etag string) error {
@@ -66,8 +71,12 @@ func (s Site) WriteIf(ctx context.Context, name string, data []byte, etag string
 		options.SetMatchETag(etag)
 	}
 	err := s.write(ctx, name, data, options)
-	switch minio.ToErrorResponse(err).StatusCode {
-	case http.StatusPreconditionFailed, http.StatusConflict, http.StatusNotImplemented, http.StatusBadRequest:
+	response := minio.ToErrorResponse(err)
+	refusesHeader := slices.Contains([]string{"InvalidArgument", "InvalidRequest", "NotImplemented"}, response.Code)
+	switch status := response.StatusCode; {
+	case status == http.StatusConflict:
+		return ErrContended
+	case status == http.StatusPreconditionFailed, status == http.StatusNotImplemented, refusesHeader:
 		return ErrCondition
 	}
 	return err

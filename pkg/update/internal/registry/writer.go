@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -33,6 +34,7 @@ type Writer struct {
 	connection
 	index    Index
 	uploaded map[string]v1.Descriptor // for the next Commit
+	lost     map[v1.Hash]bool         // the blobs that the registry turned out to lack
 	config   *v1.Descriptor           // nil until its blob is uploaded
 	values   []string                 // the digests of the manifests that SetValue has written
 	deleted  []string                 // those of the manifests that DeleteSuperseded has deleted
@@ -51,7 +53,7 @@ func (r *Registry) Writer(ctx context.Context) (*Writer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", r, err)
 	}
-	return &Writer{connection: c, uploaded: map[string]v1.Descriptor{}}, nil
+	return &Writer{connection: c, uploaded: map[string]v1.Descriptor{}, lost: map[v1.Hash]bool{}}, nil
 }
 
 // List asks the registry again. It includes the files that Publish has uploaded.
@@ -71,8 +73,25 @@ func (w *Writer) List(ctx context.Context) ([]objects.Info, error) {
 
 func (w *Writer) files() map[string]v1.Descriptor {
 	files := maps.Clone(w.index.Files)
+	maps.DeleteFunc(files, func(_ string, file v1.Descriptor) bool { return w.lost[file.Digest] })
 	maps.Copy(files, w.uploaded)
 	return files
+}
+
+// ForgetLost asks for every file's blob. List and Commit then leave out those that are missing.
+func (w *Writer) ForgetLost(ctx context.Context) error {
+	for _, file := range w.index.Files {
+		response, err := w.send(ctx, http.MethodHead, w.base.JoinPath("blobs", file.Digest.String()), nil)
+		if errors.Is(err, fs.ErrNotExist) {
+			w.lost[file.Digest] = true
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		_ = response.Body.Close()
+	}
+	return nil
 }
 
 // Get returns a file as of the last List.
@@ -119,6 +138,7 @@ func (w *Writer) upload(ctx context.Context, name string, layer v1.Layer) (v1.De
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
+	delete(w.lost, described.Digest)
 	described.Annotations = map[string]string{nameKey: name, createdKey: time.Now().UTC().Format(time.RFC3339)}
 	return *described, nil
 }
