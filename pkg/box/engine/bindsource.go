@@ -7,10 +7,15 @@ import (
 	"path"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 )
 
 // makeBindSource creates the missing source of a bind mount as a directory, as Docker does.
 func makeBindSource(source string) error {
+	if source == hostpath.Timezone {
+		return hostpath.WriteTimezone()
+	}
 	err := os.MkdirAll(source, 0o755)
 	if err == nil || errors.Is(err, unix.ENOTDIR) { // a file
 		return nil

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/spec"
+	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 )
 
 func wrong(format string, args ...any) error {
@@ -67,7 +68,8 @@ func (e *Engine) mountPoints(r *Record, donors []donor) ([]container.MountPoint,
 			if m.BindOptions != nil && m.BindOptions.Propagation != "" {
 				p.Propagation = m.BindOptions.Propagation
 			}
-			if _, err := os.Stat(m.Source); err != nil && !makesSource(r, p.Destination) {
+			p.Source = hostpath.Resolve(p.Source)
+			if _, err := os.Stat(p.Source); err != nil && !makesSource(r, p.Destination) && p.Source != hostpath.Timezone {
 				return nil, wrong("invalid mount config for type %q: bind source path does not exist: %s", m.Type, m.Source)
 			}
 		default:
@@ -216,7 +218,7 @@ func (e *Engine) parseBind(bind string) (p container.MountPoint, err error) {
 		}
 		p.Type, p.Name, p.Driver, p.Source, p.Mode = mount.TypeVolume, parts[0], "local", "", shared
 	} else {
-		p.Propagation = mount.PropagationRPrivate
+		p.Source, p.Propagation = hostpath.Resolve(p.Source), mount.PropagationRPrivate
 	}
 	if len(parts) < 3 {
 		return p, nil

@@ -9,6 +9,8 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 )
 
 // makeVolumes makes the volumes of a container that are not there yet. The container is noted
@@ -49,7 +51,8 @@ func (e *Engine) mountVolumes(r *Record) error {
 		return err
 	}
 	for _, p := range r.Mounts {
-		if p.Type == mount.TypeBind && makesSource(r, p.Destination) {
+		isMade := makesSource(r, p.Destination) || p.Source == hostpath.Timezone
+		if p.Type == mount.TypeBind && isMade {
 			if err := makeBindSource(p.Source); err != nil {
 				return err
 			}
