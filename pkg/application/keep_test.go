@@ -3,9 +3,12 @@
 package application_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 )
 
 // deploy returns the command that sets a project, which it writes. Each service has the anchor app.
@@ -147,4 +150,21 @@ networks: {lan: {external: true}}`)
 	n.sh("i=127.0.0.1:5000/app; box pull $i:1; box tag $i:1 $i:same; box push $i:same")
 	n.says(n.deploy("edge", "services: {proxy: {<<: *app, image: '127.0.0.1:5000/app:same', container_name: proxy, command: httpd -f -p 80, ports: ['80:80']}}"), "stored revision 2")
 	require.Equal(t, started, n.start("proxy"))
+}
+
+func TestImagesOfForgottenRevisionsAreRemoved(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	const images = "box images -aq | sort -u | wc -l"
+	revision := func(number int) {
+		n.says(n.deploy("shop", fmt.Sprintf("services: {web: {<<: *app, scale: 0, labels: {revision: '%d'}}}", number)))
+	}
+	revision(0)
+	n.push("app:1", "two")
+	for i := range group.MaxHistory {
+		revision(i + 1)
+	}
+	require.Equal(t, "2", n.sh(images))
+	revision(group.MaxHistory + 1)
+	require.Equal(t, "1", n.sh(images))
 }

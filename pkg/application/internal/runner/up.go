@@ -210,6 +210,7 @@ func (r *run) up(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return errors.New("the services did not start in time")
 	}
+	r.removeOldImages(ctx)
 	return r.shipment().sweep()
 }
 
