@@ -12,6 +12,8 @@ import (
 	"github.com/corebox-os/corebox/applets/boxgenerator"
 	"github.com/corebox-os/corebox/applets/curl"
 	"github.com/corebox-os/corebox/applets/dig"
+	"github.com/corebox-os/corebox/applets/findmnt"
+	"github.com/corebox-os/corebox/applets/fstrim"
 	"github.com/corebox-os/corebox/applets/getent"
 	"github.com/corebox-os/corebox/applets/gzip"
 	"github.com/corebox-os/corebox/applets/hostname"
@@ -28,6 +30,7 @@ import (
 	"github.com/corebox-os/corebox/applets/ss"
 	"github.com/corebox-os/corebox/applets/tar"
 	"github.com/corebox-os/corebox/applets/toolbox"
+	"github.com/corebox-os/corebox/applets/unzip"
 	"github.com/corebox-os/corebox/applets/updatectl"
 	"github.com/corebox-os/corebox/applets/updated"
 	"github.com/corebox-os/corebox/applets/updateserver"
@@ -59,6 +62,8 @@ var own = cli.Table{
 	{Name: "etcd", Group: "node", Summary: "Run a member of the key-value store (alias of kvd)", Main: kvd.Main},
 	{Name: "etcdctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 	{Name: "etcdutl", Group: "node", Summary: "Operate on kvd or etcd data files offline", Main: kvctl.Etcdutl},
+	{Name: "findmnt", Group: "disk", Summary: "Find and list mounted file systems", Main: findmnt.Main},
+	{Name: "fstrim", Group: "disk", Summary: "Discard the unused blocks of mounted file systems", Main: fstrim.Main},
 	{Name: "getent", Group: "system", Summary: "Look up users, groups, hosts and services", Main: getent.Main},
 	{Name: "groupadd", Group: "system", Summary: "Create a group", Main: useradd.Groupadd},
 	{Name: "groupdel", Group: "system", Summary: "Delete a group", Main: useradd.Groupdel},
@@ -82,6 +87,7 @@ var own = cli.Table{
 	{Name: "tar", Group: "archives", Summary: "Create, list and extract tar archives", Main: tar.Main},
 	{Name: "toolbox", Group: "containers", Summary: "Run a privileged container with the node mounted, for debugging", Main: toolbox.Main},
 	{Name: "unxz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Unxz},
+	{Name: "unzip", Group: "archives", Summary: "Extract zip archives", Main: unzip.Main},
 	{Name: "unzstd", Group: "archives", Summary: "Decompress .zst files", Main: gzip.Unzstd},
 	{Name: "updatectl", Group: "node", Summary: "Manage OS updates and publish releases", Main: updatectl.Main},
 	{Name: "updated", Group: "node", Summary: "Download, verify and install OS updates", Main: updated.Main},

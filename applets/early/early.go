@@ -27,6 +27,7 @@ import (
 	"github.com/corebox-os/corebox/applets/dmesg"
 	"github.com/corebox-os/corebox/applets/du"
 	"github.com/corebox-os/corebox/applets/env"
+	"github.com/corebox-os/corebox/applets/envsubst"
 	"github.com/corebox-os/corebox/applets/fallocate"
 	"github.com/corebox-os/corebox/applets/fold"
 	"github.com/corebox-os/corebox/applets/free"
@@ -113,6 +114,7 @@ var Table = cli.Table{
 	{Name: "du", Group: "files", Summary: "Show the disk usage of files and directories", Main: du.Main},
 	{Name: "echo", Group: "shell", Summary: "Print a text", Main: printf.Echo},
 	{Name: "env", Group: "shell", Summary: "Run a program in a modified environment", Main: env.Main},
+	{Name: "envsubst", Group: "text", Summary: "Substitute environment variables in a text", Main: envsubst.Main},
 	{Name: "fallocate", Group: "disk", Summary: "Preallocate disk space for a file", Main: fallocate.Main},
 	{Name: "false", Group: "shell", Summary: "Exit with status 1", Main: truth.False},
 	{Name: "fold", Group: "text", Summary: "Wrap long lines", Main: fold.Main},

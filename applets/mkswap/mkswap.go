@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/disk/swap"
+	"github.com/corebox-os/corebox/pkg/size"
 )
 
 type request struct {
@@ -23,6 +25,7 @@ type request struct {
 	label        string
 	size         int64 // 0 for all
 	force, quiet bool
+	create       bool
 }
 
 // Main formats a device or file as a swap area.
@@ -44,6 +47,12 @@ func Main(c *cli.Call) error {
 	}, 'U', "uuid", "UUID", "UUID (default: random)")
 	o.Flag(&r.force, 'f', "force", "overwrite a partition table")
 	o.Flag(&r.quiet, 'q', "quiet", "print nothing on success")
+	o.Flag(&r.create, 'F', "file", "create the swap file, with mode 0600 and the size of --size")
+	o.Func(func(text string) error {
+		bytes, err := size.Parse(text)
+		r.size = int64(min(bytes, math.MaxInt64))
+		return err
+	}, 's', "size", "SIZE", "size of the swap area, as in 1G")
 	args, err := o.Parse()
 	if err != nil {
 		return err
@@ -55,6 +64,11 @@ func Main(c *cli.Call) error {
 		r.size <<= 10
 	} else if len(args) != 1 {
 		return cli.Usagef("cannot format %d devices; name one", len(args))
+	}
+	if r.create {
+		if err := r.allocate(args[0]); err != nil {
+			return cli.Cannot("create", args[0], err)
+		}
 	}
 	f, err := os.OpenFile(args[0], os.O_RDWR|unix.O_EXCL, 0) // fails for a device in use
 	if err != nil {
@@ -74,6 +88,25 @@ func Main(c *cli.Call) error {
 	_, err = fmt.Fprintf(c.Out, "Setting up swapspace version 1, size = %d KiB (%d bytes)\n%s, UUID=%x-%x-%x-%x-%x\n",
 		usable>>10, usable, label, id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 	return err
+}
+
+// allocate makes or enlarges a file without holes. It never shortens one.
+func (r request) allocate(name string) error {
+	if r.size == 0 {
+		return errors.New("--file needs --size")
+	}
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return errors.New("it is not a regular file")
+	}
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	err = f.Chmod(0o600)
+	if err == nil {
+		err = unix.Fallocate(int(f.Fd()), 0, 0, r.size)
+	}
+	return errors.Join(err, f.Close())
 }
 
 func (r request) format(f *os.File) (int64, error) {

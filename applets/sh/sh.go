@@ -21,7 +21,8 @@ type call struct {
 	login       bool
 	noProfile   bool
 	interactive bool
-	stdin       bool // -s
+	stdin       bool   // -s
+	about       string // --help or --version
 	rest        []string
 }
 
@@ -36,17 +37,13 @@ func Main(c *cli.Call) error {
 		return cli.Exit(code)
 	}
 	described(o)
-	for _, arg := range c.Args {
-		if arg == "--help" || arg == "--version" {
-			_, err := o.Parse()
-			return err
-		}
-		if !strings.HasPrefix(arg, "-") {
-			break
-		}
-	}
 	asked, err := parse(c.Args)
 	if err != nil {
+		return err
+	}
+	if asked.about != "" {
+		c.Args = []string{asked.about}
+		_, err := o.Parse()
 		return err
 	}
 	asked.login = asked.login || strings.HasPrefix(os.Args[0], "-")
@@ -82,6 +79,9 @@ func parse(args []string) (call, error) {
 		args = args[1:]
 		if word == "--" {
 			break
+		}
+		if word == "--help" || word == "--version" {
+			return call{about: word}, nil
 		}
 		if word == "--login" {
 			asked.login = true
@@ -158,6 +158,9 @@ func run(c *cli.Call, asked call) int {
 		set.Name, set.Params = asked.rest[0], asked.rest[1:]
 	}
 	sh := shell.New(set)
+	if script == nil {
+		sh.WithoutScript()
+	}
 	if _, _, err := sh.Set(asked.options); err != nil {
 		fmt.Fprintf(c.Err, "sh: %v\n", err)
 		return cli.ExitUsage

@@ -2,6 +2,7 @@ package tar
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -19,6 +20,7 @@ import (
 )
 
 type options struct {
+	backupOptions
 	create, extract, list                             bool
 	file, dir, compressor                             string
 	format                                            archive.Format
@@ -72,9 +74,9 @@ tar tvf backup.tar.gz`)
 	o.Flag(&t.auto, 'a', "auto-compress", "choose the compression by the archive's suffix")
 	o.Func(func(string) error { t.verbose++; return nil }, 'v', "verbose", "", "print the names; twice, or with -t, details too")
 	o.Func(add, 0, "exclude", "PATTERN", "exclude matching files and directories")
-	o.Func(func(name string) error { return t.eachLine(name, add) }, 'X', "exclude-from", "FILE", "read exclude patterns from a file")
+	o.Func(func(name string) error { return t.eachLine(name, false, add) }, 'X', "exclude-from", "FILE", "read exclude patterns from a file")
 	o.Func(func(name string) error {
-		return t.eachLine(name, func(line string) error { t.operands = append(t.operands, operand{t.dir, line}); return nil })
+		return t.eachLine(name, t.null, func(line string) error { t.operands = append(t.operands, operand{t.dir, line}); return nil })
 	}, 'T', "files-from", "FILE", "read the names from a file")
 	o.Value(&t.strip, 0, "strip-components", "N", "strip N leading components from each name")
 	o.Value(&t.strip, 0, "strip", "N", "like --strip-components")
@@ -107,15 +109,19 @@ tar tvf backup.tar.gz`)
 	o.Flag(&t.oneDevice, 0, "one-file-system", "stay on one file system")
 	o.Flag(&t.flat, 0, "no-recursion", "do not descend into directories")
 	o.Flag(&t.wildcards, 0, "wildcards", "treat member names as patterns")
+	t.declareBackupOptions(o)
 	o.OnOperand(func(name string) { t.operands = append(t.operands, operand{t.dir, name}) })
 	_, err := o.Parse()
 	if len(c.Args) == 1 && c.Args[0] == "--version" { // Ansible uses only a tar that says "GNU" here
 		fmt.Fprintln(c.Out, "This is not GNU tar, but it takes the common options of GNU tar.")
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return t.checkBackupOptions()
 }
 
-func (t *tool) eachLine(name string, take func(string) error) error {
+func (t *tool) eachLine(name string, null bool, take func(string) error) error {
 	file := io.NopCloser(t.call.In)
 	if name != "-" {
 		var err error
@@ -125,6 +131,9 @@ func (t *tool) eachLine(name string, take func(string) error) error {
 	}
 	defer file.Close()
 	lines := bufio.NewScanner(file)
+	if null {
+		lines.Split(splitAtNUL)
+	}
 	for lines.Scan() {
 		if line := lines.Text(); line != "" {
 			if err := take(line); err != nil {
@@ -133,6 +142,15 @@ func (t *tool) eachLine(name string, take func(string) error) error {
 		}
 	}
 	return lines.Err()
+}
+
+func splitAtNUL(data []byte, atEnd bool) (advance int, name []byte, err error) {
+	name, _, found := bytes.Cut(data, []byte{0})
+	isLast := atEnd && len(data) > 0
+	if found || isLast {
+		return min(len(name)+1, len(data)), name, nil
+	}
+	return 0, nil, nil
 }
 
 // setOwner reads NAME, a number, or NAME:NUMBER.

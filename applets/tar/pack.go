@@ -4,9 +4,11 @@ import (
 	"archive/tar"
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -45,7 +47,7 @@ func (t *tool) pack() error {
 		return err
 	}
 	w := tar.NewWriter(packed)
-	if err := t.packAll(w, file); err != nil {
+	if err := t.packAll(w, packed, file); err != nil {
 		return err
 	}
 	if err := errors.Join(w.Close(), packed.Close(), buffer.Flush()); err != nil {
@@ -57,7 +59,7 @@ func (t *tool) pack() error {
 	return nil
 }
 
-func (t *tool) packAll(w *tar.Writer, own *os.File) error {
+func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 	var self unix.Stat_t
 	if own != nil {
 		if err := unix.Fstat(int(own.Fd()), &self); err != nil {
@@ -65,11 +67,18 @@ func (t *tool) packAll(w *tar.Writer, own *os.File) error {
 		}
 	}
 	p := &archive.Packer{
-		Writer: w, Xattrs: t.xattrs, Numeric: t.numeric, Follow: t.follow, OneDevice: t.oneDevice, Flat: t.flat,
-		Skip: t.excluded,
+		Writer: w, Xattrs: t.xattrs || t.acls, Numeric: t.numeric, Follow: t.follow, OneDevice: t.oneDevice, Flat: t.flat,
 		Own:  [2]uint64{self.Dev, self.Ino},
 		Edit: t.edit,
 		Fail: func(path string, err error) { t.warn(cli.Cannot("archive", path, err)) },
+	}
+	if t.ignoreUnreadable {
+		p.Fail = func(path string, err error) {
+			_, _ = fmt.Fprintf(t.call.Err, "tar: warning: %v\n", cli.Cannot("archive", path, err)) // there is nowhere else to say it
+		}
+	}
+	if t.sparse {
+		p.Raw = raw
 	}
 	if t.verbose > 0 {
 		p.Done = func(h *tar.Header) { t.print(h, t.verbose-1) }
@@ -79,7 +88,14 @@ func (t *tool) packAll(w *tar.Writer, own *os.File) error {
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(o.dir, path)
 		}
-		if err := p.Add(path, archive.MemberName(o.name)); err != nil {
+		top := archive.MemberName(o.name)
+		if t.absolute && filepath.IsAbs(o.name) {
+			top = o.name
+		}
+		p.Skip = func(name string) bool {
+			return t.excluded(name) || t.leavesOut(filepath.Join(path, strings.TrimPrefix(name, top)))
+		}
+		if err := p.Add(path, top); err != nil {
 			return err
 		}
 	}
@@ -88,6 +104,8 @@ func (t *tool) packAll(w *tar.Writer, own *os.File) error {
 
 func (t *tool) edit(h *tar.Header) {
 	t.transform(h)
+	t.storeAttributes(h)
+	h.Format = t.headerFormat
 	if t.uid >= 0 {
 		h.Uid, h.Uname = t.uid, t.uname
 	}

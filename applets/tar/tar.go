@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/owner"
 )
 
 // exitFailure is GNU tar's code for everything that went wrong.
@@ -29,6 +30,8 @@ type tool struct {
 	failed   bool
 	differs  bool
 	width    int
+	names    owner.Names
+	atRoot   *archive.Extractor // for the absolute names of -P, or nil
 }
 
 // Main reads which of the four things is to be done, and does it.
@@ -81,7 +84,7 @@ func dashed(args []string) []string {
 	rest := args[1:]
 	for _, letter := range args[0] {
 		options = append(options, "-"+string(letter))
-		if strings.ContainsRune("fCTXI", letter) && len(rest) > 0 {
+		if strings.ContainsRune("fCTXIH", letter) && len(rest) > 0 {
 			options, rest = append(options, rest[0]), rest[1:]
 		}
 	}
@@ -106,7 +109,14 @@ func (t *tool) unpack() error {
 
 	into := &archive.Extractor{
 		Owner: t.sameOwner, Numeric: t.numeric, Modes: t.sameModes, Umask: umask(),
-		NoTimes: t.touch, Xattrs: t.xattrs, KeepOld: t.keepOld || t.skipOld, Overwrite: t.overwrite,
+		NoTimes: t.touch, Xattrs: t.xattrs || t.acls, KeepOld: t.keepOld || t.skipOld, Overwrite: t.overwrite,
+	}
+	if t.extract && !t.toStdout && t.absolute {
+		t.atRoot = new(*into)
+		t.atRoot.Inside = true
+		if err := t.atRoot.Open("/"); err != nil {
+			return cli.Cannot("enter", "/", err)
+		}
 	}
 	if t.extract && !t.toStdout {
 		if err := into.Open(t.dir); err != nil {
@@ -132,6 +142,11 @@ func (t *tool) unpack() error {
 	}
 	if t.extract && !t.toStdout {
 		if err := into.Close(); err != nil {
+			t.warn(err)
+		}
+	}
+	if t.atRoot != nil {
+		if err := t.atRoot.Close(); err != nil {
 			t.warn(err)
 		}
 	}
@@ -190,7 +205,14 @@ func (t *tool) members(r *tar.Reader, into *archive.Extractor) error {
 			}
 			continue
 		}
-		if err := into.Add(h, r); err != nil && (!t.skipOld || !errors.Is(err, os.ErrExist)) {
+		if err := t.restoreAttributes(h); err != nil {
+			t.warn(cli.Cannot("restore the ACL of", name, err))
+		}
+		destination := into
+		if t.atRoot != nil && strings.HasPrefix(h.Name, "/") {
+			destination = t.atRoot
+		}
+		if err := destination.Add(h, r); err != nil && (!t.skipOld || !errors.Is(err, os.ErrExist)) {
 			t.warn(cli.Cannot("extract", name, err))
 		}
 	}

@@ -122,8 +122,15 @@ func (sh *Shell) sourceName() string {
 	if n := len(sh.frames); n > 0 {
 		return sh.frames[n-1].source
 	}
+	if sh.shared.noScript {
+		return "main"
+	}
 	return sh.name
 }
+
+// WithoutScript says that the commands come from standard input or from -c. BASH_SOURCE is then
+// empty, which is how a script that is piped to the shell finds that out.
+func (sh *Shell) WithoutScript() { sh.shared.noScript = true }
 
 func (sh *Shell) callFunction(pos syntax.Pos, f *function, args []string) {
 	if sh.calls >= deepestCall {

@@ -76,7 +76,7 @@ func (sh *Shell) state() string {
 	for _, p := range sh.params {
 		s.WriteString(" " + singleQuote(p))
 	}
-	fmt.Fprintf(&s, "\n\x00"+stateHeader, sh.shared.pid, sh.jobs.pid, sh.status, sh.tested, sh.calls, sh.sourced, sh.line, sh.shared.Bash, sh.name)
+	fmt.Fprintf(&s, "\n\x00"+stateHeader, sh.shared.pid, sh.jobs.pid, sh.status, sh.tested, sh.calls, sh.sourced, sh.line, sh.shared.Bash, sh.shared.noScript, sh.name)
 	for i, on := range sh.opts {
 		s.WriteString(strconv.Itoa(truth(on && i != monitor)))
 	}
@@ -84,7 +84,7 @@ func (sh *Shell) state() string {
 }
 
 // stateHeader holds the state that no command can restore. A digit for each option follows it.
-const stateHeader = "%d %d %d %d %d %d %d %t %q\n"
+const stateHeader = "%d %d %d %d %d %d %d %t %t %q\n"
 
 func functionBody(f *function) string { return programText(f.body) }
 
@@ -114,7 +114,7 @@ func Resume(descriptor string, c Config) (int, error) {
 	if sh.runText(state); sh.flow != onward {
 		return 2, nil
 	}
-	_, err = fmt.Sscanf(header+"\n", stateHeader, &sh.shared.pid, &sh.jobs.pid, &sh.status, &sh.tested, &sh.calls, &sh.sourced, &sh.line, &sh.shared.Bash, &sh.name)
+	_, err = fmt.Sscanf(header+"\n", stateHeader, &sh.shared.pid, &sh.jobs.pid, &sh.status, &sh.tested, &sh.calls, &sh.sourced, &sh.line, &sh.shared.Bash, &sh.shared.noScript, &sh.name)
 	if err != nil || len(source) < len(sh.opts) {
 		return 0, errors.New("cannot resume a shell: only the shell itself does so")
 	}

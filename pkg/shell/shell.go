@@ -92,6 +92,7 @@ type shared struct {
 	Config
 	pid         int // $$: of the first shell, also in its subshells
 	interactive bool
+	noScript    bool        // see WithoutScript
 	tty         *os.File    // the terminal, when there is job control
 	interrupted atomic.Bool // ^C came while no program was in the foreground
 	signals     *signals

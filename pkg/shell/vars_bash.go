@@ -14,7 +14,11 @@ import (
 func (sh *Shell) bashVariable(name string) expand.Variable {
 	var list []string
 	stack := func(field func(frame) string) {
-		for _, f := range slices.Backward(append([]frame{{name: "main", source: sh.name}}, sh.frames...)) {
+		frames := sh.frames
+		if !sh.shared.noScript {
+			frames = append([]frame{{name: "main", source: sh.name}}, frames...)
+		}
+		for _, f := range slices.Backward(frames) {
 			list = append(list, field(f))
 		}
 	}

@@ -1,0 +1,143 @@
+// Package unzip is the applet unzip. It extracts as tar does, so no member leaves the directory.
+package unzip
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/filemode"
+	"github.com/corebox-os/corebox/pkg/glob"
+)
+
+// Exit codes of Info-ZIP's unzip.
+const exitNoArchive, exitNoMatch = 9, 11
+
+type tool struct {
+	call                                     *cli.Call
+	dir                                      string
+	overwrite, never, update, flat, toStdout bool
+	quiet, test                              bool
+	into                                     archive.Extractor
+}
+
+// Main extracts or tests the members of a zip file.
+func Main(c *cli.Call) error {
+	t := &tool{call: c, dir: "."}
+	o := c.Options("ARCHIVE [PATTERN...]", "unzip -oq tool.zip -d /opt/bin")
+	o.Value(&t.dir, 'd', "", "DIR", "extract into DIR")
+	o.Flag(&t.overwrite, 'o', "", "replace existing files")
+	o.Flag(&t.never, 'n', "", "skip existing files")
+	o.Flag(&t.update, 'u', "", "skip existing files that are at least as new")
+	o.Flag(&t.flat, 'j', "", "leave out the members' directories")
+	o.Flag(&t.toStdout, 'p', "", "extract to standard output")
+	o.Flag(&t.test, 't', "", "only check the members")
+	o.Flag(&t.quiet, 'q', "", "print no names")
+	operands, err := o.Parse()
+	if err != nil {
+		return err
+	}
+	if len(operands) == 0 {
+		return cli.Usagef("expected a zip file")
+	}
+	r, err := zip.OpenReader(operands[0])
+	if err != nil {
+		return cli.ExitWith(exitNoArchive, cli.Cannot("read", operands[0], err))
+	}
+	defer func() { _ = r.Close() }()
+	return t.run(r.File, operands[1:])
+}
+
+func (t *tool) run(members []*zip.File, patterns []string) (err error) {
+	if !t.test && !t.toStdout {
+		t.into = archive.Extractor{Umask: filemode.Umask(), KeepOld: !t.overwrite}
+		if err := os.MkdirAll(t.dir, 0o777); err != nil {
+			return err
+		}
+		if err := t.into.Open(t.dir); err != nil {
+			return cli.Cannot("enter", t.dir, err)
+		}
+		defer func() { err = errors.Join(err, t.into.Close()) }()
+	}
+	unmatched := slices.Clone(patterns)
+	for _, member := range members {
+		matches := func(pattern string) bool { return glob.Match(pattern, member.Name, false) }
+		if len(patterns) > 0 && !slices.ContainsFunc(patterns, matches) {
+			continue
+		}
+		unmatched = slices.DeleteFunc(unmatched, matches)
+		if err := t.take(member); err != nil {
+			t.call.Warn(cli.Cannot("extract", member.Name, err))
+		}
+	}
+	if len(unmatched) > 0 {
+		return cli.ExitWith(exitNoMatch, cli.Cannot("find", unmatched[0], errors.New("it is not in the archive")))
+	}
+	return nil
+}
+
+func (t *tool) take(member *zip.File) error {
+	if member.Flags&1 != 0 {
+		return errors.New("it is encrypted")
+	}
+	content, err := member.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = content.Close() }()
+	switch {
+	case t.toStdout:
+		_, err = io.Copy(t.call.Out, content)
+		return err
+	case !t.test:
+		err = t.write(member, content)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, content) // the checksum is compared at the end
+	return err
+}
+
+func (t *tool) write(member *zip.File, content io.Reader) error {
+	mode := member.Mode()
+	h := &tar.Header{Name: member.Name, Typeflag: tar.TypeReg, Mode: int64(mode.Perm()), Size: int64(member.UncompressedSize64), ModTime: member.Modified}
+	if t.flat {
+		h.Name = path.Base(h.Name)
+	}
+	old, err := os.Lstat(filepath.Join(t.dir, h.Name))
+	isCurrent := err == nil && t.update && !old.ModTime().Before(h.ModTime)
+	isKept := err == nil && t.never
+	isLeftOut := mode.IsDir() && t.flat
+	switch {
+	case isCurrent, isKept, isLeftOut:
+		return nil
+	case mode.IsDir():
+		h.Typeflag, h.Mode = tar.TypeDir, h.Mode|0o700
+	case mode&fs.ModeSymlink != 0:
+		target, err := io.ReadAll(io.LimitReader(content, unix.PathMax))
+		if err != nil {
+			return err
+		}
+		h.Typeflag, h.Linkname = tar.TypeSymlink, string(target)
+	}
+	if !t.quiet {
+		_, _ = fmt.Fprintf(t.call.Out, " extracting: %s\n", filepath.Join(t.dir, h.Name)) // the final flush reports an error
+	}
+	err = t.into.Add(h, content)
+	if errors.Is(err, fs.ErrExist) {
+		return errors.New("it exists; pass -o to replace it, or -n to keep it")
+	}
+	return err
+}
