@@ -26,6 +26,7 @@ const (
 )
 
 // BootFirst makes UEFI firmware start the installation on a disk, at the next boot and from then on.
+// Only entries for the network stay before it in the boot order.
 // It fails if that was tried twice before, and the disk has not booted since.
 func BootFirst(path string) error {
 	d, err := openDisk(path, os.O_RDONLY)
@@ -103,13 +104,12 @@ func (v variables) bootFirst(option []byte) error {
 	if err != nil {
 		return err
 	}
-	order := slices.Clone(first)
-	for entry := range slices.Chunk(old, 2) {
-		if !bytes.Equal(entry, first) {
-			order = append(order, entry...)
-		}
+	order := slices.DeleteFunc(slices.Collect(slices.Chunk(old, 2)), func(entry []byte) bool { return bytes.Equal(entry, first) })
+	at, err := v.networkEntries(order)
+	if err != nil {
+		return err
 	}
-	return v.write("BootOrder", order)
+	return v.write("BootOrder", slices.Concat(slices.Insert(order, at, first)...))
 }
 
 func entryName(number uint16) string { return fmt.Sprintf("Boot%04X", number) }

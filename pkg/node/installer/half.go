@@ -166,13 +166,19 @@ func (r Rule) retireHalves(replaced Disk, say func(string)) error {
 	}
 	for _, d := range filter(disks, replaced.isHalfOf) {
 		say("erasing " + d.Path + ", the other disk of its mirror")
-		f, err := os.OpenFile(d.Path, os.O_RDWR|unix.O_EXCL, 0)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(writeMBR(f, unfinishedMark()), f.Close()); err != nil {
+		if err := Retire(d.Path); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Retire GIVES UP what a disk holds: it no longer boots, and counts as an unfinished installation.
+// It fails for a disk that is in use.
+func Retire(path string) error {
+	f, err := os.OpenFile(path, os.O_RDWR|unix.O_EXCL, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(writeMBR(f, unfinishedMark()), f.Close())
 }

@@ -1,4 +1,4 @@
-// Package installer puts the version that a node runs on another disk. The applet install
+// Package installer puts the version that a node runs, an image or a release on a disk. The applet install
 // asks the questions; what a disk looks like is package layout's business.
 package installer
 
@@ -29,7 +29,7 @@ const cmdline = "/proc/cmdline"
 // Tests replace openDisk, so that files can be disks.
 var openDisk = disk.Open
 
-// A Source is the slot that this machine runs.
+// A Source is a slot to install, with its boot files.
 type Source struct {
 	Version string
 	slot    layout.Slot
@@ -56,12 +56,9 @@ func (s *Source) open() error {
 	if err != nil {
 		return err
 	}
-	for _, word := range strings.Fields(string(words)) {
-		if hash, ok := strings.CutPrefix(word, "roothash="); ok {
-			if s.slot.Hash, err = verity.ParseHash(hash); err != nil {
-				return err
-			}
-		}
+	s.slot.Hash, err = rootHash(string(words))
+	if err != nil {
+		return err
 	}
 	if s.slot.Hash == (verity.Hash{}) {
 		return errors.New("cannot find the running slot: there is no roothash= on the kernel's command line; this must run on a corebox node")
@@ -80,6 +77,19 @@ func (s *Source) open() error {
 		return s.openLiveKernel()
 	}
 	return s.openKernel()
+}
+
+// rootHash returns the zero value if a kernel command line has none.
+func rootHash(words string) (hash verity.Hash, err error) {
+	for word := range strings.FieldsSeq(words) {
+		if text, ok := strings.CutPrefix(word, "roothash="); ok {
+			hash, err = verity.ParseHash(text)
+		}
+		if err != nil {
+			break
+		}
+	}
+	return hash, err
 }
 
 // openRoot opens the verified root and the partition with its hash tree. That one is found

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -67,7 +69,27 @@ func inspect(path string, stat unix.Stat_t, all []block.Device, rootDevice uint6
 	default:
 		f.Close()
 	}
+	t.InUse = t.InUse || backsLoopDevice(all, disk)
 	return t, nil
+}
+
+// backsLoopDevice finds the one use of a disk that does not claim it.
+func backsLoopDevice(all []block.Device, disk block.Device) bool {
+	files, _ := filepath.Glob("/sys/class/block/loop*/loop/backing_file") // the pattern is valid
+	return slices.ContainsFunc(files, func(file string) bool {
+		backing, _ := os.ReadFile(file) // it may have been detached
+		return slices.ContainsFunc(all, func(d block.Device) bool {
+			return d.Path == strings.TrimSpace(string(backing)) && standsOn(all, d, disk.Name)
+		})
+	})
+}
+
+// IsBuiltIn reports whether the disk is this host's own: neither a loop device, nor removable, nor on USB.
+func (t Target) IsBuiltIn() bool {
+	dir := filepath.Join("/sys/class/block", t.Name)
+	place, err := filepath.EvalSymlinks(filepath.Join(dir, "device"))
+	removable, _ := os.ReadFile(filepath.Join(dir, "removable")) // not every driver has it
+	return err == nil && !strings.Contains(place, "/usb") && !strings.HasPrefix(string(removable), "1")
 }
 
 func numbered(all []block.Device, number uint64) (block.Device, bool) {

@@ -96,6 +96,23 @@ func (n *Node) checkMirror(c *config.Config, report *document.Report) {
 	}
 }
 
+// MirrorPartner refuses an installation on a disk if its first boot would refuse the config's mirror.
+// It returns the mirror's other disk if that is to be erased, or else "".
+func MirrorPartner(text []byte, bootDisk string) (string, error) {
+	if len(text) == 0 {
+		return "", nil
+	}
+	c := config.Load("config", text, config.Options{}, new(document.Report)) // the caller has checked it
+	if c.Mirror == nil {
+		return "", nil
+	}
+	partner, err := bootmirror.Partner(bootDisk, *c.Mirror)
+	if err != nil {
+		return "", fmt.Errorf("cannot mirror the boot disk: %w", err)
+	}
+	return partner, nil
+}
+
 // AddMirrorDisk makes a disk the second one of a mirrored boot disk. The kernel goes on copying
 // STATE afterwards. With erase, the disk may hold data.
 func (n *Node) AddMirrorDisk(ctx context.Context, device string, erase bool) error {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/mount"
 )
 
 const stateDir = "/var/lib/corebox"
@@ -24,6 +25,7 @@ type node struct {
 	root string
 	// The names of loop devices, such as loop3. drive and data are "" until they are attached.
 	boot, drive, data string
+	loops             map[string]*os.File
 	messages          string // a file with all that nodectl has printed
 	// cutAt is the number of calls of fsync after which the power fails, or 0.
 	cutAt int
@@ -33,13 +35,13 @@ var errPowerCut = errors.New("the power has failed")
 
 func newNode(t *testing.T, corebox string) *node {
 	work := t.TempDir()
-	n := &node{t: t, root: work + "/root", messages: work + "/messages"}
+	n := &node{t: t, root: work + "/root", messages: work + "/messages", loops: map[string]*os.File{}}
 	require.NoError(t, os.Mkdir(n.root, 0o755))
 	require.NoError(t, unix.Mount("tmpfs", n.root, "tmpfs", 0, "mode=755"))
 	t.Cleanup(func() {
 		require.NoError(t, unix.Unmount(n.root, unix.MNT_DETACH))
-		for _, device := range []*string{&n.boot, &n.drive, &n.data} {
-			n.detach(device)
+		for _, loop := range n.loops {
+			require.NoError(t, loop.Close())
 		}
 	})
 	require.NoError(t, unix.Mount("", n.root, "", unix.MS_PRIVATE, ""))
@@ -79,10 +81,10 @@ func (n *node) makeState() {
 	require.NoError(n.t, errors.Join(table.Write(file), file.Close()))
 	n.attach(&n.boot, disk)
 	if _, err := os.Stat("/sys/class/block/" + n.state()); err != nil { // this kernel reads no GPT
-		n.host("addpart", "", "/dev/"+n.boot, "1", fmt.Sprint(state.Start/512), fmt.Sprint(state.Size/512))
+		n.host("addpart", "/dev/"+n.boot, "1", fmt.Sprint(state.Start/512), fmt.Sprint(state.Size/512))
 	}
 	n.expose(n.state())
-	n.host("mkfs.ext4", "", "-q", "-b", "4096", n.root+"/dev/"+n.state())
+	n.host("mkfs.ext4", "-q", "-b", "4096", n.root+"/dev/"+n.state())
 	n.mount(n.root+"/dev/"+n.state(), "/var", "ext4", 0)
 	n.mkdir(stateDir+"/ssh", "/var/home/core", "/var/root", "/var/srv")
 	require.NoError(n.t, os.Chown(n.root+"/var/home/core", 1000, 1000))
@@ -91,9 +93,8 @@ func (n *node) makeState() {
 func (n *node) state() string { return n.boot + "p1" }
 
 // host runs a program of the host, and returns its output.
-func (n *node) host(program, input string, args ...string) string {
+func (n *node) host(program string, args ...string) string {
 	command := exec.Command(program, args...)
-	command.Stdin = strings.NewReader(input)
 	output, err := command.CombinedOutput()
 	require.NoError(n.t, err, "%s: %s", command, output)
 	return strings.TrimSpace(string(output))
@@ -106,20 +107,25 @@ func (n *node) sparse(name string, size int64) string {
 	return n.root + "/disks/" + name
 }
 
-// attach puts a file in the place of a device.
-func (n *node) attach(device *string, file string) {
-	n.detach(device)
-	*device = filepath.Base(n.host("losetup", "", "--find", "--show", "--partscan", file))
-	n.expose(*device)
+// attachLoop returns a device that exists while it is open. losetup would close it, and the host's
+// udev would then replace its partitions.
+func attachLoop(t *testing.T, file string) *os.File {
+	device, err := mount.AttachLoop("", file, unix.LoopConfig{Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR | unix.LO_FLAGS_PARTSCAN}})
+	require.NoError(t, err)
+	return device
 }
 
-func (n *node) detach(device *string) {
-	if *device == "" {
-		return
+// attach puts a file in the place of a device.
+func (n *node) attach(device *string, file string) {
+	if *device != "" {
+		n.remove("/dev/"+*device, "/sys/class/block/"+*device)
+		require.NoError(n.t, n.loops[*device].Close())
+		delete(n.loops, *device)
 	}
-	n.remove("/dev/"+*device, "/sys/class/block/"+*device)
-	n.host("losetup", "", "--detach", "/dev/"+*device)
-	*device = ""
+	loop := attachLoop(n.t, file)
+	*device = filepath.Base(loop.Name())
+	n.loops[*device] = loop
+	n.expose(*device)
 }
 
 func (n *node) expose(device string) {
@@ -139,7 +145,7 @@ func (n *node) setDrive(files map[string]string) {
 		n.write("/cidata/"+name, text)
 	}
 	image := n.sparse("drive", 2<<20)
-	n.host("mkfs.ext4", "", "-q", "-O", "^has_journal", "-L", "cidata", "-d", n.root+"/cidata", image)
+	n.host("mkfs.ext4", "-q", "-O", "^has_journal", "-L", "cidata", "-d", n.root+"/cidata", image)
 	n.attach(&n.drive, image)
 }
 

@@ -107,7 +107,7 @@ func (w *world) checkStartedOver() error {
 	var blank error
 	if w.swapID() == "" {
 		blank = sequence.Violated("a blank disk stays blank", dataDisk)
-		w.host("mkswap", "", w.root+dataDisk)
+		w.host("mkswap", w.root+dataDisk)
 	}
 	return errors.Join(blank, w.checkFiles(w.platform.files), w.checkAdmitted(w.platform.keys...), w.checkSettings(true))
 }

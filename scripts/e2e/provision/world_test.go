@@ -221,7 +221,7 @@ func (w *world) try(path, configWord, handWord, end string) error {
 
 func (w *world) template(name string, blank bool, cutAt int) error {
 	before := w.look()
-	if err := w.nodectl("template", "--confirm", w.host("uname", "", "-n")); err != nil {
+	if err := w.nodectl("template", "--confirm", w.host("uname", "-n")); err != nil {
 		return err
 	}
 	w.platform.name = name

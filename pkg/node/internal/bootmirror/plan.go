@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 
 // leastSize holds a new STATE, plain or encrypted.
@@ -70,6 +71,30 @@ func CheckInstallation(bootDisk string, wanted config.Mirror) error {
 		return nil
 	}
 	return t.refusal(other.Device)
+}
+
+// Partner is CheckInstallation for an installation by hand, maybe on another system. It returns the
+// other disk if that holds data which the config gives up, and which firmware might go on booting.
+func Partner(bootDisk string, wanted config.Mirror) (string, error) {
+	other, err := otherThan(bootDisk, wanted)
+	if err != nil {
+		return "", err
+	}
+	found, err := installer.Inspect(other.Device)
+	if err != nil {
+		return "", err
+	}
+	if found.InUse { // examine lets the members of md0 pass, which may be that system's
+		return "", fmt.Errorf("%s is in use", other.Device)
+	}
+	t, err := examine(bootDisk, other.Device)
+	switch {
+	case err != nil, t.loses == "":
+		return "", err
+	case !other.Wipe:
+		return "", t.refusal(other.Device)
+	}
+	return found.Path, nil
 }
 
 // otherThan returns the disk of a mirror that is not the given one, which must be in it.
