@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/clouddisk"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
 	"github.com/corebox-os/corebox/pkg/node/etc"
@@ -38,6 +40,8 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		{Name: "provision", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.Boot(ctx.Context) })},
 		{Name: "complete-first-boot", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.Complete() })},
 		{Name: "metadata", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.WriteMetadata(ctx.Context) })},
+		{Name: "time-source", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.WriteTimeSource() })},
+		{Name: "disk-links", Hidden: true, Action: c.diskLinks},
 		{Name: "assemble-raid", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.AssembleArrays(ctx.Context) })},
 		{Name: "unlock-volumes", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.UnlockVolumes(ctx.Context) })},
 		{Name: "dhcp-hostname", Hidden: true, Action: func(*ucli.Context) error { return hostname.Update() }},
@@ -86,6 +90,17 @@ func (c configVerbs) onNode(most int, action func(*ucli.Context, *provision.Node
 		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a config may cut off its own session
 		return action(ctx, n)
 	}
+}
+
+// diskLinks prints, for udev, the names that the cloud documents for a block device.
+func (c configVerbs) diskLinks(ctx *ucli.Context) error {
+	name := ctx.Args().First()
+	links, err := clouddisk.Links("/sys/class/block/"+name, clouddisk.Device("/dev/"+name))
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(c.Out, strings.Join(links, " "))
+	return err
 }
 
 // reserveStore does for a new data directory of kvd what init does for the one it finds.

@@ -33,7 +33,7 @@ func defaultFormats(a arch.Arch) string {
 	if a == arch.ARM64 {
 		return "raw,qcow2,iso,netboot"
 	}
-	return "raw,qcow2,vdi,ova,iso,netboot"
+	return "raw,qcow2,vdi,ova,vhd,vhdx,gce.tar.gz,iso,netboot"
 }
 
 func kernelPackage(a arch.Arch) string { return "linux-image-" + a.Go() }

@@ -50,8 +50,14 @@ func (b *builder) export(format string) error {
 		}
 	case "ova":
 		err = b.appliance(target, seed)
+	case "vhd":
+		err = b.writeVHD(target, cloudSize, seed)
+	case "vhdx":
+		err = b.writeVHDX(target, virtualSize, seed)
+	case "gce.tar.gz":
+		err = b.writeGoogle(target, cloudSize)
 	default:
-		return fmt.Errorf("unknown image format %q: use raw, qcow2, vdi, ova, iso or netboot", format)
+		return fmt.Errorf("unknown image format %q: use raw, qcow2, vdi, ova, vhd, vhdx, gce.tar.gz, iso or netboot", format)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot make %s: %w", target, err)
@@ -62,9 +68,13 @@ func (b *builder) export(format string) error {
 
 // convert runs qemu-img over a grown view of corebox.raw.
 func (b *builder) convert(target, format string, options ...string) error {
+	return b.convertTo(virtualSize, target, format, options...)
+}
+
+func (b *builder) convertTo(size int64, target, format string, options ...string) error {
 	view := target + ".view"
 	defer os.Remove(view)
-	create := []string{"create", "-q", "-f", "qcow2", "-F", "raw", "-b", filepath.Join(b.out, "corebox.raw"), view, fmt.Sprint(virtualSize)}
+	create := []string{"create", "-q", "-f", "qcow2", "-F", "raw", "-b", filepath.Join(b.out, "corebox.raw"), view, fmt.Sprint(size)}
 	convert := append([]string{"convert", "-m", "1", "-f", "qcow2", "-O", format}, append(options, view, target)...)
 	for _, args := range [][]string{create, convert} {
 		if out, err := exec.Command("qemu-img", args...).CombinedOutput(); err != nil {

@@ -54,7 +54,7 @@ func main() {
 	flag.BoolVar(&b.dev, "dev", false, "build a development image, with console autologin and a debug shell")
 	flag.StringVar(&b.over, "over", "", "overlay directory, copied over the root file system last")
 	flag.StringVar(&b.slotB, "slot-b", "", "the -out of another build, whose slot becomes B")
-	flag.StringVar(&b.formats, "formats", "all", "comma-separated image formats, of raw, qcow2, vdi, ova, iso and netboot; empty builds only the slot and its kernel")
+	flag.StringVar(&b.formats, "formats", "all", "comma-separated image formats, of raw, qcow2, vdi, ova, vhd, vhdx, gce.tar.gz, iso and netboot; empty builds only the slot and its kernel")
 	flag.StringVar(&b.updates.url, "update-url", "", "URL of the update repository that nodes follow; several mirrors separated by commas")
 	flag.StringVar(&b.updates.root, "update-root", "", "that repository's root.json, which nodes trust")
 	flag.Parse()

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -34,9 +35,12 @@ type machine struct {
 }
 
 func (n *Node) machine() machine {
+	const qemuDefaultMAC = "52:54:00:12:34:" // every VM that was given no address has one of these
 	m := machine{UUID: n.Host.MachineUUID()}
 	for _, card := range n.cards() {
-		m.MACs = append(m.MACs, card.MAC.String())
+		if address := card.MAC.String(); !strings.HasPrefix(address, qemuDefaultMAC) {
+			m.MACs = append(m.MACs, address)
+		}
 	}
 	return m
 }

@@ -29,6 +29,8 @@ func Render(state string) string {
 				fmt.Fprintf(&conf, "nameserver %s\n", address)
 			}
 		case "DOMAINS":
+			// Some DHCP servers, as on EC2, put several domains into option 15. networkd escapes the spaces.
+			words = strings.Fields(strings.NewReplacer(`\\032`, " ", `\032`, " ").Replace(strings.Join(words, " ")))
 			if len(words) > 0 {
 				fmt.Fprintf(&conf, "search %s\n", strings.Join(words, " "))
 			}

@@ -31,3 +31,17 @@ func (h Host) MachineUUID() string {
 // NamesMachine reports whether an instance is a cloud's, whose ID stays with one VM. The ID on a
 // drive may be a hash of the drive's files, or new at every start.
 func NamesMachine(instance string) bool { return strings.HasPrefix(instance, byCloud) }
+
+// TimeServers returns the NTP servers that the cloud documents, separated by spaces, or "".
+// corebox-time-source.service has conditions for the same clouds.
+func (h Host) TimeServers() string {
+	switch {
+	case h.on("aws"):
+		return "169.254.169.123 fd00:ec2::123"
+	case h.on("gcp"):
+		return "metadata.google.internal"
+	case h.on("hetzner"):
+		return "ntp1.hetzner.de ntp2.hetzner.com ntp3.hetzner.net"
+	}
+	return ""
+}

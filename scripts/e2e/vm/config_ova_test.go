@@ -51,7 +51,7 @@ func TestConfigProductionOVA(t *testing.T) {
 		case ethernet:
 			config.NICModel = strings.ToLower(item.ResourceSubType)
 		case controller:
-			config.DiskDevice = map[string]string{"AHCI": "ide-hd,bus=ide.0"}[item.ResourceSubType] // q35's
+			config.DiskDevice = map[string]string{"vmware.sata.ahci": "ide-hd,bus=ide.0"}[item.ResourceSubType] // q35's
 		}
 	}
 	n := boot(t, config)
