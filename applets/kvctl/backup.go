@@ -38,7 +38,7 @@ func (t *tool) backups() *ucli.Command {
 				Name: "list", ArgsUsage: "URL", Usage: "Show the revisions and times that can be restored", Description: name + "list s3://backups/kvd",
 				Action: offline(location, t.listBackups),
 			}, {
-				Name: "verify", ArgsUsage: "URL", Usage: "Read every object, and name those that are missing or damaged",
+				Name: "verify", ArgsUsage: "URL", Usage: "Check every object, with snapshots in $TMPDIR or /var/tmp, and name what is missing or damaged",
 				Description: name + "verify s3://backups/kvd --identity key.txt",
 				Flags: []ucli.Flag{identity(),
 					&ucli.BoolFlag{Name: "replay", Usage: "also replay the log in $TMPDIR or /var/tmp, and compare the hash with each snapshot's"}},
@@ -125,10 +125,17 @@ func (t *tool) verifyBackups(flags *ucli.Context) error {
 	for _, problem := range problems {
 		_, _ = fmt.Fprintln(t.Out, problem) // the exit status says it too
 	}
+	if count > 0 && ctx.Err() == nil {
+		gaps, err := backups.Gaps(ctx)
+		for _, gap := range gaps {
+			_, _ = fmt.Fprintln(t.Out, gap) // 'backup list' shows them too
+		}
+		unread = errors.Join(unread, err)
+	}
 	if len(problems) > 0 {
 		return errors.Join(unread, fmt.Errorf("the backups are not whole: %d problems among %d objects", len(problems), count))
 	}
-	if count == 0 || ctx.Err() != nil {
+	if count == 0 || ctx.Err() != nil || errors.Is(unread, snapshot.ErrScratch) {
 		return unread
 	}
 	if _, err := fmt.Fprintf(t.Out, "%d objects are intact\n", count); err != nil {

@@ -31,7 +31,7 @@ func (t *tool) exports() []*ucli.Command {
 				} else if kind != "l" {
 					return exitcode.Errorf(exitcode.BadArgs, "unknown consistency flag %q", kind)
 				}
-				return r.eachKey(ctx, r.Args().First(), func(kv *mvccpb.KeyValue) error {
+				return r.eachIntactKey(ctx, r.Args().First(), func(kv *mvccpb.KeyValue) error {
 					if kv.GetLease() != 0 && !r.Bool("leased") {
 						return nil
 					}

@@ -3,7 +3,6 @@
 package kvctl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +24,7 @@ import (
 )
 
 func (t *tool) replayBackups(ctx context.Context, backups *snapshot.Backups) error {
-	results, err := backups.Replay(ctx, cmp.Or(os.Getenv("TMPDIR"), "/var/tmp")) // /tmp is often in memory
+	results, err := backups.Replay(ctx, backups.Scratch())
 	failures := []error{err}
 	for _, r := range results {
 		what := fmt.Sprintf("the revisions %d-%d of store %s", r.From.Revision, r.To.Revision, r.Store)
@@ -84,6 +83,9 @@ func (t *tool) restoreBackup(flags *ucli.Context) error {
 	}
 	ctx, cancel := signal.NotifyContext(flags.Context, os.Interrupt, syscall.SIGTERM) // to remove the decrypted files
 	defer cancel()
+	backups.OnBadSnapshot(func(cause error) {
+		_, _ = fmt.Fprintf(t.Err, "%s: warning: %v; trying an earlier snapshot\n", t.Name, cause) // only a note
+	})
 	reached, err := backups.Restore(ctx, point, snapshot.Options{Member: member, Bump: bump, Inspect: t.warnOfExposure})
 	if err != nil {
 		return err
@@ -116,7 +118,12 @@ func (t *tool) restore(flags *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	err = snapshot.Restore(flags.Args().First(), snapshot.Options{Member: member, SkipHash: flags.Bool("skip-hash-check"), Bump: bump, AcceptDamage: flags.Bool("accept-damage"), Inspect: t.warnOfExposure})
+	options := snapshot.Options{Member: member, SkipHash: flags.Bool("skip-hash-check"), Bump: bump, Inspect: t.warnOfExposure}
+	if flags.Bool("accept-damage") {
+		err = t.salvage(flags.Args().First(), options)
+	} else {
+		err = snapshot.Restore(flags.Args().First(), options)
+	}
 	if err != nil {
 		return err
 	}
@@ -124,6 +131,22 @@ func (t *tool) restore(flags *ucli.Context) error {
 		_, _ = fmt.Fprintf(t.Err, "added member %s at %s\n", name, strings.Join(urls, ","))
 	}
 	return nil
+}
+
+func (t *tool) salvage(path string, options snapshot.Options) error {
+	loss, err := snapshot.Salvage(path, options)
+	if err != nil {
+		return err
+	}
+	var report strings.Builder
+	for _, key := range loss.Keys {
+		report.WriteString("lost: " + strconv.Quote(string(key)) + "\n")
+	}
+	for _, hole := range loss.Holes {
+		report.WriteString(t.Name + ": warning: " + hole + "\n")
+	}
+	_, err = fmt.Fprint(t.Err, report.String())
+	return err
 }
 
 func importEtcd(flags *ucli.Context) error {

@@ -88,12 +88,11 @@ func (m *Machine) admit(r *etcdserverpb.InternalRaftRequest) error {
 func (m *Machine) run(r *etcdserverpb.InternalRaftRequest, now time.Time) (resp proto.Message, err error) {
 	switch {
 	case r.Put != nil:
-		txn := m.Store.BeginPut()
-		if resp, err = m.put(txn, r.Put); err == nil {
-			err = m.commit(txn)
-		}
+		err = m.changeByPuts(func(txn *mvcc.Txn) error {
+			resp, err = m.put(txn, r.Put)
+			return err
+		})
 		if err != nil {
-			txn.Undo()
 			return nil, err
 		}
 	case r.DeleteRange != nil:

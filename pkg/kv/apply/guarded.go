@@ -2,6 +2,8 @@ package apply
 
 import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // Kubernetes writes with transactions that compare single keys and then put. Like plain puts,
@@ -24,19 +26,35 @@ func (m *Machine) guardedPuts(r *etcdserverpb.TxnRequest) []*etcdserverpb.Reques
 
 // putAll runs a transaction whose compares hold and whose operations are all puts.
 func (m *Machine) putAll(puts []*etcdserverpb.RequestOp) (*etcdserverpb.TxnResponse, error) {
-	txn := m.Store.BeginPut()
-	resp := &etcdserverpb.TxnResponse{Header: &etcdserverpb.ResponseHeader{Revision: txn.Rev()}, Succeeded: true}
-	for _, op := range puts {
-		put, err := m.put(txn, op.GetRequestPut())
-		if err != nil {
-			txn.Undo()
-			return nil, err
+	resp := &etcdserverpb.TxnResponse{Header: &etcdserverpb.ResponseHeader{Revision: m.Store.Revision() + 1}, Succeeded: true}
+	err := m.changeByPuts(func(txn *mvcc.Txn) error {
+		for _, op := range puts {
+			put, err := m.put(txn, op.GetRequestPut())
+			if err != nil {
+				return err
+			}
+			resp.Responses = append(resp.Responses, &etcdserverpb.ResponseOp{Response: &etcdserverpb.ResponseOp_ResponsePut{ResponsePut: put}})
 		}
-		resp.Responses = append(resp.Responses, &etcdserverpb.ResponseOp{Response: &etcdserverpb.ResponseOp_ResponsePut{ResponsePut: put}})
-	}
-	if err := m.commit(txn); err != nil {
-		txn.Undo()
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	return resp, nil
+}
+
+// changeByPuts is change for a transaction that only puts.
+func (m *Machine) changeByPuts(f func(*mvcc.Txn) error) error {
+	txn, isCommitted := m.Store.BeginPut(), false
+	defer func() {
+		if !isCommitted { // also if a value could not be read
+			txn.Undo()
+		}
+	}()
+	if err := f(txn); err != nil {
+		return err
+	}
+	err := m.commit(txn)
+	isCommitted = err == nil
+	return err
 }

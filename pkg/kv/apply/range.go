@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/tree"
@@ -161,4 +163,13 @@ func Status(err error) error {
 		return rpctypes.ErrGRPCFutureRev
 	}
 	return err
+}
+
+// Unreadable returns the client's error for a value that could not be read from the disk. Clients
+// repeat a request that is Unavailable, at another member if they know one.
+func Unreadable(cause error) error {
+	if errors.Is(cause, mvcc.ErrLost) {
+		return status.Error(codes.DataLoss, "etcdserver: "+cause.Error())
+	}
+	return status.Error(codes.Unavailable, "etcdserver: "+cause.Error())
 }

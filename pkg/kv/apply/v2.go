@@ -35,10 +35,14 @@ func (m *Machine) v2(wrapped *etcdserverpb.InternalRaftRequest, now time.Time) (
 	if err != nil {
 		return nil, err
 	}
+	isWritten := false
+	defer func() {
+		if !isWritten { // also if a value could not be read
+			m.release(id)
+		}
+	}()
 	err = m.change(func(txn *mvcc.Txn) error { return v2store.Write(txn, r, id) })
-	if err != nil {
-		m.release(id)
-	}
+	isWritten = err == nil
 	if failed := new(v2store.Error); errors.As(err, &failed) {
 		return &v2store.Answer{Err: failed}, nil
 	}

@@ -35,25 +35,27 @@ func (b *Backend) scanning() (done func()) {
 	}
 }
 
-// readAhead has the kernel fetch the start of the file from the disk in order, which makes a cold
-// start faster. The rest of a large one might push that out of the page cache again.
-func readAhead(path string) {
-	file, err := os.Open(path)
+// nearlyFull reports whether a commit of so many bytes may not fit on the file's disk.
+func nearlyFull(file *os.File, bytes int) bool {
+	var stat unix.Statfs_t
+	return unix.Fstatfs(int(file.Fd()), &stat) == nil && stat.Bavail*uint64(stat.Bsize) < uint64(2*bytes+1<<20)
+}
+
+// lockFile opens a file under the lock that bbolt takes to write.
+func lockFile(path string, flag int) (*os.File, error) {
+	file, err := os.OpenFile(path, flag, 0)
 	if err != nil {
-		return // whoever needs the file says so
+		return nil, err
 	}
-	defer func() { _ = file.Close() }()
-	const step = 128 << 10 // what the kernel takes at a time
-	info, err := file.Stat()
-	for at := int64(0); err == nil && at < min(info.Size(), 256<<20); at += step {
-		err = unix.Fadvise(int(file.Fd()), at, step, unix.FADV_WILLNEED)
+	if unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		return nil, errors.Join(errInUse(path), file.Close())
 	}
+	return file, nil
 }
 
 // openMapped reserves address space for the file to grow into. To enlarge its mapping, bbolt
 // waits for all readers, so a stalled snapshot download would stop every commit.
 func openMapped(path string) (*bbolt.DB, error) {
-	defer readAroundWhileOpening(path)()
 	o := options()
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_AS, &limit) == nil && limit.Cur == unix.RLIM_INFINITY {

@@ -2,11 +2,17 @@
 
 package backend
 
-import "go.etcd.io/bbolt"
+import (
+	"errors"
+	"os"
+
+	"go.etcd.io/bbolt"
+)
 
 // The client only checks snapshots, and gives the kernel no advice about their pages.
 
 func forget(*bbolt.Tx)                          {}
-func readAhead(string)                          {}
+func nearlyFull(*os.File, int) bool             { return false }
+func lockFile(string, int) (*os.File, error)    { return nil, errors.ErrUnsupported }
 func (*Backend) scanning() (done func())        { return func() {} }
 func openMapped(path string) (*bbolt.DB, error) { return bbolt.Open(path, 0o600, options()) }

@@ -5,6 +5,7 @@
 package backend
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,11 +14,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/corebox-os/corebox/pkg/kv/backend/internal/pages"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
@@ -37,6 +40,9 @@ const (
 	Members Bucket = "members"         // id in hexadecimal
 	Removed Bucket = "members_removed" // id in hexadecimal
 )
+
+// Labels is kvd's own bucket, which is there only in a store with backups. Package tail encodes it.
+const Labels Bucket = "coreboxLabels"
 
 var buckets = []Bucket{Keys, Meta, Leases, Alarms, Auth, Users, Roles, Cluster, Members, Removed}
 
@@ -85,6 +91,15 @@ func (b *Batch) Delete(bucket Bucket, key []byte) {
 	b.changes = append(b.changes, change{bucket, key, nil})
 }
 
+// Append adds the changes of a later batch, which must not be used afterwards.
+func (b *Batch) Append(later *Batch) {
+	for _, at := range later.addedAt {
+		b.addedAt = append(b.addedAt, len(b.changes)+at)
+	}
+	b.changes = append(b.changes, later.changes...)
+	b.added, b.deleted = append(b.added, later.added...), append(b.deleted, later.deleted...)
+}
+
 // Len returns the number of changes.
 func (b *Batch) Len() int { return len(b.changes) }
 
@@ -102,19 +117,17 @@ type Backend struct {
 	encoded sync.Pool    // of *[]byte, for the versions of a commit
 	used    atomic.Int64 // bytes of the pages that hold data
 
-	defragment sync.Mutex // held by Defragment
-	unlinked   error      // why db is no longer the file at path; protected by write
-}
+	defragment sync.Mutex      // held by Defragment
+	unlinked   error           // why db is no longer the file at path; protected by write
+	closed     bool            // protected by write
+	keeper     *keeper         // nil without a manifest; protected by write
+	loaded     []*mvcc.Version // by OpenCached, for the first Load
 
-// A file is closed when it has no readers any more.
-type file struct {
-	*bbolt.DB
-	readers sync.WaitGroup
-}
-
-func (f *file) close() error {
-	f.readers.Wait()
-	return f.DB.Close()
+	damage     atomic.Pointer[error]   // see note
+	found      func(error)             // see OnDamage; may be nil
+	isLastCopy func() bool             // may be nil, for always
+	survey     atomic.Pointer[survey]  // nil until a damaged file has been searched
+	remains    atomic.Pointer[remains] // in place of db, if the file was opened damaged
 }
 
 func options() *bbolt.Options {
@@ -137,6 +150,9 @@ func Read(path string) (*bbolt.DB, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
+	}
+	if err := checkMeta(path); err != nil {
+		return nil, fmt.Errorf("cannot open %s: %w", path, err)
 	}
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
@@ -165,48 +181,83 @@ func OpenReadOnly(path string) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Backend{path: path, db: &file{DB: db}}
+	f, err := newFile(db)
+	if err != nil {
+		return nil, err
+	}
+	b := &Backend{path: path, db: f}
 	b.measure()
 	return b, nil
 }
 
 // Open opens or makes the file at path. Only one process can have it open.
 // It refuses what Check refuses.
-func Open(path string) (_ *Backend, err error) {
-	var sum uint64
-	if info, missing := os.Stat(path); missing == nil && info.Size() > 0 {
-		if sum, err = inspect(path); err != nil && !errors.Is(err, bbolt.ErrTimeout) {
+func Open(path string) (*Backend, error) { return (&Backend{path: path}).open(nil) }
+
+// OpenCached is Open and Cache. It reads the file only once for its check and the first Load, before
+// which nothing may be committed.
+func OpenCached(path string, small, large int64) (*Backend, error) {
+	b := &Backend{path: path}
+	b.Cache(small, large)
+	return b.open(b.collector(&b.loaded))
+}
+
+func errInUse(path string) error {
+	return fmt.Errorf("cannot open %s: it is in use by another process", path)
+}
+
+func (b *Backend) open(visit visitor) (_ *Backend, err error) {
+	var found inspection
+	if info, missing := os.Stat(b.path); missing == nil && info.Size() > 0 {
+		found, err = inspect(b.path, visit)
+		if errors.Is(err, bbolt.ErrTimeout) {
+			return nil, errInUse(b.path)
+		}
+		if err != nil {
 			return nil, err
 		}
+		found.addFreelist(b.path)
 	}
-	var db *bbolt.DB
-	if err == nil {
-		db, err = openMapped(path)
-	}
+	b.db, err = openFile(b.path)
 	if errors.Is(err, bbolt.ErrTimeout) {
-		return nil, fmt.Errorf("cannot open %s: it is in use by another process", path)
+		return nil, errInUse(b.path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot open %s: %w", path, err)
+		return nil, fmt.Errorf("cannot open %s: %w", b.path, err)
 	}
-	os.Remove(path + unfinished) // the process was killed meanwhile
-	b := &Backend{path: path, db: &file{DB: db}}
-	defer b.measure()
+	os.Remove(b.path + unfinished) // the process was killed meanwhile
 	if b.prepared() {
+		b.measure()
 		return b, nil
 	}
-	if err := adopt(db, sum); err != nil {
-		db.Close()
-		return nil, fmt.Errorf("cannot prepare %s: %w", path, err)
+	if err := adopt(b.db, found.sum); err != nil {
+		return nil, errors.Join(fmt.Errorf("cannot prepare %s: %w", b.path, err), b.db.close())
 	}
+	b.measure()
 	return b, nil
+}
+
+// openFile opens a file to write it.
+func openFile(path string) (*file, error) {
+	db, err := openMapped(path)
+	if err != nil {
+		return nil, err
+	}
+	f, err := newFile(db)
+	if err != nil {
+		return nil, err
+	}
+	if meta, _ := pages.ReadMeta(f.raw, f.pageSize); meta != nil { // or begin reports it
+		f.lastTx.Store(int64(meta.Tx()))
+	}
+	return f, nil
 }
 
 // prepared says whether the file has all buckets and a current checksum: then Open need not write.
 func (b *Backend) prepared() (yes bool) {
 	b.view(func(tx *bbolt.Tx) error {
 		missing := func(name Bucket) bool { return tx.Bucket([]byte(name)) == nil }
-		forget(tx) // after a crash, bbolt has looked at every page
+		forget(tx)
 		yes = wroteLast(tx) && !slices.ContainsFunc(buckets, missing) && string(tx.Bucket([]byte(Meta)).Get([]byte(MetaStorageVersion))) == StorageVersion
 		return nil
 	})
@@ -214,33 +265,56 @@ func (b *Backend) prepared() (yes bool) {
 }
 
 // Commit writes a batch, which is everything up to the log's entry index of the given term.
-// When it returns nil, all of it is on the disk; otherwise nothing is.
+// When it returns nil, all of it is on the disk; otherwise nothing is. After ENOSPC it may be tried
+// again. A file that is known to be damaged takes nothing.
 func (b *Backend) Commit(batch *Batch, index, term uint64) error {
 	b.write.Lock()
 	defer b.write.Unlock()
 	if b.unlinked != nil { // the log would forget entries that the next start needs
 		return b.unlinked
 	}
+	if err := b.Damage(); err != nil {
+		return err
+	}
 	defer b.measure()
 	b.values.retire(batch)
 	buffer, _ := b.encoded.Get().(*[]byte)
 	changes, buffer := batch.encode(buffer)
 	defer b.encoded.Put(buffer) // bbolt needs it until the commit
-	err := update(b.db.DB, func(w *writer) error {
-		if err := w.apply(changes...); err != nil {
+	changes = append(changes, change{Meta, []byte(MetaIndex), bigEndian(index)}, change{Meta, []byte(MetaTerm), bigEndian(term)})
+	if nearlyFull(b.db.raw, batch.bytes()) { // if a write fails, bbolt follows every link, and a broken one ends the process
+		if err := b.Verify(context.Background()); err != nil {
 			return err
 		}
-		return w.apply(
-			change{Meta, []byte(MetaIndex), binary.BigEndian.AppendUint64(nil, index)},
-			change{Meta, []byte(MetaTerm), binary.BigEndian.AppendUint64(nil, term)})
-	})
-	if err != nil {
-		return fmt.Errorf("cannot write %s: %w", b.path, err)
 	}
+	var sum uint64
+	err := update(b.db, func(w *writer) error {
+		if err := w.checkStored(batch.deleted); err != nil {
+			return err
+		}
+		err := w.apply(changes...)
+		sum = w.sum
+		return err
+	})
+	if errors.Is(err, syscall.ENOSPC) {
+		b.shrink()
+	}
+	if err != nil {
+		return b.note(fmt.Errorf("cannot write %s: %w", b.path, err))
+	}
+	b.noteCommit(changes, sum)
 	b.copy.forgets(batch)
 	b.values.stored(batch)
 	return nil
 }
+
+// shrink gives back the space that a failed commit has taken behind the last page. The log needs it
+// for the deletions that make the next commit fit.
+func (b *Backend) shrink() {
+	_ = b.view(func(tx *bbolt.Tx) error { return os.Truncate(b.path, tx.Size()) }) // or the file stays as it is
+}
+
+func bigEndian(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
 
 // Index returns the last entry of the log that the file holds, and its term; 0 in a new one.
 func (b *Backend) Index() (index, term uint64) {
@@ -256,6 +330,9 @@ func number(data []byte) uint64 {
 
 // Get returns a copy of a value, or nil.
 func (b *Backend) Get(bucket Bucket, key string) []byte {
+	if r := b.remains.Load(); r != nil {
+		return slices.Clone(r.records[bucket][key])
+	}
 	var value []byte
 	b.view(func(tx *bbolt.Tx) error {
 		if v := tx.Bucket([]byte(bucket)).Get([]byte(key)); v != nil {
@@ -268,10 +345,16 @@ func (b *Backend) Get(bucket Bucket, key string) []byte {
 
 // Each calls visit for all of a bucket, in order. The slices are valid only during the call.
 func (b *Backend) Each(bucket Bucket, visit func(key, value []byte) error) error {
+	if r := b.remains.Load(); r != nil && bucket != Keys {
+		return r.each(bucket, visit)
+	}
 	if bucket == Keys {
 		defer b.scanning()()
 	}
 	err := b.view(func(tx *bbolt.Tx) error {
+		if bucket == Labels && tx.Bucket([]byte(bucket)) == nil {
+			return nil
+		}
 		return tx.Bucket([]byte(bucket)).ForEach(visit)
 	})
 	if err != nil {
@@ -284,7 +367,7 @@ func (b *Backend) Each(bucket Bucket, visit func(key, value []byte) error) error
 func (b *Backend) Size() (file, used int64) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	if b.db == nil {
+	if b.db == nil && b.remains.Load() == nil {
 		return 0, 0
 	}
 	info, err := os.Stat(b.path)
@@ -307,17 +390,25 @@ func (b *Backend) measure() {
 // begin starts reading the file as it is now. Writers go on meanwhile, and so does whoever
 // replaces the file.
 func (b *Backend) begin() (tx *bbolt.Tx, end func() error, err error) {
+	_, tx, end, err = b.beginFile()
+	return tx, end, err
+}
+
+func (b *Backend) beginFile() (db *file, tx *bbolt.Tx, end func() error, err error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	db := b.db
-	if db == nil {
-		return nil, nil, bbolt.ErrDatabaseNotOpen
+	db = b.db
+	if db == nil && b.remains.Load() != nil {
+		return nil, nil, nil, b.Damage()
 	}
-	if tx, err = db.Begin(false); err != nil {
-		return nil, nil, err
+	if db == nil {
+		return nil, nil, nil, bbolt.ErrDatabaseNotOpen
+	}
+	if tx, err = db.begin(false); err != nil {
+		return nil, nil, nil, b.note(err)
 	}
 	db.readers.Add(1)
-	return tx, func() error {
+	return db, tx, func() error {
 		defer db.readers.Done()
 		return tx.Rollback()
 	}, nil
@@ -329,22 +420,30 @@ func (b *Backend) view(f func(*bbolt.Tx) error) error {
 		return err
 	}
 	defer end()
-	return f(tx)
+	return b.note(guarded(func() error { return f(tx) }))
 }
 
 // Snapshot begins a copy of the file as it is now. Writers go on meanwhile. The caller
 // closes it.
 func (b *Backend) Snapshot() (*Snapshot, error) {
-	tx, end, err := b.begin()
+	if err := b.Damage(); err != nil {
+		return nil, err
+	}
+	db, tx, end, err := b.beginFile()
 	if err != nil {
 		return nil, fmt.Errorf("cannot start a snapshot: %w", err)
 	}
-	meta := tx.Bucket([]byte(Meta))
-	return &Snapshot{
-		tx: tx, end: end, Size: tx.Size(), Revision: newestRevision(tx),
-		Index: number(meta.Get([]byte(MetaIndex))), Term: number(meta.Get([]byte(MetaTerm))),
-		ConfState: append([]byte(nil), meta.Get([]byte(MetaConfState))...),
-	}, nil
+	s := &Snapshot{backend: b, file: db, tx: tx, end: end, Size: tx.Size()}
+	err = guarded(func() error {
+		meta := tx.Bucket([]byte(Meta))
+		s.Revision, s.Index, s.Term = newestRevision(tx), number(meta.Get([]byte(MetaIndex))), number(meta.Get([]byte(MetaTerm)))
+		s.ConfState = append([]byte(nil), meta.Get([]byte(MetaConfState))...)
+		return nil
+	})
+	if err != nil {
+		return nil, errors.Join(b.note(err), end())
+	}
+	return s, nil
 }
 
 // A Snapshot is the whole file as it was after the entry Index.
@@ -353,6 +452,8 @@ type Snapshot struct {
 	Revision    int64
 	Index, Term uint64
 	ConfState   []byte // JSON
+	backend     *Backend
+	file        *file
 	tx          *bbolt.Tx
 	end         func() error
 }
@@ -363,17 +464,19 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return s.tx.WriteTo(w) 
 // Close lets go of the snapshot.
 func (s *Snapshot) Close() error { return s.end() }
 
-// noteFree writes which pages are free, for the next Open. After a crash that has to look at
-// every page.
-func noteFree(db *bbolt.DB) error {
+// noteFree writes which pages are free, for the next Open.
+func noteFree(db *file) error {
 	db.NoFreelistSync = false
 	return update(db, func(*writer) error { return nil })
 }
 
 // Close closes the file, when the last one has read it.
 func (b *Backend) Close() error {
+	b.closeManifest()
 	b.write.Lock()
 	defer b.write.Unlock()
+	b.closed = true
+	b.dropDamage()
 	b.mu.Lock()
 	db := b.db
 	b.db, b.copy = nil, nil
@@ -383,8 +486,8 @@ func (b *Backend) Close() error {
 	if db == nil {
 		return nil
 	}
-	if db.IsReadOnly() {
+	if db.IsReadOnly() || b.Damage() != nil || nearlyFull(db.raw, 0) {
 		return db.close()
 	}
-	return errors.Join(noteFree(db.DB), db.close())
+	return errors.Join(noteFree(db), db.close())
 }

@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // The file carries the sum of a hash of each record, which every commit brings up to date.
@@ -65,8 +67,8 @@ type writer struct {
 }
 
 // update is the only way to write to a store's file.
-func update(db *bbolt.DB, write func(*writer) error) error {
-	return db.Update(func(tx *bbolt.Tx) error {
+func update(db *file, write func(*writer) error) error {
+	return db.transact(func(tx *bbolt.Tx) error {
 		db.AllocSize = int(min(tx.Size(), 16<<20)) // a small file stays small, whatever is mapped
 		w := &writer{tx: tx}
 		w.sum, _, _ = storedChecksum(tx)
@@ -89,6 +91,12 @@ func (w *writer) apply(changes ...change) error {
 			w.name = []byte(c.bucket)
 			w.bucket = w.tx.Bucket(w.name)
 		}
+		if w.bucket == nil && c.bucket == Labels {
+			var err error
+			if w.bucket, err = w.tx.CreateBucket(w.name); err != nil {
+				return err
+			}
+		}
 		if c.bucket == Keys && bytes.Compare(c.key, w.newest) > 0 {
 			w.newest = c.key // the common case needs no lookup
 		} else if old := w.bucket.Get(c.key); old != nil {
@@ -103,6 +111,23 @@ func (w *writer) apply(changes ...change) error {
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkStored looks at the versions that a compaction is about to delete. If one is damaged, the sum
+// would be wrong for good, with nothing left to show why.
+func (w *writer) checkStored(versions []*mvcc.Version) error {
+	keys := w.tx.Bucket([]byte(Keys))
+	for _, v := range versions {
+		data := keys.Get(Revision(v.Mod, v.Sub, v.Deleted()))
+		if data == nil { // it is new in this batch
+			continue
+		}
+		var r record
+		if r.decode(data) != nil || !bytes.Equal(r.key, v.Key()) || !v.Deleted() && !v.Matches(r.value) {
+			return fmt.Errorf("%w: revision %d is not what was written", ErrDamaged, v.Mod)
 		}
 	}
 	return nil
@@ -134,16 +159,11 @@ func checkSum(tx *bbolt.Tx, sum uint64) error {
 // ContentHash returns a hash of the versions, users and roles in a file that is not in use.
 // Members that have applied the same entries have the same one.
 func ContentHash(path string) (hash uint64, err error) {
-	b, err := OpenReadOnly(path)
-	if err != nil {
-		return 0, err
-	}
-	for _, bucket := range []Bucket{Keys, Users, Roles} {
-		name := []byte(bucket)
-		err = errors.Join(err, b.Each(bucket, func(key, value []byte) error {
-			hash += recordHash(name, key, value)
-			return nil
-		}))
-	}
-	return hash, errors.Join(err, b.Close())
+	_, err = inspect(path, func(bucket, key, value []byte) error {
+		if name := Bucket(bucket); name == Keys || name == Users || name == Roles {
+			hash += recordHash(bucket, key, value)
+		}
+		return nil
+	})
+	return hash, err
 }

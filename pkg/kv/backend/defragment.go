@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -21,7 +22,7 @@ const unfinished = ".defrag"
 // A fresh is the file that Defragment makes. Versions of keys are never changed and only ever
 // added at the end, so they can be copied while others commit.
 type fresh struct {
-	*bbolt.DB
+	*file
 	last []byte   // revision that was copied last
 	gone [][]byte // that a compaction has taken from the old file since
 }
@@ -31,16 +32,23 @@ type fresh struct {
 func (b *Backend) Defragment() (err error) {
 	b.defragment.Lock()
 	defer b.defragment.Unlock()
+	if err := b.Verify(context.Background()); err != nil { // the copy would bury the damage in a new file
+		return fmt.Errorf("cannot defragment %s: %w", b.path, err)
+	}
 	defer b.scanning()()
 	path := b.path + unfinished
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("cannot defragment %s: %w", b.path, err)
 	}
-	db, err := bbolt.Open(path, 0o600, options())
+	opened, err := bbolt.Open(path, 0o600, options())
 	if err != nil {
 		return fmt.Errorf("cannot defragment %s: %w", b.path, err)
 	}
-	to := &fresh{DB: db}
+	db, err := newFile(opened)
+	if err != nil {
+		return fmt.Errorf("cannot defragment %s: %w", b.path, err)
+	}
+	to := &fresh{file: db}
 	b.write.Lock()
 	b.copy = to
 	b.write.Unlock()
@@ -58,10 +66,13 @@ func (b *Backend) Defragment() (err error) {
 	defer b.write.Unlock()
 	current := b.copy == to // no snapshot has taken the place of the old file
 	b.copy = nil
+	if err == nil {
+		err = b.Damage()
+	}
 	if err == nil && current {
 		err = b.finish(to)
 	}
-	if err = errors.Join(err, db.Close()); err != nil || !current {
+	if err = errors.Join(err, db.close()); err != nil || !current {
 		os.Remove(path)
 	}
 	if err != nil {
@@ -87,7 +98,7 @@ func (b *Backend) newest() (revision []byte) {
 func (b *Backend) copyVersions(to *fresh) (more bool, err error) {
 	err = b.view(func(from *bbolt.Tx) error {
 		defer forget(from)
-		return to.Update(func(tx *bbolt.Tx) error {
+		return to.transact(func(tx *bbolt.Tx) error {
 			keys, err := tx.CreateBucketIfNotExists([]byte(Keys))
 			if err != nil {
 				return err
@@ -121,7 +132,7 @@ func (b *Backend) finish(to *fresh) error {
 		}
 	}
 	err := b.view(func(from *bbolt.Tx) error {
-		return to.Update(func(tx *bbolt.Tx) error {
+		return to.transact(func(tx *bbolt.Tx) error {
 			keys := tx.Bucket([]byte(Keys))
 			for _, key := range to.gone {
 				if err := keys.Delete(key); err != nil {
@@ -143,7 +154,7 @@ func (b *Backend) finish(to *fresh) error {
 	if err != nil {
 		return err
 	}
-	return noteFree(to.DB)
+	return noteFree(to.file)
 }
 
 // forgets notes the versions that a commit takes from the file while it is copied.

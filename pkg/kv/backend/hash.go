@@ -1,7 +1,9 @@
 package backend
 
 import (
+	"context"
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 	"slices"
 	"sync"
@@ -68,6 +70,9 @@ func (b *Backend) HashKV(rev int64, newest func() *mvcc.View) (hash uint32, comp
 }
 
 func (b *Backend) hashKV(rev int64, newest func() *mvcc.View) (hash uint32, compacted, at int64, err error) {
+	if err := b.Damage(); err != nil {
+		return 0, 0, 0, err
+	}
 	defer b.scanning()()
 	err = b.view(func(tx *bbolt.Tx) error {
 		keys := tx.Bucket([]byte(Keys))
@@ -96,8 +101,10 @@ func (b *Backend) hashKV(rev int64, newest func() *mvcc.View) (hash uint32, comp
 		}
 		defer forget(tx)
 		mapped := window{tx: tx}
-		return keys.ForEach(func(key, value []byte) error {
+		stored, name := sumBesideKeys(tx), []byte(Keys)
+		err = keys.ForEach(func(key, value []byte) error {
 			mapped.read(len(value))
+			stored += recordHash(name, key, value)
 			mod := int64(binary.BigEndian.Uint64(key))
 			if mod > rev {
 				return nil
@@ -115,15 +122,33 @@ func (b *Backend) hashKV(rev int64, newest func() *mvcc.View) (hash uint32, comp
 			hash = crc32.Update(crc32.Update(hash, castagnoli(), key), castagnoli(), value)
 			return nil
 		})
+		if err != nil {
+			return err
+		}
+		return checkSum(tx, stored)
 	})
 	return hash, compacted, rev, err
+}
+
+// sumBesideKeys returns what all buckets but Keys add to the file's checksum.
+func sumBesideKeys(tx *bbolt.Tx) (sum uint64) {
+	_ = tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error { // neither function fails
+		if Bucket(name) == Keys {
+			return nil
+		}
+		return bucket.ForEach(func(key, value []byte) error {
+			sum += recordHash(name, key, value)
+			return nil
+		})
+	})
+	return sum
 }
 
 // leaves says whether the encoded version of revision mod is its key's newest at rev.
 func leaves(view *mvcc.View, rev, mod int64, value []byte) (bool, error) {
 	var r record
 	if err := r.decode(value); err != nil {
-		return false, err
+		return false, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	v, err := view.Get(r.key, rev)
 	return v != nil && v.Mod == mod, err
@@ -131,6 +156,9 @@ func leaves(view *mvcc.View, rev, mod int64, value []byte) (bool, error) {
 
 // Hash returns a checksum of everything but how far the log has been applied.
 func (b *Backend) Hash() (uint32, error) {
+	if err := b.Verify(context.Background()); err != nil {
+		return 0, err
+	}
 	hash := uint32(0)
 	for _, bucket := range buckets {
 		hash = crc32.Update(hash, castagnoli(), []byte(bucket))

@@ -1,13 +1,10 @@
 package backend
 
 import (
-	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"runtime"
-	"slices"
-	"sync"
 
 	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -15,69 +12,50 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
-// Load reads the store: every version that the file holds. All processors share the work.
+// Load reads the store: every version that the file holds.
 func (b *Backend) Load() (*mvcc.Store, error) {
-	var first, last uint64
-	err := b.view(func(tx *bbolt.Tx) error {
-		c := tx.Bucket([]byte(Keys)).Cursor()
-		if key, _ := c.First(); len(key) >= 8 {
-			first = binary.BigEndian.Uint64(key)
+	versions := b.loaded
+	b.loaded = nil
+	if r := b.remains.Load(); r != nil {
+		versions = r.versions
+	} else if versions == nil {
+		s, err := b.Snapshot()
+		if err == nil {
+			_, err = s.walk(context.Background(), b.collector(&versions))
+			err = errors.Join(err, s.Close())
 		}
-		if key, _ := c.Last(); len(key) >= 8 {
-			last = binary.BigEndian.Uint64(key)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read %s: %w", b.path, err)
 		}
-		return nil
-	})
-	defer b.scanning()()
-	n := uint64(runtime.GOMAXPROCS(0))
-	parts, errs := make([][]*mvcc.Version, n), make([]error, n)
-	step := (last-first)/n + 1
-	var group sync.WaitGroup
-	group.Go(func() { readAhead(b.path) })
-	for i := range n {
-		group.Go(func() {
-			var from, to []byte // nil for the ends of the bucket
-			if i > 0 {
-				from = binary.BigEndian.AppendUint64(nil, first+i*step)
-			}
-			if i < n-1 {
-				to = binary.BigEndian.AppendUint64(nil, first+(i+1)*step)
-			}
-			parts[i], errs[i] = b.versions(from, to)
-		})
 	}
-	group.Wait()
-	if err := errors.Join(append(errs, err)...); err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w", b.path, err)
+	mvcc.SortByRevision(versions)
+	var last, compacted int64
+	if len(versions) > 0 {
+		last = versions[len(versions)-1].Mod
 	}
-	compacted := int64(0)
 	if data := b.Get(Meta, MetaFinishedCompact); len(data) >= 8 {
 		compacted = int64(binary.BigEndian.Uint64(data))
 	}
-	return mvcc.Load(slices.Concat(parts...), max(int64(last), compacted, 1), compacted), nil
+	return mvcc.Load(versions, max(last, compacted, 1), compacted), nil
 }
 
-// versions returns those whose keys in the file are in [from, to), in order.
-func (b *Backend) versions(from, to []byte) (found []*mvcc.Version, err error) {
-	err = b.view(func(tx *bbolt.Tx) error {
-		c := tx.Bucket([]byte(Keys)).Cursor()
-		mapped := window{tx: tx}
-		newVersion := mvcc.NewVersion
-		if b.values != nil {
-			newVersion = b.values.current().NewVersion
+// collector returns a visitor that appends the versions to a list.
+func (b *Backend) collector(versions *[]*mvcc.Version) visitor {
+	newVersion := mvcc.NewVersion
+	if b.values != nil {
+		newVersion = b.values.current().NewVersion
+	}
+	return func(bucket, key, value []byte) error {
+		if Bucket(bucket) != Keys {
+			return nil
 		}
-		for key, value := c.Seek(from); key != nil && (to == nil || bytes.Compare(key, to) < 0); key, value = c.Next() {
-			v, err := decodeVersion(key, value, newVersion)
-			if err != nil {
-				return fmt.Errorf("revision %x: %w", key, err)
-			}
-			found = append(found, v)
-			mapped.read(len(value))
+		v, err := decodeVersion(key, value, newVersion)
+		if err != nil {
+			return fmt.Errorf("%w: revision %x: %w", ErrDamaged, key, err)
 		}
-		forget(tx)
+		*versions = append(*versions, v)
 		return nil
-	})
-	return found, err
+	}
 }
 
 // A window keeps a scan from mapping the whole file beside the copy in the heap.
@@ -98,7 +76,7 @@ type versionMaker func(key, value []byte, create, mod int64, sub int32, count, l
 
 // decodeVersion reads what PutVersion has written.
 func decodeVersion(revision, data []byte, newVersion versionMaker) (*mvcc.Version, error) {
-	if len(revision) != 17 && (len(revision) != 18 || revision[17] != 't') || revision[8] != '_' {
+	if !isRevision(revision) {
 		return nil, errors.New("invalid revision")
 	}
 	var r record
@@ -119,6 +97,7 @@ func decodeVersion(revision, data []byte, newVersion versionMaker) (*mvcc.Versio
 type record struct {
 	key, value                 []byte // point into the data
 	create, count, lease, note int64
+	size, sum                  int64 // of the value, in a manifest
 }
 
 func (r *record) decode(data []byte) error {
@@ -158,5 +137,9 @@ func (r *record) set(field protowire.Number, number int64) {
 		r.lease = number
 	case noteField:
 		r.note = number
+	case sizeField:
+		r.size = number
+	case sumField:
+		r.sum = number
 	}
 }

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,14 +11,43 @@ import (
 
 // Install puts a snapshot from another member, already whole and synced at path, in the
 // place of the file. Power may fail at any point: then the old file is still there, or the
-// new one.
+// new one. An old file that is damaged is kept, under the name Damaged.
 func (b *Backend) Install(path string) error {
 	b.write.Lock()
 	defer b.write.Unlock()
 	defer b.sums.forget()
 	b.copy = nil
+	if err := b.dropManifest(); err != nil {
+		return err
+	}
+	if b.Damage() != nil {
+		if err := errors.Join(os.RemoveAll(Damaged(b.path)+manifestSuffix), os.RemoveAll(Damaged(b.path))); err != nil {
+			return err
+		}
+		if err := os.Link(b.path, Damaged(b.path)); err != nil {
+			return err
+		}
+	}
 	b.values.replace()
-	return b.replace(path)
+	if err := b.replace(path); err != nil {
+		return err
+	}
+	b.dropDamage()
+	b.damage.Store(nil)
+	return nil
+}
+
+// Damaged returns where a damaged file is kept when another takes its place.
+func Damaged(path string) string { return path + ".damaged" }
+
+// SetAside renames a file that is not in use to Damaged, with its manifest. It can be repeated.
+func SetAside(path string) error {
+	for _, suffix := range []string{manifestSuffix, ""} {
+		if err := os.Rename(path+suffix, Damaged(path)+suffix); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // replace leaves the old file to those who read it: it is gone when the last one closes it.
@@ -29,15 +59,17 @@ func (b *Backend) replace(path string) (err error) {
 	if err := atomicfile.SyncDir(filepath.Dir(b.path)); err != nil {
 		return fmt.Errorf("cannot replace %s: %w", b.path, err)
 	}
-	db, err := openMapped(b.path)
+	db, err := openFile(b.path)
 	if err != nil {
 		return fmt.Errorf("cannot reopen %s: %w", b.path, err)
 	}
 	b.mu.Lock()
 	old := b.db
-	b.db = &file{DB: db}
+	b.db = db
 	b.mu.Unlock()
 	b.measure()
-	b.retired.Go(func() { old.close() })
+	if old != nil {
+		b.retired.Go(func() { old.close() })
+	}
 	return nil
 }

@@ -29,6 +29,18 @@ func (b *Batch) PutVersion(v *mvcc.Version) error {
 	return nil
 }
 
+// bytes is about what the batch adds to the file.
+func (b *Batch) bytes() (size int) {
+	for _, v := range b.added {
+		size += v.Size()
+	}
+	return size + 64*len(b.changes) + 4096*len(b.deleted)
+}
+
+func isRevision(key []byte) bool {
+	return (len(key) == 17 || len(key) == 18 && key[17] == 't') && key[8] == '_'
+}
+
 // encode returns the changes with the values of the versions, all of which are in one buffer. It
 // uses the given one, which may be nil, if that is large enough.
 func (b *Batch) encode(buffer *[]byte) ([]change, *[]byte) {

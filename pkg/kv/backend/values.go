@@ -3,9 +3,9 @@ package backend
 import (
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -17,16 +17,17 @@ import (
 // from the file. Its pages cannot be reused meanwhile.
 const lingerTime = 15 * time.Second
 
-// values is the mvcc.Source of a store whose values need not fit in memory.
+// values is what a store has whose values need not fit in memory.
 type values struct {
 	backend      *Backend
 	small, large int64 // bytes; see mvcc.NewCache
 	linger       time.Duration
 	mayLinger    func() bool // nil for never
 
-	mu    sync.Mutex // also of the transactions in past
-	cache *mvcc.Cache
-	past  []*pastState
+	mu     sync.Mutex // also of the transactions in past
+	cache  *mvcc.Cache
+	source *source
+	past   []*pastState
 }
 
 // A pastState is the file as it was before it lost versions.
@@ -41,7 +42,18 @@ type pastState struct {
 // BEFORE Load.
 func (b *Backend) Cache(small, large int64) {
 	b.values = &values{backend: b, small: small, large: large, linger: lingerTime}
-	b.values.cache = mvcc.NewCache(b.values, small, large)
+	b.values.newCache()
+}
+
+// A source is the mvcc.Source of one cache.
+type source struct {
+	*values
+	replaced atomic.Bool // the file is another member's by now, which need not have its versions
+}
+
+func (s *values) newCache() {
+	s.source = &source{values: s}
+	s.cache = mvcc.NewCache(s.source, s.small, s.large)
 }
 
 // Linger lets readers get values for a while after a compaction has removed them, as long as
@@ -88,7 +100,8 @@ func (s *values) replace() {
 	s.keepState()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cache = mvcc.NewCache(s, s.small, s.large)
+	s.source.replaced.Store(true)
+	s.newCache()
 }
 
 func (s *values) keepState() {
@@ -123,7 +136,46 @@ func (s *values) close() {
 	}
 }
 
-func (s *values) ReadValue(v *mvcc.Version) (value []byte, err error) {
+func (s *source) ReadValue(v *mvcc.Version) ([]byte, error) {
+	b := s.backend
+	if b.survey.Load() != nil || b.remains.Load() != nil {
+		return b.search(v)
+	}
+	value, err := s.lookUp(v)
+	switch {
+	case err == nil && v.Matches(value):
+		return value, nil
+	case s.replaced.Load(), v.Retired() && errors.Is(err, mvcc.ErrCompacted):
+		return nil, mvcc.ErrCompacted
+	case err == nil, errors.Is(err, mvcc.ErrCompacted):
+		err = fmt.Errorf("%w: the value of revision %d is missing or does not match its checksum", ErrDamaged, v.Mod)
+	}
+	if !errors.Is(b.note(err), ErrDamaged) || !b.hasLastCopy() {
+		return nil, err
+	}
+	return b.search(v)
+}
+
+func (b *Backend) hasLastCopy() bool { return b.isLastCopy == nil || b.isLastCopy() }
+
+// search looks for a value in a damaged file.
+func (b *Backend) search(v *mvcc.Version) ([]byte, error) {
+	found, err := b.surveyed()
+	if err != nil {
+		return nil, err
+	}
+	switch value := found.value(v); {
+	case value != nil:
+		return value, nil
+	case v.Retired():
+		return nil, mvcc.ErrCompacted
+	case b.hasLastCopy():
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, mvcc.ErrLost)
+	}
+	return nil, ErrDamaged
+}
+
+func (s *values) lookUp(v *mvcc.Version) (value []byte, err error) {
 	revision := Revision(v.Mod, v.Sub, false)
 	err = s.backend.view(func(tx *bbolt.Tx) error {
 		value, err = readValue(tx, revision)
@@ -143,22 +195,18 @@ func (s *values) ReadValue(v *mvcc.Version) (value []byte, err error) {
 	return value, err
 }
 
-// readValue survives a page that is damaged or that the disk cannot read. bbolt panics at the one,
-// and the other is a fault in its mapping.
 func readValue(tx *bbolt.Tx, revision []byte) (value []byte, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("%w: %v", ErrDamaged, cause)
+	err = guarded(func() error {
+		data := tx.Bucket([]byte(Keys)).Get(revision)
+		if data == nil {
+			return mvcc.ErrCompacted
 		}
-	}()
-	data := tx.Bucket([]byte(Keys)).Get(revision)
-	if data == nil {
-		return nil, mvcc.ErrCompacted
-	}
-	var r record
-	if err := r.decode(data); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	return slices.Clone(r.value), nil
+		var r record
+		if err := r.decode(data); err != nil {
+			return fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
+		value = slices.Clone(r.value)
+		return nil
+	})
+	return value, err
 }

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
-	"sync"
 
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/bbolt"
@@ -18,66 +18,120 @@ import (
 // Check reads the whole of a file that is not in use. It fails with ErrDamaged if the structure
 // or the checksum is wrong, and refuses a newer storage version. The file is not changed.
 func Check(path string) error {
-	_, err := inspect(path)
+	_, err := inspect(path, nil)
 	return err
 }
 
-// inspect is Check, and also returns the sum of the records.
-func inspect(path string) (sum uint64, err error) {
+// A visitor sees every record of a file. Those of a bucket come in no particular order.
+type visitor func(bucket, key, value []byte) error
+
+// An inspection is what the check of a file has learned.
+type inspection struct {
+	sum    uint64 // of the records
+	meta   *pages.Meta
+	reader *pages.Reader // knows which pages are in use
+}
+
+// inspect is Check, with a visitor that may be nil.
+func inspect(path string, visit visitor) (found inspection, err error) {
 	db, err := Read(path)
 	if err != nil {
-		return 0, err
+		return found, err
 	}
-	raw, err := os.Open(path)
+	f, err := newFile(db)
 	if err != nil {
-		return 0, errors.Join(err, db.Close())
+		return found, err
 	}
-	var fetching sync.WaitGroup
-	fetching.Go(func() { readAhead(path) })
-	defer fetching.Wait()
-	err = db.View(func(tx *bbolt.Tx) error {
-		reader := pages.NewReader(raw, tx.Size(), db.Info().PageSize)
-		if sum, err = sumRecords(context.Background(), tx, reader); err != nil {
-			return err
-		}
-		if err := reader.CheckFreelist(uint64(tx.ID())); err != nil {
+	err = f.View(func(tx *bbolt.Tx) (err error) {
+		if found.meta, err = pages.ReadMeta(f.raw, f.pageSize); err != nil {
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
-		return cmp.Or(checkVersion(tx), checkSum(tx, sum))
+		found.reader = pages.NewReader(f.raw, tx.Size(), f.pageSize)
+		if found.sum, err = sumRecords(context.Background(), tx, found.reader, visit); err != nil {
+			return err
+		}
+		if err := found.reader.CheckFreelist(found.meta); err != nil {
+			return fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
+		return guarded(func() error { return cmp.Or(checkVersion(tx), checkSum(tx, found.sum)) })
 	})
 	if err != nil {
 		err = fmt.Errorf("cannot open %s: %w", path, err)
 	}
-	return sum, errors.Join(err, raw.Close(), db.Close())
+	return found, errors.Join(err, f.close())
+}
+
+// addFreelist saves bbolt from looking for the free pages of a snapshot, or of a file after a crash.
+// It would fetch every page in the order of the keys, which takes minutes if they do not fit in
+// memory. If this fails, bbolt does just that.
+func (found inspection) addFreelist(path string) {
+	if found.meta.HasFreelist() {
+		return
+	}
+	file, err := lockFile(path, os.O_RDWR)
+	if err != nil {
+		return
+	}
+	defer func() { _ = file.Close() }() // it has been synced
+	if now, err := pages.ReadMeta(file, found.meta.PageSize()); err == nil && *now == *found.meta {
+		_ = found.reader.AddFreelist(file, now)
+	}
+}
+
+// checkMeta refuses a file of which bbolt could not even read the start.
+func checkMeta(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	if _, err := pages.ReadMeta(file, os.Getpagesize()); err != nil {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return nil
 }
 
 // Verify is Check for the open file. Writers go on meanwhile.
-func (b *Backend) Verify(ctx context.Context) (err error) {
-	b.write.Lock() // so that both handles are of the same file
-	raw, err := os.Open(b.path)
-	if err != nil {
-		b.write.Unlock()
-		return err
-	}
-	defer func() { err = errors.Join(err, raw.Close()) }()
-	tx, end, err := b.begin()
-	b.write.Unlock()
+func (b *Backend) Verify(ctx context.Context) error {
+	s, err := b.Snapshot()
 	if err != nil {
 		return err
 	}
-	sum, err := sumRecords(ctx, tx, pages.NewReader(raw, tx.Size(), tx.DB().Info().PageSize))
-	if err == nil {
-		err = checkSum(tx, sum)
-	}
-	return errors.Join(err, end())
+	return errors.Join(s.Verify(ctx), s.Close())
 }
 
-func sumRecords(ctx context.Context, tx *bbolt.Tx, reader *pages.Reader) (sum uint64, err error) {
+// Verify is Check for a snapshot. Call it AFTER WriteTo, so that it covers damage meanwhile.
+func (s *Snapshot) Verify(ctx context.Context) error {
+	_, err := s.walk(ctx, nil)
+	return err
+}
+
+// WriteVerified is WriteTo and Verify.
+func (s *Snapshot) WriteVerified(ctx context.Context, w io.Writer) error {
+	_, err := s.WriteTo(w)
+	if ctx.Err() != nil {
+		return cmp.Or(err, ctx.Err())
+	}
+	return cmp.Or(s.Verify(ctx), err) // damage may be why the copy failed
+}
+
+func (s *Snapshot) walk(ctx context.Context, visit visitor) (sum uint64, err error) {
+	sum, err = sumRecords(ctx, s.tx, pages.NewReader(s.file.raw, s.Size, s.file.pageSize), visit)
+	if err == nil {
+		err = guarded(func() error { return checkSum(s.tx, sum) })
+	}
+	return sum, s.backend.note(err)
+}
+
+func sumRecords(ctx context.Context, tx *bbolt.Tx, reader *pages.Reader, visit visitor) (sum uint64, err error) {
 	err = reader.Walk(uint64(tx.Cursor().Bucket().Root()), func(bucket, key, value []byte) error {
 		sum += recordHash(bucket, key, value)
-		return ctx.Err()
+		if visit == nil || ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return visit(bucket, key, value)
 	})
-	if err != nil && ctx.Err() == nil {
+	if pages.IsBroken(err) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return sum, err
@@ -99,19 +153,19 @@ func checkVersion(tx *bbolt.Tx) error {
 // AcceptDamage gives a file with a wrong checksum a right one, whatever its records now say.
 // A file with a damaged structure stays unreadable.
 func AcceptDamage(path string) error {
-	sum, err := inspect(path)
+	found, err := inspect(path, nil)
 	if !errors.Is(err, errChecksum) {
 		return err
 	}
-	db, err := bbolt.Open(path, 0o600, options())
+	db, err := openFile(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(adopt(db, sum), db.Close())
+	return errors.Join(adopt(db, found.sum), db.close())
 }
 
 // adopt completes a file that is new or that another program wrote last. sum is of its records.
-func adopt(db *bbolt.DB, sum uint64) error {
+func adopt(db *file, sum uint64) error {
 	return update(db, func(w *writer) error {
 		for _, name := range buckets {
 			if _, err := w.tx.CreateBucketIfNotExists([]byte(name)); err != nil {
@@ -125,22 +179,16 @@ func adopt(db *bbolt.DB, sum uint64) error {
 
 // Blank reports whether a file has applied no entry and holds no keys, leases, users or roles.
 func Blank(path string) (blank bool, err error) {
-	b, err := OpenReadOnly(path)
-	if err != nil {
-		return false, err
-	}
-	err = b.view(func(tx *bbolt.Tx) error {
-		meta := tx.Bucket([]byte(Meta))
-		filled := func(name Bucket) bool {
-			bucket := tx.Bucket([]byte(name))
-			if bucket == nil {
-				return false
-			}
-			first, _ := bucket.Cursor().First()
-			return first != nil
+	errFilled := errors.New("the file has content")
+	_, err = inspect(path, func(bucket, key, value []byte) error {
+		hasApplied := Bucket(bucket) == Meta && string(key) == MetaIndex && number(value) > 1
+		if hasApplied || slices.Contains([]Bucket{Keys, Leases, Users, Roles}, Bucket(bucket)) {
+			return errFilled
 		}
-		blank = (meta == nil || number(meta.Get([]byte(MetaIndex))) <= 1) && !slices.ContainsFunc([]Bucket{Keys, Leases, Users, Roles}, filled)
 		return nil
 	})
-	return blank, errors.Join(err, b.Close())
+	if errors.Is(err, errFilled) {
+		return false, nil
+	}
+	return err == nil, err
 }

@@ -142,8 +142,8 @@ func TestDefragmentKeepsDamageVisible(t *testing.T) {
 	data, err := os.ReadFile(path)
 	must(t, err)
 	must(t, os.WriteFile(path, bytes.ReplaceAll(data, []byte("=1000"), []byte("=9000")), 0o600))
-	must(t, errors.Join(b.Commit(&Batch{}, 3, 1), b.Defragment()))
-	if err := b.Verify(t.Context()); !errors.Is(err, ErrDamaged) {
+	must(t, b.Commit(&Batch{}, 3, 1))
+	if err := b.Defragment(); !errors.Is(err, ErrDamaged) {
 		t.Error(err)
 	}
 }

@@ -28,6 +28,7 @@ func (s *service) prepareBackups() error {
 	}
 	s.backups = backup.NewShipper(backup.Config{
 		Store: store, Recipients: recipients, Interval: c.Interval, LogInterval: c.LogInterval, Retention: c.Retention, Log: s.log,
+		Damage: s.member.Damage,
 	}, s.member, s.member.Tail())
 	return nil
 }

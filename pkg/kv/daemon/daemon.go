@@ -47,8 +47,20 @@ type service struct {
 	begun                    bool       // there was data before this start
 }
 
-// Run is a member from its start to its end, which comes with ctx.
-func Run(ctx context.Context, c *config.Config, log *logrus.Entry) (err error) {
+// Run is a member from its start to its end, which comes with ctx. A member that is damaged starts
+// again, to get a new copy from the others.
+func Run(ctx context.Context, c *config.Config, log *logrus.Entry) error {
+	var damage *server.DamageError
+	for {
+		err := run(ctx, c, log, damage)
+		if !errors.As(err, &damage) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// run takes what the run before has ended with, or nil.
+func run(ctx context.Context, c *config.Config, log *logrus.Entry, damage *server.DamageError) (err error) {
 	s := &service{config: c, log: log, failed: make(chan error, 100)}
 	s.report()
 	if c.LockMemory {
@@ -77,7 +89,8 @@ func Run(ctx context.Context, c *config.Config, log *logrus.Entry) (err error) {
 	if err != nil {
 		return err
 	}
-	if c.ForceNewCluster && server.Exists(c.Dir) {
+	start.Resync = damage
+	if c.ForceNewCluster && damage == nil && server.Exists(c.Dir) {
 		if err := s.recover(start); err != nil {
 			return err
 		}
@@ -85,11 +98,15 @@ func Run(ctx context.Context, c *config.Config, log *logrus.Entry) (err error) {
 	if os.Getenv("GOMEMLIMIT") == "" { // garbage from a burst of writes must not exhaust a small node
 		debug.SetMemoryLimit(server.MemoryLimit() / 4 * 3)
 	}
+	if damage != nil {
+		debug.FreeOSMemory() // the old keys
+	}
 	loading()
 	if s.member, err = server.Start(start); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.member.Stop()) }()
+	s.begun = s.begun && server.Exists(c.Dir) // it may have set its data aside
 	handler := s.member.PeerHandler()
 	door.member.Store(&handler)
 	return s.serve(ctx)
@@ -158,7 +175,9 @@ func (s *service) serve(ctx context.Context) error {
 	go s.compact(work)
 	defer s.runBackups()()
 	err := s.wait(ctx)
-	daemon.SdNotify(false, daemon.SdNotifyStopping)
+	if s.member.Damage() == nil || ctx.Err() != nil { // otherwise the process may go on
+		daemon.SdNotify(false, daemon.SdNotifyStopping)
+	}
 	s.leave(web)
 	return err
 }

@@ -33,6 +33,7 @@ func (s *service) memberConfig(ctx context.Context) (server.Config, error) {
 	}
 	if s.begun = server.Exists(c.Dir); s.begun {
 		s.log.WithField("data-dir", c.Dir).Info("server has already been initialized")
+		start.InitialCluster, _ = config.ParseCluster(c.InitialCluster) // whom to ask, if damage hides the members
 		return start, nil
 	}
 	first, err := s.firstMembers(ctx)

@@ -9,13 +9,13 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
@@ -67,7 +67,7 @@ func (g *Gateway) serveUnary(w http.ResponseWriter, r *http.Request, m *method) 
 
 // message returns an answer as a message. Services may hand out one that is encoded.
 func (m *method) message(answer any) (_ proto.Message, err error) {
-	defer mvcc.Catch(func(cause error) { err = status.Error(codes.Unavailable, "etcdserver: "+cause.Error()) })
+	defer mvcc.Catch(func(cause error) { err = apply.Unreadable(cause) })
 	if large, ok := answer.(interface{ Message() proto.Message }); ok {
 		return large.Message(), nil
 	}

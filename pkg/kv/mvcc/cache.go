@@ -20,6 +20,7 @@ type Source interface {
 // they are wanted. Its methods may be called from any goroutine.
 type Cache struct {
 	absent held // stands in for every value that is not in memory
+	gone   held // and for those of them that are retired
 	source Source
 	misses atomic.Uint64
 
@@ -53,7 +54,7 @@ type queue struct {
 // NewCache returns a cache for so many bytes of values up to 512 bytes, and so many of larger ones.
 func NewCache(source Source, small, large int64) *Cache {
 	c := &Cache{source: source, small: queue{limit: small}, large: queue{limit: large}}
-	c.absent.cache = c
+	c.absent.cache, c.gone.cache, c.gone.retired = c, c, true
 	return c
 }
 
@@ -113,6 +114,7 @@ func (c *Cache) Retire(versions []*Version) (someAbsent bool) {
 		case h == nil:
 		case h.data == nil:
 			someAbsent = true
+			v.value.Store(&c.gone)
 		default:
 			h.retired = true
 			c.dead += int64(v.keyLen) + int64(unsafe.Sizeof(*v))
@@ -172,8 +174,7 @@ func checksum(value []byte) uint32 { return crc32.ChecksumIEEE(value) }
 func (c *Cache) read(v *Version) []byte {
 	c.misses.Add(1)
 	value, err := c.source.ReadValue(v)
-	matches := len(value) == int(v.size) && checksum(value) == v.sum
-	if err == nil && !matches {
+	if err == nil && !v.Matches(value) {
 		err = errors.New("the database file is corrupt: the value does not match its checksum")
 	}
 	if err != nil {

@@ -39,6 +39,9 @@ func (v *Version) Value() []byte {
 	if h == nil {
 		return unsafe.Slice(v.data, v.Size())[v.keyLen:]
 	}
+	if h.data == nil && h.cache == nil {
+		panic(unreadable{errInDoubt})
+	}
 	if h.data == nil {
 		return h.cache.read(v)
 	}

@@ -54,6 +54,9 @@ func (s *Server) found(ctx context.Context) error {
 			return err
 		}
 	}
+	if s.me.Known { // it must be able to start with a database that takes no writes
+		return nil
+	}
 	return s.Sync(ctx)
 }
 

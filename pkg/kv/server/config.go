@@ -61,6 +61,9 @@ type Config struct {
 	// CheckStart compares them before the member is ready.
 	CheckStart bool
 
+	// Resync is what the last run of this member has ended with, or nil.
+	Resync *DamageError
+
 	// PeerTLS is how the member calls the others, for URLs with https.
 	PeerTLS *tls.Config
 	// PeerSource is the address that it calls them from; nil leaves that to the routes.

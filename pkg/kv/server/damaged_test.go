@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // TestDamaged breaks a member's files: each time, it says what to do.
@@ -22,16 +24,18 @@ func TestDamaged(t *testing.T) {
 		"wrong store": func(dir string) error { return os.WriteFile(filepath.Join(dir, "db"), garbage, 0o600) },
 		"no log":      func(dir string) error { return os.RemoveAll(filepath.Join(dir, "log")) },
 		"no identity": func(dir string) error { return os.WriteFile(identityFile(dir), garbage, 0o600) },
-		"short log":   func(dir string) error { return each(dir, func(path string) error { return os.Truncate(path, 1000) }) },
+		"short log":   func(dir string) error { return each(dir, func(path string) error { return os.Truncate(path, 100) }) },
 		"another file": func(dir string) error {
 			return each(dir, func(path string) error { return os.WriteFile(path, garbage, 0o600) })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			broken := filepath.Join(t.TempDir(), "data")
-			if err := errors.Join(os.CopyFS(broken, os.DirFS(dir)), damage(broken)); err != nil {
-				t.Fatal(err)
+			require.NoError(t, os.CopyFS(broken, os.DirFS(dir)))
+			for _, redundant := range []string{"db.manifest", "log/end"} { // with those, it may go on
+				require.NoError(t, os.RemoveAll(filepath.Join(broken, redundant)))
 			}
+			require.NoError(t, damage(broken))
 			before := files(t, broken)
 			_, err := Start(Config{Dir: broken, Log: s.config.Log})
 			if want := "move " + broken + " away"; err == nil || !strings.Contains(err.Error(), want) && !strings.Contains(err.Error(), "move it away") {

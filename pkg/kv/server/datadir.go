@@ -71,8 +71,9 @@ func (s *Server) checkWhole(me *identity) error {
 
 // How a member without peers recovers.
 const (
-	fromBackup = "needs a backup: 'kvctl snapshot restore FILE"
-	fromStore  = "keeps all but its last writes with 'kvctl snapshot restore MOVED/db --skip-hash-check"
+	fromBackup  = "needs a backup: 'kvctl snapshot restore FILE"
+	fromStore   = "keeps all but its last writes with 'kvctl snapshot restore MOVED/db --skip-hash-check"
+	fromRemains = "needs a backup, or keeps what can be read with 'kvctl snapshot restore MOVED/db --skip-hash-check --accept-damage"
 )
 
 // advise adds to an error what the operator can do about it.

@@ -100,20 +100,6 @@ func (g *group) rot(n *node) {
 	check(g.t, file.Close())
 }
 
-func TestRotStopsOnlyThatMember(t *testing.T) {
-	t.Parallel()
-	g := readyGroup(t, func(c *Config) { c.CheckHashes = 300 * time.Millisecond }, "a", "b", "c")
-	c := g.members["c"]
-	g.wait("the cluster is idle", func() bool { return c.Cluster().Agreement.Level > 0 })
-	g.rot(c)
-	g.wait("the member stops", func() bool { return closed(c.Done()) })
-	stopped := c.halt()
-	if _, err := Start(c.config); !errors.Is(stopped, backend.ErrDamaged) || !errors.Is(err, backend.ErrDamaged) {
-		t.Errorf("stopped with %v, started with %v", stopped, err)
-	}
-	g.write(g.members["a"], "key")
-}
-
 func TestRotLeavesLoneMemberReadable(t *testing.T) {
 	g := readyGroup(t, func(c *Config) { c.CheckHashes = 50 * time.Millisecond }, "a")
 	a := g.members["a"]
@@ -131,9 +117,10 @@ func TestRotDoesNotCostTheQuorum(t *testing.T) {
 	a, b := g.members["a"], g.members["b"]
 	g.rot(b)
 	check(t, a.checkStart(t.Context())) // one against one
-	if err := b.verifyStore(t.Context()); !errors.Is(err, backend.ErrDamaged) || !b.hasAlarm(etcdserverpb.AlarmType_CORRUPT) {
-		t.Errorf("%v, alarms %v", err, b.Alarms())
+	if err := b.verifyStore(t.Context()); !errors.Is(err, backend.ErrDamaged) {
+		t.Error(err)
 	}
+	g.wait("the alarm", func() bool { return b.hasAlarm(etcdserverpb.AlarmType_CORRUPT) })
 }
 
 func TestOldCopyStopsWithAdvice(t *testing.T) {

@@ -20,7 +20,7 @@ const (
 
 // A diskWatch makes the store read-only before so many disks are full that there is no quorum.
 // A member that the quorum can do without raises no alarm: it gives up the leadership, and
-// exits if a write fails.
+// falls behind if a write fails.
 type diskWatch struct {
 	*Server
 	raised   bool   // this member's NOSPACE alarm is the watch's, and ends by itself
@@ -74,6 +74,9 @@ func (w *diskWatch) check(ctx context.Context) error {
 	switch {
 	case w.hasAlarm(etcdserverpb.AlarmType_NOSPACE):
 		w.unsure = false
+		if w.raised && !present(w.mark()) {
+			return atomicfile.Write(w.mark(), nil, 0o600)
+		}
 	case w.raised && !w.unsure:
 		w.override = max(free/2, min(diskFloor, reserve))
 		return w.lower(ctx)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -50,7 +52,12 @@ func (s *Server) takePart(w http.ResponseWriter, r *http.Request) {
 		peer.Refuse(w, err)
 		return
 	}
-	part, err := readPart(w, r)
+	unpacking, _ := s.unpackers.Get().(*unpacker)
+	if unpacking == nil {
+		unpacking = &unpacker{}
+	}
+	defer s.unpackers.Put(unpacking)
+	part, err := unpacking.readPart(w, r)
 	if err == nil {
 		err = s.savePart(t, offset, part)
 	}
@@ -60,19 +67,28 @@ func (s *Server) takePart(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// An unpacker is reused from part to part, which would otherwise each leave megabytes of garbage.
+type unpacker struct {
+	decoder *zstd.Decoder // starts no goroutine, so it need not be closed
+	body    bytes.Buffer
+	part    []byte
+}
+
 // readPart fails without a gRPC status, so the sender repeats the part.
-func readPart(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+func (u *unpacker) readPart(w http.ResponseWriter, r *http.Request) (_ []byte, err error) {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(partTimeout)) // TCP keepalives remain
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 2*partBytes))
-	if err != nil {
+	u.body.Reset()
+	if _, err := u.body.ReadFrom(http.MaxBytesReader(w, r.Body, 2*partBytes)); err != nil {
 		return nil, err
 	}
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4*partBytes))
-	if err != nil {
-		return nil, err
+	if u.decoder == nil {
+		u.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4*partBytes))
+		if err != nil {
+			return nil, err
+		}
 	}
-	defer decoder.Close()
-	return decoder.DecodeAll(body, nil)
+	u.part, err = u.decoder.DecodeAll(u.body.Bytes(), u.part[:0])
+	return u.part, err
 }
 
 func (s *Server) savePart(t transfer, offset int64, part []byte) error {
@@ -96,6 +112,7 @@ func (s *Server) savePart(t transfer, offset int64, part []byte) error {
 		s.dropDownload()
 		return status.Errorf(codes.ResourceExhausted, "cannot save a snapshot: %v", err)
 	}
+	_ = unix.SyncFileRange(int(d.file.Fd()), offset, int64(len(part)), unix.SYNC_FILE_RANGE_WRITE) // only so that the last sync is short
 	d.size, d.last = max(d.size, offset+int64(len(part))), time.Now()
 	return nil
 }

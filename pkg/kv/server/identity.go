@@ -25,6 +25,9 @@ type identity struct {
 	Peers []cluster.Member `json:"peers,omitempty"`
 }
 
+// owner names the member in its manifest.
+func (me identity) owner() string { return fmt.Sprintf("%x/%x", me.Cluster, me.Member) }
+
 func identityFile(dir string) string { return filepath.Join(dir, "log", "member.json") }
 
 // Exists says whether dir has the data of a member, which then knows its cluster.

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,29 +39,30 @@ type seat struct {
 func (s *Server) askForSeat() (*seat, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*s.config.Election)
 	defer cancel()
+	var only uint64
+	if s.me.Restored {
+		only = s.me.Cluster
+	}
+	return s.askPeers(ctx, s.othersAmong(s.initialURLs(), nil), only)
+}
+
+// askPeers takes a seat only in the given cluster, unless that is 0.
+func (s *Server) askPeers(ctx context.Context, urls []string, only uint64) (*seat, error) {
 	transport := peer.TransportFrom(s.config.PeerSource, s.config.PeerTLS, 3*s.config.Election)
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport}
-	request := joinRequest{Name: s.config.Name, PeerURLs: s.config.PeerURLs}
-	if s.me.Restored {
-		request.Cluster = s.me.Cluster
-	}
+	request := joinRequest{Name: s.config.Name, PeerURLs: s.config.PeerURLs, Cluster: only}
 	var refused error
-	for _, name := range slices.Sorted(maps.Keys(s.config.InitialCluster)) {
-		for _, url := range s.config.InitialCluster[name] {
-			if slices.Contains(s.config.PeerURLs, url) {
-				continue
-			}
-			found := &seat{}
-			err := peer.Fetch(ctx, client, url, "/join", request, found)
-			if err == nil && (request.Cluster == 0 || found.Cluster == request.Cluster) {
-				return found, nil
-			}
-			if status.Code(err) != codes.Unknown && err != nil { // it has looked, and said no
-				refused = err
-			}
-			s.config.Log.WithError(err).WithField("url", url).Debug("cannot join the cluster through this peer")
+	for _, url := range urls {
+		found := &seat{}
+		err := peer.Fetch(ctx, client, url, "/join", request, found)
+		if err == nil && (request.Cluster == 0 || found.Cluster == request.Cluster) {
+			return found, nil
 		}
+		if status.Code(err) != codes.Unknown && err != nil { // it has looked, and said no
+			refused = err
+		}
+		s.config.Log.WithError(err).WithField("url", url).Debug("cannot join the cluster through this peer")
 	}
 	return nil, refused
 }

@@ -285,12 +285,12 @@ func (s *Server) apply(e *raftpb.Entry) error {
 	s.reach(e)
 	id := r.Header.GetID()
 	isAwaited := s.waiting[id] != nil
-	response, err := s.measures.applyRequest(s.machine(), r, time.Now(), isAwaited)
-	if errors.Is(err, apply.ErrUnknown) {
-		return unknownEntry(e, err)
+	done := s.applyRequest(r, isAwaited)
+	if errors.Is(done.err, apply.ErrUnknown) {
+		return unknownEntry(e, done.err)
 	}
 	if isAwaited {
-		s.answers = append(s.answers, answer{id, result{response, err}})
+		s.answers = append(s.answers, answer{id, done})
 	}
 	return nil
 }

@@ -13,19 +13,27 @@ import (
 	"github.com/corebox-os/corebox/pkg/size"
 )
 
-// Sync waits until all that is applied now stands in the store's own file.
+// Sync waits until all that is applied now stands in the store's own file. It fails if that is
+// damaged, or its disk is full.
 func (s *Server) Sync(ctx context.Context) error {
-	done := make(chan struct{})
+	done := make(chan error, 1)
 	if err := s.call(ctx, func() { s.syncers = append(s.syncers, syncer{s.index, done}) }); err != nil {
 		return err
 	}
-	return s.wait(ctx, done)
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctxError(ctx)
+	case <-s.ended:
+		return rpctypes.ErrGRPCStopped
+	}
 }
 
 // A syncer waits until the entry index is stored.
 type syncer struct {
 	index uint64
-	done  chan struct{}
+	done  chan error // of one
 }
 
 // Defragment gives the unused pages of the store's file back to the disk. Reads and writes

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 
@@ -44,6 +45,7 @@ func (s *Server) PeerHandler() http.Handler { return s.network.Handler(s.routes(
 
 // meet tells the network where the members are.
 func (s *Server) meet() {
+	s.sole.Store(len(s.Members()) == 1)
 	urls := map[uint64][]string{}
 	for _, m := range s.Members() {
 		urls[m.ID] = m.PeerURLs
@@ -76,6 +78,9 @@ func (s *Server) admit(c peer.Caller) error {
 func (s *Server) refused(ctx context.Context, err error) {
 	if code := status.Code(err); code != codes.PermissionDenied && code != codes.DataLoss {
 		return
+	}
+	if damage := s.Damage(); damage != nil && !s.resyncFailed { // it may have got a new seat, and missed the response
+		err = s.damageError(errors.Join(damage, err))
 	}
 	s.call(ctx, func() { s.fatal = err })
 }

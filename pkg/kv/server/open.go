@@ -6,11 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/replica"
 	"github.com/corebox-os/corebox/pkg/kv/wal"
 )
@@ -19,53 +21,123 @@ func (s *Server) file(name string) string { return filepath.Join(s.config.Dir, n
 
 // open reads the data directory, or fills it when the member is new.
 func (s *Server) open() error {
-	me, err := readIdentity(s.config.Dir)
+	isNew, err := s.finishResync()
+	if err == nil && !isNew {
+		err = s.identify()
+	}
 	if err != nil {
 		return err
 	}
-	if err := s.checkWhole(me); err != nil {
+	damage := s.config.Resync
+	if damage == nil || !s.me.Known {
+		err := s.load()
+		if !s.me.Known || !isDamage(err) {
+			return err
+		}
+		damage = s.damageError(err)
+		if err := s.closeFiles(); err != nil {
+			return errors.Join(damage.cause, err)
+		}
+		s.backend, s.log, s.overflow = nil, nil, nil
+		s.current.Store(nil)
+	}
+	isNew, err = s.resync(damage)
+	switch {
+	case err != nil:
+		return err
+	case !isNew && damage != s.config.Resync:
+		return damage.cause
+	}
+	s.resyncFailed = !isNew
+	return s.load()
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, backend.ErrDamaged) || errors.Is(err, wal.ErrDamaged) || errors.Is(err, replica.ErrMismatch)
+}
+
+// identify finds out who the member is.
+func (s *Server) identify() error {
+	me, err := readIdentity(s.config.Dir)
+	if err != nil {
 		return err
 	}
 	if me != nil {
 		s.me = *me
 	}
-	if !s.me.Known {
-		if err := s.settle(); err != nil {
-			return err
-		}
+	if s.me.Known && s.hasEmptyStore() {
+		return nil // openStore reports the damage
 	}
-	if err := s.openStore(); err != nil { // first: its lock also protects the log
+	if err := s.checkWhole(me); err != nil || s.me.Known {
 		return err
 	}
+	return s.settle()
+}
+
+func (s *Server) hasEmptyStore() bool { return present(s.file("db")) && !s.hasStore() }
+
+// load opens the files of a member that has its identity.
+func (s *Server) load() (err error) {
+	defer mvcc.Catch(func(cause error) { err = s.advise(cause, fromRemains) })
+	if err := s.openStore(s.me.Known); err != nil { // first: its lock also protects the log
+		return err
+	}
+	s.backend.OnDamage(s.foundDamage, s.sole.Load)
+	machine, err := apply.Load(s.backend)
+	if err != nil {
+		return err
+	}
+	s.current.Store(machine)
+	s.sole.Store(len(s.Members()) == 1)
+	runtime.GC() // so that reading the log reuses the memory that sorting the keys took
 	state, err := s.openLog()
 	if err != nil {
 		return err
 	}
 	if err := s.startReplica(state); err != nil {
-		return s.advise(err, fromBackup)
-	}
-	runtime.GC() // so that the keys reuse the memory that reading the log took
-	machine, err := apply.Load(s.backend)
-	if err != nil {
 		return err
 	}
 	if s.me.Restored && !s.me.Known && len(machine.Cluster().Members) == 1 && len(s.config.InitialCluster) > 1 {
 		s.config.Log.Warn("--initial-cluster has no effect: this store was restored as a cluster of one; to restore a cluster, pass that flag to kvctl too")
 	}
-	s.current.Store(machine)
+	s.reportFiles()
 	s.noteFootprint()
-	return nil
+	s.backend.KeepManifest(s.me.owner())
+	return s.loadLabels(state.Entries)
 }
 
-func (s *Server) openStore() (err error) {
-	s.backend, err = backend.Open(s.file("db"))
+func (s *Server) reportFiles() {
+	if damage := s.Damage(); damage != nil {
+		s.foundDamage(damage)
+	}
+	if damage := s.log.Damage(); damage != nil {
+		s.config.Log.WithError(damage).Error("found damage in the WAL; nothing is lost, since the database has those entries: check the disk")
+	}
+	if s.log.DroppedUnsure() {
+		s.config.Log.Warn("dropped an incomplete last write from the WAL; after a power cut, that cannot be told from an acknowledged write that the disk has damaged")
+	}
+}
+
+// openStore takes a damaged database only if asked to.
+func (s *Server) openStore(evenDamaged bool) (err error) {
+	small, large := s.config.cacheSizes()
+	if evenDamaged && s.hasEmptyStore() {
+		err = fmt.Errorf("cannot open %s: %w: it is empty", s.file("db"), backend.ErrDamaged)
+	} else {
+		s.backend, err = backend.OpenCached(s.file("db"), small, large)
+	}
+	if damage := err; evenDamaged && errors.Is(damage, backend.ErrDamaged) {
+		s.backend, err = backend.OpenDamaged(s.file("db"), s.me.owner(), damage, small, large)
+		if errors.Is(err, backend.ErrDamaged) {
+			err = damage
+		}
+	}
 	if errors.Is(err, backend.ErrDamaged) {
-		return s.advise(err, fromBackup)
+		return s.advise(err, fromRemains)
 	}
 	if err != nil {
 		return err
 	}
-	s.backend.Cache(s.config.cacheSizes())
 	s.backend.Linger(s.hasSpaceForACopy)
 	s.members, err = decodeConfState(s.backend.Get(backend.Meta, backend.MetaConfState))
 	// A crash may have left half a snapshot, and the store's file may be new.
@@ -77,15 +149,21 @@ func (s *Server) openLog() (state wal.State, err error) {
 	if err != nil {
 		return state, err
 	}
-	log, state, err := wal.Open(dir, wal.SegmentSize)
+	stored, _ := s.backend.Index()
+	log, state, err := wal.OpenAfter(dir, wal.SegmentSize, stored, s.sole.Load())
 	if errors.Is(err, wal.ErrDamaged) {
-		return state, s.advise(err, fromStore)
+		return state, s.advise(err, fromRemains)
 	}
 	if err != nil {
 		return state, err
 	}
-	log.Wrote = s.measures.wrote
-	s.log = log
+	log.Wrote = func(size int, took time.Duration) {
+		s.measures.wrote(size, took)
+		if s.logFull.Load() {
+			s.logFull.Store(false)
+		}
+	}
+	s.log, s.logDir = log, dir
 	return state, nil
 }
 
@@ -102,6 +180,9 @@ func (s *Server) startReplica(state wal.State) (err error) {
 		Index: index, Term: term, Members: s.members, Logger: raftLog{s.config.Log}, KeepBytes: int(s.config.MemoryQuota / 8),
 		Overflow: s.overflow,
 	}, s.log, state)
+	if errors.Is(err, replica.ErrMismatch) {
+		return s.advise(err, fromRemains)
+	}
 	if err != nil {
 		return err
 	}
@@ -128,11 +209,10 @@ func (s *Server) writeFirst(first *cluster.Cluster) error {
 	if err := os.MkdirAll(s.file("log"), 0o700); err != nil {
 		return fmt.Errorf("cannot create the data directory: %w", err)
 	}
-	file, err := backend.Open(s.file("db"))
+	file, err := backend.OpenCached(s.file("db"), 0, 0)
 	if err != nil {
 		return err
 	}
-	file.Cache(0, 0)
 	machine, err := apply.Load(file)
 	if err == nil {
 		err = machine.SetCluster(first)

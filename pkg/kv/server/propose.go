@@ -173,7 +173,8 @@ func (s *Server) expireProposals() {
 // expireLeases ends leases whose time is over, on the leader, some at a time. Nobody else may:
 // a member that was the leader a moment ago does not know what the next one has promised.
 func (s *Server) expireLeases(now time.Time) {
-	if !s.replica.Leads() {
+	isCorrupt := func(a *etcdserverpb.AlarmMember) bool { return a.Alarm == etcdserverpb.AlarmType_CORRUPT }
+	if !s.replica.Leads() || slices.ContainsFunc(s.Alarms(), isCorrupt) { // the log would fill with refusals
 		return
 	}
 	for _, p := range s.revokes {

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
@@ -20,13 +21,17 @@ func (s *Server) publish() {
 			return
 		}
 		// The newest state counts, so that a member that was away does not take its old entry for good.
-		if _, err := s.Read(s.ctx); err != nil {
+		if _, err := s.readIndex(s.ctx); err != nil {
 			continue
 		}
 		if s.published() {
 			break
 		}
 		if err := s.found(s.ctx); err != nil {
+			select { // its disk may be full
+			case <-time.After(s.config.Heartbeat):
+			case <-s.ctx.Done():
+			}
 			continue
 		}
 		if err := s.becomeKnown(); err != nil {

@@ -33,9 +33,18 @@ type confirmed struct {
 // Read returns a state that holds every write that was acknowledged, by any member, before
 // the call.
 func (s *Server) Read(ctx context.Context) (*mvcc.View, error) {
-	if s.alone.Load() {
+	if s.alone.Load() && !s.inDoubt.Load() {
 		return s.View(), nil
 	}
+	view, err := s.readIndex(ctx)
+	if err == nil && s.inDoubt.Load() && !s.sole.Load() {
+		return nil, errBehind
+	}
+	return view, err
+}
+
+// readIndex waits until the member has reached all entries that were committed before the call.
+func (s *Server) readIndex(ctx context.Context) (*mvcc.View, error) {
 	r := &read{ready: make(chan error, 1)}
 	if !s.take(func() { s.takeRead(r) }) {
 		select {

@@ -55,7 +55,7 @@ func RecoverAhead(config Config, bump int64) (loss Loss, err error) {
 		return loss, err
 	}
 	defer func() { err = errors.Join(err, s.closeFiles()) }()
-	if err := s.openStore(); err != nil {
+	if err := s.openStore(false); err != nil {
 		return loss, err
 	}
 	machine, err := apply.Load(s.backend)

@@ -31,7 +31,8 @@ type versionResponse struct {
 func (s *Server) report() cluster.Report {
 	return cluster.Report{
 		Cluster: s.ClusterID(), Member: s.ID(), Level: cluster.FeatureLevel, Applied: s.Applied(),
-		Agreement: s.Cluster().Agreement, DiskLow: s.diskLow.Load(), Stopping: s.stopping.Load(),
+		Agreement: s.Cluster().Agreement, DiskLow: s.diskLow.Load(),
+		Stopping: s.stopping.Load() || s.Damage() != nil, // it leaves as soon as it can
 	}
 }
 

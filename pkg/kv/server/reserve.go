@@ -82,6 +82,9 @@ func (s *Server) hasReserve() bool {
 // doAlarm carries out a request about alarms, for which onReserve is NOSPACE.
 func (s *Server) doAlarm(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (proto.Message, error) {
 	asked := r.Alarm
+	if asked.Action == etcdserverpb.AlarmRequest_GET && s.logFull.Load() {
+		return &etcdserverpb.AlarmResponse{Header: s.Header(s.Revision()), Alarms: s.Alarms()}, nil
+	}
 	requests := []*etcdserverpb.InternalRaftRequest{r}
 	if asked.Alarm == etcdserverpb.AlarmType_NOSPACE && asked.Action != etcdserverpb.AlarmRequest_ACTIVATE {
 		twin := proto.CloneOf(r)
@@ -99,6 +102,9 @@ func (s *Server) doAlarm(ctx context.Context, r *etcdserverpb.InternalRaftReques
 		alarms = append(alarms, response.Alarms...)
 	}
 	response.Alarms = shown(alarms)
+	if asked.Action == etcdserverpb.AlarmRequest_GET {
+		response.Alarms = s.withOwnAlarms(response.Alarms, asked.Alarm)
+	}
 	return response, nil
 }
 

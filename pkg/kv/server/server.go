@@ -38,6 +38,7 @@ type Server struct {
 	loading  sync.Mutex                    // held meanwhile
 	backend  *backend.Backend
 	log      *wal.Log
+	logDir   *wal.Dir
 	overflow *os.File // see replica.Config
 	replica  *replica.Replica
 	network  *peer.Network
@@ -60,6 +61,12 @@ type Server struct {
 	alone          atomic.Bool                   // see onlyVoter
 	diskLow        atomic.Bool                   // see diskWatch
 	diskCritical   atomic.Bool                   // half of the disk's reserve is gone too
+	storeFull      atomic.Bool                   // the last flush has failed for lack of space
+	logFull        atomic.Bool                   // the loop waits for space
+	sole           atomic.Bool                   // there is no other member, so its keys are the last copy
+	inDoubt        atomic.Bool                   // see applyRequest
+	sawDamage      chan struct{}                 // has a value after foundDamage
+	resyncFailed   bool                          // before this start
 	stopping       atomic.Bool                   // see HandOver
 	outgrew        atomic.Bool                   // see endQuotaAlarm
 	defragmenting  atomic.Bool                   // at the leader's request
@@ -70,6 +77,7 @@ type Server struct {
 	tail           *tail.Tail
 	taking         sync.Mutex   // held while a snapshot comes in
 	download       *download    // nil unless a snapshot is coming in parts
+	unpackers      sync.Pool    // of *unpacker
 	granting       sync.Mutex   // see submit
 	compacting     sync.Mutex   // see compact
 	forwardedBytes atomic.Int64 // in the queue forwarded
@@ -90,6 +98,7 @@ func Start(config Config) (*Server, error) {
 		messages: make(chan *raftpb.Message, 4096), calls: make(chan func()), stored: make(chan flush, 1), wrote: make(chan struct{}, 1),
 		forwarded: make(chan *raftpb.Message, 4096), measures: newMeasures(), ready: make(chan struct{}), ended: make(chan struct{}), done: make(chan struct{}),
 	}
+	s.sawDamage = make(chan struct{}, 1)
 	s.turn.Lock() // for the loop
 	s.waiting = map[uint64]*proposal{}
 	s.tail = newTail(s.config)
@@ -97,6 +106,7 @@ func Start(config Config) (*Server, error) {
 		return nil, errors.Join(err, s.closeFiles())
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.log.Full = s.awaitSpace
 	s.watches = watch.New(s)
 	s.background.Go(func() { s.watches.Run(s.ctx) })
 	s.connect()
@@ -105,6 +115,7 @@ func Start(config Config) (*Server, error) {
 		s.background.Go(func() { s.repeat(e, nil) })
 	}
 	s.background.Go(func() { s.repeat(errand{time.Second, false, s.watchDisk()}, s.wrote) })
+	s.background.Go(func() { s.repeat(errand{s.config.Election, false, s.watchDamage()}, s.sawDamage) })
 	go func() {
 		defer close(s.done)
 		s.err = s.run(s.ctx)

@@ -29,7 +29,7 @@ import (
 // Release 0.2.0 and older take and send it in one request: raft's message, the file's bytes, and
 // their checksum (CRC-32, big endian).
 
-const snapshotRate = 100 << 20 // bytes in a second, so that the network has room for others
+const snapshotRate = 100 << 20 // bytes on the network in a second, so that a link of 1 Gbit/s has room for others
 
 // sendSnapshot runs beside the loop and always tells raft how it ended.
 func (s *Server) sendSnapshot(m *raftpb.Message) {
@@ -43,7 +43,8 @@ func (s *Server) sendSnapshot(m *raftpb.Message) {
 	} else {
 		log.WithField("bytes", size).WithField("took", time.Since(begin)).Info("sent database snapshot")
 	}
-	if status.Code(err) == codes.ResourceExhausted { // its disk is full, and raft would try again at once
+	cannotSend := s.Damage() != nil || s.storeFull.Load()
+	if status.Code(err) == codes.ResourceExhausted || cannotSend { // a disk is full or damaged, and raft would try again at once
 		select {
 		case <-time.After(resumeWithin * s.config.Election):
 		case <-ctx.Done():
@@ -71,6 +72,9 @@ func (s *Server) uploadSnapshot(ctx context.Context, m *raftpb.Message) (int64, 
 	err = s.uploadParts(ctx, m, snapshot)
 	if errors.Is(err, errNoParts) {
 		err = s.uploadWhole(ctx, m, snapshot)
+	}
+	if errors.Is(err, errFile) { // the receiver checks the file, which saves the sender from it otherwise
+		err = errors.Join(err, snapshot.Verify(ctx))
 	}
 	return snapshot.Size, err
 }
@@ -251,7 +255,7 @@ func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
 		return fmt.Errorf("cannot install the snapshot of entry %d: no file came with it", snapshot.GetIndex())
 	}
 	if s.flushing { // a flush of the old state must not end up in the new file
-		if done := <-s.stored; done.err != nil {
+		if done := <-s.stored; unlessStalled(done.err) != nil {
 			return done.err
 		}
 		s.flushing = false
@@ -264,6 +268,12 @@ func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
 	}
 	s.index, s.term, s.storedIndex = snapshot.GetIndex(), snapshot.GetTerm(), snapshot.GetIndex()
 	s.members, s.backlog, s.rewrites = snapshot.ConfState, 0, 0
+	s.unstored, s.flushErr = nil, nil
+	s.storeFull.Store(false)
+	s.inDoubt.Store(false)
+	if err := s.loadLabels(nil); err != nil {
+		return err
+	}
 	s.skipped()
 	s.applied.Store(s.index)
 	s.meet()

@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sys/unix"
@@ -11,8 +12,9 @@ func noSpace(id uint64, action etcdserverpb.AlarmRequest_AlarmAction) *etcdserve
 	return &etcdserverpb.InternalRaftRequest{Alarm: &etcdserverpb.AlarmRequest{Action: action, MemberID: id, Alarm: etcdserverpb.AlarmType_NOSPACE}}
 }
 
+// hasAlarm reports whether the log has raised an alarm for this member.
 func (s *Server) hasAlarm(kind etcdserverpb.AlarmType) bool {
-	return slices.ContainsFunc(s.Alarms(), func(a *etcdserverpb.AlarmMember) bool { return a.MemberID == s.ID() && a.Alarm == kind })
+	return slices.ContainsFunc(shown(s.machine().Alarms()), func(a *etcdserverpb.AlarmMember) bool { return a.MemberID == s.ID() && a.Alarm == kind })
 }
 
 // watchQuota raises the alarm when a change of keys made the store outgrow its quota. It runs
@@ -38,6 +40,20 @@ func (s *Server) outgrown(quota string, limit int64) {
 	s.outgrew.Store(true)
 	s.alarming = &proposal{request: s.spaceAlarm(), result: make(chan result, 1), tick: s.ticks}
 	s.proposeAll([]*proposal{s.alarming})
+}
+
+// awaitSpace holds up the loop, and so all writes, while the log cannot grow. To the others the
+// member is as if cut off. It still serves the reads that need no quorum.
+func (s *Server) awaitSpace() (tryAgain bool) {
+	if !s.logFull.Swap(true) {
+		s.config.Log.Warn("the WAL's disk is full: this member waits for free space")
+	}
+	select {
+	case <-time.After(s.config.Heartbeat):
+		return true
+	case <-s.ctx.Done():
+		return false
+	}
 }
 
 // hasSpaceForACopy reports whether the store's file could write all its pages anew.

@@ -113,7 +113,9 @@ func (s *Server) Auth() *auth.Store {
 }
 
 // Alarms returns the alarms that are raised. They must not be changed.
-func (s *Server) Alarms() []*etcdserverpb.AlarmMember { return shown(s.machine().Alarms()) }
+func (s *Server) Alarms() []*etcdserverpb.AlarmMember {
+	return s.withOwnAlarms(shown(s.machine().Alarms()), etcdserverpb.AlarmType_NONE)
+}
 
 // Quotas returns the limits of what clients may store. They must not be changed.
 func (s *Server) Quotas() quota.Uses { return s.machine().Quotas() }

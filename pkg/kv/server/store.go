@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"sync"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -20,7 +21,10 @@ type storing struct {
 	backlog     int64 // bytes of the entries applied since the last flush began
 	rewrites    int64 // the rewrite.Cost of the compactions among them
 	flusher     sync.WaitGroup
-	flushErr    error // of the last flush; valid after flusher.Wait
+	flushErr    error          // of the last flush; valid after flusher.Wait
+	unstored    *backend.Batch // of the flushes that have failed; the flusher's
+	retryAt     time.Time      // of a flush, while the disk is full
+	labelling
 }
 
 const (
@@ -47,11 +51,25 @@ func (s *Server) storeInterval() time.Duration {
 // store hands what was applied to the flusher, if that is free and it is worth it.
 func (s *Server) store(now bool) {
 	s.synced()
-	if s.flushing || s.index == s.storedIndex || !now && !s.swamped() && time.Since(s.lastStore) < s.storeInterval() {
+	if damage := s.Damage(); damage != nil {
+		s.failSyncers(damage)
+		if s.sole.Load() { // it takes no writes, and must be able to raise its alarm
+			s.backlog, s.rewrites = 0, 0
+		}
 		return
 	}
-	s.flushing, s.lastStore, s.backlog, s.rewrites = true, time.Now(), 0, 0
-	batch, f := s.machine().TakeBatch(), flush{index: s.index, term: s.term, members: s.members}
+	isDue := s.swamped() || time.Since(s.lastStore) >= s.storeInterval()
+	if s.storeFull.Load() {
+		isDue = time.Now().After(s.retryAt)
+	}
+	if s.flushing || s.index == s.storedIndex || !now && !isDue {
+		return
+	}
+	s.flushing, s.lastStore, s.rewrites = true, time.Now(), 0
+	if !s.storeFull.Load() { // otherwise the backlog is what bounds the memory
+		s.backlog = 0
+	}
+	batch, f := s.takeBatch(), flush{index: s.index, term: s.term, members: s.members}
 	s.flusher.Go(func() {
 		f.err = s.flush(batch, f)
 		s.flushErr = f.err
@@ -63,11 +81,11 @@ func (s *Server) store(now bool) {
 // the next flush.
 func (s *Server) flushNow() error {
 	s.flusher.Wait()
-	if s.flushErr != nil {
-		return s.flushErr
+	if s.flushErr != nil || s.Damage() != nil {
+		return unlessStalled(s.flushErr)
 	}
 	s.backlog, s.rewrites = 0, 0
-	return s.flush(s.machine().TakeBatch(), flush{index: s.index, term: s.term, members: s.members})
+	return unlessStalled(s.flush(s.takeBatch(), flush{index: s.index, term: s.term, members: s.members}))
 }
 
 func (s *Server) flush(batch *backend.Batch, f flush) error {
@@ -75,14 +93,53 @@ func (s *Server) flush(batch *backend.Batch, f flush) error {
 	if err := putConfState(batch, f.members); err != nil {
 		return err
 	}
-	return s.backend.Commit(batch, f.index, f.term)
+	if s.unstored != nil {
+		s.unstored.Append(batch)
+		batch, s.unstored = s.unstored, nil
+	}
+	err := s.backend.Commit(batch, f.index, f.term)
+	if err != nil {
+		s.unstored = batch
+	}
+	return err
+}
+
+// unlessStalled returns nil for a flush that has failed on a full disk or a damaged file. The member
+// goes on then: it has the state in memory, and the log keeps what leads to it.
+func unlessStalled(err error) error {
+	if isNoSpace(err) || errors.Is(err, backend.ErrDamaged) {
+		return nil
+	}
+	return err
+}
+
+func isNoSpace(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+func (s *Server) failSyncers(err error) {
+	for _, waiting := range s.syncers {
+		waiting.done <- err
+	}
+	s.syncers = nil
 }
 
 // flushed lets the log forget what the file has.
 func (s *Server) flushed(done flush) error {
 	s.flushing = false
+	if isNoSpace(done.err) {
+		if !s.storeFull.Swap(true) {
+			s.config.Log.WithError(done.err).Warn("the database's disk is full: this member waits for free space")
+		}
+		s.retryAt = time.Now().Add(max(time.Second, 4*time.Since(s.lastStore))) // a failure makes bbolt read the whole file
+	}
 	if done.err != nil {
-		return done.err
+		s.failSyncers(done.err)
+		return unlessStalled(done.err)
+	}
+	if s.storeFull.Swap(false) {
+		s.backlog = 0
+		s.config.Log.Info("the database takes writes again")
 	}
 	s.storedIndex = done.index
 	s.synced()
@@ -95,6 +152,7 @@ func (s *Server) flushed(done flush) error {
 	if len(s.Members()) == 1 {
 		keep = 0
 	}
+	s.keepUnshipped()
 	s.replica.LimitOverflow(s.overflowLimit())
 	return s.replica.Stored(done.index, keep, done.members)
 }
@@ -116,7 +174,7 @@ func (s *Server) overflowLimit() int64 {
 // synced answers whoever waited for what is stored by now.
 func (s *Server) synced() {
 	for len(s.syncers) > 0 && s.syncers[0].index <= s.storedIndex {
-		close(s.syncers[0].done)
+		s.syncers[0].done <- nil
 		s.syncers = s.syncers[1:]
 	}
 }
@@ -130,7 +188,7 @@ func (s *Server) close(clean bool) error {
 	}
 	var err error
 	if clean && s.index > s.storedIndex {
-		err = s.flush(s.machine().TakeBatch(), flush{index: s.index, term: s.term, members: s.members})
+		err = unlessStalled(s.flush(s.takeBatch(), flush{index: s.index, term: s.term, members: s.members}))
 	}
 	return errors.Join(err, s.closeFiles())
 }

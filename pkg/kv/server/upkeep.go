@@ -59,14 +59,24 @@ func wasteful(size, used, threshold int64) bool {
 	return threshold > 0 && size-used >= threshold && size > 3*used
 }
 
+// minWaste is the threshold of wasteful on a disk that is nearly full.
+const minWaste = 1 << 20
+
 // answerDefragment reports this member's fragmentation, and starts to remove it if asked to.
 func (s *Server) answerDefragment(_ context.Context, start bool) (fragmentation, error) {
 	size, used := s.backend.Size()
+	isWanted := wasteful(size, used, s.config.DefragmentAbove)
+	if s.diskLow.Load() && s.config.DefragmentAbove > 0 { // or a store that has filled a small disk would keep NOSPACE
+		isWanted = wasteful(size, used, minWaste)
+		if isWanted {
+			_ = s.logDir.DropSpare() // the copy may not fit otherwise
+		}
+	}
 	free, _, err := s.config.disk(s.config.Dir)
 	if err != nil {
 		return fragmentation{}, err
 	}
-	f := fragmentation{Wanted: wasteful(size, used, s.config.DefragmentAbove) && free > 2*uint64(used)}
+	f := fragmentation{Wanted: isWanted && free > 2*uint64(used) && s.Damage() == nil}
 	if start && f.Wanted && s.defragmenting.CompareAndSwap(false, true) {
 		s.background.Go(func() {
 			defer s.defragmenting.Store(false)

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -79,4 +81,24 @@ func TestMembersDefragmentOneAtATime(t *testing.T) {
 	}
 	follower.defragmenting.Store(false)
 	g.wait("all files are small", func() bool { return errand(t.Context()) == nil && large() == 0 })
+}
+
+func TestSmallWasteIsWorthItOnAFullDisk(t *testing.T) {
+	free := disks{}
+	g := readyGroup(t, func(c *Config) { free.attach(c); c.DefragmentAbove = 1 << 30 }, "a")
+	a := g.members["a"]
+	for _, size := range []int{1 << 20, 1 << 20, 1} {
+		require.NoError(t, errors.Join(a.try(t, "key", size), a.Sync(t.Context())))
+	}
+	_, err := a.Do(t.Context(), &etcdserverpb.InternalRaftRequest{Compaction: &etcdserverpb.CompactionRequest{Revision: a.View().Rev}})
+	require.NoError(t, errors.Join(err, a.Sync(t.Context())))
+	isWanted := func() bool {
+		state, err := a.answerDefragment(t.Context(), false)
+		require.NoError(t, err)
+		size, _ := a.backend.Size()
+		return state.Wanted || size < 1<<20 // the leader may have been faster
+	}
+	require.False(t, isWanted())
+	free["a"].Store(10 << 20)
+	g.wait("the file is to be defragmented", isWanted)
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,19 +47,27 @@ func (t transfer) query(offset int64) string {
 	}.Encode()
 }
 
-// An upload is the sender's side of a transfer. Each Write sends its bytes before it returns.
+// An upload is the sender's side of a transfer. It compresses one part while the one before travels.
 type upload struct {
 	transfer
 	ctx     context.Context
 	server  *Server
 	to      uint64
 	encoder *zstd.Encoder
-	body    []byte // of the last part; without reuse, a transfer would fill the heap with garbage
-	offset  int64
+	spare   []byte     // for the next body; without reuse, a transfer would fill the heap with garbage
+	sent    chan error // yields once for the part that is under way; nil if none is
+
+	// These belong to that part.
+	body   []byte
+	offset int64
+	pace   throttle
 }
 
 // errNoParts says that the receiver is of release 0.2.0 or older.
 var errNoParts = errors.New("the member takes snapshots only in one piece")
+
+// errFile says that the file may be why a transfer has failed, and not the network.
+var errFile = errors.New("the snapshot is unusable")
 
 func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *backend.Snapshot) error {
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
@@ -66,37 +75,54 @@ func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *b
 		return err
 	}
 	u := &upload{transfer: transfer{m.GetTerm(), rand.Uint64()}, ctx: ctx, server: s, to: m.GetTo(), encoder: encoder}
-	if err := u.send(nil); err != nil { // starts the transfer
+	u.pace, u.body = throttle{w: io.Discard, begin: time.Now()}, encoder.EncodeAll(nil, nil)
+	if err := u.send(0); err != nil { // starts the transfer
 		return err
 	}
-	out := bufio.NewWriterSize(&throttle{w: u, begin: time.Now()}, partBytes)
-	if _, err := snapshot.WriteTo(out); err != nil {
+	out := bufio.NewWriterSize(u, partBytes)
+	_, unread := snapshot.WriteTo(out)
+	unsent := out.Flush() // it also has the error of an earlier write
+	if err := cmp.Or(u.await(), unsent); err != nil {
 		return err
 	}
-	if err := out.Flush(); err != nil {
-		return err
+	if unread != nil {
+		return fmt.Errorf("%w: %w", errFile, unread)
 	}
 	return u.install(m)
 }
 
 func (u *upload) Write(data []byte) (int, error) {
 	for part := range slices.Chunk(data, partBytes) {
-		if err := u.send(part); err != nil {
+		next := u.encoder.EncodeAll(part, u.spare[:0])
+		if err := u.await(); err != nil {
 			return 0, err
 		}
+		sent, size := make(chan error, 1), len(part)
+		u.body, u.spare, u.sent = next, u.body, sent
+		go func() { sent <- u.send(size) }()
 	}
 	return len(data), nil
 }
 
-// send repeats a part until the receiver has it, refuses it, or has been away for too long.
-func (u *upload) send(part []byte) error {
-	u.body = u.encoder.EncodeAll(part, u.body[:0])
+// await waits for the part that is under way.
+func (u *upload) await() error {
+	if u.sent == nil {
+		return nil
+	}
+	defer func() { u.sent = nil }()
+	return <-u.sent
+}
+
+// send repeats the body, which has size bytes of the file, until the receiver has it, refuses it, or
+// has been away for too long.
+func (u *upload) send(size int) error {
 	var giveUp time.Time
 	for {
 		err := u.post()
 		if err == nil {
-			u.offset += int64(len(part))
-			return nil
+			u.offset += int64(size)
+			_, err = u.pace.Write(u.body)
+			return err
 		}
 		if status.Code(err) == codes.Unimplemented {
 			return errNoParts
@@ -178,7 +204,7 @@ func (u *upload) install(m *raftpb.Message) error {
 		return fmt.Errorf("cannot learn whether the snapshot was installed: %w", err)
 	}
 	if result.Error != "" {
-		return errors.New(result.Error)
+		return fmt.Errorf("%w: %s", errFile, result.Error)
 	}
 	return nil
 }

@@ -16,7 +16,10 @@ import (
 )
 
 // Backups are the continuous backups that kvd has written to its --backup-url. No method changes them.
-type Backups struct{ reader backup.Reader }
+type Backups struct {
+	reader      backup.Reader
+	badSnapshot *func(error) // see OnBadSnapshot; may be nil
+}
 
 // OpenBackups takes a location as --backup-url does, and files with age's private keys.
 func OpenBackups(location string, identityFiles []string) (*Backups, error) {
@@ -24,7 +27,7 @@ func OpenBackups(location string, identityFiles []string) (*Backups, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid location of backups: %w", err)
 	}
-	b := &Backups{backup.Reader{Store: store}}
+	b := &Backups{reader: backup.Reader{Store: store}}
 	for _, path := range identityFiles {
 		text, err := os.ReadFile(path)
 		if err != nil {
@@ -38,6 +41,15 @@ func OpenBackups(location string, identityFiles []string) (*Backups, error) {
 	}
 	return b, nil
 }
+
+// OnBadSnapshot sets who is told of each snapshot that a restore goes around.
+func (b *Backups) OnBadSnapshot(tell func(cause error)) { b.badSnapshot = &tell }
+
+// Scratch returns the directory in which Verify needs space for one database.
+func (*Backups) Scratch() string { return backup.Scratch() }
+
+// ErrScratch says that Verify has stopped because it could not write there.
+var ErrScratch = backup.ErrScratch
 
 // A Moment is a state of the store.
 type Moment struct {
@@ -114,7 +126,7 @@ func rangeOf(c *catalog.Chain, span catalog.Span) Range {
 }
 
 // Verify reads all objects that it has a key for, and returns their number and what is missing,
-// truncated or altered. The error then names the others.
+// truncated or altered, also within the database of a snapshot. The error then names the others.
 func (b *Backups) Verify(ctx context.Context) (count int, problems []error, err error) {
 	all, err := backup.List(ctx, b.reader.Store)
 	if err != nil {
@@ -133,6 +145,17 @@ func (b *Backups) Verify(ctx context.Context) (count int, problems []error, err 
 		locked = append(locked, found.Locked)
 	}
 	return count, problems, errors.Join(locked...)
+}
+
+// Gaps describes the revisions between the ranges of each store, which cannot be restored.
+func (b *Backups) Gaps(ctx context.Context) (gaps []string, err error) {
+	all, err := backup.List(ctx, b.reader.Store)
+	for _, h := range all {
+		for _, gap := range h.Gaps() {
+			gaps = append(gaps, fmt.Sprintf("store %x has a gap: %v", h.Store, gap))
+		}
+	}
+	return gaps, err
 }
 
 // A Point selects what to restore. The zero value is the newest state.

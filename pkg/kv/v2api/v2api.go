@@ -67,11 +67,45 @@ func New(s *server.Server, config Config) http.Handler {
 }
 
 func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	defer mvcc.Catch(func(cause error) { a.fail(w, cause) })
 	w.Header()["X-Etcd-Cluster-Id"] = a.cluster
 	if path, ok := strings.CutPrefix(r.URL.Path, "/v2/keys"); ok && (path == "" || path[0] == '/') {
-		a.keys(w, r, path)
+		a.keysOrAbort(w, r, path)
 		return
 	}
 	a.others.ServeHTTP(w, r)
+}
+
+// keysOrAbort breaks the connection if a value cannot be read after the status was sent: the client
+// must not take a part for the whole.
+func (a *api) keysOrAbort(w http.ResponseWriter, r *http.Request, path string) {
+	out := &response{ResponseWriter: w}
+	defer mvcc.Catch(func(cause error) {
+		if out.begun {
+			panic(http.ErrAbortHandler)
+		}
+		a.fail(w, cause)
+	})
+	a.keys(out, r, path)
+}
+
+// A response remembers whether anything of it was written.
+type response struct {
+	http.ResponseWriter
+	begun bool
+}
+
+func (r *response) WriteHeader(code int) {
+	r.begun = true
+	r.ResponseWriter.WriteHeader(code)
+}
+
+func (r *response) Write(data []byte) (int, error) {
+	r.begun = true
+	return r.ResponseWriter.Write(data)
+}
+
+// FlushError is for http.ResponseController.
+func (r *response) FlushError() error {
+	r.begun = true
+	return http.NewResponseController(r.ResponseWriter).Flush()
 }

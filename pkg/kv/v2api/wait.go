@@ -52,6 +52,9 @@ func (a *api) wait(w http.ResponseWriter, r *http.Request, request *request) err
 		case <-r.Context().Done():
 			return nil
 		case <-a.server.Done():
+			if a.server.Damage() != nil {
+				panic(http.ErrAbortHandler)
+			}
 			return nil
 		}
 		// The stream says when to look. What an event is, only a whole revision tells.

@@ -107,7 +107,7 @@ func (s *maintenance) Snapshot(_ *etcdserverpb.SnapshotRequest, stream grpc.Serv
 	defer snapshot.Close()
 	out := &snapshotWriter{stream: stream, left: snapshot.Size}
 	sum := sha256.New()
-	if _, err := snapshot.WriteTo(io.MultiWriter(out, sum)); err != nil {
+	if err := snapshot.WriteVerified(stream.Context(), io.MultiWriter(out, sum)); err != nil {
 		return err
 	}
 	if err := out.flush(); err != nil {

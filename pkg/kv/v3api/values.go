@@ -19,7 +19,7 @@ func unreadable(cause error) error {
 	if errors.Is(cause, mvcc.ErrCompacted) {
 		return rpctypes.ErrGRPCCompacted
 	}
-	return status.Error(codes.Unavailable, "etcdserver: "+cause.Error())
+	return apply.Unreadable(cause)
 }
 
 // minCopies is how many bytes of values a request may have in memory at once, whatever the quota.

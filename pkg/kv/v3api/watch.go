@@ -10,9 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
-	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
@@ -270,7 +268,7 @@ func (w *watchStream) notify() error {
 
 func (w *watchStream) send(to *watch.Watcher, c *watch.Changes) (err error) {
 	// The client connects again, and learns then whether its revision has been compacted.
-	defer mvcc.Catch(func(cause error) { err = status.Error(codes.Unavailable, "etcdserver: "+cause.Error()) })
+	defer mvcc.Catch(func(cause error) { err = apply.Unreadable(cause) })
 	x := to.Tag.(*watcher)
 	if c.Compacted != 0 {
 		w.forget(x)

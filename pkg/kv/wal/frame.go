@@ -138,17 +138,17 @@ func readPayload(b []byte) (f frame, err error) {
 	return f, err
 }
 
-// laterFrame says whether a frame with a number of at least min stands anywhere in b.
-func laterFrame(b []byte, salt uint32, min uint64) bool {
-	for ; len(b) >= headerSize; b = b[8:] {
-		if binary.LittleEndian.Uint32(b) != salt {
+// laterFrame finds the first frame in b with a number of at least min.
+func laterFrame(b []byte, salt uint32, min uint64) (offset int, number uint64, found bool) {
+	for ; offset+headerSize <= len(b); offset += 8 {
+		if binary.LittleEndian.Uint32(b[offset:]) != salt {
 			continue
 		}
-		if number := binary.LittleEndian.Uint64(b[8:]); number >= min {
-			if _, _, err := readFrame(b, salt, number); err == nil {
-				return true
+		if number := binary.LittleEndian.Uint64(b[offset+8:]); number >= min {
+			if _, _, err := readFrame(b[offset:], salt, number); err == nil {
+				return offset, number, true
 			}
 		}
 	}
-	return false
+	return 0, 0, false
 }

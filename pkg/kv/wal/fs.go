@@ -161,6 +161,13 @@ func (d *Dir) Recycle(name string) error {
 	return atomicfile.SyncDir(d.path)
 }
 
+// DropSpare gives the space of the spare back to the disk. Create makes another when it has to.
+func (d *Dir) DropSpare() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return os.RemoveAll(d.file(spare))
+}
+
 // Close waits for the spare to be written.
 func (d *Dir) Close() error {
 	d.wait.Wait()
@@ -169,7 +176,23 @@ func (d *Dir) Close() error {
 
 type segmentFile struct{ *os.File }
 
-func (f segmentFile) ReadAll() ([]byte, error) { return os.ReadFile(f.Name()) }
+// ReadAll has zeros in place of the pages that the disk cannot read, and then ALSO fails.
+func (f segmentFile) ReadAll() (data []byte, unreadable error) {
+	const page = 4096
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	data = make([]byte, info.Size())
+	for at := 0; at < len(data); {
+		n, err := f.ReadAt(data[at:], int64(at))
+		if err == nil {
+			break
+		}
+		at, unreadable = (at+n)/page*page+page, err
+	}
+	return data, unreadable
+}
 
 // Sync leaves out what the data does not need, such as the time of the write.
 func (f segmentFile) Sync() error { return unix.Fdatasync(int(f.Fd())) }

@@ -4,7 +4,7 @@
 // The log stands in segments of equal size whose blocks were written before, so that a sync
 // moves data and no file system metadata; released segments are used again. A torn last
 // write is dropped when the log is opened, since nobody was told that it had succeeded.
-// Damage anywhere else is an error, never a shorter log.
+// Damage is an error, never a shorter log, unless the owner has stored all that it took.
 package wal
 
 import (
@@ -14,7 +14,7 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"slices"
-	"strings"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -35,125 +35,40 @@ var ErrDamaged = errors.New("the WAL is corrupt")
 
 // A Log is the open log of one member. One goroutine uses it.
 type Log struct {
-	fs       FS
-	size     int
-	segments []segment
-	file     File // of the last segment
-	offset   int  // where the next frame goes
-	number   uint64
-	hard     *raftpb.HardState // the newest; every segment begins with it
-	buffer   []byte
-	failed   error
+	fs          FS
+	size        int
+	segments    []segment
+	file        File // of the last segment
+	offset      int  // where the next frame goes
+	number      uint64
+	hard        *raftpb.HardState // the newest; every segment begins with it
+	buffer      []byte
+	failed      error
+	index, boot uint64 // see end
+	endFile     *endFile
+	damage      error
+	isUnsure    bool
+	keep        uint64 // see Keep
 
 	// Wrote is told of every write; nil when nobody wants to know.
 	Wrote func(size int, took time.Duration)
+	// Full is asked when the disk has no space for a write. It returns true, after a while, to have
+	// the log try again. If it is nil, the write fails.
+	Full func() bool
 }
 
 type segment struct {
-	name  string
-	salt  uint32
-	first uint64 // index of its first entry; 0 when it has none yet
-	size  int
+	name   string
+	number uint64 // of its first frame
+	salt   uint32
+	first  uint64 // index of its first entry; 0 when it has none yet
+	size   int
 }
 
 // A State is what the log held when it was opened.
 type State struct {
 	Hard    *raftpb.HardState // nil in a new log
 	Entries []*raftpb.Entry   // consecutive
-}
-
-// Open reads the log in fs, or begins one when there is none. size is the size of new
-// segments, SegmentSize outside of tests.
-func Open(fs FS, size int) (*Log, State, error) {
-	l := &Log{fs: fs, size: size}
-	names, err := fs.List()
-	if err != nil {
-		return nil, State{}, fmt.Errorf("cannot list the WAL: %w", err)
-	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "log-") })
-	slices.Sort(names)
-	var state State
-	for i, name := range names {
-		if err := l.read(name, i == len(names)-1, &state); err != nil {
-			return nil, State{}, fmt.Errorf("cannot read the WAL in %s: %w", name, err)
-		}
-	}
-	if len(l.segments) == 0 {
-		l.number = 1
-		if err := l.begin(0); err != nil {
-			return nil, State{}, err
-		}
-	}
-	return l, state, nil
-}
-
-// read takes the frames of a segment into state.
-func (l *Log) read(name string, last bool, state *State) error {
-	file, err := l.fs.Open(name)
-	if err != nil {
-		return err
-	}
-	data, err := file.ReadAll()
-	if err != nil {
-		file.Close()
-		return err
-	}
-	salt, number, size, ok := readHead(data)
-	if ok && len(data) < size {
-		file.Close()
-		return fmt.Errorf("%w: the segment is truncated to %d of %d bytes", ErrDamaged, len(data), size)
-	}
-	if !ok || l.number != 0 && number != l.number {
-		file.Close()
-		return fmt.Errorf("%w: invalid segment header", ErrDamaged)
-	}
-	s := segment{name: name, salt: salt, size: len(data)}
-	offset := segmentHead
-	for offset < len(data) {
-		f, size, err := readFrame(data[offset:], salt, number)
-		if errors.Is(err, errNoFrame) {
-			break
-		}
-		if err != nil {
-			file.Close()
-			return fmt.Errorf("%w: %w", ErrDamaged, err)
-		}
-		if f.state != nil {
-			state.Hard, l.hard = f.state, f.state
-		}
-		if f.reset {
-			state.Entries, s.first = nil, 0
-		}
-		for _, e := range f.entries {
-			if s.first == 0 {
-				s.first = e.GetIndex()
-			}
-			if err := state.add(e); err != nil {
-				file.Close()
-				return err
-			}
-		}
-		offset += size
-		number++
-	}
-	if laterFrame(data[min(offset, len(data)):], salt, number+1) {
-		file.Close()
-		return fmt.Errorf("%w: frame %d at byte %d is corrupt, but later frames are valid", ErrDamaged, number, offset)
-	}
-	l.segments, l.number = append(l.segments, s), number
-	if !last {
-		return file.Close()
-	}
-	l.file, l.offset = file, offset
-	if len(data) >= offset+headerSize && binary.LittleEndian.Uint32(data[offset:]) == salt {
-		// A torn write is dropped for good: the next one, torn as well, must not be able to
-		// make it whole.
-		if _, err := file.WriteAt(make([]byte, headerSize), int64(offset)); err != nil {
-			return err
-		}
-	}
-	// A process that was killed before its sync leaves frames that are only in the page cache.
-	return file.Sync()
 }
 
 // add appends an entry, which replaces the one of the same index and all behind it: a new
@@ -209,7 +124,7 @@ func (l *Log) append(f frame) error {
 	last := &l.segments[len(l.segments)-1]
 	l.buffer = appendFrame(l.buffer[:0], last.salt, l.number, f)
 	if l.offset+len(l.buffer) > last.size {
-		if err := l.begin(len(l.buffer) + 3*binary.MaxVarintLen64); err != nil {
+		if err := l.whenSpace(func() error { return l.begin(len(l.buffer) + 3*binary.MaxVarintLen64) }); err != nil {
 			return err
 		}
 		last = &l.segments[len(l.segments)-1]
@@ -217,7 +132,11 @@ func (l *Log) append(f frame) error {
 		l.buffer = appendFrame(l.buffer[:0], last.salt, l.number, f)
 	}
 	start := time.Now()
-	if _, err := l.file.WriteAt(l.buffer, int64(l.offset)); err != nil {
+	err := l.whenSpace(func() error { // a copy-on-write file system needs space even here
+		_, err := l.file.WriteAt(l.buffer, int64(l.offset))
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	if err := l.file.Sync(); err != nil {
@@ -227,7 +146,10 @@ func (l *Log) append(f frame) error {
 		l.Wrote(len(l.buffer), time.Since(start))
 	}
 	if f.reset {
-		last.first = 0
+		last.first, l.index = 0, f.state.GetCommit()
+	}
+	if n := len(f.entries); n > 0 {
+		l.index = f.entries[n-1].GetIndex()
 	}
 	if last.first == 0 && len(f.entries) > 0 {
 		last.first = f.entries[0].GetIndex()
@@ -237,23 +159,40 @@ func (l *Log) append(f frame) error {
 	}
 	l.offset += len(l.buffer)
 	l.number++
+	l.endFile.set(l.end())
 	if cap(l.buffer) > 4<<20 {
 		l.buffer = nil
 	}
 	return nil
 }
 
+func (l *Log) whenSpace(write func() error) error {
+	for {
+		err := write()
+		if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) || l.Full == nil || !l.Full() {
+			return err
+		}
+	}
+}
+
+func (l *Log) end() end {
+	last := &l.segments[len(l.segments)-1]
+	return end{Segment: last.number, Next: l.number, Index: l.index, Boot: l.boot, Salt: last.salt}
+}
+
+func segmentName(number uint64) string { return fmt.Sprintf("log-%020d", number) }
+
 // begin makes a new last segment with room for a frame of the given size.
 func (l *Log) begin(frame int) error {
 	size := max(l.nextSize(), segmentHead+frame)
-	s := segment{name: fmt.Sprintf("log-%020d", l.number), salt: rand.Uint32(), size: size}
+	s := segment{name: segmentName(l.number), number: l.number, salt: rand.Uint32(), size: size}
 	file, err := l.fs.Create(s.name, size, appendHead(nil, s.salt, l.number, size))
 	if err != nil {
 		return fmt.Errorf("cannot create a WAL segment: %w", err)
 	}
 	if l.file != nil {
 		l.file.Close()
-		if l.offset == segmentHead { // it had no frame, so the new one has its name
+		if l.segments[len(l.segments)-1].name == s.name { // it had no frame
 			l.segments = l.segments[:len(l.segments)-1]
 		}
 	}
@@ -273,8 +212,14 @@ func (l *Log) nextSize() int {
 	return size
 }
 
+// Keep has Release keep the entries from index on, although they are stored. 0 keeps none.
+func (l *Log) Keep(index uint64) { l.keep = index }
+
 // Release gives up the entries up to index, which the store's own file holds by now.
 func (l *Log) Release(index uint64) error {
+	if l.keep > 0 {
+		index = min(index, l.keep-1)
+	}
 	for len(l.segments) > 1 {
 		next := l.segments[1]
 		if next.first == 0 || next.first > index+1 {
@@ -289,7 +234,12 @@ func (l *Log) Release(index uint64) error {
 }
 
 // Close closes the files. Everything that Append took is on the disk already.
-func (l *Log) Close() error { return errors.Join(l.file.Close(), l.fs.Close()) }
+func (l *Log) Close() error {
+	last, file := l.end(), l.endFile
+	last.Boot, l.endFile = closed, nil
+	file.set(last)
+	return errors.Join(file.close(), l.file.Close(), l.fs.Close())
+}
 
 func appendHead(b []byte, salt uint32, number uint64, size int) []byte {
 	b = append(b, magic...)

@@ -56,6 +56,9 @@ func (s *Shipper) startSession(ctx context.Context) error {
 		snapshot = &c.Snapshots[len(c.Snapshots)-1]
 		s.shipped(last)
 	}
+	if snapshot == nil && s.config.Damage != nil && s.config.Damage() != nil { // the chain would hide the usable ones
+		return fmt.Errorf("cannot start a new chain: %w", s.config.Damage())
+	}
 	s.health.begin(snapshot)
 	s.config.Log.WithField("chain", next.chain).WithField("continued", snapshot != nil).Info("this member takes the backups")
 	var work context.Context

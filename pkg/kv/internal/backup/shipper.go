@@ -39,6 +39,7 @@ type Config struct {
 	LogInterval time.Duration   // between logs
 	Retention   time.Duration   // how far back a restore must be possible; 0 deletes nothing
 	Log         *logrus.Entry
+	Damage      func() error // tells what keeps the member from taking a snapshot; may be nil
 }
 
 const (
@@ -57,12 +58,14 @@ type Shipper struct {
 	session *session      // nil while another member leads
 	health  health
 
+	started   time.Time
 	uploading atomic.Bool // a snapshot
+	refused   atomic.Bool // the target did not take the last log
 }
 
 // NewShipper returns a shipper for a member that appends to a tail.
 func NewShipper(config Config, member Member, entries *tail.Tail) *Shipper {
-	return &Shipper{config: config, member: member, tail: entries}
+	return &Shipper{config: config, member: member, tail: entries, started: time.Now()}
 }
 
 // Run works until the context ends. Then it ships what is left, for at most grace.
@@ -195,7 +198,9 @@ func (s *Shipper) shipLog(ctx context.Context, entries []tail.Entry) (err error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	if err := s.config.Store.Put(ctx, o.Name(), bytes.NewReader(sealed.Bytes()), int64(sealed.Len())); err != nil {
+	err = s.config.Store.Put(ctx, o.Name(), bytes.NewReader(sealed.Bytes()), int64(sealed.Len()))
+	s.refused.Store(err != nil)
+	if err != nil {
 		return fmt.Errorf("cannot store the log: %w", err)
 	}
 	s.session.next, s.session.previous, s.session.clock = o.Last+1, o.Name(), o.Time.UnixNano()

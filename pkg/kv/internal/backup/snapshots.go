@@ -3,10 +3,14 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
@@ -25,6 +29,8 @@ func (s *Shipper) maintain(ctx context.Context, work *session, newest *catalog.O
 	var pruned, next time.Time
 	var demand *tail.Demand
 	var failed bool // the last attempt
+	var wasRefused bool
+	s.sweep(ctx, work.store) // or a member that is killed during each snapshot would fill the target
 	looked := time.Now()
 	pause := s.config.LogInterval
 	if newest != nil {
@@ -56,7 +62,10 @@ func (s *Shipper) maintain(ctx context.Context, work *session, newest *catalog.O
 				demand = nil
 			}
 		}
-		if time.Since(pruned) >= pruneInterval {
+		isRefused := s.refused.Load()
+		mayBeFull := isRefused && !wasRefused
+		wasRefused = isRefused
+		if time.Since(pruned) >= s.pruneEvery() || mayBeFull {
 			pruned = time.Now()
 			s.report(ctx, pruneTask, s.prune(ctx, work.store))
 		}
@@ -68,6 +77,13 @@ func (s *Shipper) maintain(ctx context.Context, work *session, newest *catalog.O
 			return
 		}
 	}
+}
+
+func (s *Shipper) pruneEvery() time.Duration {
+	if s.config.Retention == 0 {
+		return pruneInterval
+	}
+	return min(pruneInterval, s.config.Retention/4)
 }
 
 // untilSnapshot takes the age that the wall clock gives to another member's snapshot. One from the
@@ -103,15 +119,27 @@ func (s *Shipper) takeSnapshot(ctx context.Context, work *session) (catalog.Obje
 		Chain: work.chain, Kind: catalog.Snapshot, First: snapshot.Index, Last: snapshot.Index,
 		Revision: snapshot.Revision, Time: time.Now(), Mark: s.keysMark(work.store), Encrypted: s.encrypts(),
 	}
-	if err := s.upload(ctx, o.Name(), snapshot); err != nil {
+	sum := sha256.New()
+	if err := s.upload(ctx, o.Name(), snapshot, sum); err != nil {
 		return o, fmt.Errorf("cannot store a snapshot: %w", err)
 	}
+	s.storeDigest(ctx, o, hex.EncodeToString(sum.Sum(nil)))
 	s.config.Log.WithField("object", o.Name()).WithField("took", time.Since(o.Time)).Info("stored a snapshot")
 	return o, nil
 }
 
-// upload streams a snapshot to the store. It gives up if the store stalls or the disk fills.
-func (s *Shipper) upload(parent context.Context, name string, snapshot *backend.Snapshot) error {
+// storeDigest may fail: expiry then keeps one snapshot more.
+func (s *Shipper) storeDigest(ctx context.Context, o catalog.Object, digest string) {
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	if err := s.config.Store.Put(ctx, o.DigestName(), strings.NewReader(digest), int64(len(digest))); err != nil {
+		s.config.Log.WithError(err).Debug("cannot store the digest of a snapshot")
+	}
+}
+
+// upload streams a snapshot to the store and to sum. It gives up if the store stalls or the disk
+// fills, and ends the object only when the database has been checked.
+func (s *Shipper) upload(parent context.Context, name string, snapshot *backend.Snapshot, sum io.Writer) error {
 	encoder, err := newEncoder()
 	if err != nil {
 		return err
@@ -136,9 +164,14 @@ func (s *Shipper) upload(parent context.Context, name string, snapshot *backend.
 		stalled.Reset(stallTimeout)
 		return out.Write(p)
 	})
-	err = seal(watched, encoder, s.config.Recipients, header{Name: name}, func(w io.Writer) error {
+	err = seal(io.MultiWriter(watched, sum), encoder, s.config.Recipients, header{Name: name}, func(w io.Writer) error {
 		_, err := snapshot.WriteTo(w)
-		return err
+		if _, isUnreadable := errors.AsType[*fs.PathError](err); err != nil && !isUnreadable && !errors.Is(err, io.EOF) {
+			return err
+		}
+		stalled.Stop() // the target gets nothing meanwhile
+		defer stalled.Reset(stallTimeout)
+		return cmp.Or(snapshot.Verify(ctx), err)
 	})
 	out.CloseWithError(err)
 	select {

@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 
 	"filippo.io/age"
 
+	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
@@ -25,18 +28,22 @@ func Locked(err error) bool {
 	return otherKey || errors.Is(err, errNoIdentity)
 }
 
-// Verify reads every object of one of a history's chains that it has a key for. It fails only if the context ends.
+// Verify reads every object of one of a history's chains that it has a key for. It fails only if the
+// context ends, or with ErrScratch.
 func (r Reader) Verify(ctx context.Context, h *catalog.History, c *catalog.Chain) (found Findings, err error) {
 	var locked []catalog.Object
 	for _, o := range c.Objects() {
 		err := r.read(ctx, o, func(_ header, payload *bufio.Reader) error {
 			if o.Kind == catalog.Snapshot {
-				return nil
+				return checkDatabase(payload)
 			}
 			return readEntries(payload, o, func(tail.Entry) error { return nil })
 		})
 		if ctx.Err() != nil {
 			return found, context.Cause(ctx)
+		}
+		if errors.Is(err, ErrScratch) {
+			return found, err
 		}
 		if Locked(err) {
 			locked = append(locked, o)
@@ -50,6 +57,38 @@ func (r Reader) Verify(ctx context.Context, h *catalog.History, c *catalog.Chain
 	found.Locked = r.nameLocked(c, locked)
 	found.Problems = append(found.Problems, r.gaps(ctx, h, c)...)
 	return found, nil
+}
+
+// Scratch returns where a snapshot is unpacked to be checked. /tmp is often in memory.
+func Scratch() string {
+	if info, err := os.Stat("/var/tmp"); os.Getenv("TMPDIR") == "" && err == nil && info.IsDir() {
+		return "/var/tmp"
+	}
+	return os.TempDir()
+}
+
+// ErrScratch is no damage of an object.
+var ErrScratch = errors.New("cannot unpack it to check it; set TMPDIR to a directory with space for the database")
+
+// checkDatabase finds what was damaged before the snapshot was taken.
+func checkDatabase(payload io.Reader) error {
+	file, err := os.CreateTemp(Scratch(), "kvd-verify-")
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrScratch, err)
+	}
+	defer func() { _ = os.Remove(file.Name()) }()
+	defer func() { _ = file.Close() }() // Check reads what was written
+	_, err = io.Copy(writerFunc(func(data []byte) (int, error) {
+		n, err := file.Write(data)
+		if err != nil {
+			return n, fmt.Errorf("%w: %w", ErrScratch, err)
+		}
+		return n, nil
+	}), payload)
+	if err != nil {
+		return err
+	}
+	return backend.Check(file.Name())
 }
 
 func (r Reader) nameLocked(c *catalog.Chain, locked []catalog.Object) error {

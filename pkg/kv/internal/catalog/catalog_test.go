@@ -155,7 +155,7 @@ func TestExpired(t *testing.T) {
 		{[]string{"1:50 l50-60"}, 999, ""}, // its snapshot may be on its way
 		{[]string{"2:5 s10 l8-12 s20 l13-20", "1:50 s50 l50-50"}, 999, ""},
 	} {
-		if got := short(Find(right.store(t, row.chains...), 1).Expired(retention, row.idle*time.Minute)...); got != row.want {
+		if got := short(Find(right.store(t, row.chains...), 1).Expired(retention, row.idle*time.Minute, func(Object) bool { return true })...); got != row.want {
 			t.Errorf("%q after %d minutes: %q expires, want %q", row.chains, row.idle, got, row.want)
 		}
 	}

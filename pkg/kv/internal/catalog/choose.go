@@ -58,6 +58,20 @@ type Plan struct {
 	Logs     []Object
 	Target   Target
 	Highest  int64 // revision in any backup at the same place
+
+	history *History
+}
+
+// Earlier returns the plan that reaches the same target from the snapshot before, if the logs allow.
+func (p Plan) Earlier() (Plan, bool) {
+	at := slices.Index(p.history.Snapshots, p.Snapshot)
+	for _, snapshot := range slices.Backward(p.history.Snapshots[:at]) {
+		if logs, err := p.history.logsTo(snapshot, p.Target); err == nil {
+			p.Snapshot, p.Logs = snapshot, logs
+			return p, true
+		}
+	}
+	return p, false
 }
 
 // A GapError says that a log is missing. The one after it names it in its header.
@@ -96,6 +110,11 @@ func Choose(all []*History, p Point, read LabelReader) (Plan, error) {
 		return Plan{}, errors.New("there are no such backups; 'kvctl backup list' shows what there is")
 	}
 	if chosen == nil {
+		for _, gap := range furthest.Gaps() {
+			if gap.After.Revision < p.Revision && p.Revision < gap.Before.Revision {
+				return Plan{}, fmt.Errorf("no backup covers %v: %v. See 'kvctl backup list'", p, gap)
+			}
+		}
 		end := furthest.End()
 		return Plan{}, fmt.Errorf("no backup covers %v; the last write in them is revision %d, at %s, which a restore without a point gives. See 'kvctl backup list'",
 			p, end.Revision, stamp(end.Time))
@@ -113,7 +132,7 @@ func (h *History) Covers(p Point, read LabelReader) bool {
 }
 
 func (h *History) plan(p Point, read LabelReader) (plan Plan, err error) {
-	plan.Target.Revision = p.Revision
+	plan.Target.Revision, plan.history = p.Revision, h
 	if p.Revision == 0 && !p.Time.IsZero() {
 		plan.Target.Index, err = h.indexAt(p.Time, read)
 		if err != nil {

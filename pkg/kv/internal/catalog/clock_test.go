@@ -87,7 +87,7 @@ func TestRetentionSurvivesAWrongClock(t *testing.T) {
 			}
 		}
 		kept := uint64(0) // the oldest snapshot that stays
-		for _, o := range Histories(Chains(all))[0].Expired(retention, 0) {
+		for _, o := range Histories(Chains(all))[0].Expired(retention, 0, func(Object) bool { return true }) {
 			kept = max(kept, o.Last+1)
 		}
 		age := time.Duration(hours-kept) * time.Hour

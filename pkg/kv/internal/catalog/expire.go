@@ -7,11 +7,22 @@ import (
 
 // Expired returns the objects that no restore within the retention needs. idle is how long ago the
 // last log's last entry was applied, by a monotonic clock. The newest snapshot never expires.
-func (h *History) Expired(retention, idle time.Duration) []Object {
-	base, ok := lastUpTo(h.Snapshots, h.horizon(retention, idle))
-	if !ok {
-		return nil
+// Neither does the newest older one that isSound accepts, which is asked only if something could go.
+func (h *History) Expired(retention, idle time.Duration, isSound func(snapshot Object) bool) []Object {
+	horizon := h.horizon(retention, idle)
+	for _, base := range slices.Backward(h.Snapshots) {
+		if base.Last > horizon {
+			continue
+		}
+		if expired := h.before(base); len(expired) == 0 || isSound(base) {
+			return expired
+		}
 	}
+	return nil
+}
+
+// before returns the objects that no restore from a snapshot on needs.
+func (h *History) before(base Object) []Object {
 	var expired []Object
 	for _, c := range h.Chains {
 		// A chain that goes on beyond the base stays usable by itself.

@@ -63,6 +63,12 @@ func (o Object) Name() string {
 	return name
 }
 
+// DigestName returns the name of the object with the SHA-256 of a snapshot as it is stored. With it,
+// a member can check a snapshot that it cannot decrypt. ParseName does not take such a name.
+func (o Object) DigestName() string {
+	return fmt.Sprintf("%s/digest-%012d-%s", o.Chain, o.Last, o.Time.UTC().Format(timeLayout))
+}
+
 // ParseName returns false for a name that Name does not make.
 func ParseName(name string) (Object, bool) {
 	chain, file, _ := strings.Cut(name, "/")

@@ -1,5 +1,32 @@
 package catalog
 
+import "fmt"
+
+// A Gap is revisions that cannot be restored, between the end of some logs and a snapshot.
+type Gap struct{ After, Before Object }
+
+func (g Gap) String() string {
+	return fmt.Sprintf("the revisions %d to %d, between %s and %s, cannot be restored", g.After.Revision+1, g.Before.Revision-1, stamp(g.After.Time), stamp(g.Before.Time))
+}
+
+// Gaps returns those of a history, the oldest first.
+func (h *History) Gaps() (gaps []Gap) {
+	var end Object
+	for i, snapshot := range h.Snapshots {
+		if i > 0 && snapshot.Last <= end.Last {
+			continue
+		}
+		if i > 0 && snapshot.Revision > end.Revision+1 {
+			gaps = append(gaps, Gap{end, snapshot})
+		}
+		end = snapshot
+		for logs, _ := h.after(end); len(logs) > 0; logs, _ = h.after(end) {
+			end = logs[len(logs)-1]
+		}
+	}
+	return gaps
+}
+
 // LacksSnapshot reports whether a chain's logs need a snapshot that is not there. A leader that
 // stops during its first snapshot leaves a chain without one, which another chain then covers.
 func (h *History) LacksSnapshot(c *Chain) bool {

@@ -1,16 +1,16 @@
-// Package pages reads a bbolt file (format version 2) that may be damaged. bbolt trusts its
-// pages: a wrong offset makes it crash and a wrong link makes it loop, in Tx.Check too. This
-// reader checks every bound and maps nothing into memory. Package backend calls it before bbolt
-// follows any link. It is not for lookups or writes.
+// Package pages reads a bbolt file (format version 2) that may be damaged, or larger than memory.
+// bbolt trusts its pages: a wrong offset makes it crash and a wrong link makes it loop, in Tx.Check
+// too. It also follows the keys, which after many compactions jump all over the file. This reader
+// checks every bound, maps nothing into memory, and reads in the order of the file. Package backend
+// calls it before bbolt follows any link. It is not for lookups, and changes no record.
 package pages
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"io"
-	"math"
 	"slices"
 )
 
@@ -25,14 +25,25 @@ const (
 	freelistPage = 0x10
 
 	bucketFlag = 1 // of a leaf element
+
+	readSize = 512 << 10 // how much is read at once, if the pages in it are wanted
 )
+
+func u16(b []byte) uint64 { return uint64(binary.NativeEndian.Uint16(b)) }
+func u32(b []byte) uint64 { return uint64(binary.NativeEndian.Uint32(b)) }
+func u64(b []byte) uint64 { return binary.NativeEndian.Uint64(b) }
 
 // A Reader walks the pages of one transaction, once.
 type Reader struct {
+	// Skip, if set, makes Walk go on after a broken page. It is told which keys of which bucket
+	// that could have held: [from, to), where empty is unbounded. The bucket is nil for the root.
+	Skip func(bucket, from, to []byte)
+
 	file     io.ReaderAt
 	pageSize uint64
-	used     []bool   // by page id
-	buffers  [][]byte // free for reuse
+	used     []bool // by page id
+	buffer   []byte // whole pages
+	first    uint64 // the id of the first of them
 }
 
 // NewReader returns a reader of the first size bytes of a file.
@@ -40,145 +51,197 @@ func NewReader(file io.ReaderAt, size int64, pageSize int) *Reader {
 	return &Reader{file: file, pageSize: uint64(pageSize), used: make([]bool, size/int64(pageSize))}
 }
 
-func u16(b []byte) uint64 { return uint64(binary.NativeEndian.Uint16(b)) }
-func u32(b []byte) uint64 { return uint64(binary.NativeEndian.Uint32(b)) }
-func u64(b []byte) uint64 { return binary.NativeEndian.Uint64(b) }
+// A brokenPage is an error of the file, and not one of Walk's caller.
+type brokenPage struct{ error }
 
-// A tree is the state of the walk through one bucket.
+func (b brokenPage) Unwrap() error { return b.error }
+
+func broken(format string, args ...any) error { return brokenPage{fmt.Errorf(format, args...)} }
+
+// IsBroken reports whether an error of this package is about the file.
+func IsBroken(err error) bool {
+	_, is := err.(brokenPage)
+	return is
+}
+
+// A level is the pages at one depth of a bucket's tree.
+type level struct {
+	links []link
+	keys  []byte // each after its length; there may be a million, so they share one array
+}
+
+// A link is a page, and where in level.keys its first key is. The key after that one is its limit.
+type link struct {
+	id uint64
+	at int
+}
+
+func (l *level) addKey(key []byte) {
+	l.keys = append(binary.AppendUvarint(l.keys, uint64(len(key))), key...)
+}
+
+func (l *level) bounds(at int) (first, limit []byte) {
+	size, n := binary.Uvarint(l.keys[at:])
+	first, rest := l.keys[at+n:][:size], l.keys[at+n+int(size):]
+	size, n = binary.Uvarint(rest)
+	return first, rest[n:][:size]
+}
+
+// A tree is the walk through one bucket.
 type tree struct {
+	name  []byte
 	flags uint64 // that all its records have
-	last  []byte // key
+	next  level
 	visit func(key, value []byte) error
 }
 
-// Walk visits all records of all buckets below the root page, in order. The slices are valid
-// only during the call. Buckets must not be nested.
+// Walk visits all records of all buckets below the root page. Those of one bucket come in the order
+// of the file. The slices are valid only during the call. Buckets must not be nested.
 func (r *Reader) Walk(root uint64, visit func(bucket, key, value []byte) error) error {
-	return r.descend(root, nil, &tree{flags: bucketFlag, visit: func(name, bucket []byte) error {
-		records := &tree{visit: func(key, value []byte) error { return visit(name, key, value) }}
-		switch {
-		case len(bucket) == bucketSize:
-			return r.descend(u64(bucket), nil, records)
-		case len(bucket) >= bucketSize+headerSize && u64(bucket) == 0 && u64(bucket[bucketSize:]) == 0:
-			return r.elements(bucket[bucketSize:], nil, records)
-		}
-		return fmt.Errorf("bucket %q has a bad header", name)
+	var names, headers [][]byte
+	err := r.descend(root, &tree{flags: bucketFlag, visit: func(name, header []byte) error {
+		names, headers = append(names, bytes.Clone(name)), append(headers, bytes.Clone(header))
+		return nil
 	}})
-}
-
-// descend walks a subtree that must begin with the key first, unless that is nil.
-func (r *Reader) descend(id uint64, first []byte, t *tree) error {
-	page, err := r.read(id)
 	if err != nil {
 		return err
 	}
-	err = r.elements(page, first, t)
-	r.buffers = append(r.buffers, page)
-	return err
+	for i, name := range names {
+		records := &tree{name: name, visit: func(key, value []byte) error { return visit(name, key, value) }}
+		if err := r.unlessSkipped(r.bucket(headers[i], records), name, nil, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (r *Reader) elements(page, first []byte, t *tree) error {
-	id, kind, count := u64(page), u16(page[8:]), u16(page[10:])
-	if kind != leafPage && (kind != branchPage || count == 0) || headerSize+count*elementSize > uint64(len(page)) {
-		return fmt.Errorf("page %d has a bad header", id)
+func (r *Reader) bucket(header []byte, t *tree) error {
+	switch {
+	case len(header) == bucketSize:
+		return r.descend(u64(header), t)
+	case len(header) >= bucketSize+headerSize && u64(header) == 0 && u64(header[bucketSize:]) == 0 && u16(header[bucketSize+8:]) == leafPage:
+		return t.elements(header[bucketSize:], nil, nil)
 	}
+	return broken("bucket %q has a bad header", t.name)
+}
+
+func (r *Reader) unlessSkipped(err error, bucket, from, to []byte) error {
+	if r.Skip == nil || !IsBroken(err) {
+		return err
+	}
+	r.Skip(bucket, from, to)
+	return nil
+}
+
+// descend goes through a tree level by level, and so through the file once for each.
+func (r *Reader) descend(root uint64, t *tree) error {
+	t.next = level{links: []link{{id: root}}, keys: []byte{0, 0}}
+	for len(t.next.links) > 0 {
+		current := t.next
+		t.next = level{}
+		slices.SortFunc(current.links, func(a, b link) int { return cmp.Compare(a.id, b.id) })
+		for i, l := range current.links {
+			first, limit := current.bounds(l.at)
+			page, err := r.read(l.id, current.links[i:])
+			if err == nil {
+				err = t.elements(page, first, limit)
+			}
+			if err := r.unlessSkipped(err, t.name, first, limit); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// elements takes a page whose keys must begin with first and stay below limit, unless those are empty.
+func (t *tree) elements(page, first, limit []byte) error {
+	id, kind, count := u64(page), u16(page[8:]), u16(page[10:])
+	isBranch := kind == branchPage && count > 0
+	if kind != leafPage && !isBranch || headerSize+count*elementSize > uint64(len(page)) {
+		return broken("page %d has a bad header", id)
+	}
+	if isBranch {
+		defer t.next.addKey(limit)
+	}
+	var last []byte
 	for i := range count {
 		element := page[headerSize+i*elementSize:]
 		offset, keySize, valueSize := u32(element), u32(element[4:]), uint64(0)
-		if kind == leafPage {
+		if !isBranch {
 			offset, keySize, valueSize = u32(element[4:]), u32(element[8:]), u32(element[12:])
 		}
-		if offset+keySize+valueSize > uint64(len(element)) || kind == leafPage && u32(element) != t.flags {
-			return fmt.Errorf("page %d has a bad element", id)
+		if offset+keySize+valueSize > uint64(len(element)) || !isBranch && u32(element) != t.flags {
+			return broken("page %d has a bad element", id)
 		}
 		key := element[offset:][:keySize]
-		if bytes.Compare(key, t.last) <= 0 || i == 0 && first != nil && !bytes.Equal(key, first) {
-			return fmt.Errorf("page %d has a key out of order", id)
+		wrongStart := i == 0 && len(first) > 0 && !bytes.Equal(key, first)
+		beyondLimit := len(limit) > 0 && bytes.Compare(key, limit) >= 0
+		if bytes.Compare(key, last) <= 0 || wrongStart || beyondLimit {
+			return broken("page %d has a key out of order", id)
 		}
-		var err error
-		if kind == leafPage {
-			t.last = append(t.last[:0], key...)
-			err = t.visit(key, element[offset+keySize:][:valueSize])
-		} else {
-			err = r.descend(u64(element[8:]), key, t)
-		}
-		if err != nil {
+		last = key
+		if isBranch {
+			t.next.links = append(t.next.links, link{u64(element[8:]), len(t.next.keys)})
+			t.next.addKey(key)
+		} else if err := t.visit(key, element[offset+keySize:][:valueSize]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// read returns a page with its overflow.
-func (r *Reader) read(id uint64) (page []byte, err error) {
-	if n := len(r.buffers); n > 0 {
-		page, r.buffers = r.buffers[n-1][:0], r.buffers[:n-1]
+// read returns a page with its overflow, until the next read. It fetches the nearby ones of the
+// sorted links along with it.
+func (r *Reader) read(id uint64, coming []link) ([]byte, error) {
+	if err := r.claim(id, 1); err != nil {
+		return nil, err
 	}
-	if page, err = r.appendPages(page, id, 1); err != nil {
+	page, err := r.fetch(id, 1, coming)
+	if err != nil {
 		return nil, err
 	}
 	if u64(page) != id {
-		return nil, fmt.Errorf("page %d has the id %d", id, u64(page))
+		return nil, broken("page %d has the id %d", id, u64(page))
 	}
-	return r.appendPages(page, id+1, u32(page[12:]))
+	overflow := u32(page[12:])
+	if err := r.claim(id+1, overflow); err != nil {
+		return nil, err
+	}
+	return r.fetch(id, 1+overflow, coming)
 }
 
-func (r *Reader) appendPages(to []byte, first, count uint64) ([]byte, error) {
-	for i := range count {
-		if err := r.claim(first + i); err != nil {
-			return nil, err
+func (r *Reader) fetch(id, count uint64, coming []link) ([]byte, error) {
+	if id >= r.first && (id+count-r.first)*r.pageSize <= uint64(len(r.buffer)) {
+		return r.buffer[(id-r.first)*r.pageSize:][:count*r.pageSize], nil
+	}
+	ahead := count
+	for _, l := range coming {
+		if l.id-id >= readSize/r.pageSize {
+			break
 		}
+		ahead = max(ahead, l.id-id+1)
 	}
-	have, more := len(to), int(count*r.pageSize)
-	if more == 0 {
-		return to, nil
+	size := int(ahead * r.pageSize)
+	r.first, r.buffer = id, slices.Grow(r.buffer[:0], size)[:size]
+	n, err := r.file.ReadAt(r.buffer, int64(id*r.pageSize))
+	r.buffer = r.buffer[:n]
+	switch {
+	case uint64(n) >= count*r.pageSize:
+		return r.buffer[:count*r.pageSize], nil
+	case ahead > count: // another page may be what the disk cannot read
+		return r.fetch(id, count, nil)
 	}
-	to = slices.Grow(to, more)[:have+more]
-	_, err := r.file.ReadAt(to[have:], int64(first*r.pageSize))
-	return to, err
+	return nil, broken("cannot read page %d: %w", id, err)
 }
 
-func (r *Reader) claim(id uint64) error {
-	if id < 2 || id >= uint64(len(r.used)) || r.used[id] {
-		return fmt.Errorf("page %d is out of range or used twice", id)
-	}
-	r.used[id] = true
-	return nil
-}
-
-// CheckFreelist checks, AFTER Walk, that the transaction lists no used page as free. Nobody
-// may write to the file meanwhile.
-func (r *Reader) CheckFreelist(txid uint64) error {
-	var meta [64]byte // freelist page at 32, transaction at 48, FNV-1a of all before at 56
-	for id := range uint64(2) {
-		if _, err := r.file.ReadAt(meta[:], int64(id*r.pageSize+headerSize)); err != nil {
-			return err
-		}
-		sum := fnv.New64a()
-		_, _ = sum.Write(meta[:56]) // a hash never fails
-		if u64(meta[56:]) == sum.Sum64() && u64(meta[48:]) == txid && u64(meta[32:]) != math.MaxUint64 {
-			return r.claimFree(u64(meta[32:]))
-		}
-	}
-	return nil // there is none, and bbolt rebuilds it
-}
-
-func (r *Reader) claimFree(id uint64) error {
-	page, err := r.read(id)
-	if err != nil {
-		return err
-	}
-	count, ids := u16(page[10:]), page[headerSize:]
-	if count == math.MaxUint16 {
-		count, ids = u64(ids), ids[8:]
-	}
-	if u16(page[8:]) != freelistPage || count > uint64(len(ids)/8) {
-		return fmt.Errorf("the freelist in page %d has a bad header", id)
+func (r *Reader) claim(first, count uint64) error {
+	total := uint64(len(r.used))
+	if first < 2 || first > total || count > total-first || slices.Contains(r.used[first:first+count], true) {
+		return broken("page %d is out of range or used twice", first)
 	}
 	for i := range count {
-		if err := r.claim(u64(ids[8*i:])); err != nil {
-			return err
-		}
+		r.used[first+i] = true
 	}
 	return nil
 }

@@ -1,0 +1,116 @@
+package backend
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/corebox-os/corebox/pkg/kv/backend/internal/pages"
+)
+
+// Whatever finds the file damaged says so through note. From then on nothing is written to it: a
+// wrong link would make bbolt overwrite pages that are intact. Values can still be read.
+
+// OnDamage sets who is told of the first damage, and must not wait. isLastCopy says whether a value
+// that bbolt cannot find is worth a search of the whole file. Call it BEFORE Load.
+func (b *Backend) OnDamage(found func(error), isLastCopy func() bool) {
+	b.found, b.isLastCopy = found, isLastCopy
+}
+
+// Damage returns what was first found wrong with the file, or nil.
+func (b *Backend) Damage() error {
+	if damage := b.damage.Load(); damage != nil {
+		return *damage
+	}
+	return nil
+}
+
+// Distrust makes the file count as damaged, for a reason that the caller has found.
+func (b *Backend) Distrust(cause error) { _ = b.note(fmt.Errorf("%w: %w", ErrDamaged, cause)) }
+
+// note returns err, and remembers it if it is ErrDamaged.
+func (b *Backend) note(err error) error {
+	if !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	first := err // or every caller's error would live on the heap
+	if b.damage.CompareAndSwap(nil, &first) && b.found != nil {
+		b.found(err)
+	}
+	return err
+}
+
+// guarded survives a page that is damaged or that the disk cannot read. bbolt panics at the one,
+// and the other is a fault in its mapping.
+func guarded(use func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%w: %v", ErrDamaged, cause)
+		}
+	}()
+	return use()
+}
+
+// A file is closed when it has no readers any more.
+type file struct {
+	*bbolt.DB
+	raw      *os.File // the same file, for package pages
+	pageSize int
+	lastTx   atomic.Int64 // no transaction may see an older state
+	readers  sync.WaitGroup
+}
+
+// newFile takes over db.
+func newFile(db *bbolt.DB) (*file, error) {
+	raw, err := os.Open(db.Path())
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return &file{DB: db, raw: raw, pageSize: db.Info().PageSize}, nil
+}
+
+func (f *file) close() error {
+	f.readers.Wait()
+	return errors.Join(f.Close(), f.raw.Close())
+}
+
+// begin looks at the meta pages first. If bbolt panicked at them, it would keep a lock for ever. If
+// only the newer one is damaged, it would silently go back by one commit.
+func (f *file) begin(writable bool) (*bbolt.Tx, error) {
+	least := f.lastTx.Load()
+	meta, err := pages.ReadMeta(f.raw, f.pageSize)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	if int64(meta.Tx()) < least {
+		return nil, fmt.Errorf("%w: the meta page of transaction %d is invalid", ErrDamaged, least)
+	}
+	return f.Begin(writable)
+}
+
+// transact is DB.Update without its way of rolling back after a panic, which reads every page in
+// another goroutine, and there ends the process.
+func (f *file) transact(write func(*bbolt.Tx) error) error {
+	tx, err := f.begin(true)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }() // it fails if there was a commit
+	return guarded(func() error {
+		id := tx.ID()
+		if err := write(tx); err != nil {
+			return err
+		}
+		if err := tx.Commit(); err != nil {
+			return err
+		}
+		f.lastTx.Store(int64(id))
+		return nil
+	})
+}

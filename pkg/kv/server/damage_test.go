@@ -1,0 +1,273 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+)
+
+const keyCount = 40
+
+func valueOf(key int) []byte { return bytes.Repeat(fmt.Appendf(nil, "<%03d>", key), 200) }
+
+func keyOf(key int) []byte { return fmt.Appendf(nil, "key%03d", key) }
+
+// filledGroup has keys whose values are in each member's file, once, and not in its memory.
+func filledGroup(t *testing.T, names ...string) *group {
+	g := readyGroup(t, func(c *Config) { c.ValueCache = 2 }, names...)
+	var puts []*etcdserverpb.RequestOp
+	for key := range keyCount {
+		puts = append(puts, putOp(keyOf(key), valueOf(key)))
+	}
+	g.wait("the keys are written", func() bool {
+		_, err := g.members["a"].Do(t.Context(), &etcdserverpb.InternalRaftRequest{Txn: &etcdserverpb.TxnRequest{Success: puts}})
+		return err == nil
+	})
+	for _, n := range g.members {
+		g.wait("the keys are stored", func() bool { return n.has("key000") && present(n.file("db.manifest")) })
+		require.NoError(t, n.Defragment(t.Context()))
+	}
+	return g
+}
+
+func putOp(key, value []byte) *etcdserverpb.RequestOp {
+	return &etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestPut{RequestPut: &etcdserverpb.PutRequest{Key: key, Value: value}}}
+}
+
+// swapOf writes the key "target" if key 20 has its value.
+func swapOf() *etcdserverpb.InternalRaftRequest {
+	compare := &etcdserverpb.Compare{Key: keyOf(20), Target: etcdserverpb.Compare_VALUE, TargetUnion: &etcdserverpb.Compare_Value{Value: valueOf(20)}}
+	return &etcdserverpb.InternalRaftRequest{Txn: &etcdserverpb.TxnRequest{
+		Compare: []*etcdserverpb.Compare{compare}, Success: []*etcdserverpb.RequestOp{putOp([]byte("target"), []byte("swapped"))},
+	}}
+}
+
+// spoil changes a byte of each copy of a text in a file, or zeroes its page.
+func spoil(t *testing.T, path string, text []byte, wholePage bool) {
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.True(t, bytes.Contains(data, text))
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	for at := range data {
+		switch {
+		case !bytes.HasPrefix(data[at:], text):
+		case wholePage:
+			_, err = file.WriteAt(make([]byte, 4096), int64(at/4096*4096))
+		default:
+			_, err = file.WriteAt([]byte{'!'}, int64(at+1))
+		}
+		require.NoError(t, err)
+	}
+	require.NoError(t, file.Close())
+}
+
+func readValue(view *mvcc.View, key []byte) (value []byte, err error) {
+	defer mvcc.Catch(func(cause error) { err = cause })
+	v, err := view.Get(key, 0)
+	if v == nil {
+		return nil, err
+	}
+	return v.Value(), nil
+}
+
+// lostKeys wants every other key to have its value.
+func lostKeys(t *testing.T, s *Server) (lost []int) {
+	view, err := s.Read(t.Context())
+	require.NoError(t, err)
+	for key := range keyCount {
+		value, err := readValue(view, keyOf(key))
+		if errors.Is(err, mvcc.ErrLost) {
+			lost = append(lost, key)
+			continue
+		}
+		require.NoError(t, err)
+		require.Equal(t, valueOf(key), value)
+	}
+	return lost
+}
+
+func TestOnlyMemberServesWhatIsIntact(t *testing.T) {
+	for _, wholePage := range []bool{false, true} {
+		g := filledGroup(t, "a")
+		a := g.members["a"]
+		spoil(t, a.file("db"), valueOf(20), wholePage)
+		lost := lostKeys(t, a.Server)
+		require.Contains(t, lost, 20)
+		require.LessOrEqual(t, len(lost), 4)
+		require.Len(t, a.Alarms(), 1)
+		require.ErrorIs(t, a.try(t, "more", 1), rpctypes.ErrGRPCCorrupt)
+
+		g.kill("a")
+		a = g.start(a.config)
+		require.Len(t, a.Alarms(), 1)
+		require.Equal(t, lost, lostKeys(t, a.Server))
+		g.ready("a")
+
+		g.kill("a")
+		loss, err := Salvage(a.file("db"), filepath.Join(t.TempDir(), "db"))
+		require.NoError(t, err)
+		require.Len(t, loss.Keys, len(lost))
+		require.Empty(t, loss.Holes)
+	}
+}
+
+func TestWhateverMeetsDamageReportsIt(t *testing.T) {
+	for name, meet := range map[string]func(*node) error{
+		"defragment": func(n *node) error { return n.Defragment(t.Context()) },
+		"hash":       func(n *node) error { _, err := n.Hash(t.Context()); return err },
+		"hashkv":     func(n *node) error { _, _, _, err := n.HashKV(t.Context(), 0); return err },
+		"compare":    func(n *node) error { _, err := n.Do(t.Context(), swapOf()); return err },
+		"previous value": func(n *node) error {
+			_, err := n.Do(t.Context(), &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{Key: keyOf(20), PrevKv: true}})
+			v, _ := n.View().Get(keyOf(20), 0)
+			require.EqualValues(t, 2, v.Count, "the put counts once")
+			return err
+		},
+		"compaction": func(n *node) error {
+			require.NoError(t, n.try(t, "key020", 1))
+			_, err := n.Do(t.Context(), &etcdserverpb.InternalRaftRequest{Compaction: &etcdserverpb.CompactionRequest{Revision: n.View().Rev}})
+			require.NoError(t, err)
+			return n.Sync(t.Context())
+		},
+	} {
+		for _, wholePage := range []bool{false, true} {
+			g := filledGroup(t, "a")
+			a := g.members["a"]
+			spoil(t, a.file("db"), valueOf(20), wholePage)
+			require.Error(t, meet(a), name)
+			require.ErrorIs(t, a.Damage(), backend.ErrDamaged, name)
+			g.wait("the alarm", func() bool { return a.hasAlarm(etcdserverpb.AlarmType_CORRUPT) })
+			value, err := readValue(a.View(), keyOf(3))
+			require.NoError(t, err, name)
+			require.Equal(t, valueOf(3), value, name)
+			g.kill("a")
+		}
+	}
+}
+
+// unflushedCopy is a crashCopy in which only the log has what write does.
+func unflushedCopy(g *group, write func()) string {
+	t, n := g.t, g.members["a"]
+	require.NoError(t, n.Sync(t.Context()))
+	defer n.stallFlusher(g)()
+	write()
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS(n.config.Dir)))
+	return dir
+}
+
+func TestAcknowledgedWriteThatCannotBeRepeatedIsNamed(t *testing.T) {
+	g := filledGroup(t, "a")
+	a := g.members["a"]
+	dir := unflushedCopy(g, func() {
+		_, err := a.Do(t.Context(), swapOf())
+		require.NoError(t, errors.Join(err, a.try(t, "later", 3)))
+	})
+	spoil(t, filepath.Join(dir, "db"), valueOf(20), false)
+	loss, err := Salvage(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db"))
+	require.NoError(t, err)
+	require.Equal(t, [][]byte{keyOf(20), []byte("target")}, loss.Keys)
+
+	s := start(t, dir)
+	require.Equal(t, []int{20}, lostKeys(t, s))
+	_, err = readValue(s.View(), []byte("target"))
+	require.ErrorIs(t, err, mvcc.ErrLost)
+	later, err := readValue(s.View(), []byte("later"))
+	require.NoError(t, err)
+	require.Len(t, later, 3)
+}
+
+func lastSegment(t *testing.T, dir string) string {
+	segments, err := filepath.Glob(filepath.Join(dir, "log", "log-*"))
+	require.NoError(t, err)
+	return slices.Max(segments)
+}
+
+func TestDamagedLogOfTheOnlyMember(t *testing.T) {
+	g := filledGroup(t, "a")
+	a := g.members["a"]
+	write := func() { require.NoError(t, a.try(t, "acknowledged", 1)) }
+
+	dir := unflushedCopy(g, write)
+	spoil(t, lastSegment(t, dir), valueOf(20), true) // the database has that
+	s := start(t, dir)
+	require.Empty(t, lostKeys(t, s))
+	require.True(t, (&node{Server: s}).has("acknowledged"))
+
+	dir = unflushedCopy(g, func() { require.NoError(t, a.try(t, "only in the log", 1)) })
+	spoil(t, lastSegment(t, dir), []byte("only in the log"), false)
+	_, err := Start(Config{Dir: dir, Log: a.config.Log})
+	require.ErrorContains(t, err, "only the log had the entries")
+	loss, err := Salvage(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db"))
+	require.NoError(t, err)
+	require.Len(t, loss.Holes, 1)
+}
+
+// resume starts a member again that has ended with damage, as the daemon does.
+func (g *group) resume(n *node) *node {
+	g.wait("the member stops", func() bool { return closed(n.Done()) })
+	config := n.config
+	require.ErrorAs(g.t, n.halt(), &config.Resync)
+	return g.start(config)
+}
+
+func (g *group) requireRejoined(old, next *node) {
+	require.NotEqual(g.t, old.ID(), next.ID())
+	g.ready(next.config.Name)
+	g.wait("it votes", func() bool { return slices.Contains(next.Cluster().Voters(), next.ID()) })
+	g.write(next, "again")
+	require.Empty(g.t, next.Alarms())
+	require.FileExists(g.t, backend.Damaged(next.file("db")))
+	value, err := readValue(next.View(), keyOf(20))
+	require.NoError(g.t, err)
+	require.Equal(g.t, valueOf(20), value)
+}
+
+func TestMemberThatCannotDecideGetsANewCopy(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b", "c")
+	a, c := g.members["a"], g.members["c"]
+	spoil(t, c.file("db"), valueOf(20), false)
+	g.wait("the swap", func() bool { _, err := a.Do(t.Context(), swapOf()); return err == nil })
+	next := g.resume(c)
+	require.False(t, c.has("target"), "it has guessed")
+	g.requireRejoined(c, next)
+	require.True(t, next.has("target"))
+}
+
+func TestMemberWithoutItsLogGetsANewCopy(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b", "c")
+	c := g.members["c"]
+	g.kill("c")
+	require.NoError(t, os.Truncate(lastSegment(t, c.config.Dir), 100))
+	g.requireRejoined(c, g.start(c.config))
+}
+
+func TestTailOutlastsAKill(t *testing.T) {
+	a := readyGroup(t, func(c *Config) { c.KeepTail = true }, "a").members["a"]
+	for range 3 { // more than the first segment
+		require.NoError(t, errors.Join(a.try(t, "key", 600<<10), a.Sync(t.Context())))
+	}
+	want, _ := a.Tail().From(a.Tail().Oldest(), 1<<30)
+	require.NoError(t, a.Sync(t.Context()))
+	s, err := Start(Config{Dir: crashCopy(t, a.Server), KeepTail: true, Log: a.config.Log})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Stop()) }()
+	for _, e := range want {
+		got, _ := s.Tail().At(e.Index)
+		require.True(t, got.Time.Equal(e.Time) && got.Revision == e.Revision && bytes.Equal(got.Data, e.Data), "entry %d", e.Index)
+	}
+}

@@ -1,0 +1,171 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/kv/backend"
+)
+
+// A damaged member rejoins as one that has lost its data (join.go). It asks for its new seat FIRST.
+// Only a quorum of the others can grant that, so it never gives up files that the cluster needs.
+
+// A DamageError ends a member that is damaged and that the others can do without. Started again
+// with it as Config.Resync, the member gets a new copy from them.
+type DamageError struct {
+	cause    error
+	peerURLs []string
+}
+
+func (e *DamageError) Error() string { return e.cause.Error() }
+func (e *DamageError) Unwrap() error { return e.cause }
+
+// damageError adds where other members are, by all that is known.
+func (s *Server) damageError(cause error) *DamageError {
+	var urls []string
+	if machine := s.current.Load(); machine != nil {
+		for _, m := range machine.Cluster().Members {
+			urls = append(urls, m.PeerURLs...)
+		}
+		return &DamageError{cause, s.othersAmong(urls, machine.Cluster().Member(s.ID()).GetPeerURLs())}
+	}
+	for _, m := range s.me.Peers {
+		urls = append(urls, m.PeerURLs...)
+	}
+	return &DamageError{cause, s.othersAmong(append(urls, s.initialURLs()...), nil)}
+}
+
+func (s *Server) initialURLs() (urls []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.config.InitialCluster)) {
+		urls = append(urls, s.config.InitialCluster[name]...)
+	}
+	return urls
+}
+
+func (s *Server) othersAmong(urls, formerlyOwn []string) []string {
+	return slices.DeleteFunc(urls, func(url string) bool {
+		return slices.Contains(s.config.PeerURLs, url) || slices.Contains(formerlyOwn, url)
+	})
+}
+
+// resyncFile has the new identity while the old files are set aside, so that a crash cannot mix them.
+const resyncFile = "resync.json"
+
+// resync reports whether the member has a new seat. Its files must be closed.
+func (s *Server) resync(damage *DamageError) (bool, error) {
+	if len(damage.peerURLs) == 0 {
+		return false, nil
+	}
+	s.config.Log.WithError(damage).Warn("this member is damaged, and asks its peers for a new copy")
+	place, err := s.askForNewSeat(damage.peerURLs)
+	if err != nil {
+		s.config.Log.WithError(err).Warn("cannot get a new copy from the peers")
+		return false, nil
+	}
+	data, err := json.Marshal(identity{Cluster: place.Cluster, Member: place.Member, Restored: place.Restored, Peers: place.Peers})
+	if err != nil {
+		return false, err
+	}
+	if err := atomicfile.Write(s.file(resyncFile), data, 0o600); err != nil {
+		return false, err
+	}
+	return s.finishResync()
+}
+
+// askForNewSeat waits for the others to notice that this member has stopped, and to elect a leader.
+func (s *Server) askForNewSeat(urls []string) (*seat, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), max(10*s.config.Election, 5*time.Second))
+	defer cancel()
+	for {
+		place, err := s.askPeers(ctx, urls, s.me.Cluster)
+		if place != nil && (place.First || place.Member == s.me.Member) {
+			return nil, errors.New("they do not know this member from before")
+		}
+		if place != nil {
+			return place, nil
+		}
+		select {
+		case <-time.After(s.config.Heartbeat):
+		case <-ctx.Done():
+			return nil, errors.Join(errors.New("no quorum of them has agreed"), err)
+		}
+	}
+}
+
+// finishResync reports whether there was one. It can be repeated after a crash at any point.
+func (s *Server) finishResync() (bool, error) {
+	data, err := os.ReadFile(s.file(resyncFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	var next identity
+	if err == nil {
+		err = json.Unmarshal(data, &next)
+	}
+	if err == nil {
+		err = s.become(next)
+	}
+	if err != nil {
+		return false, fmt.Errorf("cannot set the damaged files aside: %w", err)
+	}
+	s.config.Log.WithField("file", backend.Damaged(s.file("db"))).Warn("this member resyncs from the cluster; its previous database is kept")
+	return true, nil
+}
+
+func (s *Server) become(next identity) error {
+	if me, _ := readIdentity(s.config.Dir); me == nil || me.Member != next.Member {
+		if err := s.setAside(); err != nil {
+			return err
+		}
+		if err := next.write(s.config.Dir); err != nil {
+			return err
+		}
+	}
+	s.me = next
+	// With no database and no peer in reach, the next start would found a new cluster.
+	empty, err := backend.Open(s.file("db"))
+	if err != nil {
+		return err
+	}
+	if err := empty.Close(); err != nil {
+		return err
+	}
+	if err := os.Remove(s.file(resyncFile)); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(s.config.Dir)
+}
+
+// setAside keeps the files of the last damage only, or a disk that goes on failing would fill up.
+func (s *Server) setAside() error {
+	kept := s.file("log/damaged")
+	if present(s.file("db")) {
+		if err := os.RemoveAll(kept); err != nil {
+			return err
+		}
+		if err := backend.SetAside(s.file("db")); err != nil {
+			return err
+		}
+	}
+	segments, err := s.logFiles()
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(kept, 0o700); err != nil {
+		return err
+	}
+	for _, path := range segments {
+		if err := os.Rename(path, filepath.Join(kept, filepath.Base(path))); err != nil {
+			return err
+		}
+	}
+	return atomicfile.SyncDir(s.file("log"))
+}

@@ -1,0 +1,123 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/corebox-os/corebox/pkg/kv/apply"
+	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/wal"
+)
+
+// Salvaged says what a Salvage could not save.
+type Salvaged struct {
+	Keys  [][]byte // whose values are lost
+	Holes []string // losses whose keys are not known, in words
+}
+
+// Salvage writes a new database with all that can be read of the one at path, which may be damaged
+// and must not be in use. If that is in a member's data directory, the log counts too.
+func Salvage(path, to string) (loss Salvaged, err error) {
+	defer mvcc.Catch(func(cause error) { err = cause })
+	file, err := openToSalvage(path)
+	if err != nil {
+		return loss, err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	loss.Holes = file.Holes()
+	machine, err := apply.Load(file)
+	if err != nil {
+		return loss, err
+	}
+	index, _ := file.Index()
+	entries, err := logBeside(path, index)
+	if err != nil {
+		loss.Holes = append(loss.Holes, fmt.Sprint("the last writes may be lost: ", err))
+	}
+	inDoubt := false
+	for _, e := range entries {
+		if e.GetIndex() != index+1 {
+			loss.Holes = append(loss.Holes, fmt.Sprintf("the log entries %d to %d are lost", index+1, e.GetIndex()-1))
+			inDoubt = true
+		}
+		index = e.GetIndex()
+		if inDoubt, err = salvageEntry(machine, e, inDoubt); err != nil {
+			return loss, err
+		}
+	}
+	if len(loss.Holes) > 0 && machine.Store.Newest().Extent() == 0 {
+		return loss, fmt.Errorf("cannot find any key in %s: %s", path, loss.Holes[0])
+	}
+	loss.Keys, err = file.Salvage(to, machine.Store.Newest(), machine.TakeBatch())
+	return loss, err
+}
+
+// openToSalvage goes by the manifest, unless the file is intact or the manifest too far behind.
+func openToSalvage(path string) (*backend.Backend, error) {
+	const cache = 8 << 20
+	file, err := backend.OpenUnverified(path, cache, cache)
+	if err != nil || len(file.Holes()) == 0 {
+		return file, err
+	}
+	found, _ := file.Index()
+	if err := file.Close(); err != nil {
+		return nil, err
+	}
+	owner := ""
+	if me, _ := readIdentity(filepath.Dir(path)); me != nil && filepath.Base(path) == "db" {
+		owner = me.owner()
+	}
+	if file, err := backend.OpenDamaged(path, owner, backend.ErrDamaged, cache, cache); err == nil {
+		index, _ := file.Index()
+		entries, _ := logBeside(path, index)
+		if index >= found || len(entries) > 0 && entries[0].GetIndex() == index+1 {
+			return file, nil
+		}
+		if err := file.Close(); err != nil {
+			return nil, err
+		}
+	}
+	return backend.OpenUnverified(path, cache, cache)
+}
+
+// logBeside is wal.Salvage for the log that belongs to a database, if there is one.
+func logBeside(path string, stored uint64) ([]*raftpb.Entry, error) {
+	logDir := filepath.Join(filepath.Dir(path), "log")
+	if filepath.Base(path) != "db" || !present(logDir) {
+		return nil, nil
+	}
+	dir, err := wal.NewDir(logDir, wal.SegmentSize)
+	if err != nil {
+		return nil, err
+	}
+	return wal.Salvage(dir, stored)
+}
+
+func salvageEntry(machine *apply.Machine, e *raftpb.Entry, inDoubt bool) (stillInDoubt bool, err error) {
+	if !inDoubt {
+		isUnreadable := false
+		func() {
+			defer mvcc.Catch(func(error) { isUnreadable = true })
+			err = replay(machine, []*raftpb.Entry{e}, 0)
+		}()
+		if !isUnreadable {
+			return false, err
+		}
+	}
+	if e.GetType() != raftpb.EntryNormal || len(e.Data) == 0 {
+		return true, nil
+	}
+	r, err := decodeRequest(e.Data)
+	if err != nil {
+		return true, unknownEntry(e, err)
+	}
+	if err := machine.ApplyInDoubt(r, time.Now()); errors.Is(err, apply.ErrUnknown) { // any other error is what the client got
+		return true, unknownEntry(e, err)
+	}
+	return true, nil
+}

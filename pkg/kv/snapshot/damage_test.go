@@ -1,0 +1,102 @@
+package snapshot
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/kv/server"
+)
+
+// released returns a copy of backups that release 0.4.0 wrote: color is red, blue, then a second
+// snapshot, and green.
+func released(t *testing.T) (backups *Backups, files func(kind string) []string) {
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/backups-0.4.0")))
+	backups, err := OpenBackups(dir, nil)
+	require.NoError(t, err)
+	return backups, func(kind string) []string {
+		found, err := filepath.Glob(filepath.Join(dir, "*", kind+"-*"))
+		require.NoError(t, err)
+		return found
+	}
+}
+
+func colorAt(t *testing.T, backups *Backups, point Point) (color string, err error) {
+	_, err = backups.Restore(t.Context(), point, Options{Member: server.Config{Dir: t.TempDir()}, Inspect: func(keys Keys) error {
+		values, err := keys("color")
+		color = string(values["color"])
+		return err
+	}})
+	return color, err
+}
+
+func TestBackupsOfRelease040(t *testing.T) {
+	backups, _ := released(t)
+	_, problems, err := backups.Verify(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, problems)
+	for point, want := range map[Point]string{{}: "green", {Revision: 3}: "red", {Revision: 4}: "blue"} {
+		color, err := colorAt(t, backups, point)
+		require.NoError(t, err)
+		require.Equal(t, want, color)
+	}
+}
+
+// The member was killed, and its last write is only in its log.
+func TestDataDirectoryOfRelease040(t *testing.T) {
+	dir := unpack(t, "data-0.4.0")
+	member := quietMember(t, server.Config{Dir: filepath.Join(dir, "data")})
+	require.NoError(t, member.Damage())
+	for key, want := range map[string]string{"color": "green", "last": "unflushed"} {
+		v, err := member.View().Get([]byte(key), 0)
+		require.NoError(t, err)
+		require.Equal(t, want, string(v.Value()))
+	}
+}
+
+func TestRestoreGoesAroundABadSnapshot(t *testing.T) {
+	backups, files := released(t)
+	skipped := 0
+	backups.OnBadSnapshot(func(error) { skipped++ })
+	require.NoError(t, os.Truncate(files("snapshot")[1], 100))
+	color, err := colorAt(t, backups, Point{})
+	require.NoError(t, err)
+	require.Equal(t, "green", color)
+	require.Equal(t, 1, skipped)
+
+	require.NoError(t, os.Remove(files("log")[2]))
+	_, err = colorAt(t, backups, Point{})
+	require.ErrorContains(t, err, "snapshot-", "it settles for no earlier state")
+}
+
+func TestGapIsNamed(t *testing.T) {
+	backups, files := released(t)
+	gaps, err := backups.Gaps(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, gaps)
+	require.NoError(t, os.Remove(files("log")[2]))
+	gaps, err = backups.Gaps(t.Context())
+	require.NoError(t, err)
+	require.Len(t, gaps, 1)
+	require.Contains(t, gaps[0], "the revisions 2 to 3")
+}
+
+func TestRestartedMemberContinuesItsChain(t *testing.T) {
+	s := startShipping(t, time.Hour, 0)
+	s.away.Store(true)
+	for _, key := range []string{"a", "b", "c"} {
+		s.put(key, 1)
+	}
+	s.stop()
+	require.NoError(t, s.member.Stop())
+	s.member = quietMember(t, server.Config{Dir: s.data, KeepTail: true})
+	s.away.Store(false)
+	s.takeOver()
+	s.caughtUp()
+	require.Len(t, s.files("*/snapshot-*"), 1)
+	require.Contains(t, s.restored(Point{Revision: 3}), "revision 3 ")
+}
