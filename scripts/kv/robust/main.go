@@ -89,21 +89,12 @@ func runAll(program, dir, only string) error {
 	return errors.Join(failures...)
 }
 
-// maxGaps is how many runs may end without a verdict. More would point to a fault of the backups.
-const maxGaps = 2
 
 var errNotPicked = errors.New("the suite did not pick this fault")
 
 func (s scenario) runUntilPicked(program, dir string) (err error) {
-	gaps := 0
 	for range 100 {
 		err = s.run(program, dir)
-		if s.fault == "Kill" && errors.Is(err, errGap) && gaps < maxGaps {
-			gaps++
-			// A killed leader that is elected again has lost what it had yet to ship. The validators then get no WAL.
-			fmt.Printf("%s: no verdict, because %v; running it again\n", s.fault, errGap)
-			continue
-		}
 		if !errors.Is(err, errNotPicked) {
 			break
 		}
