@@ -1,0 +1,92 @@
+//go:build full
+
+package damage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"testing"
+
+	"github.com/corebox-os/corebox/scripts/internal/sequence"
+	"github.com/corebox-os/corebox/scripts/kv/cluster"
+)
+
+func TestMain(m *testing.M) {
+	if err := cluster.Enter(); err != nil {
+		_, _ = fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	os.Exit(m.Run())
+}
+
+func TestOneMember(t *testing.T)    { sequence.Run(t, sequence.Size{Seeds: 6, Steps: 80}, start(1)) }
+func TestThreeMembers(t *testing.T) { sequence.Run(t, sequence.Size{Seeds: 3, Steps: 60}, start(3)) }
+
+// TestKnownSequences has one sequence for each fault that a release has had.
+func TestKnownSequences(t *testing.T) {
+	for name, known := range map[string]struct {
+		size  int
+		steps string
+	}{
+		"a flipped value stops the export":      {1, "defrag 0\ndamage 0 db flip 0.5\nexport 0"},
+		"a zeroed page, then a restart":         {1, "defrag 0\nrestart 0 kill db zero 0.5\nheal"},
+		"a zeroed page in a defragmentation":    {1, "defrag 0\ndamage 0 db zero 0.5\ndefrag 0"},
+		"a list of version 2 ends early":        {1, "defrag 0\ndamage 0 db flip 0.9\nlist 0 v2"},
+		"the last write is damaged in the log":  {1, "put 0 7 900\nrestart 0 kill log flip 1"},
+		"a snapshot of a damaged database":      {1, "defrag 0\ndamage 0 db flip 0.5\nbackup 0\nverify"},
+		"the newest snapshot is truncated":      {1, "put 0 7 900\nbackup 0\nspoil snapshot truncate 1 0.5\nverify"},
+		"a kill leaves a gap in the backups":    {1, "put 0 1 900\nput 0 2 900\nput 0 3 900\nrestart 0 kill"},
+		"another program fills the disk":        {1, "full 0"},
+		"nothing expires on a full target":      {1, "full-target"},
+		"a damaged member of three is replaced": {3, "defrag 1\ndamage 1 db flip 0.5\nlist 1 v3\nheal"},
+	} {
+		t.Run(name, func(t *testing.T) { sequence.Replay(t, start(known.size), known.steps) })
+	}
+}
+
+// Next hurts one member of three at a time, and one backup after another.
+func (w *world) Next(random *rand.Rand) string {
+	pick := func(words ...string) string { return words[random.IntN(len(words))] }
+	place := func() string {
+		return pick("1", fmt.Sprintf("%.4f", random.Float64()), fmt.Sprintf("%.4f", random.Float64()))
+	}
+	member, key, size := random.IntN(len(w.members)), random.IntN(keyCount), 500+random.IntN(3)*random.IntN(3000)
+	if w.hurt != nil && random.IntN(2) == 0 {
+		member = w.hurt.number
+	}
+	fault := func() string {
+		return pick("db", "db", "db", "db", "log", "log", "log", "manifest") + " " + pick("flip", "flip", "zero", "zero", "truncate", "unreadable") + " " + place()
+	}
+	choices := []struct {
+		weight int
+		step   string
+	}{
+		{12, fmt.Sprint("put ", member, " ", key, " ", size)},
+		{4, fmt.Sprint("fill ", member, " ", key, " ", size)},
+		{3, fmt.Sprint("delete ", member, " ", key)},
+		{3, fmt.Sprint("swap ", member, " ", key)},
+		{2, fmt.Sprint("sweep ", member, " ", pick("delete", "swap"))},
+		{2, fmt.Sprint("get ", member, " ", key)},
+		{4, fmt.Sprint("list ", member, " ", pick("v3", "v2"))},
+		{2, fmt.Sprint("export ", member)},
+		{2, fmt.Sprint("watch ", member)},
+		{7, fmt.Sprint(pick("compact", "defrag", "hash"), " ", member)},
+		{4, fmt.Sprint("backup ", member)},
+		{4, "verify"},
+		{3, fmt.Sprint("restart ", member, " ", pick("kill", "kill", "stop"))},
+		{4, fmt.Sprint("restart ", member, " ", pick("kill", "kill", "stop"), " ", fault())},
+		{7, fmt.Sprint("damage ", member, " ", fault())},
+		{3, fmt.Sprint("spoil ", pick("snapshot", "snapshot", "log"), " ", pick("flip", "zero", "truncate", "unreadable"), " ", place(), " ", place())},
+		{1, fmt.Sprint("full ", member)},
+		{1, "full-target"},
+		{5, "heal"},
+	}
+	var steps []string
+	for _, c := range choices {
+		for range c.weight {
+			steps = append(steps, c.step)
+		}
+	}
+	return pick(steps...)
+}

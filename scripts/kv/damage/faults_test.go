@@ -1,0 +1,311 @@
+//go:build full
+
+package damage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/stretchr/testify/require"
+)
+
+const pageSize = 4096
+
+// mangle damages a file at a fraction of the part that is in use.
+func (w *world) mangle(path, kind, fraction string) {
+	data, err := os.ReadFile(path)
+	used := len(bytes.TrimRight(data, "\x00"))
+	if errors.Is(err, os.ErrNotExist) || used == 0 {
+		return
+	}
+	at := int64(w.choose(used, fraction))
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		return
+	}
+	require.NoError(w.t, err)
+	switch first := at / pageSize * pageSize; kind {
+	case "flip":
+		_, err = file.WriteAt([]byte{data[at] ^ 1<<(at%8)}, at)
+	case "zero":
+		_, err = file.WriteAt(make([]byte, min(pageSize, int64(len(data))-first)), first)
+	case "truncate":
+		err = file.Truncate(at)
+	}
+	require.NoError(w.t, errors.Join(err, file.Close()))
+}
+
+func (w *world) choose(count int, fraction string) int {
+	f, err := strconv.ParseFloat(fraction, 64)
+	require.NoError(w.t, err)
+	return min(int(f*float64(count)), count-1)
+}
+
+// failReads returns the start of a command line that makes some reads of a file fail with EIO. The
+// tracer is no parent, so signals reach the program itself.
+func failReads(path, when string) []string {
+	return []string{"strace", "--daemonize", "--follow-forks", "--quiet=all", "--output=/dev/null", "--trace-path=" + path, "--trace=read,pread64", "--inject=read,pread64:error=EIO:when=" + when}
+}
+
+// hurtFile notes a fault, which is FILE KIND FRACTION, and returns the path. It returns "" while
+// another member is hurt.
+func (w *world) hurtFile(m *member, fault []string) string {
+	if w.hurt != nil && w.hurt != m {
+		return ""
+	}
+	w.hurt = m
+	switch fault[0] {
+	case "db":
+		w.harm.pages++
+		w.harm.wide = w.harm.wide || fault[1] == "truncate" || fault[1] == "unreadable"
+		return filepath.Join(m.data, "db")
+	case "manifest":
+		w.harm.redundancy = true
+		return filepath.Join(m.data, "db.manifest")
+	}
+	w.harm.redundancy = true
+	segments, _ := filepath.Glob(filepath.Join(m.data, "log", "log-*"))
+	if len(segments) == 0 {
+		return ""
+	}
+	return segments[len(segments)-1]
+}
+
+// damage hurts a member that runs.
+func (w *world) damage(m *member, fault []string) error {
+	path := w.hurtFile(m, fault)
+	if path == "" {
+		return nil
+	}
+	if fault[1] != "unreadable" {
+		w.mangle(path, fault[1], fault[2])
+		return nil
+	}
+	// Reads fail for the time of one request.
+	args := append(failReads(path, "1+")[2:], fmt.Sprint("--attach=", m.process.Process.Pid))
+	tracer := exec.Command("strace", args...)
+	require.NoError(w.t, tracer.Start())
+	defer func() {
+		_ = tracer.Process.Signal(syscall.SIGTERM) // it ends with the member, too
+		_ = tracer.Wait()
+	}()
+	eventually(func() bool {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.process.Process.Pid))
+		return err != nil || !bytes.Contains(status, []byte("TracerPid:\t0\n"))
+	})
+	return w.maintain(m, []string{"backup", "defrag", "compact"}[w.choose(3, fault[2])])
+}
+
+// restart ends a member, may hurt it, and starts it again.
+func (w *world) restart(m *member, how string, fault []string) error {
+	before, wasHurt := w.snapshots(), w.hurt != nil
+	if !m.end(map[string]syscall.Signal{"kill": syscall.SIGKILL, "stop": syscall.SIGTERM}[how]) {
+		return violated("a member hangs", "it does not stop")
+	}
+	var below []string
+	if len(fault) > 0 {
+		switch path := w.hurtFile(m, fault); {
+		case path == "":
+		case fault[1] == "unreadable":
+			below = failReads(path, fmt.Sprint(1+w.choose(6, fault[2])))
+		default:
+			w.mangle(path, fault[1], fault[2])
+		}
+	}
+	w.launch(m, below...)
+	if err := w.awaitStart(m); err != nil {
+		return err
+	}
+	if err := w.export(m); err != nil {
+		return err
+	}
+	if wasHurt || w.hurt != nil || len(w.spoiled) > 0 {
+		return nil
+	}
+	return w.checkContinued(before)
+}
+
+// awaitStart accepts a refusal only from the only member, and only if more than its database is hurt.
+func (w *world) awaitStart(m *member) error {
+	serves := eventually(func() bool {
+		_, err := m.call("kv/range", object{"key": []byte("none")})
+		return err == nil || !m.runs()
+	})
+	refusal := m.lastLines(1)
+	switch {
+	case !serves:
+		return violated("a member hangs", "it does not start: %s", refusal)
+	case m.runs():
+		return nil
+	case len(w.members) == 1 && w.harm.redundancy:
+		return w.rescue(m)
+	}
+	if err := w.revive(m); err != nil {
+		w.t.Log(err)
+	}
+	return violated("a member does not start", "%s", refusal)
+}
+
+// revive does by hand what a member should not need, so that a run can go on after a violation.
+func (w *world) revive(m *member) error {
+	m.end(syscall.SIGKILL)
+	require.NoError(w.t, errors.Join(os.RemoveAll(m.data), os.RemoveAll(m.log)))
+	w.hurt, w.harm = nil, harm{}
+	if len(w.members) > 1 {
+		eventually(func() bool { // the others may not have noticed its end yet
+			if !m.runs() {
+				w.launch(m)
+			}
+			return m.isHealthy()
+		})
+		return w.awaitHealth()
+	}
+	w.clearTarget()
+	w.model.restart(nil)
+	w.launch(m)
+	err := w.awaitHealth()
+	for key := 0; key < keyCount && err == nil; key += fillCount {
+		err = w.tryFill(m, key, 2000)
+	}
+	return err
+}
+
+// awaitHealth waits until all members vote, and are healthy.
+func (w *world) awaitHealth() error {
+	for _, m := range w.members {
+		isReady := func() bool {
+			_, err := m.fetch(http.MethodGet, "/readyz", nil)
+			return err == nil && m.isHealthy()
+		}
+		if !eventually(func() bool { return !m.runs() || isReady() }) {
+			text, err := m.fetch(http.MethodGet, "/health", nil)
+			return violated("a member does not recover", "member %d: %s %v", m.number, text, err)
+		}
+	}
+	return nil
+}
+
+// heal makes the hurt member meet all its damage. One of three must then recover by itself.
+func (w *world) heal() error {
+	m := w.hurt
+	if m == nil {
+		return nil
+	}
+	if len(w.members) == 1 {
+		if err := w.export(m); err != nil || !m.runs() {
+			return err
+		}
+		if err := w.verify(); err != nil {
+			return err
+		}
+		return w.rescue(m)
+	}
+	if err := w.restart(m, "kill", nil); err != nil {
+		return err
+	}
+	if err := w.awaitHealth(); err != nil {
+		return err
+	}
+	w.hurt, w.harm = nil, harm{}
+	for _, m := range w.members {
+		var content map[string]string
+		var err error
+		if !eventually(func() bool { content, err = m.content(); return err == nil && w.ask(m, "defrag").ok }) {
+			return violated("a member does not recover", "member %d: %v", m.number, err)
+		}
+		if err := w.checkAll(content, 0, nil); err != nil {
+			return wrong(err)
+		}
+	}
+	return nil
+}
+
+// rescue follows the manual for the only member, and goes on with what that saves.
+func (w *world) rescue(m *member) error {
+	m.end(syscall.SIGKILL)
+	moved := filepath.Join(m.disk, "moved")
+	require.NoError(w.t, errors.Join(os.RemoveAll(moved), os.Rename(m.data, moved)))
+	got := w.kvctl(nil, "snapshot", "restore", moved+"/db", "--skip-hash-check", "--accept-damage", "--data-dir", m.data, "--name", "m0", "--initial-advertise-peer-urls", m.peer)
+	if !got.ok {
+		isHopeless := w.harm.wide && w.harm.redundancy
+		if err := w.revive(m); err != nil || isHopeless {
+			return err
+		}
+		return violated("intact keys are not saved", "%.300s", got.errors)
+	}
+	w.clearTarget()
+	w.launch(m)
+	if err := w.awaitHealth(); err != nil {
+		return err
+	}
+	content, err := m.content()
+	if err != nil {
+		return violated("intact keys are not saved", "%v", err)
+	}
+	_, lost := parseExport(got)
+	err = w.checkSaved(content, lost)
+	isExcused := w.harm.redundancy && strings.Contains(got.errors, "warning: ")
+	w.model.restart(content)
+	w.hurt, w.harm = nil, harm{}
+	if err != nil && !isExcused {
+		return violated("intact keys are not saved", "%v; the restore says %.300q", err, got.errors)
+	}
+	return nil
+}
+
+// ballast leaves so many bytes of a disk free, until undo is called.
+func (w *world) ballast(disk string, leave int64) (undo func()) {
+	path := filepath.Join(disk, "ballast")
+	file, err := os.Create(path)
+	require.NoError(w.t, err)
+	eventually(func() bool { // a member may be writing too
+		var space syscall.Statfs_t
+		require.NoError(w.t, syscall.Statfs(disk, &space))
+		size := int64(space.Bavail)*space.Bsize - leave
+		return size <= 0 || syscall.Fallocate(int(file.Fd()), 0, 0, size) == nil
+	})
+	require.NoError(w.t, file.Close())
+	return func() { require.NoError(w.t, os.Remove(path)) }
+}
+
+// full has another program fill a member's disk in the midst of writes.
+func (w *world) full(m *member) error {
+	if w.hurt != nil {
+		return nil
+	}
+	if err := w.fill(m, 0, 6000); err != nil {
+		return err
+	}
+	undo := w.ballast(m.disk, 0)
+	writer := w.members[(m.number+1)%len(w.members)]
+	for round := range 10 {
+		if w.tryFill(writer, round*fillCount, 6000) != nil {
+			break
+		}
+	}
+	eventually(func() bool {
+		return !m.runs() || strings.Contains(w.ask(m, "endpoint", "status", "-w", "json").out, "errors")
+	})
+	stale := allKeys()
+	stale["serializable"] = true
+	_, unread := m.call("kv/range", stale)
+	err := w.list(writer, "v3")
+	undo()
+	switch {
+	case !m.runs() || err != nil:
+		return err
+	case unread != nil:
+		return violated("a full disk stops reads", "%v", unread)
+	case !eventually(func() bool { return w.tryPut(m, 0, 500) == nil && m.isHealthy() }):
+		return violated("a full disk stops writes for good", "%v", w.tryPut(m, 0, 500))
+	}
+	return w.awaitHealth()
+}
