@@ -33,7 +33,7 @@ func (r *request) eachIntactKey(ctx context.Context, prefix string, visit func(*
 	next = string(clientv3.OpGet(next, bounds...).KeyBytes())
 	s := &salvage{request: r, options: slices.Clip(options), visit: visit}
 	for part, err := range r.scan(ctx, next, append(s.options, clientv3.WithRange(end))...) {
-		if meetsDamage(err) {
+		if meetsDamage(err) || status.Code(err) == codes.Unavailable { // the member may not know yet that it stays
 			return s.rest(ctx, next, end)
 		}
 		if err != nil {

@@ -17,9 +17,6 @@ func (b *Backend) Install(path string) error {
 	defer b.write.Unlock()
 	defer b.sums.forget()
 	b.copy = nil
-	if err := b.dropManifest(); err != nil {
-		return err
-	}
 	if b.Damage() != nil {
 		if err := errors.Join(os.RemoveAll(Damaged(b.path)+manifestSuffix), os.RemoveAll(Damaged(b.path))); err != nil {
 			return err
@@ -27,6 +24,10 @@ func (b *Backend) Install(path string) error {
 		if err := os.Link(b.path, Damaged(b.path)); err != nil {
 			return err
 		}
+		_ = os.Link(b.path+manifestSuffix, Damaged(b.path)+manifestSuffix) // if there is one
+	}
+	if err := b.dropManifest(); err != nil {
+		return err
 	}
 	b.values.replace()
 	if err := b.replace(path); err != nil {

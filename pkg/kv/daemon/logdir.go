@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/wal"
 )
 
 // linkLog makes the log lie in a directory of its own. The member finds it through a link,
@@ -108,7 +109,7 @@ func logNames(dir string) (names []string, err error) {
 		return nil, nil
 	}
 	for _, file := range files {
-		if name := file.Name(); name == "member.json" || strings.HasPrefix(name, "log-") {
+		if name := file.Name(); name == "member.json" || name == wal.EndFile("") || strings.HasPrefix(name, "log-") {
 			names = append(names, name)
 		}
 	}

@@ -23,6 +23,9 @@ import (
 // Damage returns what the member has found wrong with its database, or nil.
 func (s *Server) Damage() error { return s.backend.Damage() }
 
+// isLastCopy reports whether clients have no way to wait for a repair of this member.
+func (s *Server) isLastCopy() bool { return s.sole.Load() || s.isNeeded.Load() }
+
 func (s *Server) foundDamage(err error) {
 	s.config.Log.WithError(err).Error("found damage in the database")
 	select {
@@ -49,13 +52,14 @@ func (w *damageWatch) check(ctx context.Context) error {
 		return w.lower(ctx)
 	}
 	if !w.sole.Load() {
-		_ = w.yieldLeadership(ctx)                  // it can send no snapshot; the next check tries again
-		if _, err := w.readIndex(ctx); err != nil { // the others may still be starting
-			return err
-		}
+		_ = w.yieldLeadership(ctx) // it can send no snapshot; the next check tries again
 		failedLately := w.resyncFailed && time.Since(w.since) < resumeWithin*w.config.Election
 		if !failedLately && w.isDispensable(ctx) {
 			return w.call(ctx, func() { w.fatal = w.damageError(damage) })
+		}
+		w.isNeeded.Store(true)
+		if _, err := w.readIndex(ctx); err != nil { // the others may still be starting
+			return err
 		}
 		w.needed++
 		if w.needed < 3 {
@@ -74,6 +78,7 @@ func (w *damageWatch) check(ctx context.Context) error {
 // lower ends the alarm after a snapshot has replaced the file.
 func (w *damageWatch) lower(ctx context.Context) error {
 	w.needed = 0
+	w.isNeeded.Store(false)
 	if !w.raised {
 		return nil
 	}
@@ -179,7 +184,8 @@ func (s *Server) tryRequest(r *etcdserverpb.InternalRaftRequest, isAwaited bool)
 }
 
 func (s *Server) applyInDoubt(r *etcdserverpb.InternalRaftRequest) result {
-	if !s.sole.Load() {
+	if !s.sole.Load() || s.behind.Load() {
+		s.behind.Store(true)
 		return result{err: errUndecided}
 	}
 	if err := s.machine().ApplyInDoubt(r, time.Now()); errors.Is(err, apply.ErrUnknown) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -254,6 +255,37 @@ func TestMemberWithoutItsLogGetsANewCopy(t *testing.T) {
 	g.kill("c")
 	require.NoError(t, os.Truncate(lastSegment(t, c.config.Dir), 100))
 	g.requireRejoined(c, g.start(c.config))
+}
+
+func TestKillAfterAskingForASeat(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b", "c")
+	c := g.members["c"]
+	g.kill("c")
+	urls := c.damageError(nil).peerURLs
+	require.NoError(t, os.WriteFile(c.file(askedFile), []byte(strings.Join(urls, "\n")), 0o600))
+	_, err := c.askForNewSeat(urls)
+	require.NoError(t, err)
+	g.requireRejoined(c, g.start(c.config))
+}
+
+func TestNeededMemberNamesWhatIsLostAndServesNothingStale(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b")
+	a, b := g.members["a"], g.members["b"]
+	spoil(t, b.file("db"), valueOf(20), false)
+	g.wait("the member is behind", func() bool {
+		_, _ = a.Do(t.Context(), swapOf())
+		_, err := b.Read(t.Context())
+		return errors.Is(err, errBehind)
+	})
+	g.wait("the value is lost", func() bool {
+		_, err := readValue(b.View(), keyOf(20))
+		return errors.Is(err, mvcc.ErrLost)
+	})
+	b.sole.Store(true) // as after the removal of the other
+	_, err := b.Read(t.Context())
+	require.ErrorIs(t, err, errBehind)
 }
 
 func TestTailOutlastsAKill(t *testing.T) {

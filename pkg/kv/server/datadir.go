@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/wal"
 )
 
 func present(path string) bool {
@@ -90,6 +91,7 @@ func (s *Server) advise(err error, alone string) error {
 // renamed instead. The log's directory stays: it may be a link or a mount point.
 func (s *Server) clear() error {
 	paths, err := s.logFiles()
+	err = errors.Join(err, os.RemoveAll(wal.EndFile(s.file("log"))))
 	for _, path := range slices.Backward(paths) {
 		err = errors.Join(err, os.Remove(path))
 	}

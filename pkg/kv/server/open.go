@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -28,7 +29,8 @@ func (s *Server) open() error {
 	if err != nil {
 		return err
 	}
-	damage := s.config.Resync
+	earlier := cmp.Or(s.config.Resync, s.interruptedResync())
+	damage := earlier
 	if damage == nil || !s.me.Known {
 		err := s.load()
 		if !s.me.Known || !isDamage(err) {
@@ -45,7 +47,7 @@ func (s *Server) open() error {
 	switch {
 	case err != nil:
 		return err
-	case !isNew && damage != s.config.Resync:
+	case !isNew && damage != earlier:
 		return damage.cause
 	}
 	s.resyncFailed = !isNew
@@ -65,7 +67,7 @@ func (s *Server) identify() error {
 	if me != nil {
 		s.me = *me
 	}
-	if s.me.Known && s.hasEmptyStore() {
+	if segments, _ := s.logFiles(); s.me.Known && s.hasEmptyStore() && len(segments) > 0 {
 		return nil // openStore reports the damage
 	}
 	if err := s.checkWhole(me); err != nil || s.me.Known {
@@ -82,7 +84,7 @@ func (s *Server) load() (err error) {
 	if err := s.openStore(s.me.Known); err != nil { // first: its lock also protects the log
 		return err
 	}
-	s.backend.OnDamage(s.foundDamage, s.sole.Load)
+	s.backend.OnDamage(s.foundDamage, s.isLastCopy)
 	machine, err := apply.Load(s.backend)
 	if err != nil {
 		return err

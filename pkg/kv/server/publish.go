@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"time"
 
@@ -45,6 +46,7 @@ func (s *Server) publish() {
 			s.config.Log.WithError(err).Debug("cannot publish the member yet")
 		}
 	}
+	_ = os.Remove(s.file(askedFile)) // if it is there: the cluster still has this member
 	s.checkPeerURLs()
 	if s.config.CheckStart {
 		if err := s.checkStart(s.ctx); errors.Is(err, errInconsistent) {

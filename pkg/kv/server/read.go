@@ -37,7 +37,7 @@ func (s *Server) Read(ctx context.Context) (*mvcc.View, error) {
 		return s.View(), nil
 	}
 	view, err := s.readIndex(ctx)
-	if err == nil && s.inDoubt.Load() && !s.sole.Load() {
+	if err == nil && s.behind.Load() {
 		return nil, errBehind
 	}
 	return view, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -112,6 +113,9 @@ func RecoverAhead(config Config, bump int64) (loss Loss, err error) {
 			return loss, err
 		}
 		index, term = loss.Index, loss.Term
+	}
+	if err := os.RemoveAll(s.file(askedFile)); err != nil {
+		return loss, err
 	}
 	// Another name for the cluster keeps the old members from speaking to it.
 	me.Cluster, me.Known, me.Peers = cluster.ID([]uint64{me.Cluster, uint64(time.Now().UnixNano())}), true, nil

@@ -9,10 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/wal"
 )
 
 // A damaged member rejoins as one that has lost its data (join.go). It asks for its new seat FIRST.
@@ -56,8 +59,22 @@ func (s *Server) othersAmong(urls, formerlyOwn []string) []string {
 	})
 }
 
-// resyncFile has the new identity while the old files are set aside, so that a crash cannot mix them.
-const resyncFile = "resync.json"
+const (
+	// askedFile has the peers' URLs from before the member asks them until it takes part again. They
+	// may have removed its ID meanwhile, and the next start may not meet the damage.
+	askedFile = "resync-peers"
+	// resyncFile has the new identity while the old files are set aside, so that a crash cannot mix them.
+	resyncFile = "resync.json"
+)
+
+// interruptedResync returns nil if there is none.
+func (s *Server) interruptedResync() *DamageError {
+	urls, err := os.ReadFile(s.file(askedFile))
+	if err != nil {
+		return nil
+	}
+	return &DamageError{errors.New("it was before its last start"), strings.Fields(string(urls))}
+}
 
 // resync reports whether the member has a new seat. Its files must be closed.
 func (s *Server) resync(damage *DamageError) (bool, error) {
@@ -65,7 +82,11 @@ func (s *Server) resync(damage *DamageError) (bool, error) {
 		return false, nil
 	}
 	s.config.Log.WithError(damage).Warn("this member is damaged, and asks its peers for a new copy")
-	place, err := s.askForNewSeat(damage.peerURLs)
+	var place *seat
+	err := atomicfile.Write(s.file(askedFile), []byte(strings.Join(damage.peerURLs, "\n")), 0o600)
+	if err == nil {
+		place, err = s.askForNewSeat(damage.peerURLs)
+	}
 	if err != nil {
 		s.config.Log.WithError(err).Warn("cannot get a new copy from the peers")
 		return false, nil
@@ -103,7 +124,7 @@ func (s *Server) askForNewSeat(urls []string) (*seat, error) {
 // finishResync reports whether there was one. It can be repeated after a crash at any point.
 func (s *Server) finishResync() (bool, error) {
 	data, err := os.ReadFile(s.file(resyncFile))
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, os.ErrPermission) { // identify reports those
 		return false, nil
 	}
 	var next identity
@@ -138,6 +159,9 @@ func (s *Server) become(next identity) error {
 	if err := empty.Close(); err != nil {
 		return err
 	}
+	if err := os.RemoveAll(s.file(askedFile)); err != nil {
+		return err
+	}
 	if err := os.Remove(s.file(resyncFile)); err != nil {
 		return err
 	}
@@ -161,6 +185,9 @@ func (s *Server) setAside() error {
 	}
 	if err := os.MkdirAll(kept, 0o700); err != nil {
 		return err
+	}
+	if end := wal.EndFile(s.file("log")); present(end) {
+		segments = append(segments, end)
 	}
 	for _, path := range segments {
 		if err := os.Rename(path, filepath.Join(kept, filepath.Base(path))); err != nil {

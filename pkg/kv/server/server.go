@@ -65,6 +65,8 @@ type Server struct {
 	logFull        atomic.Bool                   // the loop waits for space
 	sole           atomic.Bool                   // there is no other member, so its keys are the last copy
 	inDoubt        atomic.Bool                   // see applyRequest
+	behind         atomic.Bool                   // it has skipped entries in doubt
+	isNeeded       atomic.Bool                   // it is damaged, and the others cannot do without it
 	sawDamage      chan struct{}                 // has a value after foundDamage
 	resyncFailed   bool                          // before this start
 	stopping       atomic.Bool                   // see HandOver

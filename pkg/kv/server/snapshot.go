@@ -271,6 +271,7 @@ func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
 	s.unstored, s.flushErr = nil, nil
 	s.storeFull.Store(false)
 	s.inDoubt.Store(false)
+	s.behind.Store(false)
 	if err := s.loadLabels(nil); err != nil {
 		return err
 	}

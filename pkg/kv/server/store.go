@@ -53,9 +53,7 @@ func (s *Server) store(now bool) {
 	s.synced()
 	if damage := s.Damage(); damage != nil {
 		s.failSyncers(damage)
-		if s.sole.Load() { // it takes no writes, and must be able to raise its alarm
-			s.backlog, s.rewrites = 0, 0
-		}
+		s.backlog, s.rewrites = 0, 0 // it must be able to catch up and raise its alarm, which ends the writes
 		return
 	}
 	isDue := s.swamped() || time.Since(s.lastStore) >= s.storeInterval()

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"hash/fnv"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +16,9 @@ import (
 // without a system call, and the kernel keeps it when the process is killed. After a power cut it
 // may be behind, but never ahead.
 const endName = "end"
+
+// EndFile returns its path in a log's directory. Whoever moves or removes the segments does the same to it.
+func EndFile(dir string) string { return filepath.Join(dir, endName) }
 
 // An end is the content of that file, little endian and followed by its CRC-32C.
 type end struct {
@@ -108,6 +112,13 @@ func (f *endFile) set(e end) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() { _ = recover() }() // the disk has lost the page, and the file is invalid then
 	e.append(f.mapped[:0:endSize])
+}
+
+// sync may fail: the file is then behind, as it may be anyway.
+func (f *endFile) sync() {
+	if f != nil {
+		_ = unix.Msync(f.mapped, unix.MS_SYNC)
+	}
 }
 
 func (f *endFile) close() error {

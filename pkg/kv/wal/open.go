@@ -90,6 +90,9 @@ func read(fs FS, stored uint64) (*reading, error) {
 			return nil, fmt.Errorf("cannot read the WAL in %s: %w", name, err)
 		}
 	}
+	if len(names) > 0 && names[len(names)-1] < segmentName(r.end.Segment) {
+		r.lose("the later segment %s is missing", segmentName(r.end.Segment))
+	}
 	if r.hasEnd && r.number < r.end.Next {
 		r.lose("frame %d was synced, but is corrupt or missing", r.number)
 	}

@@ -114,6 +114,20 @@ func TestAfterAPowerCutADamagedLastWriteIsTorn(t *testing.T) {
 	require.NoError(t, log.Close())
 }
 
+func TestLostLastSegmentIsNoShorterLog(t *testing.T) {
+	path := t.TempDir()
+	log, _, err := wal.Open(openDir(t, path), segmentSize)
+	require.NoError(t, err)
+	for index := range uint64(30) {
+		require.NoError(t, appendOne(log, index+1))
+	}
+	require.NoError(t, log.Close())
+	segments, err := filepath.Glob(filepath.Join(path, "log-*"))
+	require.NoError(t, errors.Join(err, os.Remove(segments[1])))
+	_, _, err = wal.OpenAfter(openDir(t, path), segmentSize, 0, false)
+	require.ErrorIs(t, err, wal.ErrDamaged)
+}
+
 // A tightDir has no space for a segment while it is full.
 type tightDir struct {
 	*wal.Dir

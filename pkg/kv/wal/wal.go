@@ -115,6 +115,7 @@ func (l *Log) Reset(state *raftpb.HardState) error {
 }
 
 func (l *Log) append(f frame) error {
+	votes := f.state != nil && (f.state.GetTerm() != l.hard.GetTerm() || f.state.GetVote() != l.hard.GetVote())
 	if f.state != nil {
 		l.hard = f.state
 	}
@@ -160,6 +161,9 @@ func (l *Log) append(f frame) error {
 	l.offset += len(l.buffer)
 	l.number++
 	l.endFile.set(l.end())
+	if votes { // which is rare, and must not be forgotten even after a power cut
+		l.endFile.sync()
+	}
 	if cap(l.buffer) > 4<<20 {
 		l.buffer = nil
 	}

@@ -105,7 +105,7 @@ func (w *world) launch(m *member, below ...string) {
 func (w *world) run(m *member, below []string, options ...string) {
 	args := append(below, w.program, "kvd", "--data-dir", m.data, "--listen-client-urls", m.url, "--advertise-client-urls", m.url,
 		"--listen-peer-urls", m.peer, "--initial-advertise-peer-urls", m.peer, "--heartbeat-interval", "40", "--election-timeout", "400",
-		"--value-cache-bytes", "32768") // as in a store that is larger than its cache
+		"--value-cache-bytes", "32768", "--quota-memory-bytes", "16777216") // as in a store that is large for its host
 	log, err := os.OpenFile(m.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	require.NoError(w.t, err)
 	process, ended := exec.Command(args[0], append(args[1:], options...)...), make(chan struct{})

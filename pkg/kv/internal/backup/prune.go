@@ -37,7 +37,12 @@ func (s *Shipper) prune(ctx context.Context, store uint64) error {
 	if history == nil || len(history.Logs) == 0 {
 		return nil
 	}
-	for _, o := range history.Expired(s.config.Retention, s.idle(history), s.soundness(ctx)) {
+	var unsound error
+	expired := history.Expired(s.config.Retention, s.idle(history), s.soundness(ctx, &unsound))
+	if len(expired) == 0 {
+		return unsound
+	}
+	for _, o := range expired {
 		names := []string{o.Name()}
 		if o.Kind == catalog.Snapshot { // the digest first, since no listing would find it later
 			names = []string{o.DigestName(), o.Name()}
@@ -67,13 +72,14 @@ func (s *Shipper) idle(h *catalog.History) time.Duration {
 
 // soundness returns a function that says whether everything before a snapshot can go. It is asked
 // about the newest first. Release 0.4.0 neither checked a snapshot nor stored its digest, so of those
-// it takes two.
-func (s *Shipper) soundness(ctx context.Context) func(catalog.Object) bool {
+// it takes two. It leaves in unsound why it has last said no.
+func (s *Shipper) soundness(ctx context.Context, unsound *error) func(catalog.Object) bool {
 	unchecked := 0
 	return func(snapshot catalog.Object) bool {
 		hasDigest, err := s.checkStored(ctx, snapshot)
 		if err != nil {
 			s.config.Log.WithError(err).WithField("object", snapshot.Name()).Warn("a snapshot in the target is damaged or unreadable: the backups before it are kept")
+			*unsound = fmt.Errorf("nothing expires, since %s is damaged or unreadable: %w", snapshot.Name(), err)
 			return false
 		}
 		if !hasDigest {
@@ -86,7 +92,10 @@ func (s *Shipper) soundness(ctx context.Context) func(catalog.Object) bool {
 // checkStored reads a snapshot back, if there is anything to compare it with.
 func (s *Shipper) checkStored(ctx context.Context, snapshot catalog.Object) (hasDigest bool, err error) {
 	var want bytes.Buffer
-	if s.fetch(ctx, snapshot.DigestName(), &want, 1<<10) != nil || want.Len() != hex.EncodedLen(sha256.Size) {
+	if err := s.fetch(ctx, snapshot.DigestName(), &want, 1<<10); err != nil {
+		if !s.vanished(ctx, snapshot.DigestName()) {
+			return false, err
+		}
 		if snapshot.Encrypted {
 			return false, nil
 		}

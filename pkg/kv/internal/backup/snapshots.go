@@ -39,7 +39,7 @@ func (s *Shipper) maintain(ctx context.Context, work *session, newest *catalog.O
 	for {
 		if newest != nil && time.Since(looked) >= 12*s.config.LogInterval {
 			looked = time.Now()
-			if s.vanished(ctx, *newest) {
+			if s.vanished(ctx, newest.Name()) {
 				s.config.Log.WithField("object", newest.Name()).Warn("the newest snapshot has been deleted from the target")
 				newest = nil
 				s.health.begin(nil)
@@ -96,15 +96,15 @@ func untilSnapshot(age, interval time.Duration) time.Duration {
 }
 
 // vanished reports whether the target answers and lacks an object.
-func (s *Shipper) vanished(ctx context.Context, o catalog.Object) bool {
+func (s *Shipper) vanished(ctx context.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	if body, err := s.config.Store.Get(ctx, o.Name()); err == nil {
+	if body, err := s.config.Store.Get(ctx, name); err == nil {
 		_ = body.Close() // nothing was read
 		return false
 	}
 	all, err := s.config.Store.List(ctx)
-	return err == nil && !slices.ContainsFunc(all, func(info objects.Info) bool { return info.Name == o.Name() })
+	return err == nil && !slices.ContainsFunc(all, func(info objects.Info) bool { return info.Name == name })
 }
 
 func (s *Shipper) takeSnapshot(ctx context.Context, work *session) (catalog.Object, error) {
