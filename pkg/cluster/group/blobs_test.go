@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -14,13 +15,13 @@ import (
 func TestAnUnreadableProjectKeepsItsImagesAndHoldsUpNoOther(t *testing.T) {
 	f, blob := newFleet(t, 0), strings.Repeat("a", 64)
 	d := &Depot{Root: local.Root(t.TempDir()), Store: f.store}
-	f.put(documentKey("shop", "v1"), string(project.Manifest{Compose: project.Format, Services: []project.Entry{{Blobs: []string{blob}}}}.Encode()))
-	f.put(documentKey("later", "v1"), `{"compose":99}`)
-	f.must(os.MkdirAll(filepath.Dir(d.blobPath("later", blob)), 0o700))
-	f.must(os.WriteFile(d.blobPath("later", blob), nil, 0o600))
+	f.put(keys.Document("shop", "v1"), string(project.Manifest{Compose: project.Format, Services: []project.Entry{{Blobs: []string{blob}}}}.Encode()))
+	f.put(keys.Document("later", "v1"), `{"compose":99}`)
+	f.must(os.MkdirAll(filepath.Dir(d.blobs().File("later", blob)), 0o700))
+	f.must(os.WriteFile(d.blobs().File("later", blob), nil, 0o600))
 	group := rollout.Group{Revisions: []rollout.Revision{{Digest: "v1", Services: []project.Placement{{}}}}}
 	used, err := d.usedBlobs(t.Context(), map[string]rollout.Group{"shop": group, "later": group})
-	if !used[d.blobPath("shop", blob)] || !used[d.blobPath("later", blob)] {
+	if !used[d.blobs().File("shop", blob)] || !used[d.blobs().File("later", blob)] {
 		t.Errorf("got %v, %v", used, err)
 	}
 }

@@ -6,7 +6,6 @@ package group
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
@@ -26,35 +26,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-const (
-	specsPrefix     = layout.Groups + "specs/"     // + NAME: rollout.Group
-	documentsPrefix = layout.Groups + "documents/" // + NAME/DIGEST: the config's text
-	rolloutsPrefix  = layout.Rollouts + "groups/"  // + NAME: rollout.Rollout
-	progressPrefix  = layout.Progress              // + NODE: rollout.Progress
-	coordinatorKey  = layout.Rollouts + "coordinator"
-
-	requestTimeout = 15 * time.Second
-)
-
-func documentKey(group, digest string) string { return documentsPrefix + group + "/" + digest }
-
 func encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars](value T) string {
 	text, _ := json.Marshal(value) // none of these types can fail
 	return string(text)
-}
-
-func unchanged(key string, revision int64) clientv3.Cmp {
-	return clientv3.Compare(clientv3.ModRevision(key), "=", revision)
-}
-
-func commit(ctx context.Context, store clientv3.KV, conditions []clientv3.Cmp, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	reply, err := store.Txn(ctx).If(conditions...).Then(ops...).Commit()
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", requestTimeout, err)
-	}
-	return reply, err
 }
 
 // A cache is a copy of the keys that rollouts depend on.
@@ -92,7 +66,7 @@ type version struct {
 // load copies what everybody may read and, with specs, what operators have asked for.
 func load(ctx context.Context, store clientv3.KV, specs bool, options ...clientv3.OpOption) (*cache, error) {
 	if specs {
-		return loadWith(ctx, store, []string{specsPrefix}, options...)
+		return loadWith(ctx, store, []string{keys.Specs}, options...)
 	}
 	return loadWith(ctx, store, nil, options...)
 }
@@ -107,7 +81,7 @@ func loadWith(ctx context.Context, store clientv3.KV, more []string, options ...
 	for _, prefix := range m.prefixes {
 		ops = append(ops, clientv3.OpGet(prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...))
 	}
-	reply, err := commit(ctx, store, nil, ops...)
+	reply, err := keys.Commit(ctx, store, nil, ops...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the groups: %w", err)
 	}
@@ -126,9 +100,9 @@ func (m *cache) put(key string, value []byte, revision int64, deleted bool) {
 		return
 	}
 	m.versions[key] = version{revision, deleted, time.Now()}
-	decode(m.groups, specsPrefix, key, value)
-	decode(m.rollouts, rolloutsPrefix, key, value)
-	decode(m.progress, progressPrefix, key, value)
+	decode(m.groups, keys.Specs, key, value)
+	decode(m.rollouts, keys.Rollouts, key, value)
+	decode(m.progress, layout.Progress, key, value)
 	decode(m.nodes, layout.Nodes, key, value)
 	decode(m.live, layout.Live, key, value)
 	decode(m.bars, stage.BarsPrefix, key, value)
@@ -157,9 +131,9 @@ func decode[T any](into map[string]T, prefix, key string, value []byte) {
 // unchanged is the condition that a key is as the cache has it.
 func (m *cache) unchanged(key string) clientv3.Cmp {
 	if v := m.versions[key]; !v.deleted {
-		return unchanged(key, v.revision)
+		return keys.Unchanged(key, v.revision)
 	}
-	return unchanged(key, 0)
+	return keys.Unchanged(key, 0)
 }
 
 func (m *cache) state() rollout.State {
@@ -168,7 +142,7 @@ func (m *cache) state() rollout.State {
 		n := rollout.Node{Name: name, Labels: m.nodes[name].Labels}
 		_, n.Online = m.live[name]
 		if p, reported := m.progress[name]; reported {
-			n.Progress, n.Age = &p, time.Since(m.versions[progressPrefix+name].seen)
+			n.Progress, n.Age = &p, time.Since(m.versions[layout.Progress+name].seen)
 		}
 		s.Nodes = append(s.Nodes, n)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -21,7 +22,7 @@ import (
 // replica takes over ttl after the coordinator has died.
 func Coordinate(ctx context.Context, store *clientv3.Client, node string, ttl time.Duration, log *logrus.Entry) {
 	retry(ctx, func() error {
-		reply, err := commit(ctx, store, nil, clientv3.OpGet(coordinatorKey))
+		reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(keys.Coordinator))
 		if err != nil {
 			return err
 		}
@@ -29,16 +30,16 @@ func Coordinate(ctx context.Context, store *clientv3.Client, node string, ttl ti
 		for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
 			seen = kv.ModRevision
 			if string(kv.Value) != node && kv.Lease != 0 {
-				return mirror.Await(ctx, store, reply.Header.Revision, coordinatorKey)
+				return mirror.Await(ctx, store, reply.Header.Revision, keys.Coordinator)
 			}
 		}
 		return withLease(ctx, store, ttl, func(lease clientv3.LeaseID) error {
 			// Writing the key again also fences this node's own earlier requests that are still under way.
-			reply, err := commit(ctx, store, []clientv3.Cmp{unchanged(coordinatorKey, seen)}, clientv3.OpPut(coordinatorKey, node, clientv3.WithLease(lease)))
+			reply, err := keys.Commit(ctx, store, []clientv3.Cmp{keys.Unchanged(keys.Coordinator, seen)}, clientv3.OpPut(keys.Coordinator, node, clientv3.WithLease(lease)))
 			if err != nil || !reply.Succeeded {
 				return err
 			}
-			m, err := loadWith(ctx, store, []string{specsPrefix, layout.Locks})
+			m, err := loadWith(ctx, store, []string{keys.Specs, layout.Locks})
 			if err != nil {
 				return err
 			}
@@ -52,7 +53,7 @@ func Coordinate(ctx context.Context, store *clientv3.Client, node string, ttl ti
 // withLease keeps a new lease alive while use runs. The node's own lease would not do: the node
 // role may not renew one that holds an operator's key.
 func withLease(ctx context.Context, store clientv3.Lease, ttl time.Duration, use func(clientv3.LeaseID) error) error {
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	limited, cancel := context.WithTimeout(ctx, keys.Timeout)
 	defer cancel()
 	lease, err := store.Grant(limited, int64(ttl/time.Second))
 	if err != nil {
@@ -83,7 +84,7 @@ type coordinator struct {
 // work writes all steps that are due. A write that loses a race is no error: the winner's
 // arrives through the watch.
 func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
-	if c.versions[coordinatorKey].revision != c.term {
+	if c.versions[keys.Coordinator].revision != c.term {
 		return false, errors.New("the coordinator's lease has ended")
 	}
 	if err := c.sweep(ctx); err != nil {
@@ -118,10 +119,10 @@ func (c *coordinator) take(ctx context.Context, step rollout.Step, bars stage.Ba
 		if turn := step.Progress.Turn; turn != nil && turn.ID == "" {
 			turn.ID = rand.Text()
 		}
-		return c.write(ctx, clientv3.OpPut(progressPrefix+step.Node, encode(step.Progress)))
+		return c.write(ctx, clientv3.OpPut(layout.Progress+step.Node, encode(step.Progress)))
 	}
 	before := c.rollouts[step.Group]
-	written, err = c.write(ctx, clientv3.OpPut(rolloutsPrefix+step.Group, encode(step.Rollout)))
+	written, err = c.write(ctx, clientv3.OpPut(keys.Rollouts+step.Group, encode(step.Rollout)))
 	isNews := before.Phase != step.Rollout.Phase || !before.Target.Is(step.Rollout.Target)
 	if written && isNews {
 		c.log.WithFields(logrus.Fields{"group": step.Group, "revision": step.Rollout.Target.Number, "phase": step.Rollout.Phase}).Info("rollout")
@@ -134,7 +135,7 @@ func (c *coordinator) sweep(ctx context.Context) error {
 	orphans := map[string]string{} // to the key that must be absent
 	for name := range c.progress {
 		if _, member := c.nodes[name]; !member {
-			orphans[progressPrefix+name] = layout.Nodes + name
+			orphans[layout.Progress+name] = layout.Nodes + name
 		}
 	}
 	for name := range c.bars {
@@ -144,11 +145,11 @@ func (c *coordinator) sweep(ctx context.Context) error {
 	}
 	for name := range c.rollouts {
 		if _, exists := c.groups[name]; !exists {
-			orphans[rolloutsPrefix+name] = specsPrefix + name
+			orphans[keys.Rollouts+name] = keys.Specs + name
 		}
 	}
 	for key, parent := range orphans {
-		if _, err := c.write(ctx, clientv3.OpDelete(key), unchanged(parent, 0)); err != nil {
+		if _, err := c.write(ctx, clientv3.OpDelete(key), keys.Unchanged(parent, 0)); err != nil {
 			return err
 		}
 	}
@@ -157,7 +158,7 @@ func (c *coordinator) sweep(ctx context.Context) error {
 
 func (c *coordinator) write(ctx context.Context, op clientv3.Op, conditions ...clientv3.Cmp) (written bool, err error) {
 	key := string(op.KeyBytes())
-	reply, err := commit(ctx, c.store, append(conditions, unchanged(coordinatorKey, c.term), c.unchanged(key)), op)
+	reply, err := keys.Commit(ctx, c.store, append(conditions, keys.Unchanged(keys.Coordinator, c.term), c.unchanged(key)), op)
 	if err != nil {
 		return false, fmt.Errorf("cannot write %s: %w", key, err)
 	}

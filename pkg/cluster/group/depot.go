@@ -5,7 +5,6 @@ package group
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,6 +16,10 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/placement"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -42,13 +45,13 @@ func isHex(text string, length int) bool {
 }
 
 func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == depotPath+txnPath {
+	if r.URL.Path == blobstore.Path+gateway.Path {
 		d.serveTxn(w, r)
 		return
 	}
-	group, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, depotPath), "/")
+	group, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, blobstore.Path), "/")
 	kind, id, _ := strings.Cut(rest, "/")
-	isPart, isBlob := kind == partsKind && isHex(id, 32), kind == blobsKind && isHex(id, 64)
+	isPart, isBlob := kind == blobstore.Parts && isHex(id, 32), kind == blobstore.Blobs && isHex(id, 64)
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	uploads := isBlob && r.Method == http.MethodPut
 	switch {
@@ -72,15 +75,7 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d.servePart(w, r, group, id)
 		return
 	}
-	d.serveBlob(w, r, group, id)
-}
-
-func getJSON[T registry.Node | rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, key string, into *T) error {
-	value, err := get(ctx, store, key)
-	if err != nil || value == nil {
-		return err
-	}
-	return json.Unmarshal(value, into)
+	d.blobs().Serve(w, r, group, id)
 }
 
 // mayRun returns nil if the client is a node that runs a service with this part or blob, in the
@@ -92,13 +87,13 @@ func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id
 	subject := chain[0].Subject
 	var n registry.Node
 	var state rollout.Rollout
-	if err := getJSON(ctx, d.Store, layout.Nodes+subject.CommonName, &n); err != nil {
+	if err := keys.GetJSON(ctx, d.Store, layout.Nodes+subject.CommonName, &n); err != nil {
 		return err
 	}
 	if n.ID == "" || n.ID != subject.SerialNumber || n.Leaving { // an earlier node may have had the same name
 		return fmt.Errorf("permission denied: %s is not a member of the cluster", subject.CommonName)
 	}
-	if err := getJSON(ctx, d.Store, rolloutsPrefix+group, &state); err != nil {
+	if err := keys.GetJSON(ctx, d.Store, keys.Rollouts+group, &state); err != nil {
 		return err
 	}
 	n = withFacts(n)
@@ -116,7 +111,7 @@ func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id
 			if !uses || !e.Matches(n.Labels) {
 				continue
 			}
-			if earns(n, r.Selector, e) {
+			if placement.Earns(n, r.Selector, e) {
 				return nil
 			}
 			refusal = fmt.Errorf("permission denied: the node matches only by labels that it chose itself; grant them with 'nodectl label %s KEY=VALUE'", n.Name)
@@ -127,7 +122,7 @@ func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id
 
 // manifest returns the zero value for a document that is none.
 func (d *Depot) manifest(ctx context.Context, group, digest string) (project.Manifest, error) {
-	text, err := get(ctx, d.Store, documentKey(group, digest))
+	text, err := keys.Get(ctx, d.Store, keys.Document(group, digest))
 	if err != nil || !project.IsManifest(text) {
 		return project.Manifest{}, err
 	}
@@ -135,7 +130,7 @@ func (d *Depot) manifest(ctx context.Context, group, digest string) (project.Man
 }
 
 func (d *Depot) servePart(w http.ResponseWriter, r *http.Request, group, id string) {
-	packed, err := get(r.Context(), d.Store, partKey(group, id))
+	packed, err := keys.Get(r.Context(), d.Store, keys.Part(group, id))
 	switch {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -146,23 +141,30 @@ func (d *Depot) servePart(w http.ResponseWriter, r *http.Request, group, id stri
 	}
 }
 
-func (d *Depot) serveBlob(w http.ResponseWriter, r *http.Request, group, digest string) {
-	defer d.transfers.Add(-1)
-	if d.transfers.Add(1) > maxTransfers {
-		http.Error(w, "the replica is busy with other images", http.StatusServiceUnavailable)
+// mayWrite returns nil if the client may set the group.
+func (d *Depot) mayWrite(chain []*x509.Certificate, group string) error {
+	groups := gateway.GroupsOf(chain[0])
+	switch {
+	case groups == nil:
+		return caller.Verify(chain, layout.Operator, d.Trust(), time.Now())
+	case !slices.Contains(groups, group):
+		return gateway.NotAllowed(groups)
+	}
+	return caller.Verify(chain, layout.Deployer, d.Trust(), time.Now())
+}
+
+func (d *Depot) serveTxn(w http.ResponseWriter, r *http.Request) {
+	chain := r.TLS.PeerCertificates
+	if err := caller.Verify(chain, layout.Deployer, d.Trust(), time.Now()); err != nil {
+		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	control, deadline := http.NewResponseController(w), time.Now().Add(transferTime)
-	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // otherwise the port's shorter ones hold
-	file := d.blobPath(group, digest)
-	if r.Method != http.MethodPut {
-		if r.Method == http.MethodHead {
-			keepAwhile(file)
-		}
-		http.ServeFile(w, r, file)
-		return
+	gateway.Deployer{Name: chain[0].Subject.CommonName, Groups: gateway.GroupsOf(chain[0]), Store: d.Store, Limits: limits()}.Serve(w, r, d.Log)
+}
+
+func limits() gateway.Limits {
+	check := func(name string, r rollout.Revision) error {
+		return new(Catalog{cache: &cache{}}).checkLimits(Draft{Group: name, Revision: r})
 	}
-	if err := storeBlob(file, digest, r.Body); err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-	}
+	return gateway.Limits{Document: MaxDocument, History: MaxHistory, Check: check}
 }

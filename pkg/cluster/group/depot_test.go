@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -35,7 +38,7 @@ func newDepotFleet(t *testing.T) depotFleet {
 }
 
 func (f depotFleet) ask(chain []*x509.Certificate, method, path, body string) *httptest.ResponseRecorder {
-	request, response := httptest.NewRequest(method, depotPath+path, strings.NewReader(body)), httptest.NewRecorder()
+	request, response := httptest.NewRequest(method, blobstore.Path+path, strings.NewReader(body)), httptest.NewRecorder()
 	request.TLS = &tls.ConnectionState{PeerCertificates: chain}
 	f.depot.ServeHTTP(response, request)
 	return response
@@ -67,10 +70,10 @@ func (f depotFleet) selector(text string) rollout.Selector {
 func (f depotFleet) revision(number int, selector string, entries ...project.Entry) rollout.Revision {
 	text := project.Manifest{Compose: project.Format, Services: entries}.Encode()
 	r := rollout.Revision{Number: number, Digest: Digest(text), Selector: f.selector(selector)}
-	f.put(documentKey("shop", r.Digest), string(text))
+	f.put(keys.Document("shop", r.Digest), string(text))
 	for _, e := range entries {
 		r.Services = append(r.Services, e.Placement)
-		f.put(partKey("shop", e.Part), "the values")
+		f.put(keys.Part("shop", e.Part), "the values")
 	}
 	return r
 }
@@ -80,7 +83,7 @@ func partID(n int) string { return fmt.Sprintf("%032x", n) }
 func TestWhichNodesGetAPart(t *testing.T) {
 	f := newDepotFleet(t)
 	onDB := project.Placement{Constraints: f.selector("db")}
-	f.put(rolloutsPrefix+"shop", encode(rollout.Rollout{
+	f.put(keys.Rollouts+"shop", encode(rollout.Rollout{
 		Stable: f.revision(1, "zone=a", project.Entry{Part: partID(0)}),
 		Target: f.revision(3, "zone", project.Entry{Part: partID(1)}, project.Entry{Part: partID(2), Placement: onDB},
 			project.Entry{Part: partID(3), Placement: onDB, Private: true}),
@@ -99,7 +102,7 @@ func TestWhichNodesGetAPart(t *testing.T) {
 		f.put(layout.Nodes+callertest.Name, `{"name":"n1",`+record+"}")
 		got, node := "", f.as(layout.Node)
 		for n := range 5 {
-			if strings.Contains(f.ask(node, http.MethodGet, "shop/"+partsKind+"/"+partID(n), "").Body.String(), "the values") {
+			if strings.Contains(f.ask(node, http.MethodGet, "shop/"+blobstore.Parts+"/"+partID(n), "").Body.String(), "the values") {
 				got += fmt.Sprint(n)
 			}
 		}
@@ -112,16 +115,16 @@ func TestWhichNodesGetAPart(t *testing.T) {
 func TestWhoMayUseADepot(t *testing.T) {
 	f := newDepotFleet(t)
 	const image = "the image"
-	blob, part := "shop/"+blobsKind+"/"+Digest([]byte(image)), "shop/"+partsKind+"/"+partID(1)
-	f.put(rolloutsPrefix+"shop", encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{Part: partID(1), Blobs: []string{Digest([]byte(image))}})}))
+	blob, part := "shop/"+blobstore.Blobs+"/"+Digest([]byte(image)), "shop/"+blobstore.Parts+"/"+partID(1)
+	f.put(keys.Rollouts+"shop", encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{Part: partID(1), Blobs: []string{Digest([]byte(image))}})}))
 	f.put(layout.Nodes+callertest.Name, `{"name":"n1","id":"`+callertest.ID+`"}`)
-	f.must(storeBlob(f.depot.blobPath("shop", Digest([]byte(image))), Digest([]byte(image)), strings.NewReader(image)))
+	f.must(blobstore.Write(f.depot.blobs().File("shop", Digest([]byte(image))), Digest([]byte(image)), strings.NewReader(image)))
 	check := func(name string, chain []*x509.Certificate, reads, writes, relays bool) {
 		t.Helper()
 		for _, call := range []struct {
 			method, path, body string
 			allowed            bool
-		}{{http.MethodGet, part, "", reads}, {http.MethodGet, blob, "", reads}, {http.MethodPut, blob, image, writes}, {http.MethodPost, txnPath, "", relays}} {
+		}{{http.MethodGet, part, "", reads}, {http.MethodGet, blob, "", reads}, {http.MethodPut, blob, image, writes}, {http.MethodPost, gateway.Path, "", relays}} {
 			response := f.ask(chain, call.method, call.path, call.body)
 			leaks := strings.Contains(response.Body.String(), "the values") || strings.Contains(response.Body.String(), image)
 			want := map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[call.allowed]
@@ -142,17 +145,17 @@ func TestWhoMayUseADepot(t *testing.T) {
 	check("a deployer", f.deployer("ci", true), true, true, true)
 	check("a revoked deployer", f.deployer("stolen", true), false, false, false)
 	check("another cluster's deployer", f.deployer("ci", false), false, false, false)
-	if response := f.ask(f.deployer("ci", true), http.MethodGet, "other/"+partsKind+"/"+partID(1), ""); response.Code != http.StatusForbidden {
+	if response := f.ask(f.deployer("ci", true), http.MethodGet, "other/"+blobstore.Parts+"/"+partID(1), ""); response.Code != http.StatusForbidden {
 		t.Errorf("a deployer of another group: got %d", response.Code)
 	}
-	if response := f.ask(f.as(layout.Node), http.MethodGet, "shop/"+blobsKind+"/"+Digest(nil), ""); response.Code != http.StatusForbidden {
+	if response := f.ask(f.as(layout.Node), http.MethodGet, "shop/"+blobstore.Blobs+"/"+Digest(nil), ""); response.Code != http.StatusForbidden {
 		t.Errorf("an image that the node does not run: got %d", response.Code)
 	}
 }
 
 func TestADepotRefusesMalformedRequests(t *testing.T) {
 	f := newDepotFleet(t)
-	operator, blobs, parts := f.as(layout.Operator), "/"+blobsKind+"/", "/"+partsKind+"/"
+	operator, blobs, parts := f.as(layout.Operator), "/"+blobstore.Blobs+"/", "/"+blobstore.Parts+"/"
 	for _, call := range [][2]string{
 		{http.MethodPut, ".." + blobs + Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + Digest(nil)[3:]}, {http.MethodGet, "shop" + parts + saltID},
 		{http.MethodGet, "shop" + blobs + partID(1)}, {http.MethodGet, "shop" + parts + Digest(nil)},
@@ -163,32 +166,32 @@ func TestADepotRefusesMalformedRequests(t *testing.T) {
 			t.Errorf("%s: got %d", call, response.Code)
 		}
 	}
-	if response := f.ask(f.deployer("ci", true), http.MethodPost, txnPath, "\xff"); response.Code != http.StatusBadRequest {
+	if response := f.ask(f.deployer("ci", true), http.MethodPost, gateway.Path, "\xff"); response.Code != http.StatusBadRequest {
 		t.Errorf("a damaged transaction: got %d", response.Code)
 	}
 	response := f.ask(operator, http.MethodPut, "shop"+blobs+Digest(nil), "another image")
-	if left, err := os.ReadDir(f.depot.blobPath("shop", "")); response.Code == http.StatusOK || len(left) > 0 {
+	if left, err := os.ReadDir(f.depot.blobs().File("shop", "")); response.Code == http.StatusOK || len(left) > 0 {
 		t.Errorf("an image with another digest: got %d, and %v, %v", response.Code, left, err)
 	}
 }
 
 func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
 	f := newDepotFleet(t)
-	old := time.Now().Add(-uploadGrace - time.Minute)
+	old := time.Now().Add(-blobstore.Grace - time.Minute)
 	names := []string{"in the history", "just uploaded", "about to be used", "unused"}
-	path := func(name string) string { return f.depot.blobPath("shop", Digest([]byte(name))) }
+	path := func(name string) string { return f.depot.blobs().File("shop", Digest([]byte(name))) }
 	for _, name := range names {
-		f.must(storeBlob(path(name), Digest([]byte(name)), strings.NewReader(name)))
+		f.must(blobstore.Write(path(name), Digest([]byte(name)), strings.NewReader(name)))
 		if name != "just uploaded" {
 			f.must(os.Chtimes(path(name), old, old))
 		}
 	}
-	f.ask(f.as(layout.Operator), http.MethodHead, "shop/"+blobsKind+"/"+Digest([]byte("about to be used")), "")
+	f.ask(f.as(layout.Operator), http.MethodHead, "shop/"+blobstore.Blobs+"/"+Digest([]byte("about to be used")), "")
 	earlier := f.revision(1, "", project.Entry{Blobs: []string{Digest([]byte("in the history"))}})
 	earlier.Services = nil // as the nodectl of release 0.3.0 leaves it
 	used, err := f.depot.usedBlobs(t.Context(), map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{earlier, f.revision(2, "", project.Entry{})}}})
 	f.must(err)
-	f.depot.sweepBlobs(used)
+	f.depot.blobs().Sweep(used)
 	for _, name := range names {
 		if _, err := os.Stat(path(name)); (err != nil) != (name == "unused") {
 			t.Errorf("%s: %v", name, err)
@@ -199,25 +202,25 @@ func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
 func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
 	f := newDepotFleet(t)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
-	f.put(partKey("shop", "unused"), "x")
-	f.put(partKey("shop2", "unused"), "x")
+	f.put(keys.Part("shop", "unused"), "x")
+	f.put(keys.Part("shop2", "unused"), "x")
 	for _, name := range []string{"first", "second"} {
 		f.must(f.setProject(project.Service{Name: name}))
 	}
-	if value, err := get(t.Context(), f.store, partKey("shop", "unused")); value != nil || err != nil {
+	if value, err := keys.Get(t.Context(), f.store, keys.Part("shop", "unused")); value != nil || err != nil {
 		t.Errorf("a new revision leaves an unused part: %v", err)
 	}
 	c := f.open()
-	f.put(partKey("shop", "of another operator"), "x")
+	f.put(keys.Part("shop", "of another operator"), "x")
 	f.must(c.sweepParts(t.Context(), "shop", c.groups["shop"].Revisions, c.loaded))
-	want := map[string]bool{partKey("shop2", "unused"): true, partKey("shop", "of another operator"): true, partKey("shop", saltID): true}
+	want := map[string]bool{keys.Part("shop2", "unused"): true, keys.Part("shop", "of another operator"): true, keys.Part("shop", saltID): true}
 	for _, r := range c.groups["shop"].Revisions {
 		m, err := c.manifest(t.Context(), "shop", r)
 		f.must(err)
-		want[partKey("shop", m.Source)], want[partKey("shop", m.Services[0].Part)] = true, true
+		want[keys.Part("shop", m.Source)], want[keys.Part("shop", m.Services[0].Part)] = true, true
 	}
 	for key, kept := range want {
-		if value, err := get(t.Context(), f.store, key); err != nil || (value != nil) != kept {
+		if value, err := keys.Get(t.Context(), f.store, key); err != nil || (value != nil) != kept {
 			t.Errorf("%s: want kept %t, %v", key, kept, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -52,10 +53,10 @@ type reading struct {
 	valid        bool
 }
 
-func (f *follower) key() string { return progressPrefix + f.node }
+func (f *follower) key() string { return layout.Progress + f.node }
 
 func (f *follower) read(ctx context.Context) (r reading, err error) {
-	reply, err := commit(ctx, f.store, nil, clientv3.OpGet(f.key()))
+	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(f.key()))
 	if err != nil {
 		return r, err
 	}
@@ -76,7 +77,7 @@ func (r reading) permits(turn rollout.Turn) bool { return r.has(turn) && !r.Turn
 
 func (f *follower) write(ctx context.Context, r reading, next rollout.Progress) error {
 	member := clientv3.Compare(clientv3.ModRevision(layout.Nodes+f.node), ">", 0)
-	reply, err := commit(ctx, f.store, []clientv3.Cmp{member, unchanged(f.key(), r.modified)}, clientv3.OpPut(f.key(), encode(next)))
+	reply, err := keys.Commit(ctx, f.store, []clientv3.Cmp{member, keys.Unchanged(f.key(), r.modified)}, clientv3.OpPut(f.key(), encode(next)))
 	if err == nil && !reply.Succeeded {
 		err = errors.New("the node's record has changed, or the node was removed")
 	}
@@ -171,7 +172,7 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 // the labels that the node has now.
 func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, error) {
 	share := project.ParseShare(digest)
-	reply, err := commit(ctx, f.store, nil, clientv3.OpGet(specsPrefix+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(documentKey(name, share.Document)))
+	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(keys.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, share.Document)))
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -22,7 +24,7 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 	for _, name := range []string{"web", "web2"} {
 		f.expect(name, "!role", file("/etc/"+name, "1"), "revision 1 is on 1 of 1 nodes")
 	}
-	who := deployer{name: "ci", groups: []string{"web", "new"}, store: f.store}
+	who := gateway.Deployer{Name: "ci", Groups: []string{"web", "new"}, Store: f.store, Limits: limits()}
 	put := func(key, value string) *pb.RequestOp {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}
 	}
@@ -37,12 +39,12 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		added := old
 		added.Number, added.Author = 2, "ci"
 		edit(&old, &added)
-		return put(specsPrefix+name, encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
+		return put(keys.Specs+name, encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
 	}
 	then := func(ops ...*pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: ops} }
 	valid := spec("web", func(_, _ *rollout.Revision) {})
 	history := func(all ...rollout.Revision) *pb.RequestOp {
-		return put(specsPrefix+"web", encode(rollout.Group{Revisions: all}))
+		return put(keys.Specs+"web", encode(rollout.Group{Revisions: all}))
 	}
 	first := f.open().groups["web"].Latest()
 	added := first
@@ -58,29 +60,29 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		"a number out of turn":    then(spec("web", func(_, added *rollout.Revision) { added.Number++ })),
 		"a shorter history":       then(history(added)),
 		"a longer history":        then(history(first, first, added)),
-		"an unknown field":        then(put(specsPrefix+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
-		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(partKey("web", "x")), Lease: 1}}}),
-		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(partKey("web", "x")), IgnoreValue: true}}}),
-		"no revision":             then(put(specsPrefix+"web", encode(rollout.Group{}))),
-		"erasing its group":       then(remove(specsPrefix + "web")),
+		"an unknown field":        then(put(keys.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
+		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Part("web", "x")), Lease: 1}}}),
+		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Part("web", "x")), IgnoreValue: true}}}),
+		"no revision":             then(put(keys.Specs+"web", encode(rollout.Group{}))),
+		"erasing its group":       then(remove(keys.Specs + "web")),
 		"a revision in the else":  {Failure: []*pb.RequestOp{valid}},
-		"another's document":      then(put(documentKey("web2", "x"), "")),
+		"another's document":      then(put(keys.Document("web2", "x"), "")),
 		"a label":                 then(valid, put(layout.Nodes+"n00", "{}")),
 		"the CA's key":            then(read(layout.CAKeys, "")),
-		"a range beyond its own":  then(read(partKey("web", ""), "\x00")),
+		"a range beyond its own":  then(read(keys.Part("web", ""), "\x00")),
 		"a comparison":            {Compare: []*pb.Compare{{Key: []byte(layout.CAKeys)}}},
 		"a nested transaction":    then(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: then(read(layout.CAKeys, ""))}}),
 	} {
-		if _, err := who.carryOut(t.Context(), request); !errors.As(err, new(denial)) {
+		if _, err := who.CarryOut(t.Context(), request); !errors.As(err, new(gateway.Denial)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	stranger := deployer{name: "ci", groups: []string{"web2"}, store: f.store}
-	if _, err := stranger.carryOut(t.Context(), then(valid)); !errors.As(err, new(denial)) {
+	stranger := gateway.Deployer{Name: "ci", Groups: []string{"web2"}, Store: f.store, Limits: limits()}
+	if _, err := stranger.CarryOut(t.Context(), then(valid)); !errors.As(err, new(gateway.Denial)) {
 		t.Errorf("a valid revision from another group's deployer: %v", err)
 	}
-	parts := partKey("web", "")
-	reply, err := who.carryOut(t.Context(), then(valid, put(parts+"x", "part"), read(parts, clientv3.GetPrefixRangeEnd(parts)), remove(documentKey("web", "old"))))
+	parts := keys.Part("web", "")
+	reply, err := who.CarryOut(t.Context(), then(valid, put(parts+"x", "part"), read(parts, clientv3.GetPrefixRangeEnd(parts)), remove(keys.Document("web", "old"))))
 	if err != nil || !reply.Succeeded || f.open().groups["web"].Latest().Author != "ci" {
 		t.Errorf("its own group: %v, %v", reply, err)
 	}
@@ -90,32 +92,32 @@ func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
 	f := newDepotFleet(t)
 	stable := rollout.Revision{Number: 1, Selector: f.selector("role=web")}
 	failed := rollout.Revision{Number: 2, Parallel: 1, Timeout: time.Minute, Author: "ci"}
-	f.put(specsPrefix+"shop", encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
-	f.put(rolloutsPrefix+"shop", encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
+	f.put(keys.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
+	f.put(keys.Rollouts+"shop", encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
 	for _, test := range []struct {
 		selector string
 		want     int
 	}{{"", http.StatusForbidden}, {"role=web", http.StatusOK}} {
 		added := failed
 		added.Number, added.Selector = 3, f.selector(test.selector)
-		put := &pb.PutRequest{Key: []byte(specsPrefix + "shop"), Value: []byte(encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
+		put := &pb.PutRequest{Key: []byte(keys.Specs + "shop"), Value: []byte(encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
 		body, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
 		f.must(err)
-		if response := f.ask(f.deployer("ci", true), http.MethodPost, txnPath, string(body)); response.Code != test.want {
+		if response := f.ask(f.deployer("ci", true), http.MethodPost, gateway.Path, string(body)); response.Code != test.want {
 			t.Errorf("%q: got %d %s", test.selector, response.Code, response.Body)
 		}
 	}
 }
 
 func TestWhichRevisionsADeployerMayForget(t *testing.T) {
-	who := deployer{name: "ci"}
+	who := gateway.Deployer{Name: "ci", Limits: limits()}
 	revision := func(number int) rollout.Revision {
-		return rollout.Revision{Number: number, Author: who.name, Parallel: 1, Timeout: time.Minute}
+		return rollout.Revision{Number: number, Author: who.Name, Parallel: 1, Timeout: time.Minute}
 	}
 	last, added := revision(MaxHistory+1), revision(MaxHistory+2)
 	for number, forgets := range map[int]bool{1: false, 2: true, 3: false} { // the first is the stable one
 		old, next := rollout.Group{Revisions: []rollout.Revision{revision(number), last}}, rollout.Group{Revisions: []rollout.Revision{last, added}}
-		if err := who.checkRevisions("web", old, next, rollout.Rollout{Stable: revision(1)}); (err == nil) != forgets {
+		if err := who.CheckRevisions("web", old, next, rollout.Rollout{Stable: revision(1)}); (err == nil) != forgets {
 			t.Errorf("revision %d: %v", number, err)
 		}
 	}
@@ -129,10 +131,10 @@ func TestADeployerGetsNoSelectorThatHasFailed(t *testing.T) {
 	stable, wide := rollout.Revision{Number: 1, Selector: narrow}, rollout.Revision{Number: 2}
 	group := rollout.Group{Revisions: []rollout.Revision{stable, wide}}
 	failed, pending := rollout.Rollout{Stable: stable, Target: wide, Phase: rollout.Reverted}, rollout.Rollout{Stable: stable, Target: stable}
-	if checkSelector("web", wide, group, failed) == nil || checkSelector("web", stable, group, failed) != nil {
+	if gateway.CheckSelector("web", wide, group, failed) == nil || gateway.CheckSelector("web", stable, group, failed) != nil {
 		t.Error("after a failure, the selector in effect does not count")
 	}
-	if checkSelector("web", stable, group, pending) == nil || checkSelector("web", rollout.Revision{}, rollout.Group{}, rollout.Rollout{}) == nil {
+	if gateway.CheckSelector("web", stable, group, pending) == nil || gateway.CheckSelector("web", rollout.Revision{}, rollout.Group{}, rollout.Rollout{}) == nil {
 		t.Error("a deployer undoes an operator's selector, or creates a group for all nodes")
 	}
 }
@@ -153,7 +155,7 @@ func TestOnlyADeployersCertificateNamesGroups(t *testing.T) {
 	f := newDepotFleet(t)
 	operator := f.as(layout.Operator)[0]
 	operator.Subject.OrganizationalUnit = []string{"shop"}
-	if groups := groupsOf(operator); groups != nil {
+	if groups := gateway.GroupsOf(operator); groups != nil {
 		t.Errorf("an operator is limited to %v", groups)
 	}
 }
@@ -175,10 +177,10 @@ func TestWhichTransactionsADeployerRelays(t *testing.T) {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key)}}}
 	}
 	for op, direct := range map[*pb.RequestOp]bool{
-		read(specsPrefix): true, read(partKey("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
+		read(keys.Specs): true, read(keys.Part("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
 	} {
 		kv := new(recordingKV)
-		_, err := relay{KVClient: kv, store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(specsPrefix)}, Failure: []*pb.RequestOp{op}})
+		_, err := gateway.Relay{KVClient: kv, Store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(keys.Specs)}, Failure: []*pb.RequestOp{op}})
 		if kv.direct != direct || (err == nil) != direct {
 			t.Errorf("%v: went to the store: %t, %v", op, kv.direct, err)
 		}

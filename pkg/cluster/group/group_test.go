@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -198,7 +199,7 @@ func TestHistoryKeepsTheStableRevision(t *testing.T) {
 	for i := 2; i < MaxHistory+5; i++ {
 		f.expect("web", "", file("/etc/a", fmt.Sprint("broken", i)), fmt.Sprintf("revision %d failed on n00; revision 1 is on 1 of 1 nodes", i))
 	}
-	documents, err := f.store.Get(t.Context(), documentsPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	documents, err := f.store.Get(t.Context(), layout.Groups+"documents/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if f.must(err); documents.Count != MaxHistory+1 {
 		t.Errorf("%d documents are stored", documents.Count)
 	}
@@ -218,7 +219,7 @@ func TestErasedGroup(t *testing.T) {
 	f.expect("web", "", file("/etc/a", "1"), "revision 1 is on 2 of 2 nodes")
 	reply, err := f.store.Delete(t.Context(), layout.Groups, clientv3.WithPrefix())
 	f.must(err)
-	f.must(mirror.Await(t.Context(), f.store, reply.Header.Revision, rolloutsPrefix+"web"))
+	f.must(mirror.Await(t.Context(), f.store, reply.Header.Revision, keys.Rollouts+"web"))
 	c := f.open()
 	d, err := c.Deletion("web")
 	if f.must(err); f.tried.Load() != 2 {
@@ -260,7 +261,7 @@ func TestADocumentThatWasReplacedIsNotUsed(t *testing.T) {
 	f := newFleet(t, 1)
 	text := file("/etc/a", "1")
 	f.expect("web", "", text, "revision 1 is on 1 of 1 nodes")
-	f.put(documentKey("web", Digest(text)), string(file("/etc/a", "2")))
+	f.put(keys.Document("web", Digest(text)), string(file("/etc/a", "2")))
 	node := follower{store: f.store, node: "n00"}
 	if got, err := node.fetch(t.Context(), "web", Digest(text)); got != nil {
 		t.Errorf("a node gets %q, %v", got, err)

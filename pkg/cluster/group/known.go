@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -65,14 +66,14 @@ func atRest(state rollout.State, name string) bool {
 
 // readDetails fails only with the store. No node can get a part that is lost or damaged, and it must not hold up other groups.
 func readDetails(ctx context.Context, store clientv3.KV, group, digest string, byPart map[string]stage.Details) (list []stage.Details, err error) {
-	text, err := get(ctx, store, documentKey(group, digest))
+	text, err := keys.Get(ctx, store, keys.Document(group, digest))
 	if err != nil {
 		return nil, err
 	}
 	m, _ := project.ParseManifest(text)
 	for _, e := range m.Services {
 		if _, read := byPart[e.Part]; !read {
-			packed, err := get(ctx, store, partKey(group, e.Part))
+			packed, err := keys.Get(ctx, store, keys.Part(group, e.Part))
 			if err != nil {
 				return nil, err
 			}

@@ -3,13 +3,14 @@ package group
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -52,8 +53,8 @@ type Catalog struct {
 // Open reads the groups. Configs are checked against an image with these applets.
 func Open(ctx context.Context, store clientv3.KV, applets []string) (*Catalog, error) {
 	// Other roles would see no groups rather than an error, so this asks for a write that never runs.
-	never := clientv3.Compare(clientv3.Version(specsPrefix), "<", 0)
-	if _, err := commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(specsPrefix, "")); err != nil {
+	never := clientv3.Compare(clientv3.Version(keys.Specs), "<", 0)
+	if _, err := keys.Commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(keys.Specs, "")); err != nil {
 		return nil, fmt.Errorf("cannot open the groups: %w", err)
 	}
 	m, err := load(ctx, store, true)
@@ -77,7 +78,7 @@ func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision)
 	if r.Digest == "" {
 		return nil, nil
 	}
-	reply, err := commit(ctx, c.store, nil, clientv3.OpGet(documentKey(name, r.Digest)))
+	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(keys.Document(name, r.Digest)))
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +186,7 @@ func (c *Catalog) checkLimits(d Draft) error {
 }
 
 // ErrStale says that a group was changed after Open. Nothing was stored.
-var ErrStale = errors.New("another operator has changed a group meanwhile; try again")
+var ErrStale = gateway.ErrStale
 
 // Set checks a draft and stores it, which starts its rollout. If the draft changes nothing
 // and no failure awaits a retry, it returns the latest revision and false.
@@ -209,18 +210,18 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string) (_ rollout.Re
 	kept := slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
 		return old.Number <= d.Number-MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
 	})
-	ops := []clientv3.Op{clientv3.OpPut(specsPrefix+d.Group, encode(rollout.Group{Revisions: kept}))}
+	ops := []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, encode(rollout.Group{Revisions: kept}))}
 	if d.Text != nil {
-		ops = append(ops, clientv3.OpPut(documentKey(d.Group, d.Digest), string(d.Text)))
+		ops = append(ops, clientv3.OpPut(keys.Document(d.Group, d.Digest), string(d.Text)))
 	}
 	for _, old := range all {
 		if old.Digest != "" && !slices.ContainsFunc(kept, func(k rollout.Revision) bool { return k.Digest == old.Digest }) {
-			ops = append(ops, clientv3.OpDelete(documentKey(d.Group, old.Digest)))
+			ops = append(ops, clientv3.OpDelete(keys.Document(d.Group, old.Digest)))
 		}
 	}
 	// The check for conflicts holds only if no group has changed since.
-	noneChanged := clientv3.Compare(clientv3.ModRevision(specsPrefix), "<", c.loaded+1).WithPrefix()
-	reply, err := commit(ctx, c.store, []clientv3.Cmp{noneChanged}, ops...)
+	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.loaded+1).WithPrefix()
+	reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{noneChanged}, ops...)
 	if err != nil {
 		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 	} else if !reply.Succeeded {

@@ -8,37 +8,24 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"net/netip"
 	"os"
 	"slices"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/hostfile"
 )
 
-// partsPrefix + GROUP/ID is a part of a Compose project. It lies below layout.Secrets, so that no
-// node can read it, also from a replica of release 0.3.0.
-const partsPrefix = layout.Secrets + "groups/"
-
 // saltID is the part with the key of a group's hashes. Plain hashes would let every node test guesses.
 const saltID = "salt"
-
-func partKey(group, id string) string { return partsPrefix + group + "/" + id }
-
-// get returns nil for a key that does not exist.
-func get(ctx context.Context, store clientv3.KV, key string, options ...clientv3.OpOption) ([]byte, error) {
-	reply, err := commit(ctx, store, nil, clientv3.OpGet(key, options...))
-	if err != nil {
-		return nil, err
-	}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		return kv.Value, nil
-	}
-	return nil, nil
-}
 
 // parts are those of one group: the stored ones, and those that Read has made.
 type parts struct {
@@ -61,7 +48,7 @@ func (p *parts) loadSalt(ctx context.Context) error {
 	if p.salt != nil {
 		return nil
 	}
-	salt, err := get(ctx, p.store, partKey(p.group, saltID))
+	salt, err := keys.Get(ctx, p.store, keys.Part(p.group, saltID))
 	if err != nil {
 		return fmt.Errorf("cannot read group %s: %w", p.group, err)
 	}
@@ -130,7 +117,7 @@ func (p *parts) read(ctx context.Context, id string) ([]byte, error) {
 	if packed := p.fresh[id]; packed != nil {
 		return packed, nil
 	}
-	packed, err := get(ctx, p.store, partKey(p.group, id))
+	packed, err := keys.Get(ctx, p.store, keys.Part(p.group, id))
 	if err == nil && packed == nil {
 		err = fmt.Errorf("the store lacks a part of group %s; set it from its Compose file again", p.group)
 	}
@@ -177,8 +164,8 @@ func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
 	if err := c.uploadImages(ctx, p); err != nil {
 		return err
 	}
-	saltKey := partKey(d.Group, saltID)
-	reply, err := c.store.Txn(ctx).If(unchanged(saltKey, 0)).Then(clientv3.OpPut(saltKey, string(p.salt))).Else(clientv3.OpGet(saltKey)).Commit()
+	saltKey := keys.Part(d.Group, saltID)
+	reply, err := c.store.Txn(ctx).If(keys.Unchanged(saltKey, 0)).Then(clientv3.OpPut(saltKey, string(p.salt))).Else(clientv3.OpGet(saltKey)).Commit()
 	if err != nil {
 		return fmt.Errorf("cannot store group %s: %w", d.Group, err)
 	}
@@ -186,7 +173,7 @@ func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
 		return ErrStale
 	}
 	for id, packed := range p.fresh {
-		if _, err := commit(ctx, c.store, nil, clientv3.OpPut(partKey(d.Group, id), string(packed))); err != nil {
+		if _, err := keys.Commit(ctx, c.store, nil, clientv3.OpPut(keys.Part(d.Group, id), string(packed))); err != nil {
 			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
 		}
 	}
@@ -196,7 +183,7 @@ func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
 // sweepParts deletes the parts that no revision uses. One that was written after the store's
 // revision `at` may belong to another operator's Set.
 func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Revision, at int64) error {
-	reply, err := commit(ctx, c.store, nil, clientv3.OpGet(partKey(name, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(keys.Part(name, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	if err != nil {
 		return err
 	}
@@ -204,15 +191,15 @@ func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Re
 	if len(stored) == 0 {
 		return nil
 	}
-	used := []string{partKey(name, saltID)}
+	used := []string{keys.Part(name, saltID)}
 	for _, r := range kept {
 		m, err := c.manifest(ctx, name, r)
 		if err != nil {
 			return err
 		}
-		used = append(used, partKey(name, m.Source))
+		used = append(used, keys.Part(name, m.Source))
 		for _, e := range m.Services {
-			used = append(used, partKey(name, e.Part))
+			used = append(used, keys.Part(name, e.Part))
 		}
 	}
 	for _, kv := range stored {
@@ -220,9 +207,36 @@ func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Re
 		if kv.ModRevision > at || slices.Contains(used, key) {
 			continue
 		}
-		if _, err := commit(ctx, c.store, []clientv3.Cmp{unchanged(key, kv.ModRevision)}, clientv3.OpDelete(key)); err != nil {
+		if _, err := keys.Commit(ctx, c.store, []clientv3.Cmp{keys.Unchanged(key, kv.ModRevision)}, clientv3.OpDelete(key)); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// uploadImages gives the built images to the replicas. A majority must have them, as of a key;
+// the others copy them later.
+func (c *Catalog) uploadImages(ctx context.Context, p *parts) error {
+	if len(p.blobs) == 0 {
+		return nil
+	}
+	all := blobstore.Replicas{Access: c.Access, Addresses: map[string]netip.Addr{}}
+	for name, n := range c.nodes {
+		if n.Replica {
+			all.Addresses[name] = n.Address
+		}
+	}
+	var failures []string
+	for _, name := range slices.Sorted(maps.Keys(all.Addresses)) {
+		for digest, blob := range p.blobs {
+			if err := all.Upload(ctx, name, p.group+"/"+blobstore.Blobs+"/"+digest, blob); err != nil {
+				failures = append(failures, fmt.Sprintf("%s: %v", name, err))
+				break
+			}
+		}
+	}
+	if 2*len(failures) >= len(all.Addresses) {
+		return fmt.Errorf("cannot send the built images to a majority of the replicas, on port %d: %s", layout.JoinPort, strings.Join(failures, "; "))
 	}
 	return nil
 }

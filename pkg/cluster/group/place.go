@@ -8,10 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/placement"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -34,26 +35,26 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := p.loadSalt(ctx); err != nil {
 		return d, err
 	}
-	pl := placer{selector: d.Selector, entries: m.Services, hash: p.hash, mayMove: c.EmptyVolumes, online: c.live}
-	pl.services, err = p.services(ctx, m)
+	pl := placement.Request{Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: c.EmptyVolumes, Online: slices.Collect(maps.Keys(c.live))}
+	pl.Services, err = p.services(ctx, m)
 	if err != nil {
 		return d, err
 	}
-	pl.running = c.servicesInUse(ctx, d.Group)
-	pl.homes, pl.before, err = c.pastHomes(ctx, d.Group)
+	pl.Running = c.servicesInUse(ctx, d.Group)
+	pl.Homes, pl.Before, err = c.pastHomes(ctx, d.Group)
 	if err != nil {
 		return d, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.nodes)) {
-		pl.nodes = append(pl.nodes, c.nodes[name])
+		pl.Nodes = append(pl.Nodes, c.nodes[name])
 	}
-	if err := pl.place(); err != nil {
+	if err := pl.Place(); err != nil {
 		return d, err
 	}
 	if err := c.checkSecrets(ctx, pl); err != nil {
 		return d, err
 	}
-	m.Homes, d.Services = pl.homes, nil
+	m.Homes, d.Services = pl.Homes, nil
 	for _, e := range m.Services {
 		d.Services = append(d.Services, e.Placement)
 	}
@@ -80,7 +81,7 @@ func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project
 
 // pastHomes returns where a group's data is, and the last services. Later revisions count more
 // than earlier ones, and those that were reverted least, so the memory also outlasts a deletion.
-func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []project.Entry, err error) {
+func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []placement.Earlier, err error) {
 	r := c.rollouts[name]
 	var failed, others []rollout.Revision
 	for _, old := range c.groups[name].Revisions {
@@ -92,6 +93,7 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 		}
 	}
 	homes = map[string]project.Home{}
+	var entries []project.Entry
 	for _, old := range slices.Concat(failed, others) {
 		m, err := c.manifest(ctx, name, old)
 		if err != nil {
@@ -99,8 +101,13 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 		}
 		maps.Copy(homes, m.Homes)
 		if len(m.Services) > 0 {
-			last = m.Services
+			entries = m.Services
 		}
+	}
+	for _, e := range entries {
+		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
+		s.Name = e.Name
+		last = append(last, placement.Earlier{Service: s, Home: e.Home})
 	}
 	return homes, last, nil
 }
@@ -156,14 +163,14 @@ func (c *Catalog) staged(ctx context.Context, d Draft) stage.Revision {
 }
 
 // checkSecrets refuses a service whose secrets would never reach one of its nodes.
-func (c *Catalog) checkSecrets(ctx context.Context, pl placer) error {
-	for i, s := range pl.services {
+func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error {
+	for i, s := range pl.Services {
 		names := slices.Sorted(maps.Values(s.Secrets))
 		if s.RegistryAuth != "" {
 			names = append(names, s.RegistryAuth)
 		}
 		for _, name := range names {
-			value, err := get(ctx, c.store, layout.SecretIndex+name)
+			value, err := keys.Get(ctx, c.store, layout.SecretIndex+name)
 			if err != nil {
 				return err
 			}
@@ -171,7 +178,7 @@ func (c *Catalog) checkSecrets(ctx context.Context, pl placer) error {
 			if json.Unmarshal(value, &index) != nil {
 				return fmt.Errorf("service %s needs the secret %s, which the cluster does not have; create it with 'nodectl secret set %[2]s'", s.Name, name)
 			}
-			for _, n := range pl.nodesOf(i) {
+			for _, n := range pl.NodesOf(i) {
 				if !secret.Earns(n, index.Selector) {
 					return fmt.Errorf("service %s would run on %s, which does not get the secret %s; change that with 'nodectl secret set %[3]s --keep-value --selector LABELS'", s.Name, n.Name, name)
 				}
@@ -179,11 +186,4 @@ func (c *Catalog) checkSecrets(ctx context.Context, pl placer) error {
 		}
 	}
 	return nil
-}
-
-// earns reports whether a node may have the part of a service that it matches.
-func earns(n registry.Node, selector rollout.Selector, e project.Entry) bool {
-	granted := project.Facts(n.Granted, n.Name, n.MachineID, n.Replica)
-	byGrant := selector.Matches(granted) && e.Matches(granted)
-	return !e.Private || byGrant
 }

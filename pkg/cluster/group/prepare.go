@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -67,7 +68,7 @@ func pruneParts(node *provision.Node) {
 type preparation struct {
 	project.Local
 	restore  bool
-	depots   replicas
+	depots   blobstore.Replicas
 	services map[string]project.Service // by part
 }
 
@@ -80,7 +81,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	if share.Services == 0 && !share.Partial {
 		return nil, errors.New("the coordinator does not know Compose projects; update all replicas to release 0.4.0")
 	}
-	p.depots, err = replicasOf(local.Root(p.Root), local.NodeFile)
+	p.depots, err = blobstore.ReplicasOf(local.Root(p.Root), local.NodeFile)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +124,7 @@ func (p *preparation) fetch(ctx context.Context, id string) (project.Service, er
 }
 
 func (p *preparation) download(ctx context.Context, id string) (project.Service, error) {
-	body, err := p.depots.open(ctx, p.Group+"/"+partsKind+"/"+id)
+	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Parts+"/"+id)
 	if err != nil {
 		return project.Service{}, err
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/moby/moby/client"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -59,7 +60,7 @@ func (p *preparation) restoreImages(ctx context.Context) error {
 	if err != nil || len(a.Services) == 0 {
 		return err
 	}
-	p.depots, err = replicasOf(local.Root(p.Root), local.NodeFile)
+	p.depots, err = blobstore.ReplicasOf(local.Root(p.Root), local.NodeFile)
 	if err != nil {
 		return err
 	}
@@ -213,7 +214,7 @@ func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image proj
 }
 
 func (p *preparation) writeBlob(ctx context.Context, archive *tar.Writer, blob project.Blob) error {
-	body, err := p.depots.open(ctx, p.Group+"/"+blobsKind+"/"+blob.Digest)
+	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Blobs+"/"+blob.Digest)
 	if err != nil {
 		return err
 	}
@@ -226,7 +227,7 @@ func (p *preparation) writeBlob(ctx context.Context, archive *tar.Writer, blob p
 		return err
 	}
 	if fmt.Sprintf("%x", sum.Sum(nil)) != blob.Digest {
-		return fmt.Errorf("a replica's copy of %s/%s/%s is damaged", blobsDir, p.Group, blob.Digest)
+		return fmt.Errorf("a replica's copy of %s/%s/%s is damaged", blobstore.Dir, p.Group, blob.Digest)
 	}
 	return nil
 }

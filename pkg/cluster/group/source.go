@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -190,7 +191,7 @@ func (c *Catalog) pinnedImages(ctx context.Context, name string) map[string]proj
 // secretValue returns nil if the caller may not read the secret. Then the caller's own login is used.
 func (c *Catalog) secretValue(ctx context.Context, name string) []byte {
 	var s secret.Secret
-	value, _ := get(ctx, c.store, layout.SecretValues+name)
+	value, _ := keys.Get(ctx, c.store, layout.SecretValues+name)
 	_ = json.Unmarshal(value, &s)
 	return s.Value
 }

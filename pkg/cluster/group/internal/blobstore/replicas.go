@@ -1,0 +1,125 @@
+// Package blobstore keeps the built images of Compose groups on the replicas, as files that are named by
+// their digests. It is also the client of all that a replica serves for groups. Package group decides who may ask.
+package blobstore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+// The paths of a replica are Path + GROUP/KIND/ID, on layout.JoinPort.
+const (
+	Path  = "/v1/groups/"
+	Parts = "parts"
+	Blobs = "blobs"
+)
+
+// Dir has GROUP/DIGEST for each file of a built image, on a replica.
+const Dir = "/var/lib/corebox/images"
+
+// ErrAbsent says that a replica does not have a file, or does not know a path.
+var ErrAbsent = errors.New("it does not have it")
+
+var errBusy = errors.New("it is busy, or has no quorum")
+
+// A Refusal is why a replica has denied a request.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// Replicas is the client.
+type Replicas struct {
+	Access    local.Access
+	Addresses map[string]netip.Addr // by name
+}
+
+// ReplicasOf returns the client that a node has with one of its certificates.
+func ReplicasOf(root local.Root, file string) (Replicas, error) {
+	state, err := root.State()
+	return Replicas{root.Access(file), state.Replicas}, err
+}
+
+// Request returns the body of a successful response. path is GROUP/KIND/ID.
+func (r Replicas) Request(ctx context.Context, replica, method, path string, body io.Reader) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, method, local.URL(r.Addresses[replica], layout.JoinPort)+Path+path, body)
+	if err != nil {
+		return nil, err
+	}
+	// No proxy, and no redirect.
+	transport := &http.Transport{
+		TLSClientConfig: r.Access.TLS(), DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 4 * time.Second}).DialContext,
+		TLSHandshakeTimeout: 20 * time.Second, ResponseHeaderTimeout: time.Minute,
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode == http.StatusOK {
+		return response.Body, nil
+	}
+	defer func() { _ = response.Body.Close() }() // it was only read
+	switch response.StatusCode {
+	case http.StatusNotFound:
+		return nil, ErrAbsent
+	case http.StatusServiceUnavailable:
+		return nil, errBusy
+	}
+	reason, _ := io.ReadAll(io.LimitReader(response.Body, 500)) // the status says enough
+	if response.StatusCode == http.StatusForbidden {
+		return nil, Refusal(bytes.TrimSpace(reason))
+	}
+	return nil, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(reason))
+}
+
+// Open downloads from any replica that has the file. It waits for one that is busy.
+func (r Replicas) Open(ctx context.Context, path string) (io.ReadCloser, error) {
+	names := slices.Collect(maps.Keys(r.Addresses))
+	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	for {
+		var failures []string
+		busy := false
+		for _, name := range names {
+			body, err := r.Request(ctx, name, http.MethodGet, path, nil)
+			if err == nil {
+				return body, nil
+			}
+			busy = busy || errors.Is(err, errBusy)
+			failures = append(failures, fmt.Sprintf("%s: %v", name, err))
+		}
+		if !busy || !clock.Sleep(ctx, time.Second) {
+			slices.Sort(failures)
+			return nil, fmt.Errorf("no replica gives it: %s", strings.Join(failures, "; "))
+		}
+	}
+}
+
+// Upload sends a blob to a replica that lacks it.
+func (r Replicas) Upload(ctx context.Context, replica, path string, blob *io.SectionReader) error {
+	for {
+		body, err := r.Request(ctx, replica, http.MethodHead, path, nil)
+		if errors.Is(err, ErrAbsent) {
+			body, err = r.Request(ctx, replica, http.MethodPut, path, io.NewSectionReader(blob, 0, blob.Size()))
+		}
+		if err == nil {
+			return body.Close()
+		}
+		if !errors.Is(err, errBusy) || !clock.Sleep(ctx, time.Second) {
+			return err
+		}
+	}
+}

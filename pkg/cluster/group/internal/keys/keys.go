@@ -1,0 +1,72 @@
+// Package keys names what the store has of groups, and reads it through a quorum.
+package keys
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// The keys and prefixes.
+const (
+	Specs       = layout.Groups + "specs/"    // + NAME: rollout.Group
+	Rollouts    = layout.Rollouts + "groups/" // + NAME: rollout.Rollout
+	Coordinator = layout.Rollouts + "coordinator"
+)
+
+// Timeout limits each request.
+const Timeout = 15 * time.Second
+
+// Document has the text of a config.
+func Document(group, digest string) string {
+	return layout.Groups + "documents/" + group + "/" + digest
+}
+
+// Part has a part of a Compose project. It lies below layout.Secrets, so that no node can read it,
+// also from a replica of release 0.3.0.
+func Part(group, id string) string { return layout.Secrets + "groups/" + group + "/" + id }
+
+// Unchanged is the condition that a key was last written at a revision, or is absent with 0.
+func Unchanged(key string, revision int64) clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+}
+
+// Commit runs a transaction.
+func Commit(ctx context.Context, store clientv3.KV, conditions []clientv3.Cmp, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	reply, err := store.Txn(ctx).If(conditions...).Then(ops...).Commit()
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", Timeout, err)
+	}
+	return reply, err
+}
+
+// Get returns nil for a key that does not exist.
+func Get(ctx context.Context, store clientv3.KV, key string, options ...clientv3.OpOption) ([]byte, error) {
+	reply, err := Commit(ctx, store, nil, clientv3.OpGet(key, options...))
+	if err != nil {
+		return nil, err
+	}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		return kv.Value, nil
+	}
+	return nil, nil
+}
+
+// GetJSON leaves its result alone if the key does not exist.
+func GetJSON[T registry.Node | rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, key string, into *T) error {
+	value, err := Get(ctx, store, key)
+	if err != nil || value == nil {
+		return err
+	}
+	return json.Unmarshal(value, into)
+}
