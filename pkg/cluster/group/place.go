@@ -54,6 +54,9 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := c.checkSecrets(ctx, pl); err != nil {
 		return d, err
 	}
+	if err := c.checkGuards(pl); err != nil {
+		return d, err
+	}
 	m.Homes, d.Services = pl.Homes, nil
 	for _, e := range m.Services {
 		d.Services = append(d.Services, e.Placement)
@@ -124,6 +127,29 @@ func (c *Catalog) checkReleases(d Draft) error {
 	}
 	if len(old) > 0 {
 		return fmt.Errorf("a Compose project needs release 0.4.0 on its nodes and on all replicas; update %s first", strings.Join(old, ", "))
+	}
+	return nil
+}
+
+// checkGuards refuses what a node of release 0.4.0 would do to the data of a service without asking.
+func (c *Catalog) checkGuards(pl placement.Request) error {
+	for i, s := range pl.Services {
+		at := slices.IndexFunc(pl.Before, func(old placement.Earlier) bool { return old.Name == s.Name && len(old.Data) > 0 })
+		if at < 0 {
+			continue
+		}
+		old := pl.Before[at]
+		dropsData := slices.ContainsFunc(old.Data, func(data string) bool { return !slices.Contains(s.Data, data) })
+		abandons := dropsData && !slices.Contains(c.EmptyVolumes, s.Name)
+		overwrites := len(changedKeys(contents(old.Files), contents(s.Files))) > 0 && !slices.Contains(c.ReplaceFiles, s.Name)
+		if !abandons && !overwrites {
+			continue
+		}
+		for _, n := range pl.NodesOf(i) {
+			if can, isUp := c.live[n.Name]; isUp && can.Compose < project.Stopping {
+				return fmt.Errorf("service %s gets other files or mounts, and release 0.4.0 does not guard what it has written; update %s first, or agree with --replace-files %[1]s or --empty-volumes %[1]s", s.Name, n.Name)
+			}
+		}
 	}
 	return nil
 }

@@ -40,11 +40,16 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial)
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
+	var running []project.Local // the projects that have services now
 	for i, d := range t.Documents {
+		l := project.Local{Root: node.Root, Group: d.Group}
+		if a, _ := l.Assignment(); len(a.Services) > 0 { // the trial reports a damaged one
+			running = append(running, l)
+		}
 		if !project.IsManifest(d.Text) {
 			continue
 		}
-		p := preparation{Local: project.Local{Root: node.Root, Group: d.Group}, restore: t.Restore, services: map[string]project.Service{}}
+		p := preparation{Local: l, restore: t.Restore, services: map[string]project.Service{}}
 		text, err := p.prepare(limited, d)
 		if err != nil {
 			return err
@@ -53,7 +58,15 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial)
 	}
 	spent := time.Since(began).Truncate(time.Second)
 	t.Timeout, t.Expiry = max(t.Timeout-spent, time.Second), t.Expiry-spent
-	return node.TryGroups(ctx, t)
+	if err := node.TryGroups(ctx, t); err != nil || !t.Restore {
+		return err
+	}
+	for _, l := range running {
+		if err := checkStopped(ctx, l); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // pruneParts follows each turn, so that a node keeps no value that it does not use.
@@ -87,7 +100,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	}
 	var own []project.Service
 	for i, e := range m.Services {
-		if !share.Services.Has(i) {
+		if !share.Services.Has(i) && !share.Fetches.Has(i) {
 			continue
 		}
 		s, err := p.fetch(ctx, e.Part)
@@ -193,6 +206,9 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 			old.Changed, old.Consent, p.services[old.Part] = false, project.Consent{}, s
 			a.Services = append(a.Services, old)
 		}
+	}
+	if share.OnlyStops() {
+		a.Services = p.withoutSidecars(a.Services)
 	}
 	return a, nil
 }

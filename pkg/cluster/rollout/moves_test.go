@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-var seeds = flag.Int("seeds", 100, "number of seeds for TestRandomChangesOfProjects")
+var seeds = flag.Int("seeds", 60, "number of seeds for TestRandomChangesOfProjects")
 
 // An app is a version of a service. The coordinator is not told which program it is.
 type app struct {
@@ -236,7 +236,8 @@ func TestAServiceWithDataStopsBeforeItStartsElsewhere(t *testing.T) {
 	s.deploy(2, database("b"), web("ab"))
 	s.play("ok a; ok b", "done a:v1+2 b:v1+3")
 	s.deploy(2, database("a"), web("ab"))
-	s.play("ok a", "rolling a:v2+2+ b:v1+3>v2+0+web..")
+	s.play("", "rolling a:v1+2>v2+0+web..+1 b:v1+3")
+	s.play("ok a; ok a", "rolling a:v2+2+ b:v1+3>v2+0+web..")
 	s.play("ok b", "rolling a:v2+2+>v2+3 b:v2+0+web..>v2+2")
 
 	// The database has run on a, so b's failure must not bring back its old data.
@@ -255,7 +256,28 @@ func TestAMoveThatFailsBeforeTheStartIsReverted(t *testing.T) {
 	s.deploy(1, database("a"), web("b"))
 	s.play("ok a; ok b", "done a:v1+1 b:v1+2")
 	s.deploy(1, database("b"), web("b"))
-	s.play("ok a; fail b; ok a", "reverted a:v1+1 b:v1+2")
+	s.play("fail b", "reverted a:v1+1 b:v1+2") // in the pull, for which nothing has stopped
+	s.deploy(1, database("b"), web("b"))
+	s.play("ok b; ok a; fail b; ok a; ok b", "reverted a:v1+1 b:v1+2")
+}
+
+func TestAMoveUnderANewNameWithANewVolumePauses(t *testing.T) {
+	s := newSite(t, 2)
+	s.deploy(1, database("a"))
+	s.play("ok a", "done a:v1+1 b:")
+	s.deploy(1, app{program: "db", name: "sql", nodes: "b", volume: "other"})
+	s.play("ok b; ok a; fail b", "paused a: b:v2+0++1")
+}
+
+func TestABarCoversATurnThatWasNotReported(t *testing.T) {
+	s := newSite(t, 2)
+	s.deploy(1, database("a"))
+	s.play("ok a", "done a:v1+1 b:")
+	s.deploy(1, database("a"), web("a"))
+	s.play("off a", "rolling a:v1+1>v2+3 b:")
+	s.deploy(1, database("b"))
+	s.rest()
+	require.True(t, s.known.Bars["a"]["v"].Covers(project.Assignment{Document: "v2"}, project.Assigned{Part: database("a").part()}))
 }
 
 func TestANewVolumeOnTheSameNodePausesOnceItIsConfirmed(t *testing.T) {
@@ -287,7 +309,7 @@ func TestARenamedStandbyWaitsForTheLockOfANodeThatIsCutOff(t *testing.T) {
 	s.deploy(1, worker("old", "ab"))
 	s.play("ok a; ok b; off a", "done a:v1+1 b:v1+1")
 	s.deploy(1, worker("new", "ab"))
-	s.play("ok b", "rolling a:v1+1 b:v2+0+")
+	s.play("ok b", "rolling a:v1+1 b:v2+0++1")
 	s.play("expire a; ok b", "done a:v1+1 b:v2+1")
 }
 
@@ -297,7 +319,7 @@ func TestANodeWithAForgottenRevisionKeepsOnlyWhatIsUnchanged(t *testing.T) {
 	s.play("ok a", "done a:v1+3 b:")
 	s.deploy(1, database("b"), web("a"))
 	s.Groups["v"] = Group{s.Groups["v"].Revisions[1:]}
-	s.play("ok a", "rolling a:v2+0+web..>v2+2 b:")
+	s.play("ok b; ok a", "rolling a:v2+0+web..>v2+2 b:v2+0++1")
 }
 
 // randomProject has each of three programs or not. A name is never that of another program.

@@ -177,8 +177,8 @@ func retryDelay(failures int) time.Duration {
 // a successor may be running already, so that turn waits for no slot and is never reverted.
 func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string]int) bool {
 	for _, name := range groups {
-		share, needed := s.stop(name, n)
-		if !needed {
+		share, needed, due := s.prepare(name, n)
+		if !needed || !due {
 			continue
 		}
 		r, digest := s.Rollouts[name], share.String()

@@ -71,9 +71,7 @@ func (d decider) node(group string, n Node) stage.Node {
 	if turn := n.Progress.Turn; turn != nil {
 		staged.Trying = project.ParseShare(turn.Moves[group].Digest)
 	}
-	if f := n.Progress.Failures[group]; f.Revision == d.Rollouts[group].Target.Number {
-		staged.Failed = project.ParseShare(f.Digest)
-	}
+	staged.Failed = project.ParseShare(n.Progress.Failures[group].Digest)
 	return staged
 }
 
@@ -99,22 +97,22 @@ func (d decider) stage(group string, n Node) (digest string, due bool) {
 	if len(r.Goal().Services) == 0 {
 		return r.Goal().For(n.Labels), r.Phase != Paused
 	}
-	_, mustStop := d.stop(group, n)
+	_, mustStop, _ := d.prepare(group, n)
 	share, due := d.plan(group).Next(d.node(group, n))
 	return share.String(), due && !mustStop && r.Phase != Paused
 }
 
-// stop returns the share that stops what a group's goal displaces on a node, if there is anything.
-func (d decider) stop(group string, n Node) (share project.Share, needed bool) {
+// prepare is that of the group's plan.
+func (d decider) prepare(group string, n Node) (share project.Share, needed, due bool) {
 	goal := d.Rollouts[group].Goal()
 	if n.Progress == nil || len(goal.Services) == 0 {
-		return share, false
+		return share, false, false
 	}
 	staged := d.node(group, n)
 	if staged.Held.Document == goal.Digest && n.Progress.Turn == nil {
-		return share, false // which spares an idle group its plan
+		return share, false, false // which spares an idle group its plan
 	}
-	return d.plan(group).Stop(staged)
+	return d.plan(group).Prepare(staged)
 }
 
 // bars returns those that a node should have. It gets one while it is down, and keeps it until its turn.
@@ -136,7 +134,7 @@ func (d decider) displacedWhileDown(group string, n Node) bool {
 	if n.Online {
 		return false
 	}
-	_, displaced := d.stop(group, n)
+	_, displaced, _ := d.prepare(group, n)
 	return displaced
 }
 

@@ -11,9 +11,14 @@ func (r Revision) heir(from Revision, old Service) int {
 	if i := r.index(old.Name); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(r.Services, func(s Service) bool {
+	sharing := slices.IndexFunc(r.Services, func(s Service) bool {
 		return !from.has(s.Name) && slices.ContainsFunc(s.Data, func(data string) bool { return slices.Contains(old.Data, data) })
 	})
+	if sharing >= 0 || !old.pinned() {
+		return sharing
+	}
+	// Its volume may have another name too.
+	return slices.IndexFunc(r.Services, func(s Service) bool { return !from.has(s.Name) && s.pinned() })
 }
 
 func (s Service) movedFrom(old Service) bool {

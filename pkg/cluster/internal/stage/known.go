@@ -24,13 +24,17 @@ type Bars map[string]Bar
 
 // A Bar names the services that a node must not put to use, until a turn has stopped them.
 type Bar struct {
-	Held string `json:"held"` // the document that it is about
+	Held string `json:"held"` // the documents that the node may have, separated by spaces
 	Stop string `json:"stop"` // the shares of StopAllBut, separated by spaces
 }
 
 // Covers reports whether the bar is for a service of an assignment.
 func (b Bar) Covers(a project.Assignment, s project.Assigned) bool {
-	return a.Document == b.Held && b.stops(s.Part)
+	return b.isAbout(a.Document) && b.stops(s.Part)
+}
+
+func (b Bar) isAbout(document string) bool {
+	return slices.Contains(strings.Split(b.Held, " "), document)
 }
 
 func (b Bar) stops(part string) bool {
@@ -39,7 +43,7 @@ func (b Bar) stops(part string) bool {
 
 // Bar returns what a node's bar has to become.
 func (p Plan) Bar(n Node) Bar {
-	if n.Bar.Held != n.Held.Document {
+	if !n.Bar.isAbout(n.Held.Document) {
 		n.Bar = Bar{} // a turn has ended it
 	}
 	share, needed := p.Stop(n)
@@ -55,7 +59,14 @@ func (p Plan) Bar(n Node) Bar {
 	if len(stops) == 0 {
 		return Bar{}
 	}
-	return Bar{Held: n.Held.Document, Stop: strings.Join(stops, " ")}
+	documents := append(strings.Fields(n.Bar.Held), n.Held.Document)
+	for _, tried := range []project.Share{n.Trying, n.Failed} { // the node may have confirmed it, and not said so
+		if tried.Document != "" && tried.Document != p.Goal.Document {
+			documents = append(documents, tried.Document)
+		}
+	}
+	slices.Sort(documents)
+	return Bar{Held: strings.Join(slices.Compact(documents), " "), Stop: strings.Join(stops, " ")}
 }
 
 func (p Plan) displacesElsewhere(n Node) bool {

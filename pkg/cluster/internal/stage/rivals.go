@@ -91,6 +91,35 @@ func (c Change) contested(n Node) (rivals project.Set) {
 	return rivals
 }
 
+// Prepare returns the turn that comes before all others of a node, if it needs one. That stops its
+// displaced instances. In a rollout it first gets the images of their successors, and the nodes that
+// have only those to get go first: a pull takes time, and may fail.
+func (p Plan) Prepare(n Node) (share project.Share, needed, due bool) {
+	share, needed = p.Stop(n)
+	if !p.Rolling || n.Bar != (Bar{}) {
+		return share, needed, true
+	}
+	share.Fetches = p.toFetch(n)
+	onlyFetches := func(other Node) bool {
+		if p.toFetch(other) == 0 {
+			return false
+		}
+		_, stops := p.Stop(other)
+		return !stops
+	}
+	if needed {
+		return share, true, !slices.ContainsFunc(p.Nodes, onlyFetches)
+	}
+	return share, share.Fetches != 0, true
+}
+
+func (p Plan) toFetch(n Node) project.Set {
+	if !n.Online || n.Legacy || n.Bar != (Bar{}) || n.Held.Document == p.Goal.Document {
+		return 0
+	}
+	return p.Goal.share(n) & p.waiting
+}
+
 // Stop returns the share that stops the displaced instances of a node, if it may have any.
 func (c Change) Stop(n Node) (share project.Share, needed bool) {
 	var kept, displaced []string

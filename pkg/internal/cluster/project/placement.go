@@ -64,6 +64,8 @@ type Share struct {
 	Partial bool
 	// keeps has the parts that stay in a share that only stops services, shortened and joined by commas.
 	keeps string
+	// Fetches are the services whose images such a share gets first, for a later turn.
+	Fetches Set
 }
 
 // Stopping is the ability, in a node's status, to take a share of StopAllBut. Release 0.4.0 has Format there.
@@ -96,6 +98,8 @@ func (s Share) Keeps(part string) bool {
 
 func (s Share) String() string {
 	switch {
+	case s.Fetches != 0:
+		return fmt.Sprintf("%s+0+%s+%x", s.Document, s.keeps, uint64(s.Fetches))
 	case s.Partial:
 		return fmt.Sprintf("%s+%x+%s", s.Document, uint64(s.Services), s.keeps)
 	case s.Services == 0:
@@ -112,7 +116,9 @@ func ParseShare(text string) Share {
 	if err != nil {
 		return Share{Document: document}
 	}
-	return Share{document, Set(services), partial, keeps}
+	keeps, digits, _ = strings.Cut(keeps, "+")
+	fetches, _ := strconv.ParseUint(digits, 16, 64) // most have none
+	return Share{document, Set(services), partial, keeps, Set(fetches)}
 }
 
 // LeadsTo reports whether a share is the goal, or a step towards it.
