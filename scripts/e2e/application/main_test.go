@@ -1,5 +1,3 @@
-//go:build full
-
 // Package application tests workloads on clusters whose nodes run the image's systemd.
 package application
 
@@ -32,13 +30,4 @@ func awaitHolder(l *lab.Lab, lock string, not ...*lab.Node) (holder *lab.Node) {
 		return fmt.Errorf("%s (%v)", output, err)
 	})
 	return holder
-}
-
-// update publishes a release, and waits until every node has kept it.
-func update(l *lab.Lab, version string) {
-	l.Publish(version)
-	for _, n := range l.Nodes {
-		n.AwaitLines(1, `\b`+version+` .*completed`, "updatectl history")
-	}
-	l.Nodes[0].AwaitLines(len(l.Nodes), "healthy +voter", "nodectl nodes")
 }

@@ -1,5 +1,3 @@
-//go:build full
-
 package application
 
 import (
@@ -12,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -90,7 +89,9 @@ func (s *site) layer(programs map[string]string, paths ...string) v1.Layer {
 }
 
 func (s *site) push(reference string, layer v1.Layer, config v1.Config) {
-	config.Env = append(config.Env, "PATH=/usr/local/bin:/usr/bin:/bin:"+postgresDir(s.Lab)+"/bin")
+	if !slices.ContainsFunc(config.Env, func(variable string) bool { return strings.HasPrefix(variable, "PATH=") }) {
+		config.Env = append(config.Env, "PATH=/usr/local/bin:/usr/bin:/bin")
+	}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, Config: config, RootFS: v1.RootFS{Type: "layers"}})
 	s.Check(err)
 	image, err = mutate.AppendLayers(image, layer)
@@ -98,13 +99,4 @@ func (s *site) push(reference string, layer v1.Layer, config v1.Config) {
 	tag, err := name.NewTag(reference)
 	s.Check(err)
 	s.Check(remote.Write(tag, image, remote.WithTransport(s.client.Transport)))
-}
-
-// postgresDir has the programs and libraries of Debian's PostgreSQL.
-func postgresDir(l *lab.Lab) string {
-	programs, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
-	if len(programs) == 0 {
-		l.T.Fatal("PostgreSQL is not installed; run scripts/install-needs full")
-	}
-	return filepath.Dir(filepath.Dir(programs[0]))
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,16 +54,17 @@ func TestShop(t *testing.T) {
 
 func (s *shop) pushImages() {
 	postgres := postgresDir(s.Lab)
+	path := "PATH=/usr/local/bin:/usr/bin:/bin:" + postgres + "/bin"
 	programs := []string{strings.Replace(postgres, "/lib/", "/share/", 1), "/usr/share/zoneinfo/UTC"}
 	for _, file := range []string{"bin/postgres", "bin/initdb", "bin/pg_isready", "lib/plpgsql.so", "lib/dict_snowball.so"} {
 		programs = append(programs, postgres+"/"+file)
 	}
-	s.push("postgres:15", s.layer(map[string]string{"entrypoint": "testdata/postgres.sh"}, programs...), v1.Config{Cmd: []string{"entrypoint"}, StopSignal: "SIGINT"})
+	s.push("postgres:15", s.layer(map[string]string{"entrypoint": "testdata/postgres.sh"}, programs...), v1.Config{Cmd: []string{"entrypoint"}, StopSignal: "SIGINT", Env: []string{path}})
 	s.push("caddy:2", s.layer(nil, "/usr/bin/caddy"), v1.Config{Cmd: strings.Fields("caddy run --config /etc/caddy/Caddyfile"), Env: []string{"XDG_DATA_HOME=/data"}})
 	s.Host("go", "build", "-o", s.Dir+"/app", "./testdata/app")
 	app := s.layer(map[string]string{"app": s.Dir + "/app"}, postgres+"/bin/psql")
 	for _, version := range []string{"1", "2", "bad"} {
-		s.push("registry.test/shop:"+version, app, v1.Config{Env: []string{"VERSION=" + version}})
+		s.push("registry.test/shop:"+version, app, v1.Config{Env: []string{path, "VERSION=" + version}})
 	}
 }
 
@@ -200,4 +202,22 @@ func (s *shop) cutPower() {
 	victim.PowerOn()
 	s.awaitVersion("2", "1 2 bad")
 	awaitHolder(s.Lab, "shop-front", victim)
+}
+
+// postgresDir has the programs and libraries of Debian's PostgreSQL.
+func postgresDir(l *lab.Lab) string {
+	programs, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
+	if len(programs) == 0 {
+		l.T.Fatal("PostgreSQL is not installed; run scripts/install-needs full")
+	}
+	return filepath.Dir(filepath.Dir(programs[0]))
+}
+
+// update publishes a release, and waits until every node has kept it.
+func update(l *lab.Lab, version string) {
+	l.Publish(version)
+	for _, n := range l.Nodes {
+		n.AwaitLines(1, `\b`+version+` .*completed`, "updatectl history")
+	}
+	l.Nodes[0].AwaitLines(len(l.Nodes), "healthy +voter", "nodectl nodes")
 }

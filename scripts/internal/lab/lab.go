@@ -1,11 +1,10 @@
-//go:build full
-
 // Package lab runs nodes for tests that need the real systemd, on a host too slow for several VMs.
 // Each node is the root of `make disk` in namespaces of its own. The kernel is the host's, and the
 // boot disk and its loader are imitated. The test is the nodes' gateway, and their only neighbor.
 package lab
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -34,6 +33,9 @@ const (
 	Gateway = Subnet + "1"
 )
 
+// mountRoot unpacks the image on a host that has no loop device for it, or no EROFS.
+const mountRoot = `mount -t erofs -o ro "$0" "$1" || { fsck.erofs --extract="$1" --preserve "$0"; mount --bind -o ro "$1" "$1"; }`
+
 // A Lab is nodes on a switch. Only the test's own goroutine may use it.
 type Lab struct {
 	T      *testing.T // of the current step
@@ -52,14 +54,17 @@ type Lab struct {
 }
 
 // New returns a switch without nodes, and an update repository with the release 1.
-func New(t *testing.T) *Lab {
+func New(t *testing.T) *Lab { return NewOf(t, "") }
+
+// NewOf is New for nodes that run the image in another build directory than the repository's.
+func NewOf(t *testing.T, build string) *Lab {
 	dir, err := os.MkdirTemp("", "lab")
 	l := &Lab{T: t, test: t, Dir: dir, root: dir + "/root"}
 	l.Check(err)
 	t.Cleanup(func() { l.Check(os.RemoveAll(dir)) })
 	l.Source = filepath.Dir(strings.TrimSpace(l.Host("go", "env", "GOMOD")))
 	l.Check(os.Mkdir(l.root, 0o755))
-	l.Host("mount", "-t", "erofs", "-o", "ro", l.Source+"/build/slot/root.erofs", l.root)
+	l.Host("sh", "-ec", mountRoot, cmp.Or(build, l.Source+"/build")+"/slot/root.erofs", l.root)
 	t.Cleanup(func() { l.Host("umount", "--lazy", l.root) })
 	l.Host("sh", "-ec", "ip link set lo up; ip link add switch up address 02:00:00:00:00:01 type bridge; ip address add "+Gateway+"/24 dev switch")
 	t.Cleanup(func() { l.Host("ip", "link", "delete", "switch") })

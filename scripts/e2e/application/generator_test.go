@@ -1,0 +1,368 @@
+//go:build full
+
+package application
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/scripts/internal/lab"
+	"github.com/corebox-os/corebox/scripts/internal/sequence"
+)
+
+// TestOperator plays an operator who has two projects on three nodes, and accidents.
+func TestOperator(t *testing.T) {
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 100}, newWorld)
+}
+
+// A world is the cluster, and what the operator knows of it.
+type world struct {
+	*operator
+	files     map[string]file         // by project, as they are edited
+	revisions map[string]map[int]file // by project and number
+	dirty     map[string]bool         // the files that were edited since
+	labeled   string                  // the node that has the label
+	drained   *lab.Node
+	away      *lab.Node // cut off, or without power
+	reported  string    // what does not run, as the status says
+}
+
+func newWorld(t *testing.T) sequence.World {
+	build := sequence.Build(t)
+	w := &world{operator: newOperator(lab.NewOf(t, build), build, "1s"), files: map[string]file{}, revisions: map[string]map[int]file{}, dirty: map[string]bool{}, labeled: "node2"}
+	w.must("label", w.labeled, "chosen=yes")
+	for _, project := range []string{"shop", "blog"} {
+		w.files[project], w.revisions[project] = file{project: project, services: map[string]service{}, mtu: "1500"}, map[int]file{}
+	}
+	for _, program := range programs() {
+		w.files[projectOf(program)].services[program] = fresh(program)
+	}
+	for _, project := range []string{"shop", "blog"} {
+		w.Check(w.Do("set " + project))
+		if s := w.statuses()[project]; s.Phase != "done" {
+			t.Fatalf("the first deploy ends as %+v", s)
+		}
+	}
+	return w
+}
+
+func (w *world) must(args ...string) string {
+	w.T.Helper()
+	var output string
+	w.Await("nodectl "+args[0]+" succeeds", func() (err error) { // the store may be electing a leader
+		output, err = w.nodectl(args...)
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, output)
+		}
+		return nil
+	})
+	return output
+}
+
+func (w *world) Next(random *rand.Rand) string {
+	pick := func(values ...string) string { return values[random.IntN(len(values))] }
+	program, node := pick(programs()...), pick("node1", "node2", "node3")
+	project := projectOf(program)
+	if edited := w.edited(); edited != "" && random.IntN(3) == 0 {
+		victim := pick(slices.DeleteFunc(programs(), func(p string) bool { return projectOf(p) != edited })...)
+		return "set " + edited + pick("", " consent", " consent") + pick("", "", "", " unhealthy="+victim, " absent="+victim)
+	}
+	if _, exists := w.files[project].services[program]; !exists {
+		return "add " + program
+	}
+	switch dice := random.IntN(100); {
+	case w.away != nil && dice < 12:
+		return "heal"
+	case dice < 66:
+		s, key := w.files[project].services[program], pick(slices.Sorted(maps.Keys(choices()))...)
+		if s.kind() == "data" {
+			key = pick(key, "place", "place", "mount", "suffix")
+		} else {
+			key = pick(key, key, "standby", "suffix")
+		}
+		others := slices.DeleteFunc(choices()[key], func(value string) bool { return value == s[key] })
+		return fmt.Sprint("edit ", program, " ", key, " ", cmp.Or(pick(others...), "-"))
+	case dice < 69:
+		return "remove " + program
+	case dice < 72:
+		return "mtu " + pick("1400", "1500")
+	case dice < 76:
+		return "set " + project + pick("", " litter")
+	case dice < 80:
+		return "rollback " + project + pick("", " consent")
+	case dice < 84:
+		return "drain " + node
+	case dice < 86:
+		return "label " + node
+	case dice < 89:
+		return "prune " + node
+	case dice < 92:
+		return "rm " + node + " " + program
+	case dice < 96:
+		return pick("cut ", "poweroff ") + node
+	case dice < 98:
+		return "compare " + project
+	}
+	return pick("crash", "stray", "stray")
+}
+
+// edited returns a project whose file was edited since its last deploy, or "".
+func (w *world) edited() string {
+	for _, project := range []string{"blog", "shop"} {
+		if w.dirty[project] {
+			return project
+		}
+	}
+	return ""
+}
+
+func (w *world) Do(step string) error {
+	words := append(strings.Fields(step), "", "")
+	if w.edit(words) {
+		return nil
+	}
+	var err error
+	switch verb, operand := words[0], words[1]; verb {
+	case "set":
+		err = w.set(operand, words[2:])
+	case "rollback":
+		err = w.change(operand, nil, words[2] == "consent")
+	case "compare":
+		err = w.compare(w.files[operand])
+	case "stray":
+		err = w.stray()
+	case "crash":
+		err = w.crash()
+	case "heal":
+		err = w.heal()
+	default:
+		w.onNode(verb, w.node(operand), words[2])
+	}
+	// Also after a violation, because a run may ignore its kind.
+	return cmp.Or(err, w.converge(), w.witness.check())
+}
+
+func (w *world) Finish() error { return w.Do("heal") }
+
+// edit reports whether a step only changes a file.
+func (w *world) edit(words []string) bool {
+	if words[0] == "mtu" {
+		f := w.files["shop"]
+		f.mtu = words[1]
+		w.files["shop"], w.dirty["shop"] = f, true
+		return true
+	}
+	if !slices.Contains([]string{"add", "remove", "edit"}, words[0]) {
+		return false
+	}
+	program := words[1]
+	services := w.files[projectOf(program)].services
+	w.dirty[projectOf(program)] = true
+	switch s, exists := services[program]; {
+	case words[0] == "add" && !exists:
+		services[program] = fresh(program)
+	case words[0] == "remove" && len(services) > 1:
+		delete(services, program)
+	case words[0] == "edit" && exists:
+		s[words[2]] = strings.TrimPrefix(words[3], "-")
+	}
+	return true
+}
+
+func (w *world) node(name string) *lab.Node {
+	return w.Nodes[slices.IndexFunc(w.Nodes, func(n *lab.Node) bool { return n.Name == name })]
+}
+
+func (w *world) up() []*lab.Node {
+	return slices.DeleteFunc(slices.Clone(w.Nodes), func(n *lab.Node) bool { return n == w.away })
+}
+
+func (w *world) onNode(verb string, n *lab.Node, program string) {
+	if n == w.away {
+		return
+	}
+	switch verb {
+	case "drain":
+		w.undrain()
+		w.drained = n
+		w.must("drain", n.Name)
+	case "label":
+		w.must("label", w.labeled, "chosen=no")
+		w.labeled = n.Name
+		w.must("label", w.labeled, "chosen=yes")
+	case "prune":
+		_, _ = n.Try("docker system prune -af") // the node may be repairing what it removes
+	case "rm":
+		_, _ = n.Try("docker ps -aq -f label=program=" + program + " | xargs -r docker rm -f") // likewise
+	case "cut", "poweroff":
+		w.cutOff(n, verb == "poweroff")
+	default:
+		w.T.Fatalf("there is no step %q", verb)
+	}
+}
+
+func (w *world) undrain() {
+	if w.drained != nil {
+		w.must("undrain", w.drained.Name)
+	}
+	w.drained = nil
+}
+
+func (w *world) cutOff(n *lab.Node, power bool) {
+	if w.away != nil { // the store needs two nodes
+		return
+	}
+	w.undrain()
+	w.witness.note(n, "away")
+	w.away = n
+	if power {
+		n.CutPower()
+	} else {
+		n.Partition()
+	}
+	w.up()[0].AwaitLines(1, n.Name+` +\S+ +down`, "nodectl nodes")
+}
+
+func (w *world) heal() error {
+	n := w.away
+	if n == nil {
+		return nil
+	}
+	if n.Pid() == 0 {
+		n.PowerOn()
+	} else {
+		n.Heal()
+	}
+	var violation error
+	w.Await(n.Name+" is back", func() error {
+		violation = cmp.Or(violation, w.witness.check(), w.checkDNS())
+		if output, _ := w.up()[0].Try("nodectl nodes"); !regexp.MustCompile(n.Name + ` +\S+ +(un)?healthy`).MatchString(output) {
+			return fmt.Errorf("it is not in %s", output)
+		}
+		return nil
+	})
+	w.away = nil
+	violation = cmp.Or(violation, w.converge())
+	w.witness.note(n, "back")
+	return violation
+}
+
+// writeProject writes a project's directory. With litter, its data directories have the records of a local test.
+func (w *world) writeProject(dir string, f file, c composeFile, litter bool) {
+	w.Write(dir+"/compose.yaml", c.String())
+	w.Write(dir+"/conf/settings", "a=b\n")
+	w.Check(os.Chmod(dir+"/conf/settings", 0o600)) // a group ships neither owners nor what a umask changes
+	for program, s := range f.services {
+		data := dir + "/" + program + "-" + s["mount"]
+		if !strings.HasPrefix(s["mount"], "dir") {
+			continue
+		}
+		w.Check(os.RemoveAll(data + "/records"))
+		w.Check(os.MkdirAll(data, 0o777))
+		w.Check(os.Chmod(data, 0o777))
+		if litter {
+			w.Write(data+"/records", "1 laptop\n")
+		}
+	}
+}
+
+func (w *world) set(project string, options []string) error {
+	f := w.files[project].clone()
+	f.bad = map[string]string{}
+	for _, option := range options {
+		if how, program, isBad := strings.Cut(option, "="); isBad && f.services[program] != nil {
+			f.bad[program] = how
+		}
+	}
+	w.writeProject(w.Dir+"/"+project, f, f.forCluster(), slices.Contains(options, "litter"))
+	return w.change(project, &f, slices.Contains(options, "consent"))
+}
+
+// change sets a file, or else rolls back. If that is refused for the data of a service and the operator consents, it names the service.
+func (w *world) change(project string, f *file, consents bool) error {
+	args := []string{"group", "rollback", project}
+	if f != nil {
+		args = []string{"group", "set", project, "-f", project, "--parallel", "3", "--settle", "0s", "--timeout", "40s"}
+	}
+	began := time.Now()
+	before, old := w.containers(), w.statuses()[project]
+	if f == nil && old.Phase == "reverted" {
+		args = append(args, "--to", strconv.Itoa(max(old.Stable.Number-1, 1)))
+	}
+	output, err := w.nodectl(args...)
+	for err != nil && consents && w.statuses()[project].Target.Number == old.Target.Number {
+		named := regexp.MustCompile(`--empty-volumes (([a-z]+)\d?)`).FindStringSubmatch(output)
+		if named == nil || slices.Contains(args, named[1]) {
+			break
+		}
+		args, w.witness.givenUp[named[2]] = append(args, "--empty-volumes", named[1]), true
+		output, err = w.nodectl(args...)
+	}
+	if testing.Verbose() {
+		w.T.Logf("after %v: %v\n%s", time.Since(began).Round(time.Millisecond), err, output)
+	}
+	now := w.statuses()[project]
+	w.noteRevision(project, f, now)
+	if goal, exists := w.revisions[project][now.goal()]; exists {
+		w.files[project], w.dirty[project] = goal.clone(), false
+	}
+	if err != nil {
+		return nil
+	}
+	return cmp.Or(w.checkSuccess(project, now), w.checkRestarts(project, old, now, before))
+}
+
+func (w *world) noteRevision(project string, f *file, now status) {
+	if _, known := w.revisions[project][now.Target.Number]; known || now.Target.Number == 0 {
+		return
+	}
+	if f == nil {
+		number, err := strconv.Atoi(strings.TrimPrefix(now.Target.Note, "rollback to "))
+		w.Check(err)
+		f = new(w.revisions[project][number])
+	}
+	w.revisions[project][now.Target.Number] = *f
+}
+
+// stray offers a config whose selector is not where it belongs.
+func (w *world) stray() error {
+	w.Write(w.Dir+"/stray.bu", "variant: fcos\nversion: 1.5.0\n  # x-corebox: {selector: chosen=yes}\n")
+	output, err := w.nodectl("group", "diff", "stray", "-f", "stray.bu", "-o", "json")
+	var plan struct{ Nodes struct{ Join []string } }
+	if err == nil && json.Unmarshal([]byte(output), &plan) == nil && len(plan.Nodes.Join) > 1 {
+		return sequence.Violated("ignored selector", output)
+	}
+	return nil
+}
+
+// crash makes the standbys' programs fail on the node that has one, until another node has taken it over.
+func (w *world) crash() error {
+	containers := w.containers()
+	at := slices.IndexFunc(containers, func(c container) bool {
+		return c.kind == "standby" && w.files[c.project].services[c.program]["place"] == "" && w.statuses()[c.project].Phase != "paused"
+	})
+	if at < 0 || w.reported != "" {
+		return nil
+	}
+	w.undrain()
+	victim := containers[at]
+	marker := w.node(victim.node).Dir + witnessDir + "/crash"
+	w.Write(marker, "")
+	defer func() { w.Check(os.Remove(marker)) }()
+	return w.eventually("broken holder", func() error {
+		if !slices.ContainsFunc(w.containers(), func(c container) bool { return c.program == victim.program && c.node != victim.node }) {
+			return fmt.Errorf("%s keeps crashing on %s, and no standby has taken over", victim.program, victim.node)
+		}
+		return nil
+	})
+}

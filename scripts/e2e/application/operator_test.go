@@ -1,0 +1,47 @@
+package application
+
+import (
+	"os/exec"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/corebox-os/corebox/scripts/internal/lab"
+)
+
+// An operator has a cluster of three nodes, the recorder in a registry, and a workstation.
+type operator struct {
+	*site
+	witness *witness
+	binary  string
+}
+
+// newOperator takes a directory that `make disk` has filled, and the heartbeat of the nodes.
+func newOperator(l *lab.Lab, build, heartbeat string) *operator {
+	o := &operator{site: newSite(l), binary: build + "/corebox"}
+	for range 3 {
+		o.addNode()
+	}
+	o.witness = newWitness(l)
+	for _, n := range o.Nodes {
+		n.PowerOn()
+	}
+	o.Host("go", "build", "-ldflags=-s", "-o", o.Dir+"/recorder", "./testdata/recorder")
+	layer := o.layer(map[string]string{"recorder": o.Dir + "/recorder"})
+	for _, tag := range []string{"1", "one"} {
+		o.push("registry.test/recorder:"+tag, layer, v1.Config{Cmd: []string{"recorder"}})
+	}
+	o.Boot()
+	o.FormCluster(3)
+	o.Nodes[0].Await("", "nodectl settings --heartbeat "+heartbeat)
+	o.Nodes[0].Await("", "rm -rf /var/credentials; nodectl credentials workstation --role operator --dir /var/credentials")
+	return o
+}
+
+// nodectl runs on the workstation, in the lab's directory.
+func (o *operator) nodectl(args ...string) (string, error) {
+	cmd := exec.CommandContext(o.T.Context(), o.binary, append([]string{"nodectl"}, args...)...)
+	cmd.Dir = o.Dir
+	cmd.Env = []string{"HOME=" + o.Dir, "SSL_CERT_FILE=" + o.cert, "NODECTL_CREDENTIALS=" + o.Nodes[0].Dir + "/var/credentials"}
+	output, err := cmd.CombinedOutput()
+	return string(output), err
+}
