@@ -59,6 +59,8 @@ type boot struct {
 	used bool
 	// network has the files of the platform's network.
 	network []network.File
+	// usesAddress says that the platform's config depends on one of the node's addresses.
+	usesAddress bool
 	// filledDisks says that a template's copy has set up blank disks.
 	filledDisks bool
 }
@@ -172,9 +174,13 @@ func (b *boot) provision(ctx context.Context) (err error) {
 		if len(data.Keys) == 0 && !b.reachable() {
 			return errNoConfig
 		}
+		if err := b.fillTemplateDisks(ctx, data); err != nil {
+			return err
+		}
 		return b.recordOffer(data, b.network, d, new(config.Config), plan.Record{})
 	}
-	c := b.load(ctx, d, &b.report)
+	var c *config.Config
+	c, b.usesAddress = b.loadNotingAddress(ctx, d, &b.report)
 	b.holdState = mayPartition(d, c)
 	if b.exists(stateLost) {
 		b.logf("STATE is unavailable: applying only the accounts and the access settings of the config")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
+	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
 // blankDisks returns a config with what a template's copy has to set up, because it got a blank
@@ -40,6 +41,19 @@ func (b *boot) blankDisks(ctx context.Context, c *config.Config) (*config.Config
 	blank := *c
 	blank.Storage = rest.Storage
 	return &blank, nil
+}
+
+// fillTemplateDisks is for a first boot without user data, at which a template's copy keeps the template's config.
+func (b *boot) fillTemplateDisks(ctx context.Context, data source.Data) error {
+	if !b.keepsDisks() {
+		return nil
+	}
+	blank, err := b.blankDisks(ctx, new(config.Config))
+	if err != nil || !usesDisks(blank) {
+		return err
+	}
+	b.filledDisks = true
+	return b.applyWithDisks(ctx, Document{}, nil, blank, data)
 }
 
 // rebootForDisks reboots a template's copy that has set up a disk. This boot has tried to mount

@@ -94,6 +94,12 @@ func (k keyFiles) has(g grant) bool {
 	return ok && slices.Contains(source.Lines(string(k.entry(name).Data)), g.Line)
 }
 
+// hasKey is has, with any options and any comment.
+func (k keyFiles) hasKey(g grant) bool {
+	name, _, _, ok := k.locate(g)
+	return ok && slices.ContainsFunc(source.Lines(string(k.entry(name).Data)), func(line string) bool { return keyOf(line) == keyOf(g.Line) })
+}
+
 // add reports whether the user has the key afterwards.
 func (k keyFiles) add(g grant) bool {
 	if k.has(g) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
@@ -45,13 +47,26 @@ func (n *Node) machine() machine {
 	return m
 }
 
-// compare uses the best evidence that both have.
+// compare uses the best evidence that both have. Some hypervisors give a copy new cards, and the same UUID.
 func (m machine) compare(other machine) (same, known bool) {
-	if m.UUID != "" && other.UUID != "" {
-		return m.UUID == other.UUID, true
-	}
+	hasUUIDs, hasMACs := m.UUID != "" && other.UUID != "", len(m.MACs) > 0 && len(other.MACs) > 0
 	shared := slices.ContainsFunc(m.MACs, func(address string) bool { return slices.Contains(other.MACs, address) })
-	return shared, len(m.MACs) > 0 && len(other.MACs) > 0
+	switch {
+	case !hasUUIDs:
+		return shared, hasMACs
+	case m.UUID != other.UUID:
+		return false, true
+	}
+	same = shared || !hasMACs
+	return same, same
+}
+
+// onOwnMachine compares this machine with the one that the node has got its identity on.
+func (n *Node) onOwnMachine() (same, known bool) {
+	var earlier machine
+	text, _ := os.ReadFile(n.path(machineFile)) // 0.4.0 has stored none
+	_ = json.Unmarshal(text, &earlier)          // what cannot be read is not known
+	return earlier.compare(n.machine())
 }
 
 func (n *Node) instance() (id string, found bool) {
@@ -140,7 +155,13 @@ func (b *boot) keepInstance(ctx context.Context, earlier, current string) error 
 			return err
 		}
 	}
-	if err := b.saveIdentity(current); err != nil {
+	// A copy that has the original's drive so far must still look like one when it gets its own.
+	same, known := b.onOwnMachine()
+	mayBeCopy := known && !same && current == earlier
+	if !mayBeCopy {
+		err = b.saveIdentity(current)
+	}
+	if err != nil {
 		return err
 	}
 	if last.Instance == current || b.checkFollowsPlatform() != nil {
@@ -200,7 +221,7 @@ func (b *boot) changeInstance(ctx context.Context, current string) error {
 	}
 	var failure error
 	if last.Instance == "" {
-		failure = b.takeFirstOffer(ctx, data, current)
+		failure = b.takeFirstOffer(ctx, data, current, isCopy)
 	} else {
 		failure = b.takeOffer(ctx, data, current, isCopy)
 	}
@@ -212,28 +233,40 @@ func (b *boot) changeInstance(ctx context.Context, current string) error {
 	return errors.Join(err, b.shutDown("reboot.target"))
 }
 
-// takeFirstOffer is for a node that has no earlier offer to compare with. Any key and file of this
-// one may be what the owner has removed, so the node takes only the network.
-func (b *boot) takeFirstOffer(ctx context.Context, data source.Data, instance string) error {
-	b.logf("warning: the platform's earlier config is not known, so only its network is applied")
+// takeFirstOffer is for a node that has no earlier offer to compare with. Anything in this one may be
+// what the owner has removed or corrected. Only a copy takes the network, which it cannot do without.
+func (b *boot) takeFirstOffer(ctx context.Context, data source.Data, instance string, isCopy bool) error {
+	b.logf("warning: the platform's earlier config is not known, so its keys and files are not applied")
 	files, err := b.networkFiles(ctx, data)
+	if err == nil && isCopy {
+		err = b.replaceNetwork(files)
+	}
 	if err != nil {
 		return err
 	}
+	if err := b.saveIdentity(instance); err != nil {
+		return err
+	}
+	if err := b.adoptOffer(ctx, data, files); err != nil {
+		return err
+	}
+	return b.doubtMissingKeys()
+}
+
+// replaceNetwork deletes no drop-in, which the owner may have added.
+func (b *boot) replaceNetwork(files []network.File) error {
 	changes, err := b.networkChanges(files)
 	if err != nil {
 		return err
 	}
+	changes = slices.DeleteFunc(changes, func(c change.Change) bool { return c.New.Kind == change.Absent && strings.Contains(c.Path, ".d/") })
 	if err := b.commit(changes); err != nil {
 		return err
 	}
 	if err := b.activate(changes, false); err != nil {
 		b.logf("warning: %v", err)
 	}
-	if err := b.saveIdentity(instance); err != nil {
-		return err
-	}
-	return b.adoptOffer(ctx, data, files)
+	return nil
 }
 
 // isCopy decides whether a new instance is another machine.
@@ -241,10 +274,7 @@ func (b *boot) isCopy(instance string, data source.Data, last offer) bool {
 	if source.NamesMachine(instance) {
 		return true
 	}
-	var earlier machine
-	text, _ := os.ReadFile(b.path(machineFile)) // 0.4.0 has stored none
-	_ = json.Unmarshal(text, &earlier)          // what cannot be read is not known
-	if same, known := earlier.compare(b.machine()); known {
+	if same, known := b.onOwnMachine(); known {
 		return !same
 	}
 	// All that is left to go by is the name that the platform gives the node.

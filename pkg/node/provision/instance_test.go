@@ -84,7 +84,9 @@ func TestWhatMakesACopy(t *testing.T) {
 		hostname      string
 		isCopy        bool
 	}{
-		"the same UUID":                {hardware{someUUID, 1}, hardware{someUUID, 2}, "renamed", false},
+		"the same UUID":                {hardware{someUUID, 1}, hardware{someUUID, 1}, "renamed", false},
+		"and another card":             {hardware{someUUID, 1}, hardware{someUUID, 2}, "web", false},
+		"and another card and name":    {hardware{someUUID, 1}, hardware{someUUID, 2}, "renamed", true},
 		"its other byte order":         {hardware{someUUID, 1}, hardware{swapped, 1}, "web", false},
 		"another UUID":                 {hardware{someUUID, 1}, hardware{otherUUID, 1}, "web", true},
 		"no UUID, the same card":       {hardware{"", 1}, hardware{"", 1}, "renamed", false},
@@ -113,6 +115,49 @@ func TestWhatMakesACopy(t *testing.T) {
 			require.False(t, v.state().Pending())
 		})
 	}
+}
+
+func TestACopyThatFirstBootsWithTheOriginalsDrive(t *testing.T) {
+	v := newVM(t, cloud+"hostname: web")
+	v.write(uuidFile, otherUUID)
+	require.NoError(t, v.start())
+	require.Equal(t, 1, v.identities)
+	require.NoError(t, v.offer(cloud+"hostname: web"))
+	require.Equal(t, 2, v.identities)
+}
+
+func TestFilesFollowANewAddress(t *testing.T) {
+	const config = cloud + "write_files: [{path: /etc/address, content: $private_ipv4}]"
+	v := &vm{testNode: newNode(t)}
+	v.write(stateDevice, "")
+	for _, address := range []string{"10.0.0.1", "10.0.0.2"} {
+		v.network = "version: 2\nethernets: {eth0: {addresses: [" + address + "/24]}}"
+		require.NoError(t, v.offer(config))
+		require.Equal(t, address, v.text("/etc/address"))
+	}
+}
+
+func TestAKeyThatWasNeverAddedIsNotRevoked(t *testing.T) {
+	const home = "/var/home/core/.ssh/authorized_keys"
+	v := newVM(t, cloud+"ssh_authorized_keys: ["+publicKey+"]")
+	offerKeys := func(keys string) {
+		v.metadata = "public-keys: [" + keys + "]"
+		require.NoError(t, v.offer(""))
+	}
+	require.NoError(t, os.Remove(v.path(offerFile)))
+	for _, keys := range []string{secondKey, secondKey + " renamed", ""} {
+		offerKeys(keys)
+		require.Empty(t, v.text(home))
+	}
+	require.NoError(t, os.Remove(v.path("/var/home/core")))
+	offerKeys(secondKey)
+	require.NoError(t, os.Mkdir(v.path("/var/home/core"), 0o700))
+	offerKeys(secondKey)
+	require.Equal(t, secondKey+"\n", v.text(home))
+
+	v.write(home, secondKey+" edited\n")
+	offerKeys("")
+	require.Contains(t, v.log.String(), "it still works")
 }
 
 func TestCloudInitsSettingsForANewInstance(t *testing.T) {

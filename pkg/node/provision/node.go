@@ -109,14 +109,23 @@ func (n *Node) applied() (a applied, file change.Entry, err error) {
 }
 
 func (n *Node) load(ctx context.Context, d Document, report *document.Report) *config.Config {
-	c := config.Load(d.Name, d.Text, config.Options{
-		Files:   d.Files,
-		Cards:   n.cards,
-		Fetch:   func(r config.Request) ([]byte, error) { return n.Host.Fetch(ctx, r) },
-		Address: func(public bool) (string, error) { return n.address(ctx, public) },
+	c, _ := n.loadNotingAddress(ctx, d, report)
+	return c
+}
+
+// loadNotingAddress also reports whether the config depends on one of the node's addresses.
+func (n *Node) loadNotingAddress(ctx context.Context, d Document, report *document.Report) (c *config.Config, usesAddress bool) {
+	c = config.Load(d.Name, d.Text, config.Options{
+		Files: d.Files,
+		Cards: n.cards,
+		Fetch: func(r config.Request) ([]byte, error) { return n.Host.Fetch(ctx, r) },
+		Address: func(public bool) (string, error) {
+			usesAddress = true
+			return n.address(ctx, public)
+		},
 	}, report)
 	disks.Check(c, report)
-	return c
+	return c, usesAddress
 }
 
 // system does not read the image's programs, of which a plan only needs to know that they exist.

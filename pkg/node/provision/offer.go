@@ -30,11 +30,17 @@ type offer struct {
 	// The user data's settings that still count while it does not change.
 	DefaultUser      string `json:"defaultUser,omitempty"`
 	PreserveHostname bool   `json:"preserveHostname,omitempty"`
+	// UsesAddress says that the same Document means something else once the node has another address.
+	UsesAddress bool `json:"usesAddress,omitempty"`
 
 	Keys         []grant `json:"keys,omitempty"`         // of Document
 	PlatformKeys []grant `json:"platformKeys,omitempty"` // of the metadata
 	// Revoked are the keys of all earlier offers that the owner has removed, as keyOf returns them.
 	Revoked []string `json:"revoked,omitempty"`
+	// Doubted are keys that may be new or revoked. They stay out until an offer has been without them.
+	Doubted []string `json:"doubted,omitempty"`
+	// Failed are the grants that could not be added. The next offer tries again.
+	Failed []grant `json:"failed,omitempty"`
 }
 
 // offer returns the zero value if none is stored, as after a first boot with 0.4.0.
@@ -74,15 +80,15 @@ func sideFiles(hostname string, files []network.File) plan.Record {
 }
 
 // recordOffer stores an offer that the node has taken as a whole.
-func (n *Node) recordOffer(data source.Data, files []network.File, d Document, c *config.Config, record plan.Record) error {
-	instance, found := n.instance()
+func (b *boot) recordOffer(data source.Data, files []network.File, d Document, c *config.Config, record plan.Record) error {
+	instance, found := b.instance()
 	if !found {
 		return nil // nothing tells when to look again
 	}
-	o := offer{Instance: instance, Files: sideFiles(data.Hostname, files)}
+	o := offer{Instance: instance, UsesAddress: b.usesAddress, Files: sideFiles(data.Hostname, files)}
 	o.setConfig(d, c, record)
 	o.PlatformKeys = platformGrants(data.Keys, o.DefaultUser)
-	return n.saveOffer(o)
+	return b.saveOffer(o)
 }
 
 func (n *Node) saveOffer(o offer) error {

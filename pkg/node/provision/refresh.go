@@ -45,7 +45,7 @@ func (b *boot) adoptOffer(ctx context.Context, data source.Data, files []network
 	}
 	d, c, record := b.document(data), new(config.Config), plan.Record{}
 	if len(bytes.TrimSpace(d.Text)) > 0 {
-		c = b.load(ctx, d, &b.report)
+		c, b.usesAddress = b.loadNotingAddress(ctx, d, &b.report)
 		// Only what the config would write matters here, not whether the node would accept that.
 		record = plan.Make(c, plan.Node{System: system{b.tree()}}, new(document.Report)).Record
 	}
@@ -58,8 +58,7 @@ func (b *boot) adoptOffer(ctx context.Context, data source.Data, files []network
 	return b.recordOffer(data, files, d, c, record)
 }
 
-// takeOffer brings the node up to date with the offer for an instance. A copy reads unchanged
-// user data again, because that may refer to its addresses.
+// takeOffer brings the node up to date with the offer for an instance. A copy is about to reboot.
 func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string, isCopy bool) error {
 	r := &refresh{boot: b, data: data}
 	var err error
@@ -81,7 +80,7 @@ func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string,
 		return err
 	}
 	r.findRevoked()
-	configErr := r.takeConfig(ctx, isCopy)
+	configErr := r.takeConfig(ctx)
 	r.takeHostname()
 	r.next.PlatformKeys = platformGrants(data.Keys, r.next.DefaultUser)
 	r.takeKeys()
@@ -178,16 +177,16 @@ func (r *refresh) takeHostname() {
 }
 
 // takeConfig merges the user data. If that has an error, the node keeps all of the earlier one.
-func (r *refresh) takeConfig(ctx context.Context, isCopy bool) error {
+func (r *refresh) takeConfig(ctx context.Context) error {
 	d := r.document(r.data)
 	isEmpty := len(bytes.TrimSpace(d.Text)) == 0
-	isSame := bytes.Equal(d.Text, r.last.Document) && !isCopy
+	isSame := bytes.Equal(d.Text, r.last.Document) && !r.last.UsesAddress
 	if isEmpty || isSame { // owners delete user data because of the secrets in it
 		return nil
 	}
 	var report document.Report
 	defer func() { r.logf("%s", &report) }()
-	c := r.load(ctx, d, &report)
+	c, usesAddress := r.loadNotingAddress(ctx, d, &report)
 	r.checkUnchangedDisks(c, r.own, "leave them as they were, or use mkfs.ext4 and a mount unit", &report)
 	before := r.last.Record
 	if _, inConfig := before.Written[hostnameFile]; !inConfig && setsFile(c, hostnameFile) {
@@ -200,6 +199,7 @@ func (r *refresh) takeConfig(ctx context.Context, isCopy bool) error {
 	merged.Changes = slices.DeleteFunc(merged.Changes, func(made change.Change) bool { return r.holdsBack(c, made) })
 	r.take(merged)
 	r.next.setConfig(d, c, merged.Record)
+	r.next.UsesAddress = usesAddress
 
 	r.own.Record = r.own.Record.With(merged.Changes, merged.Record)
 	r.own.Superseded = r.superseded
@@ -224,7 +224,7 @@ func (r *refresh) markLater(what string) {
 func (r *refresh) holdsBack(c *config.Config, made change.Change) bool {
 	bringsBack := func(key string) bool { return bytes.Contains(made.New.Data, []byte(key)) }
 	switch {
-	case holdsKeys(made.Path) && slices.ContainsFunc(r.next.Revoked, bringsBack):
+	case holdsKeys(made.Path) && slices.ContainsFunc(slices.Concat(r.next.Revoked, r.last.Doubted), bringsBack):
 		r.logf("not writing %s: it has an SSH key that was removed on this node", made.Path)
 		return true
 	case made.Path == hostnameFile:

@@ -19,30 +19,57 @@ func (r *refresh) findRevoked() {
 	r.next.Revoked = slices.Clone(r.last.Revoked)
 	for _, g := range r.last.grants() {
 		key := keyOf(g.Line)
-		if key != "" && !files.has(g) && !slices.Contains(r.next.Revoked, key) {
+		neverAdded := slices.Contains(r.last.Doubted, key) || slices.Contains(r.last.Failed, g)
+		if key != "" && !files.has(g) && !neverAdded && !slices.Contains(r.next.Revoked, key) {
 			r.next.Revoked = append(r.next.Revoked, key)
 		}
 	}
+}
+
+// doubtMissingKeys marks the keys of an adopted offer that the node lacks.
+func (n *Node) doubtMissingKeys() error {
+	o, _, err := n.offer()
+	if err != nil {
+		return err
+	}
+	files := keyFiles{&plan.Overlay{System: system{n.tree()}}}
+	for _, g := range o.grants() {
+		if !files.has(g) {
+			o.Doubted = append(o.Doubted, keyOf(g.Line))
+			n.logf("warning: not adding an SSH key for %s; to add it, remove it at the platform, restart, and add it again: %s", g.User, g.Line)
+		}
+	}
+	return n.saveOffer(o)
 }
 
 // takeKeys adds the keys that are new in the offer, and removes those that it no longer has.
 func (r *refresh) takeKeys() {
 	files := keyFiles{&r.pending}
 	before, after := r.last.grants(), r.next.grants()
+	r.next.Failed, r.next.Doubted = nil, nil
 	for _, g := range after {
+		isSettled := slices.Contains(before, g) && !slices.Contains(r.last.Failed, g)
 		switch {
-		case slices.Contains(before, g), files.has(g):
+		case slices.Contains(r.last.Doubted, keyOf(g.Line)):
+			r.next.Doubted = append(r.next.Doubted, keyOf(g.Line))
+		case isSettled, files.has(g):
 		case slices.Contains(r.next.Revoked, keyOf(g.Line)):
 			r.logf("not adding an SSH key for %s, because it was removed on this node: %s", g.User, g.Line)
 		case files.add(g):
 			r.markLater(g.Line)
 		default:
 			r.logf("warning: cannot add an SSH key for %s: there is no such user, or no place for its keys", g.User)
+			r.next.Failed = append(r.next.Failed, g)
 		}
 	}
 	for _, g := range before {
 		switch {
-		case slices.Contains(after, g), !files.has(g):
+		case slices.Contains(after, g):
+		case !files.has(g):
+			stillOffered := slices.ContainsFunc(after, func(other grant) bool { return keyOf(other.Line) == keyOf(g.Line) })
+			if files.hasKey(g) && !stillOffered {
+				r.logf("warning: the platform has withdrawn an SSH key of %s, but it still works, in a line that was edited on this node: %s", g.User, g.Line)
+			}
 		case r.ownerLists(g):
 			r.logf("the platform has withdrawn an SSH key of %s, but the applied config has it: %s", g.User, g.Line)
 		case files.count(r.Host.Root) == 1:

@@ -36,7 +36,7 @@ func (n *Node) disks() disks.Host {
 }
 
 // applyWithDisks plans again once the filesystems are mounted, because they may hold files.
-// toSetUp has the disks of c or, for a template's copy, some of them.
+// toSetUp has the disks of c or, for a template's copy, some of them. If c is nil, the node keeps its config.
 func (b *boot) applyWithDisks(ctx context.Context, d Document, c, toSetUp *config.Config, data source.Data) error {
 	b.settle()
 	poll(ctx, diskWait, func() bool {
@@ -61,7 +61,11 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c, toSetUp *confi
 	if err := b.populate(work.Mounted(), data); err != nil {
 		return err
 	}
-	changes, err := b.plan(d, c, b.filledDisks, &b.report)
+	var changes []change.Change
+	var err error
+	if c != nil {
+		changes, err = b.plan(d, c, b.filledDisks, &b.report)
+	}
 	if errors.Is(err, ErrRefused) {
 		return errors.New("the disks are set up, but the config conflicts with files on them")
 	} else if err != nil {
