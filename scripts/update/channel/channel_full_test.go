@@ -68,8 +68,10 @@ func inSeaweedFS(t *testing.T) store {
 	if _, err := exec.LookPath("weed"); err != nil {
 		t.Skip("Debian has no SeaweedFS: put its program weed on the PATH")
 	}
-	port := freePort(t)
-	args := []string{"server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=" + t.TempDir(), "-master.telemetry=false", "-master.volumeSizeLimitMB=16", fmt.Sprint("-s3.port=", port), "-s3.port.iceberg=0"}
+	port, config := freePort(t), t.TempDir()+"/s3.json"
+	require.NoError(t, os.WriteFile(config, []byte(`{"identities": [{"name": "anonymous", "actions": ["Admin", "Read", "Write", "List"]}]}`), 0o600))
+	args := []string{"server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=" + t.TempDir(), "-master.telemetry=false", "-master.volumeSizeLimitMB=16"}
+	args = append(args, "-s3.config="+config, fmt.Sprint("-s3.port=", port), "-s3.port.iceberg=0")
 	for _, name := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc"} {
 		args = append(args, fmt.Sprintf("-%s=%d", name, freePort(t)))
 	}
