@@ -50,8 +50,9 @@ type lab struct {
 
 type node struct {
 	*clustertest.Node
-	t    *testing.T
-	boxd *exec.Cmd
+	t        *testing.T
+	boxd     *exec.Cmd
+	registry *http.Server
 }
 
 func newLab(t *testing.T, labels string) *lab {
@@ -95,6 +96,7 @@ func (l *lab) add() *node {
 		return err
 	}))
 	server := &http.Server{Handler: http.HandlerFunc(l.serveRegistry)}
+	n.registry = server
 	go func() { _ = server.Serve(listener) }() // until Close
 	t.Cleanup(func() { must(t, server.Close()) })
 	n.PowerOn()
