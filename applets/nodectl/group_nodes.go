@@ -20,7 +20,11 @@ import (
 
 // This file asks the nodes of a Compose group what only they know: what a revision would run into, and whether all of it runs.
 
-const foreseeTimeout = time.Minute
+const (
+	foreseeTimeout = time.Minute
+	// lockPatience is how long a lock may be on its way between nodes.
+	lockPatience = 30 * time.Second
+)
 
 // A serviceProblem is a line of the response to foresee.
 type serviceProblem struct {
@@ -29,7 +33,10 @@ type serviceProblem struct {
 }
 
 // A repairVerdict is the response to repair.
-type repairVerdict struct{ Problem string }
+type repairVerdict struct {
+	Problem string
+	Locks   map[string]bool // whether the node runs their services
+}
 
 func askAbout(c *group.Catalog, name, verb string, timeout time.Duration) fanout.Request {
 	path := "/v1/groups/" + name + "/" + verb + "?timeout=" + url.QueryEscape(timeout.String())
@@ -39,6 +46,13 @@ func askAbout(c *group.Catalog, name, verb string, timeout time.Duration) fanout
 func (g groupVerbs) warnf(format string, args ...any) {
 	_ = g.Out.Flush() // for the order of the lines
 	_, _ = fmt.Fprintln(g.Err, oneLine("warning: "+fmt.Sprintf(format, args...)))
+}
+
+func explainRefusal(err error) error {
+	if errors.Is(err, fanout.ErrNotFound) {
+		return errors.New("its release is older than 0.5.0, and neither guards data nor repairs services")
+	}
+	return err
 }
 
 // foresee prints the nodes' warnings, and fails if a turn would. A node that cannot be asked guards its data in its turn.
@@ -63,8 +77,8 @@ func (g groupVerbs) foresee(ctx context.Context, c *group.Catalog, d group.Draft
 			found[p] = append(found[p], node)
 		},
 		End: func(node string, err error) {
-			if err != nil && !errors.Is(err, fanout.ErrNotFound) { // release 0.4.0
-				g.warnf("%s: cannot ask what would fail there: %v", node, err)
+			if err != nil {
+				g.warnf("%s: cannot ask what would fail there: %v", node, explainRefusal(err))
 			}
 		},
 	})
@@ -85,60 +99,87 @@ func (g groupVerbs) foresee(ctx context.Context, c *group.Catalog, d group.Draft
 
 // repair has the nodes that are online start what does not run, and fails unless all of it then does.
 func (g groupVerbs) repair(ctx context.Context, store *clientv3.Client, c *group.Catalog, name string) error {
-	statuses, err := group.List(ctx, store)
+	for began := time.Now(); ; {
+		failures, idle, err := g.repairOnce(ctx, store, c, name)
+		if err != nil {
+			return err
+		}
+		if len(failures) == 0 && len(idle) > 0 && time.Since(began) < lockPatience {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(time.Second):
+				continue
+			}
+		}
+		for _, lock := range idle {
+			failures = append(failures, "no node runs the services of the lock "+lock+"; see 'nodectl locks'")
+		}
+		if len(failures) == 0 {
+			return nil
+		}
+		return fmt.Errorf("not all of group %s runs:\n  %s", name, strings.Join(slices.Sorted(slices.Values(failures)), "\n  "))
+	}
+}
+
+// repairOnce also returns the locks whose services run nowhere.
+func (g groupVerbs) repairOnce(ctx context.Context, store *clientv3.Client, c *group.Catalog, name string) (failures, idle []string, err error) {
+	statuses, err := group.ListCurrent(ctx, store)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	at := slices.IndexFunc(statuses, func(s rollout.Status) bool { return s.Name == name && len(s.Target.Services) > 0 })
 	if at < 0 {
-		return nil
+		return nil, nil, nil
 	}
 	entries, _, err := registry.List(ctx, store)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	var nodes []registry.Node
+	reported := map[string][]string{} // what each has last told the store
 	for _, e := range entries {
 		if e.Status != nil && slices.ContainsFunc(statuses[at].Members, func(m rollout.Member) bool { return m.Node == e.Name && m.Standing == rollout.Current }) {
-			nodes = append(nodes, e.Node)
+			nodes, reported[e.Name] = append(nodes, e.Node), e.Status.Problems
 		}
 	}
-	var failures []string
-	allAsked := true
+	runs, allAsked := map[string]bool{}, true
 	fanout.Run(ctx, askAbout(c, name, "repair", statuses[at].Target.Timeout), nodes, fanout.Handler[repairVerdict]{
 		Object: func(node string, v repairVerdict) {
 			if v.Problem != "" {
 				failures = append(failures, oneLine(node+": "+v.Problem))
 			}
+			for lock, here := range v.Locks {
+				runs[lock] = runs[lock] || here
+			}
 		},
 		End: func(node string, err error) {
-			allAsked = allAsked && err == nil
-			if err != nil && !errors.Is(err, fanout.ErrNotFound) { // release 0.4.0
-				g.warnf("%s: cannot ask whether its services run: %v", node, err)
+			if err == nil {
+				return
+			}
+			allAsked = false
+			g.warnf("%s: cannot ask whether its services run: %v", node, explainRefusal(err))
+			for _, problem := range reported[node] {
+				if isAbout(problem, statuses[at]) {
+					failures = append(failures, oneLine(node+": "+problem))
+				}
 			}
 		},
 	})
-	if !allAsked {
-		failures = append(failures, reportedBy(entries, nodes, name)...)
+	for lock, somewhere := range runs {
+		if !somewhere && allAsked {
+			idle = append(idle, lock)
+		}
 	}
-	if len(failures) > 0 {
-		slices.Sort(failures)
-		return fmt.Errorf("not all of group %s runs:\n  %s", name, strings.Join(failures, "\n  "))
-	}
-	return nil
+	return failures, idle, nil
 }
 
-// reportedBy returns what some nodes have last told the store about a group's services.
-func reportedBy(entries []registry.Entry, nodes []registry.Node, name string) (problems []string) {
-	for _, e := range entries {
-		if !slices.ContainsFunc(nodes, func(n registry.Node) bool { return n.Name == e.Name }) {
-			continue
-		}
-		for _, problem := range e.Status.Problems {
-			if strings.HasPrefix(problem, "workload "+name+"/") || strings.HasPrefix(problem, "workload "+name+"-") {
-				problems = append(problems, oneLine(e.Name+": "+problem))
-			}
+// isAbout knows a group's containers only by their default names.
+func isAbout(problem string, s rollout.Status) bool {
+	for _, service := range s.Target.Services {
+		if strings.HasPrefix(problem, "workload "+s.Name+"/"+service.Name+":") || strings.HasPrefix(problem, "workload "+s.Name+"-"+service.Name+"-") {
+			return true
 		}
 	}
-	return problems
+	return false
 }

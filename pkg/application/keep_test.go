@@ -97,7 +97,9 @@ volumes: {flags: }`)
 
 	n.sh("box rm -f shop-db-1 shop-job-1")
 	n.await("rows", "box exec shop-db-1 cat /data/file")
-	n.runs("shop-db-1") // web was stopped on purpose
+	n.sh("box container prune -f")
+	n.await("workload shop/web: it was stopped and then removed", "nodectl nodes")
+	n.runs("shop-db-1")
 	n.says(set, "unchanged")
 	n.runs("shop-db-1 shop-web-1")
 
@@ -117,7 +119,7 @@ func TestOtherProjectsKeepTheirNetwork(t *testing.T) {
 	}
 	n.says(edge("1500"))
 	n.says(edge("1450")+"; box exec edge-proxy-1 cat /sys/class/net/eth0/mtu", "1450")
-	n.says(n.deploy("blog", "services: {web: {<<: *app, networks: [shared, absent]}}\nnetworks: {shared: {external: true}, absent: {external: true}}"),
+	n.says(n.deploy("blog", "services: {db: *app, web: {<<: *app, depends_on: [db], networks: [shared, absent]}}\nnetworks: {shared: {external: true}, absent: {external: true}}"),
 		"warning: n1: service web needs the external network absent")
 	started := n.start("edge-proxy-1")
 	n.refuses(edge("1400"), "n1: service proxy needs the network shared with other options, but it is in use by blog-web-1")

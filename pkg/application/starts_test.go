@@ -36,6 +36,7 @@ const standIn = `
     build: !reset null
     platform: !reset null
     pull_policy: never
+    init: !reset null # it is this binary, which a test does not link statically
     user: !reset null
     group_add: !reset null
     stop_signal: SIGKILL

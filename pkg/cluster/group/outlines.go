@@ -36,7 +36,7 @@ type Outline struct {
 	Request []byte // for noded's route /v1/groups/NAME/foresee
 }
 
-// Outlines returns one for each node that is online and would run services of a Compose project.
+// Outlines returns one for each node that is online and would run or lose services of a Compose project.
 func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, err error) {
 	d, err = c.Place(ctx, d)
 	if err != nil {
@@ -46,18 +46,41 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 	if err != nil {
 		return nil, err
 	}
-	byNode := map[string][]project.Service{}
+	byNode := map[string]project.Outline{}
 	for i, s := range services {
-		outlined := s.Outlined()
-		for _, name := range c.nodesFor(d.Selector, d.Services[i]) {
-			byNode[name] = append(byNode[name], outlined)
+		outlined, nodes := s.Outlined(), c.nodesFor(d.Selector, d.Services[i])
+		for _, name := range nodes {
+			o := byNode[name]
+			o.Services = append(o.Services, outlined)
+			byNode[name] = o
+		}
+		for _, name := range c.leftFor(d.Group, s, nodes) {
+			o := byNode[name]
+			o.Leaving = append(o.Leaving, s.Name)
+			byNode[name] = o
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(byNode)) {
 		if _, online := c.live[name]; online {
-			request, _ := json.Marshal(project.Outline{Services: byNode[name], Consents: c.consents()}) // it was JSON before
+			o := byNode[name]
+			o.Consents = c.consents()
+			request, _ := json.Marshal(o) // it was JSON before
 			outlines = append(outlines, Outline{c.nodes[name], request})
 		}
 	}
 	return outlines, nil
+}
+
+// leftFor returns the nodes that a service has now, if it would leave them all for others.
+func (c *Catalog) leftFor(group string, s project.Service, nodes []string) []string {
+	goal := c.rollouts[group].Goal()
+	at := slices.IndexFunc(goal.Services, func(p project.Placement) bool { return p.Name == s.Name })
+	if at < 0 || s.Once || s.PerNode {
+		return nil
+	}
+	before := c.nodesFor(goal.Selector, goal.Services[at])
+	if slices.ContainsFunc(before, func(name string) bool { return slices.Contains(nodes, name) }) {
+		return nil
+	}
+	return before
 }

@@ -107,7 +107,7 @@ func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
 		mounted = append(mounted, path.Clean(target))
 	}
 	for _, target := range declared {
-		if !slices.Contains(mounted, path.Clean(target)) && !project.IsSystemPath(path.Clean(target)) {
+		if !slices.Contains(mounted, path.Clean(target)) && !project.IsScratchPath(path.Clean(target)) {
 			data = append(data, anonymousVolume(c.Name, target))
 		}
 	}

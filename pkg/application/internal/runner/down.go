@@ -1,11 +1,11 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/compose/v5/pkg/api"
@@ -71,11 +71,12 @@ func (v *survey) removeOthers(ctx context.Context) error {
 			return fmt.Errorf("cannot remove service %s: %w", name, err)
 		}
 	}
+	startsOthers := !v.restores && slices.ContainsFunc(v.services, func(s service) bool { return s.changed })
 	for name, old := range v.records {
-		if v.wants(name) || old.GoneIn != "" {
+		if !startsOthers || v.wants(name) || old.SettledIn != "" {
 			continue
 		}
-		old.GoneIn = cmp.Or(v.document, "a deletion")
+		old.SettledIn = v.document
 		v.records[name] = old
 		if err := v.saveRecord(name); err != nil {
 			v.warnf(v.local, "%v", err) // a later service may then be taken for its successor

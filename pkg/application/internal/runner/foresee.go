@@ -55,6 +55,11 @@ func (n Node) Foresee(ctx context.Context, o project.Outline) ([]project.Problem
 		f.checkName(s)
 		f.checkPorts(s)
 	}
+	for _, name := range o.Leaving {
+		if !o.Consents.Of(name).EmptyVolumes {
+			f.checkMove(ctx, name)
+		}
+	}
 	for i := range f.problems {
 		f.problems[i].Text = redact(l, f.problems[i].Text)
 	}
@@ -99,6 +104,15 @@ func (f *forecast) failf(s service, format string, args ...any) {
 
 func (f *forecast) notef(s service, format string, args ...any) {
 	f.problems = append(f.problems, project.Problem{Service: s.Name, Text: fmt.Sprintf(format, args...)})
+}
+
+// checkMove finds the data that no Compose file shows, such as a config file that its service saves to.
+func (f *forecast) checkMove(ctx context.Context, name string) {
+	for _, p := range f.records[name].Places {
+		if !p.ReadOnly && f.isWritten(ctx, p) {
+			f.failf(service{Service: project.Service{Name: name}}, "would move to another node without what it wrote to %s; keep it here, or give that up with --empty-volumes %s", f.describe(p), name)
+		}
+	}
 }
 
 func exists(name string) bool {

@@ -37,10 +37,7 @@ func (v *survey) losses(ctx context.Context, s service) (losses []loss) {
 			losses = append(losses, loss{lost, s.Name})
 		}
 	}
-	isNew := len(own.Targets) == 0 || own.GoneIn != ""
-	if isNew {
-		losses = append(v.lossesOfRename(mounts), losses...)
-	}
+	losses = append(v.lossesOfRename(s, mounts), losses...)
 	return slices.DeleteFunc(losses, func(l loss) bool { return !v.isWritten(ctx, l.place) })
 }
 
@@ -74,8 +71,12 @@ func unreachable(p place, before []string, mounts []wantedMount) (lost []place) 
 	return lost
 }
 
-// lossesOfRename takes a new service for the successor of one that goes and had data at the same target.
-func (v *survey) lossesOfRename(mounts []wantedMount) (losses []loss) {
+// lossesOfRename takes a new service for the successor of one that goes and had data at the same
+// target. So is a service that comes back for its own successor.
+func (v *survey) lossesOfRename(s service, mounts []wantedMount) (losses []loss) {
+	if slices.ContainsFunc(v.containersOf(s.Name), hasStarted) {
+		return nil
+	}
 	var mounted []string
 	for _, other := range v.services {
 		for _, m := range v.mountsOf(other) {
@@ -84,8 +85,9 @@ func (v *survey) lossesOfRename(mounts []wantedMount) (losses []loss) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.records)) {
 		old := v.records[name]
-		wentEarlier := old.GoneIn != "" && old.GoneIn != v.document
-		if wentEarlier || v.wants(name) {
+		wentEarlier := old.SettledIn != "" && old.SettledIn != v.document
+		maySucceed := len(v.records[s.Name].Targets) == 0 || old.Succeeds == s.Name
+		if wentEarlier || !maySucceed || v.wants(name) {
 			continue
 		}
 		for _, p := range old.Places {
@@ -192,8 +194,10 @@ func (v *survey) keepData(ctx context.Context) error {
 		}
 		kept := map[string]bool{} // by target
 		for _, l := range losses {
-			isSameProgram := l.owner == s.Name || v.records[l.owner].Repository == repositoryOf(field[string](s.Definition, "image"))
-			if !isSameProgram || kept[l.Target] {
+			theirs := v.records[l.owner]
+			wasRenamed := theirs.Succeeds == s.Name && theirs.Repository == repositoryOf(field[string](s.Definition, "image"))
+			isOwn := l.owner == s.Name || wasRenamed
+			if !isOwn || kept[l.Target] {
 				continue
 			}
 			if l.owner != s.Name && l.isAnonymous() {
@@ -210,15 +214,19 @@ func (v *survey) keepData(ctx context.Context) error {
 
 // giveUp forgets places. A standby's container may not start for long, and would be taken back to them.
 func (v *survey) giveUp(s service, losses []loss) error {
-	own, known := v.records[s.Name]
-	if !known {
-		return nil
-	}
+	own := v.records[s.Name]
 	own.Places = slices.DeleteFunc(slices.Clone(own.Places), func(p place) bool {
 		return slices.ContainsFunc(losses, func(l loss) bool { return l.place == p })
 	})
 	for _, l := range losses {
 		own.Targets = append(own.Targets, l.Target)
+		if theirs := v.records[l.owner]; l.owner != s.Name {
+			own.Succeeds, theirs.Succeeds = l.owner, ""
+			v.records[l.owner] = theirs
+			if err := v.saveRecord(l.owner); err != nil {
+				return err
+			}
+		}
 	}
 	v.records[s.Name] = own
 	return v.saveRecord(s.Name)

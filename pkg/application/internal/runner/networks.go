@@ -127,9 +127,6 @@ func (r *run) replaceNetworks(ctx context.Context) error {
 	options := createOptions()
 	options.Recreate = api.RecreateNever
 	for _, s := range r.services { // it also creates those that are missing
-		if err := r.createExternalNetworks(ctx, s); err != nil {
-			return fmt.Errorf("service %s: %w", s.Name, err)
-		}
 		if err := r.offerVolumes(ctx, s); err != nil {
 			return fmt.Errorf("service %s: %w", s.Name, err)
 		}

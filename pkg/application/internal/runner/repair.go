@@ -75,19 +75,19 @@ func (n Node) mend(ctx context.Context, l project.Local, kinds ...condition.Kind
 	return err
 }
 
-// repair starts all that does not run, and waits until all services work.
-func (n Node) repair(ctx context.Context, l project.Local) error {
+// repair starts all that does not run, and waits until all services work. It returns whether the node runs each of their locks.
+func (n Node) repair(ctx context.Context, l project.Local) (locks map[string]bool, err error) {
 	a, err := l.Assignment()
 	if err != nil || len(a.Services) == 0 {
-		return err
+		return nil, err
 	}
 	services, err := readServices(l, a)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	began := time.Now()
 	if err := n.mend(ctx, l, condition.Missing, condition.Ended); err != nil {
-		return err
+		return nil, err
 	}
 	last := condition.Finding{Problem: "could not be checked", Want: condition.Want{Service: services[0].Name}}
 	_ = await(ctx, func() (bool, error) { // last has the reason
@@ -95,13 +95,28 @@ func (n Node) repair(ctx context.Context, l project.Local) error {
 		if err != nil { // boxd may be restarting
 			return false, nil
 		}
+		locks = map[string]bool{}
+		for _, s := range services {
+			if s.Lock != nil {
+				locks[s.Lock.Name] = s.Lock.Holds(l.Root) // BEFORE the comparison, which judges a standby as fine
+			}
+		}
 		last = worst(unsettled(l, services, facts, began))
 		return last.Problem == "" || last.Final, nil
 	})
 	if last.Problem == "" {
-		return nil
+		return heldStill(l, services, locks), nil
 	}
-	return errors.New(sentence(last))
+	return nil, errors.New(sentence(last))
+}
+
+func heldStill(l project.Local, services []service, locks map[string]bool) map[string]bool {
+	for _, s := range services {
+		if s.Lock != nil && !s.Lock.Holds(l.Root) {
+			locks[s.Lock.Name] = false
+		}
+	}
+	return locks
 }
 
 // unsettled returns the findings for a repair that began at some time.
@@ -119,7 +134,8 @@ func unsettled(l project.Local, services []service, facts condition.Facts, began
 		}
 		for _, c := range facts.Containers {
 			started, _ := time.Parse(time.RFC3339Nano, c.State.StartedAt) // zero if it never ran
-			isNew := started.After(began) && time.Since(started) < steady
+			mayCrash := started.After(began) || w.Lock != ""              // whose unit restarts it, without a count
+			isNew := mayCrash && time.Since(started).Abs() < steady
 			hasCrashed := c.RestartCount > 0 && time.Since(started).Abs() < steadyAfterCrash
 			if w.Owns(c) && c.State.Running && (isNew || hasCrashed) {
 				findings = append(findings, condition.Finding{Want: w, Problem: "keeps restarting"})

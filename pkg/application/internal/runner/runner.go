@@ -62,7 +62,7 @@ func (n Node) Run(ctx context.Context, verb project.Verb, groups []string) proje
 		case project.Mend:
 			err = n.mend(ctx, l, condition.Missing)
 		case project.Repair:
-			err = n.repair(ctx, l)
+			all.Locks, err = n.repair(ctx, l)
 		}
 		if err != nil {
 			v.Problem = err.Error()

@@ -18,6 +18,7 @@ import (
 // whole, because a file that is added beside a database can ruin it as well as one that replaces it.
 type seeds struct {
 	local    project.Local
+	restores bool
 	receipts map[string]string
 	wanted   map[string]string // the fingerprints, by path
 
@@ -30,7 +31,7 @@ type seeds struct {
 
 // seeds looks at the files anew.
 func (v *survey) seeds() *seeds {
-	s := &seeds{local: v.local, receipts: readReceipts(v.local), wanted: map[string]string{}, mountPoints: v.mountPoints(), written: map[string]bool{}}
+	s := &seeds{local: v.local, restores: v.restores, receipts: readReceipts(v.local), wanted: map[string]string{}, mountPoints: v.mountPoints(), written: map[string]bool{}}
 	for _, r := range v.records {
 		s.used = append(s.used, r.Writable...)
 	}
@@ -163,6 +164,9 @@ func (s *seeds) treat(source string, services []service) treatment {
 		case one.consent.ReplaceFiles:
 			return update
 		}
+	}
+	if s.restores && s.canTakeBack(source) {
+		return update
 	}
 	hasReceipts := slices.ContainsFunc(slices.Collect(maps.Keys(s.receipts)), func(name string) bool { return isBelow(source, name) })
 	wasUsed := slices.ContainsFunc(s.used, func(dir string) bool { return isBelow(dir, source) || isBelow(source, dir) })

@@ -26,6 +26,7 @@ type survey struct {
 	Node
 	local    project.Local
 	document string
+	restores bool // it is for no trial, so nobody can be asked
 	services []service
 	found    condition.Facts
 	records  map[string]record // by service
@@ -42,8 +43,11 @@ type record struct {
 	Targets    []string `json:"targets"` // of all its mounts
 	// Writable are the paths below project.FilesDir that it could write to, in any revision.
 	Writable []string `json:"writable"`
-	// GoneIn is the document that has taken the service from the node.
-	GoneIn string `json:"goneIn,omitempty"`
+	// Succeeds is the service whose data was given up for this one.
+	Succeeds string `json:"succeeds,omitempty"`
+	// SettledIn is the first document that has started other services since this one left. A successor
+	// comes no later: a turn that only stops services may be followed by another revision.
+	SettledIn string `json:"settledIn,omitempty"`
 }
 
 // A place is a mount that a container could write to.
@@ -123,7 +127,7 @@ func (v *survey) containersOf(service string) []container.InspectResponse {
 
 // observe returns the record of a service that has these containers.
 func (v *survey) observe(before record, containers []container.InspectResponse) record {
-	now := record{Writable: slices.Clone(before.Writable)}
+	now := record{Writable: slices.Clone(before.Writable), Succeeds: before.Succeeds}
 	for _, c := range containers {
 		now.Repository = repositoryOf(c.Config.Image)
 		now.Targets = slices.AppendSeq(now.Targets, maps.Keys(c.HostConfig.Tmpfs))
@@ -162,10 +166,14 @@ func placeOf(c container.InspectResponse, m container.MountPoint) place {
 // holdsData leaves out the node's system directories, and an image's VOLUME for logs or temporary files.
 func holdsData(m container.MountPoint) bool {
 	if m.Type == mount.TypeVolume {
-		return !isGenerated(m.Name) || !project.IsSystemPath(path.Clean(m.Destination))
+		return !isGenerated(m.Name) || !project.IsScratchPath(path.Clean(m.Destination))
 	}
-	isShipped := strings.Contains(m.Source, project.DataDir+"/")
-	return m.Type == mount.TypeBind && (isShipped || !project.IsSystemPath(path.Clean(m.Source)))
+	source := path.Clean(m.Source)
+	isShipped := strings.Contains(source, project.DataDir+"/")
+	isLocal := strings.HasPrefix(source, "/etc/") || strings.HasPrefix(source, "/usr/local/") // such as /etc/letsencrypt
+	info, err := os.Stat(source)
+	isLocalDir := isLocal && err == nil && info.IsDir()
+	return m.Type == mount.TypeBind && (isShipped || isLocalDir || !project.IsSystemPath(source))
 }
 
 // shipped returns the path of a place below project.FilesDir.

@@ -173,7 +173,7 @@ func TestAServiceKeepsTheMountsThatHaveItsData(t *testing.T) {
 
 		v := s.survey(next) // of a revert
 		require.NoError(t, v.keepData(t.Context()))
-		require.Empty(t, s.refusal(v.services[0]), want)
+		require.Equal(t, next.Name == "db", s.refusal(v.services[0]) == "", "%s: only its own data is handed to a service", want)
 
 		next.consent.EmptyVolumes = true
 		require.Empty(t, s.refusal(next), want)
@@ -182,4 +182,52 @@ func TestAServiceKeepsTheMountsThatHaveItsData(t *testing.T) {
 
 	s.run(db("a:/a", "b:/b:ro"))
 	require.Contains(t, s.refusal(db("a:/a")), "wrote to ./b")
+}
+
+func TestTheRevertOfARenameKeepsWhatTheSuccessorWrote(t *testing.T) {
+	s := newSite(t)
+	s.run(db("old:/data"))
+	s.write("old/db", "given up")
+	renamed := db("new:/data")
+	renamed.Name, renamed.consent.EmptyVolumes = "renamed", true
+	require.NoError(t, s.survey(renamed).keepData(t.Context()))
+	s.run(renamed)
+	s.write("new/db", "rows")
+
+	v := s.survey(db("old:/data"))
+	require.NoError(t, v.keepData(t.Context()))
+	require.Equal(t, filesPrefix+"project/new", v.services[0].volumes()[0].Source)
+}
+
+func TestARevertTakesBackAnOverwriteThatWasNotBuiltOn(t *testing.T) {
+	for written, want := range map[string]string{"data/pid": "rows", "data/db-wal": "other", "data/db": "later"} {
+		s := newSite(t)
+		first, second := db("data:/data", "data/db=seed"), db("data:/data", "data/db=other")
+		s.run(first)
+		s.write("data/db", "rows")
+		second.consent.ReplaceFiles = true
+		require.NoError(t, s.survey(second).seeds().noteOverwrites(second, []service{second}))
+		s.run(second)
+		s.write(written, "later")
+
+		v := s.survey(first)
+		v.restores = true
+		require.NoError(t, v.shipment().deliver(first))
+		require.Equal(t, want, s.read("data/db"), written)
+	}
+}
+
+func TestAConsentDoesNotComeBack(t *testing.T) {
+	s := newSite(t)
+	require.NoError(t, os.MkdirAll(s.l.Path(), 0o700))
+	counts := func(document string, revision int) bool {
+		services := []service{{consent: project.Consent{EmptyVolumes: revision > 0, Revision: revision}}}
+		require.NoError(t, dropSpentConsents(s.l, document, services, mode{trial: true}))
+		return services[0].consent.EmptyVolumes
+	}
+	require.True(t, counts("a", 2))
+	require.True(t, counts("a", 2), "in the next turn of the rollout")
+	require.False(t, counts("b", 0))
+	require.False(t, counts("a", 2))
+	require.True(t, counts("c", 5))
 }

@@ -58,22 +58,21 @@ func (n Node) newCompose() (api.Compose, error) {
 	return compose.NewComposeService(n.Docker, compose.WithPrompt(refuse), compose.WithOutputStream(n.Docker.Err()))
 }
 
-// open decides what the services get, and writes the node's compose.yaml. It stops nothing.
+// open decides what the services get, and writes the node's compose.yaml. In a trial it stops nothing.
 func (n Node) open(ctx context.Context, l project.Local, a project.Assignment, m mode) (*run, error) {
 	services, err := readServices(l, a)
 	if err != nil {
 		return nil, err
 	}
-	for i := range services {
-		if !m.trial { // the assignment may be one that a revert has brought back
-			services[i].consent = project.Consent{}
-		}
+	if err := dropSpentConsents(l, a.Document, services, m); err != nil {
+		return nil, err
 	}
 	r := &run{mode: m}
 	r.survey, err = n.survey(ctx, l, a.Document, services)
 	if err != nil {
 		return nil, err
 	}
+	r.restores = !m.trial
 	r.due = due(l, services, r.found, m.repairs)
 	if err := r.record(m); err != nil {
 		return nil, err
@@ -83,6 +82,11 @@ func (n Node) open(ctx context.Context, l project.Local, a project.Assignment, m
 	}
 	if err := r.keepData(ctx); err != nil {
 		return nil, err
+	}
+	if !m.trial { // whatever else fails, a service that has moved away must not go on here
+		if err := r.removeOthers(ctx); err != nil {
+			return nil, err
+		}
 	}
 	r.keepImages(ctx)
 	if err := writeIfChanged(l.Path(composeFile), render(l, a.Document, r.services)); err != nil {
@@ -159,6 +163,11 @@ func (r *run) up(ctx context.Context) error {
 	replacesNetworks, err := r.planNetworks(ctx)
 	if err != nil {
 		return err
+	}
+	for _, s := range r.services { // Compose looks for those of all services, whichever it creates
+		if err := r.createExternalNetworks(ctx, s); err != nil {
+			return err
+		}
 	}
 	if err := r.removeOthers(ctx); err != nil {
 		return err
@@ -351,18 +360,22 @@ func (r *run) deliver(ctx context.Context, s service) error {
 			return err
 		}
 	}
-	for _, p := range r.seeds().problems(s, r.services) {
-		if p.Fatal && r.mode.trial && s.changed {
+	if !r.mode.trial {
+		return r.shipment().deliver(s)
+	}
+	seeds := r.seeds()
+	for _, p := range seeds.problems(s, r.services) {
+		if p.Fatal && s.changed {
 			return errors.New("it " + p.Text)
 		}
+	}
+	if err := seeds.noteOverwrites(s, r.services); err != nil {
+		return err
 	}
 	return r.shipment().deliver(s)
 }
 
 func (r *run) create(ctx context.Context, one *types.Project, s service) error {
-	if err := r.createExternalNetworks(ctx, s); err != nil {
-		return err
-	}
 	if err := r.offerVolumes(ctx, s); err != nil {
 		return err
 	}

@@ -65,20 +65,15 @@ func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (map[string]string
 func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) {
 	onTrial := project.IsOnTrial(string(w.Root))
 	wants, failures := w.census.Wants()
-	var facts condition.Facts
-	if !engine.Runs(w.Root) && len(wants) > 0 {
-		return Comparison{}, errors.New("boxd is not running")
-	}
-	if engine.Runs(w.Root) {
-		err := w.withEngine(func(boxd *client.Client) (err error) {
-			facts, err = w.census.Facts(ctx, boxd, nil)
-			return err
-		})
-		if err != nil {
-			return Comparison{}, err
-		}
+	facts, err := w.facts(ctx, len(wants) > 0)
+	if err != nil {
+		return Comparison{}, errors.Join(err, w.publishLocks(withoutEngine(wants)))
 	}
 	c := Comparison{Findings: condition.Compare(wants, facts), OnTrial: onTrial || project.IsOnTrial(string(w.Root))}
+	locals := project.Locals(string(w.Root))
+	c.Findings = slices.DeleteFunc(c.Findings, func(f condition.Finding) bool { // a container can have such labels from its image
+		return f.Want.Group != "" && !slices.Contains(locals, project.Local{Root: string(w.Root), Group: f.Want.Group})
+	})
 	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
 	for _, group := range slices.Sorted(maps.Keys(failures)) {
 		c.Findings = append(c.Findings, condition.Finding{Want: condition.Want{Group: group}, Kind: condition.Failing, Problem: "is damaged: " + failures[group].Error()})
@@ -87,6 +82,20 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 		return c, err
 	}
 	return c, w.census.NoteCompletions(wants, facts)
+}
+
+func (w *Watch) facts(ctx context.Context, needsEngine bool) (facts condition.Facts, err error) {
+	if !engine.Runs(w.Root) && needsEngine {
+		return facts, errors.New("boxd is not running")
+	}
+	if !engine.Runs(w.Root) {
+		return facts, nil
+	}
+	err = w.withEngine(func(boxd *client.Client) (err error) {
+		facts, err = w.census.Facts(ctx, boxd, nil)
+		return err
+	})
+	return facts, err
 }
 
 // findLoops adds what one look cannot see.

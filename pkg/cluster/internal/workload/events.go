@@ -50,9 +50,9 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 func (w *Watch) noteStop(event events.Message) error {
 	switch event.Action {
 	case events.ActionStop:
-		return w.census.NoteStop(event.Actor.ID, true)
-	case events.ActionStart, events.ActionDestroy:
-		return w.census.NoteStop(event.Actor.ID, false)
+		return w.census.NoteStop(event.Actor.Attributes, true)
+	case events.ActionStart:
+		return w.census.NoteStop(event.Actor.Attributes, false)
 	}
 	return nil
 }

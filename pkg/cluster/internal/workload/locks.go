@@ -27,6 +27,16 @@ func judgeLocks(findings []condition.Finding) map[string]project.LockVerdict {
 	return verdicts
 }
 
+// withoutEngine returns the findings while boxd does not respond. The containers of a holder outlive it.
+func withoutEngine(wants []condition.Want) (findings []condition.Finding) {
+	for _, w := range wants {
+		if w.StandsBy {
+			findings = append(findings, condition.Finding{Want: w, Kind: condition.Failing, Problem: "cannot start while boxd does not respond"})
+		}
+	}
+	return findings
+}
+
 // publishLocks writes what project.JudgeLock reads.
 func (w *Watch) publishLocks(findings []condition.Finding) error {
 	verdicts, name := judgeLocks(findings), w.Root.Path(project.LocksFile)

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -61,6 +63,12 @@ func WantOf(l project.Local, s project.Service) condition.Want {
 		w.Lock, w.StandsBy = s.Lock.Name, !s.Lock.Holds(l.Root)
 	}
 	w.HasCompleted = s.Completes && s.Lock == nil && exists(completedMark(l.Root, w))
+	for i := range w.Scale {
+		number := strconv.Itoa(i + 1)
+		if s.Lock == nil && exists(stoppedMark(l.Root, l.Group, s.Name, number)) { // a standby's is stopped by its unit
+			w.Stopped = append(w.Stopped, number)
+		}
+	}
 	for _, name := range slices.Sorted(maps.Values(s.Secrets)) {
 		if !exists(filepath.Join(l.Root, secretsDir, name)) {
 			w.LacksSecret = name
@@ -82,7 +90,7 @@ func networksOf(s project.Service) (names []string) {
 
 // Facts inspects the containers that the filters select, except those of pods, which Kubernetes looks after.
 func (c *Census) Facts(ctx context.Context, boxd client.APIClient, filters client.Filters) (condition.Facts, error) {
-	facts := condition.Facts{Networks: map[string]string{}, Stopped: map[string]bool{}}
+	facts := condition.Facts{Networks: map[string]string{}}
 	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
 	if err != nil {
 		return facts, fmt.Errorf("cannot list the containers: %w", err)
@@ -100,7 +108,6 @@ func (c *Census) Facts(ctx context.Context, boxd client.APIClient, filters clien
 			return facts, fmt.Errorf("cannot inspect the container %s: %w", summary.Names[0][1:], err)
 		}
 		facts.Containers = append(facts.Containers, found.Container)
-		facts.Stopped[summary.ID] = exists(stoppedMark(c.Root, summary.ID))
 		inGroups = inGroups || summary.Labels[project.GroupLabel] != ""
 	}
 	if !inGroups {
@@ -121,8 +128,14 @@ func (c *Census) Facts(ctx context.Context, boxd client.APIClient, filters clien
 func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) (err error) {
 	for _, w := range wants {
 		for _, one := range facts.Containers {
-			if w.MayEnd && w.Owns(one) {
-				completed := condition.Of(one.State) == condition.Exited && one.State.ExitCode == 0 && !facts.Stopped[one.ID]
+			if !w.Owns(one) {
+				continue
+			}
+			if w.WasStopped(one) && one.State.Running { // its start was missed
+				err = errors.Join(err, c.NoteStop(one.Config.Labels, false))
+			}
+			if w.MayEnd {
+				completed := condition.Of(one.State) == condition.Exited && one.State.ExitCode == 0 && !w.WasStopped(one)
 				err = errors.Join(err, mark(completedMark(c.Root, w), completed))
 			}
 		}
@@ -130,16 +143,22 @@ func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) 
 	return err
 }
 
-// NoteStop remembers whether somebody has stopped a container. The engine says that only in an event.
-func (c *Census) NoteStop(id string, stopped bool) error {
-	return mark(stoppedMark(c.Root, id), stopped)
+// NoteStop remembers whether somebody has stopped the container that has these labels. The engine
+// says that only in an event, and a prune may remove the container.
+func (c *Census) NoteStop(labels map[string]string, stopped bool) error {
+	if labels[condition.OneOffLabel] == "True" {
+		return nil
+	}
+	return mark(stoppedMark(c.Root, labels[project.GroupLabel], labels[condition.ServiceLabel], labels[condition.NumberLabel]), stopped)
 }
 
 func completedMark(root string, w condition.Want) string {
 	return filepath.Join(root, project.RunDir, "completed", w.Group+"."+w.Service)
 }
 
-func stoppedMark(root, id string) string { return filepath.Join(root, project.RunDir, "stopped", id) }
+func stoppedMark(root, group, service, number string) string {
+	return filepath.Join(root, project.RunDir, "stopped", url.PathEscape(group+"."+service+"."+number)) // labels may come with an image
+}
 
 func exists(name string) bool {
 	_, err := os.Stat(name)

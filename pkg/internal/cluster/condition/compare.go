@@ -15,6 +15,7 @@ import (
 // The labels that Compose gives to containers.
 const (
 	ServiceLabel = "com.docker.compose.service"
+	NumberLabel  = "com.docker.compose.container-number"
 	OneOffLabel  = "com.docker.compose.oneoff"
 )
 
@@ -32,13 +33,13 @@ type Want struct {
 	MayEnd         bool // an exit with 0 is no failure
 	HasCompleted   bool // in this boot, so that it needs no container
 	LacksSecret    string
+	Stopped        []string // the numbers of the containers that somebody has stopped, and nobody has started since
 }
 
 // Facts are what the engine has.
 type Facts struct {
 	Containers []container.InspectResponse
 	Networks   map[string]string // the IDs, by name
-	Stopped    map[string]bool   // the IDs of the containers that somebody was seen to stop
 }
 
 // A Kind says what can be done about a Finding.
@@ -47,7 +48,7 @@ type Kind int
 // The kinds.
 const (
 	Pending Kind = iota // it may pass
-	Missing             // the node can bring it back without overruling anybody
+	Missing             // the node can repair it without overruling anybody
 	Ended               // it stays so until an operator asks for a start
 	Failing             // it runs or restarts, and does not work
 )
@@ -70,6 +71,11 @@ func (w Want) Owns(c container.InspectResponse) bool {
 	return labels[project.GroupLabel] == w.Group && labels[ServiceLabel] == w.Service && labels[OneOffLabel] != "True"
 }
 
+// WasStopped takes a container that the service owns.
+func (w Want) WasStopped(c container.InspectResponse) bool {
+	return slices.Contains(w.Stopped, c.Config.Labels[NumberLabel])
+}
+
 // Compare returns the findings about the wanted services, and then those about other containers.
 func Compare(wants []Want, facts Facts) (findings []Finding) {
 	for _, w := range wants {
@@ -86,12 +92,15 @@ func Compare(wants []Want, facts Facts) (findings []Finding) {
 
 // Compare returns the findings about one service.
 func (w Want) Compare(facts Facts) (findings []Finding) {
-	count := 0
+	count, stillThere := 0, 0 // the second of the stopped ones
 	for _, c := range facts.Containers {
 		if !w.Owns(c) {
 			continue
 		}
 		count++
+		if w.WasStopped(c) {
+			stillThere++
+		}
 		if f := w.judge(c, facts); f.Problem != "" {
 			f.Want, f.Container = w, strings.TrimPrefix(c.Name, "/")
 			findings = append(findings, f)
@@ -100,6 +109,8 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 	needsContainers := !w.Once && !w.HasCompleted
 	switch {
 	case !needsContainers, count >= w.Scale:
+	case len(w.Stopped) >= w.Scale-count+stillThere:
+		findings = append(findings, Finding{Want: w, Kind: Ended, Problem: "was stopped and then removed; 'nodectl group set' starts it again"})
 	case count == 0:
 		findings = append(findings, Finding{Want: w, Kind: Missing, Problem: "has no container"})
 	default:
@@ -124,7 +135,7 @@ func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 	f := describe(c)
 	isSuccess := now == Exited && c.State.ExitCode == 0
 	switch {
-	case now == Exited && facts.Stopped[c.ID] && w.Lock == "":
+	case now == Exited && w.WasStopped(c):
 		f.Problem += ", after somebody stopped it"
 	case isSuccess && w.MayEnd && w.Lock == "":
 		return Finding{}
@@ -194,6 +205,10 @@ func lastCheck(health *container.Health) string {
 // judgeOther takes a container that no group wants. Its owner may stop it.
 func judgeOther(c container.InspectResponse) (Finding, bool) {
 	labels := c.Config.Labels
+	left := Want{Group: labels[project.GroupLabel], Service: labels[ServiceLabel]}
+	if left.Group != "" && left.Service != "" && left.Owns(c) && c.State.Running {
+		return Finding{Want: left, Container: strings.TrimPrefix(c.Name, "/"), Kind: Missing, Problem: "runs, but its group no longer wants it on this node"}, true
+	}
 	declares := slices.ContainsFunc(slices.Collect(maps.Keys(labels)), func(key string) bool { return strings.HasPrefix(key, service.LabelPrefix) })
 	shouldRun := declares || !c.HostConfig.RestartPolicy.IsNone()
 	mayStandBy := labels[project.LockLabel] != ""

@@ -71,11 +71,11 @@ func TestAServiceOfAGroup(t *testing.T) {
 	}
 }
 
-func TestAStopIsNoCompletion(t *testing.T) {
-	facts := factsOf(t, exited(0), threeTries, ofWeb)
-	facts.Stopped = map[string]bool{"c": true}
-	found := Want{Group: "shop", Service: "web", Scale: 1, MayEnd: true}.Compare(facts)
-	require.Equal(t, "ended: has exited with code 0, after somebody stopped it", summary(found))
+func TestAStoppedServiceIsLeftAlone(t *testing.T) {
+	w := Want{Group: "shop", Service: "web", Scale: 1, MayEnd: true, Stopped: []string{"1"}}
+	facts := factsOf(t, exited(0), threeTries, ofWeb+`,"com.docker.compose.container-number":"1"`)
+	require.Equal(t, "ended: has exited with code 0, after somebody stopped it", summary(w.Compare(facts)))
+	require.Contains(t, summary(w.Compare(Facts{})), "ended: was stopped and then removed")
 }
 
 func TestAContainerOfNoGroup(t *testing.T) {
@@ -88,6 +88,7 @@ func TestAContainerOfNoGroup(t *testing.T) {
 		"out of retries":           {exited(2), threeTries, "", "ended: has exited with code 2"},
 		"cannot start":             {refused, always, "", "ended: cannot start"},
 		"unhealthy":                {unhealthy, always, "", "failing: is unhealthy"},
+		"no longer assigned":       {running, always, ofWeb, "missing: runs, but its group no longer wants it on this node"},
 		"a standby":                {exited(1), never, declared + `,"io.corebox.lock":"worker"`, ""},
 	} {
 		require.Equal(t, c.found, summary(Compare(nil, factsOf(t, c.state, c.policy, c.labels))), name)

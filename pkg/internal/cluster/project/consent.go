@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -12,6 +13,7 @@ type Consent struct {
 	EmptyVolumes bool `json:"emptyVolumes,omitempty"` // it may start without what it has written
 	ReplaceFiles bool `json:"replaceFiles,omitempty"` // the project's files overwrite what it has written
 	KeepFiles    bool `json:"keepFiles,omitempty"`    // what it has written stays, although the project's files differ
+	Revision     int  `json:"revision,omitempty"`     // that it was given for
 }
 
 // Consents names the services that have each kind of Consent.
@@ -19,7 +21,7 @@ type Consents struct{ EmptyVolumes, ReplaceFiles, KeepFiles []string }
 
 // Of returns the consent for one service.
 func (c Consents) Of(service string) Consent {
-	return Consent{slices.Contains(c.EmptyVolumes, service), slices.Contains(c.ReplaceFiles, service), slices.Contains(c.KeepFiles, service)}
+	return Consent{EmptyVolumes: slices.Contains(c.EmptyVolumes, service), ReplaceFiles: slices.Contains(c.ReplaceFiles, service), KeepFiles: slices.Contains(c.KeepFiles, service)}
 }
 
 // IsZero reports whether nothing is permitted.
@@ -68,10 +70,20 @@ func (m Manifest) WithoutConsents() Manifest {
 	return m
 }
 
-// ConsentOf returns what SetConsents has stored for a service.
+// ConsentOf returns what SetConsents has last stored for a service.
 func (m Manifest) ConsentOf(e Entry) Consent {
-	has := func(option string) bool {
-		return slices.ContainsFunc(slices.Collect(maps.Keys(m.Homes)), func(key string) bool { return strings.HasPrefix(key, consentKey(option, e)) })
+	given := map[string]int{} // the latest revision, by option
+	latest := 0
+	for _, option := range []string{emptyVolumes, replaceFiles, keepFiles} {
+		for key := range m.Homes {
+			if number, isFor := strings.CutPrefix(key, consentKey(option, e)); isFor {
+				revision, _ := strconv.Atoi(number) // SetConsents has written it
+				given[option], latest = max(given[option], revision), max(latest, revision)
+			}
+		}
 	}
-	return Consent{has(emptyVolumes), has(replaceFiles), has(keepFiles)}
+	if latest == 0 {
+		return Consent{}
+	}
+	return Consent{given[emptyVolumes] == latest, given[replaceFiles] == latest, given[keepFiles] == latest, latest}
 }

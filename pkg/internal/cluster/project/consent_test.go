@@ -14,7 +14,7 @@ func TestAConsentIsForOneServiceOfOneRevision(t *testing.T) {
 	second := m.Encode()
 	m, err := ParseManifest(second)
 	require.NoError(t, err)
-	require.Equal(t, Consent{ReplaceFiles: true}, m.ConsentOf(db))
+	require.Equal(t, Consent{ReplaceFiles: true, Revision: 2}, m.ConsentOf(db))
 	require.Zero(t, m.ConsentOf(web))
 
 	require.NoError(t, m.SetConsents(Consents{ReplaceFiles: []string{"db"}}, 3))

@@ -77,6 +77,8 @@ type Verdict struct {
 	Problem string
 	Final   bool   // waiting is of no use
 	Starts  string // changes whenever a container has started anew
+	// Locks says after a Repair, for each lock of the node's services, whether those work here.
+	Locks map[string]bool `json:",omitempty"`
 }
 
 // Run applies a verb to groups on the node that has this root directory.

@@ -18,6 +18,7 @@ const MaxOutline = 32 << 20
 type Outline struct {
 	Group    string
 	Services []Service // see Outlined
+	Leaving  []string  // the services that would move from this node to another
 	Consents Consents
 	// NoEngine says that the node has never had a container, so that nobody starts boxd to ask.
 	NoEngine bool
@@ -58,9 +59,16 @@ func Foresee(ctx context.Context, root string, o Outline, log io.Writer) ([]Prob
 	return problems, err
 }
 
-// IsSystemPath reports whether a path is none that applications keep data in.
+// IsSystemPath reports whether a path of a node is none that applications keep data in.
 func IsSystemPath(name string) bool {
 	return name == "/" || slices.ContainsFunc([]string{"/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/lib/docker", "/var/log", "/var/run"}, func(dir string) bool {
+		return name == dir || strings.HasPrefix(name, dir+"/")
+	})
+}
+
+// IsScratchPath reports whether a container keeps only logs, sockets or temporary files at a path.
+func IsScratchPath(name string) bool {
+	return slices.ContainsFunc([]string{"/dev", "/proc", "/run", "/sys", "/tmp", "/var/log", "/var/run", "/var/tmp"}, func(dir string) bool {
 		return name == dir || strings.HasPrefix(name, dir+"/")
 	})
 }
