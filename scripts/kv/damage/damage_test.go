@@ -36,7 +36,7 @@ func TestKnownSequences(t *testing.T) {
 		"the last write is damaged in the log":  {1, "put 0 7 900\nrestart 0 kill log flip 1"},
 		"a snapshot of a damaged database":      {1, "defrag 0\ndamage 0 db flip 0.5\nbackup 0\nverify"},
 		"the newest snapshot is truncated":      {1, "put 0 7 900\nbackup 0\nspoil snapshot truncate 1 0.5\nverify"},
-		"a kill leaves a gap in the backups":    {1, "put 0 1 900\nput 0 2 900\nput 0 3 900\nrestart 0 kill"},
+		"a kill leaves a gap in the backups":    {1, "crash 0 1"},
 		"another program fills the disk":        {1, "full 0"},
 		"nothing expires on a full target":      {1, "full-target"},
 		"a damaged member of three is replaced": {3, "defrag 1\ndamage 1 db flip 0.5\nlist 1 v3\nheal"},
@@ -45,7 +45,7 @@ func TestKnownSequences(t *testing.T) {
 	}
 }
 
-// Next hurts one member of three at a time, and one backup after another.
+// Next hurts one member of three at a time. After a fault it prefers the steps that may meet it.
 func (w *world) Next(random *rand.Rand) string {
 	pick := func(words ...string) string { return words[random.IntN(len(words))] }
 	place := func() string {
@@ -58,6 +58,13 @@ func (w *world) Next(random *rand.Rand) string {
 	fault := func() string {
 		return pick("db", "db", "db", "db", "log", "log", "log", "manifest") + " " + pick("flip", "flip", "zero", "zero", "truncate", "unreadable") + " " + place()
 	}
+	meets, checks := 1, 1
+	if w.last == "damage" {
+		meets = 8
+	}
+	if w.last == "backup" || w.last == "spoil" {
+		checks = 12
+	}
 	choices := []struct {
 		weight int
 		step   string
@@ -66,15 +73,16 @@ func (w *world) Next(random *rand.Rand) string {
 		{4, fmt.Sprint("fill ", member, " ", key, " ", size)},
 		{3, fmt.Sprint("delete ", member, " ", key)},
 		{3, fmt.Sprint("swap ", member, " ", key)},
-		{2, fmt.Sprint("sweep ", member, " ", pick("delete", "swap"))},
+		{meets, fmt.Sprint("sweep ", member, " ", pick("delete", "swap"))},
 		{2, fmt.Sprint("get ", member, " ", key)},
-		{4, fmt.Sprint("list ", member, " ", pick("v3", "v2"))},
-		{2, fmt.Sprint("export ", member)},
-		{2, fmt.Sprint("watch ", member)},
-		{7, fmt.Sprint(pick("compact", "defrag", "hash"), " ", member)},
-		{4, fmt.Sprint("backup ", member)},
-		{4, "verify"},
-		{3, fmt.Sprint("restart ", member, " ", pick("kill", "kill", "stop"))},
+		{4 * meets, fmt.Sprint("list ", member, " ", pick("v3", "v2"))},
+		{2 * meets, fmt.Sprint("export ", member)},
+		{meets, fmt.Sprint("watch ", member)},
+		{4 * meets, fmt.Sprint(pick("compact", "defrag", "hash"), " ", member)},
+		{5 * meets, fmt.Sprint("backup ", member)},
+		{2 * checks, "verify"},
+		{2, fmt.Sprint("restart ", member, " ", pick("kill", "stop"))},
+		{3, fmt.Sprint("crash ", member, " ", key)},
 		{4, fmt.Sprint("restart ", member, " ", pick("kill", "kill", "stop"), " ", fault())},
 		{7, fmt.Sprint("damage ", member, " ", fault())},
 		{3, fmt.Sprint("spoil ", pick("snapshot", "snapshot", "log"), " ", pick("flip", "zero", "truncate", "unreadable"), " ", place(), " ", place())},

@@ -133,6 +133,22 @@ func (w *world) restart(m *member, how string, fault []string) error {
 	return w.checkContinued(before)
 }
 
+// crash kills a member in the midst of writes, some of which its database has.
+func (w *world) crash(m *member, first int) error {
+	for key := range 4 {
+		if err := w.put(m, first+key, 600); err != nil {
+			return err
+		}
+	}
+	if err := w.maintain(m, "hash"); err != nil {
+		return err
+	}
+	if err := w.put(m, first, 600); err != nil {
+		return err
+	}
+	return w.restart(m, "kill", nil)
+}
+
 // awaitStart accepts a refusal only from the only member, and only if more than its database is hurt.
 func (w *world) awaitStart(m *member) error {
 	serves := eventually(func() bool {
@@ -200,10 +216,10 @@ func (w *world) heal() error {
 		return nil
 	}
 	if len(w.members) == 1 {
-		if err := w.export(m); err != nil || !m.runs() {
+		if err := w.verify(); err != nil {
 			return err
 		}
-		if err := w.verify(); err != nil {
+		if err := w.export(m); err != nil || !m.runs() {
 			return err
 		}
 		return w.rescue(m)

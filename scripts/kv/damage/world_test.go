@@ -31,6 +31,7 @@ type world struct {
 	members      []*member
 	target       string // a file system of its own
 	retention    string
+	last         string // the verb of the last step
 
 	model
 	hurt    *member // whose files were damaged; nil if nobody's are
@@ -218,6 +219,7 @@ func (w *world) step(words []string) error {
 		require.NoError(w.t, err)
 		return n
 	}
+	w.last = words[0]
 	switch words[0] {
 	case "heal":
 		return w.heal()
@@ -252,6 +254,8 @@ func (w *world) step(words []string) error {
 		return w.maintain(m, words[0])
 	case "restart":
 		return w.restart(m, words[2], words[3:])
+	case "crash":
+		return w.crash(m, number(2))
 	case "damage":
 		return w.damage(m, words[2:])
 	case "full":
