@@ -152,7 +152,7 @@ func (s *Server) openLog() (state wal.State, err error) {
 		return state, err
 	}
 	stored, _ := s.backend.Index()
-	log, state, err := wal.OpenAfter(dir, wal.SegmentSize, stored, s.sole.Load())
+	log, state, err := wal.OpenAfter(dir, wal.SegmentSize, wal.Owner{Stored: stored, Wanted: s.firstLabelled(stored), IsOnlyMember: s.sole.Load()})
 	if errors.Is(err, wal.ErrDamaged) {
 		return state, s.advise(err, fromRemains)
 	}

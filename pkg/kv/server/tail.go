@@ -67,6 +67,21 @@ func (s *Server) takeBatch() *backend.Batch {
 	return batch
 }
 
+// firstLabelled returns the first entry that loadLabels may put into the tail, or stored.
+func (s *Server) firstLabelled(stored uint64) uint64 {
+	first := stored
+	if s.tail == nil {
+		return first
+	}
+	_ = s.backend.Each(backend.Labels, func(_, value []byte) error { // loadLabels reports a failure
+		if labels := tail.ParseLabels(value[min(8, len(value)):]); len(labels) > 0 {
+			first = min(first, labels[0].Index)
+		}
+		return nil
+	})
+	return first
+}
+
 // loadLabels puts those entries of the log into the tail that the database has applied and labelled.
 func (s *Server) loadLabels(entries []*raftpb.Entry) error {
 	s.labels = nil

@@ -14,7 +14,7 @@ import (
 // Open reads the log in fs, or begins one when there is none. size is the size of new
 // segments, SegmentSize outside of tests. It refuses any damage.
 func Open(fs FS, size int) (*Log, State, error) {
-	r, err := read(fs, 0)
+	r, err := read(fs, Owner{})
 	if err == nil {
 		err = r.damage
 	}
@@ -24,15 +24,20 @@ func Open(fs FS, size int) (*Log, State, error) {
 	return r.resume(size)
 }
 
-// OpenAfter is Open for an owner that has stored the entries up to an index. It goes around damage
-// that costs nothing else, and Log.Damage then tells of it. The only member of a cluster can also do
-// without its last votes.
-func OpenAfter(fs FS, size int, stored uint64, isOnlyMember bool) (*Log, State, error) {
-	r, err := read(fs, stored)
+// An Owner says what it needs of a log.
+type Owner struct {
+	Stored       uint64 // the last entry that it has elsewhere
+	Wanted       uint64 // the entries before this one, which is at most Stored, come without their data
+	IsOnlyMember bool   // of its cluster, so it can do without its last votes
+}
+
+// OpenAfter is Open that goes around damage which costs the owner nothing. Log.Damage then tells of it.
+func OpenAfter(fs FS, size int, owner Owner) (*Log, State, error) {
+	r, err := read(fs, owner)
 	if err != nil {
 		return nil, State{}, err
 	}
-	isAffordable := isOnlyMember && r.hasStoredAll()
+	isAffordable := owner.IsOnlyMember && r.hasStoredAll()
 	if r.gap && !isAffordable {
 		return nil, State{}, r.loss()
 	}
@@ -42,7 +47,7 @@ func OpenAfter(fs FS, size int, stored uint64, isOnlyMember bool) (*Log, State, 
 // Salvage returns the entries after stored that can be read, in order, and changes nothing. If some
 // are missing, or may be, it ALSO fails with ErrDamaged.
 func Salvage(fs FS, stored uint64) (entries []*raftpb.Entry, err error) {
-	r, err := read(fs, stored)
+	r, err := read(fs, Owner{Stored: stored, Wanted: stored})
 	if err != nil {
 		return nil, err
 	}
@@ -62,23 +67,23 @@ func Salvage(fs FS, stored uint64) (entries []*raftpb.Entry, err error) {
 
 // A reading is what the segments have held so far.
 type reading struct {
-	fs       FS
-	stored   uint64
-	end      end // as its file has it
-	hasEnd   bool
-	state    State
-	segments []segment
-	number   uint64 // of the next frame
-	offset   int    // where it goes in the last segment
-	isTorn   bool   // something of it is there
+	fs             FS
+	stored, wanted uint64 // see Owner
+	end            end    // as its file has it
+	hasEnd         bool
+	state          State
+	segments       []segment
+	number         uint64 // of the next frame
+	offset         int    // where it goes in the last segment
+	isTorn         bool   // something of it is there
 
 	damage     error // the first
 	gap        bool  // frames are missing, and no later one has made them needless
 	beforeGaps []*raftpb.Entry
 }
 
-func read(fs FS, stored uint64) (*reading, error) {
-	r := &reading{fs: fs, stored: stored, end: readEnd(fs)}
+func read(fs FS, owner Owner) (*reading, error) {
+	r := &reading{fs: fs, stored: owner.Stored, wanted: owner.Wanted, end: readEnd(fs)}
 	names, err := fs.List()
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the WAL: %w", err)
@@ -214,6 +219,9 @@ func (r *reading) frames(data []byte, salt uint32) error {
 		for _, e := range f.entries {
 			if s.first == 0 {
 				s.first = e.GetIndex()
+			}
+			if e.GetIndex() < r.wanted {
+				e.Data = nil
 			}
 			if err := r.state.add(e); err != nil {
 				return err

@@ -78,7 +78,7 @@ func TestWhichDamageTheLogGoesAround(t *testing.T) {
 			_, _, err := wal.Open(openDir(t, path), segmentSize)
 			require.ErrorIs(t, err, wal.ErrDamaged)
 			for last := uint64(9); last < 11; last++ { // the second time, it has gone on
-				log, state, err := wal.OpenAfter(openDir(t, path), segmentSize, test.stored, test.isOnlyMember)
+				log, state, err := wal.OpenAfter(openDir(t, path), segmentSize, wal.Owner{Stored: test.stored, IsOnlyMember: test.isOnlyMember})
 				if test.isRefused {
 					require.ErrorIs(t, err, wal.ErrDamaged)
 					return
@@ -107,7 +107,7 @@ func TestAfterAPowerCutADamagedLastWriteIsTorn(t *testing.T) {
 		return data
 	})
 	require.NoError(t, os.Remove(filepath.Join(path, "end")))
-	log, state, err := wal.OpenAfter(openDir(t, path), segmentSize, 0, true)
+	log, state, err := wal.OpenAfter(openDir(t, path), segmentSize, wal.Owner{Stored: 0, IsOnlyMember: true})
 	require.NoError(t, err)
 	require.Len(t, state.Entries, 8)
 	require.True(t, log.DroppedUnsure())
@@ -124,8 +124,17 @@ func TestLostLastSegmentIsNoShorterLog(t *testing.T) {
 	require.NoError(t, log.Close())
 	segments, err := filepath.Glob(filepath.Join(path, "log-*"))
 	require.NoError(t, errors.Join(err, os.Remove(segments[1])))
-	_, _, err = wal.OpenAfter(openDir(t, path), segmentSize, 0, false)
+	_, _, err = wal.OpenAfter(openDir(t, path), segmentSize, wal.Owner{Stored: 0, IsOnlyMember: false})
 	require.ErrorIs(t, err, wal.ErrDamaged)
+}
+
+func TestEntriesThatAreNotWantedTakeNoMemory(t *testing.T) {
+	path := killed(t, func(data []byte) []byte { return data })
+	log, state, err := wal.OpenAfter(openDir(t, path), segmentSize, wal.Owner{Stored: 7, Wanted: 5})
+	require.NoError(t, err)
+	require.Empty(t, state.Entries[3].Data)
+	require.Equal(t, payload(5), state.Entries[4].Data)
+	require.NoError(t, log.Close())
 }
 
 // A tightDir has no space for a segment while it is full.
