@@ -92,8 +92,11 @@ func Main(c *cli.Call) error {
 		log.WithError(err).Warn("noded will not publish the containers' services")
 		withdraw = func() {}
 	}
-	handler := (&api.API{Engine: e, Registry: client, Builds: builds, BuildKit: builder, Log: config.Log}).Handler()
-	server := &http.Server{Handler: endEvents(ctx, handler), ReadHeaderTimeout: time.Minute}
+	docker := &api.API{Engine: e, Registry: client, Builds: builds, BuildKit: builder, Log: config.Log}
+	if filepath.IsAbs(settings.RootLink) && sameFile(settings.RootLink, config.Root) {
+		docker.RootLink = filepath.Clean(settings.RootLink)
+	}
+	server := &http.Server{Handler: endEvents(ctx, docker.Handler()), ReadHeaderTimeout: time.Minute}
 	go idle.Tend(ctx)
 	go explainReload(ctx, log)
 	failed := make(chan error, len(listeners)+1)

@@ -48,6 +48,10 @@ type API struct {
 	BuildKit *buildkit.Builder // nil leaves only the classic builder
 
 	mover move.Mover
+
+	// RootLink is a symbolic link to the data root, or "". Responses give paths through it, so that
+	// they are valid in a container that has mounted it.
+	RootLink string
 }
 
 type handler func(http.ResponseWriter, *http.Request) error

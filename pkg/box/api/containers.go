@@ -256,7 +256,7 @@ func (a *API) listContainers(w http.ResponseWriter, r *http.Request) error {
 	}
 	links := a.Engine.LinkNames()
 	for _, record := range records {
-		s := summary(&record)
+		s := a.summary(&record)
 		s.Names = append(s.Names, links[record.ID]...)
 		if flag(r, "size") {
 			s.SizeRw, s.SizeRootFs = a.Engine.Sizes(&record)
@@ -270,10 +270,10 @@ func (a *API) listContainers(w http.ResponseWriter, r *http.Request) error {
 	return reply(w, http.StatusOK, list)
 }
 
-func summary(r *engine.Record) container.Summary {
+func (a *API) summary(r *engine.Record) container.Summary {
 	s := container.Summary{
 		ID: r.ID, Names: []string{"/" + r.Name}, Image: r.Config.Image, ImageID: r.ImageID, Command: strings.Join(r.Args, " "), Created: r.Created.Unix(),
-		Ports: portSummary(r), Labels: r.Config.Labels, State: r.Status, Status: status(r, time.Now()), Mounts: mountPoints(r),
+		Ports: portSummary(r), Labels: r.Config.Labels, State: r.Status, Status: status(r, time.Now()), Mounts: a.shownMounts(mountPoints(r)),
 		NetworkSettings: &container.NetworkSettingsSummary{Networks: r.Networks},
 	}
 	s.HostConfig.NetworkMode, s.HostConfig.Annotations = string(r.Host.NetworkMode), r.Host.Annotations

@@ -91,7 +91,7 @@ func (a *API) inspectImage(w http.ResponseWriter, r *http.Request, what string) 
 	}
 	var layers []string // the topmost first
 	for _, diff := range slices.Backward(config.RootFS.DiffIDs) {
-		layers = append(layers, a.Engine.Images.Layer(diff))
+		layers = append(layers, a.shown(a.Engine.Images.Layer(diff)))
 	}
 	if len(layers) > 0 {
 		d.GraphDriver = &storage.DriverData{Name: driver, Data: map[string]string{"UpperDir": layers[0], "LowerDir": strings.Join(layers[1:], ":")}}

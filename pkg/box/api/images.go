@@ -264,9 +264,6 @@ func bare(name string) bool {
 }
 
 func (a *API) importImage(w http.ResponseWriter, r *http.Request) error {
-	if source := r.FormValue("fromSrc"); source != "-" {
-		return invalid("cannot fetch %s: send the archive itself", source)
-	}
 	if err := a.allowFile(); err != nil {
 		return err
 	}
@@ -292,8 +289,13 @@ func (a *API) importImage(w http.ResponseWriter, r *http.Request) error {
 	if platform.OS != "linux" {
 		return invalid("cannot import an image for %s: operating system is not supported", platform.OS)
 	}
+	files, source, err := importSource(r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = files.Close() }()
 	p := newProgress(w)
-	made, err := bundle.ImportFor(r.Context(), a.Engine.Images, r.Body, platform, run, cmp.Or(r.FormValue("message"), "Imported from -"), names...)
+	made, err := bundle.ImportFor(r.Context(), a.Engine.Images, files, platform, run, cmp.Or(r.FormValue("message"), "Imported from "+source), names...)
 	if err != nil {
 		return p.fail(err)
 	}

@@ -22,8 +22,15 @@ const driver = "overlay2"
 // An inspection is the answer of the versions of the API that we speak.
 type inspection struct {
 	container.InspectResponse
+	Config          containerConfig
 	NetworkSettings networkSettings
 	Pressure        map[string]runtime.Pressure `json:",omitempty"` // which Docker does not tell
+}
+
+// containerConfig has the MAC address that was requested for the first network, which the types have no more.
+type containerConfig struct {
+	*container.Config
+	MacAddress network.HardwareAddr `json:",omitempty"`
 }
 
 // networkSettings has a container's addresses on the usual network a second time, in places where
@@ -55,7 +62,7 @@ func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 	r := c.Record()
 	i := container.InspectResponse{
 		ID: r.ID, Created: r.Created.Format(time.RFC3339Nano), Path: r.Args[0], Args: r.Args[1:], Image: r.ImageID, Name: "/" + r.Name,
-		RestartCount: r.Restarts, Driver: driver, GraphDriver: &storage.DriverData{Name: driver, Data: a.Engine.Overlay(&r)}, Platform: "linux", HostConfig: r.Host, Config: r.Config, Mounts: mountPoints(&r),
+		RestartCount: r.Restarts, Driver: driver, GraphDriver: &storage.DriverData{Name: driver, Data: a.shownLayers(a.Engine.Overlay(&r))}, Platform: "linux", HostConfig: r.Host, Config: r.Config, Mounts: a.shownMounts(mountPoints(&r)),
 		AppArmorProfile: r.AppArmorProfile(),
 		State: &container.State{
 			Status: r.Status, Running: active(&r), Paused: r.Status == container.StatePaused, Restarting: r.Status == container.StateRestarting,
@@ -72,6 +79,9 @@ func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 	i.State.Health = c.Health()
 	i.ExecIDs = a.Engine.ExecIDs(c)
 	i.LogPath, i.ResolvConfPath, i.HostnamePath, i.HostsPath = a.Engine.Files(r.ID)
+	for _, path := range []*string{&i.LogPath, &i.ResolvConfPath, &i.HostnamePath, &i.HostsPath} {
+		*path = a.shown(*path)
+	}
 	n := networkSettings{Ports: ports(&r), Networks: namedEndpoints(request, &r)}
 	if n.SandboxKey = a.Engine.Sandbox(&r); n.SandboxKey != "" {
 		n.SandboxID = r.ID
@@ -80,7 +90,11 @@ func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 		n.EndpointID, n.IPAddress, n.IPPrefixLen, n.Gateway, n.MacAddress = usual.EndpointID, usual.IPAddress, usual.IPPrefixLen, usual.Gateway, usual.MacAddress
 		n.GlobalIPv6Address, n.GlobalIPv6PrefixLen, n.IPv6Gateway = usual.GlobalIPv6Address, usual.GlobalIPv6PrefixLen, usual.IPv6Gateway
 	}
-	return inspection{i, n, a.Engine.Pressure(&r)}
+	first := string(r.Host.NetworkMode)
+	if found, err := a.Engine.Networks.Find(first); err == nil {
+		first = found.Name
+	}
+	return inspection{i, containerConfig{r.Config, r.MACs[first]}, n, a.Engine.Pressure(&r)}
 }
 
 // active is what Docker calls running, which includes the wait before a restart.

@@ -70,12 +70,13 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 		ID: fmt.Sprintf("%.16x", sha256.Sum256(append(machineID, a.Engine.Root()...))), Labels: a.Engine.Labels(), DriverStatus: [][2]string{},
 		Name: hostname, Images: a.Engine.Images.Count(), Driver: driver, ServerVersion: dockerVersion, KernelVersion: kernel(), OSType: "linux",
 		Architecture: machineName(), NCPU: runtime.NumCPU(), MemTotal: int64(machine.Totalram) * int64(machine.Unit), OperatingSystem: "corebox",
-		SystemTime: time.Now().Format(time.RFC3339Nano), LoggingDriver: a.Engine.LogDriver(), CgroupDriver: "cgroupfs", CgroupVersion: engine.CgroupVersion(), LiveRestoreEnabled: true, DockerRootDir: a.Engine.Root(), NGoroutines: runtime.NumGoroutine(),
+		SystemTime: time.Now().Format(time.RFC3339Nano), LoggingDriver: a.Engine.LogDriver(), CgroupDriver: "cgroupfs", CgroupVersion: engine.CgroupVersion(), LiveRestoreEnabled: true, DockerRootDir: a.shown(a.Engine.Root()), NGoroutines: runtime.NumGoroutine(),
 		DefaultRuntime: "runc", Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: securityOptions(r, a.Engine.Security()),
-		Plugins:    system.PluginsInfo{Volume: []string{"local"}, Network: []string{"bridge", "host", "macvlan", "null"}, Log: spec.LogDrivers()},
+		Plugins:    system.PluginsInfo{Volume: []string{"local"}, Network: []string{"bridge", "host", "ipvlan", "macvlan", "null"}, Log: spec.LogDrivers()},
 		InitBinary: "docker-init", IndexServerAddress: "https://index.docker.io/v1/", Swarm: swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive},
 		MemoryLimit: true, SwapLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true, IPv4Forwarding: true, OomKillDisable: engine.CgroupVersion() == "1",
 	}
+	i.FirewallBackend = &system.FirewallInfo{Driver: "nftables"}
 	a.describeProcess(&i)
 	devices, warnings := a.Engine.CDIDevices()
 	i.CDISpecDirs, i.Warnings = a.Engine.CDIDirs(), slices.Concat(a.Engine.Warnings(), warnings)
@@ -108,6 +109,13 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 		default:
 			i.ContainersStopped++
 		}
+	}
+	if older(r, 50) {
+		return reply(w, http.StatusOK, struct { // dockerd has these always false
+			system.Info
+			BridgeNfIptables  bool
+			BridgeNfIP6tables bool `json:"BridgeNfIp6tables"`
+		}{Info: i})
 	}
 	return reply(w, http.StatusOK, i)
 }

@@ -87,7 +87,7 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 	if wanted("container") {
 		for _, c := range a.Engine.List() {
 			record := c.Record()
-			s := summary(&record)
+			s := a.summary(&record)
 			s.SizeRw, s.SizeRootFs = a.Engine.Sizes(&record)
 			d.Containers = append(d.Containers, s)
 		}
@@ -102,6 +102,7 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 			if v.Options["device"] == "" { // otherwise its files are elsewhere
 				v.UsageData.Size = engine.Size(v.Mountpoint)
 			}
+			v.Mountpoint = a.shown(v.Mountpoint)
 			d.Volumes = append(d.Volumes, v)
 		}
 	}

@@ -28,6 +28,7 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	for _, v := range all {
 		if wanted.matches("name", v.Name) && wanted.any("driver", func(s string) bool { return s == v.Driver }) &&
 			wanted.labels(v.Labels) && (!only || dangling == (a.Engine.VolumeUserCount(v.Name) == 0)) {
+			v.Mountpoint = a.shown(v.Mountpoint)
 			list.Volumes = append(list.Volumes, v)
 		}
 	}
@@ -39,6 +40,7 @@ func (a *API) inspectVolume(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	v.Mountpoint = a.shown(v.Mountpoint)
 	return reply(w, http.StatusOK, v)
 }
 
@@ -64,6 +66,7 @@ func (a *API) createVolume(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	a.Engine.Events.Tell(events.VolumeEventType, events.ActionCreate, v.Name, map[string]string{"driver": v.Driver})
+	v.Mountpoint = a.shown(v.Mountpoint)
 	return reply(w, http.StatusCreated, v)
 }
 

@@ -70,7 +70,7 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 			config.Healthcheck.StartInterval = cmp.Or(config.Healthcheck.StartInterval, interval)
 		}
 	}
-	if len(args) == 0 || args[0] == "" {
+	if len(args) == 0 {
 		return nil, errdefs.ErrInvalidArgument.WithMessage("no command specified")
 	}
 	host := &container.HostConfig{}

@@ -169,6 +169,7 @@ func (e *Engine) adopt(c *Container) {
 				e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot unfreeze the container")
 			}
 		}
+		e.showToCAdvisor(r.ID) // an earlier release may have started it
 		e.watch(c, r.Shim)
 		return
 	}

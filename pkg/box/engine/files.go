@@ -33,7 +33,7 @@ func (e *Engine) ownFiles(r *Record) (hostname string, mounts []specs.Mount, err
 		}
 		shared := other.Record()
 		for _, name := range []string{"hostname", "hosts", "resolv.conf"} {
-			mounts = append(mounts, ownFile(r, filepath.Join(e.dir(shared.ID), name)))
+			mounts = append(mounts, e.ownFile(r, filepath.Join(e.dir(shared.ID), name)))
 		}
 		return ownName(&shared), mounts, nil
 	}
@@ -56,18 +56,18 @@ func (e *Engine) ownFiles(r *Record) (hostname string, mounts []specs.Mount, err
 			}
 		}
 		if !systemFile(r, "/etc/"+file.name) {
-			mounts = append(mounts, ownFile(r, path))
+			mounts = append(mounts, e.ownFile(r, path))
 		}
 	}
 	return hostname, mounts, nil
 }
 
-func ownFile(r *Record, path string) specs.Mount {
+func (e *Engine) ownFile(r *Record, path string) specs.Mount {
 	options := []string{"rbind", "rprivate"}
 	if r.Host.ReadonlyRootfs {
 		options = append(options, readOnly(mount.BindOptions{}))
 	}
-	return specs.Mount{Destination: "/etc/" + filepath.Base(path), Type: "bind", Source: path, Options: options}
+	return specs.Mount{Destination: "/etc/" + filepath.Base(path), Type: "bind", Source: e.inDockerDir(r.ID, path), Options: options}
 }
 
 // ownName is what a container is called inside. In the machine's network it is the machine.

@@ -27,7 +27,7 @@ const healTime, healsAtOnce = 10 * time.Second, 32
 // closed when its clean-up has ended.
 func (e *Engine) heal() map[string]chan struct{} {
 	ids := map[string]bool{}
-	for _, parent := range []string{filepath.Dir(e.dir("x")), filepath.Dir(e.run("x")), e.runtime.Root} {
+	for _, parent := range []string{filepath.Dir(e.dir("x")), filepath.Dir(e.run("x")), e.runtime.Root, filepath.Dir(e.dockerDir("x"))} {
 		names, err := names(parent)
 		e.leftovers.note(parent, err)
 		for _, id := range names {

@@ -30,8 +30,10 @@ func (e *Engine) inside(c *Container, do func() error) error {
 				return err
 			}
 		} else if s, err := runtime.ReadSpec(e.run(r.ID)); err == nil { // with /etc/hosts and its like
-			own := filepath.Dir(e.dir(r.ID)) + "/"
-			mounts = append(slices.DeleteFunc(s.Mounts, func(m specs.Mount) bool { return !strings.HasPrefix(m.Source, own) }), mounts...)
+			own := slices.DeleteFunc(s.Mounts, func(m specs.Mount) bool {
+				return !strings.HasPrefix(m.Source, filepath.Dir(e.dir(r.ID))+"/") && filepath.Dir(m.Source) != e.dockerDir(r.ID)
+			})
+			mounts = append(own, mounts...)
 		}
 		return Within(root, mounts, do)
 	})

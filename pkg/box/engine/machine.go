@@ -122,8 +122,23 @@ func (e *Engine) Pressure(r *Record) map[string]runtime.Pressure {
 	return runtime.Pressures(e.cgroup(r))
 }
 
+// cgroup returns a container's cgroup. Unless it has a parent of its own, that is named as under dockerd,
+// because Netdata and others find containers by it. Releases up to 0.4.0 named it by the ID alone.
 func (e *Engine) cgroup(r *Record) string {
-	return path.Join("/", cmp.Or(r.Host.CgroupParent, e.config.Cgroup), r.ID)
+	plain := path.Join("/", cmp.Or(r.Host.CgroupParent, e.config.Cgroup), r.ID)
+	if r.Host.CgroupParent != "" || cgroupExists(plain) {
+		return plain
+	}
+	return path.Join(path.Dir(plain), "docker-"+r.ID+".scope")
+}
+
+func cgroupExists(cgroup string) bool {
+	root := "/sys/fs/cgroup"
+	if !unified() {
+		root += "/devices" // which every container has
+	}
+	_, err := os.Stat(root + cgroup)
+	return err == nil
 }
 
 // logLimits reads the options max-size and max-file of a log.

@@ -96,6 +96,9 @@ func (e *Engine) mountPoints(r *Record, donors []donor) ([]container.MountPoint,
 		if p.Type == mount.TypeVolume {
 			points[i].Source = e.Volumes.Path(p.Name)
 		}
+		if err := e.followDataRoot(r, &points[i]); err != nil {
+			return nil, err
+		}
 	}
 	return points, nil
 }

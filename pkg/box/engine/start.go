@@ -144,6 +144,7 @@ func (e *Engine) prepare(r *Record) error {
 			return err
 		}
 	}
+	e.showToCAdvisor(r.ID)                  // BEFORE it sees the cgroup
 	early := machineResolver().incomplete() // BEFORE the container's is written
 	if err := e.plugIn(r); err != nil {
 		return err
@@ -305,7 +306,7 @@ func (e *Engine) clean(id string) error {
 	if err := errors.Join(e.runtime.Delete(id, true), e.unplug(id), e.unmountParts(id), unmount(e.memoryPath(id)), e.unmount(id)); err != nil {
 		return err // what is still mounted there must not be removed with the folder
 	}
-	if err := os.RemoveAll(e.run(id)); err != nil {
+	if err := errors.Join(e.removeDockerLayout(id), os.RemoveAll(e.run(id))); err != nil {
 		return err
 	}
 	e.leftovers.note(containerLeftover(id), nil)

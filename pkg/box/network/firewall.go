@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 
 	"github.com/google/nftables"
@@ -78,16 +77,6 @@ func (w *wall) apply() error {
 func roomy(conn *netlink.Conn) error {
 	const size = 512 << 20
 	return errors.Join(conn.SetWriteBuffer(size), conn.SetReadBuffer(size))
-}
-
-// redirect leads ports to others inside a network namespace, in place of those it led before.
-func redirect(namespace *os.File, ports ...forward) error {
-	conn, err := nftables.New(nftables.WithNetNSFd(int(namespace.Fd())))
-	if err != nil {
-		return fmt.Errorf("cannot connect to nftables in the container: %w", err)
-	}
-	newRuler(conn, nftables.TableFamilyIPv4).incoming(&wall{ports: ports})
-	return conn.Flush()
 }
 
 // A ruler writes the rules of one family.

@@ -104,29 +104,43 @@ func (r *resolver) inside(do func() error) error {
 // listen opens the sockets. Where there may be firewall rules, these lead port 53 to them: so a
 // container can be a name server itself.
 func (r *resolver) listen(walled bool) error {
-	known := netip.MustParseAddrPort(Resolver + ":53")
-	at := known.String()
-	if walled {
-		at = Resolver + ":0"
+	if !walled {
+		_, err := r.open(dnsPorts{53, 53})
+		return err
 	}
-	return r.inside(func() error {
-		packets, err := net.ListenPacket("udp4", at)
+	conn, err := nftablesIn(r.namespace)
+	if err != nil {
+		return err
+	}
+	earlier := earlierDNSPorts(conn)
+	ports, err := r.open(earlier)
+	if err != nil { // a program of the container has taken one
+		ports, err = r.open(dnsPorts{})
+	}
+	if err != nil {
+		return err
+	}
+	if err := redirectDNS(conn, ports, earlier); err != nil {
+		return errors.Join(err, r.servers[0].PacketConn.Close(), r.servers[1].Listener.Close())
+	}
+	return nil
+}
+
+func (r *resolver) open(wanted dnsPorts) (got dnsPorts, err error) {
+	err = r.inside(func() error {
+		packets, err := net.ListenPacket("udp4", fmt.Sprint(Resolver, ":", wanted.udp))
 		if err != nil {
 			return err
 		}
-		stream, err := net.Listen("tcp4", at)
+		stream, err := net.Listen("tcp4", fmt.Sprint(Resolver, ":", wanted.tcp))
 		if err != nil {
 			return errors.Join(err, packets.Close())
 		}
-		if walled {
-			udp, tcp := packets.LocalAddr().(*net.UDPAddr).AddrPort(), stream.Addr().(*net.TCPAddr).AddrPort()
-			if err := redirect(r.namespace, forward{true, known, udp}, forward{false, known, tcp}); err != nil {
-				return errors.Join(err, packets.Close(), stream.Close())
-			}
-		}
+		got = dnsPorts{packets.LocalAddr().(*net.UDPAddr).AddrPort().Port(), stream.Addr().(*net.TCPAddr).AddrPort().Port()}
 		r.servers = []*dns.Server{{PacketConn: packets}, {Listener: timedListener{stream, patience}}}
 		return nil
 	})
+	return got, err
 }
 
 // patience is how long one name server may take.
