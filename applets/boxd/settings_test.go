@@ -1,6 +1,12 @@
 package boxd
 
-import "testing"
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
 
 func TestContainersStayInTheUnitWithoutTheFlag(t *testing.T) {
 	for own, want := range map[string]string{
@@ -14,4 +20,9 @@ func TestContainersStayInTheUnitWithoutTheFlag(t *testing.T) {
 			t.Errorf("in %q: got %q, want %q", own, got, want)
 		}
 	}
+}
+
+func TestShutdownWaitsForLongStopTimeouts(t *testing.T) {
+	require.Equal(t, "EXTEND_TIMEOUT_USEC=660000000", extendTimeout(10*time.Minute))
+	require.Equal(t, "EXTEND_TIMEOUT_USEC=1860000000", extendTimeout(math.MaxInt64))
 }

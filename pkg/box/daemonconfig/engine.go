@@ -20,6 +20,7 @@ type (
 	engineConfig = engine.Config
 	userRange    = engine.UserRange
 	addressPool  = network.Pool
+	firewallMark = network.Mark
 )
 
 func logDrivers() []string { return spec.LogDrivers() }

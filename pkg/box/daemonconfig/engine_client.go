@@ -20,17 +20,21 @@ type engineConfig struct {
 	Defaults container.HostConfig
 	Network  struct {
 		Bridge struct {
-			Address, Range, Subnet6 netip.Prefix
-			IPv6                    bool
-			Options                 map[string]string
+			Address, Address6, Range, Subnet6 netip.Prefix
+			Name                              string
+			IPv6                              bool
+			Options                           map[string]string
 		}
-		Pools                          []addressPool
-		Options                        map[string]map[string]string
-		NoForwarding, Routing, NoProxy bool
+		Pools                                         []addressPool
+		Options                                       map[string]map[string]string
+		NoForwarding, Routing, NoProxy, DirectRouting bool
+		AcceptMark                                    firewallMark
 	}
 }
 
 type userRange struct{ First, Size uint32 }
+
+type firewallMark struct{ Value, Mask uint32 }
 
 type addressPool struct {
 	Base netip.Prefix `json:"base"`

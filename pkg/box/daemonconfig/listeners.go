@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -85,6 +86,12 @@ func hosts() decoder {
 }
 
 func (c *Config) addHost(address string) error {
+	address = strings.TrimPrefix(address, "=") // of -H=ADDRESS
+	if host, port, err := net.SplitHostPort(address); err == nil && !strings.Contains(address, "/") {
+		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
+			address = "tcp://" + net.JoinHostPort(cmp.Or(host, "localhost"), port)
+		}
+	}
 	scheme, rest, ok := strings.Cut(address, "://")
 	if !ok || rest == "" && scheme != "fd" {
 		return errors.New("it has the form unix://PATH, tcp://HOST:PORT or fd://")

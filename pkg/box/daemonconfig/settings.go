@@ -20,7 +20,7 @@ type setting struct {
 }
 
 func (s setting) short() rune {
-	return map[string]rune{"host": 'H', "group": 'G', "log-level": 'l', "debug": 'D', "pidfile": 'p'}[s.flag]
+	return map[string]rune{"host": 'H', "group": 'G', "log-level": 'l', "debug": 'D', "pidfile": 'p', "bridge": 'b'}[s.flag]
 }
 
 // toggle is the argument of a switch: --icc or --icc=false.
@@ -78,7 +78,9 @@ func (c *Config) networkSettings() []setting {
 	e, d, n := &c.Engine, &c.Engine.Defaults, &c.Engine.Network
 	const prefix = "com.docker.network."
 	return []setting{
+		{"bridge", text(), "bridge", "NAME", store(&n.Bridge.Name), "interface of the default network: docker0, box0, an existing bridge, or 'none'"},
 		{"bip", text(), "bip", "ADDRESS/BITS", parse(&n.Bridge.Address, netip.ParsePrefix), "address of the default bridge"},
+		{"bip6", text(), "bip6", "ADDRESS/BITS", parse(&n.Bridge.Address6, netip.ParsePrefix), "IPv6 address of the default bridge"},
 		{"fixed-cidr", text(), "fixed-cidr", "SUBNET", parse(&n.Bridge.Range, netip.ParsePrefix), "IPv4 range for containers on the default bridge"},
 		{"ipv6", boolean(), "ipv6", toggle, on(&n.Bridge.IPv6), "enable IPv6 on the default bridge"},
 		{"fixed-cidr-v6", text(), "fixed-cidr-v6", "SUBNET", parse(&n.Bridge.Subnet6, netip.ParsePrefix), "IPv6 subnet of the default bridge"},
@@ -91,6 +93,8 @@ func (c *Config) networkSettings() []setting {
 		{"iptables", boolean(), "iptables", "BOOL", off(&e.Open), "write nftables rules, which published ports need (default true)"},
 		{"ip-forward", boolean(), "ip-forward", toggle, off(&n.NoForwarding), "enable IP forwarding (default true)"},
 		{"ip-forward-no-drop", boolean(), "ip-forward-no-drop", toggle, on(&n.Routing), "also forward between the host's other interfaces"},
+		{"allow-direct-routing", boolean(), "allow-direct-routing", toggle, on(&n.DirectRouting), "also open published ports at the containers' own addresses"},
+		{"bridge-accept-fwmark", text(), "bridge-accept-fwmark", "MARK[/MASK]", parse(&n.AcceptMark, parseMark), "let packets with this firewall mark reach any port of a container"},
 		{"userland-proxy", boolean(), "userland-proxy", toggle, off(&n.NoProxy), "proxy IPv6 ports that NAT cannot serve (default true)"},
 		{"dns", list(), "dns", "ADDRESS", collect(&d.DNS, netip.ParseAddr), "default DNS server; repeatable"},
 		{"dns-search", list(), "dns-search", "DOMAIN", collect(&d.DNSSearch, word), "default DNS search domain; repeatable"},

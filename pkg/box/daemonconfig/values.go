@@ -109,7 +109,7 @@ func parsePool(value string) (p addressPool, err error) {
 }
 
 func seccompProfile(value string) (string, error) {
-	if value == "builtin" || value == "unconfined" {
+	if value == "" || value == "builtin" || value == "unconfined" {
 		return value, nil
 	}
 	data, err := readFile(value)
@@ -117,6 +117,19 @@ func seccompProfile(value string) (string, error) {
 		err = errors.New("the file is empty")
 	}
 	return string(data), err
+}
+
+func parseMark(text string) (firewallMark, error) {
+	valueText, maskText, masked := strings.Cut(text, "/")
+	if !masked {
+		maskText = "0xffffffff"
+	}
+	value, badValue := strconv.ParseUint(valueText, 0, 32)
+	mask, badMask := strconv.ParseUint(maskText, 0, 32)
+	if badValue != nil || badMask != nil || value == 0 || value&^mask != 0 {
+		return firewallMark{}, errors.New("it has the form MARK or MARK/MASK, with a mark that is not 0 and lies within the mask")
+	}
+	return firewallMark{Value: uint32(value), Mask: uint32(mask)}, nil
 }
 
 func (c *Config) addLabel(label string) error {

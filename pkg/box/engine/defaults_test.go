@@ -39,7 +39,7 @@ func output(t *testing.T, e *engine.Engine, script string, ask container.CreateR
 
 func TestDaemonJSONTakesEffect(t *testing.T) {
 	d := newDaemon(t, enginetest.Config(t))
-	t.Cleanup(func() { _ = netlink.LinkDel(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "box0"}}) }) // other tests share it
+	t.Cleanup(func() { _ = netlink.LinkDel(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "docker0"}}) }) // other tests share it
 	const settings = `{
 		"bip": "10.76.0.1/24", "fixed-cidr": "10.76.0.128/25", "mtu": 1400, "icc": false, "ipv6": true, "fixed-cidr-v6": "fd00:76::/64",
 		"default-address-pools": [{"base": "10.77.0.0/16", "size": 24}], "default-network-opts": {"bridge": {"com.docker.network.driver.mtu": "1300"}},

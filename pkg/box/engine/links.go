@@ -44,10 +44,48 @@ func (e *Engine) Unlink(c *Container, alias string) error {
 	if r := c.Record(); r.Links[alias] == "" {
 		return errdefs.ErrNotFound.WithMessage("No such container: " + r.Name + "/" + alias)
 	}
-	return e.update(c, func(r *Record) {
+	c.work.Lock()
+	defer c.work.Unlock()
+	before := c.Record()
+	err := e.update(c, func(r *Record) {
 		r.Links = maps.Clone(r.Links)
 		delete(r.Links, alias)
 	})
+	if err != nil || !before.Running() || !plugged(&before) {
+		return err
+	}
+	if other, err := e.Find(before.Links[alias]); err == nil {
+		if err := e.replaceLinkLine(before.ID, linkLine(new(other.Record()), alias), nil); err != nil {
+			return err
+		}
+	}
+	return e.openLinks(new(c.Record()))
+}
+
+// openLinks lets a container reach the exposed ports of those that it is linked to.
+func (e *Engine) openLinks(r *Record) error {
+	ports := map[string]network.PortSet{}
+	for _, id := range r.Links {
+		if other, err := e.Find(id); err == nil {
+			ports[id] = other.Record().Config.ExposedPorts
+		}
+	}
+	return e.Networks.Link(r.ID, ports)
+}
+
+// replaceLinkLine removes the line with the names of like from a container's /etc/hosts, and appends line.
+func (e *Engine) replaceLinkLine(id string, like, line []byte) error {
+	file := filepath.Join(e.dir(id), "hosts")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	_, names, _ := bytes.Cut(like, []byte("\t"))
+	lines := slices.DeleteFunc(bytes.SplitAfter(text, []byte("\n")), func(old []byte) bool {
+		_, theirs, _ := bytes.Cut(old, []byte("\t"))
+		return len(names) > 0 && bytes.Equal(theirs, names)
+	})
+	return os.WriteFile(file, append(bytes.Join(lines, nil), line...), 0o644) // in place: it is mounted
 }
 
 // Links returns what a container is linked to, as people read it: "/db:/web/mysql".
@@ -95,18 +133,8 @@ func (e *Engine) relink(r *Record) error {
 			if id != r.ID || !parent.Running() {
 				continue
 			}
-			file := filepath.Join(e.dir(parent.ID), "hosts")
-			text, err := os.ReadFile(file)
-			if err != nil {
-				return err
-			}
 			line := linkLine(r, alias)
-			_, names, _ := bytes.Cut(line, []byte("\t"))
-			lines := slices.DeleteFunc(bytes.SplitAfter(text, []byte("\n")), func(old []byte) bool {
-				_, theirs, _ := bytes.Cut(old, []byte("\t"))
-				return bytes.Equal(theirs, names)
-			})
-			if err := os.WriteFile(file, append(bytes.Join(lines, nil), line...), 0o644); err != nil { // in place: it is mounted
+			if err := e.replaceLinkLine(parent.ID, line, line); err != nil {
 				return err
 			}
 		}

@@ -139,6 +139,9 @@ func (e *Engine) plugIn(r *Record) error {
 			return err
 		}
 	}
+	if err := e.openLinks(r); err != nil {
+		return err
+	}
 	r.Networks, r.Ports = plugs, ports
 	return e.relink(r)
 }
@@ -265,6 +268,7 @@ func (e *Engine) plugInAgain(r *Record) {
 		return
 	}
 	err := e.Networks.Restore(r.ID, r.Name, r.Networks, r.Ports)
+	err = errors.Join(err, e.openLinks(r))
 	if r := e.withDNS(r); named(r) || e.usesEmbeddedDNS(r.ID) {
 		err = errors.Join(err, e.Networks.Serve(r.ID, e.namespacePath(r.ID), r.Host.DNS))
 	}

@@ -181,7 +181,7 @@ func TestBridgeStays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	bridge, err := netlink.LinkByName("box0")
+	bridge, err := netlink.LinkByName("docker0")
 	if err != nil {
 		t.Fatal(err)
 	}

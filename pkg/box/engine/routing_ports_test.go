@@ -42,7 +42,7 @@ func TestPortsAvoidMacvlan(t *testing.T) {
 func TestBridgesIgnoreRouterAdvertisements(t *testing.T) {
 	d := newDaemon(t, enginetest.Config(t))
 	n := d.network(network.CreateRequest{Name: "lan"})
-	for _, bridge := range []string{"box0", "br-" + n.ID[:12]} {
+	for _, bridge := range []string{"docker0", "br-" + n.ID[:12]} {
 		if value, err := os.ReadFile("/proc/sys/net/ipv6/conf/" + bridge + "/accept_ra"); string(value) != "0\n" {
 			t.Errorf("%s: accept_ra is %q, %v", bridge, value, err)
 		}

@@ -62,12 +62,16 @@ func plus(a netip.Addr, n int64, shift int) netip.Addr {
 	return result
 }
 
+// pointToPoint reports whether a subnet has two addresses, which are both for hosts (RFC 3021, RFC 6164).
+func pointToPoint(subnet netip.Prefix) bool { return subnet.Bits() == subnet.Addr().BitLen()-1 }
+
 // freeAddress returns the first address of a range, within its subnet, that is not used. The
-// subnet's own address and the last one are never given.
+// subnet's own address and the last one are given only if it has no others.
 func freeAddress(subnet, within netip.Prefix, used func(netip.Addr) bool) (netip.Addr, error) {
 	last := plus(after(subnet).Addr(), -1, 0)
 	for a := within.Addr(); within.Contains(a); a = a.Next() {
-		if a != subnet.Addr() && a != last && !used(a) {
+		reserved := !pointToPoint(subnet) && (a == subnet.Addr() || a == last)
+		if !reserved && !used(a) {
 			return a, nil
 		}
 	}

@@ -59,6 +59,9 @@ func (a *announcer) announce(p *plug) error {
 		if err != nil && !errors.Is(err, unix.ENOENT) {
 			return fmt.Errorf("cannot delete the host's neighbour entry for %s: %w", address, err)
 		}
+		if p.isolated { // the others must keep the host's MAC address for it; see links.go
+			continue
+		}
 		to := &unix.SockaddrLinklayer{Ifindex: link.Attrs().Index, Halen: 6}
 		var packet []byte
 		if address.Is4() {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -19,7 +20,7 @@ const optionKeep = "io.corebox.bridge.keep"
 const linkGroup = 0x626f78
 
 // makeBridge makes a network's bridge, or mends one that is there.
-func makeBridge(name string, gateways []netip.Prefix, mtu int) error {
+func makeBridge(name string, gateways []netip.Prefix, mtu int, ipv6 bool) error {
 	attributes := netlink.NewLinkAttrs()
 	attributes.Name, attributes.MTU = name, mtu
 	attributes.Group = linkGroup
@@ -33,6 +34,12 @@ func makeBridge(name string, gateways []netip.Prefix, mtu int) error {
 	}
 	if link.Type() != "bridge" {
 		return wrong("existing interface %s is not a bridge", name)
+	}
+	if !ipv6 { // or containers would reach the host by its link-local address
+		err := os.WriteFile("/proc/sys/net/ipv6/conf/"+name+"/disable_ipv6", []byte("1"), 0)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("cannot disable IPv6 on the bridge %s: %w", name, err)
+		}
 	}
 	for _, gateway := range gateways {
 		address := &netlink.Addr{IPNet: ipNet(gateway)}
@@ -59,19 +66,30 @@ func ignoreAdvertisements(bridge string) error {
 	return err
 }
 
-// addressOf returns the first IPv4 address of a device with its subnet, or the zero value.
-func addressOf(name string) netip.Prefix {
+// addressesOf returns the addresses of a device with their subnets, if it exists.
+func addressesOf(name string) (all []netip.Prefix) {
 	link, err := netlink.LinkByName(name)
 	if err != nil {
-		return netip.Prefix{}
+		return nil
 	}
-	addresses, err := netlink.AddrList(link, netlink.FAMILY_V4)
-	if err != nil || len(addresses) == 0 {
-		return netip.Prefix{}
+	addresses, _ := netlink.AddrList(link, netlink.FAMILY_ALL) // an interrupted dump still returns what it got
+	for _, a := range addresses {
+		address, _ := netip.AddrFromSlice(a.IP)
+		bits, _ := a.Mask.Size()
+		all = append(all, netip.PrefixFrom(address.Unmap(), bits))
 	}
-	address, _ := netip.AddrFromSlice(addresses[0].IP.To4())
-	bits, _ := addresses[0].Mask.Size()
-	return netip.PrefixFrom(address, bits)
+	return all
+}
+
+func deviceExists(name string) bool {
+	_, err := netlink.LinkByName(name)
+	return err == nil
+}
+
+// hasPorts reports whether anything is attached to a bridge.
+func hasPorts(bridge netlink.Link) bool {
+	links, err := netlink.LinkList()
+	return err != nil || slices.ContainsFunc(links, func(l netlink.Link) bool { return l.Attrs().MasterIndex == bridge.Attrs().Index })
 }
 
 func randomMAC() net.HardwareAddr {

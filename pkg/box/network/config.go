@@ -1,18 +1,10 @@
 package network
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-
-	api "github.com/moby/moby/api/types/network"
-	"github.com/vishvananda/netlink"
-	"go.etcd.io/bbolt"
-
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 // A Config holds the daemon's network settings. The zero value is dockerd's default.
@@ -27,6 +19,9 @@ type Config struct {
 	Routing      bool // do not drop packets between the host's other interfaces
 	NoProxy      bool // publish on IPv6 only by NAT, for containers with an IPv6 address
 
+	DirectRouting bool // published ports are also open at the containers' own addresses
+	AcceptMark    Mark // packets with it reach any port of a container
+
 	// Helper serves DNS and port proxies. If it is nil, this process does until Close.
 	Helper *Helper
 }
@@ -38,7 +33,15 @@ type Bridge struct {
 	IPv6    bool              // add an IPv6 subnet
 	Subnet6 netip.Prefix      // that subnet; zero for a unique local one
 	Options map[string]string // as for any bridge network
+
+	Address6 netip.Prefix // as Address
+	// Name is the interface: docker0 or box0, which boxd manages, a bridge of the host's, or "none".
+	// "" keeps the current one.
+	Name string
 }
+
+// A Mark matches the packets whose firewall mark has Value in the bits of Mask. The zero value matches none.
+type Mark struct{ Value, Mask uint32 }
 
 // A Pool is divided into subnets with a prefix of Size bits.
 type Pool struct {
@@ -60,6 +63,14 @@ func (c *Config) Check() error {
 		return fmt.Errorf("fixed-cidr: %s is not an IPv4 subnet within bip", b.Range)
 	case b.Subnet6.IsValid() && (!b.IPv6 || !b.Subnet6.Addr().Is6()):
 		return errors.New("fixed-cidr-v6 needs an IPv6 subnet, and ipv6 enabled")
+	case b.Address6.IsValid() && (!b.IPv6 || !b.Address6.Addr().Is6()):
+		return errors.New("bip6 needs an IPv6 address with a prefix length, and ipv6 enabled")
+	case b.Address6.IsValid() && b.Subnet6.IsValid() && !within(b.Subnet6, b.Address6):
+		return fmt.Errorf("fixed-cidr-v6: %s is not within bip6", b.Subnet6)
+	case b.Name != "" && !isInterface(b.Name):
+		return fmt.Errorf("bridge: %q is not an interface name", b.Name)
+	case !isOwnBridge(b.Name) && (b.Address.IsValid() || b.Address6.IsValid()):
+		return fmt.Errorf("bip and bip6 cannot be used with the bridge %s", b.Name)
 	}
 	for driver, options := range c.Options {
 		if err := checkOptions(driver, options); err != nil {
@@ -76,72 +87,4 @@ func within(part, whole netip.Prefix) bool {
 // pools returns the configured pools of one family.
 func (c *Config) pools(v6 bool) []Pool {
 	return slices.DeleteFunc(slices.Clone(c.Pools), func(p Pool) bool { return p.Base.Addr().Is6() != v6 })
-}
-
-// defaultBridge returns the network "bridge" as it is configured. current is its gateway and
-// subnet so far, if it has any; they are kept unless a setting rules them out.
-func (c *Config) defaultBridge(current netip.Prefix) api.CreateRequest {
-	b := c.Bridge
-	ask := api.CreateRequest{Name: "bridge", Driver: "bridge", EnableIPv6: &b.IPv6, IPAM: &api.IPAM{}, Options: map[string]string{optionName: "box0"}}
-	maps.Copy(ask.Options, b.Options)
-	if pools := c.pools(false); len(pools) > 0 && !slices.ContainsFunc(pools, func(p Pool) bool { return within(current, p.Base) }) {
-		current = netip.Prefix{}
-	}
-	if b.Range.IsValid() && !within(b.Range, current) {
-		current = netip.PrefixFrom(b.Range.Masked().Addr().Next(), b.Range.Bits())
-	}
-	if address := cmp.Or(b.Address, current); address.IsValid() {
-		ask.IPAM.Config = append(ask.IPAM.Config, api.IPAMConfig{Subnet: address.Masked(), Gateway: address.Addr(), IPRange: b.Range.Masked()})
-	}
-	if b.Subnet6.IsValid() {
-		ask.IPAM.Config = append(ask.IPAM.Config, api.IPAMConfig{Subnet: b.Subnet6})
-	}
-	return ask
-}
-
-// configureBridge brings the stored default network in line with the settings, unless
-// containers are running on it. The caller holds mu.
-func (n *Networks) configureBridge() error {
-	old, err := n.find("bridge")
-	if err != nil {
-		return err
-	}
-	var current netip.Prefix
-	for _, c := range old.IPAM.Config {
-		if c.Subnet.Addr().Is4() {
-			current = netip.PrefixFrom(c.Gateway, c.Subnet.Bits())
-		}
-	}
-	ask := n.config.defaultBridge(current)
-	next := *old
-	next.Options, next.EnableIPv6, next.IPAM.Config = ask.Options, *ask.EnableIPv6, nil
-	delete(n.all, old.ID) // its own subnets are free for it
-	err = n.addresses(&next, ask.IPAM)
-	n.all[old.ID] = old
-	if err != nil {
-		return fmt.Errorf("cannot configure the default bridge: %w", err)
-	}
-	same := func(a, b api.IPAMConfig) bool {
-		return a.Subnet == b.Subnet && a.Gateway == b.Gateway && a.IPRange == b.IPRange
-	}
-	if maps.Equal(next.Options, old.Options) && slices.EqualFunc(next.IPAM.Config, old.IPAM.Config, same) {
-		return nil
-	}
-	for _, m := range n.members {
-		if m.plugs[old.ID] != nil {
-			n.warnings = append(n.warnings, "the new settings of the default bridge (bip, fixed-cidr, default-address-pools, icc, ip, ip-masq, ipv6, mtu) "+
-				"are not applied while containers run on it: stop them and restart boxd")
-			return nil
-		}
-	}
-	if link, err := netlink.LinkByName(Device(old)); err == nil {
-		if err := netlink.LinkDel(link); err != nil {
-			return fmt.Errorf("cannot replace the default bridge: %w", err)
-		}
-	}
-	if err := n.db.Update(func(tx *bbolt.Tx) error { return recorddb.Put(tx.Bucket(bucket), next.ID, next) }); err != nil {
-		return fmt.Errorf("cannot store the default network: %w", err)
-	}
-	n.all[next.ID] = &next
-	return n.raise(&next)
 }

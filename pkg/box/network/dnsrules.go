@@ -99,9 +99,9 @@ func iptablesDNS(conn *nftables.Conn, ports dnsPorts, isNew bool) {
 		r.rule(output, is(offsetTo(false)), xtPorts(p.protocol, anyPort, [2]uint16{53, 53}),
 			[]expr.Any{&expr.Target{Name: "DNAT", Rev: 2, Info: &xt.NatRange2{NatRange: dnat}}})
 		none := netip.IPv4Unspecified().AsSlice()
-		snat := xt.NatRange{Flags: mapPort, MinIP: none, MaxIP: none, MinPort: 53, MaxPort: 53}
+		snat := xt.NatIPv4Range{Flags: mapPort, MinIP: none, MaxIP: none, MinPort: 53, MaxPort: 53}
 		r.rule(postrouting, is(offsetFrom(false)), xtPorts(p.protocol, [2]uint16{p.port, p.port}, anyPort),
-			[]expr.Any{&expr.Target{Name: "SNAT", Rev: 2, Info: &xt.NatRange2{NatRange: snat}}})
+			[]expr.Any{&expr.Target{Name: "SNAT", Info: &xt.NatIPv4MultiRangeCompat{snat}}})
 	}
 }
 

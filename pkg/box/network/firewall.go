@@ -26,6 +26,8 @@ type wall struct {
 	ports   []forward
 
 	hairpins []hairpin
+	openings []opening
+	mark     Mark // of packets that may reach any container
 
 	blocked    families // no routing between other interfaces
 	wasBlocked families // by the rules that these replace
@@ -38,6 +40,8 @@ type bridge struct {
 	subnets  []netip.Prefix
 	internal bool // no way out and none in
 	isolated bool // containers do not see each other
+
+	mode4, mode6 gatewayMode
 
 	unmasked bool         // packets leave with the containers' own addresses
 	sources  []netip.Addr // or with these, in place of the outgoing interface's
@@ -59,6 +63,7 @@ func (w *wall) apply() error {
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
 		r := newRuler(conn, family)
 		r.guarding()
+		r.isolating(w)
 		r.forwarding(w)
 		r.incoming(w)
 		r.outgoing(w)
@@ -118,6 +123,21 @@ func (r ruler) guarding() {
 	r.rule(c, r.address(offsetFrom(false), loopback(), true), iface(expr.MetaKeyIIFNAME, "lo", false), verdict(expr.VerdictDrop))
 }
 
+// isolating keeps the containers of an isolated network from the host, which would accept packets to
+// its other addresses.
+func (r ruler) isolating(w *wall) {
+	var c *nftables.Chain
+	for _, b := range w.bridges {
+		if b.mode(r.v6) != modeIsolated {
+			continue
+		}
+		if c == nil {
+			c = r.chain("input", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityFilter)
+		}
+		r.rule(c, iface(expr.MetaKeyIIFNAME, b.name, true), verdict(expr.VerdictDrop))
+	}
+}
+
 func loopback() netip.Prefix { return netip.PrefixFrom(netip.AddrFrom4([4]byte{127}), 8) }
 
 // forwarding says who may talk to containers through this machine: who has been asked by
@@ -131,11 +151,15 @@ func (r ruler) forwarding(w *wall) {
 		}
 	}
 	r.rule(c, natted(), verdict(expr.VerdictAccept))
+	for _, o := range w.openings {
+		r.opening(c, o)
+	}
 	for _, b := range w.bridges {
 		if b.isolated {
 			r.rule(c, iface(expr.MetaKeyIIFNAME, b.name, true), iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictDrop))
 		}
 		r.rule(c, iface(expr.MetaKeyIIFNAME, b.name, true), iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictAccept))
+		r.admitting(c, b, w.mark)
 	}
 	for _, b := range w.bridges {
 		r.rule(c, iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictDrop))
@@ -190,7 +214,7 @@ func (r ruler) outgoing(w *wall) {
 				continue
 			}
 			from := r.address(offsetFrom(r.v6), subnet, true)
-			if !b.internal && !b.unmasked {
+			if !b.internal && !b.unmasked && b.mode(r.v6) != modeRouted {
 				r.rule(c, from, iface(expr.MetaKeyOIFNAME, b.name, false), r.snat(b.sources))
 			}
 			r.rule(c, from, iface(expr.MetaKeyOIFNAME, b.name, true), natted(), masquerade)

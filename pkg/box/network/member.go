@@ -19,7 +19,9 @@ type member struct {
 	dns       *dnsConfig                       // how it finds others; may be nil
 	plugs     map[string]*api.EndpointSettings // by network
 	published []*published
-	outside   *outsider // in place of plugs
+	open      api.PortSet            // its own ports that are published
+	links     map[string]api.PortSet // see Link
+	outside   *outsider              // in place of plugs
 }
 
 // Join puts a container, whose network namespace is at the path, on a network, and returns
@@ -44,6 +46,9 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 	}
 	settings, p, err := n.plan(one, ask)
 	if err != nil {
+		return nil, err
+	}
+	if err := makeParent(one); err != nil { // at boot, the interface of a VLAN may come after boxd
 		return nil, err
 	}
 	if one.Driver != "null" && one.Driver != "host" {
@@ -76,6 +81,12 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 	s.NetworkID, s.EndpointID = one.ID, hex.EncodeToString(endpoint)
 	p := &plug{parent: Device(one), macvlan: one.Driver == "macvlan", isolated: off(one, optionICC), mtu: endpointMTU(one), mac: net.HardwareAddr(s.MacAddress)}
 	p.mode, p.prefix = cmp.Or(macvlanMode(one.Options[optionMacvlan]), macvlanMode("")), cmp.Or(one.Options[optionPrefix], "eth")
+	if one.Driver == "ipvlan" {
+		if len(p.mac) > 0 {
+			return nil, nil, wrong("cannot set a MAC address on the ipvlan network %s: its interfaces have that of the parent", one.Name)
+		}
+		p.ipvlan = ipvlan(one)
+	}
 	p.name, p.sysctls = s.DriverOpts[endpointName], s.DriverOpts[endpointSysctls]
 	allocations, err := n.allocate(one, s.IPAMConfig)
 	if err != nil {
@@ -92,7 +103,11 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 		} else {
 			s.IPAddress, s.IPPrefixLen = address, config.Subnet.Bits()
 		}
-		if one.Internal {
+		if isConfined(one) {
+			continue
+		}
+		if isLayer3(one) {
+			p.gateways = append(p.gateways, address)
 			continue
 		}
 		p.gateways = append(p.gateways, config.Gateway)
@@ -110,7 +125,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 			p.addresses = append(p.addresses, netip.PrefixFrom(address, address.BitLen()/2)) // 169.254/16, fe80::/64
 		}
 	}
-	if len(p.mac) == 0 && len(allocations)+len(p.addresses) > 0 {
+	if len(p.mac) == 0 && p.ipvlan == nil && len(allocations)+len(p.addresses) > 0 {
 		p.mac = randomMAC() // one made from the IP address would collide once a recreated container keeps it
 		s.MacAddress = api.HardwareAddr(p.mac)
 	}
@@ -136,7 +151,8 @@ func (n *Networks) choose(network string, config api.IPAMConfig, wanted netip.Ad
 	}
 	if wanted.IsValid() {
 		broadcast := wanted.Is4() && !config.Subnet.Contains(wanted.Next())
-		if used(wanted) || wanted == config.Subnet.Addr() || broadcast {
+		reserved := !pointToPoint(config.Subnet) && (wanted == config.Subnet.Addr() || broadcast)
+		if used(wanted) || reserved {
 			return wanted, errdefs.ErrPermissionDenied.WithMessage("Address already in use")
 		}
 		return wanted, nil
@@ -187,7 +203,7 @@ func (n *Networks) End(id string) error {
 		n.log.WithError(err).Error("cannot update container DNS")
 	}
 	if len(m.published) == 0 {
-		return nil
+		return n.syncOpenings()
 	}
 	for _, p := range m.published {
 		p.close()
@@ -224,7 +240,13 @@ func (n *Networks) Restored() error {
 	if err := n.syncAll(); err != nil {
 		n.log.WithError(err).Error("cannot restore container DNS and IPv6 port proxies")
 	}
-	return n.protect()
+	if err := n.protect(); err != nil {
+		return err
+	}
+	if err := n.relayLinks(); err != nil {
+		n.warnings = append(n.warnings, "--link opens no ports on the default bridge: "+err.Error())
+	}
+	return nil
 }
 
 // Members returns who is on a network: by container, with its name.

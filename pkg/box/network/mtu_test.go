@@ -14,7 +14,7 @@ import (
 
 // addUplink gives the thread's network namespace a default route through a new interface.
 func addUplink(mtu int) error {
-	if err := makeBridge("uplink", []netip.Prefix{netip.MustParsePrefix("10.9.0.2/24")}, mtu); err != nil {
+	if err := makeBridge("uplink", []netip.Prefix{netip.MustParsePrefix("10.9.0.2/24")}, mtu, true); err != nil {
 		return err
 	}
 	link, err := netlink.LinkByName("uplink")

@@ -61,6 +61,9 @@ type Networks struct {
 	written  ruleset.Seal            // the rules that it wrote last
 	sealFile string                  // see KeepRules
 
+	opened     map[opening]bool // by those rules
+	hostBridge bool             // Bridge.Name has replaced the stored default network; see overrideBridge
+
 	announcer announcer
 }
 
@@ -104,11 +107,14 @@ func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error)
 		}
 		ask := api.CreateRequest{Name: name, Driver: strings.Replace(name, "none", "null", 1)}
 		if name == "bridge" {
-			ask = config.defaultBridge(addressOf("box0")) // left by an engine that kept its records elsewhere
+			ask = n.firstBridge()
 		}
 		if _, err := n.create(ask); err != nil {
 			return nil, err
 		}
+	}
+	if err := n.overrideBridge(); err != nil {
+		return nil, err
 	}
 	for _, one := range n.all {
 		if err := n.raise(one); err != nil {
@@ -244,15 +250,15 @@ func (n *Networks) create(ask api.CreateRequest) (*api.Network, error) {
 	}
 	switch one.Driver {
 	case "host", "null":
-	case "bridge", "macvlan":
+	case "bridge", "macvlan", "ipvlan":
+		if err := n.claimParent(one); err != nil {
+			return nil, err
+		}
 		if err := n.addresses(one, ask.IPAM); err != nil {
 			return nil, err
 		}
 	default:
-		return nil, errdefs.ErrNotFound.WithMessage(fmt.Sprintf("plugin %q not found: the drivers are bridge and macvlan", one.Driver))
-	}
-	if one.Driver == "macvlan" && one.Options["parent"] == "" {
-		return nil, wrong("a macvlan network needs the option parent: a network interface of this host")
+		return nil, errdefs.ErrNotFound.WithMessage(fmt.Sprintf("plugin %q not found: the drivers are bridge, ipvlan and macvlan", one.Driver))
 	}
 	data, err := json.Marshal(one)
 	if err != nil {
@@ -309,7 +315,7 @@ func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
 		one.IPAM.Config = append(one.IPAM.Config, api.IPAMConfig{Subnet: subnet})
 	}
 	for i, config := range one.IPAM.Config {
-		if !config.Gateway.IsValid() {
+		if !config.Gateway.IsValid() && needsGateway(one, config.Subnet.Addr().Is6()) {
 			one.IPAM.Config[i].Gateway = defaultGateway(config)
 		}
 	}
@@ -361,8 +367,8 @@ func (n *Networks) used() []netip.Prefix {
 // Device returns the name of the machine's device that a network is.
 func Device(one *api.Network) string {
 	switch {
-	case one.Driver == "macvlan":
-		return one.Options["parent"]
+	case hasParent(one.Driver):
+		return cmp.Or(one.Options[optionParent], "dm-"+one.ID[:12])
 	case one.Options[optionName] != "":
 		return one.Options[optionName]
 	}
@@ -374,16 +380,23 @@ func mtu(one *api.Network) int {
 	return n
 }
 
+// bridgeAddresses returns the host's addresses on a network.
+func bridgeAddresses(one *api.Network) (all []netip.Prefix) {
+	for _, config := range one.IPAM.Config {
+		if hasBridgeAddress(one, config.Subnet.Addr().Is6()) {
+			all = append(all, netip.PrefixFrom(config.Gateway, config.Subnet.Bits()))
+		}
+	}
+	return all
+}
+
 // raise makes a network's device.
 func (n *Networks) raise(one *api.Network) error {
 	if one.Driver != "bridge" {
-		return nil
+		return makeParent(one)
 	}
-	var gateways []netip.Prefix
-	for _, config := range one.IPAM.Config {
-		gateways = append(gateways, netip.PrefixFrom(config.Gateway, config.Subnet.Bits()))
-	}
-	if err := makeBridge(Device(one), gateways, mtu(one)); err != nil {
+	ownIPv6 := hasBridgeAddress(one, true) || one.Options[optionKeep] != ""
+	if err := makeBridge(Device(one), bridgeAddresses(one), mtu(one), ownIPv6); err != nil {
 		return err
 	}
 	if one.Options[optionKeep] == "" { // the host's own bridge may need them
@@ -423,6 +436,9 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 		return nil, fmt.Errorf("cannot delete the record of the network: %w", err)
 	}
 	delete(n.all, one.ID)
+	if err := n.releaseParent(one); err != nil {
+		return nil, err
+	}
 	if one.Driver == "bridge" && one.Options[optionKeep] == "" {
 		if link, err := netlink.LinkByName(Device(one)); err == nil && link.Type() == "bridge" {
 			if err := netlink.LinkDel(link); err != nil {
@@ -435,12 +451,13 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 
 // wall returns the rules for all that is there now. The caller holds mu, or is alone.
 func (n *Networks) wall() *wall {
-	w := &wall{bridges: append([]bridge(nil), n.sealed...)}
+	w := &wall{bridges: append([]bridge(nil), n.sealed...), mark: n.config.AcceptMark}
 	for _, one := range n.all {
 		if one.Driver != "bridge" {
 			continue
 		}
 		b := bridge{name: Device(one), internal: one.Internal, isolated: off(one, optionICC), unmasked: off(one, optionMasquerade)}
+		b.mode4, b.mode6 = modeOf(one, false), modeOf(one, true)
 		for _, name := range []string{optionSource4, optionSource6} {
 			if source, err := netip.ParseAddr(one.Options[name]); err == nil {
 				b.sources = append(b.sources, source)
@@ -452,6 +469,7 @@ func (n *Networks) wall() *wall {
 		w.bridges = append(w.bridges, b)
 	}
 	for _, m := range n.members {
+		w.openings = append(w.openings, n.openings(m)...)
 		for _, p := range m.published {
 			if !p.to.IsValid() {
 				continue

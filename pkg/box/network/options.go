@@ -20,14 +20,20 @@ import (
 
 // Docker's names for driver options of networks and of endpoints.
 const (
-	optionMasquerade = "com.docker.network.bridge.enable_ip_masquerade"
-	optionMode4      = "com.docker.network.bridge.gateway_mode_ipv4"
-	optionMode6      = "com.docker.network.bridge.gateway_mode_ipv6"
-	optionPrefix     = "com.docker.network.container_iface_prefix"
-	optionSource4    = "com.docker.network.host_ipv4"
-	optionSource6    = "com.docker.network.host_ipv6"
-	optionParent     = "parent"
-	optionMacvlan    = "macvlan_mode"
+	optionMasquerade    = "com.docker.network.bridge.enable_ip_masquerade"
+	optionMode4         = "com.docker.network.bridge.gateway_mode_ipv4"
+	optionMode6         = "com.docker.network.bridge.gateway_mode_ipv6"
+	optionPrefix        = "com.docker.network.container_iface_prefix"
+	optionSource4       = "com.docker.network.host_ipv4"
+	optionSource6       = "com.docker.network.host_ipv6"
+	optionParent        = "parent"
+	optionMacvlan       = "macvlan_mode"
+	optionIPVlan        = "ipvlan_mode"
+	optionIPVlanFlag    = "ipvlan_flag"
+	optionInhibit       = "com.docker.network.bridge.inhibit_ipv4"
+	optionTrusted       = "com.docker.network.bridge.trusted_host_interfaces"
+	optionDefault       = "com.docker.network.bridge.default_bridge"
+	optionAnnouncements = "com.docker.network.advertise_addr_nmsgs"
 
 	endpointName    = "com.docker.network.endpoint.ifname"
 	endpointSysctls = "com.docker.network.endpoint.sysctls"
@@ -42,7 +48,15 @@ type option struct {
 
 func driverOptions(driver string) []option {
 	isBool := func(s string) bool { _, err := strconv.ParseBool(s); return err == nil }
-	isNAT := func(s string) bool { return s == "nat" }
+	isFalse := func(s string) bool { value, err := strconv.ParseBool(s); return err == nil && !value }
+	oneOf := func(values ...string) func(string) bool {
+		return func(s string) bool { return slices.Contains(values, s) }
+	}
+	areInterfaces := func(s string) bool {
+		return s == "" || !slices.ContainsFunc(strings.Split(s, ":"), func(name string) bool { return !isInterface(name) })
+	}
+	const modes = "nat, nat-unprotected, routed or isolated"
+	parent := option{optionParent, "an interface name", func(s string) bool { return s == "" || isInterface(s) }}
 	is := func(kind func(netip.Addr) bool) func(string) bool {
 		return func(s string) bool { a, err := netip.ParseAddr(s); return err == nil && kind(a) }
 	}
@@ -58,9 +72,14 @@ func driverOptions(driver string) []option {
 			option{optionName, "an interface name", isInterface}, option{optionICC, "true or false", isBool}, option{optionMasquerade, "true or false", isBool},
 			option{optionHost, "an IP address", is(netip.Addr.IsValid)},
 			option{optionSource4, "an IPv4 address", is(netip.Addr.Is4)}, option{optionSource6, "an IPv6 address", is(netip.Addr.Is6)},
-			option{optionMode4, "nat", isNAT}, option{optionMode6, "nat", isNAT})
+			option{optionMode4, modes, isMode}, option{optionMode6, modes, isMode},
+			option{optionInhibit, "true or false", isBool}, option{optionTrusted, "interface names with colons between them", areInterfaces},
+			option{optionDefault, "false: only the network bridge is the default", isFalse}, option{optionAnnouncements, "1", oneOf("1")})
+	case "ipvlan":
+		return append(common, parent, option{optionIPVlan, "l2, l3 or l3s", oneOf("", "l2", "l3", "l3s")},
+			option{optionIPVlanFlag, "bridge, private or vepa", oneOf("", "bridge", "private", "vepa")})
 	case "macvlan":
-		return append(common, option{optionParent, "an interface name", isInterface},
+		return append(common, parent,
 			option{optionMacvlan, "bridge, private, vepa or passthru", func(s string) bool { return macvlanMode(s) != netlink.MACVLAN_MODE_DEFAULT }})
 	}
 	return nil
@@ -117,15 +136,15 @@ func checkAgainst(known []option, what string, given map[string]string) error {
 
 // checkRequest refuses the parts of a request that would have no effect.
 func checkRequest(ask *api.CreateRequest) error {
-	if ask.Driver != "bridge" && ask.Driver != "macvlan" {
+	if ask.Driver != "bridge" && !hasParent(ask.Driver) {
 		return nil // refused as a whole
 	}
 	if err := cmp.Or(checkOptions(ask.Driver, ask.Options), checkMTU(ask.EnableIPv6 != nil && *ask.EnableIPv6, ask.Options)); err != nil {
 		return err
 	}
-	if parent := ask.Options[optionParent]; parent != "" {
-		if _, err := netlink.LinkByName(parent); err != nil {
-			return wrong("cannot find the parent interface %s: create it first, also if it is a VLAN", parent)
+	for _, name := range []string{optionMode4, optionMode6} {
+		if gatewayMode(ask.Options[name]) == modeIsolated && !ask.Internal {
+			return wrong("the gateway mode isolated needs an internal network")
 		}
 	}
 	ipam := ask.IPAM

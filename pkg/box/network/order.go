@@ -15,10 +15,10 @@ import (
 // The default route, published ports and DNS all follow it. The caller holds mu.
 func (n *Networks) ordered(m *member) []string {
 	reach := func(id string) (score int) { // an internal network has no gateway
-		if m.plugs[id].IPv6Gateway.IsValid() {
+		if n.gateways(m, id).v6.IsValid() {
 			score += 2
 		}
-		if m.plugs[id].Gateway.IsValid() {
+		if n.gateways(m, id).v4.IsValid() {
 			score++
 		}
 		return score
@@ -35,11 +35,21 @@ func (n *Networks) ordered(m *member) []string {
 // defaultGateways holds a container's gateway for each family, or the zero value.
 type defaultGateways struct{ v4, v6 netip.Addr }
 
+// gateways returns a container's gateways on one network. Layer 3 has none, and the container's own
+// addresses stand for them; see defaultRoute.
+func (n *Networks) gateways(m *member, network string) defaultGateways {
+	one, s := n.all[network], m.plugs[network]
+	if isLayer3(one) && !isConfined(one) {
+		return defaultGateways{s.IPAddress, s.GlobalIPv6Address}
+	}
+	return defaultGateways{s.Gateway, s.IPv6Gateway}
+}
+
 // preferredGateways returns the gateways that a container's default routes should use.
 func (n *Networks) preferredGateways(m *member) (g defaultGateways) {
 	for _, id := range n.ordered(m) {
-		g.v4 = cmp.Or(g.v4, m.plugs[id].Gateway)
-		g.v6 = cmp.Or(g.v6, m.plugs[id].IPv6Gateway)
+		own := n.gateways(m, id)
+		g = defaultGateways{cmp.Or(g.v4, own.v4), cmp.Or(g.v6, own.v6)}
 	}
 	return g
 }
@@ -53,7 +63,7 @@ func reroute(namespace string, before, after defaultGateways) error {
 			continue
 		}
 		err := inside(namespace, func(_ netlink.NsFd, h *netlink.Handle) error {
-			return h.RouteReplace(&netlink.Route{Gw: change.to.AsSlice()})
+			return h.RouteReplace(defaultRoute(h, 0, change.to))
 		})
 		if err != nil {
 			return fmt.Errorf("cannot change the default route to %s: %w", change.to, err)

@@ -12,16 +12,16 @@ import (
 
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netlink/nl"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 )
 
 // A plug is one end of a network in a container.
 type plug struct {
-	parent    string // bridge, or for macvlan the machine's device
+	parent    string // bridge, or for macvlan and ipvlan the machine's device
 	macvlan   bool
-	isolated  bool // from the other containers on the bridge
+	ipvlan    *netlink.IPVlan // its mode and flag; nil for other drivers
+	isolated  bool            // from the other containers on the bridge
 	mac       net.HardwareAddr
 	addresses []netip.Prefix
 	gateways  []netip.Addr
@@ -75,6 +75,10 @@ func (p *plug) connect(namespace string) error {
 		if err := p.make(ours, parent.Attrs().Index, ns, name); err != nil {
 			return fmt.Errorf("cannot create the container's interface: %w", err)
 		}
+		if !slices.ContainsFunc(p.addresses, func(a netip.Prefix) bool { return a.Addr().Is6() }) {
+			// With a link-local address it would greet all others on the bridge, several times.
+			_ = setSysctls(ns, disableIPv6, name) // fails without IPv6
+		}
 		if p.macvlan {
 			_ = setSysctls(ns, notifySysctls(p.addresses), name) // without them, neighbours' caches expire
 		}
@@ -100,6 +104,11 @@ func (p *plug) make(h *netlink.Handle, parent int, ns netlink.NsFd, name string)
 	if p.macvlan {
 		attributes.Name, attributes.HardwareAddr, attributes.ParentIndex, attributes.Namespace = name, p.mac, parent, ns
 		return h.LinkAdd(&netlink.Macvlan{LinkAttrs: attributes, Mode: p.mode})
+	}
+	if p.ipvlan != nil {
+		attributes.Name, attributes.ParentIndex, attributes.Namespace = name, parent, ns
+		p.ipvlan.LinkAttrs = attributes
+		return h.LinkAdd(p.ipvlan)
 	}
 	p.port = hostName()
 	attributes.Name, attributes.MasterIndex = p.port, parent
@@ -140,10 +149,6 @@ func (p *plug) configure(h *netlink.Handle, name string) error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(p.addresses, func(a netip.Prefix) bool { return a.Addr().Is6() }) {
-		// With a link-local address it would greet all others on the bridge, several times.
-		_ = h.LinkSetIP6AddrGenMode(link, nl.IN6_ADDR_GEN_MODE_NONE) // fails without IPv6
-	}
 	for _, address := range p.addresses {
 		a := &netlink.Addr{IPNet: ipNet(address)}
 		if address.Addr().Is6() {
@@ -162,7 +167,7 @@ func (p *plug) configure(h *netlink.Handle, name string) error {
 // route makes gateways the way out, where there is none. The device may be 0 for any.
 func route(h *netlink.Handle, device int, gateways []netip.Addr) error {
 	for _, gateway := range gateways {
-		err := h.RouteAdd(&netlink.Route{LinkIndex: device, Gw: gateway.AsSlice()})
+		err := h.RouteAdd(defaultRoute(h, device, gateway))
 		if err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("cannot add a default route via %s: %w", gateway, err)
 		}
@@ -170,9 +175,20 @@ func route(h *netlink.Handle, device int, gateways []netip.Addr) error {
 	return nil
 }
 
-// disconnect removes a container's interface on a network. Two may have the same MAC address.
+// defaultRoute returns the route via a gateway, or through the interface that has that address itself.
+func defaultRoute(h *netlink.Handle, device int, gateway netip.Addr) *netlink.Route {
+	own, _ := h.AddrList(nil, netlink.FAMILY_ALL) // without them, the kernel refuses the route
+	at := slices.IndexFunc(own, func(a netlink.Addr) bool { return a.IP.Equal(gateway.AsSlice()) })
+	if at < 0 {
+		return &netlink.Route{LinkIndex: device, Gw: gateway.AsSlice()}
+	}
+	return &netlink.Route{LinkIndex: own[at].LinkIndex, Scope: netlink.SCOPE_LINK, Dst: ipNet(netip.PrefixFrom(gateway, 0).Masked())}
+}
+
+// disconnect removes a container's interface on a network. Two may have the same MAC address, and
+// one of ipvlan has none of its own.
 func disconnect(namespace string, s *api.EndpointSettings) error {
-	if len(s.MacAddress) == 0 {
+	if len(s.MacAddress)+len(addresses(s)) == 0 {
 		return nil
 	}
 	isOurs := func(a netlink.Addr) bool { return a.IP.Equal(cmp.Or(s.IPAddress, s.GlobalIPv6Address).AsSlice()) }
@@ -183,11 +199,12 @@ func disconnect(namespace string, s *api.EndpointSettings) error {
 		}
 		var found netlink.Link
 		for _, link := range links {
-			if !slices.Equal(link.Attrs().HardwareAddr, net.HardwareAddr(s.MacAddress)) {
+			byMAC := len(s.MacAddress) > 0
+			if byMAC && !slices.Equal(link.Attrs().HardwareAddr, net.HardwareAddr(s.MacAddress)) {
 				continue
 			}
 			addresses, _ := h.AddrList(link, netlink.FAMILY_ALL) // the container may have changed them
-			if found == nil || slices.ContainsFunc(addresses, isOurs) {
+			if byMAC && found == nil || slices.ContainsFunc(addresses, isOurs) {
 				found = link
 			}
 		}

@@ -51,14 +51,14 @@ func (n *Networks) Publish(id string, ports api.PortMap) (api.PortMap, error) {
 				for _, p := range m.published {
 					p.close()
 				}
-				m.published = nil
+				m.published, m.open = nil, nil
 				return nil, fmt.Errorf("failed to set up container networking: driver failed programming external connectivity on endpoint %s: %w", m.name, err)
 			}
 			chosen[port] = append(chosen[port], got...)
 		}
 	}
 	if len(m.published) == 0 {
-		return chosen, nil
+		return chosen, n.syncOpenings()
 	}
 	for _, p := range m.published {
 		if p.proxied {
@@ -78,7 +78,7 @@ func (n *Networks) follow(m *member) error {
 		}
 	}
 	if !moved {
-		return n.sync(m.id)
+		return errors.Join(n.sync(m.id), n.syncOpenings())
 	}
 	return errors.Join(n.sync(m.id), n.lead(m))
 }
@@ -146,12 +146,25 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 			hosts = append(hosts, netip.IPv6Unspecified())
 		}
 	}
+	if m.open == nil {
+		m.open = api.PortSet{}
+	}
+	m.open[port] = struct{}{}
 	var group []*published
+	var direct []api.PortBinding // without a port of the host
 	for _, host := range hosts {
+		wasDirect := !n.restored && binding.HostPort == ""
+		if wasDirect || n.restored && n.isRouted(m, host) {
+			direct = append(direct, api.PortBinding{HostIP: host})
+			continue
+		}
 		if to, ok := n.target(m, host); ok {
 			f := forward{port.Proto() == api.UDP, netip.AddrPortFrom(host, 0), netip.AddrPortFrom(to, port.Num())}
 			group = append(group, &published{forward: f, proxied: host.Is6() && !n.config.NoProxy})
 		}
+	}
+	if len(group) == 0 && len(direct) > 0 {
+		return direct, nil
 	}
 	if len(group) == 0 && n.restored {
 		return nil, fmt.Errorf("the container has no address for %s", hosts[0])
@@ -163,7 +176,15 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 		chosen = append(chosen, api.PortBinding{HostIP: p.host.Addr(), HostPort: strconv.Itoa(int(p.host.Port()))})
 	}
 	m.published = append(m.published, group...)
-	return chosen, nil
+	return append(chosen, direct...), nil
+}
+
+// isRouted reports whether a port on an address of the host would lead to a network without NAT.
+func (n *Networks) isRouted(m *member, host netip.Addr) bool {
+	to, ok := n.target(m, host)
+	return ok && slices.ContainsFunc(n.waysIn(m), func(id string) bool {
+		return slices.Contains(addresses(m.plugs[id]), to) && modeOf(n.all[id], to.Is6()) == modeRouted
+	})
 }
 
 // reserveAll takes one port number that is free on all addresses of a group.

@@ -92,6 +92,10 @@ func (n *Networks) protect() error {
 			return err
 		}
 		n.blocked, n.policy = w.blocked, w.policy
+		n.opened = map[opening]bool{}
+		for _, o := range w.openings {
+			n.opened[o] = true
+		}
 	} else if turnOn != (families{}) && !n.config.Routing {
 		n.log.Warn("enabling IP forwarding without firewall rules: the host will route between all its interfaces; set ip-forward to false to prevent that")
 	}

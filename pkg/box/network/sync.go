@@ -3,7 +3,6 @@ package network
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"slices"
 	"time"
 )
@@ -20,9 +19,8 @@ func (n *Networks) describe(id string) *host {
 	h := &host{Name: m.name, DNS: m.dns, Confined: n.preferredGateways(m) == defaultGateways{}}
 	for _, network := range n.ordered(m) {
 		s := m.plugs[network]
-		addresses := slices.DeleteFunc([]netip.Addr{s.IPAddress, s.GlobalIPv6Address}, func(a netip.Addr) bool { return !a.IsValid() })
 		h.Endpoints = append(h.Endpoints, endpoint{
-			NetworkID: network, Network: n.all[network].Name, Addresses: addresses, Links: s.Links,
+			NetworkID: network, Network: n.all[network].Name, Addresses: addresses(s), Links: s.Links,
 			Names: slices.Concat([]string{id[:min(12, len(id))]}, s.Aliases, s.DNSNames),
 		})
 	}

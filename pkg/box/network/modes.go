@@ -1,0 +1,165 @@
+package network
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	api "github.com/moby/moby/api/types/network"
+	"golang.org/x/sys/unix"
+)
+
+// A gatewayMode says how one address family of a bridge network meets other networks.
+type gatewayMode string
+
+const (
+	modeNAT         gatewayMode = "nat"             // masqueraded, and reached through the host's ports
+	modeUnprotected gatewayMode = "nat-unprotected" // likewise, and every port is open to who has a route
+	modeRouted      gatewayMode = "routed"          // no NAT; published ports are open at the container's address
+	modeIsolated    gatewayMode = "isolated"        // internal, and the host has no address on it
+)
+
+func isMode(name string) bool {
+	return slices.Contains([]gatewayMode{modeNAT, modeUnprotected, modeRouted, modeIsolated}, gatewayMode(name))
+}
+
+func modeOf(one *api.Network, v6 bool) gatewayMode {
+	option := optionMode4
+	if v6 {
+		option = optionMode6
+	}
+	return cmp.Or(gatewayMode(one.Options[option]), modeNAT)
+}
+
+func on(one *api.Network, option string) bool {
+	value, _ := strconv.ParseBool(one.Options[option])
+	return value
+}
+
+// hasBridgeAddress reports whether the host takes the gateway address of a family.
+func hasBridgeAddress(one *api.Network, v6 bool) bool {
+	inhibited := !v6 && on(one, optionInhibit)
+	return !inhibited && modeOf(one, v6) != modeIsolated
+}
+
+// needsGateway reports whether an address of a subnet has to be set aside for a gateway.
+func needsGateway(one *api.Network, v6 bool) bool {
+	if one.Driver == "bridge" {
+		return hasBridgeAddress(one, v6) || !one.Internal
+	}
+	return one.Options[optionParent] != "" && !isLayer3(one)
+}
+
+func trustedInterfaces(one *api.Network) []string {
+	return strings.FieldsFunc(one.Options[optionTrusted], func(r rune) bool { return r == ':' })
+}
+
+// An opening lets packets through to a port at a container's own address.
+type opening struct {
+	bridge string
+	udp    bool
+	to     netip.AddrPort
+
+	through string     // only from this interface, if it is set
+	from    netip.Addr // only from this address, if it is valid
+}
+
+// openings returns the direct ways to a container's published ports, and its ways to the containers
+// that it is linked to. The caller holds mu.
+func (n *Networks) openings(m *member) (all []opening) {
+	for _, id := range n.waysIn(m) {
+		one, s := n.all[id], m.plugs[id]
+		for _, address := range addresses(s) {
+			interfaces := trustedInterfaces(one)
+			if n.config.DirectRouting || modeOf(one, address.Is6()) == modeRouted {
+				interfaces = []string{""}
+			}
+			for _, through := range interfaces {
+				for port := range m.open {
+					all = append(all, opening{bridge: Device(one), udp: port.Proto() == api.UDP, to: netip.AddrPortFrom(address, port.Num()), through: through})
+				}
+			}
+		}
+	}
+	return append(all, n.linkOpenings(m)...)
+}
+
+func addresses(s *api.EndpointSettings) []netip.Addr {
+	return slices.DeleteFunc([]netip.Addr{s.IPAddress, s.GlobalIPv6Address}, func(a netip.Addr) bool { return !a.IsValid() })
+}
+
+// syncOpenings writes the rules if a container's coming or going has changed the openings. Most
+// hosts have none. The caller holds mu.
+func (n *Networks) syncOpenings() error {
+	if !n.walled {
+		return nil
+	}
+	count := 0
+	for _, m := range n.members {
+		if len(m.open)+len(m.links) == 0 {
+			continue
+		}
+		for _, o := range n.openings(m) {
+			if !n.opened[o] {
+				return n.protect()
+			}
+			count++
+		}
+	}
+	if count != len(n.opened) {
+		return n.protect()
+	}
+	return nil
+}
+
+func (r ruler) opening(c *nftables.Chain, o opening) {
+	exactly := func(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
+	if o.to.Addr().Is6() != r.v6 {
+		return
+	}
+	match := slices.Concat(iface(expr.MetaKeyOIFNAME, o.bridge, true), r.address(offsetTo(r.v6), exactly(o.to.Addr()), true), port(o.udp, o.to.Port()))
+	if o.through != "" {
+		match = append(match, iface(expr.MetaKeyIIFNAME, o.through, true)...)
+	}
+	if o.from.IsValid() {
+		match = append(match, r.address(offsetFrom(r.v6), exactly(o.from), true)...)
+	}
+	r.rule(c, match, verdict(expr.VerdictAccept))
+}
+
+// admitting accepts what a bridge's gateway mode, or the packet's mark, lets in from elsewhere.
+func (r ruler) admitting(c *nftables.Chain, b bridge, mark Mark) {
+	if b.internal {
+		return
+	}
+	to, accept := iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictAccept)
+	switch b.mode(r.v6) {
+	case modeUnprotected:
+		r.rule(c, to, accept)
+	case modeRouted:
+		icmp := byte(unix.IPPROTO_ICMP)
+		if r.v6 {
+			icmp = unix.IPPROTO_ICMPV6
+		}
+		r.rule(c, to, []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{icmp}}}, accept)
+	}
+	if mark.Value != 0 {
+		r.rule(c, to, []expr.Any{
+			&expr.Meta{Key: expr.MetaKeyMARK, Register: 1},
+			&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: binaryutil.NativeEndian.PutUint32(mark.Mask), Xor: make([]byte, 4)},
+			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binaryutil.NativeEndian.PutUint32(mark.Value)},
+		}, accept)
+	}
+}
+
+func (b bridge) mode(v6 bool) gatewayMode {
+	if v6 {
+		return b.mode6
+	}
+	return b.mode4
+}
