@@ -43,6 +43,9 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 			ask.NetworkingConfig = &network.NetworkingConfig{}
 		}
 		first := cmp.Or(string(ask.HostConfig.NetworkMode), network.NetworkDefault)
+		if n, err := a.Engine.Networks.Find(first); err == nil && ask.NetworkingConfig.EndpointsConfig[n.Name] != nil { // the mode may be its ID
+			first = n.Name
+		}
 		settings := cmp.Or(ask.NetworkingConfig.EndpointsConfig[first], &network.EndpointSettings{})
 		settings.MacAddress = body.MacAddress
 		all := map[string]*network.EndpointSettings{}

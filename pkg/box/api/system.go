@@ -76,7 +76,9 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 		InitBinary: "docker-init", IndexServerAddress: "https://index.docker.io/v1/", Swarm: swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive},
 		MemoryLimit: true, SwapLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true, IPv4Forwarding: true, OomKillDisable: engine.CgroupVersion() == "1",
 	}
-	i.FirewallBackend = &system.FirewallInfo{Driver: "nftables"}
+	if !older(r, 49) {
+		i.FirewallBackend = &system.FirewallInfo{Driver: "nftables"}
+	}
 	a.describeProcess(&i)
 	devices, warnings := a.Engine.CDIDevices()
 	i.CDISpecDirs, i.Warnings = a.Engine.CDIDirs(), slices.Concat(a.Engine.Warnings(), warnings)

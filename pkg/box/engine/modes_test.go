@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 
@@ -96,6 +97,7 @@ func TestLinkOpensPortsWithoutICC(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, d.Unlink(found, "db"))
 	require.False(t, linked.reaches(address, false))
+	require.NotContains(t, string(engine.ReadInside(fmt.Sprintf("/proc/%d/root", linked.Record().PID), "/etc/hosts")), "server")
 }
 
 func TestDefaultBridgeCanBeChosen(t *testing.T) {

@@ -144,7 +144,7 @@ func checkRequest(ask *api.CreateRequest) error {
 	}
 	for _, name := range []string{optionMode4, optionMode6} {
 		if gatewayMode(ask.Options[name]) == modeIsolated && !ask.Internal {
-			return wrong("the gateway mode isolated needs an internal network")
+			return wrong("the option %s can be isolated only on an internal network", name)
 		}
 	}
 	ipam := ask.IPAM

@@ -46,12 +46,14 @@ func TestRefusedByName(t *testing.T) {
 		"loopback":        {IPAM: config(api.IPAMConfig{Subnet: netip.MustParsePrefix("127.0.0.0/24")})},
 		"multicast":       {IPAM: config(api.IPAMConfig{Subnet: netip.MustParsePrefix("224.1.0.0/24")})},
 		"interface no0.7": {Driver: "macvlan", Options: map[string]string{optionParent: "no0.7"}},
+		"VLAN ID":         {Driver: "ipvlan", Options: map[string]string{optionParent: "lo.4095"}},
+		optionIPVlan:      {Driver: "ipvlan", Options: map[string]string{optionIPVlan: "l4"}},
 		optionMacvlan:     {Driver: "macvlan", Options: map[string]string{optionMacvlan: "fast"}},
 	}
 	for name, value := range map[string]string{
-		optionMTU: "big", optionICC: "no way", optionHost: "localhost", optionName: "longer-than-an-interface", optionMode4: "routed", optionMode6: "isolated",
+		optionMTU: "big", optionICC: "no way", optionHost: "localhost", optionName: "longer-than-an-interface", optionMode4: "bridged", optionMode6: "isolated",
 		optionSource4: "::1", optionParent: "eth0", optionKeep: "true", "mtu": "1400",
-		"com.docker.network.bridge.inhibit_ipv4": "true", "com.docker.network.bridge.trusted_host_interfaces": "eth0", "com.docker.network.bridge.default_bridge": "true",
+		"com.docker.network.bridge.inhibit_ipv4": "maybe", "com.docker.network.bridge.trusted_host_interfaces": "eth0::eth1", "com.docker.network.bridge.default_bridge": "true",
 	} {
 		requests[name] = api.CreateRequest{Options: map[string]string{name: value}}
 	}

@@ -42,7 +42,7 @@ func parseVLAN(name string) (base netlink.Link, id int, err error) {
 	}
 	base, err = netlink.LinkByName(name[:at])
 	if err != nil {
-		return nil, 0, wrong("cannot find the interface %s for the VLAN %s", name[:at], name)
+		return nil, 0, wrong("cannot create the parent interface %s: there is no interface %s", name, name[:at])
 	}
 	return base, id, nil
 }

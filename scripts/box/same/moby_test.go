@@ -61,7 +61,8 @@ func newMobyHost(t *testing.T) mobyHost {
 		t.Fatal(err)
 	}
 	bin := t.TempDir()
-	links := map[string]string{"boxd": peers(t) + "/../../corebox", "dockerd": tools + "/dockerd", "registry": peers(t) + "/usr/bin/docker-registry"}
+	links := map[string]string{"boxd": filepath.Join(peers(t), "../../corebox"), "dockerd": tools + "/dockerd", "registry": peers(t) + "/usr/bin/docker-registry"}
+	links["ping"], links["ping6"] = tools+"/ping", tools+"/ping"
 	if *peer {
 		links["dockerd"] = tools + "/peer/dockerd"
 		links["getent"] = "/usr/bin/getent" // for --userns-remap
