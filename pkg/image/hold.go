@@ -61,7 +61,7 @@ func (s *Store) hold(ctx context.Context, what string) (*Image, error) {
 	return found, nil
 }
 
-// Held reports whether a build or migration needs the image, so that no prune may take it.
+// Held reports whether a build or migration needs the image.
 func (s *Store) Held(id v1.Hash) bool {
 	s.index.mu.RLock()
 	defer s.index.mu.RUnlock()

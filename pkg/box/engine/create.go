@@ -151,7 +151,7 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 		_, err = logSource(&r).Tag() // not before: it may use the name
 	}
 	if err == nil {
-		err = e.update(c, func(to *Record) { *to = r })
+		err = e.update(c, func(*Record) {}) // as claim has set it, or a rename since
 	}
 	if err != nil {
 		e.abandon(c)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/atomicfile"
 	mountoptions "github.com/corebox-os/corebox/pkg/mount"
 )
 
@@ -28,38 +30,46 @@ func (e *Engine) fillVolumes(c *Container, donors []donor) error {
 		return nil
 	}
 	own := slices.DeleteFunc(volumes, func(p container.MountPoint) bool { return r.inherited(p, donors) })
-	ready := slices.DeleteFunc(slices.Clone(own), func(p container.MountPoint) bool { return !e.mountLocal(&r, p.Name) })
-	filled := e.fillFromImage(&r, ready)
+	complete, failed := e.fillFromImage(&r, own)
 	if err := e.unmountParts(r.ID); err != nil {
-		return errors.Join(filled, err)
+		return errors.Join(failed, err)
 	}
-	if err := errors.Join(filled, os.RemoveAll(e.run(r.ID))); err != nil || len(ready) < len(own) {
+	if err := errors.Join(failed, os.RemoveAll(e.run(r.ID))); err != nil || !complete {
 		return err
 	}
 	return e.update(c, func(r *Record) { r.Filled = true })
 }
 
-func (e *Engine) fillFromImage(r *Record, volumes []container.MountPoint) error {
+// fillFromImage reports whether it could reach all of the volumes.
+func (e *Engine) fillFromImage(r *Record, volumes []container.MountPoint) (complete bool, err error) {
 	if len(volumes) == 0 {
-		return nil
+		return true, nil
+	}
+	if err := os.MkdirAll(filepath.Dir(e.run(r.ID)), 0o711); err != nil { // containers in user namespaces pass through it
+		return false, err
 	}
 	root := e.partPath(r.ID, "/")
-	if err := e.mountImage(r.ID, container.MountPoint{Name: r.ImageID, Source: root}); err != nil {
-		return fmt.Errorf("cannot mount the image to fill the volumes: %w", err)
+	if err := e.mountImage(r.ID, container.MountPoint{Name: r.ImageID, Source: root}); err != nil { // from now on, inUse counts this container
+		return false, fmt.Errorf("cannot mount the image to fill the volumes: %w", err)
 	}
+	complete = true
 	for _, p := range volumes {
-		dir := p.Source
-		if part := r.Parts[p.Destination]; part != "" {
-			dir = e.partPath(r.ID, p.Destination)
-			if bindPart(p.Source, part, dir) != nil { // it may exist by the start, which reports it otherwise
-				continue
-			}
+		dir, reached := e.reach(r, p)
+		complete = complete && reached
+		if !reached || !isEmpty(dir) {
+			continue
 		}
 		if err := fill(r, p, root, dir, nil); err != nil {
-			return err
+			return false, err
+		}
+		if isEmpty(dir) {
+			continue
+		}
+		if err := atomicfile.SyncAll(dir); err != nil { // BEFORE the record says Filled
+			return false, err
 		}
 	}
-	return nil
+	return complete, nil
 }
 
 // inherited reports whether the container has a volume through --volumes-from.
@@ -68,18 +78,23 @@ func (r *Record) inherited(p container.MountPoint, donors []donor) bool {
 	return !requested && slices.ContainsFunc(donors, func(d donor) bool { return slices.Contains(d.needs(), p.Name) })
 }
 
-// mountLocal mounts a volume if that needs no server or disk, and reports whether it has.
-func (e *Engine) mountLocal(r *Record, name string) bool {
-	v, err := e.Volumes.Find(name)
+// reach returns the directory of a mount, if that needs no server or disk. A subpath or the source of
+// a bind may exist only by the start, which reports it otherwise.
+func (e *Engine) reach(r *Record, p container.MountPoint) (dir string, reached bool) {
+	v, err := e.Volumes.Find(p.Name)
 	if err != nil {
-		return false
+		return "", false
 	}
 	bind := mountoptions.ParseOptions(v.Options["o"]).Flags&unix.MS_BIND != 0
 	if v.Options["type"] != "" && !bind {
-		return false
+		return "", false
 	}
-	_, err = e.Volumes.Mount(name, e.inUse(name, r.ID))
-	return err == nil // or the start reports it
+	dir, err = e.Volumes.Mount(p.Name, true)
+	if part := r.Parts[p.Destination]; err == nil && part != "" {
+		place := e.partPath(r.ID, p.Destination)
+		return place, bindPart(dir, part, place) == nil
+	}
+	return dir, err == nil
 }
 
 // fill copies what root has at a volume's destination into the directory to, if that is empty.

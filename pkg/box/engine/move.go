@@ -248,7 +248,7 @@ func (e *Engine) Arrive(r Record, volumes []IncomingVolume) (*Container, error) 
 	if err := e.claim(c, &r, nil); err != nil {
 		return nil, err
 	}
-	err := e.update(c, func(to *Record) { *to = r })
+	err := e.update(c, func(*Record) {})
 	if err != nil {
 		e.abandon(c)
 		return nil, err

@@ -118,6 +118,8 @@ func TestPruneSparesTheImagesOfABuild(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, report.ImagesDeleted)
 	require.True(t, errdefs.IsConflict(e.DeleteImage(step.ID)))
+	_, err = e.RemoveImage(step.ID.String(), engine.ImageRemoval{Force: true})
+	require.True(t, errdefs.IsConflict(err))
 	release()
 	report, err = e.PruneImages(dangling)
 	require.NoError(t, err)

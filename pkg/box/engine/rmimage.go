@@ -48,8 +48,8 @@ func (e *Engine) RemoveImage(what string, how ImageRemoval) ([]api.DeleteRespons
 // DeleteImage removes an image with all its names, or fails with a conflict if anything needs it.
 func (e *Engine) DeleteImage(id v1.Hash) error {
 	_, err := e.removeImages(func(x *imageRemover) error {
-		if e.Images.Held(id) {
-			return errdefs.ErrConflict.WithMessage("conflict: a build or migration is using the image " + id.String())
+		if ids := e.Unreadable(); len(ids) > 0 {
+			return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: container %[1]s, whose record is unreadable, may be using the image; remove it with 'docker rm --force %[1]s'", ids[0]))
 		}
 		if err := x.unused(id, id.String(), false); err != nil {
 			return err
@@ -201,7 +201,7 @@ func (x *imageRemover) discard(i *image.Image, keepParents bool) error {
 	if err != nil { // it is gone, or nothing is known about it
 		return nil
 	}
-	needed := len(allNames(parent)) > 0 || x.Images.HasChildren(parent.ID) || x.Images.Held(parent.ID)
+	needed := len(allNames(parent)) > 0 || x.Images.HasChildren(parent.ID)
 	if needed || x.unused(parent.ID, "", false) != nil {
 		return nil
 	}
@@ -237,8 +237,11 @@ func (x *imageRemover) untag(i *image.Image, names []string) error {
 	return nil
 }
 
-// unused fails if a container needs an image; with force, one that runs.
+// unused fails if a build, a migration or a container needs an image; with force, one that runs.
 func (x *imageRemover) unused(id v1.Hash, what string, force bool) error {
+	if x.Images.Held(id) {
+		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: unable to delete %s (cannot be forced) - a build or migration is using it", id.Hex[:12]))
+	}
 	if ids := x.Unreadable(); len(ids) > 0 && !force {
 		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: unable to delete %s (must be forced) - container %s, whose record is unreadable, may be using it", id.Hex[:12], ids[0]))
 	}

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -105,9 +104,7 @@ func (e *Engine) detach(name string) (files string, err error) {
 // deleteVolumes deletes what detach has left.
 func deleteVolumes(detached ...string) (failed error) {
 	for _, files := range detached {
-		if err := os.RemoveAll(files); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("cannot delete the files of a removed volume: %w", err))
-		}
+		failed = errors.Join(failed, volume.Discard(files))
 	}
 	return failed
 }

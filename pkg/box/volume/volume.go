@@ -50,11 +50,16 @@ func (s *Store) Sweep() error {
 	for _, path := range left {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
+	mayBeMounted, _ := filepath.Glob(filepath.Join(s.dir, detached+"*")) // the first has reported a bad pattern
+	for _, path := range mayBeMounted {
+		err = errors.Join(err, Discard(path))
+	}
 	return err
 }
 
-// removing begins the name of a folder that is about to go.
-const removing = ".removing-"
+// removing begins the name of a folder that a release up to 0.4.0 was about to delete. Those delete
+// it without unmounting, so a volume that may still be mounted gets the prefix detached.
+const removing, detached = ".removing-", ".detached-"
 
 // sweep finishes what was under way when the engine ended: volumes half removed, and half
 // made ones, which are empty.
@@ -212,14 +217,11 @@ func (s *Store) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.RemoveAll(files); err != nil {
-		return fmt.Errorf("cannot remove the volume %s: %w", name, err)
-	}
-	return nil
+	return Discard(files)
 }
 
-// Detach is the quick part of Remove. The volume is gone when it returns, and the caller deletes
-// the directory files, or else Sweep does.
+// Detach is the quick part of Remove. The volume is gone when it returns, and the caller passes
+// the directory files to Discard, or else Sweep does.
 func (s *Store) Detach(name string) (files string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,15 +232,23 @@ func (s *Store) Detach(name string) (files string, err error) {
 	if v.Options["size"] != "" {
 		_ = quota.Release(project(name), s.dir) // a limit without files does no harm
 	}
-	if err := unmount(s.Path(name)); err != nil {
-		return "", fmt.Errorf("cannot unmount the volume %s: %w", name, err)
-	}
-	files = filepath.Join(s.dir, removing+rand.Text())
+	files = filepath.Join(s.dir, detached+rand.Text())
 	if err := os.Rename(filepath.Join(s.dir, name), files); err != nil {
 		return "", fmt.Errorf("cannot remove the volume %s: %w", name, err)
 	}
 	delete(s.mounting, name)
 	return files, nil
+}
+
+// Discard deletes what Detach has left. It may wait long for the server or disk of a mounted volume.
+func Discard(files string) error {
+	if err := unmount(Data(files)); err != nil {
+		return fmt.Errorf("cannot unmount a removed volume: %w", err)
+	}
+	if err := os.RemoveAll(files); err != nil {
+		return fmt.Errorf("cannot delete the files of a removed volume: %w", err)
+	}
+	return nil
 }
 
 // unmount removes ALL mounts at path: the files of one that stayed would be deleted with the volume.
