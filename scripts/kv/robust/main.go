@@ -89,7 +89,6 @@ func runAll(program, dir, only string) error {
 	return errors.Join(failures...)
 }
 
-
 var errNotPicked = errors.New("the suite did not pick this fault")
 
 func (s scenario) runUntilPicked(program, dir string) (err error) {

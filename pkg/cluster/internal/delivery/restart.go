@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
 const restartTime = 3 * time.Minute
