@@ -60,6 +60,9 @@ func (c *comparison) Do(call string) error {
 	c.recording = append(c.recording, call, fmt.Sprint("= ", o.want.code))
 	c.recording = append(c.recording, c.agreed.changes(o.theirs)...)
 	c.agreed = o.theirs
+	if !maps.Equal(o.ours, o.theirs) { // with -sequence.ignore, every later call would wait
+		c.lag = 0
+	}
 	maps.DeleteFunc(c.unlabeled, func(volume string, _ bool) bool { return !c.agreed.has("volume", volume) })
 	return o.judge()
 }

@@ -105,11 +105,11 @@ func (o *outcome) volumesOfFailedCreate() (calls []string) {
 	return calls
 }
 
-// When dockerd 26 starts, it removes a container with --rm that has not run yet. Later versions keep it, as boxd does.
+// When dockerd 26 starts, it removes a container with --rm that has not run yet, and leaves its volumes. Later versions keep it, as boxd does.
 func (o *outcome) createdWithAutoRemove() (calls []string) {
 	for _, c := range o.onlyOurs("container") {
 		if o.ours.fact("container", c, "state") == "created" && o.ours.fact("container", c, "rm") == "true" {
-			calls = append(calls, "DELETE /containers/"+c+"?v=1")
+			calls = append(calls, "DELETE /containers/"+c)
 		}
 	}
 	return calls

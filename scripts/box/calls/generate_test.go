@@ -235,8 +235,8 @@ func (g *generator) createContainer() string {
 	if plain {
 		g.donors = append(g.donors, "<"+symbol+">")
 	}
-	for plain && g.chance(25) {
-		m.donors = append(m.donors, `"`+g.donor()+g.pick("", "", ":ro")+`"`)
+	if plain && g.chance(25) {
+		m.donors = append(m.donors, `"`+g.donor(fmt.Sprint(m))+g.pick("", "", ":ro")+`"`)
 		g.pending = "POST /containers/<" + symbol + ">/start"
 	}
 	network := "host" // of the daemon's own namespace, and the cheapest
@@ -250,9 +250,15 @@ func (g *generator) createContainer() string {
 		network, list(m.binds), list(m.mounts), list(m.tmpfs), list(m.donors))
 }
 
-func (g *generator) donor() string {
-	existing := slices.DeleteFunc(g.now.all("container"), func(c string) bool { return !slices.Contains(g.donors, c) })
-	return cmp.Or(g.pick(existing...), "nobody")
+// donor avoids giving an heir a volume twice: if one of the mounts is overridden, dockerd counts the volume as unused.
+func (g *generator) donor(own string) string {
+	fitting := slices.DeleteFunc(g.now.all("container"), func(c string) bool {
+		volumes := g.now.facts("container", c, "volume")
+		twice := len(slices.Compact(slices.Clone(volumes))) < len(volumes)
+		shared := slices.ContainsFunc(volumes, func(volume string) bool { return strings.Contains(own, `"`+volume) })
+		return twice || shared || !slices.Contains(g.donors, c)
+	})
+	return cmp.Or(g.pick(fitting...), "nobody")
 }
 
 // mounts holds the JSON of each way to ask for one.
