@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/vm"
+	"github.com/corebox-os/corebox/scripts/vm"
 )
 
 // TestDockerHost checks what needs a node: its paths and cgroups, and the network drivers that the
