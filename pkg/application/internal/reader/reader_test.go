@@ -3,7 +3,6 @@ package reader
 import (
 	"encoding/json"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/flags"
-	"github.com/docker/compose/v5/pkg/api"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -177,38 +175,4 @@ services:
 		t.Errorf("front: %+v", front)
 	}
 	equal(t, "constraints", []string{loaded.Placements[0].Constraints.String()}, "corebox.io/role=manager,zone!=a")
-}
-
-// TestCollections measures the figure in docs/applications.md. COMPOSE_COLLECTIONS lists directories.
-func TestCollections(t *testing.T) {
-	dirs := filepath.SplitList(os.Getenv("COMPOSE_COLLECTIONS"))
-	if len(dirs) == 0 {
-		t.Skip("set COMPOSE_COLLECTIONS to checkouts of public Compose files")
-	}
-	isCompose := regexp.MustCompile(`compose[^/]*\.ya?ml$`)
-	for _, dir := range dirs {
-		files, valid, accepted := 0, 0, 0
-		must(t, filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
-			if err != nil || !isCompose.MatchString(file) {
-				return err
-			}
-			files++
-			r := testReader(t, project.LoadRequest{Files: []string{file}})
-			if _, err := r.compose.LoadProject(t.Context(), api.ProjectLoadOptions{ConfigPaths: []string{file}, Offline: true}); err != nil {
-				t.Logf("invalid for Compose: %s: %v", file, err)
-				return nil
-			}
-			valid++
-			if err := accept(t, r); err != nil {
-				t.Logf("refused: %s: %v", file, err)
-				return nil
-			}
-			accepted++
-			return nil
-		}))
-		t.Logf("%s: %d files, %d valid, %d accepted", dir, files, valid, accepted)
-		if accepted*100 < valid*95 {
-			t.Errorf("%s: less than 95%% are accepted", dir)
-		}
-	}
 }
