@@ -171,7 +171,7 @@ func eachChange(payload []byte, visit func(change)) {
 type keeper struct {
 	owner   string
 	current *manifestWriter // nil while the manifest is behind
-	failed  time.Time       // when it last could not be written
+	failed  time.Time       // when it last could not be written, or was dropped
 
 	// While a new manifest is written, the commits meanwhile go to a nameless file.
 	later   *manifestWriter
@@ -304,13 +304,13 @@ func (w *manifestWriter) adopt(later *manifestWriter) error {
 	return w.endFrame(true)
 }
 
-// dropManifest comes before another member's file takes the place of this one. The next commit
-// starts a new manifest.
+// dropManifest comes before another member's file takes the place of this one. A commit starts a new
+// manifest a little later, when the member has caught up.
 func (b *Backend) dropManifest() error {
 	if k := b.keeper; k != nil {
 		k.stop()
 		k.close()
-		k.failed = time.Time{}
+		k.failed = time.Now()
 	}
 	return os.RemoveAll(b.path + manifestSuffix)
 }

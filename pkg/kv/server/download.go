@@ -52,11 +52,11 @@ func (s *Server) takePart(w http.ResponseWriter, r *http.Request) {
 		peer.Refuse(w, err)
 		return
 	}
-	unpacking, _ := s.unpackers.Get().(*unpacker)
+	unpacking := s.unpacker.Swap(nil)
 	if unpacking == nil {
 		unpacking = &unpacker{}
 	}
-	defer s.unpackers.Put(unpacking)
+	defer s.unpacker.Store(unpacking)
 	part, err := unpacking.readPart(w, r)
 	if err == nil {
 		err = s.savePart(t, offset, part)
@@ -147,6 +147,7 @@ func (s *Server) dropDownload() {
 	_ = s.download.file.Close()           // it was synced, or is not wanted
 	_ = os.Remove(s.download.file.Name()) // unless it has been installed
 	s.download = nil
+	s.unpacker.Store(nil)
 	s.measures.Installing.Add(-1)
 }
 
@@ -197,6 +198,7 @@ func (s *Server) finishDownload(t transfer, size int64, m *raftpb.Message) error
 		return fmt.Errorf("cannot save a snapshot: %w", err)
 	}
 	s.measures.SnapshotSave.Since(d.began)
+	s.unpacker.Store(nil)
 	return s.offer(s.ctx, m, d.file.Name())
 }
 

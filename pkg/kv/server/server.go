@@ -77,12 +77,12 @@ type Server struct {
 	changed        atomic.Pointer[chan struct{}] // closed at the next change; nil while nobody waits
 	watches        *watch.Hub
 	tail           *tail.Tail
-	taking         sync.Mutex   // held while a snapshot comes in
-	download       *download    // nil unless a snapshot is coming in parts
-	unpackers      sync.Pool    // of *unpacker
-	granting       sync.Mutex   // see submit
-	compacting     sync.Mutex   // see compact
-	forwardedBytes atomic.Int64 // in the queue forwarded
+	taking         sync.Mutex               // held while a snapshot comes in
+	download       *download                // nil unless a snapshot is coming in parts
+	unpacker       atomic.Pointer[unpacker] // nil while a part has it, and between transfers
+	granting       sync.Mutex               // see submit
+	compacting     sync.Mutex               // see compact
+	forwardedBytes atomic.Int64             // in the queue forwarded
 
 	ctx        context.Context
 	stop       context.CancelFunc

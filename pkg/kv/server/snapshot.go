@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -168,6 +169,7 @@ func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) (err
 	if err := checkReceived(got.path, got.index); err != nil {
 		return err
 	}
+	debug.FreeOSMemory() // or the garbage of the transfer and the check would add to the keys' peak
 	if err := s.call(ctx, func() { s.received = got; s.step(m) }); err != nil {
 		return err
 	}

@@ -80,6 +80,20 @@ func (l *level) addKey(key []byte) {
 	l.keys = append(binary.AppendUvarint(l.keys, uint64(len(key))), key...)
 }
 
+// sample is after how many pages of a level the size of the next one is estimated.
+const sample = 16
+
+// reserve makes space for the links of the pages that are left, going by those that are done, and for
+// at most so many. Growing step by step would leave several times as much garbage.
+func (l *level) reserve(left, done, most int) {
+	if len(l.links) == 0 {
+		return
+	}
+	links := min(len(l.links)*left/done*9/8, most)
+	l.keys = slices.Grow(l.keys, links*min(len(l.keys)/len(l.links)+1, 32))
+	l.links = slices.Grow(l.links, links)
+}
+
 func (l *level) bounds(at int) (first, limit []byte) {
 	size, n := binary.Uvarint(l.keys[at:])
 	first, rest := l.keys[at+n:][:size], l.keys[at+n+int(size):]
@@ -148,6 +162,9 @@ func (r *Reader) descend(root uint64, t *tree) error {
 			}
 			if err := r.unlessSkipped(err, t.name, first, limit); err != nil {
 				return err
+			}
+			if done := i + 1; done == sample {
+				t.next.reserve(len(current.links)-done, done, len(r.used))
 			}
 		}
 	}
