@@ -94,7 +94,7 @@ func (g *generator) uses() []choice {
 			return "POST /commit?pause=0&container=" + g.container() + "&changes=LABEL+i=" + g.symbol("i") + g.pick("", "&repo=one", "&repo=made")
 		}},
 		{g.below("network", 3, 25), func() string {
-			return fmt.Sprintf(`POST /networks/create {"Labels":{"n":%q%s},"Name":%q}`, g.symbol("n"), g.keep(), g.pick("front", "back", "deadbeef"))
+			return fmt.Sprintf(`POST /networks/create {"Labels":{"n":%q%s},"Name":%q}`, g.symbol("n"), g.keep(), g.networkName())
 		}},
 		{20 * min(1, len(g.now.all("network"))), func() string { // dockerd connects a stopped container to a network that does not exist
 			return fmt.Sprintf(`POST /networks/%s/connect {"Container":%q}`, g.pick(g.now.all("network")...), g.container())
@@ -194,6 +194,16 @@ func (g *generator) containerName() string {
 		return g.pick(other, strings.Replace(other, ">", ":12>", 1))
 	}
 	return g.pick("db", "DB", "web", "deadbeef", g.symbol("name"), g.symbol("name"), g.symbol("name"), g.symbol("name"))
+}
+
+// networkName avoids the name of a network that was removed from under a stopped container. boxd starts
+// that container on the new network, and dockerd not at all.
+func (g *generator) networkName() string {
+	name := g.pick("front", "back", "deadbeef")
+	if len(g.now.users("network", name)) > 0 {
+		return fmt.Sprint(name, g.symbols)
+	}
+	return name
 }
 
 func (g *generator) volumeName() string { return g.pick("data", "Data", "logs", "deadbeef", longName) }
