@@ -144,7 +144,7 @@ func TestLogsReadLittleMoreThanTheyShow(t *testing.T) {
 			case lines - 5:
 				when = time.Unix(0, 0)
 			}
-			text.WriteString(fmt.Sprintf(`{"log":"%d",%s"stream":"stdout","time":%q}`+"\n", n, padding, when.Format(time.RFC3339Nano)))
+			fmt.Fprintf(&text, `{"log":"%d",%s"stream":"stdout","time":%q}`+"\n", n, padding, when.Format(time.RFC3339Nano))
 		}
 		require.NoError(t, os.WriteFile(path+suffix, []byte(text.String()+`{"log":"half`), 0o600))
 	}

@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend/internal/pages"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
@@ -104,7 +104,7 @@ func (r *remains) addAbsent(b *Backend, revision, data []byte) {
 // finds it, so some may be missing, outdated or wrong: see Holes.
 func OpenUnverified(path string, small, large int64) (*Backend, error) {
 	damage := Check(path)
-	if errors.Is(damage, bbolt.ErrTimeout) {
+	if errors.Is(damage, bolterrors.ErrTimeout) {
 		return nil, errInUse(path)
 	}
 	if damage != nil && !errors.Is(damage, ErrDamaged) {

@@ -66,9 +66,9 @@ func (w *world) checkAlways() (err error) {
 func (w *world) checkSame(before sight, names []string) error {
 	for _, path := range names {
 		was, is := before.files[path], w.read(path)
-		switch {
-		case is == was:
-		case is == "":
+		switch is {
+		case was:
+		case "":
 			return sequence.Violated("the owner's file is deleted", path)
 		default:
 			return sequence.Violated("the owner's file is reset", fmt.Sprintf("%s has %q, and had %q", path, is, was))
