@@ -129,9 +129,9 @@ func Main(c *cli.Call) error {
 }
 
 // extendTimeout asks systemd to wait for containers with a stop timeout, and for their clean-up.
-// systemd itself ends a shutdown after 30 minutes.
+// systemd forces the reboot after 30 minutes, and the other units need time to stop before that.
 func extendTimeout(stopTimeout time.Duration) string {
-	wait := min(stopTimeout, 30*time.Minute) + time.Minute
+	wait := min(stopTimeout, 25*time.Minute) + time.Minute
 	return fmt.Sprint("EXTEND_TIMEOUT_USEC=", wait.Microseconds())
 }
 

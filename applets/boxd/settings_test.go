@@ -24,5 +24,5 @@ func TestContainersStayInTheUnitWithoutTheFlag(t *testing.T) {
 
 func TestShutdownWaitsForLongStopTimeouts(t *testing.T) {
 	require.Equal(t, "EXTEND_TIMEOUT_USEC=660000000", extendTimeout(10*time.Minute))
-	require.Equal(t, "EXTEND_TIMEOUT_USEC=1860000000", extendTimeout(math.MaxInt64))
+	require.Equal(t, "EXTEND_TIMEOUT_USEC=1560000000", extendTimeout(math.MaxInt64))
 }

@@ -57,6 +57,17 @@ func TestGatewayModes(t *testing.T) {
 	}
 }
 
+func TestRoutedPortsObeyICC(t *testing.T) {
+	d := newDaemon(t, enginetest.Config(t))
+	for _, icc := range []bool{true, false} {
+		name := fmt.Sprint("icc-", icc)
+		d.network(network.CreateRequest{Name: name, Options: map[string]string{bridgeOption + "gateway_mode_ipv4": "routed", bridgeOption + "enable_icc": fmt.Sprint(icc)}})
+		server := newPeer(t, d.Engine, "", container.HostConfig{NetworkMode: container.NetworkMode(name), PortBindings: publishing("")}).serve()
+		neighbour := newPeer(t, d.Engine, "", container.HostConfig{NetworkMode: container.NetworkMode(name)})
+		require.Equal(t, icc, neighbour.reaches(server.on(name).IPAddress, icc), name)
+	}
+}
+
 func TestNetworksWithoutAGateway(t *testing.T) {
 	d := newDaemon(t, enginetest.Config(t))
 	pair := &network.IPAM{Config: []network.IPAMConfig{{Subnet: netip.MustParsePrefix("10.79.0.0/31")}}}

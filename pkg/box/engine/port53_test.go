@@ -47,4 +47,10 @@ func TestPort53BesideTheNodesResolver(t *testing.T) {
 	second, err := e.Create("second", ask())
 	require.NoError(t, err)
 	require.ErrorContains(t, e.Start(second), "port is already allocated")
+
+	onOneAddress := ask()
+	onOneAddress.HostConfig.PortBindings[network.MustParsePort("80/tcp")][0].HostIP = r.Networks["bridge"].Gateway
+	third, err := e.Create("third", onOneAddress)
+	require.NoError(t, err)
+	require.ErrorContains(t, e.Start(third), "port is already allocated")
 }

@@ -160,6 +160,10 @@ func (n *Networks) withHostBridge(old *api.Network, name string) (*api.Network, 
 		return nil, fmt.Errorf("cannot use %s as the default bridge: the host has no such bridge; create it first", name)
 	}
 	ask := n.config.defaultBridge(name, addressesOf(name))
+	// A subnet from the pools would put the containers on the host's network with wrong addresses.
+	if !slices.ContainsFunc(ask.IPAM.Config, func(c api.IPAMConfig) bool { return c.Subnet.Addr().Is4() }) {
+		return nil, fmt.Errorf("cannot use %s as the default bridge: it has no IPv4 address yet; give it one, or set fixed-cidr", name)
+	}
 	ask.Options[optionKeep] = "true"
 	for _, c := range ask.IPAM.Config {
 		if c.IPRange.IsValid() && !within(c.IPRange, c.Subnet) {

@@ -126,6 +126,9 @@ func (r ruler) opening(c *nftables.Chain, o opening) {
 	if o.through != "" {
 		match = append(match, iface(expr.MetaKeyIIFNAME, o.through, true)...)
 	}
+	if o.through == "" && !o.from.IsValid() { // the option icc decides about its neighbours
+		match = append(match, iface(expr.MetaKeyIIFNAME, o.bridge, false)...)
+	}
 	if o.from.IsValid() {
 		match = append(match, r.address(offsetFrom(r.v6), exactly(o.from), true)...)
 	}

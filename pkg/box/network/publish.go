@@ -205,6 +205,10 @@ func (n *Networks) reserveAll(group []*published, protocol, want string) error {
 	for try := range tries {
 		number := uint16(min(first+try, last))
 		for _, p := range group {
+			if number == hostport.DNS && p.host.Addr().Is4() && n.publishesDNSEverywhere(p.udp) {
+				err = fmt.Errorf("Bind for %s:%d failed: port is already allocated", p.host.Addr(), number)
+				break
+			}
 			if p.socket, number, err = reserve(protocol, p.host.Addr(), strconv.Itoa(int(number))); err != nil {
 				break
 			}
@@ -218,6 +222,20 @@ func (n *Networks) reserveAll(group []*published, protocol, want string) error {
 		}
 	}
 	return err
+}
+
+// publishesDNSEverywhere reports whether a container has port 53 on all IPv4 addresses. The socket
+// that reserves it covers only one of them.
+func (n *Networks) publishesDNSEverywhere(udp bool) bool {
+	everywhere := netip.AddrPortFrom(netip.IPv4Unspecified(), hostport.DNS)
+	for _, m := range n.members {
+		for _, p := range m.published {
+			if p.socket != nil && p.udp == udp && p.host == everywhere {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // resume takes up a port that an earlier daemon has published. Nothing has reserved it since,

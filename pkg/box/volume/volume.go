@@ -32,7 +32,7 @@ type Store struct {
 	dir string
 	mu  sync.Mutex
 
-	mounting map[string]*sync.Mutex // by volume: a server that hangs must not block the others
+	mounting *sync.Map // a *sync.Mutex for each volume: a server that hangs must not block the others
 }
 
 // Open returns the volumes in dir, which it makes when it is missing.
@@ -41,7 +41,7 @@ func Open(dir string) (*Store, error) {
 		return nil, fmt.Errorf("cannot create the volume directory: %w", err)
 	}
 	_ = sweep(dir) // Sweep reports it
-	return &Store{dir: dir, mounting: map[string]*sync.Mutex{}}, nil
+	return &Store{dir: dir, mounting: &sync.Map{}}, nil
 }
 
 // Sweep deletes the files of removed volumes that are still there.
@@ -236,7 +236,7 @@ func (s *Store) Detach(name string) (files string, err error) {
 	if err := os.Rename(filepath.Join(s.dir, name), files); err != nil {
 		return "", fmt.Errorf("cannot remove the volume %s: %w", name, err)
 	}
-	delete(s.mounting, name)
+	s.mounting.Delete(name)
 	return files, nil
 }
 
@@ -266,12 +266,8 @@ func unmount(path string) error {
 }
 
 func (s *Store) mountLock(name string) *sync.Mutex {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.mounting[name] == nil {
-		s.mounting[name] = &sync.Mutex{}
-	}
-	return s.mounting[name]
+	lock, _ := s.mounting.LoadOrStore(name, &sync.Mutex{})
+	return lock.(*sync.Mutex)
 }
 
 // Mount makes a volume ready to be used and returns its folder: one with the option device is
