@@ -46,8 +46,8 @@ func (n Node) remove(ctx context.Context, id string) error {
 	return err
 }
 
-func (r *run) stop(ctx context.Context, s service) error {
-	containers, err := r.containers(ctx, r.local, s.Name)
+func (r *run) stop(ctx context.Context, service string) error {
+	containers, err := r.containers(ctx, r.local, service)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,12 @@ type loss struct {
 	owner string // the service that wrote it, which has another name after a rename
 }
 
-func (v *survey) losses(ctx context.Context, s service) (losses []loss) {
+func (v *survey) losses(ctx context.Context, s service) []loss {
+	return slices.DeleteFunc(v.leftBehind(s), func(l loss) bool { return !v.isWritten(ctx, l.place) })
+}
+
+// leftBehind returns the places that are losses if they have data.
+func (v *survey) leftBehind(s service) (losses []loss) {
 	if s.Once { // the data that it changes is that of another service
 		return nil
 	}
@@ -37,8 +42,35 @@ func (v *survey) losses(ctx context.Context, s service) (losses []loss) {
 			losses = append(losses, loss{lost, s.Name})
 		}
 	}
-	losses = append(v.lossesOfRename(s, mounts), losses...)
-	return slices.DeleteFunc(losses, func(l loss) bool { return !v.isWritten(ctx, l.place) })
+	return append(v.lossesOfRename(s, mounts), losses...)
+}
+
+// stopWriters stops whatever could still write to an empty place that a service leaves behind. Only
+// AFTER that is the place known to be empty: many programs save their data when they exit.
+func (r *run) stopWriters(ctx context.Context, s service) error {
+	for _, l := range r.leftBehind(s) {
+		if r.isWritten(ctx, l.place) {
+			continue
+		}
+		if err := r.stop(ctx, l.owner); err != nil {
+			return fmt.Errorf("cannot stop service %s: %w", l.owner, err)
+		}
+	}
+	return nil
+}
+
+// refuseLateLosses ends a trial if a service has written, since refuseLosses, to a place that it leaves behind.
+func (r *run) refuseLateLosses(ctx context.Context, s service) error {
+	if !s.changed || s.consent.EmptyVolumes {
+		return nil
+	}
+	if err := r.stopWriters(ctx, s); err != nil {
+		return err
+	}
+	if problems := r.lossProblems(ctx, s); len(problems) > 0 {
+		return errors.New("it " + problems[0].Text)
+	}
+	return nil
 }
 
 // unreachable returns a place, or the parts of it, that a container with some mounts would not see.

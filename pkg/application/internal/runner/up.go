@@ -80,6 +80,13 @@ func (n Node) open(ctx context.Context, l project.Local, a project.Assignment, m
 	if err := r.refuseLosses(ctx); err != nil {
 		return nil, err
 	}
+	if !m.trial && m.repairs == nil { // a repair would not start them again
+		for _, s := range r.services {
+			if err := r.stopWriters(ctx, s); err != nil {
+				return nil, err
+			}
+		}
+	}
 	if err := r.keepData(ctx); err != nil {
 		return nil, err
 	}
@@ -356,12 +363,15 @@ func createOptions(services ...string) api.CreateOptions {
 // deliver updates a service's files. It stops a service that could write to one of them meanwhile.
 func (r *run) deliver(ctx context.Context, s service) error {
 	if r.seeds().wouldChange(s, r.services) {
-		if err := r.stop(ctx, s); err != nil {
+		if err := r.stop(ctx, s.Name); err != nil {
 			return err
 		}
 	}
 	if !r.mode.trial {
 		return r.shipment().deliver(s)
+	}
+	if err := r.refuseLateLosses(ctx, s); err != nil {
+		return err
 	}
 	seeds := r.seeds()
 	for _, p := range seeds.problems(s, r.services) {
