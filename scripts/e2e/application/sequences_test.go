@@ -50,3 +50,10 @@ func TestFaultsOfRelease040(t *testing.T) {
 		compare blog
 	`)
 }
+
+func TestARevertKeepsAFirstVolume(t *testing.T) {
+	sequence.Replay(t, newWorld, `
+		edit site mount anonymous
+		set blog consent unhealthy=site
+	`)
+}

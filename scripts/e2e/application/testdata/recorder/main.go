@@ -69,6 +69,8 @@ func record(ctx context.Context) {
 	if kind == "data" {
 		data, err = os.OpenFile(records, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o666)
 		check(err)
+	}
+	if _, err := os.Stat(records); err == nil { // after a revert, a service of any kind may have them
 		number, origin = lastRecord(instance)
 	}
 	for event := "start"; ctx.Err() == nil; event = "beat" {
