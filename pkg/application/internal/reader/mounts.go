@@ -162,6 +162,7 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	}
 	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
 	if !m.ReadOnly && (info.IsDir() || isEmptyFile || isDatabase(name)) {
+		d.warnOfWriter(written, info)
 		d.keepsData(cmp.Or(relativeName(name), written))
 	}
 	return nil

@@ -39,7 +39,9 @@ func plainMode(mode fs.FileMode) fs.FileMode {
 
 // pack adds a file, or a directory with all that is in it.
 func (d *draft) pack(source, name string, info fs.FileInfo) error {
-	mode := plainMode(hostfile.Mode(os.DirFS(filepath.Dir(source)), filepath.Base(source), info))
+	original := hostfile.Mode(os.DirFS(filepath.Dir(source)), filepath.Base(source), info)
+	mode := plainMode(original)
+	d.warnOfReaders(source, original, info)
 	switch {
 	case !utf8.ValidString(name):
 		return fmt.Errorf("the name %q is not UTF-8", source)
