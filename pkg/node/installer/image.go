@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path"
 	"strings"
 
@@ -49,7 +48,7 @@ func (s *Source) unpack(image *os.File) (io.ReaderAt, int64, error) {
 		size, err := image.Seek(0, io.SeekEnd)
 		return image, size, err
 	}
-	plain, err := decompress(image, head)
+	plain, _, err := archive.Open(image)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -64,27 +63,6 @@ func (s *Source) unpack(image *os.File) (io.ReaderAt, int64, error) {
 	}
 	size, err := copySparse(raw, plain)
 	return raw, size, err
-}
-
-// decompress leaves a file with xz's filter for machine code to the host's xz, because our reader has only LZMA2.
-func decompress(image *os.File, head []byte) (io.ReadCloser, error) {
-	const blockFlagsAt, otherFilters = 13, 3
-	if archive.Detect(head) != archive.Xz || head[blockFlagsAt]&otherFilters == 0 {
-		plain, _, err := archive.Open(image)
-		return plain, err
-	}
-	r, w := io.Pipe()
-	var messages strings.Builder
-	xz := exec.Command("xz", "--decompress", "--stdout")
-	xz.Stdin, xz.Stdout, xz.Stderr = image, w, &messages
-	go func() {
-		err := xz.Run()
-		if err != nil {
-			err = fmt.Errorf("this file needs the xz of XZ Utils, unlike the .raw.zst: %w: %s", err, strings.TrimSpace(messages.String()))
-		}
-		_ = w.CloseWithError(err) // never fails
-	}()
-	return r, nil
 }
 
 func copySparse(to *os.File, from io.Reader) (size int64, err error) {

@@ -13,7 +13,7 @@ import (
 
 func TestCompressedImagesAreUnpacked(t *testing.T) {
 	want := append(append([]byte("\xe8\x01\x02\x03\x00 a call"), make([]byte, 300<<10)...), "after a hole\x00\x00"...)
-	for _, compressor := range []string{"cat", "gzip", "zstd", "xz", "xz --x86 --lzma2"} {
+	for _, compressor := range []string{"cat", "gzip", "zstd", "xz", "xz --lzma2=preset=0,dict=128MiB"} {
 		command := exec.Command("sh", "-c", compressor)
 		command.Stdin = bytes.NewReader(want)
 		packed, err := command.Output()
