@@ -88,10 +88,10 @@ func (c *cluster) checkThresholds() {
 
 func (c *cluster) checkBrokenDNS() {
 	first := c.Nodes[0]
-	first.Run(`kubectl patch deployment -n kube-system coredns --type json -p '[{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": "-misspelt"}]'`)
-	first.Await("coredns: its pod on", "nodectl kubernetes status 2>&1 || true")
+	first.Run("kubectl scale -n kube-system deployment/coredns --replicas 0")
+	first.Await("coredns: no pod is ready", "nodectl kubernetes status 2>&1 || true")
 	first.Await("unhealthy", "nodectl nodes || true")
-	first.Run("kubectl rollout undo -n kube-system deployment/coredns")
+	first.Run("kubectl scale -n kube-system deployment/coredns --replicas 2")
 	first.Await("", "nodectl kubernetes status")
 }
 
