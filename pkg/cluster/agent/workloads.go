@@ -20,8 +20,8 @@ const (
 	workloadInterval = 10 * time.Second
 	// eventPause makes one comparison of a burst of events.
 	eventPause = 500 * time.Millisecond
-	// mendTimeout allows for pulling images.
-	mendTimeout = 15 * time.Minute
+	// repairTimeout allows for pulling images.
+	repairTimeout = 15 * time.Minute
 	// maxWorkloads keeps the node's status small.
 	maxWorkloads = 10
 )
@@ -43,8 +43,8 @@ func runWorkloads(ctx context.Context, env *Env) error {
 	var follower sync.WaitGroup
 	defer follower.Wait()
 	follower.Go(func() { watch.FollowEngine(ctx, changed) })
-	w := workloads{env: env, watch: watch, mender: &workload.Mender{Mend: env.mend, Changed: changed}}
-	defer w.mender.Wait()
+	w := workloads{env: env, watch: watch, repairer: &workload.Repairer{Repair: env.repair, Changed: changed}}
+	defer w.repairer.Wait()
 	for {
 		pause := w.round(ctx)
 		select {
@@ -59,9 +59,9 @@ func runWorkloads(ctx context.Context, env *Env) error {
 }
 
 type workloads struct {
-	env    *Env
-	watch  *workload.Watch
-	mender *workload.Mender
+	env      *Env
+	watch    *workload.Watch
+	repairer *workload.Repairer
 
 	units        map[string]string // the dead ones
 	unitsErr     error
@@ -80,10 +80,10 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 		w.unitsAt = now
 	}
 	comparison, err := w.watch.Compare(call, now)
-	waiting := w.mender.Update(ctx, comparison.Incomplete(), now)
+	waiting := w.repairer.Update(ctx, comparison.Incomplete(), now)
 	dead := comparison.Dead()
 	maps.Copy(dead, w.units)
-	maps.Copy(dead, w.mender.Failures())
+	maps.Copy(dead, w.repairer.Failures())
 	w.report(dead, errors.Join(w.unitsErr, err), now)
 	awaitsTrial := comparison.OnTrial && len(comparison.Findings) > 0 // no event says when it ends
 	if waiting || awaitsTrial {
@@ -104,11 +104,11 @@ func (w *workloads) report(dead map[string]string, err error, now time.Time) {
 	w.reported = problems
 }
 
-func (env *Env) mend(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, mendTimeout)
+func (env *Env) repair(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	env.Log.WithField("group", name).Info("bringing back missing containers")
-	v, err := group.Repair(ctx, env.Root, project.Mend, name, os.Stderr)
+	v, err := group.Repair(ctx, env.Root, project.Recreate, name, os.Stderr)
 	if err == nil && v.Problem != "" {
 		err = errors.New(v.Problem)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// Repair is noded's project.Run for project.Mend and project.Repair. It first gets back the images that were pruned.
+// Repair is noded's project.Run for project.Recreate and project.Repair. It first gets back the images that were pruned.
 func Repair(ctx context.Context, root local.Root, verb project.Verb, name string, log io.Writer) (project.Verdict, error) {
 	p := preparation{Local: project.Local{Root: string(root), Group: name}}
 	noImage := p.restoreImages(ctx)

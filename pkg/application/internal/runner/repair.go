@@ -42,9 +42,9 @@ func due(l project.Local, services []service, facts condition.Facts, kinds []con
 	return names
 }
 
-// mend brings up the services that have findings of some kinds. It waits for the end of a trial,
+// bringUp brings up the services that have findings of some kinds. It waits for the end of a trial,
 // whose assignment may need a migration or a consent first.
-func (n Node) mend(ctx context.Context, l project.Local, kinds ...condition.Kind) error {
+func (n Node) bringUp(ctx context.Context, l project.Local, kinds ...condition.Kind) error {
 	isNeeded := true
 	err := await(ctx, func() (bool, error) {
 		if !project.IsOnTrial(n.Root) {
@@ -86,7 +86,7 @@ func (n Node) repair(ctx context.Context, l project.Local) (locks map[string]boo
 		return nil, err
 	}
 	began := time.Now()
-	if err := n.mend(ctx, l, condition.Missing, condition.Ended); err != nil {
+	if err := n.bringUp(ctx, l, condition.Missing, condition.Ended); err != nil {
 		return nil, err
 	}
 	last := condition.Finding{Problem: "could not be checked", Want: condition.Want{Service: services[0].Name}}

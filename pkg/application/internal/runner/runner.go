@@ -59,8 +59,8 @@ func (n Node) Run(ctx context.Context, verb project.Verb, groups []string) proje
 			err = n.converge(ctx, l, mode{trial: true})
 		case project.Restore:
 			err = n.converge(ctx, l, mode{patience: restorePatience})
-		case project.Mend:
-			err = n.mend(ctx, l, condition.Missing)
+		case project.Recreate:
+			err = n.bringUp(ctx, l, condition.Missing)
 		case project.Repair:
 			all.Locks, err = n.repair(ctx, l)
 		}

@@ -65,11 +65,11 @@ type Verb string
 
 // The verbs. Each makes the containers equal to the assignments, except Check.
 const (
-	Try     Verb = "try"     // also runs the services that complete, and fails if a changed one does
-	Restore Verb = "restore" // goes on after failures
-	Check   Verb = "check"   // judges the changed services
-	Mend    Verb = "mend"    // brings back what is missing, and leaves what has ended or was stopped
-	Repair  Verb = "repair"  // also starts those, and waits until all services run
+	Try      Verb = "try"      // also runs the services that complete, and fails if a changed one does
+	Restore  Verb = "restore"  // goes on after failures
+	Check    Verb = "check"    // judges the changed services
+	Recreate Verb = "recreate" // brings back what is missing, and leaves what has ended or was stopped
+	Repair   Verb = "repair"   // also starts those, and waits until all services run
 )
 
 // A Verdict is the outcome of a Verb. It has no hidden value.

@@ -16,18 +16,18 @@ import (
 func TestARepairThatFailsIsRepeatedLessOften(t *testing.T) {
 	var second int
 	var tries []int
-	m := Mender{Changed: func() {}, Mend: func(context.Context, string) error {
+	r := Repairer{Changed: func() {}, Repair: func(context.Context, string) error {
 		tries = append(tries, second)
 		return errors.New("no image")
 	}}
 	for second = range 40 {
-		m.Update(t.Context(), []string{"shop"}, time.Unix(int64(second), 0))
-		m.Wait()
+		r.Update(t.Context(), []string{"shop"}, time.Unix(int64(second), 0))
+		r.Wait()
 	}
 	require.Equal(t, []int{2, 6, 14, 30}, tries)
-	require.Contains(t, m.Failures()["shop"], "no image")
-	m.Update(t.Context(), nil, time.Unix(40, 0))
-	require.Empty(t, m.Failures())
+	require.Contains(t, r.Failures()["shop"], "no image")
+	r.Update(t.Context(), nil, time.Unix(40, 0))
+	require.Empty(t, r.Failures())
 }
 
 func TestOneComparisonDrivesRepairHealthAndLocks(t *testing.T) {

@@ -14,9 +14,9 @@ const (
 	maxPause = 5 * time.Minute
 )
 
-// A Mender repairs the groups that stay incomplete, each on its own, and less often while that fails.
-type Mender struct {
-	Mend    func(ctx context.Context, group string) error
+// A Repairer repairs the groups that stay incomplete, each on its own, and less often while that fails.
+type Repairer struct {
+	Repair  func(ctx context.Context, group string) error
 	Changed func() // an attempt has ended; must not block
 
 	mu       sync.Mutex
@@ -33,48 +33,48 @@ type attempt struct {
 
 // Update takes the groups that are incomplete now, and starts the repairs that are due. It returns
 // whether others are to come.
-func (m *Mender) Update(ctx context.Context, incomplete []string, now time.Time) (waiting bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.attempts == nil {
-		m.attempts = map[string]*attempt{}
+func (r *Repairer) Update(ctx context.Context, incomplete []string, now time.Time) (waiting bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.attempts == nil {
+		r.attempts = map[string]*attempt{}
 	}
-	for group, a := range m.attempts {
+	for group, a := range r.attempts {
 		if !a.busy && !slices.Contains(incomplete, group) {
-			delete(m.attempts, group)
+			delete(r.attempts, group)
 		}
 	}
 	for _, group := range incomplete {
-		if m.attempts[group] == nil {
-			m.attempts[group] = &attempt{due: now.Add(grace), pause: grace}
+		if r.attempts[group] == nil {
+			r.attempts[group] = &attempt{due: now.Add(grace), pause: grace}
 		}
-		switch a := m.attempts[group]; {
+		switch a := r.attempts[group]; {
 		case a.busy:
 		case now.Before(a.due):
 			waiting = waiting || a.due.Sub(now) <= 5*grace
 		default:
 			a.busy, a.pause = true, min(2*a.pause, maxPause)
 			a.due = now.Add(a.pause)
-			m.running.Go(func() { m.mend(ctx, group, a) })
+			r.running.Go(func() { r.repair(ctx, group, a) })
 		}
 	}
 	return waiting
 }
 
-func (m *Mender) mend(ctx context.Context, group string, a *attempt) {
-	err := m.Mend(ctx, group)
-	m.mu.Lock()
+func (r *Repairer) repair(ctx context.Context, group string, a *attempt) {
+	err := r.Repair(ctx, group)
+	r.mu.Lock()
 	a.busy, a.failure = false, err
-	m.mu.Unlock()
-	m.Changed()
+	r.mu.Unlock()
+	r.Changed()
 }
 
 // Failures returns why the last repair of each incomplete group has failed.
-func (m *Mender) Failures() map[string]string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (r *Repairer) Failures() map[string]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	failures := map[string]string{}
-	for group, a := range m.attempts {
+	for group, a := range r.attempts {
 		if a.failure != nil {
 			failures[group] = "cannot repair it, and will try again: " + a.failure.Error()
 		}
@@ -83,4 +83,4 @@ func (m *Mender) Failures() map[string]string {
 }
 
 // Wait returns when no repair runs. Call it AFTER the last Update.
-func (m *Mender) Wait() { m.running.Wait() }
+func (r *Repairer) Wait() { r.running.Wait() }
