@@ -18,7 +18,7 @@ import (
 // services' parts, so it also knows it of revisions that release 0.4.0 has stored.
 
 func detailsOf(part string, s project.Service) stage.Details {
-	d := stage.Details{Part: part, Data: s.Data}
+	d := stage.Details{Part: part, Data: s.Data, Image: s.Repository()}
 	if s.Lock != nil {
 		d.Lock = s.Lock.Name
 	}

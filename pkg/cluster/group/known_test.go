@@ -57,3 +57,17 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	require.Equal(t, stage.Bars{"shop": {Held: held.Document, Stop: project.StopAllBut(c.groups["shop"].Latest().Digest, nil).String()}}, c.bars["down"])
 	require.Zero(t, project.ParseShare(c.progress["up"].Turn.Moves["shop"].Digest).Services)
 }
+
+func TestTheRevisionInEffectSaysWhereTheDataIs(t *testing.T) {
+	f := newFleet(t, 0)
+	db := project.Service{Name: "db", Data: []string{"the volume data"}}
+	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
+	require.NoError(t, f.setProject(db))
+	require.ErrorContains(t, f.setProject(project.Service{Name: "db"}), "--empty-volumes db", "n1 is down")
+	for _, name := range []string{"paused", "reverted"} {
+		require.NoError(t, f.setProject(project.Service{Name: name}))
+	}
+	all := f.open().groups["shop"].Revisions
+	f.put(keys.Rollouts+"shop", encode(rollout.Rollout{Target: all[2], Stable: all[0], Phase: rollout.Reverted, Earlier: map[int]rollout.Phase{2: rollout.Paused}}))
+	require.ErrorContains(t, f.setProject(project.Service{Name: "db"}), "--empty-volumes db")
+}

@@ -82,22 +82,25 @@ func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project
 	return all
 }
 
-// pastHomes returns where a group's data is, and the last services. Later revisions count more
-// than earlier ones, and those that were reverted least, so the memory also outlasts a deletion.
+// pastHomes returns where a group's data is, and the last services. The revision in effect counts most, then
+// later ones before earlier ones, and those that were reverted least, so the memory also outlasts a deletion.
 func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []placement.Earlier, err error) {
 	r := c.rollouts[name]
-	var failed, others []rollout.Revision
+	var failed, others, inEffect []rollout.Revision
 	for _, old := range c.groups[name].Revisions {
 		reverted := old.Is(r.Target) && !old.Is(r.Goal())
-		if reverted || r.Earlier[old.Number] == rollout.Reverted {
+		switch {
+		case old.Is(c.InEffect(name)):
+			inEffect = append(inEffect, old)
+		case reverted, r.Earlier[old.Number] == rollout.Reverted:
 			failed = append(failed, old)
-		} else {
+		default:
 			others = append(others, old)
 		}
 	}
 	homes = map[string]project.Home{}
 	var entries []project.Entry
-	for _, old := range slices.Concat(failed, others) {
+	for _, old := range slices.Concat(failed, others, inEffect) {
 		m, err := c.manifest(ctx, name, old)
 		if err != nil {
 			return nil, nil, err
@@ -110,7 +113,8 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 	for _, e := range entries {
 		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
 		s.Name = e.Name
-		last = append(last, placement.Earlier{Service: s, Home: e.Home})
+		_, isUp := c.live[e.Home.Node]
+		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || r.Phase == rollout.Paused})
 	}
 	return homes, last, nil
 }

@@ -19,7 +19,7 @@ import (
 
 var seeds = flag.Int("seeds", 60, "number of seeds for TestRandomChangesOfProjects")
 
-// An app is a version of a service. The coordinator is not told which program it is.
+// An app is a version of a service. The coordinator knows its program only as the name of its image.
 type app struct {
 	program, name string
 	nodes         string // their names
@@ -68,7 +68,7 @@ func (s *site) deploy(parallel int, apps ...app) {
 			}
 		}
 		p := project.Placement{Name: a.name, After: a.after, Constraints: selector(s.t, strings.Join(others, ","))}
-		d := stage.Details{Part: a.part(), Lock: a.lock}
+		d := stage.Details{Part: a.part(), Lock: a.lock, Image: a.program}
 		if a.volume != "" {
 			p.Home.Node, d.Data = a.nodes, []string{a.volume}
 		}
@@ -177,7 +177,9 @@ func (s *site) check() {
 		return
 	}
 	for _, a := range s.documents[r.Goal().Digest] {
-		if last := s.wrote[a.program]; a.volume != "" && last != "" && last != a.data() && r.goesBack() {
+		last := s.wrote[a.program]
+		nodeKeepsIt := a.volume == "" && len(s.Nodes) == 1
+		if last != "" && last != a.data() && !nodeKeepsIt && r.goesBack() {
 			s.failf("the revert gives %v, which wrote to %s", a, last)
 		}
 	}
@@ -205,9 +207,15 @@ func (s *site) write() {
 	}
 }
 
-// play takes commands as world.do does, and the state that they must end in.
+// play takes commands, and the state that they must end in.
 func (s *site) play(commands, want string) {
 	s.t.Helper()
+	s.take(commands)
+	require.Equal(s.t, want, s.describe())
+}
+
+// take takes commands as world.do does.
+func (s *site) take(commands string) {
 	s.rest()
 	for command := range strings.SplitSeq(commands, ";") {
 		switch words := append(strings.Fields(command), "", ""); words[0] {
@@ -220,7 +228,6 @@ func (s *site) play(commands, want string) {
 		}
 		s.rest()
 	}
-	require.Equal(s.t, want, s.describe())
 }
 
 func database(node string) app { return app{program: "db", name: "db", nodes: node, volume: "data"} }
@@ -267,6 +274,26 @@ func TestAMoveUnderANewNameWithANewVolumePauses(t *testing.T) {
 	s.play("ok a", "done a:v1+1 b:")
 	s.deploy(1, app{program: "db", name: "sql", nodes: "b", volume: "other"})
 	s.play("ok b; ok a; fail b", "paused a: b:v2+0++1")
+}
+
+func TestAFirstVolumePausesWhereAnotherNodeCouldRunTheService(t *testing.T) {
+	for _, c := range []struct {
+		nodes             int
+		before, name      string
+		first, next, want string
+	}{
+		{2, "a", "web", "ok a", "ok b; ok a; fail b", "paused a: b:v2+0++1"},
+		{2, "a", "site", "ok a", "ok b; ok a; fail b", "paused a: b:v2+0++1"},
+		{2, "ab", "web", "ok a; ok b", "ok b; ok a; fail b", "paused a: b:v2+0+web..+1"},
+		{2, "b", "web", "ok b", "fail b", "paused a: b:v1+1"}, // new labels would move it
+		{1, "a", "web", "ok a", "fail a", "reverted a:v1+1"},
+	} {
+		s := newSite(t, c.nodes)
+		s.deploy(1, web(c.before))
+		s.take(c.first)
+		s.deploy(1, app{program: "web", name: c.name, nodes: s.Nodes[c.nodes-1].Name, volume: "data"})
+		s.play(c.next, c.want)
+	}
 }
 
 func TestABarCoversATurnThatWasNotReported(t *testing.T) {
@@ -335,9 +362,6 @@ func randomProject(random *rand.Rand, nodes string) (apps []app) {
 			a.lock, a.nodes = "lock"+a.name, nodes
 		default:
 			a.nodes += string(nodes[random.IntN(len(nodes))])
-		}
-		if program != "p" && a.lock == "" { // no plan can tell that a new name with a new volume was a plain service
-			a.name = program + "0"
 		}
 		if len(apps) > 0 && random.IntN(2) == 0 {
 			a.after = []string{apps[len(apps)-1].name}

@@ -115,11 +115,12 @@ func (v *survey) lossesOfRename(s service, mounts []wantedMount) (losses []loss)
 			mounted = append(mounted, m.location)
 		}
 	}
+	own := v.records[s.Name]
+	isNew := len(own.Targets) == 0 || v.wentEarlier(own) // a service may get a name that it once had
 	for _, name := range slices.Sorted(maps.Keys(v.records)) {
 		old := v.records[name]
-		wentEarlier := old.SettledIn != "" && old.SettledIn != v.document
-		maySucceed := len(v.records[s.Name].Targets) == 0 || old.Succeeds == s.Name
-		if wentEarlier || !maySucceed || v.wants(name) {
+		maySucceed := isNew || old.Succeeds == s.Name
+		if v.wentEarlier(old) || !maySucceed || v.wants(name) {
 			continue
 		}
 		for _, p := range old.Places {
@@ -133,6 +134,9 @@ func (v *survey) lossesOfRename(s service, mounts []wantedMount) (losses []loss)
 	}
 	return losses
 }
+
+// wentEarlier reports whether a service had left the node before this document.
+func (v *survey) wentEarlier(r record) bool { return r.SettledIn != "" && r.SettledIn != v.document }
 
 func (v *survey) wants(name string) bool {
 	return slices.ContainsFunc(v.services, func(s service) bool { return s.Name == name })

@@ -231,3 +231,16 @@ func TestAConsentDoesNotComeBack(t *testing.T) {
 	require.False(t, counts("a", 2))
 	require.True(t, counts("c", 5))
 }
+
+func TestAServiceThatGetsAnEarlierNameAbandonsNothing(t *testing.T) {
+	s := newSite(t)
+	s.run(db("first:/data"))
+	renamed := db("second:/data")
+	renamed.Name, renamed.changed = "renamed", true
+	v := s.survey(renamed)
+	v.document = "rename"
+	require.NoError(t, v.removeOthers(t.Context()))
+	s.run(renamed)
+	s.write("second/db", "rows")
+	require.Contains(t, s.refusal(db("first:/data")), "service renamed wrote to ./second")
+}

@@ -6,34 +6,48 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// heir returns the position of the service that an earlier revision had under this or another name, or -1.
-func (r Revision) heir(from Revision, old Service) int {
-	if i := r.index(old.Name); i >= 0 {
-		return i
+// where returns the services of a revision that meet a condition.
+func (r Revision) where(meets func(Service) bool) (set project.Set) {
+	for i, s := range r.Services {
+		if meets(s) {
+			set |= 1 << i
+		}
 	}
-	sharing := slices.IndexFunc(r.Services, func(s Service) bool {
-		return !from.has(s.Name) && slices.ContainsFunc(s.Data, func(data string) bool { return slices.Contains(old.Data, data) })
+	return set
+}
+
+// heirs returns the services that may be what an earlier revision had under this or another name.
+func (r Revision) heirs(from Revision, old Service) project.Set {
+	if i := r.index(old.Name); i >= 0 {
+		return 1 << i
+	}
+	added := r.where(func(s Service) bool { return !from.has(s.Name) })
+	sharing := added & r.where(func(s Service) bool {
+		return slices.ContainsFunc(s.Data, func(data string) bool { return slices.Contains(old.Data, data) })
 	})
-	if sharing >= 0 || !old.pinned() {
+	if sharing != 0 {
 		return sharing
 	}
-	// Its volume may have another name too.
-	return slices.IndexFunc(r.Services, func(s Service) bool { return !from.has(s.Name) && s.pinned() })
+	// Its volume may have another name too, or be its first.
+	return added & r.where(func(s Service) bool { return s.pinned() && (old.pinned() || s.Image == old.Image) })
 }
 
-func (s Service) movedFrom(old Service) bool {
-	return s.pinned() && old.pinned() && s.Home != old.Home
-}
+// movedFrom reports whether an earlier version of the service may run on another node than the one with its data.
+// One that had no data may run on any.
+func (s Service) movedFrom(old Service) bool { return s.pinned() && s.Home != old.Home }
 
-// outgrows reports whether the service writes to a place that an earlier version of it does not see.
-func (s Service) outgrows(old Service) bool {
-	return s.movedFrom(old) || slices.ContainsFunc(s.Data, func(data string) bool { return !slices.Contains(old.Data, data) })
+// outgrowing returns the heirs of a service that write to a place which it does not see.
+func (r Revision) outgrowing(from Revision, old Service) project.Set {
+	return r.heirs(from, old) & r.where(func(s Service) bool {
+		return s.movedFrom(old) || slices.ContainsFunc(s.Data, func(data string) bool { return !slices.Contains(old.Data, data) })
+	})
 }
 
 func (c Change) movedServices() (moved project.Set) {
 	for _, old := range c.Stable.Services {
-		if i := c.Goal.heir(c.Stable, old); i >= 0 && c.Goal.Services[i].movedFrom(old) {
-			moved |= 1 << i
+		hasNoOtherNode := !old.pinned() && len(c.Nodes) == 1
+		if !hasNoOtherNode {
+			moved |= c.Goal.heirs(c.Stable, old) & c.Goal.where(func(s Service) bool { return s.movedFrom(old) })
 		}
 	}
 	return moved
@@ -43,9 +57,7 @@ func (c Change) movedServices() (moved project.Set) {
 // the goal had run, or after some revisions in between that have.
 func (c Change) Outgrown(between ...Revision) (names []string) {
 	for _, old := range c.Stable.Services {
-		now := c.Goal.heir(c.Stable, old)
-		byGoal := now >= 0 && c.Goal.Services[now].outgrows(old)
-		if byGoal || c.outgrownBetween(old, between) {
+		if c.Goal.outgrowing(c.Stable, old) != 0 || c.outgrownBetween(old, between) {
 			names = append(names, old.Name)
 		}
 	}
@@ -53,14 +65,10 @@ func (c Change) Outgrown(between ...Revision) (names []string) {
 }
 
 func (c Change) outgrownBetween(old Service, between []Revision) bool {
-	now := c.Goal.heir(c.Stable, old)
-	if now >= 0 && !c.Goal.Services[now].outgrows(old) {
+	if c.Goal.heirs(c.Stable, old) != 0 && c.Goal.outgrowing(c.Stable, old) == 0 {
 		return false // the operator has chosen the old data
 	}
-	return slices.ContainsFunc(between, func(r Revision) bool {
-		i := r.heir(c.Stable, old)
-		return i >= 0 && r.Services[i].outgrows(old)
-	})
+	return slices.ContainsFunc(between, func(r Revision) bool { return r.outgrowing(c.Stable, old) != 0 })
 }
 
 // Wrote reports whether a service may have written to a place that the stable revision does not give
@@ -75,8 +83,6 @@ func (p Plan) Wrote(between ...Revision) bool {
 	// A node that reverts its own trial sees to the data that it has, but knows of no other node's.
 	ran := confirmed | tried&p.moved
 	return slices.ContainsFunc(p.Stable.Services, func(old Service) bool {
-		now := p.Goal.heir(p.Stable, old)
-		wrote := now >= 0 && ran.Has(now) && p.Goal.Services[now].outgrows(old)
-		return wrote || p.outgrownBetween(old, between)
+		return ran&p.Goal.outgrowing(p.Stable, old) != 0 || p.outgrownBetween(old, between)
 	})
 }

@@ -69,7 +69,8 @@ func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set
 		} else {
 			// Nothing tells a new name from a removal beside an addition.
 			mayBeRenamed := !c.Goal.has(old.Name) && !from.has(next.Name)
-			single := old.single() || next.Lock != ""
+			getsFirstData := next.pinned() && next.Image == old.Image
+			single := old.single() || next.Lock != "" || getsFirstData
 			isRival = mayBeRenamed && single
 		}
 		if isRival {

@@ -17,9 +17,10 @@ import (
 
 // Details are what a plan needs from the parts of a service, which only operators can read.
 type Details struct {
-	Part string
-	Data []string // where it keeps data
-	Lock string   // the name, if it has standbys
+	Part  string
+	Data  []string // where it keeps data
+	Lock  string   // the name, if it has standbys
+	Image string   // its repository
 }
 
 // A Service is one of a Revision.
@@ -101,7 +102,7 @@ type Plan struct {
 	Change
 	lagging project.Set // the services of the goal that an online node still lacks
 	waiting project.Set // those that have a rival on some node
-	moved   project.Set // those whose data is on another node than in the stable revision
+	moved   project.Set // those that the stable revision may run on another node than the one with their data
 }
 
 // New returns the plan of a change.

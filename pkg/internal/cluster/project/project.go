@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 )
@@ -106,6 +107,16 @@ type Service struct {
 	Once      bool  `json:"once,omitempty"`      // others wait for it to complete
 	Completes bool  `json:"completes,omitempty"` // an exit with 0 is no failure
 	Lock      *Lock `json:"lock,omitempty"`
+}
+
+// Repository returns the name of a service's image without its tag and digest.
+func (s Service) Repository() string {
+	if len(s.Images) == 0 {
+		return s.Name
+	}
+	dir, last := path.Split(s.Images[0].Name)
+	name, _, _ := strings.Cut(strings.Replace(last, "@", ":", 1), ":")
+	return dir + name
 }
 
 // collide reports whether two Claims are for the same thing. A port without an address is on all.

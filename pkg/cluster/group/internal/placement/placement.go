@@ -5,7 +5,6 @@ package placement
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -33,6 +32,8 @@ type Request struct {
 type Earlier struct {
 	project.Service
 	Home project.Home
+	// Unguarded says that its node cannot be relied on to refuse a loss: it is down, or in a paused rollout.
+	Unguarded bool
 }
 
 func homeOf(n registry.Node) project.Home { return project.Home{Node: n.Name, Machine: n.MachineID} }
@@ -142,19 +143,38 @@ func (p Request) placeData(i int) error {
 	return nil
 }
 
-// checkLeftBehind refuses a service that leaves the node with its data, and mounts something else on
-// the next. Neither node could tell that from a removal, or from a new service.
+// checkLeftBehind refuses a loss of data that no node would notice in time.
 func (p Request) checkLeftBehind(i int) error {
 	s, nodes := p.Services[i], p.NodesOf(i)
 	for _, old := range p.Before {
 		hadData := len(old.Data) > 0 && old.Home != project.Home{}
-		stays := slices.ContainsFunc(nodes, func(n registry.Node) bool { return homeOf(n) == old.Home })
-		if hadData && !stays && p.succeeds(s, old) && !slices.Contains(p.MayMove, s.Name) {
+		if hadData && p.succeeds(s, old) && p.leavesUnnoticed(i, old) && !slices.Contains(p.MayMove, s.Name) {
 			return fmt.Errorf("would start on %s without the data that %s has on %s; to agree to that, give --empty-volumes %s",
 				strings.Join(namesOf(nodes), ", "), old.Name, describeHome(old.Home, nodes), s.Name)
 		}
 	}
 	return nil
+}
+
+// leavesUnnoticed takes a service and its earlier version. To a node, one that leaves it, or that has both
+// a new name and other mounts, looks like a removal. The node judges the rest, and knows whether anything was written.
+func (p Request) leavesUnnoticed(i int, old Earlier) bool {
+	s := p.Services[i]
+	stays := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return homeOf(n) == old.Home })
+	switch {
+	case !stays:
+		return true
+	case s.Name != old.Name:
+		return !keepAll(old.Data, p.Services...)
+	}
+	return old.Unguarded && !keepAll(old.Data, s)
+}
+
+// keepAll reports whether each of some places is a service's.
+func keepAll(places []string, services ...project.Service) bool {
+	return !slices.ContainsFunc(places, func(data string) bool {
+		return !slices.ContainsFunc(services, func(s project.Service) bool { return slices.Contains(s.Data, data) })
+	})
 }
 
 // succeeds reports whether a service is an earlier one. Under a new name, its image tells.
@@ -163,16 +183,7 @@ func (p Request) succeeds(s project.Service, old Earlier) bool {
 		return true
 	}
 	isNew := !slices.ContainsFunc(p.Before, func(other Earlier) bool { return other.Name == s.Name })
-	return isNew && p.index(old.Name) < 0 && repository(s) == repository(old.Service)
-}
-
-func repository(s project.Service) string {
-	if len(s.Images) == 0 {
-		return s.Name
-	}
-	dir, last := path.Split(s.Images[0].Name)
-	name, _, _ := strings.Cut(strings.Replace(last, "@", ":", 1), ":")
-	return dir + name
+	return isNew && p.index(old.Name) < 0 && s.Repository() == old.Repository()
 }
 
 func describeHome(home project.Home, nodes []registry.Node) string {

@@ -119,25 +119,29 @@ func TestStandbysNeedDataOfTheirOwn(t *testing.T) {
 	require.Zero(t, e.Home)
 }
 
-func TestAServiceThatChangesItsNodeAndItsMountsNeedsConsent(t *testing.T) {
+func TestALossThatNoNodeWouldNoticeNeedsConsent(t *testing.T) {
 	service := func(name, image string, data ...string) project.Service {
 		return project.Service{Name: name, Images: []project.Image{{Name: image}}, Data: data}
 	}
 	for _, test := range []struct {
-		next          project.Service
-		node, mayMove string
-		refused       bool
+		next               project.Service
+		node, mayMove      string
+		unguarded, refused bool
 	}{
-		{service("db", "r:5000/mysql", "other"), "n2", "", true},
-		{service("db", "r:5000/pg:1"), "n2", "", true},
-		{service("sql", "r:5000/pg:2", "other"), "n2", "", true},
-		{service("sql", "r:5000/pg:2", "other"), "n2", "sql", false},
-		{service("cache", "r:5000/redis", "other"), "n2", "", false},
-		{service("db", "r:5000/pg:1", "other"), "n1", "", false}, // the node judges that
+		{service("db", "r:5000/mysql", "other"), "n2", "", false, true},
+		{service("db", "r:5000/pg:1"), "n2", "", false, true},
+		{service("sql", "r:5000/pg:2", "other"), "n2", "", false, true},
+		{service("sql", "r:5000/pg:2", "other"), "n2", "sql", false, false},
+		{service("cache", "r:5000/redis", "other"), "n2", "", false, false},
+		{service("db", "r:5000/pg:1", "other"), "n1", "", false, false}, // the node judges that
+		{service("db", "r:5000/pg:1", "other"), "n1", "", true, true},
+		{service("db", "r:5000/pg:2", "data"), "n1", "", true, false},
+		{service("sql", "r:5000/pg:1"), "n1", "", false, true},
+		{service("sql", "r:5000/pg:1", "data"), "n1", "", true, false},
 	} {
 		p := Request{
 			Entries: []project.Entry{{Placement: project.Placement{Name: test.next.Name}}}, Services: []project.Service{test.next},
-			Before: []Earlier{{service("db", "r:5000/pg:1", "data"), project.Home{Node: "n1"}}}, MayMove: strings.Fields(test.mayMove),
+			Before: []Earlier{{service("db", "r:5000/pg:1", "data"), project.Home{Node: "n1"}, test.unguarded}}, MayMove: strings.Fields(test.mayMove),
 			Homes: map[string]project.Home{}, Hash: func(name []byte) string { return string(name) }, Nodes: []registry.Node{withFacts(registry.Node{Name: test.node})},
 		}
 		require.Equal(t, test.refused, p.Place() != nil, test)
