@@ -204,7 +204,8 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 //
 // Operators cannot make Target and Stable revisions conflict across groups, but an outdated
 // document may conflict with them. So a node first replaces all its outdated documents in
-// one turn, and then changes one group at a time.
+// one turn, and then changes one group at a time. A Compose project has files of its own, and
+// shares no turn: the failure of another group would count as its own.
 func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int) bool {
 	var outdated, behind []string
 	stages := map[string]string{}
@@ -217,9 +218,10 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int
 		}
 		digest, due := s.stage(name, n)
 		stages[name] = digest
+		isProject := len(r.Goal().Services) > 0
 		switch {
 		case !due:
-		case held != "" && held != r.Stable.For(n.Labels):
+		case held != "" && held != r.Stable.For(n.Labels) && !isProject:
 			outdated = append(outdated, name)
 		default:
 			behind = append(behind, name)

@@ -149,3 +149,16 @@ func selector(t *testing.T, text string) Selector {
 	}
 	return s
 }
+
+func TestAProjectSharesNoTurnWithAnotherGroup(t *testing.T) {
+	w := newWorld(t, 2)
+	w.setProject("v1", 2, "web:ab:")
+	for _, command := range []string{"ok a", "ok b", "set2 w1", "ok a", "ok b", "off a"} {
+		w.do(command)
+	}
+	w.setProject("v2", 2, "web:ab:")
+	for _, command := range []string{"ok b", "set w2", "ok b", "on a", "fail a"} {
+		w.do(command)
+	}
+	w.expect("ok a", "done done a:v2+1+w1 b:v2+1+w2")
+}
