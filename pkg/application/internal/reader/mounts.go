@@ -157,12 +157,12 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	case strings.HasPrefix(written, "~") && !isEmptyDir(source):
 		return fmt.Errorf("%s is in your home directory, which does not travel to the nodes; move it into the project, or use an absolute path of the node", written)
 	}
-	if err := d.pack(source, name, info); err != nil {
+	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
+	isData := !m.ReadOnly && (info.IsDir() || isEmptyFile || isDatabase(name))
+	if err := d.pack(source, name, info, isData); err != nil {
 		return fmt.Errorf("cannot send %s to the nodes: %w", written, err)
 	}
-	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
-	if !m.ReadOnly && (info.IsDir() || isEmptyFile || isDatabase(name)) {
-		d.warnOfWriter(written, info)
+	if isData {
 		d.keepsData(cmp.Or(relativeName(name), written))
 	}
 	return nil

@@ -2,33 +2,70 @@ package reader
 
 import (
 	"io/fs"
+	"os"
+	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/hostfile"
 )
 
-// On a node, a shipped file is root's and has its plainMode. This file warns where that changes who can
-// use it. An owner cannot travel: nodes of release 0.4.0 know no field for it, and a service whose files
-// differ is restarted.
+// Most files of a project belong to whoever has checked it out. That ID means nothing on a node, differs
+// between operators, and would lock out a container's root that has dropped its capabilities. So such a
+// file becomes root's, with its plainMode. The others keep their owner and mode, as with `docker compose up`.
 
-// warnOfReaders takes a file's mode on this host.
+// ownerOf returns root on Windows.
+func ownerOf(info fs.FileInfo) (uid, gid int) {
+	stat, hasOwner := info.Sys().(*hostfile.Stat)
+	if !hasOwner {
+		return 0, 0
+	}
+	return int(stat.Uid), int(stat.Gid)
+}
+
+// keepsOwner reports whether the owner of a file means something to the service.
+func (d *draft) keepsOwner(info fs.FileInfo, isData bool) (bool, error) {
+	uid, gid := ownerOf(info)
+	if uid == 0 && gid == 0 {
+		return false, nil
+	}
+	checkout, err := os.Stat(d.project.WorkingDir)
+	if err != nil {
+		return false, err
+	}
+	checkoutUID, checkoutGID := ownerOf(checkout)
+	wasChosen := uid != checkoutUID || gid != checkoutGID
+	user, _, _ := strings.Cut(d.config.User, ":")
+	isUsers := uid != 0 && user == strconv.Itoa(uid)
+	return isData || wasChosen || isUsers, nil // the image's own user may have to write the data
+}
+
+// takeOwner takes a file's path on this host and on the nodes, and its mode on this host.
+func (d *draft) takeOwner(source, name string, mode fs.FileMode, info fs.FileInfo, isData bool) error {
+	keeps, err := d.keepsOwner(info, isData)
+	if err != nil {
+		return err
+	}
+	if !keeps {
+		d.warnOfReaders(source, mode, info)
+		return nil
+	}
+	uid, gid := ownerOf(info)
+	d.owners[name] = project.Owner{UID: uid, GID: gid, Perm: mode.Perm()}
+	return nil
+}
+
+// warnOfReaders warns where becoming root's changes who can read a file.
 func (d *draft) warnOfReaders(name string, mode fs.FileMode, info fs.FileInfo) {
 	plain := plainMode(mode)
 	wasPublic, isPublic := mode&0o004 != 0, plain&0o004 != 0
+	uid, _ := ownerOf(info)
 	switch {
 	case mode.Type() == fs.ModeSymlink:
 	case isPublic && !wasPublic:
 		d.warnOnce("service %s: %s has mode %04o, and on the nodes %04o, so every user of the container can read it", d.Name, name, mode.Perm(), plain.Perm())
-	case !isPublic && changesOwner(info) && !isRoot(d.config.User): // without a user, its image may have one
-		d.warnOnce("service %s: on the nodes %s belongs to root and has mode %04o, so no other user can read it; if the service needs that, make it a secret or readable by all", d.Name, name, plain.Perm())
-	}
-}
-
-// warnOfWriter takes the source of a mount in which the service keeps data.
-func (d *draft) warnOfWriter(name string, info fs.FileInfo) {
-	hasOtherUser := d.config.User != "" && !isRoot(d.config.User)
-	if hasOtherUser && changesOwner(info) && plainMode(info.Mode())&0o002 == 0 {
-		d.warnOnce("service %s: on the nodes %s belongs to root, so user %s cannot write to it; use a volume, or a directory with mode 0777", d.Name, name, d.config.User)
+	case !isPublic && uid != 0 && !isRoot(d.config.User): // without a user, its image may have one
+		d.warnOnce("service %s: on the nodes %s belongs to root and has mode %04o, so no other user can read it; if the service needs that, give it 'user: \"%d\"', or make the file a secret", d.Name, name, plain.Perm(), uid)
 	}
 }
 
@@ -38,11 +75,6 @@ func (d *draft) warnOnce(format string, args ...any) {
 		d.warned[format] = true
 		d.warnf(format, args...)
 	}
-}
-
-func changesOwner(info fs.FileInfo) bool {
-	stat, hasOwner := info.Sys().(*hostfile.Stat)
-	return hasOwner && stat.Uid != 0
 }
 
 // isRoot takes USER[:GROUP].

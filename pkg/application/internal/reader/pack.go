@@ -38,10 +38,12 @@ func plainMode(mode fs.FileMode) fs.FileMode {
 }
 
 // pack adds a file, or a directory with all that is in it.
-func (d *draft) pack(source, name string, info fs.FileInfo) error {
+func (d *draft) pack(source, name string, info fs.FileInfo, isData bool) error {
 	original := hostfile.Mode(os.DirFS(filepath.Dir(source)), filepath.Base(source), info)
 	mode := plainMode(original)
-	d.warnOfReaders(source, original, info)
+	if err := d.takeOwner(source, name, original, info, isData); err != nil {
+		return err
+	}
 	switch {
 	case !utf8.ValidString(name):
 		return fmt.Errorf("the name %q is not UTF-8", source)
@@ -76,7 +78,7 @@ func (d *draft) pack(source, name string, info fs.FileInfo) error {
 		if d.isEnvFile(file) || d.isSecretFile(file) {
 			d.warnf("service %s: %s is in a directory that it mounts, so its nodes get all that is in that file", d.Name, file)
 		}
-		if err := d.pack(file, path.Join(name, entry.Name()), info); err != nil {
+		if err := d.pack(file, path.Join(name, entry.Name()), info, isData); err != nil {
 			return err
 		}
 	}

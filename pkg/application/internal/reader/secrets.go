@@ -23,7 +23,7 @@ func (d *draft) takeConfigs() error {
 			name := path.Join("configs", key)
 			info, err := os.Stat(config.File)
 			if err == nil {
-				err = d.pack(config.File, name, info)
+				err = d.pack(config.File, name, info, false)
 			}
 			if err != nil {
 				return fmt.Errorf("cannot read the config %s: %w", key, err)

@@ -23,6 +23,7 @@ type draft struct {
 	alone   *types.Project // has only the service, and what it uses
 	size    int            // of Files
 	shipped map[string]bool
+	owners  map[string]project.Owner
 	warned  map[string]bool // the formats that warnOnce has used
 }
 
@@ -31,7 +32,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	if err != nil {
 		return project.Service{}, project.Placement{}, err
 	}
-	d := &draft{reader: r, config: alone.Services[name], alone: alone, shipped: map[string]bool{}, warned: map[string]bool{}}
+	d := &draft{reader: r, config: alone.Services[name], alone: alone, shipped: map[string]bool{}, owners: map[string]project.Owner{}, warned: map[string]bool{}}
 	d.config.DependsOn = maps.Clone(r.project.Services[name].DependsOn)
 	d.Name, d.RegistryAuth, d.Once = name, r.settings.RegistryAuth, r.isAwaited(name)
 	d.dropBuildTime()
@@ -169,7 +170,10 @@ func (d *draft) encode() error {
 		}
 	}
 	d.findHidden()
-	return nil
+	if len(d.owners) > 0 { // AFTER that, because an ID may be equal to a variable
+		d.Definition[project.OwnersKey], err = json.Marshal(d.owners)
+	}
+	return err
 }
 
 func encodeEach(values map[string]any) (map[string]json.RawMessage, error) {

@@ -25,13 +25,16 @@ type service struct {
 	isOutline         bool     // its files have hashes in the place of their content
 	imageID           string   // if the node has the image
 	declared          []string // the image's VOLUMEs
+	owners            map[string]project.Owner
 }
 
 func newService(s project.Service) service {
-	if len(s.Images) == 0 {
-		return service{Service: s}
+	one := service{Service: s, owners: s.Owners()}
+	delete(one.Definition, project.OwnersKey) // other owners are no reason to restart it
+	if len(s.Images) > 0 {
+		one.declared = s.Images[0].Volumes
 	}
-	return service{Service: s, declared: s.Images[0].Volumes}
+	return one
 }
 
 type object = map[string]json.RawMessage

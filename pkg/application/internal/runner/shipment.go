@@ -30,6 +30,7 @@ type replacedVersion struct{ Path, Receipt string }
 type shipment struct {
 	local   project.Local
 	wanted  map[string]project.File
+	owners  map[string]project.Owner
 	mounted map[string]bool // the sources of bind mounts, also those without files
 	treat   func(name string) treatment
 }
@@ -40,11 +41,12 @@ func (v *survey) shipment() shipment {
 	for _, source := range seeds.sources {
 		treatments[source] = seeds.treat(seeds.sourceOf(source), v.services)
 	}
-	s := shipment{v.local, map[string]project.File{}, map[string]bool{}, func(name string) treatment { return treatments[seeds.sourceOf(name)] }}
+	s := shipment{v.local, map[string]project.File{}, map[string]project.Owner{}, map[string]bool{}, func(name string) treatment { return treatments[seeds.sourceOf(name)] }}
 	for _, one := range slices.Backward(v.services) {
 		for _, f := range one.Files {
 			s.wanted[f.Path] = f
 		}
+		maps.Copy(s.owners, one.owners)
 		for _, entry := range one.volumes() {
 			s.mounted[strings.TrimPrefix(entry.Source, filesPrefix)] = true
 		}
@@ -144,6 +146,9 @@ func (s shipment) update(selects func(name string) bool, write bool) error {
 		}
 		receipts[name] = fingerprint(f)
 	}
+	if err := s.updateOwners(root, func(name string) bool { return write && concerns(name) }); err != nil {
+		return err
+	}
 	if maps.Equal(before, receipts) {
 		return nil
 	}
@@ -241,10 +246,10 @@ func (s shipment) writeFile(root *os.Root, f project.File, receipt string) error
 	default:
 		err = root.WriteFile(staged, f.Data, 0o600)
 	}
-	if err == nil && f.Mode.Type() != fs.ModeSymlink {
-		err = root.Chmod(staged, f.Mode.Perm())
-	}
 	if err != nil {
+		return err
+	}
+	if err := s.setOwner(root, staged, f); err != nil {
 		return err
 	}
 	return root.Rename(staged, f.Path)

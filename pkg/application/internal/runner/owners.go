@@ -1,0 +1,54 @@
+package runner
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// ownersFile has the owner that each file was last given, by its path. They are not in the receipts:
+// after a rollback, release 0.4.0 would take such a file for outdated, and replace it.
+const ownersFile = "owners.json"
+
+// setOwner gives a file the owner and the permissions that the project has for it.
+func (s shipment) setOwner(root *os.Root, name string, f project.File) error {
+	owner, hasOwner := s.owners[f.Path]
+	if !hasOwner {
+		owner = project.Owner{UID: os.Getuid(), GID: os.Getgid(), Perm: f.Mode.Perm()}
+	}
+	if err := root.Lchown(name, owner.UID, owner.GID); err != nil || f.Mode.Type() == fs.ModeSymlink {
+		return err
+	}
+	return root.Chmod(name, owner.Perm)
+}
+
+// updateOwners changes those that a revision has changed, in place, so that no service restarts for it. It
+// leaves the others, which a service may have chosen.
+func (s shipment) updateOwners(root *os.Root, concerns func(name string) bool) error {
+	given := map[string]project.Owner{}
+	text, _ := os.ReadFile(s.local.Path(ownersFile)) // it is missing until the first owner
+	_ = json.Unmarshal(text, &given)
+	before := maps.Clone(given)
+	for name, f := range s.wanted {
+		owner, hasOwner := s.owners[name]
+		if !concerns(name) || owner == given[name] {
+			continue
+		}
+		if err := s.setOwner(root, name, f); err != nil && !errors.Is(err, fs.ErrNotExist) { // its service may have deleted it
+			return fmt.Errorf("cannot change the owner of %s: %w", s.local.Path(project.FilesDir, name), err)
+		}
+		given[name] = owner
+		if !hasOwner {
+			delete(given, name)
+		}
+	}
+	if maps.Equal(before, given) {
+		return nil
+	}
+	return writeIfChanged(s.local.Path(ownersFile), encode(given))
+}

@@ -1,0 +1,23 @@
+package project
+
+import (
+	"encoding/json"
+	"io/fs"
+)
+
+// OwnersKey is the key of a Definition that has the Owners of its files. Release 0.4.0 refuses a field of
+// File that it does not know, and Compose ignores a key like this one.
+const OwnersKey = "x-corebox-owners"
+
+// An Owner is who has a File, and its exact permissions. A File without one is root's, and has its Mode.
+type Owner struct {
+	UID  int         `json:"uid"`
+	GID  int         `json:"gid"`
+	Perm fs.FileMode `json:"perm"`
+}
+
+// Owners returns those of a service's files that have one, by path.
+func (s Service) Owners() (owners map[string]Owner) {
+	_ = json.Unmarshal(s.Definition[OwnersKey], &owners) // most have none
+	return owners
+}
