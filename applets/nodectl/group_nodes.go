@@ -64,8 +64,16 @@ func (g groupVerbs) foresee(ctx context.Context, c *group.Catalog, d group.Draft
 	request := askAbout(c, d.Group, "foresee", foreseeTimeout)
 	request.Bodies = map[string][]byte{}
 	var nodes []registry.Node
+	var down []string
 	for _, o := range outlines {
+		if o.Request == nil {
+			down = append(down, o.Node.Name)
+			continue
+		}
 		nodes, request.Bodies[o.Node.Name] = append(nodes, o.Node), o.Request
+	}
+	if len(down) > 0 {
+		g.warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(down, ", "))
 	}
 	found := map[serviceProblem][]string{} // with their nodes
 	var problems []serviceProblem

@@ -68,9 +68,9 @@ func TestNoServiceStartsWithoutItsData(t *testing.T) {
 	}
 	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [va:/moved, vb:/b, /own]}}"+volumes)+"; box exec shop-db-1 cat /moved/sub/rows /own/rows", "A C")
 
-	// A revision that has written nothing is reverted whole.
+	// After a revision that has written nothing, the node returns to the old mounts.
 	set := n.deploy("shop", "services: {db: {<<: *app, command: /absent, volumes: [va:/moved, vb:/b, vc:/own]}}\nvolumes: {va: , vb: , vc: }")
-	n.refuses(set+"--empty-volumes db", "cannot start")
+	n.refuses(set+"--empty-volumes db", "cannot start", "paused")
 	n.await("A B C", "box exec shop-db-1 cat /moved/sub/rows /b/rows /own/rows")
 
 	// What one has written stays live.
@@ -106,6 +106,18 @@ volumes: {flags: }`)
 	n.sh("box rm -f shop-db-1 shop-web-1; box system prune -af")
 	n.await("rows [ran]", "box exec shop-db-1 cat /data/file; box exec shop-web-1 sh -c 'echo [$(cat /flags/runs)]'")
 	n.await("n1 10.77.0.1 healthy", "nodectl nodes")
+
+	// Another group's turn holds up no repair.
+	n.says(n.deploy("slow", "services: {web: {<<: *app, healthcheck: {test: [CMD, /absent], start_period: 1h}}}") + "--no-wait")
+	n.await("slow-web-1", "box ps")
+	n.sh("box rm -f shop-db-1")
+	n.await("rows", "box exec shop-db-1 cat /data/file")
+	n.says("nodectl group status slow; nodectl group delete slow", "applying")
+
+	n.sh("box stop shop-db-1; box rm -v shop-db-1")
+	n.refuses(set, "n1: service db has lost the volume")
+	n.refuses("box group compose boot 2>&1", "service db has lost the volume")
+	n.says("nodectl group set shop --empty-volumes db")
 
 	n.sh("box exec shop-web-1 sh -c 'echo >/flags/broken'; box stop shop-web-1")
 	n.refuses(set, "not all of group shop runs", "n1: service web keeps restarting")
@@ -146,6 +158,10 @@ volumes: {theirs: {external: true}}
 networks: {lan: {external: true}}`)
 	n.refuses("nodectl group diff shop -f shop 2>&1", "n1: service web mounts /sys/absent", "mkdir -p /mnt/corebox-absent", "the device /dev/absent", "docker volume create theirs",
 		"docker network create --subnet SUBNET lan", "the container name proxy", "80/tcp, which the container proxy has", "2379/tcp, on which a program of the node listens")
+
+	n.says(n.deploy("store", "services: {db: {<<: *app, volumes: [data:/data]}}\nvolumes: {data: }"))
+	n.deploy("store", "services: {db: {<<: *app, volumes: [data:/data]}}\nvolumes: {data: {driver_opts: {type: tmpfs, device: tmpfs}}}")
+	n.refuses("nodectl group diff store -f store 2>&1", "n1: service db needs the volume store_data with other options")
 
 	// Another tag of the same image is no change for the node.
 	started := n.start("proxy")

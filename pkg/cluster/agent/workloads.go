@@ -85,7 +85,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	maps.Copy(dead, w.units)
 	maps.Copy(dead, w.repairer.Failures())
 	w.report(dead, errors.Join(w.unitsErr, err), now)
-	awaitsTrial := comparison.OnTrial && len(comparison.Findings) > 0 // no event says when it ends
+	awaitsTrial := len(comparison.OnTrial) > 0 && len(comparison.Findings) > 0 // no event says when it ends
 	if waiting || awaitsTrial {
 		return time.Second
 	}

@@ -33,10 +33,10 @@ func (c *Catalog) addConsents(ctx context.Context, d Draft, m *project.Manifest)
 // An Outline asks one node what a draft would run into there.
 type Outline struct {
 	Node    registry.Node
-	Request []byte // for noded's route /v1/groups/NAME/foresee
+	Request []byte // for noded's route /v1/groups/NAME/foresee; nil if the node is down
 }
 
-// Outlines returns one for each node that is online and would run or lose services of a Compose project.
+// Outlines returns one for each node that would run or lose services of a Compose project.
 func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, err error) {
 	d, err = c.Place(ctx, d)
 	if err != nil {
@@ -61,12 +61,13 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(byNode)) {
+		var request []byte
 		if _, online := c.live[name]; online {
 			o := byNode[name]
 			o.Consents = c.consents()
-			request, _ := json.Marshal(o) // it was JSON before
-			outlines = append(outlines, Outline{c.nodes[name], request})
+			request, _ = json.Marshal(o) // it was JSON before
 		}
+		outlines = append(outlines, Outline{c.nodes[name], request})
 	}
 	return outlines, nil
 }

@@ -114,7 +114,8 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
 		s.Name = e.Name
 		_, isUp := c.live[e.Home.Node]
-		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || r.Phase == rollout.Paused})
+		mayNotHaveStarted := r.Phase == rollout.Paused && !slices.ContainsFunc(r.Stable.Services, func(p project.Placement) bool { return p.Name == e.Name })
+		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})
 	}
 	return homes, last, nil
 }

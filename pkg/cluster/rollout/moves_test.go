@@ -177,9 +177,7 @@ func (s *site) check() {
 		return
 	}
 	for _, a := range s.documents[r.Goal().Digest] {
-		last := s.wrote[a.program]
-		nodeKeepsIt := a.volume == "" && len(s.Nodes) == 1
-		if last != "" && last != a.data() && !nodeKeepsIt && r.goesBack() {
+		if last := s.wrote[a.program]; last != "" && last != a.data() && r.goesBack() {
 			s.failf("the revert gives %v, which wrote to %s", a, last)
 		}
 	}
@@ -276,7 +274,7 @@ func TestAMoveUnderANewNameWithANewVolumePauses(t *testing.T) {
 	s.play("ok b; ok a; fail b", "paused a: b:v2+0++1")
 }
 
-func TestAFirstVolumePausesWhereAnotherNodeCouldRunTheService(t *testing.T) {
+func TestAFirstVolumePauses(t *testing.T) {
 	for _, c := range []struct {
 		nodes             int
 		before, name      string
@@ -285,8 +283,8 @@ func TestAFirstVolumePausesWhereAnotherNodeCouldRunTheService(t *testing.T) {
 		{2, "a", "web", "ok a", "ok b; ok a; fail b", "paused a: b:v2+0++1"},
 		{2, "a", "site", "ok a", "ok b; ok a; fail b", "paused a: b:v2+0++1"},
 		{2, "ab", "web", "ok a; ok b", "ok b; ok a; fail b", "paused a: b:v2+0+web..+1"},
-		{2, "b", "web", "ok b", "fail b", "paused a: b:v1+1"}, // new labels would move it
-		{1, "a", "web", "ok a", "fail a", "reverted a:v1+1"},
+		{2, "b", "web", "ok b", "fail b", "paused a: b:v1+1"},
+		{1, "a", "web", "ok a", "fail a", "paused a:v1+1"},
 	} {
 		s := newSite(t, c.nodes)
 		s.deploy(1, web(c.before))
@@ -307,16 +305,16 @@ func TestABarCoversATurnThatWasNotReported(t *testing.T) {
 	require.True(t, s.known.Bars["a"]["v"].Covers(project.Assignment{Document: "v2"}, project.Assigned{Part: database("a").part()}))
 }
 
-func TestANewVolumeOnTheSameNodePausesOnceItIsConfirmed(t *testing.T) {
-	s := newSite(t, 2)
-	s.deploy(1, database("a"), web("b"))
-	s.play("ok a; ok b", "done a:v1+1 b:v1+2")
-	changed := database("a")
-	changed.volume = "other"
-	s.deploy(1, changed, web("b"))
-	s.play("fail a", "reverted a:v1+1 b:v1+2")
-	s.deploy(1, changed, web("b"))
-	s.play("ok a; fail b", "paused a:v3+1 b:v1+2")
+func TestANewVolumeOnTheSameNodePauses(t *testing.T) {
+	for commands, want := range map[string]string{"fail a": "paused a:v1+1 b:v1+2", "ok a; fail b": "paused a:v2+1 b:v1+2"} {
+		s := newSite(t, 2)
+		s.deploy(1, database("a"), web("b"))
+		s.play("ok a; ok b", "done a:v1+1 b:v1+2")
+		changed := database("a")
+		changed.volume = "other"
+		s.deploy(1, changed, web("b"))
+		s.play(commands, want)
+	}
 }
 
 func TestANodeThatMissedAMoveIsBarredUntilItHasStopped(t *testing.T) {

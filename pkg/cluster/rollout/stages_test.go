@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -161,4 +163,10 @@ func TestAProjectSharesNoTurnWithAnotherGroup(t *testing.T) {
 		w.do(command)
 	}
 	w.expect("ok a", "done done a:v2+1+w1 b:v2+1+w2")
+}
+
+func TestTheStatusNamesTheServiceThatNoNodeMatches(t *testing.T) {
+	w := newWorld(t, 1)
+	w.setProject("v1", 1, "web:b:")
+	require.Contains(t, w.Status("v").Problem, "service web runs nowhere")
 }

@@ -64,7 +64,13 @@ func (s State) Status(name string) Status {
 		}
 		status.Members = append(status.Members, m)
 	}
-	status.Problem = cmp.Or(status.problem(), s.idleService(r.Goal()))
+	idle := s.idleService(r.Goal())
+	status.Problem = cmp.Or(status.problem(), idle)
+	_, selected := status.Count()
+	selectorMatches := slices.ContainsFunc(s.Nodes, func(n Node) bool { return r.Goal().Selector.Matches(n.Labels) })
+	if selected == 0 && selectorMatches { // so the cause is in its services
+		status.Problem = cmp.Or(idle, status.Problem)
+	}
 	return status
 }
 

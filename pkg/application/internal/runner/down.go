@@ -73,10 +73,13 @@ func (v *survey) removeOthers(ctx context.Context) error {
 	}
 	startsOthers := !v.restores && slices.ContainsFunc(v.services, func(s service) bool { return s.changed })
 	for name, old := range v.records {
-		if !startsOthers || v.wants(name) || old.SettledIn != "" {
+		if v.wants(name) {
 			continue
 		}
-		old.SettledIn = v.document
+		old.HasLeft = true
+		if startsOthers && old.SettledIn == "" {
+			old.SettledIn = v.document
+		}
 		v.records[name] = old
 		if err := v.saveRecord(name); err != nil {
 			v.warnf(v.local, "%v", err) // a later service may then be taken for its successor

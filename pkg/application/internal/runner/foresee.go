@@ -13,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/containerd/errdefs"
+	"github.com/docker/compose/v5/pkg/api"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
@@ -48,6 +49,7 @@ func (n Node) Foresee(ctx context.Context, o project.Outline) ([]project.Problem
 	seeds := f.seeds()
 	for _, s := range services {
 		f.problems = slices.Concat(f.problems, f.lossProblems(ctx, s), seeds.problems(s, services))
+		f.checkEdits(s, seeds)
 		f.checkBinds(s)
 		f.checkDevices(s)
 		f.checkVolumes(ctx, s)
@@ -115,6 +117,12 @@ func (f *forecast) checkMove(ctx context.Context, name string) {
 	}
 }
 
+func (f *forecast) checkEdits(s service, seeds *seeds) {
+	if edited := seeds.editedByHand(s); len(edited) > 0 {
+		f.notef(s, "mounts %s, which somebody has changed or deleted below %s; to get the project's again, delete the node's and then the container", describeFiles(edited), f.local.Path(project.FilesDir))
+	}
+}
+
 func exists(name string) bool {
 	_, err := os.Stat(name)
 	return err == nil
@@ -179,15 +187,16 @@ func (f *forecast) checkVolumes(ctx context.Context, s service) {
 		if strings.Contains(volume.Options["o"], "bind") && !exists(device) && !f.isMadeByService(path.Clean(device)) {
 			f.failf(s, "has the volume %s in %s, which the node lacks; create it, or use a bind mount", volume.Name, device)
 		}
-		if !volume.External {
-			continue
-		}
-		isMissing := !f.hasEngine
+		var found client.VolumeInspectResult
+		err := error(errdefs.ErrNotFound)
 		if f.hasEngine {
-			_, err := f.Docker.Client().VolumeInspect(ctx, volume.Name, client.VolumeInspectOptions{})
-			isMissing = errdefs.IsNotFound(err)
+			found, err = f.Docker.Client().VolumeInspect(ctx, volume.Name, client.VolumeInspectOptions{})
 		}
-		if isMissing {
+		isOfCompose := found.Volume.Labels[api.ConfigHashLabel] != "" && found.Volume.Labels[api.ProjectLabel] == f.local.Group
+		if !volume.External && isOfCompose && !maps.Equal(found.Volume.Options, volume.Options) {
+			f.failf(s, "needs the volume %s with other options, and a group never deletes data; give the volume a new name, or remove it with 'docker volume rm'", volume.Name)
+		}
+		if volume.External && errdefs.IsNotFound(err) {
 			f.failf(s, "needs the external volume %s, which the node lacks; create it with 'docker volume create %[1]s', or remove 'external: true'", volume.Name)
 		}
 	}

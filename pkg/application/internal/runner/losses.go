@@ -207,6 +207,9 @@ func (v *survey) lossProblems(ctx context.Context, s service) (problems []projec
 	if s.consent.EmptyVolumes {
 		return nil
 	}
+	if text := v.lostVolume(ctx, s); text != "" {
+		problems = append(problems, project.Problem{Service: s.Name, Text: text, Fatal: true})
+	}
 	for _, l := range v.losses(ctx, s) {
 		writer := "it"
 		if l.owner != s.Name {
@@ -265,6 +268,9 @@ func (v *survey) giveUp(s service, losses []loss) error {
 		}
 	}
 	v.records[s.Name] = own
+	if err := v.forgetDeleted(s); err != nil {
+		return err
+	}
 	return v.saveRecord(s.Name)
 }
 

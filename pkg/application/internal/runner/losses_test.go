@@ -26,6 +26,7 @@ type engine struct {
 	mount  container.MountPoint
 	atExit func()
 	stops  int
+	pruned bool // the container and its volume
 }
 
 func (e *engine) Ping(context.Context, client.PingOptions) (client.PingResult, error) {
@@ -33,6 +34,9 @@ func (e *engine) Ping(context.Context, client.PingOptions) (client.PingResult, e
 }
 
 func (e *engine) ContainerList(context.Context, client.ContainerListOptions) (client.ContainerListResult, error) {
+	if e.pruned {
+		return client.ContainerListResult{}, nil
+	}
 	return client.ContainerListResult{Items: []container.Summary{{ID: "db", Names: []string{"/shop-db-1"}}}}, nil
 }
 
@@ -55,19 +59,26 @@ func (e *engine) ImageInspect(context.Context, string, ...client.ImageInspectOpt
 }
 
 func (e *engine) VolumeInspect(context.Context, string, client.VolumeInspectOptions) (client.VolumeInspectResult, error) {
+	if e.pruned {
+		return client.VolumeInspectResult{}, errdefs.ErrNotFound
+	}
 	return client.VolumeInspectResult{}, nil
+}
+
+func (s site) node(e *engine) Node {
+	docker, err := command.NewDockerCli(command.WithCombinedStreams(io.Discard), command.WithAPIClient(e))
+	require.NoError(s.t, err)
+	require.NoError(s.t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"unix://" + s.l.Path("absent")}, ConfigDir: s.t.TempDir()}))
+	return Node{Root: s.l.Root, Docker: docker}
 }
 
 // withoutMounts opens a run for a definition of db that has no mounts.
 func (s site) withoutMounts(e *engine, m mode) *run {
-	docker, err := command.NewDockerCli(command.WithCombinedStreams(io.Discard), command.WithAPIClient(e))
-	require.NoError(s.t, err)
-	require.NoError(s.t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"unix://" + s.l.Path("absent")}, ConfigDir: s.t.TempDir()}))
 	plain := project.Service{Name: "db", Definition: object{"image": encode("app")}, Resources: map[string]object{"volumes": {}}}
 	require.NoError(s.t, os.MkdirAll(s.l.PartPath(""), 0o700))
 	require.NoError(s.t, os.WriteFile(s.l.PartPath("db"), project.Pack(encode(plain)), 0o600))
 	a := project.Assignment{Services: []project.Assigned{{Name: "db", Part: "db", Changed: true}}}
-	r, err := Node{Root: s.l.Root, Docker: docker}.open(s.t.Context(), s.l, a, m)
+	r, err := s.node(e).open(s.t.Context(), s.l, a, m)
 	require.NoError(s.t, err)
 	return r
 }
@@ -129,4 +140,39 @@ func TestATrialAbandonsNothingThatAServiceSavesAtItsExit(t *testing.T) {
 		e.atExit = write
 		require.ErrorContains(s.t, r.deliver(s.t.Context(), r.services[0]), "--empty-volumes db")
 	})
+}
+
+func TestAServiceWhoseVolumeWasDeletedStartsOnlyWithConsent(t *testing.T) {
+	for source, volume := range map[string]string{"": strings.Repeat("a", 64), "data": "shop_data"} {
+		s := newSite(t)
+		require.NoError(t, os.MkdirAll(s.l.Path(), 0o700))
+		e := &engine{mount: container.MountPoint{Type: mount.TypeVolume, Name: volume, Source: t.TempDir(), Destination: "/data", RW: true}}
+		one := db()
+		one.Definition["volumes"] = encode([]volumeEntry{{Type: "volume", Source: source, Target: "/data"}})
+		one.Resources["volumes"] = object{"data": encode(resource{Name: "shop_data"})}
+		look := func(services ...service) *survey {
+			v, err := s.node(e).survey(t.Context(), s.l, "", services)
+			require.NoError(t, err)
+			require.NoError(t, v.save())
+			return v
+		}
+		require.Empty(t, look(one).lostVolume(t.Context(), one))
+
+		e.pruned = true
+		require.ErrorContains(t, (&run{survey: look(one)}).upService(t.Context(), one), "has lost the volume "+volume)
+		require.Len(t, look(one).lossProblems(t.Context(), one), 1)
+		agreed := one
+		agreed.consent.EmptyVolumes = true
+		require.NoError(t, look(agreed).keepData(t.Context()))
+		require.Empty(t, look(one).lostVolume(t.Context(), one))
+
+		// The volumes of a group that was deleted are the operator's.
+		e.pruned = false
+		look(one)
+		e.pruned = true
+		v, err := s.node(e).newSurvey(s.l, "", nil, condition.Facts{})
+		require.NoError(t, err)
+		require.NoError(t, v.removeOthers(t.Context()))
+		require.Empty(t, look(one).lostVolume(t.Context(), one))
+	}
 }

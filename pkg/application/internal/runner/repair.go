@@ -42,12 +42,12 @@ func due(l project.Local, services []service, facts condition.Facts, kinds []con
 	return names
 }
 
-// bringUp brings up the services that have findings of some kinds. It waits for the end of a trial,
+// bringUp brings up the services that have findings of some kinds. It waits for the end of the group's trial,
 // whose assignment may need a migration or a consent first.
 func (n Node) bringUp(ctx context.Context, l project.Local, kinds ...condition.Kind) error {
 	isNeeded := true
 	err := await(ctx, func() (bool, error) {
-		if !project.IsOnTrial(n.Root) {
+		if !slices.Contains(project.GroupsOnTrial(n.Root), l.Group) {
 			return true, nil
 		}
 		a, err := l.Assignment()
@@ -63,7 +63,7 @@ func (n Node) bringUp(ctx context.Context, l project.Local, kinds ...condition.K
 		return !isNeeded, err
 	})
 	if err != nil {
-		return fmt.Errorf("cannot repair the group while a config is on trial: %w", err)
+		return fmt.Errorf("cannot repair the group while it is on trial: %w", err)
 	}
 	if !isNeeded {
 		return nil
@@ -137,8 +137,12 @@ func unsettled(l project.Local, services []service, facts condition.Facts, began
 			mayCrash := started.After(began) || w.Lock != ""              // whose unit restarts it, without a count
 			isNew := mayCrash && time.Since(started).Abs() < steady
 			hasCrashed := c.RestartCount > 0 && time.Since(started).Abs() < steadyAfterCrash
-			if w.Owns(c) && c.State.Running && (isNew || hasCrashed) {
+			switch {
+			case !w.Owns(c), !c.State.Running:
+			case hasCrashed:
 				findings = append(findings, condition.Finding{Want: w, Problem: "keeps restarting"})
+			case isNew:
+				findings = append(findings, condition.Finding{Want: w, Problem: "has only just started, or keeps restarting"})
 			}
 		}
 	}

@@ -35,6 +35,9 @@ func (v *survey) seeds() *seeds {
 	for _, r := range v.records {
 		s.used = append(s.used, r.Writable...)
 	}
+	for _, name := range v.released() {
+		delete(s.receipts, name)
+	}
 	s.sources, s.writable = slices.Clone(s.used), slices.Clone(s.used)
 	for _, one := range slices.Backward(v.services) {
 		maps.Copy(s.wanted, one.fingerprints())
@@ -72,6 +75,26 @@ func (s *seeds) sourcesOf(one service) []string {
 	}
 	delete(sources, "")
 	return slices.Sorted(maps.Keys(sources))
+}
+
+// isReadOnly reports whether a file is in a mount, and in none that a service could ever write to.
+func (s *seeds) isReadOnly(name string) bool {
+	return s.sourceOf(name) == "" && slices.ContainsFunc(s.sources, func(source string) bool { return isBelow(source, name) })
+}
+
+// editedByHand returns the read-only files of a service that differ on the node, and that the project has not changed.
+func (s *seeds) editedByHand(one service) (names []string) {
+	root, err := os.OpenRoot(s.local.Path(project.FilesDir))
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = root.Close() }() // it is only a directory
+	for _, f := range one.Files {
+		if s.isReadOnly(f.Path) && s.receipts[f.Path] == s.wanted[f.Path] && !s.isDelivered(root, f.Path) {
+			names = append(names, f.Path)
+		}
+	}
+	return names
 }
 
 // isWritten reports whether a mount has a file more, less or other than was delivered. In doubt it has.
@@ -128,9 +151,8 @@ func (s *seeds) isDelivered(root *os.Root, name string) bool {
 
 // differences returns the files of a mount that the project has changed or added since the last delivery, and those that it has dropped.
 func (s *seeds) differences(source string) (changed, dropped []string) {
-	content := func(receipt string) string { return receipt[strings.Index(receipt, " ")+1:] }
 	for _, name := range slices.Sorted(maps.Keys(s.wanted)) {
-		if s.sourceOf(name) == source && !isDirReceipt(s.wanted[name]) && content(s.wanted[name]) != content(s.receipts[name]) {
+		if s.sourceOf(name) == source && !isDirReceipt(s.wanted[name]) && contentOf(s.wanted[name]) != contentOf(s.receipts[name]) {
 			changed = append(changed, name)
 		}
 	}
@@ -148,7 +170,8 @@ type treatment int
 const (
 	update treatment = iota
 	leave
-	adopt // leave it, and count the project's files as delivered
+	adopt    // leave it, and count the project's files as delivered
+	withhold // adopt it until a consent replaces those files
 )
 
 // treat takes the services, because one's consent counts for all that share a mount.
@@ -160,7 +183,7 @@ func (s *seeds) treat(source string, services []service) treatment {
 		switch {
 		case one.consent == project.Consent{}, !slices.Contains(s.sourcesOf(one), source):
 		case one.consent.KeepFiles:
-			return adopt
+			return withhold
 		case one.consent.ReplaceFiles:
 			return update
 		}
@@ -194,12 +217,13 @@ func (s *seeds) problems(one service, services []service) (problems []project.Pr
 		switch treatment := s.treat(source, services); {
 		case treatment == update:
 			continue
-		case treatment == adopt && len(changed) > 0:
+		case (treatment == adopt || treatment == withhold) && len(changed) > 0:
 			p.Text = fmt.Sprintf("keeps %s as it is on the node, and does not get the project's %s", describeShipped(source), describeFiles(changed))
 		case len(changed) == 0:
 			p.Text = fmt.Sprintf("has written to %s, so nothing there is deleted, although the project no longer has %s", describeShipped(source), describeFiles(dropped))
 		default:
 			p.Fatal = true
+			changed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(changed, s.withheldIn(source))))) // all that it would overwrite
 			p.Text = fmt.Sprintf("has written to %s, and the project now differs in %s; keep what the node has with --keep-files %s, or overwrite it with --replace-files %[3]s",
 				describeShipped(source), describeFiles(changed), one.Name)
 		}

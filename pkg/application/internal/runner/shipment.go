@@ -28,20 +28,24 @@ type replacedVersion struct{ Path, Receipt string }
 // A shipment is the files that travel with the services. They share directories with what the
 // services write, so a file is written only when a revision changes it, and deleted only if nobody else has.
 type shipment struct {
-	local   project.Local
-	wanted  map[string]project.File
-	owners  map[string]project.Owner
-	mounted map[string]bool // the sources of bind mounts, also those without files
-	treat   func(name string) treatment
+	local      project.Local
+	wanted     map[string]project.File
+	owners     map[string]project.Owner
+	mounted    map[string]bool // the sources of bind mounts, also those without files
+	seeds      *seeds
+	treatments map[string]treatment // by source, decided BEFORE the first file changes
+	released   []string
 }
 
 func (v *survey) shipment() shipment {
 	seeds := v.seeds()
-	treatments := map[string]treatment{} // decided BEFORE the first file changes
-	for _, source := range seeds.sources {
-		treatments[source] = seeds.treat(seeds.sourceOf(source), v.services)
+	s := shipment{
+		local: v.local, seeds: seeds, released: v.released(),
+		wanted: map[string]project.File{}, owners: map[string]project.Owner{}, mounted: map[string]bool{}, treatments: map[string]treatment{},
 	}
-	s := shipment{v.local, map[string]project.File{}, map[string]project.Owner{}, map[string]bool{}, func(name string) treatment { return treatments[seeds.sourceOf(name)] }}
+	for _, source := range seeds.sources {
+		s.treatments[source] = seeds.treat(seeds.sourceOf(source), v.services)
+	}
 	for _, one := range slices.Backward(v.services) {
 		for _, f := range one.Files {
 			s.wanted[f.Path] = f
@@ -54,6 +58,8 @@ func (v *survey) shipment() shipment {
 	return s
 }
 
+func (s shipment) treat(name string) treatment { return s.treatments[s.seeds.sourceOf(name)] }
+
 func fingerprint(f project.File) string {
 	sum := sha256.Sum256(f.Data)
 	return receiptOf(f.Mode, sum[:])
@@ -62,6 +68,9 @@ func fingerprint(f project.File) string {
 func receiptOf(mode fs.FileMode, sum []byte) string {
 	return fmt.Sprintf("%o %.16x", uint32(mode), sum)
 }
+
+// contentOf leaves out the mode.
+func contentOf(receipt string) string { return receipt[strings.Index(receipt, " ")+1:] }
 
 // fingerprints returns those of a service's files, by path.
 func (s service) fingerprints() map[string]string {
@@ -111,9 +120,9 @@ func (s shipment) update(selects func(name string) bool, write bool) error {
 		return err
 	}
 	before := maps.Clone(receipts)
-	for name, f := range s.wanted {
-		if write && selects(name) && s.treat(name) == adopt {
-			receipts[name] = fingerprint(f)
+	if write {
+		if err := s.adopt(receipts, selects); err != nil {
+			return err
 		}
 	}
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(receipts))) {
@@ -135,9 +144,9 @@ func (s shipment) update(selects func(name string) bool, write bool) error {
 		f := s.wanted[name]
 		_, missing := root.Lstat(name)
 		intact[name] = missing == nil
-		isDeletedByService := intact[path.Dir(name)] && !s.mounted[name]
+		isDeletedByService := intact[path.Dir(name)] && !s.mounted[name] && !s.seeds.isReadOnly(name)
 		isAccountedFor := intact[name] || isDeletedByService
-		isCurrent := isAccountedFor && receipts[name] == fingerprint(f)
+		isCurrent := isAccountedFor && receipts[name] == fingerprint(f) && !slices.Contains(s.released, name)
 		if !write || isCurrent || !concerns(name) {
 			continue
 		}
@@ -145,6 +154,9 @@ func (s shipment) update(selects func(name string) bool, write bool) error {
 			return fmt.Errorf("cannot write %s: %w", s.local.Path(project.FilesDir, name), err)
 		}
 		receipts[name] = fingerprint(f)
+		if err := s.forgetWithheld(name); err != nil {
+			return err
+		}
 	}
 	if err := s.updateOwners(root, func(name string) bool { return write && concerns(name) }); err != nil {
 		return err

@@ -48,6 +48,10 @@ type record struct {
 	// SettledIn is the first document that has started other services since this one left. A successor
 	// comes no later: a turn that only stops services may be followed by another revision.
 	SettledIn string `json:"settledIn,omitempty"`
+	// HasLeft says that the node no longer runs the service, so that its volumes are the operator's to delete.
+	HasLeft bool `json:"hasLeft,omitempty"`
+	// Deleted are the volumes of Places that were missing before then.
+	Deleted []string `json:"deleted,omitempty"`
 }
 
 // A place is a mount that a container could write to.
@@ -114,7 +118,12 @@ func (n Node) survey(ctx context.Context, l project.Local, document string, serv
 			services[i].imageID, services[i].declared = image.ID, slices.Sorted(maps.Keys(image.Config.Volumes))
 		}
 	}
-	return n.newSurvey(l, document, services, facts)
+	v, err := n.newSurvey(l, document, services, facts)
+	if err != nil {
+		return nil, err
+	}
+	v.findDeleted(ctx)
+	return v, nil
 }
 
 func hasStarted(c container.InspectResponse) bool { return c.State.Status != container.StateCreated }

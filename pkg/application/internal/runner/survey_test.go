@@ -129,6 +129,13 @@ func TestConsentsForFiles(t *testing.T) {
 	require.Equal(t, "rows", s.read("app.db"))
 	require.Empty(t, s.refusal(db("app.db:/app.db", "app.db=other")))
 
+	next.consent = project.Consent{ReplaceFiles: true} // the operator has changed their mind
+	s.run(next)
+	require.Equal(t, "other", s.read("app.db"))
+	s.write("app.db", "rows")
+	s.run(next)
+	require.Equal(t, "rows", s.read("app.db"))
+
 	next = db("app.db:/app.db", "app.db=backup")
 	next.consent.ReplaceFiles = true
 	require.Empty(t, s.refusal(next))
@@ -243,4 +250,15 @@ func TestAServiceThatGetsAnEarlierNameAbandonsNothing(t *testing.T) {
 	s.run(renamed)
 	s.write("second/db", "rows")
 	require.Contains(t, s.refusal(db("first:/data")), "service renamed wrote to ./second")
+}
+
+func TestAConfigThatWasEditedOnTheNodeIsReportedAndADeletedOneReturns(t *testing.T) {
+	s := newSite(t)
+	one := db("conf:/conf:ro", "conf/a=1", "conf/b=1", "conf/c=1")
+	s.run(one)
+	s.write("conf/a", "edited")
+	require.NoError(t, os.Remove(s.path("conf/b")))
+	require.Equal(t, []string{"project/conf/a", "project/conf/b"}, s.survey(one).seeds().editedByHand(one))
+	s.run(one)
+	require.Equal(t, "edited 1", s.read("conf/a")+" "+s.read("conf/b"))
 }

@@ -248,6 +248,9 @@ func (r *run) upService(ctx context.Context, s service) error {
 	if isJob && r.hasCompletedSinceBoot(ctx, s) {
 		return nil
 	}
+	if text := r.lostVolume(ctx, s); text != "" {
+		return errors.New(text)
+	}
 	if err := awaitSecrets(ctx, r.local, s); err != nil {
 		return err
 	}

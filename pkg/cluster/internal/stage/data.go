@@ -43,6 +43,7 @@ func (r Revision) outgrowing(from Revision, old Service) project.Set {
 	})
 }
 
+// movedServices returns those that get a turn of their own.
 func (c Change) movedServices() (moved project.Set) {
 	for _, old := range c.Stable.Services {
 		hasNoOtherNode := !old.pinned() && len(c.Nodes) == 1
@@ -75,13 +76,10 @@ func (c Change) outgrownBetween(old Service, between []Revision) bool {
 // it: under the goal, or under some revisions in between that have run. The caller must remember a
 // yes, because a node forgets what it has run.
 func (p Plan) Wrote(between ...Revision) bool {
-	var confirmed, tried project.Set
+	var ran project.Set
 	for _, n := range p.Nodes {
-		confirmed |= p.Goal.in(n.Held)
-		tried |= p.Goal.in(n.Trying) | p.Goal.in(n.Failed)
+		ran |= p.Goal.in(n.Held) | p.Goal.in(n.Trying) | p.Goal.in(n.Failed)
 	}
-	// A node that reverts its own trial sees to the data that it has, but knows of no other node's.
-	ran := confirmed | tried&p.moved
 	return slices.ContainsFunc(p.Stable.Services, func(old Service) bool {
 		return ran&p.Goal.outgrowing(p.Stable, old) != 0 || p.outgrownBetween(old, between)
 	})

@@ -40,7 +40,7 @@ func NewWatch(n Node) *Watch { return &Watch{Node: n, census: census.Census{Root
 // A Comparison is the result of one look at the containers.
 type Comparison struct {
 	Findings []condition.Finding
-	OnTrial  bool
+	OnTrial  []string // groups
 }
 
 // DeadUnits returns what is wrong with each unit, by name. It starts no process on a node without
@@ -63,13 +63,13 @@ func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (map[string]string
 
 // Compare looks at the containers, and publishes the verdicts on the locks. It never starts boxd.
 func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) {
-	onTrial := project.IsOnTrial(string(w.Root))
+	onTrial := project.GroupsOnTrial(string(w.Root))
 	wants, failures := w.census.Wants()
 	facts, err := w.facts(ctx, len(wants) > 0)
 	if err != nil {
 		return Comparison{}, errors.Join(err, w.publishLocks(withoutEngine(wants)))
 	}
-	c := Comparison{Findings: condition.Compare(wants, facts), OnTrial: onTrial || project.IsOnTrial(string(w.Root))}
+	c := Comparison{Findings: condition.Compare(wants, facts), OnTrial: slices.Concat(onTrial, project.GroupsOnTrial(string(w.Root)))}
 	locals := project.Locals(string(w.Root))
 	c.Findings = slices.DeleteFunc(c.Findings, func(f condition.Finding) bool { // a container can have such labels from its image
 		return f.Want.Group != "" && !slices.Contains(locals, project.Local{Root: string(w.Root), Group: f.Want.Group})
@@ -122,7 +122,7 @@ func (c Comparison) Dead() map[string]string {
 	dead := map[string]string{}
 	for _, f := range c.Findings {
 		isBetweenStarts := f.Kind == condition.Ended && f.Want.Lock != "" && f.Container != "" // the lock reports a unit that stays down
-		isBeingMade := f.Kind == condition.Missing && c.OnTrial
+		isBeingMade := f.Kind == condition.Missing && slices.Contains(c.OnTrial, f.Want.Group)
 		switch {
 		case f.Kind == condition.Pending, isBetweenStarts, isBeingMade:
 		case f.Container == "":
@@ -139,7 +139,7 @@ func (c Comparison) Dead() map[string]string {
 // Incomplete returns the groups that miss something which the node can bring back by itself.
 func (c Comparison) Incomplete() (groups []string) {
 	for _, f := range c.Findings {
-		if f.Kind == condition.Missing && !f.Want.Once && !c.OnTrial && !slices.Contains(groups, f.Want.Group) {
+		if f.Kind == condition.Missing && !f.Want.Once && !slices.Contains(c.OnTrial, f.Want.Group) && !slices.Contains(groups, f.Want.Group) {
 			groups = append(groups, f.Want.Group)
 		}
 	}

@@ -43,7 +43,10 @@ func TestOneComparisonDrivesRepairHealthAndLocks(t *testing.T) {
 		"edge-proxy-1": "it is unhealthy; see 'nodectl logs --container edge-proxy-1'",
 		"shop-web-1":   "it has exited with code 0; see 'nodectl logs --container shop-web-1', and start it with 'nodectl restart shop-web-1'",
 	}, c.Dead())
-	c.OnTrial = true
+	c.OnTrial = []string{"shop"}
+	require.Equal(t, []string{"queue"}, c.Incomplete())
+	require.Contains(t, c.Dead(), "queue/worker")
+	c.OnTrial = []string{"queue"}
 	require.Empty(t, c.Incomplete())
 
 	root := t.TempDir()

@@ -175,7 +175,7 @@ func describe(c container.InspectResponse) Finding {
 	case Unhealthy:
 		return Finding{Kind: Failing, Problem: "is unhealthy", Detail: lastCheck(state.Health), Final: true}
 	case Paused:
-		return Finding{Kind: Failing, Problem: "is paused", Final: true}
+		return Finding{Kind: Failing, Problem: "is paused", Detail: "; resume it with 'docker unpause'", Final: true}
 	case Restarting:
 		return Finding{Kind: Pending, Problem: "keeps restarting", Detail: ": it " + describeExit(state), Final: c.RestartCount >= maxRestarts}
 	case Exited:

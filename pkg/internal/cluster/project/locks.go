@@ -39,8 +39,15 @@ func (l Lock) Holds(root string) bool {
 	return err == nil
 }
 
-// IsOnTrial reports whether the node has a config that may still be reverted. Package provision writes the file.
-func IsOnTrial(root string) bool {
-	_, err := os.Stat(filepath.Join(root, "/var/lib/corebox/config/undo.json"))
-	return err == nil
+// GroupsOnTrial returns those whose assignments may still be reverted. Package provision writes the file.
+func GroupsOnTrial(root string) (groups []string) {
+	var changes []struct{ Path string }
+	text, _ := os.ReadFile(filepath.Join(root, "/var/lib/corebox/config/undo.json")) // it exists only during a trial
+	_ = json.Unmarshal(text, &changes)
+	for _, c := range changes {
+		if group, isAssignment := GroupOf(c.Path); isAssignment {
+			groups = append(groups, group)
+		}
+	}
+	return groups
 }

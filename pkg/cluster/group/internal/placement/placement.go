@@ -32,7 +32,7 @@ type Request struct {
 type Earlier struct {
 	project.Service
 	Home project.Home
-	// Unguarded says that its node cannot be relied on to refuse a loss: it is down, or in a paused rollout.
+	// Unguarded says that its node cannot be relied on to refuse a loss: it is down, or may not know the service by this name.
 	Unguarded bool
 }
 
@@ -128,7 +128,7 @@ func (p Request) placeData(i int) error {
 		case at >= 0:
 			nodes = nodes[at : at+1]
 		case !slices.Contains(p.MayMove, s.Name):
-			return fmt.Errorf("has its data on %s, and would start on %s without it; give %[1]s its labels back or, to start with the volumes that the other node has or with empty ones, run 'nodectl group set' with --empty-volumes %[3]s",
+			return fmt.Errorf("has its data on %s, and would start on %s without it; let it match %[1]s again or, to start with the volumes that the other node has or with empty ones, give --empty-volumes %[3]s",
 				describeHome(home, nodes), strings.Join(namesOf(nodes), ", "), s.Name)
 		}
 	}
