@@ -30,6 +30,7 @@ type world struct {
 	*operator
 	files     map[string]file         // by project, as they are edited
 	revisions map[string]map[int]file // by project and number
+	deployed  map[string]service      // by program, as it last ran
 	dirty     map[string]bool         // the files that were edited since
 	labeled   string                  // the node that has the label
 	drained   *lab.Node
@@ -39,7 +40,10 @@ type world struct {
 
 func newWorld(t *testing.T) sequence.World {
 	build := sequence.Build(t)
-	w := &world{operator: newOperator(lab.NewOf(t, build), build, "1s"), files: map[string]file{}, revisions: map[string]map[int]file{}, dirty: map[string]bool{}, labeled: "node2"}
+	w := &world{
+		operator: newOperator(lab.NewOf(t, build), build, "1s"), labeled: "node2",
+		files: map[string]file{}, revisions: map[string]map[int]file{}, deployed: map[string]service{}, dirty: map[string]bool{},
+	}
 	w.must("label", w.labeled, "chosen=yes")
 	for _, project := range []string{"shop", "blog"} {
 		w.files[project], w.revisions[project] = file{project: project, services: map[string]service{}, mtu: "1500"}, map[int]file{}
@@ -75,7 +79,7 @@ func (w *world) Next(random *rand.Rand) string {
 	project := projectOf(program)
 	if edited := w.edited(); edited != "" && random.IntN(3) == 0 {
 		victim := pick(slices.DeleteFunc(programs(), func(p string) bool { return projectOf(p) != edited })...)
-		return "set " + edited + pick("", " consent", " consent") + pick("", "", "", " unhealthy="+victim, " absent="+victim)
+		return "set " + edited + pick("", " consent", " consent") + pick("", "", "", " litter") + pick("", "", "", " unhealthy="+victim, " absent="+victim)
 	}
 	if _, exists := w.files[project].services[program]; !exists {
 		return "add " + program
@@ -97,7 +101,7 @@ func (w *world) Next(random *rand.Rand) string {
 	case dice < 72:
 		return "mtu " + pick("1400", "1500")
 	case dice < 76:
-		return "set " + project + pick("", " litter")
+		return "set " + project + pick("", " litter", " litter consent")
 	case dice < 80:
 		return "rollback " + project + pick("", " consent")
 	case dice < 84:
@@ -130,6 +134,9 @@ func (w *world) Do(step string) error {
 	words := append(strings.Fields(step), "", "")
 	if w.edit(words) {
 		return nil
+	}
+	if testing.Verbose() {
+		defer func(began time.Time) { w.T.Logf("%s took %v", words[0], time.Since(began).Round(time.Millisecond)) }(time.Now())
 	}
 	var err error
 	switch verb, operand := words[0], words[1]; verb {
@@ -251,8 +258,9 @@ func (w *world) heal() error {
 		}
 		return nil
 	})
+	n.Await("", `! systemctl show --value -p SubState corebox-compose | grep -x start`) // the containers of the boot
 	w.away = nil
-	violation = cmp.Or(violation, w.converge())
+	violation = cmp.Or(violation, w.converge(), w.checkCaughtUp(n))
 	w.witness.note(n, "back")
 	return violation
 }
@@ -261,19 +269,26 @@ func (w *world) heal() error {
 func (w *world) writeProject(dir string, f file, c composeFile, litter bool) {
 	w.Write(dir+"/compose.yaml", c.String())
 	w.Write(dir+"/conf/settings", "a=b\n")
-	w.Check(os.Chmod(dir+"/conf/settings", 0o600)) // a group ships neither owners nor what a umask changes
+	w.give(dir+"/conf/settings", 0o640)
 	for program, s := range f.services {
 		data := dir + "/" + program + "-" + s["mount"]
 		if !strings.HasPrefix(s["mount"], "dir") {
 			continue
 		}
 		w.Check(os.RemoveAll(data + "/records"))
-		w.Check(os.MkdirAll(data, 0o777))
-		w.Check(os.Chmod(data, 0o777))
+		w.Check(os.MkdirAll(data, 0o750))
+		w.give(data, 0o750)
 		if litter {
 			w.Write(data+"/records", "1 laptop\n")
+			w.give(data+"/records", 0o660)
 		}
 	}
+}
+
+// give makes a file that of the user whom a service may run as.
+func (w *world) give(name string, mode os.FileMode) {
+	w.Check(os.Chown(name, 1000, 1000))
+	w.Check(os.Chmod(name, mode))
 }
 
 func (w *world) set(project string, options []string) error {
@@ -294,25 +309,26 @@ func (w *world) change(project string, f *file, consents bool) error {
 	if f != nil {
 		args = []string{"group", "set", project, "-f", project, "--parallel", "3", "--settle", "0s", "--timeout", "40s"}
 	}
-	began := time.Now()
 	before, old := w.containers(), w.statuses()[project]
 	if f == nil && old.Phase == "reverted" {
 		args = append(args, "--to", strconv.Itoa(max(old.Stable.Number-1, 1)))
 	}
 	output, err := w.nodectl(args...)
-	for err != nil && consents && w.statuses()[project].Target.Number == old.Target.Number {
-		named := regexp.MustCompile(`--empty-volumes (([a-z]+)\d?)`).FindStringSubmatch(output)
-		if named == nil || slices.Contains(args, named[1]) {
+	now := w.statuses()[project]
+	for err != nil && consents && now.Target.Number == old.Target.Number {
+		options := w.consentTo(output, args)
+		if len(options) == 0 {
 			break
 		}
-		args, w.witness.givenUp[named[2]] = append(args, "--empty-volumes", named[1]), true
+		args = append(args, options...)
 		output, err = w.nodectl(args...)
+		now = w.statuses()[project]
 	}
 	if testing.Verbose() {
-		w.T.Logf("after %v: %v\n%s", time.Since(began).Round(time.Millisecond), err, output)
+		w.T.Logf("%q: %v\n%s", args, err, output)
 	}
-	now := w.statuses()[project]
 	w.noteRevision(project, f, now)
+	w.noteServices(w.revisions[project][old.goal()], w.revisions[project][now.Target.Number], w.revisions[project][now.goal()])
 	if goal, exists := w.revisions[project][now.goal()]; exists {
 		w.files[project], w.dirty[project] = goal.clone(), false
 	}
@@ -320,6 +336,36 @@ func (w *world) change(project string, f *file, consents bool) error {
 		return nil
 	}
 	return cmp.Or(w.checkSuccess(project, now), w.checkRestarts(project, old, now, before))
+}
+
+// consentTo returns the options that a refusal asks for, and that a command lacks. Only one of them gives up data.
+func (w *world) consentTo(refusal string, args []string) (options []string) {
+	for _, named := range regexp.MustCompile(`(--empty-volumes|--keep-files) (([a-z]+)\d?)`).FindAllStringSubmatch(refusal, -1) {
+		flag, name, program := named[1], named[2], named[3]
+		if option := flag + "=" + name; !slices.Contains(slices.Concat(args, options), option) {
+			options = append(options, option)
+		}
+		if flag == "--empty-volumes" {
+			w.witness.givenUp[program] = true
+		}
+	}
+	return options
+}
+
+// noteServices takes the goal before a command, the latest revision, and the goal after it. A service that was
+// removed has to find its records only if it is added again under its name and with its mount.
+func (w *world) noteServices(before, latest, after file) {
+	for program, s := range latest.services {
+		if before.services[program] != nil {
+			continue
+		}
+		last := w.deployed[program]
+		if s["mount"] == "" || s["mount"] != last["mount"] || s["suffix"] != last["suffix"] {
+			w.witness.givenUp[program] = true
+		}
+		w.deployed[program] = s
+	}
+	maps.Copy(w.deployed, after.services)
 }
 
 func (w *world) noteRevision(project string, f *file, now status) {
@@ -347,9 +393,11 @@ func (w *world) stray() error {
 
 // crash makes the standbys' programs fail on the node that has one, until another node has taken it over.
 func (w *world) crash() error {
-	containers := w.containers()
+	containers, statuses := w.containers(), w.statuses()
 	at := slices.IndexFunc(containers, func(c container) bool {
-		return c.kind == "standby" && w.files[c.project].services[c.program]["place"] == "" && w.statuses()[c.project].Phase != "paused"
+		s := statuses[c.project]
+		goal := w.revisions[c.project][s.goal()]
+		return c.kind == "standby" && goal.services[c.program]["place"] == "" && !s.isStuck() && len(goal.bad) == 0
 	})
 	if at < 0 || w.reported != "" {
 		return nil

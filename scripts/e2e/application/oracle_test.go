@@ -10,15 +10,17 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
 const (
 	// recovery is how long the cluster has to do what it should, or to say that it does not.
-	recovery = 60 * time.Second
+	recovery = 90 * time.Second
 	// repair is how long it then has to try, before a report is enough.
 	repair = 15 * time.Second
 )
@@ -30,7 +32,12 @@ type status struct {
 		Note   string
 	}
 	Phase, Problem string
-	Nodes          []struct{ Node, State string }
+	Nodes          []member
+}
+
+type member struct {
+	Node, State string
+	Down        bool
 }
 
 func (s status) goal() int {
@@ -40,9 +47,13 @@ func (s status) goal() int {
 	return s.Target.Number
 }
 
-func (s status) has(states ...string) bool {
-	return slices.ContainsFunc(s.Nodes, func(n struct{ Node, State string }) bool { return slices.Contains(states, n.State) })
+// has reports whether a node that is up is in a state.
+func (s status) has(state string) bool {
+	return slices.ContainsFunc(s.Nodes, func(n member) bool { return n.State == state && !n.Down })
 }
+
+// isStuck reports whether the status says that some nodes will not get the goal.
+func (s status) isStuck() bool { return s.Phase == "paused" || s.has("failed") }
 
 // statuses lacks a project before its first deploy.
 func (w *world) statuses() map[string]status {
@@ -65,32 +76,31 @@ func (w *world) statuses() map[string]status {
 }
 
 // A container is one that runs.
-type container struct{ node, id, project, name, program, kind, networks string }
+type container struct {
+	node, id, project, name, program, kind string
+	networks                               []string
+}
 
-// containers returns the recorders on the nodes that are up.
-func (w *world) containers() []container {
-	const format = `{{.ID}} {{.Label "com.docker.compose.project"}} {{.Label "com.docker.compose.service"}} {{.Label "program"}} {{.Label "kind"}} {{.Networks}},`
-	nodes := w.up()
-	found := make([][]container, len(nodes))
-	var asking sync.WaitGroup
-	for i, n := range nodes {
-		asking.Go(func() {
-			output, _ := n.Try("docker ps -f status=running -f label=program --format '" + format + "'") // an engine that is down runs nothing
-			for line := range strings.Lines(output) {
-				c := container{node: n.Name}
-				if _, err := fmt.Sscan(line, &c.id, &c.project, &c.name, &c.program, &c.kind, &c.networks); err == nil {
-					found[i] = append(found[i], c)
-				}
-			}
-		})
+// containers returns the recorders on the nodes that are up. It calls the engines itself, because it is called so often.
+func (w *world) containers() (running []container) {
+	for _, n := range w.up() {
+		engine, err := client.New(client.WithHost(fmt.Sprintf("unix:///proc/%d/root/run/docker.sock", n.Pid())))
+		w.Check(err)
+		list, _ := engine.ContainerList(w.T.Context(), client.ContainerListOptions{Filters: client.Filters{}.Add("status", "running").Add("label", "program")}) // an engine that is down runs nothing
+		w.Check(engine.Close())
+		for _, c := range list.Items {
+			running = append(running, container{
+				node: n.Name, id: c.ID, project: c.Labels["com.docker.compose.project"], name: c.Labels["com.docker.compose.service"],
+				program: c.Labels["program"], kind: c.Labels["kind"], networks: slices.Sorted(maps.Keys(c.NetworkSettings.Networks)),
+			})
+		}
 	}
-	asking.Wait()
-	return slices.Concat(found...)
+	return running
 }
 
 // eventually repeats a check for the time of recovery. A violation ends it at once.
 func (w *world) eventually(kind string, check func() error) error {
-	for deadline := time.Now().Add(recovery); ; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(recovery); ; time.Sleep(150 * time.Millisecond) {
 		err := check()
 		if _, isViolation := errors.AsType[*sequence.Violation](err); err == nil || isViolation {
 			return err
@@ -116,8 +126,8 @@ func (w *world) converge() error {
 			if s.has("applying") || s.has("waiting") && s.Phase != "paused" {
 				return fmt.Errorf("%s is still %s: %+v", project, s.Phase, s.Nodes)
 			}
-			if saysSo := s.Phase == "paused" || s.Problem != "" || s.has("failed"); !saysSo {
-				missing = append(missing, w.differences(w.revisions[project][s.goal()], running)...)
+			if !s.isStuck() {
+				missing = append(missing, w.differences(project, s, running)...)
 			}
 		}
 		if err := checkSingle(running); err != nil {
@@ -125,10 +135,21 @@ func (w *world) converge() error {
 		}
 		text = strings.Join(missing, "; ")
 		if text == "" || text == w.reported || time.Since(began) > repair && w.isReported(missing) {
-			return nil
+			return w.endConsents(statuses, running)
 		}
 		return errors.New(text)
 	})
+}
+
+// endConsents keeps a consent that a revision has not needed from excusing a later loss.
+func (w *world) endConsents(statuses map[string]status, running []container) error {
+	violation := w.witness.check()
+	for _, c := range running {
+		if len(w.witness.away) == 0 && !statuses[c.project].isStuck() {
+			delete(w.witness.givenUp, c.program)
+		}
+	}
+	return violation
 }
 
 // isReported takes differences.
@@ -148,8 +169,14 @@ func checkSingle(running []container) error {
 	return nil
 }
 
-// differences compares a revision with what runs. Each begins with the name of a service.
-func (w *world) differences(f file, running []container) (all []string) {
+// matches reports whether a service's constraints allow a node.
+func (w *world) matches(s service, node string) bool {
+	return s["place"] == "" || s["place"] == node || s["place"] == "label" && w.labeled == node
+}
+
+// differences compares the goal of a project with what runs. Each begins with the name of a service.
+func (w *world) differences(project string, now status, running []container) (all []string) {
+	f := w.revisions[project][now.goal()]
 	if len(f.bad) > 0 { // no node that was up has tried the bad service
 		return nil
 	}
@@ -159,43 +186,45 @@ func (w *world) differences(f file, running []container) (all []string) {
 			continue
 		}
 		nodesOf[c.program] = append(nodesOf[c.program], c.node)
-		networks := slices.Sorted(slices.Values(strings.FieldsFunc(c.networks, func(r rune) bool { return r == ',' })))
 		switch {
 		case f.services[c.program] == nil || f.name(c.program) != c.name:
 			all = append(all, fmt.Sprintf("%s still runs on %s", c.name, c.node))
-		case !slices.Equal(networks, slices.Sorted(slices.Values(f.networks(c.program)))):
-			all = append(all, fmt.Sprintf("%s on %s has the networks %q", c.name, c.node, networks))
+		case !slices.Equal(c.networks, slices.Sorted(slices.Values(f.networks(c.program)))):
+			all = append(all, fmt.Sprintf("%s on %s has the networks %q", c.name, c.node, c.networks))
 		}
 	}
 	for _, program := range slices.Sorted(maps.Keys(f.services)) {
 		s, got := f.services[program], nodesOf[program]
 		var matching []string
 		for _, n := range w.up() {
-			if s["place"] == "" || s["place"] == n.Name || s["place"] == "label" && w.labeled == n.Name {
+			if w.matches(s, n.Name) {
 				matching = append(matching, n.Name)
 			}
 		}
 		runsOnce := s.kind() != "plain" && len(got) == 1 && slices.Contains(matching, got[0])
-		if !runsOnce && !slices.Equal(got, matching) {
+		awaitsItsNode := s.kind() == "data" && len(got) == 0 && now.Problem != ""
+		if !runsOnce && !awaitsItsNode && !slices.Equal(got, matching) {
 			all = append(all, fmt.Sprintf("%s (%s) runs on %q, and matches %q", f.name(program), s.kind(), got, matching))
 		}
 	}
 	return all
 }
 
-// checkDNS fails if a node that is catching up has registered a service whose data is elsewhere now.
+// hasLeft reports whether a program now has its data on another node, and may no longer run on this one.
+func (w *world) hasLeft(program, node string) bool {
+	s, last := w.deployed[program], w.witness.latest[program]
+	return s.kind() == "data" && !w.matches(s, node) && last.node != node && last.number > 0
+}
+
+// checkDNS fails if a node that is catching up has registered a service that has left it.
 func (w *world) checkDNS() error {
-	for _, n := range w.Nodes {
-		if !w.witness.away[n.Name] {
-			continue
-		}
-		other := w.Nodes[(slices.Index(w.Nodes, n)+1)%len(w.Nodes)]
+	for name := range w.witness.away {
+		other := w.Nodes[(slices.Index(w.Nodes, w.node(name))+1)%len(w.Nodes)]
 		output, _ := other.Try("nodectl services") // an error lists none
 		for line := range strings.Lines(output) {
-			for program, last := range w.witness.latest {
-				isElsewhere := last.node != n.Name && last.number > 0 && w.files[projectOf(program)].services[program]["mount"] != ""
-				if isElsewhere && strings.Contains(line, n.Name) && strings.Contains(line, portOf(program)+"/tcp") {
-					return w.unlessMovedBack(program, n.Name, line)
+			for _, program := range programs() {
+				if w.hasLeft(program, name) && strings.Contains(line, name) && strings.Contains(line, portOf(program)+"/tcp") {
+					return sequence.Violated("old instance in DNS", line)
 				}
 			}
 		}
@@ -203,18 +232,31 @@ func (w *world) checkDNS() error {
 	return nil
 }
 
-// unlessMovedBack allows for a node that has got the service again in its first turns.
-func (w *world) unlessMovedBack(program, node, line string) error {
-	before := len(w.witness.programs[program])
-	if err := w.witness.check(); err != nil || w.witness.latest[program].node == node || len(w.witness.programs[program]) > before {
-		return err
+// checkCaughtUp fails if a node that has returned goes on with a service that has left it, or runs one without its records.
+func (w *world) checkCaughtUp(n *lab.Node) error {
+	var running []container
+	violation := w.eventually("old instance stays", func() error {
+		running = slices.DeleteFunc(w.containers(), func(c container) bool { return c.node != n.Name || w.files[c.project].services[c.program] == nil })
+		if at := slices.IndexFunc(running, func(c container) bool { return w.hasLeft(c.program, n.Name) }); at >= 0 {
+			return fmt.Errorf("%s still runs on %s", running[at].name, n.Name)
+		}
+		return w.witness.check()
+	})
+	for _, c := range running {
+		violation = cmp.Or(violation, w.witness.checkLastStart(c.program, n.Name))
 	}
-	return sequence.Violated("old instance in DNS", line)
+	return violation
 }
 
 // checkSuccess follows a command that has exited with 0.
 func (w *world) checkSuccess(project string, now status) error {
 	f := w.revisions[project][now.goal()]
+	if len(f.bad) > 0 {
+		return sequence.Violated("false success", fmt.Sprint("these cannot work: ", f.bad))
+	}
+	if missing := w.differences(project, now, w.containers()); len(missing) > 0 {
+		return sequence.Violated("false success", strings.Join(missing, "; "))
+	}
 	for program, s := range f.services {
 		if s["standby"] == "" || s["place"] != "" {
 			continue
@@ -223,24 +265,22 @@ func (w *world) checkSuccess(project string, now status) error {
 			return sequence.Violated("no standbys", fmt.Sprintf("%s was accepted with standbys, and the locks are:\n%s", program, locks))
 		}
 	}
-	if missing := w.differences(f, w.containers()); len(missing) > 0 {
-		return sequence.Violated("false success", strings.Join(missing, "; "))
-	}
 	return nil
 }
 
 // checkRestarts fails if a successful deploy has replaced the container of a service that it left as it was.
 func (w *world) checkRestarts(project string, old, now status, before []container) error {
 	was, is := w.revisions[project][old.goal()].clone(), w.revisions[project][now.goal()].clone()
-	if old.Phase != "done" || was.mtu != is.mtu || len(w.revisions[project][old.goal()].bad)+len(w.revisions[project][now.goal()].bad) > 0 {
+	if old.Phase != "done" || old.isStuck() || was.mtu != is.mtu || len(w.revisions[project][old.goal()].bad)+len(w.revisions[project][now.goal()].bad) > 0 {
 		return nil
 	}
 	after := w.containers()
 	for _, c := range before {
 		a, b := was.services[c.program], is.services[c.program]
 		same := a != nil && b != nil && !slices.ContainsFunc(slices.Collect(maps.Keys(choices())), func(key string) bool { return key != "tag" && a[key] != b[key] })
-		// A directory's files are part of the service, and a lock may move.
-		if same && c.kind != "standby" && !strings.HasPrefix(a["mount"], "dir") && !slices.ContainsFunc(after, func(o container) bool { return o.id == c.id }) {
+		// A directory's files are part of the service, a consent may change its mounts, and a lock may move.
+		mayRestart := strings.HasPrefix(a["mount"], "dir") || w.witness.givenUp[c.program] || c.kind == "standby"
+		if same && !mayRestart && !slices.ContainsFunc(after, func(o container) bool { return o.id == c.id }) {
 			return sequence.Violated("needless restart", fmt.Sprintf("%s on %s", c.name, c.node))
 		}
 	}
@@ -260,15 +300,18 @@ func (w *world) compare(f file) error {
 	for program := range f.services {
 		args = append(args, "--empty-volumes", f.name(program)) // the last comparison may have used another node
 	}
-	if output, err := w.nodectl(args...); err != nil {
+	twin := n.Command(w.T.Context(), "cd /var/compare; docker compose -p twin up -d")
+	w.Check(twin.Start())
+	output, err := w.nodectl(args...)
+	w.Check(twin.Wait())
+	if err != nil {
 		return sequence.Violated("differs from Compose", output)
 	}
-	n.Run("cd /var/compare; docker compose -p twin up -d")
 	for program := range f.services {
 		const format = `{{json .Config.StopTimeout}} {{.Config.StopSignal}} {{.HostConfig.RestartPolicy.Name}} {{range $name, $_ := .NetworkSettings.Networks}}{{$name}} {{end}}`
 		describe := func(project string) string {
 			name := project + "-" + f.name(program) + "-1"
-			output := n.Run(fmt.Sprintf("docker inspect -f '%s' %s; docker exec %[2]s recorder describe; docker exec %[2]s sh -c 'cat /sys/class/net/eth*/mtu | sort'", format, name))
+			output := n.Run(fmt.Sprintf("docker inspect -f '%s' %s; docker exec %[2]s sh -c 'recorder describe; cat /sys/class/net/eth*/mtu | sort'", format, name))
 			return strings.ReplaceAll(output, project+"_", "")
 		}
 		if group, compose := describe("solo"), describe("twin"); group != compose {

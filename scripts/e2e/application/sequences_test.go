@@ -55,5 +55,20 @@ func TestARevertKeepsAFirstVolume(t *testing.T) {
 	sequence.Replay(t, newWorld, `
 		edit site mount anonymous
 		set blog consent unhealthy=site
+		set blog
+
+		# It runs on several nodes.
+		edit web mount volume-a
+		edit web place node2
+		set shop unhealthy=web
+		rollback shop
+		rollback shop consent
+
+		# It also gets a new node, and a new name.
+		edit mailer mount dir-a
+		edit mailer place node1
+		edit mailer suffix 2
+		set blog unhealthy=mailer
+		set blog
 	`)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
@@ -38,6 +39,7 @@ type journalEntry struct {
 type instance struct {
 	journalEntry      // its start
 	wasAway      bool // its node, at the start
+	unjudged     bool // its start: the node was away, and the data on another
 	beats        int
 	known        int // how many instances its program had at its last line
 }
@@ -86,8 +88,11 @@ func (w *witness) check() (violation error) {
 
 func (w *witness) take(e journalEntry) error {
 	switch e.event {
-	case "away", "back":
-		w.away[e.node] = e.event == "away"
+	case "away":
+		w.away[e.node] = true
+		return nil
+	case "back":
+		delete(w.away, e.node)
 		return nil
 	case "start":
 		w.instances[e.instance] = &instance{journalEntry: e, wasAway: w.away[e.node], known: len(w.programs[e.program]) + 1}
@@ -120,20 +125,40 @@ func (w *witness) checkAlone(e journalEntry) error {
 	return nil
 }
 
-// checkData fails if an instance starts without a record that its program has acknowledged.
+// checkData fails if an instance starts without a record that its program has acknowledged. What an old
+// instance writes on a node that is away does not count.
 func (w *witness) checkData(e journalEntry) error {
 	last, hasData := w.latest[e.program]
 	leftBehind := hasData && last.node != e.node && w.away[e.node]
-	if leftBehind {
-		return nil
+	switch {
+	case e.event == "start" && leftBehind:
+		w.instances[e.instance].unjudged = true
+	case e.event == "start":
+		return w.checkStart(e)
+	case e.kind == "data" && !leftBehind:
+		w.latest[e.program] = e
 	}
-	if e.event == "beat" {
-		if e.kind == "data" {
-			w.latest[e.program] = e
+	return nil
+}
+
+// checkLastStart judges an instance that goes on after its node has caught up.
+func (w *witness) checkLastStart(program, node string) error {
+	for _, i := range slices.Backward(w.programs[program]) {
+		if i.node != node {
+			continue
 		}
-		return nil
+		if !i.unjudged {
+			return nil
+		}
+		i.unjudged = false
+		return w.checkStart(i.journalEntry)
 	}
-	if !hasData || last.number == 0 || e.origin == last.origin && e.number >= last.number {
+	return nil
+}
+
+func (w *witness) checkStart(e journalEntry) error {
+	last := w.latest[e.program]
+	if last.number == 0 || e.origin == last.origin && e.number >= last.number {
 		return nil
 	}
 	w.latest[e.program] = journalEntry{node: e.node}

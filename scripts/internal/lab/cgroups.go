@@ -2,11 +2,13 @@ package lab
 
 import (
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // A cgroup is a node's place in one of the host's hierarchies.
@@ -40,12 +42,19 @@ func (l *Lab) newCgroups(name string, pid int) (made []cgroup) {
 			}
 		}
 		if controllers == "cpu" {
-			l.Write(dir+"/cpu.shares", "2048") // on a busy host, a node weighs as much as two threads
+			l.Write(dir+"/cpu.shares", strconv.Itoa(2*l.threadWeight())) // on a busy host, a node weighs as much as two of the test's threads
 		}
 		l.Write(dir+"/cgroup.procs", strconv.Itoa(pid))
 		made = append(made, cgroup{mountPoint, dir})
 	}
 	return made
+}
+
+// threadWeight returns the scheduler's weight for the test's nice value, which counts for nothing across cgroups.
+func (l *Lab) threadWeight() int {
+	priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0) // 20 - nice
+	l.Check(err)
+	return int(1024 * math.Pow(1.25, float64(priority-20)))
 }
 
 // remove fails while processes are still exiting.

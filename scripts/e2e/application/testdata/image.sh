@@ -5,6 +5,7 @@ archive=$1 root=$2
 shift 2
 mkdir -p "$root/bin" "$root/etc"
 mkdir -p -m 1777 "$root/tmp"
+mkdir -p -m 777 "$root/data" # so that every user can write to a new volume there
 chmod 755 "$root"
 cp /bin/busybox "$root/bin"
 chroot "$root" /bin/busybox --install -s /bin
