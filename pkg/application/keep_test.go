@@ -41,7 +41,7 @@ func TestADirectoryIsSeededOnce(t *testing.T) {
 	n.says(set+"--keep-files db; box exec shop-db-1 sh -c 'echo /data/* $(cat /data/*)'", "/data/shop.db orders")
 	n.says(set, "unchanged")
 	n.WriteFile("/shop/data/shop.db", "restored")
-	n.refuses(set, "differs in ./data/shop.db;")
+	n.refuses(set, "differs in ./data/shop.db, ./data/shop.db-wal;")
 	n.says(set+"--replace-files db; box exec shop-db-1 sh -c 'cat /data/shop.db /data/*.replaced'", "restoredorders")
 
 	// The consent was for that revision.
@@ -114,7 +114,7 @@ volumes: {flags: }`)
 	n.await("rows", "box exec shop-db-1 cat /data/file")
 	n.says("nodectl group status slow; nodectl group delete slow", "applying")
 
-	n.sh("box stop shop-db-1; box rm -v shop-db-1")
+	n.sh("box stop shop-db-1; box rm shop-db-1; box volume prune -f")
 	n.refuses(set, "n1: service db has lost the volume")
 	n.refuses("box group compose boot 2>&1", "service db has lost the volume")
 	n.says("nodectl group set shop --empty-volumes db")
