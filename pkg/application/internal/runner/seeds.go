@@ -217,7 +217,7 @@ func (s *seeds) problems(one service, services []service) (problems []project.Pr
 		switch treatment := s.treat(source, services); {
 		case treatment == update:
 			continue
-		case (treatment == adopt || treatment == withhold) && len(changed) > 0:
+		case treatment != leave && len(changed) > 0:
 			p.Text = fmt.Sprintf("keeps %s as it is on the node, and does not get the project's %s", describeShipped(source), describeFiles(changed))
 		case len(changed) == 0:
 			p.Text = fmt.Sprintf("has written to %s, so nothing there is deleted, although the project no longer has %s", describeShipped(source), describeFiles(dropped))

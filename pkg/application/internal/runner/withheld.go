@@ -44,7 +44,8 @@ func (s shipment) adopt(receipts map[string]string, selects func(name string) bo
 	withheld := readWithheld(s.local)
 	for name, f := range s.wanted {
 		treatment := s.treat(name)
-		if !selects(name) || treatment != adopt && treatment != withhold {
+		countsAsDelivered := treatment == adopt || treatment == withhold
+		if !selects(name) || !countsAsDelivered {
 			continue
 		}
 		if treatment == withhold && !f.Mode.IsDir() && contentOf(receipts[name]) != contentOf(fingerprint(f)) {

@@ -29,7 +29,10 @@ func (r Revision) heirs(from Revision, old Service) project.Set {
 		return sharing
 	}
 	// Its volume may have another name too, or be its first.
-	return added & r.where(func(s Service) bool { return s.pinned() && (old.pinned() || s.Image == old.Image) })
+	return added & r.where(func(s Service) bool {
+		isAlike := old.pinned() || s.Image == old.Image
+		return s.pinned() && isAlike
+	})
 }
 
 // movedFrom reports whether an earlier version of the service may run on another node than the one with its data.
