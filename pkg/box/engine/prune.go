@@ -43,9 +43,7 @@ func (e *Engine) pruneContainer(c *Container, report *container.PruneReport) err
 func (e *Engine) NeededNetworks() map[string]bool {
 	names := map[string]bool{network.NetworkBridge: true, network.NetworkHost: true, network.NetworkNone: true}
 	for _, c := range e.List() {
-		r := c.Record()
-		names[string(r.Host.NetworkMode)] = true
-		for name := range r.Networks {
+		for name := range c.Record().Networks { // NetworkMode stays after a disconnect, and no start reads it
 			names[name] = true
 		}
 	}

@@ -102,7 +102,7 @@ func (o *outcome) judge() error {
 		return sequence.Violated(kind, fmt.Sprintf("%s\nboxd, compared with dockerd:\n%s\ndockerd, compared with boxd:\n%s",
 			responses, strings.Join(differences, "\n"), strings.Join(o.ours.changes(o.theirs), "\n")))
 	}
-	if o.got.ok() != o.want.ok() && !o.mayRespondOtherwise() {
+	if o.got.ok() != o.want.ok() {
 		return sequence.Violated("only one succeeds", responses)
 	}
 	return nil

@@ -114,8 +114,3 @@ func (o *outcome) createdWithAutoRemove() (calls []string) {
 	}
 	return calls
 }
-
-// mayRespondOtherwise reports whether one side may refuse a call that changes nothing on either.
-func (o *outcome) mayRespondOtherwise() bool {
-	return false
-}

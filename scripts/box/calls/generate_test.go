@@ -142,8 +142,19 @@ func (g *generator) next() string {
 			return "PUT /containers/" + g.container() + "/archive?path=" + g.pick("/a", "/b", "/data") + " " + g.symbol("text")
 		}},
 		{8, func() string { return "POST /containers/" + g.container() + "/restart?t=0" }},
-		{3, func() string { return "RESTART " + g.pick("TERM", "KILL") }},
+		{3, g.restart},
 	}))
+}
+
+// restart first renames a container whose name is another's full ID. dockerd would not load the other again.
+func (g *generator) restart() string {
+	restart := "RESTART " + g.pick("TERM", "KILL")
+	for _, c := range g.now.all("container") {
+		if g.now.has("container", g.now.fact("container", c, "name")) {
+			return "POST /containers/" + c + "/rename?name=" + g.symbol("name")
+		}
+	}
+	return restart
 }
 
 func (g *generator) keep() string { return g.pick("", "", `,"keep":"yes"`) }
@@ -294,8 +305,8 @@ func (g *generator) mount(m *mounts, target string) {
 		m.binds = append(m.binds, `"<bind>:`+target+`"`)
 	case n < 91:
 		long("bind", `,"Source":"<bind>"`)
-	case n < 94:
-		m.tmpfs = append(m.tmpfs, `"`+target+`":""`)
+	case n < 94: // with a slash, dockerd also makes the volume that the image declares there, and hides it
+		m.tmpfs = append(m.tmpfs, `"`+strings.TrimSuffix(target, "/")+`":""`)
 	case n < 97 && g.imageMounts:
 		long("image", `,"Source":"`+g.image()+`"`)
 	default:
