@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
@@ -133,6 +134,9 @@ func TestUnreadableContainer(t *testing.T) {
 	s.restart("box.db", "containers", s.web.ID, otherType)
 	s.call("GET /networks/back", "", 200, s.web.Networks["back"].IPAddress.String())
 	s.call("POST /containers/create?name=web", `{"Image":"busybox","Cmd":["true"]}`, 409, s.web.ID)
+	used, err := s.engine.Images.Find(s.web.ImageID)
+	require.NoError(t, err)
+	require.ErrorContains(t, s.engine.DeleteImage(used.ID), "docker rm --force "+s.web.ID, "the kubelet cannot force it")
 	s.call("DELETE /images/"+s.web.ImageID+"?force=1", "", 200, "Deleted")
 	s.wantLayers(true)
 	s.call("DELETE /containers/"+s.web.ID+"?force=1", "", 204, "")

@@ -47,6 +47,7 @@ func (e *Engine) ended(c *Container, atStart bool) {
 		e.leftovers.note(containerLeftover(r.ID), err)
 		defer e.settleLater(c)
 	}
+	e.unmountVolumes(&r)
 	if h := c.Health(); h != nil {
 		h.Status = container.Unhealthy
 		c.setHealth(h)

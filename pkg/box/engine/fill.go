@@ -30,6 +30,7 @@ func (e *Engine) fillVolumes(c *Container, donors []donor) error {
 		return nil
 	}
 	own := slices.DeleteFunc(volumes, func(p container.MountPoint) bool { return r.inherited(p, donors) })
+	defer e.unmountVolumes(&r)
 	complete, failed := e.fillFromImage(&r, own)
 	if err := e.unmountParts(r.ID); err != nil {
 		return errors.Join(failed, err)

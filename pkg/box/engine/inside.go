@@ -62,6 +62,7 @@ func (e *Engine) files(c *Container, do func(root string, running bool) error) e
 	if err := e.mount(&r); err != nil {
 		return err
 	}
+	defer e.unmountVolumes(&r)
 	defer e.clean(r.ID) // or the next start does
 	return do(e.rootfs(r.ID), false)
 }

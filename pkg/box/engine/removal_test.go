@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -173,4 +174,41 @@ func TestImageMountWithALongTarget(t *testing.T) {
 		HostConfig: &container.HostConfig{Mounts: []mount.Mount{{Type: mount.TypeImage, Source: "busybox", Target: target}}},
 	})
 	require.Equal(t, "passwd\n", output)
+}
+
+func TestSubpathThatAppearsAfterTheCreateIsFilled(t *testing.T) {
+	e := enginetest.Start(t)
+	part := mount.Mount{Type: mount.TypeVolume, Source: "data", Target: "/etc", VolumeOptions: &mount.VolumeOptions{Subpath: "part"}}
+	c := create(t, e, nil, container.HostConfig{Mounts: []mount.Mount{part}})
+	require.NoError(t, os.Mkdir(e.Volumes.Path("data")+"/part", 0o755))
+	follow(t, e, c)
+	require.FileExists(t, e.Volumes.Path("data")+"/part/passwd")
+}
+
+// The log tag is evaluated after the container is listed and before it is stored. This one takes a while.
+func TestRenameDuringACreate(t *testing.T) {
+	e := enginetest.Start(t)
+	slow := container.LogConfig{Type: "json-file", Config: map[string]string{"tag": "{{range 1000000}}{{end}}tag"}}
+	created := make(chan error, 1)
+	go func() {
+		_, err := e.Create("first", container.CreateRequest{Config: shell("true"), HostConfig: &container.HostConfig{LogConfig: slow}})
+		created <- err
+	}()
+	require.Eventually(t, func() bool { return len(e.List()) == 1 }, time.Minute, time.Millisecond)
+	c := e.List()[0]
+	require.NoError(t, e.Rename(c, "second"))
+	require.NoError(t, <-created)
+	require.Equal(t, "second", c.Record().Name)
+}
+
+// dockerd loses such a container, so the generator cannot compare this.
+func TestRestartKeepsAContainerWhoseIDIsAnothersName(t *testing.T) {
+	d := newDaemon(t, enginetest.Config(t))
+	id := create(t, d.Engine, nil, container.HostConfig{}).Record().ID
+	require.NoError(t, d.Rename(create(t, d.Engine, nil, container.HostConfig{}), id))
+	d.restart()
+	require.Len(t, d.List(), 2)
+	found, err := d.Find(id)
+	require.NoError(t, err)
+	require.Equal(t, id, found.Record().ID)
 }

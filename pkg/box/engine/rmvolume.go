@@ -18,6 +18,13 @@ func (e *Engine) VolumeUserCount(name string) int { return e.UserCount(name) + l
 
 // RemoveVolume removes a volume, or fails with a conflict if a container has it.
 func (e *Engine) RemoveVolume(name string) error {
+	inner, err := e.Volumes.InnerMounts()
+	if err != nil {
+		return err
+	}
+	if path := inner[name]; path != "" {
+		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("remove %s: volume is in use - %s is a mount point; unmount it first", name, path))
+	}
 	files, err := e.detachUnused(name, func(*api.Volume) bool { return true })
 	if err != nil {
 		return err
@@ -26,15 +33,19 @@ func (e *Engine) RemoveVolume(name string) error {
 }
 
 // PruneVolumes removes the volumes that no container has, and for which wanted is true. As in
-// dockerd, a volume with driver options stays.
+// dockerd, a volume with driver options stays. So does one with a mount point in it.
 func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, error) {
 	report := api.PruneReport{VolumesDeleted: []string{}}
 	all, err := e.Volumes.List()
 	if err != nil {
 		return report, err
 	}
+	inner, err := e.Volumes.InnerMounts()
+	if err != nil {
+		return report, err
+	}
 	for _, v := range all {
-		if e.VolumeUserCount(v.Name) > 0 {
+		if e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" {
 			continue
 		}
 		files, err := e.detachUnused(v.Name, func(now *api.Volume) bool { return len(now.Options) == 0 && wanted(now) })
@@ -77,8 +88,15 @@ func (e *Engine) detachUnused(name string, wanted func(*api.Volume) bool) (files
 
 // detachAnonymous detaches the unnamed volumes that only this container has. The caller holds deleting.
 func (e *Engine) detachAnonymous(r *Record) (detached []string, err error) {
+	if !slices.ContainsFunc(r.Mounts, r.unnamed) {
+		return nil, nil
+	}
+	inner, err := e.Volumes.InnerMounts()
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range r.Mounts {
-		if !r.unnamed(p) || e.VolumeUserCount(p.Name) > 1 {
+		if !r.unnamed(p) || e.VolumeUserCount(p.Name) > 1 || inner[p.Name] != "" {
 			continue
 		}
 		files, err := e.detach(p.Name)

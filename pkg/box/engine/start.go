@@ -52,6 +52,7 @@ func (e *Engine) start(c *Container) error {
 	}
 	starting, err := e.launch(&r)
 	if err != nil {
+		defer e.unmountVolumes(&r)
 		c.refuse(err)
 		noted := e.update(c, func(r *Record) {
 			r.ExitCode, r.Error, r.FinishedAt = 127, err.Error(), time.Now().UTC()

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
@@ -87,6 +89,32 @@ func (e *Engine) mountVolumes(r *Record) error {
 		}
 	}
 	return nil
+}
+
+// unmountVolumes follows clean. It unmounts the disks and shares that no other container has, so that
+// they can be checked or unplugged. A server that hangs delays it only for a while.
+func (e *Engine) unmountVolumes(r *Record) {
+	const patience = 10 * time.Second
+	if len(r.Mounts) == 0 || len(e.Unreadable()) > 0 { // one of those may be running
+		return
+	}
+	done, mounts, log := make(chan struct{}), r.Mounts, e.config.Log.WithField("container", r.ID)
+	go func() {
+		defer close(done)
+		for _, p := range mounts {
+			if p.Type != mount.TypeVolume {
+				continue
+			}
+			err := e.Volumes.Unmount(p.Name, func() bool { return e.inUse(p.Name, "") })
+			if err != nil && !errdefs.IsNotFound(err) {
+				log.WithError(err).WithField("volume", p.Name).Warn("cannot unmount the volume")
+			}
+		}
+	}()
+	select {
+	case <-done:
+	case <-time.After(patience):
+	}
 }
 
 func (e *Engine) tellVolume(action events.Action, r *Record, p container.MountPoint) {

@@ -41,14 +41,26 @@ func Open(dir string) (*Store, error) {
 		return nil, fmt.Errorf("cannot create the volume directory: %w", err)
 	}
 	_ = sweep(dir) // Sweep reports it
-	return &Store{dir: dir, mounting: &sync.Map{}}, nil
+	s := &Store{dir: dir, mounting: &sync.Map{}}
+	s.adopt()
+	return s, nil
+}
+
+// adopt makes volumes of the directories NAME/_data that have no record, as after a restore from a backup.
+func (s *Store) adopt() {
+	entries, _ := os.ReadDir(s.dir) // List reports it
+	for _, entry := range entries {
+		if info, err := os.Stat(s.Path(entry.Name())); err == nil && info.IsDir() {
+			_, _ = s.Create(entry.Name(), nil, nil) // its first use tries again, and says why not
+		}
+	}
 }
 
 // Sweep deletes the files of removed volumes that are still there.
 func (s *Store) Sweep() error {
 	left, err := filepath.Glob(filepath.Join(s.dir, removing+"*"))
 	for _, path := range left {
-		err = errors.Join(err, os.RemoveAll(path))
+		err = errors.Join(err, removeTree(path))
 	}
 	mayBeMounted, _ := filepath.Glob(filepath.Join(s.dir, detached+"*")) // the first has reported a bad pattern
 	for _, path := range mayBeMounted {
@@ -68,7 +80,7 @@ func sweep(dir string) error {
 	for _, entry := range entries {
 		volume := filepath.Join(dir, entry.Name())
 		if strings.HasPrefix(entry.Name(), removing) {
-			err = errors.Join(err, os.RemoveAll(volume))
+			err = errors.Join(err, removeTree(volume))
 			continue
 		}
 		if _, missing := os.Stat(filepath.Join(volume, recordFile)); errors.Is(missing, fs.ErrNotExist) {
@@ -245,7 +257,7 @@ func Discard(files string) error {
 	if err := unmount(Data(files)); err != nil {
 		return fmt.Errorf("cannot unmount a removed volume: %w", err)
 	}
-	if err := os.RemoveAll(files); err != nil {
+	if err := removeTree(files); err != nil {
 		return fmt.Errorf("cannot delete the files of a removed volume: %w", err)
 	}
 	return nil
@@ -255,6 +267,8 @@ func Discard(files string) error {
 // If path is a symbolic link, its target is not the volume's to unmount.
 func unmount(path string) error {
 	for {
+		// Otherwise the mounts below a bound directory would go there too. It fails if path is no mount.
+		_ = unix.MountSetattr(unix.AT_FDCWD, path, unix.AT_RECURSIVE|unix.AT_SYMLINK_NOFOLLOW, &unix.MountAttr{Propagation: unix.MS_PRIVATE})
 		err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
 			return nil
@@ -278,7 +292,7 @@ func (s *Store) Mount(name string, shared bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if v.Options["device"] == "" && v.Options["type"] == "" {
+	if !hasDevice(v) {
 		return v.Mountpoint, nil
 	}
 	lock := s.mountLock(name)
@@ -295,4 +309,21 @@ func (s *Store) Mount(name string, shared bool) (string, error) {
 		return "", fmt.Errorf("error while mounting volume '%s': failed to mount local volume: %w", v.Mountpoint, err)
 	}
 	return v.Mountpoint, nil
+}
+
+func hasDevice(v *api.Volume) bool { return v.Options["device"] != "" || v.Options["type"] != "" }
+
+// Unmount undoes Mount, unless inUse is true by then. It may wait long for a server or a disk.
+func (s *Store) Unmount(name string, inUse func() bool) error {
+	v, err := s.Find(name)
+	if err != nil || !hasDevice(v) {
+		return err
+	}
+	lock := s.mountLock(name)
+	lock.Lock()
+	defer lock.Unlock()
+	if inUse() {
+		return nil
+	}
+	return unmount(v.Mountpoint)
 }
