@@ -127,7 +127,11 @@ func (c *Config) checkListeners() error {
 		case scheme != "tcp":
 			return fmt.Errorf("cannot listen on %s: use unix://, tcp:// or fd://", address)
 		case !t.Verify:
-			c.warn("%s has no authentication: anyone who can connect has root access to the host; set tlsverify", address)
+			url := strings.Replace(address, "tcp", "http", 1)
+			if t.Enabled {
+				url = strings.Replace(address, "tcp", "https", 1)
+			}
+			c.warn("%s has no authentication. Access to the remote API is equivalent to root access on the host; set tlsverify", url) // dockerd's words
 		}
 		if t.Enabled {
 			if _, err := t.server(); err != nil {

@@ -42,7 +42,7 @@ func TestWhoMayConnect(t *testing.T) {
 		{"tls", `{}`, "tls true verify false"},
 		{"tlsverify", `{}`, "tls true verify true"},
 		{"", `{"hosts": ["unix://", "tcp://:2376", "tcp://192.0.2.1", "tcp://[::1]"]}`, "[unix:///run/docker.sock tcp://localhost:2376 tcp://192.0.2.1:2375 tcp://[::1]:2375]"},
-		{"host=tcp://:2375", `{}`, "tcp://:2375 has no authentication"},
+		{"host=tcp://:2375", `{}`, "http://:2375 has no authentication"},
 		{"host=fd://", `{"group": "wheel"}`, "group is ignored"},
 		{"", `{"hosts": ["tcp://"], "tlsverify": true}`, "TLS needs tlscert and tlskey"},
 		{"", `{"hosts": ["ssh://node"]}`, "use unix://"},

@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	api "github.com/moby/moby/api/types/network"
 
@@ -34,22 +34,28 @@ func (e *Engine) join(r *Record, name string, ask *api.EndpointSettings) (*api.E
 }
 
 // updateHosts brings a running container's /etc/hosts from the addresses that it had before to
-// those that it has now. Lines that others have added stay.
+// those that it has now. Other lines stay in their place, so the host name keeps its first address.
 func (e *Engine) updateHosts(before, now *Record) error {
 	path := filepath.Join(e.dir(now.ID), "hosts")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("cannot read /etc/hosts of the container: %w", err)
 	}
-	old := slices.Collect(bytes.Lines(ownHosts(before)))
-	var kept []byte
-	for line := range bytes.Lines(text) {
-		line = append(slices.Clip(bytes.TrimSuffix(line, []byte("\n"))), '\n')
-		if !slices.ContainsFunc(old, func(own []byte) bool { return bytes.Equal(own, line) }) {
-			kept = append(kept, line...)
+	old, current := slices.Collect(strings.Lines(string(ownHosts(before)))), slices.Collect(strings.Lines(string(ownHosts(now))))
+	var lines []string
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSuffix(line, "\n") + "\n"
+		outdated := slices.Contains(old, line) && !slices.Contains(current, line)
+		if !outdated {
+			lines = append(lines, line)
 		}
 	}
-	if err := os.WriteFile(path, append(kept, ownHosts(now)...), 0o644); err != nil { // in place: it is mounted
+	for _, line := range current {
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	if err := os.WriteFile(path, []byte(strings.Join(lines, "")), 0o644); err != nil { // in place: it is mounted
 		return fmt.Errorf("cannot write /etc/hosts of the container: %w", err)
 	}
 	return nil

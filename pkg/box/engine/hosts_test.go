@@ -7,6 +7,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 )
@@ -31,6 +32,10 @@ func TestHostsFollowsTheNetworks(t *testing.T) {
 	if want := "ip6-allrouters\n192.0.2.1 edited\n10.27.2.2\t" + p.Record().Config.Hostname + "\n"; !strings.HasSuffix(text, want) {
 		t.Errorf("/etc/hosts has %q, want %q at its end", text, want)
 	}
+	d.network(network.CreateRequest{Name: "added", IPAM: subnets("10.27.3.0/24")})
+	require.NoError(t, d.Connect(p.Container, "added", nil))
+	_, text = d.hostsFile(p)
+	require.Regexp(t, `10\.27\.2\.2\s+\w+\n10\.27\.3\.2`, text, "the host name keeps its first address")
 	if err := d.Connect(p.Container, "host", nil); err == nil {
 		t.Error("it was connected to the host's network")
 	}

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"fmt"
 	"net/netip"
+	"os/exec"
 	"testing"
 
 	"github.com/moby/moby/api/types/container"
@@ -131,6 +132,15 @@ func TestDefaultBridgeCanBeChosen(t *testing.T) {
 	d.configure(`{"bridge": "br-lan", "fixed-cidr": "10.78.0.128/25"}`)
 	got := newPeer(t, d.Engine, "", container.HostConfig{}).on("bridge")
 	require.Equal(t, "10.78.0.128 10.78.0.9", got.IPAddress.String()+" "+got.Gateway.String())
+	for _, changed := range []string{`{}`, `{"bridge": "none"}`} {
+		d.configure(changed)
+		require.Equal(t, "br-lan", device(), changed)
+		require.Contains(t, fmt.Sprint(d.Warnings()), "not applied while containers run", changed)
+		rules, err := exec.Command("nft", "list", "table", "ip", "corebox-box").CombinedOutput()
+		require.NoError(t, err, "%s", rules)
+		require.Contains(t, string(rules), "br-lan", changed)
+	}
+	require.Equal(t, "10.78.0.129", newPeer(t, d.Engine, "", container.HostConfig{}).on("bridge").IPAddress.String())
 	d.removeAll()
 
 	d.configure(`{"bridge": "none"}`)

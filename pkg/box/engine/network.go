@@ -268,6 +268,7 @@ func (e *Engine) plugInAgain(r *Record) {
 		return
 	}
 	err := e.Networks.Restore(r.ID, r.Name, r.Networks, r.Ports)
+	e.Networks.Announce(r.ID, e.namespacePath(r.ID))
 	err = errors.Join(err, e.openLinks(r))
 	if r := e.withDNS(r); named(r) || e.usesEmbeddedDNS(r.ID) {
 		err = errors.Join(err, e.Networks.Serve(r.ID, e.namespacePath(r.ID), r.Host.DNS))

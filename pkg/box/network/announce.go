@@ -15,7 +15,8 @@ import (
 // An announcer tells the host and the containers on a bridge which MAC address an IP address has
 // now. They may remember that of the last container with the address.
 //
-// It sends from the bridge, because a new port drops frames until the kernel has enabled it.
+// It sends before the container starts, and so from the bridge, because a new port drops frames until
+// the kernel has enabled it. The advertiser follows up.
 type announcer struct {
 	socket int // 0 until it is needed. It stays open: closing one takes tens of milliseconds
 
@@ -38,17 +39,17 @@ func (a *announcer) evict(address netip.Addr, port string) {
 	}
 }
 
-func (a *announcer) announce(p *plug) error {
+// announce only updates the host if silent is set.
+func (a *announcer) announce(p *plug, silent bool) error {
 	link, err := netlink.LinkByName(p.parent)
 	if err != nil {
 		return err
 	}
 	if a.socket == 0 {
-		socket, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0) // receives nothing
+		a.socket, err = packetSocket()
 		if err != nil {
-			return fmt.Errorf("cannot open a packet socket: %w", err)
+			return err
 		}
-		a.socket = socket
 	}
 	for _, prefix := range p.addresses {
 		address := prefix.Addr()
@@ -59,21 +60,37 @@ func (a *announcer) announce(p *plug) error {
 		if err != nil && !errors.Is(err, unix.ENOENT) {
 			return fmt.Errorf("cannot delete the host's neighbour entry for %s: %w", address, err)
 		}
-		if p.isolated { // the others must keep the host's MAC address for it; see links.go
+		if silent || p.isolated { // the neighbours of an isolated one must keep the host's MAC address for it; see links.go
 			continue
 		}
-		to := &unix.SockaddrLinklayer{Ifindex: link.Attrs().Index, Halen: 6}
-		var packet []byte
-		if address.Is4() {
-			to.Protocol, to.Addr = networkOrder(unix.ETH_P_ARP), [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
-			packet = arpAnnouncement(p.mac, address)
-		} else {
-			to.Protocol, to.Addr = networkOrder(unix.ETH_P_IPV6), [8]byte{0x33, 0x33, 0, 0, 0, 1}
-			packet = neighbourAdvertisement(p.mac, address)
+		if err := sendAnnouncement(a.socket, link, p.mac, address); err != nil {
+			return err
 		}
-		if err := unix.Sendto(a.socket, packet, 0, to); err != nil {
-			return fmt.Errorf("cannot announce %s: %w", address, err)
-		}
+	}
+	return nil
+}
+
+// packetSocket returns one that receives nothing.
+func packetSocket() (int, error) {
+	socket, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return 0, fmt.Errorf("cannot open a packet socket: %w", err)
+	}
+	return socket, nil
+}
+
+func sendAnnouncement(socket int, from netlink.Link, mac net.HardwareAddr, address netip.Addr) error {
+	to := &unix.SockaddrLinklayer{Ifindex: from.Attrs().Index, Halen: 6}
+	var packet []byte
+	if address.Is4() {
+		to.Protocol, to.Addr = networkOrder(unix.ETH_P_ARP), [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+		packet = arpAnnouncement(mac, address)
+	} else {
+		to.Protocol, to.Addr = networkOrder(unix.ETH_P_IPV6), [8]byte{0x33, 0x33, 0, 0, 0, 1}
+		packet = neighbourAdvertisement(mac, address)
+	}
+	if err := unix.Sendto(socket, packet, 0, to); err != nil {
+		return fmt.Errorf("cannot announce %s: %w", address, err)
 	}
 	return nil
 }
@@ -113,13 +130,4 @@ func neighbourAdvertisement(mac net.HardwareAddr, address netip.Addr) []byte {
 	binary.BigEndian.PutUint16(message[2:], ^uint16(sum))
 
 	return slices.Concat([]byte{6 << 4, 0, 0, 0, 0, length, unix.IPPROTO_ICMPV6, hopLimit}, ends, message)
-}
-
-// notifySysctls has the kernel announce a macvlan interface itself when it comes up.
-func notifySysctls(addresses []netip.Prefix) string {
-	list := "net.ipv4.conf.IFNAME.arp_notify=1"
-	if slices.ContainsFunc(addresses, func(a netip.Prefix) bool { return a.Addr().Is6() }) {
-		list += ",net.ipv6.conf.IFNAME.ndisc_notify=1"
-	}
-	return list
 }

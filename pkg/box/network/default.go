@@ -176,6 +176,9 @@ func (n *Networks) withHostBridge(old *api.Network, name string) (*api.Network, 
 // configureBridge brings the stored default network in line with the settings, unless
 // containers are running on it. The caller holds mu.
 func (n *Networks) configureBridge() error {
+	if err := n.keepHostBridge(); err != nil {
+		return err
+	}
 	old, err := n.find("bridge")
 	if err != nil || n.hostBridge {
 		return err

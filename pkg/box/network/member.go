@@ -57,7 +57,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 		}
 	}
 	if one.Driver == "bridge" {
-		if err := n.announcer.announce(p); err != nil {
+		if err := n.announcer.announce(p, scheduleOf(one).count == 0); err != nil {
 			n.log.WithError(err).WithField("container", id).Warn("cannot announce the container's MAC address; others may not reach it for a minute")
 		}
 	}
@@ -67,6 +67,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 		delete(m.plugs, one.ID)
 		return nil, errors.Join(err, disconnect(namespace, settings))
 	}
+	n.advertiser.start(namespace, p.port, addresses(settings), scheduleOf(one))
 	return settings, n.follow(m)
 }
 
@@ -290,6 +291,7 @@ func (n *Networks) Close() {
 	n.members, n.restored = map[string]*member{}, false
 	n.disconnect()
 	n.announcer.close()
+	n.advertiser.close()
 	n.mu.Unlock()
 	for _, m := range members {
 		for _, p := range m.published {

@@ -64,7 +64,8 @@ type Networks struct {
 	opened     map[opening]bool // by those rules
 	hostBridge bool             // Bridge.Name has replaced the stored default network; see overrideBridge
 
-	announcer announcer
+	announcer  announcer
+	advertiser *advertiser
 }
 
 // Open reads the networks and makes those that every machine has: bridge, host and none. It
@@ -79,6 +80,7 @@ func Open(db *bbolt.DB, defaultBridge netip.Prefix, walled bool, log *logrus.Ent
 // OpenWith is Open with all settings.
 func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error) {
 	n := &Networks{db: db, config: config, walled: !config.NoFirewall, log: log, all: map[string]*api.Network{}, members: map[string]*member{}}
+	n.advertiser = newAdvertiser(log)
 	if n.walled {
 		var err error
 		if n.blocked, err = markedBefore(noRouting); err != nil {

@@ -34,6 +34,7 @@ const (
 	optionTrusted       = "com.docker.network.bridge.trusted_host_interfaces"
 	optionDefault       = "com.docker.network.bridge.default_bridge"
 	optionAnnouncements = "com.docker.network.advertise_addr_nmsgs"
+	optionInterval      = "com.docker.network.advertise_addr_ms"
 
 	endpointName    = "com.docker.network.endpoint.ifname"
 	endpointSysctls = "com.docker.network.endpoint.sysctls"
@@ -49,6 +50,7 @@ type option struct {
 func driverOptions(driver string) []option {
 	isBool := func(s string) bool { _, err := strconv.ParseBool(s); return err == nil }
 	isFalse := func(s string) bool { value, err := strconv.ParseBool(s); return err == nil && !value }
+	isGiven := func(s string) bool { return s != "" }
 	oneOf := func(values ...string) func(string) bool {
 		return func(s string) bool { return slices.Contains(values, s) }
 	}
@@ -65,6 +67,8 @@ func driverOptions(driver string) []option {
 		{optionIPv4, "true or false", isBool},
 		{optionIPv6, "true or false", isBool},
 		{optionPrefix, "the start of an interface name", func(s string) bool { return isInterface(s + "00") }},
+		{optionAnnouncements, "a number", isGiven}, // parseSchedule has the limits of both
+		{optionInterval, "a number", isGiven},
 	}
 	switch driver {
 	case "bridge":
@@ -74,7 +78,7 @@ func driverOptions(driver string) []option {
 			option{optionSource4, "an IPv4 address", is(netip.Addr.Is4)}, option{optionSource6, "an IPv6 address", is(netip.Addr.Is6)},
 			option{optionMode4, modes, isMode}, option{optionMode6, modes, isMode},
 			option{optionInhibit, "true or false", isBool}, option{optionTrusted, "interface names with colons between them", areInterfaces},
-			option{optionDefault, "false: only the network bridge is the default", isFalse}, option{optionAnnouncements, "1", oneOf("1")})
+			option{optionDefault, "false: only the network bridge is the default", isFalse})
 	case "ipvlan":
 		return append(common, parent, option{optionIPVlan, "l2, l3 or l3s", oneOf("", "l2", "l3", "l3s")},
 			option{optionIPVlanFlag, "bridge, private or vepa", oneOf("", "bridge", "private", "vepa")})
@@ -110,7 +114,11 @@ func off(one *api.Network, name string) bool {
 }
 
 func checkOptions(driver string, given map[string]string) error {
-	return checkAgainst(driverOptions(driver), driver+" network", given)
+	if err := checkAgainst(driverOptions(driver), driver+" network", given); err != nil {
+		return err
+	}
+	_, err := parseSchedule(given)
+	return err
 }
 
 // checkMTU refuses an MTU with which the kernel disables IPv6 (RFC 8200, section 5).

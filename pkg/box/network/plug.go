@@ -68,7 +68,7 @@ func (p *plug) connect(namespace string) error {
 	defer ours.Close()
 	parent, err := ours.LinkByName(p.parent)
 	if err != nil {
-		return fmt.Errorf("cannot find the network's interface %s: %w", p.parent, err)
+		return fmt.Errorf("cannot find the network's interface %s: %w; if it is boxd's own bridge, a restart of boxd creates it again", p.parent, err)
 	}
 	return inside(namespace, func(ns netlink.NsFd, theirs *netlink.Handle) error {
 		name := cmp.Or(p.name, freeName(theirs, p.prefix))
@@ -78,9 +78,6 @@ func (p *plug) connect(namespace string) error {
 		if !slices.ContainsFunc(p.addresses, func(a netip.Prefix) bool { return a.Addr().Is6() }) {
 			// With a link-local address it would greet all others on the bridge, several times.
 			_ = setSysctls(ns, disableIPv6, name) // fails without IPv6
-		}
-		if p.macvlan {
-			_ = setSysctls(ns, notifySysctls(p.addresses), name) // without them, neighbours' caches expire
 		}
 		if err := errors.Join(p.configure(theirs, name), setSysctls(ns, p.sysctls, name)); err != nil {
 			// A running container would stay on the network, with an address that counts as free.

@@ -65,7 +65,10 @@ func (n *Networks) Publish(id string, ports api.PortMap) (api.PortMap, error) {
 			p.close()
 		}
 	}
-	return chosen, errors.Join(n.sync(id), n.lead(m))
+	if err := n.sync(id); err != nil {
+		return nil, err
+	}
+	return chosen, n.lead(m)
 }
 
 // follow leads a container's ports to its preferred network, or nowhere, after it has joined or
@@ -77,10 +80,11 @@ func (n *Networks) follow(m *member) error {
 			p.to, moved = netip.AddrPortFrom(to, p.to.Port()), true
 		}
 	}
+	failed := n.sync(m.id) // the rules follow even so
 	if !moved {
-		return errors.Join(n.sync(m.id), n.syncOpenings())
+		return errors.Join(failed, n.syncOpenings())
 	}
-	return errors.Join(n.sync(m.id), n.lead(m))
+	return errors.Join(failed, n.lead(m))
 }
 
 // lead writes the rules after a container's ports have changed. The kernel asks them only for the
