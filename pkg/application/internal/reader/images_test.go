@@ -19,6 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -85,7 +87,7 @@ volumes: {data: }
 func TestDriversThatANodeLacksAreRefused(t *testing.T) {
 	for resources, want := range map[string]string{
 		"networks: {net: {driver: overlay}}\nvolumes: {data: }": "remove its driver",
-		"networks: {net: {driver: weave}}\nvolumes: {data: }":   "only bridge and macvlan",
+		"networks: {net: {driver: weave}}\nvolumes: {data: }":   "only bridge, macvlan and ipvlan",
 		"networks: {net: }\nvolumes: {data: {driver: rexray}}":  "only local",
 	} {
 		_, _, err := read(t, map[string]string{"compose.yaml": "services: {web: {image: a, networks: [net], volumes: ['data:/data']}}\n" + resources})
@@ -93,4 +95,6 @@ func TestDriversThatANodeLacksAreRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", resources, err, want)
 		}
 	}
+	_, _, err := read(t, map[string]string{"compose.yaml": "services: {web: {image: a, runtime: runsc}}"})
+	require.ErrorContains(t, err, "a node has only runc")
 }

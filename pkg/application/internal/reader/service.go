@@ -101,13 +101,16 @@ func (d *draft) check() error {
 
 // checkDrivers refuses here what would fail only in a node's turn.
 func (d *draft) checkDrivers() error {
+	if runtime := d.config.Runtime; runtime != "" && runtime != "runc" {
+		return fmt.Errorf("it needs the runtime %s, and a node has only runc; remove 'runtime', or use an image that runs there", runtime)
+	}
 	for name, network := range d.alone.Networks {
 		switch network.Driver {
-		case "", "bridge", "macvlan":
+		case "", "bridge", "macvlan", "ipvlan":
 		case "overlay":
 			return fmt.Errorf("the network %s is an overlay, which a cluster does not have; remove its driver, and publish the ports that other nodes need", name)
 		default:
-			return fmt.Errorf("the network %s has the driver %s, and a node has only bridge and macvlan", name, network.Driver)
+			return fmt.Errorf("the network %s has the driver %s, and a node has only bridge, macvlan and ipvlan", name, network.Driver)
 		}
 	}
 	for name, volume := range d.alone.Volumes {
