@@ -121,7 +121,7 @@ type Backend struct {
 	unlinked   error           // why db is no longer the file at path; protected by write
 	closed     bool            // protected by write
 	keeper     *keeper         // nil without a manifest; protected by write
-	loaded     []*mvcc.Version // by OpenCached, for the first Load
+	loaded     []*mvcc.Version // by OpenCached or Examine, for the next Load
 
 	damage     atomic.Pointer[error]   // see note
 	found      func(error)             // see OnDamage; may be nil
@@ -335,10 +335,11 @@ func (b *Backend) Get(bucket Bucket, key string) []byte {
 	}
 	var value []byte
 	b.view(func(tx *bbolt.Tx) error {
-		if v := tx.Bucket([]byte(bucket)).Get([]byte(key)); v != nil {
+		v, err := get(tx.Bucket([]byte(bucket)), []byte(key))
+		if v != nil {
 			value = append([]byte{}, v...)
 		}
-		return nil
+		return err
 	})
 	return value
 }
@@ -352,10 +353,17 @@ func (b *Backend) Each(bucket Bucket, visit func(key, value []byte) error) error
 		defer b.scanning()()
 	}
 	err := b.view(func(tx *bbolt.Tx) error {
-		if bucket == Labels && tx.Bucket([]byte(bucket)) == nil {
+		records := tx.Bucket([]byte(bucket))
+		if bucket == Labels && records == nil {
 			return nil
 		}
-		return tx.Bucket([]byte(bucket)).ForEach(visit)
+		if bucket == Keys { // see links.go
+			return records.ForEach(visit)
+		}
+		if err := checkTree(records); err != nil {
+			return err
+		}
+		return records.ForEach(visit)
 	})
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", b.path, err)
@@ -434,11 +442,20 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 		return nil, fmt.Errorf("cannot start a snapshot: %w", err)
 	}
 	s := &Snapshot{backend: b, file: db, tx: tx, end: end, Size: tx.Size()}
-	err = guarded(func() error {
+	err = guarded(func() (err error) {
 		meta := tx.Bucket([]byte(Meta))
-		s.Revision, s.Index, s.Term = newestRevision(tx), number(meta.Get([]byte(MetaIndex))), number(meta.Get([]byte(MetaTerm)))
+		s.Index, s.Term = number(meta.Get([]byte(MetaIndex))), number(meta.Get([]byte(MetaTerm)))
 		s.ConfState = append([]byte(nil), meta.Get([]byte(MetaConfState))...)
-		return nil
+		s.compacted = -1
+		if data := meta.Get([]byte(MetaFinishedCompact)); len(data) >= 8 {
+			s.compacted = int64(binary.BigEndian.Uint64(data))
+		}
+		s.Revision = max(s.compacted, 1)
+		last, err := lastRevision(tx.Bucket([]byte(Keys)))
+		if len(last) >= 8 {
+			s.Revision = max(s.Revision, int64(binary.BigEndian.Uint64(last)))
+		}
+		return err
 	})
 	if err != nil {
 		return nil, errors.Join(b.note(err), end())
@@ -452,6 +469,7 @@ type Snapshot struct {
 	Revision    int64
 	Index, Term uint64
 	ConfState   []byte // JSON
+	compacted   int64  // the revision; -1 if there was no compaction
 	backend     *Backend
 	file        *file
 	tx          *bbolt.Tx

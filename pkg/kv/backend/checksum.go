@@ -34,9 +34,12 @@ func recordHash(bucket, key, value []byte) uint64 {
 	return uint64(name+uint32(len(value)))<<32 | uint64(crc32.Update(name, table, value))
 }
 
+var positionBuckets = []Bucket{Meta, Cluster, Members}
+
 // position changes whenever any version of kvd or etcd changes the content.
 func position(tx *bbolt.Tx) (hash uint64) {
-	for _, name := range [][]byte{[]byte(Meta), []byte(Cluster), []byte(Members)} {
+	for _, name := range positionBuckets {
+		name := []byte(name)
 		if bucket := tx.Bucket(name); bucket != nil {
 			c := bucket.Cursor()
 			for key, value := c.First(); key != nil; key, value = c.Next() {
@@ -70,11 +73,19 @@ type writer struct {
 func update(db *file, write func(*writer) error) error {
 	return db.transact(func(tx *bbolt.Tx) error {
 		db.AllocSize = int(min(tx.Size(), 16<<20)) // a small file stays small, whatever is mapped
+		for _, name := range positionBuckets {
+			if err := checkTree(tx.Bucket([]byte(name))); err != nil {
+				return err
+			}
+		}
 		w := &writer{tx: tx}
 		w.sum, _, _ = storedChecksum(tx)
 		if keys := tx.Bucket([]byte(Keys)); keys != nil {
 			keys.FillPercent = 0.9 // revisions only grow
-			w.newest, _ = keys.Cursor().Last()
+			var err error
+			if w.newest, err = lastRevision(keys); err != nil {
+				return err
+			}
 		}
 		if err := write(w); err != nil {
 			return err
@@ -99,7 +110,9 @@ func (w *writer) apply(changes ...change) error {
 		}
 		if c.bucket == Keys && bytes.Compare(c.key, w.newest) > 0 {
 			w.newest = c.key // the common case needs no lookup
-		} else if old := w.bucket.Get(c.key); old != nil {
+		} else if old, err := get(w.bucket, c.key); err != nil {
+			return err
+		} else if old != nil {
 			w.sum -= recordHash(w.name, c.key, old)
 		}
 		var err error
@@ -121,7 +134,10 @@ func (w *writer) apply(changes ...change) error {
 func (w *writer) checkStored(versions []*mvcc.Version) error {
 	keys := w.tx.Bucket([]byte(Keys))
 	for _, v := range versions {
-		data := keys.Get(Revision(v.Mod, v.Sub, v.Deleted()))
+		data, err := get(keys, Revision(v.Mod, v.Sub, v.Deleted()))
+		if err != nil {
+			return err
+		}
 		if data == nil { // it is new in this batch
 			continue
 		}
@@ -160,10 +176,36 @@ func checkSum(tx *bbolt.Tx, sum uint64) error {
 // Members that have applied the same entries have the same one.
 func ContentHash(path string) (hash uint64, err error) {
 	_, err = inspect(path, func(bucket, key, value []byte) error {
-		if name := Bucket(bucket); name == Keys || name == Users || name == Roles {
+		if isContent(bucket) {
 			hash += recordHash(bucket, key, value)
 		}
 		return nil
+	})
+	return hash, err
+}
+
+func isContent(bucket []byte) bool {
+	name := Bucket(bucket)
+	return name == Keys || name == Users || name == Roles
+}
+
+// ContentHash is the function of that name for a file that is open to be written. It does not read the
+// versions, but takes the other buckets out of the checksum.
+func (b *Backend) ContentHash() (hash uint64, err error) {
+	err = b.view(func(tx *bbolt.Tx) error {
+		hash, _, _ = storedChecksum(tx)
+		return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
+			if isContent(name) {
+				return nil
+			}
+			if err := checkTree(bucket); err != nil {
+				return err
+			}
+			return bucket.ForEach(func(key, value []byte) error {
+				hash -= recordHash(name, key, value)
+				return nil
+			})
+		})
 	})
 	return hash, err
 }

@@ -91,7 +91,14 @@ func (f *file) begin(writable bool) (*bbolt.Tx, error) {
 	if int64(meta.Tx()) < least {
 		return nil, fmt.Errorf("%w: the meta page of transaction %d is invalid", ErrDamaged, least)
 	}
-	return f.Begin(writable)
+	tx, err := f.Begin(writable)
+	if err != nil {
+		return nil, err
+	}
+	if err := guarded(func() error { return checkRoot(tx) }); err != nil {
+		return nil, errors.Join(err, tx.Rollback())
+	}
+	return tx, nil
 }
 
 // transact is DB.Update without its way of rolling back after a panic, which reads every page in

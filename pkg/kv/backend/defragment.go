@@ -87,9 +87,9 @@ func (b *Backend) Defragment() (err error) {
 // newest returns the revision of the last version, nil when there is none.
 func (b *Backend) newest() (revision []byte) {
 	b.view(func(tx *bbolt.Tx) error {
-		key, _ := tx.Bucket([]byte(Keys)).Cursor().Last()
+		key, err := lastRevision(tx.Bucket([]byte(Keys)))
 		revision = slices.Clone(key)
-		return nil
+		return err
 	})
 	return revision
 }

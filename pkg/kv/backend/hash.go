@@ -1,14 +1,12 @@
 package backend
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"slices"
 	"sync"
-
-	"go.etcd.io/bbolt"
 
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
@@ -69,79 +67,76 @@ func (b *Backend) HashKV(rev int64, newest func() *mvcc.View) (hash uint32, comp
 	return hash, compacted, at, nil
 }
 
-func (b *Backend) hashKV(rev int64, newest func() *mvcc.View) (hash uint32, compacted, at int64, err error) {
-	if err := b.Damage(); err != nil {
-		return 0, 0, 0, err
-	}
-	defer b.scanning()()
-	err = b.view(func(tx *bbolt.Tx) error {
-		keys := tx.Bucket([]byte(Keys))
-		last := int64(1)
-		if key, _ := keys.Cursor().Last(); len(key) >= 8 {
-			last = int64(binary.BigEndian.Uint64(key))
-		}
-		compacted = -1
-		if data := tx.Bucket([]byte(Meta)).Get([]byte(MetaFinishedCompact)); len(data) >= 8 {
-			compacted = int64(binary.BigEndian.Uint64(data))
-		}
-		last = max(last, compacted)
-		switch {
-		case rev <= 0:
-			rev = last
-		case rev < compacted:
-			return mvcc.ErrCompacted
-		case rev > last:
-			return mvcc.ErrFutureRev
-		}
-		hash = crc32.Checksum([]byte(Keys), castagnoli())
-		view := newest()
-		alive, err := view.Count(nil, nil, rev)
-		if err != nil {
-			return err
-		}
-		defer forget(tx)
-		mapped := window{tx: tx}
-		stored, name := sumBesideKeys(tx), []byte(Keys)
-		err = keys.ForEach(func(key, value []byte) error {
-			mapped.read(len(value))
-			stored += recordHash(name, key, value)
-			mod := int64(binary.BigEndian.Uint64(key))
-			if mod > rev {
-				return nil
-			}
-			// Of what the compaction could have taken, the sum has what a compaction at rev
-			// would leave. That is etcd's rule, and so is the exception.
-			if mod <= compacted && alive > 0 {
-				if left, err := leaves(view, rev, mod, value); !left {
-					return err
-				}
-			}
-			if mod == compacted && len(key) == 18 { // a tombstone
-				return nil
-			}
-			hash = crc32.Update(crc32.Update(hash, castagnoli(), key), castagnoli(), value)
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		return checkSum(tx, stored)
-	})
-	return hash, compacted, rev, err
+// A piece is a version's part of a hash. The file is read in its own order, which after many
+// compactions is far from that of the revisions, and the pieces are put together afterwards.
+type piece struct {
+	mod       int64
+	sub       int32
+	size, crc uint32 // of the record's key and value
 }
 
-// sumBesideKeys returns what all buckets but Keys add to the file's checksum.
-func sumBesideKeys(tx *bbolt.Tx) (sum uint64) {
-	_ = tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error { // neither function fails
-		if Bucket(name) == Keys {
+func (b *Backend) hashKV(rev int64, newest func() *mvcc.View) (hash uint32, compacted, at int64, err error) {
+	s, err := b.Snapshot()
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	defer func() { _ = s.Close() }() // it is only read
+	switch {
+	case rev <= 0:
+		rev = s.Revision
+	case rev < s.compacted:
+		return 0, s.compacted, rev, mvcc.ErrCompacted
+	case rev > s.Revision:
+		return 0, s.compacted, rev, mvcc.ErrFutureRev
+	}
+	pieces, err := s.pieces(rev, newest())
+	if err != nil {
+		return 0, s.compacted, rev, err
+	}
+	slices.SortFunc(pieces, func(a, b piece) int { return cmp.Or(cmp.Compare(a.mod, b.mod), cmp.Compare(a.sub, b.sub)) })
+	hash = crc32.Checksum([]byte(Keys), castagnoli())
+	zeros := make([]byte, 64<<10)
+	for _, p := range pieces {
+		// A CRC is linear: that of two texts is that of the second, and the first one's shifted by as many zeros.
+		for left := int(p.size); left > 0; left -= len(zeros) {
+			hash = ^crc32.Update(^hash, castagnoli(), zeros[:min(left, len(zeros))])
+		}
+		hash ^= p.crc
+	}
+	return hash, s.compacted, rev, nil
+}
+
+// pieces returns those of the versions that count for the hash of revision rev.
+func (s *Snapshot) pieces(rev int64, view *mvcc.View) ([]piece, error) {
+	alive, err := view.Count(nil, nil, rev)
+	if err != nil {
+		return nil, err
+	}
+	pieces := make([]piece, 0, alive+alive/8) // most stores have little history
+	_, err = s.walk(context.Background(), func(bucket, key, value []byte) error {
+		if Bucket(bucket) != Keys {
 			return nil
 		}
-		return bucket.ForEach(func(key, value []byte) error {
-			sum += recordHash(name, key, value)
+		if !isRevision(key) {
+			return fmt.Errorf("%w: invalid revision %x", ErrDamaged, key)
+		}
+		p := placeOf(key)
+		isCompactedTombstone := p.mod == s.compacted && len(key) == 18
+		if p.mod > rev || isCompactedTombstone {
 			return nil
-		})
+		}
+		// Of what the compaction could have taken, the sum has what a compaction at rev
+		// would leave. That is etcd's rule, and so is the exception.
+		if p.mod <= s.compacted && alive > 0 {
+			if left, err := leaves(view, rev, p.mod, value); !left {
+				return err
+			}
+		}
+		crc := crc32.Update(crc32.Checksum(key, castagnoli()), castagnoli(), value)
+		pieces = append(pieces, piece{p.mod, p.sub, uint32(len(key) + len(value)), crc})
+		return nil
 	})
-	return sum
+	return pieces, err
 }
 
 // leaves says whether the encoded version of revision mod is its key's newest at rev.

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 
-	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
@@ -28,6 +28,9 @@ func (b *Backend) Load() (*mvcc.Store, error) {
 			return nil, fmt.Errorf("cannot read %s: %w", b.path, err)
 		}
 	}
+	if len(versions) > 100_000 {
+		runtime.GC() // so that the index reuses the memory that reading the file took
+	}
 	mvcc.SortByRevision(versions)
 	var last, compacted int64
 	if len(versions) > 0 {
@@ -45,6 +48,10 @@ func (b *Backend) collector(versions *[]*mvcc.Version) visitor {
 	if b.values != nil {
 		newVersion = b.values.current().NewVersion
 	}
+	return collect(versions, newVersion)
+}
+
+func collect(versions *[]*mvcc.Version, newVersion versionMaker) visitor {
 	return func(bucket, key, value []byte) error {
 		if Bucket(bucket) != Keys {
 			return nil
@@ -55,19 +62,6 @@ func (b *Backend) collector(versions *[]*mvcc.Version) visitor {
 		}
 		*versions = append(*versions, v)
 		return nil
-	}
-}
-
-// A window keeps a scan from mapping the whole file beside the copy in the heap.
-type window struct {
-	tx    *bbolt.Tx
-	bytes int
-}
-
-func (w *window) read(n int) {
-	if w.bytes += n; w.bytes > 4<<20 {
-		forget(w.tx)
-		w.bytes = 0
 	}
 }
 

@@ -101,6 +101,20 @@ func TestLostMetaPageIsNoRollback(t *testing.T) {
 	require.ErrorIs(t, c.Commit(&Batch{}, 2, 1), ErrDamaged)
 }
 
+func TestInstallKeepsTheDamagedFileWithItsManifest(t *testing.T) {
+	c, path := withManifest(t)
+	require.NoError(t, os.Truncate(path, 10*4096))
+	require.ErrorIs(t, c.Verify(t.Context()), ErrDamaged)
+	require.NoError(t, c.Install(churn(t, 1)))
+	require.NoError(t, c.Damage())
+	require.NoError(t, c.Close())
+
+	b, err := OpenDamaged(Damaged(path), owner, ErrDamaged, 0, 0)
+	require.NoError(t, err)
+	require.NotZero(t, countLost(t, b, c.store))
+	require.NoError(t, b.Close())
+}
+
 func TestManifestIsRenewed(t *testing.T) {
 	c, path := withManifest(t)
 	for range 3 {

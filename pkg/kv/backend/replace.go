@@ -7,12 +7,41 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
+
+// A Candidate is a snapshot from another member that has passed Check.
+type Candidate struct {
+	Index    uint64 // the last entry that it holds
+	path     string
+	source   *source // nil unless the versions have been read
+	versions []*mvcc.Version
+}
+
+// Examine checks a snapshot from another member, whole and synced at path. If preload is set, it reads
+// the versions in the same pass, for the Load that follows InstallCandidate.
+func (b *Backend) Examine(path string, preload bool) (*Candidate, error) {
+	c := &Candidate{path: path}
+	var visit visitor
+	if preload && b.values != nil {
+		c.source = b.values.newSource()
+		visit = collect(&c.versions, c.source.cache.NewVersion)
+	}
+	file, err := (&Backend{path: path}).open(visit)
+	if err != nil {
+		return nil, err
+	}
+	c.Index, _ = file.Index()
+	return c, file.Close()
+}
 
 // Install puts a snapshot from another member, already whole and synced at path, in the
 // place of the file. Power may fail at any point: then the old file is still there, or the
 // new one. An old file that is damaged is kept, under the name Damaged.
-func (b *Backend) Install(path string) error {
+func (b *Backend) Install(path string) error { return b.InstallCandidate(&Candidate{path: path}) }
+
+// InstallCandidate is Install. Nothing may be committed before the next Load.
+func (b *Backend) InstallCandidate(c *Candidate) error {
 	b.write.Lock()
 	defer b.write.Unlock()
 	defer b.sums.forget()
@@ -29,10 +58,11 @@ func (b *Backend) Install(path string) error {
 	if err := b.dropManifest(); err != nil {
 		return err
 	}
-	b.values.replace()
-	if err := b.replace(path); err != nil {
+	b.values.replace(c.source)
+	if err := b.replace(c.path); err != nil {
 		return err
 	}
+	b.loaded, c.versions = c.versions, nil
 	b.dropDamage()
 	b.damage.Store(nil)
 	return nil

@@ -3,6 +3,8 @@ package backend
 import (
 	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Once the path names another file, a commit to the open one would be gone at the next start.
@@ -24,4 +26,19 @@ func TestNoCommitToAReplacedFile(t *testing.T) {
 	}
 	must(t, next.Close())
 	must(t, b.Close())
+}
+
+func TestCandidateBringsItsVersions(t *testing.T) {
+	other, path := withManifest(t)
+	require.NoError(t, other.Close())
+	c := openCached(t, filepath.Join(t.TempDir(), "db"))
+	c.put("old")
+	c.flush()
+	candidate, err := c.Examine(path, true)
+	require.NoError(t, err)
+	require.NotEmpty(t, candidate.versions)
+	require.NoError(t, c.InstallCandidate(candidate))
+	require.Zero(t, countLost(t, c.Backend, other.store))
+	_, misses := c.CacheUsage()
+	require.NotZero(t, misses, "the values come from the new file, through the current cache")
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
@@ -96,16 +95,4 @@ const noteField = 100
 func (b *Batch) DeleteVersion(v *mvcc.Version) {
 	b.Delete(Keys, Revision(v.Mod, v.Sub, v.Deleted()))
 	b.deleted = append(b.deleted, v)
-}
-
-// newestRevision returns the revision of the store that a transaction sees.
-func newestRevision(tx *bbolt.Tx) int64 {
-	last, _ := tx.Bucket([]byte(Keys)).Cursor().Last()
-	newest := int64(1)
-	for _, revision := range [][]byte{last, tx.Bucket([]byte(Meta)).Get([]byte(MetaFinishedCompact))} {
-		if len(revision) >= 8 {
-			newest = max(newest, int64(binary.BigEndian.Uint64(revision)))
-		}
-	}
-	return newest
 }

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,7 +26,6 @@ type values struct {
 	mayLinger    func() bool // nil for never
 
 	mu     sync.Mutex // also of the transactions in past
-	cache  *mvcc.Cache
 	source *source
 	past   []*pastState
 }
@@ -42,18 +42,20 @@ type pastState struct {
 // BEFORE Load.
 func (b *Backend) Cache(small, large int64) {
 	b.values = &values{backend: b, small: small, large: large, linger: lingerTime}
-	b.values.newCache()
+	b.values.source = b.values.newSource()
 }
 
 // A source is the mvcc.Source of one cache.
 type source struct {
 	*values
+	cache    *mvcc.Cache
 	replaced atomic.Bool // the file is another member's by now, which need not have its versions
 }
 
-func (s *values) newCache() {
-	s.source = &source{values: s}
-	s.cache = mvcc.NewCache(s.source, s.small, s.large)
+func (s *values) newSource() *source {
+	next := &source{values: s}
+	next.cache = mvcc.NewCache(next, s.small, s.large)
+	return next
 }
 
 // Linger lets readers get values for a while after a compaction has removed them, as long as
@@ -71,7 +73,7 @@ func (b *Backend) CacheUsage() (bytes int64, misses uint64) {
 func (s *values) current() *mvcc.Cache {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cache
+	return s.source.cache
 }
 
 // retire comes before the commit of a batch, and stored after it. Both do nothing without a cache.
@@ -92,8 +94,8 @@ func (s *values) stored(batch *Batch) {
 	}
 }
 
-// replace comes before another member's file takes the place of this one.
-func (s *values) replace() {
+// replace comes before another member's file takes the place of this one. next may be nil.
+func (s *values) replace(next *source) {
 	if s == nil {
 		return
 	}
@@ -101,7 +103,7 @@ func (s *values) replace() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.source.replaced.Store(true)
-	s.newCache()
+	s.source = cmp.Or(next, s.newSource())
 }
 
 func (s *values) keepState() {
@@ -197,7 +199,13 @@ func (s *values) lookUp(v *mvcc.Version) (value []byte, err error) {
 
 func readValue(tx *bbolt.Tx, revision []byte) (value []byte, err error) {
 	err = guarded(func() error {
-		data := tx.Bucket([]byte(Keys)).Get(revision)
+		if err := checkRoot(tx); err != nil { // a past state has begun long ago
+			return err
+		}
+		data, err := get(tx.Bucket([]byte(Keys)), revision)
+		if err != nil {
+			return err
+		}
 		if data == nil {
 			return mvcc.ErrCompacted
 		}

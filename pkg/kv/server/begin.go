@@ -1,9 +1,6 @@
 package server
 
-import (
-	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-)
+import "github.com/corebox-os/corebox/pkg/kv/cluster"
 
 // Begin fills a data directory as the first Start of a first member does, but asks no other
 // member and runs nothing. When there is a store's file already, the new cluster begins with
@@ -14,16 +11,13 @@ func Begin(config Config) error {
 	if err != nil {
 		return err
 	}
-	if err := s.writeFirst(first); err != nil {
+	content, err := s.writeFirst(first)
+	if err != nil {
 		return err
 	}
 	// Members that begin with different data, or with none, must not take each other for one
 	// cluster: raft would hold their first entries for equal.
 	if !s.blankStore() {
-		content, err := backend.ContentHash(s.file("db"))
-		if err != nil {
-			return err
-		}
 		me.Cluster, me.Restored = cluster.ID([]uint64{me.Cluster, content}), true
 	}
 	return me.write(s.config.Dir)

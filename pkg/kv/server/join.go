@@ -125,7 +125,7 @@ func (s *Server) settle() error {
 		return fmt.Errorf("cannot join cluster %x: this member's --initial-cluster describes cluster %x", place.Cluster, me.Cluster)
 	}
 	// The identity comes last: without it, all of this happens again.
-	if err := s.writeFirst(first); err != nil {
+	if _, err := s.writeFirst(first); err != nil {
 		return err
 	}
 	s.me = me

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/corebox-os/corebox/pkg/kv/apply"
+	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/replica"
 )
@@ -29,12 +30,12 @@ type loop struct {
 	reading
 	storing
 
-	weighed  int64     // revision at which the store was last held against its quota
-	alarming *proposal // the last that raised NOSPACE for a quota
-	lost     []uint64  // members whose messages could not be sent
-	received *received // the snapshot that is being installed
-	leaveAt  uint64    // tick at which a removed member ends; 0 for the others
-	fatal    error     // ends the loop
+	weighed  int64              // revision at which the store was last held against its quota
+	alarming *proposal          // the last that raised NOSPACE for a quota
+	lost     []uint64           // members whose messages could not be sent
+	received *backend.Candidate // the snapshot that is being installed
+	leaveAt  uint64             // tick at which a removed member ends; 0 for the others
+	fatal    error              // ends the loop
 }
 
 // run has the turn when it begins, and again when it ends.

@@ -206,22 +206,30 @@ func openScratch(path string) (*os.File, error) {
 	return file, nil
 }
 
-// writeFirst makes the state that every first member begins with, as if entry 1 had made it.
-func (s *Server) writeFirst(first *cluster.Cluster) error {
+// writeFirst makes the state that every first member begins with, as if entry 1 had made it. It
+// returns the file's ContentHash.
+func (s *Server) writeFirst(first *cluster.Cluster) (content uint64, err error) {
 	if err := os.MkdirAll(s.file("log"), 0o700); err != nil {
-		return fmt.Errorf("cannot create the data directory: %w", err)
+		return 0, fmt.Errorf("cannot create the data directory: %w", err)
 	}
 	file, err := backend.OpenCached(s.file("db"), 0, 0)
 	if err != nil {
-		return err
+		return 0, err
 	}
+	defer func() { err = errors.Join(err, file.Close()) }()
 	machine, err := apply.Load(file)
-	if err == nil {
-		err = machine.SetCluster(first)
+	if err != nil {
+		return 0, err
 	}
-	if err == nil {
-		batch := machine.TakeBatch()
-		err = errors.Join(putConfState(batch, first.ConfState()), file.Commit(batch, 1, 1))
+	if err := machine.SetCluster(first); err != nil {
+		return 0, err
 	}
-	return errors.Join(err, file.Close())
+	batch := machine.TakeBatch()
+	if err := putConfState(batch, first.ConfState()); err != nil {
+		return 0, err
+	}
+	if err := file.Commit(batch, 1, 1); err != nil {
+		return 0, err
+	}
+	return file.ContentHash()
 }

@@ -117,12 +117,6 @@ func (t *throttle) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// received is a snapshot that is whole and checked.
-type received struct {
-	index uint64
-	path  string
-}
-
 // takeSnapshot is the other end of sendSnapshot. Everything that takes long happens here,
 // beside the loop.
 func (s *Server) takeSnapshot(w http.ResponseWriter, r *http.Request) {
@@ -164,12 +158,15 @@ func (s *Server) downloadSnapshot(ctx context.Context, body io.Reader) error {
 }
 
 // offer checks a snapshot's file, and gives its message to raft.
-func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) (err error) {
-	got := &received{index: m.GetSnapshot().GetMetadata().GetIndex(), path: path}
-	if err := checkReceived(got.path, got.index); err != nil {
+func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) error {
+	debug.FreeOSMemory() // or the garbage of the transfer would add to the keys' peak
+	got, err := s.backend.Examine(path, s.fitsTwoIndexes())
+	if err != nil {
 		return err
 	}
-	debug.FreeOSMemory() // or the garbage of the transfer and the check would add to the keys' peak
+	if want := m.GetSnapshot().GetMetadata().GetIndex(); got.Index != want {
+		return fmt.Errorf("the snapshot file ends with entry %d, not %d", got.Index, want)
+	}
 	if err := s.call(ctx, func() { s.received = got; s.step(m) }); err != nil {
 		return err
 	}
@@ -208,15 +205,9 @@ func save(path string, in *bufio.Reader) error {
 	}
 }
 
-func checkReceived(path string, index uint64) error {
-	file, err := backend.Open(path)
-	if err != nil {
-		return err
-	}
-	if at, _ := file.Index(); at != index {
-		err = fmt.Errorf("the snapshot file ends with entry %d, not %d", at, index)
-	}
-	return errors.Join(err, file.Close())
+// fitsTwoIndexes reports whether the keys of a snapshot can be in memory beside the current ones.
+func (s *Server) fitsTwoIndexes() bool {
+	return s.config.MemoryQuota < 0 || s.footprint.Load() < s.config.MemoryQuota/8
 }
 
 // reload takes the applied state from the store's new file. An index that is too large to have
@@ -233,7 +224,7 @@ func (s *Server) reload() error {
 		s.noteFootprint()
 		return nil
 	}
-	if s.config.MemoryQuota < 0 || s.footprint.Load() < s.config.MemoryQuota/8 {
+	if s.fitsTwoIndexes() {
 		return load()
 	}
 	s.watches.Replace(func() *mvcc.View {
@@ -253,7 +244,7 @@ func (s *Server) reload() error {
 
 // Install is for the replica, when it has accepted a snapshot from another member.
 func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
-	if s.received == nil || s.received.index != snapshot.GetIndex() {
+	if s.received == nil || s.received.Index != snapshot.GetIndex() {
 		return fmt.Errorf("cannot install the snapshot of entry %d: no file came with it", snapshot.GetIndex())
 	}
 	if s.flushing { // a flush of the old state must not end up in the new file
@@ -262,7 +253,7 @@ func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
 		}
 		s.flushing = false
 	}
-	if err := s.backend.Install(s.received.path); err != nil {
+	if err := s.backend.InstallCandidate(s.received); err != nil {
 		return err
 	}
 	if err := s.reload(); err != nil {

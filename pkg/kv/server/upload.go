@@ -33,6 +33,7 @@ const (
 	installRoute = "/raft/snapshot/install"
 
 	partBytes      = 2 << 20          // before compression
+	windowBytes    = 256 << 10        // how far back the compression looks; the encoder keeps twice that
 	partTimeout    = time.Minute      // for one attempt: a link needs 35 KB/s
 	installTimeout = 10 * time.Minute // for the receiver to verify and load the file
 	resumeWithin   = 30               // election timeouts without a connection
@@ -70,7 +71,7 @@ var errNoParts = errors.New("the member takes snapshots only in one piece")
 var errFile = errors.New("the snapshot is unusable")
 
 func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *backend.Snapshot) error {
-	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(windowBytes))
 	if err != nil {
 		return err
 	}
