@@ -257,6 +257,41 @@ func TestMemberWithoutItsLogGetsANewCopy(t *testing.T) {
 	g.requireRejoined(c, g.start(c.config))
 }
 
+// It stores nothing, so it must not wait for its flusher, however much it has to catch up with.
+func TestDamagedMemberThatIsBehind(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b", "c")
+	a, b, c := g.members["a"], g.members["b"], g.members["c"]
+	g.kill("c")
+	for range 8 {
+		g.wait("a large write", func() bool { return a.try(t, "large", 300<<10) == nil })
+	}
+	g.kill("b")
+	spoil(t, c.file("db"), valueOf(20), false)
+	c.config.MemoryQuota = 16 << 20
+	c = g.start(c.config)
+	require.Less(t, c.backlogLimit(), int64(8*300<<10))
+	g.wait("the cluster's alarm", func() bool { return c.hasAlarm(etcdserverpb.AlarmType_CORRUPT) })
+	require.True(t, c.has("large"))
+
+	g.start(b.config)
+	g.requireRejoined(c, g.resume(c))
+}
+
+// With a new log, the member would have forgotten its vote.
+func TestEmptyDatabaseWithoutALogIsRefused(t *testing.T) {
+	g := filledGroup(t, "a")
+	a := g.members["a"]
+	g.kill("a")
+	require.NoError(t, os.Truncate(a.file("db"), 0))
+	require.NoError(t, each(a.config.Dir, os.Remove))
+	require.NoError(t, os.Remove(a.file("log/end")))
+	before := contents(t, a.config.Dir)
+	_, err := Start(a.config)
+	require.ErrorContains(t, err, "needs a backup")
+	require.Equal(t, before, contents(t, a.config.Dir))
+}
+
 func TestKillAfterAskingForASeat(t *testing.T) {
 	t.Parallel()
 	g := filledGroup(t, "a", "b", "c")

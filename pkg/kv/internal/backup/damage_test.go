@@ -109,6 +109,23 @@ func TestExpiryKeepsASoundSnapshot(t *testing.T) {
 	}
 }
 
+func TestNothingExpiresUnread(t *testing.T) {
+	for _, kind := range []string{"digest-", "snapshot-"} {
+		withThreeSnapshots(t, func(s *site) {
+			s.bucket.withheld = kind
+			s.start()
+			s.pass(s.config.Retention + 2*pruneInterval)
+			s.holds("s1 s2 s3 l1-1 l2-2 l3-3")
+			require.Contains(s.t, s.shipper.Status().Problem, "nothing expires", kind)
+
+			s.bucket.change(func() { s.bucket.withheld = "" })
+			s.pass(2 * pruneInterval)
+			s.holds("s3 l3-3")
+			require.Empty(s.t, s.shipper.Status().Problem, kind)
+		})
+	}
+}
+
 func TestBackupsExpireOnAFullTarget(t *testing.T) {
 	withThreeSnapshots(t, func(s *site) {
 		s.bucket.refuse("log", "snapshot")

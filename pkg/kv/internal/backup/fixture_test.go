@@ -39,6 +39,7 @@ type bucket struct {
 	data       map[string][]byte
 	unfinished map[string]time.Time // uploads, and when they began
 	refused    []string             // parts of the names that Put fails for
+	withheld   string               // a part of the names that Get fails for, unless it is empty
 	unreadable bool
 }
 
@@ -67,6 +68,9 @@ func (b *bucket) Put(_ context.Context, name string, r io.Reader, _ int64) error
 func (b *bucket) Get(_ context.Context, name string) (io.ReadCloser, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.withheld != "" && strings.Contains(name, b.withheld) {
+		return nil, errAway
+	}
 	if b.data[name] == nil || b.unreadable {
 		return nil, fs.ErrNotExist
 	}
