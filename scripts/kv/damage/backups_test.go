@@ -17,6 +17,7 @@ import (
 // A span is a line of `backup list`.
 type span struct {
 	Store    string `json:"store_id"`
+	Chain    string
 	From, To struct{ Revision int64 }
 }
 
@@ -93,7 +94,7 @@ func (w *world) onBackups(args ...string) outcome {
 		switch {
 		case fault != "unreadable":
 		case below == nil:
-			below = failReads(path, "1+")
+			below = w.failReads(path, "1+")
 		default:
 			below = append(below, "--trace-path="+path)
 		}
@@ -103,7 +104,7 @@ func (w *world) onBackups(args ...string) outcome {
 
 // verify restores what `list` offers. That must work if `verify` says so, or if there is a way.
 func (w *world) verify() error {
-	spans, snapshots := w.spans(), w.snapshots()
+	spans := w.spans()
 	verdict := w.onBackups("verify", w.target)
 	if len(spans) == 0 {
 		return nil
@@ -111,8 +112,6 @@ func (w *world) verify() error {
 	if !verdict.ok && len(w.spoiled) == 0 && w.hurt == nil && len(w.members) == 1 {
 		return violated("intact backups do not verify", "%s%s", verdict.out, verdict.errors)
 	}
-	hasBadLog := slices.ContainsFunc(w.objects("log"), func(path string) bool { return w.spoiled[path] != "" })
-	hasWay := len(spans) == 1 && !hasBadLog && w.spoiled[snapshots[0]] == ""
 	for i, s := range spans {
 		if i > 0 && s.Store == spans[i-1].Store && s.From.Revision > spans[i-1].To.Revision+1 && verdict.ok && !strings.Contains(verdict.out, "gap") {
 			if w.restoreAt(s.Store, s.From.Revision-1) != nil {
@@ -126,12 +125,27 @@ func (w *world) verify() error {
 				return violated("a wrong restore", "%s", err.text)
 			case verdict.ok:
 				return violated("verified backups do not restore", "%s", err.text)
-			case hasWay:
+			case w.hasWay(s, revision):
 				return violated("a restore does not go around a bad snapshot", "%s", err.text)
 			}
 		}
 	}
 	return nil
+}
+
+// hasWay reports whether a span has an intact snapshot before a revision, and only intact logs after it.
+func (w *world) hasWay(s span, revision int64) bool {
+	revisionOf := func(path string) (revision int64) {
+		_, err := fmt.Sscanf(strings.Split(filepath.Base(path), "-")[3], "r%d", &revision)
+		require.NoError(w.t, err)
+		return revision
+	}
+	return slices.ContainsFunc(w.snapshots(), func(snapshot string) bool {
+		first := revisionOf(snapshot)
+		isInSpan := filepath.Base(filepath.Dir(snapshot)) == s.Chain && s.From.Revision <= first && first <= revision
+		isBadLog := func(log string) bool { return w.spoiled[log] != "" && revisionOf(log) >= first }
+		return isInSpan && w.spoiled[snapshot] == "" && !slices.ContainsFunc(w.objects("log"), isBadLog)
+	})
 }
 
 type restoreFailure struct {

@@ -20,8 +20,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestOneMember(t *testing.T)    { sequence.Run(t, sequence.Size{Seeds: 6, Steps: 80}, start(1)) }
-func TestThreeMembers(t *testing.T) { sequence.Run(t, sequence.Size{Seeds: 3, Steps: 60}, start(3)) }
+func TestOneMember(t *testing.T) {
+	sequence.Run(t, sequence.Size{Seeds: 6, Steps: 80}, start(1, newTally(t)))
+}
+func TestThreeMembers(t *testing.T) {
+	sequence.Run(t, sequence.Size{Seeds: 3, Steps: 60}, start(3, newTally(t)))
+}
 
 // TestKnownSequences has one sequence for each fault that a release has had.
 func TestKnownSequences(t *testing.T) {
@@ -37,11 +41,11 @@ func TestKnownSequences(t *testing.T) {
 		"a snapshot of a damaged database":      {1, "defrag 0\ndamage 0 db flip 0.5\nbackup 0\nverify"},
 		"the newest snapshot is truncated":      {1, "put 0 7 900\nbackup 0\nspoil snapshot truncate 1 0.5\nverify"},
 		"a kill leaves a gap in the backups":    {1, "crash 0 1"},
-		"another program fills the disk":        {1, "full 0"},
+		"another program fills the disk":        {1, "full 0 db"},
 		"nothing expires on a full target":      {1, "full-target"},
 		"a damaged member of three is replaced": {3, "defrag 1\ndamage 1 db flip 0.5\nlist 1 v3\nheal"},
 	} {
-		t.Run(name, func(t *testing.T) { sequence.Replay(t, start(known.size), known.steps) })
+		t.Run(name, func(t *testing.T) { sequence.Replay(t, start(known.size, tally{}), known.steps) })
 	}
 }
 
@@ -56,14 +60,17 @@ func (w *world) Next(random *rand.Rand) string {
 		member = w.hurt.number
 	}
 	fault := func() string {
-		return pick("db", "db", "db", "db", "log", "log", "log", "manifest") + " " + pick("flip", "flip", "zero", "zero", "truncate", "unreadable") + " " + place()
+		return pick("db", "db", "db", "db", "log", "log", "log", "end", "manifest") + " " + pick("flip", "flip", "zero", "zero", "truncate", "unreadable") + " " + place()
 	}
-	meets, checks := 1, 1
+	meets, spoils, checks := 1, 1, 1
 	if w.last == "damage" {
 		meets = 8
 	}
-	if w.last == "backup" || w.last == "spoil" {
-		checks = 12
+	if w.last == "backup" {
+		spoils, checks = 12, 12
+	}
+	if w.last == "spoil" {
+		checks = 24
 	}
 	choices := []struct {
 		weight int
@@ -85,8 +92,8 @@ func (w *world) Next(random *rand.Rand) string {
 		{3, fmt.Sprint("crash ", member, " ", key)},
 		{4, fmt.Sprint("restart ", member, " ", pick("kill", "kill", "stop"), " ", fault())},
 		{7, fmt.Sprint("damage ", member, " ", fault())},
-		{3, fmt.Sprint("spoil ", pick("snapshot", "snapshot", "log"), " ", pick("flip", "zero", "truncate", "unreadable"), " ", place(), " ", place())},
-		{1, fmt.Sprint("full ", member)},
+		{3 * spoils, fmt.Sprint("spoil ", pick("snapshot", "snapshot", "log"), " ", pick("flip", "zero", "truncate", "unreadable"), " ", place(), " ", place())},
+		{2, fmt.Sprint("full ", member, " ", pick("db", "log"))},
 		{1, "full-target"},
 		{5, "heal"},
 	}

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -32,15 +33,20 @@ func (w *world) mangle(path, kind, fraction string) {
 		return
 	}
 	require.NoError(w.t, err)
-	switch first := at / pageSize * pageSize; kind {
+	first := at / pageSize * pageSize
+	page := data[first:min(first+pageSize, int64(len(data)))]
+	switch kind {
 	case "flip":
 		_, err = file.WriteAt([]byte{data[at] ^ 1<<(at%8)}, at)
 	case "zero":
-		_, err = file.WriteAt(make([]byte, min(pageSize, int64(len(data))-first)), first)
+		_, err = file.WriteAt(make([]byte, len(page)), first)
 	case "truncate":
 		err = file.Truncate(at)
 	}
 	require.NoError(w.t, errors.Join(err, file.Close()))
+	if now, _ := os.ReadFile(path); int64(len(now)) <= at || !bytes.HasPrefix(now[first:], page) {
+		w.faults[w.placeOf(path)+" "+kind]++
+	}
 }
 
 func (w *world) choose(count int, fraction string) int {
@@ -51,8 +57,11 @@ func (w *world) choose(count int, fraction string) int {
 
 // failReads returns the start of a command line that makes some reads of a file fail with EIO. The
 // tracer is no parent, so signals reach the program itself.
-func failReads(path, when string) []string {
-	return []string{"strace", "--daemonize", "--follow-forks", "--quiet=all", "--output=/dev/null", "--trace-path=" + path, "--trace=read,pread64", "--inject=read,pread64:error=EIO:when=" + when}
+func (w *world) failReads(path, when string) []string {
+	return []string{
+		"strace", "--daemonize", "--follow-forks", "--quiet=all", "--output=" + w.trace(w.placeOf(path)), "--output-append-mode", "--failed-only", "--signal=none",
+		"--trace-path=" + path, "--trace=read,pread64", "--inject=read,pread64:error=EIO:when=" + when,
+	}
 }
 
 // hurtFile notes a fault, which is FILE KIND FRACTION, and returns the path. It returns "" while
@@ -72,6 +81,9 @@ func (w *world) hurtFile(m *member, fault []string) string {
 		return filepath.Join(m.data, "db.manifest")
 	}
 	w.harm.redundancy = true
+	if fault[0] == "end" {
+		return filepath.Join(m.data, "log", "end")
+	}
 	segments, _ := filepath.Glob(filepath.Join(m.data, "log", "log-*"))
 	if len(segments) == 0 {
 		return ""
@@ -90,7 +102,7 @@ func (w *world) damage(m *member, fault []string) error {
 		return nil
 	}
 	// Reads fail for the time of one request.
-	args := append(failReads(path, "1+")[2:], fmt.Sprint("--attach=", m.process.Process.Pid))
+	args := append(w.failReads(path, "1+")[2:], fmt.Sprint("--attach=", m.process.Process.Pid))
 	tracer := exec.Command("strace", args...)
 	require.NoError(w.t, tracer.Start())
 	defer func() {
@@ -115,7 +127,7 @@ func (w *world) restart(m *member, how string, fault []string) error {
 		switch path := w.hurtFile(m, fault); {
 		case path == "":
 		case fault[1] == "unreadable":
-			below = failReads(path, fmt.Sprint(1+w.choose(6, fault[2])))
+			below = w.failReads(path, fmt.Sprint(1+w.choose(6, fault[2])))
 		default:
 			w.mangle(path, fault[1], fault[2])
 		}
@@ -277,23 +289,25 @@ func (w *world) rescue(m *member) error {
 	return nil
 }
 
-// ballast leaves so many bytes of a disk free, until undo is called.
+// ballast leaves so many bytes of a disk free, until undo is called. It can be repeated.
 func (w *world) ballast(disk string, leave int64) (undo func()) {
 	path := filepath.Join(disk, "ballast")
-	file, err := os.Create(path)
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	require.NoError(w.t, err)
+	end, err := file.Seek(0, io.SeekEnd)
 	require.NoError(w.t, err)
 	eventually(func() bool { // a member may be writing too
 		var space syscall.Statfs_t
 		require.NoError(w.t, syscall.Statfs(disk, &space))
 		size := int64(space.Bavail)*space.Bsize - leave
-		return size <= 0 || syscall.Fallocate(int(file.Fd()), 0, 0, size) == nil
+		return size <= 0 || syscall.Fallocate(int(file.Fd()), 0, end, size) == nil
 	})
 	require.NoError(w.t, file.Close())
 	return func() { require.NoError(w.t, os.Remove(path)) }
 }
 
-// full has another program fill a member's disk in the midst of writes.
-func (w *world) full(m *member) error {
+// full has another program fill a member's disk in the midst of writes, which make a file grow.
+func (w *world) full(m *member, file string) error {
 	if w.hurt != nil {
 		return nil
 	}
@@ -302,8 +316,13 @@ func (w *world) full(m *member) error {
 	}
 	undo := w.ballast(m.disk, 0)
 	writer := w.members[(m.number+1)%len(w.members)]
-	for round := range 10 {
-		if w.tryFill(writer, round*fillCount, 6000) != nil {
+	write, rounds := func(round int) error { return w.tryFill(writer, round*fillCount, 6000) }, 10
+	if file == "log" { // its current segment and the next one have their space already
+		write, rounds = func(int) error { return writer.growLog() }, 50
+	}
+	for round := range rounds {
+		w.ballast(m.disk, 0) // it also takes what the member gives back
+		if write(round) != nil {
 			break
 		}
 	}

@@ -149,6 +149,14 @@ func (w *world) tryFill(m *member, first, size int) error {
 	return err
 }
 
+// growLog sends a large request that changes no key, and that no alarm refuses.
+func (m *member) growLog() error {
+	none := []byte("none")
+	compare := object{"key": none, "target": "VALUE", "value": make([]byte, 500<<10)}
+	_, err := m.call("kv/txn", object{"compare": []object{compare}, "failure": []object{{"request_delete_range": object{"key": none}}}})
+	return err
+}
+
 func (w *world) fill(m *member, first, size int) error {
 	if err := w.tryFill(m, first, size); err != nil {
 		return w.failed(m, err)

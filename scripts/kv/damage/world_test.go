@@ -32,6 +32,7 @@ type world struct {
 	target       string // a file system of its own
 	retention    string
 	last         string // the verb of the last step
+	faults       tally
 
 	model
 	hurt    *member // whose files were damaged; nil if nobody's are
@@ -55,9 +56,9 @@ type member struct {
 	ended      chan struct{}
 }
 
-func start(size int) sequence.Start {
+func start(size int, faults tally) sequence.Start {
 	return func(t *testing.T) sequence.World {
-		w := &world{t: t, dir: t.TempDir(), program: filepath.Join(sequence.Build(t), "corebox"), retention: "1h", spoiled: map[string]string{}}
+		w := &world{t: t, dir: t.TempDir(), program: filepath.Join(sequence.Build(t), "corebox"), retention: "1h", spoiled: map[string]string{}, faults: faults}
 		w.target = w.newDisk("target", "64m")
 		for i := range size {
 			m := &member{number: i, url: fmt.Sprint("http://127.0.0.1:", 2400+i), peer: fmt.Sprint("http://127.0.0.1:", 2500+i)}
@@ -72,6 +73,7 @@ func start(size int) sequence.Start {
 					t.Logf("the log of member %d ends:\n%s", m.number, m.lastLines(15))
 				}
 			}
+			w.countFaults()
 		})
 		for _, m := range w.members {
 			w.launch(m)
@@ -259,7 +261,7 @@ func (w *world) step(words []string) error {
 	case "damage":
 		return w.damage(m, words[2:])
 	case "full":
-		return w.full(m)
+		return w.full(m, words[2])
 	}
 	return fmt.Errorf("unknown step %q", words)
 }
