@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -95,17 +96,48 @@ func catchUp(s store) ([]figure, error) {
 	}
 	start, done := time.Now(), make(chan error, 1)
 	go func() { done <- receiver.ready() }()
+	stopPuts := trickle(s)
 	var sending, receiving float64
 	for {
 		sending, receiving = max(sending, s.memory("RssAnon")), max(receiving, receiver.memory("RssAnon"))
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case err := <-done:
+			took := time.Since(start)
+			puts, failed := stopPuts()
+			if err := errors.Join(err, failed); err != nil {
+				return nil, err
+			}
 			return []figure{
-				{"took, s", "", time.Since(start).Seconds()},
+				{"took, s", "<= 1", took.Seconds()},
 				{"sender's anonymous peak, MiB", "<= 0.75", sending},
 				{"receiver's anonymous peak, MiB", "<= 0.75", receiving},
-			}, err
+				{"a put meanwhile, p99, ms", "", milliseconds(puts.At(0.99))},
+				{"the longest, ms", "", milliseconds(puts.At(1))},
+			}, nil
 		}
+	}
+}
+
+// trickle has one client put to the first member, with pauses of 20 ms, until stop is called.
+func trickle(s store) (stop func() (load.Times, error)) {
+	var times load.Times
+	var stopped atomic.Bool
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		times, err = load.Run(s.endpoints(), 1, 1, time.Hour, func() *load.Request {
+			time.Sleep(20 * time.Millisecond)
+			if stopped.Load() {
+				return nil
+			}
+			return putAny()
+		})
+		done <- err
+	}()
+	return func() (load.Times, error) {
+		stopped.Store(true)
+		err := <-done
+		return times, err
 	}
 }

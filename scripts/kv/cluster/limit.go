@@ -34,6 +34,9 @@ func NewLimit(bytes int64) (*Limit, error) {
 	return l, nil
 }
 
+// SetLimit takes effect at the member's next start. It may be nil.
+func (m *Member) SetLimit(l *Limit) { m.limit = l }
+
 // Command returns a command line that runs another in the cgroup. A nil limit changes nothing.
 func (l *Limit) Command(args ...string) []string {
 	if l == nil {

@@ -2,6 +2,8 @@
 // server. It replaces a member that holds a large store, lets the leader run with a clock a year
 // ahead and kills it, deletes a namespace by accident, and then restores the cluster to the moment
 // before. `make test-full part=kv` runs it.
+//
+// With -bench, it times the start and the restore of one member, with and without the memory limit.
 package main
 
 import (
@@ -17,16 +19,24 @@ import (
 )
 
 func main() {
-	d := &drill{}
+	d := &drill{size: 3}
 	flag.StringVar(&d.program, "program", "build/corebox", "corebox binary (`file`)")
 	flag.StringVar(&d.minio, "minio", "", "the S3 server (`file`); without one, the backups go to a directory")
 	flag.StringVar(&d.dir, "dir", "build/disaster", "`directory` for data and logs; it is emptied first")
 	flag.IntVar(&d.megabytes, "megabytes", 1000, "size of the store")
 	flag.Int64Var(&d.memory, "memory", 0, "memory limit of each member and each restore in `MiB`, which needs root; 0 for none")
 	flag.IntVar(&d.rate, "rate", 500, "most `updates` in a second")
+	bench := flag.String("bench", "", "in place of the drill, time the rows that match this `expression`; the data stays in -dir for the next run")
 	flag.Parse()
 	err := cluster.Enter()
 	if err == nil {
+		d.dir, err = filepath.Abs(d.dir)
+	}
+	switch {
+	case err != nil:
+	case *bench != "":
+		err = d.bench(*bench)
+	default:
 		err = d.run()
 	}
 	if err != nil {
@@ -36,9 +46,6 @@ func main() {
 }
 
 func (d *drill) run() (err error) {
-	if d.dir, err = filepath.Abs(d.dir); err != nil {
-		return err
-	}
 	if err := os.RemoveAll(d.dir); err != nil {
 		return err
 	}

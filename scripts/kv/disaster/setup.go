@@ -21,6 +21,7 @@ import (
 // A drill is the state of the run.
 type drill struct {
 	program, minio, dir string
+	size                int // members
 	megabytes, rate     int
 	memory              int64 // MiB
 
@@ -37,10 +38,6 @@ type drill struct {
 }
 
 func (d *drill) start(ctx context.Context) error {
-	identity, err := age.GenerateX25519Identity()
-	if err != nil {
-		return err
-	}
 	// The server and the members inherit these. Nothing here has a route to the outside.
 	user, secret := rand.Text(), rand.Text()
 	for name, value := range map[string]string{
@@ -59,20 +56,21 @@ func (d *drill) start(ctx context.Context) error {
 	if err := os.MkdirAll(filepath.Join(d.dir, "backups"), 0o700); err != nil {
 		return err
 	}
-	for d.memory > 0 && len(d.limits) < 3 {
+	identity, err := d.identity()
+	if err != nil {
+		return err
+	}
+	for d.memory > 0 && len(d.limits) < d.size {
 		limit, err := cluster.NewLimit(d.memory << 20)
 		if err != nil {
 			return err
 		}
 		d.limits = append(d.limits, limit)
 	}
-	d.members, err = cluster.Start(cluster.Config{Program: d.program, Size: 3, Number: 1, Dir: d.dir, Disk: true, Limits: d.limits, Options: []string{
+	d.members, err = cluster.Start(cluster.Config{Program: d.program, Size: d.size, Number: 1, Dir: d.dir, Disk: true, Limits: d.limits, Options: []string{
 		"--backup-url=" + d.url, "--backup-recipients=" + identity.Recipient().String(), "--quota-backend-bytes=8589934592", "--election-timeout=5000",
 	}})
 	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(d.key, []byte(identity.String()+"\n"), 0o600); err != nil {
 		return err
 	}
 	var endpoints []string
@@ -92,6 +90,18 @@ func (d *drill) start(ctx context.Context) error {
 		return err
 	}
 	return d.awaitBackupStatus(ctx, false)
+}
+
+// identity returns the key of the backups, and makes it the first time.
+func (d *drill) identity() (*age.X25519Identity, error) {
+	if text, err := os.ReadFile(d.key); err == nil {
+		return age.ParseX25519Identity(string(text))
+	}
+	identity, err := age.GenerateX25519Identity()
+	if err != nil {
+		return nil, err
+	}
+	return identity, os.WriteFile(d.key, []byte(identity.String()), 0o600)
 }
 
 func (d *drill) startS3(address string) error {
