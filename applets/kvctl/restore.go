@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/date"
+	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
@@ -122,13 +125,28 @@ func (t *tool) restore(flags *ucli.Context) error {
 	if flags.Bool("accept-damage") {
 		err = t.salvage(flags.Args().First(), options)
 	} else {
-		err = snapshot.Restore(flags.Args().First(), options)
+		err = t.restoreFile(flags.Args().First(), options)
 	}
 	if err != nil {
 		return err
 	}
 	for name, urls := range member.InitialCluster {
 		_, _ = fmt.Fprintf(t.Err, "added member %s at %s\n", name, strings.Join(urls, ","))
+	}
+	return nil
+}
+
+func (t *tool) restoreFile(path string, options snapshot.Options) error {
+	err := snapshot.Restore(path, options)
+	if errors.Is(err, backend.ErrDamaged) {
+		return fmt.Errorf("%w; --accept-damage restores what can be read of %s", err, path)
+	}
+	if err != nil {
+		return err
+	}
+	segments, _ := os.ReadDir(filepath.Join(filepath.Dir(path), "log")) // without them, there is nothing to say
+	if filepath.Base(path) == "db" && slices.ContainsFunc(segments, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), "log-") }) {
+		_, _ = fmt.Fprintf(t.Err, "%s: warning: the last writes may be only in the WAL beside the file; --accept-damage restores those too\n", t.Name) // only a note
 	}
 	return nil
 }
@@ -145,6 +163,7 @@ func (t *tool) salvage(path string, options snapshot.Options) error {
 	for _, hole := range loss.Holes {
 		report.WriteString(t.Name + ": warning: " + hole + "\n")
 	}
+	fmt.Fprintf(&report, "restored revision %d, without %d lost key(s)\n", loss.Revision, len(loss.Keys))
 	_, err = fmt.Fprint(t.Err, report.String())
 	return err
 }

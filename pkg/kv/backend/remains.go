@@ -122,6 +122,10 @@ func OpenUnverified(path string, small, large int64) (*Backend, error) {
 		r.holes = append(r.holes, fmt.Sprintf("%v; without a manifest, wrong values cannot be told from right ones", damage))
 	}
 	r.collect(b, found)
+	isOpen := !bytes.Equal(r.records[Auth][AuthEnabled], []byte{1})
+	if damage != nil && isOpen && len(r.records[Users]) > 0 {
+		r.holes = append(r.holes, "authentication is off, although there are users: enable it again if it was on")
+	}
 	return b, nil
 }
 

@@ -163,6 +163,21 @@ func TestWithoutAManifestABrokenLinkCostsNoKey(t *testing.T) {
 	require.NoError(t, b.Close())
 }
 
+func TestSalvageWarnsThatAuthenticationIsOff(t *testing.T) {
+	path := churn(t, 1)
+	b := open(t, path)
+	batch := &Batch{}
+	batch.Put(Auth, []byte(AuthEnabled), []byte{1})
+	require.NoError(t, errors.Join(b.Commit(batch, 2, 1), b.Close()))
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(data, []byte(AuthEnabled), []byte("authEnabmed")), 0o600))
+	b, err = OpenUnverified(path, 0, 0)
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(b.Holes()), "authentication is off")
+	require.NoError(t, b.Close())
+}
+
 func TestAddedFreelistIsBboltsOwn(t *testing.T) {
 	c, path := withManifest(t)
 	crashed := filepath.Join(t.TempDir(), "db")

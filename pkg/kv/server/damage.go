@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -47,15 +48,15 @@ func (s *Server) watchDamage() func(context.Context) error {
 }
 
 func (w *damageWatch) check(ctx context.Context) error {
+	w.checkFiles(ctx)
 	damage := w.Damage()
 	if damage == nil {
 		return w.lower(ctx)
 	}
 	if !w.sole.Load() {
 		_ = w.yieldLeadership(ctx) // it can send no snapshot; the next check tries again
-		failedLately := w.resyncFailed && time.Since(w.since) < resumeWithin*w.config.Election
-		if !failedLately && w.isDispensable(ctx) {
-			return w.call(ctx, func() { w.fatal = w.damageError(damage) })
+		if w.isDispensable(ctx) {
+			return w.giveWay(ctx, damage)
 		}
 		w.isNeeded.Store(true)
 		if _, err := w.readIndex(ctx); err != nil { // the others may still be starting
@@ -75,7 +76,36 @@ func (w *damageWatch) check(ctx context.Context) error {
 	return w.raiseCorrupt(ctx, w.ID())
 }
 
-// lower ends the alarm after a snapshot has replaced the file.
+// giveWay ends the member, so that it resyncs. If that has just failed, as on a full disk, it waits
+// for the next attempt, and lets the others write meanwhile.
+func (w *damageWatch) giveWay(ctx context.Context, damage error) error {
+	failedLately := w.resyncFailed && time.Since(w.since) < resumeWithin*w.config.Election
+	if !failedLately {
+		return w.call(ctx, func() { w.fatal = w.damageError(damage) })
+	}
+	w.raised = w.hasAlarm(etcdserverpb.AlarmType_CORRUPT)
+	return w.lower(ctx)
+}
+
+// checkFiles takes it for damage if the database or the log has been deleted. The open files still
+// work, but the next start would find nothing.
+func (s *Server) checkFiles(ctx context.Context) {
+	if s.Damage() != nil {
+		return
+	}
+	segments, err := s.logFiles()
+	switch {
+	case !present(s.file("db")):
+		s.backend.Distrust(fmt.Errorf("%s has been deleted", s.file("db")))
+	case err == nil && len(segments) == 0:
+		ctx, cancel := context.WithTimeout(ctx, 10*s.config.Election)
+		defer cancel()
+		_ = s.Sync(ctx) // if it works, the database has the last writes
+		s.backend.Distrust(fmt.Errorf("its WAL in %s has been deleted", s.file("log")))
+	}
+}
+
+// lower ends the alarm after a snapshot has replaced the file, or when the others do without it.
 func (w *damageWatch) lower(ctx context.Context) error {
 	w.needed = 0
 	w.isNeeded.Store(false)

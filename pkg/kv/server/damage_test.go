@@ -292,6 +292,73 @@ func TestEmptyDatabaseWithoutALogIsRefused(t *testing.T) {
 	require.Equal(t, before, contents(t, a.config.Dir))
 }
 
+func TestFailedResyncStopsNoWrites(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b", "c")
+	a, c := g.members["a"], g.members["c"]
+	g.kill("c")
+	spoil(t, c.file("db"), valueOf(20), false)
+	require.NoError(t, os.MkdirAll(c.file(askedFile+"/in the way"), 0o700)) // as on a full disk
+	c = g.resume(g.start(c.config))
+	require.True(t, c.resyncFailed)
+	g.wait("an alarm from when it was needed", func() bool { return a.raiseCorrupt(t.Context(), c.ID()) == nil })
+	g.write(a, "meanwhile")
+
+	require.NoError(t, os.RemoveAll(c.file(askedFile)))
+	overdue := &damageWatch{Server: c.Server}
+	g.wait("the next attempt", func() bool { _ = overdue.check(t.Context()); return closed(c.Done()) })
+	g.requireRejoined(c, g.resume(c))
+}
+
+func TestDeletedFilesAreDamage(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"db", "log"} {
+		g := filledGroup(t, "a")
+		a := g.members["a"]
+		require.NoError(t, os.Rename(a.file(name), a.file("gone")))
+		g.wait("the alarm", func() bool { return a.hasAlarm(etcdserverpb.AlarmType_CORRUPT) })
+		require.ErrorContains(t, a.Damage(), "has been deleted")
+		require.Empty(t, lostKeys(t, a.Server), "they can be exported")
+	}
+}
+
+func TestChangedIdentityIsRefused(t *testing.T) {
+	g := readyGroup(t, nil, "a")
+	a := g.members["a"]
+	g.kill("a")
+	data, err := os.ReadFile(identityFile(a.config.Dir))
+	require.NoError(t, err)
+	data = bytes.Replace(data, fmt.Append(nil, a.ID()), fmt.Append(nil, a.ID()^1), 1)
+	require.NoError(t, os.WriteFile(identityFile(a.config.Dir), data, 0o600))
+	_, err = Start(a.config)
+	require.ErrorContains(t, err, "does not match its checksum")
+	require.ErrorContains(t, err, "--accept-damage")
+}
+
+func TestSalvageMissesNoLogSilently(t *testing.T) {
+	g := filledGroup(t, "a")
+	dir := unflushedCopy(g, func() { require.NoError(t, g.members["a"].try(t, "only in the log", 1)) })
+	log, moved := filepath.Join(dir, "log"), filepath.Join(dir, "moved")
+	salvage := func() (Salvaged, error) { return Salvage(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db")) }
+	whole, err := salvage()
+	require.NoError(t, err)
+	require.Empty(t, whole.Holes)
+	requireWarning := func() {
+		loss, err := salvage()
+		require.NoError(t, err)
+		require.Equal(t, whole.Revision-1, loss.Revision)
+		require.Contains(t, strings.Join(loss.Holes, ""), "the last writes may be lost")
+	}
+
+	require.NoError(t, each(dir, os.Remove))
+	requireWarning()
+	require.NoError(t, os.RemoveAll(log))
+	requireWarning()
+	require.NoError(t, os.Symlink(moved, log))
+	_, err = salvage()
+	require.ErrorContains(t, err, "move it back to "+moved)
+}
+
 func TestKillAfterAskingForASeat(t *testing.T) {
 	t.Parallel()
 	g := filledGroup(t, "a", "b", "c")

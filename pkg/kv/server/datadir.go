@@ -78,13 +78,15 @@ const (
 )
 
 // advise adds to an error what the operator can do about it.
-func (s *Server) advise(err error, alone string) error {
-	dirs := s.config.Dir
-	if logDir, err := os.Readlink(s.file("log")); err == nil {
-		dirs += " and " + logDir
+func (s *Server) advise(err error, alone string) error { return advise(s.config.Dir, err, alone) }
+
+func advise(dir string, err error, alone string) error {
+	var afterwards string
+	if logDir, err := os.Readlink(filepath.Join(dir, "log")); err == nil { // a restore follows the link
+		afterwards = "; in either case, move " + logDir + " away just before the next start"
 	}
-	return fmt.Errorf("%w; move %s away, and this member rejoins and resyncs from its peers; a single-member cluster then %s --data-dir %s'",
-		err, dirs, alone, s.config.Dir)
+	return fmt.Errorf("%w; move %s away, and this member rejoins and resyncs from its peers; a single-member cluster then %s --data-dir %s'%s",
+		err, dir, alone, dir, afterwards)
 }
 
 // clear removes what a member without a place has written so far. A store with any content is

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 
@@ -23,6 +24,12 @@ type identity struct {
 	Restored bool `json:"restored,omitempty"`
 	// Peers are who to talk to until the log tells.
 	Peers []cluster.Member `json:"peers,omitempty"`
+	// Sum is checksum's result in the file. Release 0.4.0 wrote none.
+	Sum uint32 `json:"sum,omitempty"`
+}
+
+func (me identity) checksum() uint32 {
+	return crc32.ChecksumIEEE(fmt.Append(nil, me.Cluster, me.Member, me.Known, me.Restored))
 }
 
 // owner names the member in its manifest.
@@ -46,13 +53,17 @@ func readIdentity(dir string) (*identity, error) {
 	if err == nil {
 		err = json.Unmarshal(data, me)
 	}
+	if err == nil && me.Sum != 0 && me.Sum != me.checksum() {
+		err = errors.New("it does not match its checksum")
+	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the member identity from %s: %w; move %s away, and the member rejoins and resyncs from its peers", identityFile(dir), err, dir)
+		return nil, advise(dir, fmt.Errorf("cannot read the member identity from %s: %w", identityFile(dir), err), fromRemains)
 	}
 	return me, nil
 }
 
 func (me identity) write(dir string) error {
+	me.Sum = me.checksum()
 	data, err := json.Marshal(me)
 	if err != nil {
 		return err

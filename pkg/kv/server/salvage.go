@@ -1,8 +1,10 @@
 package server
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -18,12 +20,17 @@ import (
 type Salvaged struct {
 	Keys  [][]byte // whose values are lost
 	Holes []string // losses whose keys are not known, in words
+
+	Revision int64 // of what it has saved
 }
 
 // Salvage writes a new database with all that can be read of the one at path, which may be damaged
 // and must not be in use. If that is in a member's data directory, the log counts too.
 func Salvage(path, to string) (loss Salvaged, err error) {
 	defer mvcc.Catch(func(cause error) { err = cause })
+	if target, err := os.Readlink(logDirOf(path)); err == nil && filepath.Base(path) == "db" && !present(logDirOf(path)) {
+		return loss, fmt.Errorf("cannot find the WAL, which has the last writes: move it back to %s, or delete the link %s to do without it", target, logDirOf(path))
+	}
 	file, err := openToSalvage(path)
 	if err != nil {
 		return loss, err
@@ -53,6 +60,7 @@ func Salvage(path, to string) (loss Salvaged, err error) {
 	if len(loss.Holes) > 0 && machine.Store.Newest().Extent() == 0 {
 		return loss, fmt.Errorf("cannot find any key in %s: %s", path, loss.Holes[0])
 	}
+	loss.Revision = machine.Store.Revision()
 	loss.Keys, err = file.Salvage(to, machine.Store.Newest(), machine.TakeBatch())
 	return loss, err
 }
@@ -85,17 +93,17 @@ func openToSalvage(path string) (*backend.Backend, error) {
 	return backend.OpenUnverified(path, cache, cache)
 }
 
-// logBeside is wal.Salvage for the log that belongs to a database, if there is one.
+func logDirOf(database string) string { return filepath.Join(filepath.Dir(database), "log") }
+
+// logBeside is wal.Salvage for the log that belongs to a database. Only a saved snapshot needs none.
 func logBeside(path string, stored uint64) ([]*raftpb.Entry, error) {
-	logDir := filepath.Join(filepath.Dir(path), "log")
-	if filepath.Base(path) != "db" || !present(logDir) {
+	if filepath.Base(path) == "db" && present(logDirOf(path)) {
+		return wal.Salvage(wal.ReadOnlyDir(logDirOf(path)), stored)
+	}
+	if info, err := os.Stat(path); err == nil && info.Size()%512 == sha256.Size { // whole pages and a checksum
 		return nil, nil
 	}
-	dir, err := wal.NewDir(logDir, wal.SegmentSize)
-	if err != nil {
-		return nil, err
-	}
-	return wal.Salvage(dir, stored)
+	return nil, errors.New("the file is not named db, or the member's directory log is not beside it")
 }
 
 func salvageEntry(machine *apply.Machine, e *raftpb.Entry, inDoubt bool) (stillInDoubt bool, err error) {

@@ -73,6 +73,18 @@ func TestRestoreGoesAroundABadSnapshot(t *testing.T) {
 	require.ErrorContains(t, err, "snapshot-", "it settles for no earlier state")
 }
 
+func TestAdviceAfterABadLogWorks(t *testing.T) {
+	backups, files := released(t)
+	last := files("log")[len(files("log"))-1]
+	require.NoError(t, os.Truncate(last, 20))
+	_, err := colorAt(t, backups, Point{})
+	require.ErrorContains(t, err, "move it away and restore with --to-revision 4")
+	require.NoError(t, os.Remove(last))
+	color, err := colorAt(t, backups, Point{Revision: 4})
+	require.NoError(t, err)
+	require.Equal(t, "blue", color)
+}
+
 func TestGapIsNamed(t *testing.T) {
 	backups, files := released(t)
 	gaps, err := backups.Gaps(t.Context())

@@ -44,6 +44,8 @@ type Dir struct {
 	size int        // of files that are worth keeping when they are released
 	mu   sync.Mutex // held while the spare is made or taken
 	wait sync.WaitGroup
+
+	isReadOnly bool
 }
 
 const spare = "spare"
@@ -56,6 +58,9 @@ func NewDir(path string, size int) (*Dir, error) {
 	}
 	return &Dir{path: path, size: size}, nil
 }
+
+// ReadOnlyDir is NewDir for Salvage, which may be on a file system that takes no writes.
+func ReadOnlyDir(path string) *Dir { return &Dir{path: path, isReadOnly: true} }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
@@ -77,7 +82,11 @@ func (d *Dir) List() ([]string, error) {
 
 // Open opens a segment that is there.
 func (d *Dir) Open(name string) (File, error) {
-	f, err := os.OpenFile(d.file(name), os.O_RDWR, 0)
+	flag := os.O_RDWR
+	if d.isReadOnly {
+		flag = os.O_RDONLY
+	}
+	f, err := os.OpenFile(d.file(name), flag, 0)
 	return segmentFile{f}, err
 }
 

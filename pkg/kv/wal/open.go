@@ -51,6 +51,9 @@ func Salvage(fs FS, stored uint64) (entries []*raftpb.Entry, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(r.segments) == 0 {
+		return nil, fmt.Errorf("%w: it has no segments", ErrDamaged)
+	}
 	for _, e := range slices.Concat(r.beforeGaps, r.state.Entries) {
 		for len(entries) > 0 && entries[len(entries)-1].GetIndex() >= e.GetIndex() {
 			entries = entries[:len(entries)-1]

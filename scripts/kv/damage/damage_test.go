@@ -43,6 +43,7 @@ func TestKnownSequences(t *testing.T) {
 		"a kill leaves a gap in the backups":    {1, "crash 0 1"},
 		"another program fills the disk":        {1, "full 0 db"},
 		"nothing expires on a full target":      {1, "full-target"},
+		"a member of three is full and damaged": {3, "full-and-damaged 1 0.5"},
 		"a damaged member of three is replaced": {3, "defrag 1\ndamage 1 db flip 0.5\nlist 1 v3\nheal"},
 	} {
 		t.Run(name, func(t *testing.T) { sequence.Replay(t, start(known.size, tally{}), known.steps) })
@@ -94,6 +95,7 @@ func (w *world) Next(random *rand.Rand) string {
 		{7, fmt.Sprint("damage ", member, " ", fault())},
 		{3 * spoils, fmt.Sprint("spoil ", pick("snapshot", "snapshot", "log"), " ", pick("flip", "zero", "truncate", "unreadable"), " ", place(), " ", place())},
 		{2, fmt.Sprint("full ", member, " ", pick("db", "log"))},
+		{1, fmt.Sprint("full-and-damaged ", member, " ", place())},
 		{1, "full-target"},
 		{5, "heal"},
 	}

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -261,7 +262,10 @@ func (w *world) rescue(m *member) error {
 	m.end(syscall.SIGKILL)
 	moved := filepath.Join(m.disk, "moved")
 	require.NoError(w.t, errors.Join(os.RemoveAll(moved), os.Rename(m.data, moved)))
+	require.NoError(w.t, syscall.Mount(moved, moved, "", syscall.MS_BIND, ""))
+	require.NoError(w.t, syscall.Mount("", moved, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY, "")) // as a failing disk often is
 	got := w.kvctl(nil, "snapshot", "restore", moved+"/db", "--skip-hash-check", "--accept-damage", "--data-dir", m.data, "--name", "m0", "--initial-advertise-peer-urls", m.peer)
+	require.NoError(w.t, syscall.Unmount(moved, 0))
 	if !got.ok {
 		isHopeless := w.harm.wide && w.harm.redundancy
 		if err := w.revive(m); err != nil || isHopeless {
@@ -281,6 +285,9 @@ func (w *world) rescue(m *member) error {
 	_, lost := parseExport(got)
 	err = w.checkSaved(content, lost)
 	isExcused := w.harm.redundancy && strings.Contains(got.errors, "warning: ")
+	if err == nil && !w.harm.redundancy && strings.Contains(got.errors, "writes may be lost") {
+		err = errors.New("it has not used the log")
+	}
 	w.model.restart(content)
 	w.hurt, w.harm = nil, harm{}
 	if err != nil && !isExcused {
@@ -341,6 +348,31 @@ func (w *world) full(m *member, file string) error {
 		return violated("a full disk stops reads", "%v", unread)
 	case !eventually(func() bool { return w.tryPut(m, 0, 500) == nil && m.isHealthy() }):
 		return violated("a full disk stops writes for good", "%v", w.tryPut(m, 0, 500))
+	}
+	return w.awaitHealth()
+}
+
+// fullAndDamaged starts one of three members with a damaged database and no space for a new one.
+func (w *world) fullAndDamaged(m *member, place string) error {
+	if w.hurt != nil || len(w.members) == 1 {
+		return nil
+	}
+	if err := w.maintain(m, "defrag"); err != nil { // so that nearly every page is in use
+		return err
+	}
+	m.end(syscall.SIGKILL)
+	w.mangle(w.hurtFile(m, []string{"db", "zero"}), "zero", place)
+	undo := w.ballast(m.disk, 0)
+	w.launch(m)
+	time.Sleep(4 * time.Second) // ten election timeouts, in which it may raise an alarm
+	other := w.members[(m.number+1)%len(w.members)]
+	canWrite := eventually(func() bool { return w.tryPut(other, 0, 500) == nil })
+	undo()
+	if !canWrite {
+		return violated("one member stops all writes", "%v", w.tryPut(other, 0, 500))
+	}
+	if !m.runs() { // it has said why, and its service manager tries again
+		w.launch(m)
 	}
 	return w.awaitHealth()
 }

@@ -260,6 +260,8 @@ func (w *world) step(words []string) error {
 		return w.crash(m, number(2))
 	case "damage":
 		return w.damage(m, words[2:])
+	case "full-and-damaged":
+		return w.fullAndDamaged(m, words[2])
 	case "full":
 		return w.full(m, words[2])
 	}

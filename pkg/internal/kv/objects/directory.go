@@ -35,7 +35,7 @@ func (d *directory) fill(ctx context.Context, file *os.File, r io.Reader) error 
 			return err
 		}
 		if reserve := min(maxReserve, total/5); free < reserve+step {
-			return fmt.Errorf("%s is nearly full: backups leave %d MiB free", d.root, reserve>>20)
+			return fmt.Errorf("%s is nearly full: backups leave %d MiB free", d.root, (reserve+step)>>20)
 		}
 		_, err = io.CopyN(file, r, step)
 		if errors.Is(err, io.EOF) {

@@ -126,6 +126,36 @@ func TestNothingExpiresUnread(t *testing.T) {
 	}
 }
 
+func TestLossInTheTargetBringsANewSnapshot(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*site)
+		want   string
+	}{
+		"none":             {func(*site) {}, "s1 l1-1 l2-2 l3-3"},
+		"the last log":     {func(s *site) { s.lose("l3-3") }, "s1 s3 l1-1 l2-2"},
+		"an earlier log":   {func(s *site) { s.lose("l2-2") }, "s1 s3 l1-1 l3-3"},
+		"a cut snapshot":   {func(s *site) { s.cut("s1", 100) }, "s1 s3 l1-1 l2-2 l3-3"},
+		"before a restart": {func(s *site) { s.stop(); s.cut("s1", 0); s.start() }, "s1 s3 l1-1 l2-2 l3-3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, func(s *site) {
+				s.start()
+				s.ship(1)
+				s.ship(1)
+				test.change(s)
+				s.pass(40 * logInterval)
+				s.holds(test.want)
+				s.reports(3, "")
+			})
+		})
+	}
+}
+
+func (s *site) cut(word string, size int) {
+	name := s.object(word).Name()
+	s.bucket.change(func() { s.bucket.data[name] = s.bucket.data[name][:size] })
+}
+
 func TestBackupsExpireOnAFullTarget(t *testing.T) {
 	withThreeSnapshots(t, func(s *site) {
 		s.bucket.refuse("log", "snapshot")

@@ -84,7 +84,7 @@ func (b *bucket) List(context.Context) (all []objects.Info, err error) {
 		return nil, errAway
 	}
 	for name := range b.data {
-		all = append(all, objects.Info{Name: name})
+		all = append(all, objects.Info{Name: name, Size: int64(len(b.data[name]))})
 	}
 	return all, nil
 }

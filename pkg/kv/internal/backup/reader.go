@@ -104,7 +104,7 @@ func (r Reader) Snapshot(ctx context.Context, snapshot catalog.Object, w io.Writ
 
 // Replay calls apply for each entry between a plan's snapshot and its target, in order.
 func (r Reader) Replay(ctx context.Context, plan catalog.Plan, apply func(tail.Entry) error) error {
-	next := plan.Snapshot.Last + 1
+	next, reached := plan.Snapshot.Last+1, plan.Snapshot.Revision
 	for _, log := range plan.Logs {
 		var entries []tail.Entry // they are applied when the object is known to be intact
 		err := r.read(ctx, log, func(_ header, payload *bufio.Reader) error {
@@ -115,6 +115,9 @@ func (r Reader) Replay(ctx context.Context, plan catalog.Plan, apply func(tail.E
 				return nil
 			})
 		})
+		if err != nil && ctx.Err() == nil && !Locked(err) {
+			return fmt.Errorf("%w; if it is damaged, move it away and restore with --to-revision %d", err, reached)
+		}
 		if err != nil {
 			return err
 		}
@@ -126,7 +129,7 @@ func (r Reader) Replay(ctx context.Context, plan catalog.Plan, apply func(tail.E
 				return fmt.Errorf("cannot replay entry %d of %s: %w", e.Index, log.Name(), err)
 			}
 		}
-		next = log.Last + 1
+		next, reached = log.Last+1, log.Revision
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (s *Shipper) maintain(ctx context.Context, work *session, newest *catalog.O
 	var failed bool // the last attempt
 	var wasRefused bool
 	s.sweep(ctx, work.store) // or a member that is killed during each snapshot would fill the target
-	looked := time.Now()
+	looked, nextAudit := time.Now(), time.Now()
 	pause := s.config.LogInterval
 	if newest != nil {
 		next = time.Now().Add(untilSnapshot(time.Since(newest.Time), s.config.Interval))
@@ -44,6 +44,15 @@ func (s *Shipper) maintain(ctx context.Context, work *session, newest *catalog.O
 				newest = nil
 				s.health.begin(nil)
 			}
+		}
+		if newest != nil && !time.Now().Before(nextAudit) {
+			begin := time.Now()
+			if loss := s.audit(ctx, *newest); loss != nil {
+				s.config.Log.WithError(loss).Warn("the newest state cannot be restored from the target: taking a new snapshot")
+				newest = nil
+				s.health.begin(nil)
+			}
+			nextAudit = time.Now().Add(max(12*s.config.LogInterval, 200*time.Since(begin))) // a long listing costs money
 		}
 		outdated := newest != nil && time.Until(next) <= 0 && s.tail.Newest() > newest.Last
 		if newest == nil || outdated || failed || demand != nil {
@@ -107,6 +116,35 @@ func (s *Shipper) vanished(ctx context.Context, name string) bool {
 	return err == nil && !slices.ContainsFunc(all, func(info objects.Info) bool { return info.Name == name })
 }
 
+// audit returns what a listing shows to be wrong with the newest snapshot and the logs after it. A
+// target that does not respond shows nothing.
+func (s *Shipper) audit(ctx context.Context, snapshot catalog.Object) error {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	var shipped catalog.Object // BEFORE the listing, which need not have later ones
+	s.health.change(func() { shipped = s.health.log })
+	all, err := List(ctx, s.config.Store)
+	history := catalog.Find(all, snapshot.Store())
+	if err != nil || history == nil {
+		return nil
+	}
+	at := slices.IndexFunc(history.Snapshots, func(o catalog.Object) bool { return o.Name() == snapshot.Name() })
+	if at < 0 { // vanished tells, without relying on a listing alone
+		return nil
+	}
+	if size := history.Snapshots[at].Size; size == 0 || size != snapshot.Size {
+		return fmt.Errorf("%s is truncated to %d bytes", snapshot.Name(), size)
+	}
+	end := snapshot
+	if logs, _ := history.Chain(snapshot).After(snapshot.Last); len(logs) > 0 {
+		end = logs[len(logs)-1]
+	}
+	if shipped.Chain == snapshot.Chain && end.Last < shipped.Last {
+		return fmt.Errorf("the log after %s is missing", end.Name())
+	}
+	return nil
+}
+
 func (s *Shipper) takeSnapshot(ctx context.Context, work *session) (catalog.Object, error) {
 	s.uploading.Store(true)
 	defer s.uploading.Store(false)
@@ -120,7 +158,11 @@ func (s *Shipper) takeSnapshot(ctx context.Context, work *session) (catalog.Obje
 		Revision: snapshot.Revision, Time: time.Now(), Mark: s.keysMark(work.store), Encrypted: s.encrypts(),
 	}
 	sum := sha256.New()
-	if err := s.upload(ctx, o.Name(), snapshot, sum); err != nil {
+	measure := writerFunc(func(p []byte) (int, error) {
+		o.Size += int64(len(p))
+		return sum.Write(p)
+	})
+	if err := s.upload(ctx, o.Name(), snapshot, measure); err != nil {
 		return o, fmt.Errorf("cannot store a snapshot: %w", err)
 	}
 	s.storeDigest(ctx, o, hex.EncodeToString(sum.Sum(nil)))
