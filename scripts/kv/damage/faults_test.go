@@ -127,8 +127,10 @@ func (w *world) restart(m *member, how string, fault []string) error {
 	if len(fault) > 0 {
 		switch path := w.hurtFile(m, fault); {
 		case path == "":
-		case fault[1] == "unreadable":
+		case fault[1] == "unreadable" && fault[0] == "db":
 			below = w.failReads(path, fmt.Sprint(1+w.choose(6, fault[2])))
+		case fault[1] == "unreadable": // the other files take one read, unless that fails
+			below = w.failReads(path, fmt.Sprint("1..", 1+w.choose(6, fault[2])))
 		default:
 			w.mangle(path, fault[1], fault[2])
 		}
