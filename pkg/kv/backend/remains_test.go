@@ -115,6 +115,14 @@ func TestInstallKeepsTheDamagedFileWithItsManifest(t *testing.T) {
 	require.NoError(t, b.Close())
 }
 
+func TestInstallReplacesADeletedFile(t *testing.T) {
+	c, path := withManifest(t)
+	require.NoError(t, os.Remove(path))
+	c.Distrust(os.ErrNotExist)
+	require.NoError(t, c.Install(churn(t, 1)))
+	require.NoError(t, c.Verify(t.Context()))
+}
+
 func TestManifestIsRenewed(t *testing.T) {
 	c, path := withManifest(t)
 	for range 3 {

@@ -50,7 +50,7 @@ func (b *Backend) InstallCandidate(c *Candidate) error {
 		if err := errors.Join(os.RemoveAll(Damaged(b.path)+manifestSuffix), os.RemoveAll(Damaged(b.path))); err != nil {
 			return err
 		}
-		if err := os.Link(b.path, Damaged(b.path)); err != nil {
+		if err := os.Link(b.path, Damaged(b.path)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		_ = os.Link(b.path+manifestSuffix, Damaged(b.path)+manifestSuffix) // if there is one

@@ -322,6 +322,22 @@ func TestDeletedFilesAreDamage(t *testing.T) {
 	}
 }
 
+func TestMemberWithDeletedFilesGetsANewCopy(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b", "c")
+	for _, name := range []string{"db", "log"} {
+		old := g.members["c"]
+		require.NoError(t, os.Rename(old.file(name), filepath.Join(t.TempDir(), name)))
+		next := g.resume(old)
+		require.NotEqual(t, old.ID(), next.ID(), name)
+		g.ready("c")
+		g.wait("it votes", func() bool { return slices.Contains(next.Cluster().Voters(), next.ID()) })
+		g.write(next, "again")
+		require.Empty(t, next.Alarms(), name)
+		require.True(t, next.has("key020"), name)
+	}
+}
+
 func TestChangedIdentityIsRefused(t *testing.T) {
 	g := readyGroup(t, nil, "a")
 	a := g.members["a"]

@@ -25,6 +25,9 @@ func (s *Server) open() error {
 	isNew, err := s.finishResync()
 	if err == nil && !isNew {
 		err = s.identify()
+		if err != nil && s.config.Resync != nil {
+			return s.resyncWithoutFiles(err)
+		}
 	}
 	if err != nil {
 		return err

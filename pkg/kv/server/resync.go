@@ -26,6 +26,7 @@ import (
 type DamageError struct {
 	cause    error
 	peerURLs []string
+	me       identity // only the IDs; the file may be gone
 }
 
 func (e *DamageError) Error() string { return e.cause.Error() }
@@ -34,16 +35,17 @@ func (e *DamageError) Unwrap() error { return e.cause }
 // damageError adds where other members are, by all that is known.
 func (s *Server) damageError(cause error) *DamageError {
 	var urls []string
+	me := identity{Cluster: s.me.Cluster, Member: s.me.Member}
 	if machine := s.current.Load(); machine != nil {
 		for _, m := range machine.Cluster().Members {
 			urls = append(urls, m.PeerURLs...)
 		}
-		return &DamageError{cause, s.othersAmong(urls, machine.Cluster().Member(s.ID()).GetPeerURLs())}
+		return &DamageError{cause, s.othersAmong(urls, machine.Cluster().Member(s.ID()).GetPeerURLs()), me}
 	}
 	for _, m := range s.me.Peers {
 		urls = append(urls, m.PeerURLs...)
 	}
-	return &DamageError{cause, s.othersAmong(append(urls, s.initialURLs()...), nil)}
+	return &DamageError{cause, s.othersAmong(append(urls, s.initialURLs()...), nil), me}
 }
 
 func (s *Server) initialURLs() (urls []string) {
@@ -73,7 +75,7 @@ func (s *Server) interruptedResync() *DamageError {
 	if err != nil {
 		return nil
 	}
-	return &DamageError{errors.New("it was before its last start"), strings.Fields(string(urls))}
+	return &DamageError{errors.New("it was before its last start"), strings.Fields(string(urls)), s.me}
 }
 
 // resync reports whether the member has a new seat. Its files must be closed.
@@ -99,6 +101,17 @@ func (s *Server) resync(damage *DamageError) (bool, error) {
 		return false, err
 	}
 	return s.finishResync()
+}
+
+// resyncWithoutFiles is for a member whose files were deleted while it ran. If it gets no new seat,
+// the refusal of what is left stands.
+func (s *Server) resyncWithoutFiles(refusal error) error {
+	s.me = s.config.Resync.me
+	isNew, err := s.resync(s.config.Resync)
+	if err != nil || !isNew {
+		return errors.Join(refusal, err)
+	}
+	return s.load()
 }
 
 // askForNewSeat waits for the others to notice that this member has stopped, and to elect a leader.
