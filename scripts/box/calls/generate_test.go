@@ -283,7 +283,19 @@ func (g *generator) donor(own string) string {
 }
 
 // mounts holds the JSON of each way to ask for one.
-type mounts struct{ volumes, binds, mounts, tmpfs, donors []string }
+type mounts struct {
+	volumes, binds, mounts, tmpfs, donors []string
+	named                                 []string // the volumes among them
+}
+
+// options turns copying off if the container has the volume already. dockerd would fill it from either path, by chance.
+func (m *mounts) options(volume, chosen, noCopy string) string {
+	if slices.Contains(m.named, volume) {
+		return noCopy
+	}
+	m.named = append(m.named, volume)
+	return chosen
+}
 
 func (g *generator) mount(m *mounts, target string) {
 	target += g.pick("", "", "", "/")
@@ -296,11 +308,14 @@ func (g *generator) mount(m *mounts, target string) {
 	case n < 22:
 		m.binds = append(m.binds, `"`+target+`"`)
 	case n < 55:
-		m.binds = append(m.binds, `"`+g.volume()+":"+target+g.pick("", "", ":ro", ":nocopy")+`"`)
+		volume := g.volume()
+		m.binds = append(m.binds, `"`+volume+":"+target+m.options(volume, g.pick("", "", ":ro", ":nocopy"), ":nocopy")+`"`)
 	case n < 65:
 		long("volume", g.pick("", `,"VolumeOptions":{"Labels":{"keep":"yes"}}`))
 	case n < 85:
-		long("volume", `,"Source":"`+g.volume()+`"`+g.pick("", "", `,"ReadOnly":true`, `,"VolumeOptions":{"NoCopy":true}`, `,"VolumeOptions":{"Subpath":"sub"}`))
+		const noCopy = `,"VolumeOptions":{"NoCopy":true}`
+		volume := g.volume()
+		long("volume", `,"Source":"`+volume+`"`+m.options(volume, g.pick("", "", `,"ReadOnly":true`, noCopy, `,"VolumeOptions":{"Subpath":"sub"}`), noCopy))
 	case n < 88:
 		m.binds = append(m.binds, `"<bind>:`+target+`"`)
 	case n < 91:
