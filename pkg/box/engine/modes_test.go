@@ -130,7 +130,8 @@ func TestDefaultBridgeCanBeChosen(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, netlink.AddrAdd(lan, address))
 	d.configure(`{"bridge": "br-lan", "fixed-cidr": "10.78.0.128/25"}`)
-	got := newPeer(t, d.Engine, "", container.HostConfig{}).on("bridge")
+	server := newPeer(t, d.Engine, "", container.HostConfig{PortBindings: publishing("5378")}).serve()
+	got := server.on("bridge")
 	require.Equal(t, "10.78.0.128 10.78.0.9", got.IPAddress.String()+" "+got.Gateway.String())
 	for _, changed := range []string{`{}`, `{"bridge": "none"}`} {
 		d.configure(changed)
@@ -139,6 +140,7 @@ func TestDefaultBridgeCanBeChosen(t *testing.T) {
 		rules, err := exec.Command("nft", "list", "table", "ip", "corebox-box").CombinedOutput()
 		require.NoError(t, err, "%s", rules)
 		require.Contains(t, string(rules), "br-lan", changed)
+		require.NoError(t, asking("tcp", "127.0.0.1:5378", "any", long)(), changed)
 	}
 	require.Equal(t, "10.78.0.129", newPeer(t, d.Engine, "", container.HostConfig{}).on("bridge").IPAddress.String())
 	d.removeAll()

@@ -176,11 +176,11 @@ func (n *Networks) withHostBridge(old *api.Network, name string) (*api.Network, 
 // configureBridge brings the stored default network in line with the settings, unless
 // containers are running on it. The caller holds mu.
 func (n *Networks) configureBridge() error {
-	if err := n.keepHostBridge(); err != nil {
+	old, err := n.find("bridge")
+	if err != nil {
 		return err
 	}
-	old, err := n.find("bridge")
-	if err != nil || n.hostBridge {
+	if err := n.noteHostBridge(old); err != nil || n.hostBridge {
 		return err
 	}
 	next, err := n.reconfigured(old, n.config.defaultBridge(cmp.Or(n.config.Bridge.Name, Device(old)), bridgeAddresses(old)))

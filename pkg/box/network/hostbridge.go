@@ -14,31 +14,30 @@ import (
 // where earlier releases do not look; see overrideBridge.
 const hostBridgeBucket, hostBridgeKey = "host-bridge", "network"
 
-// keepHostBridge leaves the default network on the host's bridge that running containers are on, although
-// the setting has changed. They would have no firewall rules otherwise. The caller holds mu.
-func (n *Networks) keepHostBridge() error {
-	now, err := n.find(api.NetworkBridge)
-	if err != nil {
-		return err
-	}
-	var noted []byte
-	err = n.db.View(func(tx *bbolt.Tx) error {
+// readHostBridge returns the note, or nil.
+func (n *Networks) readHostBridge() (noted []byte) {
+	_ = n.db.View(func(tx *bbolt.Tx) error { // it fails only if the database is closed
 		if b := tx.Bucket([]byte(hostBridgeBucket)); b != nil {
 			noted = bytes.Clone(b.Get([]byte(hostBridgeKey)))
 		}
 		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("cannot read the last default bridge: %w", err)
-	}
+	return noted
+}
+
+// keepHostBridge leaves the default network on the host's bridge that running containers are on, although
+// the setting has changed. They would have no firewall rules otherwise. It is called BEFORE their ports
+// are published again. The caller holds mu.
+func (n *Networks) keepHostBridge() {
 	last := &api.Network{}
-	known := json.Unmarshal(noted, last) == nil && last.ID == now.ID
-	if known && Device(last) != Device(now) && n.hasMembers(last) {
-		n.all[now.ID], n.hostBridge = last, true
-		n.warnings = append(n.warnings, bridgeInUse)
-		return nil
+	if json.Unmarshal(n.readHostBridge(), last) != nil {
+		return
 	}
-	return n.noteHostBridge(now, noted)
+	now := n.all[last.ID]
+	if now != nil && Device(last) != Device(now) && n.hasMembers(last) {
+		n.all[last.ID], n.hostBridge = last, true
+		n.warnings = append(n.warnings, bridgeInUse)
+	}
 }
 
 // hasMembers reports whether a container has an address in a network's subnets.
@@ -52,12 +51,13 @@ func (n *Networks) hasMembers(one *api.Network) bool {
 	return false
 }
 
-func (n *Networks) noteHostBridge(one *api.Network, noted []byte) (err error) {
+// noteHostBridge notes the default network for the next engine, or clears the note.
+func (n *Networks) noteHostBridge(one *api.Network) (err error) {
 	var note []byte
 	if one.Options[optionKeep] != "" {
 		note, err = json.Marshal(one)
 	}
-	if err != nil || bytes.Equal(note, noted) {
+	if err != nil || bytes.Equal(note, n.readHostBridge()) {
 		return err
 	}
 	err = n.db.Update(func(tx *bbolt.Tx) error {

@@ -222,6 +222,7 @@ func (n *Networks) Restore(id, name string, plugs map[string]*api.EndpointSettin
 		}
 	}
 	n.members[id] = m
+	n.keepHostBridge()
 	n.mu.Unlock()
 	if len(ports) == 0 {
 		return nil

@@ -50,6 +50,9 @@ func Open(dir string) (*Store, error) {
 func (s *Store) adopt() {
 	entries, _ := os.ReadDir(s.dir) // List reports it
 	for _, entry := range entries {
+		if _, err := os.Stat(filepath.Join(s.dir, entry.Name(), recordFile)); !errors.Is(err, fs.ErrNotExist) {
+			continue // without a look at _data, which may be on a server that hangs
+		}
 		if info, err := os.Stat(s.Path(entry.Name())); err == nil && info.IsDir() {
 			_, _ = s.Create(entry.Name(), nil, nil) // its first use tries again, and says why not
 		}
