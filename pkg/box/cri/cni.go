@@ -89,10 +89,13 @@ func (n *CNI) Plug(r *engine.Record, namespace string) (*network.EndpointSetting
 	if err := os.WriteFile(begun(namespace), list.Bytes, 0o600); err != nil {
 		return nil, err
 	}
+	if err := nameNamespace(r.ID, namespace); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), pluginTime)
 	defer cancel()
 	answer, err := n.programs().AddNetworkList(ctx, list, &libcni.RuntimeConf{
-		ContainerID: r.ID, NetNS: namespace, IfName: device, CapabilityArgs: args,
+		ContainerID: r.ID, NetNS: namedNamespace(r.ID), IfName: device, CapabilityArgs: args,
 		Args: [][2]string{
 			{"IgnoreUnknown", "1"}, {"K8S_POD_NAMESPACE", pod.GetNamespace()}, {"K8S_POD_NAME", pod.GetName()},
 			{"K8S_POD_INFRA_CONTAINER_ID", r.ID}, {"K8S_POD_UID", pod.GetUid()},
@@ -140,6 +143,9 @@ func (n *CNI) Unplug(id, namespace string) error {
 	if config, err := os.ReadFile(begun(namespace)); err == nil && len(attachments) == 0 {
 		attachments = []*libcni.NetworkAttachment{{Config: config, IfName: device}}
 	}
+	if err := nameNamespace(id, namespace); err != nil { // an earlier release may have attached it
+		return err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), pluginTime)
 	defer cancel()
 	for _, a := range attachments {
@@ -147,7 +153,7 @@ func (n *CNI) Unplug(id, namespace string) error {
 		if err != nil {
 			return fmt.Errorf("cannot read the CNI configuration that the pod was attached with: %w", err)
 		}
-		run := &libcni.RuntimeConf{ContainerID: id, NetNS: namespace, IfName: a.IfName, Args: a.CniArgs, CapabilityArgs: a.CapabilityArgs}
+		run := &libcni.RuntimeConf{ContainerID: id, NetNS: namedNamespace(id), IfName: a.IfName, Args: a.CniArgs, CapabilityArgs: a.CapabilityArgs}
 		if err := n.programs().DelNetworkList(ctx, list, run); err != nil {
 			return fmt.Errorf("cannot detach the pod from the network %s: %w", list.Name, err)
 		}
@@ -155,5 +161,5 @@ func (n *CNI) Unplug(id, namespace string) error {
 	if err := os.Remove(begun(namespace)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return nil
+	return unnameNamespace(id)
 }

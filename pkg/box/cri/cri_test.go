@@ -22,8 +22,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 )
 
-func TestMain(m *testing.M) { enginetest.Main(m) }
-
 // serve returns a client of an engine with the image "busybox".
 func serve(t *testing.T) (runtime.RuntimeServiceClient, *engine.Engine) {
 	t.Helper()
