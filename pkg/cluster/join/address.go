@@ -25,6 +25,7 @@ type assigned struct {
 	hostPrefix bool // a /32 or a /128
 	alias      bool // it has a label such as eth0:1
 	leased     bool // it has a lifetime, as from DHCP or a router advertisement
+	hostOnly   bool // it is on a bridge for containers or pods
 }
 
 // addresses lists them, IPv4 first.
@@ -49,6 +50,7 @@ func addresses() ([]assigned, error) {
 				all = append(all, assigned{
 					address: address.Unmap(), link: link, index: a.LinkIndex,
 					hostPrefix: ones == bits, alias: a.Label != "" && a.Label != link, leased: a.Flags&unix.IFA_F_PERMANENT == 0,
+					hostOnly: isContainerBridge(links[i], links),
 				})
 			}
 		}
@@ -56,14 +58,23 @@ func addresses() ([]assigned, error) {
 	return all, nil
 }
 
+// isContainerBridge reports whether a link is a bridge such as docker0 or cni0, with no port but those of containers.
+func isContainerBridge(link netlink.Link, links []netlink.Link) bool {
+	leadsOut := func(port netlink.Link) bool {
+		return port.Attrs().MasterIndex == link.Attrs().Index && port.Type() != "veth"
+	}
+	return link.Type() == "bridge" && !slices.ContainsFunc(links, leadsOut)
+}
+
 // chooseAddress returns the address in subnet; or else the one that routes to the peers use; or
-// else that of the default route; or else the only one. Floating addresses come last.
+// else that of the default route; or else the only one that is not for containers. Floating addresses come last.
 func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 	all, err := addresses()
 	if err != nil {
 		return assigned{}, err
 	}
 	all = ownFirst(all)
+	outward := slices.DeleteFunc(slices.Clone(all), func(a assigned) bool { return a.hostOnly })
 	tests := []func(assigned) bool{func(a assigned) bool { return subnet.Contains(a.address) }}
 	if !subnet.IsValid() {
 		for _, peer := range peers {
@@ -77,7 +88,7 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 				tests = append(tests, func(a assigned) bool { return a.index == r.LinkIndex })
 			}
 		}
-		tests = append(tests, func(assigned) bool { return len(all) == 1 })
+		tests = append(tests, func(a assigned) bool { return len(outward) == 1 && !a.hostOnly })
 	}
 	for _, test := range tests {
 		if i := slices.IndexFunc(all, test); i >= 0 {
@@ -87,7 +98,7 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 	switch {
 	case subnet.IsValid():
 		return assigned{}, fmt.Errorf("this node has no address in %s", subnet)
-	case len(all) == 0:
+	case len(outward) == 0:
 		return assigned{}, errors.New("this node has no network address")
 	}
 	return assigned{}, errors.New("this node has several addresses and no default route: choose one with --subnet")

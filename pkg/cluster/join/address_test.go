@@ -29,6 +29,9 @@ func TestWhichAddressANodeChooses(t *testing.T) {
 			t.Errorf("got %+v, %v; want %s", got, err, want)
 		}
 	}
+	n.must(netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "docker0"}}))
+	add("docker0", "172.17.0.1/16")
+	n.fails(errOf(chooseAddress(netip.Prefix{}, nil)), "no network address")
 	add("eth0", "fd00::2/64") // tentative while eth1 is down
 	add("eth0", "10.0.0.2/24")
 	chooses("eth0 10.0.0.2")
