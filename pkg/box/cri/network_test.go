@@ -2,6 +2,7 @@ package cri
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
+	"github.com/vishvananda/netlink"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
@@ -190,4 +193,41 @@ func TestLikeContainerd(t *testing.T) {
 	if got := must[*workload](t)(s.workload(id)).More.Unified; got["memory.high"] != "4194304" {
 		t.Errorf("after a resize, the settings of cgroup v2 are %v", got)
 	}
+}
+
+// A node's resolver listens on port 53 of an address of its own.
+func TestHostPort53LeavesTheNodesResolver(t *testing.T) {
+	lo, err := netlink.LinkByName("lo")
+	require.NoError(t, err)
+	alias, err := netlink.ParseAddr("198.19.53.53/32")
+	require.NoError(t, err)
+	require.NoError(t, netlink.AddrReplace(lo, alias))
+	resolver, err := net.Listen("tcp4", "198.19.53.53:53")
+	require.NoError(t, err)
+	udpResolver, err := net.ListenPacket("udp4", "198.19.53.53:53")
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		require.NoError(t, errors.Join(resolver.Close(), udpResolver.Close(), netlink.AddrDel(lo, alias)))
+	})
+
+	network := &CNI{Config: t.TempDir(), Programs: []string{"/usr/lib/cni"}, Cache: t.TempDir()}
+	writeFile(t, filepath.Join(network.Config, "10.conflist"), `{"cniVersion":"1.0.0","name":"test","plugins":[
+		{"type":"bridge","bridge":"pods1","isDefaultGateway":true,"ipam":{"type":"host-local","dataDir":"`+t.TempDir()+`","subnet":"10.28.0.0/24"}}]}`)
+	s, _ := direct(t, network)
+	config := podConfig(t)
+	config.PortMappings = []*runtime.PortMapping{{ContainerPort: 53, HostPort: 53}, {ContainerPort: 53, HostPort: 53, Protocol: runtime.Protocol_UDP}}
+	pod, err := s.RunPodSandbox(t.Context(), &runtime.RunPodSandboxRequest{Config: config})
+	require.NoError(t, err)
+	server, err := s.CreateContainer(t.Context(), &runtime.CreateContainerRequest{PodSandboxId: pod.GetPodSandboxId(), Config: shell("dns", "exec nc -ll -p 53 -e echo hello")})
+	require.NoError(t, err)
+	_, err = s.StartContainer(t.Context(), &runtime.StartContainerRequest{ContainerId: server.GetContainerId()})
+	require.NoError(t, err)
+	awaitHello(t, "10.28.0.1:53")
+
+	client, err := net.DialTimeout("tcp4", "198.19.53.53:53", time.Minute)
+	require.NoError(t, err)
+	require.NoError(t, resolver.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
+	accepted, err := resolver.Accept()
+	require.NoError(t, err, "the pod has taken the resolver's connections")
+	require.NoError(t, errors.Join(client.Close(), accepted.Close()))
 }
