@@ -46,11 +46,8 @@ func (r *round) create(ctx context.Context) error {
 	spec, progress := r.cluster.Spec, r.cluster.Progress
 	keepsConfig := progress.Uploaded == spec.Version || spec.Adopted && progress.Uploaded == plan.Version{}
 	var skipped []string
-	if progress.Created || spec.Adopted {
-		skipped = append(skipped, "addon")
-	}
-	if keepsConfig {
-		skipped = append(skipped, "upload-config/kubeadm")
+	if keepsConfig { // otherwise kubeadm would store that the add-ons are disabled, and never upgrade them
+		skipped = append(skipped, "addon", "upload-config/kubeadm")
 	}
 	if keepsConfig && spec.Version.Minor > 33 { // in 1.33 this phase also annotates the node
 		skipped = append(skipped, "upload-config/kubelet")
