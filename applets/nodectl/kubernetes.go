@@ -79,14 +79,15 @@ func (k kubernetesVerbs) operate(ctx *ucli.Context, command func(context.Context
 	return withStore(ctx, func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 		defer cancel()
-		o := kubernetes.Operator{Store: store, Author: author(ctx), Problems: k.Err, Say: func(line string) {
+		say := func(line string) {
 			_, _ = fmt.Fprintln(k.Out, oneLine(line)) // a lost terminal is no reason to stop
 			_ = k.Out.Flush()
-		}}
-		for _, a := range k.applets {
-			o.Applets = append(o.Applets, a.Name)
 		}
-		return explainStore(ctx, command(call, o))
+		var applets []string
+		for _, a := range k.applets {
+			applets = append(applets, a.Name)
+		}
+		return explainStore(ctx, command(call, kubernetes.NewOperator(store, author(ctx), applets, say, k.Err)))
 	})
 }
 
@@ -103,11 +104,7 @@ func (k kubernetesVerbs) enable(ctx *ucli.Context) error {
 		}
 	}
 	if ctx.IsSet("addons") {
-		addons := []kubernetes.Addon{}
-		for name := range strings.FieldsSeq(strings.ReplaceAll(ctx.String("addons"), ",", " ")) {
-			addons = append(addons, kubernetes.Addon(name))
-		}
-		options.Addons = &addons
+		options.Addons = new(strings.Fields(strings.ReplaceAll(ctx.String("addons"), ",", " ")))
 	}
 	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Enable(call, options) })
 }
@@ -185,7 +182,7 @@ func (k kubernetesVerbs) status(ctx *ucli.Context) error {
 			if !n.Expires.IsZero() {
 				expires = n.Expires.Format(time.DateOnly)
 			}
-			rows = append(rows, []string{n.Name, string(n.Role), n.APIServer.String(), n.Kubelet.String(), expires, n.State})
+			rows = append(rows, []string{n.Name, n.Role, n.APIServer, n.Kubelet, expires, n.State})
 		}
 		if err := printRows(k.Out, ctx, status, rows); err != nil {
 			return err

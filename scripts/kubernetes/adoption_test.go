@@ -18,6 +18,7 @@ func TestKubernetesAdoption(t *testing.T) {
 	c.Step("reboot", c.checkAdoptedReboot)
 	c.Step("thresholds", c.checkThresholds)
 	c.Step("broken DNS", c.checkBrokenDNS)
+	c.Step("deleted DNS", c.checkDeletedDNS)
 	c.Step("deleted Node", c.checkNodeReturns)
 	c.Step("lost label", c.checkLostLabel)
 	c.Step("disable", c.checkDisable)
@@ -77,6 +78,7 @@ func (c *cluster) checkAdoptedReboot() {
 	c.cutAllPower()
 	c.awaitReady()
 	c.awaitShop()
+	c.Nodes[1].Await("cni-", "ip netns")
 	c.Nodes[0].Await(`container="shop"`, `kubectl get --raw /api/v1/nodes/node2/proxy/metrics/cadvisor | grep -m1 'container="shop"'`)
 }
 
@@ -93,6 +95,15 @@ func (c *cluster) checkBrokenDNS() {
 	first.Await("unhealthy", "nodectl nodes || true")
 	first.Run("kubectl scale -n kube-system deployment/coredns --replicas 2")
 	first.Await("", "nodectl kubernetes status")
+}
+
+// checkDeletedDNS leaves the agent no time to notice before the command.
+func (c *cluster) checkDeletedDNS() {
+	first := c.Nodes[0]
+	c.T.Log(first.Run(`kubectl delete -n kube-system deployment/coredns service/kube-dns daemonset/kube-proxy
+		nodectl kubernetes enable`))
+	first.Run("nodectl kubernetes status")
+	first.Await("10.96.0.1", inShop+"nslookup -type=a kubernetes.default.svc.cluster.local.")
 }
 
 func (c *cluster) checkNodeReturns() {

@@ -241,7 +241,7 @@ func (c *cluster) checkRemove() {
 
 func (c *cluster) awaitClean(n *lab.Node) {
 	c.T.Helper()
-	n.AwaitLines(0, "k8s_|kube-proxy|cni0|flannel|kubelet|kubernetes", "box ps --all; ip link; ls /opt /opt/bin /etc/cni/net.d /etc/systemd/system")
+	n.AwaitLines(0, "k8s_|kube-proxy|cni0|cni-|flannel|kubelet|kubernetes", "box ps --all; ip link; ip netns; ls /opt /opt/bin /etc/cni/net.d /etc/systemd/system")
 }
 
 // makeBundle then takes the programs off the mirror, and the layers out of the registry.

@@ -116,6 +116,7 @@ func (r *round) readFiles() error {
 	self.Joined, self.Begun = plan.Role(readText(joinedFile)), exists(begunFile)
 	self.Prepared = readText(versionDir(spec.Version) + "/" + preparedName)
 	r.facts.Downloaded, r.facts.HasToken = exists(versionDir(spec.Version)), exists(tokenFile)
+	self.OldBridge = exists("/sys/class/net/box0")
 	if self.Joined == "" {
 		return nil
 	}

@@ -138,9 +138,34 @@ func (r *round) applyAddons(ctx context.Context) error {
 	if err := administer(ctx, wanted, "apply", "--server-side", "--force-conflicts", "--field-manager", "corebox", "--validate=false", "--filename", "-"); err != nil {
 		return err
 	}
+	if err := r.restoreKubeadmAddons(ctx); err != nil {
+		return err
+	}
 	return record.ChangeProgress(ctx, r.store, func(p *plan.Progress) {
 		p.Applied, p.Addons, p.Restores = spec.Release(), spec.Addons, spec.Restores
 	})
+}
+
+// restoreKubeadmAddons installs a deleted CoreDNS or kube-proxy, if the operator has asked for that. Unlike
+// the phases of `kubeadm init`, those of an upgrade use the settings that the cluster has stored.
+func (r *round) restoreKubeadmAddons(ctx context.Context) error {
+	if r.cluster.Progress.Restores >= r.cluster.Spec.Restores {
+		return nil
+	}
+	for _, addon := range r.cluster.MissingAddons() {
+		args := []string{"upgrade", "node", "phase", "addon", string(addon)}
+		switch addon {
+		case plan.CoreDNS:
+			args = append(args, "--patches", manifest.PatchesDir)
+		case plan.KubeProxy:
+		default:
+			continue
+		}
+		if err := do(ctx, r.kubeadm(), args...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // spreadDNS replaces one of CoreDNS's pods, which both start on the first node. The new one prefers

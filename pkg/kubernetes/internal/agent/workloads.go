@@ -24,7 +24,13 @@ func observeWorkloads(ctx context.Context, spec plan.Spec, get getter) plan.Obse
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	seen := plan.Observed{Workloads: spec.Workloads()}
-	seen.DNS, seen.DNSErr = hasDNS(ctx, get)
+	_, seen.DNSErr = get(ctx, "/api/v1/namespaces/kube-system/services/kube-dns")
+	switch {
+	case errors.Is(seen.DNSErr, errNotFound):
+		seen.DNSDeleted, seen.DNSErr = true, nil
+	case seen.DNSErr == nil:
+		seen.DNS, seen.DNSErr = hasDNS(ctx, get)
+	}
 	for i := range seen.Workloads {
 		w := &seen.Workloads[i]
 		w.Err = observeWorkload(ctx, get, w)

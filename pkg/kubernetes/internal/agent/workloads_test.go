@@ -53,7 +53,9 @@ func TestReadyMeansUsable(t *testing.T) {
 		{suffix: "app=kube-dns", response: pods(readyPod, pendingPod), want: "coredns: a pod is not scheduled"},
 		{suffix: "app=kube-dns", response: pods(), want: "coredns: no pod is ready"},
 		{suffix: "name=kube-dns", response: `{"items": [{"endpoints": [{"conditions": {"ready": false}}]}]}`, want: "DNS: the Service kube-dns has no ready endpoint"},
-		{suffix: "deployments/coredns", err: errNotFound},
+		{suffix: "deployments/coredns", err: errNotFound}, // another server has its Service
+		{suffix: "services/kube-dns", err: errNotFound, want: "DNS: it is not installed"},
+		{suffix: "services/kube-dns", err: errors.New("timeout"), want: "DNS: timeout"},
 		{suffix: "daemonsets/kube-proxy", err: errNotFound, want: "kube-proxy: it is not installed"},
 		{suffix: "daemonsets/flannel", response: `{"status": {"desiredNumberScheduled": 2}}`}, // the other node is down
 		{suffix: "kube-system/daemonsets/flannel", err: errNotFound, want: "flannel: it is not installed"},
@@ -78,6 +80,7 @@ func TestReadyMeansUsable(t *testing.T) {
 		require.Equal(t, c.want == "", cluster.Done(), "%+v: %q", c, cluster.Unusable())
 		require.Equal(t, c.want == "", cluster.Problem(*leader) == "", c)
 		require.Contains(t, cluster.Problem(*leader), c.want)
+		require.Equal(t, strings.Contains(c.want, "not installed"), cluster.NeedsRestore(), c)
 
 		cluster.Members[1].Workloads.Applied = "an earlier release"
 		require.False(t, cluster.Done(), "a verdict from before the add-ons were installed")

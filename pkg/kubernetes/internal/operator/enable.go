@@ -26,7 +26,7 @@ type Options struct {
 	Version                    string
 	Mirror, Registry           *string
 	PodNetwork, ServiceNetwork netip.Prefix
-	Addons                     *[]plan.Addon
+	Addons                     *[]string
 }
 
 // Enable sets Kubernetes up, adopts a cluster of kubernetes.bu, or changes the options of one that is enabled.
@@ -82,6 +82,27 @@ func (o Operator) Enable(ctx context.Context, options Options) error {
 	if !c.Spec.Has(plan.Flannel) {
 		o.Say("without flannel, nodes are NotReady until you install a network add-on")
 	}
+	return o.restoreAndSettle(ctx)
+}
+
+// restoreAndSettle is settle, and asks once for the add-ons that turn out to be deleted. A report from
+// before the command would not have one that was deleted seconds ago.
+func (o Operator) restoreAndSettle(ctx context.Context) error {
+	c, err := o.await(ctx, everyMember, func(c plan.Cluster) bool { return c.Done() || c.NeedsRestore() })
+	if err != nil {
+		return err
+	}
+	for _, warning := range c.Warnings() {
+		o.Say("warning: " + warning)
+	}
+	if c.Done() {
+		o.sayReady(c)
+		return nil
+	}
+	o.Say(fmt.Sprint("installing what was deleted: ", c.MissingAddons()))
+	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Restores++ }); err != nil {
+		return err
+	}
 	return o.settle(ctx)
 }
 
@@ -107,7 +128,7 @@ func (o Operator) adopt(ctx context.Context, saveSpec func() error) error {
 	if err := o.configure(ctx, true); err != nil {
 		return err
 	}
-	if err := o.settle(ctx); err != nil {
+	if err := o.restoreAndSettle(ctx); err != nil {
 		return err
 	}
 	c, err := o.read(ctx)
@@ -159,7 +180,10 @@ func apply(ctx context.Context, c *plan.Cluster, o Options, exists bool) error {
 		s.Registry = *o.Registry
 	}
 	if o.Addons != nil {
-		s.Addons = slices.Compact(slices.Sorted(slices.Values(*o.Addons)))
+		s.Addons = nil
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(*o.Addons))) {
+			s.Addons = append(s.Addons, plan.Addon(name))
+		}
 	}
 	s.PodNetwork, s.ServiceNetwork = cmp.Or(o.PodNetwork.Masked(), s.PodNetwork), cmp.Or(o.ServiceNetwork.Masked(), s.ServiceNetwork)
 	mirror := download.Mirror(s.Mirror)
@@ -168,12 +192,8 @@ func apply(ctx context.Context, c *plan.Cluster, o Options, exists bool) error {
 	}
 	begun := exists && slices.ContainsFunc(c.Members, func(m plan.Member) bool { return m.Joined != "" || m.Begun })
 	isFixed := s.Adopted || begun || c.Progress.Created
-	missing := c.MissingAddons()
-	if slices.ContainsFunc(missing, s.Has) {
-		s.Restores++
-	}
 	// An operator who has deleted Flannel has another network.
-	flannelChanges := s.Has(plan.Flannel) != before.Has(plan.Flannel) && !slices.Contains(missing, plan.Flannel)
+	flannelChanges := s.Has(plan.Flannel) != before.Has(plan.Flannel) && !slices.Contains(c.MissingAddons(), plan.Flannel)
 	otherNetwork := s.PodNetwork != before.PodNetwork || s.ServiceNetwork != before.ServiceNetwork || flannelChanges
 	if isFixed && otherNetwork {
 		return errors.New("the networks of a cluster, and whether it has flannel, cannot be changed")

@@ -68,7 +68,8 @@ func (o Operator) store(ctx context.Context, checked plan.Spec, edit func(*plan.
 }
 
 // await prints what the nodes do until a condition holds, or one of the watched nodes is stuck.
-func (o Operator) await(ctx context.Context, watched func(plan.Member) bool, done func(plan.Cluster) bool) error {
+// It returns the cluster as it last read it.
+func (o Operator) await(ctx context.Context, watched func(plan.Member) bool, done func(plan.Cluster) bool) (plan.Cluster, error) {
 	printed, said := map[string]string{}, map[string]bool{}
 	pending := "the store does not respond"
 	for tick := time.Tick(time.Second); ; {
@@ -90,11 +91,11 @@ func (o Operator) await(ctx context.Context, watched func(plan.Member) bool, don
 					o.Say("  " + m.Name + ": " + state)
 				}
 				if err := c.Stuck(m); err != nil && watched(m) {
-					return fmt.Errorf("%w; the node keeps trying, and 'nodectl kubernetes status' shows how it goes", err)
+					return c, fmt.Errorf("%w; the node keeps trying, and 'nodectl kubernetes status' shows how it goes", err)
 				}
 			}
 			if done(c) {
-				return nil
+				return c, nil
 			}
 			for _, problem := range c.Unusable() {
 				if c.Progress.Applied == c.Spec.Release() && !said[problem] {
@@ -106,7 +107,7 @@ func (o Operator) await(ctx context.Context, watched func(plan.Member) bool, don
 		select {
 		case <-tick:
 		case <-ctx.Done():
-			return fmt.Errorf("gave up waiting; the nodes go on: %s", pending)
+			return c, fmt.Errorf("gave up waiting; the nodes go on: %s", pending)
 		}
 	}
 }
@@ -115,22 +116,22 @@ func everyMember(plan.Member) bool { return true }
 
 // settle waits until the cluster is what its spec asks for.
 func (o Operator) settle(ctx context.Context) error {
-	var last plan.Cluster
-	err := o.await(ctx, everyMember, func(c plan.Cluster) bool {
-		last = c
-		return c.Done()
-	})
+	c, err := o.await(ctx, everyMember, plan.Cluster.Done)
 	if err != nil {
 		return err
 	}
+	o.sayReady(c)
+	return nil
+}
+
+func (o Operator) sayReady(c plan.Cluster) {
 	ready := 0
-	for _, m := range last.Members {
+	for _, m := range c.Members {
 		if m.Active && m.Ready {
 			ready++
 		}
 	}
-	o.Say(fmt.Sprintf("Kubernetes %s: %d of %d nodes are Ready", last.Spec.Version, ready, len(last.Members)))
-	return nil
+	o.Say(fmt.Sprintf("Kubernetes %s: %d of %d nodes are Ready", c.Spec.Version, ready, len(c.Members)))
 }
 
 // Upgrade takes the cluster to a version, or to the latest patch of 1.MINOR.
@@ -207,7 +208,7 @@ func (o Operator) Remove(ctx context.Context, name string, force bool) error {
 		return err
 	}
 	isLeaver := func(m plan.Member) bool { return m.Name == name }
-	err = o.await(ctx, isLeaver, func(c plan.Cluster) bool {
+	_, err = o.await(ctx, isLeaver, func(c plan.Cluster) bool {
 		m, isMember := c.Member(name)
 		_, isReset := c.State(m)
 		abandoned := force && !m.Active
@@ -219,7 +220,7 @@ func (o Operator) Remove(ctx context.Context, name string, force bool) error {
 	if err := o.label(ctx, name, ""); err != nil {
 		return err
 	}
-	if err := o.await(ctx, isLeaver, func(c plan.Cluster) bool { return !slices.Contains(c.Spec.Leaving, name) }); err != nil {
+	if _, err := o.await(ctx, isLeaver, func(c plan.Cluster) bool { return !slices.Contains(c.Spec.Leaving, name) }); err != nil {
 		return err
 	}
 	o.Say(name + ": removed from Kubernetes")
@@ -260,7 +261,7 @@ func (o Operator) Disable(ctx context.Context) error {
 	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Disabled = true }); err != nil {
 		return err
 	}
-	err = o.await(ctx, everyMember, func(c plan.Cluster) bool {
+	_, err = o.await(ctx, everyMember, func(c plan.Cluster) bool {
 		return !slices.ContainsFunc(c.Members, func(m plan.Member) bool {
 			unaware := m.Active && m.Generation != c.Spec.Generation // after an interrupted command, the agent may be gone
 			return unaware || m.Joined != "" || m.Begun

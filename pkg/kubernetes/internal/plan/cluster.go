@@ -33,6 +33,12 @@ const (
 	MetricsServer Addon = "metrics-server"
 )
 
+// The add-ons that kubeadm installs. No spec names them.
+const (
+	CoreDNS   Addon = "coredns"
+	KubeProxy Addon = "kube-proxy"
+)
+
 // AllAddons returns the add-ons, sorted.
 func AllAddons() []Addon { return []Addon{Flannel, LocalPath, MetricsServer} }
 
@@ -115,6 +121,8 @@ type Report struct {
 	Ready    bool   `json:"ready,omitempty"`
 	NotReady string `json:"notReady,omitempty"` // why
 	Serving  bool   `json:"serving,omitempty"`  // its API server is ready
+
+	OldBridge bool `json:"oldBridge,omitempty"` // boxd's is box0, which no add-on knows
 
 	Workloads *Verdict `json:"workloads,omitempty"` // nil unless it serves, and from release 0.4.0
 

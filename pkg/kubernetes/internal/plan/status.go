@@ -68,6 +68,19 @@ func (c Cluster) Unusable() []string {
 	return leader.Workloads.Problems
 }
 
+// Warnings returns what an operator should know before installing a network add-on.
+func (c Cluster) Warnings() (warnings []string) {
+	if c.Spec.Has(Flannel) || c.Spec.Adopted {
+		return nil
+	}
+	for _, m := range c.Members {
+		if m.OldBridge {
+			warnings = append(warnings, m.Name+` has the bridge box0, whose address Calico takes for the node's; set "bridge": "docker0" in its /etc/docker/daemon.json`)
+		}
+	}
+	return warnings
+}
+
 // patience is how often a step may fail before a command that waits gives up. The node keeps trying.
 // It covers the minute for which a restored cluster takes a lost node for Ready, and refuses its name.
 const patience = 5

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -14,7 +15,6 @@ type Workload struct {
 	App       string // its pods' label k8s-app
 	// Optional is for what the operator may replace with something of another name.
 	Optional bool
-	Install  string // the command that brings it back
 
 	Err     error // it could not be read
 	Deleted bool
@@ -40,8 +40,9 @@ const CrashWindow = time.Minute
 type Observed struct {
 	Workloads []Workload
 	// DNS is whether the Service kube-dns has a ready endpoint, whichever program that is.
-	DNS    bool
-	DNSErr error
+	DNS        bool
+	DNSDeleted bool // there is no such Service
+	DNSErr     error
 }
 
 // A Verdict is a control-plane node's view of DNS and the add-ons.
@@ -55,11 +56,11 @@ type Verdict struct {
 func (s Spec) Workloads() []Workload {
 	ownNetwork := !s.Has(Flannel) && !s.Adopted
 	needed := []Workload{
-		{Name: "coredns", Namespace: "kube-system", Resource: "deployments", App: "kube-dns", Optional: true},
-		{Name: "kube-proxy", Namespace: "kube-system", Resource: "daemonsets", App: "kube-proxy", Optional: ownNetwork, Install: "kubeadm init phase addon kube-proxy"},
+		{Name: string(CoreDNS), Namespace: "kube-system", Resource: "deployments", App: "kube-dns", Optional: true},
+		{Name: string(KubeProxy), Namespace: "kube-system", Resource: "daemonsets", App: "kube-proxy", Optional: ownNetwork},
 	}
 	for _, addon := range s.Addons {
-		w := Workload{Name: string(addon), Namespace: "kube-system", Resource: "deployments", App: string(addon), Install: "nodectl kubernetes enable"}
+		w := Workload{Name: string(addon), Namespace: "kube-system", Resource: "deployments", App: string(addon)}
 		switch addon {
 		case Flannel:
 			w.Resource = "daemonsets"
@@ -71,17 +72,24 @@ func (s Spec) Workloads() []Workload {
 	return needed
 }
 
+const notInstalled = "it is not installed; 'nodectl kubernetes enable' installs it"
+
 // Judge says what keeps pods from using DNS and the add-ons.
 func (c Cluster) Judge(now time.Time, seen Observed) *Verdict {
 	v := &Verdict{Applied: c.Progress.Applied}
+	coreDNSDeleted := slices.ContainsFunc(seen.Workloads, func(w Workload) bool { return Addon(w.Name) == CoreDNS && w.Deleted })
+	unreplaced := coreDNSDeleted && !seen.DNS
 	switch {
 	case seen.DNSErr != nil:
 		v.Problems = append(v.Problems, "cannot read the endpoints of DNS: "+seen.DNSErr.Error())
+	case seen.DNSDeleted || unreplaced:
+		v.Missing = append(v.Missing, CoreDNS)
+		v.Problems = append(v.Problems, "DNS: "+notInstalled)
 	case !seen.DNS:
 		v.Problems = append(v.Problems, "DNS: the Service kube-dns has no ready endpoint")
 	}
 	for _, w := range seen.Workloads {
-		if w.Deleted && c.Spec.Has(Addon(w.Name)) {
+		if w.Deleted && !w.Optional {
 			v.Missing = append(v.Missing, Addon(w.Name))
 		}
 		if problem := c.judgeWorkload(now, w); problem != "" {
@@ -98,7 +106,7 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 	case w.Deleted && w.Optional:
 		return ""
 	case w.Deleted:
-		return "it is not installed; '" + w.Install + "' installs it"
+		return notInstalled
 	case w.Changed:
 		return "it is being rolled out"
 	}
@@ -138,7 +146,16 @@ func (c Cluster) readyNodes() (count int) {
 	return count
 }
 
-// MissingAddons returns those of the spec that the leader cannot find.
+// NeedsRestore reports whether the leader, AFTER the operator's last command, has missed an add-on that was installed.
+func (c Cluster) NeedsRestore() bool {
+	leader, _ := c.Leader()
+	if leader.Workloads == nil || leader.Generation != c.Spec.Generation {
+		return false
+	}
+	return leader.Workloads.Applied == c.Spec.Release() && len(leader.Workloads.Missing) > 0
+}
+
+// MissingAddons returns those that the cluster needs, and the leader cannot find.
 func (c Cluster) MissingAddons() []Addon {
 	leader, _ := c.Leader()
 	if leader.Workloads == nil {

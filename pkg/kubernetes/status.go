@@ -1,4 +1,4 @@
-package operator
+package kubernetes
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 
 // Status is the output of `nodectl kubernetes status`.
 type Status struct {
-	Version  plan.Version `json:"version"`
-	Addons   []plan.Addon `json:"addons"`
+	Version  string       `json:"version"`
+	Addons   []string     `json:"addons"`
 	Ready    bool         `json:"ready"`
 	Nodes    []NodeStatus `json:"nodes"`
 	Problems []string     `json:"problems,omitempty"` // why it is not Ready
@@ -21,12 +21,12 @@ type Status struct {
 
 // NodeStatus is a node's part of a Status.
 type NodeStatus struct {
-	Name      string       `json:"name"`
-	Role      plan.Role    `json:"role"`
-	APIServer plan.Version `json:"apiServer,omitzero"`
-	Kubelet   plan.Version `json:"kubelet,omitzero"`
-	Expires   time.Time    `json:"certificatesExpire,omitzero"`
-	State     string       `json:"state"`
+	Name      string    `json:"name"`
+	Role      string    `json:"role"`
+	APIServer string    `json:"apiServer,omitzero"`
+	Kubelet   string    `json:"kubelet,omitzero"`
+	Expires   time.Time `json:"certificatesExpire,omitzero"`
+	State     string    `json:"state"`
 }
 
 // Err returns the problems as an error, or nil if the cluster is ready.
@@ -39,20 +39,23 @@ func (s Status) Err() error {
 
 // Status reads how the cluster is doing.
 func (o Operator) Status(ctx context.Context) (Status, error) {
-	c, err := record.Read(ctx, o.Store)
+	c, err := record.Read(ctx, o.commands.Store)
 	if err != nil {
 		return Status{}, err
 	}
 	if c.Spec.ID == "" {
 		return Status{}, record.ErrNotEnabled
 	}
-	status := Status{Version: c.Spec.Version, Addons: append([]plan.Addon{}, c.Spec.Addons...)}
+	status := Status{Version: c.Spec.Version.String(), Addons: []string{}}
+	for _, addon := range c.Spec.Addons {
+		status.Addons = append(status.Addons, string(addon))
+	}
 	nodesAreReady := true
 	for _, m := range c.Members {
-		n := NodeStatus{Name: m.Name, Role: m.Role, Kubelet: m.Kubelet, Expires: m.Expires}
+		n := NodeStatus{Name: m.Name, Role: string(m.Role), Kubelet: m.Kubelet.String(), Expires: m.Expires}
 		n.State, _ = c.State(m)
 		if m.Joined == plan.ControlPlane {
-			n.APIServer = m.APIServer
+			n.APIServer = m.APIServer.String()
 		}
 		nodesAreReady = nodesAreReady && m.Active && m.Ready
 		status.Nodes = append(status.Nodes, n)
