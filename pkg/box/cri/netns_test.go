@@ -99,7 +99,9 @@ func TestAddonsFindThePodsNamespace(t *testing.T) {
 	requireNoNames(t)
 
 	writeFile(t, plugin+".fails", "")
-	_, err = s.RunPodSandbox(t.Context(), &runtime.RunPodSandboxRequest{Config: podConfig(t)})
+	refused := podConfig(t)
+	refused.Metadata.Name = "refused"
+	_, err = s.RunPodSandbox(t.Context(), &runtime.RunPodSandboxRequest{Config: refused})
 	require.ErrorContains(t, err, "cannot attach")
 	requireNoNames(t)
 }
