@@ -42,7 +42,14 @@ func (c *cluster) absolute(path string) string {
 	return path
 }
 
+// useRegistry returns the setting with which the suite looks for its own images in the test's registry.
+func (c *cluster) useRegistry() string {
+	c.Write(c.Dir+"/registries.yaml", fmt.Sprintf("promoterE2eRegistry: %q\n", registryHost))
+	return "KUBE_TEST_REPO_LIST=" + c.Dir + "/registries.yaml"
+}
+
 // importSuiteImages gives one root file system the names and the commands of the suite's images.
+// Those that tests pull anew go to the registry too.
 func (c *cluster) importSuiteImages() {
 	const (
 		tools     = `ENV PATH=/usr/local/bin:/bin`
@@ -60,7 +67,7 @@ func (c *cluster) importSuiteImages() {
 		"pause":             {`ENTRYPOINT ["until-term", "sleep", "1000000"]`},
 	}
 	c.Host("sh", "testdata/e2e-image.sh", c.Dir+"/www/image.tar", c.absolute(suiteDir))
-	names := strings.Fields(c.Host(suiteDir+"/e2e.test", "--list-images"))
+	names := strings.Fields(c.Host("env", c.useRegistry(), suiteDir+"/e2e.test", "--list-images"))
 	for _, n := range c.Nodes {
 		n.Run(fmt.Sprintf("curl -fsS http://%s/image.tar | box import --change '%s' - suite; box create --name suite suite true", lab.Gateway, tools))
 		for _, name := range names {
@@ -69,6 +76,17 @@ func (c *cluster) importSuiteImages() {
 			if known {
 				n.Run(fmt.Sprintf("box commit --change '%s' suite %s", strings.Join(changes, "' --change '"), name))
 			}
+		}
+	}
+	// A test mounts this one as a volume, and reads these two files.
+	const importKitten = `mkdir -p kitten/etc; echo kitten.jpg >kitten/data.json; echo Alpine Linux >kitten/etc/os-release
+		tar -C kitten -cf - . | box import - `
+	for _, name := range names {
+		switch {
+		case strings.HasPrefix(name, registryHost+"/kitten:"):
+			c.Nodes[0].Run(importKitten + name + "; box push " + name + "; box rmi " + name)
+		case strings.HasPrefix(name, registryHost+"/agnhost:"):
+			c.Nodes[0].Run("box push " + name)
 		}
 	}
 }
@@ -88,7 +106,7 @@ func (c *cluster) runSuite() []result {
 		"--label-filter=Conformance", "--focus="+*focus, "--output-dir="+logs, "--json-report=conformance.json",
 		suiteDir+"/e2e.test", "--", "--provider=skeleton", "--disable-log-dump", "--dump-logs-on-failure=false",
 		"--kubeconfig="+kubeconfig, "--kubectl-path="+c.current.dir+"/kubectl")
-	cmd.Env = append(os.Environ(), "HOME="+c.Dir) // for kubectl's cache
+	cmd.Env = append(os.Environ(), c.useRegistry(), "HOME="+c.Dir) // HOME is for kubectl's cache
 	cmd.Stdout, cmd.Stderr = output, output
 	err = cmd.Run()
 	c.T.Logf("ginkgo: %v; see %s", err, output.Name()) // it fails if a test does, and the report says which
