@@ -15,7 +15,11 @@ type Node string
 // Local is the running node.
 const Local Node = "/"
 
-const sysDir = "/sys/block/md0/md"
+const (
+	sysDir = "/sys/block/md0/md"
+	// bootedFile names the disk that the firmware has started, if the array has left it out.
+	bootedFile = Dir + "-booted"
+)
 
 // A DiskState says what a disk does for the array.
 type DiskState string
@@ -35,6 +39,7 @@ type Disk struct {
 	Problem string    `json:"problem,omitempty"`
 
 	Partition string `json:"-"` // "" if it is left out
+	Booted    bool   `json:"-"` // it is left out, although the firmware has started it
 }
 
 // Works reports whether the array writes to the disk.
@@ -57,8 +62,10 @@ func (n Node) Active() bool {
 	return err == nil
 }
 
-// Booted ends the note of a disk that is left out, although the firmware has started it.
-const Booted = ", and the node has booted from it"
+// NoteBooted records that the firmware has started a disk which is left out, and has a note.
+func (n Node) NoteBooted(disk string) error {
+	return os.WriteFile(n.path(bootedFile), []byte(filepath.Base(disk)), 0o644)
+}
 
 // Note records a disk's problem until the reboot. A nil problem removes the note.
 func (n Node) Note(disk string, problem error) error {
@@ -95,9 +102,14 @@ func (n Node) Status() Status {
 	notes, _ := filepath.Glob(n.path(Dir, "*"))
 	for _, note := range notes {
 		name := filepath.Base(note)
-		if _, listed := s.Find("/dev/" + name); !listed {
-			s.Disks = append(s.Disks, Disk{Path: "/dev/" + name, State: LeftOut, Problem: n.text(Dir, name)})
+		if _, listed := s.Find("/dev/" + name); listed {
+			continue
 		}
+		d := Disk{Path: "/dev/" + name, State: LeftOut, Problem: n.text(Dir, name), Booted: n.text(bootedFile) == name}
+		if d.Booted {
+			d.Problem += ", and the node has booted from it"
+		}
+		s.Disks = append(s.Disks, d)
 	}
 	var done, total int64
 	_, err := fmt.Sscanf(n.text(sysDir, "sync_completed"), "%d / %d", &done, &total)
@@ -152,7 +164,7 @@ func (s Status) Problem() error {
 	whole := s.Count(InSync) >= 2
 	var problems []string
 	for _, d := range s.Disks {
-		isUnused := !d.Works() && !strings.HasSuffix(d.Problem, Booted)
+		isUnused := !d.Works() && !d.Booted
 		switch {
 		case whole && isUnused: // a third disk
 		case whole && d.State == LeftOut:

@@ -61,7 +61,8 @@ func TestProblem(t *testing.T) {
 
 func TestBootFromAReplacedDiskIsAProblem(t *testing.T) {
 	n := withMembers(t, "sdb6 in_sync", "sdc6 in_sync")
-	must(t, n.Note("/dev/sda", fmt.Errorf("is old%s", Booted)))
+	must(t, n.Note("/dev/sda", fmt.Errorf("is old")))
+	must(t, n.NoteBooted("/dev/sda"))
 	if got := fmt.Sprint(n.Status().Problem()); !strings.Contains(got, "/dev/sda is old, and the node has booted from it; power off") {
 		t.Error(got)
 	}

@@ -82,11 +82,11 @@ func Start(ctx context.Context, root, bootDisk string, wait bool) error {
 func assemble(ctx context.Context, root, bootDisk string, choice mirror.Choice) error {
 	for problem, halves := range map[error][]mirror.Half{errStale: choice.Stale, errDiverged: choice.Diverged} {
 		for _, h := range halves {
-			note := problem
-			if h.Disk == bootDisk {
-				note = fmt.Errorf("%w%s", problem, mirror.Booted)
+			err := mirror.Local.Note(h.Disk, problem)
+			if err == nil && h.Disk == bootDisk {
+				err = mirror.Local.NoteBooted(h.Disk)
 			}
-			if err := mirror.Local.Note(h.Disk, note); err != nil {
+			if err != nil {
 				return err
 			}
 		}
