@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -139,7 +140,15 @@ func (n *Node) checkFollowsPlatform() error {
 			return fmt.Errorf("%s exists", file)
 		}
 	}
-	return n.checkClonable()
+	switch {
+	case n.exists(stateLost), !n.exists(stateDevice):
+		return errors.New("STATE is not mounted")
+	case n.exists(handover.PartitionLink):
+		return errors.New("STATE is encrypted, and whoever attaches a config drive must not get in")
+	case n.undoLog().Open():
+		return errOnTrial
+	}
+	return nil
 }
 
 // keepInstance brings the records up to date, and finishes an offer that was not taken in full.
@@ -209,6 +218,10 @@ func (b *boot) changeInstance(ctx context.Context, current string) error {
 		return err
 	}
 	isCopy := b.isCopy(current, data, last)
+	if obstacle := b.checkClonable(); isCopy && obstacle != nil {
+		b.logf("warning: this node looks like a copy, but keeps its identity and its config: %v", obstacle)
+		return nil
+	}
 	if isCopy {
 		b.logf("this node is a copy, with the instance ID %q: it gets a machine ID and host keys of its own", current)
 		// This comes FIRST: once the new instance is recorded, nothing shows that the node is a copy.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
@@ -124,6 +126,24 @@ func TestACopyThatFirstBootsWithTheOriginalsDrive(t *testing.T) {
 	require.Equal(t, 1, v.identities)
 	require.NoError(t, v.offer(cloud+"hostname: web"))
 	require.Equal(t, 2, v.identities)
+}
+
+func TestNodesThatCannotBeCopied(t *testing.T) {
+	for obstacle, follows := range map[string]bool{memberFile: true, mirror.Dir + "/note": true, handover.PartitionLink: false} {
+		v := newVM(t, cloud+"ssh_authorized_keys: ["+publicKey+"]")
+		v.write(obstacle, "")
+		require.NoError(t, v.offer(cloud+"ssh_authorized_keys: ["+secondKey+"]"))
+		keys := publicKey + "\n"
+		if follows {
+			keys = secondKey + "\n"
+		}
+		require.Equal(t, keys, v.text(configKeys), obstacle)
+
+		v.write(uuidFile, otherUUID)
+		require.NoError(t, v.offer(cloud+"ssh_authorized_keys: ["+publicKey+", "+secondKey+"]"))
+		require.Equal(t, keys, v.text(configKeys), obstacle)
+		require.Equal(t, 1, v.identities, obstacle)
+	}
 }
 
 func TestFilesFollowANewAddress(t *testing.T) {
