@@ -202,7 +202,11 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 	if err != nil {
 		return fmt.Errorf("cannot install to %s: %w", path, err)
 	}
-	return target.Reread()
+	err = target.Reread()
+	if errors.Is(err, unix.EINVAL) { // this host shows no partitions of it, as of a loop device without -P
+		return nil
+	}
+	return err
 }
 
 func (s *Source) plan(target *disk.Disk) layout.Disk {

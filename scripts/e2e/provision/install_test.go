@@ -2,6 +2,7 @@ package provision
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/mount"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
@@ -141,7 +143,11 @@ func TestInstallAReleaseOnAnyLinux(t *testing.T) {
 	}
 	h.run("corebox", "updatectl", "release", "add", "--keys", "repository.keys", "--channel", "stable", "slot")
 
-	disk := h.disk("disk", "")
+	h.run("truncate", "--size", fmt.Sprint(diskSize), "disk")
+	plain, err := mount.AttachLoop("", filepath.Join(h.dir, "disk"), unix.LoopConfig{Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}})
+	require.NoError(t, err)
+	defer func() { _ = plain.Close() }()
+	disk := plain.Name() // the kernel reads no partitions of it
 	h.refuses("cannot", disk, "--repository", "repository", "--root", "another/metadata/1.root.json")
 	h.refuses("/metal", disk, "--repository", "repository", "--flavor", "metal")
 	output := h.run("corebox", "install", "--disk", disk, "--repository", "repository", "--root", "repository/metadata/1.root.json", "--ssh-key", keyLine("owner"))
