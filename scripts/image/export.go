@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/arch"
@@ -108,6 +109,13 @@ func swapped(id gpt.GUID) []byte {
 	return append(b, id[8:]...)
 }
 
+// setContentID replaces the random CID in a VMDK's descriptor, which qemu-img writes without leading zeros.
+func setContentID(vmdk, seed []byte) {
+	const descriptorAt, descriptorSize = 512, 20 * 512
+	descriptor, id := vmdk[descriptorAt:][:descriptorSize], layout.ID(seed, "vmdk")
+	copy(descriptor, regexp.MustCompile(`(?m)^CID=.*$`).ReplaceAllLiteral(descriptor, fmt.Appendf(nil, "CID=%x", id[:4])))
+}
+
 // appliance packs a VMDK and the description of a machine for VirtualBox and VMware.
 func (b *builder) appliance(target string, seed []byte) error {
 	disk := filepath.Join(b.out, "corebox.vmdk")
@@ -119,11 +127,7 @@ func (b *builder) appliance(target string, seed []byte) error {
 	if err != nil {
 		return err
 	}
-	// The description inside has a number that changes with the contents: CID=1234abcd.
-	if at := bytes.Index(data[:min(len(data), 1<<16)], []byte("\nCID=")); at >= 0 {
-		id := layout.ID(seed, "vmdk")
-		copy(data[at+5:], fmt.Sprintf("%x", id[:4]))
-	}
+	setContentID(data, seed)
 	machine := strings.NewReplacer("@VERSION@", b.version, "@FILESIZE@", fmt.Sprint(len(data)), "@CAPACITY@", fmt.Sprint(virtualSize),
 		"@DISK@", layout.ID(seed, "vmdk").String(), "@MACHINE@", layout.ID(seed, "machine").String()).Replace(ovf)
 	manifest := fmt.Sprintf("SHA256(corebox.ovf)= %x\nSHA256(corebox.vmdk)= %x\n", sha256.Sum256([]byte(machine)), sha256.Sum256(data))

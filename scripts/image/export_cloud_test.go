@@ -58,6 +58,17 @@ func TestFormatsHoldTheDisk(t *testing.T) {
 	}
 }
 
+func TestContentIDOfAnyLength(t *testing.T) {
+	patched := func(id string) []byte {
+		vmdk := make([]byte, 16<<10)
+		copy(vmdk[512:], "version=1\nCID="+id+"\nparentCID=ffffffff\n")
+		setContentID(vmdk, []byte("seed"))
+		return vmdk
+	}
+	require.Regexp(t, "\nCID=[0-9a-f]{8}\nparentCID=ffffffff\n", string(patched("abcdef1")))
+	require.True(t, bytes.Equal(patched("abcdef12"), patched("abc")))
+}
+
 func readGoogle(t *testing.T, file string) []byte {
 	compressed, err := os.ReadFile(file)
 	require.NoError(t, err)
