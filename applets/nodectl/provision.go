@@ -15,6 +15,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/clouddisk"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/hostclock"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
 	"github.com/corebox-os/corebox/pkg/node/etc"
@@ -41,6 +42,7 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		{Name: "complete-first-boot", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.Complete() })},
 		{Name: "metadata", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.WriteMetadata(ctx.Context) })},
 		{Name: "time-source", Hidden: true, Action: c.onNode(0, func(_ *ucli.Context, n *provision.Node) error { return n.WriteTimeSource() })},
+		{Name: "host-clock", Hidden: true, Action: func(ctx *ucli.Context) error { return hostclock.Serve(os.Stdin, ctx.Args().First()) }},
 		{Name: "disk-links", Hidden: true, Action: c.diskLinks},
 		{Name: "assemble-raid", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.AssembleArrays(ctx.Context) })},
 		{Name: "unlock-volumes", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.UnlockVolumes(ctx.Context) })},

@@ -40,6 +40,8 @@ func (h Host) TimeServers() string {
 		return "169.254.169.123 fd00:ec2::123"
 	case h.on("gcp"):
 		return "metadata.google.internal"
+	case h.on("azure"): // corebox-host-clock.socket, and the pool while the host gives no time
+		return "127.0.0.123 0.debian.pool.ntp.org 1.debian.pool.ntp.org"
 	case h.on("hetzner"):
 		return "ntp1.hetzner.de ntp2.hetzner.com ntp3.hetzner.net"
 	}
