@@ -12,13 +12,13 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestClone starts a node again with another instance ID. Its containers are on a disk at
-// /var/lib/docker, which the config would wipe, and which has an error by then.
+// TestClone starts a node's disks in another VM, with another instance ID. Its containers are on a
+// disk at /var/lib/docker, which the config would wipe, and which has an error by then.
 func TestClone(t *testing.T) {
 	t.Parallel()
 	const config = butaneHeader + `storage:
   filesystems: [{device: /dev/disk/by-id/virtio-images, format: ext4, wipe_filesystem: true, path: /var/lib/docker, with_mount_unit: true}]
-  files: [{path: /etc/role, contents: {inline: ROLE}}]
+  files: [{path: /etc/role, contents: {inline: ROLE}}, {path: /etc/edited, contents: {inline: ROLE}}]
 `
 	drive, images := filepath.Join(t.TempDir(), "cidata.iso"), sparseDisk(t, 1, "")
 	attach := func(name string) {
@@ -26,6 +26,7 @@ func TestClone(t *testing.T) {
 	}
 	attach("first")
 	n := start(t, vm.Config{Args: []string{
+		"-uuid", "11111111-1111-4111-8111-111111111111",
 		"-drive", "if=none,id=seed,format=raw,media=cdrom,file=" + drive, "-device", "ide-cd,drive=seed",
 		"-drive", "if=none,id=images,format=raw,discard=unmap,file=" + images, "-device", "virtio-blk-pci,drive=images,serial=images",
 	}})
@@ -34,12 +35,13 @@ func TestClone(t *testing.T) {
 	const identity = "sudo sh -c 'cat /etc/machine-id; cut -d\\  -f2 /var/lib/corebox/ssh/*ed25519*.pub; lsblk -nro UUID,PARTUUID /dev/vda1 /dev/vda6'"
 	before := strings.Fields(n.run(identity))
 	expectAll(t, n.run("sudo nodectl state trim; sudo ls /var/lib/docker"), `trimmed \d+ MiB of /var/lib/docker`, `box\.db`)
-	n.run("sudo sync")
+	n.run("echo mine | sudo tee /etc/edited && sudo sync")
 	n.PowerCut()
 
 	command(t, exec.Command("e2fsck", "-p", "-E", "journal_only", images))
 	command(t, exec.Command("debugfs", "-w", "-R", "ssv state 2", images))
 	attach("second")
+	n.Change(func(c *vm.Config) { c.Args[1] = "22222222-2222-4222-8222-222222222222" })
 	n.powerOn()
 	n.expect(`this is a clone`)
 	n.up()
@@ -49,7 +51,7 @@ func TestClone(t *testing.T) {
 			t.Errorf("the clone has %s of %q", id, before)
 		}
 	}
-	n.prints(settled, "", "cat /etc/role; hostname", "secondsecond", "sudo box ps -a --format '{{.Names}}'", "web",
+	n.prints(settled, "", "cat /etc/role; hostname", "secondsecond", "cat /etc/edited", "mine", "sudo box ps -a --format '{{.Names}}'", "web",
 		"systemctl is-active 'systemd-fsck@*'", "active")
 	expectAll(t, command(t, exec.Command("dumpe2fs", "-h", images)), `Filesystem state: +clean\n`)
 

@@ -38,7 +38,7 @@ func TestSupportTable(t *testing.T) {
 	for _, p := range platforms() {
 		tested = append(tested, p.name)
 	}
-	tested = append(tested, "QEMU on arm64") // in TestARM64
+	tested = append(tested, "QEMU on arm64", "libvirt") // in TestARM64 and TestLibvirt
 	slices.Sort(claimed)
 	slices.Sort(tested)
 	if !slices.Equal(claimed, tested) {
@@ -65,9 +65,6 @@ func platforms() []platform {
 		{name: "QEMU", disk: "virtio_blk", nic: "virtio_net", machine: func(t *testing.T, key string) vm.Config {
 			return vm.Config{Args: fwCfg(writeConfig(t, filepath.Join(t.TempDir(), "config"), withKey(key)))}
 		}},
-		{name: "libvirt", disk: "virtio_blk", nic: "virtio_net", machine: func(t *testing.T, key string) vm.Config {
-			return vm.Config{BIOS: true, Args: configCD(t, "ide-cd,bus=ide.1", key)}
-		}},
 		{name: "VirtualBox", disk: "ahci", nic: "e1000", machine: func(t *testing.T, key string) vm.Config {
 			return vm.Config{
 				SerialPort: vm.NoSerialPort, Controller: "ahci,id=sata", DiskDevice: "ide-hd,bus=sata.0", NICModel: "e1000",
@@ -92,7 +89,9 @@ func platforms() []platform {
 		}},
 		{name: "OpenStack", disk: "virtio_blk", nic: "virtio_net", machine: openStack},
 		{name: "Amazon EC2", disk: "nvme", nic: "virtio_net", machine: ec2},
-		{name: "Google Compute Engine", disk: "virtio_scsi", nic: "virtio_net", machine: gce},
+		{name: "Google Compute Engine", disk: "virtio_scsi", nic: "virtio_net", machine: gce, more: func(n *node, _ vm.Config) {
+			n.prints("grep -h NTP /run/systemd/timesyncd.conf.d/*", "FallbackNTP=metadata.google.internal", "readlink /dev/disk/by-id/google-boot-part6", "../../sda6")
+		}},
 		{name: "DigitalOcean", disk: "virtio_blk", nic: "virtio_net", machine: digitalOcean},
 		{name: "Hetzner Cloud", disk: "virtio_scsi", nic: "virtio_net", machine: hetzner},
 	}
@@ -149,7 +148,7 @@ func ec2(t *testing.T, key string) vm.Config {
 
 func gce(t *testing.T, key string) vm.Config {
 	service := metadata(t, "/computeMetadata/v1/", "Metadata-Flavor: Google", "instance/attributes/user-data", userData, "project/attributes/ssh-keys", "core:"+key)
-	return vm.Config{Controller: "virtio-scsi-pci", DiskDevice: "scsi-hd", Metadata: service, Args: slices.Concat(i440FX(), system("Google", "Google Compute Engine"))}
+	return vm.Config{Controller: "virtio-scsi-pci", DiskDevice: "scsi-hd,vendor=Google,product=PersistentDisk,serial=boot", Metadata: service, Args: slices.Concat(i440FX(), system("Google", "Google Compute Engine"))}
 }
 
 func digitalOcean(t *testing.T, key string) vm.Config {
