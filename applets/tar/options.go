@@ -28,7 +28,7 @@ type options struct {
 	follow, oneDevice, flat, wildcards, anchored      bool
 	transforms                                        []*sed.Machine
 	overwrite, skipOld, diff, keepNewer, showStripped bool
-	sameModes, sameOwner                              bool
+	sameModes, sameOwner, hasList                     bool
 	verbose, strip                                    int
 	exclude                                           []string
 	uname, gname                                      string
@@ -76,7 +76,8 @@ tar tvf backup.tar.gz`)
 	o.Func(add, 0, "exclude", "PATTERN", "exclude matching files and directories")
 	o.Func(func(name string) error { return t.eachLine(name, false, add) }, 'X', "exclude-from", "FILE", "read exclude patterns from a file")
 	o.Func(func(name string) error {
-		return t.eachLine(name, t.null, func(line string) error { t.operands = append(t.operands, operand{t.dir, line}); return nil })
+		t.hasList = true
+		return t.eachLine(name, t.null, func(line string) error { t.addOperand(line); return nil })
 	}, 'T', "files-from", "FILE", "read the names from a file")
 	o.Value(&t.strip, 0, "strip-components", "N", "strip N leading components from each name")
 	o.Value(&t.strip, 0, "strip", "N", "like --strip-components")
@@ -110,7 +111,7 @@ tar tvf backup.tar.gz`)
 	o.Flag(&t.flat, 0, "no-recursion", "do not descend into directories")
 	o.Flag(&t.wildcards, 0, "wildcards", "treat member names as patterns")
 	t.declareBackupOptions(o)
-	o.OnOperand(func(name string) { t.operands = append(t.operands, operand{t.dir, name}) })
+	o.OnOperand(t.addOperand)
 	_, err := o.Parse()
 	if len(c.Args) == 1 && c.Args[0] == "--version" { // Ansible uses only a tar that says "GNU" here
 		fmt.Fprintln(c.Out, "This is not GNU tar, but it takes the common options of GNU tar.")
@@ -120,6 +121,8 @@ tar tvf backup.tar.gz`)
 	}
 	return t.checkBackupOptions()
 }
+
+func (t *tool) addOperand(name string) { t.operands = append(t.operands, operand{t.dir, name, t.flat}) }
 
 func (t *tool) eachLine(name string, null bool, take func(string) error) error {
 	file := io.NopCloser(t.call.In)

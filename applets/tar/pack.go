@@ -19,7 +19,7 @@ import (
 
 // pack makes the archive for -c.
 func (t *tool) pack() error {
-	if len(t.operands) == 0 {
+	if len(t.operands) == 0 && !t.hasList {
 		return errors.New("cannot create an empty archive: name the files to add")
 	}
 	if t.auto && t.format == archive.Plain {
@@ -67,7 +67,7 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 		}
 	}
 	p := &archive.Packer{
-		Writer: w, Xattrs: t.xattrs || t.acls, Numeric: t.numeric, Follow: t.follow, OneDevice: t.oneDevice, Flat: t.flat,
+		Writer: w, Xattrs: t.xattrs || t.acls, Numeric: t.numeric, Follow: t.follow, OneDevice: t.oneDevice,
 		Own:  [2]uint64{self.Dev, self.Ino},
 		Edit: t.edit,
 		Fail: func(path string, err error) { t.warn(cli.Cannot("archive", path, err)) },
@@ -92,8 +92,11 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 		if t.absolute && filepath.IsAbs(o.name) {
 			top = o.name
 		}
+		p.Flat = o.flat
 		p.Skip = func(name string) bool {
-			return t.excluded(name) || t.leavesOut(filepath.Join(path, strings.TrimPrefix(name, top)))
+			below := strings.TrimPrefix(name, strings.TrimSuffix(top, "/"))
+			asGiven := strings.TrimSuffix(o.name, "/") + below // with the leading / that the member's name lacks
+			return t.excluded(name) || t.excluded(asGiven) || t.leavesOut(filepath.Join(path, below))
 		}
 		if err := p.Add(path, top); err != nil {
 			return err

@@ -18,8 +18,14 @@ import (
 // exitFailure is GNU tar's code for everything that went wrong.
 const exitFailure = 2
 
-// An operand is a name on the command line, and the -C that stood before it.
-type operand struct{ dir, name string }
+// typeDumpDir is a directory in an incremental archive of GNU tar.
+const typeDumpDir = 'D'
+
+// An operand is a name on the command line, and the -C and --no-recursion that stood before it.
+type operand struct {
+	dir, name string
+	flat      bool
+}
 
 // A tool is one call of tar.
 type tool struct {
@@ -166,6 +172,9 @@ func (t *tool) members(r *tar.Reader, into *archive.Extractor) error {
 		}
 		if err != nil {
 			return err
+		}
+		if h.Typeflag == typeDumpDir {
+			h.Typeflag = tar.TypeDir
 		}
 		if h.Typeflag == tar.TypeXGlobalHeader || !t.wanted(h.Name) {
 			continue
