@@ -41,8 +41,12 @@ func Main(c *cli.Call) error {
 		}
 		switch {
 		case errors.Is(err, errors.ErrUnsupported) && mayLackDiscard, errors.Is(err, syscall.ENOTTY) && mayLackDiscard:
+		case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOTTY):
+			c.Warn(cli.Cannot("trim", dir, errors.New("its file system or disk cannot discard")))
 		case err != nil:
 			c.Warn(err)
+		case verbose && dryRun:
+			_, _ = fmt.Fprintf(c.Out, "%s: 0 B (dry run) trimmed\n", dir) // the final flush reports an error
 		case verbose:
 			_, _ = fmt.Fprintf(c.Out, "%s: %s (%d bytes) trimmed\n", dir, size.Human(uint64(trimmed)), trimmed) // the final flush reports an error
 		}
