@@ -92,7 +92,7 @@ func (i *installation) inspect() (target installer.Target, partner string, err e
 
 // makeBootable returns what the operator has to do next.
 func (i *installation) makeBootable(target installer.Target, say func(string)) string {
-	const byHand = "remove the other disk or select this one in the firmware, and boot"
+	const byHand = "remove any installation medium, and boot from this disk"
 	if i.noBootEntry || i.from.isRunning() || !target.IsBuiltIn() || !installer.HasUEFI() {
 		return byHand
 	}

@@ -1,6 +1,8 @@
 package install
 
 import (
+	"fmt"
+
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -16,10 +18,18 @@ type seed struct {
 }
 
 func (s *seed) declare(o *cli.Options) {
-	o.Value(&s.file, 0, "config", "FILE", "with --disk: apply this config at the first boot")
+	o.Func(s.setFile, 0, "config", "FILE", "with --disk: apply this config at the first boot")
 	o.Value(&s.filesDir, 0, "files-dir", "DIR", "with --config: read Butane's local files from DIR")
 	o.Func(func(key string) error { s.keyArguments = append(s.keyArguments, key); return nil },
 		0, "ssh-key", "KEY", "with --disk: authorize a public key, or a file of them, for core")
+}
+
+func (s *seed) setFile(name string) error {
+	if s.file != "" {
+		return cli.Usagef("a node takes only one config")
+	}
+	s.file = name
+	return nil
 }
 
 func (s *seed) given() bool { return s.file != "" || len(s.keyArguments) > 0 }
@@ -29,7 +39,7 @@ func (s *seed) read(c *cli.Call, applets cli.Table) error {
 	for _, argument := range s.keyArguments {
 		keys, err := installer.ReadKeys(argument)
 		if err != nil {
-			return cli.Cannot("use", "--ssh-key", err)
+			return fmt.Errorf("cannot use --ssh-key: %w", err)
 		}
 		s.keys = append(s.keys, keys...)
 	}

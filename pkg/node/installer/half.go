@@ -2,7 +2,6 @@ package installer
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
@@ -180,5 +180,17 @@ func Retire(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeMBR(f, unfinishedMark()), f.Close())
+	defer func() { _ = f.Close() }() // every write is synced
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	if err := writeMBR(f, unfinishedMark()); err != nil {
+		return err
+	}
+	// A rescue system would otherwise go on finding its file system or array.
+	if err := layout.Wipe(&pendingMBR{Target: f}, size); err != nil {
+		return err
+	}
+	return f.Sync()
 }

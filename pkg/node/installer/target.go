@@ -1,8 +1,10 @@
 package installer
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
 
 // A Target is a disk that somebody wants to write to.
@@ -59,6 +62,8 @@ func inspect(path string, stat unix.Stat_t, all []block.Device, rootDevice uint6
 		t.Holds = content.Type
 	case content.Table != "":
 		t.Holds = "a partition table (" + content.Table + ")"
+	case !beginsBlank(disk.Path):
+		t.Holds = "unrecognised data"
 	}
 	f, err := os.OpenFile(disk.Path, os.O_RDONLY|unix.O_EXCL, 0)
 	switch {
@@ -71,6 +76,18 @@ func inspect(path string, stat unix.Stat_t, all []block.Device, rootDevice uint6
 	}
 	t.InUse = t.InUse || backsLoopDevice(all, disk)
 	return t, nil
+}
+
+// beginsBlank does not hold for a disk with plain dm-crypt or a detached LUKS header, which has no signature.
+func beginsBlank(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	head, err := io.ReadAll(io.LimitReader(f, gpt.Align))
+	mark := unfinishedMark()
+	return err == nil && (isErased(head) || bytes.HasPrefix(head, mark[:]))
 }
 
 // backsLoopDevice finds the one use of a disk that does not claim it.

@@ -99,6 +99,9 @@ func TestInstallAnImageOnAnyLinux(t *testing.T) {
 	h.write("wipe.bu", mirror)
 
 	h.refuses("pass --image FILE or --repository", disk)
+	h.refuses("only one config", disk, "--image", image, "--config", "mirror.bu", "--config", "wipe.bu")
+	h.refuses("open missing.pub", disk, "--image", image, "--ssh-key", "missing.pub")
+	h.refuses("holds unrecognised data", h.disk("encrypted", "no signature"), "--image", image)
 	h.refuses("not a raw image", disk, "--image", "mirror.bu")
 	erase := []string{"--image", image, "--erase", "--confirm", filepath.Base(other)}
 	t.Run("in use", func(t *testing.T) {
@@ -121,6 +124,7 @@ func TestInstallAnImageOnAnyLinux(t *testing.T) {
 	require.Equal(t, h.read(image, 0, 440), h.read(disk, 0, 440), "the boot code for a BIOS")
 	require.Equal(t, h.run("mdir", "-b", "-i", image+"@@1M", "::EFI/Linux"), h.run("mdir", "-b", "-i", "first@@1M", "::EFI/Linux"))
 	require.NotEqual(t, []byte("\x55\xaa"), h.read(other, 510, 2), "the other disk still boots")
+	require.Equal(t, make([]byte, 4), h.read(other, 512, 4), "the other disk keeps its signatures")
 	h.refuses("pass --erase --confirm", disk, "--image", image)
 
 	f, err := os.OpenFile(disk, os.O_WRONLY, 0)
