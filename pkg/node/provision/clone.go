@@ -39,6 +39,9 @@ func (n *Node) MakeTemplate() error {
 	if err := n.checkClonable(); err != nil {
 		return fmt.Errorf("cannot make a template: %w", err)
 	}
+	if err := n.locked(n.settleLogins); err != nil {
+		return err
+	}
 	if err := n.requestIdentity(false); err != nil {
 		return err
 	}

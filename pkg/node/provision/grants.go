@@ -94,12 +94,6 @@ func (k keyFiles) has(g grant) bool {
 	return ok && slices.Contains(source.Lines(string(k.entry(name).Data)), g.Line)
 }
 
-// hasKey is has, with any options and any comment.
-func (k keyFiles) hasKey(g grant) bool {
-	name, _, _, ok := k.locate(g)
-	return ok && slices.ContainsFunc(source.Lines(string(k.entry(name).Data)), func(line string) bool { return keyOf(line) == keyOf(g.Line) })
-}
-
 // add reports whether the user has the key afterwards.
 func (k keyFiles) add(g grant) bool {
 	if k.has(g) {
@@ -129,28 +123,43 @@ func (k keyFiles) add(g grant) bool {
 	return true
 }
 
-// remove takes out a grant that the node has.
-func (k keyFiles) remove(g grant) {
-	name, _, _, _ := k.locate(g)
+// without returns the change that takes a grant out, and the number of lines that go. With anyForm,
+// those are all that have its key, whatever their options and comments.
+func (k keyFiles) without(g grant, anyForm bool) (removal change.Change, lines int) {
+	name, _, _, ok := k.locate(g)
+	if !ok {
+		return removal, 0
+	}
 	old := k.entry(name)
 	file := old
 	file.Data = nil
 	for line := range strings.Lines(string(old.Data)) {
-		if strings.TrimSpace(line) != g.Line {
+		sameKey := keyOf(line) != "" && keyOf(line) == keyOf(g.Line)
+		if strings.TrimSpace(line) == g.Line || anyForm && sameKey {
+			lines++
+		} else {
 			file.Data = append(file.Data, line...)
 		}
 	}
-	k.Add([]change.Change{{Path: name, Old: old, New: file}})
+	return change.Change{Path: name, Old: old, New: file}, lines
+}
+
+// keyFileNames returns the files of authorized keys of all users.
+func keyFileNames(root fs.FS) (names []string) {
+	for _, pattern := range []string{plan.KeysDir[1:] + "/*", "var/home/*/.ssh/authorized_keys", "var/root/.ssh/authorized_keys"} {
+		found, _ := fs.Glob(root, pattern) // the patterns are valid
+		for _, name := range found {
+			names = append(names, "/"+name)
+		}
+	}
+	return names
 }
 
 // count returns the number of keys that all users have.
 func (k keyFiles) count(root fs.FS) (keys int) {
 	files := map[string]bool{}
-	for _, pattern := range []string{plan.KeysDir[1:] + "/*", "var/home/*/.ssh/authorized_keys", "var/root/.ssh/authorized_keys"} {
-		found, _ := fs.Glob(root, pattern) // the patterns are valid
-		for _, name := range found {
-			files["/"+name] = true
-		}
+	for _, name := range keyFileNames(root) {
+		files[name] = true
 	}
 	for _, c := range k.Changes {
 		if holdsKeys(c.Path) {

@@ -175,9 +175,49 @@ func TestAKeyThatWasNeverAddedIsNotRevoked(t *testing.T) {
 	offerKeys(secondKey)
 	require.Equal(t, secondKey+"\n", v.text(home))
 
-	v.write(home, secondKey+" edited\n")
+	v.write(home, "no-pty "+secondKey+" edited\n")
 	offerKeys("")
-	require.Contains(t, v.log.String(), "it still works")
+	require.Empty(t, v.text(home))
+}
+
+func TestTheLastKeyStaysInAllItsForms(t *testing.T) {
+	v := newVM(t, cloud+"ssh_authorized_keys: ["+publicKey+"]")
+	both := publicKey + "\nno-pty " + publicKey + "\n"
+	v.write(configKeys, both)
+	require.NoError(t, v.offer(cloud+"hostname: web"))
+	require.Equal(t, both, v.text(configKeys))
+}
+
+func TestARefusedConfigStillChangesTheKeys(t *testing.T) {
+	v := newVM(t, cloud+"ssh_authorized_keys: ["+publicKey+"]")
+	require.ErrorIs(t, v.offer(cloud+"packages: [nginx]\nssh_authorized_keys: [malformed]"), ErrRefused)
+	require.Equal(t, publicKey+"\n", v.text(configKeys))
+	require.ErrorIs(t, v.offer(cloud+"packages: [nginx]\nssh_authorized_keys: ["+secondKey+"]"), ErrRefused)
+	require.Equal(t, secondKey+"\n", v.text(configKeys))
+}
+
+func TestAWithdrawnPasswordIsLocked(t *testing.T) {
+	users := func(text string) string { return butane + "passwd: {users: [" + text + "]}" }
+	v := newVM(t, users("{name: ann, password_hash: $6$a$1}, {name: bob, password_hash: $6$b$1}, {name: eve, password_hash: $6$e$1}"))
+	v.write(shadowFile, strings.Replace(v.text(shadowFile), "$6$e$1", "$6$own$1", 1))
+	require.NoError(t, v.offer(users("{name: ann}, {name: eve}")))
+	require.Regexp(t, `ann:!:.*\nbob:!:.*\neve:\$6\$own`, v.text(shadowFile))
+	require.NoError(t, v.offer(users("{name: ann, password_hash: $6$a$2}")))
+	require.Contains(t, v.text(shadowFile), "ann:$6$a$2:")
+}
+
+func TestWhatATemplatesCopyInherits(t *testing.T) {
+	v := newVM(t, butane+"passwd: {users: [{name: ann, password_hash: $6$a$1}, {name: eve, password_hash: $6$e$1}]}\n"+
+		"storage: {files: [{path: /var/srv/db, contents: {inline: seed}}, {path: /var/srv/same, contents: {inline: seed}}]}")
+	v.write(shadowFile, strings.Replace(v.text(shadowFile), "$6$e$1", "$6$own$1", 1))
+	v.write("/var/srv/db", "data")
+	v.write("/var/root/.ssh/authorized_keys", secondKey)
+	require.NoError(t, v.MakeTemplate())
+	require.Regexp(t, `inherits the password of eve\n.*inherits the SSH keys in /var/root/`, v.log.String())
+	require.NotContains(t, v.log.String(), "password of ann")
+	require.NoError(t, v.offer(cloud+"ssh_authorized_keys: ["+publicKey+"]"))
+	v.expect("/var/srv/db", "<data>", "/var/srv/same", "absent", shadowFile, "ann:!:")
+	require.Contains(t, v.log.String(), "undoing /var/srv/same")
 }
 
 func TestCloudInitsSettingsForANewInstance(t *testing.T) {

@@ -166,7 +166,11 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 		return nil, err
 	}
 	n.leaveMounts(c, state.Record)
-	p := plan.Make(c, plan.Node{System: system{n.tree()}, Applied: state.Record, InService: inService, Others: groups.layers()}, report)
+	makePlan := plan.Make
+	if n.exists(cloneFile) {
+		makePlan = n.planOverTemplate
+	}
+	p := makePlan(c, plan.Node{System: system{n.tree()}, Applied: state.Record, InService: inService, Others: groups.layers()}, report)
 	if report.Failed() {
 		return nil, ErrRefused
 	}

@@ -176,7 +176,7 @@ func (r *refresh) takeHostname() {
 	r.take(r.merge(r.last.Files).Files(changes, name))
 }
 
-// takeConfig merges the user data. If that has an error, the node keeps all of the earlier one.
+// takeConfig merges the user data. If that has an error, the node keeps the earlier one, but for its keys.
 func (r *refresh) takeConfig(ctx context.Context) error {
 	d := r.document(r.data)
 	isEmpty := len(bytes.TrimSpace(d.Text)) == 0
@@ -194,10 +194,13 @@ func (r *refresh) takeConfig(ctx context.Context) error {
 	}
 	merged := r.merge(before).Config(c, &report)
 	if report.Failed() {
+		r.offerKeysOf(c)
 		return fmt.Errorf("%w: %s", ErrRefused, report.Errors()[0])
 	}
 	merged.Changes = slices.DeleteFunc(merged.Changes, func(made change.Change) bool { return r.holdsBack(c, made) })
 	r.take(merged)
+	wanted := slices.Concat(merged.Record.Accounts, r.merge(before).Owner.Accounts)
+	r.pending.Add(lockWithdrawn(&r.pending, before.Accounts, wanted))
 	r.next.setConfig(d, c, merged.Record)
 	r.next.UsesAddress = usesAddress
 

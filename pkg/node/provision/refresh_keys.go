@@ -6,8 +6,12 @@ import (
 	"path"
 	"slices"
 
+	"github.com/coreos/ignition/v2/config/v3_5/types"
+
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
 func (o offer) grants() []grant { return slices.Concat(o.Keys, o.PlatformKeys) }
@@ -63,23 +67,35 @@ func (r *refresh) takeKeys() {
 		}
 	}
 	for _, g := range before {
+		stillOffered := slices.ContainsFunc(after, func(other grant) bool { return keyOf(other.Line) == keyOf(g.Line) })
+		removal, lines := files.without(g, !stillOffered)
 		switch {
-		case slices.Contains(after, g):
-		case !files.has(g):
-			stillOffered := slices.ContainsFunc(after, func(other grant) bool { return keyOf(other.Line) == keyOf(g.Line) })
-			if files.hasKey(g) && !stillOffered {
-				r.logf("warning: the platform has withdrawn an SSH key of %s, but it still works, in a line that was edited on this node: %s", g.User, g.Line)
-			}
+		case slices.Contains(after, g), lines == 0:
 		case r.ownerLists(g):
 			r.logf("the platform has withdrawn an SSH key of %s, but the applied config has it: %s", g.User, g.Line)
-		case files.count(r.Host.Root) == 1:
+		case files.count(r.Host.Root) == lines:
 			r.logf("the platform has withdrawn an SSH key of %s, but it is the node's last one: %s", g.User, g.Line)
 			r.next.PlatformKeys = append(r.next.PlatformKeys, g) // it goes when there is another
 		default:
-			files.remove(g)
+			files.Add([]change.Change{removal})
 		}
 	}
 	r.recordKeyFiles()
+}
+
+// offerKeysOf lets a config that is refused change the keys of its users, as at a first boot. The
+// new owner of a copy could otherwise not log in to see why.
+func (r *refresh) offerKeysOf(refused *config.Config) {
+	var users []types.PasswdUser
+	for _, login := range admissible(refused) {
+		users = append(users, login.User)
+	}
+	grants := configGrants(accountsOnly(users))
+	grants = slices.DeleteFunc(grants, func(g grant) bool { return authorized.Check(g.Line) != nil })
+	others := slices.DeleteFunc(slices.Clone(r.last.Keys), func(old grant) bool {
+		return slices.ContainsFunc(grants, func(g grant) bool { return g.User == old.User })
+	})
+	r.next.Keys = append(others, grants...)
 }
 
 // ownerLists reports whether the config that the owner has applied gives a key.

@@ -173,7 +173,19 @@ func (w *world) checkDisk(before sight, wasBlank bool) error {
 	return nil
 }
 
-// checkSettings checks the name server and, on a new VM, the host name.
+// checkPasswords requires that the platform's present password is the only one.
+func (w *world) checkPasswords() error {
+	var want []string
+	if w.platform.proxmox && w.platform.password != "" {
+		want = []string{w.platform.user + ":" + passwordHash(w.platform.password)}
+	}
+	if got := regexp.MustCompile(`(?m)^[^:]+:\$[^:]+`).FindAllString(w.read("/etc/shadow"), -1); !slices.Equal(got, want) {
+		return sequence.Violated("the passwords are not the platform's", fmt.Sprint(got))
+	}
+	return nil
+}
+
+// checkSettings checks the passwords, the name server and, on a new VM, the host name.
 func (w *world) checkSettings(isNew bool) error {
 	if name := w.read("/etc/hostname"); isNew && name != w.platform.name+"\n" {
 		return sequence.Violated("the host name is wrong", name)
@@ -185,5 +197,5 @@ func (w *world) checkSettings(isNew bool) error {
 	if !slices.Contains(strings.FieldsFunc(network, func(r rune) bool { return r == '=' || r <= ' ' }), w.platform.dns) {
 		return sequence.Violated("the network is not applied", network)
 	}
-	return nil
+	return w.checkPasswords()
 }

@@ -19,6 +19,7 @@ type platform struct {
 	// hasUUID says that SMBIOS has a UUID, which follows from the name.
 	hasUUID                bool
 	name, user, dns, nonce string
+	password               string // of the user, on Proxmox; "" for none
 	keys                   []string
 	files                  map[string]string
 }
@@ -30,6 +31,8 @@ func keyText(name string) string {
 }
 
 func keyLine(name string) string { return "ssh-ed25519 " + keyText(name) + " " + name }
+
+func passwordHash(word string) string { return "$6$" + word + "$" + strings.Repeat(".", 86) }
 
 func keyList(names []string) string {
 	var lines []string
@@ -69,6 +72,9 @@ func (p platform) drive() map[string]string {
 	if p.proxmox {
 		files["vendor-data"], files["meta-data"] = config, ""
 		files["user-data"] = fmt.Sprintf("#cloud-config\nhostname: %s\nmanage_etc_hosts: true\nuser: %s\nssh_authorized_keys: %s\nusers: [default]\n", p.name, p.user, keyList(p.keys))
+	}
+	if p.proxmox && p.password != "" {
+		files["user-data"] += "password: " + passwordHash(p.password) + "\n"
 	}
 	files["meta-data"] += fmt.Sprintf("instance-id: i%x\n", sha256.Sum256(fmt.Append(nil, files, p.nonce)))
 	return files

@@ -69,6 +69,7 @@ func (w *world) Next(random *rand.Rand) string {
 		func() string { return cut + "new-id " + w.word("id") },
 		func() string { return cut + "dns 192.0.2." + strconv.Itoa(2+random.IntN(200)) },
 		func() string { return cut + "user " + w.word("user") },
+		func() string { return cut + "password" + pick("", " "+w.word("secret"), " "+w.word("secret")) },
 		func() string { return cut + "offer-key " + w.word("key") },
 		func() string { return cut + "withdraw-key " + key },
 		func() string { return cut + "offer-file " + path + " " + w.word("config") },
@@ -247,6 +248,8 @@ func (w *world) restart(verb string, args []string, cutAt int) error {
 		p.dns = args[0]
 	case "user":
 		p.user = args[0]
+	case "password":
+		p.password = strings.Join(args, "")
 	case "offer-key":
 		p.keys, w.keys = append(p.keys, args[0]), append(w.keys, args[0])
 	case "withdraw-key":
