@@ -194,6 +194,16 @@ func TestARefusedConfigStillChangesTheKeys(t *testing.T) {
 	require.Equal(t, publicKey+"\n", v.text(configKeys))
 	require.ErrorIs(t, v.offer(cloud+"packages: [nginx]\nssh_authorized_keys: ["+secondKey+"]"), ErrRefused)
 	require.Equal(t, secondKey+"\n", v.text(configKeys))
+	require.NoError(t, v.offer(cloud+"ssh_authorized_keys: ["+publicKey+"]"))
+	require.Equal(t, publicKey+"\n", v.text(configKeys))
+}
+
+func TestTheLastLoginStaysUntilThereIsAnother(t *testing.T) {
+	v := newVM(t, cloud+"password: $6$a$1")
+	require.NoError(t, v.offer(cloud+"hostname: web"))
+	require.Contains(t, v.text(shadowFile), "core:$6$a$1:")
+	require.NoError(t, v.offer(cloud+"ssh_authorized_keys: ["+publicKey+"]"))
+	require.Contains(t, v.text(shadowFile), "core:!:")
 }
 
 func TestAWithdrawnPasswordIsLocked(t *testing.T) {

@@ -35,6 +35,8 @@ type offer struct {
 
 	Keys         []grant `json:"keys,omitempty"`         // of Document
 	PlatformKeys []grant `json:"platformKeys,omitempty"` // of the metadata
+	// RefusedKeys says that Keys come in part from a config that was refused, and not from Document.
+	RefusedKeys bool `json:"refusedKeys,omitempty"`
 	// Revoked are the keys of all earlier offers that the owner has removed, as keyOf returns them.
 	Revoked []string `json:"revoked,omitempty"`
 	// Doubted are keys that may be new or revoked. They stay out until an offer has been without them.
@@ -60,7 +62,7 @@ func (o *offer) setConfig(d Document, c *config.Config, record plan.Record) {
 	o.Document, o.Record = d.Text, record
 	o.Record.Accounts = plan.AccountSettings(c)
 	o.DefaultUser, o.PreserveHostname = c.DefaultUser, c.PreserveHostname
-	o.Keys = configGrants(c)
+	o.Keys, o.RefusedKeys = configGrants(c), false
 }
 
 // sideFiles returns the record of the files that come beside the user data.

@@ -84,6 +84,7 @@ func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string,
 	r.takeHostname()
 	r.next.PlatformKeys = platformGrants(data.Keys, r.next.DefaultUser)
 	r.takeKeys()
+	r.takePasswords()
 	failure := errors.Join(networkErr, configErr)
 	if failure == nil { // otherwise the next boot tries again
 		r.next.Instance = instance
@@ -180,7 +181,7 @@ func (r *refresh) takeHostname() {
 func (r *refresh) takeConfig(ctx context.Context) error {
 	d := r.document(r.data)
 	isEmpty := len(bytes.TrimSpace(d.Text)) == 0
-	isSame := bytes.Equal(d.Text, r.last.Document) && !r.last.UsesAddress
+	isSame := bytes.Equal(d.Text, r.last.Document) && !r.last.UsesAddress && !r.last.RefusedKeys
 	if isEmpty || isSame { // owners delete user data because of the secrets in it
 		return nil
 	}
@@ -199,8 +200,6 @@ func (r *refresh) takeConfig(ctx context.Context) error {
 	}
 	merged.Changes = slices.DeleteFunc(merged.Changes, func(made change.Change) bool { return r.holdsBack(c, made) })
 	r.take(merged)
-	wanted := slices.Concat(merged.Record.Accounts, r.merge(before).Owner.Accounts)
-	r.pending.Add(lockWithdrawn(&r.pending, before.Accounts, wanted))
 	r.next.setConfig(d, c, merged.Record)
 	r.next.UsesAddress = usesAddress
 

@@ -95,7 +95,7 @@ func (r *refresh) offerKeysOf(refused *config.Config) {
 	others := slices.DeleteFunc(slices.Clone(r.last.Keys), func(old grant) bool {
 		return slices.ContainsFunc(grants, func(g grant) bool { return g.User == old.User })
 	})
-	r.next.Keys = append(others, grants...)
+	r.next.Keys, r.next.RefusedKeys = append(others, grants...), true
 }
 
 // ownerLists reports whether the config that the owner has applied gives a key.

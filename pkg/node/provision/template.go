@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -26,16 +25,15 @@ func (n *Node) settleLogins() error {
 	if err != nil {
 		return err
 	}
+	pending := &plan.Overlay{System: system{n.tree()}}
+	n.lockUnlessLast(pending, withdrawnPasswords(pending, offered.Record.Accounts, own.Record.Accounts))
 	b := &boot{Node: n}
-	if err := b.commit(lockWithdrawn(n.tree(), offered.Record.Accounts, own.Record.Accounts)); err != nil {
+	if err := b.commit(pending.Changes); err != nil {
 		return err
 	}
-	shadow, err := n.tree().Lookup(shadowFile)
-	if err != nil {
-		return err
-	}
-	for _, entry := range account.ParseTable(string(shadow.Data)) {
-		if len(entry) <= fieldHash || !strings.HasPrefix(entry[fieldHash], "$") {
+	_, shadow := readShadow(pending)
+	for _, entry := range shadow {
+		if !hasPassword(entry) {
 			continue
 		}
 		fromConfig := slices.ContainsFunc(own.Record.Accounts, func(s plan.AccountSetting) bool { return strings.TrimSpace(s.Value) == entry[fieldHash] })
@@ -56,7 +54,7 @@ func (n *Node) settleLogins() error {
 // of the template's config, and leaves its data files that have changed since.
 func (n *Node) planOverTemplate(c *config.Config, node plan.Node, report *document.Report) plan.Plan {
 	pending := &plan.Overlay{System: node.System}
-	pending.Add(lockWithdrawn(pending, node.Applied.Accounts, plan.AccountSettings(c)))
+	n.lockPasswords(pending, withdrawnPasswords(pending, node.Applied.Accounts, plan.AccountSettings(c)))
 	node.System = pending
 	p := plan.Make(c, node, report)
 	for _, made := range p.Changes {
