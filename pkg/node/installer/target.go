@@ -87,7 +87,8 @@ func beginsBlank(path string) bool {
 	defer func() { _ = f.Close() }()
 	head, err := io.ReadAll(io.LimitReader(f, gpt.Align))
 	mark := unfinishedMark()
-	return err == nil && (isErased(head) || bytes.HasPrefix(head, mark[:]))
+	isFree := isErased(head) || bytes.HasPrefix(head, mark[:])
+	return err == nil && isFree
 }
 
 // backsLoopDevice finds the one use of a disk that does not claim it.

@@ -134,8 +134,8 @@ func (k keyFiles) without(g grant, anyForm bool) (removal change.Change, lines i
 	file := old
 	file.Data = nil
 	for line := range strings.Lines(string(old.Data)) {
-		sameKey := keyOf(line) != "" && keyOf(line) == keyOf(g.Line)
-		if strings.TrimSpace(line) == g.Line || anyForm && sameKey {
+		isOtherForm := anyForm && keyOf(line) != "" && keyOf(line) == keyOf(g.Line)
+		if strings.TrimSpace(line) == g.Line || isOtherForm {
 			lines++
 		} else {
 			file.Data = append(file.Data, line...)
