@@ -18,7 +18,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
