@@ -23,35 +23,24 @@ func ownerOf(info fs.FileInfo) (uid, gid int) {
 	return int(stat.Uid), int(stat.Gid)
 }
 
-// keepsOwner reports whether the owner of a file means something to the service.
-func (d *draft) keepsOwner(info fs.FileInfo, isData bool) (bool, error) {
-	uid, gid := ownerOf(info)
-	if uid == 0 && gid == 0 {
-		return false, nil
-	}
-	checkout, err := os.Stat(d.project.WorkingDir)
-	if err != nil {
-		return false, err
-	}
-	checkoutUID, checkoutGID := ownerOf(checkout)
-	wasChosen := uid != checkoutUID || gid != checkoutGID
-	user, _, _ := strings.Cut(d.config.User, ":")
-	isUsers := uid != 0 && user == strconv.Itoa(uid)
-	return isData || wasChosen || isUsers, nil // the image's own user may have to write the data
-}
-
 // takeOwner takes a file's path on this host and on the nodes, and its mode on this host.
 func (d *draft) takeOwner(source, name string, mode fs.FileMode, info fs.FileInfo, isData bool) error {
-	keeps, err := d.keepsOwner(info, isData)
+	checkout, err := os.Stat(d.project.WorkingDir)
 	if err != nil {
 		return err
 	}
-	if !keeps {
+	uid, gid := ownerOf(info)
+	checkoutUID, checkoutGID := ownerOf(checkout)
+	user, _, _ := strings.Cut(d.config.User, ":")
+	isRoots := uid == 0 && gid == 0
+	isUsers := uid != 0 && user == strconv.Itoa(uid)
+	wasChosen := isUsers || uid != checkoutUID || gid != checkoutGID
+	travels := wasChosen || isData // the image's own user may have to write the data
+	if isRoots || !travels {
 		d.warnOfReaders(source, mode, info)
 		return nil
 	}
-	uid, gid := ownerOf(info)
-	d.owners[name] = project.Owner{UID: uid, GID: gid, Perm: mode.Perm()}
+	d.owners[name] = project.Owner{UID: uid, GID: gid, Perm: mode.Perm(), Initial: !wasChosen}
 	return nil
 }
 

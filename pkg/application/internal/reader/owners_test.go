@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,7 +60,7 @@ func TestAnOwnerTravelsOrItsLossIsWarnedOf(t *testing.T) {
 			owners := slices.Collect(maps.Values(loaded.Services[0].Owners()))
 			if c.travels {
 				require.Len(t, owners, len(loaded.Services[0].Files))
-				require.Contains(t, owners, project.Owner{UID: c.uid, GID: c.gid, Perm: c.file})
+				require.Contains(t, owners, project.Owner{UID: c.uid, GID: c.gid, Perm: c.file, Initial: c.uid == 1000 && !strings.Contains(c.service, "user")})
 			} else {
 				require.Empty(t, owners)
 			}

@@ -17,7 +17,7 @@ import (
 func (v *survey) findDeleted(ctx context.Context) {
 	for name, r := range v.records {
 		for _, p := range r.Places {
-			if p.Volume == "" || r.HasLeft || slices.Contains(r.Deleted, p.Volume) {
+			if p.Volume == "" || slices.Contains(r.Deleted, p.Volume) {
 				continue
 			}
 			if _, err := v.Docker.Client().VolumeInspect(ctx, p.Volume, client.VolumeInspectOptions{}); errdefs.IsNotFound(err) {
@@ -37,7 +37,7 @@ func (v *survey) lostVolume(ctx context.Context, s service) string {
 		r := v.records[owner]
 		for _, p := range r.Places {
 			if slices.Contains(r.Deleted, p.Volume) && v.dependsOn(s, owner, p) && !v.isWritten(ctx, p) {
-				return fmt.Sprintf("has lost the volume %s, at %s; restore it, or start with an empty one with 'nodectl group set %s --empty-volumes %s'", p.Volume, p.Target, v.local.Group, s.Name)
+				return fmt.Sprintf("has lost the volume %s, at %s; restore it, or give 'nodectl group set' the option --empty-volumes %s", p.Volume, p.Target, s.Name)
 			}
 		}
 	}
@@ -51,7 +51,8 @@ func (v *survey) dependsOn(s service, owner string, p place) bool {
 		return volume.Name == p.Volume && volume.Options["device"] != ""
 	})
 	return !hasOptions && slices.ContainsFunc(v.mountsOf(s), func(m wantedMount) bool {
-		inherits := owner == s.Name && m.target == p.Target && m.location == "" && !m.borrowed
+		isAnonymous := owner == s.Name && m.target == p.Target && m.location == "" && !m.borrowed
+		inherits := isAnonymous && !s.Completes // a job's container is there to be pruned, with the VOLUMEs of its image
 		return inherits || m.location == p.location()
 	})
 }

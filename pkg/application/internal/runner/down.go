@@ -73,13 +73,10 @@ func (v *survey) removeOthers(ctx context.Context) error {
 	}
 	startsOthers := !v.restores && slices.ContainsFunc(v.services, func(s service) bool { return s.changed })
 	for name, old := range v.records {
-		if v.wants(name) {
+		if !startsOthers || v.wants(name) || old.SettledIn != "" {
 			continue
 		}
-		old.HasLeft = true
-		if startsOthers && old.SettledIn == "" {
-			old.SettledIn = v.document
-		}
+		old.SettledIn = v.document
 		v.records[name] = old
 		if err := v.saveRecord(name); err != nil {
 			v.warnf(v.local, "%v", err) // a later service may then be taken for its successor

@@ -161,18 +161,12 @@ func TestAServiceWhoseVolumeWasDeletedStartsOnlyWithConsent(t *testing.T) {
 		e.pruned = true
 		require.ErrorContains(t, (&run{survey: look(one)}).upService(t.Context(), one), "has lost the volume "+volume)
 		require.Len(t, look(one).lossProblems(t.Context(), one), 1)
+		job := one
+		job.Completes = true
+		require.Equal(t, source == "", look(job).lostVolume(t.Context(), job) == "")
 		agreed := one
 		agreed.consent.EmptyVolumes = true
 		require.NoError(t, look(agreed).keepData(t.Context()))
-		require.Empty(t, look(one).lostVolume(t.Context(), one))
-
-		// The volumes of a group that was deleted are the operator's.
-		e.pruned = false
-		look(one)
-		e.pruned = true
-		v, err := s.node(e).newSurvey(s.l, "", nil, condition.Facts{})
-		require.NoError(t, err)
-		require.NoError(t, v.removeOthers(t.Context()))
 		require.Empty(t, look(one).lostVolume(t.Context(), one))
 	}
 }

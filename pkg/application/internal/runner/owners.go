@@ -2,11 +2,11 @@ package runner
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
+	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -27,6 +27,16 @@ func (s shipment) setOwner(root *os.Root, name string, f project.File) error {
 	return root.Chmod(name, owner.Perm)
 }
 
+// stillHas reports whether a file is there, and no service has given it another owner.
+func stillHas(root *os.Root, name string, owner project.Owner) bool {
+	info, err := root.Lstat(name)
+	if err != nil {
+		return false
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	return int(stat.Uid) == owner.UID && int(stat.Gid) == owner.GID
+}
+
 // updateOwners changes those that a revision has changed, in place, so that no service restarts for it. It
 // leaves the others, which a service may have chosen.
 func (s shipment) updateOwners(root *os.Root, concerns func(name string) bool) error {
@@ -39,8 +49,13 @@ func (s shipment) updateOwners(root *os.Root, concerns func(name string) bool) e
 		if !concerns(name) || owner == given[name] {
 			continue
 		}
-		if err := s.setOwner(root, name, f); err != nil && !errors.Is(err, fs.ErrNotExist) { // its service may have deleted it
-			return fmt.Errorf("cannot change the owner of %s: %w", s.local.Path(project.FilesDir, name), err)
+		wasInitial := !hasOwner && given[name].Initial
+		if !owner.Initial && !wasInitial && stillHas(root, name, given[name]) {
+			if err := s.setOwner(root, name, f); err != nil {
+				return fmt.Errorf("cannot change the owner of %s: %w", s.local.Path(project.FilesDir, name), err)
+			}
+		} else if !stillHas(root, name, owner) {
+			continue
 		}
 		given[name] = owner
 		if !hasOwner {

@@ -41,8 +41,13 @@ func TestOwnersFollowTheProjectInPlace(t *testing.T) {
 	require.Equal(t, mounted, stat("conf/a").Ino)
 	require.Equal(t, render(s.l, "", []service{ownedBy(1000)}), render(s.l, "", []service{ownedBy(1001)}), "the service would restart")
 
+	colleagues := ownedBy(1001)
+	colleagues.owners["project/data"] = project.Owner{UID: 1002, GID: 7, Perm: 0o755, Initial: true}
+	s.run(colleagues)
+	require.Equal(t, "1001:7 700", describe("data"))
+
 	require.NoError(t, os.Chown(s.path("data"), 33, 33))
-	s.run(ownedBy(1001))
+	s.run(ownedBy(1003))
 	require.Equal(t, "33:33 700", describe("data"), "the service has chosen that")
 	s.write("data/db", "rows")
 	s.run(ownedBy(1000))

@@ -35,7 +35,7 @@ func (v *survey) seeds() *seeds {
 	for _, r := range v.records {
 		s.used = append(s.used, r.Writable...)
 	}
-	for _, name := range v.released() {
+	for _, name := range v.reopened() {
 		delete(s.receipts, name)
 	}
 	s.sources, s.writable = slices.Clone(s.used), slices.Clone(s.used)

@@ -34,13 +34,14 @@ type shipment struct {
 	mounted    map[string]bool // the sources of bind mounts, also those without files
 	seeds      *seeds
 	treatments map[string]treatment // by source, decided BEFORE the first file changes
-	released   []string
+	document   string
+	reopened   []string
 }
 
 func (v *survey) shipment() shipment {
 	seeds := v.seeds()
 	s := shipment{
-		local: v.local, seeds: seeds, released: v.released(),
+		local: v.local, seeds: seeds, document: v.document, reopened: v.reopened(),
 		wanted: map[string]project.File{}, owners: map[string]project.Owner{}, mounted: map[string]bool{}, treatments: map[string]treatment{},
 	}
 	for _, source := range seeds.sources {
@@ -121,7 +122,7 @@ func (s shipment) update(selects func(name string) bool, write bool) error {
 	}
 	before := maps.Clone(receipts)
 	if write {
-		if err := s.adopt(receipts, selects); err != nil {
+		if err := s.adopt(root, receipts, selects); err != nil {
 			return err
 		}
 	}
@@ -146,17 +147,14 @@ func (s shipment) update(selects func(name string) bool, write bool) error {
 		intact[name] = missing == nil
 		isDeletedByService := intact[path.Dir(name)] && !s.mounted[name] && !s.seeds.isReadOnly(name)
 		isAccountedFor := intact[name] || isDeletedByService
-		isCurrent := isAccountedFor && receipts[name] == fingerprint(f) && !slices.Contains(s.released, name)
+		isCurrent := isAccountedFor && receipts[name] == fingerprint(f) && !slices.Contains(s.reopened, name)
 		if !write || isCurrent || !concerns(name) {
 			continue
 		}
-		if err := s.writeFile(root, f, receipts[name]); err != nil {
+		if err := s.deliverFile(root, f, receipts[name]); err != nil {
 			return fmt.Errorf("cannot write %s: %w", s.local.Path(project.FilesDir, name), err)
 		}
 		receipts[name] = fingerprint(f)
-		if err := s.forgetWithheld(name); err != nil {
-			return err
-		}
 	}
 	if err := s.updateOwners(root, func(name string) bool { return write && concerns(name) }); err != nil {
 		return err
@@ -243,7 +241,8 @@ func (s shipment) writeFile(root *os.Root, f project.File, receipt string) error
 			return err
 		}
 	}
-	if earlier.Receipt == fingerprint(f) && root.Rename(earlier.Path, f.Path) == nil { // an operator may have deleted it
+	isReleased := slices.Contains(s.reopened, f.Path) && !s.seeds.restores
+	if earlier.Receipt == fingerprint(f) && !isReleased && root.Rename(earlier.Path, f.Path) == nil { // an operator may have deleted it
 		return nil
 	}
 	staged := path.Join(path.Dir(f.Path), ".corebox-staged")

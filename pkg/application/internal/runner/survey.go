@@ -48,9 +48,7 @@ type record struct {
 	// SettledIn is the first document that has started other services since this one left. A successor
 	// comes no later: a turn that only stops services may be followed by another revision.
 	SettledIn string `json:"settledIn,omitempty"`
-	// HasLeft says that the node no longer runs the service, so that its volumes are the operator's to delete.
-	HasLeft bool `json:"hasLeft,omitempty"`
-	// Deleted are the volumes of Places that were missing before then.
+	// Deleted are the volumes of Places that were once missing.
 	Deleted []string `json:"deleted,omitempty"`
 }
 

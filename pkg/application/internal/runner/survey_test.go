@@ -130,6 +130,13 @@ func TestConsentsForFiles(t *testing.T) {
 	require.Empty(t, s.refusal(db("app.db:/app.db", "app.db=other")))
 
 	next.consent = project.Consent{ReplaceFiles: true} // the operator has changed their mind
+	require.NoError(t, s.survey(next).seeds().noteOverwrites(next, []service{next}))
+	s.run(next)
+	require.Equal(t, "other", s.read("app.db"))
+	reverted := s.survey(db("app.db:/app.db", "app.db=other"))
+	reverted.restores, reverted.document = true, "earlier"
+	require.NoError(t, reverted.shipment().deliver(reverted.services[0]))
+	require.Equal(t, "rows", s.read("app.db"))
 	s.run(next)
 	require.Equal(t, "other", s.read("app.db"))
 	s.write("app.db", "rows")

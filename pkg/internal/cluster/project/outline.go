@@ -26,7 +26,7 @@ type Outline struct {
 
 // Outlined returns a service without its variables, and with the SHA-256 of each file in the place of its content.
 func (s Service) Outlined() Service {
-	outline := Service{Name: s.Name, Images: s.Images, Once: s.Once, PerNode: s.PerNode, Lock: s.Lock, Definition: map[string]json.RawMessage{}}
+	outline := Service{Name: s.Name, Images: s.Images, Once: s.Once, Completes: s.Completes, PerNode: s.PerNode, Lock: s.Lock, Definition: map[string]json.RawMessage{}}
 	outline.Resources = map[string]map[string]json.RawMessage{"networks": s.Resources["networks"], "volumes": s.Resources["volumes"]}
 	for _, key := range []string{"container_name", "devices", "image", "network_mode", "networks", "ports", "tmpfs", "volumes", "volumes_from"} {
 		if value, given := s.Definition[key]; given {

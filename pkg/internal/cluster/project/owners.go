@@ -14,6 +14,8 @@ type Owner struct {
 	UID  int         `json:"uid"`
 	GID  int         `json:"gid"`
 	Perm fs.FileMode `json:"perm"`
+	// Initial says that it is only who has checked the project out. A file that exists keeps the owner that it has.
+	Initial bool `json:"initial,omitempty"`
 }
 
 // Owners returns those of a service's files that have one, by path.
