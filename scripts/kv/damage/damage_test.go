@@ -44,6 +44,7 @@ func TestKnownSequences(t *testing.T) {
 		"another program fills the disk":        {1, "full 0 db"},
 		"nothing expires on a full target":      {1, "full-target"},
 		"a member of three is full and damaged": {3, "full-and-damaged 1 0.5"},
+		"a member of three has read errors":     {3, "restart 2 kill db unreadable 0\nheal"},
 		"a damaged member of three is replaced": {3, "defrag 1\ndamage 1 db flip 0.5\nlist 1 v3\nheal"},
 	} {
 		t.Run(name, func(t *testing.T) { sequence.Replay(t, start(known.size, tally{}), known.steps) })

@@ -176,6 +176,9 @@ func (w *world) awaitStart(m *member) error {
 		return violated("a member hangs", "it does not start: %s", refusal)
 	case m.runs():
 		return nil
+	case w.hasLostItsNewCopy(m):
+		w.launch(m)
+		return w.awaitStart(m)
 	case len(w.members) == 1 && w.harm.redundancy:
 		return w.rescue(m)
 	}
@@ -183,6 +186,14 @@ func (w *world) awaitStart(m *member) error {
 		w.t.Log(err)
 	}
 	return violated("a member does not start", "%s", refusal)
+}
+
+// hasLostItsNewCopy reports whether a member has ended with a read error that was not its first. strace
+// counts the reads of each thread, so it may also fail the database that replaces the damaged one. The
+// member may give up on such a disk, but it must start when its service manager tries again.
+func (w *world) hasLostItsNewCopy(m *member) bool {
+	isRepeated := w.failedReads("db") > m.failedReads+1
+	return len(w.members) > 1 && isRepeated && strings.Contains(m.lastLines(1), "input/output error")
 }
 
 // revive does by hand what a member should not need, so that a run can go on after a violation.

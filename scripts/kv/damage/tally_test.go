@@ -39,14 +39,17 @@ func (w *world) placeOf(path string) string {
 // trace is where strace writes the reads of a place.
 func (w *world) trace(place string) string { return filepath.Join(w.dir, "trace-"+place) }
 
+func count(path, text string) int {
+	data, _ := os.ReadFile(path) // without the file, there are none
+	return bytes.Count(data, []byte(text))
+}
+
+func (w *world) failedReads(place string) int { return count(w.trace(place), "(INJECTED)") }
+
 // countFaults looks at what strace and the members have written.
 func (w *world) countFaults() {
-	count := func(path, text string) int {
-		data, _ := os.ReadFile(path) // without the file, there are none
-		return bytes.Count(data, []byte(text))
-	}
 	for _, place := range []string{"db", "db.manifest", "log", "backups"} {
-		w.faults[place+" unreadable"] += count(w.trace(place), "(INJECTED)")
+		w.faults[place+" unreadable"] += w.failedReads(place)
 	}
 	for _, m := range w.members {
 		w.faults["db full"] += count(m.log, "the database's disk is full")

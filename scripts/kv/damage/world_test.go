@@ -4,6 +4,7 @@ package damage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,12 +49,13 @@ type harm struct {
 }
 
 type member struct {
-	number     int
-	disk, data string // disk is a file system of its own
-	url, peer  string
-	log        string
-	process    *exec.Cmd
-	ended      chan struct{}
+	number      int
+	disk, data  string // disk is a file system of its own
+	url, peer   string
+	log         string
+	process     *exec.Cmd
+	ended       chan struct{}
+	failedReads int // of databases, before the process started
 }
 
 func start(size int, faults tally) sequence.Start {
@@ -113,6 +115,7 @@ func (w *world) run(m *member, below []string, options ...string) {
 	require.NoError(w.t, err)
 	process, ended := exec.Command(args[0], append(args[1:], options...)...), make(chan struct{})
 	process.Stdout, process.Stderr = log, log
+	m.failedReads = w.failedReads("db")
 	require.NoError(w.t, errors.Join(process.Start(), log.Close()))
 	m.process, m.ended = process, ended
 	go func() {
@@ -193,6 +196,11 @@ func (w *world) Do(step string) error {
 	err := w.step(strings.Fields(step))
 	for _, m := range w.members {
 		if m.runs() {
+			continue
+		}
+		if w.hasLostItsNewCopy(m) {
+			w.launch(m)
+			err = cmp.Or(err, w.awaitStart(m))
 			continue
 		}
 		ended := violated("a member ends", "%s", m.lastLines(1))
