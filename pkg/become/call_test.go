@@ -10,16 +10,11 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/tty"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // hostWith returns the files of a host on which core is in wheel.
 func hostWith(sudoers string) fstest.MapFS {
@@ -34,9 +29,9 @@ func callOf(t *testing.T, name, sudoers string) call {
 	t.Helper()
 	root := hostWith(sudoers)
 	db, err := account.Read(root)
-	must(t, err)
+	require.NoError(t, err)
 	user, err := db.Find(name)
-	must(t, err)
+	require.NoError(t, err)
 	return call{db: db, policy: loadPolicy(root, "wheel"), caller: describe(db, user)}
 }
 
@@ -47,8 +42,8 @@ func workspace(t *testing.T) string {
 		t.Skip("only root can be somebody else")
 	}
 	dir := t.TempDir()
-	must(t, os.Chmod(dir, 0o755))
-	must(t, os.Chmod(dir+"/..", 0o755))
+	require.NoError(t, os.Chmod(dir, 0o755))
+	require.NoError(t, os.Chmod(dir+"/..", 0o755))
 	t.Chdir(dir)
 	umask := syscall.Umask(0o022)
 	t.Cleanup(func() { syscall.Umask(umask) })
@@ -91,12 +86,12 @@ func TestAsWhomACommandRuns(t *testing.T) {
 
 func TestWhichProgramRuns(t *testing.T) {
 	dir := workspace(t)
-	must(t, os.MkdirAll("bin/inner", 0o755))
-	must(t, os.MkdirAll("first/id", 0o755))
-	must(t, os.WriteFile("bin/id", nil, 0o755))
-	must(t, os.WriteFile("bin/text", nil, 0o644))
-	must(t, os.Symlink("bin/id", "id"))
-	must(t, os.Symlink("bin/inner", "link"))
+	require.NoError(t, os.MkdirAll("bin/inner", 0o755))
+	require.NoError(t, os.MkdirAll("first/id", 0o755))
+	require.NoError(t, os.WriteFile("bin/id", nil, 0o755))
+	require.NoError(t, os.WriteFile("bin/text", nil, 0o644))
+	require.NoError(t, os.Symlink("bin/id", "id"))
+	require.NoError(t, os.Symlink("bin/inner", "link"))
 	login := func(words ...string) Request { return Request{InHome: true, Command: append(loginWrapper(), words...)} }
 	run := func(words ...string) Request { return Request{Dir: dir, Command: words} }
 	for _, test := range []struct {
@@ -171,8 +166,8 @@ func TestEnvironmentOfACommand(t *testing.T) {
 func TestWhereACommandStarts(t *testing.T) {
 	dir := workspace(t)
 	for name, gid := range map[string]int{"root": 0, "staff": 50, "own": 64124} {
-		must(t, os.Mkdir(name, 0o750))
-		must(t, os.Chown(name, 1, gid))
+		require.NoError(t, os.Mkdir(name, 0o750))
+		require.NoError(t, os.Chown(name, 1, gid))
 	}
 	for _, test := range []struct {
 		caller  string
@@ -203,25 +198,25 @@ func TestWhereACommandStarts(t *testing.T) {
 func TestOnlyTheCallersTerminalChangesOwner(t *testing.T) {
 	workspace(t)
 	screen, line, err := tty.Pair()
-	must(t, err)
+	require.NoError(t, err)
 	file, err := os.Create("file")
-	must(t, err)
+	require.NoError(t, err)
 	for _, test := range []struct {
 		input         *os.File
 		onTerminal    bool
 		before, after int
 	}{{line, true, 64123, 33}, {line, false, 64123, 64123}, {line, true, 64124, 64124}, {file, true, 64123, 64123}} {
-		must(t, test.input.Chown(test.before, -1))
+		require.NoError(t, test.input.Chown(test.before, -1))
 		cmd, err := callOf(t, "core", "").prepare(Request{User: "www", OnTerminal: test.onTerminal}, []*os.File{test.input, nil, nil})
-		must(t, err)
+		require.NoError(t, err)
 		var stat syscall.Stat_t
-		must(t, syscall.Fstat(int(test.input.Fd()), &stat))
+		require.NoError(t, syscall.Fstat(int(test.input.Fd()), &stat))
 		if int(stat.Uid) != test.after || cmd.SysProcAttr.Setctty != test.onTerminal {
 			t.Errorf("%s, %+v: the owner is %d", test.input.Name(), test, stat.Uid)
 		}
 	}
 	for _, f := range []*os.File{screen, line, file} {
-		must(t, f.Close())
+		require.NoError(t, f.Close())
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 )
@@ -20,16 +21,16 @@ import (
 func TestJoinTokensAreNotLogged(t *testing.T) {
 	t.Chdir(t.TempDir()) // Serve changes the directory
 	secret, err := token.Founding([]string{"10.0.0.1"}, 1, time.Now())
-	must(t, err)
+	require.NoError(t, err)
 	socket := filepath.Join(t.TempDir(), "s")
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
-	must(t, err)
-	defer func() { must(t, listener.Close()) }()
+	require.NoError(t, err)
+	defer func() { require.NoError(t, listener.Close()) }()
 	client, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket, Net: "unix"})
-	must(t, err)
+	require.NoError(t, err)
 	conn, err := listener.AcceptUnix()
-	must(t, err)
-	defer func() { must(t, errors.Join(client.Close(), conn.Close())) }()
+	require.NoError(t, err)
+	defer func() { require.NoError(t, errors.Join(client.Close(), conn.Close())) }()
 
 	var logged bytes.Buffer
 	server := Server{Group: "wheel", Log: logrus.New(), Root: fstest.MapFS{
@@ -38,8 +39,8 @@ func TestJoinTokensAreNotLogged(t *testing.T) {
 	}}
 	server.Log.Out = &logged
 	command := []string{"no-such-program", secret.String(), "echo TOKEN=" + secret.String() + " >file"}
-	must(t, send(client, Request{User: "core", Command: command}, [3]*os.File{os.Stdin, os.Stdout, os.Stderr}))
-	must(t, server.Serve(conn))
+	require.NoError(t, send(client, Request{User: "core", Command: command}, [3]*os.File{os.Stdin, os.Stdout, os.Stderr}))
+	require.NoError(t, server.Serve(conn))
 	if want := "[no-such-program cbx1.REDACTED echo TOKEN=cbx1.REDACTED >file]"; !strings.Contains(logged.String(), want) {
 		t.Errorf("logged %s, want %s", &logged, want)
 	}

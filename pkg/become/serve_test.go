@@ -17,6 +17,7 @@ import (
 	"testing/fstest"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/tty"
@@ -38,11 +39,11 @@ func connect(t *testing.T, uid int) (client, server *net.UnixConn) {
 		fds, err = unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 		made <- err
 	}()
-	must(t, <-made)
+	require.NoError(t, <-made)
 	open := func(fd int) *net.UnixConn {
 		file := os.NewFile(uintptr(fd), "socket")
 		conn, err := net.FileConn(file)
-		must(t, errors.Join(err, file.Close()))
+		require.NoError(t, errors.Join(err, file.Close()))
 		t.Cleanup(func() { _ = conn.Close() }) // the test may have closed it
 		return conn.(*net.UnixConn)
 	}
@@ -54,14 +55,14 @@ func serve(t *testing.T, root fs.FS, uid int, r Request) (*net.UnixConn, *bufio.
 	t.Helper()
 	client, conn := connect(t, uid)
 	output, input, err := os.Pipe()
-	must(t, err)
-	must(t, send(client, r, [3]*os.File{os.Stdin, input, input}))
-	must(t, input.Close())
+	require.NoError(t, err)
+	require.NoError(t, send(client, r, [3]*os.File{os.Stdin, input, input}))
+	require.NoError(t, input.Close())
 	server := Server{Root: root, Group: "wheel", Log: logrus.New()}
 	server.Log.Out = io.Discard
 	served := make(chan error, 1)
 	go func() { served <- errors.Join(server.Serve(conn), conn.Close()) }()
-	t.Cleanup(func() { must(t, errors.Join(<-served, output.Close())) })
+	t.Cleanup(func() { require.NoError(t, errors.Join(<-served, output.Close())) })
 	return client, bufio.NewReader(output)
 }
 
@@ -102,7 +103,7 @@ func TestWhatACallerGetsBack(t *testing.T) {
 			client, output := serve(t, test.root, test.uid, test.request)
 			result, err := await(client)
 			text, readErr := io.ReadAll(output)
-			must(t, readErr)
+			require.NoError(t, readErr)
 			message := result.Error + result.Warnings
 			isExplained := strings.Contains(message, test.message) && (message == "") == (test.message == "")
 			if result.Code != test.code || string(text) != test.output || !isExplained || (err != nil) != (result.Error != "") {
@@ -117,22 +118,22 @@ func TestOnlySomeSignalsReachTheCommand(t *testing.T) {
 	start := func() (*net.UnixConn, *bufio.Reader) {
 		client, output := serve(t, hostWith(""), 0, shell("sh -c 'echo ready; exec sleep 60'; exit"))
 		_, err := output.ReadString('\n')
-		must(t, err)
+		require.NoError(t, err)
 		return client, output
 	}
 	client, output := start()
 	_, err := client.Write([]byte{byte(unix.SIGKILL), byte(unix.SIGTERM)})
-	must(t, err)
+	require.NoError(t, err)
 	if result, err := await(client); err != nil || result.Code != 128+int(unix.SIGTERM) {
 		t.Errorf("got %+v, %v", result, err)
 	}
 	_, err = io.ReadAll(output) // ends when the shell's child has exited too
-	must(t, err)
+	require.NoError(t, err)
 
 	client, output = start()
-	must(t, client.Close()) // a hang-up
+	require.NoError(t, client.Close()) // a hang-up
 	_, err = io.ReadAll(output)
-	must(t, err)
+	require.NoError(t, err)
 }
 
 func TestWhatTheKernelSaysOfACallerCounts(t *testing.T) {
@@ -144,11 +145,11 @@ func TestWhatTheKernelSaysOfACallerCounts(t *testing.T) {
 	}
 	socket := workspace(t) + "/socket"
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
-	must(t, err)
+	require.NoError(t, err)
 	screen, line, err := tty.Pair()
-	must(t, errors.Join(err, os.Chmod(socket, 0o777)))
+	require.NoError(t, errors.Join(err, os.Chmod(socket, 0o777)))
 	runtime.LockOSThread() // for good: the callers inherit the flag from this thread
-	must(t, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+	require.NoError(t, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
 	for want, attributes := range map[string]syscall.SysProcAttr{
 		"ran\n":               {Setsid: true, Setctty: true},
 		"requires a terminal": {Setsid: true},
@@ -157,17 +158,17 @@ func TestWhatTheKernelSaysOfACallerCounts(t *testing.T) {
 		var output strings.Builder
 		caller := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$")
 		caller.Env, caller.Stdin, caller.Stdout, caller.SysProcAttr = append(os.Environ(), asCaller+"="+socket), line, &output, &attributes
-		must(t, caller.Start())
+		require.NoError(t, caller.Start())
 		conn, err := listener.AcceptUnix()
-		must(t, err)
+		require.NoError(t, err)
 		server := Server{Root: hostWith("Defaults requiretty"), Group: "wheel", Log: logrus.New()}
 		server.Log.Out = io.Discard
-		must(t, errors.Join(server.Serve(conn), conn.Close(), caller.Wait()))
+		require.NoError(t, errors.Join(server.Serve(conn), conn.Close(), caller.Wait()))
 		if !strings.Contains(output.String(), want) {
 			t.Errorf("got %q, want %q", &output, want)
 		}
 	}
-	must(t, errors.Join(listener.Close(), line.Close(), screen.Close()))
+	require.NoError(t, errors.Join(listener.Close(), line.Close(), screen.Close()))
 }
 
 func TestMalformedRequestsAreRefused(t *testing.T) {
@@ -182,13 +183,13 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 	} {
 		client, server := connect(t, os.Geteuid())
 		_, _, err := client.WriteMsgUnix(append(binary.BigEndian.AppendUint32(nil, test.size), test.text...), unix.UnixRights(test.fds...), nil)
-		must(t, errors.Join(err, client.Close()))
+		require.NoError(t, errors.Join(err, client.Close()))
 		_, files, err := receive(server)
 		if !strings.Contains(fmt.Sprint(err), test.want) {
 			t.Errorf("%+v: got %v", test, err)
 		}
 		for _, f := range files {
-			must(t, f.Close())
+			require.NoError(t, f.Close())
 		}
 	}
 }
@@ -198,9 +199,9 @@ func TestEachRelayedSignalArrives(t *testing.T) {
 	for _, signal := range []unix.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGCONT} {
 		client, output := serve(t, hostWith(""), 0, shell("trap 'exit 7' USR1 USR2 CONT; echo ready; for _ in $(seq 100); do sleep 0.1; done"))
 		_, err := output.ReadString('\n')
-		must(t, err)
+		require.NoError(t, err)
 		_, err = client.Write([]byte{byte(signal)})
-		must(t, err)
+		require.NoError(t, err)
 		if result, err := await(client); err != nil || result.Code != 7 {
 			t.Errorf("%v: got %+v, %v", signal, result, err)
 		}
@@ -209,7 +210,7 @@ func TestEachRelayedSignalArrives(t *testing.T) {
 
 func TestOversizedRequestIsNotSent(t *testing.T) {
 	client, server := connect(t, os.Geteuid())
-	must(t, server.Close())
+	require.NoError(t, server.Close())
 	if err := send(client, shell(strings.Repeat("a", maxRequest)), [3]*os.File{os.Stdin, os.Stdout, os.Stderr}); !errors.Is(err, unix.E2BIG) {
 		t.Errorf("got %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/dm"
@@ -97,17 +98,17 @@ func (i *initramfs) setHelper(script string) {
 	var shell []byte
 	var err error
 	i.OnHost(func() { shell, err = os.ReadFile("/bin/busybox") })
-	must(i.t, err)
+	require.NoError(i.t, err)
 	i.Write("/dev/null", "")
 	for name, text := range map[string]string{"/sh": string(shell), sysroot + "/usr/bin/corebox": "#!/sh\necho \"$*\" >>/asked\n" + script} {
 		i.Write(name, text)
-		must(i.t, os.Chmod(name, 0o755))
+		require.NoError(i.t, os.Chmod(name, 0o755))
 	}
 }
 
 func (i *initramfs) put(f *os.File, at int64, text string) {
 	_, err := f.WriteAt([]byte(text), at)
-	must(i.t, err)
+	require.NoError(i.t, err)
 }
 
 // format writes no more than the superblock of an ext4 without checksums.
@@ -129,7 +130,7 @@ func (i *initramfs) encrypt(helper string) *os.File {
 
 func (i *initramfs) start(f *os.File) string {
 	data, err := io.ReadAll(io.NewSectionReader(f, 0, 8192))
-	must(i.t, err)
+	require.NoError(i.t, err)
 	return string(data)
 }
 

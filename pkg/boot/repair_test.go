@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 )
 
@@ -25,21 +27,14 @@ func TestResultOfStatus(t *testing.T) {
 func stateImage(t *testing.T) *os.File {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "state"))
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.Close() })
-	must(t, f.Truncate(1<<30))
-	must(t, ext4.Claim(f))
-	must(t, ext4.Make(f, ext4.Identity{UUID: [16]byte{1}, HashSeed: [16]byte{2}}))
-	must(t, exec.Command("resize2fs", f.Name()).Run())
-	must(t, exec.Command("debugfs", "-w", "-R", "mkdir kept", f.Name()).Run())
+	require.NoError(t, f.Truncate(1<<30))
+	require.NoError(t, ext4.Claim(f))
+	require.NoError(t, ext4.Make(f, ext4.Identity{UUID: [16]byte{1}, HashSeed: [16]byte{2}}))
+	require.NoError(t, exec.Command("resize2fs", f.Name()).Run())
+	require.NoError(t, exec.Command("debugfs", "-w", "-R", "mkdir kept", f.Name()).Run())
 	return f
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestRepair(t *testing.T) {
@@ -66,10 +61,10 @@ func TestRepair(t *testing.T) {
 			f := stateImage(t)
 			for at, text := range test.writes {
 				_, err := f.WriteAt([]byte(text), at)
-				must(t, err)
+				require.NoError(t, err)
 			}
 			if test.debugfs != "" {
-				must(t, exec.Command("debugfs", "-w", "-R", test.debugfs, f.Name()).Run())
+				require.NoError(t, exec.Command("debugfs", "-w", "-R", test.debugfs, f.Name()).Run())
 			}
 			before, _ := examine(f)
 			runs := 0
@@ -85,12 +80,12 @@ func TestRepair(t *testing.T) {
 				}
 				return
 			}
-			must(t, err)
+			require.NoError(t, err)
 			after, err := examine(f)
 			if err != nil || before != test.before || after != ext4.Clean {
 				t.Errorf("the condition went from %v to %v: %v", before, after, err)
 			}
-			must(t, exec.Command("e2fsck", "-fn", f.Name()).Run())
+			require.NoError(t, exec.Command("e2fsck", "-fn", f.Name()).Run())
 			list, err := exec.Command("debugfs", "-R", "ls", f.Name()).Output()
 			if err != nil || !strings.Contains(string(list), "kept") {
 				t.Errorf("a directory is lost: %v\n%s", err, list)

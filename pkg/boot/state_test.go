@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
@@ -47,7 +48,7 @@ func TestOnlyAnEmptyStateIsFormatted(t *testing.T) {
 			i.setHelper("exit 1")
 		}, false, false, "lost"},
 		"a request for a mirror that fails": {func(i *initramfs) {
-			must(i.t, mirror.Request(i.partition, ext4.Size))
+			require.NoError(i.t, mirror.Request(i.partition, ext4.Size))
 			i.setHelper("exit 1")
 		}, false, false, "lost"},
 	} {
@@ -55,7 +56,7 @@ func TestOnlyAnEmptyStateIsFormatted(t *testing.T) {
 			i := newInitramfs(t)
 			c.prepare(i)
 			before := i.start(i.partition)
-			must(t, i.mountState())
+			require.NoError(t, i.mountState())
 			got, checked := i.outcome(), i.checked > 0
 			formatted := i.start(i.partition) != before && !i.abortedJournal
 			if got != c.want || formatted != c.formatted || checked != c.checked {
@@ -81,7 +82,7 @@ func TestMirrorThatHasCaughtUpEndsTheBoot(t *testing.T) {
 	i.options.Rescue = true
 	i.Remove("/asked")
 	i.setHelper("")
-	must(t, i.startMirror())
+	require.NoError(t, i.startMirror())
 	if asked := i.Read("/asked"); strings.Count(asked, "--catch-up=false") != 1 {
 		t.Errorf("the rescue entry asks for %q", asked)
 	}
@@ -123,7 +124,7 @@ func TestWhoGetsIn(t *testing.T) {
 		"on-again": func(i *initramfs) {
 			i.Write(stateFiles+"/"+importsDir+"/"+offSwitch, "")
 			i.Mkdir(stateFiles + "/" + changesDir + "/corebox")
-			must(i.t, unix.Mknod(stateFiles+"/"+changesDir+"/"+offSwitch, unix.S_IFCHR, 0)) // a whiteout
+			require.NoError(i.t, unix.Mknod(stateFiles+"/"+changesDir+"/"+offSwitch, unix.S_IFCHR, 0)) // a whiteout
 		},
 		"perhaps-off":  func(i *initramfs) { i.Symlink("corebox", stateFiles+"/"+changesDir+"/corebox") },
 		"signed":       func(i *initramfs) { i.line.signed = true },
@@ -163,7 +164,7 @@ func TestWhoGetsIn(t *testing.T) {
 			for fact := range strings.FieldsSeq(given) {
 				facts[fact](i)
 			}
-			must(t, i.mountState())
+			require.NoError(t, i.mountState())
 			if got := i.outcome(); got != want {
 				t.Errorf("got %q, want %q\n%s", got, want, i.Read("/log"))
 			}
@@ -196,7 +197,7 @@ func TestOnlyANewVolumeIsFormatted(t *testing.T) {
 			i.Write(stateFiles+"/"+handover.SavedCredentials+"/name", "saved")
 			i.Write(handover.ImagePolicyKey, "the policy key")
 			before := i.start(volume)
-			must(t, i.mountState())
+			require.NoError(t, i.mountState())
 			formatted := i.start(volume) != before && !strings.HasPrefix(i.start(volume), ext4.ClaimText)
 			if i.outcome() != "mounted" || formatted != isNew || i.Has(handover.NewFile) != isNew {
 				t.Errorf("%s; formatted: %t\n%s", i.outcome(), formatted, i.Read("/log"))
@@ -215,7 +216,7 @@ func TestOnlyANewVolumeIsFormatted(t *testing.T) {
 
 func TestRescueEntryEncryptsNothing(t *testing.T) {
 	i := newInitramfs(t)
-	must(t, handover.Request(i.partition, false))
+	require.NoError(t, handover.Request(i.partition, false))
 	i.setHelper("echo new")
 	i.options.Rescue = true
 	if err := i.unseal(i.slot.table.Partitions[0], statePath); err != nil || i.unsealed || i.Has("/asked") {
@@ -249,15 +250,15 @@ func TestFirstBootLeavesTheDiskToItsConfig(t *testing.T) {
 	expect("a new node", true)
 	i.Write(machineID, ownID)
 	expect("a provisioned node", false)
-	must(t, firstboot.State(varDir).Begin())
+	require.NoError(t, firstboot.State(varDir).Begin())
 	expect("a repeated first boot", true)
 }
 
 func TestFailedEncryptionIsRecorded(t *testing.T) {
 	i := newInitramfs(t)
-	must(t, handover.Request(i.partition, false))
+	require.NoError(t, handover.Request(i.partition, false))
 	i.setHelper("echo there is no TPM >&2; exit 1")
-	must(t, i.mountState())
+	require.NoError(t, i.mountState())
 	if i.outcome() != "mounted" || i.Read(handover.FailedFile) != "there is no TPM\n" || i.Has(handover.UnlockedFile) {
 		t.Errorf("%s; the reason is %q", i.outcome(), i.Read(handover.FailedFile))
 	}
@@ -287,9 +288,9 @@ func TestWhichBootsProvision(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			i := newInitramfs(t)
 			i.format(i.partition)
-			must(t, c.prepare(i))
-			must(t, i.mountState())
-			must(t, i.mountEtc())
+			require.NoError(t, c.prepare(i))
+			require.NoError(t, i.mountState())
+			require.NoError(t, i.mountEtc())
 			i.Write(etcDir+"/changed", "")
 			if persists := i.Has(stateFiles + "/" + changesDir + "/changed"); persists == i.stateless {
 				t.Errorf("changes to /etc persist: %t", persists)
@@ -316,7 +317,7 @@ func TestStateInUseOrDamagedIsNotMountedAgain(t *testing.T) {
 	i.Write("/var/"+changesDir+"/"+offSwitch, "")
 	refuses(RequestRescue(), "turns it off")
 	i.Remove("/var/" + changesDir)
-	must(t, RequestRescue())
+	require.NoError(t, RequestRescue())
 	if !i.Has("/var/" + requestFile) {
 		t.Error("the request is not stored")
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -53,10 +54,10 @@ func TestOnlyADevelopmentImageOpensAShellOrTheStore(t *testing.T) {
 
 func TestFreeingTheInitramfsSparesOtherFileSystems(t *testing.T) {
 	i := newInitramfs(t)
-	must(t, mount("tmpfs", varDir, "tmpfs", 0, ""))
+	require.NoError(t, mount("tmpfs", varDir, "tmpfs", 0, ""))
 	i.Write(varDir+"/dir/data", "kept")
 	i.Symlink(varDir+"/dir", "/link")
-	must(t, freeInitramfs())
+	require.NoError(t, freeInitramfs())
 	if i.Read(varDir+"/dir/data") != "kept" || i.Has(etcDir) {
 		t.Errorf("STATE has %q; the initramfs stays: %t", i.Read(varDir+"/dir/data"), i.Has(etcDir))
 	}
@@ -71,7 +72,7 @@ func TestDiskInDoubtIsLeftAlone(t *testing.T) {
 	i.slot.table.Partitions[0].ID = loader
 	i.slot.table.Damage = errors.New("no header")
 	i.slot.doubt = errors.New("it may be a copy")
-	must(t, i.ready(i.slot)) // a repair would fail, because there is no /dev/vda
+	require.NoError(t, i.ready(i.slot)) // a repair would fail, because there is no /dev/vda
 	i.adoptDisk(loader)
 	if origin := i.Read(esp.OriginFile); origin != "it may be a copy\n" {
 		t.Errorf("the updater is told %q", origin)
@@ -116,7 +117,7 @@ func TestLiveBootTakesOnlyItsOwnRelease(t *testing.T) {
 			root, uki := strings.Repeat("root", verity.Block/2), "the kernel"
 			var err error
 			i.options.Root, err = verity.Format(strings.NewReader(root), verity.Superblock{Size: int64(len(root))}, i.Sparse("/tree", 0))
-			must(t, err)
+			require.NoError(t, err)
 			manifest := live.Manifest{Version: "1.0.0", RootSize: int64(len(root)), UKISize: int64(len(uki)), UKISum: sha256.Sum256([]byte(uki))}
 			i.Write(live.ManifestFile, string(manifest.Encode()))
 			i.Write(live.RootModules, "")
@@ -136,19 +137,19 @@ func TestLiveBootTakesOnlyItsOwnRelease(t *testing.T) {
 				}
 				return
 			}
-			must(t, err)
+			require.NoError(t, err)
 			info, err := os.Stat(live.Dir + "/" + live.Config)
-			must(t, err)
+			require.NoError(t, err)
 			if config := i.Read(live.Dir + "/" + live.Config); config != "ours" || info.Mode() != 0o400 {
 				t.Errorf("the config is %q, with the mode %v", config, info.Mode())
 			}
 
-			must(t, chosenSteps()[3].run(i.boot))
+			require.NoError(t, chosenSteps()[3].run(i.boot))
 			if !i.stateless || strings.Trim(i.start(i.partition), "\x00") != "" {
 				t.Error("a live boot uses STATE")
 			}
 			i.Remove(live.ManifestFile)
-			must(t, chosenSteps()[3].run(i.boot))
+			require.NoError(t, chosenSteps()[3].run(i.boot))
 			if i.writable == 0 {
 				t.Error("a kernel parameter makes a live boot")
 			}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -28,7 +29,7 @@ func TestDataBehindTheMessage(t *testing.T) {
 	w := dial(t, conn.Target())
 	w.open(1, unaryPath)
 	for range 500 {
-		must(t, w.WriteData(1, false, make([]byte, maxFrame)))
+		require.NoError(t, w.WriteData(1, false, make([]byte, maxFrame)))
 	}
 	if got := w.outcome(1); got != "13" && got != "FLOW_CONTROL_ERROR" {
 		t.Errorf("the call ended with %s", got)
@@ -43,10 +44,10 @@ func TestUnfinishedCallsEnd(t *testing.T) {
 		for _, timeout := range []string{"1H", "5m", "0n"} {
 			w.open(id, unaryPath, "grpc-timeout", timeout)
 			if data != nil {
-				must(t, w.WriteData(id, false, data))
+				require.NoError(t, w.WriteData(id, false, data))
 			}
 			if timeout == "1H" {
-				must(t, w.WriteRSTStream(id, http2.ErrCodeCancel))
+				require.NoError(t, w.WriteRSTStream(id, http2.ErrCodeCancel))
 			} else if got := w.outcome(id); got != "4" {
 				t.Errorf("data %x, timeout %s: ended with %s", data, timeout, got)
 			}
@@ -66,7 +67,7 @@ func TestManyUnfinishedCalls(t *testing.T) {
 	for id := uint32(3); id <= last; id += 2 {
 		w.open(id, unaryPath)
 		for range streamWindow / maxFrame {
-			must(t, w.WriteData(id, false, data))
+			require.NoError(t, w.WriteData(id, false, data))
 		}
 	}
 	if got := w.outcome(last); got != "REFUSED_STREAM" {
@@ -74,7 +75,7 @@ func TestManyUnfinishedCalls(t *testing.T) {
 	}
 	request := framed(t, &test.StreamingOutputCallRequest{Payload: &test.Payload{Body: make([]byte, 65000)}}, false)
 	for part := range slices.Chunk(request, maxFrame) {
-		must(t, w.WriteData(1, len(part) < maxFrame, part))
+		require.NoError(t, w.WriteData(1, len(part) < maxFrame, part))
 	}
 	if got := w.outcome(1); got != "0" {
 		t.Errorf("the stream that was open before ended with %s", got)
@@ -105,13 +106,13 @@ func TestUnreadControlReplies(t *testing.T) {
 	ours, theirs := net.Pipe()
 	go s.greet(theirs)
 	_, err := io.WriteString(ours, http2.ClientPreface)
-	must(t, err)
+	require.NoError(t, err)
 	w := &wire{Framer: http2.NewFramer(ours, ours), t: t}
 	await[*http2.WindowUpdateFrame](w)
 	w.open(1, unaryPath)
-	must(t, w.WriteData(1, true, appendPrefix(nil, 0)))
+	require.NoError(t, w.WriteData(1, true, appendPrefix(nil, 0)))
 	_, err = ours.Read(make([]byte, 1))
-	must(t, err)
+	require.NoError(t, err)
 
 	flood := bytes.Repeat([]byte("\x00\x00\x08\x06\x00\x00\x00\x00\x0012345678"+"\x00\x00\x00\x04\x00\x00\x00\x00\x00"), maxQueued/8)
 	written := make(chan error)
@@ -120,11 +121,11 @@ func TestUnreadControlReplies(t *testing.T) {
 		written <- err
 	}()
 	eventually(t, "the queue is full", func() bool { return s.usage().queued > maxQueued })
-	must(t, ours.SetWriteDeadline(time.Now().Add(100*time.Millisecond)))
+	require.NoError(t, ours.SetWriteDeadline(time.Now().Add(100*time.Millisecond)))
 	if err := <-written; !errors.Is(err, os.ErrDeadlineExceeded) || s.usage().queued > maxQueued+maxFrame {
 		t.Errorf("the server read on: %v, %+v", err, s.usage())
 	}
-	must(t, ours.Close())
+	require.NoError(t, ours.Close())
 	awaitIdle(t, s)
 }
 
@@ -136,7 +137,7 @@ func TestLargeResponsesAreNotCopied(t *testing.T) {
 	w, before := dial(t, conn.Target()), liveHeap()
 	for id := uint32(1); id < 100; id += 2 {
 		w.open(id, unaryPath)
-		must(t, w.WriteData(id, true, appendPrefix(nil, 0)))
+		require.NoError(t, w.WriteData(id, true, appendPrefix(nil, 0)))
 		await[*http2.MetaHeadersFrame](w)
 	}
 	if grown := liveHeap() - before; grown > 10<<20 {
@@ -157,8 +158,8 @@ func TestGzip(t *testing.T) {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 		in, err := c.StreamingInputCall(t.Context())
-		must(t, err)
-		must(t, in.Send(&test.StreamingInputCallRequest{Payload: payload}))
+		require.NoError(t, err)
+		require.NoError(t, in.Send(&test.StreamingInputCallRequest{Payload: payload}))
 		if r, err := in.CloseAndRecv(); status.Code(err) != want || err == nil && int(r.AggregatedPayloadSize) != size {
 			t.Errorf("%d bytes on a stream: %v, %v", size, r, err)
 		}
@@ -177,11 +178,11 @@ func TestGoAwayServesCallsInFlight(t *testing.T) {
 	}
 	ping := await[*http2.PingFrame](w).Data
 	w.open(1, unaryPath)
-	must(t, w.WritePing(true, ping))
+	require.NoError(t, w.WritePing(true, ping))
 	if last := await[*http2.GoAwayFrame](w).LastStreamID; last != 1 {
 		t.Errorf("the second GOAWAY names stream %d", last)
 	}
-	must(t, w.WriteData(1, true, appendPrefix(nil, 0)))
+	require.NoError(t, w.WriteData(1, true, appendPrefix(nil, 0)))
 	if got := w.outcome(1); got != "0" {
 		t.Errorf("the call ended with %s", got)
 	}

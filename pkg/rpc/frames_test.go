@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	test "google.golang.org/grpc/interop/grpc_testing"
@@ -82,8 +83,8 @@ func play(w *wire, all []sample, script []byte) (results []string) {
 			s := all[sent[next]]
 			block := headerBlock(s.path, "grpc-encoding", s.encoding)
 			split := 1 + int(script[1])%len(block)
-			must(w.t, w.WriteHeaders(http2.HeadersFrameParam{StreamID: next, BlockFragment: block[:split], PadLength: op}))
-			must(w.t, w.WriteContinuation(next, true, block[split:]))
+			require.NoError(w.t, w.WriteHeaders(http2.HeadersFrameParam{StreamID: next, BlockFragment: block[:split], PadLength: op}))
+			require.NoError(w.t, w.WriteContinuation(next, true, block[split:]))
 			calls, next = append(calls, &open{next, s.body}), next+2
 			continue
 		}
@@ -91,23 +92,23 @@ func play(w *wire, all []sample, script []byte) (results []string) {
 		switch c := calls[i]; op {
 		case 3, 4:
 			n := arg % (len(c.left) + 1)
-			must(w.t, w.WriteDataPadded(c.id, false, c.left[:n], make([]byte, arg%4)))
+			require.NoError(w.t, w.WriteDataPadded(c.id, false, c.left[:n], make([]byte, arg%4)))
 			c.left = c.left[n:]
 		case 5, 6:
-			must(w.t, w.WriteData(c.id, true, c.left))
+			require.NoError(w.t, w.WriteData(c.id, true, c.left))
 			ended, calls = append(ended, c.id), slices.Delete(calls, i, i+1)
 		case 7:
-			must(w.t, w.WriteRSTStream(c.id, http2.ErrCodeCancel))
+			require.NoError(w.t, w.WriteRSTStream(c.id, http2.ErrCodeCancel))
 			calls = slices.Delete(calls, i, i+1)
 		case 8:
-			must(w.t, w.WriteWindowUpdate(c.id, uint32(1+arg)))
+			require.NoError(w.t, w.WriteWindowUpdate(c.id, uint32(1+arg)))
 		case 9:
-			must(w.t, w.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: uint32(arg % 16)}))
+			require.NoError(w.t, w.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: uint32(arg % 16)}))
 		}
 	}
-	must(w.t, w.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 65535}))
+	require.NoError(w.t, w.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 65535}))
 	for _, c := range calls {
-		must(w.t, w.WriteRSTStream(c.id, http2.ErrCodeCancel))
+		require.NoError(w.t, w.WriteRSTStream(c.id, http2.ErrCodeCancel))
 	}
 	for _, id := range ended {
 		outcome := w.outcome(id)
@@ -138,7 +139,7 @@ func FuzzAgainstGRPC(f *testing.F) {
 		}))
 	test.RegisterTestServiceServer(theirs, service{})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(f, err)
+	require.NoError(f, err)
 	go func() { _ = theirs.Serve(l) }() // a failure shows in dial
 	f.Cleanup(theirs.Stop)
 	all := samples(f)
@@ -179,17 +180,17 @@ func FuzzFrames(f *testing.F) {
 				w.open(2*opened+1, one.path, "grpc-encoding", one.encoding)
 				opened++
 			case op < 130:
-				must(t, w.WriteData(id, op%2 == 0, one.body))
+				require.NoError(t, w.WriteData(id, op%2 == 0, one.body))
 			case op < 170:
-				must(t, w.WriteData(id, false, appendPrefix(nil, int(arg)*500)))
+				require.NoError(t, w.WriteData(id, false, appendPrefix(nil, int(arg)*500)))
 			case op < 200:
 				for range arg / 4 {
-					must(t, w.WriteData(id, false, make([]byte, maxFrame)))
+					require.NoError(t, w.WriteData(id, false, make([]byte, maxFrame)))
 				}
 			case op < 246:
-				must(t, w.WriteRSTStream(id, http2.ErrCodeCancel))
+				require.NoError(t, w.WriteRSTStream(id, http2.ErrCodeCancel))
 			default:
-				must(t, w.WriteRawFrame(http2.FrameType(op-246), http2.Flags(script[1]), id*uint32(arg&1), script[:min(len(script), int(arg>>4))]))
+				require.NoError(t, w.WriteRawFrame(http2.FrameType(op-246), http2.Flags(script[1]), id*uint32(arg&1), script[:min(len(script), int(arg>>4))]))
 			}
 			if _, err := out.WriteTo(ours); err != nil {
 				break // a connection error
@@ -199,7 +200,7 @@ func FuzzFrames(f *testing.F) {
 				t.Errorf("the server holds %+v and runs %d handlers", u, running.Load())
 			}
 		}
-		must(t, ours.Close())
+		require.NoError(t, ours.Close())
 		awaitIdle(t, s)
 		eventually(t, "all handlers have returned", func() bool { return running.Load() == 0 })
 	})

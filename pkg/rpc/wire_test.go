@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 	test "google.golang.org/grpc/interop/grpc_testing"
@@ -29,23 +30,16 @@ type wire struct {
 	bodies   map[uint32][]byte
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func dial(t testing.TB, address string) *wire {
 	conn, err := net.Dial("tcp", address)
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	must(t, conn.SetDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	w := &wire{Framer: http2.NewFramer(conn, conn), t: t, conn: conn, outcomes: map[uint32]string{}, bodies: map[uint32][]byte{}}
 	w.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
 	_, err = io.WriteString(conn, http2.ClientPreface)
-	must(t, err)
-	must(t, w.WriteSettings())
+	require.NoError(t, err)
+	require.NoError(t, w.WriteSettings())
 	return w
 }
 
@@ -60,13 +54,13 @@ func headerBlock(path string, more ...string) []byte {
 }
 
 func (w *wire) open(id uint32, path string, more ...string) {
-	must(w.t, w.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: headerBlock(path, more...), EndHeaders: true}))
+	require.NoError(w.t, w.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: headerBlock(path, more...), EndHeaders: true}))
 }
 
 func (w *wire) next() http2.Frame {
 	w.t.Helper()
 	f, err := w.ReadFrame()
-	must(w.t, err)
+	require.NoError(w.t, err)
 	id := f.Header().StreamID
 	switch f := f.(type) {
 	case *http2.DataFrame:
@@ -105,21 +99,21 @@ func await[F http2.Frame](w *wire) F {
 // sync returns when the server has read all frames so far.
 func (w *wire) sync() {
 	w.t.Helper()
-	must(w.t, w.WritePing(false, [8]byte{}))
+	require.NoError(w.t, w.WritePing(false, [8]byte{}))
 	await[*http2.PingFrame](w)
 }
 
 func framed(t testing.TB, m proto.Message, compress bool) []byte {
 	data, err := proto.Marshal(m)
-	must(t, err)
+	require.NoError(t, err)
 	if !compress {
 		return append(appendPrefix(nil, len(data)), data...)
 	}
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	_, err = w.Write(data)
-	must(t, err)
-	must(t, w.Close())
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
 	data = append(appendPrefix(nil, packed.Len()), packed.Bytes()...)
 	data[0] = 1
 	return data

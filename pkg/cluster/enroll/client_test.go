@@ -15,18 +15,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A prover returns a peer's proof, given the connection's binding and the node's proof.
 type prover func(bound, nodes []byte) []byte
@@ -34,9 +29,9 @@ type prover func(bound, nodes []byte) []byte
 // peer grants every request. Its certificate is followed by that of the CA shown.
 func peer(t *testing.T, signer, shown *pki.CA, role layout.Role, prove prover) (address string, asked *atomic.Bool) {
 	text, err := signer.IssuePair(pki.Subject{Name: "peer", Role: role, Host: "peer", Address: netip.IPv6Loopback()}, time.Now(), time.Hour)
-	must(t, err)
+	require.NoError(t, err)
 	pair, err := tls.X509KeyPair([]byte(text+pki.Encode(shown.Cert)), []byte(text))
-	must(t, err)
+	require.NoError(t, err)
 	asked = new(atomic.Bool)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked.Store(true)
@@ -53,13 +48,13 @@ func peer(t *testing.T, signer, shown *pki.CA, role layout.Role, prove prover) (
 
 func TestWhomAJoiningNodeBelieves(t *testing.T) {
 	ours, err := pki.NewCA(nil)
-	must(t, err)
+	require.NoError(t, err)
 	foreign, err := pki.NewCA(nil)
-	must(t, err)
+	require.NoError(t, err)
 	key, err := pki.NewKey()
-	must(t, err)
+	require.NoError(t, err)
 	founding, err := token.Founding([]string{"peer"}, 1, time.Now().Add(time.Hour))
-	must(t, err)
+	require.NoError(t, err)
 	pinned := founding
 	pinned.CA = sha256.Sum256(ours.Cert.Raw)
 	knows := func(t token.Token) prover {

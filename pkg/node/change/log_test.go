@@ -5,14 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-)
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/stretchr/testify/require"
+)
 
 func entry(kind Kind, mode uint32, data string) Entry {
 	return Entry{kind, mode, os.Getuid(), os.Getgid(), []byte(data)}
@@ -31,7 +26,7 @@ func setUp(t *testing.T) (Log, []Change) {
 	}
 	for _, c := range changes {
 		if c.Old.Kind != Absent {
-			must(t, l.Tree.put(c.Path, c.Old))
+			require.NoError(t, l.Tree.put(c.Path, c.Old))
 		}
 	}
 	return l, changes
@@ -55,30 +50,30 @@ func TestInterruptions(t *testing.T) {
 	l, changes := setUp(t)
 	for done := range len(changes) + 1 {
 		for _, undone := range []int{0, done / 2} {
-			must(t, l.begin(changes))
+			require.NoError(t, l.begin(changes))
 			for _, c := range changes[:done] {
-				must(t, l.Tree.put(c.Path, c.New))
+				require.NoError(t, l.Tree.put(c.Path, c.New))
 			}
 			for _, c := range slices.Backward(changes[done-undone : done]) {
-				must(t, l.Tree.put(c.Path, c.Old))
+				require.NoError(t, l.Tree.put(c.Path, c.Old))
 			}
-			must(t, os.WriteFile(filepath.Join(string(l.Tree), temporary), []byte("half"), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(string(l.Tree), temporary), []byte("half"), 0o600))
 			if l.Whole() {
 				t.Error("an interrupted transaction counts as whole")
 			}
 			_, err := l.Rollback()
-			must(t, err)
+			require.NoError(t, err)
 			expect(t, l, changes, false)
 		}
 	}
-	must(t, l.Apply(changes))
-	must(t, l.Commit())
+	require.NoError(t, l.Apply(changes))
+	require.NoError(t, l.Commit())
 	expect(t, l, changes, true)
 }
 
 func TestErrorRollsBack(t *testing.T) {
 	l, changes := setUp(t)
-	must(t, l.Tree.put("/link", entry(Symlink, 0, "g")))
+	require.NoError(t, l.Tree.put("/link", entry(Symlink, 0, "g")))
 	if err := l.Apply(append(changes, Change{Path: "/link/x", New: entry(File, 0o644, "")})); err == nil {
 		t.Error("a write followed a link")
 	}

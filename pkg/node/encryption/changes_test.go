@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
@@ -23,7 +25,7 @@ func (n *node) removeKEK() error {
 
 func (n *node) volume() *sealed.Volume {
 	v, err := sealed.Open(n.partition, partitionSize)
-	must(n.t, err)
+	require.NoError(n.t, err)
 	return v
 }
 
@@ -41,19 +43,19 @@ func TestEnrollmentSealsBeforeItWrites(t *testing.T) {
 	}
 
 	bootKeys := n.Read(forecast.BootKeysFile)
-	must(t, n.removeKEK())
+	require.NoError(t, n.removeKEK())
 	if bootKeys == "" || n.Read(forecast.BootKeysFile) != bootKeys {
 		t.Errorf("the keys of this boot were %q, and are %q", bootKeys, n.Read(forecast.BootKeysFile))
 	}
 	if s := n.status(); s.Announced {
 		t.Error("any firmware keys unlock, although the next ones are known")
 	}
-	must(t, Reseal(ResealOptions{}))
+	require.NoError(t, Reseal(ResealOptions{}))
 	if seals := n.volume().Seals(); len(seals) != 2 {
 		t.Errorf("a reseal leaves %d seals for this boot and the next", len(seals))
 	}
-	must(t, RotateKeys(func(string) error { return nil }))
-	must(t, n.reboot())
+	require.NoError(t, RotateKeys(func(string) error { return nil }))
+	require.NoError(t, n.reboot())
 }
 
 func TestUnpredictableEnrollmentNeedsAnAnnouncement(t *testing.T) {
@@ -63,24 +65,24 @@ func TestUnpredictableEnrollmentNeedsAnAnnouncement(t *testing.T) {
 	if n.kek == "" {
 		t.Fatal("the variable was written")
 	}
-	must(t, ExpectFirmwareChange())
+	require.NoError(t, ExpectFirmwareChange())
 	clock, err := n.host.TPM.Clock()
-	must(t, err)
+	require.NoError(t, err)
 	const hour = 3600_000
 	if left := announcedUntil(n.volume()) - clock; left > 24*hour || left < 23*hour {
 		t.Errorf("the announcement lasts %d ms", left)
 	}
-	must(t, n.removeKEK())
+	require.NoError(t, n.removeKEK())
 
-	must(t, n.reboot())
+	require.NoError(t, n.reboot())
 	n.Remove(eventLog)
 	n.Write("/run/corebox/trial", "")
-	must(t, Host{}.Sync(Access{}))
+	require.NoError(t, Host{}.Sync(Access{}))
 	if !n.status().Announced {
 		t.Error("a fallback from the trial would be locked")
 	}
 	n.Write("/run/corebox/blessed", "")
-	must(t, Host{}.Sync(Access{}))
+	require.NoError(t, Host{}.Sync(Access{}))
 	if n.status().Announced {
 		t.Error("the announcement outlasts the trial")
 	}
@@ -92,11 +94,11 @@ func TestBootAfterAFirmwareChangeEndsTheAnnouncement(t *testing.T) {
 		"in a trial with a forecast": func() { n.Write("/run/corebox/trial", "") },
 		"without a forecast":         func() { n.Remove(eventLog) },
 	} {
-		must(t, ExpectFirmwareChange())
+		require.NoError(t, ExpectFirmwareChange())
 		n.start.Firmware = firmware
-		must(t, n.reboot())
+		require.NoError(t, n.reboot())
 		change()
-		must(t, Host{}.Sync(Access{}))
+		require.NoError(t, Host{}.Sync(Access{}))
 		if seals := n.volume().Seals(); len(seals) != 1 || seals[0].Until != 0 {
 			t.Errorf("%s: %d seals are left", firmware, len(seals))
 		}
@@ -105,13 +107,13 @@ func TestBootAfterAFirmwareChangeEndsTheAnnouncement(t *testing.T) {
 
 func TestEnrollmentWithoutSecureBootIsAnnounced(t *testing.T) {
 	n := newNode(t, tpmtest.Start{})
-	must(t, n.removeKEK())
+	require.NoError(t, n.removeKEK())
 	if until := announcedUntil(n.volume()); until != math.MaxInt64 {
 		t.Errorf("the announcement lasts until %d", until)
 	}
 	n.start.SecureBoot = true
-	must(t, n.reboot())
-	must(t, Host{}.Sync(Access{}))
+	require.NoError(t, n.reboot())
+	require.NoError(t, Host{}.Sync(Access{}))
 	withoutSecureBoot := func(p tpm.Policy) bool { return p.Arguments == nil }
 	if slices.ContainsFunc(n.volume().Policies(), withoutSecureBoot) {
 		t.Error("a boot without Secure Boot still unlocks")

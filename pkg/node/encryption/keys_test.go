@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
@@ -16,7 +17,7 @@ import (
 
 func TestRecoveryKeyOpensALockedNode(t *testing.T) {
 	n := newNode(t, tpmtest.Start{SecureBoot: true})
-	must(t, Host{}.Sync(Access{}))
+	require.NoError(t, Host{}.Sync(Access{}))
 	if !n.Has(handover.UnsavedFile) {
 		t.Error("nobody is reminded of the recovery key")
 	}
@@ -36,18 +37,18 @@ func TestRecoveryKeyOpensALockedNode(t *testing.T) {
 	}
 	refused(t, ShowRecoveryKey(nil), "STATE is locked")
 	refused(t, Unlock([]byte("wrong")), "not its recovery key")
-	must(t, Unlock(key))
+	require.NoError(t, Unlock(key))
 	if n.mapping.Device != partitionPath {
 		t.Fatalf("the mapping is of %q", n.mapping.Device)
 	}
-	must(t, Unlock(nil)) // it is open already
+	require.NoError(t, Unlock(nil)) // it is open already
 
 	refused(t, RotateKeys(nil), "the TPM has not unlocked")
 	refused(t, ExpectFirmwareChange(), "the TPM has not unlocked")
 	refused(t, Reseal(ResealOptions{Force: true}), "not its recovery key")
 	refused(t, Reseal(ResealOptions{RecoveryKey: key}), "less protected")
-	must(t, Reseal(ResealOptions{RecoveryKey: key, Force: true}))
-	must(t, n.reboot())
+	require.NoError(t, Reseal(ResealOptions{RecoveryKey: key, Force: true}))
+	require.NoError(t, n.reboot())
 	if s := n.status(); s.SecureBoot || s.Discard {
 		t.Errorf("the status is %+v", s)
 	}
@@ -59,36 +60,36 @@ func TestResealInTheRescueEntryIsForTheNormalOne(t *testing.T) {
 	n.start.Firmware, n.start.Arguments = "another", "corebox.rescue"
 	refused(t, n.reboot(), "PCR 7")
 	n.Write("/proc/cmdline", "corebox.rescue")
-	must(t, Reseal(ResealOptions{RecoveryKey: key}))
+	require.NoError(t, Reseal(ResealOptions{RecoveryKey: key}))
 	refused(t, n.reboot(), "PCR 12")
 
 	n.Remove("/proc/cmdline")
 	n.start.Arguments = ""
-	must(t, n.reboot())
+	require.NoError(t, n.reboot())
 }
 
 func TestResealKeepsTheArgumentsAndAddsPolicyKeys(t *testing.T) {
 	first, second := tpmtest.NewSigner(t), tpmtest.NewSigner(t)
 	n := newNode(t, tpmtest.Start{SecureBoot: true, Signer: first, Arguments: "an addon"})
-	must(t, ExpectFirmwareChange())
-	must(t, Reseal(ResealOptions{PolicyKeys: [][]byte{second.PEM, first.PEM}}))
+	require.NoError(t, ExpectFirmwareChange())
+	require.NoError(t, Reseal(ResealOptions{PolicyKeys: [][]byte{second.PEM, first.PEM}}))
 	if s := n.status(); len(s.PolicyKeys) != 2 || s.Announced {
 		t.Errorf("the status is %+v", s)
 	}
 	n.start.Signer = second
-	must(t, n.reboot())
+	require.NoError(t, n.reboot())
 }
 
 func TestRotationReplacesEveryKey(t *testing.T) {
 	n := newNode(t, tpmtest.Start{})
-	must(t, Host{}.Sync(Access{}))
-	must(t, ExpectFirmwareChange())
+	require.NoError(t, Host{}.Sync(Access{}))
+	require.NoError(t, ExpectFirmwareChange())
 	oldDeposit := n.deposit()
 	var key string
 	note := func(shown string) error {
 		key = shown
 		lock, err := os.Open("/run/corebox/state-header.lock")
-		must(t, err)
+		require.NoError(t, err)
 		if err := unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB); err == nil {
 			t.Error("others may change the header meanwhile")
 		}
@@ -96,13 +97,13 @@ func TestRotationReplacesEveryKey(t *testing.T) {
 	}
 
 	n.Mkdir(mirror.Dir)
-	must(t, mirror.Local.Note("/dev/vdb", errors.New("is stale")))
+	require.NoError(t, mirror.Local.Note("/dev/vdb", errors.New("is stale")))
 	refused(t, RotateKeys(note), "would keep its data and keys")
 	n.Remove(mirror.Dir)
 
-	must(t, RotateKeys(note))
-	must(t, n.tryKey([]byte(key)))
-	must(t, n.tryKey(n.deposit().Key))
+	require.NoError(t, RotateKeys(note))
+	require.NoError(t, n.tryKey([]byte(key)))
+	require.NoError(t, n.tryKey(n.deposit().Key))
 	refused(t, n.tryKey(oldDeposit.Key), "opens none")
 	if s := n.status(); !s.Announced || n.Has(handover.UnsavedFile) {
 		t.Errorf("the status is %+v; reminder: %t", s, n.Has(handover.UnsavedFile))
@@ -116,15 +117,15 @@ func TestLockedNodeIsReachableAndTakesItsClustersSeal(t *testing.T) {
 	n.Write("/etc/machine-id", "0123\n")
 	n.Write(handover.SystemCredentials+"/ssh.authorized_keys.core", "# a comment\n; another\na key")
 	access, err := Host{}.ReadAccess()
-	must(t, err)
+	require.NoError(t, err)
 	if access.NoRescue {
 		t.Error("rescue is off by default")
 	}
 	n.Write("/etc/corebox/no-rescue", "")
 	access, err = Host{}.ReadAccess()
-	must(t, err)
+	require.NoError(t, err)
 	access.Cluster.Node = "node1"
-	must(t, Host{}.Sync(access))
+	require.NoError(t, Host{}.Sync(access))
 	deposit := n.deposit()
 
 	n.start.Firmware = "another"
@@ -134,12 +135,12 @@ func TestLockedNodeIsReachableAndTakesItsClustersSeal(t *testing.T) {
 		t.Errorf("init is offered the keys %q and the ID %q; no rescue: %t", keys, id, n.Has(etc+"/corebox/no-rescue"))
 	}
 	appeal, err := ReadAppeal()
-	must(t, err)
+	require.NoError(t, err)
 	if appeal.Node != "node1" || appeal.Ticket != deposit.Ticket {
 		t.Errorf("the appeal is %+v", appeal)
 	}
 	seal, err := tpm.Seal(deposit.Key, appeal.Policy)
-	must(t, err)
-	must(t, Accept(seal))
-	must(t, n.reboot())
+	require.NoError(t, err)
+	require.NoError(t, Accept(seal))
+	require.NoError(t, n.reboot())
 }

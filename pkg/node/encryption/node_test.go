@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/google/go-tpm/tpm2/transport"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/dm"
@@ -27,13 +28,6 @@ const (
 	globalVendor  = "-8be4df61-93ca-11d2-aa0d-00e098032b8c"
 	eventLog      = "/sys/kernel/security/tpm0/binary_bios_measurements"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func refused(t *testing.T, err error, want string) {
 	t.Helper()
@@ -80,7 +74,7 @@ func newPlainNode(t *testing.T, start tpmtest.Start) *node {
 	parentID = func() int { return n.parent }
 
 	var system unix.Utsname
-	must(t, unix.Uname(&system))
+	require.NoError(t, unix.Uname(&system))
 	modules := "/usr/lib/modules/" + unix.ByteSliceToString(system.Release[:])
 	n.Write(modules+"/modules.dep", "")
 	n.Write(modules+"/modules.builtin", "kernel/xts.ko\nkernel/dm-crypt.ko\n")
@@ -94,10 +88,10 @@ func newPlainNode(t *testing.T, start tpmtest.Start) *node {
 // newNode returns a running node whose encrypted STATE is in use.
 func newNode(t *testing.T, start tpmtest.Start) *node {
 	n := newPlainNode(t, start)
-	must(t, Host{}.Request(false))
+	require.NoError(t, Host{}.Request(false))
 	_, err := n.runInit()
-	must(t, err)
-	must(t, Host{}.Use())
+	require.NoError(t, err)
+	require.NoError(t, Host{}.Use())
 	return n
 }
 
@@ -183,13 +177,13 @@ func (n *node) reboot() error {
 func (n *node) status() Status {
 	n.t.Helper()
 	s, err := ReadStatus()
-	must(n.t, err)
+	require.NoError(n.t, err)
 	return s
 }
 
 func (n *node) recoveryKey() (key string) {
 	n.t.Helper()
-	must(n.t, ShowRecoveryKey(func(shown string) error {
+	require.NoError(n.t, ShowRecoveryKey(func(shown string) error {
 		key = shown
 		return nil
 	}))

@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
@@ -15,22 +17,22 @@ import (
 
 func (n *node) contents() handover.Contents {
 	c, err := handover.Examine(n.partition)
-	must(n.t, err)
+	require.NoError(n.t, err)
 	return c
 }
 
 func (n *node) isZero(offset int64) bool {
 	block := make([]byte, 4096)
 	_, err := n.partition.ReadAt(block, offset)
-	must(n.t, err)
+	require.NoError(n.t, err)
 	return bytes.Count(block, []byte{0}) == len(block)
 }
 
 func TestRequestThatCannotWorkChangesNothing(t *testing.T) {
 	n := newPlainNode(t, tpmtest.Start{})
-	must(t, n.partition.Truncate(partitionSize-512))
+	require.NoError(t, n.partition.Truncate(partitionSize-512))
 	refused(t, Host{}.Request(false), "and needs")
-	must(t, n.partition.Truncate(partitionSize))
+	require.NoError(t, n.partition.Truncate(partitionSize))
 	openTPM = func() (tpm.TPM, error) { return tpm.TPM{}, tpm.ErrNone }
 	refused(t, Host{}.Request(false), tpm.ErrNone.Error())
 	refused(t, Host{}.Use(), "STATE is not encrypted")
@@ -41,7 +43,7 @@ func TestRequestThatCannotWorkChangesNothing(t *testing.T) {
 
 func TestOnlyInitStartsTheVolume(t *testing.T) {
 	n := newPlainNode(t, tpmtest.Start{})
-	must(t, Host{}.Request(false))
+	require.NoError(t, Host{}.Request(false))
 	n.parent = 2
 	_, err := Start("/", partitionPath)
 	refused(t, err, "only init")
@@ -58,24 +60,24 @@ func TestVolumeIsMadeAgainUntilSomebodyCanLogIn(t *testing.T) {
 	const plainData = partitionSize - 4096
 	n := newPlainNode(t, tpmtest.Start{})
 	_, err := n.partition.WriteAt([]byte("the journal"), plainData)
-	must(t, err)
-	must(t, Host{}.Request(true))
+	require.NoError(t, err)
+	require.NoError(t, Host{}.Request(true))
 	for _, keys := range []string{"", "a key\n"} {
 		n.powerOn()
 		isNew, err := n.runInit()
-		must(t, err)
+		require.NoError(t, err)
 		link, _ := os.Readlink(handover.Device)
 		if !isNew || !n.isZero(plainData) || link != "../dm-1" || n.mapping.Device != partitionPath {
 			t.Fatalf("new: %t; erased: %t; %q decrypts %q", isNew, n.isZero(plainData), link, n.mapping.Device)
 		}
-		must(t, Host{}.Sync(Access{Keys: keys}))
+		require.NoError(t, Host{}.Sync(Access{Keys: keys}))
 	}
-	must(t, n.reboot())
+	require.NoError(t, n.reboot())
 	if s := n.status(); !s.Encrypted || !s.Discard || s.Locked != "" || s.SecureBoot || s.PolicyKeys != nil || s.Fingerprint == "" {
 		t.Errorf("the status is %+v", s)
 	}
 
-	must(t, Host{}.Destroy())
+	require.NoError(t, Host{}.Destroy())
 	if n.contents().Encrypted || !n.isZero(2*handover.HeaderSize) {
 		t.Error("the header or a key slot is left")
 	}
@@ -83,15 +85,15 @@ func TestVolumeIsMadeAgainUntilSomebodyCanLogIn(t *testing.T) {
 
 func TestDepositOpensTheVolumeAndIsPrivate(t *testing.T) {
 	n := newNode(t, tpmtest.Start{})
-	must(t, Host{}.Sync(Access{}))
+	require.NoError(t, Host{}.Sync(Access{}))
 	info, err := os.Stat(handover.DepositFile)
-	must(t, err)
+	require.NoError(t, err)
 	if info.Mode() != 0o600 {
 		t.Errorf("the deposit has the mode %v", info.Mode())
 	}
-	must(t, n.tryKey(n.deposit().Key))
+	require.NoError(t, n.tryKey(n.deposit().Key))
 
-	must(t, Host{}.SetRecoveryKey([]byte("the owner's")))
+	require.NoError(t, Host{}.SetRecoveryKey([]byte("the owner's")))
 	if s := n.status(); s.RecoveryKey != "given" {
 		t.Errorf("the status is %+v", s)
 	}
@@ -99,13 +101,13 @@ func TestDepositOpensTheVolumeAndIsPrivate(t *testing.T) {
 }
 
 func (n *node) deposit() (d sealed.Deposit) {
-	must(n.t, json.Unmarshal([]byte(n.Read(handover.DepositFile)), &d))
+	require.NoError(n.t, json.Unmarshal([]byte(n.Read(handover.DepositFile)), &d))
 	return d
 }
 
 func (n *node) tryKey(key []byte) error {
 	v, err := sealed.Open(n.partition, partitionSize)
-	must(n.t, err)
+	require.NoError(n.t, err)
 	_, err = v.Unlock(key)
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/creack/pty"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -40,7 +41,7 @@ func TestRequiredVersionThenRollback(t *testing.T) {
 	n.await("^idle: up to date.*slot B, from a delta.*slot A, from a delta")
 
 	loader, err := exec.Command("mtype", "-i", n.dir+"/disk@@1M", "::/EFI/BOOT/BOOTX64.EFI").Output()
-	must(t, err)
+	require.NoError(t, err)
 	if want, _ := os.ReadFile(filepath.Join(w.slots, "3/loader.efi")); !slices.Equal(loader, want) {
 		t.Error("the bootloader is not that of version 3")
 	}
@@ -86,7 +87,7 @@ func TestRejectedVersionIsRetriedOnlyOnRequest(t *testing.T) {
 	n.await("^idle: 2 was rejected.*2 failed it crashed")
 
 	n.stop()
-	must(t, os.WriteFile(n.dir+"/state/"+recordFile, []byte("{garbage"), 0o600))
+	require.NoError(t, os.WriteFile(n.dir+"/state/"+recordFile, []byte("{garbage"), 0o600))
 	n.boot("1")
 	n.await("^idle: 2 was rejected.*damaged")
 
@@ -213,8 +214,8 @@ func (t *transcript) String() string {
 func freeAddress(t *testing.T) string {
 	pid := os.Getpid()
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, byte(pid>>8)|1, byte(pid), byte(1+addresses.Add(1)%250))})
-	must(t, err)
-	must(t, listener.Close())
+	require.NoError(t, err)
+	require.NoError(t, listener.Close())
 	return listener.Addr().String()
 }
 
@@ -226,9 +227,9 @@ func TestUnconfiguredNodeAndMetrics(t *testing.T) {
 	n.await("^unconfigured: .*/etc/corebox/update.conf")
 	n.do(control.Command{Verb: "check"}, "not set up")
 	response, err := http.Get("http://" + address + "/metrics")
-	must(t, err)
+	require.NoError(t, err)
 	text, err := io.ReadAll(response.Body)
-	must(t, errors.Join(err, response.Body.Close()))
+	require.NoError(t, errors.Join(err, response.Body.Close()))
 	if !strings.Contains(string(text), `corebox_update_info{version="1",slot="A",channel="stable",state="unconfigured"} 1`) {
 		t.Errorf("%s", text)
 	}
@@ -239,13 +240,13 @@ func TestUnconfiguredNodeAndMetrics(t *testing.T) {
 
 func TestBroadcast(t *testing.T) {
 	master, terminal, err := pty.Open()
-	must(t, err)
+	require.NoError(t, err)
 	dev := t.TempDir()
-	must(t, errors.Join(os.Mkdir(dev+"/pts", 0o755), os.Symlink(terminal.Name(), dev+"/pts/0")))
+	require.NoError(t, errors.Join(os.Mkdir(dev+"/pts", 0o755), os.Symlink(terminal.Name(), dev+"/pts/0")))
 	sessions := broadcast(dev, "soon")
-	must(t, terminal.Close())
+	require.NoError(t, terminal.Close())
 	if text, _ := io.ReadAll(master); sessions != 1 || !strings.Contains(string(text), "updated: soon") {
 		t.Errorf("%d sessions, %q", sessions, text)
 	}
-	must(t, master.Close())
+	require.NoError(t, master.Close())
 }

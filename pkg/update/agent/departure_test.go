@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -15,13 +16,13 @@ func TestNodeThatLeavesTheClusterFreesItsLock(t *testing.T) {
 	w := newWorld(t)
 	endpoint := store(t, 1)[0].endpoint
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	join := func(name, machineID string) {
 		record, err := json.Marshal(registry.Node{Name: name, MachineID: machineID})
-		must(t, err)
+		require.NoError(t, err)
 		_, err = client.Put(t.Context(), layout.Nodes+name, string(record))
-		must(t, err)
+		require.NoError(t, err)
 	}
 	waiter := func(name string) *node { return w.node(name, "REBOOT_STRATEGY=lock KV_ENDPOINTS="+endpoint) }
 	join("first", "id-a")
@@ -32,7 +33,7 @@ func TestNodeThatLeavesTheClusterFreesItsLock(t *testing.T) {
 	b := waiter("b")
 	b.await("^waiting: the reboot lock is held by a")
 	_, err = client.Delete(t.Context(), layout.Nodes+"first")
-	must(t, err)
+	require.NoError(t, err)
 	b.rebootsInto("2")
 
 	outsider := waiter("c")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
@@ -26,15 +27,15 @@ func printed(t *testing.T, argv ...string) string {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
-	must(t, err)
+	require.NoError(t, err)
 	return strings.TrimSpace(string(out))
 }
 
 // startServer returns when a program answers at a URL with a status.
 func startServer(t *testing.T, cmd *exec.Cmd, url, status string) {
-	must(t, cmd.Start())
+	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
-		must(t, cmd.Process.Kill())
+		require.NoError(t, cmd.Process.Kill())
 		_ = cmd.Wait() // it reports the signal
 	})
 	await(t, status, func() string {
@@ -42,7 +43,7 @@ func startServer(t *testing.T, cmd *exec.Cmd, url, status string) {
 		if err != nil {
 			return err.Error()
 		}
-		must(t, response.Body.Close())
+		require.NoError(t, response.Body.Close())
 		return response.Status
 	})
 }
@@ -51,10 +52,12 @@ func startServer(t *testing.T, cmd *exec.Cmd, url, status string) {
 func (w *world) followAt(destination, url string, afterPrune func()) {
 	t, dir := w.t, w.repo.Dir
 	n := w.node("n", "REPOSITORY="+url+" UPDATES=off")
-	at := func(use func()) { must(t, w.repo.At(t.Context(), destination, func() error { use(); return nil })) }
+	at := func(use func()) {
+		require.NoError(t, w.repo.At(t.Context(), destination, func() error { use(); return nil }))
+	}
 	at(func() {
 		_, err := w.repo.Mirror(t.Context(), dir, release.MirrorOptions{})
-		must(t, err)
+		require.NoError(t, err)
 	})
 	at(func() { w.publish("2") })
 	n.configure("REPOSITORY=" + url)
@@ -75,29 +78,29 @@ func (w *world) followAt(destination, url string, afterPrune func()) {
 	}
 	afterPrune()
 	root, err := release.FirstRoot(dir)
-	must(t, err)
+	require.NoError(t, err)
 	m, err := release.Verify(t.Context(), url, release.VerifyOptions{Root: root})
-	must(t, err)
+	require.NoError(t, err)
 
 	client, err := fetch.New(fetch.Config{URLs: []string{url}, Root: root})
-	must(t, err)
+	require.NoError(t, err)
 	full, _ := m.Releases[0].Payload("")
 	rest, err := client.Open(t.Context(), full, 1000)
-	must(t, err)
+	require.NoError(t, err)
 	if size, err := io.Copy(io.Discard, rest); err != nil || size != full.Info.Size-1000 || len(m.Releases) != 1 {
 		t.Errorf("a resumed download has %d of %d bytes: %v; releases: %d", size, full.Info.Size, err, len(m.Releases))
 	}
-	must(t, rest.Close())
+	require.NoError(t, rest.Close())
 }
 
 func TestUpdatesFromARealRegistry(t *testing.T) {
 	w, dir, address := newWorld(t), t.TempDir(), freeAddress(t)
 	program := printed(t, "../../../scripts/unpack-debian", "registry", "docker-registry") + "/usr/bin/docker-registry"
 	hash, err := bcrypt.GenerateFromPassword([]byte(testPassword), bcrypt.MinCost)
-	must(t, err)
-	must(t, os.WriteFile(dir+"/users", fmt.Appendf(nil, "%s:%s\n", testUser, hash), 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(dir+"/users", fmt.Appendf(nil, "%s:%s\n", testUser, hash), 0o600))
 	config := fmt.Sprintf("version: 0.1\nstorage: {filesystem: {rootdirectory: %s}, delete: {enabled: true}}\nhttp: {addr: %q}\nauth: {htpasswd: {realm: test, path: %[1]s/users}}\n", dir, address)
-	must(t, os.WriteFile(dir+"/config.yml", []byte(config), 0o600))
+	require.NoError(t, os.WriteFile(dir+"/config.yml", []byte(config), 0o600))
 	startServer(t, exec.Command(program, "serve", dir+"/config.yml"), "http://"+address+"/v2/", "401")
 
 	location := fmt.Sprintf("oci+http://%s:%s@%s/corebox/updates", testUser, testPassword, address)
@@ -111,23 +114,23 @@ func TestUpdatesFromARealRegistry(t *testing.T) {
 }
 
 func TestUpdatesFromARealBucket(t *testing.T) {
-	must(t, os.Setenv("AWS_ACCESS_KEY_ID", testUser)) // t.Setenv refuses a parallel test
-	must(t, os.Setenv("AWS_SECRET_ACCESS_KEY", testPassword))
+	require.NoError(t, os.Setenv("AWS_ACCESS_KEY_ID", testUser)) // t.Setenv refuses a parallel test
+	require.NoError(t, os.Setenv("AWS_SECRET_ACCESS_KEY", testPassword))
 	w, address := newWorld(t), freeAddress(t)
 	server := exec.Command(printed(t, "../../../scripts/kv/peers/minio"), "server", "--address", address, t.TempDir())
 	server.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + testUser, "MINIO_ROOT_PASSWORD=" + testPassword, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
 	startServer(t, server, "http://"+address+"/minio/health/cluster", "200")
 	admin, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(testUser, testPassword, "")})
-	must(t, err)
-	must(t, admin.MakeBucket(t.Context(), "www", minio.MakeBucketOptions{}))
-	must(t, admin.SetBucketPolicy(t.Context(), "www",
+	require.NoError(t, err)
+	require.NoError(t, admin.MakeBucket(t.Context(), "www", minio.MakeBucketOptions{}))
+	require.NoError(t, admin.SetBucketPolicy(t.Context(), "www",
 		`{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::www/*"}]}`))
 
 	url := "http://" + address + "/www/corebox"
 	w.followAt("s3://www/corebox?endpoint=http://"+address, url, func() {
 		response, err := http.Head(url + "/" + fetch.TimestampFile)
-		must(t, err)
-		must(t, response.Body.Close())
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
 		if got := response.Header.Get("Content-Type") + " " + response.Header.Get("Cache-Control"); got != "application/json no-cache" {
 			t.Errorf("the timestamp is served as %s", got)
 		}

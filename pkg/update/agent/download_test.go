@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -115,16 +117,16 @@ func TestBundle(t *testing.T) {
 	apply := control.Command{Verb: "apply", Bundle: n.dir + "/bundle"}
 	n.do(apply, "no such file")
 	_, err := w.repo.Bundle("2", apply.Bundle)
-	must(t, err)
-	must(t, os.Remove(n.dir+"/etc/corebox/update-root.json"))
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(n.dir+"/etc/corebox/update-root.json"))
 	n.do(apply, "--root")
 
 	apply.Root = filepath.Join(w.repo.Dir, release.RootFile)
 	data, err := os.ReadFile(apply.Bundle)
-	must(t, err)
+	require.NoError(t, err)
 	flipAndApply := func() {
 		data[len(data)/2] ^= 1
-		must(t, os.WriteFile(apply.Bundle, data, 0o600))
+		require.NoError(t, os.WriteFile(apply.Bundle, data, 0o600))
 		n.do(apply, "")
 	}
 	flipAndApply()

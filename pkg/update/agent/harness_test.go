@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
@@ -30,13 +31,6 @@ import (
 )
 
 const patience = 3 * time.Minute
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // The tests share one set of unlocked keys, because scrypt is slow on purpose.
 var (
@@ -73,7 +67,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Parallel()
 	w := &world{t: t, repo: &release.Repository{Dir: t.TempDir(), Keys: template.Keys}, slots: t.TempDir()}
-	must(t, os.CopyFS(w.repo.Dir, os.DirFS(template.Dir)))
+	require.NoError(t, os.CopyFS(w.repo.Dir, os.DirFS(template.Dir)))
 	w.url = w.serve(func(out http.ResponseWriter, r *http.Request) {
 		if f := w.intercept.Load(); f == nil || !(*f)(out, r) {
 			http.FileServer(http.Dir(w.repo.Dir)).ServeHTTP(out, r)
@@ -93,7 +87,7 @@ func (w *world) sign(change func() error) {
 	w.t.Helper()
 	signing.Lock()
 	defer signing.Unlock()
-	must(w.t, change())
+	require.NoError(w.t, change())
 }
 
 func stable() release.AddOptions {
@@ -108,7 +102,7 @@ func (w *world) add(version string, size int, o release.AddOptions) {
 	root, dir := make([]byte, size), filepath.Join(w.slots, version)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(root)
 	copy(root, version)
-	must(w.t, disktest.MakeSlotWithRoot(dir, version, root))
+	require.NoError(w.t, disktest.MakeSlotWithRoot(dir, version, root))
 	w.sign(func() error {
 		_, err := w.repo.Add(w.t.Context(), dir, o)
 		return err
@@ -130,11 +124,11 @@ type node struct {
 // node boots version 1 with settings that are separated by spaces.
 func (w *world) node(name, settings string, adjust ...func(*Host)) *node {
 	dir, err := os.MkdirTemp("", "node") // short enough for a socket
-	must(w.t, err)
+	require.NoError(w.t, err)
 	n := &node{t: w.t, name: name, dir: dir, url: w.url, client: control.Client{Socket: dir + "/socket"}, reboots: make(chan struct{}, 8), stop: func() {}}
 	w.t.Cleanup(func() {
 		n.stop()
-		must(w.t, os.RemoveAll(dir))
+		require.NoError(w.t, os.RemoveAll(dir))
 	})
 	no := func(context.Context) bool { return false }
 	n.host = Host{
@@ -147,9 +141,9 @@ func (w *world) node(name, settings string, adjust ...func(*Host)) *node {
 	for _, f := range adjust {
 		f(&n.host)
 	}
-	must(w.t, disktest.MakeImage(dir+"/disk", filepath.Join(w.slots, "1")))
-	must(w.t, os.MkdirAll(dir+"/etc/corebox", 0o755))
-	must(w.t, os.Symlink(filepath.Join(w.repo.Dir, release.RootFile), dir+"/etc/corebox/update-root.json"))
+	require.NoError(w.t, disktest.MakeImage(dir+"/disk", filepath.Join(w.slots, "1")))
+	require.NoError(w.t, os.MkdirAll(dir+"/etc/corebox", 0o755))
+	require.NoError(w.t, os.Symlink(filepath.Join(w.repo.Dir, release.RootFile), dir+"/etc/corebox/update-root.json"))
 	n.configure(settings)
 	n.boot("1")
 	return n
@@ -157,7 +151,7 @@ func (w *world) node(name, settings string, adjust ...func(*Host)) *node {
 
 func (n *node) configure(settings string) {
 	text := regexp.MustCompile(` ([A-Z_]+=)`).ReplaceAllString("CHECK_INTERVAL=1s REBOOT_STRATEGY=immediate REPOSITORY="+n.url+" "+settings, "\n$1")
-	must(n.t, atomicfile.Write(n.dir+"/etc/corebox/update.conf", []byte(text), 0o644))
+	require.NoError(n.t, atomicfile.Write(n.dir+"/etc/corebox/update.conf", []byte(text), 0o644))
 }
 
 func (n *node) openDisk() (*bootdisk.Disk, error) {
@@ -167,8 +161,8 @@ func (n *node) openDisk() (*bootdisk.Disk, error) {
 func (n *node) onDisk(do func(*bootdisk.Disk) error) {
 	n.t.Helper()
 	disk, err := n.openDisk()
-	must(n.t, err)
-	must(n.t, errors.Join(do(disk), disk.Close()))
+	require.NoError(n.t, err)
+	require.NoError(n.t, errors.Join(do(disk), disk.Close()))
 }
 
 func (n *node) options() Options {
@@ -232,7 +226,7 @@ func (n *node) updatesTo(version string) {
 // failsGate does what the boot units do to an unhealthy version.
 func (n *node) failsGate(reason, previous string) {
 	n.t.Helper()
-	must(n.t, gate.Condemn(n.dir+"/state", n.running, reason))
+	require.NoError(n.t, gate.Condemn(n.dir+"/state", n.running, reason))
 	n.onDisk((*bootdisk.Disk).Reject)
 	n.await("^trial")
 	n.boot(previous)
@@ -242,8 +236,8 @@ func (n *node) failsGate(reason, previous string) {
 func (n *node) write(name, text string, mode os.FileMode) {
 	n.t.Helper()
 	file := filepath.Join(n.dir, name)
-	must(n.t, os.MkdirAll(filepath.Dir(file), 0o755))
-	must(n.t, atomicfile.Write(file, []byte(text), mode))
+	require.NoError(n.t, os.MkdirAll(filepath.Dir(file), 0o755))
+	require.NoError(n.t, atomicfile.Write(file, []byte(text), mode))
 }
 
 // read returns a file below the node's root, or "absent".
@@ -260,9 +254,9 @@ func (n *node) read(name string) func() string {
 // report is the status and the history as text.
 func (n *node) report() string {
 	s, err := n.client.Status(n.t.Context())
-	must(n.t, err)
+	require.NoError(n.t, err)
 	events, err := n.client.History(n.t.Context())
-	must(n.t, err)
+	require.NoError(n.t, err)
 	text := fmt.Sprintf("%s: %s\nerror: %s\nrunning %s %s, other %s %s, next %s\n", s.State, s.Reason, s.Error, s.Running.Version, s.Running.Status, s.Other.Version, s.Other.Status, s.NextBoot)
 	for _, e := range events {
 		text += fmt.Sprintln(e.Version, e.Kind, e.Detail)
@@ -299,9 +293,9 @@ func (n *node) metrics() string {
 		return new(net.Dialer).DialContext(ctx, "unix", n.client.Socket)
 	}}
 	response, err := (&http.Client{Transport: transport}).Get("http://node/metrics")
-	must(n.t, err)
+	require.NoError(n.t, err)
 	text, err := io.ReadAll(response.Body)
-	must(n.t, err)
-	must(n.t, response.Body.Close())
+	require.NoError(n.t, err)
+	require.NoError(n.t, response.Body.Close())
 	return string(text)
 }

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
@@ -21,7 +23,7 @@ func (n *node) addHooks() {
 	n.write("etc/corebox/post-reboot.d/undrain", enter+"echo undrain $UPDATE_FROM $UPDATE_TO $UPDATE_OUTCOME >>calls; ! cat broken 2>/dev/null", 0o755)
 }
 
-func (n *node) remove(name string) { must(n.t, os.Remove(n.dir+"/"+name)) }
+func (n *node) remove(name string) { require.NoError(n.t, os.Remove(n.dir+"/"+name)) }
 
 func TestHooksRunInsideTheLock(t *testing.T) {
 	w := newWorld(t)
@@ -78,7 +80,7 @@ func TestHookThatCannotRunDrainsNothing(t *testing.T) {
 			server := w.serve(func(http.ResponseWriter, *http.Request) { requests.Add(1) })
 			n := w.node("a", "REBOOT_STRATEGY=fleetlock FLEETLOCK_URL="+server)
 			n.addHooks()
-			must(t, os.Chmod(n.dir+"/etc/corebox/"+hook, 0o644))
+			require.NoError(t, os.Chmod(n.dir+"/etc/corebox/"+hook, 0o644))
 			w.publish("2")
 			n.await("^waiting.*error: cannot run the hook .*" + hook + ": it is not executable")
 			if calls := n.read("calls")(); calls != "absent" || requests.Load() > 0 {
@@ -106,7 +108,7 @@ func TestWarnedUserRebootsIntoTheUpdate(t *testing.T) {
 	w.publish("2")
 	n.await("^waiting: logged-in users were warned")
 	b, err := gate.Load(n.dir+"/state", "2")
-	must(t, err)
+	require.NoError(t, err)
 	if b.Final || !b.Drained || !b.Works["unit web.service"] {
 		t.Errorf("the baseline is %+v", b)
 	}

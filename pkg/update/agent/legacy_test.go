@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -14,11 +16,11 @@ import (
 // publishLegacy publishes a version that looks as if it were built on corebox 0.2.0.
 func (w *world) publishLegacy(version string) {
 	dir := filepath.Join(w.slots, version)
-	must(w.t, disktest.MakeSlot(dir, version))
+	require.NoError(w.t, disktest.MakeSlot(dir, version))
 	kernel, err := os.ReadFile(dir + "/corebox.efi")
-	must(w.t, err)
+	require.NoError(w.t, err)
 	kernel = bytes.Replace(kernel, []byte("COREBOX_BIOS"), []byte("ANOTHER_NAME"), 1)
-	must(w.t, os.WriteFile(dir+"/corebox.efi", kernel, 0o644))
+	require.NoError(w.t, os.WriteFile(dir+"/corebox.efi", kernel, 0o644))
 	w.sign(func() error {
 		_, err := w.repo.Add(w.t.Context(), dir, stable())
 		return err

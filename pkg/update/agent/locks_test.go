@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/daemon"
@@ -36,7 +37,7 @@ func store(t *testing.T, size int) []*member {
 		m := &member{endpoint: "http://" + freeAddress(t)}
 		c, err := kvconfig.Read([]string{"--name", name, "--data-dir", t.TempDir(), "--initial-cluster", strings.Join(peers, ","),
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", m.endpoint, "--advertise-client-urls", m.endpoint}, nil)
-		must(t, err)
+		require.NoError(t, err)
 		m.start = func() {
 			ctx, cancel := context.WithCancel(context.Background())
 			var running sync.WaitGroup

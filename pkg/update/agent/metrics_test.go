@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -26,7 +28,7 @@ func allMetrics() string {
 
 func TestAlertsUseMetricsThatExist(t *testing.T) {
 	rules, err := os.ReadFile(alertsDir + "update-alerts.yml")
-	must(t, err)
+	require.NoError(t, err)
 	page := allMetrics()
 	wanted := regexp.MustCompile(`corebox_update_\w+`).FindAllString(string(rules), -1)
 	reasons := regexp.MustCompile(`reason=~"(.*?)"`).FindStringSubmatch(string(rules))[1]

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
@@ -14,7 +16,7 @@ import (
 // losesTrialToOutage does what the boot units do when an outage outlasts the gate.
 func (n *node) losesTrialToOutage(reason, previous string) {
 	n.t.Helper()
-	must(n.t, gate.Baseline{Verdict: reason, Outage: true}.Save(n.dir+"/state", n.running))
+	require.NoError(n.t, gate.Baseline{Verdict: reason, Outage: true}.Save(n.dir+"/state", n.running))
 	n.onDisk((*bootdisk.Disk).Reject)
 	n.boot(previous)
 }
@@ -29,7 +31,7 @@ func TestOutageIsNoEvidenceUntilItRecurs(t *testing.T) {
 		n.losesTrialToOutage("update repository: 503", "1")
 		n.await("^waiting: 2 was given up during an outage.*next 1.*2 postponed update repository: 503")
 		s, err := n.client.Status(t.Context())
-		must(t, err)
+		require.NoError(t, err)
 		if len(s.Rejected) > 0 || time.Until(s.Until) < 30*time.Minute || server.errors.Load() > 0 {
 			t.Fatalf("%+v, and %d errors were reported", s, server.errors.Load())
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 
@@ -30,7 +32,7 @@ func TestNoRebootThatMissesTheUpdate(t *testing.T) {
 	n.stop()
 	write := exec.Command("mcopy", "-o", "-i", n.dir+"/disk@@1M", "-", "::/loader/loader.conf")
 	write.Stdin = strings.NewReader("default corebox_1*\n")
-	must(t, write.Run())
+	require.NoError(t, write.Run())
 	n.configure("")
 	n.boot("1")
 	n.await("^waiting.*error: cannot reboot into 2: the bootloader would start 1")

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
@@ -28,10 +30,10 @@ func TestWithdrawalIsPermanent(t *testing.T) {
 	w.publish("2")
 	n.await("2 starts at the next reboot")
 	stale := &release.Repository{Dir: t.TempDir(), Keys: w.repo.Keys, Now: func() time.Time { return time.Now().Add(time.Hour) }}
-	must(t, os.CopyFS(stale.Dir, os.DirFS(w.repo.Dir)))
+	require.NoError(t, os.CopyFS(stale.Dir, os.DirFS(w.repo.Dir)))
 	bundle := n.dir + "/bundle"
 	_, err := stale.Bundle("2", bundle)
-	must(t, err)
+	require.NoError(t, err)
 	w.sign(func() error { return w.repo.Withdraw("2", "it loses data") })
 	n.await("2 cancelled withdrawn: it loses data")
 
@@ -90,7 +92,7 @@ func TestNodeTakesOnlyItsOwnPlatform(t *testing.T) {
 	metal.boot("1")
 	available := func(n *node) string {
 		s, err := n.client.Do(t.Context(), control.Command{Verb: "check"})
-		must(t, err)
+		require.NoError(t, err)
 		return fmt.Sprintf("%s %s", s.Platform, s.Available)
 	}
 
@@ -101,7 +103,7 @@ func TestNodeTakesOnlyItsOwnPlatform(t *testing.T) {
 	metal.await("error: no update can arrive for the platform x86-64/metal")
 	bundle := metal.dir + "/bundle"
 	_, err := w.repo.Bundle("2", bundle)
-	must(t, err)
+	require.NoError(t, err)
 	metal.do(control.Command{Verb: "apply", Bundle: bundle}, "it is for the platform x86-64/default")
 	metal.do(control.Command{Verb: "apply", Value: "2"}, "no signed release")
 
@@ -123,7 +125,7 @@ func TestWhichNodesTakeSignedReleases(t *testing.T) {
 	sees := func(n *node, want string) {
 		t.Helper()
 		s, err := n.client.Do(t.Context(), control.Command{Verb: "check"})
-		must(t, err)
+		require.NoError(t, err)
 		if got := s.Platform + " " + s.Available; got != want {
 			t.Errorf("the node sees %q, want %q", got, want)
 		}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
@@ -28,15 +30,15 @@ func TestServicesAreWithdrawnBeforeTheReboot(t *testing.T) {
 	w := newWorld(t)
 	n := w.node("a", "")
 	n.write("var/lib/corebox/cluster/state.json", "{}", 0o644)
-	must(t, os.MkdirAll(filepath.Dir(n.dir+noded.Socket), 0o755))
+	require.NoError(t, os.MkdirAll(filepath.Dir(n.dir+noded.Socket), 0o755))
 	listener, err := net.Listen("unix", n.dir+noded.Socket)
-	must(t, err)
+	require.NoError(t, err)
 	responses := map[string]string{noded.RedundantPath: `{"ids":["web"]}`, noded.SettlePath: "{}", noded.CheckPath: "[]"}
 	server := &http.Server{Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(out, responses[r.URL.Path]) // the updater would log a failure
 	})}
 	go func() { _ = server.Serve(listener) }() // it ends with Close
-	t.Cleanup(func() { must(t, server.Close()) })
+	t.Cleanup(func() { require.NoError(t, server.Close()) })
 
 	w.publish("2")
 	n.rebootsInto("2")

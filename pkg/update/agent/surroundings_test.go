@@ -15,6 +15,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestWindowFollowsTheTimeZone(t *testing.T) {
@@ -24,7 +26,7 @@ func TestWindowFollowsTheTimeZone(t *testing.T) {
 	opens := time.Now().In(time.FixedZone("JST", 9*3600)).Add(-time.Hour)
 	n := w.node("a", "REBOOT_STRATEGY=window REBOOT_WINDOW="+opens.Format("15:04")+" 2h")
 	n.await("^waiting: outside the reboot window")
-	must(t, os.Symlink(tokyo, n.dir+"/etc/localtime"))
+	require.NoError(t, os.Symlink(tokyo, n.dir+"/etc/localtime"))
 	n.updatesTo("2")
 }
 
@@ -35,14 +37,14 @@ func encodePEM(kind string, der []byte) string {
 // clientCertificate returns a self-signed certificate, and its key in PEM format.
 func clientCertificate(t *testing.T) (*x509.Certificate, string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	require.NoError(t, err)
 	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	must(t, err)
+	require.NoError(t, err)
 	certificate, err := x509.ParseCertificate(der)
-	must(t, err)
+	require.NoError(t, err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	must(t, err)
+	require.NoError(t, err)
 	return certificate, encodePEM("PRIVATE KEY", keyDER)
 }
 

@@ -3,6 +3,8 @@ package agent
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/server"
 )
 
@@ -10,8 +12,8 @@ func TestDegradedBadRelease(t *testing.T) {
 	w := newWorld(t)
 	w.publish("2.0.0")
 	s, err := server.Open(server.Config{Repository: w.repo.Dir, StateDir: t.TempDir()})
-	must(t, err)
-	t.Cleanup(func() { must(t, s.Close()) })
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	setting := "OMAHA_URL=" + w.serve(s.ServeHTTP) + "/v1/update"
 	for _, name := range []string{"a", "b", "c"} {
 		n := w.node(name, setting)

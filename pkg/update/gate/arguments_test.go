@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
@@ -17,18 +19,18 @@ import (
 func (h *host) bootAgain(n *Node) string {
 	image := filepath.Join(h.root, "disk")
 	f, err := os.OpenFile(image, os.O_RDWR, 0)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	started, err := disktest.BootUEFI(f, layout.MinDisk, 512)
-	must(h.t, err)
-	must(h.t, f.Close())
+	require.NoError(h.t, err)
+	require.NoError(h.t, f.Close())
 	for _, name := range []string{trialFile, blessedFile, verdictFile} {
-		must(h.t, os.RemoveAll(n.path(name)))
+		require.NoError(h.t, os.RemoveAll(n.path(name)))
 	}
 	h.write("/proc/cmdline", started.CommandLine)
 	n.Disk = func() (*bootdisk.Disk, error) {
 		return bootdisk.OpenBootedImage(image, started.Version, started.CommandLine)
 	}
-	must(h.t, n.beginArguments())
+	require.NoError(h.t, n.beginArguments())
 	return started.CommandLine
 }
 
@@ -37,11 +39,11 @@ func TestKernelArguments(t *testing.T) {
 	fail := func(h *host, n Node) bool {
 		h.write(verdictFile, `{"Reason": "no network"}`)
 		reboot, err := n.Fail()
-		must(h.t, err)
+		require.NoError(h.t, err)
 		return reboot
 	}
 	pass := func(h *host, n Node) {
-		must(h.t, n.keepArguments())
+		require.NoError(h.t, n.keepArguments())
 		h.write(blessedFile, "")
 	}
 	for name, test := range map[string]struct {
@@ -54,13 +56,13 @@ func TestKernelArguments(t *testing.T) {
 		"crashed":   {trial: func(*host, Node) bool { return false }, reason: "crashed"},
 		"hung":      {trial: func(h *host, n Node) bool { return n.watch(h.t.Context(), time.Minute) != nil }, reboot: true, reason: "did not finish"},
 		"withdrawn, then unhealthy": {reboot: true, trial: func(h *host, n Node) bool {
-			must(h.t, os.Remove(n.path(file)))
-			must(h.t, n.beginArguments())
+			require.NoError(h.t, os.Remove(n.path(file)))
+			require.NoError(h.t, n.beginArguments())
 			return fail(h, n)
 		}},
 		"STATE lost afterwards": {kept: true, trial: func(h *host, n Node) bool {
 			pass(h, n)
-			must(h.t, os.Remove(n.path(file)))
+			require.NoError(h.t, os.Remove(n.path(file)))
 			h.write("/run/corebox/state-lost", "")
 			return false
 		}},
@@ -71,8 +73,8 @@ func TestKernelArguments(t *testing.T) {
 			h.enable("web.service", "")
 			h.write(file, `{"add": ["nosmt"]}`)
 			h.write(blessedFile, "")
-			must(t, n.syncArguments())
-			must(t, n.end(t.Context()))
+			require.NoError(t, n.syncArguments())
+			require.NoError(t, n.end(t.Context()))
 			if line := h.bootAgain(&n); !strings.Contains(line, "nosmt") {
 				t.Fatalf("the trial boot has %s", line)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/stretchr/testify/require"
 )
 
 func wantOutcome(t *testing.T, h *host, want string) {
@@ -71,12 +72,12 @@ func TestDamagedBaselinePassesNothing(t *testing.T) {
 
 func TestCondemnedVersionIsNoOutageUntilItIsForgotten(t *testing.T) {
 	dir := t.TempDir()
-	must(t, Baseline{Outage: true}.Save(dir, "2"))
-	must(t, Condemn(dir, "2", "broken"))
+	require.NoError(t, Baseline{Outage: true}.Save(dir, "2"))
+	require.NoError(t, Condemn(dir, "2", "broken"))
 	if b, err := Load(dir, "2"); err != nil || b.Verdict != "broken" || b.Outage {
 		t.Errorf("%+v, %v", b, err)
 	}
-	must(t, Forget(dir, "2"))
+	require.NoError(t, Forget(dir, "2"))
 	if b, err := Load(dir, "2"); err != nil || b.Verdict != "" {
 		t.Errorf("%+v, %v", b, err)
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -29,23 +31,23 @@ const (
 
 func (h *host) release(version string) disktest.Release {
 	dir := h.t.TempDir()
-	must(h.t, disktest.MakeSlot(dir, version))
+	require.NoError(h.t, disktest.MakeSlot(dir, version))
 	r, err := disktest.ReadSlot(dir)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	return r
 }
 
 func (h *host) withDisk(s stage) Node {
 	image := filepath.Join(h.root, "disk")
-	must(h.t, h.release("1").WriteImage(image))
+	require.NoError(h.t, h.release("1").WriteImage(image))
 	running := "1"
 	n := h.node()
 	n.Disk = func() (*bootdisk.Disk, error) { return bootdisk.OpenImage(image, running) }
 	use := func(do func(*bootdisk.Disk) error) {
 		disk, err := n.Disk()
-		must(h.t, err)
-		must(h.t, do(disk))
-		must(h.t, disk.Close())
+		require.NoError(h.t, err)
+		require.NoError(h.t, do(disk))
+		require.NoError(h.t, disk.Close())
 	}
 	if s >= activated {
 		use(h.release("2").Stage)
@@ -54,7 +56,7 @@ func (h *host) withDisk(s stage) Node {
 	if s >= booted {
 		var err error
 		running, err = disktest.Boot(image)
-		must(h.t, err)
+		require.NoError(h.t, err)
 	}
 	if s == blessed {
 		use((*bootdisk.Disk).Bless)
@@ -76,10 +78,10 @@ func TestOnlyANewVersionIsGivenUp(t *testing.T) {
 			} else {
 				var err error
 				reboot, err = n.Fail()
-				must(t, err)
+				require.NoError(t, err)
 			}
 			state, err := n.diskState()
-			must(t, err)
+			require.NoError(t, err)
 			if reboot != want.reboot || state.Next != want.next {
 				t.Errorf("stage %d, hangs %v: reboot %v into %s, want %+v", s, hangs, reboot, state.Next, want)
 			}
@@ -99,14 +101,14 @@ func (p partition) WriteAt(b []byte, at int64) (int, error) { return p.File.Writ
 // rot changes a bit of a UKI on the ESP.
 func (h *host) rot(name string) {
 	f, err := os.OpenFile(filepath.Join(h.root, "disk"), os.O_RDWR, 0)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	files, err := fat.Open(partition{f, gpt.Align}, layout.ESPSize)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	uki, err := files.ReadFile(esp.Folder+"/"+name, layout.ESPSize)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	uki[len(uki)/2] ^= 1
-	must(h.t, files.WriteFile(esp.Folder+"/"+name, uki))
-	must(h.t, f.Close())
+	require.NoError(h.t, files.WriteFile(esp.Folder+"/"+name, uki))
+	require.NoError(h.t, f.Close())
 }
 
 func TestOnlyAnIntactKernelIsAFallback(t *testing.T) {
@@ -118,18 +120,18 @@ func TestOnlyAnIntactKernelIsAFallback(t *testing.T) {
 		h := newHost(t)
 		n := h.withDisk(blessed)
 		disk, err := n.Disk()
-		must(t, err)
-		must(t, h.release("3").Stage(disk))
-		must(t, disk.Activate())
-		must(t, disk.Close())
+		require.NoError(t, err)
+		require.NoError(t, h.release("3").Stage(disk))
+		require.NoError(t, disk.Activate())
+		require.NoError(t, disk.Close())
 		if damaged {
 			h.rot("corebox_2.efi")
 		}
 		h.bootAgain(&n)
 		reboot, err := n.Fail()
-		must(t, err)
+		require.NoError(t, err)
 		state, err := n.diskState()
-		must(t, err)
+		require.NoError(t, err)
 		if reboot != want.reboot || state.Running.Status != want.running || state.Next != want.next {
 			t.Errorf("damaged %t: reboot %t, %+v", damaged, reboot, state)
 		}
@@ -140,7 +142,7 @@ func TestWatchdogEndsWithTheTrial(t *testing.T) {
 	h := newHost(t)
 	h.clock = justBooted
 	h.at(time.Minute, func() { h.write(blessedFile, "") })
-	must(t, h.withDisk(booted).watch(t.Context(), 0))
+	require.NoError(t, h.withDisk(booted).watch(t.Context(), 0))
 }
 
 func TestWatchdogOutlastsTheGate(t *testing.T) {
@@ -158,9 +160,9 @@ func TestWatchdogOutlastsTheGate(t *testing.T) {
 	}
 
 	_, err := n.Fail()
-	must(t, err)
+	require.NoError(t, err)
 	b, err = Load(n.path(Dir), "2")
-	must(t, err)
+	require.NoError(t, err)
 	if !b.Outage || b.Verdict != "kvd: no quorum" {
 		t.Errorf("the previous version finds %+v", b)
 	}
@@ -173,11 +175,11 @@ func TestShutdownRecordsTheBaselineAgain(t *testing.T) {
 		n := h.withDisk(activated)
 		b := h.capture()
 		b.Final, b.Drained = test.final, test.drained
-		must(t, b.Save(n.path(Dir), "2"))
+		require.NoError(t, b.Save(n.path(Dir), "2"))
 		h.set("web.service", stopped)
-		must(t, n.end(t.Context()))
+		require.NoError(t, n.end(t.Context()))
 		b, err := Load(n.path(Dir), "2")
-		must(t, err)
+		require.NoError(t, err)
 		if !b.Final || b.Works["unit web.service"] != test.counts {
 			t.Errorf("%+v: %+v", test, b)
 		}
@@ -192,9 +194,9 @@ func TestShutdownRequiresTheRepositoryOnlyIfItStillWorks(t *testing.T) {
 		err         error
 		want        bool
 	}{{true, true, nil, true}, {false, true, nil, false}, {true, false, nil, false}, {true, true, errors.New("EOF"), false}} {
-		must(t, Baseline{Works: map[string]bool{Repository: test.before}}.Save(n.path(Dir), "2"))
+		require.NoError(t, Baseline{Works: map[string]bool{Repository: test.before}}.Save(n.path(Dir), "2"))
 		h.updater.Reachable, h.updaterErr = test.now, test.err
-		must(t, n.end(t.Context()))
+		require.NoError(t, n.end(t.Context()))
 		if b, err := Load(n.path(Dir), "2"); err != nil || b.Works[Repository] != test.want {
 			t.Errorf("%+v: the baseline has %t, %v", test, b.Works[Repository], err)
 		}
@@ -222,7 +224,7 @@ func TestShutdownIsNoFailureOfTheTrial(t *testing.T) {
 		h.clock += d
 		return context.Canceled
 	}
-	must(t, n.watch(t.Context(), time.Minute))
+	require.NoError(t, n.watch(t.Context(), time.Minute))
 }
 
 func TestTrialWithoutState(t *testing.T) {
@@ -239,11 +241,11 @@ func TestTrialWithoutState(t *testing.T) {
 		if !hangs {
 			wantOutcome(t, h, "rejected: check 10-state: exit status 1")
 			_, err := n.Fail()
-			must(t, err)
+			require.NoError(t, err)
 		}
 		h.bootAgain(&n)
 		state, err := n.diskState()
-		must(t, err)
+		require.NoError(t, err)
 		if h.clock > 6*time.Minute || state.Running.Version != "1" || state.Other.Reason != "it booted without STATE: "+why {
 			t.Errorf("hangs %v: after %v, %+v", hangs, h.clock, state)
 		}
@@ -254,7 +256,7 @@ func TestOrdinaryBootWithoutStateStaysUp(t *testing.T) {
 	h := newHost(t)
 	n := h.withDisk(blessed)
 	h.write(stateLostFile, "damaged")
-	must(t, n.watch(t.Context(), 0))
+	require.NoError(t, n.watch(t.Context(), 0))
 	n.Disk = func() (*bootdisk.Disk, error) { return nil, os.ErrNotExist }
-	must(t, n.watch(t.Context(), 0))
+	require.NoError(t, n.watch(t.Context(), 0))
 }

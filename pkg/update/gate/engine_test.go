@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // mockEngine serves fixed responses by path. A POST has to have the body that follows its path.
@@ -18,7 +20,7 @@ import (
 func mockEngine(t *testing.T, responses map[string]string) engineClient {
 	socket := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", socket)
-	must(t, err)
+	require.NoError(t, err)
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		for key, text := range responses {
@@ -51,7 +53,7 @@ func TestEngineClient(t *testing.T) {
 			"/exec/x/json":                                       fmt.Sprintf(`{"Running":false,"ExitCode":%d}`, exitCode),
 		})
 		state, err := engine.state(t.Context())
-		must(t, err)
+		require.NoError(t, err)
 		if len(state.containers) != 1 || len(state.warnings) != 1 {
 			t.Fatalf("%+v", state)
 		}

@@ -8,21 +8,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-)
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/stretchr/testify/require"
+)
 
 func tree(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "it's a root")
 	for name, text := range files {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755))
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755))
 	}
 	return dir
 }
@@ -32,7 +27,7 @@ func TestChecksHaveOneSandbox(t *testing.T) {
 	var sandboxes []string
 	for _, unit := range []string{"updated", "corebox-health", "corebox-shutdown"} {
 		text, err := os.ReadFile("../../../rootfs/usr/lib/systemd/system/" + unit + ".service")
-		must(t, err)
+		require.NoError(t, err)
 		lines := regexp.MustCompile(`(?m)^(Capab|Pr[oi]|Restrict|SystemCall|ReadWrite|Device).*`).FindAllString(string(text), -1)
 		sandboxes = append(sandboxes, strings.Join(lines, "\n"))
 	}
@@ -49,10 +44,10 @@ func TestValidateUsesEachVersionsPrograms(t *testing.T) {
 	if err := validate(t.Context(), lenient, strict); fmt.Sprint(err) != "a.conf: unknown key" {
 		t.Errorf("a stricter version: %v", err)
 	}
-	must(t, validate(t.Context(), strict, lenient))
-	must(t, validate(t.Context(), strict, strict))
-	must(t, validate(t.Context(), strict, t.TempDir()))
-	must(t, validate(t.Context(), lenient, lenient))
+	require.NoError(t, validate(t.Context(), strict, lenient))
+	require.NoError(t, validate(t.Context(), strict, strict))
+	require.NoError(t, validate(t.Context(), strict, t.TempDir()))
+	require.NoError(t, validate(t.Context(), lenient, lenient))
 	if validate(t.Context(), tree(t, map[string]string{validators + "/b.conf": "exit 1"}), strict) == nil {
 		t.Error("the failure of another validator is an excuse")
 	}
@@ -60,8 +55,8 @@ func TestValidateUsesEachVersionsPrograms(t *testing.T) {
 
 func TestCheckStoreSettings(t *testing.T) {
 	dir := tree(t, map[string]string{"good": "# KVD_HEARTBEAT_INTERVAL=x\nKVD_HEARTBEAT_INTERVAL=\"50\"\n", "bad": "KVD_HEARTBEAT_INTERVAL=soon\n"})
-	must(t, CheckStoreSettings(dir+"/good"))
-	must(t, CheckStoreSettings(dir+"/absent"))
+	require.NoError(t, CheckStoreSettings(dir+"/good"))
+	require.NoError(t, CheckStoreSettings(dir+"/absent"))
 	if CheckStoreSettings(dir) == nil {
 		t.Error("an unreadable file was accepted")
 	}

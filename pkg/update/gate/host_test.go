@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/internal/update/config"
@@ -78,8 +79,8 @@ func newHost(t *testing.T) *host {
 
 func (h *host) write(name, text string) {
 	file := filepath.Join(h.root, name)
-	must(h.t, os.MkdirAll(filepath.Dir(file), 0o755))
-	must(h.t, os.WriteFile(file, []byte(text), 0o644))
+	require.NoError(h.t, os.MkdirAll(filepath.Dir(file), 0o755))
+	require.NoError(h.t, os.WriteFile(file, []byte(text), 0o644))
 }
 
 // set changes the properties of a unit, which it creates as a running service of the operator's.
@@ -120,7 +121,7 @@ func (h *host) exit(name string) {
 func (h *host) register(services ...service) {
 	h.services = services
 	text, err := json.Marshal(map[string][]service{"services": services})
-	must(h.t, err)
+	require.NoError(h.t, err)
 	h.write(discoveryFile, string(text))
 }
 
@@ -129,7 +130,7 @@ func (h *host) checkNow(results ...noded.Result) {
 	h.t.Chdir(h.root) // the whole path may be too long for a socket
 	h.root = "."
 	listener, err := net.Listen("unix", filepath.Join(h.root, noded.Socket))
-	must(h.t, err)
+	require.NoError(h.t, err)
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(results) // the gate's verdict shows a failure
 	})}}
@@ -184,14 +185,14 @@ func (h *host) node() Node {
 func (h *host) capture() Baseline {
 	h.t.Helper()
 	b, err := h.node().Capture(h.t.Context())
-	must(h.t, err)
+	require.NoError(h.t, err)
 	b.Works[Repository], b.Final = true, true
 	return b
 }
 
 // reboot starts the trial of version 2.
 func (h *host) reboot(b Baseline) {
-	must(h.t, b.Save(filepath.Join(h.root, Dir), "2"))
+	require.NoError(h.t, b.Save(filepath.Join(h.root, Dir), "2"))
 	h.write(trialFile, "2")
 	h.clock = justBooted
 }
@@ -203,9 +204,9 @@ func (h *host) outcome() string {
 		return "kept"
 	}
 	text, err := os.ReadFile(filepath.Join(h.root, verdictFile))
-	must(h.t, err)
+	require.NoError(h.t, err)
 	var v verdict
-	must(h.t, json.Unmarshal(text, &v))
+	require.NoError(h.t, json.Unmarshal(text, &v))
 	if v.Outage {
 		return "postponed: " + v.Reason
 	}

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -15,13 +16,13 @@ func TestSurveyOfARealNetwork(t *testing.T) {
 		t.Skip("needs root, for a network namespace")
 	}
 	runtime.LockOSThread() // the thread ends with the test
-	must(t, unix.Unshare(unix.CLONE_NEWNET))
+	require.NoError(t, unix.Unshare(unix.CLONE_NEWNET))
 	lo, err := netlink.LinkByName("lo")
-	must(t, err)
-	must(t, netlink.LinkSetUp(lo))
+	require.NoError(t, err)
+	require.NoError(t, netlink.LinkSetUp(lo))
 	address, err := netlink.ParseAddr("198.19.53.53/32")
-	must(t, err)
-	must(t, netlink.AddrAdd(lo, address))
+	require.NoError(t, err)
+	require.NoError(t, netlink.AddrAdd(lo, address))
 	for name, got := range network() {
 		if got != (result{problem: "missing"}) {
 			t.Errorf("without a card, %s: %+v", name, got)
@@ -30,16 +31,16 @@ func TestSurveyOfARealNetwork(t *testing.T) {
 
 	const ipv4InNetworkOrder = 0x0008
 	client, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM, ipv4InNetworkOrder)
-	must(t, err)
+	require.NoError(t, err)
 	if got := network()["IPv4 address"]; !got.outage {
 		t.Errorf("while a DHCP client waits: %+v", got)
 	}
-	must(t, unix.Close(client))
+	require.NoError(t, unix.Close(client))
 
 	for _, test := range []struct{ destination, problem string }{{"192.0.2.0/24", "missing"}, {"0.0.0.0/0", ""}} {
 		_, destination, err := net.ParseCIDR(test.destination)
-		must(t, err)
-		must(t, netlink.RouteAdd(&netlink.Route{Dst: destination, LinkIndex: lo.Attrs().Index}))
+		require.NoError(t, err)
+		require.NoError(t, netlink.RouteAdd(&netlink.Route{Dst: destination, LinkIndex: lo.Attrs().Index}))
 		if got := network()["IPv4 default route"]; got.problem != test.problem {
 			t.Errorf("with a route to %s: %+v", destination, got)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
@@ -305,7 +306,7 @@ func TestServices(t *testing.T) {
 	tell(t, []story{
 		{"passes", declared(""), nothing, kept},
 		{"fails", declared(""), fails, "rejected: service db: connection refused"},
-		{"noded is down", declared(""), func(h *host) { must(h.t, os.Remove(h.root+discoveryFile)) }, "rejected: service db: not registered"},
+		{"noded is down", declared(""), func(h *host) { require.NoError(h.t, os.Remove(h.root+discoveryFile)) }, "rejected: service db: not registered"},
 		{"failed before", func(h *host) {
 			declared("")(h)
 			fails(h)
@@ -393,7 +394,7 @@ func TestOutages(t *testing.T) {
 		{"repository returns after the deadline", nothing, both(noRepository, ends), kept},
 		{"no repository and a broken workload", web, both(noRepository, becomes("web.service", failed)), "rejected: unit web.service: failed"},
 		{"repository was reached earlier in this boot", nothing, both(noRepository, func(h *host) { h.updater.LastCheck = time.Unix(1, 0) }), kept},
-		{"no trusted root", nothing, func(h *host) { must(h.t, os.Remove(h.root+"/etc/corebox/update-root.json")) }, "rejected: update repository: this version has no REPOSITORY or no trusted root"},
+		{"no trusted root", nothing, func(h *host) { require.NoError(h.t, os.Remove(h.root+"/etc/corebox/update-root.json")) }, "rejected: update repository: this version has no REPOSITORY or no trusted root"},
 		{"updater does not respond", nothing, func(h *host) { h.updaterErr = errors.New("EOF") }, "rejected: updater: EOF"},
 	})
 }

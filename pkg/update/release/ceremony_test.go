@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
@@ -17,9 +18,9 @@ import (
 func createKey(t *testing.T, k *Keys, role, kind string) crypto.PublicKey {
 	t.Helper()
 	_, text, err := k.Create(role, signertest.Key(t, kind))
-	must(t, err)
+	require.NoError(t, err)
 	public, err := ParsePublicKey(text)
-	must(t, err)
+	require.NoError(t, err)
 	return public
 }
 
@@ -42,39 +43,39 @@ func TestRootKeysNeverMeet(t *testing.T) {
 	signs := func(holder int, complete bool) {
 		t.Helper()
 		got, err := holders[holder].Sign(request, SignOptions{Current: current})
-		must(t, err)
+		require.NoError(t, err)
 		if got.Complete() != complete {
 			t.Fatalf("after holder %d it has %s", holder, got.Progress())
 		}
 	}
-	must(t, r.Init(InitOptions{Ceremony: &Ceremony{PublicKeys: keys, Request: request}}))
+	require.NoError(t, r.Init(InitOptions{Ceremony: &Ceremony{PublicKeys: keys, Request: request}}))
 	signs(0, false)
 	signs(0, false)
 	fails(t, second(holders[3].Sign(request, SignOptions{})), "none of its root keys")
 	fails(t, r.Accept(request, 0), "1 of 2 signatures")
 	signs(1, true)
-	must(t, r.Accept(request, 0))
+	require.NoError(t, r.Accept(request, 0))
 	add(t, r, "1", AddOptions{Schedule: on("stable")})
 
 	// The fourth holder replaces the first, and the timestamp gets a new key.
 	request, current = filepath.Join(t.TempDir(), "second.json"), filepath.Join(r.Dir, RootFile)
 	keys = map[string][]crypto.PublicKey{"root": roots[1:], "timestamp": {createKey(t, r.Keys, "timestamp", signertest.RSA)}}
-	must(t, r.RotateWith([]string{"root", "timestamp"}, Quorum{}, &Ceremony{PublicKeys: keys, Request: request}))
-	must(t, r.Pause("1")) // the old keys stay in use meanwhile
+	require.NoError(t, r.RotateWith([]string{"root", "timestamp"}, Quorum{}, &Ceremony{PublicKeys: keys, Request: request}))
+	require.NoError(t, r.Pause("1")) // the old keys stay in use meanwhile
 	fails(t, second(holders[3].Sign(request, SignOptions{})), "--root")
 	signs(3, false)
 	signs(2, false)
 	fails(t, r.Accept(request, 0), "1 of 2 by the current ones")
 	signs(0, true)
-	must(t, r.Accept(request, 0))
+	require.NoError(t, r.Accept(request, 0))
 	fails(t, r.Accept(request, 0), "the current root is 2")
 
 	request = filepath.Join(t.TempDir(), "third.json")
-	must(t, r.Refresh(RefreshOptions{Root: true, Request: request}))
+	require.NoError(t, r.Refresh(RefreshOptions{Root: true, Request: request}))
 	fails(t, second(holders[0].Sign(request, SignOptions{Current: current})), "none of its root keys")
 	signs(1, false)
 	signs(3, true)
-	must(t, r.Accept(request, 0))
+	require.NoError(t, r.Accept(request, 0))
 	if m := verified(t, r); !m.Releases[0].Channels["stable"].Paused {
 		t.Error("the pause during the ceremony is lost")
 	}
@@ -84,25 +85,25 @@ func TestRequestRefusals(t *testing.T) {
 	r, dir := guarded(t), t.TempDir()
 	renew := func(name string) string {
 		file := filepath.Join(dir, name)
-		must(t, r.Refresh(RefreshOptions{Root: true, Request: file}))
-		must(t, second(r.Keys.Sign(file, SignOptions{})))
+		require.NoError(t, r.Refresh(RefreshOptions{Root: true, Request: file}))
+		require.NoError(t, second(r.Keys.Sign(file, SignOptions{})))
 		return file
 	}
 	superseded := renew("superseded")
 	r.Now = func() time.Time { return time.Now().Add(time.Hour) }
 	latest := renew("latest")
 	data, err := os.ReadFile(latest)
-	must(t, err)
+	require.NoError(t, err)
 	altered := func(from, to string) string {
 		file := filepath.Join(t.TempDir(), "altered")
-		must(t, os.WriteFile(file, bytes.Replace(data, []byte(from), []byte(to), 1), 0o644))
+		require.NoError(t, os.WriteFile(file, bytes.Replace(data, []byte(from), []byte(to), 1), 0o644))
 		return file
 	}
 	s, err := loadPublic(r.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	targets := s.root.Signed.Keys[s.root.Signed.Roles["targets"].KeyIDs[0]]
 	inUse, err := targets.ToPublicKey()
-	must(t, err)
+	require.NoError(t, err)
 	fresh := createKey(t, r.Keys, "root", signertest.ECDSA)
 	rotate := func(role string, q Quorum, keyRole string, keys ...crypto.PublicKey) error {
 		return r.RotateWith([]string{role}, q, &Ceremony{PublicKeys: map[string][]crypto.PublicKey{keyRole: keys}})
@@ -134,10 +135,10 @@ func TestRequestWithAnUnusableRoleIsNotSigned(t *testing.T) {
 		func(role *metadata.Role) { role.KeyIDs[0] = "absent" },
 	} {
 		root, err := readRoot(template.besideKeys(RootFile))
-		must(t, err)
+		require.NoError(t, err)
 		change(root.Signed.Roles[metadata.ROOT])
 		file := filepath.Join(t.TempDir(), "request")
-		must(t, root.ToFile(file, false))
+		require.NoError(t, root.ToFile(file, false))
 		fails(t, second(template.Keys.Sign(file, SignOptions{})), "the role root")
 	}
 }
@@ -170,11 +171,11 @@ func TestQuorumOfGivenKeys(t *testing.T) {
 func TestFailingSignerPublishesNothing(t *testing.T) {
 	r, broken := guarded(t), filepath.Join(t.TempDir(), "broken")
 	_, text, err := r.Keys.Create("timestamp", `signer() { [ "$1" = sign ] && [ -e '`+broken+`' ] && exit 7; `+signertest.Key(t, signertest.ECDSA)+` "$@"; }; signer`)
-	must(t, err)
+	require.NoError(t, err)
 	public, err := ParsePublicKey(text)
-	must(t, err)
-	must(t, r.RotateWith([]string{"timestamp"}, Quorum{}, &Ceremony{PublicKeys: map[string][]crypto.PublicKey{"timestamp": {public}}}))
-	must(t, os.WriteFile(broken, nil, 0o644))
+	require.NoError(t, err)
+	require.NoError(t, r.RotateWith([]string{"timestamp"}, Quorum{}, &Ceremony{PublicKeys: map[string][]crypto.PublicKey{"timestamp": {public}}}))
+	require.NoError(t, os.WriteFile(broken, nil, 0o644))
 	fails(t, second(r.Add(t.Context(), slot(t, "1"), AddOptions{})), "exit status 7")
 	if m := verified(t, r); len(m.Releases) > 0 {
 		t.Errorf("published %+v", m.Releases)
@@ -189,7 +190,7 @@ func FuzzReadRequest(f *testing.F) {
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		file := filepath.Join(t.TempDir(), "request")
-		must(t, os.WriteFile(file, data, 0o644))
+		require.NoError(t, os.WriteFile(file, data, 0o644))
 		root, err := readRoot(file)
 		if err != nil {
 			return

@@ -8,6 +8,8 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -15,31 +17,31 @@ import (
 
 func bootKeys(t *testing.T) *secureboot.Keys {
 	keys, err := secureboot.Generate(t.TempDir()+"/keys", secureboot.KeyOptions{Access: secureboot.Access{Stderr: io.Discard}})
-	must(t, err)
+	require.NoError(t, err)
 	return keys
 }
 
 // signedSlot is unsigned if keys is nil.
 func signedSlot(t *testing.T, version string, keys *secureboot.Keys, arguments ...string) string {
 	dir := t.TempDir()
-	must(t, disktest.MakeSlot(dir, version))
+	require.NoError(t, disktest.MakeSlot(dir, version))
 	if keys == nil {
 		return dir
 	}
 	signed, err := keys.SignSlot(dir, t.TempDir(), secureboot.SignOptions{AddArguments: arguments})
-	must(t, err)
+	require.NoError(t, err)
 	return signed.Dir
 }
 
 func TestWhatAReleaseMayDrop(t *testing.T) {
 	keys, strangers := bootKeys(t), bootKeys(t)
 	rotated, err := keys.Rotate(t.TempDir()+"/next", secureboot.KeyOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	unsignedLoader := signedSlot(t, "2", keys, "nosmt")
-	must(t, os.WriteFile(filepath.Join(unsignedLoader, "loader.efi"), disktest.Program("loader"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(unsignedLoader, "loader.efi"), disktest.Program("loader"), 0o644))
 
 	first := clone(t, template)
-	must(t, second(first.Add(t.Context(), signedSlot(t, "1", keys, "nosmt"), AddOptions{Schedule: on("stable")})))
+	require.NoError(t, second(first.Add(t.Context(), signedSlot(t, "1", keys, "nosmt"), AddOptions{Schedule: on("stable")})))
 	for name, c := range map[string]struct{ slot, drops string }{
 		"the same keys":      {signedSlot(t, "2", keys, "nosmt", "mitigations=auto"), ""},
 		"rotated keys":       {signedSlot(t, "2", rotated, "nosmt"), ""},
@@ -53,7 +55,7 @@ func TestWhatAReleaseMayDrop(t *testing.T) {
 				return second(r.Add(t.Context(), c.slot, AddOptions{Schedule: s}))
 			},
 			"promote": func(r *Repository, s Schedule) error {
-				must(t, second(r.Add(t.Context(), c.slot, AddOptions{Schedule: on("beta")})))
+				require.NoError(t, second(r.Add(t.Context(), c.slot, AddOptions{Schedule: on("beta")})))
 				return r.Promote("2", s)
 			},
 		} {
@@ -69,7 +71,7 @@ func TestWhatAReleaseMayDrop(t *testing.T) {
 					}
 					s.AllowDropping = []string{c.drops}
 				}
-				must(t, offer(r, s))
+				require.NoError(t, offer(r, s))
 			})
 		}
 	}
@@ -110,7 +112,7 @@ func TestLossesOfTheRoot(t *testing.T) {
 
 func TestAnOlderSignerIsNoRotation(t *testing.T) {
 	old, err := readTraits(signedSlot(t, "1", bootKeys(t)))
-	must(t, err)
+	require.NoError(t, err)
 	earlier := *old.signer
 	earlier.Raw, earlier.NotBefore = []byte("another"), earlier.NotBefore.Add(-time.Hour)
 	next := old
@@ -127,9 +129,9 @@ func TestACopyKeepsItsStateAndSchedule(t *testing.T) {
 		add(t, source, version, AddOptions{Schedule: on("stable")})
 	}
 	add(t, source, "4", AddOptions{Schedule: Schedule{Channels: []string{"stable"}, Waves: waves}})
-	must(t, source.Pause("3"))
+	require.NoError(t, source.Pause("3"))
 	chosen, err := Download(t.Context(), source.Dir, t.TempDir(), DownloadOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	if chosen.Image.Version != "2" {
 		t.Errorf("chose %s, although 3 is paused and 4 has reached 5%%", chosen.Image.Version)
 	}
@@ -145,9 +147,9 @@ func TestACopyKeepsItsStateAndSchedule(t *testing.T) {
 		t.Errorf("the copy of a staged release has reached %v%%", reached)
 	}
 
-	must(t, source.Pause("4"))
-	must(t, source.Rollback("2", RollbackOptions{Reason: "broken"}))
-	must(t, copied.Follow(manifest.DefaultPlatform, verified(t, source)))
+	require.NoError(t, source.Pause("4"))
+	require.NoError(t, source.Rollback("2", RollbackOptions{Reason: "broken"}))
+	require.NoError(t, copied.Follow(manifest.DefaultPlatform, verified(t, source)))
 	m = verified(t, copied)
 	target, _ := m.RollbackTarget("2", "stable")
 	if target.Image.Version != "1" || !m.Releases[3].Channels["stable"].Paused || m.Releases[0].Channels["stable"].Paused {
@@ -160,20 +162,20 @@ func TestSignedTwins(t *testing.T) {
 	r.Guarded = true
 	signed := manifest.DefaultPlatform.Signed()
 	for _, version := range []string{"1", "2"} {
-		must(t, second(r.Add(t.Context(), signedSlot(t, version, nil), AddOptions{Schedule: on("beta"), Deltas: 1})))
-		must(t, second(r.Add(t.Context(), signedSlot(t, version, keys), AddOptions{Schedule: on("beta"), Deltas: 1, Beside: true})))
+		require.NoError(t, second(r.Add(t.Context(), signedSlot(t, version, nil), AddOptions{Schedule: on("beta"), Deltas: 1})))
+		require.NoError(t, second(r.Add(t.Context(), signedSlot(t, version, keys), AddOptions{Schedule: on("beta"), Deltas: 1, Beside: true})))
 	}
 	r.Platform = manifest.DefaultPlatform
-	must(t, r.Promote("2", on("stable")))
-	must(t, r.Withdraw("1", "broken"))
+	require.NoError(t, r.Promote("2", on("stable")))
+	require.NoError(t, r.Withdraw("1", "broken"))
 	twins := verified(t, r).For(signed).Releases
 	if twins[0].Withdrawn == "" || len(twins[1].Channels) != 2 || len(twins[1].Payloads) != 2 {
 		t.Errorf("the signed releases are %+v", twins)
 	}
 
-	must(t, second(r.Add(t.Context(), signedSlot(t, "3", nil), AddOptions{Schedule: on("beta")})))
+	require.NoError(t, second(r.Add(t.Context(), signedSlot(t, "3", nil), AddOptions{Schedule: on("beta")})))
 	fails(t, r.Promote("3", on("stable")), "--allow-dropping signature")
-	must(t, second(r.Add(t.Context(), signedSlot(t, "4", nil), AddOptions{Schedule: on("beta")})))
+	require.NoError(t, second(r.Add(t.Context(), signedSlot(t, "4", nil), AddOptions{Schedule: on("beta")})))
 	fails(t, r.Promote("4", on("stable")), "--allow-dropping signature")
 	fails(t, second(r.Add(t.Context(), slot(t, "3"), AddOptions{Beside: true})), "has another root")
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -14,7 +16,7 @@ func TestRefusedDownloadLeavesNothing(t *testing.T) {
 	r, dir := clone(t, template), t.TempDir()
 	damage(t, r, add(t, r, "1", AddOptions{}).Payloads[0])
 	add(t, r, "2", AddOptions{Schedule: on("stable")})
-	must(t, r.Withdraw("2", "bad"))
+	require.NoError(t, r.Withdraw("2", "bad"))
 	for want, o := range map[string]DownloadOptions{
 		"signed hash":          {Version: "1"},
 		"withdrawn (bad)":      {Version: "2"},

@@ -3,6 +3,8 @@ package release
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -26,9 +28,9 @@ func TestWhatACopyFollows(t *testing.T) {
 			source.Releases[0].Image = original.Image
 		}
 		r.beforeWrite = func(string) error { wrote = true; return nil }
-		must(t, r.Follow(manifest.DefaultPlatform, source))
+		require.NoError(t, r.Follow(manifest.DefaultPlatform, source))
 		summary, err := Read(r.Dir)
-		must(t, err)
+		require.NoError(t, err)
 		got, changes := summary.Releases[0], c.withdrawn || c.paused
 		if (got.Withdrawn != "") != c.withdrawn || got.Channels["stable"].Paused != c.paused || got.Rollback != nil || wrote != changes {
 			t.Errorf("%s: wrote %t: %+v", name, wrote, got)

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
@@ -23,7 +25,7 @@ func waves(t *testing.T, text string) []manifest.Wave {
 		return nil
 	}
 	parsed, err := manifest.ParseWaves(text)
-	must(t, err)
+	require.NoError(t, err)
 	return parsed
 }
 
@@ -31,7 +33,7 @@ func waves(t *testing.T, text string) []manifest.Wave {
 func outcome(t *testing.T, err error, refusal string) {
 	t.Helper()
 	if refusal == "" {
-		must(t, err)
+		require.NoError(t, err)
 		return
 	}
 	fails(t, err, refusal)
@@ -91,7 +93,7 @@ func TestScheduleGuards(t *testing.T) {
 func TestSlipsAreRefusedBeforeSigning(t *testing.T) {
 	r := guarded(t)
 	development := payloadtest.SlotWith(t, "1", nil, payloadtest.Extras{Parameters: " corebox.dev"})
-	must(t, second(r.Add(t.Context(), development, AddOptions{Schedule: Schedule{AllowDevelopment: true}})))
+	require.NoError(t, second(r.Add(t.Context(), development, AddOptions{Schedule: Schedule{AllowDevelopment: true}})))
 	add(t, r, "2", AddOptions{Schedule: Schedule{Channels: []string{"stable"}, Waves: waves(t, "5%")}})
 	r.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
 
@@ -111,11 +113,11 @@ func TestSlipsAreRefusedBeforeSigning(t *testing.T) {
 func TestBundlesThatNodesWouldRefuse(t *testing.T) {
 	r, file := guarded(t), filepath.Join(t.TempDir(), "bundle")
 	add(t, r, "1", AddOptions{Schedule: on("beta", "stable")})
-	must(t, r.Pause("1", "beta"))
+	require.NoError(t, r.Pause("1", "beta"))
 	fails(t, second(r.Bundle("1", file)), "paused on beta")
 
 	r.Now = func() time.Time { return time.Now().Add(3 * day) }
-	must(t, r.Resume("1"))
+	require.NoError(t, r.Resume("1"))
 	r.Now = nil
 	fails(t, second(r.Bundle("1", file)), "nodes would refuse it")
 	if left, err := os.ReadDir(filepath.Dir(file)); err != nil || len(left) > 0 {
@@ -126,7 +128,7 @@ func TestBundlesThatNodesWouldRefuse(t *testing.T) {
 func TestBundleReplacesOnlyARegularFile(t *testing.T) {
 	r, link := clone(t, template), filepath.Join(t.TempDir(), "link")
 	add(t, r, "1", AddOptions{})
-	must(t, os.Symlink("elsewhere", link))
+	require.NoError(t, os.Symlink("elsewhere", link))
 	fails(t, second(r.Bundle("1", link)), "not a regular file")
 }
 
@@ -145,11 +147,11 @@ func TestPausedReleaseReachesNoFurtherChannel(t *testing.T) {
 			t.Errorf("paused on %q, want %q", got, want)
 		}
 	}
-	must(t, r.Pause("1"))
-	must(t, r.Promote("1", on("stable")))
+	require.NoError(t, r.Pause("1"))
+	require.NoError(t, r.Promote("1", on("stable")))
 	add(t, r, "1", AddOptions{Schedule: on("alpha")})
 	paused("alpha beta stable ")
-	must(t, r.Resume("1", "alpha"))
-	must(t, r.Promote("1", on("alpha")))
+	require.NoError(t, r.Resume("1", "alpha"))
+	require.NoError(t, r.Promote("1", on("alpha")))
 	paused("beta stable ")
 }

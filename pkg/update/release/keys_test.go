@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func keyFileOf(t *testing.T, r *Repository, role string) string {
 	summary, err := Read(r.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	return r.besideKeys(summary.Roles[slices.Index(Roles(), role)].Keys[0])
 }
 
@@ -39,22 +41,22 @@ func skipScrypt(usual string) {
 func TestPrivateKeysAreEncryptedAndPrivate(t *testing.T) {
 	dir := t.TempDir()
 	r := &Repository{Dir: dir + "/repo", Keys: NewKeys(dir+"/keys", "a real one")}
-	must(t, r.Init(InitOptions{}))
+	require.NoError(t, r.Init(InitOptions{}))
 	r.Keys = NewKeys(dir+"/keys", "a wrong one")
 	fails(t, r.Refresh(RefreshOptions{}), "wrong passphrase")
 	r.Keys = NewKeys(dir+"/keys", "a real one")
-	must(t, r.Refresh(RefreshOptions{}))
+	require.NoError(t, r.Refresh(RefreshOptions{}))
 	for _, role := range Roles() {
 		file := keyFileOf(t, r, role)
 		for _, path := range []string{file, filepath.Dir(file)} {
 			info, err := os.Stat(path)
-			must(t, err)
+			require.NoError(t, err)
 			if info.Mode().Perm()&0o077 != 0 {
 				t.Errorf("%s has the mode %v", path, info.Mode())
 			}
 		}
 		data, err := os.ReadFile(file)
-		must(t, err)
+		require.NoError(t, err)
 		if block, _ := pem.Decode(data); block.Type != keyType || !bytes.Contains(block.Bytes, []byte("scrypt")) {
 			t.Errorf("%s is not encrypted", file)
 		}
@@ -81,20 +83,20 @@ func TestRefusedKeysLeaveNoFile(t *testing.T) {
 func TestDamagedKeyIsNotTakenForALostOne(t *testing.T) {
 	r := clone(t, template)
 	summary, err := Read(r.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	for id := range r.Keys.unlocked {
 		if KeyFile("targets", id) == summary.Roles[1].Keys[0] {
 			delete(r.Keys.unlocked, id)
 		}
 	}
 	other, err := os.ReadFile(keyFileOf(t, r, "snapshot"))
-	must(t, err)
+	require.NoError(t, err)
 	r.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
 	for want, data := range map[string][]byte{
 		"not an encrypted private key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: make([]byte, ed25519.SeedSize)}),
 		"another key than its name":    other,
 	} {
-		must(t, os.WriteFile(keyFileOf(t, r, "targets"), data, 0o600))
+		require.NoError(t, os.WriteFile(keyFileOf(t, r, "targets"), data, 0o600))
 		err := r.Rotate([]string{"targets"}, Quorum{})
 		fails(t, err, want)
 		fails(t, err, "move the file away")
@@ -104,12 +106,12 @@ func TestDamagedKeyIsNotTakenForALostOne(t *testing.T) {
 func TestHolderReviewsARequestBeforeSigning(t *testing.T) {
 	r, file := clone(t, template), filepath.Join(t.TempDir(), "request")
 	public, _, err := ed25519.GenerateKey(nil)
-	must(t, err)
+	require.NoError(t, err)
 	id, err := keyID(public)
-	must(t, err)
-	must(t, r.RotateWith([]string{"targets"}, Quorum{}, &Ceremony{PublicKeys: map[string][]crypto.PublicKey{"targets": {public}}, Request: file}))
+	require.NoError(t, err)
+	require.NoError(t, r.RotateWith([]string{"targets"}, Quorum{}, &Ceremony{PublicKeys: map[string][]crypto.PublicKey{"targets": {public}}, Request: file}))
 	before, err := os.ReadFile(file)
-	must(t, err)
+	require.NoError(t, err)
 	declined := errors.New("declined")
 	request, err := r.Keys.Sign(file, SignOptions{Review: func(Request) error { return declined }})
 	if after, _ := os.ReadFile(file); !errors.Is(err, declined) || !bytes.Equal(after, before) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -19,25 +21,25 @@ func serve(t *testing.T, r *Repository) string {
 }
 
 func damage(t *testing.T, r *Repository, p manifest.Payload) {
-	must(t, os.WriteFile(filepath.Join(r.Dir, fetch.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(r.Dir, fetch.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
 }
 
 func TestMirror(t *testing.T) {
 	source, mirror := guarded(t), &Repository{Dir: t.TempDir() + "/mirror"}
 	first := add(t, source, "1", AddOptions{Schedule: on("stable")})
-	must(t, source.Refresh(RefreshOptions{Root: true}))
+	require.NoError(t, source.Refresh(RefreshOptions{Root: true}))
 	root, err := os.ReadFile(filepath.Join(source.Dir, RootFile))
-	must(t, err)
+	require.NoError(t, err)
 	url := serve(t, source)
 	copies := func(want int, o MirrorOptions) Mirrored {
 		t.Helper()
 		done, err := mirror.Mirror(t.Context(), url, o)
-		must(t, err)
+		require.NoError(t, err)
 		if done.Payloads != want {
 			t.Errorf("copied %d payloads, want %d", done.Payloads, want)
 		}
 		verified(t, mirror)
-		must(t, Compare(t.Context(), mirror.Dir, url, root))
+		require.NoError(t, Compare(t.Context(), mirror.Dir, url, root))
 		return done
 	}
 	fails(t, second(mirror.Mirror(t.Context(), url, MirrorOptions{})), "trusted root")
@@ -48,11 +50,11 @@ func TestMirror(t *testing.T) {
 
 	// Nodes find a whole repository before each write.
 	add(t, source, "2", AddOptions{Schedule: on("stable"), Deltas: 1})
-	must(t, source.Rotate([]string{"timestamp"}, Quorum{}))
+	require.NoError(t, source.Rotate([]string{"timestamp"}, Quorum{}))
 	mirror.beforeWrite = func(string) error { verified(t, mirror); return nil }
 	copies(2, MirrorOptions{})
 
-	must(t, second(source.Prune(PruneOptions{Keep: 1})))
+	require.NoError(t, second(source.Prune(PruneOptions{Keep: 1})))
 	if done := copies(0, MirrorOptions{}); done.Removed.Files != 0 {
 		t.Errorf("deleted %d files unasked", done.Removed.Files)
 	}
@@ -65,16 +67,16 @@ func TestMirrorRefusals(t *testing.T) {
 	source, mirror := guarded(t), &Repository{Dir: t.TempDir()}
 	add(t, source, "1", AddOptions{Schedule: on("stable")})
 	beforeRotation := backup(t, source)
-	must(t, source.Refresh(RefreshOptions{Root: true}))
+	require.NoError(t, source.Refresh(RefreshOptions{Root: true}))
 	beforeWithdrawal := backup(t, source)
-	must(t, source.Withdraw("1", "bad"))
-	must(t, second(mirror.Mirror(t.Context(), source.Dir, MirrorOptions{})))
+	require.NoError(t, source.Withdraw("1", "bad"))
+	require.NoError(t, second(mirror.Mirror(t.Context(), source.Dir, MirrorOptions{})))
 	damaged := backup(t, source)
 	damage(t, damaged, add(t, damaged, "2", AddOptions{}).Payloads[0])
 	other := &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "secret")}
-	must(t, other.Init(InitOptions{Root: Quorum{Keys: 1}}))
+	require.NoError(t, other.Init(InitOptions{Root: Quorum{Keys: 1}}))
 	otherRoot, err := FirstRoot(other.Dir)
-	must(t, err)
+	require.NoError(t, err)
 
 	for _, c := range []struct {
 		source  string
@@ -89,7 +91,7 @@ func TestMirrorRefusals(t *testing.T) {
 		{mirror.Dir, nil, "into itself"},
 	} {
 		fails(t, second(mirror.Mirror(t.Context(), c.source, MirrorOptions{Root: c.root, Delete: true})), c.refusal)
-		must(t, Compare(t.Context(), mirror.Dir, source.Dir, nil))
+		require.NoError(t, Compare(t.Context(), mirror.Dir, source.Dir, nil))
 	}
 	verified(t, mirror)
 	fails(t, Compare(t.Context(), mirror.Dir, other.Dir, nil), ErrOtherRepository.Error())
@@ -105,10 +107,10 @@ func TestForkOfTheRootsIsNotMirrored(t *testing.T) {
 	trusted, fork := clone(t, template), clone(t, template)
 	fork.Now = func() time.Time { return time.Now().Add(time.Hour) }
 	for _, r := range []*Repository{trusted, fork} {
-		must(t, r.Refresh(RefreshOptions{Root: true}))
+		require.NoError(t, r.Refresh(RefreshOptions{Root: true}))
 	}
 	root, err := os.ReadFile(filepath.Join(trusted.Dir, RootFile))
-	must(t, err)
+	require.NoError(t, err)
 	mirror := &Repository{Dir: t.TempDir()}
 	fails(t, second(mirror.Mirror(t.Context(), fork.Dir, MirrorOptions{Root: root})), "not among its roots")
 }
@@ -121,20 +123,20 @@ func TestDamagedMirrorDoesNotGoBack(t *testing.T) {
 	copyFrom := func(r *Repository) error {
 		return second(mirror.Mirror(t.Context(), r.Dir, MirrorOptions{Delete: true}))
 	}
-	must(t, copyFrom(source))
+	require.NoError(t, copyFrom(source))
 	s, err := loadPublic(mirror.Dir)
-	must(t, err)
-	must(t, os.Remove(filepath.Join(mirror.Dir, s.manifestFile())))
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(filepath.Join(mirror.Dir, s.manifestFile())))
 
 	fails(t, copyFrom(lagging), "newer than the source")
 	if p := newer.Payloads[0]; !mirror.has(fetch.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256) {
 		t.Error("the newer payload is gone")
 	}
-	must(t, copyFrom(source))
+	require.NoError(t, copyFrom(source))
 	verified(t, mirror)
 
-	must(t, os.WriteFile(filepath.Join(mirror.Dir, fetch.TimestampFile), []byte("{"), 0o644))
-	must(t, copyFrom(source))
+	require.NoError(t, os.WriteFile(filepath.Join(mirror.Dir, fetch.TimestampFile), []byte("{"), 0o644))
+	require.NoError(t, copyFrom(source))
 	verified(t, mirror)
 }
 
@@ -154,7 +156,7 @@ func TestCompare(t *testing.T) {
 		{func() error { return source.Rollback("2", RollbackOptions{}) }, "lacks the rollback of 2"},
 	} {
 		mirror := backup(t, source)
-		must(t, c.change())
+		require.NoError(t, c.change())
 		outcome(t, Compare(t.Context(), mirror.Dir, source.Dir, nil), c.difference)
 	}
 }
@@ -163,8 +165,8 @@ func TestMirrorIsNotMadeAroundKeys(t *testing.T) {
 	source := guarded(t)
 	for _, key := range []string{KeyFile("timestamp", "0123456789abcdef"), "keys/" + KeyFile("root", "0123456789abcdef")} {
 		mirror := &Repository{Dir: t.TempDir()}
-		must(t, os.Mkdir(mirror.Dir+"/keys", 0o700))
-		must(t, os.WriteFile(filepath.Join(mirror.Dir, key), nil, 0o600))
+		require.NoError(t, os.Mkdir(mirror.Dir+"/keys", 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(mirror.Dir, key), nil, 0o600))
 		mirror.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
 		fails(t, second(mirror.Mirror(t.Context(), source.Dir, MirrorOptions{})), "holds the key "+key)
 	}

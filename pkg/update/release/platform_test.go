@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -22,17 +24,17 @@ func TestPlatformsStayApart(t *testing.T) {
 	r := guarded(t)
 	addMetal := func(version string, o AddOptions) error { return second(r.Add(t.Context(), metalSlot(t, version), o)) }
 	add(t, r, "1", AddOptions{})
-	must(t, addMetal("1", AddOptions{}))
-	must(t, addMetal("2", AddOptions{Deltas: 3}))
+	require.NoError(t, addMetal("1", AddOptions{}))
+	require.NoError(t, addMetal("2", AddOptions{Deltas: 3}))
 	add(t, r, "3", AddOptions{Deltas: 3})
 	fails(t, addMetal("4", AddOptions{From: []string{slot(t, "0")}}), "no node changes")
 
-	must(t, r.Promote("1", on("stable")))
+	require.NoError(t, r.Promote("1", on("stable")))
 	r.Platform = metal
-	must(t, r.Pause("1"))
+	require.NoError(t, r.Pause("1"))
 	fails(t, r.Promote("3", on("stable")), `cannot find the release "3" for x86-64/metal`)
 	r.Platform = ""
-	must(t, r.Withdraw("3", "bad"))
+	require.NoError(t, r.Withdraw("3", "bad"))
 	fails(t, addMetal("3", AddOptions{}), "withdrawn")
 
 	var got string
@@ -45,11 +47,11 @@ func TestPlatformsStayApart(t *testing.T) {
 	}
 
 	file := filepath.Join(t.TempDir(), "bundle")
-	must(t, second(r.Bundle("2", file)))
+	require.NoError(t, second(r.Bundle("2", file)))
 	root, err := FirstRoot(r.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	m, err := Verify(t.Context(), file, VerifyOptions{Root: root})
-	must(t, err)
+	require.NoError(t, err)
 	if bundled := storedPayloads(m); len(bundled) != 1 || bundled[0].Path != "2/x86-64/metal/full.payload" {
 		t.Errorf("bundled %+v", bundled)
 	}
@@ -59,27 +61,27 @@ func TestPlatformsStayApart(t *testing.T) {
 func imageSlot(t *testing.T, version, packages string) string {
 	tree := t.TempDir()
 	goroot, err := exec.Command("go", "env", "GOROOT").Output()
-	must(t, err)
+	require.NoError(t, err)
 	binary, err := os.ReadFile(string(goroot[:len(goroot)-1]) + "/bin/gofmt")
-	must(t, err)
+	require.NoError(t, err)
 	for name, data := range map[string][]byte{"usr/share/corebox/manifest": []byte(packages), "usr/bin/corebox": binary} {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(tree, name)), 0o755))
-		must(t, os.WriteFile(filepath.Join(tree, name), data, 0o644))
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(tree, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(tree, name), data, 0o644))
 	}
 	file := filepath.Join(t.TempDir(), "root.erofs")
 	if output, err := exec.Command("mkfs.erofs", "-x-1", "-Enoinline_data", file, tree).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
 	root, err := os.ReadFile(file)
-	must(t, err)
+	require.NoError(t, err)
 	return payloadtest.Slot(t, version, root)
 }
 
 func TestChangesAreRecorded(t *testing.T) {
 	r := guarded(t)
-	must(t, second(r.Add(t.Context(), imageSlot(t, "1", "libc6 2.41-12 a\nlinux-image-6.12.1+deb13-amd64 6.12.1-1 b\nold 1 c\n"), AddOptions{})))
+	require.NoError(t, second(r.Add(t.Context(), imageSlot(t, "1", "libc6 2.41-12 a\nlinux-image-6.12.1+deb13-amd64 6.12.1-1 b\nold 1 c\n"), AddOptions{})))
 	added, err := r.Add(t.Context(), imageSlot(t, "2", "libc6 2.41-12 a\nlinux-image-6.12.2+deb13-amd64 6.12.2-1 d\n"), AddOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	if got, want := fmt.Sprint(added.Changes), "&{1 [linux-image-amd64 6.12.1-1 -> 6.12.2-1 old 1 (removed)] []}"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

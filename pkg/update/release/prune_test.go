@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -80,22 +82,22 @@ func TestPruneDeletesOnlyItsOwnUnusedFiles(t *testing.T) {
 	first := add(t, r, "1", AddOptions{Schedule: on("stable")})
 	add(t, r, "2", AddOptions{Schedule: on("stable"), Deltas: 1})
 	add(t, r, "3", AddOptions{Schedule: on("stable"), Deltas: 2})
-	must(t, r.Withdraw("2", "bad"))
-	must(t, r.Refresh(RefreshOptions{Root: true}))
+	require.NoError(t, r.Withdraw("2", "bad"))
+	require.NoError(t, r.Refresh(RefreshOptions{Root: true}))
 	foreign := []string{"index.html", "targets/2/notes.payload", "metadata/old.targets.json", "backup/1.targets.json"}
 	for _, name := range foreign {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(r.Dir, name)), 0o755))
-		must(t, os.WriteFile(filepath.Join(r.Dir, name), nil, 0o644))
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(r.Dir, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(r.Dir, name), nil, 0o644))
 	}
 	fails(t, second(r.Prune(PruneOptions{})), "fewer than one")
 
 	planned, err := r.Prune(PruneOptions{Keep: 1, DryRun: true})
-	must(t, err)
+	require.NoError(t, err)
 	if m := verified(t, r); len(m.Releases) != 3 {
 		t.Fatal("a dry run has pruned")
 	}
 	removed, err := r.Prune(PruneOptions{Keep: 1})
-	must(t, err)
+	require.NoError(t, err)
 	if removed.Files != 3 || planned.Files != 3 || exists(filepath.Join(r.Dir, "targets/1")) {
 		t.Errorf("planned %+v and removed %+v; want the 3 payloads of 1 and 2", planned, removed)
 	}
@@ -105,7 +107,7 @@ func TestPruneDeletesOnlyItsOwnUnusedFiles(t *testing.T) {
 	}
 
 	r.Now = func() time.Time { return time.Now().Add(2 * metadataGrace) }
-	must(t, second(r.Prune(PruneOptions{Keep: 1})))
+	require.NoError(t, second(r.Prune(PruneOptions{Keep: 1})))
 	r.Now = nil
 	verified(t, r)
 	if left, _ := filepath.Glob(filepath.Join(r.Dir, "metadata/[0-9]*.[st]*.json")); len(left) != 2 {

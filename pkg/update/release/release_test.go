@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/theupdateframework/go-tuf/v2/metadata/config"
 	"github.com/theupdateframework/go-tuf/v2/metadata/updater"
 
@@ -43,17 +44,10 @@ func TestMain(m *testing.M) {
 
 func clone(t *testing.T, from *Repository) *Repository {
 	dir := t.TempDir()
-	must(t, os.CopyFS(dir, os.DirFS(filepath.Dir(from.Dir))))
+	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Dir(from.Dir))))
 	r := &Repository{Dir: dir + "/repo", Keys: NewKeys(dir+"/keys", "secret")}
 	r.Keys.unlocked = maps.Clone(from.Keys.unlocked)
 	return r
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func fails(t *testing.T, err error, want string) {
@@ -76,23 +70,23 @@ func on(channels ...string) Schedule { return Schedule{Channels: channels} }
 func add(t *testing.T, r *Repository, version string, o AddOptions) manifest.Release {
 	t.Helper()
 	added, err := r.Add(t.Context(), slot(t, version), o)
-	must(t, err)
+	require.NoError(t, err)
 	return added
 }
 
 func verified(t *testing.T, r *Repository) manifest.Manifest {
 	t.Helper()
 	m, err := Verify(t.Context(), r.Dir, VerifyOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	return m
 }
 
 // lose removes up to n of a role's keys.
 func lose(t *testing.T, r *Repository, role string, n int) {
 	s, err := loadPublic(r.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	for _, id := range s.root.Signed.Roles[role].KeyIDs[:n] {
-		must(t, os.RemoveAll(r.besideKeys(KeyFile(role, id))))
+		require.NoError(t, os.RemoveAll(r.besideKeys(KeyFile(role, id))))
 		delete(r.Keys.unlocked, id)
 	}
 }
@@ -116,7 +110,7 @@ func TestDeltas(t *testing.T) {
 	verified(t, r)
 
 	for _, p := range last.Payloads {
-		must(t, os.WriteFile(filepath.Join(r.Dir, fetch.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(r.Dir, fetch.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
 	}
 	_, err := Verify(t.Context(), r.Dir, VerifyOptions{})
 	for _, p := range last.Payloads {
@@ -130,10 +124,10 @@ func TestMistakesChangeNothing(t *testing.T) {
 	add(t, r, "1", AddOptions{Required: true, Schedule: on("alpha")})
 	add(t, r, "2", AddOptions{Schedule: on("alpha")})
 	add(t, r, "3", AddOptions{})
-	must(t, r.Withdraw("3", "loses\ndata"))
+	require.NoError(t, r.Withdraw("3", "loses\ndata"))
 	r.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
 	link := t.TempDir() + "/link"
-	must(t, os.Symlink(r.Dir, link))
+	require.NoError(t, os.Symlink(r.Dir, link))
 	for want, err := range map[string]error{
 		"different contents":      second(r.Add(t.Context(), payloadtest.Slot(t, "2", nil), AddOptions{})),
 		"write 4~rc1":             second(r.Add(t.Context(), slot(t, "4-rc1"), AddOptions{})),
@@ -170,7 +164,7 @@ func TestRolloutKeepsItsPlace(t *testing.T) {
 		t.Helper()
 		now = now.Add(hours * time.Hour)
 		s, err := Read(r.Dir)
-		must(t, err)
+		require.NoError(t, err)
 		if got := s.Releases[0].Channels["stable"].Percent(now); got != want {
 			t.Fatalf("at %g%%, want %g%%", got, want)
 		}
@@ -179,24 +173,24 @@ func TestRolloutKeepsItsPlace(t *testing.T) {
 	add(t, r, "1", AddOptions{Schedule: schedule})
 	add(t, r, "1", AddOptions{Schedule: on("stable")})
 	after(1, 25)
-	must(t, r.Pause("1"))
+	require.NoError(t, r.Pause("1"))
 	after(100, 25)
-	must(t, r.Resume("1"))
+	require.NoError(t, r.Resume("1"))
 	after(1, 50)
-	must(t, r.Promote("1", schedule))
+	require.NoError(t, r.Promote("1", schedule))
 	after(2, 75)
 }
 
 func TestRefreshWithOnlineKeys(t *testing.T) {
 	r := clone(t, template)
 	r.Now = func() time.Time { return time.Now().Add(-3 * day) }
-	must(t, r.Refresh(RefreshOptions{Lifetime: 2 * day}))
+	require.NoError(t, r.Refresh(RefreshOptions{Lifetime: 2 * day}))
 	fails(t, second(Verify(t.Context(), r.Dir, VerifyOptions{})), "timestamp metadata expired")
 	lose(t, r, "root", 3)
 	lose(t, r, "targets", 1)
 	r.Now, r.Keys.unlocked = nil, nil
-	must(t, r.Refresh(RefreshOptions{}))
-	must(t, second(Verify(t.Context(), r.Dir, VerifyOptions{ValidFor: day})))
+	require.NoError(t, r.Refresh(RefreshOptions{}))
+	require.NoError(t, second(Verify(t.Context(), r.Dir, VerifyOptions{ValidFor: day})))
 	fails(t, second(Verify(t.Context(), r.Dir, VerifyOptions{ValidFor: 3 * day})), "nodes will report")
 	fails(t, r.Refresh(RefreshOptions{Targets: true}), "missing key targets-")
 }
@@ -204,12 +198,12 @@ func TestRefreshWithOnlineKeys(t *testing.T) {
 func TestExpiredRootIsRenewed(t *testing.T) {
 	r := clone(t, template)
 	r.Now = func() time.Time { return time.Now().AddDate(-6, 0, 0) }
-	must(t, r.Refresh(RefreshOptions{Root: true, Targets: true}))
+	require.NoError(t, r.Refresh(RefreshOptions{Root: true, Targets: true}))
 	fails(t, second(Verify(t.Context(), r.Dir, VerifyOptions{})), "root metadata expired")
 	r.Now = nil
-	must(t, r.Refresh(RefreshOptions{Root: true}))
+	require.NoError(t, r.Refresh(RefreshOptions{Root: true}))
 	fails(t, second(Verify(t.Context(), r.Dir, VerifyOptions{})), "targets.json has expired")
-	must(t, r.Refresh(RefreshOptions{Targets: true}))
+	require.NoError(t, r.Refresh(RefreshOptions{Targets: true}))
 	verified(t, r)
 }
 
@@ -217,11 +211,11 @@ func TestLostKeysAreRotated(t *testing.T) {
 	r := clone(t, template)
 	full := add(t, r, "1.0~rc1", AddOptions{}).Payloads[0]
 	first, err := os.ReadFile(filepath.Join(r.Dir, RootFile))
-	must(t, err)
+	require.NoError(t, err)
 	for _, role := range Roles() {
 		lose(t, r, role, 1)
 	}
-	must(t, r.Rotate(Roles(), Quorum{Keys: 2}))
+	require.NoError(t, r.Rotate(Roles(), Quorum{Keys: 2}))
 	lose(t, r, "root", 1)
 	fails(t, r.Rotate([]string{"timestamp"}, Quorum{}), "1 of 2 required keys")
 
@@ -229,14 +223,14 @@ func TestLostKeysAreRotated(t *testing.T) {
 	server := httptest.NewServer(http.FileServer(http.Dir(r.Dir)))
 	defer server.Close()
 	cfg, err := config.New(server.URL+"/metadata", first)
-	must(t, err)
+	require.NoError(t, err)
 	cfg.RemoteTargetsURL, cfg.LocalMetadataDir, cfg.LocalTargetsDir = server.URL+"/targets", t.TempDir(), t.TempDir()
 	client, err := updater.New(cfg)
-	must(t, err)
+	require.NoError(t, err)
 	target, err := client.GetTargetInfo(full.Path)
-	must(t, err)
+	require.NoError(t, err)
 	_, _, err = client.DownloadTarget(target, "", "")
-	must(t, err)
+	require.NoError(t, err)
 	for id := range client.GetTrustedMetadataSet().Root.Signed.Keys {
 		if bytes.Contains(first, []byte(id)) {
 			t.Errorf("key %s is still trusted", id)
@@ -247,8 +241,8 @@ func TestLostKeysAreRotated(t *testing.T) {
 func TestAlteredFilesAreNotSigned(t *testing.T) {
 	r := clone(t, template)
 	s, err := loadPublic(r.Dir)
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(r.Dir, s.manifestFile()), []byte(`{"format":1}`), 0o644))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(r.Dir, s.manifestFile()), []byte(`{"format":1}`), 0o644))
 	fails(t, r.Refresh(RefreshOptions{Targets: true}), "does not match its signed hash")
 }
 
@@ -256,24 +250,24 @@ func TestAlteredFilesAreNotSigned(t *testing.T) {
 func TestOnlyTheRootBesideTheKeysIsTrusted(t *testing.T) {
 	r := clone(t, template)
 	root, err := readRoot(r.besideKeys(RootFile))
-	must(t, err)
+	require.NoError(t, err)
 	roles := root.Signed.Roles
 	roles["targets"].KeyIDs = roles["snapshot"].KeyIDs
 	keys, err := r.unlock(root, "root")
-	must(t, err)
+	require.NoError(t, err)
 	data, err := sign(root, keys["root"])
-	must(t, err)
-	must(t, os.WriteFile(r.besideKeys(RootFile), data, 0o644))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(r.besideKeys(RootFile), data, 0o644))
 	fails(t, r.Refresh(RefreshOptions{}), "targets.json is not signed by enough")
 }
 
 func TestAlteredMetadataIsNotSigned(t *testing.T) {
 	s, err := loadPublic(template.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	forged := file{fetch.MetadataFile("root", 2), bytes.Replace(s.rootData, []byte(`"version": 1`), []byte(`"version": 2`), 1)}
 	for _, f := range append(s.files[:3:3], forged) {
 		r := clone(t, template)
-		must(t, os.WriteFile(filepath.Join(r.Dir, f.name), bytes.Replace(f.data, []byte(`"expires": "2`), []byte(`"expires": "3`), 1), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(r.Dir, f.name), bytes.Replace(f.data, []byte(`"expires": "2`), []byte(`"expires": "3`), 1), 0o644))
 		fails(t, r.Refresh(RefreshOptions{}), f.name)
 	}
 }
@@ -332,7 +326,7 @@ func TestCrashBeforeEveryWrite(t *testing.T) {
 			}
 			var crashed []*Repository
 			r.beforeWrite = func(string) error { crashed = append(crashed, clone(t, r)); return nil }
-			must(t, c.change(r))
+			require.NoError(t, c.change(r))
 			if len(crashed) != 6 {
 				t.Fatalf("%d writes", len(crashed))
 			}
@@ -340,7 +334,7 @@ func TestCrashBeforeEveryWrite(t *testing.T) {
 				if !c.lost {
 					verified(t, r)
 				}
-				must(t, r.Refresh(RefreshOptions{}))
+				require.NoError(t, r.Refresh(RefreshOptions{}))
 				if m := verified(t, r); len(m.Releases) != 1 {
 					t.Errorf("write %d: %d releases", i, len(m.Releases))
 				}
@@ -358,7 +352,7 @@ func TestConcurrentPublishersLoseNothing(t *testing.T) {
 		group.Go(func() { _, failures[i] = publisher.Add(t.Context(), dir, AddOptions{}) })
 	}
 	group.Wait()
-	must(t, errors.Join(failures...))
+	require.NoError(t, errors.Join(failures...))
 	if m := verified(t, r); len(m.Releases) != len(failures) {
 		t.Fatalf("%d releases", len(m.Releases))
 	}
@@ -368,7 +362,7 @@ func TestReadSecret(t *testing.T) {
 	good := []string{"a é ", "a é \n", "\ufeffa é \r\n  \r\n"}
 	for _, text := range append(good, "", "\n", "a\nb", "\xff\xfea", "a\x00", strings.Repeat("a", 5000)) {
 		file := t.TempDir() + "/secret"
-		must(t, os.WriteFile(file, []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 		if got, err := ReadSecret(file); (err == nil) != slices.Contains(good, text) || err == nil && got != good[0] {
 			t.Errorf("%.20q: got %q, %v", text, got, err)
 		}

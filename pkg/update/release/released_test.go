@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 )
 
@@ -17,7 +19,7 @@ import (
 // code of that release's nodes.
 func releasedTool(t *testing.T, version string, r *Repository) func(succeeds bool, pattern string, args ...string) {
 	built, err := exec.Command("../../../scripts/released", "binary", version).Output()
-	must(t, err)
+	require.NoError(t, err)
 	return func(succeeds bool, pattern string, args ...string) {
 		t.Helper()
 		cmd := exec.Command(strings.TrimSpace(string(built))+"/corebox", append([]string{"updatectl", "release"}, args...)...)
@@ -37,18 +39,18 @@ func TestRelease020SharesARepository(t *testing.T) {
 	add(t, r, "2", AddOptions{Schedule: on("stable"), Deltas: 1})
 	old(true, "", "add", "--channel", "stable", slot(t, "3"))
 
-	must(t, second(r.Add(t.Context(), metalSlot(t, "9"), AddOptions{Schedule: on("stable")})))
-	must(t, r.Rollback("3", RollbackOptions{}))
-	must(t, second(r.Prune(PruneOptions{Keep: 1})))
+	require.NoError(t, second(r.Add(t.Context(), metalSlot(t, "9"), AddOptions{Schedule: on("stable")})))
+	require.NoError(t, r.Rollback("3", RollbackOptions{}))
+	require.NoError(t, second(r.Prune(PruneOptions{Keep: 1})))
 	old(true, `^VERSION.*\n3 .*withdrawn.*\n2 .*stable\n\n`, "list")
 	old(false, "a newer updatectl", "pause", "2")
 	old(true, "", "refresh")
 
 	bundle := t.TempDir() + "/metal"
-	must(t, second(r.Bundle("9", bundle)))
+	require.NoError(t, second(r.Bundle("9", bundle)))
 	old(false, "0 signed payloads", "verify", "--root", r.besideKeys(RootFile), bundle)
 
-	must(t, r.RotateWith([]string{"root", "targets"}, Quorum{}, &Ceremony{PublicKeys: map[string][]crypto.PublicKey{
+	require.NoError(t, r.RotateWith([]string{"root", "targets"}, Quorum{}, &Ceremony{PublicKeys: map[string][]crypto.PublicKey{
 		"root":    {createKey(t, r.Keys, "root", signertest.RSA)},
 		"targets": {createKey(t, r.Keys, "targets", signertest.ECDSA)},
 	}}))
@@ -62,15 +64,15 @@ func TestRelease030SharesARepository(t *testing.T) {
 	old(true, "", "add", "--channel", "stable", signedSlot(t, "1", nil))
 	old(true, "", "add", "--channel", "stable", signedSlot(t, "2", nil))
 	old(true, "", "prune", "--keep", "1")
-	must(t, second(r.Add(t.Context(), signedSlot(t, "2", bootKeys(t)), AddOptions{Schedule: on("stable"), Beside: true})))
+	require.NoError(t, second(r.Add(t.Context(), signedSlot(t, "2", bootKeys(t)), AddOptions{Schedule: on("stable"), Beside: true})))
 	old(true, "paused", "pause", "2")
-	must(t, r.Resume("2"))
+	require.NoError(t, r.Resume("2"))
 	fails(t, second(r.Add(t.Context(), slot(t, "1"), AddOptions{})), "published with different contents") // although it is pruned
 
 	files := t.TempDir()
-	must(t, os.WriteFile(files+"/corebox-3.iso", []byte("3"), 0o644))
-	must(t, second(r.Add(t.Context(), signedSlot(t, "3", nil), AddOptions{Schedule: on("stable"), Deltas: 1, Files: files, Site: "https://example.com"})))
-	must(t, second(r.Prune(PruneOptions{Keep: 1})))
+	require.NoError(t, os.WriteFile(files+"/corebox-3.iso", []byte("3"), 0o644))
+	require.NoError(t, second(r.Add(t.Context(), signedSlot(t, "3", nil), AddOptions{Schedule: on("stable"), Deltas: 1, Files: files, Site: "https://example.com"})))
+	require.NoError(t, second(r.Prune(PruneOptions{Keep: 1})))
 	old(true, `(?m)^3 +x86-64/default .*stable$`, "list")
 	old(false, "a newer updatectl", "pause", "3")
 	old(true, "", "refresh")

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	ociremote "github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -23,22 +24,22 @@ func inRegistry(t *testing.T) (string, *Repository) {
 	t.Cleanup(server.Close)
 	location, r := "oci+"+server.URL+"/corebox/updates", clone(t, template)
 	r.Guarded = true
-	must(t, r.At(t.Context(), location, func() error { return second(r.Mirror(t.Context(), template.Dir, MirrorOptions{})) }))
+	require.NoError(t, r.At(t.Context(), location, func() error { return second(r.Mirror(t.Context(), template.Dir, MirrorOptions{})) }))
 	return location, r
 }
 
 func verifiedAt(t *testing.T, location string) manifest.Manifest {
 	t.Helper()
 	root, err := FirstRoot(template.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	m, err := Verify(t.Context(), location, VerifyOptions{Root: root})
-	must(t, err)
+	require.NoError(t, err)
 	return m
 }
 
 func addAt(t *testing.T, r *Repository, location, version string) error {
 	files := t.TempDir()
-	must(t, os.WriteFile(files+"/corebox-"+version+".iso", []byte(version), 0o644))
+	require.NoError(t, os.WriteFile(files+"/corebox-"+version+".iso", []byte(version), 0o644))
 	return r.At(t.Context(), location, func() error {
 		return second(r.Add(t.Context(), slot(t, version), AddOptions{Schedule: on("stable"), Deltas: 1, Files: files}))
 	})
@@ -46,7 +47,7 @@ func addAt(t *testing.T, r *Repository, location, version string) error {
 
 func TestInterruptedUploadsCanBeRepeated(t *testing.T) {
 	location, r := inRegistry(t)
-	must(t, addAt(t, r, location, "1"))
+	require.NoError(t, addAt(t, r, location, "1"))
 	errCut := errors.New("cut")
 	for limit := 0; ; limit++ {
 		writes := 0
@@ -70,13 +71,13 @@ func TestInterruptedUploadsCanBeRepeated(t *testing.T) {
 
 func TestAnotherPublishersChangeIsKept(t *testing.T) {
 	location, r := inRegistry(t)
-	must(t, addAt(t, r, location, "1"))
+	require.NoError(t, addAt(t, r, location, "1"))
 	other := clone(t, template)
 	r.beforeWrite = func(string) error {
 		r.beforeWrite = nil
 		return other.At(t.Context(), location, func() error { return other.Withdraw("1", "broken") })
 	}
-	must(t, addAt(t, r, location, "2"))
+	require.NoError(t, addAt(t, r, location, "2"))
 	if releases := verifiedAt(t, location).Releases; releases[0].Withdrawn == "" || len(releases) != 2 {
 		t.Errorf("the registry has %+v", releases)
 	}
@@ -85,14 +86,14 @@ func TestAnotherPublishersChangeIsKept(t *testing.T) {
 func TestPruningARegistry(t *testing.T) {
 	location, r := inRegistry(t)
 	for _, version := range []string{"1", "2"} {
-		must(t, addAt(t, r, location, version))
+		require.NoError(t, addAt(t, r, location, version))
 	}
 	prune := func() (removed Removed, names string) {
-		must(t, r.At(t.Context(), location, func() (err error) {
+		require.NoError(t, r.At(t.Context(), location, func() (err error) {
 			removed, err = r.Prune(PruneOptions{Keep: 1})
 			return err
 		}))
-		must(t, r.At(t.Context(), location, func() error {
+		require.NoError(t, r.At(t.Context(), location, func() error {
 			for name := range r.remote.listed {
 				names += name + " "
 			}
@@ -110,8 +111,8 @@ func TestWrongDestinations(t *testing.T) {
 	location, r := inRegistry(t)
 	host := strings.TrimPrefix(location, "oci+http://")
 	tag, err := name.NewTag(host+":image", name.Insecure)
-	must(t, err)
-	must(t, ociremote.Write(tag, empty.Image))
+	require.NoError(t, err)
+	require.NoError(t, ociremote.Write(tag, empty.Image))
 	for location, want := range map[string]string{
 		location + ":image":           "something else than an update repository",
 		location + ":empty":           "cannot find a repository in " + location + ":empty",

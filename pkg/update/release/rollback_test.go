@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -66,7 +68,7 @@ func TestRollbackTargets(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m := history(t, c.history)
 			found, err := find(&m, "", "5")
-			must(t, err)
+			require.NoError(t, err)
 			targets, err := rollbackTargets(found[0], c.to, time.Now())
 			outcome(t, err, c.refusal)
 			if got := fmt.Sprint(targets); got != "map["+c.want+"]" {
@@ -81,8 +83,8 @@ func TestRollbackWithdraws(t *testing.T) {
 	add(t, r, "1", AddOptions{Schedule: on("stable")})
 	add(t, r, "2", AddOptions{Schedule: on("stable")})
 	fails(t, r.Rollback("1", RollbackOptions{}), "no older release")
-	must(t, r.Rollback("2", RollbackOptions{Reason: "loses data"}))
-	must(t, r.Rollback("2", RollbackOptions{}))
+	require.NoError(t, r.Rollback("2", RollbackOptions{Reason: "loses data"}))
+	require.NoError(t, r.Rollback("2", RollbackOptions{}))
 	m := verified(t, r)
 	if target, ok := m.RollbackTarget("2", "stable"); !ok || target.Image.Version != "1" || m.Releases[1].Withdrawn != "loses data" {
 		t.Errorf("got %+v", m)
@@ -90,7 +92,7 @@ func TestRollbackWithdraws(t *testing.T) {
 
 	log := ""
 	r.Log = func(line string) { log += line }
-	must(t, r.Withdraw("1", "bad too"))
+	require.NoError(t, r.Withdraw("1", "bad too"))
 	if !strings.Contains(log, "nodes that run 2 can no longer return to 1") {
 		t.Errorf("logged %q", log)
 	}
@@ -105,10 +107,10 @@ func TestRollbackNamesTheNodesThatStay(t *testing.T) {
 		warning, _, _ := strings.Cut(line, ";")
 		log += warning + "\n"
 	}
-	must(t, r.Rollback("3", RollbackOptions{}))
-	must(t, r.Rollback("2", RollbackOptions{}))
-	must(t, r.Promote("1", on("beta")))
-	must(t, r.Rollback("2", RollbackOptions{}))
+	require.NoError(t, r.Rollback("3", RollbackOptions{}))
+	require.NoError(t, r.Rollback("2", RollbackOptions{}))
+	require.NoError(t, r.Promote("1", on("beta")))
+	require.NoError(t, r.Rollback("2", RollbackOptions{}))
 	if log != "warning: nodes on beta stay on 2\nwarning: nodes that run 3 can no longer return to 2 on beta\n" {
 		t.Errorf("logged %q", log)
 	}

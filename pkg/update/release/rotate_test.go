@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 )
 
@@ -22,9 +24,9 @@ func TestFailedRotationKeepsTheOldKeys(t *testing.T) {
 		}
 		fails(t, r.Rotate([]string{"root"}, Quorum{Keys: 1}), want)
 		r.beforeWrite = nil
-		must(t, r.Refresh(RefreshOptions{}))
+		require.NoError(t, r.Refresh(RefreshOptions{}))
 		r.Keys = clone(t, template).Keys
-		must(t, r.Refresh(RefreshOptions{Root: true}))
+		require.NoError(t, r.Refresh(RefreshOptions{Root: true}))
 		verified(t, r)
 	}
 }
@@ -32,22 +34,22 @@ func TestFailedRotationKeepsTheOldKeys(t *testing.T) {
 func TestGapInTheRootsIsRefused(t *testing.T) {
 	r := clone(t, template)
 	for range 2 {
-		must(t, r.Refresh(RefreshOptions{Root: true}))
+		require.NoError(t, r.Refresh(RefreshOptions{Root: true}))
 	}
-	must(t, os.Remove(filepath.Join(r.Dir, fetch.MetadataFile("root", 2))))
+	require.NoError(t, os.Remove(filepath.Join(r.Dir, fetch.MetadataFile("root", 2))))
 	fails(t, r.Refresh(RefreshOptions{}), "lacks metadata/2.root.json")
 }
 
 func TestForgedLifetimeIsNotInherited(t *testing.T) {
 	r := clone(t, template)
-	must(t, r.locked(func(s *state) error {
+	require.NoError(t, r.locked(func(s *state) error {
 		keys, err := r.unlock(s.root, "snapshot", "timestamp")
-		must(t, err)
+		require.NoError(t, err)
 		return r.publish(s, keys, 100*365*day)
 	}))
-	must(t, r.Rotate([]string{"timestamp"}, Quorum{}))
+	require.NoError(t, r.Rotate([]string{"timestamp"}, Quorum{}))
 	s, err := loadPublic(r.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	if time.Until(s.timestamp.Expires) > defaultLifetime {
 		t.Errorf("the timestamp expires on %v", s.timestamp.Expires)
 	}

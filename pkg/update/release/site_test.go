@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestSite(t *testing.T) {
@@ -34,19 +36,19 @@ func TestSite(t *testing.T) {
 		openssl pkeyutl -verify -pubin -inkey targets.pem -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`
 	const good = "(?s)Verified Successfully.*corebox-2-linux-amd64.tar.gz: OK.*linux_6.source.tar: OK"
 	shell(check, true, good)
-	must(t, r.Rotate([]string{"targets"}, Quorum{}))
+	require.NoError(t, r.Rotate([]string{"targets"}, Quorum{}))
 	shell(`mv targets.pem old.pem; `+check+`; ! cmp old.pem targets.pem`, true, good)
-	must(t, second(r.Prune(PruneOptions{Keep: 2}))) // the old signatures, which a mirror does not take
+	require.NoError(t, second(r.Prune(PruneOptions{Keep: 2}))) // the old signatures, which a mirror does not take
 
 	mirror := &Repository{Dir: t.TempDir()}
-	must(t, second(mirror.Mirror(t.Context(), r.Dir, MirrorOptions{})))
+	require.NoError(t, second(mirror.Mirror(t.Context(), r.Dir, MirrorOptions{})))
 	verified(t, mirror)
 	shell(`diff -r -x .lock "$WWW/files" `+mirror.Dir+`/files; cmp "$WWW/index.html" `+mirror.Dir+"/index.html", true, "")
 
-	must(t, r.Pause("2"))
+	require.NoError(t, r.Pause("2"))
 	shell(install, true, "version 1")
 	file, err := DownloadFile(t.Context(), r.Dir, t.TempDir(), FileOptions{Suffix: "amd64.tar.gz"})
-	must(t, err)
+	require.NoError(t, err)
 	shell("cmp 1/corebox-1-linux-amd64.tar.gz "+file, true, "")
 	shell(`rm prefix/bin/box; echo 'echo mine' >prefix/bin/box; `+install, false, "belongs to another program")
 
@@ -54,16 +56,16 @@ func TestSite(t *testing.T) {
 	shell("test ! -e prefix", true, "")
 	fails(t, second(DownloadFile(t.Context(), r.Dir, t.TempDir(), FileOptions{Suffix: "amd64.tar.gz"})), "does not match its signed hash")
 	fails(t, second(Verify(t.Context(), r.Dir, VerifyOptions{Version: "1"})), "corebox-1-linux-amd64.tar.gz")
-	must(t, second(Verify(t.Context(), r.Dir, VerifyOptions{Version: "2"})))
-	must(t, second(Verify(t.Context(), r.Dir, VerifyOptions{Version: "1", Platform: "arm64/default"})))
+	require.NoError(t, second(Verify(t.Context(), r.Dir, VerifyOptions{Version: "2"})))
+	require.NoError(t, second(Verify(t.Context(), r.Dir, VerifyOptions{Version: "1", Platform: "arm64/default"})))
 
-	must(t, r.Withdraw("1", "broken"))
+	require.NoError(t, r.Withdraw("1", "broken"))
 	shell(install, false, "cannot find a stable release")
-	must(t, r.Resume("2"))
-	must(t, second(r.Prune(PruneOptions{Keep: 1})))
+	require.NoError(t, r.Resume("2"))
+	require.NoError(t, second(r.Prune(PruneOptions{Keep: 1})))
 	shell(`cd "$WWW"; echo $(find files -type f -name '*linux*' -printf '%f\n' | sort)`, true, "^corebox-2-linux-amd64.tar.gz corebox-2-linux-arm64.tar.gz linux_6.source.tar\n$")
 
-	must(t, os.WriteFile(home+"/1/a'b", nil, 0o644))
+	require.NoError(t, os.WriteFile(home+"/1/a'b", nil, 0o644))
 	fails(t, second(r.Add(t.Context(), slot(t, "3"), AddOptions{Files: home + "/1"})), "invalid size, hash or name")
 	fails(t, second(r.Add(t.Context(), slot(t, "3"), AddOptions{Site: "https://example.com/$(id)"})), "cannot use the site")
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -16,7 +18,7 @@ import (
 func backup(t *testing.T, r *Repository) *Repository {
 	copied := *r
 	copied.Dir = t.TempDir()
-	must(t, os.CopyFS(copied.Dir, os.DirFS(r.Dir)))
+	require.NoError(t, os.CopyFS(copied.Dir, os.DirFS(r.Dir)))
 	return &copied
 }
 
@@ -31,7 +33,7 @@ func TestStaleCopyIsNotSigned(t *testing.T) {
 			add(t, r, "1", AddOptions{Schedule: on("stable")})
 			add(t, r, "2", AddOptions{Schedule: on("stable")})
 			stale := backup(t, r)
-			must(t, change(r))
+			require.NoError(t, change(r))
 			stale.beforeWrite = func(name string) error { t.Errorf("wrote %s", name); return nil }
 			for _, err := range []error{
 				stale.Promote("1", on("beta")),
@@ -44,7 +46,7 @@ func TestStaleCopyIsNotSigned(t *testing.T) {
 			} {
 				fails(t, err, "it lacks "+lacks)
 			}
-			must(t, r.Refresh(RefreshOptions{}))
+			require.NoError(t, r.Refresh(RefreshOptions{}))
 		})
 	}
 }
@@ -53,17 +55,17 @@ func TestCopiesThatOtherKeysSigned(t *testing.T) {
 	r := guarded(t)
 	add(t, r, "1", AddOptions{Schedule: on("stable")})
 	add(t, r, "2", AddOptions{Schedule: on("stable")})
-	must(t, r.Withdraw("2", "bad"))
+	require.NoError(t, r.Withdraw("2", "bad"))
 	fork := clone(t, r)
 	fork.Now = func() time.Time { return time.Now().Add(time.Hour) }
-	must(t, fork.Promote("1", on("beta")))
+	require.NoError(t, fork.Promote("1", on("beta")))
 	fork.Keys, fork.Guarded = r.Keys, true
-	must(t, fork.Refresh(RefreshOptions{})) // it is ahead, and lacks nothing
+	require.NoError(t, fork.Refresh(RefreshOptions{})) // it is ahead, and lacks nothing
 
 	other := clone(t, fork)
-	must(t, fork.Rollback("2", RollbackOptions{}))
+	require.NoError(t, fork.Rollback("2", RollbackOptions{}))
 	other.Now = func() time.Time { return time.Now().Add(2 * time.Hour) }
-	must(t, other.Pause("1"))
+	require.NoError(t, other.Pause("1"))
 	other.Keys, other.Guarded = r.Keys, true
 	fails(t, other.Refresh(RefreshOptions{}), "lacks the rollback of 2")
 }
@@ -78,19 +80,19 @@ func TestRestore(t *testing.T) {
 	restored := backup(t, r)
 	add(t, r, "4", AddOptions{Schedule: on("stable")})
 	add(t, r, "5", AddOptions{})
-	must(t, r.Rollback("4", RollbackOptions{}))
-	must(t, r.Rollback("3", RollbackOptions{}))
-	must(t, r.Pause("1"))
+	require.NoError(t, r.Rollback("4", RollbackOptions{}))
+	require.NoError(t, r.Rollback("3", RollbackOptions{}))
+	require.NoError(t, r.Pause("1"))
 	before, err := loadPublic(r.Dir)
-	must(t, err)
+	require.NoError(t, err)
 
-	must(t, restored.Restore())
+	require.NoError(t, restored.Restore())
 	m := verified(t, restored)
 	if target, _ := m.RollbackTarget("4", "stable"); target.Image.Version != "2" || !m.Releases[0].Channels["stable"].Paused || len(m.Releases) != 4 {
 		t.Errorf("restored %+v", m)
 	}
 	after, err := loadPublic(restored.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	if after.targets.Version <= before.timestamp.Version {
 		t.Errorf("nodes that saw version %d refuse version %d", before.timestamp.Version, after.targets.Version)
 	}
@@ -136,7 +138,7 @@ func TestWhatARestoreMakesOfABackup(t *testing.T) {
 
 func TestDamagedRecord(t *testing.T) {
 	r := guarded(t)
-	must(t, os.WriteFile(r.besideKeys(lastSignedFile), []byte("{"), 0o644))
+	require.NoError(t, os.WriteFile(r.besideKeys(lastSignedFile), []byte("{"), 0o644))
 	fails(t, r.Refresh(RefreshOptions{}), "delete that file")
 }
 
@@ -146,7 +148,7 @@ func TestUnwritableRecordOnlyWarns(t *testing.T) {
 	r.beforeWrite = func(string) error {
 		return os.MkdirAll(filepath.Join(r.besideKeys(lastSignedFile), "in-the-way"), 0o755)
 	}
-	must(t, r.Refresh(RefreshOptions{}))
+	require.NoError(t, r.Refresh(RefreshOptions{}))
 	if !strings.Contains(log, "cannot recognize a stale copy") {
 		t.Errorf("logged %q", log)
 	}
@@ -156,15 +158,15 @@ func TestStaleCopyIsNotBundled(t *testing.T) {
 	r, file := guarded(t), filepath.Join(t.TempDir(), "bundle")
 	add(t, r, "1", AddOptions{Schedule: on("stable")})
 	stale := backup(t, r)
-	must(t, second(stale.Bundle("1", file)))
-	must(t, r.Withdraw("1", "bad"))
+	require.NoError(t, second(stale.Bundle("1", file)))
+	require.NoError(t, r.Withdraw("1", "bad"))
 	fails(t, second(stale.Bundle("1", file)), "it lacks the withdrawal of 1")
 
 	// Neither the keys of another repository nor missing ones are an obstacle.
-	must(t, os.WriteFile(r.besideKeys(RootFile), []byte("{}"), 0o644))
-	must(t, second(stale.Bundle("1", file)))
+	require.NoError(t, os.WriteFile(r.besideKeys(RootFile), []byte("{}"), 0o644))
+	require.NoError(t, second(stale.Bundle("1", file)))
 	for _, keys := range []*Keys{nil, {Dirs: []string{t.TempDir()}}} {
 		stale.Keys = keys
-		must(t, second(stale.Bundle("1", file)))
+		require.NoError(t, second(stale.Bundle("1", file)))
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
@@ -30,7 +32,7 @@ func TestVerifyAppliesEveryPayload(t *testing.T) {
 			_, what, _ := strings.Cut(line, " ")
 			done = append(done, what)
 		}
-		must(t, second(Verify(t.Context(), r.Dir, c.options)))
+		require.NoError(t, second(Verify(t.Context(), r.Dir, c.options)))
 		slices.Sort(done)
 		if got := strings.Join(done, ", "); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
@@ -41,7 +43,7 @@ func TestVerifyAppliesEveryPayload(t *testing.T) {
 func TestDownloadGivesTheSignedSlot(t *testing.T) {
 	r, dir := clone(t, template), t.TempDir()
 	added := add(t, r, "1", AddOptions{Schedule: on("stable")})
-	must(t, second(Download(t.Context(), r.Dir, dir, DownloadOptions{})))
+	require.NoError(t, second(Download(t.Context(), r.Dir, dir, DownloadOptions{})))
 	if got, err := payload.Describe(dir); err != nil || got != added.Image {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -51,10 +53,10 @@ func TestSlotThatChangesDuringAnAddIsNotSigned(t *testing.T) {
 	r, dir := clone(t, template), slot(t, "1")
 	other := payloadtest.Slot(t, "1", []byte("a second build"))
 	link := filepath.Join(t.TempDir(), "slot")
-	must(t, os.Symlink(dir, link))
+	require.NoError(t, os.Symlink(dir, link))
 	r.Log = func(string) { // it is told before the payload is created
-		must(t, os.Remove(link))
-		must(t, os.Symlink(other, link))
+		require.NoError(t, os.Remove(link))
+		require.NoError(t, os.Symlink(other, link))
 	}
 	fails(t, second(r.Add(t.Context(), link, AddOptions{})), "it changed while")
 	if signed := verified(t, r).Releases; len(signed) > 0 {
@@ -65,8 +67,8 @@ func TestSlotThatChangesDuringAnAddIsNotSigned(t *testing.T) {
 func TestMirrorDoesNotGoBackToAnOlderTimestamp(t *testing.T) {
 	source, mirror := guarded(t), &Repository{Dir: t.TempDir()}
 	older := backup(t, source)
-	must(t, source.Refresh(RefreshOptions{}))
-	must(t, second(mirror.Mirror(t.Context(), source.Dir, MirrorOptions{})))
+	require.NoError(t, source.Refresh(RefreshOptions{}))
+	require.NoError(t, second(mirror.Mirror(t.Context(), source.Dir, MirrorOptions{})))
 	fails(t, second(mirror.Mirror(t.Context(), older.Dir, MirrorOptions{})), "it is newer than the source")
 }
 

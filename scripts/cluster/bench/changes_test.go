@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 )
 
 func register(b *testing.B, n *node, name string) {
-	must(b, discovery.Register(n.Root, discovery.Registration{Name: name, Port: "80", Check: "none"}))
+	require.NoError(b, discovery.Register(n.Root, discovery.Registration{Name: name, Port: "80", Check: "none"}))
 }
 
 func dialAll(b *testing.B, nodes []*node) (conns []net.Conn) {
@@ -40,7 +42,7 @@ func change(b *testing.B, nodes []*node, changes int) (times []time.Duration) {
 		if add {
 			register(b, n, name)
 		} else {
-			must(b, discovery.Deregister(n.Root, name, 0))
+			require.NoError(b, discovery.Deregister(n.Root, name, 0))
 		}
 		awaitEverywhere(b, conns, name, add)
 		times = append(times, time.Since(began))
@@ -89,7 +91,7 @@ func find(b *testing.B, replicas []*node, leader bool) *node {
 	for _, n := range replicas {
 		store := n.Store()
 		status, err := store.Status(ctx, store.Endpoints()[0])
-		if must(b, err); status.Leader == status.Header.MemberId == leader {
+		if require.NoError(b, err); status.Leader == status.Header.MemberId == leader {
 			return n
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -34,25 +35,18 @@ func samples(n int) int {
 	return n
 }
 
-func must(b *testing.B, err error) {
-	b.Helper()
-	if err != nil {
-		b.Fatal(err)
-	}
-}
-
 // useBuild has the nodes run build/corebox.
 func useBuild(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Fatal("network namespaces need root")
 	}
 	program, err := filepath.Abs("../../../build/corebox")
-	must(b, err)
+	require.NoError(b, err)
 	_, err = os.Stat(program)
-	must(b, err)
+	require.NoError(b, err)
 	bin := b.TempDir()
 	for _, name := range []string{"kvd", "noded", "nodectl"} {
-		must(b, os.Symlink(program, filepath.Join(bin, name)))
+		require.NoError(b, os.Symlink(program, filepath.Join(bin, name)))
 	}
 	b.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 }
@@ -81,24 +75,24 @@ func putAll(b *testing.B, store *clientv3.Client, pair func(i int) (key, value s
 	}
 	for chunk := range slices.Chunk(ops, 100) {
 		_, err := store.Txn(b.Context()).Then(chunk...).Commit()
-		must(b, err)
+		require.NoError(b, err)
 	}
 }
 
 // anonymous returns a process's anonymous memory in MiB.
 func anonymous(b *testing.B, pid int) float64 {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	must(b, err)
+	require.NoError(b, err)
 	_, rest, _ := strings.Cut(string(status), "RssAnon:")
 	kib, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
-	must(b, err)
+	require.NoError(b, err)
 	return kib / 1024
 }
 
 func cpuTime(b *testing.B, pids ...int) (total time.Duration) {
 	for _, pid := range pids {
 		p, err := proc.Root.Process(pid)
-		must(b, err)
+		require.NoError(b, err)
 		total += time.Duration(p.Time()) * time.Second / proc.Ticks
 	}
 	return total

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // usage is what the replicas have done together.
@@ -44,13 +46,13 @@ func (m *meter) measure(b *testing.B) (u usage) {
 	u.sent = -float64(m.scraped)
 	for _, n := range m.replicas {
 		conn, err := n.Dial(b.Context(), "tcp", "127.0.0.1:2379")
-		must(b, err)
-		must(b, conn.SetDeadline(time.Now().Add(time.Minute)))
+		require.NoError(b, err)
+		require.NoError(b, conn.SetDeadline(time.Now().Add(time.Minute)))
 		_, err = io.WriteString(conn, "GET /metrics HTTP/1.0\r\n\r\n") // so the body is not chunked
-		must(b, err)
+		require.NoError(b, err)
 		text, err := io.ReadAll(conn)
-		must(b, err)
-		must(b, conn.Close())
+		require.NoError(b, err)
+		require.NoError(b, conn.Close())
 		m.scraped += len(text)
 		u.entries = max(u.entries, sum(b, string(text), "etcd_server_proposals_committed_total"))
 		u.requests += sum(b, string(text), "grpc_server_msg_received_total")
@@ -68,7 +70,7 @@ func sum(b *testing.B, metrics, name string) (total float64) {
 	for line := range strings.Lines(metrics) {
 		if fields := strings.Fields(line); strings.HasPrefix(line, name) {
 			value, err := strconv.ParseFloat(fields[len(fields)-1], 64)
-			must(b, err)
+			require.NoError(b, err)
 			total += value
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -58,14 +59,14 @@ func BenchmarkNodes(b *testing.B) {
 // limit for the others, which is 1,024 by default.
 func introduce(b *testing.B, to, other *node) {
 	var address net.HardwareAddr
-	must(b, other.Do(func() error {
+	require.NoError(b, other.Do(func() error {
 		link, err := netlink.LinkByName("eth0")
 		if err == nil {
 			address = link.Attrs().HardwareAddr
 		}
 		return err
 	}))
-	must(b, to.Do(func() error {
+	require.NoError(b, to.Do(func() error {
 		link, err := netlink.LinkByName("eth0")
 		if err != nil {
 			return err

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	access "github.com/corebox-os/corebox/pkg/cluster/local"
@@ -58,14 +59,14 @@ func load(b *testing.B, n *node, address string, duration time.Duration) int64 {
 	for i := range queries {
 		var err error
 		queries[i], err = query(fmt.Sprint("s", i)).Pack()
-		must(b, err)
+		require.NoError(b, err)
 	}
 	var answered atomic.Int64
 	var clients sync.WaitGroup
 	end := time.Now().Add(duration)
 	for range 16 {
 		conn := dialDNS(b, n, address)
-		must(b, conn.SetDeadline(end.Add(10*time.Second)))
+		require.NoError(b, conn.SetDeadline(end.Add(10*time.Second)))
 		clients.Go(func() {
 			for reply := make([]byte, 512); time.Now().Before(end); answered.Add(1) {
 				i := rand.N(catalogSize)
@@ -84,7 +85,7 @@ func load(b *testing.B, n *node, address string, duration time.Duration) int64 {
 
 func startPeer(b *testing.B, n *node, program string, args ...string) int {
 	cmd := n.Command(append([]string{*peers + "/" + program}, args...)...)
-	must(b, n.Start(cmd))
+	require.NoError(b, n.Start(cmd))
 	b.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	return cmd.Process.Pid
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
@@ -57,7 +58,7 @@ func newFleet(b *testing.B, size int, heartbeat time.Duration) *fleet {
 
 func loadAverage(b *testing.B) string {
 	text, err := os.ReadFile("/proc/loadavg")
-	must(b, err)
+	require.NoError(b, err)
 	return strings.Fields(string(text))[0]
 }
 
@@ -75,7 +76,7 @@ func (f *fleet) step(what string, atOnce int, do func(ctx context.Context, watch
 	for i := 0; i < f.size-3 && ctx.Err() == nil; i++ {
 		all.Go(func() error { return do(ctx, i) })
 	}
-	must(f.B, all.Wait())
+	require.NoError(f.B, all.Wait())
 	report(fmt.Sprintf("%d watchers %s, %d at a time", f.size-3, what, atOnce), time.Since(began).Round(100*time.Millisecond).String())
 }
 
@@ -86,7 +87,7 @@ func (f *fleet) leased() map[string]int64 {
 	created := map[string]int64{}
 	for _, prefix := range []string{layout.Live, layout.Services} {
 		reply, err := f.replicas[0].Store().Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
-		must(f.B, err)
+		require.NoError(f.B, err)
 		for _, kv := range reply.Kvs {
 			created[string(kv.Key)] = kv.CreateRevision
 		}
@@ -144,7 +145,7 @@ func (f *fleet) measureChanges() {
 		if add {
 			register(f.B, n, name)
 		} else {
-			must(f.B, discovery.Deregister(n.Root, name, 0))
+			require.NoError(f.B, discovery.Deregister(n.Root, name, 0))
 		}
 		f.await(name, add)
 		times = append(times, time.Since(began))

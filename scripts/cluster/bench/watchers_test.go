@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -61,14 +62,14 @@ func poll(b *testing.B, what string, done func() bool) {
 func BenchmarkWatchers(b *testing.B) {
 	count := *simulatedWatchers
 	var files unix.Rlimit
-	must(b, unix.Getrlimit(unix.RLIMIT_NOFILE, &files))
+	require.NoError(b, unix.Getrlimit(unix.RLIMIT_NOFILE, &files))
 	if needed := uint64(3*count + 1000); files.Cur < needed || count > 65_000 {
 		b.Fatalf("cannot simulate %d watchers: the most is 65,000, and they need 'ulimit -n %d'", count, needed)
 	}
 	f := newFleet(b, 3+count, *simulatedHeartbeat)
 	host := f.cluster.Add()
 	t, err := token.Parse(f.ticket())
-	must(b, err)
+	require.NoError(b, err)
 	watchers := make([]*clustertest.Simulated, count)
 	seen := &sightings{holders: map[string]map[int]bool{}}
 	f.step("join", 16, func(_ context.Context, i int) (err error) {

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // A world has an owner's clone, a web server with the name updates.test, and a user's Debian.
@@ -59,7 +61,7 @@ func (w world) run(script, pattern string) {
 	w.t.Logf("%s: %s", time.Now().Format(time.TimeOnly), script)
 	cmd := exec.CommandContext(context.WithoutCancel(w.t.Context()), "unshare", "--mount", "bash", "-ec", prelude+script)
 	source, err := filepath.Abs("../../..")
-	must(w.t, err)
+	require.NoError(w.t, err)
 	inherited := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(COREBOX_(RELEASE|BOOT|PUBLISH)_|UPDATE_|MAKE|FLAVOR=|EXTRA=)`).MatchString)
 	cmd.Env = append(inherited, "W="+w.dir, "SOURCE="+source, "ZSTD_CLEVEL=1", "CLIENTS=darwin-arm64", "VULNDB="+w.dir+"/vulndb")
 	var output bytes.Buffer
@@ -90,14 +92,14 @@ func TestChannel(t *testing.T) {
 	w := world{t, t.ArtifactDir()}
 	address := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250))
 	listener, err := net.Listen("tcp", address+":80")
-	must(t, err)
+	require.NoError(t, err)
 	server := http.Server{Handler: http.FileServer(http.Dir(w.dir + "/site"))}
 	go func() { _ = server.Serve(listener) }() // it ends with Close
-	defer func() { must(t, server.Close()) }()
-	must(t, os.WriteFile(w.dir+"/hosts", []byte(contentOf(t, "/etc/hosts")+"\n"+address+" updates.test\n"), 0o644))
+	defer func() { require.NoError(t, server.Close()) }()
+	require.NoError(t, os.WriteFile(w.dir+"/hosts", []byte(contentOf(t, "/etc/hosts")+"\n"+address+" updates.test\n"), 0o644))
 	writeAll(t, w.dir+"/vulndb/index", map[string]string{"db.json": `{"modified": "2000-01-01T00:00:00Z"}`, "modules.json": "[]"})
-	must(t, os.Mkdir(w.dir+"/bin", 0o755))
-	must(t, os.WriteFile(w.dir+"/bin/apt-get", []byte(withoutSources), 0o755))
+	require.NoError(t, os.Mkdir(w.dir+"/bin", 0o755))
+	require.NoError(t, os.WriteFile(w.dir+"/bin/apt-get", []byte(withoutSources), 0o755))
 
 	w.run(`git init -q "$W/owner"; cd "$SOURCE"; [ ! -d build/apt ] || cp -a --reflink=auto build/apt/. "$W/apt"
 		git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$W/owner"
@@ -127,7 +129,7 @@ func TestChannel(t *testing.T) {
 // followChannel boots a node on a Debian without a compiler, and waits until it has taken the next release.
 func (w world) followChannel() {
 	w.run(`mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --include=curl,openssh-client,ovmf,qemu-system-x86,qemu-utils bookworm "$W/debian"`, "")
-	must(w.t, os.WriteFile(w.dir+"/debian/node.yaml", []byte(nodeConfig), 0o644))
+	require.NoError(w.t, os.WriteFile(w.dir+"/debian/node.yaml", []byte(nodeConfig), 0o644))
 	w.run(`user '! command -v cc go git make; curl -fsSL http://updates.test/install.sh | sh'`, "installed corebox in /tmp/.local/bin")
 	defer w.run(`user 'corebox vm destroy'`, "")
 	w.run(`user 'corebox vm up --offline --serve /srv --config /node.yaml --timeout 40m; corebox vm ssh updatectl status'`,

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -29,16 +30,16 @@ func TestJobInARegistry(t *testing.T) {
 	} {
 		t.Setenv(name, value)
 	}
-	must(t, r.setUp())
+	require.NoError(t, r.setUp())
 	t.Setenv(keysVariable, contentOf(t, keys+"/publish.secret"))
 	j, err := r.newJob()
-	must(t, err)
+	require.NoError(t, err)
 	j.settings.Keep = 1
 
 	build := func(version string) {
 		for _, variant := range []string{"", "VARIANT_ID=metal\n"} {
 			slot := payloadtest.SlotWith(t, version, nil, payloadtest.Extras{OSRelease: variant})
-			must(t, j.at(func(release.Summary) error {
+			require.NoError(t, j.at(func(release.Summary) error {
 				_, err := j.signer.Add(t.Context(), slot, release.AddOptions{Schedule: release.Schedule{Channels: []string{beta}}, Deltas: 1})
 				return err
 			}))
@@ -46,10 +47,10 @@ func TestJobInARegistry(t *testing.T) {
 	}
 	finish := func(want string) {
 		t.Helper()
-		must(t, j.promote())
-		must(t, j.prune())
+		require.NoError(t, j.promote())
+		require.NoError(t, j.prune())
 		m, err := release.Verify(t.Context(), j.settings.URL, release.VerifyOptions{Root: j.settings.Root})
-		must(t, err)
+		require.NoError(t, err)
 		for _, platform := range j.settings.Platforms {
 			var got []string
 			for _, r := range m.For(platform).Releases {
@@ -69,9 +70,9 @@ func TestJobInARegistry(t *testing.T) {
 	finish("1:beta,stable 3:beta,stable") // 1 is for the nodes that the waves have not reached
 
 	build("4")
-	must(t, j.at(func(release.Summary) error { return j.signer.Pause("3") }))
+	require.NoError(t, j.at(func(release.Summary) error { return j.signer.Pause("3") }))
 	fails(t, j.promote(), "is paused")
-	must(t, j.at(func(release.Summary) error { return j.signer.Resume("3") }))
+	require.NoError(t, j.at(func(release.Summary) error { return j.signer.Resume("3") }))
 	j.settings.Waves = ""
 	finish("4:beta,stable")
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -66,7 +68,7 @@ func TestARunHasOneVersionForAllPlatforms(t *testing.T) {
 	} {
 		m := manifest.Manifest{Releases: published(c.own), OtherPlatforms: map[manifest.Platform][]manifest.Release{"x86-64/metal": published(c.metal)}}
 		version, err := versionOfRun(m, "0.3.0")
-		must(t, err)
+		require.NoError(t, err)
 		for _, flavor := range []string{"default", "metal"} {
 			p, err := choose(m, options{flavor: flavor, channel: beta, ifChanged: version}, "0.3.0")
 			if err != nil || p.next != c.want || p.named {

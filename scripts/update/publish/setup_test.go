@@ -19,13 +19,6 @@ import (
 	"github.com/corebox-os/corebox/scripts/update/lab"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func fails(t *testing.T, err error, want string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
@@ -36,14 +29,14 @@ func fails(t *testing.T, err error, want string) {
 func contentOf(t *testing.T, file string) string {
 	t.Helper()
 	text, err := os.ReadFile(file)
-	must(t, err)
+	require.NoError(t, err)
 	return string(text)
 }
 
 // inCheckout returns a run in an empty checkout, whose temporary files are the test's.
 func inCheckout(t *testing.T) *run {
 	t.Chdir(t.TempDir())
-	must(t, os.Mkdir("rootfs", 0o755))
+	require.NoError(t, os.Mkdir("rootfs", 0o755))
 	t.Setenv("TMPDIR", t.TempDir())
 	for _, name := range []string{"URL", "TO", "KEYS", "PLATFORMS", "SECURE_BOOT", "VENDOR_CA", "GITHUB", "EXPIRED", keysVariable} {
 		t.Setenv(name, "")
@@ -61,7 +54,7 @@ func serve(t *testing.T, dir string) string {
 // keyNames lists the private keys below a directory, without their IDs.
 func keyNames(t *testing.T, dir string) string {
 	var names []string
-	must(t, filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(name, ".key") {
 			names = append(names, regexp.MustCompile(`[-.].*`).ReplaceAllString(filepath.Base(name), ""))
 		}
@@ -79,24 +72,24 @@ func TestSetUpAndRenew(t *testing.T) {
 	}
 	fails(t, r.setUp(), "from where they would be published")
 	t.Setenv("KEYS", keys)
-	must(t, r.setUp())
+	require.NoError(t, r.setUp())
 	first := contentOf(t, publisher.File)
 	if got := keyNames(t, keys+"/offline"); got != "KEK PK root root root" {
 		t.Errorf("the offline keys are %s", got)
 	}
 	for file, want := range map[string]string{"publish.secret": "db policy snapshot targets timestamp", "renew.secret": "snapshot timestamp"} {
 		dir := t.TempDir()
-		must(t, unpackSecret(contentOf(t, keys+"/"+file), dir))
+		require.NoError(t, unpackSecret(contentOf(t, keys+"/"+file), dir))
 		if got := keyNames(t, dir); got != want || strings.Contains(contentOf(t, dir+"/"+passphraseFile), "owner") {
 			t.Errorf("%s has %s", file, got)
 		}
 	}
 
-	must(t, os.RemoveAll(keys+"/offline"))
+	require.NoError(t, os.RemoveAll(keys+"/offline"))
 	t.Setenv("URL", "")
 	env := contentOf(t, keys+"/env") + "export AWS_ACCESS_KEY_ID=mine\n"
 	require.NoError(t, os.WriteFile(keys+"/env", []byte(env), 0o600))
-	must(t, r.setUp())
+	require.NoError(t, r.setUp())
 	require.Equal(t, env, contentOf(t, keys+"/env"))
 	if again := contentOf(t, publisher.File); again != first || !strings.Contains(first, `"url": "`+server.URL+`"`) {
 		t.Errorf("the set-up wrote\n%s\nand then\n%s", first, again)
@@ -111,7 +104,7 @@ func TestSetUpAndRenew(t *testing.T) {
 	t.Setenv(keysVariable, secret[:len(secret)/2])
 	fails(t, r.renew(), "the whole content")
 	t.Setenv(keysVariable, secret)
-	must(t, r.renew())
+	require.NoError(t, r.renew())
 	if contentOf(t, site+"/metadata/timestamp.json") == before || os.Getenv(keysVariable) != "" {
 		t.Error("the timestamp is not renewed, or build steps would inherit the keys")
 	}
@@ -125,15 +118,15 @@ func TestInterruptedRecoveryOfTheKeys(t *testing.T) {
 	for name, value := range map[string]string{"URL": serve(t, t.TempDir()), "TO": t.TempDir(), "KEYS": keys, "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
 		t.Setenv(name, value)
 	}
-	must(t, r.setUp())
+	require.NoError(t, r.setUp())
 	boot := filepath.Join(keys, "online", bootKeys)
 	before := contentOf(t, boot+"/db.key")
-	must(t, os.RemoveAll(keys+"/online"))
-	must(t, os.Mkdir(keys+"/online", 0o700))
-	must(t, os.WriteFile(boot, nil, 0o600)) // which stops the recovery after the release keys
+	require.NoError(t, os.RemoveAll(keys+"/online"))
+	require.NoError(t, os.Mkdir(keys+"/online", 0o700))
+	require.NoError(t, os.WriteFile(boot, nil, 0o600)) // which stops the recovery after the release keys
 	fails(t, r.setUp(), "cannot recover")
-	must(t, os.Remove(boot))
-	must(t, r.setUp())
+	require.NoError(t, os.Remove(boot))
+	require.NoError(t, r.setUp())
 	if contentOf(t, boot+"/db.key") != before {
 		t.Error("the channel has another db key")
 	}
@@ -145,16 +138,16 @@ func TestOwnersMishaps(t *testing.T) {
 	for name, value := range map[string]string{"URL": url + "/old", "TO": site, "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
 		t.Setenv(name, value)
 	}
-	must(t, r.setUp())
+	require.NoError(t, r.setUp())
 	first, err := publisher.Read()
-	must(t, err)
+	require.NoError(t, err)
 	secret := contentOf(t, keys+"/renew.secret")
 
-	must(t, os.RemoveAll(keys+"/online"))
+	require.NoError(t, os.RemoveAll(keys+"/online"))
 	t.Setenv("URL", url+"/new")
-	must(t, r.setUp())
+	require.NoError(t, r.setUp())
 	moved, err := publisher.Read()
-	must(t, err)
+	require.NoError(t, err)
 	if string(moved.Root) != string(first.Root) || !strings.Contains(contentOf(t, site+"/install.sh"), "site='"+url+"/new'") {
 		t.Error("the channel has lost its root, or its script has the old address")
 	}
@@ -170,7 +163,7 @@ func TestOwnersMishaps(t *testing.T) {
 
 	t.Setenv("TO", t.TempDir())
 	t.Setenv("KEYS", t.TempDir())
-	must(t, r.setUp())
+	require.NoError(t, r.setUp())
 	t.Setenv(keysVariable, secret)
 	fails(t, r.renew(), "is another channel's")
 }
@@ -180,8 +173,8 @@ func TestSecureBootTurnedOnWithoutKeys(t *testing.T) {
 	for name, value := range map[string]string{"URL": serve(t, t.TempDir()), "TO": t.TempDir(), "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
 		t.Setenv(name, value)
 	}
-	must(t, r.setUp())
-	must(t, os.WriteFile(publisher.File, []byte(strings.Replace(contentOf(t, publisher.File), "false", "true", 1)), 0o644))
+	require.NoError(t, r.setUp())
+	require.NoError(t, os.WriteFile(publisher.File, []byte(strings.Replace(contentOf(t, publisher.File), "false", "true", 1)), 0o644))
 	t.Setenv(keysVariable, contentOf(t, keys+"/publish.secret"))
 	fails(t, r.job(), "run 'make publisher' again")
 }
@@ -194,7 +187,7 @@ func TestRenewalWarnsOnlyOfWhatItCannotRenew(t *testing.T) {
 	if isShortLived(expiring("timestamp", 7), now) || !isShortLived(expiring("timestamp", 1), now) {
 		t.Error("a daily job covers a week, and does not cover a day")
 	}
-	must(t, checkLasts(slices.Concat(expiring("timestamp", 7), expiring("snapshot", 7), expiring("root", 15), expiring("targets", 15)), now))
+	require.NoError(t, checkLasts(slices.Concat(expiring("timestamp", 7), expiring("snapshot", 7), expiring("root", 15), expiring("targets", 15)), now))
 	fails(t, checkLasts(expiring("root", 13), now), "refresh --root")
 	fails(t, checkLasts(expiring("targets", 13), now), "make publish")
 }
@@ -226,7 +219,7 @@ func TestWrongSettings(t *testing.T) {
 		"":                                "line 1",
 		place + `, "platforms": ["arm64/metal", "arm64/metal"]}`: "each named once",
 	} {
-		must(t, os.WriteFile(publisher.File, []byte(text), 0o644))
+		require.NoError(t, os.WriteFile(publisher.File, []byte(text), 0o644))
 		_, err := readSettings()
 		fails(t, err, want)
 	}

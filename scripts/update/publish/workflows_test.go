@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -29,11 +30,11 @@ type workflowStep struct {
 // TestWorkflows checks what actionlint does not: they only call make, and can do no more than they must.
 func TestWorkflows(t *testing.T) {
 	files, err := filepath.Glob("../../../.github/workflows/*")
-	must(t, err)
+	require.NoError(t, err)
 	var targets []string
 	for _, file := range files {
 		var w workflow
-		must(t, yaml.Unmarshal([]byte(contentOf(t, file)), &w))
+		require.NoError(t, yaml.Unmarshal([]byte(contentOf(t, file)), &w))
 		if !maps.Equal(w.Permissions, map[string]string{"contents": "read"}) {
 			t.Errorf("%s gives every job %v", file, w.Permissions)
 		}

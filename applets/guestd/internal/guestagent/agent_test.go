@@ -12,17 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/mountinfo"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // newAgent returns an agent that sees no file system of the host and runs no program.
 func newAgent(t testing.TB) (a *Agent, commands *[]string) {
@@ -33,9 +27,9 @@ func newAgent(t testing.TB) (a *Agent, commands *[]string) {
 		return nil
 	}
 	for _, dir := range []string{"run/guestd", "usr/lib"} {
-		must(t, os.MkdirAll(filepath.Join(a.root, dir), 0o755))
+		require.NoError(t, os.MkdirAll(filepath.Join(a.root, dir), 0o755))
 	}
-	must(t, os.WriteFile(filepath.Join(a.root, "usr/lib/os-release"), []byte("ID=corebox\nPRETTY_NAME=\"corebox 1\"\n"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(a.root, "usr/lib/os-release"), []byte("ID=corebox\nPRETTY_NAME=\"corebox 1\"\n"), 0o644))
 	return a, commands
 }
 
@@ -91,7 +85,7 @@ func TestFraming(t *testing.T) {
 func TestCommands(t *testing.T) {
 	a, commands := newAgent(t)
 	name, err := os.Hostname()
-	must(t, err)
+	require.NoError(t, err)
 	expect(t, a, "get-host-name", `{"host-name":"`+name+`"}`)
 	expect(t, a, "get-osinfo", `"id":"corebox","pretty-name":"corebox 1"`)
 	expect(t, a, "get-timezone", `{"zone":"UTC","offset":0}`)
@@ -117,7 +111,7 @@ func mountExt4(t *testing.T, a *Agent) (dir string) {
 	cmd.Dir = top
 	t.Cleanup(func() {
 		_, err := a.thaw()
-		must(t, errors.Join(err, unix.Unmount(top+"/b", unix.MNT_DETACH), unix.Unmount(top+"/a", unix.MNT_DETACH)))
+		require.NoError(t, errors.Join(err, unix.Unmount(top+"/b", unix.MNT_DETACH), unix.Unmount(top+"/a", unix.MNT_DETACH)))
 	})
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
@@ -133,13 +127,13 @@ func TestFreeze(t *testing.T) {
 	a, _ := newAgent(t)
 	dir := mountExt4(t, a)
 	f, err := os.Open(dir)
-	must(t, err)
+	require.NoError(t, err)
 	defer func() { _ = f.Close() }()
 	wantFrozen := func(want bool) {
 		t.Helper()
 		err := unix.IoctlSetInt(int(f.Fd()), freezeRequest, 0)
 		if err == nil {
-			must(t, unix.IoctlSetInt(int(f.Fd()), thawRequest, 0))
+			require.NoError(t, unix.IoctlSetInt(int(f.Fd()), thawRequest, 0))
 		}
 		if errors.Is(err, unix.EBUSY) != want {
 			t.Fatalf("frozen should be %v; freezing it gives %v", want, err)
@@ -162,7 +156,7 @@ func TestFreeze(t *testing.T) {
 	expect(t, a, "fsfreeze-thaw", `{"return":0}`)
 
 	expect(t, a, "fsfreeze-freeze", `{"return":1}`)
-	must(t, a.Close())
+	require.NoError(t, a.Close())
 	wantFrozen(false)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/iana"
+	"github.com/stretchr/testify/require"
 )
 
 func TestParseID(t *testing.T) {
@@ -120,7 +121,7 @@ func TestDamagedRecord(t *testing.T) {
 	f := newFixture(t)
 	f.approve(mac1, Approval{}, "#cloud-config\n")
 	f.approve(mac2, Approval{}, "#cloud-config\n")
-	must(t, os.WriteFile(f.Dir.hostPath(mac1, recordSuffix), []byte("{}"), 0o600))
+	require.NoError(t, os.WriteFile(f.Dir.hostPath(mac1, recordSuffix), []byte("{}"), 0o600))
 	if f.offer(mac1) != "" || f.offer(mac2) == "" {
 		t.Error("only the host with the intact record should boot")
 	}
@@ -137,14 +138,14 @@ func TestPortsSurviveMalformedPackets(t *testing.T) {
 		good := packet(t, mac1, kind)
 		for _, bad := range [][]byte{nil, {1}, good[:100], good[:243], make([]byte, 9000), packet(t, mac2, kind)} {
 			_, err := client.WriteTo(bad, port.LocalAddr())
-			must(t, err)
+			require.NoError(t, err)
 		}
 		_, err := client.WriteTo(good, port.LocalAddr())
-		must(t, err)
-		must(t, client.SetReadDeadline(time.Now().Add(2*time.Minute)))
+		require.NoError(t, err)
+		require.NoError(t, client.SetReadDeadline(time.Now().Add(2*time.Minute)))
 		response := make([]byte, 1500)
 		n, err := client.Read(response)
-		must(t, err)
+		require.NoError(t, err)
 		checkResponse(t, response[:n], kind)
 	}
 }
@@ -152,7 +153,7 @@ func TestPortsSurviveMalformedPackets(t *testing.T) {
 // checkResponse holds what every response must be: for mac1 or its UUID, and without a lease.
 func checkResponse(t *testing.T, response []byte, request dhcpv4.MessageType) {
 	p, err := dhcpv4.FromBytes(response)
-	must(t, err)
+	require.NoError(t, err)
 	want := dhcpv4.MessageTypeOffer
 	if request == dhcpv4.MessageTypeRequest {
 		want = dhcpv4.MessageTypeAck

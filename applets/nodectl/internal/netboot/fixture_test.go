@@ -20,6 +20,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/iana"
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
@@ -37,13 +38,6 @@ const (
 	uuid1      ID = "00112233-4455-6677-8899-aabbccddeeff"
 	uuid1Wire     = "\x00\x33\x22\x11\x00\x55\x44\x77\x66\x88\x99\xaa\xbb\xcc\xdd\xee\xff"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
@@ -94,26 +88,26 @@ func (f *fixture) start(dir Dir, options ...func(*Server)) {
 	go func() { done <- server.run(ctx) }()
 	f.stop = sync.OnceFunc(func() {
 		cancel()
-		must(f.t, <-done)
+		require.NoError(f.t, <-done)
 	})
 	f.t.Cleanup(f.stop)
 }
 
 func loopback(t testing.TB) *Link {
 	lo, err := net.InterfaceByName("lo")
-	must(t, err)
+	require.NoError(t, err)
 	network := netip.MustParsePrefix("127.0.0.1/8")
 	l := &Link{name: "lo", index: lo.Index, address: network.Addr(), networks: []netip.Prefix{network}, mtu: 1500}
 	l.dhcp, l.pxe, l.tftp = udp(t), udp(t), udp(t)
 	l.http, err = net.Listen("tcp4", "127.0.0.1:0")
-	must(t, err)
+	require.NoError(t, err)
 	l.opened = []io.Closer{l.dhcp, l.pxe, l.tftp, l.http}
 	return l
 }
 
 func udp(t testing.TB) *net.UDPConn {
 	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
@@ -145,17 +139,17 @@ func (f *fixture) approve(id ID, a Approval, own string) {
 	f.t.Helper()
 	a.Expires, a.Disk = f.Now().Add(24*time.Hour), "auto"
 	_, err := f.Dir.Approve(id, a, []byte(own))
-	must(f.t, err)
+	require.NoError(f.t, err)
 }
 
 // packet is a request of x86-64 UEFI firmware, unless modifiers change that.
 func packet(t testing.TB, mac ID, kind dhcpv4.MessageType, modifiers ...dhcpv4.Modifier) []byte {
 	address, err := net.ParseMAC(string(mac))
-	must(t, err)
+	require.NoError(t, err)
 	p, err := dhcpv4.New(append([]dhcpv4.Modifier{
 		dhcpv4.WithHwAddr(address), dhcpv4.WithMessageType(kind), withClass("PXEClient:Arch:00007:UNDI:003001"), withPlatform(iana.EFI_X86_64),
 	}, modifiers...)...)
-	must(t, err)
+	require.NoError(t, err)
 	return p.ToBytes()
 }
 
@@ -179,7 +173,7 @@ func (f *fixture) offer(mac ID, modifiers ...dhcpv4.Modifier) string {
 		return ""
 	}
 	p, err := dhcpv4.FromBytes(response)
-	must(f.t, err)
+	require.NoError(f.t, err)
 	return p.BootFileName
 }
 
@@ -238,7 +232,7 @@ func load(t testing.TB, text string) *config.Config {
 func tokenIn(t testing.TB, text string) token.Token {
 	t.Helper()
 	c, err := join.ParseConfig(string(load(t, text).Contents[local.ConfigFile]))
-	must(t, err)
+	require.NoError(t, err)
 	return c.Token
 }
 
@@ -249,9 +243,9 @@ func (f *fixture) token(base string) token.Token {
 
 func (f *fixture) listed(id ID) Host {
 	f.t.Helper()
-	must(f.t, f.keepLink())
+	require.NoError(f.t, f.keepLink())
 	hosts, err := f.Dir.List(f.Now())
-	must(f.t, err)
+	require.NoError(f.t, err)
 	at := slices.IndexFunc(hosts, func(h Host) bool { return h.ID == id })
 	if at < 0 {
 		return Host{}

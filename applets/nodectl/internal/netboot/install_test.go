@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -19,7 +21,7 @@ const ownConfig = "#cloud-config\nwrite_files: [{path: /etc/note, content: own}]
 
 func (f *fixture) follow() {
 	f.t.Helper()
-	must(f.t, f.followTokens(f.t.Context()))
+	require.NoError(f.t, f.followTokens(f.t.Context()))
 }
 
 func TestInstallation(t *testing.T) {
@@ -201,7 +203,7 @@ func TestApprovalsEnd(t *testing.T) {
 func TestRules(t *testing.T) {
 	parse := func(disk string, erase bool, secret string, restarts int) installer.Rule {
 		rule, err := installer.ParseRule(record{Host: Host{Approval: Approval{Disk: disk, Erase: erase}}, Secret: secret, Restarts: restarts}.rule())
-		must(t, err)
+		require.NoError(t, err)
 		if rule.Erase != erase {
 			t.Errorf("got %v, with --erase=%v", rule, erase)
 		}
@@ -241,7 +243,7 @@ func TestOneApprovalAdmitsOneNode(t *testing.T) {
 				}
 			default:
 				_, _, err := fetch("GET", base+fileConfig, "")
-				must(t, err)
+				require.NoError(t, err)
 			}
 			if usable := len(f.tokens.usable()); joined+usable > 1 {
 				t.Fatalf("seed %d, step %d: %d nodes have joined, and %d more can", seed, step, joined, usable)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
@@ -18,7 +20,7 @@ import (
 
 func (f *fixture) record(id ID) record {
 	r, err := f.Dir.read(id)
-	must(f.t, err)
+	require.NoError(f.t, err)
 	return r
 }
 
@@ -32,11 +34,11 @@ func TestWhichStatesAreServed(t *testing.T) {
 			if expired {
 				host.Expires = f.now()
 			}
-			must(t, f.Dir.write(host))
+			require.NoError(t, f.Dir.write(host))
 			at, tokensBefore := f.locationOf(host), len(f.tokens.usable())
 			gets := func(name string) bool {
 				status, _, err := fetch("GET", at.url(name), "")
-				must(t, err)
+				require.NoError(t, err)
 				return status == http.StatusOK
 			}
 			_, tftpErr := f.receive(at.path(liveimage.EFI))
@@ -99,7 +101,7 @@ func TestWhichTokenAHostGets(t *testing.T) {
 		"after it was spent":     {func(f *fixture, id string) { f.tokens.spend(id) }, "none"},
 		"long after that":        {func(f *fixture, id string) { f.tokens.spend(id); f.pass(2 * tokenTTL) }, "none"},
 		"after a new approval":   {func(f *fixture, _ string) { f.approve(mac1, Approval{Join: true}, "") }, "none"},
-		"after it was forgotten": {func(f *fixture, _ string) { _, err := f.Dir.Forget(mac1); must(f.t, err) }, "none"},
+		"after it was forgotten": {func(f *fixture, _ string) { _, err := f.Dir.Forget(mac1); require.NoError(f.t, err) }, "none"},
 	} {
 		f := newFixture(t)
 		f.approve(mac1, Approval{Join: true}, "")
@@ -134,7 +136,7 @@ func TestWhichTokensAreRevoked(t *testing.T) {
 		now, revoked := time.Unix(1e9, 0), false
 		tokens := &fakeTokens{now: func() time.Time { return now }, beforeRevoking: func(*authority.Ticket) { revoked = true }}
 		given, err := tokens.NewLabeledToken(t.Context(), tokenTTL, 1, true, nil)
-		must(t, err)
+		require.NoError(t, err)
 		if c.used {
 			tokens.spend(given.ID())
 		}

@@ -14,13 +14,14 @@ import (
 	"time"
 
 	"github.com/pin/tftp/v3"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 )
 
 func (f *fixture) tftpClient() *tftp.Client {
 	client, err := tftp.NewClient(f.link.tftp.LocalAddr().String())
-	must(f.t, err)
+	require.NoError(f.t, err)
 	client.SetBlockSize(1468)
 	client.SetRetries(50)
 	return client
@@ -83,12 +84,12 @@ func TestStalledAndResumedDownloads(t *testing.T) {
 	}))
 	defer server.Close()
 	root, err := url.Parse(base + "root.erofs")
-	must(t, err)
+	require.NoError(t, err)
 	stalled, err := net.Dial("tcp", server.Listener.Addr().String())
-	must(t, err)
+	require.NoError(t, err)
 	defer func() { _ = stalled.Close() }()
 	_, err = fmt.Fprintf(stalled, "GET %s HTTP/1.0\r\n\r\n", root.Path)
-	must(t, err)
+	require.NoError(t, err)
 	select {
 	case <-ended:
 	case <-time.After(2 * time.Minute):
@@ -115,7 +116,7 @@ func TestTenHostsAtOnce(t *testing.T) {
 	for mac, path := range paths {
 		// An earlier transfer of each host has stalled.
 		_, err := udp(t).WriteTo([]byte("\x00\x01"+path+"\x00octet\x00"), f.link.tftp.LocalAddr())
-		must(t, err)
+		require.NoError(t, err)
 		hosts.Go(func() {
 			data, tftpErr := f.receive(path)
 			_, _, configErr := fetch("GET", bases[mac]+fileConfig, "")
@@ -155,12 +156,12 @@ func FuzzTFTP(fuzz *testing.F) {
 		client := udp(t)
 		data := []byte(strings.ReplaceAll(text, "@", path))
 		_, err := client.WriteTo(data[:min(len(data), 1400)], f.link.tftp.LocalAddr())
-		must(t, err)
+		require.NoError(t, err)
 		_, err = client.WriteTo([]byte("\x00\x01missing\x00octet\x00"), f.link.tftp.LocalAddr())
-		must(t, err)
-		must(t, client.SetReadDeadline(time.Now().Add(2*time.Minute)))
+		require.NoError(t, err)
+		require.NoError(t, client.SetReadDeadline(time.Now().Add(2*time.Minute)))
 		_, err = client.Read(make([]byte, 2000))
-		must(t, err)
+		require.NoError(t, err)
 	})
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -95,16 +97,16 @@ func TestABadSecretKeepsTheOldValueAndHoldsUpNoOther(t *testing.T) {
 func TestWhatIsInTheWay(t *testing.T) {
 	h := newHost(t)
 	// boxd makes the source of a bind mount.
-	must(t, os.MkdirAll(h.files.valuePath("db")+"/inside", 0o755))
+	require.NoError(t, os.MkdirAll(h.files.valuePath("db")+"/inside", 0o755))
 	h.deliver("map[1:false] [] cannot write db", version("db", "1", "one", "a"))
-	must(t, os.Remove(h.files.valuePath("db")+"/inside"))
+	require.NoError(t, os.Remove(h.files.valuePath("db")+"/inside"))
 	h.deliver("map[1:true] [a] <nil>", version("db", "1", "one", "a"))
 	h.expect("db", "one")
 
-	must(t, os.Remove(h.files.valuePath("db")))
+	require.NoError(t, os.Remove(h.files.valuePath("db")))
 	h.deliver("map[] [] <nil>")
-	must(t, os.WriteFile(h.files.stagedPath("db"), []byte("left by a crash"), 0o600))
-	must(t, h.files.remove("db"))
+	require.NoError(t, os.WriteFile(h.files.stagedPath("db"), []byte("left by a crash"), 0o600))
+	require.NoError(t, h.files.remove("db"))
 	for _, dir := range []string{local.SecretsDir, local.SecretStateDir} {
 		if left, err := os.ReadDir(h.files.root.Path(dir)); len(left) > 0 || err != nil {
 			t.Errorf("%s has %v, %v", dir, left, err)
@@ -115,7 +117,7 @@ func TestWhatIsInTheWay(t *testing.T) {
 func TestRestartUnit(t *testing.T) {
 	dir := t.TempDir()
 	script := "#!/bin/sh\nif [ $1 = show ]; then echo $STATE; else echo \"$*\" >>$LOG; fi\n"
-	must(t, os.WriteFile(dir+"/systemctl", []byte(script), 0o755))
+	require.NoError(t, os.WriteFile(dir+"/systemctl", []byte(script), 0o755))
 	t.Setenv("PATH", dir)
 	for state, want := range map[string][]string{
 		"inactive":   nil, // also a unit that does not exist
@@ -125,7 +127,7 @@ func TestRestartUnit(t *testing.T) {
 	} {
 		t.Setenv("STATE", state)
 		t.Setenv("LOG", dir+"/"+state)
-		must(t, System{}.RestartUnit(t.Context(), "db"))
+		require.NoError(t, System{}.RestartUnit(t.Context(), "db"))
 		log, _ := os.ReadFile(dir + "/" + state)
 		if got := strings.FieldsFunc(string(log), func(r rune) bool { return r == '\n' }); !slices.Equal(got, want) {
 			t.Errorf("%s: %q", state, got)

@@ -4,21 +4,16 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestDecide(t *testing.T) {
 	selector, err := rollout.ParseSelector("role=db")
-	must(t, err)
+	require.NoError(t, err)
 	db := registry.Labels{"role": "db"}
 	granted, claiming, other := registry.Node{ID: "1", Labels: db, Granted: db}, registry.Node{ID: "1", Labels: db}, registry.Node{ID: "1"}
 	index := map[string]secret.Index{"s": {Version: "new", Selector: selector}}

@@ -6,22 +6,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func selector(t *testing.T, text string) rollout.Selector {
 	t.Helper()
 	s, err := rollout.ParseSelector(text)
-	must(t, err)
+	require.NoError(t, err)
 	return s
 }
 
@@ -29,11 +24,11 @@ func selector(t *testing.T, text string) rollout.Selector {
 func labeled(t *testing.T, own, granted string) registry.Node {
 	t.Helper()
 	labels, err := registry.ParseLabels(own)
-	must(t, err)
+	require.NoError(t, err)
 	given, err := registry.ParseLabels(granted)
-	must(t, err)
+	require.NoError(t, err)
 	n := registry.Node{Labels: labels}
-	must(t, n.Grant(given, nil))
+	require.NoError(t, n.Grant(given, nil))
 	return n
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
@@ -66,7 +67,7 @@ func TestStore(t *testing.T) {
 	store := storetest.Start(t).Client()
 	version := func(value, scope string) string {
 		spec, err := set(t, store, "db", value, scope)
-		must(t, err)
+		require.NoError(t, err)
 		return spec.Version
 	}
 	first := version("one", "a")
@@ -75,17 +76,17 @@ func TestStore(t *testing.T) {
 	}
 	last := version("one", "b")
 	index, err := store.Get(deadline(t), layout.SecretIndex+"db")
-	must(t, err)
+	require.NoError(t, err)
 	if got := string(index.Kvs[0].Value); got != `{"version":"`+last+`","selector":"b"}` {
 		t.Errorf("the public index is %s", got)
 	}
 
 	_, err = store.Put(deadline(t), layout.SecretValues+"db", "hunter2")
-	must(t, err)
+	require.NoError(t, err)
 	if _, err := List(deadline(t), store); fmt.Sprint(err) != "cannot decode the secret db; delete it and set it again" {
 		t.Errorf("a damaged record: %v", err)
 	}
-	must(t, Delete(deadline(t), store, "db"))
+	require.NoError(t, Delete(deadline(t), store, "db"))
 	if left, err := store.Get(deadline(t), "/", clientv3.WithPrefix()); err != nil || left.Count != 0 {
 		t.Errorf("after the deletion: %v, %v", left, err)
 	}
@@ -100,7 +101,7 @@ func TestConcurrentOperatorsKeepTheLimit(t *testing.T) {
 	}
 	for _, half := range [][]clientv3.Op{puts[:128], puts[128:]} {
 		_, err := store.Txn(deadline(t)).Then(half...).Commit()
-		must(t, err)
+		require.NoError(t, err)
 	}
 	var operators sync.WaitGroup
 	for i := range 8 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
@@ -34,7 +35,7 @@ func newFixture(t *testing.T) *fixture {
 	put(f, layout.Trust, f.Trust)
 	for _, name := range []string{"db", "web"} {
 		spec, err := set(t, f.store, name, "value of "+name, "role="+name)
-		must(t, err)
+		require.NoError(t, err)
 		f.versions[name] = spec.Version
 	}
 	return f
@@ -42,9 +43,9 @@ func newFixture(t *testing.T) *fixture {
 
 func put[T any](f *fixture, key string, value T) {
 	data, err := json.Marshal(value)
-	must(f.t, err)
+	require.NoError(f.t, err)
 	_, err = f.store.Put(deadline(f.t), key, string(data))
-	must(f.t, err)
+	require.NoError(f.t, err)
 }
 
 func (f *fixture) listen(handler http.Handler) string {
@@ -131,7 +132,7 @@ func TestFetch(t *testing.T) {
 	}
 	for i := range maxBatch { // with db, more than one request
 		spec, err := set(t, f.store, fmt.Sprintf("%063d", i), strings.Repeat("x", MaxSize), "")
-		must(t, err)
+		require.NoError(t, err)
 		wanted[spec.Name] = spec.Version
 	}
 	if got, err := f.fetch(node, wanted, replica); len(got) != maxBatch*MaxSize+len("value of db") || err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/xts"
 )
 
@@ -53,7 +54,7 @@ func TestCryptsetupDecryptsOurData(t *testing.T) {
 			t.Fatal("the volume key has not changed")
 		}
 		cipher, err := xts.NewCipher(aes.NewCipher, after.Key)
-		must(t, err)
+		require.NoError(t, err)
 		plain := p.disk()[after.Offset:]
 		eachSector(cipher.Decrypt, plain, 0, sector)
 		if !bytes.Equal(plain, make([]byte, 2*blankSize)) {
@@ -81,7 +82,7 @@ func TestWeOpenCryptsetups(t *testing.T) {
 			t.Errorf("%s: a wrong key gives %v", options, err)
 		}
 		clear(data[:binarySize])
-		must(t, unlock(data, testKey))
+		require.NoError(t, unlock(data, testKey))
 	}
 }
 

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func (m *image) header(t *testing.T) *Header {
 	t.Helper()
 	h, err := Read(section(m.data))
-	must(t, err)
+	require.NoError(t, err)
 	return h
 }
 
@@ -20,16 +22,16 @@ func (m *image) edit(t *testing.T, key string) *Edit {
 	t.Helper()
 	h := m.header(t)
 	mapping, err := h.Unlock(section(m.data), []byte(key), 0)
-	must(t, err)
+	require.NoError(t, err)
 	e, err := h.Edit(mapping.Key)
-	must(t, err)
+	require.NoError(t, err)
 	return e
 }
 
 func addKey(t *testing.T, e *Edit, key string) string {
 	t.Helper()
 	number, err := e.AddKey([]byte(key), true)
-	must(t, err)
+	require.NoError(t, err)
 	return number
 }
 
@@ -40,29 +42,29 @@ func TestCreateWritesTheFirstSectorLast(t *testing.T) {
 			t.Errorf("the write at %d follows the signature", offset)
 		}
 		if err := unlock(m.data, testKey); !errors.Is(err, ErrNone) {
-			must(t, err)
+			require.NoError(t, err)
 		}
 	}
 	e, err := Create(minHeaderSize, quickOptions())
-	must(t, err)
+	require.NoError(t, err)
 	refused(t, e.Commit(m), "would have no key")
 	addKey(t, e, testKey)
-	must(t, e.Commit(m))
-	must(t, unlock(m.data, testKey))
+	require.NoError(t, e.Commit(m))
+	require.NoError(t, unlock(m.data, testKey))
 }
 
 func TestRemovedKeyIsErasedAndOthersStay(t *testing.T) {
 	m := formatted(t, quickOptions())
 	e := m.edit(t, testKey)
 	second := addKey(t, e, "second")
-	must(t, e.Commit(m))
+	require.NoError(t, e.Commit(m))
 
 	removed := m.header(t).metadata.Keyslots["0"].Area
 	e = m.edit(t, testKey)
 	third := addKey(t, e, "third")
 	e.RemoveKey("0")
 	e.RemoveKey(third) // the header has not had it
-	must(t, e.Commit(m))
+	require.NoError(t, e.Commit(m))
 	refused(t, unlock(m.data, testKey), "opens none")
 	if !bytes.Equal(m.data[removed.Offset:][:removed.Size], make([]byte, removed.Size)) {
 		t.Error("the removed key slot is still on the disk")
@@ -71,12 +73,12 @@ func TestRemovedKeyIsErasedAndOthersStay(t *testing.T) {
 	e = m.edit(t, "second")
 	fourth := addKey(t, e, "fourth")
 	addKey(t, e, "fifth")
-	must(t, e.Commit(m))
+	require.NoError(t, e.Commit(m))
 	if reused := m.header(t).metadata.Keyslots["0"].Area; fourth != "0" || reused != removed {
 		t.Errorf("the next key has the slot %s; slot 0 has %+v", fourth, reused)
 	}
 	for _, key := range []string{"second", "third", "fourth", "fifth"} {
-		must(t, unlock(m.data, key))
+		require.NoError(t, unlock(m.data, key))
 	}
 
 	e = m.edit(t, "second")
@@ -96,10 +98,10 @@ func TestEitherKeyOpensAfterAPowerCutInAReplacement(t *testing.T) {
 		m.beforeWrite = func(p []byte, offset int64) {
 			clear(m.data[offset:][:len(p)]) // a torn write
 			if unlock(m.data, testKey) != nil {
-				must(t, unlock(m.data, "next"))
+				require.NoError(t, unlock(m.data, "next"))
 			}
 		}
-		must(t, e.Commit(m))
+		require.NoError(t, e.Commit(m))
 		if h := m.header(t); h.single {
 			t.Error("the two copies of the header differ")
 		}
@@ -111,15 +113,15 @@ func TestEditsStayInTheKeySlotArea(t *testing.T) {
 	m := formatted(t, quickOptions())
 	e := m.edit(t, testKey)
 	addKey(t, e, "second")
-	must(t, e.Commit(m))
+	require.NoError(t, e.Commit(m))
 	h, data := m.header(t), bytes.Clone(m.data[DataOffset:])
 	for _, area := range []string{`"0","size":"258048"`, `"16773120","size":"258048"`, `"32768","size":"-1"`} {
 		metadata := strings.Replace(text(h.jsonArea), `"32768","size":"258048"`, area, 1)
 		rewrite(t, m, *h, strings.Replace(metadata, `"keyslots_size":"`, `"keyslots_size":"9`, 1))
 		e, err := m.header(t).Edit(nil)
-		must(t, err)
+		require.NoError(t, err)
 		e.RemoveKey("0")
-		must(t, e.Commit(m))
+		require.NoError(t, e.Commit(m))
 		if m.header(t).single || !bytes.Equal(m.data[DataOffset:], data) {
 			t.Errorf("removing the area at %s has damaged the volume", area)
 		}
@@ -135,12 +137,12 @@ func TestRefusedEdits(t *testing.T) {
 	_, err := h.Edit(make([]byte, volumeKeySize))
 	refused(t, err, "another volume")
 	e, err := h.Edit(nil)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = e.AddKey([]byte("second"), true)
 	refused(t, err, "without a volume key")
-	must(t, e.SetToken("large", fmt.Appendf(nil, `{"type":"large","x":"%s"}`, strings.Repeat("x", minHeaderSize))))
+	require.NoError(t, e.SetToken("large", fmt.Appendf(nil, `{"type":"large","x":"%s"}`, strings.Repeat("x", minHeaderSize))))
 	refused(t, e.Commit(m), "KiB for its metadata")
-	must(t, unlock(m.data, testKey))
+	require.NoError(t, unlock(m.data, testKey))
 
 	for _, c := range []struct{ old, new string }{
 		{`"digests":{`, `"digests":{"1":{},`},
@@ -161,9 +163,9 @@ func TestTokensOfOtherTypesStay(t *testing.T) {
 	}
 	for value, kind := range []string{"theirs", "ours", "ours"} {
 		e, err := m.header(t).Edit(nil)
-		must(t, err)
-		must(t, e.SetToken(kind, token(kind, value)))
-		must(t, e.Commit(m))
+		require.NoError(t, err)
+		require.NoError(t, e.SetToken(kind, token(kind, value)))
+		require.NoError(t, e.Commit(m))
 	}
 	h := m.header(t)
 	for kind, want := range map[string]json.RawMessage{"theirs": token("theirs", 0), "ours": token("ours", 2), "absent": nil} {
@@ -172,9 +174,9 @@ func TestTokensOfOtherTypesStay(t *testing.T) {
 		}
 	}
 	e, err := h.Edit(nil)
-	must(t, err)
+	require.NoError(t, err)
 	for i := len(h.metadata.Tokens); i < maxKeyslots; i++ {
-		must(t, e.SetToken(fmt.Sprint(i), token(fmt.Sprint(i), 0)))
+		require.NoError(t, e.SetToken(fmt.Sprint(i), token(fmt.Sprint(i), 0)))
 	}
 	refused(t, e.SetToken("one more", token("one more", 0)), "no free token")
 }

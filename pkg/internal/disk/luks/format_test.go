@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/xts"
 )
 
@@ -43,12 +44,12 @@ func TestNewVolumeHasItsOptionsAndBlankEnds(t *testing.T) {
 			t.Errorf("a wrong key gives %v", err)
 		}
 		mapping, err := h.Unlock(section(m.data), []byte(testKey), 0)
-		must(t, err)
+		require.NoError(t, err)
 		if h.UUID != o.UUID || h.Label != o.Label || h.Discards() != o.Discard || !slices.Equal(mapping.Options, c.kernel) {
 			t.Errorf("%+v: UUID %s, label %q, discards %t, %q", o, h.UUID, h.Label, h.Discards(), mapping.Options)
 		}
 		cipher, err := xts.NewCipher(aes.NewCipher, mapping.Key)
-		must(t, err)
+		require.NoError(t, err)
 		for _, offset := range []int64{0, mapping.Size - int64(o.SectorSize)} {
 			sector := m.data[mapping.Offset+offset:][:o.SectorSize]
 			cipher.Decrypt(sector, sector, uint64(offset/512))
@@ -63,10 +64,10 @@ func TestPassphraseGetsASlowDerivation(t *testing.T) {
 	m := formatted(t, Options{SectorSize: 512})
 	formattedWith := m.header(t).metadata.Keyslots["0"].KDF
 	e, err := Create(minHeaderSize, quickOptions())
-	must(t, err)
+	require.NoError(t, err)
 	_, err = e.AddKey([]byte(testKey), false)
-	must(t, err)
-	must(t, e.Commit(m))
+	require.NoError(t, err)
+	require.NoError(t, e.Commit(m))
 	for _, k := range []kdf{formattedWith, m.header(t).metadata.Keyslots["0"].KDF} {
 		if k.Type != "argon2id" || k.MemoryKiB != 64<<10 || k.Passes != 4 {
 			t.Errorf("got %+v", k)

@@ -9,19 +9,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 const (
 	testUUID = "6f3a9c1e-2b4d-4e5f-8a70-1c2d3e4f5a6b"
 	testKey  = "correct horse\n"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func refused(t *testing.T, err error, want string) {
 	t.Helper()
@@ -58,7 +53,7 @@ func quickOptions() Options { return Options{UUID: testUUID, SectorSize: 512, Ra
 
 func formatted(t testing.TB, o Options) *image {
 	m := &image{data: make([]byte, MinSize)}
-	must(t, Format(m, MinSize, []byte(testKey), o))
+	require.NoError(t, Format(m, MinSize, []byte(testKey), o))
 	return m
 }
 
@@ -93,14 +88,14 @@ func TestPowerCutInFormat(t *testing.T) {
 				blank++
 				continue
 			}
-			must(t, err)
-			must(t, h.Repair(torn))
+			require.NoError(t, err)
+			require.NoError(t, h.Repair(torn))
 			clear(torn.data[:sectorSize]) // the second copy has to be there now
-			must(t, unlock(torn.data, testKey))
+			require.NoError(t, unlock(torn.data, testKey))
 			usable++
 		}
 	}
-	must(t, Format(m, MinSize, []byte(testKey), quickOptions()))
+	require.NoError(t, Format(m, MinSize, []byte(testKey), quickOptions()))
 	if blank == 0 || usable == 0 || m.unsynced > 0 {
 		t.Errorf("%d cuts left no volume and %d a usable one; %d writes are not synced", blank, usable, m.unsynced)
 	}
@@ -112,10 +107,10 @@ func TestDamagedHeaders(t *testing.T) {
 		other := minHeaderSize - damaged
 		m.data[damaged+binarySize+9] ^= 1
 		h, err := Read(section(m.data))
-		must(t, err)
-		must(t, h.Repair(m))
+		require.NoError(t, err)
+		require.NoError(t, h.Repair(m))
 		m.data[other+binarySize+9] ^= 1
-		must(t, unlock(m.data, testKey))
+		require.NoError(t, unlock(m.data, testKey))
 		m.data[damaged+binarySize+9] ^= 1
 		refused(t, unlock(m.data, testKey), "checksum is wrong")
 		clear(m.data[damaged:][:sectorSize]) // one signature is left, so the device is not blank
@@ -127,12 +122,12 @@ func TestNewerCopyWins(t *testing.T) {
 	for _, offset := range []uint64{0, minHeaderSize} {
 		m := formatted(t, quickOptions())
 		h, err := Read(section(m.data))
-		must(t, err)
+		require.NoError(t, err)
 		h.fields.Sequence++
 		copy(h.fields.Label[:], "newer")
-		must(t, h.writeCopy(m, offset))
+		require.NoError(t, h.writeCopy(m, offset))
 		h, err = Read(section(m.data))
-		must(t, err)
+		require.NoError(t, err)
 		if h.Label != "newer" || !h.single {
 			t.Errorf("with the newer copy at %d: label %q, single %t", offset, h.Label, h.single)
 		}
@@ -143,14 +138,14 @@ func TestNewerCopyWins(t *testing.T) {
 func rewrite(t testing.TB, m *image, h Header, metadata string) {
 	h.jsonArea = make([]byte, minHeaderSize-binarySize)
 	copy(h.jsonArea, metadata)
-	must(t, h.writeCopy(m, 0))
-	must(t, h.writeCopy(m, minHeaderSize))
+	require.NoError(t, h.writeCopy(m, 0))
+	require.NoError(t, h.writeCopy(m, minHeaderSize))
 }
 
 func TestRefusedMetadata(t *testing.T) {
 	m := formatted(t, quickOptions())
 	h, err := Read(section(m.data))
-	must(t, err)
+	require.NoError(t, err)
 	const slotKDF = `"kdf":{"type":"pbkdf2"`
 	for _, c := range []struct{ old, new, want string }{
 		{`"encryption":"aes-xts-plain64","sector_size"`, `"encryption":"cipher_null-ecb","sector_size"`, "the cipher"},
@@ -264,7 +259,7 @@ func TestCheapKeySlotsAreTriedFirst(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	whole := formatted(f, quickOptions())
 	valid, err := Read(section(whole.data))
-	must(f, err)
+	require.NoError(f, err)
 	f.Add(whole.data[:sectorSize], text(valid.jsonArea))
 	f.Add([]byte(primaryMagic+"\x00\x01"), `{"segments":{"0":null},"keyslots":{"0":null},"digests":{"0":null}}`)
 	f.Add([]byte{}, strings.Replace(text(valid.jsonArea), `"32768"`, `"9223372036854775807"`, 1))

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 )
 
@@ -23,7 +25,7 @@ type peer struct {
 func newPeer(t *testing.T, disk []byte) peer {
 	p := peer{t, t.TempDir()}
 	for name, data := range map[string][]byte{"disk": disk, "key": []byte(testKey), "other": []byte("other")} {
-		must(t, os.WriteFile(filepath.Join(p.dir, name), data, 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(p.dir, name), data, 0o600))
 	}
 	return p
 }
@@ -50,7 +52,7 @@ func (p peer) run(args string) string {
 
 func (p peer) disk() []byte {
 	data, err := os.ReadFile(filepath.Join(p.dir, "disk"))
-	must(p.t, err)
+	require.NoError(p.t, err)
 	return data
 }
 
@@ -59,9 +61,9 @@ func (p peer) agree(keyFile, key string) (*Header, dm.Crypt) {
 	p.t.Helper()
 	r := section(p.disk())
 	h, err := Read(r)
-	must(p.t, err)
+	require.NoError(p.t, err)
 	c, err := h.Unlock(r, []byte(key), 128<<20)
-	must(p.t, err)
+	require.NoError(p.t, err)
 	_, dump, _ := strings.Cut(p.run("luksDump --dump-volume-key --key-file "+keyFile+" disk"), "MK dump:")
 	if want := strings.Join(strings.Fields(dump), ""); hex.EncodeToString(c.Key) != want {
 		p.t.Errorf("the volume key is %x, and for cryptsetup %s", c.Key, want)

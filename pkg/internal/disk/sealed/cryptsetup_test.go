@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // TestCryptsetup has Debian's cryptsetup open the volume and add a key, which outlasts a rotation.
@@ -21,7 +23,7 @@ func TestCryptsetup(t *testing.T) {
 	cryptsetup := func(key, args string) string {
 		t.Helper()
 		for name, data := range map[string][]byte{"disk": n.disk.bytes(), "key": []byte(key), "other": []byte("other")} {
-			must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 		}
 		cmd := exec.Command(program, strings.Fields("--batch-mode --key-file key "+args)...)
 		cmd.Dir = dir
@@ -30,7 +32,7 @@ func TestCryptsetup(t *testing.T) {
 			t.Fatalf("cryptsetup %s: %v\n%s", args, err, output)
 		}
 		disk, err := os.ReadFile(filepath.Join(dir, "disk"))
-		must(t, err)
+		require.NoError(t, err)
 		n.disk.store(disk, 0)
 		return string(output)
 	}
@@ -39,11 +41,11 @@ func TestCryptsetup(t *testing.T) {
 		t.Errorf("cryptsetup finds another volume key: %s", dump)
 	}
 	cryptsetup(n.recovery, "luksAddKey --pbkdf pbkdf2 --pbkdf-force-iterations 1000 disk other")
-	must(t, n.start(n.disk))
-	must(t, n.volume.read())
-	must(t, n.volume.Rotate(n.policy(), n.note))
+	require.NoError(t, n.start(n.disk))
+	require.NoError(t, n.volume.read())
+	require.NoError(t, n.volume.Rotate(n.policy(), n.note))
 	for _, key := range []string{"other", n.recovery, n.recovery + "\n"} {
 		cryptsetup(key, "open --test-passphrase disk")
 	}
-	must(t, n.start(n.disk))
+	require.NoError(t, n.start(n.disk))
 }

@@ -5,6 +5,8 @@ package sealed
 import (
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // The second cut comes when one copy of the header is torn or outdated already.
@@ -21,8 +23,8 @@ func TestTwoPowerCuts(t *testing.T) {
 			continue
 		}
 		v, err := Open(first, diskSize)
-		must(t, err)
-		must(t, v.UseKey(n.volumeKey))
+		require.NoError(t, err)
+		require.NoError(t, v.UseKey(n.volumeKey))
 		for j, second := range first.everyCut(t, func() error { return v.Rotate(policy, shown) }) {
 			if !slices.ContainsFunc(keys, func(key string) bool { return n.opens(second, key) }) {
 				t.Errorf("cuts %d and %d: no key opens the volume", i, j)

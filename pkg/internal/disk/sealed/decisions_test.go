@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
@@ -18,8 +20,8 @@ import (
 func (n *node) copied() (*Volume, *memory) {
 	d := n.disk.clone()
 	v, err := Open(d, diskSize)
-	must(n.t, err)
-	must(n.t, v.UseKey(n.volumeKey))
+	require.NoError(n.t, err)
+	require.NoError(n.t, v.UseKey(n.volumeKey))
 	return v, d
 }
 
@@ -34,7 +36,7 @@ func TestWhichPartitionsABootFormats(t *testing.T) {
 	}
 	after := func(change func(ext4.Disk) error) *memory {
 		d := n.disk.clone()
-		must(t, change(d))
+		require.NoError(t, change(d))
 		return d
 	}
 	empty := func() *memory { return &memory{pages: map[int64][]byte{}} }
@@ -89,10 +91,10 @@ func TestWhichKeysARotationRemoves(t *testing.T) {
 	n := newNode(t)
 	policy := n.policy()
 	e, err := n.volume.header.Edit(n.volumeKey)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = e.AddKey([]byte(added), true)
-	must(t, err)
-	must(t, n.volume.update(e, n.volume.token))
+	require.NoError(t, err)
+	require.NoError(t, n.volume.update(e, n.volume.token))
 	oldNodeKey := string(nodeKey(n.volumeKey, n.volume.token.Salt))
 
 	var shown string
@@ -152,9 +154,9 @@ func TestWhichSealsStay(t *testing.T) {
 		}
 		verb, name, _ := strings.Cut(c.step, " ")
 		if verb == "offer" {
-			must(t, v.Offer(seal(name)))
+			require.NoError(t, v.Offer(seal(name)))
 		} else {
-			must(t, v.Settle(seal(name).Policy, nil, 0))
+			require.NoError(t, v.Settle(seal(name).Policy, nil, 0))
 		}
 		var got []string
 		for _, p := range v.Policies() {

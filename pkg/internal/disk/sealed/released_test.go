@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
 
@@ -19,20 +21,20 @@ import (
 func (n *node) runReleased() (recoveryKey string) {
 	t, dir := n.t, n.t.TempDir()
 	output, err := exec.Command("../../../../scripts/released", "binary", "0.3.0").Output()
-	must(t, err)
+	require.NoError(t, err)
 	source, err := filepath.EvalSymlinks(filepath.Dir(strings.TrimSpace(string(output))))
-	must(t, err)
+	require.NoError(t, err)
 	program, err := filepath.Abs("testdata/release030.go.txt")
-	must(t, err)
+	require.NoError(t, err)
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {source + "/pkg/state030/main.go": program}})
-	must(t, err)
-	must(t, os.WriteFile(dir+"/overlay", overlay, 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(dir+"/overlay", overlay, 0o600))
 	build := exec.Command("go", "build", "-overlay", dir+"/overlay", "-o", dir+"/program", "./pkg/state030")
 	build.Dir, build.Stderr = source, os.Stderr
-	must(t, build.Run())
+	require.NoError(t, build.Run())
 
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_SEQPACKET|syscall.SOCK_CLOEXEC, 0)
-	must(t, err)
+	require.NoError(t, err)
 	ours, theirs := os.NewFile(uintptr(fds[0]), "tpm"), os.NewFile(uintptr(fds[1]), "tpm")
 	served := make(chan error)
 	go func() {
@@ -46,15 +48,15 @@ func (n *node) runReleased() (recoveryKey string) {
 			_, _ = ours.Write(response)
 		}
 	}()
-	must(t, os.WriteFile(dir+"/disk", n.disk.bytes(), 0o600))
+	require.NoError(t, os.WriteFile(dir+"/disk", n.disk.bytes(), 0o600))
 	run := exec.Command(dir+"/program", dir+"/disk")
 	run.ExtraFiles, run.Stderr = []*os.File{theirs}, os.Stderr
 	output, err = run.Output()
-	must(t, theirs.Close())
-	must(t, <-served)
-	must(t, err)
+	require.NoError(t, theirs.Close())
+	require.NoError(t, <-served)
+	require.NoError(t, err)
 	disk, err := os.ReadFile(dir + "/disk")
-	must(t, err)
+	require.NoError(t, err)
 	n.disk.store(disk, 0)
 	return string(output)
 }
@@ -75,9 +77,9 @@ func TestStateOf030(t *testing.T) {
 	if n.opens(n.disk, saved) {
 		t.Fatal("the saved file opens the volume already")
 	}
-	must(t, v.AcceptKeyFile())
-	must(t, v.Settle(n.policy(), [][]byte{next.SecureBoot}, 0))
-	must(t, v.Announce(n.policy(), math.MaxInt64))
+	require.NoError(t, v.AcceptKeyFile())
+	require.NoError(t, v.Settle(n.policy(), [][]byte{next.SecureBoot}, 0))
+	require.NoError(t, v.Announce(n.policy(), math.MaxInt64))
 	if !n.opens(n.disk, saved) || !n.opens(n.disk, strings.TrimSpace(saved)) {
 		t.Error("the key that was saved under 0.3.0 does not open the volume")
 	}
@@ -86,5 +88,5 @@ func TestStateOf030(t *testing.T) {
 	if again := n.runReleased(); again != saved {
 		t.Errorf("after a rollback the recovery key is %q, not %q", again, saved)
 	}
-	must(t, n.start(n.disk))
+	require.NoError(t, n.start(n.disk))
 }

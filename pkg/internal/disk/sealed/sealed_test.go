@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
@@ -19,13 +21,6 @@ const (
 	diskSize = 32 << 20
 	page     = 4096
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A memory is a sparse disk. If it is watched, it keeps what a power cut during each write leaves.
 type memory struct {
@@ -87,7 +82,7 @@ func (m *memory) Sync() error {
 func (m *memory) everyCut(t *testing.T, change func() error) []*memory {
 	t.Helper()
 	m.watched, m.cuts = true, nil
-	must(t, change())
+	require.NoError(t, change())
 	m.watched = false
 	if m.unsynced > 0 || len(m.cuts) < 2 {
 		t.Fatalf("%d writes are not synced; %d cuts", m.unsynced, len(m.cuts))
@@ -115,14 +110,14 @@ type node struct {
 func newNode(t *testing.T) *node {
 	n := &node{Host: tpmtest.New(t), t: t, disk: &memory{pages: map[int64][]byte{}}}
 	n.boot = n.Boot(tpmtest.Start{})
-	must(t, handover.Request(n.disk, true))
+	require.NoError(t, handover.Request(n.disk, true))
 	v, mapping, isNew, err := Start(Partition{Disk: n.disk, Size: diskSize}, n.TPM, n.boot)
 	if err != nil || !isNew || !v.Discards() {
 		t.Fatalf("new: %t, %v", isNew, err)
 	}
 	n.volume, n.volumeKey = v, mapping.Key
-	must(t, v.Use())
-	must(t, v.ShowRecoveryKey(n.note))
+	require.NoError(t, v.Use())
+	require.NoError(t, v.ShowRecoveryKey(n.note))
 	return n
 }
 
@@ -133,7 +128,7 @@ func (n *node) note(key string) error {
 
 func (n *node) policy() tpm.Policy {
 	p, err := n.TPM.Policy(n.boot)
-	must(n.t, err)
+	require.NoError(n.t, err)
 	return p
 }
 
@@ -170,7 +165,7 @@ func TestPowerCutsInTheSetUp(t *testing.T) {
 		}
 		return err
 	}
-	must(t, handover.Request(d, false))
+	require.NoError(t, handover.Request(d, false))
 	cuts := d.everyCut(t, func() error { return setUp(d) })
 	cuts = append(cuts, d.everyCut(t, func() error { return setUp(d) })...) // cut before the first use
 	for i, cut := range cuts {
@@ -217,15 +212,15 @@ func TestChangedFirmwareLocksUntilResealed(t *testing.T) {
 	}
 	n.Latch()
 	v, err := Open(n.disk, diskSize)
-	must(t, err)
+	require.NoError(t, err)
 	if err := v.Reseal(n.policy()); !errors.Is(err, errLocked) {
 		t.Errorf("resealing without a key: %v", err)
 	}
 	_, err = v.Unlock(Spellings([]byte(strings.ToUpper(strings.ReplaceAll(n.recovery, "-", "")) + "\n"))[0])
-	must(t, err)
-	must(t, v.Reseal(n.policy()))
+	require.NoError(t, err)
+	require.NoError(t, v.Reseal(n.policy()))
 	n.Boot(tpmtest.Start{Firmware: "2"})
-	must(t, n.start(n.disk))
+	require.NoError(t, n.start(n.disk))
 	n.Boot(tpmtest.Start{})
 	if n.start(n.disk) == nil {
 		t.Error("the old firmware still unlocks")
@@ -235,19 +230,19 @@ func TestChangedFirmwareLocksUntilResealed(t *testing.T) {
 func TestOfferedSealReplacesTheOldOneOnceItWorks(t *testing.T) {
 	n := newNode(t)
 	deposit, err := n.volume.Deposit(n.policy())
-	must(t, err)
+	require.NoError(t, err)
 	n.boot = n.Boot(tpmtest.Start{Firmware: "2"})
 	offered, err := tpm.Seal(deposit.Key, n.policy())
-	must(t, err)
+	require.NoError(t, err)
 	for range 3 {
-		must(t, n.volume.Offer(offered))
+		require.NoError(t, n.volume.Offer(offered))
 	}
-	must(t, n.start(n.disk))
+	require.NoError(t, n.start(n.disk))
 	if got := len(n.volume.Policies()); got != 2 || deposit.Ticket != n.volume.Ticket() {
 		t.Errorf("%d seals; ticket %q", got, deposit.Ticket)
 	}
-	must(t, n.volume.Settle(n.policy(), nil, 0))
-	must(t, n.start(n.disk))
+	require.NoError(t, n.volume.Settle(n.policy(), nil, 0))
+	require.NoError(t, n.start(n.disk))
 	n.Boot(tpmtest.Start{})
 	if n.start(n.disk) == nil {
 		t.Error("the old firmware still unlocks")
@@ -257,7 +252,7 @@ func TestOfferedSealReplacesTheOldOneOnceItWorks(t *testing.T) {
 // The boot that makes a volume trusts an unsigned config, so it must never have the old key.
 func TestMarkingAVolumeUnusedDoesNotRevealItsKey(t *testing.T) {
 	n := newNode(t)
-	must(t, n.volume.change(func(t *token) { t.Unused = true }))
+	require.NoError(t, n.volume.change(func(t *token) { t.Unused = true }))
 	_, mapping, isNew, err := Start(Partition{Disk: n.disk, Size: diskSize}, n.TPM, n.boot)
 	if err != nil || !isNew || bytes.Equal(mapping.Key, n.volumeKey) {
 		t.Errorf("new: %t, %v", isNew, err)
@@ -269,7 +264,7 @@ func TestFailedSetUpLeavesAnEmptyPartition(t *testing.T) {
 	b := h.Boot(tpmtest.Start{})
 	h.Latch()
 	d := &memory{pages: map[int64][]byte{}}
-	must(t, handover.Request(d, false))
+	require.NoError(t, handover.Request(d, false))
 	_, _, _, err := Start(Partition{Disk: d, Size: diskSize}, h.TPM, b)
 	if empty, _ := ext4.Empty(d, diskSize); err == nil || !empty {
 		t.Errorf("empty: %t, %v", empty, err)
@@ -280,7 +275,7 @@ func TestLosingOneHeaderLosesNothing(t *testing.T) {
 	n := newNode(t)
 	for _, offset := range []int64{0, handover.HeaderSize} {
 		d := n.disk.clone().store(make([]byte, handover.HeaderSize), offset)
-		must(t, n.start(d))
+		require.NoError(t, n.start(d))
 		if empty, _ := ext4.Empty(d, diskSize); empty {
 			t.Error("a release without encryption would format the volume")
 		}
@@ -289,8 +284,8 @@ func TestLosingOneHeaderLosesNothing(t *testing.T) {
 
 func TestGivenRecoveryKey(t *testing.T) {
 	n := newNode(t)
-	must(t, n.volume.SetRecoveryKey(n.policy(), []byte("open sesame")))
-	must(t, n.start(n.disk))
+	require.NoError(t, n.volume.SetRecoveryKey(n.policy(), []byte("open sesame")))
+	require.NoError(t, n.start(n.disk))
 	if !n.opens(n.disk, "open sesame") || n.volume.ShowRecoveryKey(n.note) == nil {
 		t.Error("the given key does not open the volume, or another one is shown")
 	}
@@ -299,7 +294,7 @@ func TestGivenRecoveryKey(t *testing.T) {
 func TestDestroy(t *testing.T) {
 	n := newNode(t)
 	deposit, err := n.volume.Deposit(n.policy())
-	must(t, err)
+	require.NoError(t, err)
 	for _, secret := range [][]byte{n.volumeKey, deposit.Key, []byte(n.recovery)} {
 		if bytes.Contains(n.disk.bytes(), secret) {
 			t.Error("a key is on the disk in clear")

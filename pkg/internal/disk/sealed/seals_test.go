@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
@@ -28,16 +30,16 @@ func TestOnlyTheOwnersPolicyKeysGetNewSeals(t *testing.T) {
 		return n.policy()
 	}
 	next, now := policyOf(secure("2", first)), policyOf(secure("1", first))
-	must(t, n.volume.Reseal(now, policyOf(secure("1", second))))
+	require.NoError(t, n.volume.Reseal(now, policyOf(secure("1", second))))
 	planted := []tpm.Sealed{{Policy: policyOf(secure("1", stranger))}, {Policy: policyOf(secure("3", nil))}}
-	must(t, n.volume.change(func(t *token) { t.Seals = append(t.Seals, planted...) }))
-	must(t, n.volume.Settle(now, [][]byte{next.SecureBoot}, 0))
+	require.NoError(t, n.volume.change(func(t *token) { t.Seals = append(t.Seals, planted...) }))
+	require.NoError(t, n.volume.Settle(now, [][]byte{next.SecureBoot}, 0))
 	for signer, want := range map[*tpmtest.Signer]bool{first: true, second: true, stranger: false, nil: false} {
 		if got := n.unlocks(secure("2", signer)); got != want {
 			t.Errorf("unlocks: %t, want %t", got, want)
 		}
 	}
-	must(t, n.volume.Settle(next, nil, 0))
+	require.NoError(t, n.volume.Settle(next, nil, 0))
 	if n.unlocks(secure("1", first)) || !n.unlocks(secure("2", second)) {
 		t.Error("the old state still unlocks, or the new one has lost a policy key")
 	}
@@ -67,13 +69,13 @@ func TestAnnouncementServesOneChange(t *testing.T) {
 		{start: secure("2"), unlocks: true},
 	} {
 		if step.announce {
-			must(t, n.volume.Announce(n.policy(), math.MaxInt64))
+			require.NoError(t, n.volume.Announce(n.policy(), math.MaxInt64))
 		}
 		if got := n.unlocks(step.start); got != step.unlocks {
 			t.Fatalf("%+v: unlocks: %t", step, got)
 		}
 		if step.unlocks {
-			must(t, n.volume.Settle(n.policy(), nil, 0))
+			require.NoError(t, n.volume.Settle(n.policy(), nil, 0))
 		}
 	}
 }
@@ -85,9 +87,9 @@ func TestAnnouncementEndsWithAPredictedChange(t *testing.T) {
 		return n.policy()
 	}
 	next, now := boot("2"), boot("1")
-	must(t, n.volume.Settle(now, [][]byte{next.SecureBoot}, 0))
-	must(t, n.volume.Announce(now, math.MaxInt64))
-	must(t, n.volume.Settle(next, nil, 0))
+	require.NoError(t, n.volume.Settle(now, [][]byte{next.SecureBoot}, 0))
+	require.NoError(t, n.volume.Announce(now, math.MaxInt64))
+	require.NoError(t, n.volume.Settle(next, nil, 0))
 	if n.unlocks(tpmtest.Start{Firmware: "3", SecureBoot: true, Signer: owner}) {
 		t.Error("any firmware still unlocks after the change")
 	}
@@ -116,7 +118,7 @@ func editHeader(t *testing.T, d *memory, old, replacement string) *memory {
 
 func TestOnlyStatesOwnLayoutIsAccepted(t *testing.T) {
 	n := newNode(t)
-	must(t, n.start(editHeader(t, n.disk, `"dynamic"`, `"dynamic" `)))
+	require.NoError(t, n.start(editHeader(t, n.disk, `"dynamic"`, `"dynamic" `)))
 	for old, replacement := range map[string]string{
 		`"offset":"16777216"`: `"offset":"16781312"`,
 		`"size":"dynamic"`:    `"size":"8388608"`,
@@ -136,7 +138,7 @@ func TestSavedRecoveryKeyOpensUntilItIsRotated(t *testing.T) {
 	if !n.opens(n.disk, saved) {
 		t.Error("the saved file is no key")
 	}
-	must(t, n.volume.Rotate(n.policy(), n.note))
+	require.NoError(t, n.volume.Rotate(n.policy(), n.note))
 	if n.opens(n.disk, saved) || !n.opens(n.disk, n.recovery+"\n") {
 		t.Error("the old file still opens the volume, or the new one does not")
 	}

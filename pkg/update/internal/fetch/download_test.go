@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -106,11 +108,11 @@ func withoutPayload(t *testing.T, bundle []byte) []byte {
 		if strings.HasSuffix(header.Name, ".payload") {
 			continue
 		}
-		must(t, to.WriteHeader(header))
+		require.NoError(t, to.WriteHeader(header))
 		_, err := io.Copy(to, from)
-		must(t, err)
+		require.NoError(t, err)
 	}
-	must(t, to.Close())
+	require.NoError(t, to.Close())
 	return shorter.Bytes()
 }
 
@@ -123,7 +125,7 @@ func TestRepositoryInADirectory(t *testing.T) {
 	if got, err := download(t.Context(), c, p, 7); err != nil || !bytes.Equal(got, read(t, file)[7:]) {
 		t.Errorf("got %d bytes, %v", len(got), err)
 	}
-	must(t, os.Truncate(file, 100))
+	require.NoError(t, os.Truncate(file, 100))
 	for offset, want := range map[int64]string{0: "truncated or corrupt", -1: "from byte -1", p.Info.Size + 1: "from byte"} {
 		_, err := c.Open(t.Context(), p, offset)
 		fails(t, err, want)
@@ -134,17 +136,17 @@ func TestBundle(t *testing.T) {
 	r, node, file := clone(t, template), newNode(t), t.TempDir()+"/bundle"
 	add(t, r, "1")
 	p := add(t, r, "2")
-	must(t, r.Rotate([]string{"targets"}, release.Quorum{}))
+	require.NoError(t, r.Rotate([]string{"targets"}, release.Quorum{}))
 	_, err := r.Bundle("2", file)
-	must(t, err)
+	require.NoError(t, err)
 	whole := read(t, file)
 	open := func(content []byte, now time.Time) (manifest.Manifest, error) {
-		must(t, os.WriteFile(file, content, 0o644))
+		require.NoError(t, os.WriteFile(file, content, 0o644))
 		c, err := fetch.OpenBundle(file, fetch.Config{Root: node.Root, Dir: node.Dir, Now: func() time.Time { return now }})
 		if err != nil {
 			return manifest.Manifest{}, err
 		}
-		defer func() { must(t, c.Close()) }()
+		defer func() { require.NoError(t, c.Close()) }()
 		if got, err := download(t.Context(), c, p, 7); err != nil || !bytes.Equal(got, read(t, r.Dir+"/"+fetch.TargetFile(p.Path, p.Info.SHA256))[7:]) {
 			t.Errorf("got %d bytes, %v", len(got), err)
 		}
@@ -172,21 +174,21 @@ func TestBundle(t *testing.T) {
 		fails(t, err, c.want)
 	}
 
-	must(t, os.WriteFile(file, withoutPayload(t, whole), 0o644))
+	require.NoError(t, os.WriteFile(file, withoutPayload(t, whole), 0o644))
 	incomplete, err := fetch.OpenBundle(file, node)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = incomplete.Manifest(t.Context())
 	fails(t, err, "holds 0 signed payloads")
-	must(t, incomplete.Close())
+	require.NoError(t, incomplete.Close())
 	_, err = fetch.OpenBundle(t.TempDir(), node)
 	fails(t, err, "not a regular file")
 
-	must(t, r.Withdraw("2", "broken"))
+	require.NoError(t, r.Withdraw("2", "broken"))
 	sees(t, 2, node, files(r))
 	if m, err := open(whole, now); err != nil || m.Releases[1].Withdrawn != "broken" {
 		t.Errorf("an old bundle hides a known withdrawal: %v", err)
 	}
-	must(t, r.Rotate([]string{"targets"}, release.Quorum{}))
+	require.NoError(t, r.Rotate([]string{"targets"}, release.Quorum{}))
 	sees(t, 2, node, files(r))
 	_, err = open(whole, now)
 	fails(t, err, "revoked")

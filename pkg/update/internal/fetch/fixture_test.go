@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
@@ -34,7 +36,7 @@ func TestMain(m *testing.M) {
 
 func clone(t *testing.T, from *release.Repository) *release.Repository {
 	dir, keys := t.TempDir(), *from.Keys
-	must(t, os.CopyFS(dir, os.DirFS(filepath.Dir(from.Dir))))
+	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Dir(from.Dir))))
 	keys.Dirs = []string{dir + "/keys"}
 	return &release.Repository{Dir: dir + "/repo", Keys: &keys}
 }
@@ -44,7 +46,7 @@ func add(t *testing.T, r *release.Repository, version string) manifest.Payload {
 	content := make([]byte, 100_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 	added, err := r.Add(t.Context(), payloadtest.Slot(t, version, content), release.AddOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	return added.Payloads[0]
 }
 
@@ -65,7 +67,7 @@ func connect(t *testing.T, node fetch.Config, mirrors ...http.HandlerFunc) *fetc
 		node.URLs = append(node.URLs, serve(t, mirror))
 	}
 	client, err := fetch.New(node)
-	must(t, err)
+	require.NoError(t, err)
 	return client
 }
 
@@ -85,15 +87,8 @@ func rejects(t *testing.T, want string, node fetch.Config, mirrors ...http.Handl
 
 func read(t *testing.T, file string) []byte {
 	data, err := os.ReadFile(file)
-	must(t, err)
+	require.NoError(t, err)
 	return data
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func fails(t *testing.T, err error, want string) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sigstore/sigstore/pkg/signature"
+	"github.com/stretchr/testify/require"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
@@ -21,31 +22,31 @@ import (
 // repository with a timestamp of some version that expires in some days.
 func withOwnTimestampKey(t *testing.T) ([]byte, func(version int64, days int) http.HandlerFunc) {
 	public, private, err := ed25519.GenerateKey(nil)
-	must(t, err)
+	require.NoError(t, err)
 	signer, err := signature.LoadSigner(private, crypto.Hash(0))
-	must(t, err)
+	require.NoError(t, err)
 	root, err := metadata.Root().FromFile(template.Dir + "/root.json")
-	must(t, err)
+	require.NoError(t, err)
 	for _, role := range []string{metadata.ROOT, metadata.TIMESTAMP} {
 		key, err := metadata.KeyFromPublicKey(public)
-		must(t, err)
-		must(t, root.Signed.AddKey(key, role))
+		require.NoError(t, err)
+		require.NoError(t, root.Signed.AddKey(key, role))
 		root.Signed.Roles[role].Threshold = 1
 	}
 	root.ClearSignatures()
 	_, err = root.Sign(signer)
-	must(t, err)
+	require.NoError(t, err)
 	trusted, err := root.ToBytes(false)
-	must(t, err)
+	require.NoError(t, err)
 	return trusted, func(version int64, days int) http.HandlerFunc {
 		timestamp, err := metadata.Timestamp().FromFile(template.Dir + "/" + fetch.TimestampFile)
-		must(t, err)
+		require.NoError(t, err)
 		timestamp.Signed.Version, timestamp.Signed.Expires = version, time.Now().UTC().AddDate(0, 0, days).Truncate(time.Second)
 		timestamp.ClearSignatures()
 		_, err = timestamp.Sign(signer)
-		must(t, err)
+		require.NoError(t, err)
 		data, err := timestamp.ToBytes(false)
-		must(t, err)
+		require.NoError(t, err)
 		return except(template, "timestamp.json", send(data))
 	}
 }
@@ -98,7 +99,7 @@ func TestTargetsHaveAFloor(t *testing.T) {
 	add(t, r, "1")
 	sees(t, 1, node, files(r))
 	stale.Now = func() time.Time { return time.Now().Add(time.Hour) }
-	must(t, stale.Refresh(release.RefreshOptions{}))
+	require.NoError(t, stale.Refresh(release.RefreshOptions{}))
 	rejects(t, "snapshot.json is older", node, files(stale))
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
@@ -31,7 +32,7 @@ func except(repo *release.Repository, suffix string, instead http.HandlerFunc) h
 
 func stored(t *testing.T, node fetch.Config) map[string]string {
 	names, err := filepath.Glob(node.Dir + "/*")
-	must(t, err)
+	require.NoError(t, err)
 	contents := map[string]string{}
 	for _, name := range names {
 		contents[name] = string(read(t, name))
@@ -49,15 +50,15 @@ func TestBadMetadataChangesNothing(t *testing.T) {
 	previous := func(name string) http.HandlerFunc { return except(r, name, send(read(t, node.Dir+"/"+name))) }
 
 	renewed := clone(t, r)
-	must(t, renewed.Refresh(release.RefreshOptions{Root: true}))
+	require.NoError(t, renewed.Refresh(release.RefreshOptions{Root: true}))
 	root, err := metadata.Root().FromFile(renewed.Dir + "/root.json")
-	must(t, err)
+	require.NoError(t, err)
 	root.Signatures = root.Signatures[:1]
 	underSigned, err := root.ToBytes(false)
-	must(t, err)
+	require.NoError(t, err)
 	root.Signatures = append(root.Signatures, root.Signatures[0])
 	signedTwice, err := root.ToBytes(false)
-	must(t, err)
+	require.NoError(t, err)
 	altered := bytes.Replace(read(t, r.Dir+"/"+fetch.TimestampFile), []byte(`"expires": "2`), []byte(`"expires": "3`), 1)
 
 	for name, c := range map[string]struct {
@@ -137,7 +138,7 @@ func TestOnlyChangingFilesBypassCaches(t *testing.T) {
 // The stored roots may hold a revocation.
 func TestUnreadableCacheIsNotTakenForAnEmptyOne(t *testing.T) {
 	node := newNode(t)
-	must(t, os.WriteFile(node.Dir, nil, 0o644))
+	require.NoError(t, os.WriteFile(node.Dir, nil, 0o644))
 	rejects(t, "cannot read stored metadata", node, files(template))
 }
 
@@ -162,20 +163,20 @@ func TestRotations(t *testing.T) {
 	r, node := clone(t, template), newNode(t)
 	stolen := clone(t, r)
 	stolen.Now = func() time.Time { return time.Now().Add(time.Hour) } // versions far ahead
-	must(t, stolen.Refresh(release.RefreshOptions{Targets: true}))
+	require.NoError(t, stolen.Refresh(release.RefreshOptions{Targets: true}))
 	sees(t, 0, node, files(stolen))
 
-	must(t, r.Rotate(release.Roles(), release.Quorum{Keys: 2}))
-	must(t, r.Rotate([]string{"root"}, release.Quorum{Keys: 1}))
+	require.NoError(t, r.Rotate(release.Roles(), release.Quorum{Keys: 2}))
+	require.NoError(t, r.Rotate([]string{"root"}, release.Quorum{Keys: 1}))
 	add(t, r, "1")
 	sees(t, 1, node, files(stolen), files(r))
 
 	// The configured root is still the first, and the old root keys can fork the chain.
-	must(t, stolen.Refresh(release.RefreshOptions{Root: true}))
+	require.NoError(t, stolen.Refresh(release.RefreshOptions{Root: true}))
 	rejects(t, "not signed by enough", node, files(stolen))
 
 	other := &release.Repository{Dir: t.TempDir(), Keys: release.NewKeys(t.TempDir(), "secret"), Now: func() time.Time { return time.Now().Add(-time.Hour) }}
-	must(t, other.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
+	require.NoError(t, other.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
 	rejects(t, "another repository", node, files(other))
 	moved := node
 	moved.Root = read(t, other.Dir+"/root.json")
@@ -184,7 +185,7 @@ func TestRotations(t *testing.T) {
 	rejects(t, "not signed by enough", node, files(stolen))
 
 	for name := range stored(t, node) {
-		must(t, os.Truncate(name, 10))
+		require.NoError(t, os.Truncate(name, 10))
 	}
 	sees(t, 1, node, files(r))
 }

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -14,12 +15,12 @@ func TestWhichURLsNameThisNode(t *testing.T) {
 		t.Skip("needs root, for a network namespace")
 	}
 	runtime.LockOSThread() // the thread ends with the test
-	must(t, unix.Unshare(unix.CLONE_NEWNET))
+	require.NoError(t, unix.Unshare(unix.CLONE_NEWNET))
 	lo, err := netlink.LinkByName("lo")
-	must(t, err)
+	require.NoError(t, err)
 	address, err := netlink.ParseAddr("192.0.2.1/24")
-	must(t, err)
-	must(t, netlink.AddrAdd(lo, address))
+	require.NoError(t, err)
+	require.NoError(t, netlink.AddrAdd(lo, address))
 	for url, want := range map[string]bool{"http://127.0.0.1:2379": true, "https://192.0.2.1:2380": true, "https://192.0.2.2:2380": false, "://": false} {
 		if got := local(t.Context(), url); got != want {
 			t.Errorf("%s: got %t", url, got)

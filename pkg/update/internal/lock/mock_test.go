@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -43,13 +44,6 @@ type mockMember struct {
 	status *pb.StatusResponse // nil if the member is down
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // newMockStore returns healthy voters. Their peer URLs are neither local nor open.
 func newMockStore(t *testing.T, size uint64) *mockStore {
 	s := &mockStore{t: t, values: map[string]string{}, readErr: map[string]error{}, beforeTxn: func() {}}
@@ -63,7 +57,7 @@ func newMockStore(t *testing.T, size uint64) *mockStore {
 
 func (s *mockStore) serve(m *mockMember, network, address string) (url string) {
 	listener, err := net.Listen(network, address)
-	must(s.t, err)
+	require.NoError(s.t, err)
 	server := grpc.NewServer()
 	pb.RegisterKVServer(server, s)
 	pb.RegisterClusterServer(server, s)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/corebox-os/corebox/pkg/internal/update/config"
@@ -16,7 +17,7 @@ import (
 // acquire asks for the lock as the node id1. It returns the holders that are stored afterwards.
 func acquire(t *testing.T, c config.KV) (holders []Holder, refusal error) {
 	t.Helper()
-	must(t, WithStore(t.Context(), c, func(ctx context.Context, store Store) error {
+	require.NoError(t, WithStore(t.Context(), c, func(ctx context.Context, store Store) error {
 		refusal = store.Acquire(ctx, Holder{ID: "id1"})
 		stored, _, err := store.Read(ctx)
 		holders = stored.Holders
@@ -95,7 +96,7 @@ func TestOnlyDepartedNodesLoseTheLock(t *testing.T) {
 		s.join("second", "id2")
 		s.hold(test.holder)
 		shown := Semaphore{Holders: []Holder{test.holder}}
-		must(t, WithStore(t.Context(), s.own(), func(ctx context.Context, store Store) error { return store.DropDeparted(ctx, &shown) }))
+		require.NoError(t, WithStore(t.Context(), s.own(), func(ctx context.Context, store Store) error { return store.DropDeparted(ctx, &shown) }))
 		if stays := len(shown.Holders) == 1; stays != test.stays {
 			t.Errorf("%s: shows %+v", name, shown.Holders)
 		}
@@ -143,7 +144,7 @@ func TestOnlyOtherHostsCauseAnOutage(t *testing.T) {
 	} {
 		s := newMockStore(t, test.size)
 		settings := test.settings(s)
-		must(t, Probe(t.Context(), settings))
+		require.NoError(t, Probe(t.Context(), settings))
 		s.mu.Lock()
 		s.readErr[Key], s.listErr = failure, test.listErr
 		s.mu.Unlock()
@@ -155,7 +156,7 @@ func TestOnlyOtherHostsCauseAnOutage(t *testing.T) {
 
 func TestSoleMemberElsewhereMayServeOtherNodes(t *testing.T) {
 	s := newMockStore(t, 1)
-	must(t, WithStore(t.Context(), s.remote(), func(ctx context.Context, store Store) error {
+	require.NoError(t, WithStore(t.Context(), s.remote(), func(ctx context.Context, store Store) error {
 		alone, err := store.Alone(ctx)
 		if alone {
 			t.Error("the node takes itself for alone")
