@@ -3,7 +3,9 @@
 package backend
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 
@@ -33,6 +35,23 @@ func (b *Backend) scanning() (done func()) {
 			advise(unix.MADV_RANDOM)
 		}
 	}
+}
+
+type mapped struct {
+	*bytes.Reader
+	data []byte
+}
+
+func (m mapped) Close() error { return unix.Munmap(m.data) }
+
+// mapStart maps the first bytes of a file.
+func mapStart(file *os.File, size int) (mappedFile, error) {
+	data, err := unix.Mmap(int(file.Fd()), 0, size, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return nil, fmt.Errorf("cannot map %s: %w", file.Name(), err)
+	}
+	_ = unix.Madvise(data, unix.MADV_RANDOM) // it only saves reading ahead
+	return mapped{Reader: bytes.NewReader(data), data: data}, nil
 }
 
 // nearlyFull reports whether a commit of so many bytes may not fit on the file's disk.

@@ -11,6 +11,8 @@ import (
 
 // The client only checks snapshots, and gives the kernel no advice about their pages.
 
+func mapStart(file *os.File, _ int) (mappedFile, error) { return os.Open(file.Name()) }
+
 func forget(*bbolt.Tx)                          {}
 func nearlyFull(*os.File, int) bool             { return false }
 func lockFile(string, int) (*os.File, error)    { return nil, errors.ErrUnsupported }

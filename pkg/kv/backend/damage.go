@@ -3,6 +3,7 @@ package backend
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"runtime/debug"
 	"sync"
@@ -60,10 +61,17 @@ func guarded(use func() error) (err error) {
 // A file is closed when it has no readers any more.
 type file struct {
 	*bbolt.DB
-	raw      *os.File // the same file, for package pages
+	raw      *os.File   // the same file, for package pages
+	metas    mappedFile // its first two pages, which every transaction checks
 	pageSize int
 	lastTx   atomic.Int64 // no transaction may see an older state
 	readers  sync.WaitGroup
+}
+
+// A mappedFile is read without a system call, so only inside guarded.
+type mappedFile interface {
+	io.ReaderAt
+	io.Closer
 }
 
 // newFile takes over db.
@@ -72,21 +80,30 @@ func newFile(db *bbolt.DB) (*file, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return &file{DB: db, raw: raw, pageSize: db.Info().PageSize}, nil
+	pageSize := db.Info().PageSize
+	metas, err := mapStart(raw, 2*pageSize)
+	if err != nil {
+		return nil, errors.Join(err, db.Close(), raw.Close())
+	}
+	return &file{DB: db, raw: raw, metas: metas, pageSize: pageSize}, nil
 }
 
 func (f *file) close() error {
 	f.readers.Wait()
-	return errors.Join(f.Close(), f.raw.Close())
+	return errors.Join(f.Close(), f.metas.Close(), f.raw.Close())
 }
 
 // begin looks at the meta pages first. If bbolt panicked at them, it would keep a lock for ever. If
 // only the newer one is damaged, it would silently go back by one commit.
 func (f *file) begin(writable bool) (*bbolt.Tx, error) {
 	least := f.lastTx.Load()
-	meta, err := pages.ReadMeta(f.raw, f.pageSize)
+	var meta *pages.Meta
+	err := guarded(func() (err error) {
+		meta, err = pages.ReadMeta(f.metas, f.pageSize)
+		return asDamage(err)
+	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+		return nil, err
 	}
 	if int64(meta.Tx()) < least {
 		return nil, fmt.Errorf("%w: the meta page of transaction %d is invalid", ErrDamaged, least)
