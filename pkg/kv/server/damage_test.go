@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
@@ -385,6 +386,25 @@ func TestKillAfterAskingForASeat(t *testing.T) {
 	_, err := c.askForNewSeat(urls)
 	require.NoError(t, err)
 	g.requireRejoined(c, g.start(c.config))
+}
+
+func TestDamageBeforeThePromotionCostsNoVote(t *testing.T) {
+	t.Parallel()
+	g := filledGroup(t, "a", "b", "c")
+	a, c := g.members["a"], g.members["c"]
+	g.kill("c")
+	urls := c.damageError(nil).peerURLs
+	first, err := c.askForNewSeat(urls)
+	require.NoError(t, err)
+	published := &membershippb.ClusterMemberAttrSetRequest{Member_ID: first.Member, MemberAttributes: &membershippb.Attributes{Name: "c", ClientUrls: c.config.ClientURLs}}
+	g.wait("the learner has taken part", func() bool {
+		_, _ = a.Do(t.Context(), &etcdserverpb.InternalRaftRequest{ClusterMemberAttrSet: published})
+		return len(a.Cluster().Member(first.Member).GetClientURLs()) > 0 && len(g.members["b"].Cluster().Member(first.Member).GetClientURLs()) > 0
+	})
+	require.NoError(t, os.WriteFile(c.file(askedFile), []byte(strings.Join(urls, "\n")), 0o600))
+	next := g.start(c.config)
+	require.NotEqual(t, first.Member, next.ID())
+	g.requireRejoined(c, next)
 }
 
 func TestNeededMemberNamesWhatIsLostAndServesNothingStale(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,7 +88,8 @@ func (s *Server) giveSeat(ctx context.Context, r joinRequest) (seat, error) {
 		return seat{}, status.Errorf(codes.FailedPrecondition, "member %s at %s is running: is this a duplicate with the same address?", peer.Hex(m.ID), strings.Join(m.PeerURLs, " or "))
 	}
 	s.config.Log.WithField("peer", peer.Hex(m.ID)).Warn("a member lost its data and rejoins with a new ID")
-	next := cluster.Member{ID: cluster.MemberID(r.PeerURLs, s.config.Token, time.Now()), PeerURLs: r.PeerURLs, IsLearner: true, Returning: !m.IsLearner}
+	isOwedAVote := !m.IsLearner || slices.Contains(c.Returning, m.ID) // it may lose its data again before it has one
+	next := cluster.Member{ID: cluster.MemberID(r.PeerURLs, s.config.Token, time.Now()), PeerURLs: r.PeerURLs, IsLearner: true, Returning: isOwedAVote}
 	err := s.changeMembers(ctx, cluster.Step{Verb: cluster.Remove, Member: cluster.Member{ID: m.ID}}, cluster.Step{Verb: cluster.Add, Member: next})
 	if err != nil {
 		return seat{}, err
