@@ -78,10 +78,12 @@ func checkCAdvisor(t *testing.T, n *node) {
 
 // checkNetdata mounts /sys in its usual place. This version refuses the prefix /host since Linux 6.7.
 func checkNetdata(t *testing.T, n *node) {
+	n.run("docker run -d --name shop --network none -e PATH=/ web /busybox sleep 3600") // its script fails on a container without variables
+	defer n.dismiss("shop")
 	defer n.dismiss("netdata")
 	get := n.monitor("netdata", "-v /sys:/sys:ro -v /var/run/docker.sock:/var/run/docker.sock:ro --pid host --cgroupns host netdata /usr/sbin/netdata -D")
-	metrics := n.eventually(get+"http://127.0.0.1:19999/api/v1/allmetrics | grep CGROUP_", `NETDATA_CGROUP_WEB_MEM_USAGE_RAM="\d`)
-	expectAll(t, metrics, `NETDATA_CGROUP_WEB_CPU_USER=`)
+	metrics := n.eventually(get+"http://127.0.0.1:19999/api/v1/allmetrics | grep CGROUP_", `NETDATA_CGROUP_SHOP_MEM_USAGE_RAM="\d`)
+	expectAll(t, metrics, `NETDATA_CGROUP_SHOP_CPU_USER=`)
 }
 
 // checkMobyNetworks runs the tests of moby's network suites that docs/compat-node.txt lists.
