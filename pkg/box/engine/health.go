@@ -137,7 +137,11 @@ func (e *Engine) probe(ctx context.Context, c *Container, command []string, time
 		}
 		output = append(output, content[:min(len(content), checkOutput-len(output))]...)
 	}
-	<-x.Done()
+	select {
+	case <-x.Done():
+	case <-e.ctx.Done(): // nobody notes its end any more, and Close waits for this
+		return result
+	}
 	result.Output = string(output)
 	if !late.Stop() {
 		if late := "Health check exceeded timeout (" + timeout.String() + ")"; len(output) > 0 {
