@@ -102,6 +102,21 @@ func TestHealthOutlivesTheDaemon(t *testing.T) {
 	}
 }
 
+func TestTheDaemonExitsDuringAHealthCheck(t *testing.T) {
+	d := newDaemon(t, enginetest.Config(t))
+	config := shell("exec sleep 1000")
+	config.Healthcheck = &container.HealthConfig{Test: []string{"CMD-SHELL", "touch /probing; exec sleep 1000"}, Interval: 50 * time.Millisecond, Timeout: time.Hour}
+	c := start(t, d.Engine, "web", container.CreateRequest{Config: config, HostConfig: &container.HostConfig{NetworkMode: "none"}})
+	retry(t, func() error {
+		_, err := os.Stat(fmt.Sprintf("/proc/%d/root/probing", c.Record().PID))
+		return err
+	})
+	d.restart()
+	if h := d.named("web").Health(); h.Status != container.Starting || len(h.Log) != 0 {
+		t.Errorf("the interrupted check counts: %+v", h)
+	}
+}
+
 func TestPoliciesAfterAShutdown(t *testing.T) {
 	d := newDaemon(t, enginetest.Config(t))
 	for name, script := range map[string]string{"killed": "trap 'exit 143' TERM", "stopped": "trap 'exit 143' TERM", "graceful": "trap 'exit 0' TERM"} {

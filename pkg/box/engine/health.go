@@ -124,11 +124,15 @@ func (e *Engine) probe(ctx context.Context, c *Container, command []string, time
 		return result
 	}
 	defer streams.Close()
-	late := time.AfterFunc(timeout, func() {
+	kill := func() {
 		if pid, _ := x.State(); pid != 0 {
 			unix.Kill(pid, unix.SIGKILL)
 		}
-	})
+	}
+	late := time.AfterFunc(timeout, kill)
+	defer late.Stop()
+	stop := context.AfterFunc(e.ctx, kill) // the next daemon would not end it
+	defer stop()
 	var output []byte
 	for buffer := make([]byte, checkOutput); ; {
 		_, content, err := streams.Next(buffer)
