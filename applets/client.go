@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	_ "time/tzdata" // for the check of a config's time zone: Windows has no zoneinfo
 
 	"github.com/corebox-os/corebox/applets/internal/inventory"
 	"github.com/corebox-os/corebox/applets/kvctl"

@@ -78,7 +78,7 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 		case m.Type == types.VolumeTypeVolume:
 			err = d.takeVolume(m.Source)
 		case m.Type != types.VolumeTypeBind:
-		case filepath.VolumeName(source) != "":
+		case filepath.VolumeName(source) != "" && !path.IsAbs(source): // Windows takes //var/run for a network share
 			err = fmt.Errorf("%s is a path of Windows, which no node has; write it relative to the project, or use an absolute path of the node", source)
 		case !path.IsAbs(source):
 			err = d.takeRelative(m, source)
