@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
@@ -182,6 +183,7 @@ func TestBackupOnDemand(t *testing.T) {
 			if !strings.Contains(got, want) || time.Since(start) > 0 {
 				s.t.Errorf("got %s after %v, want %q", got, time.Since(start), want)
 			}
+			synctest.Wait() // the shipper tries again after it has responded
 		}
 		s.start()
 		demand("2 <nil>")
