@@ -2,26 +2,34 @@ package checks
 
 import (
 	"fmt"
+	"go/parser"
+	"go/token"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
-func TestArchitectureNamesEveryPackage(t *testing.T) {
-	_, list, _ := strings.Cut(read(t, "docs/architecture.md"), "\n## Packages\n")
-	all := packages(t)
-	for _, dir := range all {
-		if !strings.Contains("/"+dir, "/internal/") && !strings.Contains(list, "`"+dir+"`") {
-			t.Errorf("add `%s` to a row of its subsystem under \"Packages\" in docs/architecture.md", dir)
+// docs/architecture.md sends readers to the package comments for what each package does.
+func TestEveryPackageHasAComment(t *testing.T) {
+	commented := map[string]bool{}
+	for _, name := range files(t, ".go") {
+		if !within(name, "pkg") || strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, read(t, name), parser.PackageClauseOnly|parser.ParseComments)
+		require.NoError(t, err)
+		if file.Doc.Text() != "" {
+			commented[path.Dir(name)] = true
 		}
 	}
-	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]*)").FindAllStringSubmatch(list, -1) {
-		for _, name := range spans(cell[1]) {
-			if !slices.Contains(all, name) {
-				t.Errorf("there is no package pkg/%s: remove it from docs/architecture.md", name)
-			}
+	for _, dir := range packages(t) {
+		if !commented["pkg/"+dir] {
+			t.Errorf("give pkg/%s a package comment that says what it is for", dir)
 		}
 	}
 }
