@@ -1,7 +1,9 @@
 // Command mutate checks that fast tests guard the packages that erase, unseal, sign, admit or
 // filter. It makes one small change at a time, and reports those with which the tests still pass.
-// It compiles with an overlay, and never edits the tree. Run it in the repository's root;
-// docs/hacking.md describes it.
+// It compiles with an overlay, and never edits the tree. Run it in the repository's root.
+//
+// The tests run in bubblewrap, on a read-only host without a network, because a mutant may erase
+// the wrong thing. Tests that need a loop device or start a container cannot run there.
 package main
 
 import (
