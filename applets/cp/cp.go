@@ -89,7 +89,11 @@ func Main(c *cli.Call) error {
 		if update && !newer(new.Mtim, old.Mtim) {
 			return false
 		}
-		if existing == 'n' || existing == 'i' && !c.Ask("overwrite %s", to) {
+		if existing == 'n' {
+			return false
+		}
+		if existing == 'i' && !c.Ask("overwrite %s", to) {
+			c.Fail()
 			return false
 		}
 		mayUnlink := copier.Force || copier.Unlink || existing == 'i' || backup.IsOn()

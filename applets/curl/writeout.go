@@ -103,7 +103,7 @@ func (x *exchange) variable(name string, failed error) string {
 		case "url_effective", "url":
 			return x.url.String()
 		case "scheme":
-			return strings.ToUpper(x.url.Scheme)
+			return x.url.Scheme
 		}
 	}
 	if x.response != nil {

@@ -113,15 +113,15 @@ func (v view) print(out *bufio.Writer, mounts []mountinfo.Mount) error {
 		_, err := fmt.Fprintf(out, "{\"filesystems\": %s}\n", v.objects(mounts, nil))
 		return err
 	}
-	rows := slices.Insert(v.rows(mounts, nil, ""), 0, v.columns)
+	rows := v.rows(mounts, nil, "")
+	if !v.noHeader {
+		rows = slices.Insert(rows, 0, v.columns)
+	}
 	widths := make([]int, len(v.columns))
 	for _, row := range rows {
 		for i, cell := range row[:len(row)-1] {
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 		}
-	}
-	if v.noHeader {
-		rows = rows[1:]
 	}
 	if v.raw {
 		clear(widths)

@@ -59,7 +59,8 @@ func (r *run) check(lists []string) error {
 
 func (r *run) print(name, result string, wrong bool) {
 	if !r.status && (wrong || !r.quiet) {
-		fmt.Fprintf(r.call.Out, "%s: %s\n", name, result)
+		mark, name := escape(name)
+		fmt.Fprintf(r.call.Out, "%s%s: %s\n", mark, name, result)
 	}
 }
 
