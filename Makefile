@@ -181,9 +181,10 @@ install: needs-image build ## install our own commands, their man pages and comp
 uninstall: ## remove what `make install` put under PREFIX
 	scripts/release/install --remove "$(DESTINATION)"
 
-lock: ## pin the current Debian packages for the image in rootfs/packages*.lock; DOWNGRADE='NAME...' allows older ones
+lock: ## pin the current Debian packages for the image in rootfs/packages*.lock, and those for the tests; DOWNGRADE='NAME...' allows older ones
 	@scripts/install-needs build
 	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/image lock
+	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/peers lock
 
 outdated: ## compare the lock with Debian, and run govulncheck; VULNDB=DIR|URL names a copy of its database
 	@scripts/install-needs build

@@ -9,6 +9,6 @@ import (
 func TestMain(m *testing.M)    { clitest.Main(m, Table(), Main) }
 func TestScripts(t *testing.T) { clitest.Scripts(t, clitest.Files(t, ".", late(), "*.txtar")) }
 func TestSameAsDebian(t *testing.T) {
-	clitest.SameAsDebian(t, clitest.Files(t, ".", late(), "same.txt"))
+	clitest.SameAsLocked(t, clitest.Files(t, ".", late(), "same.txt"))
 }
 func TestEveryApplet(t *testing.T) { clitest.EveryApplet(t, ".", late()) }

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
-// A pair is our sudo and the distribution's over the same accounts and sudoers.
+// A pair is our sudo and Debian's over the same accounts and sudoers.
 type pair struct{ *host }
 
 const (
@@ -27,19 +29,11 @@ const (
 // There the test's etc is /etc, and the other sudo is setuid on a tmpfs at /mnt.
 func startPair(t *testing.T) *pair {
 	const marker = "SUDO_TEST_PEER"
-	if os.Getuid() != 0 {
-		t.Skip("the other sudo needs root")
-	}
 	if os.Getenv(marker) == "" {
 		t.Parallel()
-		unpack := exec.Command("../../scripts/unpack-debian", "sudo", "sudo")
-		unpack.Stderr = os.Stderr
-		dir, err := unpack.Output()
-		if err != nil {
-			t.Fatal("cannot unpack sudo:", err)
-		}
+		clitest.UseLocked(t)
 		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", fmt.Sprint("-policies=", *policies))
-		child.Env = append(os.Environ(), marker+"="+strings.TrimSpace(string(dir)))
+		child.Env = append(os.Environ(), marker+"=1")
 		child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS}
 		if out, err := child.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
@@ -50,12 +44,12 @@ func startPair(t *testing.T) *pair {
 	p.write("etc/passwd", pairPasswd)
 	p.write("etc/group", pairGroup)
 	out, err := exec.Command("sh", "-ec", `mount -n -t tmpfs -o mode=755 none /mnt; mount -n -t tmpfs none /run
-		cp "$2/usr/bin/sudo" "$2/usr/sbin/visudo" /mnt; chmod 4755 /mnt/sudo
-		mount -n -t tmpfs -o mode=755 none /usr/libexec; cp -r "$2/usr/libexec/sudo" /usr/libexec
+		cp /usr/bin/sudo /usr/sbin/visudo /mnt; chmod 4755 /mnt/sudo
+		cp -r /usr/libexec/sudo /mnt/plugins; mount -n --bind /mnt/plugins /usr/libexec/sudo # they must belong to root
 		hostname node.example; ip link add eth0 type veth; ip address add 10.1.2.3/24 dev eth0; ip link set eth0 up
 		cd "$1"; mkdir etc/pam.d etc/sudoers.d; ln -s /usr/bin/id id; ln -s /usr/bin/id true
 		printf '%s required pam_permit.so\n' auth account session >etc/pam.d/other
-		mount -n --bind etc /etc`, "sh", p.dir, os.Getenv(marker)).CombinedOutput()
+		mount -n --bind etc /etc`, "sh", p.dir).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -81,7 +75,8 @@ func (p *pair) run(isOurs bool, uid uint32, umask int, args ...string) (result, 
 	return fmt.Sprintf("%s(%d)", out, cmd.ProcessState.ExitCode()), stderr.String()
 }
 
-// TestSameAsSudo holds that both do the same for each call of testdata/sudo.cases.
+// TestSameAsSudo holds that both do the same for each call of testdata/sudo.cases. Where sudo has
+// changed since 1.9.13 and ours has kept its behaviour, a case says how our output begins.
 func TestSameAsSudo(t *testing.T) {
 	p := startPair(t)
 	if p == nil {
@@ -98,6 +93,7 @@ func TestSameAsSudo(t *testing.T) {
 			continue
 		}
 		call, isStricter := strings.CutSuffix(call, " | stricter")
+		call, kept, isKept := strings.Cut(call, " | ours ")
 		call, isExempt := strings.CutSuffix(call, " | exempt")
 		implied := impliedRules
 		if isExempt { // only where it matters, because sudo -l would list it
@@ -119,6 +115,9 @@ func TestSameAsSudo(t *testing.T) {
 		agree := strings.Join(strings.Fields(ours), " ") == strings.Join(strings.Fields(theirs), " ")
 		if isStricter {
 			agree = ours == "(1)" && !agree
+		}
+		if isKept {
+			agree = strings.HasPrefix(ours, kept) && !agree
 		}
 		isSilent := ourMessages == "" && strings.Contains(theirMessages, "/etc/sudoers:")
 		if !agree || isSilent {
@@ -142,7 +141,11 @@ func TestSameAsVisudo(t *testing.T) {
 		p.write("candidate", strings.ReplaceAll(line, " ;; ", "\n"))
 		ours, ourErr := (&exec.Cmd{Path: "/proc/self/exe", Args: []string{"visudo", "-cf", p.dir + "/candidate"}}).CombinedOutput()
 		theirs, theirErr := exec.Command("/mnt/visudo", "-cf", p.dir+"/candidate").CombinedOutput()
-		if (ourErr == nil) != (theirErr == nil) {
+		agree := (ourErr == nil) == (theirErr == nil)
+		if strings.HasSuffix(line, " # stricter\n") {
+			agree = ourErr != nil && theirErr == nil
+		}
+		if !agree {
 			t.Errorf("%scorebox: %svisudo:  %s", line, ours, theirs)
 		}
 	}

@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 // TestSameAsDebian runs each line of testdata/lines.txt with both curls against the same
 // servers, and compares what they print, how they end, and which files they leave.
 func TestSameAsDebian(t *testing.T) {
+	clitest.UseLocked(t)
 	lines, err := os.ReadFile("testdata/lines.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 	"github.com/corebox-os/corebox/pkg/dig/digtest"
 )
 
@@ -53,6 +54,7 @@ var changing = regexp.MustCompile(`(?m)^\n; <<>>.*$|, id: \d+$|^;; Query time: .
 
 // TestSameAsBIND gives the same arguments to both programs, and the same server.
 func TestSameAsBIND(t *testing.T) {
+	clitest.UseLocked(t)
 	lines := zone
 	for length := 1; length < 30; length++ { // over every tab stop
 		lines += fmt.Sprintf("%s IN A 192.0.2.1\n", strings.Repeat("n", length))

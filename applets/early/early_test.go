@@ -11,6 +11,6 @@ func TestMain(m *testing.M) { clitest.Main(m, Table, func([]string) int { return
 
 func TestScripts(t *testing.T) { clitest.Scripts(t, clitest.Files(t, "..", Table, "*.txtar")) }
 func TestSameAsDebian(t *testing.T) {
-	clitest.SameAsDebian(t, clitest.Files(t, "..", Table, "same.txt"))
+	clitest.SameAsLocked(t, clitest.Files(t, "..", Table, "same.txt"))
 }
 func TestEveryApplet(t *testing.T) { clitest.EveryApplet(t, "..", Table) }

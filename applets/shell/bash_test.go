@@ -7,10 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
 // TestSameAsBash compares standard output and exit code with those of Debian's bash.
 func TestSameAsBash(t *testing.T) {
+	clitest.UseLocked(t)
 	run := func(shell, script string) string {
 		cmd := exec.Command(shell, "-c", script)
 		cmd.Dir = t.TempDir()

@@ -18,7 +18,7 @@ func TestEveryKeywordAsOpenSSH(t *testing.T) {
 	if p == nil {
 		return
 	}
-	manual, err := exec.Command("zcat", p.openssh+"/usr/share/man/man5/sshd_config.5.gz").Output()
+	manual, err := exec.Command("zcat", "/usr/share/man/man5/sshd_config.5.gz").Output()
 	p.try(err)
 	var keywords []string
 	for _, found := range regexp.MustCompile(`(?m)^\.It Cm ([A-Z]\w*[a-zA-Z])$`).FindAllSubmatch(manual, -1) {

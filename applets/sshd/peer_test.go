@@ -7,45 +7,36 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
 // A pair is our server and OpenSSH's over the same accounts, keys and configuration.
 type pair struct {
 	*node
-	openssh string // the unpacked package
-	target  string // a TCP address to forward to
+	target string // a TCP address to forward to
 }
 
 // startPair returns nil in the process that only runs the test again, in namespaces of its own.
 func startPair(t *testing.T) *pair {
-	if os.Getuid() != 0 {
-		t.Skip("OpenSSH needs root to log in other users")
-	}
-	unpack := exec.Command("../../scripts/openssh")
-	unpack.Stderr = os.Stderr
-	dir, err := unpack.Output()
-	if err != nil {
-		t.Fatal("cannot unpack OpenSSH:", err)
-	}
+	clitest.UseLocked(t)
 	if !inOwnNamespaces(t) {
 		return nil
 	}
-	p := &pair{node: startNode(t), openssh: strings.TrimSpace(string(dir))}
-	p.run("cp", p.openssh+"/usr/lib/openssh/sftp-server", p.dir)
+	p := &pair{node: startNode(t)}
 	p.write("etc/group", "root:x:0:\ntester:x:64124:\nwheel:x:64125:tester\n")
 	p.write("etc/shadow", "tester:*:::::::\n")
 	p.write("etc/ssh/empty", "")
 	p.write("etc/ssh/banner", "banner")
 	p.append("etc/passwd", "sshd:x:64126:64126::/run/sshd:/bin/false\n")
 	p.run("sh", "-ec", `mount -n -t tmpfs tmpfs /run; mkdir /run/sshd; mount -n -t tmpfs tmpfs /var/log
-		mount -n --bind "$2/usr/lib/openssh" /usr/lib/openssh; mount -n --bind "$1/etc" /etc`, "sh", p.dir, p.openssh)
+		mount -n --bind "$1/etc" /etc`, "sh", p.dir)
 	p.target = p.listen("tcp", "127.0.0.1:0").Addr().String()
 	p.listen("unix", p.dir+"/socket")
 	p.try(os.Chmod(p.dir+"/socket", 0o777))
@@ -64,17 +55,15 @@ func (p *pair) ours() *exec.Cmd {
 }
 
 func (p *pair) theirs() *exec.Cmd {
-	return p.openSSH("-i", "-e", "-o", "Subsystem sftp "+p.dir+"/sftp-server", "-o", "TrustedUserCAKeys=/etc/ssh/user_ca.pub")
+	return p.openSSH("-i", "-e", "-o", "Subsystem sftp /usr/lib/openssh/sftp-server", "-o", "TrustedUserCAKeys=/etc/ssh/user_ca.pub")
 }
 
 // openSSH prepares OpenSSH's server. In the test's mount namespace, the test's etc is /etc.
 func (p *pair) openSSH(args ...string) *exec.Cmd {
 	keys := []string{"-h", p.dir + "/hostkeys/ssh_host_ed25519_key", "-h", p.dir + "/hostkeys/ssh_host_ecdsa_key"}
-	libraries, err := filepath.Glob(p.openssh + "/usr/lib/*-linux-gnu")
-	p.try(err)
-	cmd := exec.Command(p.openssh+"/usr/sbin/sshd", append(keys, args...)...)
+	cmd := exec.Command("/usr/sbin/sshd", append(keys, args...)...)
 	cmd.Dir = "/"
-	cmd.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}
+	cmd.Env = []string{}
 	return cmd
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
 func TestMain(m *testing.M) {
@@ -35,7 +36,7 @@ eval "$2"
 set +e; bash -c "$3 $1" >/dev/null 2>&1; echo "status $?"
 sort passwd; sort group; sort shadow; find /var/home /var/srv -printf '%p %U %G\n' | sort; eval "$4"`
 
-// play runs a command line with our tool or with the host's, and returns the state after it.
+// play runs a command line with our tool or with Debian's, and returns the state after it.
 func play(t *testing.T, isOurs bool, before, line, after string) string {
 	if os.Getuid() != 0 {
 		t.Skip("mounts need root")
@@ -59,6 +60,7 @@ func play(t *testing.T, isOurs bool, before, line, after string) string {
 }
 
 func TestSameAsShadowUtils(t *testing.T) {
+	clitest.UseLocked(t)
 	const lines = `usermod -c "On call" -s /bin/false -e 2030-12-31 -f 5 ops
 		usermod -G logs,52010 ops
 		usermod -aG logs,wheel ops

@@ -56,6 +56,7 @@ func serve(w http.ResponseWriter, r *http.Request) {
 
 // TestSameAsGNU compares the output, the exit code and the files that each line leaves.
 func TestSameAsGNU(t *testing.T) {
+	clitest.UseLocked(t)
 	lines, err := os.ReadFile("testdata/lines.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -6,23 +6,23 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
 // util-linux is the judge of the signatures that it accepts without a checksum.
 func TestSignatureAtTheEnd(t *testing.T) {
+	clitest.UseLocked(t)
 	const size = 8 << 20
-	program, err := exec.LookPath("blkid")
-	if err != nil {
-		program = "/sbin/blkid" // not on an ordinary user's PATH
-	}
+	drbdBitmap := strings.Repeat("\x00", 16) + "\x00\x00\x10\x00" // 4096 bytes a bit
 	for _, c := range []struct {
 		want   string
 		back   int64
 		magic  string
 		judged bool
 	}{
-		{"drbd", 4096 - 60, "\x83\x74\x02\x6b", true},
-		{"drbd", 4096 - 60, "\x83\x74\x02\x6d", true},
+		{"drbd", 4096 - 60, "\x83\x74\x02\x6b" + drbdBitmap, true},
+		{"drbd", 4096 - 60, "\x83\x74\x02\x6d" + drbdBitmap, true},
 		{"isw_raid_member", 1024, "Intel Raid ISM Cfg Sig. 1.1.00", true},
 		{"ddf_raid_member", 512, "\xde\x11\xde\x11", true},
 		{"lsi_mega_raid_member", 512, "$XIDE$", true},
@@ -51,7 +51,7 @@ func TestSignatureAtTheEnd(t *testing.T) {
 		if !c.judged {
 			continue
 		}
-		output, err := exec.Command(program, "-p", "-o", "value", "-s", "TYPE", name).Output()
+		output, err := exec.Command("/sbin/blkid", "-p", "-o", "value", "-s", "TYPE", name).Output()
 		if strings.TrimSpace(string(output)) != c.want {
 			t.Errorf("%q: blkid finds %q, %v", c.magic, output, err)
 		}

@@ -105,7 +105,10 @@ func Scripts(t *testing.T, files []string) {
 }
 
 // SameAsDebian runs each command of each file with both sets of tools.
-func SameAsDebian(t *testing.T, files []string) {
+func SameAsDebian(t *testing.T, files []string) { compare(t, files, func(*testing.T) {}) }
+
+// compare calls prepare in the goroutine of each file's test.
+func compare(t *testing.T, files []string, prepare func(*testing.T)) {
 	for _, file := range files {
 		archive, err := txtar.ParseFile(file)
 		if err != nil {
@@ -113,6 +116,7 @@ func SameAsDebian(t *testing.T, files []string) {
 		}
 		t.Run(filepath.Base(filepath.Dir(filepath.Dir(file))), func(t *testing.T) {
 			t.Parallel()
+			prepare(t)
 			for command := range strings.Lines(string(archive.Comment)) {
 				command = strings.TrimSpace(command)
 				if command == "" || strings.HasPrefix(command, "#") {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
 func TestFlags(t *testing.T) {
@@ -32,6 +34,7 @@ func TestParseAreas(t *testing.T) {
 }
 
 func TestFixPageSize(t *testing.T) {
+	clitest.UseLocked(t)
 	path := filepath.Join(t.TempDir(), "swap")
 	made := func(page int) []byte {
 		if err := os.WriteFile(path, make([]byte, 1<<20), 0o600); err != nil {

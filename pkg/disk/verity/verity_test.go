@@ -9,12 +9,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
 // Sizes in blocks at which the tree gets another level, and a few others.
 var sizes = []int64{1, 2, 127, 128, 129, 700, 128 * 128, 128*128 + 1}
 
 func TestSameAsVeritysetup(t *testing.T) {
+	clitest.UseLocked(t)
 	salt, id := []byte("0123456789abcdef0123456789abcdef"), [16]byte{0xaa, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
 	for _, blocks := range sizes {
 		dir := t.TempDir()

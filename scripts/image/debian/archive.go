@@ -97,6 +97,7 @@ type stanza struct {
 	Package
 	source, depends         string
 	sourceField, builtUsing string
+	section, preDepends     string
 }
 
 // show runs apt-cache show. What it returns beside an error is what could be found.
@@ -121,6 +122,10 @@ func (a *Archive) show(args ...string) ([]stanza, error) {
 				s.builtUsing = value
 			case "Depends":
 				s.depends = value
+			case "Pre-Depends":
+				s.preDepends = value
+			case "Section":
+				s.section = value
 			}
 		}
 		if s.source == "" {

@@ -9,10 +9,13 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
 // TestSameAsSSHKeygen compares with `ssh-keygen -Q`, for each kind of entry that a list can have.
 func TestSameAsSSHKeygen(t *testing.T) {
+	clitest.UseLocked(t)
 	dir := t.TempDir()
 	run := func(script string) string {
 		cmd := exec.Command("sh", "-ec", script)
