@@ -1,0 +1,295 @@
+package treecopy
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// granularity is the most by which a file's change time may be earlier than its last write.
+const granularity = 2 * time.Second
+
+// A Source is one tree, and what the receiver has of it. After an error it is of no further use.
+type Source struct {
+	path        string
+	granularity time.Duration
+	seed        maphash.Seed
+	top         *entry
+}
+
+// NewSource takes an absolute path without symbolic links.
+func NewSource(path string) *Source {
+	return &Source{path: path, granularity: granularity, seed: maphash.MakeSeed()}
+}
+
+// An entry is a file as the receiver has it.
+type entry struct {
+	kind uint32 // S_IFMT, or 0 for a further hard link
+	// version is the zero value if the file may change again without getting another.
+	version  version
+	blocks   []uint64 // their hashes
+	children map[string]*entry
+}
+
+type version struct {
+	inode             [2]uint64
+	size              int64
+	modified, changed unix.Timespec
+}
+
+func versionOf(info *unix.Stat_t) version {
+	return version{[2]uint64{info.Dev, info.Ino}, info.Size, info.Mtim, info.Ctim}
+}
+
+type pass struct {
+	*Source
+	out           io.Writer
+	isLast        bool
+	settledBefore time.Time
+	steps         int
+	linked        map[[2]uint64]string // the first path of each file that has several
+	buffer, zeros []byte
+}
+
+var errChanged = errors.New("it has changed while it was read")
+
+// Send writes one pass. Only the last fails if a file changes meanwhile.
+func (s *Source) Send(ctx context.Context, out io.Writer, isLast bool) error {
+	how := unix.OpenHow{Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
+	parent, err := unix.Openat2(unix.AT_FDCWD, filepath.Dir(s.path), &how)
+	if err != nil {
+		return fmt.Errorf("cannot read %s: %w", s.path, err)
+	}
+	defer func() { _ = unix.Close(parent) }() // it was only read
+	p := &pass{
+		Source: s, out: out, isLast: isLast, settledBefore: time.Now().Add(-s.granularity),
+		linked: map[[2]uint64]string{}, buffer: make([]byte, blockSize), zeros: make([]byte, blockSize),
+	}
+	if !isLast {
+		// A write through mmap sets the change time only if its page was clean. So all pages are
+		// cleaned AFTER settledBefore, and BEFORE they are read.
+		if err := syncFileSystem(s.path); err != nil {
+			return fmt.Errorf("cannot sync %s: %w", s.path, err)
+		}
+	}
+	s.top, err = p.visit(ctx, parent, filepath.Base(s.path), ".", s.top)
+	if err != nil {
+		return fmt.Errorf("cannot copy %s: %w", s.path, err)
+	}
+	return p.send(step{Verb: endPass})
+}
+
+func syncFileSystem(name string) error {
+	file, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	return unix.Syncfs(int(file.Fd()))
+}
+
+func (p *pass) send(s step) error {
+	p.steps++
+	return json.NewEncoder(p.out).Encode(s)
+}
+
+// visit returns nil for a file that the receiver does not have afterwards.
+func (p *pass) visit(ctx context.Context, dir int, base, name string, old *entry) (*entry, error) {
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	now, err := p.update(ctx, dir, base, name, old)
+	wasReplaced := slices.ContainsFunc([]error{unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.ENXIO, unix.EINVAL, unix.ENODATA, errChanged},
+		func(cause error) bool { return errors.Is(err, cause) })
+	switch _, isNamed := errors.AsType[*fs.PathError](err); {
+	case wasReplaced && !p.isLast, err == nil && now == nil:
+		return nil, p.send(step{Verb: remove, Path: []byte(name)})
+	case err != nil && !isNamed:
+		return nil, &fs.PathError{Op: "at", Path: name, Err: err}
+	}
+	return now, err
+}
+
+func (p *pass) update(ctx context.Context, dir int, base, name string, old *entry) (*entry, error) {
+	var info unix.Stat_t
+	if err := unix.Fstatat(dir, base, &info, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return nil, err
+	}
+	now, kind := versionOf(&info), info.Mode&unix.S_IFMT
+	if kind == unix.S_IFSOCK {
+		return nil, nil
+	}
+	if first, isKnown := p.linked[now.inode]; isKnown && kind != unix.S_IFDIR && info.Nlink > 1 {
+		return &entry{}, p.send(step{Verb: hardLink, Path: []byte(name), Target: []byte(first)})
+	}
+	e, stepsBefore := old, p.steps
+	isSame := old != nil && old.version == now
+	hasContent := kind == unix.S_IFDIR || kind == unix.S_IFREG
+	canUpdate := old != nil && old.kind == kind && hasContent
+	if !isSame && !canUpdate {
+		e = &entry{kind: kind}
+		if err := p.create(dir, base, name, &info); err != nil {
+			return nil, err
+		}
+	}
+	var err error
+	switch {
+	case kind == unix.S_IFDIR:
+		err = p.sendChildren(ctx, dir, base, name, e)
+	case kind == unix.S_IFREG && !isSame:
+		info.Size, err = p.sendBlocks(ctx, dir, base, name, e, now)
+	}
+	if err == nil && (!isSame || p.steps != stepsBefore) { // a step in a directory may have set its time
+		err = p.finish(dir, base, name, &info)
+	}
+	if err != nil {
+		return nil, err
+	}
+	e.version = version{}
+	if time.Unix(info.Ctim.Unix()).Before(p.settledBefore) {
+		e.version = now
+	}
+	if kind != unix.S_IFDIR && info.Nlink > 1 {
+		p.linked[now.inode] = name
+	}
+	return e, nil
+}
+
+func (p *pass) create(dir int, base, name string, info *unix.Stat_t) error {
+	s := step{Verb: create, Path: []byte(name), Mode: info.Mode, Device: info.Rdev}
+	if info.Mode&unix.S_IFMT == unix.S_IFLNK {
+		size, err := unix.Readlinkat(dir, base, p.buffer)
+		if err != nil {
+			return err
+		}
+		s.Target = p.buffer[:size]
+	}
+	return p.send(s)
+}
+
+func (p *pass) finish(dir int, base, name string, info *unix.Stat_t) error {
+	xattrs, err := readXattrs(inDir(dir, base), p.buffer)
+	if err != nil {
+		return err
+	}
+	return p.send(step{Verb: finish, Path: []byte(name), Mode: info.Mode, UID: info.Uid, GID: info.Gid, Size: info.Size, Modified: info.Mtim, Xattrs: xattrs})
+}
+
+func openAt(dir int, base string, flags int) (*os.File, error) {
+	fd, err := unix.Openat(dir, base, flags|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), base), nil
+}
+
+func (p *pass) sendChildren(ctx context.Context, parent int, base, name string, e *entry) error {
+	dir, err := openAt(parent, base, unix.O_RDONLY|unix.O_DIRECTORY)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }() // it was only read
+	bases, err := dir.Readdirnames(-1)
+	if err != nil {
+		return err
+	}
+	slices.Sort(bases) // the same hard link comes first in each pass
+	for gone := range e.children {
+		if _, exists := slices.BinarySearch(bases, gone); exists {
+			continue
+		}
+		if err := p.send(step{Verb: remove, Path: []byte(path.Join(name, gone))}); err != nil {
+			return err
+		}
+	}
+	children := make(map[string]*entry, len(bases))
+	for _, child := range bases {
+		children[child], err = p.visit(ctx, int(dir.Fd()), child, path.Join(name, child), e.children[child])
+		if err != nil {
+			return err
+		}
+	}
+	e.children = children
+	return nil
+}
+
+// sendBlocks returns the size that the receiver's file must have.
+func (p *pass) sendBlocks(ctx context.Context, dir int, base, name string, e *entry, expected version) (size int64, err error) {
+	file, err := openAt(dir, base, unix.O_RDONLY|unix.O_NONBLOCK)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	var info unix.Stat_t
+	if err := unix.Fstat(int(file.Fd()), &info); err != nil {
+		return 0, err
+	}
+	if versionOf(&info).inode != expected.inode || info.Mode&unix.S_IFMT != unix.S_IFREG {
+		return 0, errChanged
+	}
+	old := e.blocks
+	e.blocks = nil
+	for size < expected.size && size%blockSize == 0 && ctx.Err() == nil {
+		n, err := file.ReadAt(p.buffer[:min(blockSize, expected.size-size)], size)
+		if err != nil && err != io.EOF {
+			return 0, err
+		}
+		if n == 0 {
+			break
+		}
+		block, number := p.buffer[:n], len(e.blocks)
+		e.blocks = append(e.blocks, maphash.Bytes(p.seed, block))
+		isThere := number < len(old) && old[number] == e.blocks[number]
+		isHole := number >= len(old) && bytes.Equal(block, p.zeros[:n])
+		if !isThere && !isHole {
+			if err := p.sendBlock(name, size, block); err != nil {
+				return 0, err
+			}
+		}
+		size += int64(n)
+	}
+	if err := unix.Fstat(int(file.Fd()), &info); err != nil {
+		return 0, err
+	}
+	if p.isLast && versionOf(&info) != expected {
+		return 0, errChanged
+	}
+	return size, context.Cause(ctx)
+}
+
+func (p *pass) sendBlock(name string, offset int64, block []byte) error {
+	if err := p.send(step{Verb: write, Path: []byte(name), Offset: offset, Size: int64(len(block))}); err != nil {
+		return err
+	}
+	_, err := p.out.Write(block)
+	return err
+}
+
+// Usage returns about how much space a copy of a tree takes. It leaves out what it cannot read.
+func Usage(top string) (total int64) {
+	counted := map[[2]uint64]bool{}
+	_ = filepath.WalkDir(top, func(name string, _ fs.DirEntry, _ error) error { // a copy reports what fails
+		var info unix.Stat_t
+		if unix.Lstat(name, &info) != nil || counted[versionOf(&info).inode] {
+			return nil
+		}
+		if info.Nlink > 1 {
+			counted[versionOf(&info).inode] = true
+		}
+		total += info.Blocks * 512
+		return nil
+	})
+	return total
+}
