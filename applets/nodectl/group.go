@@ -44,7 +44,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	}
 	return []*ucli.Command{{
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",
-		Subcommands: []*ucli.Command{
+		Subcommands: append([]*ucli.Command{
 			verb("set", "Store a group's config and roll it out", "sudo nodectl group set shop -f compose.yaml\nsudo nodectl group set web -f web.bu --selector role=web --parallel 2",
 				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, selector, parallel, timeout, settle, noWait),
 			verb("diff", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
@@ -59,7 +59,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, replace, keep, parallel, timeout, settle, noWait),
 			verb("delete", "Remove a group's config from its nodes", "sudo nodectl group delete web",
 				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
-		},
+		}, g.dataCommands(file, files, envFile, profile, empty)...),
 	}, g.applyCommand(), dashboardCommand(call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
 }
 

@@ -144,7 +144,10 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 		}
 	}
 	if asJSON {
-		return json.NewEncoder(g.Out).Encode(s)
+		return json.NewEncoder(g.Out).Encode(struct {
+			rollout.Status
+			Services []group.ServiceReport `json:"services,omitempty"`
+		}{s, g.reports(ctx, store, s)})
 	}
 	g.say("%s: %s (%s)", name, s.Summary(), s.Phase)
 	if s.Failure != nil {
@@ -156,6 +159,7 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 	if limits := s.Limits(); s.Phase != rollout.Orphaned {
 		g.say("selector %s; %d at a time; timeout %v; settle %v", describeSelector(limits), limits.Parallel, limits.Timeout, limits.Settle)
 	}
+	g.sayReports(g.reports(ctx, store, s))
 	if len(s.Members) == 0 {
 		return nil
 	}
@@ -184,7 +188,7 @@ func (g groupVerbs) warnOfNodes(ctx context.Context, store *clientv3.Client, nam
 			continue
 		}
 		for _, problem := range n.Status.Problems {
-			if strings.HasPrefix(problem, "workload ") || strings.HasPrefix(problem, "service ") {
+			if strings.HasPrefix(problem, "workload ") || strings.HasPrefix(problem, "service ") || isAboutRuns(problem, name) {
 				_, _ = fmt.Fprintln(g.Err, oneLine("warning: "+n.Name+": "+problem))
 			}
 		}

@@ -130,7 +130,13 @@ tests:
       - {series: 'corebox_node_problem{instance="n1",topic="store alarm NOSPACE"}', values: 1x20}
       - {series: 'corebox_node_problem{instance="n1",topic="store backup"}', values: 1x20}
       - {series: 'corebox_node_problem{instance="n1",topic="workload db"}', values: 1x7 stale 1x12}
+      - {series: 'corebox_node_problem{instance="n1",topic="backup shop/db"}', values: 1x20}
     alert_rule_test:
+      - eval_time: 10m
+        alertname: CoreboxScheduledRunFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, topic: backup shop/db}
+            exp_annotations: {summary: "The backup shop/db on n1 has failed or is overdue; see 'nodectl nodes'"}
       - eval_time: 10m
         alertname: CoreboxWorkloadDead
         exp_alerts:

@@ -97,9 +97,16 @@ groups:
         annotations:
           summary: "The {{ $labels.topic }} on {{ $labels.instance }} has failed or keeps restarting; see 'nodectl nodes'"
 
-      # Services, templates, workloads and alarms have rules of their own.
+      - alert: CoreboxScheduledRunFailed
+        expr: corebox_node_problem{topic=~"(backup|job) .*"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.topic }} on {{ $labels.instance }} has failed or is overdue; see 'nodectl nodes'"
+
+      # Services, templates, workloads, backups, jobs and alarms have rules of their own.
       - alert: CoreboxNodeProblem
-        expr: corebox_node_problem{topic!~"(service|template|workload|store alarm) .*"} == 1
+        expr: corebox_node_problem{topic!~"(service|template|workload|backup|job|store alarm) .*"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:

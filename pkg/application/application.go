@@ -50,6 +50,7 @@ func Command(docker command.Cli) *cobra.Command {
 			return json.NewEncoder(os.Stdout).Encode(node.Run(ctx, verb, args[1:]))
 		})
 	}
+	addDataVerbs(add, node)
 	group := &cobra.Command{Use: "group", Hidden: true}
 	group.AddCommand(verbs)
 	return group

@@ -22,6 +22,7 @@ func components() []component {
 		// One line each, sorted by name.
 		{"address", runAddress},
 		{"clock", runClock},
+		{"data", runData},
 		{"docker", runDocker},
 		{"enroll", runEnroll},
 		{"escrow", runEscrow},
@@ -33,6 +34,7 @@ func components() []component {
 		{"metrics", runMetrics},
 		{"peers", onReplica(runPeers)},
 		{"rollouts", onReplica(runRollouts)},
+		{"schedules", runSchedules},
 		{"secrets", runSecrets},
 		{"store status", onReplica(runStoreStatus)},
 		{"updates", runUpdates},

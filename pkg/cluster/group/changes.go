@@ -92,6 +92,8 @@ func modeOf(s project.Service) string {
 	switch {
 	case s.Lock != nil:
 		return "one active"
+	case s.Tasks().Job != nil:
+		return "scheduled"
 	case s.Once:
 		return "once"
 	case len(s.Data) > 0 && !s.PerNode:

@@ -148,6 +148,11 @@ func (c *coordinator) sweep(ctx context.Context) error {
 			orphans[keys.Rollouts+name] = keys.Specs + name
 		}
 	}
+	for _, key := range c.staleRuns() {
+		if _, err := c.write(ctx, clientv3.OpDelete(key)); err != nil {
+			return err
+		}
+	}
 	for key, parent := range orphans {
 		if _, err := c.write(ctx, clientv3.OpDelete(key), keys.Unchanged(parent, 0)); err != nil {
 			return err

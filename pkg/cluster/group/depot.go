@@ -93,6 +93,9 @@ func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id
 	if n.ID == "" || n.ID != subject.SerialNumber || n.Leaving { // an earlier node may have had the same name
 		return fmt.Errorf("permission denied: %s is not a member of the cluster", subject.CommonName)
 	}
+	if isExpected(ctx, d.Store, group, n.Name, id) {
+		return nil
+	}
 	if err := keys.GetJSON(ctx, d.Store, keys.Rollouts+group, &state); err != nil {
 		return err
 	}

@@ -48,6 +48,8 @@ type Catalog struct {
 	store    clientv3.KV
 	applets  []string
 	projects map[string]*parts // by group
+
+	conditions []clientv3.Cmp // further ones for Set
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.
@@ -221,7 +223,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string) (_ rollout.Re
 	}
 	// The check for conflicts holds only if no group has changed since.
 	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.loaded+1).WithPrefix()
-	reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{noneChanged}, ops...)
+	reply, err := keys.Commit(ctx, c.store, append(slices.Clone(c.conditions), noneChanged), ops...)
 	if err != nil {
 		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 	} else if !reply.Succeeded {

@@ -223,5 +223,6 @@ func (p *preparation) config(a project.Assignment) []byte {
 		services = append(services, p.services[s.Part])
 	}
 	addStandbys(config, p.Group, services)
+	addTimers(config, p.Group, services)
 	return config.encode()
 }

@@ -26,7 +26,13 @@ type butane struct {
 	Version string `json:"version"`
 	Storage struct {
 		Files []butaneFile `json:"files"`
+		Links []butaneLink `json:"links,omitempty"`
 	} `json:"storage"`
+}
+
+type butaneLink struct {
+	Path   string `json:"path"`
+	Target string `json:"target"`
 }
 
 type butaneFile struct {

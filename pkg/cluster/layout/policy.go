@@ -16,6 +16,7 @@ func Policy(revoked []string) *policy.Policy {
 			{Prefix: Live, Read: everybody, Own: nodes},
 			{Prefix: Services, Read: everybody, OwnBelow: nodes},
 			{Prefix: Locks, Read: everybody, OwnBelow: nodes},
+			{Prefix: Runs, Read: everybody, OwnBelow: nodes},
 			{Prefix: Progress, Read: everybody, Own: nodes},
 			{Prefix: Drains, Read: everybody, Own: nodes},
 			{Prefix: Updates, Read: everybody, Write: nodes},

@@ -1,4 +1,4 @@
-// Package fanout sends one request to the noded of many nodes, for nodectl logs, ps, restart and reboot.
+// Package fanout sends one request to the noded of many nodes, for nodectl logs, ps, restart, reboot, exec and run.
 // pkg/cluster/internal/inspect is the server.
 package fanout
 
@@ -48,6 +48,8 @@ type Request struct {
 	// Timeout is for each node's whole response or, with Follow, for its start.
 	Timeout time.Duration
 	Follow  bool
+	// Protocol is what Upgrade asks for.
+	Protocol string
 }
 
 // A Handler gets the results, one call at a time.
@@ -103,6 +105,9 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	if err != nil {
 		return nil, err
 	}
+	if r.Protocol != "" {
+		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {r.Protocol}}
+	}
 	config := r.Access.TLS()
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		roots, err := r.Access.Roots()
@@ -120,13 +125,16 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	if err != nil {
 		return nil, err
 	}
-	if response.StatusCode == http.StatusOK {
+	if response.StatusCode == http.StatusOK || response.StatusCode == http.StatusSwitchingProtocols {
 		return response.Body, nil
 	}
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, 300)) // as much as there is
 	_ = response.Body.Close()                                   // it was only read
 	if response.StatusCode == http.StatusNotFound {
 		return nil, ErrNotFound
+	}
+	if response.StatusCode == http.StatusMisdirectedRequest {
+		return nil, ErrElsewhere
 	}
 	return nil, errors.New(string(bytes.TrimSpace(reason)))
 }

@@ -111,7 +111,7 @@ func (p *pinner) pinService(ctx context.Context, s *project.Service) error {
 	if err != nil {
 		return err
 	}
-	if !s.Once { // a migration often has the database's image only for its client
+	if !s.Once && s.Tasks().Job == nil { // a migration often has the database's image only for its client
 		s.Data = append(s.Data, dataOfImage(config, s.Images[0].Volumes)...)
 	}
 	for _, list := range [][2]string{{"pre_start", "image"}, {"volumes", "source"}} {
@@ -136,7 +136,7 @@ func (p *pinner) pinService(ctx context.Context, s *project.Service) error {
 		}
 		s.Definition[key], _ = json.Marshal(items) // it is JSON already
 	}
-	return nil
+	return pinRestic(config, s, pin)
 }
 
 func (p *pinner) pin(ctx context.Context, written, policy string) (project.Image, error) {

@@ -134,6 +134,9 @@ func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 		loaded.Services, loaded.Placements = append(loaded.Services, s), append(loaded.Placements, placement)
 	}
 	r.findNeighbours(loaded.Services)
+	if err := checkTasks(loaded.Services); err != nil {
+		return loaded, err
+	}
 	return loaded, checkLocks(loaded.Services, loaded.Placements)
 }
 
@@ -251,7 +254,7 @@ func (r *reader) warnUnsupported(found []api.UnsupportedAttribute) {
 func (r *reader) checkProject() error {
 	switch {
 	case len(r.project.Jobs) > 0:
-		return errors.New("a group cannot run jobs; make a job a service that others wait for with service_completed_successfully, or use a systemd timer")
+		return errors.New("a group cannot run jobs; make a job a service that others wait for with service_completed_successfully, or give it an x-corebox.schedule")
 	case len(r.project.Services) == 0 && len(r.project.DisabledServices) > 0:
 		return errors.New("all services of the project have profiles; choose one with --profile")
 	case len(r.project.Services) == 0:

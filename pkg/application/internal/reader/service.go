@@ -22,6 +22,7 @@ type draft struct {
 	config  types.ServiceConfig
 	alone   *types.Project // has only the service, and what it uses
 	size    int            // of Files
+	tasks   project.Tasks
 	shipped map[string]bool
 	owners  map[string]project.Owner
 	warned  map[string]bool // the formats that warnOnce has used
@@ -44,7 +45,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	if err := r.takeSettings(d.config, &d.Service); err != nil {
 		return d.Service, placement, err
 	}
-	for _, step := range []func() error{d.check, d.warnIgnored, d.checkDrivers, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.encode} {
+	for _, step := range []func() error{d.check, d.warnIgnored, d.checkDrivers, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.encode} {
 		if err := step(); err != nil {
 			return d.Service, placement, err
 		}
@@ -172,6 +173,7 @@ func (d *draft) encode() error {
 			return err
 		}
 	}
+	d.encodeTasks()
 	d.findHidden()
 	if len(d.owners) > 0 { // AFTER that, because an ID may be equal to a variable
 		d.Definition[project.OwnersKey], err = json.Marshal(d.owners)

@@ -30,7 +30,9 @@ func (v *survey) findDeleted(ctx context.Context) {
 
 // lostVolume completes the sentence "service NAME ...", or returns "" if the service may start.
 func (v *survey) lostVolume(ctx context.Context, s service) string {
-	if s.consent.EmptyVolumes || s.PerNode {
+	arrivedFor := v.records[s.Name].ArrivedFor
+	expectsData := arrivedFor != 0 && arrivedFor == s.consent.Revision // that consent is only for what the data has replaced
+	if s.consent.EmptyVolumes && !expectsData || s.PerNode {
 		return ""
 	}
 	for _, owner := range slices.Sorted(maps.Keys(v.records)) {

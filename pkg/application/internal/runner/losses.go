@@ -204,11 +204,11 @@ func (v *survey) describe(p place) string {
 }
 
 func (v *survey) lossProblems(ctx context.Context, s service) (problems []project.Problem) {
-	if s.consent.EmptyVolumes {
-		return nil
-	}
 	if text := v.lostVolume(ctx, s); text != "" {
 		problems = append(problems, project.Problem{Service: s.Name, Text: text, Fatal: true})
+	}
+	if s.consent.EmptyVolumes {
+		return problems
 	}
 	for _, l := range v.losses(ctx, s) {
 		writer := "it"

@@ -30,6 +30,7 @@ type service struct {
 
 func newService(s project.Service) service {
 	one := service{Service: s, owners: s.Owners()}
+	delete(one.Definition, project.TasksKey)  // which has the password of its backups
 	delete(one.Definition, project.OwnersKey) // other owners are no reason to restart it
 	if len(s.Images) > 0 {
 		one.declared = s.Images[0].Volumes

@@ -110,7 +110,10 @@ func (n Node) converge(ctx context.Context, l project.Local, m mode) error {
 			return false, nil
 		}))
 	})
-	unlock, err := lock(ctx, l.Path("lock"))
+	if err := awaitRelease(ctx, l, a, m); err != nil {
+		return err
+	}
+	unlock, err := lock(ctx, l.Path(project.TurnLock))
 	if err != nil {
 		return err
 	}

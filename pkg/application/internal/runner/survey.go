@@ -43,6 +43,8 @@ type record struct {
 	Targets    []string `json:"targets"` // of all its mounts
 	// Writable are the paths below project.FilesDir that it could write to, in any revision.
 	Writable []string `json:"writable"`
+	// ArrivedFor is the revision for which a move or a restore has brought its data, until it has started.
+	ArrivedFor int `json:"arrivedFor,omitempty"`
 	// Succeeds is the service whose data was given up for this one.
 	Succeeds string `json:"succeeds,omitempty"`
 	// SettledIn is the first document that has started other services since this one left. A successor

@@ -28,6 +28,7 @@ type run struct {
 	*survey
 	mode    mode
 	due     map[string]bool // the services that a repair concerns
+	held    project.Hold    // as it was when the run took the lock
 	compose api.Compose
 	project *types.Project
 
@@ -67,7 +68,7 @@ func (n Node) open(ctx context.Context, l project.Local, a project.Assignment, m
 	if err := dropSpentConsents(l, a.Document, services, m); err != nil {
 		return nil, err
 	}
-	r := &run{mode: m}
+	r := &run{mode: m, held: l.Hold()}
 	r.survey, err = n.survey(ctx, l, a.Document, services)
 	if err != nil {
 		return nil, err
@@ -241,6 +242,12 @@ func firstFailure(ctx context.Context) error {
 // upService returns an error that completes the sentence "service NAME ...".
 func (r *run) upService(ctx context.Context, s service) error {
 	isDue := r.mode.trial && s.changed
+	switch isHeld := r.held.Has(s.Name); {
+	case isHeld && isDue:
+		return errHeld
+	case isHeld:
+		return nil
+	}
 	if s.Once && !isDue {
 		return r.clearFailed(ctx, s)
 	}
@@ -309,7 +316,7 @@ func (r *run) awaitDependencies(ctx context.Context, s service) error {
 	for _, other := range r.services {
 		dependency := dependencies[other.Name]
 		isElsewhere := other.Lock != nil && !other.Lock.Holds(r.Root)
-		if dependency.Condition != types.ServiceConditionHealthy || isElsewhere {
+		if dependency.Condition != types.ServiceConditionHealthy || isElsewhere || r.held.Has(other.Name) { // its release needs the lock
 			continue
 		}
 		err := r.awaitState(waiting, other, healthy)

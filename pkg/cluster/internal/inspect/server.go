@@ -57,6 +57,7 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.Handle("GET /v1/logs", stream(stall, s.logs))
 	mux.Handle("GET /v1/containers", stream(stall, s.containers))
 	mux.Handle("POST /v1/restart", stream(stall, s.restart))
+	mux.HandleFunc("POST "+groupsPath+"{name}/transfer", s.transfer)
 	mux.Handle("POST /v1/reboot", stream(stall, s.reboot))
 	mux.Handle("POST "+groupsPath+"{name}/foresee", ofGroup(stall, s.foresee))
 	mux.Handle("POST "+groupsPath+"{name}/repair", ofGroup(stall, s.repair))

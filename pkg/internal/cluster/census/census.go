@@ -62,6 +62,7 @@ func WantOf(l project.Local, s project.Service) condition.Want {
 	if s.Lock != nil {
 		w.Lock, w.StandsBy = s.Lock.Name, !s.Lock.Holds(l.Root)
 	}
+	w.IsHeld = l.Hold().Has(s.Name)
 	w.HasCompleted = s.Completes && s.Lock == nil && exists(completedMark(l.Root, w))
 	for i := range w.Scale {
 		number := strconv.Itoa(i + 1)
@@ -146,7 +147,8 @@ func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) 
 // NoteStop remembers whether somebody has stopped the container that has these labels. The engine
 // says that only in an event, and a prune may remove the container.
 func (c *Census) NoteStop(labels map[string]string, stopped bool) error {
-	if labels[condition.OneOffLabel] == "True" {
+	isHeld := stopped && project.Local{Root: c.Root, Group: labels[project.GroupLabel]}.Hold().Has(labels[condition.ServiceLabel])
+	if labels[condition.OneOffLabel] == "True" || isHeld {
 		return nil
 	}
 	return mark(stoppedMark(c.Root, labels[project.GroupLabel], labels[condition.ServiceLabel], labels[condition.NumberLabel]), stopped)

@@ -32,6 +32,7 @@ type Want struct {
 	Once           bool // only a trial runs it
 	MayEnd         bool // an exit with 0 is no failure
 	HasCompleted   bool // in this boot, so that it needs no container
+	IsHeld         bool // its data is being copied
 	LacksSecret    string
 	Stopped        []string // the numbers of the containers that somebody has stopped, and nobody has started since
 }
@@ -92,6 +93,9 @@ func Compare(wants []Want, facts Facts) (findings []Finding) {
 
 // Compare returns the findings about one service.
 func (w Want) Compare(facts Facts) (findings []Finding) {
+	if w.IsHeld {
+		return []Finding{{Want: w, Kind: Pending, Problem: "is stopped while its data is copied"}}
+	}
 	count, stillThere := 0, 0 // the second of the stopped ones
 	for _, c := range facts.Containers {
 		if !w.Owns(c) {

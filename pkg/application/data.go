@@ -1,0 +1,32 @@
+//go:build !client
+
+package application
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/runner"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// addDataVerbs adds those that move, back up and restore data, and that of the timers.
+func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, []string) error), node runner.Node) {
+	add(project.CleanUpVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error { return node.CleanUp(ctx, args[0]) })
+	add(project.ScheduledVerb, cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+		ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
+		defer stop()
+		return node.RunScheduled(ctx, args[0], args[1])
+	})
+	add(project.TransferVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it has to clean up when the client has gone
+		out := os.Stdout
+		os.Stdout = os.Stderr
+		node.ServeTransfer(ctx, args[0], os.Stdin, out)
+		return nil
+	})
+}

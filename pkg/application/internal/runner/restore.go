@@ -1,0 +1,158 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// fetch stages the data of a snapshot, or of the latest.
+func (r repository) fetch(ctx context.Context, id string) ([]arrival, error) {
+	if err := r.saveJournal(); err != nil { // for restic's containers
+		return nil, err
+	}
+	snapshot, err := r.choose(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	r.notef("restoring %s from the snapshot %.8s of %s", r.service.Name, snapshot.ID, runs.Format(snapshot.Time))
+	size, err := decode[snapshotSize](ctx, r, "stats", snapshot.ID)
+	if err != nil {
+		return nil, err
+	}
+	v, err := r.look(ctx, []project.Service{r.service})
+	if err != nil {
+		return nil, err
+	}
+	fill := r.fetchFiles
+	if slices.Contains(snapshot.Paths, dumpInSnapshot) {
+		fill = r.fetchDump
+	}
+	arrivals, err := fill(ctx, v, snapshot, size.Bytes)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range arrivals {
+		if err := atomicfile.SyncAll(filepath.Dir(a.staged)); err != nil {
+			return nil, err
+		}
+	}
+	return arrivals, nil
+}
+
+func (r repository) choose(ctx context.Context, id string) (transfer.Snapshot, error) {
+	all, err := r.snapshots(ctx)
+	if err != nil {
+		return transfer.Snapshot{}, err
+	}
+	all = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !strings.HasPrefix(s.ID, id) })
+	switch {
+	case len(all) == 0:
+		return transfer.Snapshot{}, fmt.Errorf("the repository has no snapshot %s with the host %s and the tag %s", cmp.Or(id, "at all"), r.local.Group, r.service.Name)
+	case len(all) > 1 && id != "":
+		return transfer.Snapshot{}, fmt.Errorf("several snapshots begin with %s", id)
+	}
+	return all[len(all)-1], nil
+}
+
+// download writes one path of a snapshot into a directory.
+func (r repository) download(ctx context.Context, s transfer.Snapshot, name, dir string) error {
+	const target = "/restore"
+	mounts := []mount.Mount{bind(dir, path.Join(target, path.Dir(name)), false)}
+	return r.restic(ctx, nil, mounts, "restore", s.ID, "--no-lock", "--target", target, "--include", name)
+}
+
+func (r repository) fetchFiles(ctx context.Context, v *survey, s transfer.Snapshot, bytes int64) ([]arrival, error) {
+	wanted := v.mountsOf(v.services[0])
+	var mounts []transfer.Mount
+	for _, name := range s.Paths {
+		at := slices.IndexFunc(wanted, func(m wantedMount) bool { return name == filesInSnapshot+stagedName(m.target) })
+		if at < 0 {
+			return nil, fmt.Errorf("the snapshot has %s, and the service no longer has that mount; restore with a Compose file that does", name)
+		}
+		mounts, bytes = append(mounts, transfer.Mount{Service: r.service.Name, Target: wanted[at].target, Bytes: bytes}), 0
+	}
+	for _, target := range v.writableDirs(v.services[0]) {
+		if !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
+			r.notef("the snapshot has nothing of its own for %s, which stays as it is on this node", target)
+		}
+	}
+	arrivals, err := r.expect(ctx, v, mounts)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range arrivals {
+		// restic gives the directory the mode that /backup had, so it gets one of its own.
+		dir, err := r.stage(filepath.Dir(a.staged))
+		if err != nil {
+			return nil, err
+		}
+		if err := r.download(ctx, s, filesInSnapshot+stagedName(a.Target), dir); err != nil {
+			return nil, err
+		}
+		if err := relocate(ctx, filepath.Join(dir, stagedName(a.Target)), a.staged); err != nil {
+			return nil, err
+		}
+	}
+	return arrivals, nil
+}
+
+func (r repository) fetchDump(ctx context.Context, v *survey, s transfer.Snapshot, bytes int64) ([]arrival, error) {
+	if len(r.Restore) == 0 {
+		return nil, errors.New("the snapshot is a dump, and the service has no restore command")
+	}
+	var mounts []transfer.Mount
+	for _, target := range v.writableDirs(v.services[0]) {
+		l, err := v.destination(ctx, r.service.Name, target)
+		if err != nil {
+			return nil, err
+		}
+		mounts = append(mounts, l.Mount)
+	}
+	if len(mounts) == 0 {
+		return nil, errors.New("the service has no volume or directory to load the dump into")
+	}
+	arrivals, err := r.expect(ctx, v, mounts)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := r.stage(r.local.Path())
+	if err != nil {
+		return nil, err
+	}
+	if err := requireSpace(map[string]int64{dir: 2 * bytes}); err != nil { // the dump, and what is made of it
+		return nil, err
+	}
+	if err := r.download(ctx, s, dumpInSnapshot, dir); err != nil {
+		return nil, err
+	}
+	return r.loadDump(ctx, dir, arrivals)
+}
+
+// writableDirs returns the targets at which a service has volumes and directories.
+func (v *survey) writableDirs(s service) (targets []string) {
+	for _, m := range v.mountsOf(s) {
+		p, mayHaveData := v.writtenPlace(s, m.target)
+		name, isShipped := v.shipped(p)
+		isFile := p.Source != "" && isOtherThanDir(p.dir())
+		if isShipped {
+			isFile = slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == name && !f.Mode.IsDir() })
+		}
+		if mayHaveData && !p.ReadOnly && !isFile {
+			targets = append(targets, m.target)
+		}
+	}
+	return targets
+}

@@ -1,0 +1,231 @@
+package runner
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// chunk is the most that a source sends at once.
+const chunk = 256 << 10
+
+// A session is one connection of package transfer.
+type session struct {
+	Node
+	local    project.Local
+	services []project.Service
+	op       *operation
+
+	offered []location
+	sources []*treecopy.Source
+	isHeld  bool
+
+	arrivals []arrival
+	in       *bufio.Reader
+}
+
+// ServeTransfer serves one client.
+func (n Node) ServeTransfer(ctx context.Context, group string, in io.Reader, out io.Writer) {
+	s := &session{Node: n, local: project.Local{Root: n.Root, Group: group}}
+	transfer.Serve(ctx, in, out, s.handle, func() {
+		if s.op != nil {
+			s.op.end(ctx)
+		}
+	})
+}
+
+func (s *session) handle(ctx context.Context, r transfer.Request, stream *transfer.Stream) (reply transfer.Reply, err error) {
+	if r.Services != nil {
+		s.services = r.Services
+	}
+	if s.op == nil && r.Verb != transfer.List {
+		s.op, err = s.begin(ctx, s.local, stream.Notef)
+		if err != nil {
+			return reply, err
+		}
+	}
+	switch r.Verb {
+	case transfer.BackUp:
+		err = s.backUpNow(ctx, s.op, r.Service)
+	case transfer.List:
+		reply.Snapshots, err = s.list(ctx)
+	case transfer.Fetch:
+		err = s.fetch(ctx, r.Snapshot)
+	case transfer.Offer:
+		reply.Mounts, err = s.offer(ctx)
+	case transfer.Send:
+		err = s.send(ctx, stream)
+	case transfer.Hold:
+		err = s.holdFor(ctx, r.Move)
+	case transfer.Prepare:
+		err = s.prepare(ctx, r.Mounts)
+	case transfer.Receive:
+		err = s.receive(stream)
+	case transfer.Install:
+		err = s.op.install(ctx, s.arrivals, r.Revision)
+	default:
+		err = fmt.Errorf("this release cannot %s", r.Verb)
+	}
+	if err != nil {
+		return reply, errors.New(redactOf(s.local, s.services, err.Error()))
+	}
+	return reply, nil
+}
+
+// redactOf also knows the values of services that the node does not have.
+func redactOf(l project.Local, services []project.Service, text string) string {
+	for _, s := range services {
+		text = project.Redact(text, slices.DeleteFunc(slices.Clone(s.Hidden), func(value string) bool { return value == l.Group || value == s.Name }))
+	}
+	return redact(l, text)
+}
+
+// look returns a survey for some services, whether the node runs them or not.
+func (o *operation) look(ctx context.Context, parts []project.Service) (*survey, error) {
+	var services []service
+	for _, s := range parts {
+		s.Definition = maps.Clone(s.Definition) // newService changes it
+		services = append(services, newService(s))
+	}
+	v, err := o.survey(ctx, o.local, "", services)
+	if err != nil {
+		return nil, err
+	}
+	return v, v.record(mode{}) // BEFORE a deleted volume is created again
+}
+
+func (s *session) findData(ctx context.Context) ([]location, error) {
+	v, err := s.op.look(ctx, s.services)
+	if err != nil {
+		return nil, err
+	}
+	return v.dataOf(ctx)
+}
+
+func (s *session) names() (names []string) {
+	for _, one := range s.services {
+		names = append(names, one.Name)
+	}
+	return names
+}
+
+func (s *session) requireNoOtherWriter(ctx context.Context) error {
+	return s.requireNoUser(ctx, s.local, s.offered, func(u user) bool { return u.writes && !slices.Contains(s.names(), u.service) })
+}
+
+func (s *session) offer(ctx context.Context) (mounts []transfer.Mount, err error) {
+	s.offered, err = s.findData(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range s.offered {
+		if !l.IsRemote {
+			l.Bytes, s.sources = treecopy.Usage(l.path), append(s.sources, treecopy.NewSource(l.path))
+		}
+		mounts = append(mounts, l.Mount)
+	}
+	return mounts, s.requireNoOtherWriter(ctx)
+}
+
+func (s *session) send(ctx context.Context, stream io.Writer) error {
+	out := bufio.NewWriterSize(stream, chunk)
+	for _, source := range s.sources {
+		if err := source.Send(ctx, out, s.isHeld); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+// holdFor returns when nothing can write to the data any more.
+func (s *session) holdFor(ctx context.Context, move string) error {
+	unlock, err := lock(ctx, s.local.Path(project.TurnLock))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := s.requireNoOtherWriter(ctx); err != nil {
+		return err
+	}
+	if err := s.evict(ctx, s.local, project.Hold{Services: s.names(), Move: move}); err != nil {
+		return err
+	}
+	s.isHeld = true
+	now, err := s.findData(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(now, s.offered) {
+		return errors.New("the services have data in other places than when the move began; repeat it")
+	}
+	return s.requireNoOtherWriter(ctx)
+}
+
+// getImages also waits for the services' secrets.
+func (s *session) getImages(ctx context.Context) error {
+	return group.GetImages(ctx, local.Root(s.Root), s.local.Group, s.services)
+}
+
+func (s *session) prepare(ctx context.Context, mounts []transfer.Mount) error {
+	if err := s.getImages(ctx); err != nil {
+		return err
+	}
+	v, err := s.op.look(ctx, s.services)
+	if err != nil {
+		return err
+	}
+	s.arrivals, err = s.op.expect(ctx, v, mounts)
+	return err
+}
+
+func (s *session) receive(stream io.Reader) error {
+	if s.in == nil {
+		s.in = bufio.NewReaderSize(stream, treecopy.BufferSize)
+	}
+	for _, a := range s.arrivals {
+		if err := treecopy.Receive(s.in, a.staged); err != nil {
+			return fmt.Errorf("cannot receive %s: %w", a.Name, err)
+		}
+	}
+	return nil
+}
+
+// repository returns that of the session's one service.
+func (s *session) repository(ctx context.Context, o *operation) (repository, error) {
+	if len(s.services) != 1 {
+		return repository{}, errors.New("the request needs one service")
+	}
+	if err := s.getImages(ctx); err != nil {
+		return repository{}, err
+	}
+	return o.repositoryOf(s.services[0])
+}
+
+// list waits for no other operation.
+func (s *session) list(ctx context.Context) ([]transfer.Snapshot, error) {
+	r, err := s.repository(ctx, &operation{Node: s.Node, local: s.local})
+	if err != nil {
+		return nil, err
+	}
+	return r.snapshots(ctx)
+}
+
+func (s *session) fetch(ctx context.Context, snapshot string) error {
+	r, err := s.repository(ctx, s.op)
+	if err != nil {
+		return err
+	}
+	arrivals, err := r.fetch(ctx, snapshot)
+	s.arrivals = append(s.arrivals, arrivals...)
+	return err
+}

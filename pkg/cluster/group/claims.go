@@ -1,0 +1,78 @@
+package group
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// A revision says which node owns a service's data. A command that brings the data to another node
+// first stores a claim under a lease, and stores its revision only if the claim is still there. So
+// whoever finds the claim gone knows from the revisions who the owner is, for good.
+
+// claimTTL is how long a service stays stopped after the command that moves it has died.
+const claimTTL = 15 * time.Second
+
+var errClaimLost = errors.New("this command was out of touch with the store for too long")
+
+// withClaim takes the services that the nodes get. While use runs, Set depends on the claim, and ctx ends with it.
+func (c *Catalog) withClaim(ctx context.Context, store clientv3.Lease, group string, arriving []project.Entry, use func(ctx context.Context, id string) error) error {
+	claim := transfer.Claim{ID: rand.Text(), Blobs: map[string][]string{}}
+	for _, e := range arriving {
+		claim.Blobs[e.Home.Node] = append(claim.Blobs[e.Home.Node], e.Blobs...)
+	}
+	return withLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
+		revision, err := c.claim(ctx, group, claim, lease)
+		if err != nil {
+			return err
+		}
+		c.conditions = []clientv3.Cmp{keys.Unchanged(transfer.ClaimKey(group), revision)}
+		defer func() { c.conditions = nil }()
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		renewals, err := store.KeepAlive(ctx, lease)
+		if err != nil {
+			return err
+		}
+		go func() {
+			for range renewals { // until ctx or the lease ends
+			}
+			cancel(errClaimLost)
+		}()
+		return use(ctx, claim.ID)
+	})
+}
+
+// claim waits for that of a command that has died.
+func (c *Catalog) claim(ctx context.Context, group string, claim transfer.Claim, lease clientv3.LeaseID) (revision int64, err error) {
+	key := transfer.ClaimKey(group)
+	value, _ := json.Marshal(claim) // strings always encode
+	for began := time.Now(); time.Since(began) < claimTTL+5*time.Second; clock.Sleep(ctx, time.Second) {
+		reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{keys.Unchanged(key, 0)}, clientv3.OpPut(key, string(value), clientv3.WithLease(lease)))
+		if err != nil {
+			return 0, err
+		}
+		if reply.Succeeded {
+			return reply.Header.Revision, nil
+		}
+	}
+	return 0, fmt.Errorf("another command is moving or restoring data of group %s", group)
+}
+
+// isExpected reports whether a claim lets a node get a file of a built image.
+func isExpected(ctx context.Context, store clientv3.KV, group, node, blob string) bool {
+	var claim transfer.Claim
+	value, _ := keys.Get(ctx, store, transfer.ClaimKey(group)) // the caller's next read reports the store
+	return json.Unmarshal(value, &claim) == nil && slices.Contains(claim.Blobs[node], blob)
+}

@@ -1,0 +1,138 @@
+//go:build !client
+
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file is a node's side of the moves, backups and restores.
+
+// longHold is how long services may be held before that is a problem of the node.
+const longHold = time.Minute
+
+// GetImages is the node's preparation for services that no revision has given it yet.
+func GetImages(ctx context.Context, root local.Root, group string, services []project.Service) (err error) {
+	p := preparation{Local: project.Local{Root: string(root), Group: group}}
+	p.depots, err = blobstore.ReplicasOf(root, local.NodeFile)
+	if err != nil {
+		return err
+	}
+	return p.prepareEngine(ctx, services, true)
+}
+
+// Settle is called by noded again and again. It ends what a move, a backup or a restore has left of a group on
+// the node, and returns the problem if that takes long. If it reports a release, the caller repairs the group.
+func Settle(ctx context.Context, l project.Local, store clientv3.KV, node string, log io.Writer) (released bool, problem error) {
+	if _, err := os.Stat(l.Path(project.JournalFile)); err == nil {
+		isIdle, _ := ifUnlocked(l.Path(project.DataLock), func() error { return nil }) // in doubt its operation goes on
+		if isIdle {
+			err := project.CleanUp(ctx, l, log)
+			return err == nil, err
+		}
+	}
+	h := l.Hold()
+	if len(h.Services) == 0 {
+		return false, nil
+	}
+	var err error
+	if h.Move != "" {
+		released, err = settleMove(ctx, l, h, store, node)
+	}
+	info, gone := os.Stat(l.Path(project.HoldFile))
+	if gone != nil || time.Since(info.ModTime()).Abs() < longHold {
+		return released, nil
+	}
+	if err == nil {
+		err = errors.New("their data is being copied")
+	}
+	return false, fmt.Errorf("these services are stopped: %s; %w", strings.Join(h.Services, ", "), err)
+}
+
+// settleMove waits until the move can no longer be stored. Then it releases each service that stays, or that the node has lost.
+func settleMove(ctx context.Context, l project.Local, h project.Hold, store clientv3.KV, node string) (released bool, err error) {
+	goal, claim, err := readGoal(ctx, store, l.Group)
+	if err != nil {
+		return false, errors.New("only a quorum of the store can tell whether they have moved")
+	}
+	if claim.ID == h.Move {
+		return false, nil
+	}
+	a, err := l.Assignment()
+	if err != nil {
+		return false, err
+	}
+	isOnTrial := slices.Contains(project.GroupsOnTrial(l.Root), l.Group)
+	rest := slices.DeleteFunc(slices.Clone(h.Services), func(name string) bool {
+		isAssigned := slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
+		isGone := !isAssigned && !isOnTrial
+		return places(goal, name, node) || isGone
+	})
+	if len(rest) == len(h.Services) {
+		return false, errors.New("they have moved, and the node waits for its turn")
+	}
+	return ifUnlocked(l.Path(project.TurnLock), func() error { return l.SetHold(project.Hold{Services: rest, Move: h.Move}) })
+}
+
+// readGoal returns the revision in effect, and the group's claim at the same moment.
+func readGoal(ctx context.Context, store clientv3.KV, group string) (goal rollout.Revision, claim transfer.Claim, err error) {
+	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(transfer.ClaimKey(group)), clientv3.OpGet(keys.Specs+group), clientv3.OpGet(keys.Rollouts+group))
+	if err != nil {
+		return goal, claim, err
+	}
+	c := Catalog{cache: &cache{versions: map[string]version{}, groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}}}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		_ = json.Unmarshal(kv.Value, &claim) // a damaged one is that of no move
+	}
+	for _, response := range reply.Responses[1:] {
+		for _, kv := range response.GetResponseRange().Kvs {
+			c.put(string(kv.Key), kv.Value, kv.ModRevision, false)
+		}
+	}
+	return c.InEffect(group), claim, nil
+}
+
+// places reports whether a revision has a service, and ties it to no other node.
+func places(r rollout.Revision, service, node string) bool {
+	return slices.ContainsFunc(r.Services, func(p project.Placement) bool {
+		isElsewhere := p.Home != project.Home{} && p.Home.Node != node
+		return p.Name == service && !isElsewhere
+	})
+}
+
+// Belongs asks a quorum whether a service that a node has is still that node's.
+func Belongs(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
+	goal, _, err := readGoal(ctx, store, group)
+	return places(goal, service, node), err
+}
+
+// ifUnlocked calls use with a file locked, unless another process has the lock.
+func ifUnlocked(name string, use func() error) (called bool, err error) {
+	file, err := os.OpenFile(name, os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = file.Close() }() // it was not written
+	if unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		return false, nil
+	}
+	return true, use()
+}

@@ -1,0 +1,164 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+const (
+	// maxPasses ends the copying of a service that changes its data as fast as it is copied.
+	maxPasses = 5
+	// shortPass is one after which another would not shorten the pause.
+	shortPass = 2 * time.Second
+)
+
+// Move brings services with their data to a node, and with them those that share the data. It stores the
+// revision that starts them there. Until then the old node is the owner, and starts them again if the move fails.
+func (t Transfers) Move(ctx context.Context, group string, names []string, to string) (rollout.Revision, error) {
+	p, err := t.inEffect(ctx, group)
+	if err != nil {
+		return rollout.Revision{}, err
+	}
+	if status := t.state().Status(group); status.Phase == rollout.Paused || !status.Settled() || !status.Target.Is(t.groups[group].Latest()) {
+		return rollout.Revision{}, fmt.Errorf("group %s is in a rollout; see 'nodectl group status %[1]s'", group)
+	}
+	names, err = p.withSharers(names)
+	if err != nil {
+		return rollout.Revision{}, err
+	}
+	from, err := t.ownerOf(p, names, to)
+	if err != nil {
+		return rollout.Revision{}, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return p.hasData(name) && p.entry(name).Home != from })
+	withData := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !p.hasData(name) })
+	p.draft.Note = fmt.Sprintf("move %s from %s to %s", strings.Join(names, ", "), from.Node, to)
+	p, err = t.assign(ctx, p, names, withData, to)
+	if err != nil {
+		return rollout.Revision{}, err
+	}
+	var stored rollout.Revision
+	err = t.withClaim(ctx, t.Store, group, p.entries(names), func(ctx context.Context, id string) error {
+		client := t.newClient(ctx)
+		defer client.Close()
+		m := move{Transfers: t, id: id, revision: p.draft.Number, group: group, names: strings.Join(withData, ", ")}
+		if err := m.open(ctx, client, from.Node, to, p.services(withData), p.services(names)); err != nil {
+			return err
+		}
+		if err := m.copy(); err != nil {
+			return err
+		}
+		stored, err = t.commit(ctx, p)
+		if err != nil {
+			return err
+		}
+		for _, mount := range m.mounts {
+			if !mount.IsRemote {
+				t.Say(fmt.Sprintf("%s: the old copy of %s stays there until you delete it", from.Node, mount.Name))
+			}
+		}
+		return nil
+	})
+	return stored, err
+}
+
+// ownerOf returns the node that has the data of some services.
+func (t Transfers) ownerOf(p plan, names []string, to string) (from project.Home, err error) {
+	for _, name := range names {
+		home := p.entry(name).Home
+		switch nodes := t.nodesFor(p.draft.Selector, p.entry(name).Placement); {
+		case !p.hasData(name) && len(nodes) > 1:
+			return from, fmt.Errorf("service %s runs on several nodes, and cannot be moved", name)
+		case !p.hasData(name), home == t.homeAt(to):
+		case from != project.Home{} && from != home:
+			return from, fmt.Errorf("the services have data on %s and on %s; move them one after the other", from.Node, home.Node)
+		default:
+			from = home
+		}
+	}
+	switch _, isUp := t.live[from.Node]; {
+	case !slices.ContainsFunc(names, p.hasData):
+		return from, fmt.Errorf("service %s has no data; change its constraints to move it", names[0])
+	case from == project.Home{}:
+		return from, fmt.Errorf("service %s is on %s already", names[0], to)
+	case !isUp || t.homeAt(from.Node) != from:
+		return from, fmt.Errorf("the data is on %s, which is down or gone; wait for it, or restore a backup", from.Node)
+	}
+	return from, t.requireUpdated(from.Node)
+}
+
+// A move copies data between two nodes.
+type move struct {
+	Transfers
+	id, group, names string
+	source, target   *transfer.Session
+	mounts           []transfer.Mount
+	total            int64
+	revision         int
+}
+
+// open takes the services that have the data, and all that arrive.
+func (m *move) open(ctx context.Context, client *transfer.Client, from, to string, leaving, arriving []project.Service) (err error) {
+	m.source, err = m.connect(ctx, client, m.group, from)
+	if err != nil {
+		return err
+	}
+	m.target, err = m.connect(ctx, client, m.group, to)
+	if err != nil {
+		return err
+	}
+	offer, err := m.source.Call(transfer.Request{Verb: transfer.Offer, Services: leaving})
+	if err != nil {
+		return err
+	}
+	m.mounts = offer.Mounts
+	for _, mount := range m.mounts {
+		m.total += mount.Bytes
+		amount := size.Human(uint64(mount.Bytes))
+		if mount.IsRemote {
+			amount = "on a network file system, and not copied"
+		}
+		m.Say(fmt.Sprintf("%s: %s of %s: %s", from, mount.Name, mount.Service, amount))
+	}
+	_, err = m.target.Call(transfer.Request{Verb: transfer.Prepare, Services: arriving, Mounts: m.mounts})
+	return err
+}
+
+// copy returns when the services are held, and the other node has all their data in its place.
+func (m *move) copy() error {
+	last, err := m.pass("copied while it runs", m.total)
+	for passes := 1; err == nil && last > shortPass && passes < maxPasses; passes++ {
+		last, err = m.pass("copied what had changed", 0)
+	}
+	if err != nil {
+		return err
+	}
+	m.Say("stopping " + m.names)
+	if _, err := m.source.Call(transfer.Request{Verb: transfer.Hold, Move: m.id}); err != nil {
+		return err
+	}
+	if _, err := m.pass("copied the rest", 0); err != nil {
+		return err
+	}
+	_, err = m.target.Call(transfer.Request{Verb: transfer.Install, Revision: m.revision})
+	return err
+}
+
+func (m *move) pass(what string, expected int64) (time.Duration, error) {
+	began := time.Now()
+	bytes, err := m.source.CopyTo(m.target, func(bytes int64) { m.Progress(bytes, expected) })
+	if err != nil {
+		return 0, err
+	}
+	took := time.Since(began)
+	m.Say(fmt.Sprintf("%s: %s in %v", what, size.Human(uint64(bytes)), took.Round(10*time.Millisecond)))
+	return took, nil
+}

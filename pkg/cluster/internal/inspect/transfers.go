@@ -1,0 +1,35 @@
+package inspect
+
+import (
+	"context"
+	"net/http"
+	"os"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// transfer upgrades the connection to package transfer's protocol, and hands it to a process that links Compose.
+func (s Server) transfer(w http.ResponseWriter, r *http.Request) {
+	l := project.Local{Root: string(s.Root), Group: r.PathValue("name")}
+	if err := registry.CheckName(l.Group); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if r.Header.Get("Upgrade") != transfer.Protocol {
+		http.Error(w, "this needs the protocol "+transfer.Protocol, http.StatusUpgradeRequired)
+		return
+	}
+	conn, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return // the client has left
+	}
+	_, _ = conn.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + transfer.Protocol + "\r\n\r\n"))
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client knows what it has had a reply to
+	if err := project.ServeTransfer(l, conn, os.Stderr); err != nil {
+		s.Log.WithError(err).WithField("group", l.Group).Debug("a transfer has ended early")
+	}
+}

@@ -1,0 +1,77 @@
+package project
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+)
+
+// The files in a group's directory that concern the moves, backups and restores of its data.
+const (
+	HoldFile = "held.json"
+	// JournalFile exists while an operation has left something to finish or to remove.
+	JournalFile = "journal.json"
+	// DataLock is locked during an operation. Take it BEFORE TurnLock.
+	DataLock = "data.lock"
+	// TurnLock is locked while the group's containers change.
+	TurnLock = "lock"
+)
+
+// A Hold keeps services from starting on a node, also after a reboot.
+type Hold struct {
+	Services []string `json:"services"`
+	// Move is the ID of the move that is taking their data away. Only the store can tell whether it has,
+	// so noded ends such a hold. Any other ends with its operation.
+	Move string `json:"move,omitempty"`
+}
+
+// Hold returns the zero value if there is none.
+func (l Local) Hold() (h Hold) {
+	text, _ := os.ReadFile(l.Path(HoldFile)) // it is missing almost always
+	_ = json.Unmarshal(text, &h)
+	return h
+}
+
+// SetHold must come BEFORE the services stop. The zero value ends a hold.
+func (l Local) SetHold(h Hold) error {
+	if len(h.Services) > 0 {
+		text, _ := json.Marshal(h) // strings always encode
+		return atomicfile.Write(l.Path(HoldFile), text, 0o600)
+	}
+	if err := os.RemoveAll(l.Path(HoldFile)); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(l.Path())
+}
+
+// Has reports whether a service must not start.
+func (h Hold) Has(service string) bool { return slices.Contains(h.Services, service) }
+
+// The helper's verbs for data. Each takes a group.
+const (
+	TransferVerb = "transfer" // serves package transfer's requests on its standard streams
+	CleanUpVerb  = "clean-up" // ends an operation whose process has died
+)
+
+// ServeTransfer returns when the client has closed the connection, and the helper has cleaned up.
+func ServeTransfer(l Local, conn io.ReadWriter, log io.Writer) error {
+	cmd := helper(context.Background(), log, TransferVerb, l.Group)
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.WaitDelay = nodeEnvironment(l.Root), conn, conn, time.Second
+	return cmd.Run()
+}
+
+// CleanUp finishes what JournalFile has.
+func CleanUp(ctx context.Context, l Local, log io.Writer) error {
+	cmd := helper(ctx, log, CleanUpVerb, l.Group)
+	cmd.Env = nodeEnvironment(l.Root)
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("cannot finish an interrupted move, backup or restore: %w; see the node's log of noded", err)
+	}
+	return nil
+}

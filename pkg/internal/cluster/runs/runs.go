@@ -1,0 +1,91 @@
+// Package runs has the record of a service's scheduled runs: those of a job, or its backups. A timer of
+// systemd only wakes a node. The record in the store says whether a run is due, so each happens once in the
+// cluster, and one that a node was down for happens late. See docs/adr/0118-schedules.md.
+package runs
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
+)
+
+const (
+	// grace is how late a run may begin before that is a problem.
+	grace = 2 * time.Minute
+	// maxSkew is by how much another node's clock may be ahead.
+	maxSkew    = time.Hour
+	maxFailure = 400
+)
+
+// A Record is public, so it has no hidden value.
+type Record struct {
+	Schedule string `json:"schedule"`
+	// Began is when the last scheduled run did or, before the first, when the schedule was set.
+	Began     time.Time `json:"began,omitzero"`
+	Running   bool      `json:"running,omitempty"`
+	Missed    time.Time `json:"missed,omitzero"` // the first time that was left out before the last run
+	Failure   string    `json:"failure,omitempty"`
+	Succeeded time.Time `json:"succeeded,omitzero"`
+}
+
+func (r Record) follows(schedule string, now time.Time) bool {
+	return r.Schedule == schedule && r.Began.Before(now.Add(maxSkew))
+}
+
+// next returns the zero value for an invalid schedule.
+func (r Record) next(after time.Time) time.Time {
+	s, _ := cron.Parse(r.Schedule) // the reader has checked it
+	return s.Next(after)
+}
+
+// Begin returns the record after a timer has fired, and whether to run. No other run may be going on.
+func (r Record) Begin(schedule string, now time.Time) (_ Record, isDue bool) {
+	if r.Running {
+		r.Running, r.Failure = false, "it was interrupted"
+	}
+	if !r.follows(schedule, now) {
+		r.Schedule, r.Began, r.Missed = schedule, now, time.Time{}
+		return r, false
+	}
+	due := r.next(r.Began)
+	if due.After(now) {
+		return r, false
+	}
+	r.Began, r.Running, r.Missed = now, true, time.Time{}
+	if !r.next(due).After(now) {
+		r.Missed = due
+	}
+	return r, true
+}
+
+// End returns the record after a run. failure is empty for a success.
+func (r Record) End(failure string, now time.Time) Record {
+	r.Failure = fmt.Sprintf("%.*s", maxFailure, failure)
+	if failure == "" {
+		r.Succeeded = now
+	}
+	return r
+}
+
+// Problem returns "" if there is none. since is when the node got the schedule. A text stays the same while its cause does.
+func (r Record) Problem(schedule string, since, now time.Time) string {
+	due := r.next(r.Began)
+	switch isOverdue := now.Sub(due) > grace; {
+	case r.Failure != "":
+		return "the last run has failed: " + r.Failure
+	case !r.follows(schedule, now) && now.Sub(since) > grace:
+		return "its timer has not run"
+	case !r.follows(schedule, now):
+	case isOverdue && r.Running:
+		return fmt.Sprintf("the run of %s is overdue, because that of %s has not ended", Format(due), Format(r.Began))
+	case isOverdue:
+		return fmt.Sprintf("the run of %s is overdue", Format(due))
+	case !r.Missed.IsZero():
+		return fmt.Sprintf("the run of %s was missed", Format(r.Missed))
+	}
+	return ""
+}
+
+// Format returns a time as schedules mean it.
+func Format(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

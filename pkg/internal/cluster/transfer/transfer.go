@@ -1,0 +1,129 @@
+// Package transfer is the protocol with which nodectl has a node move, back up or restore the data of
+// a group's services. As in `box migrate`, the command connects to both nodes and relays between them,
+// so no node needs access to another. Package runner serves it. See docs/adr/0116-moving-data.md.
+//
+// A connection carries one request at a time. An error ends it, and the node undoes what is unfinished.
+package transfer
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Protocol is the value of the header Upgrade.
+const Protocol = "corebox-transfer/1"
+
+// A Verb is what a node is asked to do.
+type Verb string
+
+// The verbs. Offer, Prepare, List and Fetch bring their Services, which the node need not run.
+const (
+	Offer Verb = "offer" // replies with the Mounts that have data
+	Send  Verb = "send"  // streams a pass over them
+	Hold  Verb = "hold"  // stops the services for a Move. The next pass is the last
+
+	Prepare Verb = "prepare" // gets the images, and makes space beside the Mounts
+	Receive Verb = "receive" // applies a pass there
+	Install Verb = "install" // puts that in their place, and keeps what it replaces
+
+	BackUp Verb = "back-up" // saves a Service that the node runs
+	List   Verb = "list"    // replies with the Snapshots of a service
+	Fetch  Verb = "fetch"   // stages a service's Snapshot, or its latest, for Install
+)
+
+// A Request is from the client.
+type Request struct {
+	Verb     Verb
+	Services []project.Service `json:",omitempty"`
+	Mounts   []Mount           `json:",omitempty"`
+	Revision int               `json:",omitempty"` // that will follow an Install
+	Move     string            `json:",omitempty"`
+	Service  string            `json:",omitempty"`
+	Snapshot string            `json:",omitempty"`
+}
+
+// A Reply ends a request that has succeeded.
+type Reply struct {
+	Mounts    []Mount    `json:",omitempty"`
+	Snapshots []Snapshot `json:",omitempty"`
+}
+
+// A Snapshot is as restic lists it.
+type Snapshot struct {
+	ID    string    `json:"id"`
+	Time  time.Time `json:"time"`
+	Paths []string  `json:"paths"`
+}
+
+// A Mount has data. Each node finds its own path for it.
+type Mount struct {
+	Service, Target string
+	Name            string // for people
+	Bytes           int64
+	IsRemote        bool // it is on a network file system, and is not copied
+}
+
+// A frame is its kind, the length of its payload in four bytes, and the payload.
+type frame struct {
+	kind    kind
+	payload []byte
+}
+
+type kind byte
+
+const (
+	request kind = iota + 1
+	reply
+	failure // its text
+	note    // a line for the operator
+	data
+	alive
+)
+
+// maxFrame has room for the services of a request, with their files.
+const maxFrame = 64 << 20
+
+// A wire may be written to by several goroutines.
+type wire struct {
+	in      *bufio.Reader
+	out     io.Writer
+	writing sync.Mutex
+}
+
+func newWire(in io.Reader, out io.Writer) *wire { return &wire{in: bufio.NewReader(in), out: out} }
+
+func (w *wire) send(k kind, payload []byte) error {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	_, err := w.out.Write(binary.BigEndian.AppendUint32([]byte{byte(k)}, uint32(len(payload))))
+	if err == nil && len(payload) > 0 {
+		_, err = w.out.Write(payload)
+	}
+	return err
+}
+
+func (w *wire) receive() (frame, error) {
+	var header [5]byte
+	if _, err := io.ReadFull(w.in, header[:]); err != nil {
+		return frame{}, err
+	}
+	size := binary.BigEndian.Uint32(header[1:])
+	if size > maxFrame {
+		return frame{}, fmt.Errorf("a message has more than %d MiB", maxFrame>>20)
+	}
+	f := frame{kind(header[0]), make([]byte, size)}
+	_, err := io.ReadFull(w.in, f.payload)
+	return f, err
+}
+
+func encode[T Request | Reply](value T) []byte {
+	text, _ := json.Marshal(value) // no field can fail
+	return text
+}
