@@ -156,6 +156,9 @@ func (f file) forCluster() composeFile {
 		default:
 			one.Deploy = []byte(`{"placement": {"constraints": ["node.hostname == ` + s["place"] + `"]}}`)
 		}
+		if s["backup"] != "" && s.kind() == "data" { // only TestOperatorWithData has that key
+			one.Corebox = backupOf(program)
+		}
 		if s["standby"] != "" {
 			one.Corebox = []byte(`{"standby": true, "ttl": "6s"}`)
 		}

@@ -37,11 +37,15 @@ func newOperator(l *lab.Lab, build, heartbeat string) *operator {
 	return o
 }
 
-// nodectl runs on the workstation, in the lab's directory.
-func (o *operator) nodectl(args ...string) (string, error) {
+// command is nodectl on the workstation, in the lab's directory.
+func (o *operator) command(args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(o.T.Context(), o.binary, append([]string{"nodectl"}, args...)...)
 	cmd.Dir = o.Dir
 	cmd.Env = []string{"HOME=" + o.Dir, "SSL_CERT_FILE=" + o.cert, "NODECTL_CREDENTIALS=" + o.Nodes[0].Dir + "/var/credentials"}
-	output, err := cmd.CombinedOutput()
+	return cmd
+}
+
+func (o *operator) nodectl(args ...string) (string, error) {
+	output, err := o.command(args...).CombinedOutput()
 	return string(output), err
 }
