@@ -26,7 +26,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			section("Configs", []*ucli.Command{config.command()}),
 			section("Cluster", clusterCommands(c)),
 			section("Workloads", groupCommands(c, applets), []*ucli.Command{kubernetesCommand(c, applets)},
-				discoveryCommands(c), lockCommands(c), secretCommands(c), inspectCommands(c)),
+				discoveryCommands(c), lockCommands(c), secretCommands(c), inspectCommands(c), sessionCommands()),
 		),
 	}
 	linuxonly.Refuse(app, "log in to the node, and run it there",
@@ -36,7 +36,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		"drain-for-shutdown", "prepare-dns", "guard-lock", group.HelperVerb)
 	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "netboot")
 	refuseOperands(app.Commands)
-	c.Args = verb.OptionsAnywhere(app, c.Args)
+	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")
 	return explainHost(verb.Run(c, app))
 }
 

@@ -46,13 +46,14 @@ func Run(c *cli.Call, applets cli.Table) error {
 				lockCommands(c),
 				secretCommands(c),
 				inspectCommands(c),
+				sessionCommands(),
 			),
 			unitCommands(c),
 		),
 	}
 	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "recover", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")
 	refuseOperands(app.Commands)
-	c.Args = verb.OptionsAnywhere(app, c.Args)
+	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")
 	return explainHost(verb.Run(c, app))
 }
 

@@ -27,6 +27,7 @@ func (c clusterVerbs) trustCommands() []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "role", Value: string(layout.Operator), Usage: "`ROLE`: operator, reader or application"},
 				&ucli.StringSliceFlag{Name: "group", Usage: "instead of a role: the holder can deploy to the group `NAME`, and only read otherwise; may be repeated"},
+				&ucli.BoolFlag{Name: "exec", Usage: "with --group: the holder can also use 'nodectl exec' and 'nodectl run' in those groups"},
 				&ucli.DurationFlag{Name: "ttl", Value: 30 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`, such as 90d"},
 				&ucli.StringFlag{Name: "dir", DefaultText: "NAME", Usage: "write the files to `DIR`; - writes a tar archive of NAME/ to standard output"},
 				&ucli.BoolFlag{Name: "revoke", Usage: "revoke the credentials with this name or ID instead"},
@@ -59,6 +60,9 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 		operands = 0
 	} else if ctx.IsSet("output") {
 		return cli.Usagef("--output needs --list")
+	}
+	if ctx.IsSet("exec") && !ctx.IsSet("group") {
+		return cli.Usagef("--exec needs --group")
 	}
 	if err := cmp.Or(wantOperands(ctx, operands, operands), exclusive(ctx, "list", "role", "group", "ttl", "dir", "revoke"),
 		exclusive(ctx, "revoke", "role", "group", "ttl", "dir"), exclusive(ctx, "group", "role")); err != nil {
@@ -115,7 +119,11 @@ func (c clusterVerbs) issue(call context.Context, ctx *ucli.Context, a authority
 	if err != nil {
 		return local.Bundle{}, err
 	}
-	bundle, err := a.IssueDeployer(call, name, groups, ctx.Duration("ttl"))
+	issue := a.IssueDeployer
+	if ctx.Bool("exec") {
+		issue = a.IssueDeployerWithExec
+	}
+	bundle, err := issue(call, name, groups, ctx.Duration("ttl"))
 	if err != nil {
 		return bundle, err
 	}

@@ -38,6 +38,7 @@ func Command(docker command.Cli) *cobra.Command {
 	add("load", cobra.NoArgs, func(ctx context.Context, _ []string) error { return load(ctx, docker) })
 	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.Boot(ctx) })
 	add("foresee", cobra.NoArgs, func(ctx context.Context, _ []string) error { return foresee(ctx, node) })
+	add(project.OneOffVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return createOneOff(ctx, node) })
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.Start(ctx, args[0], args[1]) })
 	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check, project.Recreate, project.Repair} {
 		add(string(verb), cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
@@ -67,6 +68,15 @@ func load(ctx context.Context, docker command.Cli) error {
 	response := json.NewEncoder(os.Stdout)
 	os.Stdout = os.Stderr // where a build prints its progress
 	return response.Encode(reader.Load(ctx, docker, request, os.NewFile(spoolFD, "spool")))
+}
+
+// createOneOff is the other side of project.CreateOneOff.
+func createOneOff(ctx context.Context, node runner.Node) error {
+	var o project.OneOff
+	if err := json.NewDecoder(os.Stdin).Decode(&o); err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(node.CreateOneOff(ctx, o))
 }
 
 // foresee is the other side of project.Foresee.

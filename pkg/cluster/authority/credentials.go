@@ -42,6 +42,15 @@ const maxDeployerGroups = 64
 
 // IssueDeployer returns new credentials that can set some groups, but not their selectors.
 func (a Authority) IssueDeployer(ctx context.Context, name string, groups []string, ttl time.Duration) (local.Bundle, error) {
+	return a.issueForGroups(ctx, name, layout.Deployer, groups, ttl)
+}
+
+// IssueDeployerWithExec is IssueDeployer for credentials that can also run commands in the groups' services.
+func (a Authority) IssueDeployerWithExec(ctx context.Context, name string, groups []string, ttl time.Duration) (local.Bundle, error) {
+	return a.issueForGroups(ctx, name, layout.Deployer+"+"+layout.Exec, groups, ttl)
+}
+
+func (a Authority) issueForGroups(ctx context.Context, name string, role layout.Role, groups []string, ttl time.Duration) (local.Bundle, error) {
 	if len(groups) == 0 || len(groups) > maxDeployerGroups {
 		return local.Bundle{}, fmt.Errorf("a deployer has 1 to %d groups", maxDeployerGroups)
 	}
@@ -50,7 +59,7 @@ func (a Authority) IssueDeployer(ctx context.Context, name string, groups []stri
 			return local.Bundle{}, err
 		}
 	}
-	return a.issue(ctx, Credential{Name: name, Role: layout.Deployer, Groups: strings.Join(groups, ",")}, ttl)
+	return a.issue(ctx, Credential{Name: name, Role: role, Groups: strings.Join(groups, ",")}, ttl)
 }
 
 func (a Authority) issue(ctx context.Context, record Credential, ttl time.Duration) (b local.Bundle, err error) {

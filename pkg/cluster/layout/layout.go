@@ -60,6 +60,7 @@ const (
 	Application Role = "application" // reads, and writes outside Reserved
 	Reader      Role = "reader"      // reads
 	Deployer    Role = "deployer"    // a Reader that also sets the groups in its certificate, through a replica's noded
+	Exec        Role = "exec"        // beside Deployer: runs commands in the services of those groups
 	Replica     Role = "replica"     // kvd, on the peer port
 	Engine      Role = "engine"      // the Docker API and nothing else, for box migrate
 )

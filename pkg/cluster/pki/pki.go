@@ -164,8 +164,8 @@ func ParseCA(text string) (*CA, error) {
 // A Subject is whom a certificate names.
 type Subject struct {
 	Name string
-	Role layout.Role
-	ID   string // what a revocation names; all certificates of a node have the same
+	Role layout.Role // or several, joined by "+"
+	ID   string      // what a revocation names; all certificates of a node have the same
 	// Groups are those of a layout.Deployer, separated by commas. They become organizational units (OU).
 	Groups string
 	// With a Host and an Address, the certificate is also a server's, for these and for loopback.
@@ -176,7 +176,7 @@ type Subject struct {
 // Issue returns a certificate with its chain, as PEM.
 func (ca *CA) Issue(s Subject, key *ecdsa.PublicKey, now time.Time, lifetime time.Duration) (string, error) {
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: s.Name, Organization: []string{string(s.Role)}, SerialNumber: s.ID},
+		Subject:   pkix.Name{CommonName: s.Name, Organization: strings.Split(string(s.Role), "+"), SerialNumber: s.ID},
 		NotBefore: now.Add(-MaxSkew), NotAfter: now.Add(lifetime), BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}

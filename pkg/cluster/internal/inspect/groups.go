@@ -23,6 +23,9 @@ const groupsPath = "/v1/groups/"
 
 // roleFor returns the role that a request needs. A deployer may ask about its groups on the nodes that run them.
 func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role {
+	if isSession(r) {
+		return roleForSession(r, chain)
+	}
 	rest, isGroups := strings.CutPrefix(r.URL.Path, groupsPath)
 	name, verb, _ := strings.Cut(rest, "/")
 	if !isGroups || !slices.Contains([]string{"foresee", "repair"}, verb) || len(chain) == 0 {

@@ -1,8 +1,8 @@
 // Package inspect is the part of noded that shows a node's logs and containers to operators, for
-// nodectl logs and nodectl ps, that carries out nodectl restart and nodectl reboot, and that
+// nodectl logs and nodectl ps, that carries out nodectl restart, reboot, exec and run, and that
 // tells nodectl group what a Compose project would run into, and whether it runs.
 //
-// Every route responds with one JSON object a line. An object with the field
+// Every route but those of sessions responds with one JSON object a line. An object with the field
 // "error" is the last, and says why the response ended early.
 package inspect
 
@@ -51,7 +51,14 @@ type Server struct {
 
 // Serve runs until ctx ends.
 func (s Server) Serve(ctx context.Context, listener net.Listener) error {
-	slots := make(chan struct{}, maxRequests)
+	requests, sessions := make(chan struct{}, maxRequests), make(chan struct{}, maxSessions)
+	defer func() { // until the sessions have ended their commands
+		for range maxSessions {
+			sessions <- struct{}{}
+		}
+	}()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	stall := cmp.Or(s.stall, maxStall)
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/logs", stream(stall, s.logs))
@@ -61,8 +68,9 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.Handle("POST /v1/reboot", stream(stall, s.reboot))
 	mux.Handle("POST "+groupsPath+"{name}/foresee", ofGroup(stall, s.foresee))
 	mux.Handle("POST "+groupsPath+"{name}/repair", ofGroup(stall, s.repair))
+	s.handleSessions(mux)
 	server := &http.Server{
-		Handler: s.forOperators(slots, mux), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
+		Handler: s.forOperators(requests, sessions, mux), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	server.SetKeepAlivesEnabled(false)
@@ -75,7 +83,7 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 }
 
 // forOperators refuses everybody else, except as roleFor says, and ends a request whose certificate is revoked or expires.
-func (s Server) forOperators(slots chan struct{}, next http.Handler) http.Handler {
+func (s Server) forOperators(requests, sessions chan struct{}, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		role := s.roleFor(r, r.TLS.PeerCertificates)
 		verify := func() error { return caller.Verify(r.TLS.PeerCertificates, role, s.Trust(), time.Now()) }
@@ -83,15 +91,19 @@ func (s Server) forOperators(slots chan struct{}, next http.Handler) http.Handle
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
+		slots := requests
+		if isSession(r) {
+			slots = sessions
+		}
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		default:
-			http.Error(w, fmt.Sprintf("the node is serving its limit of %d requests", maxRequests), http.StatusServiceUnavailable)
+			http.Error(w, fmt.Sprintf("the node is serving its limit of %d requests", cap(slots)), http.StatusServiceUnavailable)
 			return
 		}
 		level := logrus.DebugLevel
-		if r.Method == http.MethodPost {
+		if r.Method == http.MethodPost && !isSession(r) { // which logs more
 			level = logrus.InfoLevel
 		}
 		s.Log.WithFields(logrus.Fields{"user": r.TLS.PeerCertificates[0].Subject.CommonName, "request": r.URL.RequestURI()}).Log(level, "serving an operator")

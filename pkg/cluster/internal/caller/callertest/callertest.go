@@ -54,7 +54,15 @@ func (c *Cluster) newCA(previous *pki.CA) *pki.CA {
 }
 
 func (c *Cluster) issue(ca *pki.CA, name, id string, role layout.Role, at time.Time) *tls.Certificate {
-	subject := pki.Subject{Name: name, Role: role, ID: id, Host: name, Address: netip.MustParseAddr("127.0.0.1")}
+	return c.sign(ca, pki.Subject{Name: name, Role: role, ID: id, Host: name, Address: netip.MustParseAddr("127.0.0.1")}, at)
+}
+
+// IssueForGroups returns a valid certificate that names groups, separated by commas.
+func (c *Cluster) IssueForGroups(role layout.Role, groups string) *tls.Certificate {
+	return c.sign(c.current, pki.Subject{Name: Name, Role: role, ID: ID, Groups: groups}, time.Now())
+}
+
+func (c *Cluster) sign(ca *pki.CA, subject pki.Subject, at time.Time) *tls.Certificate {
 	text, err := ca.IssuePair(subject, at, time.Hour)
 	c.check(err)
 	pair, err := tls.X509KeyPair([]byte(text), []byte(text))

@@ -1,0 +1,51 @@
+package runner
+
+import (
+	"context"
+	"slices"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/compose/v5/pkg/api"
+	"github.com/moby/moby/client"
+)
+
+// Only Compose can turn a service into a container, and it does that only as a part of `up` or `run`.
+// This file has a client of the engine that leaves out their other parts.
+
+// composeOn returns a Compose that uses another client.
+func (n Node) composeOn(engine client.APIClient) (api.Compose, error) {
+	n.Docker = withClient{n.Docker, engine}
+	return n.newCompose()
+}
+
+type withClient struct {
+	command.Cli
+	engine client.APIClient
+}
+
+func (c withClient) Client() client.APIClient { return c.engine }
+
+// A creator creates containers. It starts, stops and renames none, and does not remove the kept ones.
+type creator struct {
+	client.APIClient
+	kept []string // IDs
+}
+
+func (creator) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {
+	return client.ContainerStartResult{}, nil
+}
+
+func (creator) ContainerStop(context.Context, string, client.ContainerStopOptions) (client.ContainerStopResult, error) {
+	return client.ContainerStopResult{}, nil
+}
+
+func (creator) ContainerRename(context.Context, string, client.ContainerRenameOptions) (client.ContainerRenameResult, error) {
+	return client.ContainerRenameResult{}, nil
+}
+
+func (c creator) ContainerRemove(ctx context.Context, id string, options client.ContainerRemoveOptions) (client.ContainerRemoveResult, error) {
+	if slices.Contains(c.kept, id) {
+		return client.ContainerRemoveResult{}, nil
+	}
+	return c.APIClient.ContainerRemove(ctx, id, options)
+}

@@ -1,0 +1,106 @@
+// Package console is the protocol of `nodectl exec` and `nodectl run`, on a connection that noded has
+// upgraded from HTTP. It neither authenticates nor starts anything.
+//
+// The client sends a Request, and then its input and the sizes of its terminal. The node sends the
+// output, and then a Result. It starts nothing before it has the Request, so until then a client may
+// turn to another node. A frame is a kind, a big-endian length of four bytes, and that many bytes.
+package console
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+)
+
+// Protocol is the value of the header Upgrade.
+const Protocol = "corebox-console.v1"
+
+// maxFrame also bounds a command with its arguments.
+const maxFrame = 256 << 10
+
+// A Request says what to run.
+type Request struct {
+	Command    []string `json:"command,omitempty"`
+	Entrypoint []string `json:"entrypoint,omitzero"` // of a one-off container; nil keeps the service's
+	User       string   `json:"user,omitempty"`
+	Terminal   bool     `json:"terminal,omitempty"`
+	Size       Size     `json:"size"`
+}
+
+// A Size is that of a terminal.
+type Size struct {
+	Rows    uint16 `json:"rows"`
+	Columns uint16 `json:"columns"`
+}
+
+// A Result ends a session. With an Error, the command's status is unknown.
+type Result struct {
+	Status int    `json:"status"`
+	Error  string `json:"error,omitempty"`
+}
+
+type kind byte
+
+const (
+	request kind = 'q'
+	stdin   kind = 'i' // an empty frame ends the input
+	resize  kind = 's'
+	stdout  kind = 'o' // an empty frame is a keepalive
+	stderr  kind = 'e'
+	result  kind = 'r'
+)
+
+// A wire has one reader, and any number of senders.
+type wire struct {
+	conn    io.ReadWriter
+	sending sync.Mutex
+}
+
+func (w *wire) send(k kind, data []byte) error {
+	if len(data) > maxFrame {
+		return fmt.Errorf("the command is longer than %d KiB", maxFrame>>10)
+	}
+	header := binary.BigEndian.AppendUint32([]byte{byte(k)}, uint32(len(data)))
+	w.sending.Lock()
+	defer w.sending.Unlock()
+	_, err := w.conn.Write(append(header, data...))
+	return err
+}
+
+func sendJSON[T Request | Size | Result](w *wire, k kind, value T) error {
+	text, _ := json.Marshal(value) // no field can fail
+	return w.send(k, text)
+}
+
+func (w *wire) receive() (kind, []byte, error) {
+	var header [5]byte
+	if _, err := io.ReadFull(w.conn, header[:]); err != nil {
+		return 0, nil, err
+	}
+	length := binary.BigEndian.Uint32(header[1:])
+	if length > maxFrame {
+		return 0, nil, fmt.Errorf("a frame has %d bytes", length)
+	}
+	data := make([]byte, length)
+	_, err := io.ReadFull(w.conn, data)
+	return kind(header[0]), data, err
+}
+
+// A stream writes frames of one kind.
+type stream struct {
+	wire *wire
+	kind kind
+}
+
+func (s stream) Write(data []byte) (written int, err error) {
+	for chunk := range slices.Chunk(data, maxFrame) {
+		if err := s.wire.send(s.kind, chunk); err != nil {
+			return written, err
+		}
+		written += len(chunk)
+	}
+	return written, nil
+}
