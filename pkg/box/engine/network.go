@@ -120,6 +120,7 @@ func (e *Engine) plugIn(r *Record) error {
 	if len(r.Networks) == 0 { // it was disconnected from all
 		return nil
 	}
+	e.Networks.Enter(r.ID, r.Name, r.Config.Labels, r.Created)
 	plugs := maps.Clone(r.Networks)
 	for _, name := range inOrder(r) {
 		settings := wanted(plugs[name])
@@ -269,6 +270,10 @@ func (e *Engine) plugInAgain(r *Record) {
 	}
 	err := e.Networks.Restore(r.ID, r.Name, r.Networks, r.Ports)
 	e.Networks.Announce(r.ID, e.namespacePath(r.ID))
+	e.Networks.Enter(r.ID, r.Name, r.Config.Labels, r.Created)
+	if r.Stopped { // the last engine has ended in the middle of a stop
+		e.handOver(r)
+	}
 	err = errors.Join(err, e.openLinks(r))
 	if r := e.withDNS(r); named(r) || e.usesEmbeddedDNS(r.ID) {
 		err = errors.Join(err, e.Networks.Serve(r.ID, e.namespacePath(r.ID), r.Host.DNS))

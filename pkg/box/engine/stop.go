@@ -73,7 +73,11 @@ func (e *Engine) stop(c *Container, how Halt) error {
 		return err
 	}
 	timeout := how.timeout(&r)
+	handedOver := e.handOver(&r)
 	if timeout != 0 && e.drain(c) {
+		return nil
+	}
+	if handedOver && e.finishConnections(c, timeout) {
 		return nil
 	}
 	exited := false

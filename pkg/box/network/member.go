@@ -22,6 +22,15 @@ type member struct {
 	open      api.PortSet            // its own ports that are published
 	links     map[string]api.PortSet // see Link
 	outside   *outsider              // in place of plugs
+	tenure
+}
+
+// member adds one if there is none with that ID. The caller holds mu.
+func (n *Networks) member(id, name string) *member {
+	if n.members[id] == nil {
+		n.members[id] = &member{id: id, name: name, plugs: map[string]*api.EndpointSettings{}}
+	}
+	return n.members[id]
 }
 
 // Join puts a container, whose network namespace is at the path, on a network, and returns
@@ -36,11 +45,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 	if one.ConfigOnly {
 		return nil, wrong("cannot connect to the config-only network %s: create a network with --config-from", one.Name)
 	}
-	m := n.members[id]
-	if m == nil {
-		m = &member{id: id, name: name, plugs: map[string]*api.EndpointSettings{}}
-		n.members[id] = m
-	}
+	m := n.member(id, name)
 	if m.plugs[one.ID] != nil {
 		return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("endpoint with name %s already exists in network %s", name, one.Name))
 	}
@@ -199,6 +204,7 @@ func (n *Networks) End(id string) error {
 	if m == nil {
 		return nil
 	}
+	n.bequeath(m)
 	delete(n.members, id)
 	if err := n.sync(id); err != nil { // the container is gone in any case
 		n.log.WithError(err).Error("cannot update container DNS")

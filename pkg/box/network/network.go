@@ -472,7 +472,7 @@ func (n *Networks) wall() *wall {
 	}
 	for _, m := range n.members {
 		w.openings = append(w.openings, n.openings(m)...)
-		for _, p := range m.published {
+		for _, p := range n.leading(m) {
 			if !p.to.IsValid() {
 				continue
 			}

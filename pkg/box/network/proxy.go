@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,7 +17,7 @@ import (
 // A proxy forwards a published IPv6 port in user space, as docker-proxy does. NAT can neither
 // reach an IPv4-only container from IPv6 nor take packets off ::1.
 type proxy struct {
-	to     netip.AddrPort
+	to     atomic.Pointer[netip.AddrPort] // for new connections
 	socket io.Closer
 	ctx    context.Context // ends with the proxy
 	cancel context.CancelFunc
@@ -33,8 +34,9 @@ const (
 
 // startProxy waits until the deadline for a port that is in use. boxd has just closed its own
 // socket there, but a child process that it has forked holds a copy until it calls exec.
-func startProxy(c proxyConfig, deadline time.Time) (io.Closer, error) {
-	p := &proxy{to: c.To}
+func startProxy(c proxyConfig, deadline time.Time) (*proxy, error) {
+	p := &proxy{}
+	p.to.Store(&c.To)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	listen := p.listenTCP
 	if c.UDP {
@@ -77,7 +79,7 @@ func (p *proxy) listenTCP(at netip.AddrPort) error {
 
 func (p *proxy) splice(client *net.TCPConn) {
 	defer func() { _ = client.Close() }()
-	server, err := new(net.Dialer).DialTCP(p.ctx, "tcp", netip.AddrPort{}, p.to)
+	server, err := new(net.Dialer).DialTCP(p.ctx, "tcp", netip.AddrPort{}, *p.to.Load())
 	if err != nil {
 		return
 	}
@@ -149,7 +151,7 @@ func (r *udpRelay) socketOf(flow udpFlow) *net.UDPConn {
 	if back := r.flows[flow]; back != nil || len(r.flows) >= udpMaxFlows {
 		return back
 	}
-	back, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(r.to))
+	back, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(*r.to.Load()))
 	if err != nil {
 		return nil
 	}

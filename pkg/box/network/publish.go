@@ -22,7 +22,7 @@ import (
 // socket: that is there so that no other program takes the port, nor finds it free.
 type published struct {
 	forward
-	socket  interface{ Close() error } // nil when the proxy has the port
+	socket  interface{ Close() error } // nil when the proxy or a twin has the port
 	proxied bool
 }
 
@@ -173,7 +173,7 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 	if len(group) == 0 && n.restored {
 		return nil, fmt.Errorf("the container has no address for %s", hosts[0])
 	}
-	if err := n.reserveAll(group, string(port.Proto()), binding.HostPort); err != nil {
+	if err := n.reserveAll(group, n.twins(m), string(port.Proto()), binding.HostPort); err != nil {
 		return nil, err
 	}
 	for _, p := range group {
@@ -191,8 +191,8 @@ func (n *Networks) isRouted(m *member, host netip.Addr) bool {
 	})
 }
 
-// reserveAll takes one port number that is free on all addresses of a group.
-func (n *Networks) reserveAll(group []*published, protocol, want string) error {
+// reserveAll takes one port number that is free on all addresses of a group, or that one of the twins has.
+func (n *Networks) reserveAll(group []*published, twins []*member, protocol, want string) error {
 	first, last, err := portRange(want)
 	if err != nil {
 		return wrong("invalid port specification: %s", want)
@@ -209,6 +209,10 @@ func (n *Networks) reserveAll(group []*published, protocol, want string) error {
 	for try := range tries {
 		number := uint16(min(first+try, last))
 		for _, p := range group {
+			if publishes(twins, p.udp, number) {
+				p.host, err = netip.AddrPortFrom(p.host.Addr(), number), nil
+				continue
+			}
 			if number == hostport.DNS && p.host.Addr().Is4() && n.publishesDNSEverywhere(p.udp) {
 				err = fmt.Errorf("Bind for %s:%d failed: port is already allocated", p.host.Addr(), number)
 				break

@@ -2,7 +2,6 @@ package network
 
 import (
 	"errors"
-	"io"
 	"maps"
 	"net/netip"
 	"slices"
@@ -60,14 +59,14 @@ type service struct {
 
 	applying  sync.Mutex // taken BEFORE mu
 	resolvers map[string]*resolver
-	proxies   map[string]map[proxyConfig]io.Closer
+	proxies   map[string]map[proxyConfig]*proxy
 
 	mu    sync.RWMutex
 	hosts map[string]*host // never changed in place
 }
 
 func newService(log *logrus.Entry) *service {
-	return &service{log: log, resolvers: map[string]*resolver{}, proxies: map[string]map[proxyConfig]io.Closer{}, hosts: map[string]*host{}}
+	return &service{log: log, resolvers: map[string]*resolver{}, proxies: map[string]map[proxyConfig]*proxy{}, hosts: map[string]*host{}}
 }
 
 // apply does as much of an update as it can. Sockets that are still wanted stay open.
@@ -86,6 +85,7 @@ func (s *service) apply(u update) error {
 	maps.DeleteFunc(s.hosts, func(_ string, h *host) bool { return h == nil })
 	s.mu.Unlock()
 
+	s.redirect(changes)
 	for id, h := range changes { // first, because a port may pass to another container
 		s.stop(id, h)
 	}
@@ -123,7 +123,7 @@ func (s *service) start(id string, h *host, deadline time.Time) error {
 		s.resolvers[id], errs = r, append(errs, err)
 	}
 	if s.proxies[id] == nil {
-		s.proxies[id] = map[proxyConfig]io.Closer{}
+		s.proxies[id] = map[proxyConfig]*proxy{}
 	}
 	for _, config := range h.Proxies {
 		if s.proxies[id][config] != nil {

@@ -21,10 +21,10 @@ func (n *Networks) describe(id string) *host {
 		s := m.plugs[network]
 		h.Endpoints = append(h.Endpoints, endpoint{
 			NetworkID: network, Network: n.all[network].Name, Addresses: addresses(s), Links: s.Links,
-			Names: slices.Concat([]string{id[:min(12, len(id))]}, s.Aliases, s.DNSNames),
+			Names: slices.Concat([]string{id[:min(12, len(id))]}, n.aliases(m, slices.Concat(s.Aliases, s.DNSNames))),
 		})
 	}
-	for _, p := range m.published {
+	for _, p := range n.leading(m) {
 		if p.proxied && p.to.Addr().IsValid() {
 			h.Proxies = append(h.Proxies, proxyConfig{UDP: p.udp, From: p.host, To: p.to})
 		}
@@ -39,7 +39,11 @@ func (n *Networks) sync(id string) error {
 	}
 	h := n.describe(id)
 	if n.backend != nil {
-		if err := n.backend.apply(update{Hosts: map[string]*host{id: h}}); !errors.Is(err, errHelperLost) {
+		u := update{Hosts: map[string]*host{id: h}}
+		for _, twin := range n.twins(n.members[id]) { // in one update, so that a name or a port always leads somewhere
+			u.Hosts[twin.id] = n.describe(twin.id)
+		}
+		if err := n.backend.apply(u); !errors.Is(err, errHelperLost) {
 			return err
 		}
 		n.disconnect()

@@ -57,6 +57,9 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := c.checkTimers(pl); err != nil {
 		return d, err
 	}
+	if err := c.checkAbilities(pl); err != nil {
+		return d, err
+	}
 	if err := c.checkGuards(pl); err != nil {
 		return d, err
 	}

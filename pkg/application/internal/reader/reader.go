@@ -81,7 +81,10 @@ func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, err
 		return project.Loaded{NeedsAuth: r.settings.RegistryAuth}, nil
 	}
 	loaded.Offsets, err = r.pinImages(ctx, loaded.Services, spool)
-	return loaded, err
+	if err != nil {
+		return loaded, err
+	}
+	return loaded, r.checkOrders(loaded.Services)
 }
 
 func (r *reader) warnf(format string, args ...any) {
@@ -243,6 +246,7 @@ func (r *reader) warnUnsupported(found []api.UnsupportedAttribute) {
 	for _, a := range found {
 		switch {
 		case a.Path == "deploy.placement": // see placement
+		case a.Path == "deploy.update_config": // see warnOfUpdateConfig
 		case a.Service != "":
 			r.warnf("service %s: %s has no effect: %s", a.Service, a.Path, a.Reason)
 		default:

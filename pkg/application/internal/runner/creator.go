@@ -6,11 +6,12 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/compose/v5/pkg/api"
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 )
 
 // Only Compose can turn a service into a container, and it does that only as a part of `up` or `run`.
-// This file has a client of the engine that leaves out their other parts.
+// This file has clients of the engine that leave out their other parts.
 
 // composeOn returns a Compose that uses another client.
 func (n Node) composeOn(engine client.APIClient) (api.Compose, error) {
@@ -48,4 +49,22 @@ func (c creator) ContainerRemove(ctx context.Context, id string, options client.
 		return client.ContainerRemoveResult{}, nil
 	}
 	return c.APIClient.ContainerRemove(ctx, id, options)
+}
+
+// A starter makes Compose start one container of a service, with its hooks and secrets. Compose sees
+// only that one, and those of the same config that run, after which it does not repeat pre_start.
+type starter struct {
+	client.APIClient
+	next container.Summary
+}
+
+func (s starter) ContainerList(ctx context.Context, options client.ContainerListOptions) (client.ContainerListResult, error) {
+	list, err := s.APIClient.ContainerList(ctx, options)
+	list.Items = slices.DeleteFunc(list.Items, func(c container.Summary) bool {
+		hash := c.Labels[api.ConfigHashLabel] // which the container of a hook lacks
+		isReplica := hash != "" && c.Labels[api.ServiceLabel] == s.next.Labels[api.ServiceLabel]
+		isDone := runs(c) && hash == s.next.Labels[api.ConfigHashLabel]
+		return isReplica && !isDone && c.ID != s.next.ID
+	})
+	return list, err
 }

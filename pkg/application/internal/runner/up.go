@@ -264,7 +264,11 @@ func (r *run) upService(ctx context.Context, s service) error {
 	if err := r.awaitDependencies(ctx, s); err != nil {
 		return err
 	}
-	if err := r.replace(ctx, s); err != nil {
+	err := r.replace(ctx, s)
+	if _, didStart := errors.AsType[notServing](err); didStart {
+		return err
+	}
+	if err != nil {
 		return fmt.Errorf("cannot start: %w", err)
 	}
 	if s.Once {
@@ -338,7 +342,7 @@ func (r *run) replace(ctx context.Context, s service) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	ctx = context.WithoutCancel(ctx)
+	interruptible, ctx := ctx, context.WithoutCancel(ctx)
 	one, err := r.project.WithSelectedServices([]string{s.Name}, types.IgnoreDependencies)
 	if err != nil {
 		return err
@@ -354,6 +358,9 @@ func (r *run) replace(ctx context.Context, s service) error {
 		return err
 	}
 	defer r.remember(ctx, r.local)
+	if err := r.roll(interruptible, one, s); err != nil {
+		return err
+	}
 	if err := r.create(ctx, one, s); err != nil || s.Lock != nil {
 		return err
 	}

@@ -62,6 +62,7 @@ func (r *Registrar) Set(ctx context.Context, source string, definitions []servic
 	if r.monitors == nil {
 		r.monitors = map[string]*monitor{}
 	}
+	r.followRenames(ctx, source, definitions)
 	wanted := map[string]service.Definition{}
 	for _, d := range definitions {
 		wanted[d.ID] = d
