@@ -24,6 +24,7 @@ const table = "corebox-box"
 type wall struct {
 	bridges []bridge
 	ports   []forward
+	nodes   []netip.Addr // that may connect to the private ones
 
 	hairpins []hairpin
 	openings []opening
@@ -40,6 +41,7 @@ type bridge struct {
 	subnets  []netip.Prefix
 	internal bool // no way out and none in
 	isolated bool // containers do not see each other
+	foreign  bool // the host's own, which may have other hosts on it
 
 	mode4, mode6 gatewayMode
 
@@ -183,6 +185,7 @@ func (r ruler) incoming(w *wall) {
 		}
 		r.rule(ports, r.destination(f), r.dnat(f.to))
 	}
+	r.leadingNodes(ports, w)
 	for _, hook := range []struct {
 		name string
 		at   *nftables.ChainHook

@@ -60,6 +60,7 @@ type Networks struct {
 	policy   families                // for which it has set the forwarding policy
 	written  ruleset.Seal            // the rules that it wrote last
 	sealFile string                  // see KeepRules
+	admitted admission               // by those rules
 
 	opened     map[opening]bool // by those rules
 	hostBridge bool             // Bridge.Name has replaced the stored default network; see overrideBridge
@@ -459,6 +460,7 @@ func (n *Networks) wall() *wall {
 			continue
 		}
 		b := bridge{name: Device(one), internal: one.Internal, isolated: off(one, optionICC), unmasked: off(one, optionMasquerade)}
+		b.foreign = one.Options[optionKeep] != ""
 		b.mode4, b.mode6 = modeOf(one, false), modeOf(one, true)
 		for _, name := range []string{optionSource4, optionSource6} {
 			if source, err := netip.ParseAddr(one.Options[name]); err == nil {

@@ -19,11 +19,12 @@ func (n *Networks) write(w *wall) error {
 			parts = append(parts, ruleset.Part{Family: family, Table: filterTable, Chain: acceptChain})
 		}
 	}
+	n.admit(w)
 	seal, err := ruleset.Commit(parts, w.apply)
 	if err != nil {
 		return err
 	}
-	n.written = seal
+	n.written, n.admitted.nodes = seal, w.nodes
 	n.saveSeal()
 	return nil
 }

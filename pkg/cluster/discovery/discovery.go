@@ -67,6 +67,7 @@ type daemon struct {
 	renderings renderings
 	drains     drains
 	barred     barred
+	members    chan []netip.Addr // the latest addresses of all nodes
 }
 
 // Run works until ctx ends. It needs neither quorum nor a reachable store to start.
@@ -85,11 +86,12 @@ func Run(ctx context.Context, c Config) error {
 	d.registrar.Second = c.SecondAddress
 	d.registrar.Redact = d.redact
 	d.drains.changed = make(chan struct{}, 1)
+	d.members = make(chan []netip.Addr, 1)
 	d.renderings.changed = d.board.touch
 	d.locks = d.newLocks()
 	d.applyHolds() // BEFORE any service can be published
 	var tasks sync.WaitGroup
-	for _, task := range []func(context.Context){d.followOrder, d.followBars, d.reportDrains, d.serveSocket} {
+	for _, task := range []func(context.Context){d.followOrder, d.followBars, d.reportDrains, d.serveSocket, d.admitNodes} {
 		tasks.Go(func() { task(ctx) })
 	}
 	for _, task := range []func(context.Context){d.serveDNS, d.followServices, d.followNodes, d.watchFiles, d.watchContainers, d.publish, d.renderTemplates, d.writeStatus} {

@@ -63,13 +63,17 @@ func (d *daemon) followNodes(ctx context.Context) {
 	mirror.Follow(ctx, d.Store, mirror.Prefix(layout.Nodes), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			nodes := zone.Nodes{}
-			return func(kv *mvccpb.KeyValue) { apply(nodes, kv) }, func() { d.server.Update(func(z *zone.Zone) { z.Nodes = nodes }) }
+			return func(kv *mvccpb.KeyValue) { apply(nodes, kv) }, func() {
+				d.noteNodes(nodes)
+				d.server.Update(func(z *zone.Zone) { z.Nodes = nodes })
+			}
 		},
 		Change: func(events []*mvccpb.Event) {
 			d.server.Update(func(z *zone.Zone) {
 				for _, event := range events {
 					apply(z.Nodes, event.Kv)
 				}
+				d.noteNodes(z.Nodes)
 			})
 		},
 		Failed: func(err error) { d.Log.WithError(err).Debug("cannot follow the nodes") },

@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
 // foundingFile exists until a new cluster is written to the store. It holds the ticket of a
@@ -184,7 +185,7 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 			}
 		}
 		err = h.remove(updateDropIn, foundingFile, takeoverFile, local.NextKeyFile, local.StoreEnvFile, local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile,
-			local.KubernetesFile, local.KubernetesCAFile, local.ApplicationFile, local.NodeFile, local.KeyFile, local.CAFile, local.PolicyFile, local.NoStoreFile, local.StateFile)
+			privateport.NodesFile, local.KubernetesFile, local.KubernetesCAFile, local.ApplicationFile, local.NodeFile, local.KeyFile, local.CAFile, local.PolicyFile, local.NoStoreFile, local.StateFile)
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
 // This file finds the services that cannot be on different nodes. There is no overlay network: a
@@ -36,8 +37,12 @@ func (r *reader) isRegistered(c types.ServiceConfig) bool {
 
 // keepsNumber reports whether other nodes reach a port as they would on the project's network.
 func keepsNumber(p types.ServicePortConfig) bool {
+	return !isLocalOnly(p) && p.Published == fmt.Sprint(p.Target)
+}
+
+func isLocalOnly(p types.ServicePortConfig) bool {
 	address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
-	return !address.IsLoopback() && p.Published == fmt.Sprint(p.Target)
+	return address.IsLoopback() && address != privateport.Address()
 }
 
 func (r *reader) findNeighbours(services []project.Service) {
@@ -90,11 +95,11 @@ func (r *reader) whyBeside(client types.ServiceConfig, text string, server types
 		return ""
 	}
 	if len(ports) == 0 {
-		return fmt.Sprintf("it can reach %s only through a port that is published under its own number; add 'ports: [\"PORT:PORT\"]' to %[1]s, or %s. If it only waits for %[1]s, set 'required: false' in depends_on", server.Name, colocate)
+		return fmt.Sprintf("it can reach %s only through a port that is published under its own number; add 'x-corebox: {private-ports: [PORT]}' or 'ports: [\"PORT:PORT\"]' to %[1]s, or %s. If it only waits for %[1]s, set 'required: false' in depends_on", server.Name, colocate)
 	}
 	for _, port := range ports {
 		if !slices.ContainsFunc(server.Ports, func(p types.ServicePortConfig) bool { return keepsNumber(p) && p.Target == port }) {
-			return fmt.Sprintf("it can reach %s:%d only if that port is published under its own number; add 'ports: [\"%[2]d:%[2]d\"]' to %[1]s, or %[3]s", server.Name, port, colocate)
+			return fmt.Sprintf("it can reach %s:%d only if that port is published under its own number; add 'x-corebox: {private-ports: [%[2]d]}' or 'ports: [\"%[2]d:%[2]d\"]' to %[1]s, or %[3]s", server.Name, port, colocate)
 		}
 	}
 	return ""

@@ -129,6 +129,9 @@ func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 	if err != nil {
 		return loaded, err
 	}
+	if err := r.publishPrivatePorts(); err != nil {
+		return loaded, err
+	}
 	for _, name := range r.inOrder() {
 		s, placement, err := r.service(name)
 		if err != nil {

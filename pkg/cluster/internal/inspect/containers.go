@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
 // A summary describes a container, without its command and environment, where people put passwords.
@@ -59,7 +60,9 @@ func summarize(c container.Summary) summary {
 		s.Name = strings.TrimPrefix(c.Names[0], "/")
 	}
 	for _, p := range c.Ports {
-		if p.PublicPort != 0 {
+		if p.IP == privateport.Address() {
+			s.Ports = append(s.Ports, fmt.Sprintf("private:%d->%d/%s", p.PublicPort, p.PrivatePort, p.Type))
+		} else if p.PublicPort != 0 {
 			s.Ports = append(s.Ports, fmt.Sprintf("%s->%d/%s", netip.AddrPortFrom(p.IP, p.PublicPort), p.PrivatePort, p.Type))
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
 const (
@@ -183,6 +184,9 @@ func describe(c container.InspectResponse) known {
 	}
 	for port, bindings := range c.NetworkSettings.Ports {
 		for _, b := range bindings {
+			if b.HostIP == privateport.Address() { // the nodes reach it on every address
+				b.HostIP = netip.IPv4Unspecified()
+			}
 			if number, err := strconv.ParseUint(b.HostPort, 10, 16); err == nil {
 				k.Bindings = append(k.Bindings, service.Binding{Port: port.Num(), Protocol: service.Protocol(port.Proto()), Host: netip.AddrPortFrom(b.HostIP, uint16(number))})
 			}

@@ -1,0 +1,74 @@
+package reader
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
+)
+
+// privatePorts is the key of a service's x-corebox that lists them.
+const privatePorts = "private-ports"
+
+// publishPrivatePorts moves them to ports. It comes BEFORE any service is read, because others depend on them.
+func (r *reader) publishPrivatePorts() error {
+	for _, name := range r.project.ServiceNames() {
+		config := r.project.Services[name]
+		settings, _ := config.Extensions[extension].(map[string]any) // takeSettings refuses anything else
+		value, given := settings[privatePorts]
+		if !given {
+			continue
+		}
+		list, isList := value.([]any)
+		if !isList {
+			list = []any{value}
+		}
+		for _, entry := range list {
+			port, err := privatePort(fmt.Sprint(entry), config)
+			if err != nil {
+				return fmt.Errorf("service %s: %s.%s: %w", name, extension, privatePorts, err)
+			}
+			config.Ports = append(config.Ports, port)
+		}
+		if !r.isOnBridge(config) {
+			return fmt.Errorf("service %s: %s.%s needs a bridge network that is not internal, and no network_mode", name, extension, privatePorts)
+		}
+		r.project.Services[name] = config
+	}
+	return nil
+}
+
+func (r *reader) isOnBridge(c types.ServiceConfig) bool {
+	for name := range c.Networks {
+		if network := r.project.Networks[name]; !network.Internal && (network.Driver == "" || network.Driver == "bridge") {
+			return true
+		}
+	}
+	return false
+}
+
+// privatePort reads PORT or PORT/PROTOCOL.
+func privatePort(text string, c types.ServiceConfig) (types.ServicePortConfig, error) {
+	digits, protocol, hasProtocol := strings.Cut(text, "/")
+	if !hasProtocol {
+		protocol = "tcp"
+	}
+	number, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil || number == 0 || protocol != "tcp" && protocol != "udp" {
+		return types.ServicePortConfig{}, fmt.Errorf("%q is no port; write a list such as [5432, 53/udp]", text)
+	}
+	port := types.ServicePortConfig{Mode: "ingress", HostIP: privateport.Address().String(), Target: uint32(number), Published: fmt.Sprint(number), Protocol: protocol}
+	isPublished := slices.ContainsFunc(c.Ports, func(p types.ServicePortConfig) bool {
+		isSame := p.Protocol == protocol && (p.Target == port.Target || p.Published == port.Published)
+		return isSame && !isLocalOnly(p)
+	})
+	if isPublished {
+		return port, errors.New("the port " + text + " is published already; if it is in ports, remove it there, or it is not private")
+	}
+	return port, nil
+}

@@ -1,0 +1,86 @@
+package network
+
+import (
+	"cmp"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
+)
+
+// A port that is published on privateport.Address is also open on the host's other addresses, but
+// only to the cluster's nodes and to this host's containers. No rule closes it to the others:
+// nothing leads them anywhere, so a loss of the rules does not open it.
+
+// nodesInterval is how soon a change of the cluster's nodes takes effect, while there are private ports.
+const nodesInterval = 500 * time.Millisecond
+
+// admission is whom the rules lead to private ports.
+type admission struct {
+	nodes []netip.Addr
+	timer *time.Timer // nil until there is such a port
+}
+
+func (f forward) isPrivate() bool { return f.host.Addr() == privateport.Address() }
+
+func clusterNodes() []netip.Addr {
+	return privateport.Nodes(cmp.Or(os.Getenv("COREBOX_ROOT"), "/")) // tests run several nodes on one host
+}
+
+// admit gives a wall the nodes, and follows their changes while it has private ports. The caller holds mu.
+func (n *Networks) admit(w *wall) {
+	if n.admitted.timer != nil {
+		n.admitted.timer.Stop()
+	}
+	if slices.ContainsFunc(w.ports, forward.isPrivate) {
+		w.nodes = clusterNodes()
+		n.admitted.timer = time.AfterFunc(nodesInterval, n.followNodes)
+	}
+}
+
+func (n *Networks) followNodes() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.restored { // it was closed
+		return
+	}
+	if slices.Equal(clusterNodes(), n.admitted.nodes) {
+		n.admitted.timer.Reset(nodesInterval)
+		return
+	}
+	if err := n.protect(); err != nil { // the timer is set again
+		n.log.WithError(err).Error("cannot update which nodes may connect to private ports")
+	}
+}
+
+// leadingNodes comes AFTER the rules of the other ports, which may have the same number on one address.
+func (r ruler) leadingNodes(ports *nftables.Chain, w *wall) {
+	if r.v6 || !slices.ContainsFunc(w.ports, forward.isPrivate) {
+		return
+	}
+	targets, clients := r.chain("private-ports", "", nil, nil), r.chain("private-clients", "", nil, nil)
+	jump := func(to *nftables.Chain) []expr.Any {
+		return []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: to.Name}}
+	}
+	for _, f := range w.ports {
+		if f.isPrivate() && f.to.Addr().Is4() {
+			r.rule(ports, r.address(offsetTo(false), loopback(), false), port(f.udp, f.host.Port()), jump(clients))
+			r.rule(targets, port(f.udp, f.host.Port()), r.dnat(f.to))
+		}
+	}
+	for _, node := range w.nodes {
+		r.rule(clients, r.address(offsetFrom(false), netip.PrefixFrom(node, node.BitLen()), true), jump(targets))
+	}
+	for _, b := range w.bridges {
+		for _, subnet := range b.subnets {
+			if subnet.Addr().Is4() && !b.internal && !b.foreign {
+				r.rule(clients, iface(expr.MetaKeyIIFNAME, b.name, true), r.address(offsetFrom(false), subnet, true), jump(targets))
+			}
+		}
+	}
+}

@@ -1,0 +1,51 @@
+// Package privateport is what nodectl, noded and boxd agree on about the ports that only the nodes of
+// a cluster can connect to. See docs/adr/0121-private-ports.md.
+package privateport
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+)
+
+// Address returns the address on which a private port is published. It is one of loopback, so an
+// engine that does not know it opens the port to nobody else.
+func Address() netip.Addr { return netip.AddrFrom4([4]byte{127, 198, 19, 1}) }
+
+// NodesFile has the IPv4 addresses of the cluster's nodes, one a line. It lasts for a boot without the store.
+const NodesFile = "/var/lib/corebox/cluster/node-addresses"
+
+// Nodes returns the addresses that a node admits. If its file cannot be read, there are none.
+func Nodes(root string) (all []netip.Addr) {
+	text, _ := os.ReadFile(filepath.Join(root, NodesFile))
+	for line := range strings.FieldsSeq(string(text)) {
+		if address, err := netip.ParseAddr(line); err == nil && address.Is4() {
+			all = append(all, address)
+		}
+	}
+	return all
+}
+
+// SetNodes replaces the file if it differs.
+func SetNodes(root string, addresses []netip.Addr) error {
+	var text []byte
+	for _, address := range slices.SortedFunc(slices.Values(addresses), netip.Addr.Compare) {
+		if address.Is4() {
+			text = fmt.Appendln(text, address)
+		}
+	}
+	file := filepath.Join(root, NodesFile)
+	if old, _ := os.ReadFile(file); bytes.Equal(old, text) { // it may be missing
+		return nil
+	}
+	if err := atomicfile.Write(file, text, 0o644); err != nil {
+		return fmt.Errorf("cannot store which addresses may connect to private ports: %w", err)
+	}
+	return nil
+}
