@@ -127,7 +127,7 @@ func connectSession(ctx *ucli.Context, name, service string) (node string, conn 
 	if ctx.IsSet("node") {
 		return "", nil, fmt.Errorf("%s does not run %s/%s; see 'nodectl group status %[2]s'", ctx.String("node"), name, service)
 	}
-	return "", nil, fmt.Errorf("no node runs %s/%s; see 'nodectl group status %[1]s'", name, service)
+	return "", nil, fmt.Errorf("no node runs %s/%s, of those that are up; see 'nodectl group status %[1]s', or name one with --node", name, service)
 }
 
 // sessionAccess spares other roles a refusal from every node. It is the nodes that decide.
@@ -151,7 +151,7 @@ func sessionAccess(ctx *ucli.Context, name string) (local.Access, error) {
 	return access, nil
 }
 
-// sessionNodes needs no quorum. The nodes that are down come last: they may only be cut off from the store.
+// sessionNodes needs no quorum. A node that is down may still run a database that has moved, so it must be named.
 func sessionNodes(ctx *ucli.Context) ([]registry.Node, error) {
 	var entries []registry.Entry
 	err := withStore(ctx, func(store *clientv3.Client) (err error) {
@@ -163,17 +163,14 @@ func sessionNodes(ctx *ucli.Context) ([]registry.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var up, down []registry.Entry
+	if ctx.IsSet("node") {
+		return chooseNodes(entries, nil, []string{ctx.String("node")})
+	}
+	var up []registry.Node
 	for _, e := range entries {
 		if e.Status != nil {
-			up = append(up, e)
-		} else {
-			down = append(down, e)
+			up = append(up, e.Node)
 		}
 	}
-	var names []string
-	if ctx.IsSet("node") {
-		names = []string{ctx.String("node")}
-	}
-	return chooseNodes(append(up, down...), nil, names)
+	return up, nil
 }

@@ -136,6 +136,7 @@ func checkCompose(w, n *node) {
 	w.says(engine+" bin/nodectl group set shop -f repo/shop/compose.yaml", "revision 1 is on 1 of 1 nodes")
 	n.says("box exec shop-built-1 sh -c 'echo $BUILT'", "remotely")
 	w.says("bin/nodectl ps; bin/nodectl logs --container shop/pulled", "n1 shop-built-1", "shop/pulled: welcome")
+	w.says("echo piped | bin/nodectl exec shop/pulled cat; bin/nodectl run shop/pulled cat /www/index.html", "piped welcome")
 	w.says(engine+" bin/nodectl apply repo", "shop: unchanged")
 }
 

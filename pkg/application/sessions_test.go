@@ -30,11 +30,12 @@ volumes: {data: {}}
 configs: {inline: {content: injected}}
 `
 
-// TestExecAndRun uses the client for macOS and Windows.
 func TestExecAndRun(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "role=shop")
-	n, w := l.first, l.addWorkstation()
+	n, w := l.first, &node{Node: l.Add(), t: t}
+	w.Env = []string{"COREBOX_ROOT=", "NODECTL_CREDENTIALS=" + w.Root.Path("alice")}
+	n.MustRun("nodectl", "credentials", "alice", "--dir", w.Root.Path("alice"))
 	n.says("PASSWORD=canary-password " + n.deploy("shop", reachable))
 	n.says(n.deploy("blog", "services: {web: *app}"))
 	n.says("nodectl exec shop/web sh -c 'echo stored >/data/file'")
@@ -44,18 +45,23 @@ func TestExecAndRun(t *testing.T) {
 			"streams": checkStreams, "terminal": checkTerminal, "hangup": checkHangup, "access": checkAccess,
 		} {
 			t.Run(verb+"/"+name, func(t *testing.T) {
-				check(&node{Node: w.Node, t: t}, &node{Node: n.Node, t: t}, "bin/nodectl "+verb+" ")
+				check(&node{Node: w.Node, t: t}, &node{Node: n.Node, t: t}, "nodectl "+verb+" ")
 			})
 		}
 	}
-	w.says("bin/nodectl run shop/tool; bin/nodectl run --entrypoint '' shop/tool sh -c 'echo two'", "one two")
-	w.says("bin/nodectl run shop/tool -- -n /version", "1 one")
-	w.refuses("bin/nodectl exec shop/tool", "no node runs shop/tool", "exit status 125")
-	w.refuses("bin/nodectl exec web", "GROUP/SERVICE", "exit status 2")
-	w.refuses("bin/nodectl exec shop/web --node n1", "options come before")
-	w.refuses("bin/nodectl run --node n1 shop/absent", "n1 does not run shop/absent")
+	w.says("nodectl run shop/tool; nodectl run --entrypoint '' shop/tool sh -c 'echo two'", "one two")
+	w.says("nodectl run shop/tool -- -n /version", "1 one")
+	w.refuses("nodectl exec shop/tool", "no node runs shop/tool", "exit status 125")
+	w.refuses("nodectl run shop/web", "must not run twice")
+	w.refuses("nodectl exec web", "GROUP/SERVICE", "exit status 2")
+	w.refuses("nodectl exec shop/web --node n1", "options come before")
+	w.refuses("nodectl run --node n1 shop/absent", "n1 does not run shop/absent")
 	require.Equal(t, "blog-web-1 fixed", n.sh("box ps -a --format '{{.Names}}' | sort | xargs"))
 	n.await("n1 10.77.0.1 healthy", "nodectl nodes")
+
+	oneOff := w.sleeper("nodectl run ")
+	n.says("nodectl group delete shop --settle 0s")
+	require.EqualError(t, oneOff.Wait(), "exit status 137", "it must not go on writing to data that its service has left")
 }
 
 func checkStreams(w, _ *node, nodectl string) {
@@ -104,7 +110,7 @@ func awaitLine(t *testing.T, lines *bufio.Reader, text string) {
 
 // sleeper returns a session whose command runs, and does not read its input.
 func (n *node) sleeper(nodectl string) *exec.Cmd {
-	cmd := n.Command("sh", "-c", "exec "+nodectl+"shop/web sh -c 'echo started; exec sleep 4321' </dev/zero")
+	cmd := n.Command("sh", "-c", "exec "+nodectl+"shop/web sh -c 'trap : HUP; echo started; while :; do sleep 4321; done' </dev/zero")
 	output, err := cmd.StdoutPipe()
 	require.NoError(n.t, err)
 	require.NoError(n.t, n.Start(cmd))
@@ -112,11 +118,11 @@ func (n *node) sleeper(nodectl string) *exec.Cmd {
 	return cmd
 }
 
-const sleepers = "echo sleepers $(box ps -q | xargs -n 1 box top | grep -c 'sleep 4321')"
+const sleepers = "echo sleepers $(box ps -q | xargs -n 1 box top | grep -c 'sleep 4321$')"
 
 func checkHangup(w, n *node, nodectl string) {
 	cmd := w.sleeper(nodectl)
-	n.says(sleepers, "sleepers 1")
+	n.await("sleepers 1", sleepers)
 	require.NoError(w.t, cmd.Process.Signal(syscall.SIGKILL))
 	require.Error(w.t, cmd.Wait())
 	n.await("sleepers 0", sleepers)
@@ -131,13 +137,13 @@ func checkHangup(w, n *node, nodectl string) {
 
 func checkAccess(w, n *node, nodectl string) {
 	for _, options := range []string{"--role reader", "--role application", "--group shop", "--group blog --exec"} {
-		w.sh("bin/nodectl credentials other " + options)
+		w.sh("nodectl credentials other " + options)
 		w.refuses(nodectl+"--credentials other shop/web cat /version", "permission denied", "--group shop --exec")
 	}
-	w.refuses("bin/nodectl credentials other --exec", "--exec needs --group")
-	w.says("bin/nodectl credentials ci --group shop --exec; bin/nodectl credentials --list", "ci deployer+exec:shop valid")
+	w.refuses("nodectl credentials other --exec", "--exec needs --group")
+	w.says("nodectl credentials ci --group shop --exec; nodectl credentials --list", "ci deployer+exec:shop valid")
 	w.WriteFile("/same.yaml", "x-corebox: {settle: 0s}\nservices: {web: {image: '127.0.0.1:5000/app:1', command: sleep 9999}}")
-	w.says("bin/nodectl group set blog -f same.yaml --credentials other", "is on 1 of 1 nodes")
+	n.says("nodectl group set blog -f "+w.Root.Path("same.yaml")+" --credentials "+w.Root.Path("other"), "is on 1 of 1 nodes")
 
 	before := len(n.Log("noded"))
 	w.refuses(nodectl+"--credentials ci shop/web sh -c 'exit 3' canary-password", "exit status 3")
@@ -147,7 +153,7 @@ func checkAccess(w, n *node, nodectl string) {
 	require.NotContains(w.t, log, "canary-password")
 
 	cmd := w.sleeper(nodectl + "--credentials ci ")
-	w.sh("bin/nodectl credentials --revoke ci")
+	w.sh("nodectl credentials --revoke ci")
 	require.EqualError(w.t, cmd.Wait(), "exit status 125")
 	n.await("sleepers 0", sleepers)
 }

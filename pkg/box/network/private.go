@@ -10,6 +10,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
+	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
@@ -27,6 +28,11 @@ type admission struct {
 }
 
 func (f forward) isPrivate() bool { return f.host.Addr() == privateport.Address() }
+
+// isServedToOthers finds the programs whose clients a private port would take. Its own socket collides with few of them.
+func isServedToOthers(udp bool, number uint16) bool {
+	return slices.ContainsFunc(hostport.Listeners(udp, number), func(a netip.Addr) bool { return a.Is4() && !a.IsLoopback() })
+}
 
 func clusterNodes() []netip.Addr {
 	return privateport.Nodes(cmp.Or(os.Getenv("COREBOX_ROOT"), "/")) // tests run several nodes on one host

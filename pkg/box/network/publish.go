@@ -217,7 +217,8 @@ func (n *Networks) reserveAll(group []*published, twins []*member, protocol, wan
 				p.host, err = netip.AddrPortFrom(p.host.Addr(), number), nil
 				continue
 			}
-			if number == hostport.DNS && p.host.Addr().Is4() && n.publishesDNSEverywhere(p.udp) {
+			takesDNS := number == hostport.DNS && p.host.Addr().Is4() && n.publishesDNSEverywhere(p.udp)
+			if takesDNS || p.isPrivate() && isServedToOthers(p.udp, number) {
 				err = fmt.Errorf("Bind for %s:%d failed: port is already allocated", p.host.Addr(), number)
 				break
 			}

@@ -95,11 +95,11 @@ func (r *reader) whyBeside(client types.ServiceConfig, text string, server types
 		return ""
 	}
 	if len(ports) == 0 {
-		return fmt.Sprintf("it can reach %s only through a port that is published under its own number; add 'x-corebox: {private-ports: [PORT]}' or 'ports: [\"PORT:PORT\"]' to %[1]s, or %s. If it only waits for %[1]s, set 'required: false' in depends_on", server.Name, colocate)
+		return fmt.Sprintf("it can reach %s only through a port that is published under its own number; add 'ports: [\"PORT:PORT\"]' to %[1]s, or 'x-corebox: {private-ports: [PORT]}' for the nodes alone, or %s. If it only waits for %[1]s, set 'required: false' in depends_on", server.Name, colocate)
 	}
 	for _, port := range ports {
 		if !slices.ContainsFunc(server.Ports, func(p types.ServicePortConfig) bool { return keepsNumber(p) && p.Target == port }) {
-			return fmt.Sprintf("it can reach %s:%d only if that port is published under its own number; add 'x-corebox: {private-ports: [%[2]d]}' or 'ports: [\"%[2]d:%[2]d\"]' to %[1]s, or %[3]s", server.Name, port, colocate)
+			return fmt.Sprintf("it can reach %s:%d only if that port is published under its own number; add 'ports: [\"%[2]d:%[2]d\"]' to %[1]s, or 'x-corebox: {private-ports: [%[2]d]}' for the nodes alone, or %[3]s", server.Name, port, colocate)
 		}
 	}
 	return ""

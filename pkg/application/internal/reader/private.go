@@ -3,6 +3,7 @@ package reader
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,21 +36,24 @@ func (r *reader) publishPrivatePorts() error {
 			}
 			config.Ports = append(config.Ports, port)
 		}
-		if !r.isOnBridge(config) {
-			return fmt.Errorf("service %s: %s.%s needs a bridge network that is not internal, and no network_mode", name, extension, privatePorts)
+		if !r.isBehindBridges(config) {
+			return fmt.Errorf("service %s: %s.%s needs a bridge network that is not internal, and no macvlan, nat-unprotected or network_mode", name, extension, privatePorts)
 		}
 		r.project.Services[name] = config
 	}
 	return nil
 }
 
-func (r *reader) isOnBridge(c types.ServiceConfig) bool {
+// isBehindBridges reports whether other hosts can reach a service through the node's ports, and only so.
+func (r *reader) isBehindBridges(c types.ServiceConfig) bool {
 	for name := range c.Networks {
-		if network := r.project.Networks[name]; !network.Internal && (network.Driver == "" || network.Driver == "bridge") {
-			return true
+		network := r.project.Networks[name]
+		isBridge := network.Driver == "" || network.Driver == "bridge"
+		if !isBridge || slices.Contains(slices.Collect(maps.Values(network.DriverOpts)), "nat-unprotected") {
+			return false
 		}
 	}
-	return false
+	return len(c.Networks) > 0 && !r.isConfined(c)
 }
 
 // privatePort reads PORT or PORT/PROTOCOL.

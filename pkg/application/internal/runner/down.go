@@ -47,6 +47,9 @@ func (n Node) remove(ctx context.Context, id string) error {
 }
 
 func (r *run) stop(ctx context.Context, service string) error {
+	if err := r.stopOneOffs(ctx, r.local, service); err != nil {
+		return err
+	}
 	containers, err := r.containers(ctx, r.local, service)
 	if err != nil {
 		return err
@@ -66,6 +69,9 @@ func (v *survey) removeOthers(ctx context.Context) error {
 		name := c.Config.Labels[api.ServiceLabel]
 		if v.wants(name) {
 			continue
+		}
+		if err := v.stopOneOffs(ctx, v.local, name); err != nil {
+			return err
 		}
 		if err := v.remove(ctx, c.ID); err != nil && !errdefs.IsNotFound(err) {
 			return fmt.Errorf("cannot remove service %s: %w", name, err)

@@ -33,8 +33,8 @@ func (e *engine) Ping(context.Context, client.PingOptions) (client.PingResult, e
 	return client.PingResult{}, nil
 }
 
-func (e *engine) ContainerList(context.Context, client.ContainerListOptions) (client.ContainerListResult, error) {
-	if e.pruned {
+func (e *engine) ContainerList(_ context.Context, options client.ContainerListOptions) (client.ContainerListResult, error) {
+	if e.pruned || options.Filters["label"][condition.OneOffLabel+"=True"] {
 		return client.ContainerListResult{}, nil
 	}
 	return client.ContainerListResult{Items: []container.Summary{{ID: "db", Names: []string{"/shop-db-1"}}}}, nil

@@ -2,11 +2,15 @@ package runner
 
 import (
 	"context"
+	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/containerd/errdefs"
 	"github.com/docker/compose/v5/pkg/api"
+	"github.com/moby/moby/client"
 
 	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -35,6 +39,10 @@ func (n Node) createOneOff(ctx context.Context, l project.Local, o project.OneOf
 	if err != nil {
 		return err
 	}
+	isSingle := slices.ContainsFunc(services, func(s service) bool { return s.Name == o.Service && (len(s.Data) > 0 || s.Lock != nil) })
+	if isSingle && len(o.Command) == 0 && o.Entrypoint == nil {
+		return fmt.Errorf("%s has data or standbys, and must not run twice; name a command, or use 'nodectl exec'", o.Service)
+	}
 	_, loaded, err := n.load(ctx, l, services)
 	if err != nil {
 		return err
@@ -59,6 +67,21 @@ func (n Node) createOneOff(ctx context.Context, l project.Local, o project.OneOf
 		Tty: o.Terminal, Interactive: true, Detach: true, AutoRemove: true, NoDeps: true,
 	})
 	return err
+}
+
+// stopOneOffs stops those of a service, because they can write to its data.
+func (n Node) stopOneOffs(ctx context.Context, l project.Local, service string) error {
+	filters := inProject(l).Add("label", project.GroupLabel+"="+l.Group, api.ServiceLabel+"="+service, api.OneoffLabel+"=True")
+	found, err := n.Docker.Client().ContainerList(ctx, client.ContainerListOptions{Filters: filters})
+	if err != nil {
+		return fmt.Errorf("cannot list the containers: %w", err)
+	}
+	for _, c := range found.Items {
+		if _, err := n.Docker.Client().ContainerStop(ctx, c.ID, client.ContainerStopOptions{}); err != nil && !errdefs.IsNotFound(err) {
+			return fmt.Errorf("cannot stop %s: %w", c.Names[0][1:], err)
+		}
+	}
+	return nil
 }
 
 // asOneOff leaves out what makes a container an instance of its service, or only one container can have.

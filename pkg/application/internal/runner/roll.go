@@ -49,20 +49,20 @@ func (r *run) successors(ctx context.Context, s service) (all []successor, err e
 	return all, err
 }
 
-// startsFirst also looks at the containers that the service has: their revision may have had data or standbys.
-func (r *run) startsFirst(s service) bool {
+// rolls is false where two versions must not run at once. The revision of the containers that the
+// service has may have had data or standbys too.
+func (r *run) rolls(s service) bool {
 	hadData := slices.ContainsFunc(r.records[s.Name].Places, func(p place) bool {
 		_, isShipped := r.shipped(p)
 		return !p.ReadOnly && (p.Volume != "" || isShipped || !project.IsSystemPath(p.Source))
 	})
 	hadLock := slices.ContainsFunc(r.containersOf(s.Name), func(c container.InspectResponse) bool { return c.Config.Labels[project.LockLabel] != "" })
-	return s.StartsFirst() && !hadData && !hadLock
-}
-
-func (r *run) rolls(s service) bool {
+	if len(s.Data) > 0 || s.Once || hadData || hadLock {
+		return false
+	}
 	parallelism := s.UpdateConfig().Parallelism
 	allAtOnce := parallelism != nil && *parallelism == 0
-	return r.startsFirst(s) || s.Scale() > 1 && !s.Once && !allAtOnce
+	return s.StartsFirst() || s.Scale() > 1 && !allAtOnce
 }
 
 // roll replaces the outdated containers of a service that asks for that, and leaves all else to
@@ -136,9 +136,6 @@ func (r *run) createSuccessors(ctx context.Context, one *types.Project, s servic
 	if err != nil {
 		return nil, err
 	}
-	if err := r.offerVolumes(ctx, s); err != nil {
-		return nil, err
-	}
 	if err := compose.Create(ctx, one, createOptions(s.Name)); err != nil {
 		return nil, err
 	}
@@ -151,7 +148,7 @@ func (r *run) succeed(ctx context.Context, one *types.Project, s service, next s
 		return err
 	}
 	steps := context.WithoutCancel(ctx)
-	overlaps := r.startsFirst(s) && runs(next.old)
+	overlaps := s.StartsFirst() && runs(next.old)
 	if !overlaps {
 		if err := r.promote(steps, next); err != nil {
 			return err
@@ -164,7 +161,6 @@ func (r *run) succeed(ctx context.Context, one *types.Project, s service, next s
 	if err := compose.Start(steps, r.local.Group, api.StartOptions{Project: one, Services: []string{s.Name}}); err != nil {
 		return err
 	}
-	r.remember(steps, r.local)
 
 	r.changing.Unlock()
 	defer r.changing.Lock()

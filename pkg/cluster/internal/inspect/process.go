@@ -23,7 +23,7 @@ const (
 	detachKeys = "ctrl-^,ctrl-],ctrl-_,ctrl-^,ctrl-],ctrl-_"
 	// createTimeout includes the wait for a turn of the group.
 	createTimeout = 5 * time.Minute
-	// graceSeconds is how long an abandoned one-off container has between its stop signal and SIGKILL.
+	// graceSeconds is how long an abandoned command has before SIGKILL.
 	graceSeconds = 5
 	endTimeout   = 3 * graceSeconds * time.Second
 )
@@ -114,15 +114,24 @@ func (s session) exec(ctx context.Context, r console.Request) (console.Process, 
 	}, nil
 }
 
-// hangUp does what the loss of a terminal does. The API cannot signal the process of an exec.
+// hangUp does what the loss of a terminal does, and kills a command that ignores it. The API cannot signal an exec.
 func (s session) hangUp(ctx context.Context, id string) {
-	state, err := s.boxd.ExecInspect(ctx, id, client.ExecInspectOptions{})
-	if err != nil || !state.Running || state.PID <= 1 {
-		return
+	const interval = 100 * time.Millisecond
+	signal := func(sig syscall.Signal) (runs bool) {
+		state, err := s.boxd.ExecInspect(ctx, id, client.ExecInspectOptions{})
+		if err != nil || !state.Running || state.PID <= 1 {
+			return false
+		}
+		if syscall.Kill(-state.PID, sig) != nil { // it leads no process group
+			_ = syscall.Kill(state.PID, sig) // it may have exited
+		}
+		return true
 	}
-	if syscall.Kill(-state.PID, syscall.SIGHUP) != nil { // it leads no process group
-		_ = syscall.Kill(state.PID, syscall.SIGHUP) // it may have exited
+	deadline := time.Now().Add(graceSeconds * time.Second)
+	for runs := signal(syscall.SIGHUP); runs && time.Now().Before(deadline); runs = signal(0) {
+		time.Sleep(interval)
 	}
+	signal(syscall.SIGKILL)
 }
 
 // run starts a one-off container of the service.

@@ -65,7 +65,8 @@ func (s Service) WhyOnlyOnce() string {
 	}
 	for _, m := range mounts {
 		isShipped := m.Type == "bind" && !path.IsAbs(m.Source)
-		if !m.ReadOnly && (isShipped || m.Type == "volume") {
+		mayHoldData := isShipped || m.Type == "volume"
+		if mayHoldData && !m.ReadOnly {
 			return "it can write to " + m.Target + ", which lacks :ro"
 		}
 	}
