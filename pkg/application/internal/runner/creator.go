@@ -63,7 +63,7 @@ func (s starter) ContainerList(ctx context.Context, options client.ContainerList
 	list.Items = slices.DeleteFunc(list.Items, func(c container.Summary) bool {
 		hash := c.Labels[api.ConfigHashLabel] // which the container of a hook lacks
 		isReplica := hash != "" && c.Labels[api.ServiceLabel] == s.next.Labels[api.ServiceLabel]
-		isDone := runs(c) && hash == s.next.Labels[api.ConfigHashLabel]
+		isDone := isRunning(c) && hash == s.next.Labels[api.ConfigHashLabel]
 		return isReplica && !isDone && c.ID != s.next.ID
 	})
 	return list, err

@@ -2,14 +2,12 @@ package runner
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	"github.com/docker/cli/cli/command"
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/moby/moby/client"
 
@@ -61,57 +59,8 @@ func (t task) createJob(ctx context.Context, name, lock string) error {
 		return err
 	}
 	defer unlock()
-	a, err := t.local.Assignment()
-	if err != nil {
-		return err
-	}
-	services, err := readServices(t.local, a)
-	if err != nil {
-		return err
-	}
-	v, err := t.survey(ctx, t.local, a.Document, services)
-	if err != nil {
-		return err
-	}
-	for _, s := range services {
-		if text := v.lostVolume(ctx, s); text != "" && s.Name == t.Service {
-			return errors.New("it " + text)
-		}
-	}
-	_, loaded, err := t.load(ctx, t.local, services)
-	if err != nil {
-		return err
-	}
-	one, err := loaded.WithSelectedServices([]string{t.Service}, types.IgnoreDependencies)
-	if err != nil {
-		return err
-	}
-	one = one.WithoutUnnecessaryResources()
-	s := one.Services[t.Service]
-	s.Logging, s.PostStart = &types.LoggingConfig{Driver: "none"}, nil
-	delete(s.Labels, project.SecretsLabel) // a new value must not run it again
-	s.Labels = s.Labels.Add(project.LockLabel, lock)
-	one.Services[t.Service] = s
-	for key, network := range one.Networks { // or Compose might replace one
-		one.Networks[key] = types.NetworkConfig{Name: network.Name, External: true}
-	}
-	n := t.Node
-	n.Docker = withoutStart{t.Docker}
-	compose, err := n.newCompose()
-	if err != nil {
-		return err
-	}
-	_, err = compose.RunOneOffContainer(ctx, one, api.RunOptions{CreateOptions: api.CreateOptions{IgnoreOrphans: true}, Service: t.Service, Name: name, Detach: true, NoDeps: true})
-	return err
-}
-
-// withoutStart makes Compose only create a container, so that its output and its exit code cannot be missed.
-type withoutStart struct{ command.Cli }
-
-func (c withoutStart) Client() client.APIClient { return startless{c.Cli.Client()} }
-
-type startless struct{ client.APIClient }
-
-func (startless) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {
-	return client.ContainerStartResult{}, nil
+	return t.createAlone(ctx, t.local, api.RunOptions{Service: t.Service, Name: name}, func(_ service, config *types.ServiceConfig) error {
+		config.Labels = config.Labels.Add(project.LockLabel, lock)
+		return nil
+	})
 }

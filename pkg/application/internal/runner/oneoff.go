@@ -26,11 +26,32 @@ func (n Node) CreateOneOff(ctx context.Context, o project.OneOff) project.Verdic
 }
 
 func (n Node) createOneOff(ctx context.Context, l project.Local, o project.OneOff) error {
-	unlock, err := lock(ctx, l.Path("lock"))
+	unlock, err := lock(ctx, l.Path(project.TurnLock))
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	if l.Hold().Has(o.Service) { // it would write to a copy that is about to be left
+		return fmt.Errorf("service %s %w", o.Service, errHeld)
+	}
+	n.Docker.In().SetIsTerminal(o.Terminal) // Compose checks that, and reads nothing
+	options := api.RunOptions{
+		Service: o.Service, Name: o.Name, Command: o.Command, Entrypoint: o.Entrypoint, User: o.User,
+		Tty: o.Terminal, Interactive: true, AutoRemove: true,
+	}
+	return n.createAlone(ctx, l, options, func(s service, config *types.ServiceConfig) error {
+		isSingle := len(s.Data) > 0 || s.Lock != nil
+		if isSingle && len(o.Command) == 0 && o.Entrypoint == nil {
+			return fmt.Errorf("%s has data or standbys, and must not run twice; name a command, or use 'nodectl exec'", o.Service)
+		}
+		detachFromService(config)
+		return nil
+	})
+}
+
+// createAlone creates a one-off container, and does not start it, so that its output and its exit code
+// cannot be missed. The caller has project.TurnLock.
+func (n Node) createAlone(ctx context.Context, l project.Local, options api.RunOptions, adapt func(service, *types.ServiceConfig) error) error {
 	a, err := l.Assignment()
 	if err != nil {
 		return err
@@ -39,20 +60,34 @@ func (n Node) createOneOff(ctx context.Context, l project.Local, o project.OneOf
 	if err != nil {
 		return err
 	}
-	isSingle := slices.ContainsFunc(services, func(s service) bool { return s.Name == o.Service && (len(s.Data) > 0 || s.Lock != nil) })
-	if isSingle && len(o.Command) == 0 && o.Entrypoint == nil {
-		return fmt.Errorf("%s has data or standbys, and must not run twice; name a command, or use 'nodectl exec'", o.Service)
+	at := slices.IndexFunc(services, func(s service) bool { return s.Name == options.Service })
+	if at < 0 {
+		return errNotOurs
+	}
+	v, err := n.survey(ctx, l, a.Document, services)
+	if err != nil {
+		return err
+	}
+	if text := v.lostVolume(ctx, services[at]); text != "" {
+		return fmt.Errorf("service %s %s", options.Service, text)
 	}
 	_, loaded, err := n.load(ctx, l, services)
 	if err != nil {
 		return err
 	}
-	one, err := loaded.WithSelectedServices([]string{o.Service}, types.IgnoreDependencies)
+	one, err := loaded.WithSelectedServices([]string{options.Service}, types.IgnoreDependencies)
 	if err != nil {
 		return err
 	}
 	one = one.WithoutUnnecessaryResources()
-	one.Services[o.Service] = asOneOff(one.Services[o.Service])
+	config := one.Services[options.Service]
+	config.PostStart = nil
+	config.Logging = &types.LoggingConfig{Driver: "none"} // its output may be the dump of a database
+	delete(config.Labels, project.SecretsLabel)           // a new value must not run it again
+	if err := adapt(services[at], &config); err != nil {
+		return err
+	}
+	one.Services[options.Service] = config
 	for key, network := range one.Networks { // or Compose might replace one
 		one.Networks[key] = types.NetworkConfig{Name: network.Name, External: true}
 	}
@@ -60,12 +95,8 @@ func (n Node) createOneOff(ctx context.Context, l project.Local, o project.OneOf
 	if err != nil {
 		return err
 	}
-	n.Docker.In().SetIsTerminal(o.Terminal) // Compose checks that, and reads nothing
-	_, err = compose.RunOneOffContainer(ctx, one, api.RunOptions{
-		CreateOptions: api.CreateOptions{IgnoreOrphans: true},
-		Service:       o.Service, Name: o.Name, Command: o.Command, Entrypoint: o.Entrypoint, User: o.User,
-		Tty: o.Terminal, Interactive: true, Detach: true, AutoRemove: true, NoDeps: true,
-	})
+	options.IgnoreOrphans, options.Detach, options.NoDeps = true, true, true
+	_, err = compose.RunOneOffContainer(ctx, one, options)
 	return err
 }
 
@@ -84,13 +115,12 @@ func (n Node) stopOneOffs(ctx context.Context, l project.Local, service string) 
 	return nil
 }
 
-// asOneOff leaves out what makes a container an instance of its service, or only one container can have.
-func asOneOff(s types.ServiceConfig) types.ServiceConfig {
-	s.Ports, s.MacAddress, s.PostStart = nil, "", nil
+// detachFromService leaves out what makes a container an instance of its service, or only one container can have.
+func detachFromService(s *types.ServiceConfig) {
+	s.Ports, s.MacAddress = nil, ""
 	s.HealthCheck = &types.HealthCheckConfig{Disable: true}
-	s.Logging = &types.LoggingConfig{Driver: "none"} // its output may be the dump of a database
 	maps.DeleteFunc(s.Labels, func(key, _ string) bool {
-		return strings.HasPrefix(key, discovery.LabelPrefix) || key == project.LockLabel || key == project.SecretsLabel
+		return strings.HasPrefix(key, discovery.LabelPrefix) || key == project.LockLabel
 	})
 	s.Labels = s.Labels.Add(discovery.LabelPrefix+"ignore", "true") // its image may have such labels too
 	for _, network := range s.Networks {
@@ -98,5 +128,4 @@ func asOneOff(s types.ServiceConfig) types.ServiceConfig {
 			network.Ipv4Address, network.Ipv6Address, network.MacAddress = "", "", ""
 		}
 	}
-	return s
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/moby/moby/client"
@@ -117,6 +118,9 @@ func (o *operation) cleanUp(ctx context.Context) error {
 	if err := json.Unmarshal(text, &o.journal); err != nil {
 		return fmt.Errorf("cannot read %s: %w", o.local.Path(project.JournalFile), err)
 	}
+	if err := o.evictAgain(ctx); err != nil {
+		return err
+	}
 	if err := o.release(ctx); err != nil {
 		return err
 	}
@@ -134,6 +138,19 @@ func (o *operation) cleanUp(ctx context.Context) error {
 	}
 	o.journal = journal{}
 	return os.Remove(o.local.Path(project.JournalFile))
+}
+
+// evictAgain keeps a swap from being made under a service that release 0.4.0 has started in spite of its hold.
+func (o *operation) evictAgain(ctx context.Context) error {
+	if !slices.ContainsFunc(o.journal.Swaps, func(s swap) bool { return exists(s.Staged) }) {
+		return nil
+	}
+	unlock, err := lock(ctx, o.local.Path(project.TurnLock))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return o.evict(ctx, o.local, o.local.Hold())
 }
 
 // release makes the data whole, and THEN lets the services start that the operation has held.

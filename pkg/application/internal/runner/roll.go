@@ -28,7 +28,7 @@ type successor struct {
 	old  container.Summary // the zero value once that is gone
 }
 
-func runs(c container.Summary) bool { return c.State == container.StateRunning }
+func isRunning(c container.Summary) bool { return c.State == container.StateRunning }
 
 // successors finds them by the names that Compose gives them: the old container's short ID, and the final name.
 func (r *run) successors(ctx context.Context, s service) (all []successor, err error) {
@@ -101,7 +101,7 @@ func (r *run) resume(ctx context.Context, s service) error {
 	}
 	for _, next := range pending {
 		mayHaveTraffic := r.isIn(ctx, s, serves(next.ID)) // the old one may be in the middle of its stop
-		if runs(next.old) && !mayHaveTraffic {
+		if isRunning(next.old) && !mayHaveTraffic {
 			continue
 		}
 		if err := r.promote(ctx, next); err != nil {
@@ -125,7 +125,7 @@ func (r *run) abort(ctx context.Context, s service) error {
 // createSuccessors creates none for a service that has nothing to keep running.
 func (r *run) createSuccessors(ctx context.Context, one *types.Project, s service) ([]successor, error) {
 	containers, err := r.containers(ctx, r.local, s.Name)
-	if err != nil || !slices.ContainsFunc(containers, runs) {
+	if err != nil || !slices.ContainsFunc(containers, isRunning) {
 		return nil, err
 	}
 	engine := creator{APIClient: r.Docker.Client()}
@@ -148,7 +148,7 @@ func (r *run) succeed(ctx context.Context, one *types.Project, s service, next s
 		return err
 	}
 	steps := context.WithoutCancel(ctx)
-	overlaps := s.StartsFirst() && runs(next.old)
+	overlaps := s.StartsFirst() && isRunning(next.old)
 	if !overlaps {
 		if err := r.promote(steps, next); err != nil {
 			return err

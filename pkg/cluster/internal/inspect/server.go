@@ -2,7 +2,7 @@
 // nodectl logs and nodectl ps, that carries out nodectl restart, reboot, exec and run, and that
 // tells nodectl group what a Compose project would run into, and whether it runs.
 //
-// Every route but those of sessions responds with one JSON object a line. An object with the field
+// Every route but those of sessions and transfers responds with one JSON object a line. An object with the field
 // "error" is the last, and says why the response ended early.
 package inspect
 

@@ -97,7 +97,7 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 	if one.container == "" {
 		return http.StatusMisdirectedRequest, elsewhere
 	}
-	conn, err := upgrade(w)
+	conn, err := upgrade(w, console.Protocol)
 	if err != nil {
 		return 0, nil // the client has left
 	}
@@ -120,12 +120,12 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 }
 
 // upgrade drops the server's buffer, which is empty: a client sends nothing until it has the response.
-func upgrade(w http.ResponseWriter) (net.Conn, error) {
+func upgrade(w http.ResponseWriter, protocol string) (net.Conn, error) {
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return nil, err
 	}
-	_, err = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+console.Protocol+"\r\n\r\n")
+	_, err = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+"\r\n\r\n")
 	if err != nil {
 		_ = conn.Close() // it is broken
 	}

@@ -21,11 +21,10 @@ func (s Server) transfer(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this needs the protocol "+transfer.Protocol, http.StatusUpgradeRequired)
 		return
 	}
-	conn, _, err := http.NewResponseController(w).Hijack()
+	conn, err := upgrade(w, transfer.Protocol)
 	if err != nil {
 		return // the client has left
 	}
-	_, _ = conn.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + transfer.Protocol + "\r\n\r\n"))
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client knows what it has had a reply to
