@@ -138,7 +138,7 @@ func (t Transfers) Restore(ctx context.Context, d Draft, names []string, snapsho
 		return rollout.Revision{}, err
 	}
 	var stored rollout.Revision
-	err = t.withClaim(ctx, t.Store, d.Group, p.entries(names), func(ctx context.Context, _ string) error {
+	err = t.withClaim(ctx, t.Store, d.Group, p.entries(names), func(ctx context.Context, _ transfer.Claim) error {
 		client := t.newClient(ctx)
 		defer client.Close()
 		sessions, err := t.fetch(ctx, client, p, names, snapshot)
@@ -229,6 +229,7 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 				return nil, err
 			}
 			one.Kind, one.Schedule, one.Succeeded, one.Failure = tasks.Kind(), tasks.When(), record.Succeeded, record.Failure
+			one.Unsaved = append(one.Unsaved, record.LeftOut...)
 		}
 		if one.Kind != "" || len(one.Unsaved) > 0 {
 			all = append(all, one)

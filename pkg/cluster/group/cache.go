@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
 func encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars](value T) string {
@@ -43,6 +44,7 @@ type cache struct {
 	nodes    map[string]registry.Node
 	live     map[string]abilities
 	bars     map[string]stage.Bars
+	claims   map[string]transfer.Claim
 	queued   map[string]bool // the keys below layout.Locks, for the coordinator
 }
 
@@ -76,6 +78,7 @@ func loadWith(ctx context.Context, store clientv3.KV, more []string, options ...
 		prefixes: append([]string{layout.Rollouts, layout.Nodes, layout.Live}, more...), versions: map[string]version{},
 		groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}, progress: map[string]rollout.Progress{},
 		nodes: map[string]registry.Node{}, live: map[string]abilities{}, bars: map[string]stage.Bars{}, queued: map[string]bool{},
+		claims: map[string]transfer.Claim{},
 	}
 	var ops []clientv3.Op
 	for _, prefix := range m.prefixes {
@@ -106,6 +109,7 @@ func (m *cache) put(key string, value []byte, revision int64, deleted bool) {
 	decode(m.nodes, layout.Nodes, key, value)
 	decode(m.live, layout.Live, key, value)
 	decode(m.bars, stage.BarsPrefix, key, value)
+	decode(m.claims, transfer.Claims, key, value)
 	if place, isPlace := strings.CutPrefix(key, layout.Locks); isPlace && deleted {
 		delete(m.queued, place)
 	} else if isPlace {

@@ -27,7 +27,7 @@ const claimTTL = 15 * time.Second
 var errClaimLost = errors.New("this command was out of touch with the store for too long")
 
 // withClaim takes the services that the nodes get. While use runs, Set depends on the claim, and ctx ends with it.
-func (c *Catalog) withClaim(ctx context.Context, store clientv3.Lease, group string, arriving []project.Entry, use func(ctx context.Context, id string) error) error {
+func (c *Catalog) withClaim(ctx context.Context, store clientv3.Lease, group string, arriving []project.Entry, use func(context.Context, transfer.Claim) error) error {
 	claim := transfer.Claim{ID: rand.Text(), Blobs: map[string][]string{}}
 	for _, e := range arriving {
 		claim.Blobs[e.Home.Node] = append(claim.Blobs[e.Home.Node], e.Blobs...)
@@ -50,7 +50,7 @@ func (c *Catalog) withClaim(ctx context.Context, store clientv3.Lease, group str
 			}
 			cancel(errClaimLost)
 		}()
-		return use(ctx, claim.ID)
+		return use(ctx, claim)
 	})
 }
 
@@ -68,6 +68,21 @@ func (c *Catalog) claim(ctx context.Context, group string, claim transfer.Claim,
 		}
 	}
 	return 0, fmt.Errorf("another command is moving or restoring data of group %s", group)
+}
+
+// amend replaces the claim of withClaim, if that is still there.
+func (c *Catalog) amend(ctx context.Context, group string, claim transfer.Claim) error {
+	key := transfer.ClaimKey(group)
+	value, _ := json.Marshal(claim) // strings always encode
+	reply, err := keys.Commit(ctx, c.store, c.conditions, clientv3.OpPut(key, string(value), clientv3.WithIgnoreLease()))
+	if err != nil {
+		return err
+	}
+	if !reply.Succeeded {
+		return errClaimLost
+	}
+	c.conditions = []clientv3.Cmp{keys.Unchanged(key, reply.Header.Revision)}
+	return nil
 }
 
 // isExpected reports whether a claim lets a node get a file of a built image.

@@ -4,7 +4,6 @@ package group
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -84,10 +83,12 @@ func settleMove(ctx context.Context, l project.Local, h project.Hold, store clie
 	rest := slices.DeleteFunc(slices.Clone(h.Services), func(name string) bool {
 		isAssigned := slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
 		isGone := !isAssigned && !isOnTrial
-		return places(goal, name, node) || isGone
+		// A later revision may bring it back while it runs on the other node. The turns put those in order.
+		stays := places(goal, name, node) && (goal.Digest == a.Document || isOnTrial)
+		return stays || isGone
 	})
 	if len(rest) == len(h.Services) {
-		return false, errors.New("they have moved, and the node waits for its turn")
+		return false, errors.New("the group has changed, and the node waits for its turn")
 	}
 	return ifUnlocked(l.Path(project.TurnLock), func() error { return l.SetHold(project.Hold{Services: rest, Move: h.Move}) })
 }
@@ -98,16 +99,13 @@ func readGoal(ctx context.Context, store clientv3.KV, group string) (goal rollou
 	if err != nil {
 		return goal, claim, err
 	}
-	c := Catalog{cache: &cache{versions: map[string]version{}, groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}}}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		_ = json.Unmarshal(kv.Value, &claim) // a damaged one is that of no move
-	}
-	for _, response := range reply.Responses[1:] {
+	c := Catalog{cache: &cache{versions: map[string]version{}, groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}, claims: map[string]transfer.Claim{}}}
+	for _, response := range reply.Responses {
 		for _, kv := range response.GetResponseRange().Kvs {
 			c.put(string(kv.Key), kv.Value, kv.ModRevision, false)
 		}
 	}
-	return c.InEffect(group), claim, nil
+	return c.InEffect(group), c.claims[group], nil
 }
 
 // places reports whether a revision has a service, and ties it to no other node.

@@ -60,6 +60,10 @@ func TestOnlyTheStoreEndsTheHoldOfAMove(t *testing.T) {
 	require.True(t, isReleased(t.Context()), "it is reverted")
 	put(keys.Rollouts+"shop", encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Paused}))
 	require.False(t, isReleased(t.Context()), "the other node has written")
+	back := on(3, "a")
+	back.Digest = "of a rollback"
+	put(keys.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{before, after, back}}))
+	require.False(t, isReleased(t.Context()), "the other node has yet to stop it")
 	assign()
 	require.True(t, isReleased(t.Context()), "the node has had its turn")
 }
@@ -68,7 +72,7 @@ func TestARevisionDependsOnItsClaim(t *testing.T) {
 	store := storetest.Start(t).Client()
 	c, err := Open(t.Context(), store, nil)
 	require.NoError(t, err)
-	err = c.withClaim(t.Context(), store, "shop", nil, func(ctx context.Context, _ string) error {
+	err = c.withClaim(t.Context(), store, "shop", nil, func(ctx context.Context, _ transfer.Claim) error {
 		_, err := store.Delete(ctx, transfer.ClaimKey("shop"), clientv3.WithPrefix())
 		require.NoError(t, err)
 		_, _, err = c.Set(ctx, c.Draft("shop", []byte("variant: fcos\nversion: 1.5.0\n")), "alice")

@@ -55,6 +55,12 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 	for name, can := range c.live {
 		known.Legacy[name] = can.Compose < project.Stopping
 	}
+	known.Handoffs = map[string]stage.Handoff{}
+	for name, claim := range c.claims {
+		if claim.Handoff.To != "" {
+			known.Handoffs[name] = stage.Handoff(claim.Handoff)
+		}
+	}
 	return known, nil
 }
 

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
@@ -18,6 +21,8 @@ const (
 	maxPasses = 5
 	// shortPass is one after which another would not shorten the pause.
 	shortPass = 2 * time.Second
+	// handoffPatience is how long a move keeps its claim after its revision is stored.
+	handoffPatience = 3 * time.Second
 )
 
 // Move brings services with their data to a node, and with them those that share the data. It stores the
@@ -46,20 +51,25 @@ func (t Transfers) Move(ctx context.Context, group string, names []string, to st
 		return rollout.Revision{}, err
 	}
 	var stored rollout.Revision
-	err = t.withClaim(ctx, t.Store, group, p.entries(names), func(ctx context.Context, id string) error {
+	err = t.withClaim(ctx, t.Store, group, p.entries(names), func(ctx context.Context, claim transfer.Claim) error {
 		client := t.newClient(ctx)
 		defer client.Close()
-		m := move{Transfers: t, id: id, revision: p.draft.Number, group: group, names: strings.Join(withData, ", ")}
+		m := move{Transfers: t, id: claim.ID, revision: p.draft.Number, group: group, names: strings.Join(withData, ", ")}
 		if err := m.open(ctx, client, from.Node, to, p.services(withData), p.services(names)); err != nil {
 			return err
 		}
 		if err := m.copy(); err != nil {
 			return err
 		}
+		claim.Handoff = transfer.Handoff{From: from.Node, To: to, Services: withData}
+		if err := t.amend(ctx, group, claim); err != nil {
+			return err
+		}
 		stored, err = t.commit(ctx, p)
 		if err != nil {
 			return err
 		}
+		t.awaitTurn(ctx, group, to, stored)
 		for _, mount := range m.mounts {
 			if !mount.IsRemote {
 				t.Say(fmt.Sprintf("%s: the old copy of %s stays there until you delete it", from.Node, mount.Name))
@@ -68,6 +78,20 @@ func (t Transfers) Move(ctx context.Context, group string, names []string, to st
 		return nil
 	})
 	return stored, err
+}
+
+// awaitTurn gives the coordinator a moment to use the claim's handoff. Without that the rollout only takes longer.
+func (t Transfers) awaitTurn(ctx context.Context, group, node string, r rollout.Revision) {
+	ctx, cancel := context.WithTimeout(ctx, handoffPatience)
+	defer cancel()
+	for clock.Sleep(ctx, 100*time.Millisecond) {
+		var p rollout.Progress
+		_ = keys.GetJSON(ctx, t.Store, layout.Progress+node, &p) // it is read again
+		isInTurn := p.Turn != nil && p.Turn.Moves[group].Revision == r.Number
+		if isInTurn || project.ParseShare(p.Held[group]).Document == r.Digest {
+			return
+		}
+	}
 }
 
 // ownerOf returns the node that has the data of some services.

@@ -139,6 +139,9 @@ func (s *site) inUse(n *Node) []app {
 	if n.Progress.Turn != nil {
 		apps = append(apps, s.after(n)...)
 	}
+	if h := s.known.Handoffs["v"]; h.From == n.Name {
+		apps = slices.DeleteFunc(apps, func(a app) bool { return slices.Contains(h.Services, a.name) })
+	}
 	held := project.Assignment{Document: documentOf(n.Progress.Held["v"])}
 	return slices.DeleteFunc(apps, func(a app) bool {
 		queued := a.lock != "" && slices.Contains(s.known.Queues[n.Name], a.lock)
@@ -254,6 +257,23 @@ func TestAServiceWithDataStopsBeforeItStartsElsewhere(t *testing.T) {
 	// Neither must that of the next revision, although that changes no node.
 	s.deploy(1, web("a"), database("a"))
 	s.play("fail a", "paused a:v2+3 b:v2+0+web..")
+}
+
+func TestAServiceThatAMoveHasStoppedWaitsForNoTurn(t *testing.T) {
+	for _, c := range []struct{ from, to, begun string }{
+		{"b", "c", "rolling a:v1+2>v2+2 b:v1+3>v2+0+web.. c:v1+2>v2+1+"},
+		{"c", "a", "rolling a:v1+2>v2+1+ b:v1+2>v2+2 c:v1+3>v2+0+web.."},
+	} {
+		s := newSite(t, 3)
+		s.deploy(1, database(c.from), web("abc"))
+		s.take("ok a; ok b; ok c")
+		s.known.Handoffs = map[string]stage.Handoff{"v": {From: c.from, To: c.to, Services: []string{"db"}}}
+		s.deploy(1, database(c.to), web("abc"))
+		s.play("", c.begun)
+		s.take("ok " + c.from)
+		s.known.Handoffs = nil
+		s.recover([]app{database(c.to), web("abc")})
+	}
 }
 
 func TestAMoveThatFailsBeforeTheStartIsReverted(t *testing.T) {

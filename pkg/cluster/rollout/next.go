@@ -190,7 +190,7 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 		switch {
 		case failed && f.Digest == digest && n.Age < retryDelay(f.Count):
 		case r.Phase == Paused && !barred: // no successor has started
-		case r.Phase == Rolling && !barred && busy[name] >= r.Limits().Parallel:
+		case r.Phase == Rolling && !barred && s.mustWait(name, n, busy[name]):
 		default:
 			// It has no settle time, because the other services may suffer until the successor runs.
 			p.Turn = &Turn{Moves: map[string]Move{name: {r.Target.Number, digest}}, Timeout: r.Limits().Timeout, Restore: r.Phase != Rolling || barred}
@@ -227,7 +227,7 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int
 			behind = append(behind, name)
 		}
 	}
-	full := func(name string) bool { return busy[name] >= s.Rollouts[name].Limits().Parallel }
+	full := func(name string) bool { return s.mustWait(name, n, busy[name]) }
 	chosen := outdated
 	if len(outdated) == 0 {
 		chosen = slices.DeleteFunc(behind, full)

@@ -80,7 +80,7 @@ func (d decider) plan(group string) stage.Plan {
 		return p
 	}
 	r := d.Rollouts[group]
-	c := stage.Change{Goal: d.revision(r.Goal()), Stable: d.revision(r.Stable), Rolling: r.Phase == Rolling}
+	c := stage.Change{Goal: d.revision(r.Goal()), Stable: d.revision(r.Stable), Rolling: r.Phase == Rolling, Handoff: d.known.Handoffs[group]}
 	for _, old := range d.Groups[group].Revisions {
 		c.History = append(c.History, d.revision(old))
 	}
@@ -113,6 +113,15 @@ func (d decider) prepare(group string, n Node) (share project.Share, needed, due
 		return share, false, false // which spares an idle group its plan
 	}
 	return d.plan(group).Prepare(staged)
+}
+
+// mustWait reports whether a group has no slot for a node's turn.
+func (d decider) mustWait(group string, n Node, busy int) bool {
+	if busy < d.Rollouts[group].Limits().Parallel {
+		return false
+	}
+	_, hasHandoff := d.known.Handoffs[group]
+	return !hasHandoff || !d.plan(group).IsUrgent(d.node(group, n))
 }
 
 // bars returns those that a node should have. It gets one while it is down, and keeps it until its turn.

@@ -116,6 +116,7 @@ func (r repository) gatherFiles(ctx context.Context) (mounts []mount.Mount, err 
 	for _, l := range all {
 		if l.IsRemote {
 			r.notef("%s is on a network file system, and is left out", l.Name)
+			r.leftOut = append(r.leftOut, l.Name)
 			continue
 		}
 		data, mounts = append(data, l), append(mounts, bind(l.path, filesInSnapshot+stagedName(l.Target), true))

@@ -15,7 +15,7 @@ import (
 )
 
 // runJob runs a one-off container of the service, whose output goes to the journal.
-func (t task) runJob(ctx context.Context) error {
+func (t *task) runJob(ctx context.Context) error {
 	s, err := t.service(ctx)
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (t task) runJob(ctx context.Context) error {
 	return nil
 }
 
-func (t task) discardJob(ctx context.Context, name string) {
+func (t *task) discardJob(ctx context.Context, name string) {
 	found, err := t.Docker.Client().ContainerInspect(context.WithoutCancel(ctx), name, client.ContainerInspectOptions{})
 	if err == nil && found.Container.Config.Labels[project.GroupLabel] == t.Group {
 		t.discard(ctx, found.Container.ID)
@@ -53,7 +53,7 @@ func (t task) discardJob(ctx context.Context, name string) {
 }
 
 // createJob waits until neither a turn nor a move is in the way.
-func (t task) createJob(ctx context.Context, name, lock string) error {
+func (t *task) createJob(ctx context.Context, name, lock string) error {
 	unlock, err := lockWhen(ctx, t.local, func() bool { return !t.local.Hold().Has(t.Service) && !isOnTrial(t.local) })
 	if err != nil {
 		return err

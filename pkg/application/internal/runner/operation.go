@@ -29,6 +29,7 @@ type operation struct {
 	notef   func(format string, args ...any)
 	unlock  func()
 	journal journal
+	leftOut []string // the data that its backup has not saved
 }
 
 // A journal is what the end of an operation has to do, also after a power cut. Each entry is stored BEFORE it is needed.

@@ -25,12 +25,13 @@ var (
 type task struct {
 	Node
 	runs.Task
-	local project.Local
-	store *clientv3.Client
-	node  string
+	local   project.Local
+	store   *clientv3.Client
+	node    string
+	leftOut []string // by its backup
 }
 
-func (n Node) withTask(group, name string, use func(task) error) error {
+func (n Node) withTask(group, name string, use func(*task) error) error {
 	root := local.Root(n.Root)
 	state, err := root.State()
 	if err != nil {
@@ -41,11 +42,11 @@ func (n Node) withTask(group, name string, use func(task) error) error {
 		return err
 	}
 	defer func() { _ = store.Close() }() // every write was acknowledged before
-	return use(task{n, runs.Task{Group: group, Service: name}, project.Local{Root: n.Root, Group: group}, store, state.Node.Name})
+	return use(&task{Node: n, Task: runs.Task{Group: group, Service: name}, local: project.Local{Root: n.Root, Group: group}, store: store, node: state.Node.Name})
 }
 
 // service asks a quorum, because a node that was down may have an old copy of data that has moved.
-func (t task) service(ctx context.Context) (project.Service, error) {
+func (t *task) service(ctx context.Context) (project.Service, error) {
 	belongs, err := group.Belongs(ctx, t.store, t.Group, t.Service, t.node)
 	if err != nil {
 		return project.Service{}, err
@@ -63,7 +64,7 @@ func (t task) service(ctx context.Context) (project.Service, error) {
 
 // RunScheduled is what a timer starts. It waits for the store. A run that fails is recorded there, and is no error.
 func (n Node) RunScheduled(ctx context.Context, group, name string) error {
-	return n.withTask(group, name, func(t task) error {
+	return n.withTask(group, name, func(t *task) error {
 		var tasks project.Tasks
 		var isDue bool
 		t.persist(ctx, func() (err error) {
@@ -90,7 +91,7 @@ func (n Node) RunScheduled(ctx context.Context, group, name string) error {
 }
 
 // persist tries at least once, and again until ctx ends.
-func (t task) persist(ctx context.Context, attempt func() error) {
+func (t *task) persist(ctx context.Context, attempt func() error) {
 	for err := attempt(); err != nil && ctx.Err() == nil; err = attempt() {
 		t.warnf(t.local, "%v; trying again", err)
 		select {
@@ -100,7 +101,7 @@ func (t task) persist(ctx context.Context, attempt func() error) {
 	}
 }
 
-func (t task) claim(ctx context.Context) (tasks project.Tasks, isDue bool, err error) {
+func (t *task) claim(ctx context.Context) (tasks project.Tasks, isDue bool, err error) {
 	s, err := t.service(ctx)
 	tasks = s.Tasks()
 	if errors.Is(err, errNotOurs) || err == nil && tasks.When() == "" {
@@ -119,18 +120,21 @@ func (t task) claim(ctx context.Context) (tasks project.Tasks, isDue bool, err e
 	return tasks, isDue && err == nil, err
 }
 
-func (t task) record(ctx context.Context, failure error, also func(*runs.Record)) error {
+func (t *task) record(ctx context.Context, failure error, also func(*runs.Record)) error {
 	text := ""
 	if failure != nil {
 		text = redact(t.local, failure.Error())
 	}
 	return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record {
 		also(&r)
+		if failure == nil {
+			r.LeftOut = t.leftOut
+		}
 		return r.End(text, time.Now())
 	})
 }
 
-func (t task) runBackup(ctx context.Context) error {
+func (t *task) runBackup(ctx context.Context) error {
 	o, err := t.begin(ctx, t.local, func(format string, args ...any) { t.warnf(t.local, format, args...) })
 	if err != nil {
 		return err
@@ -139,7 +143,7 @@ func (t task) runBackup(ctx context.Context) error {
 	return t.backUp(ctx, o)
 }
 
-func (t task) backUp(ctx context.Context, o *operation) error {
+func (t *task) backUp(ctx context.Context, o *operation) error {
 	s, err := t.service(ctx) // AFTER the wait for a move
 	if err != nil {
 		return err
@@ -151,17 +155,19 @@ func (t task) backUp(ctx context.Context, o *operation) error {
 	if err := t.getImages(ctx, s); err != nil {
 		return err
 	}
-	return r.backUp(ctx)
+	err = r.backUp(ctx)
+	t.leftOut = o.leftOut
+	return err
 }
 
 // getImages brings back those that a prune has removed, because no container had them.
-func (t task) getImages(ctx context.Context, s project.Service) error {
+func (t *task) getImages(ctx context.Context, s project.Service) error {
 	return group.GetImages(ctx, local.Root(t.Root), t.Group, []project.Service{s})
 }
 
 // backUpNow is for an operator. Its result counts as that of the last run, unless the operator has left.
 func (n Node) backUpNow(ctx context.Context, o *operation, name string) error {
-	return n.withTask(o.local.Group, name, func(t task) error {
+	return n.withTask(o.local.Group, name, func(t *task) error {
 		failure := t.backUp(ctx, o)
 		if ctx.Err() != nil || errors.Is(failure, errNotOurs) {
 			return failure

@@ -10,10 +10,11 @@ import (
 
 // Known is what the coordinator knows besides the state of the rollouts.
 type Known struct {
-	Details map[string][]Details // by document, in the order of its services
-	Queues  map[string][]string  // by node
-	Legacy  map[string]bool      // by node
-	Bars    map[string]Bars      // by node, as they are stored
+	Details  map[string][]Details // by document, in the order of its services
+	Queues   map[string][]string  // by node
+	Legacy   map[string]bool      // by node
+	Bars     map[string]Bars      // by node, as they are stored
+	Handoffs map[string]Handoff   // by group
 }
 
 // BarsPrefix + NODE is the key of a node's Bars.

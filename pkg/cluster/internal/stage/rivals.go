@@ -85,7 +85,8 @@ func (c Change) contested(n Node) (rivals project.Set) {
 	for _, old := range c.instances(n) {
 		// A holder that is cut off stops its units before it leaves the queue.
 		mayHold := old.Lock != "" && slices.Contains(n.Queues, old.Lock)
-		if n.Online || mayHold {
+		mayRun := n.Online && !c.hasLeft(n, old.Name)
+		if mayRun || mayHold {
 			rivals |= old.rivals
 		}
 	}
@@ -118,7 +119,7 @@ func (p Plan) toFetch(n Node) project.Set {
 	if !n.Online || n.Legacy || n.Bar != (Bar{}) || n.Held.Document == p.Goal.Document {
 		return 0
 	}
-	return p.Goal.share(n) & p.waiting
+	return p.Goal.share(n) & p.waiting &^ p.arriving(n)
 }
 
 // Stop returns the share that stops the displaced instances of a node, if it may have any.

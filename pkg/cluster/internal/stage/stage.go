@@ -95,6 +95,7 @@ type Change struct {
 	// Rolling says that the goal is on trial. Otherwise nodes catch up with it, or return to it.
 	Rolling bool
 	Nodes   []Node
+	Handoff Handoff
 }
 
 // A Plan is the order of a Change, until a node has changed.
@@ -128,6 +129,10 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 	whole := p.whole(n)
 	if !p.Rolling {
 		return whole, own&^had&p.waiting == 0
+	}
+	if arriving := p.arriving(n); arriving != 0 {
+		ready := p.ready(own, had, p.waiting|own&^p.Goal.withDependencies(arriving))
+		return project.Share{Document: p.Goal.Document, Services: ready, Partial: true}, ready&arriving != 0
 	}
 	// A service with new data gets a turn of its own. The failure of another would take it off the node again.
 	ready := p.ready(own, had, p.waiting|p.moved)

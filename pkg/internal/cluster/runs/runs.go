@@ -27,6 +27,7 @@ type Record struct {
 	Missed    time.Time `json:"missed,omitzero"` // the first time that was left out before the last run
 	Failure   string    `json:"failure,omitempty"`
 	Succeeded time.Time `json:"succeeded,omitzero"`
+	LeftOut   []string  `json:"leftOut,omitempty"` // the data that the last good backup lacks
 }
 
 func (r Record) follows(schedule string, now time.Time) bool {

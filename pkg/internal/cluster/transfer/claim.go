@@ -2,13 +2,25 @@ package transfer
 
 import "github.com/corebox-os/corebox/pkg/cluster/layout"
 
+// Claims is the prefix of each ClaimKey.
+const Claims = layout.Rollouts + "moves/"
+
 // ClaimKey has a Claim, under a lease of the command that moves or restores data of a group. That command
 // can store its revision only while the key is there.
-func ClaimKey(group string) string { return layout.Rollouts + "moves/" + group }
+func ClaimKey(group string) string { return Claims + group }
 
 // A Claim announces data that is on its way to some nodes.
 type Claim struct {
 	ID string `json:"id"`
 	// Blobs are the files of the built images that each node may get before a revision gives it their services.
 	Blobs map[string][]string `json:"blobs,omitempty"`
+	// Handoff is set once a move has copied everything. The old node holds the services for as long as the claim exists.
+	Handoff Handoff `json:"handoff,omitzero"`
+}
+
+// A Handoff says that some services are stopped on one node, and that another has their data and images.
+type Handoff struct {
+	From     string   `json:"from"`
+	To       string   `json:"to"`
+	Services []string `json:"services"`
 }

@@ -63,7 +63,7 @@ func Get(ctx context.Context, store clientv3.KV, key string, options ...clientv3
 }
 
 // GetJSON leaves its result alone if the key does not exist.
-func GetJSON[T registry.Node | rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, key string, into *T) error {
+func GetJSON[T registry.Node | rollout.Group | rollout.Rollout | rollout.Progress](ctx context.Context, store clientv3.KV, key string, into *T) error {
 	value, err := Get(ctx, store, key)
 	if err != nil || value == nil {
 		return err
