@@ -28,6 +28,7 @@ func TestInterruptedMoves(t *testing.T) {
 		move store node2 target copied
 		heal
 		backup db
+		snapshots db
 		restore db node2
 	`)
 }
@@ -35,11 +36,12 @@ func TestInterruptedMoves(t *testing.T) {
 type dataWorld struct {
 	*world
 	// saved has, by the name of a service, the last record that it had acknowledged before its last backup.
-	saved map[string]journalEntry
+	saved   map[string]journalEntry
+	backups map[string]int // how many have succeeded, by the same name
 }
 
 func newDataWorld(t *testing.T) sequence.World {
-	w := &dataWorld{newWorld(t).(*world), map[string]journalEntry{}}
+	w := &dataWorld{newWorld(t).(*world), map[string]journalEntry{}, map[string]int{}}
 	w.pushRestic()
 	w.startS3()
 	w.Check(w.Do("edit db backup yes"))
@@ -62,9 +64,11 @@ func (w *dataWorld) Next(random *rand.Rand) string {
 		return "move " + program + " " + node
 	case dice < 40: // the victim, and the line of output at which it dies
 		return "move " + program + " " + node + " " + pick("command", "source", "target") + " " + pick("volume", "copied", "stopping", "rest", "stored")
-	case dice < 48:
+	case dice < 47:
 		return "backup db"
-	case dice < 56:
+	case dice < 50:
+		return "snapshots db"
+	case dice < 58:
 		return "restore db " + node
 	}
 	return w.world.Next(random)
@@ -73,7 +77,7 @@ func (w *dataWorld) Next(random *rand.Rand) string {
 func (w *dataWorld) Do(step string) error {
 	words := append(strings.Fields(step), "", "", "")
 	verb, program := words[0], words[1]
-	if !slices.Contains([]string{"move", "backup", "restore"}, verb) {
+	if !slices.Contains([]string{"move", "backup", "snapshots", "restore"}, verb) {
 		return w.world.Do(step)
 	}
 	project := projectOf(program)
@@ -88,6 +92,8 @@ func (w *dataWorld) Do(step string) error {
 		err = cmp.Or(err, w.move(f, old, program, words[2], words[3], words[4]))
 	case "backup":
 		err = cmp.Or(err, w.backUp(f, program))
+	case "snapshots":
+		err = cmp.Or(err, w.list(f, program))
 	default:
 		err = cmp.Or(err, w.restore(f, old, program, words[2]))
 	}
@@ -148,6 +154,16 @@ func (w *dataWorld) backUp(f file, program string) error {
 	w.T.Log(output)
 	if err == nil {
 		w.saved[f.name(program)] = before
+		w.backups[f.name(program)]++
+	}
+	return nil
+}
+
+func (w *dataWorld) list(f file, program string) error {
+	output, err := w.nodectl("group", "snapshots", f.project, f.name(program))
+	w.T.Log(output)
+	if want := w.backups[f.name(program)]; err == nil && strings.Count(output, "/backup/") < want {
+		return sequence.Violated("lost backup", fmt.Sprintf("%d have succeeded, and the list is:\n%s", want, output))
 	}
 	return nil
 }

@@ -173,7 +173,8 @@ func (w *traffic) rollBack() error {
 // session also reaches the database by its name, and looks for the command in the journals.
 func (w *traffic) session(verb, service, status string) error {
 	mark := fmt.Sprint("mark", time.Now().UnixNano())
-	output, err := w.nodectl(verb, "site/"+service, "sh", "-c", "wget -qO- db:5432/version && exit $1", mark, status)
+	args := map[string][]string{"exec": {"exec"}, "run": {"run", "--entrypoint", "env"}}[verb] // the service's own is a shell
+	output, err := w.nodectl(append(args, "site/"+service, "sh", "-c", "wget -qO- db:5432/version && exit $1", mark, status)...)
 	code := 0
 	if exit, hasExited := errors.AsType[*exec.ExitError](err); hasExited {
 		code = exit.ExitCode()

@@ -34,13 +34,14 @@ func TestTutorial(t *testing.T) {
 	s.push("busybox:stable", s.layer(nil), v1.Config{})
 	// Debian's redis-check-rdb is redis-server under another name.
 	s.push("redis:7-alpine", s.layer(map[string]string{"redis-server": "/usr/bin/redis-check-rdb"}, "/usr/bin/redis-check-rdb"), v1.Config{WorkingDir: "/data"})
+	s.pushRestic()
 	s.Check(os.Symlink(s.home+"/tutorial/repository", s.Dir+"/www/tutorial"))
 	s.Step("type the page", func() {
 		output := s.typeIn(s.script())
 		for _, pattern := range []string{
-			`node3 +10\.77\.0\.13`, `shop-db +node1 .*6379/tcp`, `shop-web +node3`, `shop-worker +node1 +active`, `shop-web-1`, `visitor 1\.`, `visitor 2\.`,
-			`The deploy failed`, `visitor 3\.`, `node1 is drained`, `shop-worker +node2 +active`, `shop-worker +node3 +active`,
-			`1\.1\.0 .*completed\b`, `1\.1\.0 .*completed\b`, `1\.1\.0 .*completed\b`, `visitor 4\.`, `node1 is in the cluster`, `visitor 5\.`,
+			`node3 +10\.77\.0\.13`, `shop-db +node1 .*6379/tcp`, `shop-web +node3`, `shop-worker +node1 +active`, `shop-web-1`, `appendonly`, `visitor 1\.`, `visitor 2\.`,
+			`The deploy failed`, `visitor 3\.`, `node1 is drained`, `shop-worker +node2 +active`, `shop-worker +node3 +active`, `copied the rest`,
+			`1\.1\.0 .*completed\b`, `1\.1\.0 .*completed\b`, `1\.1\.0 .*completed\b`, `visitor 4\.`, `backed up db`, `visitor 5\.`,
 		} {
 			at := regexp.MustCompile(pattern).FindStringIndex(output)
 			if at == nil {
@@ -149,7 +150,7 @@ func (s *tutorial) up(count int) {
 	for i, n := range s.Nodes {
 		_, err := os.Stat(n.Dir + "/var/lib/corebox/cluster/state.json")
 		switch {
-		case err == nil, count == 1:
+		case err == nil:
 		case i == 0:
 			n.Run("nodectl init")
 		default:

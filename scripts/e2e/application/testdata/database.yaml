@@ -1,4 +1,4 @@
-x-corebox: {parallel: 3, settle: 0s, timeout: 10m}
+x-corebox: {timeout: 10m}
 services:
   db:
     image: postgres:15
