@@ -84,7 +84,8 @@ func settleMove(ctx context.Context, l project.Local, h project.Hold, store clie
 		isAssigned := slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
 		isGone := !isAssigned && !isOnTrial
 		// A later revision may bring it back while it runs on the other node. The turns put those in order.
-		stays := places(goal, name, node) && (goal.Digest == a.Document || isOnTrial)
+		hasCaughtUp := goal.Digest == a.Document || isOnTrial
+		stays := hasCaughtUp && places(goal, name, node)
 		return stays || isGone
 	})
 	if len(rest) == len(h.Services) {

@@ -276,6 +276,15 @@ func TestAServiceThatAMoveHasStoppedWaitsForNoTurn(t *testing.T) {
 	}
 }
 
+func TestAMovedServiceStartsWhileItsOldNodeLeavesTheGroup(t *testing.T) {
+	s := newSite(t, 2)
+	s.deploy(1, database("a"))
+	s.take("ok a")
+	s.known.Handoffs = map[string]stage.Handoff{"v": {From: "a", To: "b", Services: []string{"db"}}}
+	s.deploy(1, database("b"))
+	s.play("", "rolling a:v1+1> b:>v2+1+")
+}
+
 func TestAMoveThatFailsBeforeTheStartIsReverted(t *testing.T) {
 	s := newSite(t, 2)
 	s.deploy(1, database("a"), web("b"))

@@ -69,7 +69,8 @@ func (d decider) node(group string, n Node) stage.Node {
 	}
 	staged.Held = project.ParseShare(n.Progress.Held[group])
 	if turn := n.Progress.Turn; turn != nil {
-		staged.Trying = project.ParseShare(turn.Moves[group].Digest)
+		move, isOurs := turn.Moves[group]
+		staged.Trying, staged.Leaving = project.ParseShare(move.Digest), isOurs && move.Digest == ""
 	}
 	staged.Failed = project.ParseShare(n.Progress.Failures[group].Digest)
 	return staged

@@ -25,14 +25,17 @@ func (c Change) arriving(n Node) project.Set {
 // hasLeft reports whether a service is stopped, and its node is in the turn that takes it away for good.
 func (c Change) hasLeft(n Node, service string) bool {
 	isSource := n.Facts[project.NameLabel] == c.Handoff.From
-	return isSource && slices.Contains(c.Handoff.Services, service) && n.Trying.Document == c.Goal.Document
+	isLosing := n.Leaving || n.Trying.Document == c.Goal.Document
+	return isSource && isLosing && slices.Contains(c.Handoff.Services, service)
 }
 
 // IsUrgent reports whether a node's next turn belongs to the handoff, and so waits for no slot.
 func (c Change) IsUrgent(n Node) bool {
-	isSource := n.Facts[project.NameLabel] == c.Handoff.From && n.Held.Document != c.Goal.Document
-	isPending := slices.ContainsFunc(c.Nodes, func(other Node) bool { return c.arriving(other) != 0 })
-	return c.arriving(n) != 0 || isSource && isPending
+	if n.Facts[project.NameLabel] != c.Handoff.From {
+		return c.arriving(n) != 0
+	}
+	isAwaited := slices.ContainsFunc(c.Nodes, func(other Node) bool { return c.arriving(other) != 0 })
+	return isAwaited && n.Held.Document != c.Goal.Document
 }
 
 // withDependencies adds to some services all that they depend on.

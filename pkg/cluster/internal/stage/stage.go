@@ -79,6 +79,8 @@ type Node struct {
 	Failed project.Share // in its last turn
 	Queues []string      // the locks that it holds or waits for
 	Bar    Bar           // as it is stored
+	// Leaving says that its turn takes the whole group off it.
+	Leaving bool
 	// Legacy says that its release has no turn that only stops services.
 	Legacy bool
 }
