@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,9 +52,13 @@ func newGroup(t *testing.T, names ...string) *group {
 	return g
 }
 
-// address returns a URL where nobody listens.
+// hosts counts the loopback addresses that members have been given.
+var hosts atomic.Uint32
+
+// address returns a URL where nobody listens. Its host is used only once, so the port stays free.
 func (g *group) address() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	n := hosts.Add(1)
+	l, err := net.Listen("tcp", fmt.Sprintf("127.77.%d.%d:0", byte(n>>8), byte(n)))
 	if err != nil {
 		g.t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -27,7 +28,8 @@ func keyOf(key int) []byte { return fmt.Appendf(nil, "key%03d", key) }
 
 // filledGroup has keys whose values are in each member's file, once, and not in its memory.
 func filledGroup(t *testing.T, names ...string) *group {
-	g := readyGroup(t, func(c *Config) { c.ValueCache = 2 }, names...)
+	// A resync must succeed within ten election timeouts, also on a slow disk.
+	g := readyGroup(t, func(c *Config) { c.ValueCache, c.Election = 2, time.Second }, names...)
 	var puts []*etcdserverpb.RequestOp
 	for key := range keyCount {
 		puts = append(puts, putOp(keyOf(key), valueOf(key)))
