@@ -9,7 +9,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"sync"
@@ -64,44 +63,6 @@ const (
 
 // StorageVersion is the version of etcd whose schema the file has.
 const StorageVersion = "3.6.0"
-
-// A Batch collects changes for one Commit. The last change of a key wins.
-type Batch struct {
-	changes        []change
-	added, deleted []*mvcc.Version
-	addedAt        []int // the changes whose values Commit encodes from added
-}
-
-type change struct {
-	bucket Bucket
-	key    []byte
-	value  []byte // nil to delete
-}
-
-// Put sets a key. The slices must not be changed afterwards.
-func (b *Batch) Put(bucket Bucket, key, value []byte) {
-	if value == nil {
-		value = []byte{}
-	}
-	b.changes = append(b.changes, change{bucket, key, value})
-}
-
-// Delete removes a key, if it is there.
-func (b *Batch) Delete(bucket Bucket, key []byte) {
-	b.changes = append(b.changes, change{bucket, key, nil})
-}
-
-// Append adds the changes of a later batch, which must not be used afterwards.
-func (b *Batch) Append(later *Batch) {
-	for _, at := range later.addedAt {
-		b.addedAt = append(b.addedAt, len(b.changes)+at)
-	}
-	b.changes = append(b.changes, later.changes...)
-	b.added, b.deleted = append(b.added, later.added...), append(b.deleted, later.deleted...)
-}
-
-// Len returns the number of changes.
-func (b *Batch) Len() int { return len(b.changes) }
 
 // A Backend is the open file.
 type Backend struct {
@@ -430,57 +391,6 @@ func (b *Backend) view(f func(*bbolt.Tx) error) error {
 	defer end()
 	return b.note(guarded(func() error { return f(tx) }))
 }
-
-// Snapshot begins a copy of the file as it is now. Writers go on meanwhile. The caller
-// closes it.
-func (b *Backend) Snapshot() (*Snapshot, error) {
-	if err := b.Damage(); err != nil {
-		return nil, err
-	}
-	db, tx, end, err := b.beginFile()
-	if err != nil {
-		return nil, fmt.Errorf("cannot start a snapshot: %w", err)
-	}
-	s := &Snapshot{backend: b, file: db, tx: tx, end: end, Size: tx.Size()}
-	err = guarded(func() (err error) {
-		meta := tx.Bucket([]byte(Meta))
-		s.Index, s.Term = number(meta.Get([]byte(MetaIndex))), number(meta.Get([]byte(MetaTerm)))
-		s.ConfState = append([]byte(nil), meta.Get([]byte(MetaConfState))...)
-		s.compacted = -1
-		if data := meta.Get([]byte(MetaFinishedCompact)); len(data) >= 8 {
-			s.compacted = int64(binary.BigEndian.Uint64(data))
-		}
-		s.Revision = max(s.compacted, 1)
-		last, err := lastRevision(tx.Bucket([]byte(Keys)))
-		if len(last) >= 8 {
-			s.Revision = max(s.Revision, int64(binary.BigEndian.Uint64(last)))
-		}
-		return err
-	})
-	if err != nil {
-		return nil, errors.Join(b.note(err), end())
-	}
-	return s, nil
-}
-
-// A Snapshot is the whole file as it was after the entry Index.
-type Snapshot struct {
-	Size        int64
-	Revision    int64
-	Index, Term uint64
-	ConfState   []byte // JSON
-	compacted   int64  // the revision; -1 if there was no compaction
-	backend     *Backend
-	file        *file
-	tx          *bbolt.Tx
-	end         func() error
-}
-
-// WriteTo writes the file's bytes.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return s.tx.WriteTo(w) }
-
-// Close lets go of the snapshot.
-func (s *Snapshot) Close() error { return s.end() }
 
 // noteFree writes which pages are free, for the next Open.
 func noteFree(db *file) error {
