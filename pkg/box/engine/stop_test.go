@@ -2,6 +2,8 @@ package engine_test
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -18,6 +20,10 @@ func stubborn(t *testing.T, e *engine.Engine, stopTimeout int) *engine.Container
 	c, err := e.Create("", container.CreateRequest{Config: config, HostConfig: &container.HostConfig{NetworkMode: "none"}})
 	require.NoError(t, err)
 	require.NoError(t, e.Start(c))
+	require.Eventually(t, func() bool { // until then it is runc's init, which exits on SIGTERM
+		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", c.Record().PID))
+		return string(name) == "sleep\n"
+	}, time.Minute, time.Millisecond)
 	return c
 }
 

@@ -45,6 +45,7 @@ func TestDamagedDatabaseIsNotShipped(t *testing.T) {
 		s.member.change(func(m *memberState) { m.applied += 3 })
 		s.ship(1)
 		s.holds("s1 l1-1 l2-2 l3-3")
+		s.pass(logInterval) // the last attempt may have coincided with one at a snapshot
 		require.Contains(s.t, s.shipper.Status().Problem, "cannot start a new chain")
 	})
 }
