@@ -113,7 +113,7 @@ func clockOffset(ctx context.Context, access local.Access, url string) (time.Dur
 	}
 	config := access.TLS()
 	config.VerifyConnection = func(state tls.ConnectionState) error { return verifyAtAnyTime(access, state.PeerCertificates) }
-	response, err := (&http.Transport{TLSClientConfig: config, DisableKeepAlives: true}).RoundTrip(request)
+	response, err := local.Transport(config, callTimeout).RoundTrip(request)
 	if err != nil {
 		return 0, err
 	}

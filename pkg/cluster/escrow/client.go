@@ -141,9 +141,7 @@ func post(ctx context.Context, config *tls.Config, url string, body []byte) ([]b
 	if err != nil {
 		return nil, err
 	}
-	// No proxy, and no redirect.
-	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 4 * time.Second}).DialContext}
-	response, err := transport.RoundTrip(request)
+	response, err := local.Transport(config, 4*time.Second).RoundTrip(request)
 	if failed, ok := errors.AsType[*net.OpError](err); ok {
 		return nil, failed.Err // without the address again
 	}

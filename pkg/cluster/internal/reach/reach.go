@@ -132,11 +132,9 @@ func askToConnect(ctx context.Context, config *tls.Config, replica netip.Addr, p
 	if err != nil {
 		return nil
 	}
-	transport := &http.Transport{
-		TLSClientConfig: config, DisableKeepAlives: true, TLSHandshakeTimeout: surveyTimeout,
-		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
-	}
-	response, err := transport.RoundTrip(request) // no proxy, and no redirect
+	transport := local.Transport(config, dialTimeout)
+	transport.TLSHandshakeTimeout = surveyTimeout
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return nil
 	}

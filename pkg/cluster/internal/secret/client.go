@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
 const (
@@ -79,9 +81,7 @@ func (c Client) post(ctx context.Context, replica string, names []string) ([]Sec
 	if err != nil {
 		return nil, err
 	}
-	// No proxy, and no redirect.
-	transport := &http.Transport{TLSClientConfig: c.TLS, DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: dialTime}).DialContext}
-	response, err := transport.RoundTrip(request)
+	response, err := local.Transport(c.TLS, dialTime).RoundTrip(request)
 	if failed, ok := errors.AsType[*net.OpError](err); ok {
 		return nil, failed.Err // without the address again
 	}

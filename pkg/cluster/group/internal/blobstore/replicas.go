@@ -10,7 +10,6 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -60,11 +59,9 @@ func (r Replicas) Request(ctx context.Context, replica, method, path string, bod
 	if err != nil {
 		return nil, err
 	}
-	// No proxy, and no redirect.
-	transport := &http.Transport{
-		TLSClientConfig: r.Access.TLS(), DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 4 * time.Second}).DialContext,
-		TLSHandshakeTimeout: 20 * time.Second, ResponseHeaderTimeout: time.Minute,
-	}
+	transport := local.Transport(r.Access.TLS(), 4*time.Second)
+	transport.TLSHandshakeTimeout = 20 * time.Second
+	transport.ResponseHeaderTimeout = time.Minute
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return nil, err
