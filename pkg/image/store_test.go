@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
@@ -26,24 +27,24 @@ func withTwoImages(t *testing.T) *twoImages {
 
 func (s *twoImages) parse(text string) name.Reference {
 	ref, err := image.Parse(text)
-	must(s.t, err)
+	require.NoError(s.t, err)
 	return ref
 }
 
 func (s *twoImages) find(what string) *image.Image {
 	s.t.Helper()
 	i, err := s.Find(what)
-	must(s.t, err)
+	require.NoError(s.t, err)
 	return i
 }
 
 func TestRemovalTakesOnlyTheImageAndItsNames(t *testing.T) {
 	s := withTwoImages(t)
 	for text, id := range map[string]v1.Hash{"a:1": s.a.ID, "a:2": s.a.ID, "b:1": s.b.ID, "b:2": s.b.ID} {
-		must(t, s.Tag(id, s.parse(text)))
+		require.NoError(t, s.Tag(id, s.parse(text)))
 	}
-	must(t, s.Untag("b:2"))
-	must(t, s.Remove(s.a.ID))
+	require.NoError(t, s.Untag("b:2"))
+	require.NoError(t, s.Remove(s.a.ID))
 	if err := s.Tag(s.a.ID, s.parse("b:1")); !errors.Is(err, image.ErrNotFound) {
 		t.Errorf("tagging a removed image: %v", err)
 	}
@@ -53,12 +54,12 @@ func TestRemovalTakesOnlyTheImageAndItsNames(t *testing.T) {
 		}
 	}
 	all, err := s.List()
-	must(t, err)
+	require.NoError(t, err)
 	if len(all) != 1 || !slices.Equal(all[0].Names, []string{"b:1"}) || s.find("b:1").ID != s.b.ID {
 		t.Errorf("the images are %+v", all)
 	}
 	layers, err := s.Layers(s.b)
-	must(t, err)
+	require.NoError(t, err)
 	if text, err := os.ReadFile(s.Layer(layers[1].Digest) + "/b"); string(text) != "b" || s.b.Size != int64(len("base"+"b")) {
 		t.Errorf("the other image has %d bytes, and the file %q, %v", s.b.Size, text, err)
 	}
@@ -73,7 +74,7 @@ func TestRemovalTakesOnlyTheImageAndItsNames(t *testing.T) {
 func (s *twoImages) add(names ...string) (layers []v1.Descriptor) {
 	for _, name := range names {
 		digest, size, err := s.Blobs.Add(bytes.NewReader(imagetest.Layer(s.t, map[string]string{name: name})))
-		must(s.t, err)
+		require.NoError(s.t, err)
 		layers = append(layers, v1.Descriptor{Digest: digest, Size: size})
 	}
 	return layers
@@ -85,13 +86,13 @@ func TestOnlyImagesThatACacheHasPulledMayBeCollected(t *testing.T) {
 	pull := func(ctx context.Context, repository string) *image.Image {
 		config := &v1.ConfigFile{Author: repository, RootFS: v1.RootFS{Type: "layers"}}
 		i, err := s.Compose(ctx, config, nil, "", s.parse(repository+":1"), s.parse(repository+"@sha256:"+strings.Repeat("1", 64)))
-		must(t, err)
+		require.NoError(t, err)
 		return i
 	}
 	if pull(caching, "cached").Pinned() || !pull(own, "pulled").Pinned() || !pull(caching, "pulled").Pinned() {
 		t.Error("a cache pins its image, or a user's pull does not pin one for good")
 	}
-	must(t, s.Tag(s.find("cached:1").ID, s.parse("cached:mine")))
+	require.NoError(t, s.Tag(s.find("cached:1").ID, s.parse("cached:mine")))
 	if !s.find("cached:1").Pinned() {
 		t.Error("a tag does not pin an image")
 	}
@@ -103,7 +104,7 @@ func TestFailedTransferLeavesNothing(t *testing.T) {
 		end := s.Attempt()
 		blob := s.add("c")[0]
 		content := imagetest.Layer(t, map[string]string{"c": "c"})
-		must(t, s.Stage(t.Context(), blob.Digest, bytes.NewReader(content), blob.Size))
+		require.NoError(t, s.Stage(t.Context(), blob.Digest, bytes.NewReader(content), blob.Size))
 		err := outcome
 		end(&err)
 		_, sizeErr := s.Blobs.Size(blob.Digest)
@@ -117,8 +118,8 @@ func TestFailedTransferLeavesNothing(t *testing.T) {
 
 func TestHalfUnpackedLayerGoesAtTheNextStart(t *testing.T) {
 	s := withTwoImages(t)
-	must(t, os.Mkdir(s.dir+"/layers/.new-1", 0o700))
-	must(t, s.Close())
+	require.NoError(t, os.Mkdir(s.dir+"/layers/.new-1", 0o700))
+	require.NoError(t, s.Close())
 	s.open()
 	if entries, err := os.ReadDir(s.dir + "/layers"); err != nil || len(entries) != 3 {
 		t.Errorf("the layers are %v, %v", entries, err)
@@ -127,11 +128,11 @@ func TestHalfUnpackedLayerGoesAtTheNextStart(t *testing.T) {
 
 func TestUnreadableImageIsReported(t *testing.T) {
 	s := withTwoImages(t)
-	must(t, s.Blobs.Delete(s.a.ID))
+	require.NoError(t, s.Blobs.Delete(s.a.ID))
 	found, err := s.Unreadable()
-	must(t, err)
+	require.NoError(t, err)
 	all, err := s.List()
-	must(t, err)
+	require.NoError(t, err)
 	if len(found) != 1 || found[s.a.ID.String()] == nil || len(all) != 1 {
 		t.Errorf("unreadable: %v; listed: %v", found, all)
 	}
@@ -167,7 +168,7 @@ func TestRefusedManifests(t *testing.T) {
 func TestFullNames(t *testing.T) {
 	for text, want := range map[string]string{"tool": "docker.io/library/tool", "registry.example/library/tool": "registry.example/library/tool"} {
 		ref, err := image.Parse(text)
-		must(t, err)
+		require.NoError(t, err)
 		if got := image.Full(ref.Context()); got != want {
 			t.Errorf("%s is %s", text, got)
 		}

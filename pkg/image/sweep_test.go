@@ -8,17 +8,11 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // twoImages has the images a and b. Each has a layer of its own name, on the layer "base".
 type twoImages struct {
@@ -32,29 +26,29 @@ type twoImages struct {
 func newTwoImages(t *testing.T) *twoImages {
 	s := &twoImages{t: t, dir: t.TempDir(), layers: map[string]v1.Descriptor{}}
 	s.open()
-	t.Cleanup(func() { must(t, s.Close()) })
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	done := s.Write()
 	for _, name := range []string{"base", "a", "b"} {
 		digest, size, err := s.Blobs.Add(bytes.NewReader(imagetest.Layer(t, map[string]string{name: name})))
-		must(t, err)
+		require.NoError(t, err)
 		s.layers[name] = v1.Descriptor{Digest: digest, Size: size}
 	}
 	compose := func(name string) *image.Image {
 		base, own := s.layers["base"], s.layers[name]
 		config := &v1.ConfigFile{RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{base.Digest, own.Digest}}}
 		i, err := s.Compose(t.Context(), config, []v1.Descriptor{base, own}, "")
-		must(t, err)
+		require.NoError(t, err)
 		return i
 	}
 	s.a, s.b = compose("a"), compose("b")
-	must(t, done())
+	require.NoError(t, done())
 	return s
 }
 
 func (s *twoImages) open() {
 	var err error
 	s.Store, err = image.Open(s.dir)
-	must(s.t, err)
+	require.NoError(s.t, err)
 }
 
 // usedBy tells the store the images of its containers.
@@ -79,36 +73,36 @@ func TestWhichLayersTheSweepDeletes(t *testing.T) {
 		t.Skip("unpacking a layer needs root")
 	}
 	const all, onlyB = "base a b; base a b", "base b; base b"
-	remove := func(s *twoImages) { must(s.t, s.Remove(s.a.ID)) }
+	remove := func(s *twoImages) { require.NoError(s.t, s.Remove(s.a.ID)) }
 	for name, c := range map[string]struct {
 		do   func(*twoImages)
 		want string
 	}{
 		"nothing was removed": {func(s *twoImages) { s.Untidy(); s.usedBy() }, all},
 		"one image":           {remove, onlyB},
-		"both images":         {func(s *twoImages) { remove(s); must(s.t, s.Remove(s.b.ID)) }, "; "},
+		"both images":         {func(s *twoImages) { remove(s); require.NoError(s.t, s.Remove(s.b.ID)) }, "; "},
 		"a container uses it": {func(s *twoImages) { s.usedBy(s.a.ID.String()); remove(s) }, "base a b; base b"},
 		"containers use others, or none": {func(s *twoImages) {
 			s.usedBy("", s.b.ID.String(), "sha256:"+strings.Repeat("0", 64))
 			remove(s)
 		}, onlyB},
 		"during a pull": {func(s *twoImages) { s.Write(); remove(s) }, all},
-		"after a pull":  {func(s *twoImages) { done := s.Write(); remove(s); must(s.t, done()) }, onlyB},
+		"after a pull":  {func(s *twoImages) { done := s.Write(); remove(s); require.NoError(s.t, done()) }, onlyB},
 		"the other image is unreadable": {func(s *twoImages) {
-			must(s.t, s.Blobs.Delete(s.b.Manifest))
+			require.NoError(s.t, s.Blobs.Delete(s.b.Manifest))
 			remove(s)
 		}, all},
-		"the list of images is unreadable": {func(s *twoImages) { must(s.t, s.Close()); s.Untidy(); s.usedBy() }, all},
+		"the list of images is unreadable": {func(s *twoImages) { require.NoError(s.t, s.Close()); s.Untidy(); s.usedBy() }, all},
 		"a restart before the sweep": {func(s *twoImages) {
 			s.Write()
 			remove(s)
-			must(s.t, s.Close())
+			require.NoError(s.t, s.Close())
 			s.open()
 			s.usedBy()
 		}, onlyB},
 		"the list of images is lost": {func(s *twoImages) {
-			must(s.t, s.Close())
-			must(s.t, os.Remove(s.dir+"/images.db"))
+			require.NoError(s.t, s.Close())
+			require.NoError(s.t, os.Remove(s.dir+"/images.db"))
 			s.open()
 			s.usedBy()
 		}, all},

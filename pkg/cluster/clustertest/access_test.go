@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -43,10 +44,10 @@ func TestAccess(t *testing.T) {
 	c := clustertest.Start(t, 2, "--replicas", "1")
 	replica, watcher, laptop := c.Nodes[0], c.Nodes[1], c.Add()
 	operator := replica.Store()
-	must(t, errOf(operator.Put(deadline(t), groupKey, groupSecret)))
+	require.NoError(t, errOf(operator.Put(deadline(t), groupKey, groupSecret)))
 	from := func(role string) *clientv3.Client {
 		access, err := local.Root("").FindAccess(credentials(replica, role, role))
-		must(t, err)
+		require.NoError(t, err)
 		return laptop.Client(access)
 	}
 	plain := local.Access{Endpoints: []string{"http://" + local.Loopback}}
@@ -62,12 +63,12 @@ func TestAccess(t *testing.T) {
 				denied(t, "grant", errOf(client.Grant(deadline(t), 60)))
 				denied(t, "compact", errOf(client.Compact(deadline(t), 1)))
 			} else {
-				must(t, err)
+				require.NoError(t, err)
 				lease, err := client.Grant(deadline(t), 60)
-				must(t, err)
-				must(t, errOf(client.Put(deadline(t), "/app/leased", "", clientv3.WithLease(lease.ID))))
-				must(t, errOf(client.KeepAliveOnce(deadline(t), lease.ID)))
-				must(t, errOf(client.Revoke(deadline(t), lease.ID)))
+				require.NoError(t, err)
+				require.NoError(t, errOf(client.Put(deadline(t), "/app/leased", "", clientv3.WithLease(lease.ID))))
+				require.NoError(t, errOf(client.KeepAliveOnce(deadline(t), lease.ID)))
+				require.NoError(t, errOf(client.Revoke(deadline(t), lease.ID)))
 			}
 		})
 	}
@@ -86,15 +87,15 @@ func TestAccess(t *testing.T) {
 		}
 		denied(t, "delete a service", errOf(client.Delete(ctx, layout.Services+"web/", clientv3.WithPrefix())))
 		other, err := replica.Client(replica.Root.Access(local.NodeFile)).Grant(ctx, 600)
-		must(t, err)
+		require.NoError(t, err)
 		denied(t, "revoke another node's lease", errOf(client.Revoke(ctx, other.ID)))
 		denied(t, "attach to it", errOf(client.Put(ctx, layout.Services+"web/n2/a", "{}", clientv3.WithLease(other.ID))))
 		for _, key := range []string{layout.Services + "web/n2/a", layout.Progress + "n2", layout.Updates + "lock"} {
-			must(t, errOf(client.Put(ctx, key, "{}")))
-			must(t, errOf(client.Delete(ctx, key)))
+			require.NoError(t, errOf(client.Put(ctx, key, "{}")))
+			require.NoError(t, errOf(client.Delete(ctx, key)))
 		}
 		denied(t, "get the CA", errOf(client.Get(ctx, layout.CAKeys)))
-		must(t, errOf(client.Get(ctx, groupKey)))
+		require.NoError(t, errOf(client.Get(ctx, groupKey)))
 		checkAdministration(t, client)
 		refused(t, watcher, "needs the role operator", "nodectl", "ticket")
 	})
@@ -117,7 +118,7 @@ func TestAccess(t *testing.T) {
 		await(t, laptop, "alice/key.pem", "sh", "-c", "nodectl credentials alice --dir - --credentials "+dir+" | tar t")
 
 		access, err := local.Root("").FindAccess(dir)
-		must(t, err)
+		require.NoError(t, err)
 		events := laptop.Client(access).Watch(deadline(t), groupKey, clientv3.WithCreatedNotify())
 		<-events
 		await(t, replica, "revoked 2", "nodectl", "credentials", "alice", "--revoke")
@@ -149,9 +150,9 @@ func checkWrites(t *testing.T, client, operator *clientv3.Client) {
 		denied(t, "range delete in a txn", errOf(client.Txn(ctx).Then(remove).Commit()))
 	}
 	live, err := client.Get(ctx, layout.Live+"n1")
-	must(t, err)
+	require.NoError(t, err)
 	empty, err := operator.Grant(ctx, 60)
-	must(t, err)
+	require.NoError(t, err)
 	for _, lease := range []clientv3.LeaseID{clientv3.LeaseID(live.Kvs[0].Lease), empty.ID} {
 		denied(t, "revoke", errOf(client.Revoke(ctx, lease)))
 		denied(t, "keepalive", errOf(client.KeepAliveOnce(ctx, lease)))
@@ -159,15 +160,15 @@ func checkWrites(t *testing.T, client, operator *clientv3.Client) {
 	}
 	// A lease whose ID an operator chose is protected by its keys.
 	chosen := &etcdserverpb.LeaseGrantRequest{ID: int64(empty.ID) & 0xffffffff, TTL: 600}
-	must(t, errOf(etcdserverpb.NewLeaseClient(operator.ActiveConnection()).LeaseGrant(ctx, chosen)))
-	must(t, errOf(operator.Put(ctx, "/corebox/leased", "", clientv3.WithLease(clientv3.LeaseID(chosen.ID)))))
+	require.NoError(t, errOf(etcdserverpb.NewLeaseClient(operator.ActiveConnection()).LeaseGrant(ctx, chosen)))
+	require.NoError(t, errOf(operator.Put(ctx, "/corebox/leased", "", clientv3.WithLease(clientv3.LeaseID(chosen.ID)))))
 	denied(t, "revoke by keys", errOf(client.Revoke(ctx, clientv3.LeaseID(chosen.ID))))
 }
 
 func checkAdministration(t *testing.T, client *clientv3.Client) {
 	ctx, endpoint := deadline(t), client.Endpoints()[0]
 	members, err := client.MemberList(ctx)
-	must(t, err)
+	require.NoError(t, err)
 	id, urls := members.Members[0].ID, []string{"https://10.77.0.99:2380"}
 	maintenance := etcdserverpb.NewMaintenanceClient(client.ActiveConnection())
 	snapshot, err := client.Snapshot(ctx)
@@ -202,19 +203,19 @@ func checkReads(t *testing.T, client, operator *clientv3.Client) {
 		t.Error("a comparison confirms a secret")
 	}
 	all, err := client.Get(ctx, "", clientv3.WithFromKey())
-	must(t, err)
+	require.NoError(t, err)
 	clean(t, "all keys", fmt.Sprint(all.Kvs), layout.Nodes)
-	must(t, errOf(operator.Put(ctx, groupKey, groupSecret)))
+	require.NoError(t, errOf(operator.Put(ctx, groupKey, groupSecret)))
 	old, err := client.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithRev(all.Header.Revision))
-	must(t, err)
+	require.NoError(t, err)
 	clean(t, "an old revision", fmt.Sprint(old.Kvs), layout.Nodes)
 	txn, err := client.Txn(ctx).Then(clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpGet("/", clientv3.WithPrefix())}, nil)).Commit()
-	must(t, err)
+	require.NoError(t, err)
 	clean(t, "a transaction", fmt.Sprint(txn.Responses), layout.Nodes)
 	stream, err := etcdserverpb.NewKVClient(client.ActiveConnection()).RangeStream(ctx, &etcdserverpb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
-	must(t, err)
+	require.NoError(t, err)
 	part, err := stream.Recv()
-	must(t, err)
+	require.NoError(t, err)
 	clean(t, "a range stream", part.String(), layout.Nodes)
 
 	// The operator's watch of the same range shares the encoded events in kvd.
@@ -225,7 +226,7 @@ func checkReads(t *testing.T, client, operator *clientv3.Client) {
 		client.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithRev(1)),
 		client.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithPrevKV()),
 	}
-	must(t, errOf(operator.Txn(ctx).Then(clientv3.OpPut(groupKey, groupSecret), clientv3.OpPut("/end", t.Name()+".")).Commit()))
+	require.NoError(t, errOf(operator.Txn(ctx).Then(clientv3.OpPut(groupKey, groupSecret), clientv3.OpPut("/end", t.Name()+".")).Commit()))
 	for _, watch := range watches {
 		var events string
 		for response := range watch {
@@ -244,16 +245,16 @@ func checkHTTP(t *testing.T, n *node, operator *clientv3.Client) {
 	open := func(line, body string) *http.Response {
 		method, path, _ := strings.Cut(line, " ")
 		request, err := http.NewRequestWithContext(deadline(t), method, "http://"+local.Loopback+path, strings.NewReader(body))
-		must(t, err)
+		require.NoError(t, err)
 		response, err := client.Do(request)
-		must(t, err)
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = response.Body.Close() })
 		return response
 	}
 	send := func(line, body string) (int, string) {
 		response := open(line, body) //nolint:bodyclose // open does
 		text, err := io.ReadAll(response.Body)
-		must(t, err)
+		require.NoError(t, err)
 		return response.StatusCode, string(text)
 	}
 	key := `"key":"` + b64(groupKey) + `"`
@@ -283,8 +284,8 @@ func checkHTTP(t *testing.T, n *node, operator *clientv3.Client) {
 	clean(t, "a v2 write", text, `"plain"`)
 
 	stream := open("GET /v2/keys/?wait=true&recursive=true&stream=true&waitIndex=1", "") //nolint:bodyclose // open does
-	must(t, errOf(operator.Put(deadline(t), groupKey, groupSecret)))
-	must(t, errOf(operator.Put(deadline(t), "/end", t.Name()+".")))
+	require.NoError(t, errOf(operator.Put(deadline(t), groupKey, groupSecret)))
+	require.NoError(t, errOf(operator.Put(deadline(t), "/end", t.Name()+".")))
 	for lines := bufio.NewScanner(stream.Body); lines.Scan() && !strings.Contains(lines.Text(), t.Name()+"."); {
 		clean(t, "a v2 watch", lines.Text(), "action")
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
@@ -18,10 +20,10 @@ func TestDualStack(t *testing.T) {
 	t.Parallel()
 	n := clustertest.Start(t, 1).Nodes[0]
 	for port, network := range []string{"tcp4", "tcp"} {
-		must(t, n.Do(func() error {
+		require.NoError(t, n.Do(func() error {
 			listener, err := net.Listen(network, fmt.Sprint(":", 8000+port))
 			if err == nil {
-				t.Cleanup(func() { must(t, listener.Close()) })
+				t.Cleanup(func() { require.NoError(t, listener.Close()) })
 			}
 			return err
 		}))

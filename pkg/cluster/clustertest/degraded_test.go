@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
@@ -44,7 +46,7 @@ func TestDegradedWholeKVDataOfOneNode(t *testing.T) {
 	put(t, a, "/key", "before")
 	before := a.MustRun("nodectl", "cluster", "-o", "json")
 	a.PowerOff() // the founder, and so the leader
-	must(t, os.RemoveAll(a.Root.Path("/var/lib/kvd")))
+	require.NoError(t, os.RemoveAll(a.Root.Path("/var/lib/kvd")))
 	put(t, b, "/other", "during")
 	a.PowerOn()
 	await(t, a, "before", "kvctl", "get", "/key")

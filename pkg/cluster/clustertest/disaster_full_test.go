@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -236,7 +238,7 @@ func TestRecoverEndsWatchesFromLostRevisions(t *testing.T) {
 	behind.PowerOff()
 	put(t, a, "/key", "lost")
 	seen, err := a.Store().Get(deadline(t), "/key")
-	must(t, err)
+	require.NoError(t, err)
 	destroy(a)
 	destroy(c.Nodes[1])
 	behind.PowerOn()

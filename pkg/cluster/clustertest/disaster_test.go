@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"filippo.io/age"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -27,7 +28,7 @@ func destroy(n *node) {
 func awaitBackup(t *testing.T, replica *node, dir string) {
 	t.Helper()
 	now, err := replica.Store().Get(deadline(t), "/")
-	must(t, err)
+	require.NoError(t, err)
 	clustertest.Eventually(t, func() error {
 		output, err := replica.Run("kvctl", "backup", "list", dir, "-w", "json")
 		var ranges []snapshot.Range
@@ -44,10 +45,10 @@ func awaitBackup(t *testing.T, replica *node, dir string) {
 // enableGroups gives a node the programs that applying a config runs.
 func enableGroups(t *testing.T, n *node) {
 	systemctl, err := exec.LookPath("systemctl")
-	must(t, err)
-	must(t, os.MkdirAll(n.Root.Path("/usr/bin"), 0o755))
-	must(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
-	must(t, os.Symlink("/bin/true", n.Root.Path("/usr/bin/systemd-run")))
+	require.NoError(t, err)
+	require.NoError(t, os.MkdirAll(n.Root.Path("/usr/bin"), 0o755))
+	require.NoError(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
+	require.NoError(t, os.Symlink("/bin/true", n.Root.Path("/usr/bin/systemd-run")))
 }
 
 // setMotd rolls a file out to the nodes with role=web.
@@ -60,7 +61,7 @@ func setMotd(replica *node, text string) {
 func TestEveryReplicaIsDestroyed(t *testing.T) {
 	t.Parallel()
 	identity, err := age.GenerateX25519Identity()
-	must(t, err)
+	require.NoError(t, err)
 	c, vault := clustertest.New(t), t.TempDir()
 	blank := func() *node { // all have one config, so each backs up its own store until it joins
 		n := c.Add()
@@ -138,10 +139,10 @@ func TestKvctlSparesTheClustersKeys(t *testing.T) {
 		"--dest-cert", a.Root.Path(local.OperatorFile), "--dest-key", a.Root.Path(local.OperatorFile), "https://127.0.0.1:2379")
 	put(t, a, "/other"+ca, "other")
 	put(t, a, "/other/zone", "mirrored")
-	must(t, a.Start(mirror))
+	require.NoError(t, a.Start(mirror))
 	await(t, a, "mirrored", "kvctl", "get", "/zone")
-	must(t, mirror.Process.Signal(syscall.SIGTERM))
-	must(t, mirror.Wait())
+	require.NoError(t, mirror.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, mirror.Wait())
 	await(t, a, "2", "kvctl", "del", "--prefix", "/app/")
 	if after := a.MustRun("kvctl", "get", ca); after != before {
 		t.Fatal("the CA was replaced")
@@ -152,7 +153,7 @@ func TestKvctlSparesTheClustersKeys(t *testing.T) {
 	put(t, a, "/app/key", "kept")
 	awaitBackup(t, a, backups)
 	good, err := a.Store().Get(deadline(t), "/")
-	must(t, err)
+	require.NoError(t, err)
 	a.MustRun("sh", "-c", "kvctl import --cluster-keys <keys")
 	await(t, a, "state damaged: the store has lost the cluster's keys ("+ca+" is invalid)", "nodectl", "cluster")
 	a.MustRun("kvctl", "del", "--prefix", "/corebox/cluster/")

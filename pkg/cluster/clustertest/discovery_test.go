@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
@@ -84,8 +86,8 @@ func TestServicesAcrossNodes(t *testing.T) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	watch := n1.Command("nodectl", "services", "web", "-w", "-o", "json")
 	out, err := watch.StdoutPipe()
-	must(t, err)
-	must(t, n1.Start(watch))
+	require.NoError(t, err)
+	require.NoError(t, n1.Start(watch))
 	t.Cleanup(func() { _, _ = watch.Process.Kill(), watch.Wait() })
 	context.AfterFunc(deadline(t), func() { _ = watch.Process.Kill() })
 	lines := bufio.NewScanner(out)
@@ -101,7 +103,7 @@ func TestServicesAcrossNodes(t *testing.T) {
 	n1.WriteFile("/etc/corebox/templates.d/proxy.conf", "DESTINATION=/proxy.cfg\n")
 	n2.WriteFile("/www/index.html", "from n2")
 	web := n2.Command("nodectl", "services", "register", "web", "--port", "8080", "--check", "http /", "--interval", "200ms", "--", "/bin/busybox", "httpd", "-f", "-p", "8080", "-h", "www")
-	must(t, n2.Start(web))
+	require.NoError(t, n2.Start(web))
 	t.Cleanup(func() { _, _ = web.Process.Kill(), web.Wait() })
 	for _, n := range c.Nodes {
 		resolves(t, n, "web.service.corebox", n2.Address)
@@ -117,7 +119,7 @@ func TestServicesAcrossNodes(t *testing.T) {
 	resolves(t, n1, "web.service.corebox", n2.Address)
 	await(t, n1, "n1: 10.77.0.9:8080.", "cat", "proxy.cfg")
 
-	must(t, web.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, web.Process.Signal(syscall.SIGTERM))
 	resolves(t, n1, "web.service.corebox")
 	await(t, n1, "n1:.", "cat", "proxy.cfg")
 

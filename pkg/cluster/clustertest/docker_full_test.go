@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/applets"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -26,11 +28,11 @@ func TestMigrateToANodeAndDockerFromALaptop(t *testing.T) {
 		socket := "unix://" + n.Root.Path("/run/docker.sock")
 		n.Env = append(n.Env, "DOCKER_HOST="+socket)
 		engine := n.Command("boxd", "-H", socket, "--data-root", "boxd", "--exec-root", "run/boxd")
-		must(t, n.Start(engine))
+		require.NoError(t, n.Start(engine))
 		t.Cleanup(func() {
 			_, _ = n.Run("box", "rm", "-fv", "web") // only one node has it
-			must(t, engine.Process.Signal(syscall.SIGTERM))
-			must(t, engine.Wait())
+			require.NoError(t, engine.Process.Signal(syscall.SIGTERM))
+			require.NoError(t, engine.Wait())
 		})
 		await(t, n, "Server", "box", "version")
 	}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -27,12 +29,12 @@ func TestClusterUnlocksAMember(t *testing.T) {
 	replica, member := c.Nodes[0], c.Nodes[1]
 	host, signer := tpmtest.New(t), tpmtest.NewSigner(t)
 	disk, err := os.Create(filepath.Join(t.TempDir(), "state"))
-	must(t, err)
+	require.NoError(t, err)
 	const size = 32 << 20
-	must(t, disk.Truncate(size))
-	must(t, handover.Request(disk, false))
+	require.NoError(t, disk.Truncate(size))
+	require.NoError(t, handover.Request(disk, false))
 	contact, err := escrow.Contact(member.Root)
-	must(t, err)
+	require.NoError(t, err)
 
 	var volume *sealed.Volume
 	var state tpm.Policy
@@ -44,16 +46,16 @@ func TestClusterUnlocksAMember(t *testing.T) {
 		volume, _, _, locked = sealed.Start(sealed.Partition{Disk: disk, Size: size}, host.TPM, b)
 		host.Latch()
 		state, err = host.TPM.Policy(b)
-		must(t, err)
+		require.NoError(t, err)
 		if locked != nil {
 			return locked
 		}
-		must(t, volume.Use())
-		must(t, volume.Settle(state, nil, 0))
+		require.NoError(t, volume.Use())
+		require.NoError(t, volume.Settle(state, nil, 0))
 		deposit, err := volume.Deposit(state)
-		must(t, err)
+		require.NoError(t, err)
 		text, err := json.Marshal(deposit)
-		must(t, err)
+		require.NoError(t, err)
 		member.PowerOn() // which empties /run
 		member.StopUnit("noded", syscall.SIGTERM)
 		member.WriteFile(handover.UnlockedFile, "")
@@ -64,22 +66,22 @@ func TestClusterUnlocksAMember(t *testing.T) {
 	// appeal starts what a locked node runs, and returns a function that waits for the seal.
 	appeal := func(log string) func() (granted tpm.Sealed) {
 		request, err := json.Marshal(lockedNode{contact, volume.Ticket(), state})
-		must(t, err)
+		require.NoError(t, err)
 		var output bytes.Buffer
 		cmd := member.Command("appeal", string(request), log)
 		cmd.Stdout = &output
-		must(t, member.Start(cmd))
+		require.NoError(t, member.Start(cmd))
 		return func() (granted tpm.Sealed) {
-			must(t, cmd.Wait())
-			must(t, json.Unmarshal(output.Bytes(), &granted))
+			require.NoError(t, cmd.Wait())
+			require.NoError(t, json.Unmarshal(output.Bytes(), &granted))
 			return granted
 		}
 	}
 
-	must(t, boot("1"))
+	require.NoError(t, boot("1"))
 	await(t, replica, "n2 deposited", "nodectl", "unlock")
 	deposit, err := volume.Deposit(state)
-	must(t, err)
+	require.NoError(t, err)
 	refused(t, replica, "has not asked", "nodectl", "unlock", "n2")
 	refused(t, replica, "has not deposited", "nodectl", "unlock", "n1")
 	refused(t, member, "needs the role operator", "nodectl", "unlock", "n2")
@@ -98,8 +100,8 @@ func TestClusterUnlocksAMember(t *testing.T) {
 	if _, err := host.TPM.Unseal(granted, signer.Sign("")); err == nil {
 		t.Error("root on the locked node can read the key")
 	}
-	must(t, volume.Offer(granted))
-	must(t, boot("2"))
+	require.NoError(t, volume.Offer(granted))
+	require.NoError(t, boot("2"))
 	await(t, replica, "n2 deposited", "nodectl", "unlock")
 	if log := []byte(replica.Log("noded")); bytes.Contains(log, deposit.Key) || bytes.Contains(log, base64.StdEncoding.AppendEncode(nil, deposit.Key)) {
 		t.Error("the key is in the log")

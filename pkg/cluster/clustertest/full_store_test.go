@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -26,7 +27,7 @@ func fullStore(t *testing.T) *clustertest.Cluster {
 		if err != nil && strings.Contains(err.Error(), noSpace) {
 			break
 		}
-		must(t, err)
+		require.NoError(t, err)
 	}
 	await(t, a, "alarm:NOSPACE", "kvctl", "alarm", "list")
 	return c
@@ -55,9 +56,9 @@ func TestFullStoreKeepsDNSAndMembership(t *testing.T) {
 	}
 
 	deleted, err := a.Store().Delete(deadline(t), "/blob")
-	must(t, err)
+	require.NoError(t, err)
 	_, err = a.Store().Compact(deadline(t), deleted.Header.Revision)
-	must(t, err)
+	require.NoError(t, err)
 	put(t, b, "/more", "x")
 	if alarms := a.MustRun("kvctl", "alarm", "list"); alarms != "" {
 		t.Errorf("the store takes writes, with the alarms %s", alarms)

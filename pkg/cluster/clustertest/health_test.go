@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -39,12 +40,12 @@ func TestProblemsOfServicesTemplatesAndTheStore(t *testing.T) {
 	awaitMetric(t, n, `corebox_template_healthy{template="proxy"} 0`)
 	awaitMetric(t, n, `corebox_node_problem{topic="service web"} 1`)
 	status, err := n.Store().Get(deadline(t), layout.Live+n.Name)
-	must(t, err)
+	require.NoError(t, err)
 	if kv := status.Kvs[0]; strings.Contains(string(kv.Value), "hunter2") || kv.Version > 10 {
 		t.Errorf("the status has a check's output, or is written for each check: version %d, %s", kv.Version, kv.Value)
 	}
 
-	must(t, os.Remove(n.Root.Path("/ill")))
+	require.NoError(t, os.Remove(n.Root.Path("/ill")))
 	put(t, n, "/mode", "http")
 	await(t, n, " healthy voter", "nodectl", "nodes")
 
@@ -60,7 +61,7 @@ func TestProblemsOfServicesTemplatesAndTheStore(t *testing.T) {
 
 	// This alarm keeps the node from writing its status.
 	_, err = pb.NewMaintenanceClient(store.ActiveConnection()).Alarm(deadline(t), &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: pb.AlarmType_CORRUPT})
-	must(t, err)
+	require.NoError(t, err)
 	await(t, n, "n1: store alarm CORRUPT", "nodectl", "nodes")
 	awaitMetric(t, n, `corebox_cluster_store_alarm{alarm="CORRUPT"} 1`)
 }
@@ -71,8 +72,8 @@ func TestUnreachableAddressAndLastSeen(t *testing.T) {
 	n1, n2 := c.Nodes[0], add(c)
 	// The watcher reaches the replica, but advertises an address that only it has a route to.
 	hidden, err := netlink.ParseAddr("10.88.0.2/24")
-	must(t, err)
-	must(t, n2.Do(func() error {
+	require.NoError(t, err)
+	require.NoError(t, n2.Do(func() error {
 		link, err := netlink.LinkByName("eth0")
 		if err != nil {
 			return err
@@ -83,7 +84,7 @@ func TestUnreachableAddressAndLastSeen(t *testing.T) {
 	await(t, n1, "n2 10.88.0.2 unhealthy watcher", "nodectl", "nodes")
 	await(t, n1, "n2: unreachable: n1 cannot connect to 10.88.0.2:2376 (no response)", "nodectl", "nodes")
 
-	must(t, n1.Do(func() error {
+	require.NoError(t, n1.Do(func() error {
 		return netlink.RouteAdd(&netlink.Route{Dst: &net.IPNet{IP: hidden.IP, Mask: net.CIDRMask(32, 32)}, Gw: n2.Address.AsSlice()})
 	}))
 	await(t, n1, "n2 10.88.0.2 healthy watcher", "nodectl", "nodes")

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
@@ -18,7 +20,7 @@ for arg; do last=$arg; done
 printf '{"__REALTIME_TIMESTAMP":"%s000000","_COMM":"web","MESSAGE":"%s"}\n' `+number+` "$last" 1`+number+` 'two\nlines\u001b'
 test "$last" != --follow || exec sleep 600
 `)
-	must(t, os.Chmod(n.Root.Path("/bin/journalctl"), 0o755))
+	require.NoError(t, os.Chmod(n.Root.Path("/bin/journalctl"), 0o755))
 	n.Env = append(n.Env, "PATH="+n.Root.Path("/bin")+":"+os.Getenv("PATH"))
 }
 
@@ -64,8 +66,8 @@ func TestLogsAcrossNodes(t *testing.T) {
 	var stderr strings.Builder
 	follower.Stderr = &stderr
 	stdout, err := follower.StdoutPipe()
-	must(t, err)
-	must(t, laptop.Start(follower))
+	require.NoError(t, err)
+	require.NoError(t, laptop.Start(follower))
 	if line, err := bufio.NewReader(stdout).ReadString('\n'); !strings.Contains(line, "n2 web: --follow") {
 		t.Errorf("followed %q, %v", line, err)
 	}

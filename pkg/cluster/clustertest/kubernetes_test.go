@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -23,12 +24,12 @@ func TestKubernetesKeys(t *testing.T) {
 	access.CA = replica.Root.Path(local.KubernetesCAFile)
 	apiserver := replica.Client(access)
 	lease, err := apiserver.Grant(deadline(t), 600)
-	must(t, err)
-	must(t, errOf(apiserver.Put(deadline(t), kubernetesSecret, groupSecret, clientv3.WithLease(lease.ID))))
+	require.NoError(t, err)
+	require.NoError(t, errOf(apiserver.Put(deadline(t), kubernetesSecret, groupSecret, clientv3.WithLease(lease.ID))))
 
 	from := func(role string) *clientv3.Client {
 		access, err := local.Root("").FindAccess(credentials(replica, role, role))
-		must(t, err)
+		require.NoError(t, err)
 		return laptop.Client(access)
 	}
 	plain := local.Access{Endpoints: []string{"http://" + local.Loopback}}
@@ -58,7 +59,7 @@ func TestKubernetesKeys(t *testing.T) {
 	})
 	t.Run("only root on a replica has the key", func(t *testing.T) {
 		info, err := os.Stat(access.Key)
-		must(t, err)
+		require.NoError(t, err)
 		if info.Mode().Perm() != 0o600 {
 			t.Errorf("the key has mode %v", info.Mode())
 		}
@@ -68,12 +69,12 @@ func TestKubernetesKeys(t *testing.T) {
 	})
 	for _, client := range []*clientv3.Client{apiserver, replica.Store()} {
 		reply, err := client.Get(deadline(t), layout.KubernetesKeys, clientv3.WithPrefix())
-		must(t, err)
+		require.NoError(t, err)
 		if len(reply.Kvs) != 1 || string(reply.Kvs[0].Value) != groupSecret {
 			t.Errorf("Kubernetes' keys are now %v", reply.Kvs)
 		}
 	}
-	must(t, errOf(replica.Client(plain).Put(deadline(t), "/registry/key", "as in earlier releases")))
+	require.NoError(t, errOf(replica.Client(plain).Put(deadline(t), "/registry/key", "as in earlier releases")))
 }
 
 func checkKubernetesIsClosed(t *testing.T, client *clientv3.Client, lease clientv3.LeaseID) {

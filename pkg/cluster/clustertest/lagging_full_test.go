@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -20,7 +21,7 @@ func TestLaggingReplicaStaysInDNS(t *testing.T) {
 	var leader, slow *node
 	for _, n := range c.Nodes[:3] {
 		status, err := n.Store().Status(deadline(t), n.Store().Endpoints()[0])
-		must(t, err)
+		require.NoError(t, err)
 		if status.Leader == status.Header.MemberId {
 			leader = n
 		} else {
@@ -43,7 +44,7 @@ func TestLaggingReplicaStaysInDNS(t *testing.T) {
 	began := time.Now()
 	for range 120 {
 		_, err := store.Put(deadline(t), "/large", strings.Repeat("x", 500_000))
-		must(t, err)
+		require.NoError(t, err)
 	}
 	put(t, leader, "/last", "written")
 	own := slow.Store()

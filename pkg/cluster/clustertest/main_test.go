@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/applets/kvctl"
 	"github.com/corebox-os/corebox/applets/kvd"
 	"github.com/corebox-os/corebox/applets/nodectl"
@@ -29,13 +31,6 @@ func TestMain(m *testing.M) {
 }
 
 type node = clustertest.Node
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func deadline(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -82,7 +77,7 @@ func awaitPhase(t *testing.T, n *node, phase string) {
 func readFile(t *testing.T, n *node, path string) string {
 	t.Helper()
 	data, err := os.ReadFile(n.Root.Path(path))
-	must(t, err)
+	require.NoError(t, err)
 	return string(data)
 }
 

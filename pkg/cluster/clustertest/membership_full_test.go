@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -70,8 +72,8 @@ func TestLeaderLossAndReplacement(t *testing.T) {
 	c.AwaitVoters(b, 3)
 	watch := b.Command("nodectl", "nodes", "-w")
 	out, err := watch.StdoutPipe()
-	must(t, err)
-	must(t, b.Start(watch))
+	require.NoError(t, err)
+	require.NoError(t, b.Start(watch))
 	lines := bufio.NewScanner(out)
 	sees := func(want string) {
 		for !strings.Contains(strings.Join(strings.Fields(lines.Text()), " "), want) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
@@ -19,8 +20,8 @@ func TestDegradedStateFull(t *testing.T) {
 	c := clustertest.New(t)
 	n := c.Add()
 	state := n.Root.Path("/var")
-	must(t, errors.Join(os.Mkdir(state, 0o755), unix.Mount("tmpfs", state, "tmpfs", 0, "size=400m")))
-	t.Cleanup(func() { must(t, unix.Unmount(state, unix.MNT_DETACH)) })
+	require.NoError(t, errors.Join(os.Mkdir(state, 0o755), unix.Mount("tmpfs", state, "tmpfs", 0, "size=400m")))
+	t.Cleanup(func() { require.NoError(t, unix.Unmount(state, unix.MNT_DETACH)) })
 	n.PowerOn()
 	n.MustRun("nodectl", "init")
 	put(t, n, "/key", "before")
@@ -42,7 +43,7 @@ func TestSubnetAndIPv6(t *testing.T) {
 	c := clustertest.New(t)
 	a, b := add(c), add(c)
 	for i, n := range c.Nodes {
-		must(t, n.Do(func() error {
+		require.NoError(t, n.Do(func() error {
 			link, err := netlink.LinkByName("eth0")
 			if err != nil {
 				return err

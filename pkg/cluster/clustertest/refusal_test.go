@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
@@ -21,13 +23,13 @@ func TestJoinIsRefusedWithTheReason(t *testing.T) {
 	a, b, late := c.Nodes[0], add(c), add(c)
 	fresh := func(edit func(*token.Token)) string {
 		parsed, err := token.Parse(a.MustRun("nodectl", "ticket"))
-		must(t, err)
+		require.NoError(t, err)
 		edit(&parsed)
 		return parsed.String()
 	}
 	past := authority.Authority{Store: a.Store(), Now: func() time.Time { return time.Now().Add(-2 * time.Hour) }}
 	expired, err := past.NewToken(deadline(t), time.Hour, 1, false)
-	must(t, err)
+	require.NoError(t, err)
 	good := fresh(func(*token.Token) {})
 	for _, test := range [][2]string{
 		{"the token expired at", expired.String()},
@@ -70,20 +72,20 @@ func TestClockYearsOff(t *testing.T) {
 	t.Parallel()
 	a := clustertest.Start(t, 1).Nodes[0]
 	ticket, err := token.Parse(a.MustRun("nodectl", "ticket"))
-	must(t, err)
+	require.NoError(t, err)
 	key, err := pki.NewKey()
-	must(t, err)
+	require.NoError(t, err)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	require.NoError(t, err)
 	go relay(t, listener, a, "127.0.0.1:2381")
-	defer func() { must(t, listener.Close()) }()
+	defer func() { require.NoError(t, listener.Close()) }()
 	for _, years := range []int{-56, -3, 3, 0} {
 		client := enroll.Client{Key: key, Token: &ticket, Now: func() time.Time { return time.Now().AddDate(years, 0, 0) }}
 		_, err := client.Ask(deadline(t), []string{listener.Addr().String()}, authority.Request{
 			Name: "new", Address: netip.MustParseAddr("10.77.0.9"), MachineID: strings.Repeat("a", 32),
 		})
 		if years == 0 {
-			must(t, err)
+			require.NoError(t, err)
 		} else if err == nil || !strings.Contains(err.Error(), "the clocks differ") || !strings.Contains(err.Error(), client.Now().UTC().Format("2006-")) {
 			t.Errorf("%d years off: %v", years, err)
 		}

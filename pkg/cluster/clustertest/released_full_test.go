@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
@@ -27,11 +29,11 @@ func TestWhatRelease030StoredOpensWhole(t *testing.T) {
 	c := clustertest.New(t)
 	a, b := addWith(c, earlier), addWith(c, earlier)
 	systemctl, err := exec.LookPath("systemctl")
-	must(t, err)
+	require.NoError(t, err)
 	for _, n := range c.Nodes {
 		n.WriteFile("/usr/bin/systemd-run", "#!/bin/sh\n")
-		must(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
-		must(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
+		require.NoError(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
+		require.NoError(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
 	}
 	setBase := func(text string) {
 		a.WriteFile("/base.bu", "variant: fcos\nversion: 1.5.0\nstorage: {files: [{path: /etc/hello, contents: {inline: "+text+"}}]}\n")

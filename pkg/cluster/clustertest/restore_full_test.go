@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
@@ -29,7 +31,7 @@ func TestRestore(t *testing.T) {
 	a.MustRun("kvctl", "snapshot", "save", "store.db")
 	store := a.Store()
 	for range 200 { // more revisions than the rest of the test makes
-		must(t, errOf(store.Put(deadline(t), "/filler", "")))
+		require.NoError(t, errOf(store.Put(deadline(t), "/filler", "")))
 	}
 	a.MustRun("nodectl", "credentials", "bob", "--revoke")
 	a.MustRun("nodectl", "credentials", "carol", "--revoke")

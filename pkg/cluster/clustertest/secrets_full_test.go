@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -41,11 +43,11 @@ func TestContainersAcrossNodes(t *testing.T) {
 	a, b := c.Nodes[0], c.Nodes[1]
 	b.Env = append(b.Env, "DOCKER_HOST=unix://"+b.Root.Path("/run/docker.sock"))
 	engine := b.Command("boxd", "-H", "unix://"+b.Root.Path("/run/docker.sock"), "--data-root", "boxd", "--exec-root", "run/boxd")
-	must(t, b.Start(engine))
+	require.NoError(t, b.Start(engine))
 	t.Cleanup(func() {
 		b.MustRun("box", "rm", "-f", "db", "stopped", "terminal")
-		must(t, engine.Process.Signal(syscall.SIGTERM))
-		must(t, engine.Wait())
+		require.NoError(t, engine.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, engine.Wait())
 	})
 	await(t, b, "Server", "box", "version")
 	b.MustRun("sh", "-ec", "mkdir -p fs/bin; for t in sh sleep cat; do cp /bin/busybox fs/bin/$t; done; tar -C fs -c . | box import - busybox")

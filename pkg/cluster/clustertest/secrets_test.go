@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -39,7 +41,7 @@ func awaitSecret(t *testing.T, n *node, name, want string) {
 // filesWith returns the files of a node that contain one of the texts.
 func filesWith(t *testing.T, n *node, texts ...string) (paths []string) {
 	t.Helper()
-	must(t, filepath.WalkDir(string(n.Root), func(path string, entry fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(string(n.Root), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return nil //nolint:nilerr // temporary files come and go
 		}

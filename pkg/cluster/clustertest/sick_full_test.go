@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
@@ -18,8 +20,8 @@ func silent(_ *testing.T, _ *clustertest.Cluster, replica *node) func() {
 // frozen leaves the replica's kernel accepting connections.
 func frozen(t *testing.T, _ *clustertest.Cluster, replica *node) func() {
 	pid := replica.Pid("kvd")
-	must(t, syscall.Kill(pid, syscall.SIGSTOP))
-	return func() { must(t, syscall.Kill(pid, syscall.SIGCONT)) }
+	require.NoError(t, syscall.Kill(pid, syscall.SIGSTOP))
+	return func() { require.NoError(t, syscall.Kill(pid, syscall.SIGCONT)) }
 }
 
 func TestUnresponsiveReplicaHarmsNobody(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -62,7 +63,7 @@ func threeAndAWatcher(t *testing.T) (*clustertest.Cluster, *node) {
 func registration(t *testing.T, store *clientv3.Client, n *node) (clientv3.LeaseID, int64) {
 	t.Helper()
 	reply, err := store.Get(deadline(t), layout.Services+"web/"+n.Name+"/web")
-	must(t, err)
+	require.NoError(t, err)
 	if len(reply.Kvs) == 0 {
 		return 0, 0
 	}

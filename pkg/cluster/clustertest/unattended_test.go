@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -32,7 +34,7 @@ func TestIdenticalConfigsFormOneCluster(t *testing.T) {
 
 	_, rest, _ := strings.Cut(readStatus(t, a.Pid("noded")), "RssAnon:")
 	kib, err := strconv.Atoi(strings.Fields(rest)[0])
-	must(t, err)
+	require.NoError(t, err)
 	if t.Logf("noded: %d KiB anonymous", kib); kib > 15<<10 {
 		t.Errorf("noded has %d KiB of anonymous memory, more than 15 MiB", kib)
 	}

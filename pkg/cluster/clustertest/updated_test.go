@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -39,9 +41,9 @@ func TestNodesShowTheUpdateState(t *testing.T) {
 	t.Parallel()
 	n := add(clustertest.New(t))
 	socket := n.Root.Path(control.Socket)
-	must(t, os.MkdirAll(filepath.Dir(socket), 0o755))
+	require.NoError(t, os.MkdirAll(filepath.Dir(socket), 0o755))
 	listener, err := net.Listen("unix", socket)
-	must(t, err)
+	require.NoError(t, err)
 	states := make(chan control.Status, 1)
 	updated := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for {
@@ -64,6 +66,6 @@ func TestNodesShowTheUpdateState(t *testing.T) {
 		states <- s
 		await(t, n, "voter dev "+want+" ", "nodectl", "nodes")
 	}
-	must(t, updated.Close())
+	require.NoError(t, updated.Close())
 	await(t, n, "voter dev - ", "nodectl", "nodes")
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
@@ -30,10 +32,10 @@ func earlierPrograms(t *testing.T, earlierVersion string) string {
 	build := exec.Command("../../../scripts/released", "binary", earlierVersion)
 	build.Stderr = t.Output()
 	output, err := build.Output()
-	must(t, err)
+	require.NoError(t, err)
 	dir := t.TempDir()
 	for _, name := range []string{"kvctl", "kvd", "nodectl", "noded"} {
-		must(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(dir, name)))
+		require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(dir, name)))
 	}
 	return dir
 }

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -19,11 +21,11 @@ func TestContainersThatCrashAreProblems(t *testing.T) {
 	socket := "unix://" + n.Root.Path("/run/docker.sock")
 	n.Env = append(n.Env, "DOCKER_HOST="+socket)
 	engine := n.Command("boxd", "-H", socket, "--data-root", "boxd", "--exec-root", "run/boxd")
-	must(t, n.Start(engine))
+	require.NoError(t, n.Start(engine))
 	t.Cleanup(func() {
 		n.MustRun("box", "rm", "-fv", "shop-db-1")
-		must(t, engine.Process.Signal(syscall.SIGTERM))
-		must(t, engine.Wait())
+		require.NoError(t, engine.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, engine.Wait())
 	})
 	await(t, n, "Server", "box", "version")
 	n.MustRun("sh", "-ec", "mkdir -p fs/bin; for t in sh sleep cat; do cp /bin/busybox fs/bin/$t; done; tar -C fs -c . | box import - busybox")
@@ -66,11 +68,11 @@ func TestFailedUnitOfAGroupIsAProblem(t *testing.T) {
 	f := startFleet(t)
 	a := f.Nodes[0]
 	systemctl, err := exec.LookPath("systemctl")
-	must(t, err)
+	require.NoError(t, err)
 	for _, n := range f.Nodes {
 		n.WriteFile("/usr/bin/systemd-run", "#!/bin/sh\n")
-		must(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
-		must(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
+		require.NoError(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
+		require.NoError(t, os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl")))
 	}
 	a.WriteFile("/web.bu", "variant: fcos\nversion: 1.5.0\nsystemd: {units: [{name: web.service, contents: \"[Service]\\nExecStart=/usr/bin/systemctl\"}]}\n")
 	a.MustRun("nodectl", "group", "set", "web", "-f", "web.bu", "--settle", "0s")

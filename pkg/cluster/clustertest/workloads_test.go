@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
@@ -93,7 +95,7 @@ func TestRestartAndReboot(t *testing.T) {
 	}
 
 	reboot := a.Command("nodectl", "reboot", "n2")
-	must(t, a.Start(reboot))
+	require.NoError(t, a.Start(reboot))
 	clustertest.Eventually(t, func() error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -105,7 +107,7 @@ func TestRestartAndReboot(t *testing.T) {
 	f.took(t, n2Alone)
 	b.PowerOff()
 	b.PowerOn()
-	must(t, reboot.Wait())
+	require.NoError(t, reboot.Wait())
 	await(t, a, "n2 10.77.0.2 healthy watcher", "nodectl", "nodes")
 
 	a.MustRun(setSecret("pw", "bad", "--all")...)
@@ -174,9 +176,9 @@ func TestWatcherComparesItsClock(t *testing.T) {
 func serveWrongClock(t *testing.T, b *clustertest.Node) {
 	b.StopUnit("noded", syscall.SIGTERM)
 	pair, err := b.Root.Access(local.ReplicaFile).Certificate()
-	must(t, err)
+	require.NoError(t, err)
 	var listener net.Listener
-	must(t, b.Do(func() (err error) {
+	require.NoError(t, b.Do(func() (err error) {
 		listener, err = tls.Listen("tcp", ":2381", &tls.Config{Certificates: []tls.Certificate{*pair}})
 		return err
 	}))

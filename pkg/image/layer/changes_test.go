@@ -6,16 +6,18 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestChanges(t *testing.T) {
 	unpacked := func(names ...string) string {
 		dir := t.TempDir()
-		must(t, Unpack(dir, bytes.NewReader(pack(t, names...)), 1<<24))
+		require.NoError(t, Unpack(dir, bytes.NewReader(pack(t, names...)), 1<<24))
 		return dir
 	}
 	outside := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(outside, "secret"), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(outside, "secret"), nil, 0o600))
 	lower := []string{
 		unpacked(".wh.removed", ".wh.old", "masked/", "masked/.wh..wh..opq", "again/", "again/twice", "again/.wh.earlier"),
 		unpacked("removed", "old/", "old/file", "masked/", "masked/file", "edited", "deleted", "dir/", "dir/stays", "link -> "+outside,
@@ -24,7 +26,7 @@ func TestChanges(t *testing.T) {
 	upper := unpacked("removed", "old/", "old/file", "masked/", "masked/file", "edited", ".wh.deleted", "dir/", "dir/new", "link/", "link/.wh..wh..opq",
 		"again/", "again/both", "again/sub/", "again/.wh..wh..opq")
 	changes, err := Changes(upper, lower)
-	must(t, err)
+	require.NoError(t, err)
 	var got []string
 	for _, c := range changes {
 		got = append(got, c.Kind.String()+c.Path)

@@ -10,22 +10,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/image/room"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // member returns an archive that ends after one header.
 func member(t *testing.T, h tar.Header) io.Reader {
 	var out bytes.Buffer
-	must(t, tar.NewWriter(&out).WriteHeader(&h))
+	require.NoError(t, tar.NewWriter(&out).WriteHeader(&h))
 	return &out
 }
 
@@ -63,9 +57,9 @@ func TestOnlyHarmlessDevicesAreUnpacked(t *testing.T) {
 
 func TestOwnerAndModeAreThoseOfTheArchive(t *testing.T) {
 	dir := t.TempDir()
-	must(t, Unpack(dir, member(t, tar.Header{Name: "tool", Mode: 0o4777, Uid: 1234, Gid: 1235, Uname: "root", Gname: "root"}), 1<<20))
+	require.NoError(t, Unpack(dir, member(t, tar.Header{Name: "tool", Mode: 0o4777, Uid: 1234, Gid: 1235, Uname: "root", Gname: "root"}), 1<<20))
 	var info unix.Stat_t
-	must(t, unix.Lstat(dir+"/tool", &info))
+	require.NoError(t, unix.Lstat(dir+"/tool", &info))
 	if info.Uid != 1234 || info.Gid != 1235 || info.Mode != unix.S_IFREG|0o4777 {
 		t.Errorf("the owner is %d:%d, and the mode %o", info.Uid, info.Gid, info.Mode)
 	}
@@ -83,17 +77,17 @@ func TestFileThatWouldFillTheDiskIsNotBegun(t *testing.T) {
 
 func TestHolesTravelWithoutFreeSpace(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
-	must(t, unix.Mount("tmpfs", to, "tmpfs", 0, "size=1m"))
+	require.NoError(t, unix.Mount("tmpfs", to, "tmpfs", 0, "size=1m"))
 	defer func() { _ = unix.Unmount(to, unix.MNT_DETACH) }()
 	const size = 4 << 20
-	must(t, os.WriteFile(from+"/sparse", []byte("data"), 0o600))
-	must(t, os.Truncate(from+"/sparse", size))
+	require.NoError(t, os.WriteFile(from+"/sparse", []byte("data"), 0o600))
+	require.NoError(t, os.Truncate(from+"/sparse", size))
 	var packed bytes.Buffer
-	must(t, PackSparse(&packed, from))
+	require.NoError(t, PackSparse(&packed, from))
 	if err := Unpack(to, bytes.NewReader(packed.Bytes()), size/2); !errors.Is(err, room.ErrBomb) {
 		t.Errorf("as a layer: %v", err)
 	}
-	must(t, UnpackSparse(to, &packed))
+	require.NoError(t, UnpackSparse(to, &packed))
 	data, err := os.ReadFile(to + "/sparse")
 	if err != nil || len(data) != size || !bytes.HasPrefix(data, []byte("data")) {
 		t.Errorf("got %d bytes, %v", len(data), err)
@@ -102,17 +96,17 @@ func TestHolesTravelWithoutFreeSpace(t *testing.T) {
 
 func TestPackRecordsFilesButNotOverlayfs(t *testing.T) {
 	dir := t.TempDir()
-	must(t, unix.Mknod(dir+"/a", unix.S_IFCHR, int(unix.Mkdev(0, 1))))
-	must(t, unix.Mknod(dir+"/b", unix.S_IFCHR, int(unix.Mkdev(5, 0))))
-	must(t, os.Mkdir(dir+"/c", 0o755))
-	must(t, unix.Setxattr(dir+"/c", overlay+"redirect", []byte("/etc"), 0))
-	must(t, unix.Setxattr(dir+"/c", "user.kept", []byte("1"), 0))
+	require.NoError(t, unix.Mknod(dir+"/a", unix.S_IFCHR, int(unix.Mkdev(0, 1))))
+	require.NoError(t, unix.Mknod(dir+"/b", unix.S_IFCHR, int(unix.Mkdev(5, 0))))
+	require.NoError(t, os.Mkdir(dir+"/c", 0o755))
+	require.NoError(t, unix.Setxattr(dir+"/c", overlay+"redirect", []byte("/etc"), 0))
+	require.NoError(t, unix.Setxattr(dir+"/c", "user.kept", []byte("1"), 0))
 	var packed bytes.Buffer
-	must(t, Pack(&packed, dir, func(h *tar.Header) { h.Uid = 7 }))
+	require.NoError(t, Pack(&packed, dir, func(h *tar.Header) { h.Uid = 7 }))
 	members := tar.NewReader(&packed)
 	for _, name := range []string{"a", "b", "c/"} {
 		h, err := members.Next()
-		must(t, err)
+		require.NoError(t, err)
 		steers, isKept := h.PAXRecords[xattrRecord+overlay+"redirect"] != "", h.PAXRecords[xattrRecord+"user.kept"] != ""
 		if h.Name != name || h.Uid != 7 || h.Uname != "" || steers || isKept != (name == "c/") {
 			t.Errorf("%s is %+v", name, h)

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/applets"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -29,11 +31,11 @@ func TestPublishedPorts(t *testing.T) {
 	server.Env = append(server.Env, "DOCKER_HOST="+socket)
 	server.load("allow tcp 8080,8086 from 10.77.0.2 fd77::2\nallow tcp 7\nallow tcp 5432 from containers")
 	engine := server.Command("boxd", "-H", socket, "--data-root", "boxd", "--exec-root", "run/boxd")
-	must(t, server.Start(engine))
+	require.NoError(t, server.Start(engine))
 	t.Cleanup(func() {
 		_, _ = server.Run("box", "rm", "-f", "four", "six") // they may not have been created
-		must(t, engine.Process.Signal(syscall.SIGTERM))
-		must(t, engine.Wait())
+		require.NoError(t, engine.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, engine.Wait())
 	})
 	server.await("box version", "Server")
 	server.sh(`mkdir -p fs/bin; for t in sh nc cat; do cp /bin/busybox fs/bin/$t; done; tar -C fs -c . | box import - busybox
@@ -125,11 +127,11 @@ func TestLabelsFollowMembership(t *testing.T) {
 func (h host) enableGroups() {
 	h.WriteFile("/etc/systemd/system/multi-user.target.wants/sshd.service", "")
 	h.WriteFile("/usr/bin/systemd-run", "#!/bin/sh\n")
-	must(h.t, os.Chmod(h.Root.Path("/usr/bin/systemd-run"), 0o755))
+	require.NoError(h.t, os.Chmod(h.Root.Path("/usr/bin/systemd-run"), 0o755))
 	for _, name := range []string{"systemctl", "nodectl"} {
 		program, err := exec.LookPath(name)
-		must(h.t, err)
-		must(h.t, os.Symlink(program, h.Root.Path("/usr/bin/"+name)))
+		require.NoError(h.t, err)
+		require.NoError(h.t, os.Symlink(program, h.Root.Path("/usr/bin/"+name)))
 	}
 }
 
@@ -188,12 +190,12 @@ func TestEngineRulesComeBack(t *testing.T) {
 	server.Env = append(server.Env, "DOCKER_HOST="+socket)
 	server.sh("echo 0 >/proc/sys/net/ipv4/ip_forward")
 	engine := server.Command("boxd", "-H", socket, "--data-root", "boxd", "--exec-root", "run/boxd")
-	must(t, server.Start(engine))
+	require.NoError(t, server.Start(engine))
 	t.Cleanup(func() {
-		must(t, engine.Process.Signal(syscall.SIGCONT))
+		require.NoError(t, engine.Process.Signal(syscall.SIGCONT))
 		_, _ = server.Run("box", "rm", "-f", "web") // it may not have been created
-		must(t, engine.Process.Signal(syscall.SIGTERM))
-		must(t, engine.Wait())
+		require.NoError(t, engine.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, engine.Wait())
 	})
 	server.await("box version", "Server")
 	server.sh(`mkdir -p fs/bin; for t in nc cat; do cp /bin/busybox fs/bin/$t; done; tar -C fs -c . | box import - busybox
@@ -206,11 +208,11 @@ func TestEngineRulesComeBack(t *testing.T) {
 		"nft delete table ip6 corebox-box":              "removed the table ip6 corebox-box",
 		"nft flush chain ip filter FORWARD":             "changed the chain ip filter COREBOX-FORWARD",
 	} {
-		must(t, engine.Process.Signal(syscall.SIGSTOP))
+		require.NoError(t, engine.Process.Signal(syscall.SIGSTOP))
 		server.sh(change)
 		server.says("nodectl firewall", "exit status 1", report)
 		server.says("nodectl probe container-rules", "exit status 1", report)
-		must(t, engine.Process.Signal(syscall.SIGCONT))
+		require.NoError(t, engine.Process.Signal(syscall.SIGCONT))
 		server.await("nodectl firewall", "<nil>")
 		if got := server.sh(list); got != want {
 			t.Fatalf("after %s:\n%s\nwant:\n%s", change, got, want)
@@ -218,7 +220,7 @@ func TestEngineRulesComeBack(t *testing.T) {
 		neighbor.reaches("tcp 10.77.0.1:8080")
 	}
 
-	must(t, engine.Process.Signal(syscall.SIGSTOP))
+	require.NoError(t, engine.Process.Signal(syscall.SIGSTOP))
 	server.sh("nft insert rule ip filter FORWARD iifname wg0 accept")
 	server.says("nodectl firewall", "<nil>") // the chain is shared
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/applets/kvd"
 	"github.com/corebox-os/corebox/applets/nodectl"
 	"github.com/corebox-os/corebox/applets/noded"
@@ -29,13 +31,6 @@ func TestMain(m *testing.M) {
 type host struct {
 	*clustertest.Node
 	t *testing.T
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func addHost(t *testing.T, c *clustertest.Cluster) host {
@@ -59,7 +54,7 @@ func (h host) load(text string) {
 // says checks the output of a command, with its error. Runs of spaces count as one.
 func (h host) says(command string, wants ...string) {
 	h.t.Helper()
-	must(h.t, h.lacks(command, wants))
+	require.NoError(h.t, h.lacks(command, wants))
 }
 
 func (h host) await(command string, wants ...string) {
@@ -80,7 +75,7 @@ func (h host) lacks(command string, wants []string) error {
 
 func (h host) status() (s firewall.Status) {
 	h.t.Helper()
-	must(h.t, h.Do(func() (err error) {
+	require.NoError(h.t, h.Do(func() (err error) {
 		s, err = firewall.Host{Root: h.Root}.Status()
 		return err
 	}))
@@ -98,8 +93,8 @@ func (h host) serve(ports ...int) {
 	h.t.Helper()
 	for _, port := range ports {
 		for _, family := range []string{"4", "6"} {
-			must(h.t, h.Do(func() error { return h.echoTCP("tcp"+family, port) }))
-			must(h.t, h.Do(func() error { return h.echoUDP("udp"+family, port) }))
+			require.NoError(h.t, h.Do(func() error { return h.echoTCP("tcp"+family, port) }))
+			require.NoError(h.t, h.Do(func() error { return h.echoUDP("udp"+family, port) }))
 		}
 	}
 }

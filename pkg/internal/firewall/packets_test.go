@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -93,7 +95,7 @@ allow cluster from 255.255.255.0/24`)
 		}, " "),
 		`hook prerouting priority -110; policy accept; ct state established,related accept iifname "lo" accept fib daddr type local goto rules }`,
 		`hook input priority 0; policy accept; ct state established,related accept iifname "lo" accept fib daddr type != local goto rules }`)
-	must(t, os.Remove(server.Root.Path(rules.File)))
+	require.NoError(t, os.Remove(server.Root.Path(rules.File)))
 	server.MustRun("nodectl", "firewall", "load")
 	if got := server.sh("nft list tables"); got != "table inet other" {
 		t.Errorf("without files, the tables are %q", got)
@@ -107,7 +109,7 @@ func TestInvalidFiles(t *testing.T) {
 	server.WriteFile("/etc/ssh/sshd_config", "Port 2222\n")
 	server.load("allow tcp 2222 from 10.77.0.2")
 	var open net.Conn
-	must(t, friend.Do(func() (err error) {
+	require.NoError(t, friend.Do(func() (err error) {
 		open, err = net.DialTimeout("tcp", "10.77.0.1:2222", time.Minute)
 		return err
 	}))
@@ -132,7 +134,7 @@ func TestInvalidFiles(t *testing.T) {
 	server.WriteFile(rules.File, "allow tcp 80")
 	server.says("nodectl firewall reload 2>&1", "warning: SSH is now closed", "'allow tcp 2222'")
 	friend.isDroppedBy(server, "tcp 10.77.0.1:2222")
-	must(t, roundTrip(open, 1, time.Minute))
+	require.NoError(t, roundTrip(open, 1, time.Minute))
 	if problem := server.status().Problem; problem != "" || server.has("/run/corebox/health.d/25-firewall") {
 		t.Errorf("a problem is left after the repair: %q", problem)
 	}
@@ -161,8 +163,8 @@ func TestLargestTable(t *testing.T) {
 	t.Parallel()
 	server, friend, stranger := threeHosts(t)
 	server.serve(22, 5432, 10497)
-	must(t, os.MkdirAll(server.Root.Path(local.Dir), 0o755))
-	must(t, server.Root.Save(local.State{}))
+	require.NoError(t, os.MkdirAll(server.Root.Path(local.Dir), 0o755))
+	require.NoError(t, server.Root.Save(local.State{}))
 	var text strings.Builder
 	for i := range rules.MaxRules - 2 {
 		fmt.Fprintf(&text, "allow tcp,udp %d,%d from 10.77.0.2 fd77::2 containers\n", 10000+i, 20000+i)
@@ -176,7 +178,7 @@ func TestLargestTable(t *testing.T) {
 	}
 	members = append(members, firewall.Member{Address: netip.MustParseAddr("fd77::2"), Labels: web, Granted: web})
 	server.load(text.String())
-	must(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(members) }))
+	require.NoError(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(members) }))
 
 	friend.reaches("tcp [fd77::1]:22", "tcp [fd77::1]:5432", "udp 10.77.0.1:10497")
 	stranger.isDroppedBy(server, "tcp [fd77::1]:22", "tcp [fd77::1]:5432")

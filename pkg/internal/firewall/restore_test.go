@@ -3,6 +3,8 @@ package firewall_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
@@ -41,7 +43,7 @@ func TestEveryForeignChangeIsReported(t *testing.T) {
 			t.Errorf("no problem is reported after nft %s", change)
 		}
 		// noded's update must not make the change ours.
-		must(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(nil) }))
+		require.NoError(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(nil) }))
 		if got, problem := server.sh(listRules), server.status().Problem; got != want || problem != "" {
 			t.Fatalf("after nft %s and an update: %s\n%s", change, problem, got)
 		}
@@ -54,9 +56,9 @@ func TestTableComesBack(t *testing.T) {
 	server.serve(22)
 	server.load(sshRules)
 	keeper := server.Command("sh", "-c", "exec nodectl firewall keep 2>log")
-	must(t, server.Start(keeper))
+	require.NoError(t, server.Start(keeper))
 	t.Cleanup(func() {
-		must(t, keeper.Process.Kill())
+		require.NoError(t, keeper.Process.Kill())
 		_ = keeper.Wait() // it was killed
 	})
 	server.WriteFile(rules.File, "allow all") // an edit that nobody has loaded

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
@@ -42,6 +44,6 @@ func (h host) tunnel(n int, settings string) {
 			ip link set wg0 up
 		) &
 		exec wireguard-go --foreground wg0`, settings, n)
-	must(h.t, h.Start(h.Command("unshare", "--mount", "sh", "-ec", script)))
+	require.NoError(h.t, h.Start(h.Command("unshare", "--mount", "sh", "-ec", script)))
 	h.await("ip link show wg0", ",UP")
 }

@@ -12,21 +12,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // churn makes a closed file with branch, leaf, overflow, inline and free pages.
 func churn(t testing.TB, commits int) string {
 	path := filepath.Join(t.TempDir(), "db")
 	b, err := Open(path)
-	must(t, err)
+	require.NoError(t, err)
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range commits {
 		batch := &Batch{}
@@ -40,24 +34,24 @@ func churn(t testing.TB, commits int) string {
 		}
 		batch.Put(Users, []byte("large"), make([]byte, 5000))
 		batch.Put(Roles, []byte("account"), []byte("balance=1000"))
-		must(t, b.Commit(batch, uint64(i+1), 1))
+		require.NoError(t, b.Commit(batch, uint64(i+1), 1))
 		if i%40 == 39 {
-			must(t, b.Defragment())
+			require.NoError(t, b.Defragment())
 		}
-		must(t, b.Verify(t.Context()))
+		require.NoError(t, b.Verify(t.Context()))
 	}
-	must(t, b.Close())
+	require.NoError(t, b.Close())
 	return path
 }
 
-func TestChecksumFollowsWrites(t *testing.T) { must(t, Check(churn(t, 100))) }
+func TestChecksumFollowsWrites(t *testing.T) { require.NoError(t, Check(churn(t, 100))) }
 
 // records returns everything that bbolt finds in a file.
 func records(t *testing.T, path string) []byte {
 	db, err := Read(path)
-	must(t, err)
+	require.NoError(t, err)
 	var all []byte
-	must(t, db.View(func(tx *bbolt.Tx) error {
+	require.NoError(t, db.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
 			return bucket.ForEach(func(key, _ []byte) error {
 				if !isChecksum(name, key) {
@@ -67,7 +61,7 @@ func records(t *testing.T, path string) []byte {
 			})
 		})
 	}))
-	must(t, db.Close())
+	require.NoError(t, db.Close())
 	return all
 }
 
@@ -76,38 +70,38 @@ func TestChangedByte(t *testing.T) {
 	path := churn(t, 5)
 	want := records(t, path)
 	data, err := os.ReadFile(path)
-	must(t, err)
+	require.NoError(t, err)
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
-	must(t, err)
+	require.NoError(t, err)
 	reported := 0
 	for at, was := range bytes.TrimRight(data, "\x00") {
 		if at%4096 > 64 && at%37 != 0 {
 			continue
 		}
 		_, err := file.WriteAt([]byte{was ^ 1<<(at%7)}, int64(at))
-		must(t, err)
+		require.NoError(t, err)
 		if Check(path) != nil {
 			reported++
 		} else if !bytes.Equal(records(t, path), want) {
 			t.Fatalf("the change of byte %d went unnoticed", at)
 		}
 		_, err = file.WriteAt([]byte{was}, int64(at))
-		must(t, err)
+		require.NoError(t, err)
 	}
-	must(t, errors.Join(file.Close(), Check(path)))
+	require.NoError(t, errors.Join(file.Close(), Check(path)))
 	t.Log(reported, "reported")
 }
 
 func FuzzCheck(f *testing.F) {
 	data, err := os.ReadFile(churn(f, 5))
-	must(f, err)
+	require.NoError(f, err)
 	f.Add(uint(3*4096+10), []byte{0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, at uint, patch []byte) {
 		path, changed := filepath.Join(t.TempDir(), "db"), slices.Clone(data)
 		copy(changed[at%uint(len(data)):], patch)
-		must(t, os.WriteFile(path, changed, 0o600))
+		require.NoError(t, os.WriteFile(path, changed, 0o600))
 		if b, err := Open(path); err == nil {
-			must(t, errors.Join(b.Commit(&Batch{}, 9, 9), b.Close(), Check(path)))
+			require.NoError(t, errors.Join(b.Commit(&Batch{}, 9, 9), b.Close(), Check(path)))
 		}
 	})
 }
@@ -115,22 +109,22 @@ func FuzzCheck(f *testing.F) {
 // foreignWrite changes records as a program does that does not know the checksum.
 func foreignWrite(t *testing.T, path string, changes ...change) {
 	db, err := bbolt.Open(path, 0o600, nil)
-	must(t, err)
+	require.NoError(t, err)
 	for _, c := range changes {
-		must(t, db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(c.bucket)).Put(c.key, c.value) }))
+		require.NoError(t, db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(c.bucket)).Put(c.key, c.value) }))
 	}
-	must(t, db.Close())
+	require.NoError(t, db.Close())
 }
 
 func TestForeignWrites(t *testing.T) {
 	path := churn(t, 2)
 	foreignWrite(t, path, change{Roles, []byte("a"), []byte("1")}, change{Meta, []byte(MetaIndex), binary.BigEndian.AppendUint64(nil, 3)})
-	must(t, open(t, path).Close())
+	require.NoError(t, open(t, path).Close())
 	foreignWrite(t, path, change{Roles, []byte("a"), []byte("2")})
 	if _, err := Open(path); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("a change without a log entry: %v", err)
 	}
-	must(t, AcceptDamage(path))
+	require.NoError(t, AcceptDamage(path))
 	if got := open(t, path).Get(Roles, "a"); string(got) != "2" {
 		t.Errorf("salvaged %q", got)
 	}
@@ -140,9 +134,9 @@ func TestDefragmentKeepsDamageVisible(t *testing.T) {
 	path := churn(t, 2)
 	b := open(t, path)
 	data, err := os.ReadFile(path)
-	must(t, err)
-	must(t, os.WriteFile(path, bytes.ReplaceAll(data, []byte("=1000"), []byte("=9000")), 0o600))
-	must(t, b.Commit(&Batch{}, 3, 1))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(data, []byte("=1000"), []byte("=9000")), 0o600))
+	require.NoError(t, b.Commit(&Batch{}, 3, 1))
 	if err := b.Defragment(); !errors.Is(err, ErrDamaged) {
 		t.Error(err)
 	}
@@ -153,7 +147,7 @@ func TestNewerStorageVersion(t *testing.T) {
 		path := churn(t, 1)
 		foreignWrite(t, path, change{Meta, []byte(MetaStorageVersion), []byte(version)})
 		before, err := os.ReadFile(path)
-		must(t, err)
+		require.NoError(t, err)
 		if _, err := Open(path); err == nil || !strings.Contains(err.Error(), version) {
 			t.Errorf("%s: %v", version, err)
 		}
@@ -175,6 +169,6 @@ func TestDeepTreeIsNotDamage(t *testing.T) {
 				batch.Delete(Keys, key)
 			}
 		}
-		must(t, errors.Join(b.Commit(batch, i, 1), b.Verify(t.Context())))
+		require.NoError(t, errors.Join(b.Commit(batch, i, 1), b.Verify(t.Context())))
 	}
 }

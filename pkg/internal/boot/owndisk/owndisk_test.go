@@ -12,6 +12,8 @@ import (
 	"testing/fstest"
 	"unicode/utf16"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -20,13 +22,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A diskCopy keeps its changes to an image by sector. It collects what a power cut may leave: each
 // write torn in several ways, with or without the earlier writes that were not synced.
@@ -77,7 +72,7 @@ func (d *diskCopy) Sync() error {
 func (d *diskCopy) table(t *testing.T) *gpt.Table {
 	t.Helper()
 	table, err := gpt.Read(d, layout.MinDisk, 512)
-	must(t, err)
+	require.NoError(t, err)
 	return table
 }
 
@@ -86,10 +81,10 @@ func (d *diskCopy) boot(t *testing.T, vars fstest.MapFS) {
 	t.Helper()
 	table := d.table(t)
 	if table.Damage != nil {
-		must(t, table.Write(d))
+		require.NoError(t, table.Write(d))
 	}
 	if owndisk.Shared(table) {
-		must(t, owndisk.Renew(d, table, vars))
+		require.NoError(t, owndisk.Renew(d, table, vars))
 	}
 }
 
@@ -99,7 +94,7 @@ func (d *diskCopy) ids(t *testing.T) (own, slots []string) {
 	table := d.table(t)
 	first := table.Partitions[0]
 	content, err := blkid.Probe(io.NewSectionReader(d, first.Start, first.Size))
-	must(t, err)
+	require.NoError(t, err)
 	own = []string{table.ID.String(), content.UUID}
 	for _, p := range table.Partitions {
 		if p.Type == gpt.ESP || p.Type == gpt.Var {
@@ -116,18 +111,18 @@ func (d *diskCopy) grubID(t *testing.T) []byte {
 	t.Helper()
 	id := make([]byte, 16)
 	_, err := d.ReadAt(id, 2*512+16)
-	must(t, err)
+	require.NoError(t, err)
 	return id
 }
 
 func newImage(t *testing.T) (*diskCopy, disktest.Release) {
 	dir := t.TempDir()
-	must(t, disktest.MakeSlot(dir, "1.0"))
+	require.NoError(t, disktest.MakeSlot(dir, "1.0"))
 	release, err := disktest.ReadSlot(dir)
-	must(t, err)
-	must(t, release.WriteImage(filepath.Join(dir, "image")))
+	require.NoError(t, err)
+	require.NoError(t, release.WriteImage(filepath.Join(dir, "image")))
 	f, err := os.Open(filepath.Join(dir, "image"))
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.Close() })
 	return (&diskCopy{image: f}).with(map[int64][]byte{}), release
 }
@@ -156,7 +151,7 @@ func TestEveryCopyGetsItsOwnIDsDespitePowerCuts(t *testing.T) {
 			t.Errorf("cut %d: the next boot changes %v to %v", i, own, again)
 		}
 	}
-	must(t, owndisk.Share(first, first.table(t)))
+	require.NoError(t, owndisk.Share(first, first.table(t)))
 	first.boot(t, nil)
 	if own, _ := first.ids(t); slices.ContainsFunc(own, func(id string) bool { return slices.Contains(firstIDs, id) }) {
 		t.Errorf("a copy of a template keeps some of %v: %v", firstIDs, own)
@@ -187,17 +182,17 @@ func TestOnlyTheStartedCopyHasATrace(t *testing.T) {
 	idle, release := newImage(t)
 	started, esp := idle.with(idle.changed), idle.table(t).Partitions[0]
 	files, err := fat.Open(partition{started, esp.Start}, esp.Size)
-	must(t, err)
+	require.NoError(t, err)
 	const stateFile, counted = "EFI/Linux/" + grub.StateName, `\EFI\Linux\corebox_1.0+2-1.efi`
 	data, err := files.ReadFile(stateFile, grub.MaxState)
-	must(t, err)
+	require.NoError(t, err)
 	state, err := grub.Decode(data)
-	must(t, err)
+	require.NoError(t, err)
 	_, state = state.Pick()
-	must(t, files.Patch(stateFile, state.Encode()))
-	must(t, files.WriteFile("EFI/Linux/corebox_1.0+2-1.efi", []byte("renamed")))
+	require.NoError(t, files.Patch(stateFile, state.Encode()))
+	require.NoError(t, files.WriteFile("EFI/Linux/corebox_1.0+2-1.efi", []byte("renamed")))
 	variable, err := binary.Append([]byte("attr"), binary.LittleEndian, utf16.Encode([]rune(counted+"\x00")))
-	must(t, err)
+	require.NoError(t, err)
 	vars := fstest.MapFS{"LoaderBootCountPath-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f": {Data: variable}}
 	for name, c := range map[string]struct {
 		boot owndisk.Boot

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 )
@@ -72,7 +74,7 @@ func TestChecksumEndsWithTheRoles(t *testing.T) {
 	partition := partitionWith(1, 0, 1)
 	partition[len(partition)-1] = 1
 	_, err := ReadHalf(bytes.NewReader(partition))
-	must(t, err)
+	require.NoError(t, err)
 }
 
 func FuzzReadHalf(f *testing.F) {
@@ -87,26 +89,26 @@ func FuzzReadHalf(f *testing.F) {
 func TestRequestKeepsThatOfEncryption(t *testing.T) {
 	for _, encrypted := range []bool{false, true} {
 		path := filepath.Join(t.TempDir(), "partition")
-		must(t, os.WriteFile(path, bytes.Repeat([]byte("data"), 1<<17), 0o600))
+		require.NoError(t, os.WriteFile(path, bytes.Repeat([]byte("data"), 1<<17), 0o600))
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
-		must(t, err)
+		require.NoError(t, err)
 		if encrypted {
-			must(t, handover.Request(f, true))
+			require.NoError(t, handover.Request(f, true))
 		}
 		if size, _ := Requested(f); size != 0 {
 			t.Errorf("%d bytes are requested already", size)
 		}
-		must(t, Request(f, 5<<30))
+		require.NoError(t, Request(f, 5<<30))
 		size, first := Requested(f)
 		contents, err := handover.Examine(bytes.NewReader(first))
-		must(t, err)
+		require.NoError(t, err)
 		if size != 5<<30 || !bytes.HasPrefix(first, []byte(ext4.ClaimText)) || contents != (handover.Contents{Requested: encrypted, Discard: encrypted}) {
 			t.Errorf("got %d bytes, %+v, and the sector %q", size, contents, first)
 		}
 		if again, _ := Requested(bytes.NewReader(first)); again != 0 {
 			t.Error("the array asks to be mirrored too")
 		}
-		must(t, f.Close())
+		require.NoError(t, f.Close())
 	}
 }
 
@@ -123,7 +125,7 @@ func (s *cachedSector) Sync() error {
 
 func TestRequestPersistsAndNeedsTheClaim(t *testing.T) {
 	s := &cachedSector{cached: [MarkSize]byte(bytes.Repeat([]byte{'x'}, MarkSize))}
-	must(t, Request(s, 5<<30))
+	require.NoError(t, Request(s, 5<<30))
 	size, first := Requested(bytes.NewReader(s.stored[:]))
 	if size != 5<<30 || string(bytes.TrimRight(first, "\x00")) != ext4.ClaimText {
 		t.Errorf("got %d bytes, and the sector %q", size, first)

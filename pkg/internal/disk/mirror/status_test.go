@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // withMembers imitates sysfs. A member is a partition's name, a space, and md's flags.
@@ -19,19 +21,12 @@ func withMembers(t *testing.T, members ...string) Node {
 			files["/sys/class/block/"+name+"/dev"] = ""
 		}
 	}
-	must(t, os.MkdirAll(n.path(Dir), 0o755))
+	require.NoError(t, os.MkdirAll(n.path(Dir), 0o755))
 	for name, text := range files {
-		must(t, os.MkdirAll(filepath.Dir(n.path(name)), 0o755))
-		must(t, os.WriteFile(n.path(name), []byte(text), 0o644))
+		require.NoError(t, os.MkdirAll(filepath.Dir(n.path(name)), 0o755))
+		require.NoError(t, os.WriteFile(n.path(name), []byte(text), 0o644))
 	}
 	return n
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestProblem(t *testing.T) {
@@ -48,7 +43,7 @@ func TestProblem(t *testing.T) {
 	} {
 		n := withMembers(t, strings.Split(c.members, "|")...)
 		if c.noted != "" {
-			must(t, n.Note(c.noted, fmt.Errorf("has a note")))
+			require.NoError(t, n.Note(c.noted, fmt.Errorf("has a note")))
 		}
 		if got := fmt.Sprint(n.Status().Problem()); !strings.Contains(got, c.want) {
 			t.Errorf("%s, %s: got %q, want %q", c.members, c.noted, got, c.want)
@@ -61,8 +56,8 @@ func TestProblem(t *testing.T) {
 
 func TestBootFromAReplacedDiskIsAProblem(t *testing.T) {
 	n := withMembers(t, "sdb6 in_sync", "sdc6 in_sync")
-	must(t, n.Note("/dev/sda", fmt.Errorf("is old")))
-	must(t, n.NoteBooted("/dev/sda"))
+	require.NoError(t, n.Note("/dev/sda", fmt.Errorf("is old")))
+	require.NoError(t, n.NoteBooted("/dev/sda"))
 	if got := fmt.Sprint(n.Status().Problem()); !strings.Contains(got, "/dev/sda is old, and the node has booted from it; power off") {
 		t.Error(got)
 	}
@@ -70,7 +65,7 @@ func TestBootFromAReplacedDiskIsAProblem(t *testing.T) {
 
 func TestListedBadBlocksAreAProblem(t *testing.T) {
 	n := withMembers(t, "sda6 in_sync", "sdb6 in_sync")
-	must(t, os.WriteFile(n.path(sysDir, "dev-sda6", "bad_blocks"), []byte("40960 8\n"), 0o644))
+	require.NoError(t, os.WriteFile(n.path(sysDir, "dev-sda6", "bad_blocks"), []byte("40960 8\n"), 0o644))
 	if got := fmt.Sprint(n.Status().Problem()); !strings.Contains(got, "/dev/sda has bad blocks") {
 		t.Error(got)
 	}
@@ -87,7 +82,7 @@ func TestCheckReachesAll(t *testing.T) {
 	} {
 		n := withMembers(t, strings.Split(c.members, "|")...)
 		if c.noted != "" {
-			must(t, n.Note(c.noted, fmt.Errorf("has a note")))
+			require.NoError(t, n.Note(c.noted, fmt.Errorf("has a note")))
 		}
 		if got := fmt.Sprint(n.Status().CheckReachesAll()); !strings.Contains(got, c.want) {
 			t.Errorf("%s, %s: got %q, want %q", c.members, c.noted, got, c.want)
@@ -97,8 +92,8 @@ func TestCheckReachesAll(t *testing.T) {
 
 func TestRebuildEndsADisksProblem(t *testing.T) {
 	n := withMembers(t, "sda6 in_sync", "sdb6 spare")
-	must(t, n.Note("/dev/sdb", fmt.Errorf("is stale")))
-	must(t, n.Note("/dev/sdb", nil))
+	require.NoError(t, n.Note("/dev/sdb", fmt.Errorf("is stale")))
+	require.NoError(t, n.Note("/dev/sdb", nil))
 	const want = "the mirror of the boot disk is degraded: /dev/sdb is being rebuilt (25%)"
 	if got := fmt.Sprint(n.Status().Problem()); !n.Active() || got != want {
 		t.Errorf("active: %t; %s", n.Active(), got)

@@ -17,6 +17,7 @@ import (
 
 	"filippo.io/age"
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
@@ -166,19 +167,12 @@ type site struct {
 	stop    func()
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // withSite runs a test on a simulated clock.
 func withSite(t *testing.T, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		file, err := backend.Open(t.TempDir() + "/db")
-		must(t, err)
-		defer func() { must(t, file.Close()) }()
+		require.NoError(t, err)
+		defer func() { require.NoError(t, file.Close()) }()
 		log := logrus.New()
 		log.SetOutput(io.Discard)
 		s := &site{
@@ -195,7 +189,7 @@ func withSite(t *testing.T, test func(*site)) {
 
 func (s *site) encrypt() {
 	identity, err := age.GenerateX25519Identity()
-	must(s.t, err)
+	require.NoError(s.t, err)
 	s.config.Recipients = []age.Recipient{identity.Recipient()}
 	s.reader.Identities = append(s.reader.Identities, identity)
 }
@@ -236,7 +230,7 @@ func (s *site) ship(count int) {
 
 func (s *site) histories() []*catalog.History {
 	all, err := List(s.t.Context(), s.bucket)
-	must(s.t, err)
+	require.NoError(s.t, err)
 	return all
 }
 
@@ -274,7 +268,9 @@ func (s *site) object(word string) catalog.Object {
 	return all[slices.IndexFunc(all, func(o catalog.Object) bool { return short(o) == word })]
 }
 
-func (s *site) lose(word string) { must(s.t, s.bucket.Delete(s.t.Context(), s.object(word).Name())) }
+func (s *site) lose(word string) {
+	require.NoError(s.t, s.bucket.Delete(s.t.Context(), s.object(word).Name()))
+}
 
 // reports compares the status with a revision and with a part of the problem, or "" for none.
 func (s *site) reports(revision int64, problem string) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
@@ -52,17 +53,17 @@ func (s *site) restore(to catalog.Point) (entries string, err error) {
 func (s *site) verify() Findings {
 	h := s.histories()[0]
 	found, err := s.reader.Verify(s.t.Context(), h, h.Chains[len(h.Chains)-1])
-	must(s.t, err)
+	require.NoError(s.t, err)
 	return found
 }
 
 // rewrite stores other entries under the name of a log.
 func (s *site) rewrite(word string, entries ...tail.Entry) {
 	encoder, err := newEncoder()
-	must(s.t, err)
+	require.NoError(s.t, err)
 	var sealed bytes.Buffer
 	name := s.object(word).Name()
-	must(s.t, seal(&sealed, encoder, s.config.Recipients, header{Name: name}, func(w io.Writer) error { return writeEntries(w, entries) }))
+	require.NoError(s.t, seal(&sealed, encoder, s.config.Recipients, header{Name: name}, func(w io.Writer) error { return writeEntries(w, entries) }))
 	s.bucket.data[name] = sealed.Bytes()
 }
 
@@ -97,7 +98,7 @@ func TestBackupWithoutRecipientsNeedsNoKey(t *testing.T) {
 func TestNothingIsReadableWithoutTheKey(t *testing.T) {
 	withBackup(t, func(s *site) {
 		stranger, err := age.GenerateX25519Identity()
-		must(s.t, err)
+		require.NoError(s.t, err)
 		for want, identities := range map[string][]age.Identity{"--identity": nil, "another key": {stranger}} {
 			s.reader.Identities = identities
 			if _, err := s.restore(catalog.Point{}); !Locked(err) {
@@ -153,7 +154,7 @@ func TestLostLogBeforeANewChainIsFound(t *testing.T) {
 		s.pass(10 * logInterval)
 		s.stop()
 		s.holds("s2 l1-1 l2-2 l3-4 l5-6 l7-8; s10 l9-9 l10-10")
-		must(s.t, s.bucket.Delete(s.t.Context(), s.histories()[0].Chains[1].Logs[0].Name()))
+		require.NoError(s.t, s.bucket.Delete(s.t.Context(), s.histories()[0].Chains[1].Logs[0].Name()))
 		if found := s.verify(); len(found.Problems) != 1 {
 			s.t.Errorf("%+v", found)
 		}
