@@ -102,7 +102,7 @@ func (c inspectVerbs) reboot(ctx *ucli.Context) error {
 		}
 		request := fanout.Request{Access: access, Path: "/v1/reboot?timeout=" + url.QueryEscape(timeout.String()), Timeout: timeout}
 		state, err := c.order(call, request, node.Node)
-		refused := err != nil && strings.HasPrefix(err.Error(), "cannot reboot")
+		_, refused := errors.AsType[fanout.Failure](err)
 		if state != "rebooting" || refused { // any other error is noded stopping
 			return errors.New(oneLine(fmt.Sprintf("%s: %v", node.Name, err)))
 		}

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
 	"sync"
 	"syscall"
@@ -38,6 +37,11 @@ const (
 
 // ErrNotFound says that a node does not have what was asked for.
 var ErrNotFound = errors.New("not found")
+
+// A Failure is an error with which a node has ended its response, unlike a connection that broke.
+type Failure string
+
+func (f Failure) Error() string { return string(f) }
 
 // A Request is the same for every node.
 type Request struct {
@@ -116,9 +120,7 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 		}
 		return verifyNode(state.PeerCertificates, roots, n)
 	}
-	// No proxy, and no redirect.
-	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: dialTime}).DialContext}
-	response, err := transport.RoundTrip(request)
+	response, err := local.Transport(config, dialTime).RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped, or older than release 0.3.0", layout.InspectPort)
 	}
@@ -166,7 +168,7 @@ func decode[T any](body io.Reader, most int, each func(T)) error {
 		case err != nil:
 			return fmt.Errorf("cannot read the response: %w", cmp.Or(lines.Err(), err))
 		case failure.Error != "":
-			return errors.New(failure.Error)
+			return Failure(failure.Error)
 		case count == most:
 			return fmt.Errorf("the response has more than %d lines", most)
 		}

@@ -3,10 +3,14 @@ package fanout
 import (
 	"crypto/x509"
 	"fmt"
+	"io"
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -68,4 +72,14 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("%.50q: %s", body, got)
 		}
 	})
+}
+
+func TestANodesErrorIsToldFromABrokenConnection(t *testing.T) {
+	ignore := func(struct{}) {}
+	err := decode(strings.NewReader(`{"error": "no"}`), 1, ignore)
+	require.Equal(t, Failure("no"), err)
+
+	err = decode(iotest.ErrReader(io.ErrUnexpectedEOF), 1, ignore)
+	require.Error(t, err)
+	require.NotErrorAs(t, err, new(Failure))
 }
