@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
 const (
 	keyring = "/usr/share/keyrings/debian-archive-keyring"
 	// templates tells tools such as software-properties where Debian's archive is; it
-	// comes with python-apt-common, on Ubuntu too.
-	templates = "/usr/share/python-apt/templates/Debian.info"
+	// comes with python-apt-common, on Ubuntu too. Newer versions name it in lower case.
+	templates = "/usr/share/python-apt/templates/[Dd]ebian.info"
 )
 
 // sources writes a sources.list for Suite. It ALWAYS has a security archive: without one the
@@ -96,7 +97,11 @@ func configured() (main, security []string, err error) {
 
 // known returns the archives that this distribution knows for Debian.
 func known() (main, security []string) {
-	text, err := os.ReadFile(templates)
+	files, _ := filepath.Glob(templates) // the pattern is valid
+	if len(files) == 0 {
+		return nil, nil
+	}
+	text, err := os.ReadFile(files[0])
 	if err != nil {
 		return nil, nil
 	}
