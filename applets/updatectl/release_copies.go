@@ -108,6 +108,9 @@ func (r releaseCall) trustedRoot() ([]byte, error) {
 
 func (r releaseCall) mirror() error {
 	source, target := r.operands[0], r.operands[1]
+	if strings.HasPrefix(source, "s3://") {
+		return cli.Usagef("cannot copy from a bucket directly: name the URL at which nodes read it")
+	}
 	if target == "" {
 		return cli.Usagef("cannot mirror into an empty name")
 	}

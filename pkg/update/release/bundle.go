@@ -65,7 +65,11 @@ func (r *Repository) Bundle(version, file string) (expires time.Time, err error)
 }
 
 func (r *Repository) findBundled(s *state, version string) (listing, error) {
-	found, err := findOffered(&s.manifest, r.Platform, version)
+	platform := r.Platform
+	if _, isListed := s.manifest.For(manifest.DefaultPlatform).Find(version); isListed && platform == "" {
+		platform = manifest.DefaultPlatform // also if it is withdrawn, and another platform's is not
+	}
+	found, err := findOffered(&s.manifest, platform, version)
 	if err != nil {
 		return listing{}, err
 	}

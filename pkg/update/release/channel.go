@@ -114,7 +114,11 @@ func (r *Repository) promote(release listing, s Schedule) error {
 			release.Channels[channel] = original
 			continue
 		}
-		release.Channels[channel] = s.rollout(old, replaces, now)
+		rollout := s.rollout(old, replaces, now)
+		if replaces && rollout.Percent(now) < old.Percent(now) {
+			r.logf("warning: %s had reached %.1f%% of the nodes on %s, and is now offered to only %.1f%%", release.name(), old.Percent(now), channel, rollout.Percent(now))
+		}
+		release.Channels[channel] = rollout
 	}
 	return nil
 }

@@ -75,8 +75,7 @@ func (r *Repository) commitToRemote(c change) (written int, err error) {
 	if err != nil || apply == nil {
 		return 0, err
 	}
-	waiting := func() { r.logf("waiting for another publisher; the lock of one that was interrupted expires in 30 s") }
-	err = mutex.Do(to.ctx, to, waiting, func(ctx context.Context) error {
+	err = mutex.Do(to.ctx, to, r.logWaiting, func(ctx context.Context) error {
 		if err := to.checkApplies(ctx, c); err != nil {
 			return err
 		}
@@ -87,6 +86,10 @@ func (r *Repository) commitToRemote(c change) (written int, err error) {
 		to.note(f)
 	}
 	return written, err
+}
+
+func (r *Repository) logWaiting() {
+	r.logf("waiting for another publisher; the lock of one that was interrupted expires in 30 s")
 }
 
 // note records a file that this publisher has committed.

@@ -55,6 +55,10 @@ func TestPlatformsStayApart(t *testing.T) {
 	if bundled := storedPayloads(m); len(bundled) != 1 || bundled[0].Path != "2/x86-64/metal/full.payload" {
 		t.Errorf("bundled %+v", bundled)
 	}
+	r.Platform = manifest.DefaultPlatform
+	require.NoError(t, r.Withdraw("1", "broken"))
+	r.Platform = ""
+	require.ErrorContains(t, second(r.Bundle("1", file)), "it was withdrawn", "it must not take the other platform's")
 }
 
 // imageSlot has a real EROFS root with a list of packages, and a small Go program as its binary.

@@ -50,6 +50,7 @@ func (r *Repository) Prune(o PruneOptions) (removed Removed, err error) {
 			if err != nil {
 				return err
 			}
+			published.unpublished = s.unpublished
 			s = published
 		}
 		pruned = append(pruned, names...)
@@ -135,21 +136,31 @@ func (r *Repository) sweep(s *state, dryRun bool) (removed Removed, err error) {
 	for name := range contents(s.manifest) {
 		used[name] = true
 	}
+	for name := range contents(s.unpublished.Manifest) {
+		used[name] = true
+	}
 	all, err := r.stored("metadata", "targets", "files")
 	if err != nil {
 		return removed, fmt.Errorf("cannot list the files of %s: %w", r.Dir, err)
 	}
 	var names []string
+	recent := 0
 	for _, info := range all {
 		age := r.now().Sub(info.Modified)
+		if used[info.Name] || !isGarbage(info.Name, age) {
+			continue
+		}
 		// A bucket shows the uploads of another publisher before that commits them.
-		mayBeArriving := r.inBucket() && age < metadataGrace
-		if used[info.Name] || mayBeArriving || !isGarbage(info.Name, age) {
+		if r.inBucket() && age < metadataGrace {
+			recent++
 			continue
 		}
 		removed.Files++
 		removed.Bytes += info.Size
 		names = append(names, info.Name)
+	}
+	if recent > 0 {
+		r.logf("%d unused files stay until they are a day old, because another publisher may be adding them", recent)
 	}
 	if dryRun {
 		return removed, nil

@@ -47,6 +47,9 @@ func (r *Repository) addIncomingKeys(keys signers, root *rootMetadata, roles []s
 // publish signs a new snapshot and timestamp and, given its key, new targets metadata for
 // s.manifest. A lifetime of 0 is that of the previous timestamp. roots follow the timestamp.
 func (r *Repository) publish(s *state, keys signers, lifetime time.Duration, roots ...file) error {
+	if err := r.passOver(s); err != nil {
+		return err
+	}
 	metadataFiles, signed, err := r.signMetadata(s, keys, lifetime)
 	if err != nil {
 		return err

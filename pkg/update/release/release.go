@@ -219,6 +219,10 @@ func (r *Repository) locked(use func(*state) error) error {
 			return fmt.Errorf("cannot sign %s: it is a stale copy; %w, which these keys have signed; use the current copy or, if that is lost, run 'updatectl release restore'", r.Dir, err)
 		}
 		s.lastVersion = last.Timestamp
+		s.unpublished, err = r.findUnpublished(s)
+		if err != nil {
+			return fmt.Errorf("cannot read %s: %w", r.Dir, err)
+		}
 		return use(s)
 	})
 }

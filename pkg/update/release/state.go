@@ -32,6 +32,8 @@ type state struct {
 	roots                  []file // from the trusted one on
 	files                  []file // the timestamp, and then each file that the one before names
 	lastVersion            int64  // of any timestamp that the keys are known to have signed
+
+	unpublished lastSigned // see findUnpublished
 }
 
 // A file has a name in the repository.
@@ -125,7 +127,7 @@ func loadPublic(dir string) (*state, error) {
 	}
 	root, err := os.ReadFile(filepath.Join(dir, fetch.MetadataFile(metadata.ROOT, 1)))
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the repository: %w", err)
+		return nil, fmt.Errorf("cannot read the repository: %w; its publisher can run 'updatectl release repair'", err)
 	}
 	s, err := load(dir, root)
 	if err != nil {

@@ -123,6 +123,10 @@ func (w *world) Do(line string) error {
 	if err := w.judge(s, processes, before); err != nil {
 		return err
 	}
+	// Nothing is signed without a pause or a withdrawal that may have been signed, so the owner repeats it.
+	if first := (step{commands: s.commands[:1]}); s.kill > 0 && processes[0].err != nil && first.has("pause", "withdraw") {
+		return w.Do(s.commands[0])
+	}
 	if s.has("rotate") {
 		if err := w.setUp(); err != nil {
 			return err
