@@ -9,20 +9,15 @@ import (
 	"debug/buildinfo"
 	"encoding/json"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/erofs/go-erofs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/manifest"
-	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
-	"github.com/corebox-os/corebox/pkg/update/release"
-	"github.com/corebox-os/corebox/scripts/internal/publisher"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
 // TestMain lets the test's binary be the job, with a boot test that only runs the built program.
@@ -86,7 +81,7 @@ func TestStandInImage(t *testing.T) {
 	writeAll(t, tree, map[string]string{"usr/bin/corebox": contentOf(t, "build/node"), "usr/share/corebox/manifest": contentOf(t, "rootfs/packages.lock")})
 	require.NoError(t, exec.Command("mkfs.erofs", "-T0", "-U", "00000000-0000-0000-0000-000000000001", "--all-root", image, tree).Run())
 	require.NoError(t, os.RemoveAll(out+"/slot"))
-	require.NoError(t, os.CopyFS(out+"/slot", os.DirFS(payloadtest.Slot(t, options["-version"], []byte(contentOf(t, image))))))
+	require.NoError(t, disktest.MakeSlotWithRoot(out+"/slot", options["-version"], []byte(contentOf(t, image))))
 
 	info, err := buildinfo.ReadFile("build/node")
 	require.NoError(t, err)
@@ -200,45 +195,32 @@ func newUpstream(t *testing.T) upstream {
 	return u
 }
 
-// nodeRuns installs the release that a node on stable gets, and runs its program.
-func nodeRuns(t *testing.T) (manifest.Release, string) {
-	settings, err := publisher.Read()
-	require.NoError(t, err)
-	slot := t.TempDir()
-	r, err := release.Download(t.Context(), settings.URL, slot, release.DownloadOptions{Root: settings.Root})
-	require.NoError(t, err)
-	root, err := erofs.Open(strings.NewReader(contentOf(t, slot+"/root.erofs")))
-	require.NoError(t, err)
-	program, err := fs.ReadFile(root, "usr/bin/corebox")
-	require.NoError(t, err)
-	packages, err := fs.ReadFile(root, "usr/share/corebox/manifest")
-	require.NoError(t, err)
-	writeAll(t, slot, map[string]string{"program": string(program)})
-	return r, succeeds(t, slot+"/program") + " " + string(packages)
-}
-
-// TestGoFixesShip follows a channel through some days on which nobody commits or types anything.
+// TestGoFixesShip follows a channel and its node through some days on which nobody commits or types anything.
 func TestGoFixesShip(t *testing.T) {
 	u := newUpstream(t)
 	const job = `COREBOX_PUBLISH_KEYS=$(cat "$WORLD/keys/publish.secret") "$WORLD/publish" job -arch x86-64`
 	const rebuild = `"$WORLD/publish" rebuild -arch x86-64 -version `
-	day := func(failure, runs string, vulnerabilities ...string) {
+	var n *node
+	day := func(failure, version, runs string, vulnerabilities ...string) {
 		t.Helper()
 		output, err := shell(t, job)
 		require.Equal(t, failure != "", err != nil)
 		require.Contains(t, output, failure)
-		r, printed := nodeRuns(t)
-		require.Regexp(t, runs, r.Image.Version+": "+printed)
-		require.ElementsMatch(t, vulnerabilities, r.Vulnerabilities())
+		if n == nil {
+			n = installNode(t)
+		}
+		n.awaitVersion(version)
+		require.Regexp(t, runs, n.run())
+		n.awaitVulnerabilities(vulnerabilities)
 		succeeds(t, "git diff --exit-code go.mod go.sum")
 	}
-	day("", `^1.0.0: v1.0.0 v1.0.0 `)
+	day("", "1.0.0", `^v1.0.0 v1.0.0 `)
 
 	t.Log("a patch release of Go, and a vulnerability whose fix has another")
 	succeeds(t, `sed -i 's/0$/999/' "$WORLD/patch"`)
 	u.report("GO-2000-0002", "lib", "Version", "0", "1.0.1")
 	u.report("GO-2000-0003", "lib", "Version", "1.0.1", "1.0.2")
-	day("", `^1.0.1: v1.0.2 v1.0.0 go1.\d+.999 libssl 1`)
+	day("", "1.0.1", `^v1.0.2 v1.0.0 go1.\d+.999 libssl 1`)
 	require.Contains(t, succeeds(t, rebuild+"1.0.1"), "is what its source builds")
 	require.Contains(t, succeeds(t, `. "$WORLD/keys/env"; build/corebox updatectl release list`), "1.0.0 is vulnerable to GO-2000-0002\n")
 
@@ -247,20 +229,20 @@ func TestGoFixesShip(t *testing.T) {
 	u.release("lib", "v1.0.3", `panic("broken")`)
 	u.report("GO-2000-0004", "lib", "Version", "1.0.2", "1.0.3")
 	writeAll(t, u.dir, map[string]string{"debian": "libssl 2 0\n"})
-	day("cannot ship the fix of GO-2000-0004", `^1.0.2: v1.0.2 v1.0.0 go1.\d+.999 libssl 2`, "GO-2000-0004")
+	day("cannot ship the fix of GO-2000-0004", "1.0.2", `^v1.0.2 v1.0.0 go1.\d+.999 libssl 2`, "GO-2000-0004")
 
 	t.Log("that is fixed, and the fix of another module does not build")
 	u.report("GO-2000-0004", "lib", "Version", "1.0.2", "1.5.0")
 	u.release("other", "v1.0.3", "return 3")
 	u.report("GO-2000-0005", "other", "Version", "0", "1.0.3")
-	day("cannot ship the fix of GO-2000-0005", `^1.0.3: v1.5.0 v1.0.0 `, "GO-2000-0005")
+	day("cannot ship the fix of GO-2000-0005", "1.0.3", `^v1.5.0 v1.0.0 `, "GO-2000-0005")
 
 	t.Log("a later fix of a module does not build, which must not undo the earlier ones")
 	u.release("lib", "v1.5.1", "return 3")
 	u.report("GO-2000-0006", "lib", "Version", "0", "1.5.1")
-	day("cannot ship the fix of GO-2000-0006", `^1.0.3: v1.5.0 v1.0.0 `, "GO-2000-0005", "GO-2000-0006")
+	day("cannot ship the fix of GO-2000-0006", "1.0.3", `^v1.5.0 v1.0.0 `, "GO-2000-0005", "GO-2000-0006")
 
 	t.Log("the database and the list of Go's releases are gone")
 	succeeds(t, `rm -r "$VULNDB" "$WORLD/patch"; echo 'libssl 3 0' >"$WORLD/debian"`)
-	day("cannot look for vulnerabilities", `^1.0.4: v1.5.0 v1.0.0 go1.\d+.999 libssl 3`, "GO-2000-0005", "GO-2000-0006")
+	day("cannot look for vulnerabilities", "1.0.4", `^v1.5.0 v1.0.0 go1.\d+.999 libssl 3`, "GO-2000-0005", "GO-2000-0006")
 }
