@@ -95,8 +95,8 @@ func (j *job) renewMetadata(o release.RefreshOptions) error {
 			return err
 		}
 		err := j.signer.Refresh(o)
-		if err != nil && !j.keys.isFor(j.settings.Root) {
-			return fmt.Errorf("%w; $%s is another channel's, or older than the root in %s", err, keysVariable, publisher.File)
+		if err != nil && (!j.keys.isFor(j.settings.Root) || j.keys.isRevoked(published.Roles)) {
+			return fmt.Errorf("%w; $%s is another channel's, or older than a rotation: use the secret that 'make publisher' writes now", err, keysVariable)
 		}
 		return err
 	})

@@ -11,9 +11,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
 // keysVariable holds a secret that the set-up has written: some files of the online key
@@ -159,6 +161,18 @@ func (r *run) takeKeys(destination string) (keyring, error) {
 func (k keyring) isFor(root []byte) bool {
 	own, _ := os.ReadFile(filepath.Join(k.dir, releaseKeys, "root.json")) // a secret without one is for none
 	return bytes.Equal(bytes.Join(bytes.Fields(own), nil), bytes.Join(bytes.Fields(root), nil))
+}
+
+// isRevoked says whether the secret has none of the current keys of an online role.
+func (k keyring) isRevoked(roles []release.Role) bool {
+	has := func(key string) bool {
+		_, err := os.Stat(filepath.Join(k.dir, releaseKeys, key))
+		return err == nil
+	}
+	return slices.ContainsFunc(roles, func(role release.Role) bool {
+		isOnline := role.Name == "snapshot" || role.Name == "timestamp"
+		return isOnline && !slices.ContainsFunc(role.Keys, has)
+	})
 }
 
 // checkPublishes finds a missing key BEFORE anything is built.

@@ -32,8 +32,11 @@ func (j *job) awaitServed() error {
 	began := time.Now()
 	for {
 		err := j.checkServed(j.settings)
-		if err == nil || time.Since(began) >= j.servingDelay {
-			return err
+		if err == nil {
+			return nil
+		}
+		if time.Since(began) >= j.servingDelay {
+			return fmt.Errorf("%w\nif the destination itself has lost a file, run 'updatectl release repair'", err)
 		}
 		j.terminal.Logf("waiting for %s: %v", j.settings.URL, err)
 		select {

@@ -272,7 +272,7 @@ func (s *setup) makeRepository() error {
 		}
 		// This completes an interrupted Init, and proves that the keys are this repository's.
 		if err := repository.Refresh(release.RefreshOptions{}); err != nil {
-			return fmt.Errorf("%w; KEYS= and TO= must belong together; docs/publishing.md says what to do about lost keys", err)
+			return s.explainMismatch(err, noKeys == nil, noRepository == nil)
 		}
 		if s.settings.HasSite() {
 			if err := repository.Refresh(release.RefreshOptions{Site: s.settings.URL}); err != nil {
@@ -283,6 +283,20 @@ func (s *setup) makeRepository() error {
 		s.settings.Root = root
 		return err
 	})
+}
+
+// explainMismatch says why the keys cannot sign, given what there was before this run.
+func (s *setup) explainMismatch(err error, hadKeys, hadRepository bool) error {
+	const rule = "KEYS= and TO= must belong together"
+	keys, _ := fs.Glob(os.DirFS(s.online), "*/*") // the pattern is valid
+	switch {
+	case hadKeys && !hadRepository:
+		return fmt.Errorf("cannot find the channel of these keys in TO=: %s; to move it, copy it there with 'updatectl release mirror'; if only its timestamp is lost, run 'updatectl release repair'", rule)
+	case len(keys) == 0 && hadRepository:
+		// The new passphrase would keep the next run from recovering the keys.
+		return errors.Join(fmt.Errorf("cannot find the keys of this channel in %s: %s; a copy of publish.secret there recovers them", s.dir, rule), os.Remove(filepath.Join(s.online, passphraseFile)))
+	}
+	return fmt.Errorf("%w; %s; docs/publishing.md says what to do about lost keys", err, rule)
 }
 
 func (s *setup) makeBootKeys() error {

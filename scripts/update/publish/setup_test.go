@@ -97,7 +97,8 @@ func TestSetUpAndRenew(t *testing.T) {
 	t.Setenv("VENDOR_CA", keys+"/online/boot/KEK.crt")
 	fails(t, r.setUp(), "only when the Secure Boot keys are created")
 	t.Setenv("KEYS", t.TempDir())
-	fails(t, r.setUp(), "must belong together")
+	fails(t, r.setUp(), "cannot find the keys of this channel")
+	require.NoFileExists(t, os.Getenv("KEYS")+"/online/passphrase")
 
 	fails(t, r.renew(), "cannot sign without")
 	secret, before := contentOf(t, keys+"/renew.secret"), contentOf(t, site+"/metadata/timestamp.json")
@@ -162,6 +163,7 @@ func TestOwnersMishaps(t *testing.T) {
 	}
 
 	t.Setenv("TO", t.TempDir())
+	fails(t, r.setUp(), "updatectl release mirror")
 	t.Setenv("KEYS", t.TempDir())
 	require.NoError(t, r.setUp())
 	t.Setenv(keysVariable, secret)
