@@ -17,7 +17,7 @@ const (
 )
 
 func foreignChanges() []string {
-	const lastRule = "$(nft -a list chain " + ourTable + " rules | sed -n 's/.*drop everything.*handle //p')"
+	const lastRule = "$(nft -a list table " + ourTable + " | sed -n 's/.*drop everything.*handle //p')"
 	return []string{
 		"flush ruleset",
 		"flush table " + ourTable,
