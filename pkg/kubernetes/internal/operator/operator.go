@@ -97,8 +97,10 @@ func (o Operator) await(ctx context.Context, watched func(plan.Member) bool, don
 			if done(c) {
 				return c, nil
 			}
+			leader, _ := c.Leader()
+			installing := c.AddonsDue() || leader.Step == plan.ApplyAddons // its report is from before that
 			for _, problem := range c.Unusable() {
-				if c.Progress.Applied == c.Spec.Release() && !said[problem] {
+				if !installing && !said[problem] {
 					said[problem] = true
 					o.Say("  waiting: " + problem)
 				}

@@ -43,14 +43,18 @@ func upkeep(c Cluster, self Member, f Facts) (steps []Step) {
 
 	_, unprepared := c.staying().first(func(m Member) bool { return m.Active && m.Joined != "" && m.Prepared != c.Spec.Release() })
 	_, outdated := c.staying().first(c.apiServerOutdated)
-	// A deleted add-on returns only when asked for, because the operator may have replaced it.
-	restoreAsked := c.Progress.Restores < c.Spec.Restores
-	addonsDue := c.Progress.Applied != c.Spec.Release() || restoreAsked
-	add(ApplyAddons, addonsDue && !unprepared && !outdated)
+	add(ApplyAddons, c.AddonsDue() && !unprepared && !outdated)
 
 	_, anotherIsReady := c.staying().first(func(m Member) bool { return m.Name != self.Name && m.Active && m.Ready })
 	add(SpreadDNS, !c.Progress.Spread && !c.Spec.Adopted && self.Ready && anotherIsReady)
 	return steps
+}
+
+// AddonsDue reports whether the leader has yet to install the add-ons. A deleted one returns only when
+// asked for, because the operator may have replaced it.
+func (c Cluster) AddonsDue() bool {
+	restoreAsked := c.Progress.Restores < c.Spec.Restores
+	return c.Progress.Applied != c.Spec.Release() || restoreAsked
 }
 
 func (m Member) needsToken() bool {
