@@ -1,14 +1,15 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -18,7 +19,6 @@ import (
 
 const (
 	kubeletDir = "/var/lib/kubelet"
-	imagesDir  = "/var/lib/boxd"
 	// dropInDir is named in the image's drop-in for kubelet.service.
 	dropInDir = "/run/corebox-kubelet"
 )
@@ -29,7 +29,7 @@ func BeforeKubelet() error {
 	if !exists(stateFile) && !exists(begunFile) { // the operator's own kubelet, which may not know the flag
 		return os.RemoveAll(dropInDir)
 	}
-	return prepareKubelet(kubeletDir, dropInDir, measure)
+	return prepareKubelet(kubeletDir, dropInDir, func() (manifest.Resources, error) { return measure(kubeletDir) })
 }
 
 func prepareKubelet(from, to string, measure func() (manifest.Resources, error)) error {
@@ -67,12 +67,18 @@ func prepareKubelet(from, to string, measure func() (manifest.Resources, error))
 	return write(to+"/flags.env", []byte(extended), 0o644)
 }
 
-func measure() (r manifest.Resources, err error) {
-	r.NodeBytes, r.NodeInodes, err = measureDisk(kubeletDir)
+func measure(nodeDir string) (r manifest.Resources, err error) {
+	r.NodeBytes, r.NodeInodes, err = measureDisk(nodeDir)
 	if err != nil {
 		return r, err
 	}
-	r.ImageBytes, r.ImageInodes, err = measureDisk(imagesDir)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	dataRoot, err := execute(ctx, nil, "box", "info", "--format", "{{.DockerRootDir}}") // it may be on another disk
+	if err != nil {
+		return r, err
+	}
+	r.ImageBytes, r.ImageInodes, err = measureDisk(dataRoot)
 	if err != nil {
 		return r, err
 	}
@@ -88,9 +94,6 @@ func measure() (r manifest.Resources, err error) {
 }
 
 func measureDisk(dir string) (bytes, inodes manifest.Resource, err error) {
-	if !exists(dir) { // boxd has not started yet
-		dir = filepath.Dir(dir)
-	}
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {
 		return bytes, inodes, &fs.PathError{Op: "statfs", Path: dir, Err: err}

@@ -29,3 +29,13 @@ func TestKubeletGetsItsThresholdsAndNeverStaleFlags(t *testing.T) {
 	require.ErrorContains(t, prepare(), "much")
 	require.NoDirExists(t, to)
 }
+
+func TestImagesAreMeasuredWhereBoxdHasThem(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(dir+"/box", []byte("#!/bin/sh\necho /proc\n"), 0o755))
+	t.Setenv("PATH", dir)
+	r, err := measure(dir)
+	require.NoError(t, err)
+	require.NotZero(t, r.NodeBytes.Total)
+	require.Zero(t, r.ImageBytes.Total, "/proc has no blocks")
+}
