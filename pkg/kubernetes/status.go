@@ -59,6 +59,9 @@ func (o Operator) Status(ctx context.Context) (Status, error) {
 		}
 		nodesAreReady = nodesAreReady && m.Active && m.Ready
 		status.Nodes = append(status.Nodes, n)
+		if m.Active && m.Pressure != "" {
+			status.Problems = append(status.Problems, m.Name+" has "+m.Pressure)
+		}
 	}
 	if err := c.CheckStrays(); err != nil {
 		status.Problems = append(status.Problems, err.Error())

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,21 +58,34 @@ func credentials(kubeconfig string) (tls.Certificate, error) {
 	return tls.X509KeyPair(certificate, key)
 }
 
-func get(ctx context.Context, kubeconfig, server, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
-	defer cancel()
+// A connection is to one API server, as the user of a kubeconfig.
+type connection struct {
+	server    string
+	transport *http.Transport
+}
+
+func connect(kubeconfig, server string) (connection, error) {
 	pair, err := credentials(kubeconfig)
 	if err != nil {
-		return nil, err
+		return connection{}, err
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(readText(pkiDir + "/ca.crt")))
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+server+path, nil)
+	config := &tls.Config{RootCAs: roots, ServerName: manifest.APIName, Certificates: []tls.Certificate{pair}}
+	// A handshake goes on after its request has timed out.
+	return connection{server, &http.Transport{TLSClientConfig: config, TLSHandshakeTimeout: apiTimeout}}, nil
+}
+
+func (c connection) close() { c.transport.CloseIdleConnections() }
+
+func (c connection) get(ctx context.Context, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.server+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: manifest.APIName, Certificates: []tls.Certificate{pair}}}
-	response, err := transport.RoundTrip(request)
+	response, err := c.transport.RoundTrip(request)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the API server: %w", err)
 	}
@@ -83,6 +97,16 @@ func get(ctx context.Context, kubeconfig, server, path string) ([]byte, error) {
 		return nil, fmt.Errorf("GET %s: %s", path, response.Status)
 	}
 	return io.ReadAll(io.LimitReader(response.Body, maxResponse))
+}
+
+// get makes one request.
+func get(ctx context.Context, kubeconfig, server, path string) ([]byte, error) {
+	api, err := connect(kubeconfig, server)
+	if err != nil {
+		return nil, err
+	}
+	defer api.close()
+	return api.get(ctx, path)
 }
 
 // checkServing fails unless this node's API server is ready.
@@ -148,6 +172,17 @@ func (n nodeObject) checkReady(kubelet plan.Version) error {
 		}
 	}
 	return errors.New("the node has no condition Ready")
+}
+
+// pressure returns the conditions under which the kubelet evicts pods and takes no new ones.
+func (n nodeObject) pressure() string {
+	var active []string
+	for _, c := range n.Status.Conditions {
+		if c.Status == "True" && slices.Contains([]string{"DiskPressure", "MemoryPressure", "PIDPressure"}, c.Type) {
+			active = append(active, c.Type)
+		}
+	}
+	return strings.Join(active, " and ")
 }
 
 // controllersLease returns when the leading kube-controller-manager took its lease and last renewed it, by its own clock.

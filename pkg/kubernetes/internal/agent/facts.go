@@ -152,12 +152,15 @@ func (r *round) askKubernetes(ctx context.Context) {
 	}
 	if err == nil || errors.Is(err, errNoNode) {
 		current := readText(networkFile)
-		r.network = manifest.NetworkFor(n.Spec.PodCIDR, readText(leaseFile), current)
+		if r.cluster.Spec.Has(plan.Flannel) { // otherwise a former configuration would hide that of another add-on
+			r.network = manifest.NetworkFor(n.Spec.PodCIDR, readText(leaseFile), current)
+		}
 		r.facts.NetworkStale = r.network != current
 	}
 	if err == nil {
 		_, labelled := n.Metadata.Labels[roleLabel]
 		r.facts.Unlabelled = !labelled
+		r.self.Pressure = n.pressure()
 		err = n.checkReady(plan.Version{})
 	}
 	r.self.Ready = err == nil
@@ -169,7 +172,7 @@ func (r *round) askKubernetes(ctx context.Context) {
 	}
 	r.self.Serving = r.self.Joined == plan.ControlPlane && checkServing(ctx) == nil
 	if r.self.Serving {
-		r.self.Workloads = r.cluster.Judge(r.facts.Now, observeWorkloads(ctx, r.cluster.Spec, asAdministrator))
+		r.self.Workloads = r.cluster.Judge(r.facts.Now, r.observe(ctx))
 	}
 }
 

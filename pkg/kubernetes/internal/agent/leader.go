@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -152,20 +153,50 @@ func (r *round) restoreKubeadmAddons(ctx context.Context) error {
 	if r.cluster.Progress.Restores >= r.cluster.Spec.Restores {
 		return nil
 	}
-	for _, addon := range r.cluster.MissingAddons() {
-		args := []string{"upgrade", "node", "phase", "addon", string(addon)}
-		switch addon {
-		case plan.CoreDNS:
-			args = append(args, "--patches", manifest.PatchesDir)
-		case plan.KubeProxy:
-		default:
-			continue
-		}
-		if err := do(ctx, r.kubeadm(), args...); err != nil {
+	missing, err := r.missingKubeadmAddons(ctx)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(missing, plan.CoreDNS) {
+		if err := do(ctx, r.kubeadm(), "upgrade", "node", "phase", "addon", "coredns", "--patches", manifest.PatchesDir); err != nil {
 			return err
 		}
 	}
-	return nil
+	if slices.Contains(missing, plan.KubeProxy) {
+		if err := r.restoreProxy(ctx); err != nil {
+			return err
+		}
+	}
+	missing, err = r.missingKubeadmAddons(ctx)
+	if err == nil && len(missing) > 0 {
+		return fmt.Errorf("kubeadm has not installed %s; see whether the ConfigMap kubeadm-config disables it", missing[0])
+	}
+	return err
+}
+
+func (r *round) missingKubeadmAddons(ctx context.Context) ([]plan.Addon, error) {
+	seen := r.observe(ctx)
+	return slices.DeleteFunc(r.cluster.Judge(r.facts.Now, seen).Missing, r.cluster.Spec.Has), seen.Err()
+}
+
+// restoreProxy stores our settings first if they were deleted too. kubeadm's own need iptables.
+func (r *round) restoreProxy(ctx context.Context) error {
+	_, err := get(ctx, adminConfig, localAPI, "/api/v1/namespaces/kube-system/configmaps/kube-proxy")
+	if errors.Is(err, errNotFound) {
+		err = r.storeProxySettings(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return do(ctx, r.kubeadm(), "upgrade", "node", "phase", "addon", "kube-proxy")
+}
+
+func (r *round) storeProxySettings(ctx context.Context) error {
+	settings, err := manifest.Proxy(r.cluster.Spec)
+	if err != nil {
+		return err
+	}
+	return administer(ctx, nil, "create", "configmap", "--namespace", "kube-system", "kube-proxy", "--from-literal", "config.conf="+string(settings))
 }
 
 // spreadDNS replaces one of CoreDNS's pods, which both start on the first node. The new one prefers

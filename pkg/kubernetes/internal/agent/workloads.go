@@ -14,8 +14,14 @@ import (
 // A getter returns the API's response to a GET of a path.
 type getter func(ctx context.Context, path string) ([]byte, error)
 
-func asAdministrator(ctx context.Context, path string) ([]byte, error) {
-	return get(ctx, adminConfig, localAPI, path)
+// observe asks this node's API server, over one connection. A handshake for each object is too much for a slow node.
+func (r *round) observe(ctx context.Context) plan.Observed {
+	api, err := connect(adminConfig, localAPI)
+	if err != nil {
+		return plan.Observed{DNSErr: err}
+	}
+	defer api.close()
+	return observeWorkloads(ctx, r.cluster.Spec, api.get)
 }
 
 // observeWorkloads reads the state of DNS and of the add-ons.
@@ -64,6 +70,11 @@ func hasDNS(ctx context.Context, get getter) (bool, error) {
 
 func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
 	text, err := get(ctx, fmt.Sprintf("/apis/apps/v1/namespaces/%s/%s/%s", w.Namespace, w.Resource, w.Name))
+	for _, part := range w.Parts {
+		if err == nil {
+			_, err = get(ctx, part)
+		}
+	}
 	if errors.Is(err, errNotFound) {
 		w.Deleted = true
 		return nil

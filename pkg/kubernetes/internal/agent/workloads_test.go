@@ -51,7 +51,10 @@ func TestReadyMeansUsable(t *testing.T) {
 	}{
 		{suffix: "nothing"},
 		{suffix: "app=kube-dns", response: pods(readyPod, pendingPod), want: "coredns: a pod is not scheduled"},
-		{suffix: "app=kube-dns", response: pods(), want: "coredns: no pod is ready"},
+		{suffix: "app=kube-dns", response: pods()}, // another server is behind its Service
+		{suffix: "app=kube-proxy", response: pods(), want: "kube-proxy: no pod is ready"},
+		{suffix: "storageclasses/local-path", err: errNotFound, want: "local-path: it is not installed"},
+		{suffix: "apiservices/v1beta1.metrics.k8s.io", err: errNotFound, want: "metrics-server: it is not installed"},
 		{suffix: "name=kube-dns", response: `{"items": [{"endpoints": [{"conditions": {"ready": false}}]}]}`, want: "DNS: the Service kube-dns has no ready endpoint"},
 		{suffix: "deployments/coredns", err: errNotFound}, // another server has its Service
 		{suffix: "services/kube-dns", err: errNotFound, want: "DNS: it is not installed"},
@@ -78,6 +81,7 @@ func TestReadyMeansUsable(t *testing.T) {
 		leader.Workloads = cluster.Judge(now, observeWorkloads(t.Context(), spec, apiWith(c.suffix, c.response, c.err)))
 
 		require.Equal(t, c.want == "", cluster.Done(), "%+v: %q", c, cluster.Unusable())
+		require.True(t, cluster.NodesAreDone(), "a renewal waits for no add-on")
 		require.Equal(t, c.want == "", cluster.Problem(*leader) == "", c)
 		require.Contains(t, cluster.Problem(*leader), c.want)
 		require.Equal(t, strings.Contains(c.want, "not installed"), cluster.NeedsRestore(), c)

@@ -58,6 +58,13 @@ func Kubeadm(s plan.Spec, m plan.Member, token *JoinToken) ([]byte, error) {
 	})
 }
 
+// Proxy returns the part of kubeadm's configuration that is kube-proxy's.
+func Proxy(s plan.Spec) ([]byte, error) {
+	config, err := Kubeadm(s, plan.Member{}, nil)
+	documents := bytes.Split(config, []byte("\n---\n"))
+	return documents[len(documents)-1], err
+}
+
 // Base returns the objects that every cluster needs for drains.
 func Base() ([]byte, error) { return files.ReadFile("files/base.yaml") }
 

@@ -100,10 +100,11 @@ func (o Operator) restoreAndSettle(ctx context.Context) error {
 		return nil
 	}
 	o.Say(fmt.Sprint("installing what was deleted: ", c.MissingAddons()))
-	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Restores++ }); err != nil {
+	restores := max(c.Spec.Restores, c.Progress.Restores) + 1 // a command of release 0.4.0 drops the spec's count
+	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Restores = restores }); err != nil {
 		return err
 	}
-	return o.settle(ctx)
+	return o.settle(ctx, plan.Cluster.Done)
 }
 
 // labelAll notes its intention first. Otherwise the labels of an interrupted run would pass for the operator's choice.

@@ -116,9 +116,9 @@ func (o Operator) await(ctx context.Context, watched func(plan.Member) bool, don
 
 func everyMember(plan.Member) bool { return true }
 
-// settle waits until the cluster is what its spec asks for.
-func (o Operator) settle(ctx context.Context) error {
-	c, err := o.await(ctx, everyMember, plan.Cluster.Done)
+// settle waits for all nodes until a condition holds, and says how many are ready.
+func (o Operator) settle(ctx context.Context, done func(plan.Cluster) bool) error {
+	c, err := o.await(ctx, everyMember, done)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (o Operator) Upgrade(ctx context.Context, wanted string) error {
 	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Version, s.Programs = version, hashes }); err != nil {
 		return err
 	}
-	return o.settle(ctx)
+	return o.settle(ctx, plan.Cluster.Done)
 }
 
 // pin returns the hashes of a version's programs. Those that the spec has pinned do not change.
@@ -187,7 +187,7 @@ func (o Operator) Renew(ctx context.Context) error {
 	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Renewals++ }); err != nil {
 		return err
 	}
-	return o.settle(ctx)
+	return o.settle(ctx, plan.Cluster.NodesAreDone)
 }
 
 // Remove drains and resets a node, takes its label, and deletes it from Kubernetes. With force the

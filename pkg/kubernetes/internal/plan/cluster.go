@@ -120,6 +120,7 @@ type Report struct {
 
 	Ready    bool   `json:"ready,omitempty"`
 	NotReady string `json:"notReady,omitempty"` // why
+	Pressure string `json:"pressure,omitempty"` // conditions such as DiskPressure, under which a Ready node evicts pods
 	Serving  bool   `json:"serving,omitempty"`  // its API server is ready
 
 	OldBridge bool `json:"oldBridge,omitempty"` // boxd's is box0, which no add-on knows

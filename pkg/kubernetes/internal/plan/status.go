@@ -32,6 +32,8 @@ func (c Cluster) State(m Member) (state string, done bool) {
 		// Without a network add-on, it is the operator who makes the nodes ready.
 		ownNetwork := !c.Spec.Has(Flannel) && !c.Spec.Adopted
 		return "NotReady: " + m.NotReady, ownNetwork
+	case m.Pressure != "": // it must not hold up the operator's commands
+		return "Ready, with " + m.Pressure, true
 	}
 	return "Ready", true
 }
@@ -44,13 +46,16 @@ func (c Cluster) isBehind(m Member) bool {
 }
 
 // Done reports whether the cluster is what the spec asks for, on all nodes that are up.
-func (c Cluster) Done() bool {
+func (c Cluster) Done() bool { return c.NodesAreDone() && len(c.Unusable()) == 0 }
+
+// NodesAreDone is Done, whether DNS and the add-ons work or not.
+func (c Cluster) NodesAreDone() bool {
 	_, busy := c.staying().first(func(m Member) bool {
 		_, done := c.State(m)
 		return m.Live && !done
 	})
 	_, serves := c.Leader()
-	return !busy && serves && c.Progress.Applied == c.Spec.Release() && len(c.Unusable()) == 0
+	return !busy && serves && c.Progress.Applied == c.Spec.Release()
 }
 
 // Unusable returns what is wrong with DNS and the add-ons, as the leader sees them.
@@ -110,6 +115,8 @@ func (c Cluster) Problem(m Member) string {
 		return "its API server is not ready"
 	case !m.Ready:
 		return "NotReady: " + m.NotReady
+	case m.Pressure != "":
+		return "it has " + m.Pressure
 	}
 	if leader, _ := c.Leader(); leader.Name == m.Name {
 		return strings.Join(c.Unusable(), "; ")

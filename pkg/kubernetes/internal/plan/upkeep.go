@@ -17,7 +17,7 @@ func upkeep(c Cluster, self Member, f Facts) (steps []Step) {
 			steps = append(steps, s)
 		}
 	}
-	add(WriteNetwork, c.Spec.Has(Flannel) && f.NetworkStale)
+	add(WriteNetwork, f.NetworkStale)
 	add(Register, f.NodeMissing >= RegisterAfter)
 	if self.Joined != ControlPlane {
 		add(Enroll, self.Lapsed && f.HasToken)

@@ -13,8 +13,10 @@ type Workload struct {
 	Namespace string
 	Resource  string // deployments or daemonsets
 	App       string // its pods' label k8s-app
-	// Optional is for what the operator may replace with something of another name.
+	// Optional is for what the operator may delete or turn off, for something of another name.
 	Optional bool
+	// Parts are the API's paths of other objects, without which it counts as deleted.
+	Parts []string
 
 	Err     error // it could not be read
 	Deleted bool
@@ -45,6 +47,15 @@ type Observed struct {
 	DNSErr     error
 }
 
+// Err returns why something could not be read.
+func (o Observed) Err() error {
+	err := o.DNSErr
+	for _, w := range o.Workloads {
+		err = cmp.Or(err, w.Err)
+	}
+	return err
+}
+
 // A Verdict is a control-plane node's view of DNS and the add-ons.
 type Verdict struct {
 	Applied  string   `json:"applied"` // Progress.Applied BEFORE the API was read
@@ -54,10 +65,9 @@ type Verdict struct {
 
 // Workloads returns those that a spec needs, without any observation.
 func (s Spec) Workloads() []Workload {
-	ownNetwork := !s.Has(Flannel) && !s.Adopted
 	needed := []Workload{
 		{Name: string(CoreDNS), Namespace: "kube-system", Resource: "deployments", App: "kube-dns", Optional: true},
-		{Name: string(KubeProxy), Namespace: "kube-system", Resource: "daemonsets", App: "kube-proxy", Optional: ownNetwork},
+		{Name: string(KubeProxy), Namespace: "kube-system", Resource: "daemonsets", App: "kube-proxy", Optional: !s.Has(Flannel)},
 	}
 	for _, addon := range s.Addons {
 		w := Workload{Name: string(addon), Namespace: "kube-system", Resource: "deployments", App: string(addon)}
@@ -65,7 +75,9 @@ func (s Spec) Workloads() []Workload {
 		case Flannel:
 			w.Resource = "daemonsets"
 		case LocalPath:
-			w.Namespace = "corebox-local-path"
+			w.Namespace, w.Parts = "corebox-local-path", []string{"/apis/storage.k8s.io/v1/storageclasses/local-path"}
+		case MetricsServer:
+			w.Parts = []string{"/api/v1/namespaces/kube-system/services/metrics-server", "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.metrics.k8s.io"}
 		}
 		needed = append(needed, w)
 	}
@@ -100,6 +112,7 @@ func (c Cluster) Judge(now time.Time, seen Observed) *Verdict {
 }
 
 func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
+	isOff := w.Nodes == 0 && len(w.Pods) == 0
 	switch {
 	case w.Err != nil:
 		return "cannot read its state: " + w.Err.Error()
@@ -109,6 +122,8 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 		return notInstalled
 	case w.Changed:
 		return "it is being rolled out"
+	case isOff && w.Optional:
+		return ""
 	}
 	ready := 0
 	for _, pod := range w.Pods {

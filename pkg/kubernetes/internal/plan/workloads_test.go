@@ -37,3 +37,30 @@ func TestOldBridgeMattersOnlyToOtherNetworks(t *testing.T) {
 	require.Len(t, c.Warnings(), 1)
 	require.Contains(t, c.Warnings()[0], "c has the bridge box0")
 }
+
+func TestKubeProxyIsOptionalWithoutFlannel(t *testing.T) {
+	for _, spec := range []Spec{{}, {Adopted: true}} {
+		c := Cluster{Spec: spec}
+		problems := func(deleted bool, nodes int) []string {
+			proxy := spec.Workloads()[1]
+			proxy.Deleted, proxy.Nodes = deleted, nodes
+			return c.Judge(now, Observed{DNS: true, Workloads: []Workload{proxy}}).Problems
+		}
+		require.Empty(t, problems(true, 0))
+		require.Empty(t, problems(false, 0), "its nodeSelector matches no node")
+		require.Equal(t, []string{"kube-proxy: no pod is ready"}, problems(false, 1))
+	}
+}
+
+func TestPressureIsAProblemThatHoldsUpNoCommand(t *testing.T) {
+	c := running()
+	c.each("a", func(m *Member) { m.Pressure = "DiskPressure" })
+	require.Equal(t, "it has DiskPressure", c.Problem(c.Members[0]))
+	require.True(t, c.Done())
+}
+
+func TestFlannelsConfigurationGoesWithIt(t *testing.T) {
+	c := running()
+	c.Spec.Addons = nil
+	require.Contains(t, Next(*c, Facts{Name: "a", Now: now, NetworkStale: true}).Steps, WriteNetwork)
+}

@@ -70,6 +70,9 @@ spec:
     metadata: {labels: {k8s-app: local-path}}
     spec:
       serviceAccountName: local-path
+      # It must be able to delete the volume that has filled the disk.
+      priorityClassName: system-cluster-critical
+      tolerations: [{key: node.kubernetes.io/disk-pressure, operator: Exists}]
       containers:
         - name: provisioner
           image: docker.io/rancher/local-path-provisioner:v0.0.37
