@@ -23,7 +23,7 @@ const suiteDir = "../../build/peers/e2e" // what releases/build fills
 
 // TestKubernetesConformance runs Kubernetes' conformance suite on a control-plane node and a worker.
 // Every test has to pass, except those that docs/compat-kubernetes.txt lists. A whole run keeps its
-// report beside that list, and writes the list anew from it.
+// report beside that list, and writes the list anew from it. A partial run that changes the list adds its report.
 func TestKubernetesConformance(t *testing.T) {
 	c := newCluster(t, 1, false)
 	c.Step("enable", func() {
@@ -92,7 +92,7 @@ func (c *cluster) importSuiteImages() {
 }
 
 // runSuite leaves the suite's output and report in build/logs.
-func (c *cluster) runSuite() []result {
+func (c *cluster) runSuite() report {
 	first := c.Nodes[0]
 	kubeconfig := c.Dir + "/kubeconfig"
 	c.Write(kubeconfig, first.Run("nodectl kubernetes kubeconfig"))
@@ -113,23 +113,31 @@ func (c *cluster) runSuite() []result {
 	c.Check(output.Close())
 
 	text := strings.NewReplacer(c.Source, ".", c.Dir, "LAB").Replace(c.Read(logs + "/conformance.json"))
-	report := parseReport(c.T, text)
-	if *focus == "" {
-		keepReport(c.T, report)
+	return parseReports(c.T, text)[0]
+}
+
+// keep updates the reports and the list of failures.
+func (c *cluster) keep(run report) {
+	reports := []report{run}
+	if *focus != "" {
+		reports = append(parseReports(c.T, readDocument(c.T, keptReport)), run)
 	}
-	return report.SpecReports
+	former := c.Read(failureList)
+	list := listFailures(former, latest(reports))
+	if *focus == "" || list != former {
+		keepReports(c.T, reports)
+		c.Write(failureList, list)
+	}
 }
 
 // judge compares the results with the list of tests that fail.
-func (c *cluster) judge(results []result) {
+func (c *cluster) judge(run report) {
 	listed := map[string]bool{}
 	for line := range strings.Lines(c.Read(failureList)) {
 		listed[strings.TrimSpace(line)] = true
 	}
-	if *focus == "" {
-		c.Write(failureList, listFailures(c.Read(failureList), results))
-	}
-	for _, r := range results {
+	c.keep(run)
+	for _, r := range run.SpecReports {
 		switch {
 		case r.State == "passed" && listed[r.name()]:
 			c.T.Errorf("%s\npasses now, and was in %s", r.name(), failureList)
@@ -137,7 +145,7 @@ func (c *cluster) judge(results []result) {
 			c.T.Errorf("%s %s\n%s: %.600s", r.LeafNodeType, r.name(), r.State, r.Failure.Message)
 		}
 	}
-	passed, ran := count(results)
+	passed, ran := count(run.SpecReports)
 	c.T.Logf("%d of the %d tests passed", passed, ran)
 	if ran == 0 {
 		c.T.Error("no test has run")

@@ -8,17 +8,20 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 const (
 	failureList = "../../docs/compat-kubernetes.txt"
-	keptReport  = "../../docs/compat-kubernetes.json.gz" // of the last whole run
+	keptReport  = "../../docs/compat-kubernetes.json.gz" // of the last whole run, then of the partial ones that changed a result
 )
 
 // A report is Ginkgo's on the conformance suite, without the tests' output.
@@ -63,26 +66,43 @@ func count(results []result) (passed, ran int) {
 	return passed, ran
 }
 
-// parseReport drops the thousands of end-to-end tests that are not for conformance.
-func parseReport(t *testing.T, text string) report {
-	var reports []report
-	err := json.Unmarshal([]byte(text), &reports)
-	if err != nil || len(reports) != 1 {
-		t.Fatalf("ginkgo has reported on %d suites: %v", len(reports), err)
+// parseReports drops the tests that were skipped, which include thousands that are not for conformance.
+func parseReports(t *testing.T, text string) (reports []report) {
+	require.NoError(t, json.Unmarshal([]byte(text), &reports))
+	require.NotEmpty(t, reports)
+	for i := range reports {
+		reports[i].SpecReports = slices.DeleteFunc(reports[i].SpecReports, func(r result) bool {
+			isConformant := r.State == "passed" && strings.Contains(r.name(), "[Conformance]")
+			return !r.hasFailed() && !isConformant
+		})
 	}
-	r := reports[0]
-	r.SpecReports = slices.DeleteFunc(r.SpecReports, func(r result) bool {
-		return !r.hasFailed() && !strings.Contains(r.name(), "[Conformance]")
-	})
-	return r
+	return reports
 }
 
-func keepReport(t *testing.T, r report) {
+// latest returns each test's result in the last report that has one.
+func latest(reports []report) []result {
+	byName := map[string]result{}
+	for _, run := range reports {
+		for _, r := range run.SpecReports {
+			byName[r.name()] = r
+		}
+	}
+	return slices.Collect(maps.Values(byName))
+}
+
+// readDocument passes plain text through, and decompresses the rest.
+func readDocument(t *testing.T, path string) string {
+	text, err := exec.Command("gzip", "--decompress", "--stdout", "--force", path).Output()
+	require.NoError(t, err, path)
+	return string(text)
+}
+
+func keepReports(t *testing.T, reports []report) {
 	var packed bytes.Buffer
 	zip := gzip.NewWriter(&packed)
 	encoder := json.NewEncoder(zip)
 	encoder.SetIndent("", " ")
-	if err := encoder.Encode([]report{r}); err != nil {
+	if err := encoder.Encode(reports); err != nil {
 		t.Fatal(err)
 	}
 	if err := zip.Close(); err != nil {
@@ -130,24 +150,14 @@ func TestListFailures(t *testing.T) {
 	}
 }
 
-// TestManualFollowsReport compares the list of failures and the published counts with the report that is kept.
+// TestManualFollowsReport compares the list of failures and the published counts with the reports that are kept.
 func TestManualFollowsReport(t *testing.T) {
-	read := func(path string) string {
-		text, err := exec.Command("gzip", "--decompress", "--stdout", "--force", path).Output() // it passes plain text through
-		if err != nil {
-			t.Fatalf("cannot read %s: %v", path, err)
-		}
-		return string(text)
-	}
-	results, list := parseReport(t, read(keptReport)).SpecReports, read(failureList)
-	if want := listFailures(list, results); list != want {
-		t.Errorf("by the report, %s is:\n%s", failureList, want)
-	}
-	passed, ran := count(results)
-	for page, format := range map[string]string{"kubernetes.md": "%d of the %d tests", "compatibility.md": "| %d of %d |"} {
-		want := fmt.Sprintf(format, passed, ran)
-		if !strings.Contains(read("../../docs/"+page), want) {
-			t.Errorf("%s does not say %q", page, want)
-		}
-	}
+	reports, list := parseReports(t, readDocument(t, keptReport)), readDocument(t, failureList)
+	require.Equal(t, listFailures(list, latest(reports)), list)
+	passed, ran := count(latest(reports))
+	atFirst, _ := count(reports[0].SpecReports)
+	manual := strings.Join(strings.Fields(readDocument(t, "../../docs/kubernetes.md")), " ")
+	require.Contains(t, manual, fmt.Sprintf("%d of the %d tests", passed, ran))
+	require.Contains(t, manual, fmt.Sprintf("%d passed in one run", atFirst))
+	require.Contains(t, readDocument(t, "../../docs/compatibility.md"), fmt.Sprintf("| %d of %d", passed, ran))
 }
