@@ -91,7 +91,7 @@ func (c *cluster) checkThresholds() {
 func (c *cluster) checkBrokenDNS() {
 	first := c.Nodes[0]
 	first.Run("kubectl scale -n kube-system deployment/coredns --replicas 0")
-	first.Await("coredns: no pod is ready", "nodectl kubernetes status 2>&1 || true")
+	first.Await("kube-dns has no ready endpoint", statusOutput)
 	first.Await("unhealthy", "nodectl nodes || true")
 	first.Run("kubectl scale -n kube-system deployment/coredns --replicas 2")
 	first.Await("", "nodectl kubernetes status")
@@ -100,7 +100,7 @@ func (c *cluster) checkBrokenDNS() {
 // checkDeletedDNS leaves the agent no time to notice before the command.
 func (c *cluster) checkDeletedDNS() {
 	first := c.Nodes[0]
-	c.T.Log(first.Run(`kubectl delete -n kube-system deployment/coredns service/kube-dns daemonset/kube-proxy
+	c.T.Log(first.Run(`kubectl delete -n kube-system deployment/coredns service/kube-dns
 		nodectl kubernetes enable`))
 	first.Run("nodectl kubernetes status")
 	first.Await("10.96.0.1", inShop+"nslookup -type=a kubernetes.default.svc.cluster.local.")

@@ -21,6 +21,7 @@ func TestKubernetesCluster(t *testing.T) {
 	c.Step("Services and DNS", c.checkServices)
 	c.Step("Helm", c.checkHelm)
 	c.Step("metrics", c.checkMetrics)
+	c.Step("broken add-ons", c.checkBrokenAddons)
 	c.Step("closed ports", c.checkClosedPorts)
 	c.Step("keys", c.checkKeys)
 	c.Step("StatefulSet", c.checkStatefulSet)

@@ -30,18 +30,20 @@ const (
 	registryHost = lab.Gateway + ":5000"
 	addonsDir    = "../../build/kubernetes-addons/"
 	testImage    = "busybox:test"
+	unusedImage  = "unused:test"
 
 	// sources are the options with which `enable` uses the test's mirror and registry.
 	sources = " --mirror http://" + lab.Gateway + " --registry " + registryHost
 )
 
-// From 1.35, kubeadm refuses a host with cgroup v1. The mirror therefore has a script in its place, which
-// skips that check on such a host, and runs the node's copy of the real one. The version follows both.
+// kubeadm refuses a host with one CPU, and from 1.35 one with cgroup v1. The mirror therefore has a script in its
+// place, which skips each check on such a host, and runs the node's copy of the real one. The version follows both.
 const (
 	realKubeadm     = "/var/usrlocal/bin/kubeadm-"
 	tolerantKubeadm = `#!/bin/sh
 case "$1 $2" in
 "init --config" | "join --config" | "upgrade apply" | "upgrade node")
+	test "$(nproc)" -gt 1 || set -- "$@" --ignore-preflight-errors NumCPU
 	test -e /sys/fs/cgroup/cgroup.controllers || set -- "$@" --ignore-preflight-errors SystemVerification ;;
 esac
 exec ` + realKubeadm
@@ -97,6 +99,8 @@ func (c *cluster) push(image, programs string) {
 		files = []string{"/bin/busybox"}
 	case "pause":
 		files, config.Entrypoint = []string{"/bin/busybox"}, []string{"true"}
+	case "unused":
+		files, config.Entrypoint = []string{"/bin/busybox"}, []string{"echo"}
 	case "kube-proxy":
 		files = append(files, "/usr/sbin/nft")
 	case "coredns": // conda-forge's is older than kubeadm's, and does not know the cache's option `disable`
