@@ -98,9 +98,10 @@ func (o Operator) await(ctx context.Context, watched func(plan.Member) bool, don
 				return c, nil
 			}
 			leader, _ := c.Leader()
-			installing := c.AddonsDue() || leader.Step == plan.ApplyAddons // its report is from before that
+			installing := c.AddonsDue() || leader.Step == plan.ApplyAddons
+			outdated := installing || leader.Generation != c.Spec.Generation // its verdict may advise the command that runs
 			for _, problem := range c.Unusable() {
-				if !installing && !said[problem] {
+				if !outdated && !said[problem] {
 					said[problem] = true
 					o.Say("  waiting: " + problem)
 				}
