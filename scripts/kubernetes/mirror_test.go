@@ -41,8 +41,9 @@ const (
 const (
 	realKubeadm     = "/var/usrlocal/bin/kubeadm-"
 	tolerantKubeadm = `#!/bin/sh
-case "$1 $2" in
-"init --config" | "join --config" | "upgrade apply" | "upgrade node")
+case "$*" in
+"upgrade node phase "*) ;;
+"init --config "* | "join --config "* | "upgrade apply"* | "upgrade node"*)
 	test "$(nproc)" -gt 1 || set -- "$@" --ignore-preflight-errors NumCPU
 	test -e /sys/fs/cgroup/cgroup.controllers || set -- "$@" --ignore-preflight-errors SystemVerification ;;
 esac
