@@ -89,11 +89,7 @@ func Main(c *cli.Call) error {
 		if update && !newer(new.Mtim, old.Mtim) {
 			return false
 		}
-		if existing == 'n' {
-			return false
-		}
-		if existing == 'i' && !c.Ask("overwrite %s", to) {
-			c.Fail()
+		if existing == 'n' || existing == 'i' && !c.Ask("overwrite %s", to) {
 			return false
 		}
 		mayUnlink := copier.Force || copier.Unlink || existing == 'i' || backup.IsOn()

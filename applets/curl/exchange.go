@@ -280,7 +280,7 @@ func (x *exchange) copy(body io.Reader) error {
 		case err == io.EOF:
 			return nil
 		case errors.Is(err, io.ErrUnexpectedEOF) && x.response.ContentLength > 0:
-			return failf(18, "end of response with %d bytes missing", x.response.ContentLength-x.received)
+			return failf(18, "transfer closed with %d bytes remaining to read", x.response.ContentLength-x.received)
 		case errors.Is(err, io.ErrUnexpectedEOF):
 			return failf(18, "transfer closed with outstanding read data remaining")
 		case err != nil:

@@ -35,7 +35,7 @@ func (x *exchange) late(err error) error {
 		if port == "" {
 			port = map[string]string{"http": "80", "https": "443"}[x.url.Scheme]
 		}
-		return failf(7, "Failed to connect to %s port %s after %d ms: Could not connect to server", host, port, passed)
+		return failf(7, "Failed to connect to %s port %s after %d ms: Couldn't connect to server", host, port, passed)
 	}
 	return err
 }

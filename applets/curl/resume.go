@@ -60,7 +60,7 @@ func (x *exchange) checkResumed() (isComplete bool, err error) {
 	case x.status() == http.StatusRequestedRangeNotSatisfiable, x.status() == http.StatusOK && x.response.ContentLength == x.offset:
 		return true, nil
 	case !fails && !strings.HasPrefix(x.response.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", x.offset)):
-		return false, failf(33, "HTTP server does not seem to support byte ranges. Cannot resume.")
+		return false, failf(33, "HTTP server doesn't seem to support byte ranges. Cannot resume.")
 	}
 	return false, nil
 }

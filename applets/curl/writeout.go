@@ -103,7 +103,7 @@ func (x *exchange) variable(name string, failed error) string {
 		case "url_effective", "url":
 			return x.url.String()
 		case "scheme":
-			return x.url.Scheme
+			return strings.ToUpper(x.url.Scheme)
 		}
 	}
 	if x.response != nil {

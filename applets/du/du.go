@@ -137,7 +137,7 @@ func (n *counter) leave(f *tree.File) error {
 	switch {
 	case n.inodes:
 		amount = 1
-	case n.apparent && (f.Kind() == unix.S_IFREG || f.Kind() == unix.S_IFLNK):
+	case n.apparent && (isDirectory || f.Kind() == unix.S_IFREG || f.Kind() == unix.S_IFLNK):
 		amount = uint64(stat.Size)
 	case n.apparent:
 		amount = 0

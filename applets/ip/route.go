@@ -59,7 +59,7 @@ func (f routeFilter) matches(r route) bool {
 	within := func(outer, inner netip.Prefix) bool {
 		return outer.Bits() <= inner.Bits() && outer.Masked().Contains(inner.Addr())
 	}
-	return (f.device < 0 || r.uses(f.device)) &&
+	return (f.device < 0 || f.device == int(r.Attrs.Uint(unix.RTA_OIF))) &&
 		(f.table < 0 || f.table == r.table) &&
 		(f.protocol < 0 || f.protocol == r.protocol) &&
 		(f.scope < 0 || f.scope == r.scope) &&

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -163,16 +162,10 @@ func routeMetrics(out *record, metrics netx.Attrs) {
 	}
 }
 
-// A nexthop is one way of a multipath route.
-type nexthop struct {
-	device, weight int
-	flags          uint32
-	attrs          netx.Attrs
-}
-
-// nexthops decodes the ways of a multipath route; each begins with a struct rtnexthop.
-func (r route) nexthops() (hops []nexthop) {
+// nexthops prints the ways of a multipath route; each begins with a struct rtnexthop.
+func (t *tool) nexthops(out *record, r route) {
 	const headerLen = 8
+	hops := []object{}
 	for rest := r.Attrs[unix.RTA_MULTIPATH]; len(rest) >= headerLen; {
 		length := int(binary.NativeEndian.Uint16(rest))
 		if length < headerLen || length > len(rest) {
@@ -182,32 +175,20 @@ func (r route) nexthops() (hops []nexthop) {
 		if err != nil {
 			break
 		}
-		hops = append(hops, nexthop{device: int(binary.NativeEndian.Uint32(rest[4:])), weight: int(rest[3]) + 1, flags: uint32(rest[2]), attrs: attrs})
-		rest = rest[min((length+3)&^3, len(rest)):]
-	}
-	return hops
-}
-
-// uses reports whether any way of a route leaves through a device.
-func (r route) uses(device int) bool {
-	return device == int(r.Attrs.Uint(unix.RTA_OIF)) || slices.ContainsFunc(r.nexthops(), func(h nexthop) bool { return h.device == device })
-}
-
-func (t *tool) nexthops(out *record, r route) {
-	hops := []object{}
-	for _, h := range r.nexthops() {
 		hop := object{}
 		out.printf("\n\tnexthop ")
-		t.gateway(&hop, out, h.attrs)
-		device := t.linkName(h.device)
+		t.gateway(&hop, out, attrs)
+		device := t.linkName(int(binary.NativeEndian.Uint32(rest[4:])))
 		hop.set("dev", device)
 		out.printf("dev %s ", device)
 		if r.family != unix.AF_MPLS {
-			hop.set("weight", h.weight)
-			out.printf("weight %d ", h.weight)
+			weight := int(rest[3]) + 1
+			hop.set("weight", weight)
+			out.printf("weight %d ", weight)
 		}
-		hopFlags(&hop, out, h.flags)
+		hopFlags(&hop, out, uint32(rest[2]))
 		hops = append(hops, hop)
+		rest = rest[min((length+3)&^3, len(rest)):]
 	}
 	if len(hops) > 0 {
 		out.set("nexthops", hops)

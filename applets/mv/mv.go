@@ -77,7 +77,6 @@ func (m mover) move(from, to string) error {
 		case m.made[to] && !m.backup.IsNumbered():
 			return m.made.Check(from, to)
 		case !m.mayReplace(to, target):
-			m.call.Fail()
 			return nil
 		}
 	}

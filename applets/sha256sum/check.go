@@ -59,8 +59,7 @@ func (r *run) check(lists []string) error {
 
 func (r *run) print(name, result string, wrong bool) {
 	if !r.status && (wrong || !r.quiet) {
-		mark, name := escape(name)
-		fmt.Fprintf(r.call.Out, "%s%s: %s\n", mark, name, result)
+		fmt.Fprintf(r.call.Out, "%s: %s\n", name, result)
 	}
 }
 

@@ -73,8 +73,8 @@ func Main(c *cli.Call) error {
 			return err
 		}
 		escaped := ""
-		if !zero {
-			escaped, name = escape(name)
+		if !zero && strings.ContainsAny(name, "\\\n") {
+			escaped, name = `\`, strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(name)
 		}
 		if tagged {
 			fmt.Fprintf(c.Out, "%s%s (%s) = %s%s", escaped, r.tag, name, digest, end)
@@ -83,14 +83,6 @@ func Main(c *cli.Call) error {
 		}
 		return nil
 	})
-}
-
-// escape returns a name that fits on a line, and the mark that begins the line if it had to be changed.
-func escape(name string) (mark, escaped string) {
-	if !strings.ContainsAny(name, "\\\n") {
-		return "", name
-	}
-	return `\`, strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(name)
 }
 
 func (r *run) digest(in io.Reader) (string, error) {

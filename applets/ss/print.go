@@ -39,7 +39,7 @@ func (q *query) print(sockets []netx.Socket) error {
 	first := true
 	for i := range columns {
 		c := &columns[i]
-		if i == 0 && oneKind || i == 1 && oneState || c.heading == "Process" && !q.processes {
+		if i == 0 && oneKind || i == 1 && oneState {
 			c.width = -1
 			continue
 		}

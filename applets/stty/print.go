@@ -17,7 +17,7 @@ type lines struct {
 }
 
 func (l *lines) add(word string) {
-	if l.used > 0 && l.used+len(word) >= l.width {
+	if l.used > 0 && l.used+len(word) > l.width {
 		l.end()
 	}
 	if l.used > 0 {
