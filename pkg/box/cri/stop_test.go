@@ -8,7 +8,7 @@ import (
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// A kubelet does this for a pod that is deleted again with a shorter grace period.
+// Without the overtaking, the second stop never returns.
 func TestShorterStopOvertakes(t *testing.T) {
 	client, _ := serve(t)
 	ctx, config := t.Context(), podConfig(t)

@@ -195,9 +195,12 @@ func apply(ctx context.Context, c *plan.Cluster, o Options, exists bool) error {
 	isFixed := s.Adopted || begun || c.Progress.Created
 	// An operator who has deleted Flannel has another network.
 	flannelChanges := s.Has(plan.Flannel) != before.Has(plan.Flannel) && !slices.Contains(c.MissingAddons(), plan.Flannel)
-	otherNetwork := s.PodNetwork != before.PodNetwork || s.ServiceNetwork != before.ServiceNetwork || flannelChanges
+	otherNetwork := s.PodNetwork != before.PodNetwork || s.ServiceNetwork != before.ServiceNetwork
 	if isFixed && otherNetwork {
-		return errors.New("the networks of a cluster, and whether it has flannel, cannot be changed")
+		return errors.New("the networks of a cluster cannot be changed")
+	}
+	if isFixed && flannelChanges {
+		return errors.New("flannel cannot be added to a cluster, nor left out until you have deleted its DaemonSet")
 	}
 
 	wanted := cmp.Or(o.Version, s.Version.String())
