@@ -81,13 +81,13 @@ func valuesOf(lines []string, key string) (values []string) {
 func agree(key string, ours, theirs []string) bool {
 	const absent = ` passwordauthentication kbdinteractiveauthentication permitemptypasswords hostbasedauthentication
 		gssapiauthentication gssapikeyexchange kerberosauthentication x11forwarding permituserrc permittunnel ignorerhosts
-		ignoreuserknownhosts permituserenvironment usepam usedns printlastlog compression pidfile hostkeyagent hostkey `
+		ignoreuserknownhosts permituserenvironment usepam usedns printlastlog compression pidfile hostkeyagent hostkey debianbanner `
 	switch {
 	case len(ours) == 0 || len(theirs) == 0 || slices.Contains(strings.Fields(absent), key):
 		return true
 	case key == "ciphers" || key == "macs" || strings.HasSuffix(key, "algorithms"):
 		return len(beyond(strings.Split(ours[0], ","), strings.Split(theirs[0], ","))) == 0
-	case key == "ipqos" || key == "hostcertificate": // spelled as they were given
+	case key == "ipqos" || key == "hostcertificate" || key == "persourcepenalties": // spelled as they were given
 		return true
 	case key == "subsystem": // we serve SFTP by default
 		return len(beyond(theirs, ours)) == 0

@@ -42,7 +42,7 @@ var keywords = sync.OnceValue(func() map[string]keyword {
 		"maxstartups":           {global, "64", single(checkStartups)},
 		"persourcemaxstartups":  {global, "none", orNone(single(checkCount))},
 		"persourcenetblocksize": {global, "32:64", single(checkBlockSize)},
-		"persourcepenalties":    {global, "yes", each(checkPenalty)},
+		"persourcepenalties":    {global, "yes", checkPenalties},
 		"maxauthtries":          {inMatch | vital, "6", single(checkPort)},
 		"banner":                {inMatch, "none", single(anything)},
 		"versionaddendum":       {wholeLine, "none", single(checkAddendum)},

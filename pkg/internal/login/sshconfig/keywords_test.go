@@ -38,7 +38,7 @@ func TestHowBadALineIs(t *testing.T) {
 			AuthenticationMethods hostbased; HostbasedAuthentication yes | UseDNS yes; DenyUsers a@10.*,::1 b; Match Host 10.* User a; Banner a`,
 		Invalid: `LoginGraceTime 1x | LoginGraceTime m | LoginGraceTime 9999w | MaxStartups 0 | MaxStartups 1:2 | MaxStartups 0:1:1 | MaxStartups 1:101:1
 			MaxStartups 2:1:1 | PerSourceMaxStartups none 1 | PerSourceMaxStartups x | PerSourceNetBlockSize 33 | PerSourceNetBlockSize 33:1
-			PerSourceNetBlockSize 1:129 | PerSourcePenalties x | VersionAddendum é | RekeyLimit 15 | RekeyLimit 1e3 | RekeyLimit G | RekeyLimit 1G x
+			PerSourceNetBlockSize 1:129 | PerSourcePenalties x | PerSourcePenalties yes no | VersionAddendum é | RekeyLimit 15 | RekeyLimit 1e3 | RekeyLimit G | RekeyLimit 1G x
 			RekeyLimit 1G 1h 1 | RekeyLimit 9999999999T | StreamLocalBindMask 8 | StreamLocalBindMask 1000 | SetEnv =a | AcceptEnv A=b | AcceptEnv A ""
 			IPQoS x | IPQoS 1 2 3 | ChannelTimeout =1 | ChannelTimeout a= | PermitTunnel No | SyslogFacility x | GSSAPIKexAlgorithms a | StrictModes maybe
 			AuthorizedKeysFile a% | AuthorizedKeysCommand /a | AuthorizedKeysCommand /a %s; AuthorizedKeysCommandUser a | Ciphers aes* | HostKeyAlgorithms x*

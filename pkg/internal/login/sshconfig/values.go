@@ -210,9 +210,12 @@ func checkBlockSize(text string) error {
 	return errors.Join(checkRange(v4, 0, 32), checkRange(v6, 0, 128))
 }
 
-func checkPenalty(text string) error {
-	if text != "yes" && text != "no" && !strings.Contains(text, ":") {
-		return fmt.Errorf("%q is not yes, no or NAME:VALUE", text)
+func checkPenalties(args []string) error {
+	for _, text := range args {
+		isSwitch := len(args) == 1 && (text == "yes" || text == "no")
+		if !isSwitch && !strings.Contains(text, ":") {
+			return fmt.Errorf("%q is not NAME:VALUE, or a yes or no that stands alone", text)
+		}
 	}
 	return nil
 }
