@@ -15,18 +15,23 @@ import (
 	"testing"
 )
 
-// addWorkstation returns a host that is no node, with the credentials alice. Its bin/ has the build for
-// macOS and Windows, compiled for Linux.
+// addWorkstation returns a host whose bin/ has the build for macOS and Windows, compiled for Linux.
 func (l *lab) addWorkstation() *node {
-	t := l.t
-	w := &node{Node: l.Add(), t: t}
-	w.Env = []string{"COREBOX_ROOT=", "NODECTL_CREDENTIALS=" + w.Root.Path("alice")}
+	t, w := l.t, l.addHost()
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-tags=client,netgo,osusergo,urfave_cli_no_docs", "-o", w.Root.Path("bin/corebox"), "../..")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
 	w.sh("for name in nodectl kvctl NodeCtl.EXE; do ln -s corebox bin/$name; done")
+	return w
+}
+
+// addHost returns a host that is no node, with the credentials alice.
+func (l *lab) addHost() *node {
+	t := l.t
+	w := &node{Node: l.Add(), t: t}
+	w.Env = []string{"COREBOX_ROOT=", "NODECTL_CREDENTIALS=" + w.Root.Path("alice")}
 	l.first.MustRun("nodectl", "credentials", "alice", "--dir", w.Root.Path("alice"))
 	var listener net.Listener
 	must(t, w.Do(func() (err error) {
