@@ -63,8 +63,10 @@ func (b *Builder) unmountSnapshots() error {
 	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(filepath.Clean(os.TempDir())))
 	for _, m := range mounts {
 		const snapshots = "/snapshots/snapshots/"
-		dir, _, isBind := strings.Cut(m.Root, snapshots) // relative to its file system
-		if isBind && dir != "" && strings.HasSuffix(b.dir, dir) || strings.Contains(m.VFSOptions, "="+b.dir+snapshots) {
+		// dir is relative to its file system, whose top may be below our root directory or above it.
+		dir, _, isBind := strings.Cut(m.Root, snapshots)
+		isOurDir := dir != "" && strings.HasSuffix(b.dir, dir) || strings.HasSuffix(dir, b.dir)
+		if isBind && isOurDir || strings.Contains(m.VFSOptions, "="+b.dir+snapshots) {
 			err = errors.Join(err, removeTemporary(m.Mountpoint))
 		}
 	}
