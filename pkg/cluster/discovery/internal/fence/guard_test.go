@@ -2,26 +2,16 @@ package fence
 
 import (
 	"context"
-	"fmt"
 	"os"
-	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
-
-const ttl = 30 * time.Second
-
-func aLock() lockfile.Lock {
-	return lockfile.Lock{Name: "worker", Units: []string{"worker.service"}, TTL: ttl}
-}
 
 func TestATermEndsBeforeItsLease(t *testing.T) {
 	term := Term{Lock: aLock(), Expires: ttl}
@@ -33,116 +23,118 @@ func TestATermEndsBeforeItsLease(t *testing.T) {
 	require.False(t, Term{}.Running(0))
 }
 
-// A node has one unit, and a clock that only the test moves.
-type node struct {
-	Files
-	t        *testing.T
-	clock    atomic.Int64
-	stubborn bool // the unit ignores all but SIGKILL
-
-	mu      sync.Mutex
-	running bool
-	verbs   []string
+// A story is what happens to a guard, and the events that follow, as node.note writes them.
+type story struct {
+	prepare func(*node)
+	want    string
 }
 
-func newNode(t *testing.T) *node {
-	n := &node{t: t}
-	n.Files = Files{Root: t.TempDir(), Name: "worker", System: System{Now: func() time.Duration { return time.Duration(n.clock.Load()) }, Systemctl: n.systemctl}}
-	require.NoError(t, n.SetTerm(Term{Lock: aLock(), Expires: ttl}))
-	return n
+func (s story) check(n *node) {
+	s.prepare(n)
+	events, err := n.guard()
+	require.NoError(n.t, err)
+	require.Equal(n.t, s.want, strings.Join(events, "; "))
 }
 
-func (n *node) systemctl(ctx context.Context, args ...string) (string, error) {
-	verb, _, _ := strings.Cut(strings.Join(args, " "), " -- ")
-	n.mu.Lock()
-	n.verbs = append(n.verbs, verb)
-	stops := verb == "stop" && !n.stubborn || verb == "kill --signal=KILL"
-	n.running = (n.running || verb == "start") && !stops
-	state := map[bool]string{true: "active", false: "inactive"}[n.running]
-	n.mu.Unlock()
-	if verb == "stop" && n.stubborn {
-		<-ctx.Done()
-	}
-	return fmt.Sprintf("Id=worker.service\nLoadState=loaded\nActiveState=%s\n", state), nil
-}
-
-func (n *node) did(verb string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Contains(n.verbs, verb)
-}
-
-func (n *node) await(verb string) {
-	n.t.Helper()
-	require.Eventually(n.t, func() bool { return n.did(verb) }, time.Minute, time.Millisecond, verb)
-}
-
-// guard starts one. ended waits until it has left nothing.
-func (n *node) guard() (ended func()) {
-	done := make(chan error, 1)
-	go func() { done <- Guard(context.Background(), n.Files, storetest.Quiet()) }()
-	return func() {
-		n.t.Helper()
-		select {
-		case err := <-done:
-			require.NoError(n.t, err)
-		case <-time.After(time.Minute):
-			n.t.Fatal("the guard goes on")
-		}
-		require.Equal(n.t, Idle, n.Phase())
-		require.NoFileExists(n.t, n.Root+lockfile.HeldFile(n.Name))
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		require.False(n.t, n.running)
+func checkStories(t *testing.T, stories map[string]story) {
+	for name, s := range stories {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { s.check(newNode(t)) }) })
 	}
 }
 
-func TestAGuardStopsItsUnits(t *testing.T) {
+const started = "0 start: starting held; "
+
+func TestWhenAGuardStopsItsUnits(t *testing.T) {
+	const atOnce = started + "1 stop: stopping; 1 kill: stopping; 1 end:"
 	changed := aLock()
 	changed.Units = []string{"other.service"}
-	for name, event := range map[string]func(*node) error{
-		"without a renewal":   func(n *node) error { n.clock.Store(int64(ttl * 2 / 3)); return nil },
-		"when the term ends":  func(n *node) error { return n.SetTerm(Term{Lock: aLock(), Expires: ttl, Ending: true}) },
-		"without a term":      func(n *node) error { return n.RemoveTerm() },
-		"with a damaged term": func(n *node) error { return os.WriteFile(n.path(TermExtension), []byte("{"), 0o644) },
-		"for other units":     func(n *node) error { return n.SetTerm(Term{Lock: changed, Expires: ttl}) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n := newNode(t)
-			ended := n.guard()
-			n.await("start")
-			require.FileExists(t, n.Root+lockfile.HeldFile(n.Name))
-			require.NoError(t, event(n))
-			ended()
-			require.True(t, n.did("stop"))
-		})
+	after := func(event func(*node)) func(*node) { return func(n *node) { n.at(1, func() { event(n) }) } }
+	checkStories(t, map[string]story{
+		"without a renewal": {func(n *node) { n.look(30, "look") }, started + "30 look: active held; 60 stop: stopping; 60 kill: stopping; 60 end:"},
+		"after one renewal": {
+			after(func(n *node) { n.renew(Term{Lock: aLock(), Expires: ttl + 5*time.Second}) }), started + "65 stop: stopping; 65 kill: stopping; 65 end:",
+		},
+		"when the term ends":  {after(func(n *node) { n.renew(Term{Lock: aLock(), Expires: ttl, Ending: true}) }), atOnce},
+		"without a term":      {after(func(n *node) { require.NoError(n.t, n.RemoveTerm()) }), atOnce},
+		"with a damaged term": {after(func(n *node) { require.NoError(n.t, os.WriteFile(n.path(TermExtension), []byte("{"), 0o644)) }), atOnce},
+		"for other units":     {after(func(n *node) { n.renew(Term{Lock: changed, Expires: ttl}) }), atOnce},
+		"when it is told to":  {after(func(n *node) { n.stop() }), atOnce},
+	})
+}
+
+func TestWhenAGuardStartsNothing(t *testing.T) {
+	checkStories(t, map[string]story{
+		"it comes late":             {func(*node) { time.Sleep(ttl * 2 / 3) }, "60 stop: stopping; 60 kill: stopping; 60 end:"},
+		"there is no term":          {func(n *node) { require.NoError(n.t, n.RemoveTerm()) }, "0 end:"},
+		"the last one had started":  {func(n *node) { n.resume(Active); n.at(1, n.stop) }, "1 stop: stopping; 1 kill: stopping; 1 end:"},
+		"the last one was stopping": {func(n *node) { n.resume(Stopping) }, "0 stop: stopping; 0 kill: stopping; 0 end:"},
+	})
+}
+
+func TestAGuardEndsOnlyWhenNothingRuns(t *testing.T) {
+	stopping := func(prepare func(*node)) func(*node) { return func(n *node) { n.resume(Stopping); prepare(n) } }
+	const stopped = "0 stop: stopping; "
+	checkStories(t, map[string]story{
+		"a unit that ignores SIGTERM": {stopping(func(n *node) { n.takes["stop"] = time.Hour }), stopped + "81 kill: stopping; 81 end:"},
+		"a term that is extended meanwhile": {stopping(func(n *node) {
+			n.takes["stop"] = 100 * time.Second
+			n.at(1, func() { n.renew(Term{Lock: aLock(), Expires: 2 * ttl, Ending: true}) })
+		}), stopped + "100 kill: stopping; 100 end:"},
+		"a unit that outlives SIGKILL": {stopping(func(n *node) { n.diesAt = 3 * time.Second }), stopped + "0 kill: stopping; 3 end:"},
+		"a systemd that hangs": {stopping(func(n *node) {
+			n.downUntil = 100 * time.Second
+			n.addContainer("ours", container{lock: "worker"})
+		}), "81 kill ours: stopping; 100 kill: stopping; 100 end:"},
+		"a container that outlives SIGKILL": {stopping(func(n *node) {
+			n.takes["stop --no-block"] = time.Millisecond
+			n.addContainer("ours", container{lock: "worker", diesAt: 3 * time.Second})
+		}), stopped + "0 kill ours: stopping; 0 kill: stopping; 3 end:"},
+		"other containers": {stopping(func(n *node) {
+			n.addContainer("exited", container{lock: "worker", dead: true})
+			n.addContainer("new", container{})
+			n.addContainer("theirs", container{lock: "other"})
+		}), stopped + "0 kill: stopping; 0 end with new with theirs:"},
+	})
+}
+
+func TestOnlyAnEnabledUnitOutlivesItsRemovedLock(t *testing.T) {
+	const (
+		enabled = "WantedBy=multi-user.target\n"
+		guarded = "DropInPaths=/run/systemd/generator/worker.service.d/" + lockfile.DropIn + "\n"
+		stopped = "0 stop: stopping; 0 kill ours: stopping; 0 kill: stopping; 0 end:"
+	)
+	with := func(removed bool, properties string) func(*node) {
+		return func(n *node) {
+			n.renew(Term{Lock: aLock(), Expires: ttl, Ending: true, Removed: removed})
+			n.resume(Active)
+			n.addContainer("ours", container{lock: "worker"})
+			n.properties, n.takes["stop --no-block"] = properties, time.Millisecond
+		}
 	}
-}
-
-func TestAGuardKillsWhatOutlastsTheTerm(t *testing.T) {
-	t.Parallel()
-	n := newNode(t)
-	n.stubborn = true
-	ended := n.guard()
-	n.await("start")
-	n.clock.Store(int64(ttl*9/10 - time.Millisecond))
-	n.await("stop")
-	require.Equal(t, Stopping, n.Phase())
-	require.False(t, n.did("kill --signal=KILL"))
-	n.clock.Store(int64(ttl * 9 / 10))
-	ended()
-}
-
-func TestAGuardThatComesLateStartsNothing(t *testing.T) {
-	n := newNode(t)
-	n.clock.Store(int64(ttl * 2 / 3))
-	n.guard()()
-	require.False(t, n.did("start"))
+	checkStories(t, map[string]story{
+		"enabled":            {with(true, enabled), "0 end with the unit with ours:"},
+		"not enabled":        {with(true, ""), stopped},
+		"under another lock": {with(true, enabled+guarded), stopped},
+		"the lock stays":     {with(false, enabled), stopped},
+	})
 }
 
 func TestAnUnreadableStateMayHaveUnitsRunning(t *testing.T) {
-	n := newNode(t)
-	require.NoError(t, os.WriteFile(n.path(stateExtension), []byte("{"), 0o644))
-	require.Equal(t, Stopping, n.Phase())
+	f := Files{Root: t.TempDir(), Name: "worker"}
+	require.NoError(t, f.SetTerm(Term{}))
+	require.Equal(t, Idle, f.Phase())
+	require.NoError(t, os.WriteFile(f.path(stateExtension), []byte("{"), 0o644))
+	require.Equal(t, Stopping, f.Phase())
+}
+
+func TestOnlyUnitsThatMayRunAreStrays(t *testing.T) {
+	var stopped []string
+	s := System{Systemctl: func(_ context.Context, args ...string) (string, error) {
+		if args[0] == "stop" {
+			stopped = args[2:]
+		}
+		return "Id=a\nActiveState=inactive\n\nId=b\nActiveState=activating\n\nId=c\nActiveState=failed\n", nil
+	}}
+	require.NoError(t, s.StopStrays(t.Context(), lockfile.Lock{Units: []string{"a.service", "b.service", "c.service"}}))
+	require.Equal(t, []string{"b"}, stopped)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
-	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
 
@@ -51,8 +50,9 @@ func (s System) killUnits(units []string) (gone bool) {
 // KillContainers kills those with the label of the lock. It works without boxd, which may hang.
 // It reports whether any was still running.
 func (f Files) KillContainers(log *logrus.Entry) (found bool) {
-	containers := runtime.Runtime{Root: filepath.Join(f.Root, engineDir(f.Root), "runtime")}
-	entries, _ := os.ReadDir(containers.Root) // missing if boxd has never run
+	dir := filepath.Join(f.Root, engineDir(f.Root), "runtime")
+	containers := f.Runtime(dir)
+	entries, _ := os.ReadDir(dir) // missing if boxd has never run
 	for _, entry := range entries {
 		c, err := containers.State(entry.Name())
 		if err != nil || c.PID == 0 || c.Annotations[lockfile.Label] != f.Name {

@@ -7,20 +7,33 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/box/runtime"
 )
 
-// A System is the clock and the systemd of a node.
+// A System is the clock, the systemd and the container runtime of a node.
 type System struct {
 	Now func() time.Duration
 	// Systemctl returns the standard output, also with an error.
 	Systemctl func(ctx context.Context, args ...string) (string, error)
+	// Runtime returns the one whose state is in a directory.
+	Runtime func(dir string) Runtime
+}
+
+// A Runtime is what the guard needs of runtime.Runtime.
+type Runtime interface {
+	State(id string) (runtime.State, error)
+	Kill(id string, signal syscall.Signal, all bool) error
 }
 
 // ThisSystem returns that of the node.
-func ThisSystem() System { return System{Now: sinceBoot, Systemctl: runSystemctl} }
+func ThisSystem() System {
+	return System{Now: sinceBoot, Systemctl: runSystemctl, Runtime: func(dir string) Runtime { return runtime.Runtime{Root: dir} }}
+}
 
 // sinceBoot is a clock that nobody can set, and that goes on during a suspend.
 func sinceBoot() time.Duration {

@@ -3,8 +3,14 @@ package lockqueue
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/testing/kvtest"
 )
 
 // Whoever is unfit, the queue comes to rest with one holder, which is fit if any node is.
@@ -31,4 +37,21 @@ func TestQueuesSettle(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAnUnreadableClaimKeepsItsPlace(t *testing.T) {
+	store := kvtest.New()
+	store.Put(Key("web", "z", "boot"), "{", 0)
+	store.Put(Key("web", "a", "boot"), `{"addresses":["192.0.2.9"]}`, 0)
+	store.Put(Key("db", "a", "boot"), `{"addresses":["192.0.2.9"]}`, 0)
+	q, err := Read(t.Context(), store.Client(), Prefix("web"))
+	require.NoError(t, err)
+	require.Equal(t, Yield, q.Role(Key("web", "z", "boot")))
+	require.Equal(t, Wait, q.Role(Key("web", "a", "boot")))
+	require.Equal(t, Wait, Queue{}.Role(Key("web", "a", "boot")))
+
+	q, err = Read(t.Context(), store.Client(), layout.Locks)
+	require.NoError(t, err)
+	require.Equal(t, "web", q.OwnerOf(netip.MustParseAddr("192.0.2.9")))
+	require.Empty(t, q.OwnerOf(netip.MustParseAddr("192.0.2.8")))
 }

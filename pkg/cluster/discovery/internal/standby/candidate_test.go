@@ -8,16 +8,19 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/kvtest"
 )
 
 // ttl outlasts every test, by the store's clock.
@@ -30,11 +33,16 @@ type node struct {
 	clock    time.Duration
 	restarts int
 	barred   bool
+	barErr   error
+
+	state     string   // of the unit
+	container bool     // one of the lock runs
+	failing   string   // a verb of systemctl
+	done      []string // what it has changed
 }
 
 // newNodes returns two that have queued in their order.
-func newNodes(t *testing.T) (a, b *node) {
-	store := storetest.Start(t).Client()
+func newNodes(t *testing.T, store *clientv3.Client) (a, b *node) {
 	a, b = newNode(t, store, "a"), newNode(t, store, "b")
 	a.step()
 	b.step()
@@ -44,12 +52,12 @@ func newNodes(t *testing.T) (a, b *node) {
 }
 
 func newNode(t *testing.T, store *clientv3.Client, name string) *node {
-	n := &node{t: t, clock: time.Hour}
+	n := &node{t: t, clock: time.Hour, state: "active"}
 	locks := &Locks{
 		Root: t.TempDir(), Node: name, Store: store, Log: storetest.Quiet(),
-		System:       fence.System{Now: func() time.Duration { return n.clock }, Systemctl: n.systemctl},
-		HasContainer: func(string) bool { return false },
-		IsBarred:     func(context.Context, string) (bool, error) { return n.barred, nil },
+		System:       fence.System{Now: func() time.Duration { return n.clock }, Systemctl: n.systemctl, Runtime: func(string) fence.Runtime { return n }},
+		HasContainer: func(string) bool { return n.container },
+		IsBarred:     func(context.Context, string) (bool, error) { return n.barred, n.barErr },
 	}
 	w := wish{lock: lockfile.Lock{Name: "worker", Units: []string{"worker.service"}, TTL: ttl}, drain: InService}
 	n.candidate = newCandidate(locks, w)
@@ -58,10 +66,23 @@ func newNode(t *testing.T, store *clientv3.Client, name string) *node {
 }
 
 func (n *node) systemctl(_ context.Context, args ...string) (string, error) {
-	if args[0] != "show" {
-		return "", nil
+	switch args[0] {
+	case n.failing:
+		return "", errors.New("systemd refuses")
+	case "show":
+		return fmt.Sprintf("Id=worker.service\nLoadState=loaded\nActiveState=%s\nNRestarts=%d\n", n.state, n.restarts), nil
 	}
-	return fmt.Sprintf("Id=worker.service\nLoadState=loaded\nActiveState=active\nNRestarts=%d\n", n.restarts), nil
+	n.done = append(n.done, args[0])
+	return "", nil
+}
+
+func (n *node) State(id string) (runtime.State, error) {
+	return runtime.State{ID: id, PID: 7, Annotations: map[string]string{lockfile.Label: "worker"}}, nil
+}
+
+func (n *node) Kill(string, syscall.Signal, bool) error {
+	n.done = append(n.done, "kill")
+	return nil
 }
 
 func (n *node) write(path, text string) {
@@ -97,7 +118,7 @@ func (n *node) step() {
 func (n *node) mayRun() bool { return n.files.Term().Running(n.clock) }
 
 func TestALockPassesOnOnlyAfterTheGuardHasEnded(t *testing.T) {
-	a, b := newNodes(t)
+	a, b := newNodes(t, storetest.Start(t).Client())
 	a.guardIs(fence.Active)
 	a.want(func(w *wish) { w.drain = Drained })
 	for _, phase := range []fence.Phase{fence.Active, fence.Starting, fence.Stopping} {
@@ -116,7 +137,7 @@ func TestALockPassesOnOnlyAfterTheGuardHasEnded(t *testing.T) {
 }
 
 func TestAHolderThatHasLostItsPlaceEndsItsTerm(t *testing.T) {
-	a, b := newNodes(t)
+	a, b := newNodes(t, storetest.Start(t).Client())
 	a.guardIs(fence.Active)
 	_, err := a.place.store.Revoke(t.Context(), a.place.lease)
 	require.NoError(t, err)
@@ -127,7 +148,7 @@ func TestAHolderThatHasLostItsPlaceEndsItsTerm(t *testing.T) {
 }
 
 func TestATermIsNotExtendedWithoutAQuorum(t *testing.T) {
-	a, _ := newNodes(t)
+	a, _ := newNodes(t, storetest.Start(t).Client())
 	before := a.files.Term()
 	a.clock += time.Minute
 	ctx, cancel := context.WithCancel(t.Context())
@@ -138,7 +159,7 @@ func TestATermIsNotExtendedWithoutAQuorum(t *testing.T) {
 }
 
 func TestANodeThatCannotStartTheServiceLeavesTheLockToOthers(t *testing.T) {
-	a, b := newNodes(t)
+	a, b := newNodes(t, kvtest.New().Client())
 	b.judge(project.LockVerdict{CannotStart: "it has no container"})
 	b.step()
 	a.want(func(w *wish) { w.drain = Drained })
@@ -163,7 +184,7 @@ func TestAServiceThatStaysBrokenLosesTheLock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a, _ := newNodes(t)
+			a, _ := newNodes(t, kvtest.New().Client())
 			a.guardIs(test.phase)
 			a.step()
 			var held []bool
@@ -179,7 +200,7 @@ func TestAServiceThatStaysBrokenLosesTheLock(t *testing.T) {
 }
 
 func TestABarredNodeTakesNoLock(t *testing.T) {
-	a, b := newNodes(t)
+	a, b := newNodes(t, kvtest.New().Client())
 	a.barred = true
 	a.clock += ttl // it was cut off
 	a.step()
