@@ -46,7 +46,7 @@ func findBootDisk() (string, error) {
 
 // examine refuses a disk that cannot be a half.
 func examine(bootDisk, device string) (target, error) {
-	found, err := installer.Inspect(device)
+	found, err := inspect(device)
 	if err != nil {
 		return target{}, err
 	}
@@ -54,12 +54,12 @@ func examine(bootDisk, device string) (target, error) {
 	if found.InUse && !isMember {
 		return target{}, fmt.Errorf("%s is in use", device)
 	}
-	own, err := disk.Open(bootDisk, os.O_RDONLY)
+	own, err := openDisk(bootDisk, os.O_RDONLY)
 	if err != nil {
 		return target{}, err
 	}
 	defer func() { _ = own.Close() }()
-	d, err := disk.Open(found.Path, os.O_RDONLY)
+	d, err := openDisk(found.Path, os.O_RDONLY)
 	if err != nil {
 		return target{}, err
 	}
@@ -73,7 +73,7 @@ func examine(bootDisk, device string) (target, error) {
 	case areHalves(bootDisk, found.Path):
 		t.loses = "a half of this mirror, which may have data that the other lacks"
 	default:
-		t.loses, err = installer.DataOn(found.Path)
+		t.loses, err = dataOn(found.Path)
 	}
 	return t, err
 }
@@ -219,7 +219,7 @@ func replace(ctx context.Context, bootDisk, path string, erase bool, say func(st
 	if err != nil {
 		return err
 	}
-	array, err := disk.Open(mirror.Device, os.O_RDONLY)
+	array, err := openDisk(mirror.Device, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func replace(ctx context.Context, bootDisk, path string, erase bool, say func(st
 	if err := mdadm(ctx, "", mirror.Device, "--remove", "failed"); err != nil {
 		return err
 	}
-	return installer.WriteHalf(path, attributes, say, func(partition string) error {
+	return writeHalf(path, attributes, say, func(partition string) error {
 		if err := mirror.Local.Note(path, errUnfinished); err != nil { // until it has the slots
 			return err
 		}

@@ -27,15 +27,25 @@ var errAllowed = errors.New("all guards are passed")
 // A rig is a node that runs from sda, the only disk in its array. sdb is blank.
 type rig struct {
 	*roottest.Root
-	t     *testing.T
-	other *os.File
+	t          *testing.T
+	own, other *os.File
+	array      uint32 // of the next half
+	addDisk    func(name string, size int64) *os.File
 }
 
+// newRig has loop devices, which the installer's own code examines.
 func newRig(t *testing.T) *rig {
 	r := &rig{Root: roottest.Enter(t), t: t}
+	r.addDisk = r.addLoopDisk
 	t.Cleanup(func() { mdadm = runMdadm })
 	mdadm = func(context.Context, string, ...string) error { return errAllowed }
-	r.makeHalf(r.addDisk("sda", layout.MinDisk), "sda", 0, 20, 0xffff)
+	r.boot()
+	return r
+}
+
+func (r *rig) boot() {
+	r.own = r.addDisk("sda", layout.MinDisk)
+	r.makeHalf(r.own, "sda", 0, 20, 0xffff)
 	r.other = r.addDisk("sdb", layout.MinDisk)
 	r.addDisk("md0", 64<<20)
 	r.AddPartition("sda", 1, gpt.Align)
@@ -43,10 +53,9 @@ func newRig(t *testing.T) *rig {
 	r.Write(esp.OriginFile, gpt.GUID{1}.String()+" /dev/sda1")
 	r.Mkdir(mirror.Dir)
 	r.setMember("sda", "in_sync")
-	return r
 }
 
-func (r *rig) addDisk(name string, size int64) *os.File {
+func (r *rig) addLoopDisk(name string, size int64) *os.File {
 	loop := r.AddLoopDevice(name, size)
 	var stat unix.Stat_t
 	require.NoError(r.t, unix.Fstat(int(loop.Fd()), &stat))
@@ -67,12 +76,14 @@ func (r *rig) write(d *os.File, at int64, data string) {
 // makeHalf gives a disk a STATE with a RAID superblock. A peerRole of 0xffff says that it has run alone.
 func (r *rig) makeHalf(d *os.File, name string, number, events uint32, peerRole uint16) {
 	table := gpt.New(gpt.GUID{2}, layout.MinDisk, 512)
-	state := gpt.Partition{Number: 6, Type: gpt.Var, ID: gpt.GUID{3}, Start: gpt.Align, Size: 128 << 20}
+	state := gpt.Partition{Number: 6, Type: gpt.Var, ID: gpt.GUID{3}, Start: gpt.Align, Size: 512 << 20}
 	table.Partitions = []gpt.Partition{state}
 	require.NoError(r.t, table.Write(d))
-	r.AddPartition(name, 6, state.Size)
+	if !r.Has("/dev/" + name + "6") {
+		r.AddPartition(name, 6, state.Size)
+	}
 	le, super := binary.LittleEndian, make([]byte, 4096)
-	for at, value := range map[int]uint32{0: 0xa92b4efc, 16: 7, 72: 1, 160: number, 200: events, 220: 2} {
+	for at, value := range map[int]uint32{0: 0xa92b4efc, 16: 7 + r.array, 72: 1, 160: number, 168: number + 1, 200: events, 220: 2} {
 		le.PutUint32(super[at:], value)
 	}
 	le.PutUint16(super[256+2*number:], uint16(number))

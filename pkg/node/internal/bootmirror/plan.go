@@ -13,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/node/config"
-	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 
 // leastSize holds a new STATE, plain or encrypted.
@@ -80,7 +79,7 @@ func Partner(bootDisk string, wanted config.Mirror) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	found, err := installer.Inspect(other.Device)
+	found, err := inspect(other.Device)
 	if err != nil {
 		return "", err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
+	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/internal/modules"
 )
 
@@ -34,8 +35,14 @@ var (
 	errDiverged = errors.New("has run without the other disk, and so has other data")
 )
 
-// Tests replace mdadm.
-var mdadm = runMdadm
+// Tests replace mdadm, and what works only on a block device.
+var (
+	mdadm     = runMdadm
+	openDisk  = disk.Open
+	inspect   = installer.Inspect
+	dataOn    = installer.DataOn
+	writeHalf = installer.WriteHalf
+)
 
 func runMdadm(ctx context.Context, root string, args ...string) error {
 	var output bytes.Buffer
@@ -103,7 +110,7 @@ func assemble(ctx context.Context, root, bootDisk string, choice mirror.Choice) 
 
 // withState opens a disk and finds its STATE.
 func withState(path string, flag int, use func(*disk.Disk, *gpt.Table, gpt.Partition) error) error {
-	d, err := disk.Open(path, flag)
+	d, err := openDisk(path, flag)
 	if err != nil {
 		return err
 	}
