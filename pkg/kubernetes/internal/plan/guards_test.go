@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWhichStepsNeedTheControlPlanesLock(t *testing.T) {
+	for _, step := range []Step{Pin, Create, Join, UpgradeCluster, UpgradeControlPlane, Renew, Restart} {
+		require.True(t, step.Exclusive(ControlPlane), step)
+		require.False(t, step.Exclusive(Worker), step)
+	}
+	require.False(t, Pull.Exclusive(ControlPlane))
+}
+
+func TestAnInterruptedJoinIsUndone(t *testing.T) {
+	c := running()
+	c.Spec.Disabled = true
+	c.each("a", blank)
+	require.Empty(t, Next(*c, Facts{Name: "a"}).Steps)
+	c.Members[0].Begun = true
+	require.Equal(t, []Step{Reset}, Next(*c, Facts{Name: "a"}).Steps)
+}
+
+func TestWhoGetsAJoinToken(t *testing.T) {
+	for name, c := range map[string]struct {
+		member Member
+		want   bool
+	}{
+		"a new worker":              {Member{Role: Worker, Granted: true, Live: true}, true},
+		"one that is down":          {Member{Role: Worker, Granted: true}, false},
+		"one that chose its label":  {Member{Role: Worker, Live: true}, false},
+		"one that has another role": {Member{Role: ControlPlane, Granted: true, Replica: true, Live: true, Report: Report{Joined: Worker, Lapsed: true}}, false},
+		"a lapsed control plane":    {Member{Role: ControlPlane, Granted: true, Replica: true, Live: true, Report: Report{Joined: ControlPlane, Lapsed: true}}, false},
+	} {
+		require.Equal(t, c.want, c.member.needsToken(), name)
+	}
+}
+
+func TestOnlyNodesThatHaveLeftAreDeleted(t *testing.T) {
+	c := running()
+	c.Departed, c.Strays, c.Spec.Leaving = []string{"x"}, []string{"z"}, []string{"a", "x", "y"}
+	require.Equal(t, []string{"x", "y"}, c.Gone())
+	require.NoError(t, c.CheckRemoval("y", false), "the command is repeated")
+	c.each("a", down)
+	require.ErrorContains(t, c.CheckRemoval("a", false), "use --force")
+}
+
+func TestWhichRequestsGetNoCertificate(t *testing.T) {
+	c := running()
+	c.Members[1].Granted, c.Members[2].Name = false, "kubernetes"
+	request := func(name, node string, csr x509.CertificateRequest) Request {
+		csr.Subject = pkix.Name{CommonName: "system:node:" + node}
+		der, err := x509.CreateCertificateRequest(nil, &csr, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+		require.NoError(t, err)
+		return Request{name, csr.Subject.CommonName, pem.EncodeToMemory(&pem.Block{Bytes: der})}
+	}
+	require.Equal(t, []string{"plain"}, c.Approvable([]Request{
+		request("plain", "a", x509.CertificateRequest{}),
+		request("a node that chose its label", "b", x509.CertificateRequest{}),
+		request("no node", "x", x509.CertificateRequest{}),
+		request("the API server's name", "kubernetes", x509.CertificateRequest{DNSNames: []string{"kubernetes"}}),
+		request("an email address", "a", x509.CertificateRequest{EmailAddresses: []string{"a@example.com"}}),
+		{"malformed", "system:node:a", pem.EncodeToMemory(&pem.Block{Bytes: []byte("text")})},
+	}))
+}
