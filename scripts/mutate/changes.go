@@ -59,7 +59,7 @@ func isLogical(e ast.Expr) bool { return hasOperator(ast.Unparen(e), token.LAND,
 // isOperand reports whether a value decides a branch, or is stored or passed on.
 func isOperand(e ast.Expr, parent ast.Node) bool {
 	switch parent := parent.(type) {
-	case *ast.IfStmt, *ast.CaseClause, *ast.ReturnStmt, *ast.CompositeLit, *ast.CallExpr:
+	case *ast.IfStmt, *ast.ForStmt, *ast.CaseClause, *ast.ReturnStmt, *ast.CompositeLit, *ast.CallExpr:
 		return true
 	case *ast.BinaryExpr:
 		return isLogical(parent)

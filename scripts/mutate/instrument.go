@@ -34,7 +34,7 @@ func (m mutant) String() string { return fmt.Sprintf("(line %d) %s", m.line, m.n
 // A program is a package with all its mutants, so that one test binary serves for all. The
 // environment says which of them is in effect.
 type program struct {
-	dir       string
+	target
 	overlay   map[string]string // contents by path
 	mutants   []mutant
 	lastID    int // 0 is no mutant
@@ -42,12 +42,13 @@ type program struct {
 	info      *types.Info
 }
 
-func instrument(dir string) (*program, error) {
+func instrument(t target) (*program, error) {
+	dir := t.dir
 	names, exports, err := list(dir)
 	if err != nil {
 		return nil, err
 	}
-	p := &program{dir: dir, overlay: map[string]string{}, positions: token.NewFileSet()}
+	p := &program{target: t, overlay: map[string]string{}, positions: token.NewFileSet()}
 	var files []*ast.File
 	for _, name := range names {
 		name = path.Join(dir, name)
@@ -123,7 +124,11 @@ func (p *program) addFile(file *ast.File) {
 		if t.IsType() {
 			return false
 		}
-		title := fmt.Sprintf("%s %s: %s", name, functionOf(stack), abridge(source[offset(labelled(e, stack).Pos()):offset(e.End())]))
+		function := name + " " + functionOf(stack)
+		if !p.mutates(function) {
+			return false
+		}
+		title := fmt.Sprintf("%s: %s", function, abridge(source[offset(labelled(e, stack).Pos()):offset(e.End())]))
 		changes := changesOf(p.info, e, stack)
 		if len(changes) > 0 {
 			seen[title]++

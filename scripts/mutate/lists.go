@@ -1,48 +1,105 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 )
 
-// A target is a line of packages.txt.
+// A target is a package of guards.txt.
 type target struct {
-	dir     string
-	limit   int      // of the mutants that survive without a reason
-	suites  []string // the packages whose tests guard it
-	without []string // tests that are too slow to run for each mutant
+	dir    string
+	suites []string // the packages whose tests run
+	guards []string // each is "DIR/FILE FUNCTION"; without any, all functions are mutated
+	tests  []string // names of tests and of their files; without any, all tests run
 }
 
-const noLimit = -1
-
-func parseTargets(text string) (targets []target, err error) {
+func parseGuards(text string) (targets []target, err error) {
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		if len(words) == 0 || words[0] == "#" {
 			continue
 		}
-		if words[0] == "without" && len(targets) > 0 {
-			last := &targets[len(targets)-1]
-			last.without = append(last.without, words[1:]...)
+		if !strings.HasPrefix(line, " ") {
+			targets = append(targets, target{dir: words[0], suites: words})
 			continue
 		}
-		if len(words) < 2 {
-			return nil, fmt.Errorf("packages.txt gives no limit for %s", words[0])
+		isKnown := words[0] == "tests" || path.Ext(words[0]) == ".go"
+		if len(targets) == 0 || len(words) < 2 || !isKnown {
+			return nil, fmt.Errorf("guards.txt has the line %q: below a package, write a file and its functions, or \"tests\" and their names", line)
 		}
-		t := target{dir: words[0], limit: noLimit, suites: slices.Concat(words[:1], words[2:])}
-		if words[1] != "-" {
-			t.limit, err = strconv.Atoi(words[1])
-			if err != nil || t.limit < 0 {
-				return nil, fmt.Errorf("packages.txt has the limit %q for %s: use a number, or -", words[1], t.dir)
-			}
+		last := &targets[len(targets)-1]
+		if words[0] == "tests" {
+			last.tests = append(last.tests, words[1:]...)
+			continue
 		}
-		targets = append(targets, t)
+		for _, function := range words[1:] {
+			last.guards = append(last.guards, path.Join(last.dir, words[0])+" "+function)
+		}
+	}
+	for _, t := range targets {
+		if len(t.guards) == 0 {
+			return nil, fmt.Errorf("guards.txt lists no function of %s", t.dir)
+		}
 	}
 	return targets, nil
+}
+
+// mutates takes "DIR/FILE FUNCTION".
+func (t target) mutates(function string) bool {
+	return len(t.guards) == 0 || slices.Contains(t.guards, function)
+}
+
+// testPattern returns the regular expression for the target's tests, or an error if one does not exist.
+func (t target) testPattern() (string, error) {
+	if len(t.tests) == 0 {
+		return "^(Test|Fuzz)", nil
+	}
+	byName := map[string][]string{} // of a test or a file
+	for _, dir := range t.suites {
+		files, _ := filepath.Glob(dir + "/*_test.go") // the pattern is valid
+		for _, file := range files {
+			functions, err := functionsIn(file)
+			if err != nil {
+				return "", err
+			}
+			for _, name := range functions {
+				if strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz") {
+					byName[name] = []string{name}
+					byName[path.Base(file)] = append(byName[path.Base(file)], name)
+				}
+			}
+		}
+	}
+	var tests []string
+	for _, name := range t.tests {
+		if len(byName[name]) == 0 {
+			return "", fmt.Errorf("guards.txt names a test that %s does not have: %s", t.dir, name)
+		}
+		tests = append(tests, byName[name]...)
+	}
+	return "^(" + strings.Join(tests, "|") + ")$", nil
+}
+
+// functionsIn includes the methods.
+func functionsIn(file string) (names []string, err error) {
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, declaration := range parsed.Decls {
+		if function, isFunction := declaration.(*ast.FuncDecl); isFunction {
+			names = append(names, function.Name.Name)
+		}
+	}
+	return names, nil
 }
 
 // parseSurvivors returns the reason for each mutant. In the text, a paragraph is a reason on
@@ -68,34 +125,25 @@ func parseSurvivors(text string) (map[string]string, error) {
 	return reasons, nil
 }
 
-// stale returns the names in survivors.txt that are of this package, and of no mutant.
-func (p *program) stale(reasons map[string]string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(reasons)), func(name string) bool {
-		file, _, _ := strings.Cut(name, " ")
-		return path.Dir(file) != p.dir || slices.ContainsFunc(p.mutants, func(m mutant) bool { return m.name == name })
-	})
+// guardOf takes the name of a mutant, and returns "DIR/FILE FUNCTION".
+func guardOf(mutant string) string {
+	guard, _, _ := strings.Cut(mutant, ":")
+	return guard
 }
 
-type tally struct{ killed, explained, unexplained int }
-
-// add counts a mutant, and returns what a person has to look at, or "".
-func (t *tally) add(m mutant, f fate, reasons map[string]string) string {
-	_, listed := reasons[m.name]
-	switch {
-	case f == killed:
-		t.killed++
-		if listed {
-			return "killed, and can leave survivors.txt: " + m.name
+// checkLists refuses a guard without mutants, of which a run would prove nothing, and a reason without its mutant.
+func (p *program) checkLists(reasons map[string]string) error {
+	var problems []error
+	for _, guard := range p.guards {
+		if !slices.ContainsFunc(p.mutants, func(m mutant) bool { return guardOf(m.name) == guard }) {
+			problems = append(problems, fmt.Errorf("guards.txt lists a function that does not exist, or has no mutant: %s", guard))
 		}
-	case listed:
-		t.explained++
-	default:
-		t.unexplained++
-		return fmt.Sprintf("%s %v", f, m)
 	}
-	return ""
-}
-
-func (t tally) String() string {
-	return fmt.Sprintf("%d mutants, %d killed, %d survive for a listed reason, %d without one", t.killed+t.explained+t.unexplained, t.killed, t.explained, t.unexplained)
+	for _, name := range slices.Sorted(maps.Keys(reasons)) {
+		exists := slices.ContainsFunc(p.mutants, func(m mutant) bool { return m.name == name })
+		if slices.Contains(p.guards, guardOf(name)) && !exists {
+			problems = append(problems, fmt.Errorf("survivors.txt has a mutant that no longer exists: %s", name))
+		}
+	}
+	return errors.Join(problems...)
 }

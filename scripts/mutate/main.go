@@ -1,6 +1,6 @@
-// Command mutate checks that fast tests guard the packages that erase, unseal, sign, admit or
-// filter. It makes one small change at a time, and reports those with which the tests still pass.
-// It compiles with an overlay, and never edits the tree. Run it in the repository's root.
+// Command mutate checks that fast tests notice every small change to a guard: a function that
+// erases, unseals, signs, admits, filters, fences or pins. It compiles with an overlay, and never
+// edits the tree. Run it in the repository's root.
 //
 // The tests run in bubblewrap, on a read-only host without a network, because a mutant may erase
 // the wrong thing. Tests that need a loop device or start a container cannot run there.
@@ -13,62 +13,65 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"time"
 )
 
-//go:embed packages.txt
-var packagesText string
+//go:embed guards.txt
+var guardsText string
 
 //go:embed survivors.txt
 var survivorsText string
 
 type options struct {
-	mutants     *regexp.Regexp
-	tests       string
-	sample      int
-	seed        uint64
-	list, retry bool
+	packages, mutants    *regexp.Regexp
+	whole, tests         string
+	sample               int
+	seed                 uint64
+	list, retry, verbose bool
 }
 
 func main() {
-	o, packages := options{mutants: regexp.MustCompile("")}, regexp.MustCompile("")
-	flag.TextVar(packages, "packages", packages, "mutate the packages of packages.txt that match this regular `expression` (default: those with a limit)")
+	o := options{packages: regexp.MustCompile(""), mutants: regexp.MustCompile("")}
+	flag.TextVar(o.packages, "packages", o.packages, "mutate only the packages of guards.txt that match this regular `expression`")
+	flag.StringVar(&o.whole, "whole", "", "mutate every function of the package in this `directory`, and only report the survivors")
 	flag.TextVar(o.mutants, "mutants", o.mutants, "run only the mutants whose names match this regular `expression`")
-	flag.StringVar(&o.tests, "run", "^(Test|Fuzz)", "run only the tests that match this regular `expression`")
+	flag.StringVar(&o.tests, "run", "", "run the tests that match this regular `expression`, instead of those in guards.txt")
 	flag.IntVar(&o.sample, "sample", 0, "run at most this many mutants of each package; 0 runs all")
 	flag.Uint64Var(&o.seed, "seed", 1, "chooses the sample")
 	flag.BoolVar(&o.list, "list", false, "print the mutants, and run nothing")
-	flag.BoolVar(&o.retry, "retry", false, "after adding tests: take what an earlier run has killed for killed")
+	flag.BoolVar(&o.retry, "retry", false, "after adding tests, or to resume: leave out the mutants that the last run has killed")
+	flag.BoolVar(&o.verbose, "v", false, "print how long each test takes, and how many mutants it has killed")
 	flag.Parse()
 	if flag.NArg() > 0 || o.sample < 0 {
 		flag.Usage()
 		os.Exit(2)
 	}
-	if err := o.run(packages); err != nil {
+	if err := o.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "mutate:", err)
 		os.Exit(1)
 	}
 }
 
-func (o options) run(packages *regexp.Regexp) error {
+func (o options) run() error {
 	reasons, err := parseSurvivors(survivorsText)
 	if err != nil {
 		return err
 	}
-	targets, err := parseTargets(packagesText)
+	if o.whole != "" {
+		dir := path.Clean(o.whole)
+		_, err := o.mutate(target{dir: dir, suites: []string{dir}}, reasons)
+		return err
+	}
+	targets, err := parseGuards(guardsText)
 	if err != nil {
 		return err
 	}
-	targets = slices.DeleteFunc(targets, func(t target) bool {
-		if packages.String() == "" {
-			return t.limit == noLimit
-		}
-		return !packages.MatchString(t.dir)
-	})
+	targets = slices.DeleteFunc(targets, func(t target) bool { return !o.packages.MatchString(t.dir) })
 	if len(targets) == 0 {
-		return errors.New("no package of scripts/mutate/packages.txt matches")
+		return errors.New("no package of scripts/mutate/guards.txt matches; -whole takes any other")
 	}
 	var failures []error
 	for _, t := range targets {
@@ -79,41 +82,48 @@ func (o options) run(packages *regexp.Regexp) error {
 	return errors.Join(failures...)
 }
 
-// check prints what becomes of a package's mutants, and fails if too many survive.
+// check fails if a mutant of a package's guards survives without a reason.
 func (o options) check(t target, reasons map[string]string) error {
+	survivors, err := o.mutate(t, reasons)
+	if err == nil && survivors > 0 {
+		return fmt.Errorf("%d mutants survive: add tests, and name them in guards.txt, or add reasons to survivors.txt", survivors)
+	}
+	return err
+}
+
+// mutate prints the mutants that survive without a reason, and counts them. Those with one do not run.
+func (o options) mutate(t target, reasons map[string]string) (survivors int, err error) {
 	start := time.Now()
-	p, err := instrument(t.dir)
+	p, err := instrument(t)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	for _, name := range p.stale(reasons) {
-		fmt.Println("no longer exists, and can leave survivors.txt:", name)
+	if err := p.checkLists(reasons); err != nil {
+		return 0, err
 	}
-	mutants := o.choose(p.mutants)
+	chosen := o.choose(p.mutants)
 	if o.list {
-		for _, m := range mutants {
+		for _, m := range chosen {
 			fmt.Println(m)
 		}
-		return nil
+		return 0, nil
 	}
-	results, err := openRecord(t, o.tests, o.retry)
+	results, err := openRecord(t.dir, o.retry)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err := p.try(t, o.tests, mutants, results); err != nil {
-		return err
+	mutants := slices.DeleteFunc(slices.Clone(chosen), func(m mutant) bool { return reasons[m.name] != "" })
+	if err := o.try(p, mutants, results); err != nil {
+		return 0, err
 	}
-	var count tally
 	for _, m := range mutants {
-		if remark := count.add(m, results.fates[m.name], reasons); remark != "" {
-			fmt.Println(remark)
+		if results.fates[m.name] != killed {
+			survivors++
 		}
 	}
-	fmt.Printf("%s: %v (%v)\n", t.dir, count, time.Since(start).Round(time.Second))
-	if t.limit != noLimit && count.unexplained > t.limit {
-		return fmt.Errorf("%d mutants survive, and packages.txt allows %d: add tests, or reasons to survivors.txt", count.unexplained, t.limit)
-	}
-	return nil
+	fmt.Printf("%s: %d mutants, %d killed, %d with a reason, %d survive without one (%v)\n",
+		t.dir, len(chosen), len(mutants)-survivors, len(chosen)-len(mutants), survivors, time.Since(start).Round(time.Second))
+	return survivors, nil
 }
 
 func (o options) choose(all []mutant) []mutant {

@@ -2,62 +2,58 @@ package main
 
 import (
 	"os"
-	"os/exec"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
-// This notices a renamed package or function without compiling anything.
+// This notices a renamed package, function or test without compiling anything.
 func TestListsNameWhatExists(t *testing.T) {
 	t.Chdir("../..")
-	targets, err := parseTargets(packagesText)
-	if err != nil {
-		t.Fatal(err)
-	}
+	targets, err := parseGuards(guardsText)
+	require.NoError(t, err)
+	var guards []string
 	for _, target := range targets {
-		if _, err := versionOf(target.suites, ""); err != nil {
-			t.Errorf("packages.txt: %v", err)
+		_, err := target.testPattern()
+		require.NoError(t, err)
+		for _, dir := range target.suites {
+			require.DirExists(t, dir)
 		}
-		for _, name := range target.without {
-			if exec.Command("git", "grep", "-q", "^func "+name+"(", "--", target.dir).Run() != nil {
-				t.Errorf("packages.txt leaves out a test that %s does not have: %s", target.dir, name)
-			}
-		}
+		guards = append(guards, target.guards...)
+	}
+	for _, guard := range guards {
+		file, function, _ := strings.Cut(guard, " ")
+		functions, err := functionsIn(file)
+		require.NoError(t, err)
+		require.Contains(t, functions, function, "guards.txt has to follow the guards of %s", file)
 	}
 	reasons, err := parseSurvivors(survivorsText)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name := range reasons {
-		place, _, _ := strings.Cut(name, ":")
-		file, function, _ := strings.Cut(place, " ")
-		source, _ := os.ReadFile(file) // a missing one has no function
-		listed := slices.ContainsFunc(targets, func(t target) bool { return t.dir == path.Dir(file) })
-		if !listed || !strings.Contains(string(source), " "+function+"(") {
-			t.Errorf("survivors.txt has a mutant that no longer exists: %s", name)
-		}
+		require.True(t, slices.Contains(guards, guardOf(name)), "survivors.txt has a mutant of no guard: %s", name)
 	}
+}
+
+func TestMalformedListsAreRefused(t *testing.T) {
+	for _, text := range []string{"p\n", "  a.go f\n", "p\n  a.go\n", "p\n  f g\n", "p\n  tests TestA\n"} {
+		_, err := parseGuards(text)
+		require.Error(t, err, text)
+	}
+	_, err := parseSurvivors("# why\na\n\nb\n")
+	require.ErrorContains(t, err, "no reason for b")
 }
 
 // inSample changes to a copy of the sample package, which is then the directory p.
-func inSample(t *testing.T) target {
+func inSample(t *testing.T, guards ...string) target {
 	dir := t.TempDir()
-	if err := os.CopyFS(dir+"/p", os.DirFS("testdata/sample")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.CopyFS(dir+"/p", os.DirFS("testdata/sample")))
 	t.Chdir(dir)
-	write(t, "go.mod", "module sample\n\ngo 1.24\n")
-	return target{dir: "p", suites: []string{"p"}}
-}
-
-func write(t *testing.T, name, text string) {
-	t.Helper()
-	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile("go.mod", []byte("module sample\n\ngo 1.24\n"), 0o644))
+	return target{dir: "p", suites: []string{"p"}, guards: guards}
 }
 
 // sampleFates has each mutant of the sample, after what its test does about it.
@@ -76,59 +72,85 @@ var sampleFates = []string{
 }
 
 func TestKindsOfMutants(t *testing.T) {
-	p, err := instrument(inSample(t).dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.EqualFunc(p.mutants, sampleFates, func(m mutant, want string) bool {
-		_, name, _ := strings.Cut(want, " ")
-		return m.name == "p/sample.go "+name
-	}) {
-		t.Errorf("got %v", p.mutants)
+	p, err := instrument(inSample(t))
+	require.NoError(t, err)
+	require.Len(t, p.mutants, len(sampleFates))
+	for i, m := range p.mutants {
+		_, name, _ := strings.Cut(sampleFates[i], " ")
+		require.Equal(t, "p/sample.go "+name, m.name)
 	}
 	o := options{mutants: regexp.MustCompile("decide"), sample: 2, seed: 7}
-	if chosen := o.choose(p.mutants); len(chosen) != 2 || !slices.Equal(chosen, o.choose(p.mutants)) {
-		t.Errorf("one seed chooses %v, and %v", chosen, o.choose(p.mutants))
+	require.Len(t, o.choose(p.mutants), 2)
+	require.Equal(t, o.choose(p.mutants), o.choose(p.mutants))
+}
+
+func TestOnlyGuardsAreMutatedAndEachHasAMutant(t *testing.T) {
+	p, err := instrument(inSample(t, "p/sample.go remove"))
+	require.NoError(t, err)
+	require.Len(t, p.mutants, 3)
+	require.NoError(t, p.checkLists(map[string]string{p.mutants[0].name: "why"}))
+	require.ErrorContains(t, p.checkLists(map[string]string{"p/sample.go remove: gone -> true": "why"}), "no longer exists")
+	for _, guard := range []string{"p/sample.go limit", "p/sample.go renamed"} {
+		p.guards = []string{guard}
+		require.ErrorContains(t, p.checkLists(nil), guard)
 	}
 }
 
-func TestARunResumesUntilAFileChanges(t *testing.T) {
+func TestTestsAreNamedOrInANamedFile(t *testing.T) {
 	sample := inSample(t)
-	knows := func(retry bool, want int) *record {
-		t.Helper()
-		r, err := openRecord(sample, "^Test", retry)
-		if err != nil || len(r.fates) != want {
-			t.Fatalf("got %v, %v; want %d fates", r, err, want)
-		}
+	for _, name := range []string{"TestDecide", "sample_test.go"} {
+		sample.tests = []string{name}
+		pattern, err := sample.testPattern()
+		require.NoError(t, err)
+		require.Equal(t, "^(TestDecide)$", pattern)
+	}
+	sample.tests = []string{"TestDecide", "TestRenamed"}
+	_, err := sample.testPattern()
+	require.ErrorContains(t, err, "TestRenamed")
+}
+
+func TestOnlyARetryKeepsKills(t *testing.T) {
+	t.Chdir(t.TempDir())
+	open := func(retry bool) *record {
+		r, err := openRecord("p", retry)
+		require.NoError(t, err)
 		return r
 	}
-	r := knows(false, 0)
-	for name, f := range map[string]fate{"a b": killed, "c d": survived} {
-		if err := r.add(mutant{name: name}, f); err != nil {
-			t.Fatal(err)
-		}
-	}
-	knows(false, 2)
-	write(t, "p/more_test.go", "package sample\n")
-	knows(false, 0)
-	if r := knows(true, 1); r.fates["a b"] != killed {
-		t.Errorf("a retry knows %v", r.fates)
-	}
+	r := open(false)
+	require.NoError(t, r.add(mutant{name: "a b"}, killed))
+	require.NoError(t, r.add(mutant{name: "c d"}, survived))
+	require.Equal(t, map[string]fate{"a b": killed}, open(true).fates)
+	require.Empty(t, open(false).fates)
+	require.Empty(t, open(true).fates)
 }
 
-func TestOnlyAReasonExcusesASurvivor(t *testing.T) {
-	if _, err := parseSurvivors("# why\na\n\nb\n"); err == nil {
-		t.Error("b needs no reason")
-	}
-	reasons, err := parseSurvivors("# why\na\n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got tally
-	for name, f := range map[string]fate{"a": survived, "b": survived, "c": killed, "d": unreached} {
-		got.add(mutant{name: name}, f, reasons)
-	}
-	if want := (tally{killed: 1, explained: 1, unexplained: 2}); got != want {
-		t.Errorf("got %v, want %v", got, want)
+func TestATimeoutOnABusyHostIsNoKill(t *testing.T) {
+	const usual = time.Second
+	fails, passes := outcome{took: usual}, outcome{passed: true, took: usual}
+	timesOut, crawls := outcome{took: 14 * usual}, outcome{passed: true, took: 20 * usual}
+	for name, c := range map[string]struct {
+		runs           []outcome // with the mutant, without it, and with it again
+		killed, judged bool
+	}{
+		"a survivor":                {[]outcome{passes}, false, true},
+		"a failed assertion":        {[]outcome{fails}, true, true},
+		"an endless loop":           {[]outcome{{endless: true, took: time.Hour}}, true, true},
+		"a mutant that hangs":       {[]outcome{timesOut, passes, timesOut}, true, true},
+		"a host that was busy":      {[]outcome{timesOut, passes, passes}, false, true},
+		"a host that is still busy": {[]outcome{timesOut, crawls, crawls}, false, true},
+		"a test that always fails":  {[]outcome{timesOut, timesOut}, false, false},
+	} {
+		done := 0
+		isKilled, err := isKilledBy(func(id int, expected time.Duration) (outcome, error) {
+			require.Equal(t, []int{7, 0, 7}[done], id, name)
+			if done == 2 {
+				require.Equal(t, c.runs[1].took, expected, name)
+			}
+			done++
+			return c.runs[done-1], nil
+		}, 7, usual)
+		require.Equal(t, c.killed, isKilled, name)
+		require.Equal(t, c.judged, err == nil, name)
+		require.Len(t, c.runs, done, name)
 	}
 }

@@ -6,37 +6,26 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
-func TestFatesAndLimit(t *testing.T) {
-	sample, o := inSample(t), options{mutants: regexp.MustCompile(""), tests: "^Test"}
-	sample.limit = 4
-	if err := o.check(sample, nil); err == nil || !strings.Contains(err.Error(), "5 mutants survive") {
-		t.Errorf("with a limit of 4: %v", err)
-	}
-	if err := o.check(sample, map[string]string{"p/sample.go decide: force: true -> false": "a reason"}); err != nil {
-		t.Errorf("with one reason: %v", err)
-	}
-	r, err := openRecord(sample, o.tests, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestFates(t *testing.T) {
+	p, err := instrument(inSample(t))
+	require.NoError(t, err)
+	r, err := openRecord(p.dir, false)
+	require.NoError(t, err)
+	require.NoError(t, options{}.try(p, p.mutants, r))
 	for _, line := range sampleFates {
 		want, name, _ := strings.Cut(line, " ")
-		if got := r.fates["p/sample.go "+name]; got != fate(want) {
-			t.Errorf("%s: %s, want %s", name, got, want)
-		}
+		require.Equal(t, fate(want), r.fates["p/sample.go "+name], name)
 	}
 }
 
-func TestTestsAreLeftOut(t *testing.T) {
-	targets, err := parseTargets("p 0\n  without TestOther\n  without TestDecide\n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	inSample(t)
-	o := options{mutants: regexp.MustCompile(""), tests: "^Test"}
-	if err := o.check(targets[0], nil); err == nil || !strings.Contains(err.Error(), "found no test") {
-		t.Errorf("without the only test: %v", err)
-	}
+func TestOnlyAReasonExcusesASurvivor(t *testing.T) {
+	sample, o := inSample(t, "p/sample.go decide"), options{mutants: regexp.MustCompile("")}
+	reasons := map[string]string{"p/sample.go decide: force: true -> false": "why"}
+	require.ErrorContains(t, o.check(sample, reasons), "1 mutants survive")
+	reasons["p/sample.go decide: remove(file) -> dropped"] = "why"
+	require.NoError(t, o.check(sample, reasons))
 }
