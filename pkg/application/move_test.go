@@ -57,6 +57,7 @@ func (n *node) killMove(to *node) {
 
 	// Nothing starts it while the store does not say where it belongs.
 	n.sh("box group compose boot")
+	n.refuses("nodectl run shop/db cat /named/rows", "is stopped while its data is copied")
 	n.runs("shop-web-1")
 	require.NoError(n.t, cmd.Process.Kill())
 	require.Error(n.t, cmd.Wait())

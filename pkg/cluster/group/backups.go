@@ -22,6 +22,7 @@ type Snapshot struct {
 	ID      string    `json:"id"` // restic's
 	Time    time.Time `json:"time"`
 	Paths   []string  `json:"paths"`
+	Tags    []string  `json:"tags"`
 }
 
 // planFor takes a draft without a text for the revision in effect. Without names, it returns all services that have backups.
@@ -100,7 +101,7 @@ func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Sn
 			return nil, fmt.Errorf("cannot list the backups of service %s: %w", s.Name, err)
 		}
 		for _, one := range reply.Snapshots {
-			all = append(all, Snapshot{s.Name, one.ID, one.Time, one.Paths})
+			all = append(all, Snapshot{s.Name, one.ID, one.Time, one.Paths, one.Tags})
 		}
 	}
 	return all, nil

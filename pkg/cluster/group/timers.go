@@ -14,12 +14,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
-// timerUnit also fires when it starts, for a run that no node was there for. The store says whether one is due.
+// timerUnit also fires when it starts, for a run that no node was there for, and now and then for one that has failed. The store says whether one is due.
 const timerUnit = `[Unit]
 Description=Schedule of the %s of %s/%s
 
 [Timer]
 OnActiveSec=1
+OnUnitInactiveSec=%.0f
 OnCalendar=%s
 AccuracySec=1
 `
@@ -47,7 +48,7 @@ func addTimers(config *butane, group string, services []project.Service) {
 		}
 		unit := tasks.Unit(group, s.Name)
 		timer := unit + ".timer"
-		config.add(dir+timer, 0o644, "inline", fmt.Sprintf(timerUnit, tasks.Kind(), group, s.Name, strings.Join(schedule.Calendar(), "\nOnCalendar=")))
+		config.add(dir+timer, 0o644, "inline", fmt.Sprintf(timerUnit, tasks.Kind(), group, s.Name, runs.RetryDelay.Seconds(), strings.Join(schedule.Calendar(), "\nOnCalendar=")))
 		config.add(dir+unit+".service", 0o644, "inline", fmt.Sprintf(taskUnit, tasks.Kind(), group, s.Name, project.ScheduledVerb, (s.StopGrace()+longGrace).Seconds()))
 		if tasks.Job != nil {
 			config.add(nodedconf.ServicesDir+"/"+tasks.Job.Lock+".lock", 0o644, "inline", "UNITS="+timer+"\n")

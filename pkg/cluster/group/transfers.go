@@ -53,6 +53,9 @@ func (c *Catalog) inEffect(ctx context.Context, group string) (plan, error) {
 	if _, _, err := c.History(group); err != nil {
 		return plan{}, err
 	}
+	if c.InEffect(group).Digest == "" {
+		return plan{}, fmt.Errorf("group %s has no revision in effect; see 'nodectl group history %[1]s'", group)
+	}
 	text, err := c.Document(ctx, group, c.InEffect(group))
 	if err != nil {
 		return plan{}, err

@@ -285,6 +285,17 @@ func TestAMovedServiceStartsWhileItsOldNodeLeavesTheGroup(t *testing.T) {
 	s.play("", "rolling a:v1+1> b:>v2+1+")
 }
 
+func TestAMovedServiceDoesNotWaitForItsDependencies(t *testing.T) {
+	s := newSite(t, 2)
+	files := app{program: "files", name: "files", nodes: "a", volume: "files", after: []string{"db"}}
+	s.deploy(1, database("a"), files)
+	s.take("ok a")
+	s.known.Handoffs = map[string]stage.Handoff{"v": {From: "a", To: "b", Services: []string{"files"}}}
+	files.nodes = "b"
+	s.deploy(1, database("a"), files)
+	s.play("", "rolling a:v1+3>v2+0+db.data. b:>v2+2+")
+}
+
 func TestAMoveThatFailsBeforeTheStartIsReverted(t *testing.T) {
 	s := newSite(t, 2)
 	s.deploy(1, database("a"), web("b"))

@@ -52,21 +52,30 @@ func TestBackups(t *testing.T) {
 		require.NoError(d.T, err)
 		require.Equal(d.T, "one\n", string(rows))
 	})
-	d.Step("an overdue backup is a problem until its timer makes up for it", func() {
-		addRow("two")
-		n.Run(fmt.Sprintf(`kvctl put /corebox/cluster/rollouts/runs/shop.store/node1/last '{"schedule": %q, "began": "2020-01-01T00:00:00Z"}' %s`, rarely, asNode))
-		n.Await("backup shop/store: the run of 2020-02-29 00:00 UTC is overdue", "nodectl nodes")
+	makeOverdue := func(more string) {
+		record := fmt.Sprintf(`{"schedule": %q, "began": "2020-01-01T00:00:00Z"%s}`, rarely, more)
+		n.Run("kvctl put /corebox/cluster/rollouts/runs/shop.store/node1/last '" + record + "' " + asNode)
+	}
+	catchUp := func() {
 		n.Run("systemctl restart backup-shop.store.timer")
 		n.Await("backup of store ("+rarely+"): last succeeded", "nodectl group status shop")
+	}
+	d.Step("an overdue backup is a problem until its timer makes up for it", func() {
+		makeOverdue("")
+		n.Await("backup shop/store: the run of 2020-02-29 00:00 UTC is overdue", "nodectl nodes")
+		catchUp()
+		addRow("two")
+		makeOverdue("")
+		catchUp()
 	})
 	d.Step("a restore keeps what it replaces", func() {
 		addRow("three")
 		d.succeed("group", "backup", "shop", "store")
 		var snapshots []struct{ ID string }
 		d.Check(json.Unmarshal([]byte(d.succeed("group", "snapshots", "shop", "store", "-o", "json")), &snapshots))
-		require.Len(d.T, snapshots, 2)
+		require.Len(d.T, snapshots, 3, "the last scheduled one, and both of the operator")
 		d.fail("has no snapshot 0123456789", "group", "restore", "shop", "store", "--snapshot", "0123456789")
-		d.succeed("group", "restore", "shop", "store", "--snapshot", snapshots[0].ID[:8])
+		d.succeed("group", "restore", "shop", "store", "--snapshot", snapshots[1].ID[:8])
 		require.Equal(d.T, "one\ntwo\nupload", n.Run("docker exec shop-store-1 cat /data/rows /srv/my-files/file"))
 		require.Equal(d.T, "one\ntwo\nthree", n.Run("cat /var/lib/docker/volumes/shop_data/_data.*.replaced/rows"))
 	})
@@ -75,7 +84,7 @@ func TestBackups(t *testing.T) {
 		instance, settings := n.Run("docker ps -q -f name=shop-db"), d.Read(d.Dir+"/shop/.env")
 		d.succeed("group", "backup", "shop", "db")
 		d.query(n, "insert into orders values (3)")
-		d.Write(d.Dir+"/shop/.env", settings+"DATABASE=absent\nAFTER_RESTORE=false\n")
+		d.Write(d.Dir+"/shop/.env", settings+"DATABASE=absent\nAFTER_RESTORE=false\nSTORE=vanished\n")
 		d.succeed("group", "set", "shop", "-f", "shop")
 		d.Write(d.Dir+"/shop/.env", settings)
 		d.fail("the dump command has exited with code 1", "group", "backup", "shop", "db")
@@ -85,8 +94,14 @@ func TestBackups(t *testing.T) {
 		require.Equal(d.T, "3\n", d.query(n, "select count(*) from orders"))
 		n.Await("[]", "echo [$(find /var/lib/corebox/compose /var/lib/docker/volumes/ -name '.corebox-staging-*')$(docker ps -aq -f name=restore)]")
 	})
+	d.Step("a timer does not create a repository that has vanished", func() {
+		makeOverdue(`, "succeeded": "2020-01-01T00:00:00Z"`)
+		n.Run("systemctl restart backup-shop.store.timer")
+		n.Await("would create the repository anew", "nodectl group status shop")
+	})
 	d.Step("the job runs each minute, and its failure is a problem", func() {
 		n.Await("reporting", "nodectl logs --unit job-shop.report.service")
+		d.fail("has a schedule", "run", "shop/report")
 		n.Run("touch " + reports + "broken")
 		n.Await("job shop/report: the last run has failed: it has exited with code 1", "nodectl nodes")
 		times := strings.Fields(n.Run("cat " + reports + "runs"))

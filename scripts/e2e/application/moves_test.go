@@ -46,6 +46,7 @@ func newDataWorld(t *testing.T) sequence.World {
 	w.startS3()
 	w.Check(w.Do("edit db backup yes"))
 	w.Check(w.Do("set shop"))
+	w.Check(w.Do("backup db"))
 	return w
 }
 
@@ -150,11 +151,15 @@ func (w *dataWorld) notePlace(f file, old status, program, node string) status {
 
 func (w *dataWorld) backUp(f file, program string) error {
 	before := w.witness.latest[program]
+	isCalm := w.away == nil && w.reported == "" && w.statuses()[f.project].Phase == "done"
 	output, err := w.nodectl("group", "backup", f.project, f.name(program))
 	w.T.Log(output)
 	if err == nil {
 		w.saved[f.name(program)] = before
 		w.backups[f.name(program)]++
+	}
+	if s := f.services[program]; err != nil && s["backup"] != "" && s.kind() == "data" && isCalm {
+		return sequence.Violated("failed backup", output)
 	}
 	return nil
 }

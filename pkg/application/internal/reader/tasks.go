@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -35,8 +36,8 @@ type backupSettings struct {
 	Live                                  bool
 }
 
-// pipefail makes `dump | gzip` fail with the dump, in the shells that have that option.
-const pipefail = "(set -o pipefail) 2>/dev/null && set -o pipefail; "
+// pipefail makes `dump | gzip` fail with the dump. A shell without that option exits, which is better than an empty backup.
+const pipefail = "set -o pipefail || exit; "
 
 // A commandLine is a list of words, or a text for the container's shell.
 type commandLine []string
@@ -44,7 +45,11 @@ type commandLine []string
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (c *commandLine) UnmarshalYAML(node *yaml.Node) error {
 	if node.Kind == yaml.ScalarNode {
-		*c = commandLine{"/bin/sh", "-c", pipefail + node.Value}
+		text := node.Value
+		if strings.Contains(strings.ReplaceAll(text, "||", ""), "|") {
+			text = pipefail + text
+		}
+		*c = commandLine{"/bin/sh", "-c", text}
 		return nil
 	}
 	return node.Decode((*[]string)(c))
@@ -85,6 +90,8 @@ func (b backupSettings) check() error {
 	switch {
 	case !isRemote && !strings.HasPrefix(b.Repository, "/"):
 		return errors.New("repository must be one of restic, such as s3:https://HOST/BUCKET, or an absolute path of the node")
+	case !isRemote && project.IsScratchPath(path.Clean(b.Repository)):
+		return errors.New("repository is in a directory for temporary files or logs; choose one that lasts")
 	case b.Password == "":
 		return errors.New("password is missing or empty; it encrypts the backups")
 	case (len(b.Dump) == 0) != (len(b.Restore) == 0):
@@ -128,6 +135,9 @@ func (d *draft) takeTasks() error {
 		return errors.New("a service with a backup must keep running; give the backup to another that mounts the same data")
 	case d.PerNode:
 		return errors.New("a service with a backup must have its data on one node")
+	}
+	if len(b.Dump) > 0 && d.config.HealthCheck == nil {
+		d.warnf("service %s has a dump and no healthcheck; unless its image has one, a restore would begin before the service is ready", d.Name)
 	}
 	environment := map[string]string{"RESTIC_PASSWORD": b.Password}
 	maps.Copy(environment, b.Environment)
@@ -198,6 +208,9 @@ func pinRestic(config types.ServiceConfig, s *project.Service, pin func(name str
 	}
 	if len(s.Data) == 0 {
 		return errors.New("it has a backup, but no volume or directory of its own")
+	}
+	if slices.ContainsFunc(s.Data, func(data string) bool { return strings.HasPrefix(path.Clean(b.Repository)+"/", data+"/") }) {
+		return errors.New("the repository of its backup is inside its data, which a restore would replace")
 	}
 	if _, err := pin(b.Image); err != nil {
 		return fmt.Errorf("%w; %s.backup.image names another image that has restic", err, extension)

@@ -9,12 +9,12 @@ import (
 func TestBackupsAndSchedules(t *testing.T) {
 	services, _, err := read(t, map[string]string{"compose.yaml": `
 services:
-  db: {image: a, volumes: [/data], x-corebox: {backup: {repository: /nas, password: canary, dump: dump all, restore: [load]}}}
+  db: {image: a, volumes: [/data], x-corebox: {backup: {repository: /nas, password: canary, dump: dump | gzip, restore: [load]}}}
   report: {image: a, x-corebox: {schedule: hourly}}`})
 	require.NoError(t, err)
 	backup := services["db"].Tasks().Backup
 	require.Equal(t, "daily", backup.Schedule)
-	require.Equal(t, []string{"/bin/sh", "-c", pipefail + "dump all"}, backup.Dump)
+	require.Equal(t, []string{"/bin/sh", "-c", pipefail + "dump | gzip"}, backup.Dump)
 	require.Equal(t, []string{"load"}, backup.Restore)
 	require.Contains(t, services["db"].Hidden, "canary")
 	require.Equal(t, "shop-report", services["report"].Tasks().Job.Lock)
@@ -26,6 +26,7 @@ func TestMistakesInBackupsAndSchedules(t *testing.T) {
 	for service, want := range map[string]string{
 		"x-corebox: {backup: daily}":                                   "must be a mapping",
 		"x-corebox: {backup: {password: canary}}":                      "repository must be",
+		"x-corebox: {backup: {repository: /tmp/b}}":                    "temporary files",
 		"x-corebox: {backup: {repository: /nas}}":                      "password is missing",
 		"x-corebox: {backup: {password: [canary]}}":                    "wrong type",
 		backup + ", retain: 3}}":                                       `no key "retain"`,

@@ -67,7 +67,7 @@ func (o *operation) expect(ctx context.Context, v *survey, mounts []transfer.Mou
 		}
 		arrivals, needed[dir] = append(arrivals, arrival{l, filepath.Join(dir, stagedName(m.Target))}), m.Bytes
 	}
-	if err := o.requireNoUser(ctx, o.local, locationsOf(arrivals), isStranger); err != nil {
+	if err := o.requireNoUser(ctx, o.local, locationsOf(arrivals), func(u user) bool { return isStranger(u) && !u.isOneOff }); err != nil {
 		return nil, err
 	}
 	return arrivals, requireSpace(needed)
@@ -125,7 +125,7 @@ func requireSpace(needed map[string]int64) error {
 
 // install replaces all of the data or, after a power cut too, none. The services that use it are started by the next turn or repair.
 func (o *operation) install(ctx context.Context, arrivals []arrival, revision int) error {
-	unlock, err := lock(ctx, o.local.Path(project.TurnLock))
+	unlock, err := o.lockBetweenJobs(ctx, locationsOf(arrivals), always)
 	if err != nil {
 		return err
 	}

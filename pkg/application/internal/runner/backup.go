@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,11 +23,11 @@ const startPatience = 2 * time.Minute
 
 // backUp saves a service, and forgets the snapshots that it no longer keeps. restic sees only data that is
 // complete and at rest, unless the service asks for a live backup.
-func (r repository) backUp(ctx context.Context) error {
+func (r repository) backUp(ctx context.Context, s series, mayCreate bool) error {
 	if err := r.saveJournal(); err != nil { // for restic's containers
 		return err
 	}
-	if err := r.open(ctx); err != nil { // BEFORE a service is stopped for nothing
+	if err := r.open(ctx, mayCreate); err != nil { // BEFORE a service is stopped for nothing
 		return err
 	}
 	gather := r.gatherFiles
@@ -39,17 +38,20 @@ func (r repository) backUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	args := r.own("backup")
+	own := []string{"--host", r.local.Group, "--tag", r.service.Name + "," + s.cluster + "," + s.kind}
+	args := append([]string{"backup"}, own...)
 	for _, m := range mounts {
 		args = append(args, m.Target)
 	}
-	if err := r.restic(ctx, nil, mounts, args...); err != nil || len(r.Keep) == 0 {
+	err = r.restic(ctx, nil, mounts, args...)
+	if exit, _ := errors.AsType[resticExit](err); exit.code == exitIncomplete {
+		tags := r.service.Name + "," + s.cluster + "," + incompleteTag
+		return errors.Join(err, r.restic(context.WithoutCancel(ctx), io.Discard, nil, slices.Concat([]string{"tag", "latest", "--set", tags}, own)...))
+	}
+	if err != nil || len(r.Keep) == 0 {
 		return err
 	}
-	args = r.own("forget", "--prune", "--quiet", "--group-by", "host")
-	for _, period := range slices.Sorted(maps.Keys(r.Keep)) {
-		args = append(args, fmt.Sprintf("--keep-%s=%d", period, r.Keep[period]))
-	}
+	args = slices.Concat([]string{"forget", "--prune", "--quiet", "--group-by", "host"}, own, s.retention(r.Keep))
 	if err := r.restic(ctx, io.Discard, nil, args...); err != nil {
 		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
 	}
@@ -57,10 +59,13 @@ func (r repository) backUp(ctx context.Context) error {
 }
 
 // open removes stale locks, or else creates the repository. restic never creates one over another.
-func (r repository) open(ctx context.Context) error {
+func (r repository) open(ctx context.Context, mayCreate bool) error {
 	err := r.restic(ctx, io.Discard, nil, "unlock", "--cleanup-cache")
 	if err == nil || ctx.Err() != nil {
 		return err
+	}
+	if !mayCreate { // its disk may not be mounted, or its bucket is gone
+		return fmt.Errorf("'nodectl group backup %s' would create the repository anew, which cannot be opened: %w", r.local.Group, err)
 	}
 	if failure := r.restic(ctx, io.Discard, nil, "init"); failure != nil {
 		return fmt.Errorf("%w; %w", err, failure)
@@ -179,7 +184,7 @@ func (o *operation) copyAtRest(ctx context.Context, data []location) (copies []l
 	if err := passAll(ctx, copies, false); err != nil {
 		return nil, err
 	}
-	unlock, err := lockWhen(ctx, o.local, func() bool { return !isOnTrial(o.local) }) // which would take the stop for a failure
+	unlock, err := o.lockBetweenJobs(ctx, data, func() bool { return !isOnTrial(o.local) }) // which would take the stop for a failure
 	if err != nil {
 		return nil, err
 	}

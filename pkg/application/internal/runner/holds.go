@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/moby/moby/api/types/container"
@@ -47,11 +48,33 @@ func lockWhen(ctx context.Context, l project.Local, condition func() bool) (unlo
 	return unlock, err
 }
 
+// oneOffPatience is how long an operation waits for the jobs that use its data.
+const oneOffPatience = 15 * time.Minute
+
+// lockBetweenJobs is lockWhen at a time when no one-off container of the group uses some data, if that comes soon enough.
+func (o *operation) lockBetweenJobs(ctx context.Context, data []location, condition func() bool) (unlock func(), err error) {
+	began, hasSaid := time.Now(), false
+	return lockWhen(ctx, o.local, func() bool {
+		busy := o.requireNoUser(ctx, o.local, data, func(u user) bool { return u.isOneOff })
+		if busy == nil || time.Since(began) > oneOffPatience { // the caller looks again
+			return condition()
+		}
+		if !hasSaid {
+			o.notef("waiting, because %v", busy)
+		}
+		hasSaid = true
+		return false
+	})
+}
+
+func always() bool { return true }
+
 // A user is a container that has some data mounted.
 type user struct {
 	id, name     string
 	service      string // if it is an instance of the group's
 	runs, writes bool
+	isOneOff     bool // of the group: a job, or nodectl run
 	isGuest      bool // it is in the network namespace of one that writes
 	what         string
 }
@@ -63,11 +86,13 @@ func (n Node) usersOf(ctx context.Context, l project.Local, data []location) (us
 		return nil, fmt.Errorf("cannot list the containers: %w", err)
 	}
 	for _, c := range slices.Backward(all.Items) { // a guest is younger than its host
-		isIdle := c.State == container.StateCreated && c.Labels[api.OneoffLabel] != "True" // which is about to start
+		isAboutToStart := c.Labels[api.OneoffLabel] == "True" && time.Since(time.Unix(c.Created, 0)) < time.Minute
+		isIdle := c.State == container.StateCreated && !isAboutToStart
 		u := user{id: c.ID, name: strings.TrimPrefix(c.Names[0], "/"), runs: c.State != container.StateExited && !isIdle}
 		if c.Labels[project.GroupLabel] == l.Group && c.Labels[api.OneoffLabel] == "False" {
 			u.service = c.Labels[api.ServiceLabel]
 		}
+		u.isOneOff = c.Labels[project.GroupLabel] == l.Group && c.Labels[api.OneoffLabel] == "True"
 		for _, m := range c.Mounts {
 			at := slices.IndexFunc(data, func(d location) bool {
 				isInside := m.Source != "" && isBelow(d.path, bindLocation(m.Source))

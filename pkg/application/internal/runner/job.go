@@ -31,6 +31,7 @@ func (t *task) runJob(ctx context.Context) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM) // Compose has reset all handlers
 	defer stop()
+	t.hasBegun = true
 	code, err := t.attend(ctx, name, os.Stdout, os.Stderr)
 	if err != nil && ctx.Err() != nil {
 		t.discardJob(ctx, name)

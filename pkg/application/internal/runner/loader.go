@@ -43,7 +43,7 @@ func (r repository) loadDump(ctx context.Context, dir string, arrivals []arrival
 	}
 	defer r.discard(ctx, c.ID)
 	if err := r.exec(ctx, c.ID, execution{name: "restore", words: r.Restore, stdin: dump, stdout: io.Discard}); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; it starts as soon as the service passes its healthcheck", err)
 	}
 	if err := r.stopLoader(ctx, c.ID); err != nil {
 		return nil, err

@@ -47,9 +47,17 @@ func bind(source, target string, readOnly bool) mount.Mount {
 	return mount.Mount{Type: mount.TypeBind, Source: source, Target: target, ReadOnly: readOnly}
 }
 
-// own limits a command of restic to the service's snapshots.
-func (r repository) own(args ...string) []string {
-	return append(args, "--host", r.local.Group, "--tag", r.service.Name)
+// exitIncomplete is restic's exit code when it has saved a snapshot without some files.
+const exitIncomplete = 3
+
+// A resticExit is a run of restic that has failed.
+type resticExit struct {
+	verb, output string
+	code         int
+}
+
+func (e resticExit) Error() string {
+	return fmt.Sprintf("restic %s has exited with code %d: %s", e.verb, e.code, e.output)
 }
 
 func (r repository) container(mounts []mount.Mount, args []string) client.ContainerCreateOptions {
@@ -88,7 +96,7 @@ func (r repository) restic(ctx context.Context, stdout io.Writer, mounts []mount
 		return fmt.Errorf("cannot run restic: %w", err)
 	}
 	if code != 0 {
-		return fmt.Errorf("restic %s has exited with code %d: %s", args[0], code, strings.Join(last, " "))
+		return resticExit{args[0], strings.Join(last, " "), code}
 	}
 	return nil
 }
@@ -161,7 +169,7 @@ type snapshotSize struct {
 
 // snapshots returns the oldest first.
 func (r repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
-	all, err := decode[[]transfer.Snapshot](ctx, r, r.own("snapshots")...)
+	all, err := decode[[]transfer.Snapshot](ctx, r, "snapshots", "--host", r.local.Group, "--tag", r.service.Name)
 	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
 	return all, err
 }

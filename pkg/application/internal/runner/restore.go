@@ -1,14 +1,12 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 
@@ -19,11 +17,15 @@ import (
 )
 
 // fetch stages the data of a snapshot, or of the latest.
-func (r repository) fetch(ctx context.Context, id string) ([]arrival, error) {
+func (r repository) fetch(ctx context.Context, id, cluster string) ([]arrival, error) {
 	if err := r.saveJournal(); err != nil { // for restic's containers
 		return nil, err
 	}
-	snapshot, err := r.choose(ctx, id)
+	all, err := r.snapshots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	snapshot, err := chooseSnapshot(all, id, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -50,21 +52,6 @@ func (r repository) fetch(ctx context.Context, id string) ([]arrival, error) {
 		}
 	}
 	return arrivals, nil
-}
-
-func (r repository) choose(ctx context.Context, id string) (transfer.Snapshot, error) {
-	all, err := r.snapshots(ctx)
-	if err != nil {
-		return transfer.Snapshot{}, err
-	}
-	all = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !strings.HasPrefix(s.ID, id) })
-	switch {
-	case len(all) == 0:
-		return transfer.Snapshot{}, fmt.Errorf("the repository has no snapshot %s with the host %s and the tag %s", cmp.Or(id, "at all"), r.local.Group, r.service.Name)
-	case len(all) > 1 && id != "":
-		return transfer.Snapshot{}, fmt.Errorf("several snapshots begin with %s", id)
-	}
-	return all[len(all)-1], nil
 }
 
 // download writes one path of a snapshot into a directory.

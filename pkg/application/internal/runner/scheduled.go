@@ -25,10 +25,12 @@ var (
 type task struct {
 	Node
 	runs.Task
-	local   project.Local
-	store   *clientv3.Client
-	node    string
-	leftOut []string // by its backup
+	local    project.Local
+	store    *clientv3.Client
+	node     string
+	before   runs.Record // its claim
+	hasBegun bool        // its work, which cannot be left to another node then
+	leftOut  []string    // by its backup
 }
 
 func (n Node) withTask(group, name string, use func(*task) error) error {
@@ -79,6 +81,13 @@ func (n Node) RunScheduled(ctx context.Context, group, name string) error {
 			run = t.runBackup
 		}
 		failure := run(ctx)
+		wasCalledOff := ctx.Err() != nil || errors.Is(failure, errNotOurs)
+		if wasCalledOff && !t.hasBegun { // as by a move
+			t.persist(ctx, func() error {
+				return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record { return r.PutBack(t.before) })
+			})
+			return nil
+		}
 		if ctx.Err() != nil && failure != nil {
 			failure = errStopped
 		}
@@ -111,10 +120,12 @@ func (t *task) claim(ctx context.Context) (tasks project.Tasks, isDue bool, err 
 		return tasks, false, err
 	}
 	err = t.Update(ctx, t.store, t.node, func(r runs.Record) runs.Record {
-		r, isDue = r.Begin(tasks.When(), time.Now())
-		if tasks.Backup != nil { // a late one makes up for those before it
-			r.Missed = time.Time{}
+		begin := r.Begin
+		if tasks.Backup != nil {
+			begin = r.BeginBackup
 		}
+		t.before = r
+		r, isDue = begin(tasks.When(), time.Now())
 		return r
 	})
 	return tasks, isDue && err == nil, err
@@ -140,10 +151,10 @@ func (t *task) runBackup(ctx context.Context) error {
 		return err
 	}
 	defer o.end(ctx)
-	return t.backUp(ctx, o)
+	return t.backUp(ctx, o, scheduledTag)
 }
 
-func (t *task) backUp(ctx context.Context, o *operation) error {
+func (t *task) backUp(ctx context.Context, o *operation, kind string) error {
 	s, err := t.service(ctx) // AFTER the wait for a move
 	if err != nil {
 		return err
@@ -155,7 +166,12 @@ func (t *task) backUp(ctx context.Context, o *operation) error {
 	if err := t.getImages(ctx, s); err != nil {
 		return err
 	}
-	err = r.backUp(ctx)
+	cluster, err := tagOfCluster(ctx, t.store)
+	if err != nil {
+		return err
+	}
+	t.hasBegun = true
+	err = r.backUp(ctx, series{cluster, kind}, kind == manualTag || t.before.Succeeded.IsZero())
 	t.leftOut = o.leftOut
 	return err
 }
@@ -168,7 +184,7 @@ func (t *task) getImages(ctx context.Context, s project.Service) error {
 // backUpNow is for an operator. Its result counts as that of the last run, unless the operator has left.
 func (n Node) backUpNow(ctx context.Context, o *operation, name string) error {
 	return n.withTask(o.local.Group, name, func(t *task) error {
-		failure := t.backUp(ctx, o)
+		failure := t.backUp(ctx, o, manualTag)
 		if ctx.Err() != nil || errors.Is(failure, errNotOurs) {
 			return failure
 		}

@@ -119,8 +119,12 @@ func (s *session) names() (names []string) {
 	return names
 }
 
+func (s *session) isOtherWriter(u user) bool {
+	return u.writes && !slices.Contains(s.names(), u.service)
+}
+
 func (s *session) requireNoOtherWriter(ctx context.Context) error {
-	return s.requireNoUser(ctx, s.local, s.offered, func(u user) bool { return u.writes && !slices.Contains(s.names(), u.service) })
+	return s.requireNoUser(ctx, s.local, s.offered, s.isOtherWriter)
 }
 
 func (s *session) offer(ctx context.Context) (mounts []transfer.Mount, err error) {
@@ -134,7 +138,7 @@ func (s *session) offer(ctx context.Context) (mounts []transfer.Mount, err error
 		}
 		mounts = append(mounts, l.Mount)
 	}
-	return mounts, s.requireNoOtherWriter(ctx)
+	return mounts, s.requireNoUser(ctx, s.local, s.offered, func(u user) bool { return s.isOtherWriter(u) && !u.isOneOff })
 }
 
 func (s *session) send(ctx context.Context, stream io.Writer) error {
@@ -149,7 +153,7 @@ func (s *session) send(ctx context.Context, stream io.Writer) error {
 
 // holdFor returns when nothing can write to the data any more.
 func (s *session) holdFor(ctx context.Context, move string) error {
-	unlock, err := lock(ctx, s.local.Path(project.TurnLock))
+	unlock, err := s.op.lockBetweenJobs(ctx, s.offered, always)
 	if err != nil {
 		return err
 	}
@@ -225,7 +229,13 @@ func (s *session) fetch(ctx context.Context, snapshot string) error {
 	if err != nil {
 		return err
 	}
-	arrivals, err := r.fetch(ctx, snapshot)
-	s.arrivals = append(s.arrivals, arrivals...)
-	return err
+	return s.withTask(s.local.Group, r.service.Name, func(t *task) error {
+		cluster, err := tagOfCluster(ctx, t.store)
+		if err != nil {
+			return err
+		}
+		arrivals, err := r.fetch(ctx, snapshot, cluster)
+		s.arrivals = append(s.arrivals, arrivals...)
+		return err
+	})
 }

@@ -133,6 +133,7 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 		return whole, own&^had&p.waiting == 0
 	}
 	if arriving := p.arriving(n); arriving != 0 {
+		p.lagging = 0 // a move changes none of the services that it depends on
 		ready := p.ready(own, had, p.waiting|own&^p.Goal.withDependencies(arriving))
 		return project.Share{Document: p.Goal.Document, Services: ready, Partial: true}, ready&arriving != 0
 	}

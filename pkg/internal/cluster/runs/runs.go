@@ -16,6 +16,9 @@ const (
 	// maxSkew is by how much another node's clock may be ahead.
 	maxSkew    = time.Hour
 	maxFailure = 400
+	// RetryDelay is how often a timer fires between its times. Two of them outlast a stale lock of restic.
+	RetryDelay = 20 * time.Minute
+	maxRetries = 2
 )
 
 // A Record is public, so it has no hidden value.
@@ -26,6 +29,7 @@ type Record struct {
 	Running   bool      `json:"running,omitempty"`
 	Missed    time.Time `json:"missed,omitzero"` // the first time that was left out before the last run
 	Failure   string    `json:"failure,omitempty"`
+	Retries   int       `json:"retries,omitempty"` // of the last scheduled backup
 	Succeeded time.Time `json:"succeeded,omitzero"`
 	LeftOut   []string  `json:"leftOut,omitempty"` // the data that the last good backup lacks
 }
@@ -58,6 +62,28 @@ func (r Record) Begin(schedule string, now time.Time) (_ Record, isDue bool) {
 		r.Missed = due
 	}
 	return r, true
+}
+
+// BeginBackup is Begin for a run that may be repeated if it has failed, and that makes up for those before it.
+func (r Record) BeginBackup(schedule string, now time.Time) (_ Record, isDue bool) {
+	r, isDue = r.Begin(schedule, now)
+	r.Missed = time.Time{}
+	switch {
+	case isDue:
+		r.Retries = 0
+	case r.Failure != "" && r.Retries < maxRetries && now.Sub(r.Began) >= RetryDelay:
+		r.Began, r.Running, isDue = now, true, true
+		r.Retries++
+	}
+	return r, isDue
+}
+
+// PutBack returns the record after a run was called off before it did anything. It is then due again.
+func (r Record) PutBack(before Record) Record {
+	if r.Schedule == before.Schedule && r.Running { // otherwise another node has taken over
+		r.Began, r.Missed, r.Retries, r.Running = before.Began, before.Missed, before.Retries, false
+	}
+	return r
 }
 
 // End returns the record after a run. failure is empty for a success.

@@ -52,3 +52,30 @@ func TestProblems(t *testing.T) {
 	r, _ = r.Begin("hourly", at(5, 0))
 	require.Empty(t, problem(at(5, 0)))
 }
+
+func TestAFailedBackupIsRepeatedTwice(t *testing.T) {
+	r := Record{Schedule: "0 2 * * *", Began: at(1, 0)}
+	fails := func(now time.Time) (isDue bool) {
+		r, isDue = r.BeginBackup(r.Schedule, now)
+		r = r.End("no network", now)
+		r.Running = false
+		return isDue
+	}
+	require.True(t, fails(at(2, 0)))
+	require.False(t, fails(at(2, 1)))
+	require.True(t, fails(at(2, 21)))
+	require.True(t, fails(at(2, 42)))
+	require.False(t, fails(at(3, 3)))
+	require.True(t, fails(at(26, 0)))
+	require.True(t, fails(at(26, 21)))
+	_, isDue := r.End("", at(26, 22)).BeginBackup(r.Schedule, at(26, 42))
+	require.False(t, isDue)
+}
+
+func TestARunThatWasCalledOffIsDueAgain(t *testing.T) {
+	before := Record{Schedule: "hourly", Began: at(1, 0)}
+	r, _ := before.Begin("hourly", at(2, 0))
+	r, isDue := r.PutBack(before).Begin("hourly", at(2, 1))
+	require.True(t, isDue)
+	require.Empty(t, r.Problem("hourly", at(1, 0), at(2, 1)))
+}

@@ -60,6 +60,7 @@ type Snapshot struct {
 	ID    string    `json:"id"`
 	Time  time.Time `json:"time"`
 	Paths []string  `json:"paths"`
+	Tags  []string  `json:"tags"`
 }
 
 // A Mount has data. Each node finds its own path for it.

@@ -23,7 +23,7 @@ services:
     command: [sh, -c, 'trap "cat /tmp/rows >>/data/rows; : >/tmp/rows; exit" INT; while :; do sleep 0.2; done']
     volumes: [data:/data, ./files:/srv/my-files]
     restart: unless-stopped
-    x-corebox: {backup: {<<: *backup, repository: "${BUCKET}/store", keep: {last: 2}}}
+    x-corebox: {backup: {<<: *backup, repository: "${BUCKET}/${STORE:-store}", keep: {last: 1}}}
   report:
     image: postgres:15
     command: [sh, -c, 'date +%s >>/reports/runs; echo reporting; test ! -e /reports/broken']
