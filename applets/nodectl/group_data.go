@@ -139,9 +139,10 @@ func (g groupVerbs) snapshots(ctx *ucli.Context, t group.Transfers) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"SERVICE", "ID", "TIME", "TAGS", "PATHS"}}
+	rows := [][]string{{"SERVICE", "ID", "TIME", "GROUP", "TAGS", "PATHS"}}
 	for _, s := range all {
-		rows = append(rows, []string{s.Service, oneLine(fmt.Sprintf("%.8s", s.ID)), s.Time.UTC().Format(time.RFC3339), oneLine(strings.Join(s.Tags, ",")), oneLine(strings.Join(s.Paths, ","))})
+		tags, paths := strings.Join(s.Tags, ","), strings.Join(s.Paths, ",")
+		rows = append(rows, []string{s.Service, oneLine(fmt.Sprintf("%.8s", s.ID)), s.Time.UTC().Format(time.RFC3339), oneLine(s.Group), oneLine(tags), oneLine(paths)})
 	}
 	return printRows(g.Out, ctx, all, rows)
 }

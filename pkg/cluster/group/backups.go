@@ -21,6 +21,7 @@ type Snapshot struct {
 	Service string    `json:"service"`
 	ID      string    `json:"id"` // restic's
 	Time    time.Time `json:"time"`
+	Group   string    `json:"group"` // that has made it. Its first tag is the name that the service had then
 	Paths   []string  `json:"paths"`
 	Tags    []string  `json:"tags"`
 }
@@ -101,7 +102,7 @@ func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Sn
 			return nil, fmt.Errorf("cannot list the backups of service %s: %w", s.Name, err)
 		}
 		for _, one := range reply.Snapshots {
-			all = append(all, Snapshot{s.Name, one.ID, one.Time, one.Paths, one.Tags})
+			all = append(all, Snapshot{s.Name, one.ID, one.Time, one.Group, one.Paths, one.Tags})
 		}
 	}
 	return all, nil

@@ -167,9 +167,9 @@ type snapshotSize struct {
 	Bytes int64 `json:"total_size"`
 }
 
-// snapshots returns the oldest first.
+// snapshots returns the oldest first, also those from when the group or the service had another name.
 func (r repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
-	all, err := decode[[]transfer.Snapshot](ctx, r, "snapshots", "--host", r.local.Group, "--tag", r.service.Name)
+	all, err := decode[[]transfer.Snapshot](ctx, r, "snapshots")
 	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
 	return all, err
 }

@@ -25,7 +25,7 @@ func (r repository) fetch(ctx context.Context, id, cluster string) ([]arrival, e
 	if err != nil {
 		return nil, err
 	}
-	snapshot, err := chooseSnapshot(all, id, cluster)
+	snapshot, err := owner{cluster, r.local.Group, r.service.Name}.choose(all, id)
 	if err != nil {
 		return nil, err
 	}

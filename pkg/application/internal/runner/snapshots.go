@@ -54,20 +54,23 @@ func clusterOf(s transfer.Snapshot) string {
 	return s.Tags[at]
 }
 
-// chooseSnapshot takes the oldest first. Without an ID it returns the latest that is complete. That is one of another
+// An owner is a service that has snapshots.
+type owner struct{ cluster, group, service string }
+
+// choose takes the oldest first. Without an ID it returns its latest that is complete. That is one of another
 // cluster only if this one has none, and no third has any: one of them may only have rehearsed a restore.
-func chooseSnapshot(all []transfer.Snapshot, id, cluster string) (transfer.Snapshot, error) {
+func (o owner) choose(all []transfer.Snapshot, id string) (transfer.Snapshot, error) {
 	found := slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool {
 		if id == "" {
-			return slices.Contains(s.Tags, incompleteTag)
+			return s.Group != o.group || !slices.Contains(s.Tags, o.service) || slices.Contains(s.Tags, incompleteTag)
 		}
 		return !strings.HasPrefix(s.ID, id)
 	})
-	if id == "" && slices.ContainsFunc(found, func(s transfer.Snapshot) bool { return clusterOf(s) == cluster }) {
-		found = slices.DeleteFunc(found, func(s transfer.Snapshot) bool { return clusterOf(s) != cluster })
+	if id == "" && slices.ContainsFunc(found, func(s transfer.Snapshot) bool { return clusterOf(s) == o.cluster }) {
+		found = slices.DeleteFunc(found, func(s transfer.Snapshot) bool { return clusterOf(s) != o.cluster })
 	}
 	if len(found) == 0 {
-		return transfer.Snapshot{}, fmt.Errorf("the repository has no snapshot %s for this group and service", cmp.Or(id, "that is complete"))
+		return transfer.Snapshot{}, fmt.Errorf("the repository has no snapshot %s; 'nodectl group snapshots' lists those that --snapshot takes", cmp.Or(id, "of "+o.group+"/"+o.service+" that is complete"))
 	}
 	latest := found[len(found)-1]
 	switch {

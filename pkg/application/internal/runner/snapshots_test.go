@@ -10,16 +10,19 @@ import (
 
 func TestWhichSnapshotARestoreTakes(t *testing.T) {
 	all := []transfer.Snapshot{
-		{ID: "a1", Tags: []string{"cluster=live"}},
-		{ID: "a2", Tags: []string{"cluster=live"}},
-		{ID: "a3", Tags: []string{"cluster=live", incompleteTag}},
-		{ID: "b1", Tags: []string{"cluster=rehearsal"}},
+		{ID: "a1", Group: "shop", Tags: []string{"db", "cluster=live"}},
+		{ID: "a2", Group: "shop", Tags: []string{"db", "cluster=live"}},
+		{ID: "a3", Group: "shop", Tags: []string{"db", "cluster=live", incompleteTag}},
+		{ID: "b1", Group: "shop", Tags: []string{"db", "cluster=rehearsal"}},
+		{ID: "d1", Group: "shop", Tags: []string{"renamed", "cluster=live"}},
+		{ID: "d2", Group: "blog", Tags: []string{"db", "cluster=live"}},
 	}
 	for _, c := range []struct {
 		count                      int
 		id, cluster, want, failure string
 	}{
-		{count: 4, cluster: "live", want: "a2"},
+		{count: 6, cluster: "live", want: "a2"},
+		{count: 6, id: "d1", cluster: "live", want: "d1"},
 		{count: 3, cluster: "new", want: "a2"},
 		{count: 4, cluster: "new", failure: "several other clusters"},
 		{count: 4, id: "a3", cluster: "new", want: "a3"},
@@ -28,7 +31,7 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 		{count: 4, id: "c", cluster: "live", failure: "has no snapshot c"},
 		{count: 0, cluster: "live", failure: "has no snapshot"},
 	} {
-		got, err := chooseSnapshot(all[:c.count], c.id, clusterTag+c.cluster)
+		got, err := owner{clusterTag + c.cluster, "shop", "db"}.choose(all[:c.count], c.id)
 		if c.failure != "" {
 			require.ErrorContains(t, err, c.failure, c)
 			continue

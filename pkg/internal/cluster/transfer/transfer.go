@@ -59,6 +59,7 @@ type Reply struct {
 type Snapshot struct {
 	ID    string    `json:"id"`
 	Time  time.Time `json:"time"`
+	Group string    `json:"hostname"`
 	Paths []string  `json:"paths"`
 	Tags  []string  `json:"tags"`
 }
