@@ -42,7 +42,7 @@ func (n Node) createOneOff(ctx context.Context, l project.Local, o project.OneOf
 	return n.createAlone(ctx, l, options, func(s service, config *types.ServiceConfig) error {
 		isSingle := len(s.Data) > 0 || s.Lock != nil
 		switch runsItself := len(o.Command) == 0 && o.Entrypoint == nil; {
-		case runsItself && s.Tasks().Job != nil:
+		case runsItself && s.hasSchedule:
 			return fmt.Errorf("%s has a schedule, and must not run beside one of its runs; name a command", o.Service)
 		case runsItself && isSingle:
 			return fmt.Errorf("%s has data or standbys, and must not run twice; name a command, or use 'nodectl exec'", o.Service)

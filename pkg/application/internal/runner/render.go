@@ -20,6 +20,7 @@ const inputsLabel = project.GroupLabel + ".inputs"
 // A service is one that the node is assigned.
 type service struct {
 	project.Service
+	hasSchedule       bool
 	changed, balanced bool
 	consent           project.Consent
 	isOutline         bool     // its files have hashes in the place of their content
@@ -29,7 +30,7 @@ type service struct {
 }
 
 func newService(s project.Service) service {
-	one := service{Service: s, owners: s.Owners()}
+	one := service{Service: s, owners: s.Owners(), hasSchedule: s.Tasks().Job != nil}
 	delete(one.Definition, project.TasksKey)  // which has the password of its backups
 	delete(one.Definition, project.OwnersKey) // other owners are no reason to restart it
 	if len(s.Images) > 0 {
