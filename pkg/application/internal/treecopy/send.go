@@ -9,10 +9,12 @@ import (
 	"hash/maphash"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -115,6 +117,8 @@ func (p *pass) visit(ctx context.Context, dir int, base, name string, old *entry
 		func(cause error) bool { return errors.Is(err, cause) })
 	switch _, isNamed := errors.AsType[*fs.PathError](err); {
 	case wasReplaced && !p.isLast, err == nil && now == nil:
+		// A later hard link cannot refer to a file that goes with its directory.
+		maps.DeleteFunc(p.linked, func(_ [2]uint64, first string) bool { return strings.HasPrefix(first, name+"/") })
 		return nil, p.send(step{Verb: remove, Path: []byte(name)})
 	case err != nil && !isNamed:
 		return nil, &fs.PathError{Op: "at", Path: name, Err: err}

@@ -129,6 +129,7 @@ func (d *disturber) Write(p []byte) (int, error) {
 func TestEarlierPassesBearChanges(t *testing.T) {
 	for seed := range uint64(3) {
 		c, random := newCopier(t), rand.New(rand.NewPCG(seed, 1))
+		c.granularity = time.Hour // a slow sync must not change the sequence
 		stream := &disturber{disturb: func() {
 			for range 8 {
 				disturb(c.path, random)
@@ -142,6 +143,27 @@ func TestEarlierPassesBearChanges(t *testing.T) {
 		c.pass(true)
 		require.Equal(t, list(t, c.path), list(t, c.copy), "seed %d", seed)
 	}
+}
+
+func TestALinkOutlivesTheDirectoryOfItsFirstName(t *testing.T) {
+	c := newCopier(t)
+	require.NoError(t, os.Mkdir(c.path+"/a", 0o700))
+	require.NoError(t, os.WriteFile(c.path+"/a/first", []byte("text"), 0o600))
+	require.NoError(t, os.WriteFile(c.path+"/a/later", nil, 0o600))
+	require.NoError(t, os.Link(c.path+"/a/first", c.path+"/b"))
+	stream := &disturber{}
+	stream.disturb = func() {
+		var s step
+		lines := bytes.Split(bytes.TrimSpace(stream.Bytes()), []byte("\n"))
+		if json.Unmarshal(lines[len(lines)-1], &s) == nil && string(s.Path) == "a/later" {
+			_ = os.Rename(c.path+"/a", c.path+"/renamed") // it works once
+		}
+	}
+	require.NoError(t, c.Send(t.Context(), stream, false))
+	require.DirExists(t, c.path+"/renamed")
+	require.NoError(t, Receive(bufio.NewReaderSize(stream, BufferSize), c.copy))
+	c.pass(true)
+	require.Equal(t, list(t, c.path), list(t, c.copy))
 }
 
 func TestTheLastPassRefusesAWriter(t *testing.T) {
