@@ -24,11 +24,10 @@ func TestARenamedContainerStaysRegistered(t *testing.T) {
 	require.NoError(t, err)
 
 	revisions := map[string]int64{}
-	for len(revisions) < 2 {
+	for revisions["PUT second:8001"] == 0 || revisions["DELETE first:8001"] == 0 {
 		for _, event := range (<-changes).Events {
 			revisions[fmt.Sprint(event.Type, " ", filepath.Base(string(event.Kv.Key)))] = event.Kv.ModRevision
 		}
 	}
-	require.Contains(t, revisions, "PUT second:8001")
 	require.LessOrEqual(t, revisions["PUT second:8001"], revisions["DELETE first:8001"])
 }
