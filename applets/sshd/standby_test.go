@@ -90,7 +90,8 @@ func TestLoginSurvivesFailedState(t *testing.T) {
 	n.awaitCopy("tester:x:")
 	n.authorize("") // nobody logs in between this and the failure
 	n.awaitCopy(n.publicKey)
-	n.run("mount", "-o", "remount", n.dir+"/etc") // evicts the names that nobody holds
+	// This evicts the names that nobody holds. Newer versions of mount would repeat the options, which an overlay refuses.
+	n.try(unix.Mount("", n.dir+"/etc", "", unix.MS_REMOUNT, ""))
 	n.failState()
 	expect(t, "after the failure", n.output("echo in"), "forced")
 	n.stop()
