@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -81,13 +82,24 @@ func (n *node) makeState() {
 	require.NoError(n.t, errors.Join(table.Write(file), file.Close()))
 	n.attach(&n.boot, disk)
 	if _, err := os.Stat("/sys/class/block/" + n.state()); err != nil { // this kernel reads no GPT
-		n.host("addpart", "/dev/"+n.boot, "1", fmt.Sprint(state.Start/512), fmt.Sprint(state.Size/512))
+		n.addPartition(int64(state.Start), int64(state.Size))
 	}
 	n.expose(n.state())
 	n.host("mkfs.ext4", "-q", "-b", "4096", n.root+"/dev/"+n.state())
 	n.mount(n.root+"/dev/"+n.state(), "/var", "ext4", 0)
 	n.mkdir(stateDir+"/ssh", "/var/home/core", "/var/root", "/var/srv")
 	require.NoError(n.t, os.Chown(n.root+"/var/home/core", 1000, 1000))
+}
+
+// addPartition tells the kernel where the boot disk's first partition is, in bytes.
+func (n *node) addPartition(start, size int64) {
+	disk, err := os.Open("/dev/" + n.boot)
+	require.NoError(n.t, err)
+	partition := unix.BlkpgPartition{Start: start, Length: size, Pno: 1}
+	request := unix.BlkpgIoctlArg{Op: unix.BLKPG_ADD_PARTITION, Datalen: int32(unsafe.Sizeof(partition)), Data: (*byte)(unsafe.Pointer(&partition))}
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, disk.Fd(), unix.BLKPG, uintptr(unsafe.Pointer(&request)))
+	require.Zero(n.t, errno)
+	require.NoError(n.t, disk.Close())
 }
 
 func (n *node) state() string { return n.boot + "p1" }
