@@ -7,7 +7,10 @@ TAGS    := netgo,osusergo,seccomp,urfave_cli_no_docs
 LDFLAGS := -w -buildid= -linkmode external -extldflags '-static -Wl,--build-id=none' \
            -X github.com/docker/compose/v5/internal.Version=$(shell awk '$$1 == "github.com/docker/compose/v5" { print $$2 }' go.mod) \
            -X github.com/corebox-os/corebox/pkg/version.Version=$(VERSION)
-export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS)
+# Only packages whose speed counts are compiled with inlining, which makes code larger: see docs/adr/0135-inlining.md.
+INLINED := std golang.org/x/... google.golang.org/... go.etcd.io/... github.com/klauspost/... github.com/cespare/... github.com/ulikunitz/... github.com/miekg/... \
+           $(addprefix github.com/corebox-os/corebox/pkg/,kv/... rpc/... metrics/... update/payload/...)
+export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS) -gcflags=all=-l $(INLINED:%=-gcflags=%=)
 export CGO_ENABLED := 1
 export PATH := $(CURDIR)/build/go/bin:$(PATH)# where scripts/install-needs puts a Go that the machine lacks
 
@@ -27,10 +30,13 @@ $(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help needs needs-image needs-run needs-release needs-demo run cluster release clients install uninstall test test-full demo-update bench-reboot bench-update bench soak fuzz reference docs compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh publisher publish renew pages runner-kvm rebuild
+.PHONY: help goflags needs needs-image needs-run needs-release needs-demo run cluster release clients install uninstall test test-full demo-update bench-reboot bench-update bench soak fuzz reference docs compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh publisher publish renew pages runner-kvm rebuild
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
+
+goflags: ## print the GOFLAGS with which plain go commands share their compiled packages with make
+	@echo '$(GOFLAGS)'
 
 # Each config has a node of its own, and its disk lasts until FRESH=1.
 RUN_DIR = build/vm/$(if $(CONFIG),run-$$(basename "$(CONFIG)"),run)$(CROSS:%=-%)

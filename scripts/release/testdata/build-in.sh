@@ -18,7 +18,7 @@ mount -t overlay -o "lowerdir=$(go env GOCACHE),upperdir=$root.upper,workdir=$ro
 
 umask "$4"
 chroot "$root" env -i -C "$checkout" HOME=/root PATH=/go/bin:/usr/sbin:/usr/bin "TZ=$5" GOCACHE=/cache GOMODCACHE=/modules GOPROXY=off \
-	"GOFLAGS=-trimpath -buildvcs=false -tags=$(sed -n 's/^TAGS *:= //p' Makefile)" CGO_ENABLED=1 sh -eu <<'INSIDE'
+	"GOFLAGS=$(make -s --no-print-directory goflags)" CGO_ENABLED=1 sh -eu <<'INSIDE'
 grep PRETTY_NAME /etc/os-release
 scripts/install-needs build >/dev/null </dev/null
 go run ./scripts/image toolchain
