@@ -46,7 +46,10 @@ func (k *Keys) SignSlot(from, to string, o SignOptions) (Slot, error) {
 	if err != nil {
 		return s, err
 	}
-	for _, name := range []string{"version", "roothash", "root.erofs", "root.verity"} {
+	for _, name := range []string{"version", "roothash", "root.erofs", "root.verity", "extensions"} {
+		if _, err := os.Stat(filepath.Join(from, name)); err != nil && name == "extensions" {
+			continue
+		}
 		if err := os.Symlink(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
 			return s, fmt.Errorf("cannot sign the release: %w", err)
 		}

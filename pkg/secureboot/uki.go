@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/uki"
 )
@@ -59,6 +60,12 @@ func (k *Keys) prepareUKI(image []byte, o SignOptions) ([]byte, error) {
 	}
 	sections := slices.DeleteFunc(parts.sections, func(s uki.Section) bool { return s.Name == ".pcrsig" || s.Name == ".pcrpkey" })
 	for i, s := range sections {
+		if s.Name == extension.SignatureSection {
+			sections[i].Data, err = k.signModules(s.Data)
+		}
+		if err != nil {
+			return nil, err
+		}
 		if s.Name != ".cmdline" {
 			continue
 		}
