@@ -40,7 +40,7 @@ func scheduleFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "start", Usage: "start at `TIME` (RFC 3339), or after a delay such as 12h", DefaultText: "now"},
 		&ucli.BoolFlag{Name: "new-channel", Usage: "create the channel if it does not exist"},
 		&ucli.BoolFlag{Name: "allow-development", EnvVars: []string{"COREBOX_RELEASE_ALLOW_DEVELOPMENT"}, Usage: "publish a development image, whose console needs no login"},
-		&ucli.StringSliceFlag{Name: "allow-dropping", Usage: "let it lack `WHAT` the channel's previous release has: signature, signer, kernel-argument, extra or repository"},
+		&ucli.StringSliceFlag{Name: "allow-dropping", Usage: "let it lack `WHAT` the channel's previous release has: signature, signer, kernel-argument, extra, extension or repository"},
 	}
 }
 

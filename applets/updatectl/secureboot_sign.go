@@ -182,6 +182,9 @@ func (r releaseCall) obtain(ctx context.Context, dir string, published manifest.
 		o.Read = func(all manifest.Manifest) error { return r.repo.Follow(platform, all) }
 	}
 	original, err := release.Download(ctx, source, dir, o)
+	if err == nil && !r.flags.Bool("no-publish") {
+		err = release.DownloadExtensions(ctx, source, dir, root)
+	}
 	return dir, original, err
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // A File is a download for people that belongs to a release: an image, a package, source code.
-// Nodes ignore it.
+// Nodes read only the images of extensions.
 type File struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
@@ -35,6 +35,12 @@ const AdvisorySuffix = ".osv.json"
 
 // IsAdvisory reports whether the file's name has AdvisorySuffix.
 func (f File) IsAdvisory() bool { return strings.HasSuffix(f.Name, AdvisorySuffix) }
+
+// IsExtension reports whether the file is the image of an extension. The release's root has its hash,
+// so checksums leave it out.
+func (f File) IsExtension() bool {
+	return strings.HasPrefix(f.Name, "corebox-") && strings.HasSuffix(f.Name, ".sysext.raw")
+}
 
 // Vulnerabilities returns the IDs of those that the publisher has found in a release.
 func (r Release) Vulnerabilities() (ids []string) {

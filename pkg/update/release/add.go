@@ -89,6 +89,9 @@ func (r *Repository) Add(ctx context.Context, slotDir string, o AddOptions) (add
 			return added, err
 		}
 	}
+	if err := w.prepareExtensions(); err != nil {
+		return added, err
+	}
 	if err := w.build(ctx, o.AllowDropping); err != nil {
 		return added, err
 	}

@@ -49,6 +49,15 @@ func (r *Repository) Bundle(version, file string) (expires time.Time, err error)
 		member{file: fetch.MetadataFile(metadata.TARGETS, s.targets.Version), name: fetch.BundleTargets},
 		member{file: s.manifestFile()},
 		member{file: fetch.TargetFile(full.Path, full.Info.SHA256), sha256: full.Info.SHA256})
+	for _, f := range release.Files {
+		if !f.IsExtension() {
+			continue
+		}
+		if _, err := r.localFile(f.Path()); err != nil {
+			return expires, err
+		}
+		members = append(members, member{file: f.Path(), sha256: f.SHA256})
+	}
 
 	if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
 		return expires, fmt.Errorf("cannot replace %s: it is not a regular file", file)

@@ -30,7 +30,7 @@ type Schedule struct {
 	StartNow         bool // the zero Start is a choice and not an omission
 	AllowDevelopment bool // in a Guarded repository
 	// AllowDropping names what a release in a Guarded repository may lack although the one before it
-	// on a channel has it: signature, signer, kernel-argument, extra or repository.
+	// on a channel has it: signature, signer, kernel-argument, extra, extension or repository.
 	AllowDropping []string
 	// Source has the rollouts of the release that this one is a copy of. It keeps their pauses
 	// and, unless a start or waves are given, their schedules.

@@ -22,7 +22,7 @@ const (
 // checksums returns the content of a release's checksumsFile.
 func checksums(files []manifest.File) (sums []byte) {
 	for _, f := range files {
-		if f.Name != checksumsFile && f.Name != signatureFile && !f.IsAdvisory() {
+		if f.Name != checksumsFile && f.Name != signatureFile && isDownload(f) {
 			sums = fmt.Appendf(sums, "%s  %s\n", f.SHA256, f.Name)
 		}
 	}

@@ -78,7 +78,8 @@ func (w *workshop) prepareDownloads(dir string) (err error) {
 func (w *workshop) deliverDownloads(release *manifest.Release) error {
 	isNew := !hasDownloads(*release)
 	for _, d := range w.downloads {
-		if isNew && !slices.Contains(release.Files, d.File) {
+		mayBeAdded := isNew || d.IsExtension()
+		if mayBeAdded && !slices.Contains(release.Files, d.File) {
 			release.Files = append(release.Files, d.File)
 		}
 		if !slices.Contains(release.Files, d.File) {
@@ -104,8 +105,11 @@ func (w *workshop) storeDownload(d download) error {
 }
 
 func hasDownloads(release manifest.Release) bool {
-	return slices.ContainsFunc(release.Files, func(f manifest.File) bool { return !f.IsAdvisory() })
+	return slices.ContainsFunc(release.Files, isDownload)
 }
+
+// isDownload is false for the files that do not come from AddOptions.Files.
+func isDownload(f manifest.File) bool { return !f.IsAdvisory() && !f.IsExtension() }
 
 // storedFiles lists the downloads that the repository must have, each once.
 func storedFiles(m manifest.Manifest) (files []manifest.File) {

@@ -81,3 +81,18 @@ func TestRelease030SharesARepository(t *testing.T) {
 		t.Error("the release has lost its downloads")
 	}
 }
+
+func TestRelease040ReadsExtensions(t *testing.T) {
+	r := clone(t, template)
+	old := releasedTool(t, "0.4.0", r)
+	require.NoError(t, second(r.Add(t.Context(), extendedSlot(t, "1"), AddOptions{Schedule: on("stable")})))
+	old(true, "verified; releases: 1", "verify")
+	old(true, "", "prune", "--keep", "1")
+	mirror := t.TempDir() + "/mirror"
+	old(true, "", "mirror", r.Dir, mirror)
+	require.FileExists(t, mirror+"/"+verified(t, r).Releases[0].Files[0].Path())
+
+	bundle := t.TempDir() + "/bundle"
+	require.NoError(t, second(r.Bundle("1", bundle)))
+	old(true, "verified", "verify", "--root", r.Dir+"/"+RootFile, bundle)
+}

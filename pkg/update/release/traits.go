@@ -13,6 +13,7 @@ import (
 
 	"github.com/erofs/go-erofs"
 
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/uki"
@@ -24,11 +25,12 @@ const (
 	dropSigner     = "signer"
 	dropArgument   = "kernel-argument"
 	dropExtra      = "extra"
+	dropExtension  = "extension"
 	dropRepository = "repository"
 )
 
 func droppable() []string {
-	return []string{dropSignature, dropSigner, dropArgument, dropExtra, dropRepository}
+	return []string{dropSignature, dropSigner, dropArgument, dropExtra, dropExtension, dropRepository}
 }
 
 // traits are what the nodes of a channel rely on from one release to the next. They are read from
@@ -39,8 +41,9 @@ type traits struct {
 	policyKey    []byte // with which a TPM unlocks STATE
 	arguments    []string
 	extra        []string // the owner's files
-	repository   string   // the built-in update settings
-	hasRoot      bool     // a trusted TUF root is built in
+	extensions   []string
+	repository   string // the built-in update settings
+	hasRoot      bool   // a trusted TUF root is built in
 }
 
 func readTraits(slotDir string) (t traits, err error) {
@@ -83,6 +86,8 @@ func (t *traits) readRoot(root fs.FS) {
 	for name := range strings.Lines(string(extra)) {
 		t.extra = append(t.extra, withoutKernelVersion(strings.TrimSuffix(name, "\n")))
 	}
+	catalog, _ := extension.ReadCatalog(root)
+	t.extensions = catalog.Names()
 	settings, _ := fs.ReadFile(root, "usr/lib/corebox/update.conf")
 	for line := range strings.Lines(string(settings)) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "REPOSITORY="); ok {
@@ -136,6 +141,9 @@ func (t traits) losses(old traits) (found []loss) {
 	}
 	if files := missing(old.extra, t.extra); len(files) > 0 {
 		lose(dropExtra, "it lacks these files of EXTRA=: "+some(files))
+	}
+	if names := missing(old.extensions, t.extensions); len(names) > 0 {
+		lose(dropExtension, "it lacks these extensions, so nodes that use them do not install it: "+some(names))
 	}
 	lostRoot := old.hasRoot && !t.hasRoot
 	lostURL := len(missing(mirrors(old.repository), mirrors(t.repository))) > 0

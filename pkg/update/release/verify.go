@@ -57,10 +57,11 @@ func Verify(ctx context.Context, location string, o VerifyOptions) (manifest.Man
 			v.applyFrom(ctx, m.For(platform), *r)
 		}
 	}
+	if client.IsBundle() {
+		files = bundledExtensions(m)
+	}
 	for _, f := range files {
-		if !client.IsBundle() {
-			v.record(manifest.Payload{Path: f.Name}, "matches its hash", v.hashFile(ctx, f))
-		}
+		v.record(manifest.Payload{Path: f.Name}, "matches its hash", v.hashFile(ctx, f))
 	}
 	for _, p := range v.stored {
 		if !v.checked[p.Path] {

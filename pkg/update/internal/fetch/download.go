@@ -22,7 +22,7 @@ func (c *Client) OpenFile(ctx context.Context, f manifest.File) (io.ReadCloser, 
 	return c.open(&download{ctx: ctx, name: f.Name, file: f.Path(), size: f.Size})
 }
 
-// IsBundle reports whether the client reads a bundle, which has no files.
+// IsBundle reports whether the client reads a bundle, whose only files are extensions.
 func (c *Client) IsBundle() bool { return c.bundle != nil }
 
 func (c *Client) open(d *download) (io.ReadCloser, error) {
