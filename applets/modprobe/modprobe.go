@@ -5,6 +5,7 @@ package modprobe
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -124,6 +125,7 @@ func (p *options) one(c *cli.Call, modules *kmod.Modules, name, parameters strin
 	if err != nil {
 		return fmt.Errorf("cannot load %s: %w", name, err)
 	}
+	var absent error
 	for _, step := range steps {
 		if step.Asked && parameters != "" {
 			step.Parameters = strings.TrimSpace(step.Parameters + " " + parameters)
@@ -144,11 +146,17 @@ func (p *options) one(c *cli.Call, modules *kmod.Modules, name, parameters strin
 		if p.dryRun {
 			continue
 		}
-		if err := do(step); err != nil && !errors.Is(err, unix.EEXIST) && !step.Optional {
+		err := do(step)
+		_, unreadable := errors.AsType[*fs.PathError](err)
+		switch {
+		case err == nil, errors.Is(err, unix.EEXIST), step.Optional:
+		case unreadable: // an extension's index also lists the modules of others, and an alias may name some of each
+			absent = cli.Cannot("load", step.Name, err)
+		default:
 			return cli.Cannot("load", step.Name, err)
 		}
 	}
-	return nil
+	return absent
 }
 
 func do(step kmod.Step) error {

@@ -9,7 +9,7 @@ import (
 // bootCommand is for the image's units, health checks and validators.
 func bootCommand() *ucli.Command {
 	timeout := []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "give up after `DURATION`", DefaultText: "from HEALTH_TIMEOUT"}}
-	return &ucli.Command{Name: "boot", Hidden: true, Usage: "Steps of the boot, run by systemd", Subcommands: []*ucli.Command{
+	return &ucli.Command{Name: "boot", Hidden: true, Usage: "Steps of the boot, run by systemd", Subcommands: append([]*ucli.Command{
 		{
 			Name: "begin", Usage: "Scrub a new root, or re-arm the boot counter of a good one",
 			Action: func(*ucli.Context) error { return gate.Begin() },
@@ -29,5 +29,5 @@ func bootCommand() *ucli.Command {
 			Name: "check-kvd", Usage: "Validate kvd's environment file", ArgsUsage: "FILE",
 			Action: func(c *ucli.Context) error { return gate.CheckStoreSettings(c.Args().First()) },
 		},
-	}}
+	}, extensionSteps()...)}
 }

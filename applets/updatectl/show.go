@@ -14,7 +14,7 @@ import (
 )
 
 // emit prints the value under -o json, and the text otherwise.
-func emit[T control.Status | []control.Event | agent.Semaphore](s *session, value T, text string) error {
+func emit[T control.Status | []control.Event | agent.Semaphore | []agent.ExtensionStatus](s *session, value T, text string) error {
 	if s.json {
 		return json.NewEncoder(s.Out).Encode(value)
 	}

@@ -15,7 +15,7 @@ func Main(c *cli.Call) error {
 	app := &ucli.App{
 		Usage:       "Manage OS updates and publish releases",
 		Description: "updatectl status\nupdatectl apply --reboot\nupdatectl rollback",
-		Commands:    append(nodeCommands(c), releaseCommand(c), secureBootCommand(c), bootCommand()),
+		Commands:    append(nodeCommands(c), extensionCommand(c), releaseCommand(c), secureBootCommand(c), bootCommand()),
 	}
 	c.Args = verb.Cobra(app, verb.HelpAsOption(app, c.Args))
 	return verb.Run(c, app)

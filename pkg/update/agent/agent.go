@@ -65,12 +65,13 @@ type agent struct {
 
 	checks, steps, resumes, unlocks, reports attempt
 
-	countdown plan.Countdown
-	undrained gate.Baseline // what worked before the pre-reboot hooks
-	blocker   lock.Holder   // the oldest holder when the lock was last refused
-	validated time.Time
-	booted    bool
-	rebooting bool
+	countdown  plan.Countdown
+	undrained  gate.Baseline // what worked before the pre-reboot hooks
+	blocker    lock.Holder   // the oldest holder when the lock was last refused
+	validated  time.Time
+	extensions []string // those that the node named then
+	booted     bool
+	rebooting  bool
 }
 
 // An attempt schedules the retries of one kind of step.

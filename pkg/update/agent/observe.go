@@ -42,6 +42,7 @@ func (a *agent) observe(ctx context.Context) (err error) {
 	if err == nil {
 		a.record.Postponed.limit(c.Interval)
 	}
+	a.followExtensions()
 	a.exporter.listen(c.MetricsListen, a.board.metrics)
 	return nil
 }

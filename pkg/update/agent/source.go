@@ -51,7 +51,7 @@ func (a *agent) check(ctx context.Context) error {
 	return nil
 }
 
-func (a *agent) fetchManifest(ctx context.Context) error {
+func (a *agent) openRepository() error {
 	root, err := os.ReadFile(a.config.TrustedRoot)
 	if err != nil {
 		return fmt.Errorf("cannot read the trusted root: %w", err)
@@ -64,6 +64,13 @@ func (a *agent) fetchManifest(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", a.config.TrustedRoot, err)
 		}
+	}
+	return nil
+}
+
+func (a *agent) fetchManifest(ctx context.Context) error {
+	if err := a.openRepository(); err != nil {
+		return err
 	}
 	m, err := a.source.repository.Manifest(ctx)
 	if err == nil {

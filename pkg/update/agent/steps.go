@@ -149,6 +149,9 @@ func (a *agent) validate(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("%s does not accept this node's configuration: %w", u.Image.Version, err), a.deactivate())
 		}
 	}
+	if err := a.provideExtensions(ctx); err != nil {
+		return errors.Join(err, a.deactivate())
+	}
 	a.validated = time.Now()
 	return nil
 }

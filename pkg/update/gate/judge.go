@@ -31,6 +31,7 @@ const (
 	managedPrefix   = "managed container " // started by a unit
 	groupPrefix     = "group container "   // started by its Compose group
 	servicePrefix   = "service "           // registered with noded
+	extensionPrefix = "extension "         // a signed one: has to be merged
 	checkPrefix     = "check "             // a file in health.d
 )
 

@@ -27,6 +27,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	maps.Copy(s, n.network())
 	n.surveyChecks(ctx, s, Baseline{})
 	n.captureAdvisoryChecks(s)
+	n.surveyExtensions(s)
 	if s.active("kvd.service") {
 		n.surveyStore(ctx, s)
 	}
@@ -65,6 +66,7 @@ func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
 		return t.judge(s)
 	}
 	n.surveyChecks(ctx, s, t.Baseline)
+	n.surveyExtensions(s)
 	if expected(engineName, "boxd.service") {
 		n.surveyContainers(ctx, s, t.Baseline)
 	}
