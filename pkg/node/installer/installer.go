@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
@@ -31,12 +32,13 @@ var openDisk = disk.Open
 
 // A Source is a slot to install, with its boot files.
 type Source struct {
-	Version string
-	slot    layout.Slot
-	esp     []fat.File
-	grub    []byte
-	bios    bool // this host has no UEFI
-	files   []*os.File
+	Version    string
+	slot       layout.Slot
+	esp        []fat.File
+	grub       []byte
+	bios       bool              // this host has no UEFI
+	extensions extension.Catalog // those that a live node takes from its ISO
+	files      []*os.File
 }
 
 // Running opens the slot that this machine runs. The root is read through dm-verity: what
@@ -212,5 +214,6 @@ func (s *Source) Write(path string, inUse bool, say func(string)) error {
 func (s *Source) plan(target *disk.Disk) layout.Disk {
 	seed := make([]byte, 32)
 	rand.Read(seed)
-	return layout.Disk{Size: target.Size, Sector: target.Sector, Seed: seed, ESP: s.esp, Slots: []layout.Slot{s.slot}, GRUB: s.grub}
+	files := slices.Concat(s.esp, s.extensionFiles())
+	return layout.Disk{Size: target.Size, Sector: target.Sector, Seed: seed, ESP: files, Slots: []layout.Slot{s.slot}, GRUB: s.grub}
 }

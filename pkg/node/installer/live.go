@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
@@ -34,7 +36,20 @@ func (s *Source) openLiveKernel() error {
 	}
 	s.Version, s.bios = manifest.Version, !HasUEFI()
 	s.esp = layout.BootFiles(loader, layout.Kernel(s.Version, kernel))
-	return nil
+	s.extensions, err = extension.ReadCatalog(os.DirFS("/"))
+	return err
+}
+
+// extensionFiles returns the intact images of the ISO, for the ESP, so that the installed node needs
+// no network for them. It fetches any other, and says so if it cannot.
+func (s *Source) extensionFiles() (files []fat.File) {
+	for _, e := range s.extensions {
+		data := bytes.NewBuffer(make([]byte, 0, e.Size))
+		if extension.FromMedium(e, func(image io.Reader) error { return e.Copy(data, image) }) == nil {
+			files = append(files, fat.File{Path: extension.ESPDir + "/" + e.StoredName(), Data: data.Bytes()})
+		}
+	}
+	return files
 }
 
 // HasUEFI reports whether this host was started by UEFI firmware.

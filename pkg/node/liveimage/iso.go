@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
@@ -60,6 +62,9 @@ func (f *Files) iso(b Boot, config []byte) (io.Reader, error) {
 	v.addFile(live.Tree, f.tree)
 	v.addFile(live.Root, f.root)
 	v.addFile(live.UKI, f.uki)
+	for _, name := range slices.Sorted(maps.Keys(f.extensions)) {
+		v.addFile(name, f.extensions[name])
+	}
 	if err := v.addESP(f.Arch.DefaultBootFile(), efi); err != nil {
 		return nil, err
 	}

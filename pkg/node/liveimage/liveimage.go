@@ -36,7 +36,8 @@ type Files struct {
 
 	efi             image
 	root, tree, uki *io.SectionReader
-	grub            []byte // see Release.GRUB
+	grub            []byte                       // see Release.GRUB
+	extensions      map[string]*io.SectionReader // by their names on the ISO
 	release         []func()
 }
 
@@ -86,6 +87,11 @@ func (f *Files) open(path string) error {
 	f.root, f.tree, f.uki = parts[live.Root], parts[live.Tree], parts[live.UKI]
 	if err := f.setImage(parts[EFI]); err != nil {
 		return err
+	}
+	for name, part := range parts {
+		if filepath.Ext(name) == ".raw" {
+			f.AddExtension(name, part)
+		}
 	}
 	f.grub, err = readGRUB(parts)
 	return err
@@ -140,6 +146,14 @@ func (f *Files) setImage(efi *io.SectionReader) (err error) {
 		}
 	}
 	return nil
+}
+
+// AddExtension puts an extension's image on the ISO, as the first 16 digits of its SHA-256 and ".raw".
+func (f *Files) AddExtension(name string, image *io.SectionReader) {
+	if f.extensions == nil {
+		f.extensions = map[string]*io.SectionReader{}
+	}
+	f.extensions[name] = image
 }
 
 // Close releases the files. Their readers end with it.
