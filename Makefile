@@ -133,10 +133,11 @@ needs-demo:
 export UPDATE_URL UPDATE_ROOT
 UPDATE = $(if $(UPDATE_URL),-update-url "$$UPDATE_URL") $(if $(UPDATE_ROOT),-update-root "$$UPDATE_ROOT")
 
-# What goes into an image: the architecture, the flavor (default or metal), and a directory of the owner's files.
+# What goes into an image: the architecture, the flavor (default or metal), a directory of the owner's files, and the extensions to offer.
 export FLAVOR := default
 export EXTRA :=
-CONTENTS = -arch $(TARGET) $(if $(FLAVOR),-flavor "$$FLAVOR") $(if $(EXTRA),-extra "$$EXTRA")
+export EXTENSIONS :=
+CONTENTS = -arch $(TARGET) $(if $(FLAVOR),-flavor "$$FLAVOR") $(if $(EXTRA),-extra "$$EXTRA") $(if $(EXTENSIONS),-extensions "$$EXTENSIONS")
 
 OUT := build
 # binaries builds both for an architecture, into a directory.
@@ -163,11 +164,11 @@ endif
 CONFIG :=
 DEV := $(if $(CONFIG),,-dev)
 image: DEV :=
-image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi, .ova and .iso, and build/netboot; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files; ARCH=arm64 cross-builds
+image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi, .ova and .iso, and build/netboot; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files, EXTENSIONS=NAME,... extensions; ARCH=arm64 cross-builds
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) $(CONTENTS)
 
 disk: build ## the development image: build/corebox.raw alone, which takes seconds
-	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) -formats raw $(CONTENTS)
+	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) -formats raw -extensions '' $(CONTENTS)
 
 release: needs-image needs-release build ## images, packages, SBOM, checksums and an update repository in build/release, for both architectures or for ARCH=
 	@scripts/release/make '$(VERSION)' $(if $(filter command line,$(origin ARCH)),$(TARGET))

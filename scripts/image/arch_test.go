@@ -25,7 +25,9 @@ func TestLocksHaveTheListedPackages(t *testing.T) {
 		}
 		var pinned []string
 		for _, p := range lock {
-			pinned = append(pinned, p.Asked())
+			if slices.Contains(listed, p.Asked()) || !debian.IsLibrary(p.Name) { // extensions bring libraries
+				pinned = append(pinned, p.Asked())
+			}
 		}
 		slices.Sort(pinned)
 		if !slices.Equal(listed, pinned) {

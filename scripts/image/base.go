@@ -44,7 +44,7 @@ func (b *builder) lock() error {
 
 // listedPackages returns the sorted names of what an architecture's lock must pin.
 func listedPackages(a arch.Arch) ([]string, error) {
-	return namesIn(a, sysrootPackages(), filesList, toolsImageList, firmwareList, toolsList, compilersList)
+	return namesIn(a, sysrootPackages(), append(extensionLists(), filesList, toolsImageList, firmwareList, toolsList, compilersList, zfsList)...)
 }
 
 // namesIn adds the packages of some lists to names.
@@ -67,8 +67,18 @@ func (b *builder) lockArch(a arch.Arch) error {
 	if err != nil {
 		return err
 	}
-	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools, rootfs/metal/firmware,\nscripts/image/tools and scripts/image/compilers name the packages.\n"
-	return debian.ArchiveIn(b.build, a).Relock(debian.LockFile(a), comment, names, os.Stdout)
+	inExtensions, err := namesIn(a, nil, extensionLists()...)
+	if err != nil {
+		return err
+	}
+	archive := debian.ArchiveIn(b.build, a)
+	libraries, err := archive.Libraries(inExtensions)
+	if err != nil {
+		return err
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(append(names, libraries...))))
+	comment := "Packages of Debian " + debian.Suite + " that the image is made of and with: name, version, SHA-256.\n`make lock` writes this file; rootfs/files, rootfs/tools, rootfs/metal/firmware,\nrootfs/extensions and the lists in scripts/image name the packages. Extensions bring their libraries.\n"
+	return archive.Relock(debian.LockFile(a), comment, names, os.Stdout)
 }
 
 // base fetches the packages and prepares the kernel's modules.

@@ -3,8 +3,10 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk/fat"
@@ -33,6 +35,15 @@ func (b *builder) disk(s *base) error {
 		d.Seed = append(d.Seed, slot.Hash[:]...)
 	}
 	d.ESP = layout.BootFiles(loader, kernels...)
+	if b.updates.url == "" { // the node has nowhere else to get them
+		images, err := b.extensionImages()
+		if err != nil {
+			return err
+		}
+		for _, name := range slices.Sorted(maps.Keys(images)) {
+			d.ESP = append(d.ESP, fat.File{Path: "corebox-extensions/" + name, Data: images[name]})
+		}
+	}
 	if d.GRUB, err = s.grub(); err != nil {
 		return err
 	}

@@ -77,7 +77,7 @@ func (b *builder) addExtra(t *root.Tree) error {
 // checkExtraFile refuses what a node would not see, and what would break the image.
 func checkExtraFile(t *root.Tree, name string, f root.File) error {
 	mountPoints := []string{"dev", "efi", "media", "mnt", "proc", "run", "sys", "tmp", "var"}
-	identity := []string{"usr/bin/corebox", "usr/lib/os-release", "etc/os-release", "usr/share/corebox/manifest", extraList}
+	identity := []string{"usr/bin/corebox", "usr/lib/os-release", "etc/os-release", manifestPath, catalogPath, extraList}
 	old, exists := t.Get(name)
 	switch {
 	case slices.Contains(mountPoints, name):

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 )
 
@@ -44,9 +45,16 @@ func (b *builder) lists(name string) []string {
 	return append(lists, extra)
 }
 
+func (b *builder) lockFile(a arch.Arch) string {
+	if b.otherLock != "" && a == b.arch {
+		return b.otherLock
+	}
+	return debian.LockFile(a)
+}
+
 // lockedPackages returns the pinned packages that this flavor needs.
 func (b *builder) lockedPackages() ([]debian.Package, error) {
-	lock, err := debian.ReadLock(debian.LockFile(b.arch))
+	lock, err := debian.ReadLock(b.lockFile(b.arch))
 	if err != nil {
 		return nil, err
 	}

@@ -13,12 +13,12 @@ import (
 // input is the hash of all that an image is made of, this program included.
 func (b *builder) input(s *base) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintln(sum, b.version, b.arch, b.flavor, b.dev, b.updates.url, s.packages)
+	fmt.Fprintln(sum, b.version, b.arch, b.flavor, b.dev, b.updates.url, s.packages, b.extensions)
 	self, err := os.Executable()
 	if err != nil {
 		return "", err
 	}
-	files := []string{self, b.binary("corebox"), b.binary("init"), "rootfs"}
+	files := []string{self, b.binary("corebox"), b.binary("init"), "rootfs", b.lockFile(b.arch), zfsScript}
 	if b.extra != "" {
 		files = append(files, b.extra+"/") // it may be a link
 	}

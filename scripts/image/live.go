@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -59,7 +61,15 @@ func (b *builder) liveFiles(s *base) (*liveimage.Files, error) {
 			return nil, err
 		}
 	}
-	return liveimage.Build(release)
+	files, err := liveimage.Build(release)
+	if err != nil {
+		return nil, err
+	}
+	images, err := b.extensionImages()
+	for name, data := range images {
+		files.AddExtension(name, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))))
+	}
+	return files, err
 }
 
 // grubForISO returns the value of liveimage.Release.GRUB. It has all modules of a disk's GRUB,

@@ -25,19 +25,21 @@ import (
 
 // A builder has what the options say.
 type builder struct {
-	build   string // folder for everything that is made
-	out     string // folder for the slot and the images
-	version string
-	arch    arch.Arch
-	flavor  string
-	extra   string // directory of files and modules that are added to the root
-	dev     bool
-	over    string // files that go over the tree
-	slotB   string // folder of another build
-	formats string
-	updates updateSource
-	start   time.Time
-	quiet   bool // standard output is a report
+	build      string // folder for everything that is made
+	out        string // folder for the slot and the images
+	version    string
+	arch       arch.Arch
+	flavor     string
+	extra      string   // directory of files and modules that are added to the root
+	extensions []string // their names; nil until an option or the publisher chooses
+	otherLock  string   // in place of the architecture's
+	dev        bool
+	over       string // files that go over the tree
+	slotB      string // folder of another build
+	formats    string
+	updates    updateSource
+	start      time.Time
+	quiet      bool // standard output is a report
 }
 
 func main() {
@@ -51,6 +53,11 @@ func main() {
 	})
 	flag.StringVar(&b.flavor, "flavor", defaultFlavor, "default, or metal with firmware, CPU microcode and more drivers")
 	flag.StringVar(&b.extra, "extra", "", "directory of files and kernel modules to add to the root file system")
+	flag.Func("extensions", "extensions to build, of those in rootfs/extensions (default: the publisher's, for a production image)", func(list string) error {
+		b.extensions = append([]string{}, strings.Fields(strings.ReplaceAll(list, ",", " "))...)
+		return nil
+	})
+	flag.StringVar(&b.otherLock, "lock", "", "package lock to build from in place of the architecture's, such as one with another kernel")
 	flag.BoolVar(&b.dev, "dev", false, "build a development image, with console autologin and a debug shell")
 	flag.StringVar(&b.over, "over", "", "overlay directory, copied over the root file system last")
 	flag.StringVar(&b.slotB, "slot-b", "", "the -out of another build, whose slot becomes B")
@@ -125,6 +132,9 @@ func (b *builder) image() error {
 		if err := b.updates.defaultToPublisher(); err != nil {
 			return err
 		}
+	}
+	if err := b.chooseExtensions(); err != nil {
+		return err
 	}
 	base, err := b.base()
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -35,8 +36,8 @@ func (doc *inventory) add(parent common.ElementID, relation, name, version, purl
 	return p
 }
 
-// sbom writes an SPDX 2.3 document: the Debian packages in the image, and the Go modules and
-// C libraries in the binary.
+// sbom writes an SPDX 2.3 document: the Debian packages in the image and in its extensions, and the Go
+// modules and C libraries in the binary.
 func (b *builder) sbom(w io.Writer, s *base) error {
 	binary := b.binary("corebox")
 	data, err := os.ReadFile(binary)
@@ -59,8 +60,19 @@ func (b *builder) sbom(w io.Writer, s *base) error {
 	image := doc.add("DOCUMENT", common.TypeRelationshipDescribe, "corebox-image", b.version, "")
 	// No purpose: SPDX 2.3 spells it OPERATING-SYSTEM, its JSON schema OPERATING_SYSTEM, and readers refuse one or the other.
 	image.PackageSupplier = organization("The corebox project")
-	if err := doc.addDebian(image.PackageSPDXIdentifier, s); err != nil {
+	shipped, err := s.shipped(filesList, toolsImageList, firmwareList) // without those that only build the image
+	if err != nil {
 		return err
+	}
+	doc.addDebian(image.PackageSPDXIdentifier, shipped)
+	extensions, err := b.extensionPackages()
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(extensions)) {
+		added := doc.add(image.PackageSPDXIdentifier, common.TypeRelationshipContains, "corebox-extension-"+name, b.version, "")
+		added.PackageSupplier = image.PackageSupplier
+		doc.addDebian(added.PackageSPDXIdentifier, extensions[name])
 	}
 	program := doc.add(image.PackageSPDXIdentifier, common.TypeRelationshipContains, "corebox", b.version, purl("golang/github.com/corebox-os/corebox", "v"+b.version))
 	program.PackageLicenseDeclared, program.PackageSupplier = "Apache-2.0", image.PackageSupplier
@@ -83,15 +95,12 @@ func (s *base) shipped(lists ...string) ([]debian.Package, error) {
 	return slices.DeleteFunc(slices.Clone(s.packages), func(p debian.Package) bool { return !slices.Contains(names, p.Asked()) }), err
 }
 
-// addDebian leaves out the packages that only build the image.
-func (doc *inventory) addDebian(image common.ElementID, s *base) error {
-	packages, err := s.shipped(filesList, toolsImageList, firmwareList)
+func (doc *inventory) addDebian(image common.ElementID, packages []debian.Package) {
 	for _, p := range packages {
 		added := doc.add(image, common.TypeRelationshipContains, p.Name, p.Version, purl("deb/debian/"+url.QueryEscape(p.Name), p.Version)+"?distro="+debian.Suite)
 		added.PackageSupplier = organization("Debian")
 		added.PackageChecksums = []common.Checksum{{Algorithm: common.SHA256, Value: p.SHA256}}
 	}
-	return err
 }
 
 func (doc *inventory) addLinked(program common.ElementID, binary string, libraries []staticLibrary) error {

@@ -26,6 +26,10 @@ func (b *builder) slot(s *base) error {
 	if err != nil {
 		return fmt.Errorf("cannot assemble the root file system: %w", err)
 	}
+	unsignedModules, err := b.addExtensions(s, tree)
+	if err != nil {
+		return err
+	}
 	hash, err := b.rootImage(s, tree, dir)
 	if err != nil {
 		return fmt.Errorf("cannot create the EROFS image: %w", err)
@@ -39,7 +43,7 @@ func (b *builder) slot(s *base) error {
 	if err := os.WriteFile(filepath.Join(dir, "loader.efi"), loader, 0o666); err != nil {
 		return err
 	}
-	return b.kernelImage(s, tree, dir, hash)
+	return b.kernelImage(s, tree, dir, hash, unsignedModules)
 }
 
 // rootImage makes root.erofs, root.verity and roothash.
@@ -82,7 +86,7 @@ func hashTree(image, tree string, id [16]byte, salt []byte) (verity.Hash, error)
 }
 
 // kernelImage makes corebox.efi.
-func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.Hash) error {
+func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.Hash, unsignedModules []byte) error {
 	linux, err := s.linux()
 	if err != nil {
 		return err
@@ -113,13 +117,17 @@ func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.
 		return fmt.Errorf("cannot add the CPU microcode: %w", err)
 	}
 	early = append(microcode, early...)
-	image, err := uki.Build(stub, append([]uki.Section{
+	sections := []uki.Section{
 		{Name: ".osrel", Data: release.Data},
 		{Name: ".cmdline", Data: []byte(words)},
 		{Name: ".uname", Data: []byte(s.kernel)},
 		{Name: ".initrd", Data: early},
 		{Name: ".linux", Data: kernel},
-	}, profiles(string(release.Data), words)...))
+	}
+	if len(unsignedModules) > 0 {
+		sections = append(sections, uki.Section{Name: ".modsig", Data: unsignedModules})
+	}
+	image, err := uki.Build(stub, append(sections, profiles(string(release.Data), words)...))
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 // freeFirmware has files under the GPL. The source packages of the other firmware hold only the same binaries.
 const freeFirmware = "firmware-linux-free"
 
-// sources writes the source of each Debian package in the image and in the binary to a directory, as
-// NAME_VERSION.source.tar. The same source gives the same bytes, so that releases share them.
+// sources writes the source of each Debian package in the image, its extensions and the binary to a directory,
+// as NAME_VERSION.source.tar. The same source gives the same bytes, so that releases share them.
 func (b *builder) sources(out string) error {
 	s, err := b.base()
 	if err != nil {
@@ -29,6 +29,13 @@ func (b *builder) sources(out string) error {
 			return err
 		}
 		packages = append(packages, slices.DeleteFunc(firmware, func(p debian.Package) bool { return p.Name != freeFirmware })...)
+	}
+	extensions, err := b.extensionPackages()
+	if err != nil {
+		return err
+	}
+	for _, more := range extensions {
+		packages = append(packages, more...)
 	}
 	libraries, err := b.staticLibraries()
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/scripts/image/debian"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
@@ -173,8 +174,14 @@ func (s *base) deviceNodes(t *root.Tree) error {
 	if err != nil {
 		return err
 	}
+	t.Text("usr/lib/tmpfiles.d/device-nodes.conf", []byte(deviceRules(string(text), "!")))
+	return nil
+}
+
+// deviceRules translates lines of modules.devname. modifier goes after each node's type.
+func deviceRules(devices, modifier string) string {
 	rules := "# Nodes that load a module when they are opened, from modules.devname.\n"
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(devices) {
 		var module, node, numbers string
 		if _, err := fmt.Sscan(line, &module, &node, &numbers); err != nil || module == "#" {
 			continue
@@ -182,20 +189,25 @@ func (s *base) deviceNodes(t *root.Tree) error {
 		if dir := filepath.Dir(node); dir != "." {
 			rules += fmt.Sprintf("d /dev/%s 0755 - - -\n", dir)
 		}
-		rules += fmt.Sprintf("%c! /dev/%s 0600 - - - %s\n", numbers[0], node, numbers[1:])
+		rules += fmt.Sprintf("%c%s /dev/%s 0600 - - - %s\n", numbers[0], modifier, node, numbers[1:])
 	}
-	t.Text("usr/lib/tmpfiles.d/device-nodes.conf", []byte(rules))
-	return nil
+	return rules
+}
+
+const manifestPath = "usr/share/corebox/manifest"
+
+func manifestLine(p debian.Package) string {
+	return fmt.Sprintf("%s %s %s\n", p.Name, p.Version, p.SHA256)
 }
 
 // manifest lists what the image was really made of.
 func (s *base) manifest(t *root.Tree) error {
 	var lines []string
 	for _, p := range s.packages {
-		lines = append(lines, fmt.Sprintf("%s %s %s\n", p.Name, p.Version, p.SHA256))
+		lines = append(lines, manifestLine(p))
 	}
 	slices.Sort(lines)
-	t.Text("usr/share/corebox/manifest", []byte(strings.Join(lines, "")))
+	t.Text(manifestPath, []byte(strings.Join(lines, "")))
 	return nil
 }
 

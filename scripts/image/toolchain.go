@@ -30,11 +30,11 @@ func sysrootPackages() []string {
 
 // fetchNamed unpacks those packages of an architecture's lock that have one of the names.
 func (b *builder) fetchNamed(a arch.Arch, names []string) (*base, error) {
-	lock, err := debian.ReadLock(debian.LockFile(a))
+	lock, err := debian.ReadLock(b.lockFile(a))
 	if err != nil {
 		return nil, err
 	}
-	return b.fetch(a, slices.DeleteFunc(lock, func(p debian.Package) bool { return !slices.Contains(names, p.Name) }))
+	return b.fetch(a, slices.DeleteFunc(lock, func(p debian.Package) bool { return !slices.Contains(names, p.Asked()) }))
 }
 
 // compilerPackages leaves out the programs for the other architecture.

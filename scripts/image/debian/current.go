@@ -36,7 +36,7 @@ func (a *Archive) updateSecurity(sources string) error {
 
 // Current returns the newest version of each package in the archive, in the order of names. A
 // package which only depends on the kernel of the day, as linux-image-amd64 does, stands for
-// that kernel.
+// that kernel, and so does abiMark in a name for its ABI.
 func (a *Archive) Current(names ...string) ([]Package, error) {
 	if err := a.update(); err != nil {
 		return nil, err
@@ -44,12 +44,19 @@ func (a *Archive) Current(names ...string) ([]Package, error) {
 	if a.securityErr != nil {
 		return nil, a.securityErr
 	}
-	found, err := a.newest(names...)
+	known, err := a.withABI(names)
+	if err != nil {
+		return nil, err
+	}
+	found, err := a.newest(known...)
 	if err != nil {
 		return nil, err
 	}
 	var current []Package
-	for _, s := range found {
+	for i, s := range found {
+		if known[i] != names[i] {
+			s.Via = names[i]
+		}
 		kernel, _, exact := strings.Cut(s.depends, " (= ")
 		standsForKernel := exact && strings.HasPrefix(s.Name, "linux-image-") && strings.HasPrefix(kernel, "linux-image-")
 		if standsForKernel {

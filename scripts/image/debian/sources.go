@@ -43,10 +43,10 @@ func sources() (string, error) {
 	}
 	var list strings.Builder
 	for _, uri := range main {
-		fmt.Fprintf(&list, "deb %s%s %s main non-free-firmware\ndeb %s%s %s-updates main non-free-firmware\n", options, uri, Suite, options, uri, Suite)
+		fmt.Fprintf(&list, "deb %s%s %s main contrib non-free-firmware\ndeb %s%s %s-updates main contrib non-free-firmware\n", options, uri, Suite, options, uri, Suite)
 	}
 	for _, uri := range security {
-		fmt.Fprintf(&list, "deb %s%s %s-security main non-free-firmware\n", options, uri, Suite)
+		fmt.Fprintf(&list, "deb %s%s %s-security main contrib non-free-firmware\n", options, uri, Suite)
 	}
 	return list.String(), nil
 }

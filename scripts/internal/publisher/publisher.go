@@ -29,12 +29,13 @@ type Settings struct {
 	Destination  string              `json:"destination"` // where the job writes
 	Platforms    []manifest.Platform `json:"platforms"`
 	SecureBoot   bool                `json:"secureBoot"`
-	Extra        string              `json:"extra"`            // a directory of the checkout, as for EXTRA=
-	PromoteAfter string              `json:"promoteAfter"`     // time on beta
-	Waves        string              `json:"waves"`            // on stable; "" for all nodes at once
-	Keep         int                 `json:"keep"`             // releases, as in `updatectl release prune`
-	GitHub       string              `json:"github,omitempty"` // OWNER/NAME of the repository whose workflows run the jobs
-	Root         json.RawMessage     `json:"root"`             // of TUF
+	Extra        string              `json:"extra"`                // a directory of the checkout, as for EXTRA=
+	Extensions   []string            `json:"extensions,omitempty"` // names in rootfs/extensions
+	PromoteAfter string              `json:"promoteAfter"`         // time on beta
+	Waves        string              `json:"waves"`                // on stable; "" for all nodes at once
+	Keep         int                 `json:"keep"`                 // releases, as in `updatectl release prune`
+	GitHub       string              `json:"github,omitempty"`     // OWNER/NAME of the repository whose workflows run the jobs
+	Root         json.RawMessage     `json:"root"`                 // of TUF
 }
 
 // Platforms lists those that the image builder knows.

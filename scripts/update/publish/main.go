@@ -79,6 +79,7 @@ func parseOptions(args []string) options {
 		return nil
 	})
 	flags.StringVar(&o.flavor, "flavor", "default", "flavor of the image")
+	flags.StringVar(&o.extensions, "extensions", "", "extensions to build in place of the publisher's")
 	flags.StringVar(&o.extra, "extra", "", "directory of extra files")
 	flags.StringVar(&o.updateURL, "update-url", "", "URL of the repository (default: that in the previous release)")
 	flags.StringVar(&o.updateRoot, "update-root", "", "root that nodes trust (default: the repository's)")

@@ -33,6 +33,7 @@ type options struct {
 	ifChanged             string // that next one, if a job has chosen it for all platforms
 	arch                  arch.Arch
 	flavor, extra         string
+	extensions            string
 	updateURL, updateRoot string
 	allowDropping         []string
 	modules               []string // see goUpdates.list
@@ -179,8 +180,14 @@ func (r *refresh) build() error {
 	if err := r.updatectl("release", "refresh", "--targets"); err != nil {
 		return err
 	}
-	return r.command("go", "run", "./scripts/image", "-arch", string(r.arch), "-out", newDir, "-formats", "raw", "-version", r.next, "-flavor", r.flavor, "-extra", r.extra,
-		"-update-url", r.updateURL, "-update-root", cmp.Or(r.updateRoot, rootFile))
+	args := []string{
+		"run", "./scripts/image", "-arch", string(r.arch), "-out", newDir, "-formats", "raw", "-version", r.next, "-flavor", r.flavor, "-extra", r.extra,
+		"-update-url", r.updateURL, "-update-root", cmp.Or(r.updateRoot, rootFile),
+	}
+	if r.extensions != "" {
+		args = append(args, "-extensions", r.extensions)
+	}
+	return r.command("go", args...)
 }
 
 // review says whether the new image is to be published.
