@@ -1,10 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/rootfs"
 )
 
 // builtInPackages are the packages of other distributions whose work a node does already.
@@ -14,20 +17,36 @@ const builtInPackages = `apt-transport-https bash bind-utils bind9-dnsutils ca-c
 	nfs-utils openssh-server procps procps-ng qemu-guest-agent runc sed sudo systemd systemd-timesyncd tar tzdata udev wget
 	xxd xz xz-utils zstd`
 
-// takePackages refuses the packages that are not built in, and those with a version.
+// extensionWith returns the extension that has a package of Debian or of another distribution, or "".
+func extensionWith(name string) string {
+	otherNames := map[string]string{"iscsi-initiator-utils": "iscsi", "wireguard": "network", "zfs": "zfs", "zfs-dkms": "zfs"}
+	return cmp.Or(otherNames[name], rootfs.ExtensionWith(name))
+}
+
+// takePackages names the extensions that have packages. It refuses the packages that are in none and
+// not built in, and those with a version.
 func (c cloud) takePackages(list *node) {
 	if list == nil || list.Kind != document.List {
 		c.refuse(list, noPackages)
 		return
 	}
-	var missing []string
+	var missing, extensions []string
 	for _, item := range list.Children {
+		provider := extensionWith(item.Text)
 		switch {
 		case len(item.Children) > 0:
 			missing = append(missing, "a package with a version")
-		case !slices.Contains(strings.Fields(builtInPackages), item.Text):
+		case slices.Contains(strings.Fields(builtInPackages), item.Text):
+		case provider == "":
 			missing = append(missing, item.Text)
+		default:
+			c.Warnf(item.At, "%s is in the extension %s, which the node's release must offer", item.Text, provider)
+			extensions = append(extensions, provider)
 		}
+	}
+	if len(extensions) > 0 {
+		slices.Sort(extensions)
+		addFile(c.out, list, "/"+extension.ConfigDir+"/cloud-config.conf", strings.Join(slices.Compact(extensions), "\n")+"\n")
 	}
 	if len(missing) > 0 {
 		c.Errorf(list.At, "not supported: packages that are not built in: %.200s; %s", strings.Join(missing, ", "), noPackages)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -123,6 +124,8 @@ func (a *activation) setting(c change.Change) {
 		a.reload = true // units expand %H when they are loaded
 	case rules.IsFile(c.Path), c.Path == rules.KubernetesFile:
 		a.run("nodectl", "firewall", "load")
+	case dir == extensionsDir:
+		a.rerun = append(a.rerun, extension.Unit)
 	case dir == kargs.Dir:
 		a.run("nodectl", "kernel-arguments")
 	case c.Path == "/etc/fstab":

@@ -104,6 +104,8 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.Errorf(at, "a hook that is not executable would hold up every update: give %s the mode 0755", name)
 	case path.Dir(name) == "/etc/corebox/health.d":
 		p.lintHealthCheck(at, e.Data)
+	case path.Dir(name) == extensionsDir:
+		p.lintExtensions(at, e)
 	case name == kvdEnvFile:
 		p.lintKvdEnv(at, string(e.Data))
 	case name == "/etc/fstab":

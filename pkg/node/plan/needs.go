@@ -114,6 +114,8 @@ func absentUnitHint(name string) string {
 		return "systemd-timesyncd.service sets the clock"
 	case "NetworkManager":
 		return "systemd-networkd.service configures the network"
+	case "iscsid", "iscsi", "open-iscsi":
+		return "the extension iscsi has it, and enables it"
 	case "wg-quick@":
 		return "use a .netdev file in /etc/systemd/network"
 	}

@@ -31,7 +31,7 @@ func (p *planner) lacks(at position, program string) bool {
 }
 
 func (p *planner) lintProgram(at position, program string) {
-	if !p.lacks(at, program) {
+	if !p.lacks(at, program) || p.namesExtensions() {
 		return
 	}
 	hint := "run it in a container, or add it to /opt/bin"
@@ -83,6 +83,7 @@ func (p *planner) lintRequired(at position, unit string) {
 	checkable := slices.Contains([]string{".service", ".socket", ".timer", ".path", ".target"}, path.Ext(unit))
 	switch {
 	case !checkable || !unitName().MatchString(unit):
+	case !p.hasUnit(at, unit) && p.namesExtensions():
 	case !p.hasUnit(at, unit):
 		p.Warnf(at, "requires %s, which neither the image nor the config defines", unit)
 	case isMask(p.lookup(at, unitDir+p.canonical(at, unit))):

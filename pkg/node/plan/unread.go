@@ -32,7 +32,9 @@ func unreadRules() []unreadRule {
 		{"/etc/cron* /etc/anacrontab /var/spool/cron", "use a timer unit"},
 		{"/etc/rc.local /etc/rc.d /etc/init.d", "use a service unit"},
 		{"/etc/systemd/system-preset", "enable units in the config"},
-		{"/etc/yum.repos.d /etc/dnf /etc/apt /etc/rpm-ostreed.conf /etc/flatcar/enabled-sysext.conf", "software runs in containers"},
+		{"/etc/yum.repos.d /etc/dnf /etc/apt /etc/rpm-ostreed.conf", "software runs in containers"},
+		{"/etc/flatcar/enabled-sysext.conf /etc/corebox/extensions /etc/corebox/extensions.conf", "name extensions in " + extensionsDir + "/*.conf"},
+		{"/etc/iscsi /etc/lvm", "name the extension iscsi in " + extensionsDir + "/iscsi.conf"},
 		{"/var/lib/iptables /var/lib/ip6tables /etc/iptables /etc/nftables* /etc/sysconfig/nftables.conf /etc/sysconfig/ip*tables /etc/ufw /etc/firewalld /etc/hosts.allow /etc/hosts.deny",
 			"the firewall's rules are in /etc/corebox/firewall.conf"},
 		{"/etc/firewall.conf /etc/firewall.d /etc/corebox/firewall /etc/corebox/firewall.conf.d /etc/corebox/firewall.rules /etc/corebox/firewall.y*ml /etc/corebox/firewall.d/*/*",
@@ -46,7 +48,7 @@ func unreadRules() []unreadRule {
 		{"/etc/mdadm*", "the arrays in storage.raid are assembled without it"},
 		{"/etc/rsyslog* /etc/syslog-ng /etc/logrotate* /etc/systemd/journal-upload.conf* /etc/systemd/journal-remote.conf*", "logs are in the journal; forward them from a container"},
 		{"/etc/selinux /etc/apparmor.d /etc/pam.d /etc/security /etc/polkit-1 /etc/dbus-1 /etc/audit /etc/sssd /etc/krb5.conf* /etc/fail2ban /etc/system-fips /etc/crypto-policies " +
-			"/etc/vconsole.conf /etc/alternatives /etc/acpi /etc/kdump.conf /etc/iscsi /etc/multipath* /etc/lvm /etc/exports /etc/binfmt.d /etc/sysupdate* /etc/cloud /etc/default/grub " +
+			"/etc/vconsole.conf /etc/alternatives /etc/acpi /etc/kdump.conf /etc/multipath* /etc/exports /etc/binfmt.d /etc/sysupdate* /etc/cloud /etc/default/grub " +
 			"/etc/flatcar-cgroupv1 /etc/flatcar/nvidia-metadata /etc/systemd/zram-generator.conf* /etc/systemd/coredump.conf* /etc/systemd/oomd.conf* /etc/systemd/sleep.conf*",
 			"the image lacks that component"},
 	}
@@ -55,6 +57,9 @@ func unreadRules() []unreadRule {
 // lintUnread warns of a path that nothing reads.
 func (p *planner) lintUnread(at position, name string) {
 	if config.DescribesNetwork(name) || name == dockerRoot || name == "/etc/cloud/cloud-init.disabled" {
+		return
+	}
+	if p.isForExtension(name) {
 		return
 	}
 	for _, rule := range unreadRules() {
@@ -115,7 +120,7 @@ func (p *planner) mentions(text, outside string) bool {
 func (p *planner) lintSuffix(at position, name string) {
 	var suffixes []string
 	switch dir := path.Dir(name); {
-	case slices.Contains([]string{"/etc/sysctl.d", "/etc/modules-load.d", "/etc/modprobe.d", "/etc/tmpfiles.d", "/etc/corebox/firewall.d"}, dir):
+	case slices.Contains([]string{"/etc/sysctl.d", "/etc/modules-load.d", "/etc/modprobe.d", "/etc/tmpfiles.d", "/etc/corebox/firewall.d", extensionsDir}, dir):
 		suffixes = []string{".conf"}
 	case within(dir, "/etc/systemd") && path.Ext(dir) == ".d":
 		suffixes = []string{".conf"}
