@@ -33,6 +33,7 @@ type Lab struct {
 	Arch       arch.Arch // of the images and the node; x86-64 unless it is changed
 	Accel      string    // for vm.Config
 	Production bool      // build production images instead of development ones
+	Options    []string  // more of the image builder's
 
 	t        T
 	checkout string
@@ -94,7 +95,7 @@ type Files map[string]string
 // build returns the output directory of a version that follows this repository.
 func (l *Lab) build(version, formats string, files Files) string {
 	l.t.Helper()
-	return l.buildFrom(l.checkout, version, formats, files, "-arch", string(l.Arch))
+	return l.buildFrom(l.checkout, version, formats, files, append([]string{"-arch", string(l.Arch)}, l.Options...)...)
 }
 
 // buildFrom runs the image builder of a source tree.

@@ -3,6 +3,7 @@ package lab
 import (
 	"context"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -46,7 +47,9 @@ func (l *Lab) StartOn(image string, hardware func(publicKey string) vm.Config) *
 	config := hardware(strings.TrimSpace(string(public)))
 	config.Arch, config.Image, config.Dir, config.DiskSize = l.Arch, image, n.dir, "6G"
 	config.Accel, config.Log, config.Cmdline = l.Accel, log, "systemd.show_status=yes"
-	config.Servers = l.Servers()
+	servers := l.Servers()
+	maps.Copy(servers, config.Servers)
+	config.Servers = servers
 	n.Machine, err = vm.New(l.t.Context(), config)
 	l.check(err)
 	l.t.Cleanup(func() {
