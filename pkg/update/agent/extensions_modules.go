@@ -62,10 +62,30 @@ func provideModule(from, to string, signatures []extension.ModuleSignature) erro
 	return atomicfile.Write(to, append(module, signatures[i].Trailer...), 0o644)
 }
 
+// checkModules fails if ProvideModules has left one out, or without its signature in a signed release.
+func (x Extensions) checkModules() (err error) {
+	files, _ := filepath.Glob(x.path(unsignedModules, "*.ko")) // the pattern is valid
+	for _, file := range files {
+		name := filepath.Base(file)
+		provided, statErr := os.Lstat(x.path(loadableModules, name))
+		switch {
+		case statErr != nil:
+			err = errors.Join(err, fmt.Errorf("the module %s cannot be loaded; see 'journalctl -u systemd-sysext'", name))
+		case x.isSigned() && !provided.Mode().IsRegular():
+			err = errors.Join(err, fmt.Errorf("the module %s has no signature; see 'journalctl -u systemd-sysext'", name))
+		}
+	}
+	return err
+}
+
+func (x Extensions) isSigned() bool {
+	line, _ := os.ReadFile(x.path("proc/cmdline")) // a test's root may have none
+	return slices.Contains(strings.Fields(string(line)), kargs.Signed)
+}
+
 // moduleSignatures returns none in a release that is not signed.
 func (x Extensions) moduleSignatures() ([]extension.ModuleSignature, error) {
-	line, _ := os.ReadFile(x.path("proc/cmdline")) // a test's root has none
-	if !slices.Contains(strings.Fields(string(line)), kargs.Signed) {
+	if !x.isSigned() {
 		return nil, nil
 	}
 	section, err := runningSection(extension.SignatureSection)

@@ -97,7 +97,7 @@ func (x Extensions) List() (all []ExtensionStatus, err error) {
 	return all, errors.Join(catalogErr, configErr)
 }
 
-// Check fails unless every extension that the node names is merged.
+// Check fails unless every extension that the node names is merged, with modules that can be loaded.
 func (x Extensions) Check() error {
 	wanted, err := x.wanted()
 	for _, e := range wanted {
@@ -105,7 +105,7 @@ func (x Extensions) Check() error {
 			err = errors.Join(err, fmt.Errorf("the extension %s is not merged; see 'journalctl -u corebox-extensions'", e.Name))
 		}
 	}
-	return err
+	return errors.Join(err, x.checkModules())
 }
 
 // Add takes names, and paths of images, which have a slash. It changes nothing but the store

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
@@ -200,6 +201,19 @@ func TestUpdateWaitsForItsExtensions(t *testing.T) {
 	kept, err := filepath.Glob(string(store) + "/*")
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{store.Path(n.catalog[1]), store.Path(third)}, kept)
+}
+
+func TestCheckNoticesAModuleThatCannotBeLoaded(t *testing.T) {
+	n := newExtensionNode(t)
+	n.write(n.path(unsignedModules, "zfs.ko"), "module")
+	require.ErrorContains(t, n.Check(), "zfs.ko cannot be loaded")
+	require.NoError(t, n.ProvideModules())
+	require.NoError(t, n.Check())
+	n.write(n.path("proc/cmdline"), "quiet "+kargs.Signed)
+	require.ErrorContains(t, n.Check(), "zfs.ko has no signature")
+	signature := extension.ModuleSignature{Digest: sha256.Sum256([]byte("module")), Trailer: []byte("+signed")}
+	require.NoError(t, provideModule(n.path(unsignedModules, "zfs.ko"), n.path(loadableModules, "zfs.ko"), []extension.ModuleSignature{signature}))
+	require.NoError(t, n.Check())
 }
 
 func TestProvideModule(t *testing.T) {
