@@ -14,7 +14,7 @@ import (
 const builtInPackages = `apt-transport-https bash bind-utils bind9-dnsutils ca-certificates cloud-guest-utils cloud-utils-growpart coreutils curl
 	diffutils dnsutils docker docker-buildx docker-buildx-plugin docker-ce docker-ce-cli docker-cli docker-compose-plugin docker-compose-v2
 	docker.io etcd-client findutils gawk grep gzip hostname iproute iproute2 iputils iputils-ping jq kmod less mawk moby-engine nfs-common
-	nfs-utils openssh-server procps procps-ng qemu-guest-agent runc sed sudo systemd systemd-timesyncd tar tzdata udev wget
+	nfs-utils openssh-server procps procps-ng qemu-guest-agent runc sed sudo systemd systemd-timesyncd sysvinit-utils tar tzdata udev wget
 	xxd xz xz-utils zstd`
 
 // extensionWith returns the extension that has a package of Debian or of another distribution, or "".
@@ -44,9 +44,10 @@ func (c cloud) takePackages(list *node) {
 			extensions = append(extensions, provider)
 		}
 	}
-	if len(extensions) > 0 {
-		slices.Sort(extensions)
-		addFile(c.out, list, "/"+extension.ConfigDir+"/cloud-config.conf", strings.Join(slices.Compact(extensions), "\n")+"\n")
+	// Each has a file of its own, so that the lists of a node and of its groups do not conflict.
+	slices.Sort(extensions)
+	for _, name := range slices.Compact(extensions) {
+		addFile(c.out, list, "/"+extension.ConfigDir+"/cloud-config-"+name+".conf", name+"\n")
 	}
 	if len(missing) > 0 {
 		c.Errorf(list.At, "not supported: packages that are not built in: %.200s; %s", strings.Join(missing, ", "), noPackages)

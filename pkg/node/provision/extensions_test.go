@@ -24,9 +24,11 @@ func TestCheckOfExtensions(t *testing.T) {
 func TestPackagesNameExtensions(t *testing.T) {
 	n := newNode(t)
 	require.NoError(t, n.boot(cloud+"packages: [curl, lvm2, wireguard, open-iscsi]"))
-	n.expect("/etc/corebox/extensions.d/cloud-config.conf", "<iscsi\nnetwork\n>")
+	n.expect("/etc/corebox/extensions.d/cloud-config-iscsi.conf", "<iscsi\n>")
+	n.expect("/etc/corebox/extensions.d/cloud-config-network.conf", "<network\n>")
 	n.commands.Reset()
-	require.NoError(t, n.apply(cloud+"packages: [curl]", 0))
-	require.NoFileExists(t, n.path("/etc/corebox/extensions.d/cloud-config.conf"))
+	require.NoError(t, n.apply(cloud+"packages: [lvm2]", 0))
+	require.FileExists(t, n.path("/etc/corebox/extensions.d/cloud-config-iscsi.conf"))
+	require.NoFileExists(t, n.path("/etc/corebox/extensions.d/cloud-config-network.conf"))
 	require.Contains(t, n.commands.String(), "restart -- corebox-extensions.service")
 }
