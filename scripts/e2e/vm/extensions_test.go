@@ -86,6 +86,12 @@ type extendedNode struct {
 	volume, pool []string // the lines that they have
 }
 
+func (n *extendedNode) explainFailure() {
+	if n.t.Failed() {
+		n.t.Log(n.Try(nil, "updatectl extension list || true; journalctl -b -1 -n 100 || true; journalctl -b -n 400"))
+	}
+}
+
 func (n *extendedNode) createVolume() {
 	n.Run(fmt.Sprintf(`iscsiadm -m node -o new -T %s -p %s
 iscsiadm -m node -T %[1]s -o update -n node.startup -v automatic
@@ -97,18 +103,19 @@ mkfs.ext4 -q /dev/san/data
 mkdir /mnt/san`, iqn, vm.HostAddress))
 }
 
-// works finds all that earlier boots wrote. It leaves the volume mounted, for the shutdown to deal with.
+// works finds all that earlier boots wrote. It leaves the volume mounted, and the shutdown
+// has to unmount it before it logs out: otherwise the next mount recovers the journal.
 func (n *extendedNode) works(line string, withZFS bool) {
 	n.t.Helper()
 	n.volume = append(n.volume, line)
 	n.Await("ls /dev/san/data", "")
-	n.Want("mount /dev/san/data /mnt/san; echo "+line+" >>/mnt/san/log; cat /mnt/san/log", "^"+strings.Join(n.volume, "\n")+"$")
+	n.Want("mount /dev/san/data /mnt/san; dmesg | grep 'EXT4-fs (dm-.*recover' || true; echo "+line+" >>/mnt/san/log; cat /mnt/san/log", "^"+strings.Join(n.volume, "\n")+"$")
 	if withZFS {
 		if n.pool == nil {
-			n.Run("zpool create -m /var/mnt/tank tank /dev/disk/by-id/virtio-pool")
+			n.Run("zpool create -m /mnt/tank tank /dev/disk/by-id/virtio-pool")
 		}
 		n.pool = append(n.pool, line)
-		n.Want("grep -q '^tank ' /proc/mounts; echo "+line+" >>/mnt/tank/log; cat /mnt/tank/log", "^"+strings.Join(n.pool, "\n")+"$")
+		n.Want("grep -q '^tank /mnt/tank zfs ' /proc/mounts; echo "+line+" >>/mnt/tank/log; cat /mnt/tank/log", "^"+strings.Join(n.pool, "\n")+"$")
 		n.Want("updatectl boot check-extensions; systemctl --failed --no-legend; insmod /usr/lib/corebox/modules/spl.ko || true", "^insmod: .*(not permitted|ey was rejected)")
 	}
 	n.t.Log(line, n.Want("uname -r; cat /sys/kernel/security/lockdown", `\[integrity\]`))
@@ -118,7 +125,7 @@ func (n *extendedNode) works(line string, withZFS bool) {
 // a new kernel, which has to wait for an image, and through a fallback from a release that damages one.
 func TestExtensions(t *testing.T) {
 	t.Parallel()
-	const damage = "for f in /var/lib/corebox/extensions/*.raw; do test $f -ef /run/extensions/corebox-iscsi.raw && echo >>$f; done; sync"
+	const damage = "echo >>/run/extensions/corebox-iscsi.raw; sync"
 	namesWith := func(kernels int) string {
 		if *zfsKernels < kernels {
 			return "iscsi"
@@ -144,8 +151,9 @@ func TestExtensions(t *testing.T) {
 			Args: slices.Concat(pool, fwCfg(writeConfig(t, filepath.Join(t.TempDir(), "config"), config))),
 		}
 	})}
+	defer n.explainFailure()
 	n.Blessed("1.0.0")
-	n.Await("updatectl extension list", "iscsi +merged")
+	n.Await("systemctl is-active corebox-extensions open-iscsi; updatectl extension list", "iscsi +merged")
 	n.createVolume()
 	n.works("first", *zfsKernels > 1)
 	firstKernel := n.Run(damage + "; uname -r") // the releases share this image
@@ -193,7 +201,7 @@ func TestExtensionsFromISO(t *testing.T) {
 	check("cat /run/said; updatectl extension list; lsmod | grep -c pvpanic || true", `(?s)^iscsiadm version.*iscsi +merged.*modules +available.*\n0\s*$`)
 	check("updatectl extension add modules network; udevadm settle; modprobe hfsplus; : </dev/uinput; lsmod", `(?s)uinput.*hfsplus.*pvpanic_pci`)
 	check("iptables -N mine; iptables -A mine -p tcp -m multiport --dports 1,2 -j DROP; nft list ruleset; wg genkey | wg pubkey; openssl version", `(?s)chain mine.*=\nOpenSSL`)
-	check("updatectl extension remove network; command -v nft || echo gone; updatectl extension remove iscsi || true", `(?s)^gone.*cloud-config.conf names it`)
+	check("updatectl extension remove network; command -v nft || echo gone; updatectl extension remove iscsi || true", `(?s)^gone.*cloud-config-iscsi.conf names it`)
 	check("vgcreate vg /dev/disk/by-id/virtio-volume; lvcreate -n data -L 16M vg; echo precious >/dev/vg/data; sync; systemctl start iscsid; grep -q ^InitiatorName=iqn /etc/iscsi/initiatorname.iscsi; systemctl --failed --no-legend", `created\.\s*$`)
 	check("corebox install --disk /dev/$(lsblk -dno NAME,SIZE | sed -n s/\\ *4G//p) --config /run/corebox/live/config", "now holds corebox")
 
@@ -202,5 +210,8 @@ func TestExtensionsFromISO(t *testing.T) {
 	command(t, exec.Command("qemu-img", "convert", "-O", "raw", n.Disk, installed))
 	n = boot(t, vm.Config{Image: installed, Args: hardware})
 	check("updatectl extension list; udevadm settle; head -n 1 /dev/vg/data; systemctl --failed --no-legend", `(?s)iscsi +merged.*\nprecious\s*$`)
-	check("updatectl extension add network; wg --version", "wireguard-tools")
+
+	const group = "echo \"#cloud-config\npackages: [%s]\" | nodectl group set tools -f - --selector role=web --settle 1s --timeout 20m"
+	check("nodectl init --label role=web; "+fmt.Sprintf(group, "nftables")+"; nft --version", `(?s)is on 1 of 1 nodes.*nftables v`)
+	check("nodectl group delete tools; updatectl extension list", `(?s)iscsi +merged.*network +available`)
 }
