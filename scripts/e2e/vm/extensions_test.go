@@ -35,7 +35,7 @@ func startTarget(t *testing.T) int {
 	require.NoError(t, err)
 	port := listener.Addr().(*net.TCPAddr).Port
 	require.NoError(t, listener.Close())
-	disk, _ := blankDisk(t, "lun", 64<<20, "")
+	disk, _ := blankDisk(t, "lun", 320<<20, "")
 	environment := append(os.Environ(), "TGT_IPC_SOCKET="+filepath.Join(t.TempDir(), "tgt"))
 	daemon := exec.CommandContext(t.Context(), "tgtd", "-f", "--iscsi", "portal=127.0.0.1:"+strconv.Itoa(port))
 	daemon.Env = environment
@@ -98,7 +98,7 @@ iscsiadm -m node -T %[1]s -o update -n node.startup -v automatic
 iscsiadm -m node --login
 timeout 600 sh -c 'until test -b /dev/sda; do sleep 1; done'
 vgcreate san /dev/sda
-lvcreate -n data -L 32M san
+lvcreate -n data -L 256M san
 mkfs.ext4 -q /dev/san/data
 mkdir /mnt/san`, iqn, vm.HostAddress))
 }
@@ -153,7 +153,7 @@ func TestExtensions(t *testing.T) {
 	})}
 	defer n.explainFailure()
 	n.Blessed("1.0.0")
-	n.Await("systemctl is-active corebox-extensions open-iscsi; updatectl extension list", "iscsi +merged")
+	n.Await("systemctl is-active open-iscsi; updatectl extension list", "iscsi +merged")
 	n.createVolume()
 	n.works("first", *zfsKernels > 1)
 	firstKernel := n.Run(damage + "; uname -r") // the releases share this image
