@@ -16,6 +16,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -93,7 +94,7 @@ func (o options) check(t target, reasons map[string]string) error {
 
 // mutate prints the mutants that survive without a reason, and counts them. Those with one do not run.
 func (o options) mutate(t target, reasons map[string]string) (survivors int, err error) {
-	start := time.Now()
+	start, cpuBefore := time.Now(), cpuTime()
 	p, err := instrument(t)
 	if err != nil {
 		return 0, err
@@ -121,9 +122,19 @@ func (o options) mutate(t target, reasons map[string]string) (survivors int, err
 			survivors++
 		}
 	}
-	fmt.Printf("%s: %d mutants, %d killed, %d with a reason, %d survive without one (%v)\n",
-		t.dir, len(chosen), len(mutants)-survivors, len(chosen)-len(mutants), survivors, time.Since(start).Round(time.Second))
+	fmt.Printf("%s: %d mutants, %d killed, %d with a reason, %d survive without one (%v, %v of CPU time)\n",
+		t.dir, len(chosen), len(mutants)-survivors, len(chosen)-len(mutants), survivors, time.Since(start).Round(time.Second), (cpuTime() - cpuBefore).Round(time.Second))
 	return survivors, nil
+}
+
+// cpuTime includes that of the compiler and the tests.
+func cpuTime() (sum time.Duration) {
+	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
+		var usage syscall.Rusage
+		_ = syscall.Getrusage(who, &usage) // the arguments are valid
+		sum += time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	}
+	return sum
 }
 
 func (o options) choose(all []mutant) []mutant {

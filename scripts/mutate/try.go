@@ -65,7 +65,7 @@ func (o options) try(p *program, mutants []mutant, results *record) error {
 	err = runs.Wait()
 	for _, t := range tests {
 		if o.verbose {
-			fmt.Printf("%s takes %v, and has killed %d\n", t.name, t.took.Round(time.Millisecond), t.kills.Load())
+			fmt.Printf("%s takes %v of CPU time, and has killed %d\n", t.name, t.cpu.Round(time.Millisecond), t.kills.Load())
 		}
 	}
 	return err
@@ -125,20 +125,24 @@ func (p *program) build(dir, work string) (suite, error) {
 
 // run confines a command, because a mutant of code that erases may erase something else. It gets
 // a read-only host without disks, network or other processes, and limits for endless loops.
-func (s suite) run(variable string, cpu time.Duration, command ...string) (string, error) {
+// A shell is PID 1, because bubblewrap's own does not pass on the CPU time that was used.
+func (s suite) run(variable string, cpu time.Duration, command ...string) (output string, used time.Duration, err error) {
 	out := filepath.Dir(s.binary)
 	cmd := exec.Command("bwrap", slices.Concat(
 		strings.Fields(`--ro-bind / / --dev /dev --proc /proc --tmpfs /run --perms 1777 --tmpfs /tmp --perms 0755 --dir`), []string{filepath.Dir(out)},
 		[]string{"--ro-bind", s.root, s.root, "--bind", out, out, "--chdir", filepath.Join(s.root, s.dir)},
-		strings.Fields(`--unshare-net --unshare-pid --unshare-ipc --unshare-uts --die-with-parent --new-session
+		strings.Fields(`--unshare-net --unshare-pid --unshare-ipc --unshare-uts --die-with-parent --new-session --as-pid-1
 			--cap-drop CAP_SYS_TIME --cap-drop CAP_SYS_MODULE --cap-drop CAP_SYS_BOOT`),
-		[]string{"prlimit", "--data=3000000000", fmt.Sprint("--cpu=", int(cpu.Seconds()))}, command)...)
+		[]string{"sh", "-c", `"$@"; exit $?`, "sh", "prlimit", "--data=3000000000", fmt.Sprint("--cpu=", int(cpu.Seconds()))}, command)...)
 	cmd.Env = append(os.Environ(), variable, "TMPDIR=/tmp")
-	output, err := cmd.CombinedOutput()
-	if strings.HasPrefix(string(output), "bwrap: ") { // no verdict of a test
-		return "", fmt.Errorf("cannot confine the tests: %s", output)
+	printed, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		return "", 0, err
 	}
-	return string(output), err
+	if strings.HasPrefix(string(printed), "bwrap: ") { // no verdict of a test
+		return "", 0, fmt.Errorf("cannot confine the tests: %s", printed)
+	}
+	return string(printed), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), err
 }
 
 func failed(err error) bool { return errors.As(err, new(*exec.ExitError)) }
@@ -149,7 +153,7 @@ func (s suite) trace(pattern string) ([]*test, error) {
 	if _, err := os.Stat(s.binary); err != nil {
 		return nil, nil // the package has no tests of its own
 	}
-	names, err := s.run("MUTANT=0", limit, s.binary, "-test.list", pattern)
+	names, _, err := s.run("MUTANT=0", limit, s.binary, "-test.list", pattern)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the tests: %w\n%s", err, names)
 	}
@@ -160,7 +164,7 @@ func (s suite) trace(pattern string) ([]*test, error) {
 			return nil, err
 		}
 		start := time.Now()
-		output, err := s.run("MUTANT_TRACE="+file, limit, "sh", "-c", `"$0" "$@" && times`, s.binary, "-test.timeout="+limit.String(), "-test.run=^"+name+"$")
+		output, cpu, err := s.run("MUTANT_TRACE="+file, limit, s.binary, "-test.timeout="+limit.String(), "-test.run=^"+name+"$")
 		if failed(err) {
 			fmt.Printf("left out, because it fails without a mutant: %s %s: %s\n", s.dir, name, abridge(output))
 			continue
@@ -168,11 +172,7 @@ func (s suite) trace(pattern string) ([]*test, error) {
 		if err != nil {
 			return nil, err
 		}
-		t := &test{suite: s, name: name, took: time.Since(start), notices: map[int]bool{}}
-		t.cpu, err = cpuOfChildren(output)
-		if err != nil {
-			return nil, err
-		}
+		t := &test{suite: s, name: name, took: time.Since(start), cpu: cpu, notices: map[int]bool{}}
 		ids, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
@@ -184,12 +184,6 @@ func (s suite) trace(pattern string) ([]*test, error) {
 		tests = append(tests, t)
 	}
 	return tests, nil
-}
-
-// cpuOfChildren reads the last line of the shell's `times`. bubblewrap does not pass that usage on.
-func cpuOfChildren(output string) (time.Duration, error) {
-	words := strings.Fields(strings.ReplaceAll(output, ",", ".")) // of some locales
-	return time.ParseDuration(strings.Join(words[max(len(words)-2, 0):], ""))
 }
 
 // fateOf runs the tests that can notice a mutant, until one kills it.
@@ -222,7 +216,7 @@ type outcome struct {
 // attempt runs the test with a mutant, or with 0. Its timeout follows from the time that it usually takes.
 func (t *test) attempt(id int, usual time.Duration) (outcome, error) {
 	start, timeout := time.Now(), 4*time.Second+10*usual
-	_, err := t.run(fmt.Sprint("MUTANT=", id), 2*time.Second+4*t.cpu, t.binary, "-test.failfast", "-test.timeout="+timeout.String(), "-test.run=^"+t.name+"$")
+	_, _, err := t.run(fmt.Sprint("MUTANT=", id), 2*time.Second+4*t.cpu, t.binary, "-test.failfast", "-test.timeout="+timeout.String(), "-test.run=^"+t.name+"$")
 	o := outcome{passed: err == nil, took: time.Since(start)}
 	if exit, hasRun := errors.AsType[*exec.ExitError](err); hasRun {
 		o.endless = exit.ExitCode() == 128+int(syscall.SIGKILL)
