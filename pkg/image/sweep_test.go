@@ -119,3 +119,47 @@ func TestWhichLayersTheSweepDeletes(t *testing.T) {
 		})
 	}
 }
+
+// addStray adds a blob that no image needs.
+func (s *twoImages) addStray(content string) v1.Hash {
+	digest, _, err := s.Blobs.Add(strings.NewReader(content))
+	require.NoError(s.t, err)
+	return digest
+}
+
+func TestTheSweepDeletesNothingThatItCannotJudge(t *testing.T) {
+	s := withTwoImages(t)
+	damaged, itsLayer := s.addStray("a damaged config"), s.addStray("a layer")
+	s.Untidy()
+	s.usedBy(damaged.String())
+	_, err := s.Blobs.Size(itsLayer)
+	require.NoError(t, err)
+
+	found, err := s.Unreadable()
+	require.NoError(t, err)
+	require.Empty(t, found)
+	require.NoError(t, s.Blobs.Delete(s.b.Manifest))
+	s.usedBy()
+	found, err = s.Unreadable()
+	require.NoError(t, err)
+	require.Contains(t, found, s.b.ID.String())
+}
+
+func TestOnlyASweepThatFailedIsRepeated(t *testing.T) {
+	s := withTwoImages(t)
+	blobs, err := filepath.Glob(s.dir + "/*/sha256")
+	require.NoError(t, err)
+	obstacle := blobs[0] + "/../partial/directory"
+	require.NoError(t, os.MkdirAll(obstacle+"/full", 0o700))
+	s.Untidy()
+	s.usedBy()
+	require.Error(t, s.Leftover())
+
+	require.NoError(t, os.RemoveAll(obstacle))
+	s.usedBy()
+	require.NoError(t, s.Leftover())
+	stray := s.addStray("a layer")
+	s.usedBy()
+	_, err = s.Blobs.Size(stray)
+	require.NoError(t, err)
+}

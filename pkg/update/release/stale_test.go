@@ -170,3 +170,11 @@ func TestStaleCopyIsNotBundled(t *testing.T) {
 		require.NoError(t, second(stale.Bundle("1", file)))
 	}
 }
+
+func TestACopyWithTheSignedRollbackAndARecordOfWhatItPrunedIsCurrent(t *testing.T) {
+	var pruned, rolledBack manifest.Release
+	pruned.Image.Version, rolledBack.Image.Version, rolledBack.Rollback = "1", "2", new(manifest.Rollback)
+	last := lastSigned{Manifest: manifest.Manifest{Releases: []manifest.Release{pruned, rolledBack}}}
+	current := manifest.Manifest{Releases: []manifest.Release{rolledBack}, Pruned: []manifest.Pruned{{Platform: manifest.DefaultPlatform, Version: "1"}}}
+	require.NoError(t, last.checkCurrent(&state{manifest: current}))
+}

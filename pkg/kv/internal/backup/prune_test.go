@@ -1,10 +1,14 @@
 package backup
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"testing"
 	"time"
+
+	logtest "github.com/sirupsen/logrus/hooks/test"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 )
@@ -47,5 +51,41 @@ func TestSweepSparesOtherWritersUploads(t *testing.T) {
 		if !maps.Equal(s.bucket.unfinished, spared) {
 			s.t.Errorf("these uploads remain: %q", slices.Sorted(maps.Keys(s.bucket.unfinished)))
 		}
+	})
+}
+
+func TestPruneSweepsAlsoWhereNothingHasBeenShipped(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.config.Retention = time.Hour
+		shipper, chain := NewShipper(s.config, s.member, s.tail), catalog.ChainName(time.Now(), ownStore)
+		s.bucket.unfinished = map[string]time.Time{catalog.Object{Chain: chain, Kind: catalog.Log, First: 1, Last: 1}.Name(): time.Now()}
+		time.Sleep(abandonedAfter)
+		require.NoError(s.t, shipper.prune(s.t.Context(), ownStore))
+		require.Len(s.t, s.bucket.unfinished, 1)
+
+		time.Sleep(time.Second)
+		s.bucket.data[catalog.Object{Chain: chain, Kind: catalog.Snapshot, First: 1, Last: 1}.Name()] = []byte("without a log")
+		require.NoError(s.t, shipper.prune(s.t.Context(), ownStore))
+		require.Empty(s.t, s.bucket.unfinished)
+		require.Len(s.t, s.bucket.data, 1)
+	})
+}
+
+// A restrictedBucket has credentials that do not allow a sweep.
+type restrictedBucket struct{ *bucket }
+
+func (restrictedBucket) Sweep(context.Context, func(string, time.Time) bool) error { return errAway }
+
+func TestAFailedSweepIsLoggedUnlessItWasCanceled(t *testing.T) {
+	withSite(t, func(s *site) {
+		entries := logtest.NewLocal(s.config.Log.Logger)
+		s.config.Store = restrictedBucket{s.bucket}
+		shipper := NewShipper(s.config, s.member, s.tail)
+		ctx, cancel := context.WithCancel(s.t.Context())
+		shipper.sweep(ctx, ownStore)
+		require.Len(s.t, entries.AllEntries(), 1)
+		cancel()
+		shipper.sweep(ctx, ownStore)
+		require.Len(s.t, entries.AllEntries(), 1)
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func minute(n uint64) time.Time { return time.Date(2026, 5, 1, 0, int(n), 0, 0, time.UTC) }
@@ -158,6 +160,19 @@ func TestExpired(t *testing.T) {
 		if got := short(Find(right.store(t, row.chains...), 1).Expired(retention, row.idle*time.Minute, func(Object) bool { return true })...); got != row.want {
 			t.Errorf("%q after %d minutes: %q expires, want %q", row.chains, row.idle, got, row.want)
 		}
+	}
+}
+
+func TestNothingExpiresBeforeASnapshotThatIsNotSound(t *testing.T) {
+	history := Find(right.store(t, "1:5 s10 l10-12 l13-20 s20 l21-30 s35 l31-40"), 1)
+	for sound, want := range map[string]struct{ expired, asked string }{"s20": {"s10 l10-12", "s35 s20"}, "none": {"", "s35 s20"}} {
+		var asked []Object
+		expired := history.Expired(time.Minute, time.Hour, func(snapshot Object) bool {
+			asked = append(asked, snapshot)
+			return short(snapshot) == sound
+		})
+		require.Equal(t, want.expired, short(expired...), sound)
+		require.Equal(t, want.asked, short(asked...), sound)
 	}
 }
 

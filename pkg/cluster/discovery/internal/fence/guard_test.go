@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sirupsen/logrus"
+	logtest "github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
@@ -80,6 +82,10 @@ func TestAGuardEndsOnlyWhenNothingRuns(t *testing.T) {
 			n.takes["stop"] = 100 * time.Second
 			n.at(1, func() { n.renew(Term{Lock: aLock(), Expires: 2 * ttl, Ending: true}) })
 		}), stopped + "100 kill: stopping; 100 end:"},
+		"a term that is removed meanwhile": {stopping(func(n *node) {
+			n.takes["stop"] = time.Hour
+			n.at(1, func() { require.NoError(n.t, n.RemoveTerm()) })
+		}), stopped + "81 kill: stopping; 81 end:"},
 		"a unit that outlives SIGKILL": {stopping(func(n *node) { n.diesAt = 3 * time.Second }), stopped + "0 kill: stopping; 3 end:"},
 		"a systemd that hangs": {stopping(func(n *node) {
 			n.downUntil = 100 * time.Second
@@ -116,6 +122,19 @@ func TestOnlyAnEnabledUnitOutlivesItsRemovedLock(t *testing.T) {
 		"not enabled":        {with(true, ""), stopped},
 		"under another lock": {with(true, enabled+guarded), stopped},
 		"the lock stays":     {with(false, enabled), stopped},
+	})
+}
+
+func TestAGuardSaysWhyItStopsOrStartsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		g := &guard{Files: n.Files, lock: aLock(), term: Term{Lock: aLock(), Expires: ttl, Ending: true}}
+		require.Contains(t, g.reasonToStop(n.ctx), "giving the lock up")
+
+		require.NoError(t, n.RemoveTerm())
+		log, entries := logtest.NewNullLogger()
+		require.NoError(t, Guard(n.ctx, n.Files, logrus.NewEntry(log)))
+		require.Contains(t, entries.LastEntry().Message, "does not hold the lock")
 	})
 }
 
