@@ -14,7 +14,7 @@ import (
 const builtInPackages = `apt-transport-https bash bind-utils bind9-dnsutils ca-certificates cloud-guest-utils cloud-utils-growpart coreutils curl
 	diffutils dnsutils docker docker-buildx docker-buildx-plugin docker-ce docker-ce-cli docker-cli docker-compose-plugin docker-compose-v2
 	docker.io etcd-client findutils gawk grep gzip hostname iproute iproute2 iputils iputils-ping jq kmod less mawk moby-engine nfs-common
-	nfs-utils openssh-server procps procps-ng qemu-guest-agent runc sed sudo systemd systemd-timesyncd sysvinit-utils tar tzdata udev wget
+	nfs-utils openssh-server procps procps-ng qemu-guest-agent runc sed sudo systemd systemd-timesyncd tar tzdata udev wget
 	xxd xz xz-utils zstd`
 
 // extensionWith returns the extension that has a package of Debian or of another distribution, or "".
