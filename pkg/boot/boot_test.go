@@ -101,6 +101,7 @@ func TestUsable(t *testing.T) {
 		{blkid.Content{Table: "dos"}, nil, "/dev/vda6 holds a partition table (dos), not ext4"},
 		{blkid.Content{}, nil, "holds unrecognised data"},
 		{blkid.Content{}, blkid.ErrAmbiguous, "several signatures"},
+		{blkid.Content{}, blkid.ErrAmbiguous, "to erase it"},
 		{blkid.Content{}, errors.New("input/output error"), "cannot read STATE: input/output error"},
 	} {
 		err := usable("/dev/vda6", test.content, test.err)

@@ -3,9 +3,11 @@ package boot
 import (
 	"errors"
 	"io"
+	"os"
 	"testing"
 
 	"github.com/google/go-tpm/tpm2/transport"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
@@ -39,6 +41,8 @@ func TestLatchClosesTheSeal(t *testing.T) {
 	if _, err := host.TPM.Unseal(seal, nil); err == nil {
 		t.Error("the TPM unseals after the latch")
 	}
+	b.firmware.openTPM = func() (io.ReadWriteCloser, error) { return nil, unix.EIO }
+	require.NoError(t, b.latch(), "one latch is enough")
 }
 
 func TestWhichBootsEndWithTheSealOpen(t *testing.T) {
@@ -65,4 +69,17 @@ func TestWhichBootsEndWithTheSealOpen(t *testing.T) {
 			t.Errorf("%s: got %v", c.name, err)
 		}
 	}
+}
+
+func TestAnUnsignedBootWithoutATPMReportsNoProblem(t *testing.T) {
+	log, err := os.Create(t.TempDir() + "/kmsg")
+	require.NoError(t, err)
+	defer func() { require.NoError(t, log.Close()) }()
+	b := boot{console: &console{kmsg: log}}
+	b.firmware.openTPM = func() (io.ReadWriteCloser, error) { return nil, unix.ENOENT }
+	b.firmware.variable = func(string) ([]byte, error) { return nil, nil }
+	require.NoError(t, b.latch())
+	said, err := os.ReadFile(log.Name())
+	require.NoError(t, err)
+	require.Empty(t, string(said))
 }

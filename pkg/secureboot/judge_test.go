@@ -112,6 +112,7 @@ func TestWhichSignaturesTheFirmwareAccepts(t *testing.T) {
 		"its issuer is":                {good, list(middle), nil, ""},
 		"the root is":                  {good, list(root), list(stranger), ""},
 		"others are carried first":     {carrying(stranger, sibling, middle, leaf), list(root), nil, ""},
+		"the issuer is carried first":  {carrying(middle, leaf), list(root), nil, ""},
 		"a link is missing":            {carrying(leaf, stranger), list(root), nil, untrusted},
 		"a link is forged":             {carrying(leaf, namesake), list(namesake), nil, untrusted},
 		"a carried root is not in db":  {carrying(leaf, middle, root), list(stranger), nil, untrusted},

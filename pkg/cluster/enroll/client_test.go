@@ -95,6 +95,9 @@ func TestWhomAJoiningNodeBelieves(t *testing.T) {
 		if believed != (c.refusal == "") || refused == believed {
 			t.Errorf("%s: got %q, %v; want the refusal %q", name, grant.CA, err, c.refusal)
 		}
+		if c.refusal == foreignCA && refused && strings.Contains(refusal.Reason, "the token is") != (c.token != nil) {
+			t.Errorf("%s: the hint does not fit: %s", name, refusal.Reason)
+		}
 		if asked.Load() == (c.refusal == foreignCA) {
 			t.Errorf("%s: the request was sent: %t", name, asked.Load())
 		}

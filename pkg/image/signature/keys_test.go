@@ -8,10 +8,17 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/base64"
+	"encoding/pem"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
 )
 
 func TestEachKindOfKeyVerifies(t *testing.T) {
@@ -70,4 +77,18 @@ func TestNoPartOfAPolicyIsIgnored(t *testing.T) {
 	if p, err := Read("testdata/cosign.pub"); err == nil {
 		t.Errorf("a policy that cannot be parsed is %v", p)
 	}
+}
+
+func TestAnExpiredSignatureIsRefused(t *testing.T) {
+	private, payload := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), []byte("payload")
+	public, err := x509.MarshalPKIXPublicKey(private.Public())
+	require.NoError(t, err)
+	r := Requirement{Type: signed, KeyData: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})}
+	digest := v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("0", 64)}
+	check := func(left time.Duration) error {
+		s := Signature{Payload: payload, Signature: ed25519.Sign(private, payload), about: digest.String(), expires: time.Now().Add(left)}
+		return r.Check(name.MustParseReference("registry.example/app"), []v1.Hash{digest}, []Signature{s})
+	}
+	require.NoError(t, check(time.Hour))
+	require.ErrorContains(t, check(-time.Hour), "has expired")
 }

@@ -65,7 +65,7 @@ func (e *engine) VolumeInspect(context.Context, string, client.VolumeInspectOpti
 	return client.VolumeInspectResult{}, nil
 }
 
-func (s site) node(e *engine) Node {
+func (s site) node(e client.APIClient) Node {
 	docker, err := command.NewDockerCli(command.WithCombinedStreams(io.Discard), command.WithAPIClient(e))
 	require.NoError(s.t, err)
 	require.NoError(s.t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"unix://" + s.l.Path("absent")}, ConfigDir: s.t.TempDir()}))

@@ -22,6 +22,11 @@ func TestASwapSurvivesAPowerCut(t *testing.T) {
 	}
 }
 
+func TestASwapWhoseDirectoryIsGoneIsNotDone(t *testing.T) {
+	dir := t.TempDir() + "/gone"
+	require.ErrorIs(t, swap{dir + "/staged", dir + "/data", dir + "/aside"}.make(), os.ErrNotExist)
+}
+
 func TestDataMustFit(t *testing.T) {
 	require.NoError(t, requireSpace(map[string]int64{t.TempDir(): 1}))
 	require.ErrorContains(t, requireSpace(map[string]int64{t.TempDir(): 1, t.TempDir(): 1 << 60}), "not enough free space")

@@ -16,6 +16,7 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 		{ID: "b1", Group: "shop", Tags: []string{"db", "cluster=rehearsal"}},
 		{ID: "d1", Group: "shop", Tags: []string{"renamed", "cluster=live"}},
 		{ID: "d2", Group: "blog", Tags: []string{"db", "cluster=live"}},
+		{ID: "b2", Group: "shop", Tags: []string{"db", "cluster=live"}},
 	}
 	for _, c := range []struct {
 		count                      int
@@ -28,6 +29,7 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 		{count: 4, id: "a3", cluster: "new", want: "a3"},
 		{count: 4, id: "b", cluster: "live", want: "b1"},
 		{count: 4, id: "a", cluster: "live", failure: "several snapshots"},
+		{count: 7, id: "b", cluster: "live", failure: "several snapshots"},
 		{count: 4, id: "c", cluster: "live", failure: "has no snapshot c"},
 		{count: 0, cluster: "live", failure: "has no snapshot"},
 	} {
@@ -39,4 +41,10 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 		require.NoError(t, err, c)
 		require.Equal(t, c.want, got.ID, c)
 	}
+}
+
+func TestOnlyAnOperatorsSnapshotsAllStayForAWeek(t *testing.T) {
+	keep := map[string]int{"daily": 7}
+	require.Equal(t, []string{"--keep-daily=7"}, series{kind: scheduledTag}.retention(keep))
+	require.Equal(t, []string{"--keep-daily=7", "--keep-within=7d"}, series{kind: manualTag}.retention(keep))
 }

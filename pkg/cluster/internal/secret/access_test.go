@@ -1,13 +1,16 @@
 package secret
 
 import (
+	"crypto/x509"
 	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -110,4 +113,15 @@ func TestValuesLieWhereEveryReleaseHidesThem(t *testing.T) {
 	if !strings.HasPrefix(layout.SecretValues, "/corebox/cluster/secrets/") {
 		t.Errorf("the values are in %s", layout.SecretValues)
 	}
+}
+
+func TestOnlyAValidCertificateOfAMemberThatStaysIsAuthentic(t *testing.T) {
+	cluster, member := callertest.New(t), registry.Node{Name: callertest.Name, ID: callertest.ID}
+	as := func(role layout.Role) []*x509.Certificate {
+		return cluster.Chain(cluster.Issue(member.Name, member.ID, role))
+	}
+	require.NoError(t, authenticate(as(layout.Node), member, cluster.Trust, time.Now()))
+	require.Error(t, authenticate(as(layout.Operator), member, cluster.Trust, time.Now()))
+	member.Leaving = true
+	require.ErrorContains(t, authenticate(as(layout.Node), member, cluster.Trust, time.Now()), "is being removed")
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
+	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
@@ -166,4 +168,58 @@ func TestWhichSealsStay(t *testing.T) {
 			t.Errorf("%s, %s: got %v, want %s", c.before, c.step, got, c.want)
 		}
 	}
+}
+
+// A readOnly disk refuses every write.
+type readOnly struct{ *memory }
+
+func (readOnly) WriteAt([]byte, int64) (int, error) { return 0, errors.New("read-only") }
+
+// An unreadable disk refuses every read.
+type unreadable struct{ *memory }
+
+func (unreadable) ReadAt([]byte, int64) (int, error) { return 0, errors.New("I/O error") }
+
+func TestAnUnusedVolumeIsRequestedAgainWithItsDiscards(t *testing.T) {
+	n := newNode(t)
+	for _, discard := range []bool{false, true} {
+		d := &memory{pages: map[int64][]byte{}}
+		require.NoError(t, handover.Request(d, discard))
+		for range 2 {
+			v, _, isNew, err := Start(Partition{Disk: d, Size: diskSize}, n.TPM, n.boot)
+			require.NoError(t, err)
+			require.True(t, isNew)
+			require.Equal(t, discard, v.Discards())
+		}
+		for _, failing := range []ext4.Disk{readOnly{d}, unreadable{d}, &memory{}} {
+			_, _, isNew, err := Start(Partition{Disk: failing, Size: diskSize}, n.TPM, n.boot)
+			require.Error(t, err)
+			require.False(t, isNew)
+		}
+		_, _, _, err := Start(Partition{Disk: d, Size: diskSize, Erase: func(int64) error { return errors.New("power cut") }}, n.TPM, n.boot)
+		require.Error(t, err)
+		contents, err := handover.Examine(d)
+		require.NoError(t, err)
+		require.Equal(t, handover.Contents{Requested: true, Discard: discard}, contents)
+	}
+}
+
+func TestTheDataMustFillThePartitionBehindTheHeader(t *testing.T) {
+	v := &Volume{size: diskSize}
+	check := func(offset, unused int64) error {
+		return v.checkLayout(dm.Crypt{Offset: offset, Size: diskSize - luks.DataOffset - unused, Options: []string{"sector_size:512"}})
+	}
+	require.NoError(t, check(luks.DataOffset, 4095))
+	require.Error(t, check(luks.DataOffset, 4096))
+	require.Error(t, check(luks.DataOffset-4096, 0))
+}
+
+func TestWhichPolicyKeysGetASeal(t *testing.T) {
+	v, running, other := &Volume{key: []byte("the volume key")}, []byte("running"), []byte("other")
+	for _, key := range [][]byte{running, nil, other} {
+		v.token.Seals = append(v.token.Seals, tpm.Sealed{Policy: tpm.Policy{Key: key}})
+		v.token.Proofs = append(v.token.Proofs, v.token.proof(v.key, key))
+	}
+	require.Equal(t, [][]byte{running, other}, v.policyKeys(tpm.Policy{Key: running, Arguments: []byte("Secure Boot is on")}))
+	require.Equal(t, [][]byte{nil}, v.policyKeys(tpm.Policy{Key: running}))
 }

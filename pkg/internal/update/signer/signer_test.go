@@ -13,8 +13,11 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"os"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 )
@@ -139,4 +142,17 @@ func FuzzParsePublicKey(f *testing.F) {
 			t.Error("accepted a key without a scheme")
 		}
 	})
+}
+
+func TestOnlyTheSchemesHashIsSigned(t *testing.T) {
+	private, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), []byte("message")
+	file := t.TempDir() + "/signature"
+	require.NoError(t, os.WriteFile(file, ed25519.Sign(private, message), 0o600))
+	key, err := Open(fmt.Sprintf(`run() { case $1 in public-key) printf %%s '%s';; sign) cat '%s';; esac; }; run`, encode(t, private.Public()), file), nil)
+	require.NoError(t, err)
+	signature, err := key.Sign(nil, message, crypto.Hash(0))
+	require.NoError(t, err)
+	require.Equal(t, ed25519.Sign(private, message), signature)
+	_, err = key.Sign(nil, message, crypto.SHA512)
+	require.ErrorContains(t, err, "cannot sign with ed25519")
 }
