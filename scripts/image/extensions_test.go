@@ -1,12 +1,16 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/root"
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
 )
 
 func TestExtensionOnlyAddsToUsr(t *testing.T) {
@@ -31,4 +35,29 @@ func TestExtensionOnlyAddsToUsr(t *testing.T) {
 		"usr/bin/tool": "usr/sbin/tool", "usr/share/factory/etc/tool.conf": "etc/tool.conf",
 		"usr/lib/tmpfiles.d/extension-x-etc.conf": "C \"/etc/tool.conf\"\n",
 	}, got)
+}
+
+func TestChoiceOfExtensions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"iscsi", "zfs"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(extensionsDir, name), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(extensionsDir, name, "packages"), nil, 0o644))
+	}
+	chosen := func(b builder) []string {
+		b.quiet = true
+		require.NoError(t, b.chooseExtensions())
+		return b.extensions
+	}
+	require.Empty(t, chosen(builder{arch: arch.AMD64}))
+
+	const settings = `{"url": "https://example.com", "destination": "/srv", "root": {}, "extensions": ["zfs", "iscsi"]}`
+	require.NoError(t, os.WriteFile(publisher.File, []byte(settings), 0o644))
+	require.Equal(t, []string{"iscsi", "zfs"}, chosen(builder{arch: arch.AMD64}))
+	require.Equal(t, []string{"iscsi"}, chosen(builder{arch: arch.ARM64}))
+	require.Equal(t, []string{"zfs"}, chosen(builder{arch: arch.AMD64, extensions: []string{"zfs"}}))
+	require.Empty(t, chosen(builder{arch: arch.AMD64, extensions: []string{}}))
+	require.Empty(t, chosen(builder{arch: arch.AMD64, dev: true}))
+
+	misspelt := builder{arch: arch.AMD64, extensions: []string{"zsf"}}
+	require.ErrorContains(t, misspelt.chooseExtensions(), "there is no list")
 }
