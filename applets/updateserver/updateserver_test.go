@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile"
@@ -26,18 +28,12 @@ func TestMain(m *testing.M) {
 }
 
 func TestPauseOverTLSSurvivesSIGKILL(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	t.Chdir(t.TempDir())
-	must((&release.Repository{Dir: "www", Keys: release.NewKeys("keys", "secret")}).Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
+	require.NoError(t, (&release.Repository{Dir: "www", Keys: release.NewKeys("keys", "secret")}).Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
 	files, err := tlsfile.SelfSigned(t.TempDir(), []string{"127.0.0.1"}, time.Hour, time.Now())
-	must(err)
+	require.NoError(t, err)
 	certificate, err := os.ReadFile(files.Cert)
-	must(err)
+	require.NoError(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
@@ -46,26 +42,26 @@ func TestPauseOverTLSSurvivesSIGKILL(t *testing.T) {
 	session := func(method, path string, end syscall.Signal) error {
 		cmd := exec.CommandContext(t.Context(), "updateserver", "--repo", "www", "--listen", "127.0.0.1:0", "--tls-cert", files.Cert, "--tls-key", files.Key)
 		log, err := cmd.StderrPipe()
-		must(err)
-		must(cmd.Start())
+		require.NoError(t, err)
+		require.NoError(t, cmd.Start())
 		line, err := bufio.NewReader(log).ReadString('\n')
-		must(err)
+		require.NoError(t, err)
 		if token == "" {
 			token, err = release.ReadSecret("updateserver-state/admin-token")
-			must(err)
+			require.NoError(t, err)
 		}
 		request, err := http.NewRequest(method, regexp.MustCompile(`https://[\d.:]+`).FindString(line)+path, nil)
-		must(err)
+		require.NoError(t, err)
 		request.Header.Set("Authorization", "Bearer "+token)
 		response, err := client.Do(request)
-		must(err)
+		require.NoError(t, err)
 		if body, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(body), `"paused":true`) {
 			t.Errorf("%s %s: %s, %v", method, path, body, err)
 		}
-		must(response.Body.Close())
-		must(cmd.Process.Signal(end))
+		require.NoError(t, response.Body.Close())
+		require.NoError(t, cmd.Process.Signal(end))
 		return cmd.Wait()
 	}
 	_ = session("POST", "/api/v1/groups/beta/pause", syscall.SIGKILL)
-	must(session("GET", "/api/v1/groups/beta", syscall.SIGTERM))
+	require.NoError(t, session("GET", "/api/v1/groups/beta", syscall.SIGTERM))
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // addWorkstation returns a host whose bin/ has the build for macOS and Windows, compiled for Linux.
@@ -34,13 +36,13 @@ func (l *lab) addHost() *node {
 	w.Env = []string{"COREBOX_ROOT=", "NODECTL_CREDENTIALS=" + w.Root.Path("alice")}
 	l.first.MustRun("nodectl", "credentials", "alice", "--dir", w.Root.Path("alice"))
 	var listener net.Listener
-	must(t, w.Do(func() (err error) {
+	require.NoError(t, w.Do(func() (err error) {
 		listener, err = net.Listen("tcp", "127.0.0.1:5000")
 		return err
 	}))
 	server := &http.Server{Handler: l.registry}
 	go func() { _ = server.Serve(listener) }() // until Close
-	t.Cleanup(func() { must(t, server.Close()) })
+	t.Cleanup(func() { require.NoError(t, server.Close()) })
 	return w
 }
 
@@ -70,12 +72,12 @@ systemd:
 // checkConfigs compares the client with the whole program.
 func checkConfigs(w, _ *node) {
 	examples, err := filepath.Glob("../../docs/examples/*.*")
-	must(w.t, err)
+	require.NoError(w.t, err)
 	w.WriteFile("/faulty.bu", faultyConfig)
 	w.refuses("bin/nodectl config check faulty.bu", "journald", "python3")
 	for _, file := range append(examples, w.Root.Path("faulty.bu")) {
 		file, err := filepath.Abs(file)
-		must(w.t, err)
+		require.NoError(w.t, err)
 		whole := w.sh("nodectl config check " + file + " 2>&1 || echo $?")
 		if client := w.sh("bin/nodectl config check " + file + " 2>&1 || echo $?"); client != whole {
 			w.t.Errorf("the client says %s\nand the whole program %s", client, whole)
@@ -149,19 +151,19 @@ func checkDashboard(w, _ *node) {
 	t := w.t
 	server := w.Command(w.Root.Path("bin/nodectl"), "dashboard")
 	output, err := server.StdoutPipe()
-	must(t, err)
-	must(t, w.Start(server))
+	require.NoError(t, err)
+	require.NoError(t, w.Start(server))
 	url, err := bufio.NewReader(output).ReadString('\n')
-	must(t, err)
+	require.NoError(t, err)
 	page, token, _ := strings.Cut(strings.TrimSpace(url), "#token=")
 	w.says("curl -fsS "+page, "<title>")
 	live := w.Command("curl", "-fsN", "-o", "events", "-H", "Authorization: Bearer "+token, page+"api/live")
-	must(t, w.Start(live))
+	require.NoError(t, w.Start(live))
 	w.await("10.77.0.1", "cat events")
-	must(t, live.Process.Kill())
+	require.NoError(t, live.Process.Kill())
 	_ = live.Wait() // it was killed
-	must(t, server.Process.Signal(syscall.SIGINT))
-	must(t, server.Wait())
+	require.NoError(t, server.Process.Signal(syscall.SIGINT))
+	require.NoError(t, server.Wait())
 }
 
 func checkKvctl(w, _ *node) {

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/applets"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -30,13 +31,6 @@ func TestMain(m *testing.M) {
 	})
 	box, _ := table.Find("box")
 	clustertest.Main(m, append(table, cli.Applet{Name: "docker-buildx", Main: box.Main})) // which Compose runs for a build
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // A lab is nodes that run the real kvd, noded and boxd. Each finds the same registry on its loopback address.
@@ -84,21 +78,21 @@ func (l *lab) add() *node {
 	n := &node{Node: l.Add(), t: t}
 	n.Env = append(n.Env, "DOCKER_HOST=unix://"+n.Root.Path("/run/docker.sock"))
 	n.WriteFile("/usr/bin/systemd-run", "#!/bin/sh\n")
-	must(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
+	require.NoError(t, os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755))
 	for _, name := range []string{"systemctl", "box"} {
 		program, err := exec.LookPath(name)
-		must(t, err)
-		must(t, os.Symlink(program, n.Root.Path("/usr/bin/"+name)))
+		require.NoError(t, err)
+		require.NoError(t, os.Symlink(program, n.Root.Path("/usr/bin/"+name)))
 	}
 	var listener net.Listener
-	must(t, n.Do(func() (err error) {
+	require.NoError(t, n.Do(func() (err error) {
 		listener, err = net.Listen("tcp", "127.0.0.1:5000")
 		return err
 	}))
 	server := &http.Server{Handler: http.HandlerFunc(l.serveRegistry)}
 	n.registry = server
 	go func() { _ = server.Serve(listener) }() // until Close
-	t.Cleanup(func() { must(t, server.Close()) })
+	t.Cleanup(func() { require.NoError(t, server.Close()) })
 	n.PowerOn()
 	n.startEngine()
 	t.Cleanup(func() {
@@ -111,13 +105,13 @@ func (l *lab) add() *node {
 
 func (n *node) startEngine() {
 	n.boxd = n.Command("boxd", "-H", "unix://"+n.Root.Path("/run/docker.sock"), "--data-root", "boxd", "--exec-root", "exec")
-	must(n.t, n.Start(n.boxd))
+	require.NoError(n.t, n.Start(n.boxd))
 	n.await("Server", "box version")
 }
 
 func (n *node) stopEngine() {
-	must(n.t, n.boxd.Process.Signal(syscall.SIGTERM))
-	must(n.t, n.boxd.Wait())
+	require.NoError(n.t, n.boxd.Process.Signal(syscall.SIGTERM))
+	require.NoError(n.t, n.boxd.Wait())
 }
 
 // push makes an image of busybox whose file /version has a text, and leaves it only in the registry.

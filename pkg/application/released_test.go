@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestANodeOfTheLastReleaseRefusesAProject(t *testing.T) {
@@ -15,10 +17,10 @@ func TestANodeOfTheLastReleaseRefusesAProject(t *testing.T) {
 	build := exec.Command("../../scripts/released", "binary", "0.3.0")
 	build.Stderr = t.Output()
 	output, err := build.Output()
-	must(t, err)
+	require.NoError(t, err)
 	programs := t.TempDir()
 	for _, name := range []string{"kvd", "nodectl", "noded"} {
-		must(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(programs, name)))
+		require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(programs, name)))
 	}
 	l := newLab(t, "role=shop")
 	n, old := l.first, l.add()

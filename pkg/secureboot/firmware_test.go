@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
@@ -23,7 +25,7 @@ func (o owner) private(name string) crypto.Signer {
 	o.t.Helper()
 	block, _ := pem.Decode(read(o.t, o.dir, name+".key"))
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	check(o.t, err)
+	require.NoError(o.t, err)
 	return key.(crypto.Signer)
 }
 
@@ -32,7 +34,7 @@ func TestSbverifyAcceptsOurSignatures(t *testing.T) {
 	for extra := range 9 { // every amount of padding
 		program := append(disktest.Program("loader"), bytes.Repeat([]byte{7}, extra)...)
 		signed := o.sign(program)
-		check(t, o.sbverify(signed))
+		require.NoError(t, o.sbverify(signed))
 		if !bytes.Equal(o.sign(program), signed) || !bytes.Equal(o.sign(signed), signed) {
 			t.Error("signing again gives other bytes")
 		}
@@ -51,25 +53,25 @@ func TestFirmwareDecision(t *testing.T) {
 	plain := disktest.Program("loader")
 	signed := o.sign(plain)
 	digest, err := secureboot.Digest(plain)
-	check(t, err)
+	require.NoError(t, err)
 	hash, ownHash := entry(secureboot.KindSHA256, digest), sha256.Sum256(own.RawTBSCertificate)
 	revokedByHash := entry(secureboot.KindX509SHA256, append(ownHash[:], make([]byte, 16)...))
 
 	signAs := func(issuer *x509.Certificate, issuerKey crypto.Signer) []byte {
 		key := o.private("policy")
 		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{Subject: pkix.Name{CommonName: "leaf"}}, issuer, key.Public(), issuerKey)
-		check(t, err)
+		require.NoError(t, err)
 		leaf, err := x509.ParseCertificate(der)
-		check(t, err)
+		require.NoError(t, err)
 		program, err := secureboot.SignWith(plain, key, leaf)
-		check(t, err)
+		require.NoError(t, err)
 		return program
 	}
 	byLeaf := signAs(own, o.private("db"))
 	byNamesake := signAs(&x509.Certificate{RawSubject: own.RawSubject}, o.private("PK"))
 	sbsign := func(program []byte, name string) []byte {
 		out := filepath.Join(t.TempDir(), "out")
-		check(t, exec.Command("sbsign", "--key", o.file(name+".key"), "--cert", o.file(name+".crt"), "--output", out, write(t, program)).Run())
+		require.NoError(t, exec.Command("sbsign", "--key", o.file(name+".key"), "--cert", o.file(name+".crt"), "--output", out, write(t, program)).Run())
 		return read(t, out)
 	}
 	twice := sbsign(signed, "KEK")
@@ -105,7 +107,7 @@ func TestFirmwareDecision(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			err := secureboot.Firmware{DB: test.db, DBX: test.dbx}.Check(disktest.Section(test.program))
 			if test.refusal == "" {
-				check(t, err)
+				require.NoError(t, err)
 				return
 			}
 			wantError(t, err, test.refusal)

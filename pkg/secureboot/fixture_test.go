@@ -9,16 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func wantError(t testing.TB, err error, text string) {
 	t.Helper()
@@ -30,14 +25,14 @@ func wantError(t testing.TB, err error, text string) {
 func read(t testing.TB, path ...string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(path...))
-	check(t, err)
+	require.NoError(t, err)
 	return data
 }
 
 func write(t testing.TB, data []byte) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "file")
-	check(t, os.WriteFile(file, data, 0o600))
+	require.NoError(t, os.WriteFile(file, data, 0o600))
 	return file
 }
 
@@ -61,7 +56,7 @@ func newOwner(t testing.TB, o secureboot.KeyOptions) owner {
 	t.Helper()
 	dir := t.TempDir()
 	keys, err := secureboot.Generate(dir, o)
-	check(t, err)
+	require.NoError(t, err)
 	return owner{keys, t, dir}
 }
 
@@ -70,7 +65,7 @@ func (o owner) file(name string) string { return filepath.Join(o.dir, name) }
 func (o owner) update(name string) secureboot.Update {
 	o.t.Helper()
 	update, err := secureboot.ReadUpdate(o.file(name))
-	check(o.t, err)
+	require.NoError(o.t, err)
 	return update
 }
 
@@ -82,14 +77,14 @@ func (o owner) certificate(name string) *x509.Certificate {
 	o.t.Helper()
 	block, _ := pem.Decode(read(o.t, o.dir, name+".crt"))
 	certificate, err := x509.ParseCertificate(block.Bytes)
-	check(o.t, err)
+	require.NoError(o.t, err)
 	return certificate
 }
 
 func (o owner) sign(program []byte) []byte {
 	o.t.Helper()
 	signed, err := o.SignProgram(program)
-	check(o.t, err)
+	require.NoError(o.t, err)
 	return signed
 }
 
@@ -101,8 +96,8 @@ func (o owner) sbverify(program []byte) error {
 func newRelease(t testing.TB) disktest.Release {
 	t.Helper()
 	dir := t.TempDir()
-	check(t, disktest.MakeSlot(dir, "1.0"))
+	require.NoError(t, disktest.MakeSlot(dir, "1.0"))
 	r, err := disktest.ReadSlot(dir)
-	check(t, err)
+	require.NoError(t, err)
 	return r
 }

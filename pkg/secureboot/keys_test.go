@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -21,8 +23,8 @@ func TestExternalSigner(t *testing.T) {
 		t.Fatal("the private key is in the directory")
 	}
 	signed, err := o.SignUKI(newRelease(t).UKI, secureboot.SignOptions{})
-	check(t, err)
-	check(t, o.sbverify(signed))
+	require.NoError(t, err)
+	require.NoError(t, o.sbverify(signed))
 	_, err = o.Rotate(t.TempDir(), secureboot.KeyOptions{Signers: map[string]string{"db": command}})
 	wantError(t, err, "the previous key")
 
@@ -38,12 +40,12 @@ func TestKeyDirectory(t *testing.T) {
 	o := newOwner(t, secureboot.KeyOptions{})
 	_, err := secureboot.Generate(o.dir, secureboot.KeyOptions{})
 	wantError(t, err, "never overwritten")
-	check(t, os.Rename(o.file("PK.key"), o.file("db.key")))
+	require.NoError(t, os.Rename(o.file("PK.key"), o.file("db.key")))
 	wantError(t, o.Unlock(), "does not belong")
-	check(t, os.Rename(o.file("KEK.auth"), o.file("db.auth")))
+	require.NoError(t, os.Rename(o.file("KEK.auth"), o.file("db.auth")))
 	_, err = o.EnrollmentFiles()
 	wantError(t, err, "KEK.auth")
-	check(t, os.Link(o.file("db.auth"), o.file("KEK.auth")))
+	require.NoError(t, os.Link(o.file("db.auth"), o.file("KEK.auth")))
 	_, err = o.EnrollmentFiles()
 	wantError(t, err, "does not list db.crt")
 }
@@ -75,11 +77,11 @@ func TestVendorCAs(t *testing.T) {
 func TestRotationNeverLocksOut(t *testing.T) {
 	option := secureboot.Entry(secureboot.KindSHA256, make([]byte, 32))
 	old := newOwner(t, secureboot.KeyOptions{VendorCAs: []string{write(t, option.Bytes())}})
-	check(t, os.Remove(old.file("PK.key"))) // offline
+	require.NoError(t, os.Remove(old.file("PK.key"))) // offline
 	next := owner{t: t, dir: t.TempDir()}
 	var err error
 	next.Keys, err = old.Rotate(next.dir, secureboot.KeyOptions{})
-	check(t, err)
+	require.NoError(t, err)
 	if !bytes.Equal(read(t, old.file("policy.pub")), read(t, next.file("policy.pub"))) {
 		t.Error("the policy key has changed, so no TPM would unseal")
 	}
@@ -95,11 +97,11 @@ func TestRotationNeverLocksOut(t *testing.T) {
 	}
 	mixed := []secureboot.Program{program("running", next), program("fallback", old)}
 	_, err = old.firmware().PlanEnrollment([]secureboot.Update{transition}, mixed, true)
-	check(t, err)
+	require.NoError(t, err)
 	_, err = old.firmware().PlanEnrollment([]secureboot.Update{after}, mixed, true)
 	wantError(t, err, "fallback would not boot")
 	_, err = old.firmware().PlanEnrollment([]secureboot.Update{after}, mixed[:1], true)
-	check(t, err)
+	require.NoError(t, err)
 }
 
 func TestFirstEnrollment(t *testing.T) {
@@ -126,10 +128,10 @@ func TestFirstEnrollment(t *testing.T) {
 func TestOnlyTheOwnerCanReadPrivateKeys(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "keys")
 	_, err := secureboot.Generate(dir, secureboot.KeyOptions{})
-	check(t, err)
+	require.NoError(t, err)
 	for name, private := range map[string]bool{".": true, "PK.key": true, "KEK.key": true, "db.key": true, "db.crt": false} {
 		info, err := os.Stat(filepath.Join(dir, name))
-		check(t, err)
+		require.NoError(t, err)
 		if (info.Mode().Perm()&0o077 == 0) != private {
 			t.Errorf("%s has the mode %v", name, info.Mode())
 		}

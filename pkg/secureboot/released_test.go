@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
@@ -21,16 +23,16 @@ func TestKeysOf030(t *testing.T) {
 	}
 	released("keygen", "--no-passphrase", "--boot-keys", dir+"/first")
 	keys, err := secureboot.Open(dir+"/first", secureboot.Access{})
-	check(t, err)
+	require.NoError(t, err)
 	o := owner{keys, t, dir + "/first"}
 	signed, err := o.SignUKI(newRelease(t).UKI, secureboot.SignOptions{})
-	check(t, err)
-	check(t, o.sbverify(signed))
+	require.NoError(t, err)
+	require.NoError(t, o.sbverify(signed))
 	own := o.firmware().DB.OwnAuthorities()
 	if len(own) != 1 || !bytes.Equal(o.firmware().Authority(disktest.Section(signed)), own[0]) {
 		t.Error("the db key is not recognised as the owner's")
 	}
 	_, err = keys.Rotate(dir+"/second", secureboot.KeyOptions{})
-	check(t, err)
+	require.NoError(t, err)
 	released("rotate", "--no-passphrase", "--boot-keys", dir+"/second", dir+"/third")
 }

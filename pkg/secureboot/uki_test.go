@@ -13,6 +13,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
@@ -21,11 +23,11 @@ import (
 
 func sections(t *testing.T, image []byte) (names []string, data map[string][]string) {
 	f, err := pe.NewFile(bytes.NewReader(image))
-	check(t, err)
+	require.NoError(t, err)
 	data = map[string][]string{}
 	for _, s := range f.Sections {
 		content, err := s.Data()
-		check(t, err)
+		require.NoError(t, err)
 		names, data[s.Name] = append(names, s.Name), append(data[s.Name], string(content[:s.VirtualSize]))
 	}
 	return names, data
@@ -41,11 +43,11 @@ func TestSignUKI(t *testing.T) {
 		{Name: ".profile", Data: []byte("ID=normal")},
 		{Name: ".profile", Data: []byte("ID=rescue")}, {Name: ".cmdline", Data: []byte("quiet a corebox.rescue")},
 	})
-	check(t, err)
+	require.NoError(t, err)
 	options := secureboot.SignOptions{AddArguments: []string{"b=1,2"}, RemoveArguments: []string{"quiet"}}
 	signed, err := o.SignUKI(image, options)
-	check(t, err)
-	check(t, o.sbverify(signed))
+	require.NoError(t, err)
+	require.NoError(t, o.sbverify(signed))
 	again, err := o.SignUKI(signed, options)
 	if err != nil || !bytes.Equal(again, signed) {
 		t.Errorf("signing again gives other bytes: %v", err)
@@ -58,7 +60,7 @@ func TestSignUKI(t *testing.T) {
 		t.Errorf("command lines: %q", data[".cmdline"])
 	}
 	plain, err := o.SignUKI(signed, secureboot.SignOptions{RemoveArguments: []string{"init_on_free"}})
-	check(t, err)
+	require.NoError(t, err)
 	if bytes.Contains(plain, []byte("init_on_free")) {
 		t.Error("the owner cannot remove init_on_free")
 	}
@@ -77,13 +79,13 @@ func TestSignUKI(t *testing.T) {
 		Pol  string
 		Sig  []byte
 	}
-	check(t, json.Unmarshal([]byte(data[".pcrsig"][0]), &banks))
+	require.NoError(t, json.Unmarshal([]byte(data[".pcrsig"][0]), &banks))
 	entries := banks["sha256"]
 	if len(entries) != 1 || entries[0].Pol != hex.EncodeToString(policy[:]) || !slices.Equal(entries[0].PCRs, []int{11}) {
 		t.Fatalf("the policy is not that of the first profile alone: %s", data[".pcrsig"])
 	}
 	digest := sha256.Sum256(policy[:])
-	check(t, rsa.VerifyPKCS1v15(o.private("policy").Public().(*rsa.PublicKey), crypto.SHA256, digest[:], entries[0].Sig))
+	require.NoError(t, rsa.VerifyPKCS1v15(o.private("policy").Public().(*rsa.PublicKey), crypto.SHA256, digest[:], entries[0].Sig))
 }
 
 func TestSignUKIRefuses(t *testing.T) {
@@ -102,25 +104,25 @@ func TestSignUKIRefuses(t *testing.T) {
 
 func TestSignDisk(t *testing.T) {
 	o, image := newOwner(t, secureboot.KeyOptions{}), filepath.Join(t.TempDir(), "disk.raw")
-	check(t, newRelease(t).WriteImage(image))
-	check(t, o.SignDisk(image, secureboot.SignOptions{}))
+	require.NoError(t, newRelease(t).WriteImage(image))
+	require.NoError(t, o.SignDisk(image, secureboot.SignOptions{}))
 	disk, err := bootdisk.OpenImage(image, "1.0")
-	check(t, err)
-	defer func() { check(t, disk.Close()) }()
+	require.NoError(t, err)
+	defer func() { require.NoError(t, disk.Close()) }()
 	programs, err := disk.Programs()
 	if err != nil || len(programs) != 3 {
 		t.Fatalf("%v, %v", programs, err)
 	}
 	for _, program := range programs {
 		data, err := io.ReadAll(program.Data)
-		check(t, err)
-		check(t, o.sbverify(data))
+		require.NoError(t, err)
+		require.NoError(t, o.sbverify(data))
 	}
 	for _, name := range []string{"PK.auth", "KEK.auth", "db.auth"} {
 		if run(t, "mtype", "-i", image+"@@1M", "::loader/keys/auto/"+name) != string(read(t, o.file(name))) {
 			t.Errorf("the ESP has another %s", name)
 		}
 	}
-	check(t, disk.Bless())
+	require.NoError(t, disk.Bless())
 	wantError(t, o.SignDisk(image, secureboot.SignOptions{}), "the disk of a node")
 }

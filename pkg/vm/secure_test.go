@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -33,21 +35,22 @@ func TestSecureNodeKeepsTheUsersConfig(t *testing.T) {
 
 func TestOnlyAnUnsignedImageGetsNewKeys(t *testing.T) {
 	slot := t.TempDir()
-	must(t, disktest.MakeSlot(slot, "1"))
+	require.NoError(t, disktest.MakeSlot(slot, "1"))
 	n := (&Set{Dir: t.TempDir(), Progress: io.Discard}).node(1)
-	must(t, os.Mkdir(n.path(""), 0o700))
-	must(t, disktest.MakeImage(n.path(diskFile), slot))
-	must(t, n.makeSecure())
+	require.NoError(t, os.Mkdir(n.path(""), 0o700))
+	require.NoError(t, disktest.MakeImage(n.path(diskFile), slot))
+	require.NoError(t, n.makeSecure())
 	keys, err := n.set.bootKeys()
-	must(t, err)
+	require.NoError(t, err)
 	loader, err := n.readESP(func(files *fat.FS) ([]byte, error) { return files.ReadFile("EFI/BOOT/BOOTX64.EFI", 1<<20) })
-	must(t, err)
+	require.NoError(t, err)
 	if signer := secureboot.Signer(io.NewSectionReader(bytes.NewReader(loader), 0, int64(len(loader)))); signer != keys.Name() {
 		t.Errorf("the loader is signed by %q", signer)
 	}
 
-	must(t, os.RemoveAll(n.set.path(bootKeysDir)), os.Remove(n.path(tpmDir)))
-	must(t, n.makeSecure())
+	require.NoError(t, os.RemoveAll(n.set.path(bootKeysDir)))
+	require.NoError(t, os.Remove(n.path(tpmDir)))
+	require.NoError(t, n.makeSecure())
 	if made, _ := filepath.Glob(n.set.path(bootKeysDir)); len(made) > 0 {
 		t.Error("a signed image was signed again")
 	}

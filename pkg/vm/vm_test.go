@@ -10,14 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-)
 
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/stretchr/testify/require"
+)
 
 func TestPassKeys(t *testing.T) {
 	for _, c := range []struct {
@@ -40,7 +35,8 @@ func TestPassKeys(t *testing.T) {
 func TestConsoleRepeatsThePrompt(t *testing.T) {
 	var screen strings.Builder
 	c := &Console{out: &screen}
-	must(t, c.show([]byte("boot\r\ncore")), c.show([]byte("$ ")))
+	require.NoError(t, c.show([]byte("boot\r\ncore")))
+	require.NoError(t, c.show([]byte("$ ")))
 	_, err := c.Write([]byte("tour\n"))
 	if want := "boot\r\ncore$ \r\ntour\r\ncore$ "; err != nil || screen.String() != want {
 		t.Errorf("got %q, %v; want %q", &screen, err, want)
@@ -49,32 +45,36 @@ func TestConsoleRepeatsThePrompt(t *testing.T) {
 
 func TestServe(t *testing.T) {
 	t.Chdir(t.TempDir())
-	must(t, os.Mkdir("www", 0o700), os.WriteFile("www/file", []byte("public"), 0o600), os.WriteFile("key", []byte("private"), 0o600), os.Symlink("../key", "www/link"))
+	require.NoError(t, os.Mkdir("www", 0o700))
+	require.NoError(t, os.WriteFile("www/file", []byte("public"), 0o600))
+	require.NoError(t, os.WriteFile("key", []byte("private"), 0o600))
+	require.NoError(t, os.Symlink("../key", "www/link"))
 	guest, host := net.Pipe()
 	served := make(chan error)
 	go func() { served <- serve(host, "www") }()
 	responses := bufio.NewReader(guest)
 	for _, path := range []string{"/link", "/../key", "/file"} {
 		_, err := io.WriteString(guest, "GET "+path+" HTTP/1.1\r\nHost: host\r\n\r\n")
-		must(t, err)
+		require.NoError(t, err)
 		response, err := http.ReadResponse(responses, nil)
-		must(t, err)
+		require.NoError(t, err)
 		body, err := io.ReadAll(response.Body)
-		must(t, err)
+		require.NoError(t, err)
 		if (path == "/file") != (response.StatusCode == http.StatusOK) || path == "/file" && string(body) != "public" {
 			t.Errorf("%s: %s %q", path, response.Status, body)
 		}
 	}
-	must(t, guest.Close(), <-served)
+	require.NoError(t, guest.Close())
+	require.NoError(t, <-served)
 }
 
 func TestChoosePortsAvoidsBusyOnes(t *testing.T) {
 	busy, err := net.Listen("tcp4", "127.0.0.1:0")
-	must(t, err)
+	require.NoError(t, err)
 	defer func() { _ = busy.Close() }()
 	taken := busy.Addr().(*net.TCPAddr).Port
 	ports, err := choosePorts(1, []int{taken, 2222, 8080})
-	must(t, err)
+	require.NoError(t, err)
 	seen := map[int]bool{taken: true, 0: true}
 	for _, guest := range []int{22, 80, 2379, taken, 2222, 8080} {
 		if seen[ports[guest]] {
@@ -86,11 +86,12 @@ func TestChoosePortsAvoidsBusyOnes(t *testing.T) {
 
 func TestOneCommandAtATime(t *testing.T) {
 	s := &Set{Dir: t.TempDir(), Progress: io.Discard}
-	must(t, writeJSON(filepath.Join(s.Dir, settingsFile), Settings{Nodes: 1}))
+	require.NoError(t, writeJSON(filepath.Join(s.Dir, settingsFile), Settings{Nodes: 1}))
 	lock, err := s.lock()
-	must(t, err)
+	require.NoError(t, err)
 	if err := s.Destroy(t.Context()); err == nil || !strings.Contains(err.Error(), "another 'corebox vm' command") {
 		t.Errorf("destroy under a lock: %v", err)
 	}
-	must(t, lock.Close(), s.Destroy(t.Context()))
+	require.NoError(t, lock.Close())
+	require.NoError(t, s.Destroy(t.Context()))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	testregistry "github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -32,13 +33,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 	"github.com/corebox-os/corebox/pkg/image/registry"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func until(t *testing.T, what string, condition func() bool) {
 	t.Helper()
@@ -71,21 +65,21 @@ func TestEngineStartsWhileAPluginCannotDetach(t *testing.T) {
 			s, restart := direct(t, network)
 			id := must[*runtime.RunPodSandboxResponse](t)(s.RunPodSandbox(t.Context(), &runtime.RunPodSandboxRequest{Config: podConfig(t)})).GetPodSandboxId()
 			r := must[*pod](t)(s.pod(id)).Record
-			check(t, s.Engine.Close())
+			require.NoError(t, s.Engine.Close())
 			writeFile(t, plugin+".hangs", "")
 			writeFile(t, plugin+".fails", "")
-			check(t, syscall.Kill(victim(r), syscall.SIGKILL))
+			require.NoError(t, syscall.Kill(victim(r), syscall.SIGKILL))
 			must[int](t)(syscall.Wait4(r.Shim, nil, 0, nil))
 
 			restart()
 			if state := must[*pod](t)(s.pod(id)).state(); state != runtime.PodSandboxState_SANDBOX_NOTREADY {
 				t.Errorf("the dead pod is %s", state)
 			}
-			check(t, os.Remove(plugin+".hangs"))
+			require.NoError(t, os.Remove(plugin+".hangs"))
 			until(t, "a warning names the cause", func() bool {
 				return strings.Contains(strings.Join(s.Engine.Warnings(), "\n"), "cannot reach the API server")
 			})
-			check(t, os.Remove(plugin+".fails"))
+			require.NoError(t, os.Remove(plugin+".fails"))
 			until(t, "the warning is gone", func() bool { return len(s.Engine.Warnings()) == 0 })
 			must[os.FileInfo](t)(os.Stat(plugin + ".detached"))
 		})
@@ -101,8 +95,8 @@ func TestOnlyTheKubeletsImagesAreCollected(t *testing.T) {
 	for _, name := range []string{"kubelet", "docker-first", "docker-later", "tagged"} {
 		names[name] = strings.TrimPrefix(server.URL, "http://") + "/" + name + ":1"
 		ref, err := image.Parse(names[name])
-		check(t, err)
-		check(t, remote.Write(ref, imagetest.Image(t, map[string]string{name: name})))
+		require.NoError(t, err)
+		require.NoError(t, remote.Write(ref, imagetest.Image(t, map[string]string{name: name})))
 		dockerPull := func() {
 			must[*image.Image](t)(s.Registry.Pull(t.Context(), ref, authn.Anonymous, image.Platform(), func(registry.Progress) {}))
 		}
@@ -114,7 +108,7 @@ func TestOnlyTheKubeletsImagesAreCollected(t *testing.T) {
 		case "docker-later":
 			dockerPull()
 		case "tagged":
-			check(t, e.Images.Tag(must[*image.Image](t)(e.Images.Find(names[name])).ID, ref.Context().Tag("mine")))
+			require.NoError(t, e.Images.Tag(must[*image.Image](t)(e.Images.Find(names[name])).ID, ref.Context().Tag("mine")))
 		}
 	}
 	for name, full := range names {

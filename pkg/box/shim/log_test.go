@@ -9,20 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/box/internal/logdriver"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func newLog(t *testing.T, path string, limit int64) (l *logger, write func(string) error) {
 	t.Helper()
 	l, err := openLog(path, false, limit, 1)
-	check(t, err)
+	require.NoError(t, err)
 	s := &stream{name: "stdout"}
 	return l, func(text string) error { return l.write(s, []byte(text), time.Unix(0, 0)) }
 }
@@ -35,7 +30,7 @@ func TestLongLinesKeepTheirCharacters(t *testing.T) {
 		text := strings.Repeat("x", shift) + strings.Repeat("ä€😀", maxLine/2) + "\n"
 		for rest := text; rest != ""; {
 			n := min(len(rest), 1+random.IntN(2*maxLine))
-			check(t, write(rest[:n]))
+			require.NoError(t, write(rest[:n]))
 			rest = rest[n:]
 		}
 		got := strings.ReplaceAll(strings.Join(records(t, path), ""), "stdout:", "")
@@ -48,11 +43,11 @@ func TestLongLinesKeepTheirCharacters(t *testing.T) {
 func TestRecordAfterATornOne(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	const torn = "{\"log\":\"cu\x00\x00"
-	check(t, os.WriteFile(path, []byte(torn), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte(torn), 0o600))
 	_, write := newLog(t, path, 0)
-	check(t, write("one\ntwo\n"))
+	require.NoError(t, write("one\ntwo\n"))
 	text, err := os.ReadFile(path)
-	check(t, err)
+	require.NoError(t, err)
 	if lines := strings.Split(string(text), "\n"); len(lines) != 4 || lines[0] != torn {
 		t.Errorf("the log holds %q", text)
 	}
@@ -61,14 +56,14 @@ func TestRecordAfterATornOne(t *testing.T) {
 func TestLogThatOthersEmpty(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	_, write := newLog(t, path, 200) // three records
-	check(t, write("a\nb\n"))
-	check(t, os.Truncate(path, 0))
-	check(t, write("c\nd\ne\n"))
+	require.NoError(t, write("a\nb\n"))
+	require.NoError(t, os.Truncate(path, 0))
+	require.NoError(t, write("c\nd\ne\n"))
 	if got := records(t, path); len(got) != 3 {
 		t.Errorf("after a truncation: %q", got)
 	}
-	check(t, os.Remove(path))
-	check(t, write("f\n"))
+	require.NoError(t, os.Remove(path))
+	require.NoError(t, write("f\n"))
 	if got := records(t, path); !slices.Equal(got, []string{"stdout:f\n"}) {
 		t.Errorf("after a removal: %q", got)
 	}
@@ -80,13 +75,13 @@ func TestLogAfterAFailedRotation(t *testing.T) {
 	l, write := newLog(t, path, 1)
 	forwarded := ""
 	l.forward = func(e logdriver.Entry) { forwarded += string(e.Line) }
-	check(t, write("a\n"))
-	check(t, os.RemoveAll(dir))
+	require.NoError(t, write("a\n"))
+	require.NoError(t, os.RemoveAll(dir))
 	if err := write("b\nc\n"); err == nil {
 		t.Fatal("the rotation did not fail")
 	}
-	check(t, os.Mkdir(dir, 0o700))
-	check(t, write("d\n"))
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	require.NoError(t, write("d\n"))
 	if got := records(t, path); !slices.Equal(got, []string{"stdout:d\n"}) || forwarded != "a\nb\nc\nd\n" {
 		t.Errorf("the file has %q, and the server %q", got, forwarded)
 	}

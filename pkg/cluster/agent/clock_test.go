@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -34,19 +36,13 @@ func TestOnlyTheClockThatMostDisagreeWithIsBlamed(t *testing.T) {
 
 // The other replica has issued its certificate by its own clock, so that is not valid here yet.
 func TestOffsetOfAReplicaThatIsAhead(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	theirs := time.Now().Add(10 * time.Minute)
 	ca, err := pki.NewCA(nil)
-	must(err)
+	require.NoError(t, err)
 	text, err := ca.IssuePair(pki.Subject{Name: "n2", Role: layout.Replica, Host: "n2", Address: netip.MustParseAddr("10.0.0.2")}, theirs, time.Hour)
-	must(err)
+	require.NoError(t, err)
 	pair, err := tls.X509KeyPair([]byte(text), []byte(text))
-	must(err)
+	require.NoError(t, err)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Date", theirs.UTC().Format(http.TimeFormat))
 	}))
@@ -55,13 +51,13 @@ func TestOffsetOfAReplicaThatIsAhead(t *testing.T) {
 	defer server.Close()
 
 	access := local.Access{CA: filepath.Join(t.TempDir(), "ca.pem")}
-	must(os.WriteFile(access.CA, []byte(pki.Encode(ca.Cert)), 0o600))
+	require.NoError(t, os.WriteFile(access.CA, []byte(pki.Encode(ca.Cert)), 0o600))
 	if offset, err := clockOffset(t.Context(), access, server.URL); err != nil || offset.Round(time.Minute) != -10*time.Minute {
 		t.Errorf("the offset is %v, %v", offset, err)
 	}
 	other, err := pki.NewCA(nil)
-	must(err)
-	must(os.WriteFile(access.CA, []byte(pki.Encode(other.Cert)), 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(access.CA, []byte(pki.Encode(other.Cert)), 0o600))
 	if _, err := clockOffset(t.Context(), access, server.URL); err == nil {
 		t.Error("the time of another cluster's replica is believed")
 	}

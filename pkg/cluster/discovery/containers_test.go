@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/api"
 	"github.com/corebox-os/corebox/pkg/box/engine"
@@ -40,7 +41,7 @@ func newBoxd(n *node) *boxd {
 	b := &boxd{node: n, config: enginetest.Config(n.T)}
 	var err error
 	b.docker, err = client.New(client.WithHost("unix://" + n.root.Path(nodeengine.Socket)))
-	must(n.T, err)
+	require.NoError(n.T, err)
 	b.open()
 	enginetest.Load(n.T, b.engine)
 	n.Cleanup(func() {
@@ -48,7 +49,7 @@ func newBoxd(n *node) *boxd {
 			b.open()
 		}
 		for _, c := range b.engine.List() {
-			must(n.T, b.engine.Remove(c, engine.Removal{Force: true}))
+			require.NoError(n.T, b.engine.Remove(c, engine.Removal{Force: true}))
 		}
 		b.close()
 	})
@@ -58,7 +59,7 @@ func newBoxd(n *node) *boxd {
 func (b *boxd) open() {
 	b.engine = enginetest.Open(b.T, b.config)
 	listener, err := net.Listen("unix", b.root.Path(nodeengine.Socket))
-	must(b.T, err)
+	require.NoError(b.T, err)
 	server := &http.Server{Handler: (&api.API{Engine: b.engine, Log: b.config.Log}).Handler()}
 	server.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { b.accepted.Add(1); return ctx }
 	b.server = server
@@ -66,8 +67,8 @@ func (b *boxd) open() {
 }
 
 func (b *boxd) close() {
-	must(b.T, b.server.Close())
-	must(b.T, b.engine.Close())
+	require.NoError(b.T, b.server.Close())
+	require.NoError(b.T, b.engine.Close())
 	b.engine = nil
 }
 
@@ -87,9 +88,9 @@ func (b *boxd) create(name string, port int, edit func(*container.Config, *conta
 		edit(config, host)
 	}
 	_, err := b.docker.ContainerCreate(b.Context(), client.ContainerCreateOptions{Name: name, Config: config, HostConfig: host})
-	must(b.T, err)
+	require.NoError(b.T, err)
 	_, err = b.docker.ContainerStart(b.Context(), name, client.ContainerStartOptions{})
-	must(b.T, err)
+	require.NoError(b.T, err)
 }
 
 func healthcheck(interval time.Duration) func(*container.Config, *container.HostConfig) {
@@ -101,12 +102,12 @@ func healthcheck(interval time.Duration) func(*container.Config, *container.Host
 func (b *boxd) exec(name, script string) string {
 	b.Helper()
 	created, err := b.docker.ExecCreate(b.Context(), name, client.ExecCreateOptions{Cmd: []string{"sh", "-c", script}, TTY: true, AttachStdout: true})
-	must(b.T, err)
+	require.NoError(b.T, err)
 	attached, err := b.docker.ExecAttach(b.Context(), created.ID, client.ExecAttachOptions{TTY: true})
-	must(b.T, err)
+	require.NoError(b.T, err)
 	defer attached.Close()
 	out, err := io.ReadAll(attached.Reader)
-	must(b.T, err)
+	require.NoError(b.T, err)
 	return string(out)
 }
 
@@ -124,21 +125,21 @@ func TestContainers(t *testing.T) {
 	n.await("timed out after 300ms.*container typo.*unknown label", n.status)
 	n.await("^[01]\r\n$", func() string { return b.exec("hangs", "busybox ps | busybox grep -c '[0-9] sleep 600'") })
 	_, err := b.docker.ContainerKill(t.Context(), "hangs", client.ContainerKillOptions{})
-	must(t, err)
+	require.NoError(t, err)
 
 	b.exec("own", "touch /tmp/ill")
 	b.exec("exec", "touch /tmp/ill")
 	_, err = b.docker.ContainerPause(t.Context(), "renamed", client.ContainerPauseOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = b.docker.ContainerRename(t.Context(), "systemd-web", client.ContainerRenameOptions{NewName: "www"})
-	must(t, err)
+	require.NoError(t, err)
 	n.awaitServices("www:8001")
 
 	b.exec("own", "busybox rm /tmp/ill")
 	_, err = b.docker.ContainerUnpause(t.Context(), "renamed", client.ContainerUnpauseOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = b.docker.ContainerKill(t.Context(), "www", client.ContainerKillOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	n.awaitServices("api:8002 own:8004")
 }
 
@@ -152,11 +153,11 @@ func TestRegistrationsSurviveABoxdRestart(t *testing.T) {
 	n.awaitServices("dies:8004 web-exec:8003 web-own:8002 web-tcp:8001")
 	before, _ := n.history("web")
 	dies, err := b.docker.ContainerInspect(t.Context(), "dies", client.ContainerInspectOptions{})
-	must(t, err)
+	require.NoError(t, err)
 
 	b.close()
 	n.await("boxd is not running", n.status)
-	must(t, syscall.Kill(dies.Container.State.Pid, syscall.SIGKILL))
+	require.NoError(t, syscall.Kill(dies.Container.State.Pid, syscall.SIGKILL))
 	n.awaitServices("web-exec:8003 web-own:8002 web-tcp:8001")
 
 	b.open()
@@ -172,10 +173,10 @@ func TestUnusedBoxdIsNotStarted(t *testing.T) {
 	n := newNode(t)
 	n.stop()
 	n.systemctl("echo running")
-	must(t, os.MkdirAll(n.root.Path("/run/systemd/system"), 0o755))
+	require.NoError(t, os.MkdirAll(n.root.Path("/run/systemd/system"), 0o755))
 	b := newBoxd(n)
 	n.start()
-	must(t, Register(n.root, Registration{Name: "unit", Port: "1", Check: "none"}))
+	require.NoError(t, Register(n.root, Registration{Name: "unit", Port: "1", Check: "none"}))
 	n.awaitServices("unit:1")
 	if b.accepted.Load() != 0 {
 		t.Fatal("noded connected to the socket of a boxd that is not running")
@@ -185,10 +186,10 @@ func TestUnusedBoxdIsNotStarted(t *testing.T) {
 	n.awaitServices("unit:1 web:8001")
 
 	// boxd waits for open requests when it stops.
-	must(t, os.Remove(n.root.Path(nodeengine.Marker)))
+	require.NoError(t, os.Remove(n.root.Path(nodeengine.Marker)))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	must(t, b.server.Shutdown(ctx))
+	require.NoError(t, b.server.Shutdown(ctx))
 	n.awaitServices("unit:1 web:8001")
 }
 
@@ -196,11 +197,11 @@ func TestContainersResolve(t *testing.T) {
 	n := newNode(t)
 	leaked := n.upstream()
 	n.write("/copy", n.read(resolv.Conf))
-	must(t, syscall.Mount(n.root.Path("/copy"), "/etc/resolv.conf", "", syscall.MS_BIND, "")) // in TestMain's namespace
-	t.Cleanup(func() { must(t, syscall.Unmount("/etc/resolv.conf", syscall.MNT_DETACH)) })
+	require.NoError(t, syscall.Mount(n.root.Path("/copy"), "/etc/resolv.conf", "", syscall.MS_BIND, "")) // in TestMain's namespace
+	t.Cleanup(func() { require.NoError(t, syscall.Unmount("/etc/resolv.conf", syscall.MNT_DETACH)) })
 	b := newBoxd(n)
 	_, err := b.docker.NetworkCreate(t.Context(), "lan", client.NetworkCreateOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	b.create("web", 8001, nil)
 	networks := []container.NetworkMode{"bridge", "lan", "host", "container:web"}
 	for i, mode := range networks {
@@ -217,7 +218,7 @@ func TestContainersResolve(t *testing.T) {
 		}
 	}
 	_, err = b.docker.NetworkCreate(t.Context(), "sealed", client.NetworkCreateOptions{Internal: true})
-	must(t, err)
+	require.NoError(t, err)
 	b.create("sealed", 0, func(_ *container.Config, h *container.HostConfig) { h.NetworkMode = "sealed" })
 	b.create("own-dns", 0, func(_ *container.Config, h *container.HostConfig) {
 		h.NetworkMode, h.DNS = "lan", []netip.Addr{netip.MustParseAddr("10.77.0.53")}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
@@ -48,11 +49,11 @@ func (n *node) upstream() *atomic.Int32 {
 		started := make(chan error, 2)
 		server := &dns.Server{Addr: "10.77.0.53:53", Net: network, Handler: handler, NotifyStartedFunc: func() { started <- nil }}
 		go func() { started <- server.ListenAndServe() }()
-		must(n.T, <-started)
-		n.Cleanup(func() { must(n.T, server.Shutdown()) })
+		require.NoError(n.T, <-started)
+		n.Cleanup(func() { require.NoError(n.T, server.Shutdown()) })
 	}
 	n.write(resolv.State, "DNS=10.77.0.52 10.77.0.53\n")
-	must(n.T, resolv.Update(string(n.root)))
+	require.NoError(n.T, resolv.Update(string(n.root)))
 	return leaked
 }
 
@@ -107,7 +108,7 @@ func TestDig(t *testing.T) {
 	}
 
 	// The store is replaced by one with lower revisions, as by a restore.
-	must(t, Register(n.root, Registration{Name: "mine", Port: "1", Check: "none"}))
+	require.NoError(t, Register(n.root, Registration{Name: "mine", Port: "1", Check: "none"}))
 	n.awaitDig("^"+nodeAddress+"$", "mine.service.corebox")
 	n.stopKVD()
 	n.awaitDig("^"+nodeAddress+"$", "web.service.corebox")
@@ -122,11 +123,11 @@ func TestForwardingIsForLocalClientsOnly(t *testing.T) {
 	n.upstream()
 	other := exec.Command("unshare", "--net", "sh", "-c", "echo; exec sleep 600")
 	ready, err := other.StdoutPipe()
-	must(t, err)
-	must(t, other.Start())
+	require.NoError(t, err)
+	require.NoError(t, other.Start())
 	t.Cleanup(func() { _, _ = other.Process.Kill(), other.Wait() })
 	_, err = ready.Read(make([]byte, 1))
-	must(t, err)
+	require.NoError(t, err)
 	pid := fmt.Sprint(other.Process.Pid)
 	n.run("sh", "-ec", "ip link add uplink type veth peer name eth0 netns "+pid+"; ip address add "+nodeAddress+"/24 dev uplink; ip link set uplink up")
 	t.Cleanup(func() { n.run("ip", "link", "delete", "uplink") })
@@ -161,9 +162,9 @@ func TestForwardingIsForLocalClientsOnly(t *testing.T) {
 
 	// Before noded starts, and only on a node that is to be in a cluster.
 	n.stop()
-	must(t, os.Remove(n.root.Path(DNSFile)))
+	require.NoError(t, os.Remove(n.root.Path(DNSFile)))
 	for _, want := range []bool{false, true} {
-		must(t, PrepareResolver(n.root))
+		require.NoError(t, PrepareResolver(n.root))
 		if got := n.read(resolv.Conf); strings.Contains(got, resolv.Local) != want {
 			t.Errorf("resolv.conf: %s", got)
 		}

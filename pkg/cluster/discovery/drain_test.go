@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/client"
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -36,14 +37,14 @@ func TestStoppingContainerIsWithdrawnFirst(t *testing.T) {
 	b.create("sole", 8002, nil, "drain=1m")
 	n.awaitServices("sole:8002 web:8001 web:80")
 	results, err := noded.Client{Root: string(n.root)}.Check(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	if !slices.Contains(results, noded.Result{Kind: noded.Container, ID: "web"}) {
 		t.Errorf("a rollout's gate would not know that the container runs: %+v", results)
 	}
 	second := 1
 	stop := func(name string) {
 		_, err := b.docker.ContainerStop(t.Context(), name, client.ContainerStopOptions{Timeout: &second})
-		must(t, err)
+		require.NoError(t, err)
 	}
 
 	stop("web")
@@ -55,7 +56,7 @@ func TestStoppingContainerIsWithdrawnFirst(t *testing.T) {
 		t.Errorf("the last instance of a service got its signal after %v, when the store had:\n%s", waited, registered)
 	}
 	_, err = b.docker.ContainerStart(t.Context(), "web", client.ContainerStartOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	n.awaitServices("web:8001 web:80")
 }
 
@@ -67,7 +68,7 @@ func TestHealthGateSeesFreshChecks(t *testing.T) {
 	n.await(`"passing":true`, n.status)
 	for _, want := range []bool{true, false} {
 		baseline, err := gate.At(string(n.root)).Capture(t.Context())
-		must(t, err)
+		require.NoError(t, err)
 		if baseline.Works["service web"] != want {
 			t.Errorf("the service should count as working: %v; the baseline is %v", want, baseline.Works)
 		}
@@ -85,7 +86,7 @@ func TestHoldOutlastsNodedAndEndsWithoutIt(t *testing.T) {
 	if info, err := os.Stat(n.root.Path(noded.Socket)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("others than root can use the socket: %v, %v", info, err)
 	}
-	must(t, daemon.Drain(t.Context(), noded.Update, noded.Scope{IDs: []string{"web"}}))
+	require.NoError(t, daemon.Drain(t.Context(), noded.Update, noded.Scope{IDs: []string{"web"}}))
 	n.stop()
 	n.start()
 	n.write(ServicesDir+"/later.conf", "PORT=3\nCHECK=none")
@@ -93,7 +94,7 @@ func TestHoldOutlastsNodedAndEndsWithoutIt(t *testing.T) {
 	n.awaitServices("db:1 later:3")
 
 	n.stop()
-	must(t, daemon.Undrain(t.Context(), noded.Update))
+	require.NoError(t, daemon.Undrain(t.Context(), noded.Update))
 	n.start()
 	n.awaitServices("db:1 later:3 web:2")
 }
@@ -111,7 +112,7 @@ func TestOutputOfChecksKeepsSecrets(t *testing.T) {
 		t.Errorf("the status has the secret: %s", status)
 	}
 	results, err := noded.Client{Root: string(n.root)}.Check(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	if len(results) != 2 || results[0].Problem != "exit status 1" || strings.Contains(results[1].Problem, "hunter") {
 		t.Errorf("a gate gets %+v", results)
 	}
@@ -125,7 +126,7 @@ func TestWaitBeginsWhenTheStoreTakesTheWithdrawal(t *testing.T) {
 	n.awaitServices("web:1")
 	alarm := func(action pb.AlarmRequest_AlarmAction) { // CORRUPT makes the store refuse all writes
 		_, err := pb.NewMaintenanceClient(n.store.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{Action: action, MemberID: 1, Alarm: pb.AlarmType_CORRUPT})
-		must(t, err)
+		require.NoError(t, err)
 	}
 	daemon, web := noded.Client{Root: string(n.root)}, noded.Scope{IDs: []string{"web"}}
 	alarm(pb.AlarmRequest_ACTIVATE)
@@ -144,7 +145,7 @@ func TestWaitBeginsWhenTheStoreTakesTheWithdrawal(t *testing.T) {
 		}
 		return keys
 	})
-	must(t, daemon.Drain(t.Context(), noded.Rollout, web))
+	require.NoError(t, daemon.Drain(t.Context(), noded.Rollout, web))
 	if waited := time.Since(listed); waited < drain {
 		t.Errorf("the drain ended %v after the service was last listed", waited)
 	}
@@ -157,10 +158,10 @@ func TestOnlyAShutdownDrainsUntilTheNextBoot(t *testing.T) {
 	n.putInstance("web", "n2", "10.77.0.2", 80)
 	n.write(ServicesDir+"/web.conf", "PORT=1\nCHECK=none\nDRAIN=0s")
 	n.awaitServices("web:1 web:80")
-	must(t, os.MkdirAll(n.root.Path("/run/systemd/system"), 0o755))
+	require.NoError(t, os.MkdirAll(n.root.Path("/run/systemd/system"), 0o755))
 	for _, state := range []string{"running", "degraded", "stopping"} {
 		n.systemctl("echo " + state)
-		must(t, DrainForShutdown(t.Context(), n.root))
+		require.NoError(t, DrainForShutdown(t.Context(), n.root))
 		if keys, _ := n.history("web/n1/"); (keys == "") != (state == "stopping") {
 			t.Errorf("while the system is %s, the store has %q", state, keys)
 		}

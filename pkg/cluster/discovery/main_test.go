@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
@@ -51,27 +52,20 @@ type node struct {
 	reported sync.Map
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func newNode(t *testing.T) *node {
 	dir, err := os.MkdirTemp("", "node") // short, for the unix socket
-	must(t, err)
+	require.NoError(t, err)
 	n := &node{T: t, root: local.Root(dir), endpoint: "http://" + local.Loopback}
-	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	n.run("ip", "address", "replace", nodeAddress+"/32", "dev", "lo")
 	n.startKVD()
 	t.Cleanup(func() { n.stopKVD() })
 	n.store, err = local.Access{Endpoints: []string{n.endpoint}}.Dial()
-	must(t, err)
-	t.Cleanup(func() { must(t, n.store.Close()) })
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, n.store.Close()) })
 	n.put(layout.Nodes+"n1", `{"name":"n1","address":"`+nodeAddress+`"}`)
 	for _, dir := range []string{ServicesDir, TemplatesDir} {
-		must(t, os.MkdirAll(n.root.Path(dir), 0o755))
+		require.NoError(t, os.MkdirAll(n.root.Path(dir), 0o755))
 	}
 	n.start()
 	t.Cleanup(func() { n.stop() })
@@ -84,7 +78,7 @@ func (n *node) startKVD() {
 	const peer = "http://127.0.0.1:2380" // in enginetest's network namespace
 	c, err := kvconfig.Read([]string{"--data-dir", n.TempDir(), "--initial-cluster", "default=" + peer, "--listen-peer-urls", peer,
 		"--initial-advertise-peer-urls", peer, "--listen-client-urls", n.endpoint, "--advertise-client-urls", n.endpoint}, nil)
-	must(n.T, err)
+	require.NoError(n.T, err)
 	log := logrus.New()
 	log.Out = io.Discard
 	n.stopKVD = start(context.Background(), func(ctx context.Context) {
@@ -112,17 +106,17 @@ func (n *node) put(key, value string) {
 	ctx, cancel := context.WithTimeout(n.Context(), time.Minute)
 	defer cancel()
 	_, err := n.store.Put(ctx, key, value)
-	must(n.T, err)
+	require.NoError(n.T, err)
 }
 
 func (n *node) write(path, text string) {
 	n.Helper()
 	path = n.root.Path(path)
-	must(n.T, os.MkdirAll(filepath.Dir(path), 0o755))
+	require.NoError(n.T, os.MkdirAll(filepath.Dir(path), 0o755))
 	staged := filepath.Join(filepath.Dir(path), ".new")
-	must(n.T, os.WriteFile(staged, []byte(text), 0o755))
-	must(n.T, os.Chtimes(staged, time.Time{}, time.Unix(1, 0))) // or a template would have to settle
-	must(n.T, os.Rename(staged, path))
+	require.NoError(n.T, os.WriteFile(staged, []byte(text), 0o755))
+	require.NoError(n.T, os.Chtimes(staged, time.Time{}, time.Unix(1, 0))) // or a template would have to settle
+	require.NoError(n.T, os.Rename(staged, path))
 }
 
 func (n *node) read(path string) string {
@@ -178,7 +172,7 @@ func (n *node) awaitServices(want string) {
 	n.Helper()
 	n.await("^"+want+"$", func() string {
 		instances, err := List(n.Context(), n.store, "")
-		must(n.T, err)
+		require.NoError(n.T, err)
 		var names []string
 		for _, i := range instances {
 			names = append(names, fmt.Sprintf("%s:%d", i.Service, i.Port))
@@ -200,7 +194,7 @@ func (n *node) report(topic string) func() string {
 func (n *node) history(name string) (created string, lease int64) {
 	n.Helper()
 	got, err := n.store.Get(n.Context(), layout.Services+name, clientv3.WithPrefix())
-	must(n.T, err)
+	require.NoError(n.T, err)
 	for _, kv := range got.Kvs {
 		created, lease = created+fmt.Sprintln(string(kv.Key), kv.CreateRevision), kv.Lease
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
@@ -41,7 +42,7 @@ backend srv
 `)
 	haproxy := exec.Command("/usr/sbin/haproxy", "-db", "-q", "-f", n.root.Path("/haproxy.cfg"))
 	haproxy.Stderr = t.Output()
-	must(t, haproxy.Start())
+	require.NoError(t, haproxy.Start())
 	t.Cleanup(func() { _, _ = haproxy.Process.Kill(), haproxy.Wait() })
 	for _, backend := range []string{"a", "srv"} {
 		n.await("^100 servers$", func() string {
@@ -86,12 +87,12 @@ func TestGlibcFindsAndSpreads(t *testing.T) {
 func TestPipelinedQueries(t *testing.T) {
 	newNode(t)
 	conn, err := dns.Dial("tcp", resolv.Local+":53")
-	must(t, err)
+	require.NoError(t, err)
 	defer func() { _ = conn.Close() }()
-	must(t, conn.SetDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	const queries = 300
 	for range queries {
-		must(t, conn.WriteMsg(new(dns.Msg).SetQuestion("n1.node.corebox.", dns.TypeA)))
+		require.NoError(t, conn.WriteMsg(new(dns.Msg).SetQuestion("n1.node.corebox.", dns.TypeA)))
 	}
 	for i := range queries {
 		if reply, err := conn.ReadMsg(); err != nil || len(reply.Answer) != 1 {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
@@ -32,7 +33,7 @@ func TestChecks(t *testing.T) {
 	n.awaitServices("")
 
 	listener, err := net.Listen("tcp", nodeAddress+":8000")
-	must(t, err)
+	require.NoError(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if w.Header().Set("Location", "/missing"); r.URL.Path != "/up" {
 			t.Errorf("a check requested %s", r.URL)
@@ -48,9 +49,9 @@ func TestChecks(t *testing.T) {
 	n.awaitServices("exec:3 http:8000 tcp:8000 unit:4")
 	n.awaitDig("^1 1 8000 n1.node.corebox.$", "http.service.corebox", "SRV")
 
-	must(t, server.Close())
-	must(t, os.Remove(n.root.Path("/"+nodeAddress+":3")))
-	must(t, os.Remove(n.root.Path("/active")))
+	require.NoError(t, server.Close())
+	require.NoError(t, os.Remove(n.root.Path("/"+nodeAddress+":3")))
+	require.NoError(t, os.Remove(n.root.Path("/active")))
 	n.awaitServices("")
 	n.await("NXDOMAIN", func() string { return dig("http.service.corebox") })
 }
@@ -64,22 +65,22 @@ func TestFilesAndCommands(t *testing.T) {
 	n.write(ServicesDir+"/other.service", "PORT=2")
 	n.await("other.service.*does not end in .conf", n.status)
 	n.awaitServices("db:1")
-	must(t, os.RemoveAll(n.root.Path(ServicesDir)))
+	require.NoError(t, os.RemoveAll(n.root.Path(ServicesDir)))
 	n.awaitServices("")
 	n.await("^<nil>$", n.report("services"))
 
 	command := exec.Command("sleep", "600")
-	must(t, command.Start())
+	require.NoError(t, command.Start())
 	t.Cleanup(func() { _, _ = command.Process.Kill(), command.Wait() })
-	must(t, Register(n.root, Registration{Name: "job", Port: "1", Check: "none", Interval: "100ms", PID: command.Process.Pid}))
+	require.NoError(t, Register(n.root, Registration{Name: "job", Port: "1", Check: "none", Interval: "100ms", PID: command.Process.Pid}))
 	for _, port := range []string{"1", "2", "2", "3"} {
-		must(t, Register(n.root, Registration{Name: "web", Port: port, Check: "none"}))
+		require.NoError(t, Register(n.root, Registration{Name: "web", Port: port, Check: "none"}))
 	}
 	n.awaitServices("job:1 web:1 web:2 web:3")
-	must(t, command.Process.Kill()) // a zombie has exited too
-	must(t, Deregister(n.root, "web", 2))
+	require.NoError(t, command.Process.Kill()) // a zombie has exited too
+	require.NoError(t, Deregister(n.root, "web", 2))
 	n.awaitServices("web:1 web:3")
-	must(t, Deregister(n.root, "web", 0))
+	require.NoError(t, Deregister(n.root, "web", 0))
 	n.awaitServices("")
 	for want, err := range map[string]error{
 		`"web" was not registered`:      Deregister(n.root, "web", 0),
@@ -100,7 +101,7 @@ func TestLease(t *testing.T) {
 	n.awaitServices("web:1")
 	_, lease := n.history("web")
 	_, err := n.store.Revoke(t.Context(), clientv3.LeaseID(lease))
-	must(t, err)
+	require.NoError(t, err)
 	n.awaitServices("web:1")
 	n.put(service.Prefix+"web/n1/web", "edited")
 	n.awaitServices("web:1")
@@ -110,11 +111,11 @@ func TestLease(t *testing.T) {
 	n.awaitServices("old:2 web:1")
 	before, _ := n.history("web")
 	n.stop()
-	must(t, os.Remove(n.root.Path(ServicesDir+"/old.conf")))
+	require.NoError(t, os.Remove(n.root.Path(ServicesDir+"/old.conf")))
 	n.start()
 	n.awaitServices("web:1")
 	got, err := n.store.Get(t.Context(), service.Prefix+"web/n1/web")
-	must(t, err)
+	require.NoError(t, err)
 	if after, _ := n.history("web"); after != before {
 		t.Errorf("the restart deregistered the service: %s, then %s", before, after)
 	}
@@ -123,7 +124,7 @@ func TestLease(t *testing.T) {
 	}
 
 	n.systemctl("echo stopping; exit 1")
-	must(t, os.MkdirAll(n.root.Path("/run/systemd/system"), 0o755))
+	require.NoError(t, os.MkdirAll(n.root.Path("/run/systemd/system"), 0o755))
 	n.stop()
 	if left, _ := n.history(""); left != "" {
 		t.Errorf("after a shutdown: %s", left)
@@ -139,22 +140,22 @@ func TestWatch(t *testing.T) {
 	watched := func() string { return fmt.Sprint(seen.Load()) }
 	n.await(`^\[\]$`, watched)
 	got, err := n.store.Get(t.Context(), "/")
-	must(t, err)
+	require.NoError(t, err)
 	url := n.endpoint + "/v2/keys" + service.Prefix + "web?recursive=true"
 	curl := exec.Command("curl", "-sN", "--max-time", "60", fmt.Sprint(url, "&wait=true&stream=true&waitIndex=", got.Header.Revision+1))
 	out, err := curl.StdoutPipe()
-	must(t, err)
-	must(t, curl.Start())
+	require.NoError(t, err)
+	require.NoError(t, curl.Start())
 	t.Cleanup(func() { _, _ = curl.Process.Kill(), curl.Wait() })
 	lines := bufio.NewScanner(out)
 
-	must(t, Register(n.root, Registration{Name: "web-2", Port: "1", Check: "none"}))
-	must(t, Register(n.root, Registration{Name: "web", Port: "80", Check: "none"}))
+	require.NoError(t, Register(n.root, Registration{Name: "web-2", Port: "1", Check: "none"}))
+	require.NoError(t, Register(n.root, Registration{Name: "web", Port: "80", Check: "none"}))
 	n.await(`^\[\{web n1 web.80.tcp \[10.77.0.1\] 80 tcp\}\]$`, watched)
 	if listed := n.run("sh", "-c", `curl -s "$0" | jq -r '.. | .value? // empty | fromjson | "\(.addresses[0]):\(.port)"'`, url); listed != nodeAddress+":80\n" {
 		t.Errorf("curl lists %s", listed)
 	}
-	must(t, Deregister(n.root, "web", 0))
+	require.NoError(t, Deregister(n.root, "web", 0))
 	n.await(`^\[\]$`, watched)
 	for _, action := range []string{"set", "delete"} {
 		if !lines.Scan() || !strings.Contains(lines.Text(), `"action":"`+action+`"`) || !strings.Contains(lines.Text(), "/web/n1/web.80.tcp") {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestTemplates(t *testing.T) {
@@ -23,7 +25,7 @@ func TestTemplates(t *testing.T) {
 	n.await("^try-reload-or-restart proxy.service\n$", reloads)
 	n.await(`"problems":\[\]`, n.status)
 	var stat syscall.Stat_t
-	if must(t, syscall.Stat(n.root.Path("/etc/proxy/proxy.cfg"), &stat)); stat.Mode&0o777 != 0o640 || stat.Uid != 7 || stat.Gid != 8 {
+	if require.NoError(t, syscall.Stat(n.root.Path("/etc/proxy/proxy.cfg"), &stat)); stat.Mode&0o777 != 0o640 || stat.Uid != 7 || stat.Gid != 8 {
 		t.Errorf("mode %o, owner %d:%d", stat.Mode, stat.Uid, stat.Gid)
 	}
 
@@ -47,8 +49,8 @@ func TestTemplates(t *testing.T) {
 	n.await(`^http: 10.77.0.2:80 \[fd00::3\]:81$`, rendered)
 	n.await("cannot reload proxy.service", n.status)
 	n.stop()
-	must(t, os.Remove(n.root.Path("/broken")))
-	must(t, os.Remove(n.root.Path("/systemctl.log")))
+	require.NoError(t, os.Remove(n.root.Path("/broken")))
+	require.NoError(t, os.Remove(n.root.Path("/systemctl.log")))
 	n.write(TemplatesDir+"/proxy.tmpl", text)
 	n.start()
 	n.await("^try-reload-or-restart proxy.service\n$", reloads)

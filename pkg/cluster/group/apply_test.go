@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // apply runs `nodectl apply repo`, as group does for `nodectl group`.
@@ -43,7 +45,7 @@ func TestApply(t *testing.T) {
 	n.WriteFile("/repo/base.bu", motd("settle: 0s", "one"))
 	n.WriteFile("/repo/other.bu", motd("settle: 0s", "two"))
 	n.apply("", "exit status 1", "group other: it conflicts with group base")
-	must(t, os.Remove(n.Root.Path("/repo/other.bu")))
+	require.NoError(t, os.Remove(n.Root.Path("/repo/other.bu")))
 	n.apply("--dry-run", "exit status 3", "web: would get revision 1; selector role=web; 2 at a time", "+Image=one")
 	n.group("list -o json", "[]")
 	n.apply("", "base: revision 1 is on 1 of 1 nodes", "web: revision 1 is on 1 of 1 nodes")
@@ -55,10 +57,10 @@ func TestApply(t *testing.T) {
 	n.declareWeb("settle: 0s", "one")
 	n.apply("", "exit status 1", "would spread from \"role=web\" to all nodes")
 
-	must(t, os.Rename(n.Root.Path("/repo/base.bu"), n.Root.Path("/repo/base.bu.txt")))
+	require.NoError(t, os.Rename(n.Root.Path("/repo/base.bu"), n.Root.Path("/repo/base.bu.txt")))
 	n.declareWeb("selector: role=web, settle: 0s", "broken")
 	n.apply("--prune", "exit status 1", "base.bu.txt has the name of a group")
-	must(t, os.Remove(n.Root.Path("/repo/base.bu.txt")))
+	require.NoError(t, os.Remove(n.Root.Path("/repo/base.bu.txt")))
 	n.apply("--prune", "exit status 1", "revision 2 failed on n1", "left as they are: base")
 	n.apply("--dry-run", "exit status 3", "web: would get revision 3")
 	n.declareWeb("selector: role=web, settle: 0s", "two")
@@ -84,7 +86,7 @@ func TestDeployerSetsOnlyItsGroups(t *testing.T) {
 	}
 
 	const ci = " --credentials ci"
-	must(t, os.Remove(a.Root.Path("/repo/base.bu")))
+	require.NoError(t, os.Remove(a.Root.Path("/repo/base.bu")))
 	a.declareWeb("selector: role=app, settle: 0s", "two")
 	a.apply("--prune"+ci, "web: revision 2 is on 1 of 1 nodes")
 	b.runs("two", false)

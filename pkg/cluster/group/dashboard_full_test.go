@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
 	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
@@ -44,10 +46,10 @@ func TestDashboardOfARealCluster(t *testing.T) {
 
 	db1.MustRun("nodectl", "credentials", "viewer", "--role", "reader", "--dir", "viewer")
 	access, err := db1.Root.FindAccess(db1.Root.Path("viewer"))
-	must(t, err)
+	require.NoError(t, err)
 	access.Endpoints = access.Endpoints[:1]
 	server, err := dashboard.Listen(db1.Client(access), "localhost:0")
-	must(t, err)
+	require.NoError(t, err)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(t.Context()) }) // the browser sees a failure
 	t.Cleanup(serving.Wait)

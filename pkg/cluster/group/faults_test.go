@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
@@ -95,7 +97,7 @@ func TestLeaderAndCoordinatorLost(t *testing.T) {
 		t.Fatalf("the coordinator is %s", got)
 	}
 	own, err := lost.Store().Status(t.Context(), "https://127.0.0.1:2379")
-	must(t, err)
+	require.NoError(t, err)
 	for _, n := range nodes[1:] {
 		_, _ = n.Store().MoveLeader(t.Context(), own.Header.MemberId) // only a leader can
 	}
@@ -166,7 +168,7 @@ func TestMemory(t *testing.T) {
 		n.group("set big -f big.yaml --settle 0s", "is on 1 of 1 nodes")
 	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid("noded")))
-	must(t, err)
+	require.NoError(t, err)
 	_, rest, _ := strings.Cut(string(status), "RssAnon:")
 	var kib int
 	_, err = fmt.Sscan(rest, &kib)

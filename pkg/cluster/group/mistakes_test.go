@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
@@ -50,7 +52,7 @@ func TestOperatorsMistakes(t *testing.T) {
 	list := b.Command("nodectl", "group", "list")
 	var stdout, stderr strings.Builder
 	list.Stdout, list.Stderr = &stdout, &stderr
-	must(t, b.Start(list))
+	require.NoError(t, b.Start(list))
 	if err := list.Wait(); err != nil || !strings.Contains(stdout.String(), "web") || !strings.Contains(stderr.String(), "may be stale") {
 		t.Errorf("without a quorum: %v\n%s%s", err, &stdout, &stderr)
 	}

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/applets/kvctl"
 	"github.com/corebox-os/corebox/applets/kvd"
 	"github.com/corebox-os/corebox/applets/nodectl"
@@ -43,20 +45,13 @@ type node struct {
 	fault   func()
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func addNode(t *testing.T, c *clustertest.Cluster, join ...string) *node {
 	n := &node{Node: c.Add(), t: t}
 	n.Systemctl = n.systemctl
 	systemctl, err := exec.LookPath("systemctl")
-	must(t, err)
+	require.NoError(t, err)
 	n.WriteFile("/usr/bin/systemd-run", "#!/bin/sh\nexec systemctl timer\n")
-	must(t, errors.Join(os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755), os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl"))))
+	require.NoError(t, errors.Join(os.Chmod(n.Root.Path("/usr/bin/systemd-run"), 0o755), os.Symlink(systemctl, n.Root.Path("/usr/bin/systemctl"))))
 	n.PowerOn()
 	n.MustRun(append([]string{"nodectl"}, join...)...)
 	return n
@@ -158,7 +153,7 @@ func (n *node) cutPower() {
 func (n *node) boot() {
 	root := provision.InDirectory(string(n.Root), io.Discard)
 	root.Run = func(...string) error { return nil }
-	must(n.t, root.Boot(n.t.Context()))
+	require.NoError(n.t, root.Boot(n.t.Context()))
 	n.mu.Lock()
 	n.run(n.configured())
 	n.mu.Unlock()
@@ -175,7 +170,7 @@ func (n *node) write(image string) {
 // Runs of spaces count as one. A text that begins with "exit status" expects a failure.
 func (n *node) group(command string, want ...string) {
 	n.t.Helper()
-	must(n.t, n.tryGroup(command, want))
+	require.NoError(n.t, n.tryGroup(command, want))
 }
 
 func (n *node) tryGroup(command string, want []string) error {

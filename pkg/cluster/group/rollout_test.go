@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -67,7 +69,7 @@ func TestRolloutReachesAWatcher(t *testing.T) {
 	watcher := addNode(t, c, "join", nodes[0].MustRun("nodectl", "ticket", "--watcher"))
 	nodes = append(nodes, watcher)
 	record, _, err := registry.Get(t.Context(), nodes[0].Store(), watcher.Name)
-	must(t, err)
+	require.NoError(t, err)
 	if record.Replica || watcher.Pid("kvd") != 0 {
 		t.Fatalf("the second node has a replica: %+v, and kvd has the PID %d", record, watcher.Pid("kvd"))
 	}
@@ -106,21 +108,21 @@ func TestRoles(t *testing.T) {
 	n.MustRun("kvctl", "put", "/greeting", "hello")
 	dashboard := n.Command("nodectl", "dashboard", "--credentials", "reader")
 	n.WriteFile("/desktop/xdg-open", "#!/bin/sh\necho \"$@\" $(stat -c %a \"$1\") $(cat \"$1\") >opening; mv opening opened\n")
-	must(t, os.Chmod(n.Root.Path("/desktop/xdg-open"), 0o755))
+	require.NoError(t, os.Chmod(n.Root.Path("/desktop/xdg-open"), 0o755))
 	dashboard.Env = append(dashboard.Env, "DISPLAY=:0", "PATH="+n.Root.Path("/desktop")+":/usr/bin:/bin")
 	output, err := dashboard.StdoutPipe()
-	must(t, err)
-	must(t, n.Start(dashboard))
+	require.NoError(t, err)
+	require.NoError(t, n.Start(dashboard))
 	url, err := bufio.NewReader(output).ReadString('\n')
-	must(t, err)
+	require.NoError(t, err)
 	url, token, _ := strings.Cut(strings.TrimSpace(url), "#token=")
 	request, err := http.NewRequestWithContext(t.Context(), "GET", url+"api/live", nil)
-	must(t, err)
+	require.NoError(t, err)
 	request.Header.Set("Authorization", "Bearer "+token)
 	response, err := (&http.Transport{DialContext: n.Dial}).RoundTrip(request)
-	must(t, err)
+	require.NoError(t, err)
 	var first json.RawMessage
-	must(t, json.NewDecoder(response.Body).Decode(&first))
+	require.NoError(t, json.NewDecoder(response.Body).Decode(&first))
 	if text := string(first); strings.Contains(text, `"problem"`) || !strings.Contains(text, `"value":"hello"`) || !strings.Contains(text, "revision 1 is on 1 of 1") {
 		t.Errorf("the dashboard of a reader shows %s", text)
 	}
@@ -130,8 +132,8 @@ func TestRoles(t *testing.T) {
 	if !strings.HasPrefix(file, string(n.Root)) || strings.Contains(file, token) || !strings.Contains(page, url+"#token="+token) {
 		t.Errorf("the browser did not get the token through a private file in the home directory: %s", opened)
 	}
-	must(t, dashboard.Process.Signal(syscall.SIGINT))
-	must(t, dashboard.Wait())
+	require.NoError(t, dashboard.Process.Signal(syscall.SIGINT))
+	require.NoError(t, dashboard.Wait())
 	if _, err := os.Stat(file); err == nil {
 		t.Errorf("%s is left behind", file)
 	}

@@ -12,14 +12,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-)
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/stretchr/testify/require"
+)
 
 func tool(t testing.TB, input []byte, name string, args ...string) []byte {
 	t.Helper()
@@ -41,14 +36,14 @@ func newImage(t testing.TB, kib int) image {
 	name := filepath.Join(t.TempDir(), "fat")
 	tool(t, nil, "mkfs.fat", "-C", "-F32", "-s1", name, fmt.Sprint(kib))
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
-	check(t, err)
-	t.Cleanup(func() { check(t, f.Close()) })
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, f.Close()) })
 	return image{f}
 }
 
 func (i image) open(t testing.TB) *FS {
 	f, err := Open(i, 1<<30)
-	check(t, err)
+	require.NoError(t, err)
 	return f
 }
 
@@ -63,7 +58,7 @@ func (i image) fsck(t *testing.T) {
 func TestWithMtools(t *testing.T) {
 	i, random := newImage(t, 40<<10), rand.New(rand.NewPCG(1, 2))
 	want := map[string][]byte{"EFI/sub/first": []byte("x")}
-	check(t, i.open(t).WriteFile("EFI/sub/first", []byte("x")))
+	require.NoError(t, i.open(t).WriteFile("EFI/sub/first", []byte("x")))
 	names := []string{"lower.efi", "UPPER.EFI", "Mixed.Efi", "thirteen-long", "größer als acht.txt", "corebox_1+3.efi", "corebox_2+2-1.efi", strings.Repeat("n", 200)}
 	for round := range 60 {
 		name := []string{"EFI/", "EFI/sub/"}[random.IntN(2)] + names[random.IntN(len(names))]
@@ -73,7 +68,7 @@ func TestWithMtools(t *testing.T) {
 			continue
 		}
 		f := i.open(t)
-		check(t, errors.Join(f.WriteFile(name, want[name]), f.Repair()))
+		require.NoError(t, errors.Join(f.WriteFile(name, want[name]), f.Repair()))
 		i.fsck(t)
 	}
 	for name, data := range want {
@@ -87,16 +82,16 @@ func TestWithMtools(t *testing.T) {
 func TestCrossLinkAndLostClusters(t *testing.T) {
 	i, data := newImage(t, 40<<10), bytes.Repeat([]byte("kernel"), 1000)
 	f := i.open(t)
-	check(t, errors.Join(f.WriteFile("d/one", data), f.WriteFile("d/lost", data)))
+	require.NoError(t, errors.Join(f.WriteFile("d/one", data), f.WriteFile("d/lost", data)))
 	one, err := f.Stat("d/one")
-	check(t, err)
+	require.NoError(t, err)
 	two := one
 	two.Name = "two"
-	check(t, f.WriteDir("d", []Entry{one, two}))
+	require.NoError(t, f.WriteDir("d", []Entry{one, two}))
 	if exec.Command("fsck.fat", "-n", i.Name()).Run() == nil {
 		t.Fatal("fsck.fat sees no damage")
 	}
-	check(t, errors.Join(f.WriteDir("d", []Entry{two}), f.Repair(), f.WriteFile("d/new", make([]byte, 1<<16))))
+	require.NoError(t, errors.Join(f.WriteDir("d", []Entry{two}), f.Repair(), f.WriteFile("d/new", make([]byte, 1<<16))))
 	i.fsck(t)
 	if !bytes.Equal(tool(t, nil, "mtype", "-i", i.Name(), "::d/two"), data) {
 		t.Error("removing one name has harmed the other")
@@ -106,7 +101,7 @@ func TestCrossLinkAndLostClusters(t *testing.T) {
 func TestChangesRefused(t *testing.T) {
 	i := newImage(t, 40<<10)
 	f := i.open(t)
-	check(t, f.WriteFile("d/sub/file", nil))
+	require.NoError(t, f.WriteFile("d/sub/file", nil))
 	for name, want := range map[string]string{
 		"top": "root directory", "d/a:b": "invalid FAT file name", "d/dot.": "invalid FAT file name", "d/SUB": "twice",
 		"d/long directory/x": "8.3", "d/sub/file/x": "not a directory",
@@ -121,7 +116,7 @@ func TestChangesRefused(t *testing.T) {
 	if _, err := f.Store("short", strings.NewReader("x"), 2); !errors.Is(err, io.EOF) {
 		t.Error(err)
 	}
-	check(t, f.Repair())
+	require.NoError(t, f.Repair())
 	i.fsck(t)
 }
 
@@ -134,9 +129,9 @@ func (buffer) Sync() error                               { return nil }
 // FuzzFS overwrites bytes of a file system. Nothing may hang, panic or write outside it.
 func FuzzFS(f *testing.F) {
 	i := newImage(f, 64)
-	check(f, i.open(f).WriteFile("a/b/a long name", make([]byte, 2000)))
+	require.NoError(f, i.open(f).WriteFile("a/b/a long name", make([]byte, 2000)))
 	base, err := io.ReadAll(i)
-	check(f, err)
+	require.NoError(f, err)
 	f.Add([]byte{0, 13, 0})                                   // no sectors in a cluster
 	f.Add([]byte{64, 8, 2, 64, 9, 0, 64, 10, 0, 64, 11, 0})   // the root's chain is a loop
 	f.Add([]byte{64, 12, 3, 64, 13, 0, 64, 14, 0, 64, 15, 0}) // a directory's too

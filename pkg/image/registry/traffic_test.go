@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
@@ -44,16 +45,9 @@ func (l *requests) take(method, part string) (n int) {
 	return n
 }
 
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func platformOf(t *testing.T, text string) v1.Platform {
 	p, err := v1.ParsePlatform(text)
-	succeed(t, err)
+	require.NoError(t, err)
 	return *p
 }
 
@@ -63,13 +57,13 @@ func publishIndex(t *testing.T, tag name.Tag, platforms ...string) {
 	for _, text := range platforms {
 		p, one := platformOf(t, text), imagetest.Image(t, map[string]string{"for": text})
 		config, err := one.ConfigFile()
-		succeed(t, err)
+		require.NoError(t, err)
 		config.OS, config.Architecture, config.Variant, config.Config.Labels = p.OS, p.Architecture, p.Variant, map[string]string{"for": text}
 		one, err = mutate.ConfigFile(one, config)
-		succeed(t, err)
+		require.NoError(t, err)
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: one, Descriptor: v1.Descriptor{Platform: &p}})
 	}
-	succeed(t, remote.WriteIndex(tag, index))
+	require.NoError(t, remote.WriteIndex(tag, index))
 }
 
 func TestUnchangedPullFetchesNoManifest(t *testing.T) {
@@ -79,7 +73,7 @@ func TestUnchangedPullFetchesNoManifest(t *testing.T) {
 		t.Helper()
 		log.take("", "")
 		got, err := c.Pull(t.Context(), tag, nil, platformOf(t, platform), silent)
-		succeed(t, err)
+		require.NoError(t, err)
 		if n := log.take("GET", "/manifests/"); got.Config.Config.Labels["for"] != want || (n > 0) != fetches {
 			t.Errorf("for %s: the image for %s after %d GETs", platform, got.Config.Config.Labels["for"], n)
 		}
@@ -100,13 +94,13 @@ func TestUnchangedPullFetchesNoManifest(t *testing.T) {
 
 func TestInspectAsksTheMirror(t *testing.T) {
 	origin := serve(t, plain)
-	succeed(t, remote.Write(origin, imagetest.Image(t, map[string]string{"a": "b"})))
+	require.NoError(t, remote.Write(origin, imagetest.Image(t, map[string]string{"a": "b"})))
 	var c Client
-	succeed(t, c.AddMirrorFor("127.0.0.1:1=http://"+origin.RegistryStr()))
+	require.NoError(t, c.AddMirrorFor("127.0.0.1:1=http://"+origin.RegistryStr()))
 	ref, err := image.Parse("127.0.0.1:1/tools/hello:1")
-	succeed(t, err)
+	require.NoError(t, err)
 	_, _, err = c.Inspect(t.Context(), ref, nil)
-	succeed(t, err)
+	require.NoError(t, err)
 }
 
 func TestMirrorPaths(t *testing.T) {
@@ -117,7 +111,7 @@ func TestMirrorPaths(t *testing.T) {
 	} {
 		var log requests
 		origin := serve(t, plain)
-		succeed(t, remote.Write(origin, imagetest.Image(t, map[string]string{"a": "b"})))
+		require.NoError(t, remote.Write(origin, imagetest.Image(t, map[string]string{"a": "b"})))
 		base, _, _ := strings.Cut(test.want, "tools/")
 		mirror := serve(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
 			log.serve(w, r, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -127,9 +121,9 @@ func TestMirrorPaths(t *testing.T) {
 			}))
 		})
 		c := Client{Store: imagetest.Store(t)}
-		succeed(t, c.AddMirrorFor(test.registry+"=http://"+mirror.RegistryStr()+test.path))
+		require.NoError(t, c.AddMirrorFor(test.registry+"=http://"+mirror.RegistryStr()+test.path))
 		ref, err := image.Parse(test.registry + "/tools/hello:1")
-		succeed(t, err)
+		require.NoError(t, err)
 		hasty := c // as pullAnywhere has it, but with no way to the registry itself
 		hasty.via = viaMirror(c.mirrorsOf(ref.Context().RegistryStr())[0], ref.Context().RegistryStr())
 		pull := func() (*image.Image, error) {
@@ -139,7 +133,7 @@ func TestMirrorPaths(t *testing.T) {
 			pull = func() (*image.Image, error) { return c.Pull(t.Context(), ref, nil, image.Platform(), silent) }
 		}
 		got, err := pull()
-		succeed(t, err)
+		require.NoError(t, err)
 		if log.take("GET", " "+test.want) != 1 || !slices.Equal(got.Names, []string{image.Familiar(ref)}) {
 			t.Errorf("%+v: the image is %q", test, got.Names)
 		}
@@ -170,18 +164,18 @@ func TestPushMountsLayers(t *testing.T) {
 		}
 		log.serve(w, r, next)
 	})
-	succeed(t, remote.Write(tag, imagetest.Image(t, map[string]string{"a": "b"})))
+	require.NoError(t, remote.Write(tag, imagetest.Image(t, map[string]string{"a": "b"})))
 	c := Client{Store: imagetest.Store(t)}
 	pulled, err := c.Pull(t.Context(), tag, nil, image.Platform(), silent)
-	succeed(t, err)
+	require.NoError(t, err)
 	var last string
 	pushed, err := c.PushManifest(t.Context(), pulled, tag.Repo("other").Tag("2"), nil, func(p Progress) { last = p.Status })
-	succeed(t, err)
+	require.NoError(t, err)
 	if n := log.take("POST", "from=tools%2Fhello"); n != len(pulled.Config.RootFS.DiffIDs) {
 		t.Errorf("%d layers were to be mounted", n)
 	}
 	manifest, err := c.Store.Blobs.Read(pushed.Digest)
-	succeed(t, err)
+	require.NoError(t, err)
 	if want := fmt.Sprintf("2: digest: %s size: %d", pushed.Digest, len(manifest)); last != want {
 		t.Errorf("the last line is %q, want %q", last, want)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -18,13 +19,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/v2store"
 )
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A durable is a machine with its file.
 type durable struct {
@@ -36,10 +30,10 @@ type durable struct {
 
 func newDurable(t *testing.T) *durable {
 	file, err := backend.Open(filepath.Join(t.TempDir(), "db"))
-	noError(t, err)
-	t.Cleanup(func() { noError(t, file.Close()) })
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, file.Close()) })
 	m, err := Load(file)
-	noError(t, err)
+	require.NoError(t, err)
 	return &durable{Machine: m, t: t, file: file}
 }
 
@@ -47,10 +41,10 @@ func newDurable(t *testing.T) *durable {
 func (d *durable) restart() {
 	d.t.Helper()
 	d.index++
-	noError(d.t, d.file.Commit(d.TakeBatch(), d.index, 1))
+	require.NoError(d.t, d.file.Commit(d.TakeBatch(), d.index, 1))
 	var err error
 	d.Machine, err = Load(d.file)
-	noError(d.t, err)
+	require.NoError(d.t, err)
 }
 
 // state describes all that members must agree on.
@@ -74,7 +68,7 @@ func (d *durable) state() string {
 
 func (d *durable) sum(m proto.Message) uint32 {
 	data, err := proto.Marshal(m)
-	noError(d.t, err)
+	require.NoError(d.t, err)
 	return crc32.ChecksumIEEE(data)
 }
 
@@ -169,7 +163,7 @@ func FuzzApplyFlushRestart(f *testing.F) {
 		for c := choices(script); len(c) > 0; {
 			if r := c.request(); steady.Check(r) == nil {
 				entry, err := proto.Marshal(r)
-				noError(t, err)
+				require.NoError(t, err)
 				if want, got := steady.play(entry), restarted.play(entry); got != want {
 					t.Fatalf("%.300v: %.300s after a restart, %.300s without", r, got, want)
 				}
@@ -187,7 +181,7 @@ func FuzzApplyFlushRestart(f *testing.F) {
 // play applies an encoded entry and describes the result.
 func (d *durable) play(entry []byte) string {
 	r := &etcdserverpb.InternalRaftRequest{}
-	noError(d.t, proto.Unmarshal(entry, r))
+	require.NoError(d.t, proto.Unmarshal(entry, r))
 	response, err := d.Apply(r, time.Time{})
 	if _, forClient := status.FromError(err); !forClient {
 		d.t.Fatalf("%.300v fails the member: %v", r, err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
@@ -19,7 +20,7 @@ import (
 func (d *durable) do(r *pb.InternalRaftRequest) proto.Message {
 	d.t.Helper()
 	response, err := d.Apply(r, time.Time{})
-	noError(d.t, err)
+	require.NoError(d.t, err)
 	return response
 }
 
@@ -108,7 +109,7 @@ func TestUnstorableEntriesChangeNothing(t *testing.T) {
 		t.Errorf("the state changed: %s", d.state())
 	}
 	// This one is over today's limit, but the older version acknowledged it.
-	noError(t, d.do(v2Set(long[:2000])).(*v2store.Answer).Err)
+	require.NoError(t, d.do(v2Set(long[:2000])).(*v2store.Answer).Err)
 }
 
 func TestReadBudgetDoesNotChangeWrites(t *testing.T) {
@@ -158,7 +159,7 @@ func TestCheckCounts(t *testing.T) {
 			t.Errorf("%v: %v over the limit, %v at it", r, over, at)
 		}
 	}
-	noError(t, d.CheckCounts(txnOf(opPut(&pb.PutRequest{Key: []byte("/d/0"), Lease: 1})), 3))
+	require.NoError(t, d.CheckCounts(txnOf(opPut(&pb.PutRequest{Key: []byte("/d/0"), Lease: 1})), 3))
 	if d.CheckCounts(txnOf(deleteAll, opPut(&pb.PutRequest{Lease: -1})), 9) == nil {
 		t.Error("a transaction that the first release applies differently is admitted")
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
@@ -79,7 +80,7 @@ func TestWatchersNoticeARestore(t *testing.T) {
 	s.caughtUp()
 	config := server.Config{Dir: filepath.Join(t.TempDir(), "data")}
 	reached, err := s.open().Restore(t.Context(), Point{Revision: 2}, Options{Member: config, Bump: 1000})
-	noError(t, err)
+	require.NoError(t, err)
 	member := quietMember(t, config)
 	if v, _ := member.View().Get([]byte("kept"), 0); v == nil || reached.Revision != 2 || member.View().Rev != 1002 {
 		t.Errorf("reached %+v, with\n%s", reached, stateOf(member))
@@ -102,7 +103,7 @@ func TestDamagedObjectsAreNamed(t *testing.T) {
 	logs := s.files("*/log-*")
 	middle, snapshot := logs[len(logs)-2], s.files("*/snapshot-*")[0]
 	other, err := os.ReadFile(logs[len(logs)-1])
-	noError(t, err)
+	require.NoError(t, err)
 	for name, row := range map[string]struct {
 		path   string
 		damage func([]byte) []byte // nil removes the object
@@ -116,10 +117,10 @@ func TestDamagedObjectsAreNamed(t *testing.T) {
 		"longer snapshot":    {snapshot, func(b []byte) []byte { return append(b, 0) }},
 	} {
 		intact, err := os.ReadFile(row.path)
-		noError(t, err)
-		noError(t, os.Remove(row.path))
+		require.NoError(t, err)
+		require.NoError(t, os.Remove(row.path))
 		if row.damage != nil {
-			noError(t, os.WriteFile(row.path, row.damage(bytes.Clone(intact)), 0o600))
+			require.NoError(t, os.WriteFile(row.path, row.damage(bytes.Clone(intact)), 0o600))
 		}
 		_, problems, err := s.open().Verify(t.Context())
 		if err != nil || len(problems) != 1 || !strings.Contains(problems[0].Error(), filepath.Base(row.path)) {
@@ -130,13 +131,13 @@ func TestDamagedObjectsAreNamed(t *testing.T) {
 		if left, _ := os.ReadDir(parent); err == nil || !strings.Contains(err.Error(), filepath.Base(row.path)) || len(left) > 0 {
 			t.Errorf("%s: restore leaves %v: %v", name, left, err)
 		}
-		noError(t, os.WriteFile(row.path, intact, 0o600))
+		require.NoError(t, os.WriteFile(row.path, intact, 0o600))
 	}
 	if count, problems, err := s.open().Verify(t.Context()); count != len(logs)+1 || len(problems) > 0 || err != nil {
 		t.Errorf("%d intact objects have %v: %v", count, problems, err)
 	}
 	keyless, err := OpenBackups(s.dir, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	if _, _, err := keyless.Verify(t.Context()); err == nil || !strings.Contains(err.Error(), "--identity") {
 		t.Errorf("without the key: %v", err)
 	}
@@ -173,7 +174,7 @@ func TestRetentionLeavesARestorableBackup(t *testing.T) {
 	s := startShipping(t, 20*time.Millisecond, time.Nanosecond)
 	first := s.files("*/snapshot-*")[0]
 	foreign := filepath.Join(filepath.Dir(first), "notes.txt")
-	noError(t, os.WriteFile(foreign, nil, 0o600))
+	require.NoError(t, os.WriteFile(foreign, nil, 0o600))
 	s.wait("the first snapshot expires", func() bool {
 		s.put("key", 1)
 		_, err := os.Stat(first)
@@ -235,6 +236,6 @@ func TestSecondRestoreGoesBeyondTheFirst(t *testing.T) {
 
 func TestEmptiedTargetGetsANewSnapshot(t *testing.T) {
 	s := startShipping(t, time.Hour, 0)
-	noError(t, os.Remove(s.files("*/snapshot-*")[0]))
+	require.NoError(t, os.Remove(s.files("*/snapshot-*")[0]))
 	s.wait("there is a snapshot again", func() bool { return len(s.files("*/snapshot-*")) == 1 })
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
@@ -36,7 +37,7 @@ func (s *shipped) expect(to Point, want string) {
 // restart stops the member cleanly, runs meanwhile, and starts it again.
 func (s *shipped) restart(meanwhile func()) {
 	s.stop()
-	noError(s.t, s.member.Stop())
+	require.NoError(s.t, s.member.Stop())
 	meanwhile()
 	s.member = quietMember(s.t, server.Config{Dir: s.data, KeepTail: true})
 	s.takeOver()
@@ -77,7 +78,7 @@ func TestRetentionKeepsWhatIsYounger(t *testing.T) {
 	for range 4 { // each is taken after the pruning that follows the one before
 		s.put("other", 1)
 		_, err := s.member.Backup(t.Context())
-		noError(t, err)
+		require.NoError(t, err)
 	}
 	if snapshots := s.files("*/snapshot-*"); len(snapshots) != 5 {
 		t.Errorf("these snapshots are left: %v", snapshots)
@@ -102,8 +103,8 @@ func TestNewRecipientGetsASnapshot(t *testing.T) {
 	s.stop()
 	oldChain := filepath.Base(s.files("2*")[0])
 	identity, err := age.GenerateX25519Identity()
-	noError(t, err)
-	noError(t, os.WriteFile(s.key, []byte(identity.String()), 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(s.key, []byte(identity.String()), 0o600))
 	s.config.Recipients = []age.Recipient{identity.Recipient()}
 	s.takeOver()
 	s.put("after", 1)
@@ -113,7 +114,7 @@ func TestNewRecipientGetsASnapshot(t *testing.T) {
 	s.expect(Point{}, stateOf(s.member))
 
 	logs := s.files("*/log-*")
-	noError(t, os.Truncate(logs[len(logs)-1], 250))
+	require.NoError(t, os.Truncate(logs[len(logs)-1], 250))
 	count, problems, err := s.open().Verify(t.Context())
 	if count < 2 || len(problems) != 1 || err == nil || !strings.Contains(err.Error(), oldChain) {
 		t.Errorf("verify reads %d objects, and finds %v: %v", count, problems, err)
@@ -123,7 +124,7 @@ func TestNewRecipientGetsASnapshot(t *testing.T) {
 func TestDataDirectoryPutBackFromACopy(t *testing.T) {
 	s := startShipping(t, time.Hour, 0)
 	copied := filepath.Join(t.TempDir(), "copy")
-	s.restart(func() { noError(t, exec.Command("cp", "-a", "--sparse=always", s.data, copied).Run()) })
+	s.restart(func() { require.NoError(t, exec.Command("cp", "-a", "--sparse=always", s.data, copied).Run()) })
 	for range 20 {
 		s.put("abandoned", 1)
 	}
@@ -139,7 +140,7 @@ func TestDataDirectoryPutBackFromACopy(t *testing.T) {
 	}
 	var branch uint64
 	_, err = fmt.Sscanf(stores[1].Store, "%x", &branch)
-	noError(t, err)
+	require.NoError(t, err)
 	s.expect(Point{Store: branch}, stateOf(s.member))
 }
 
@@ -153,7 +154,7 @@ func TestReplayComparesWithEachSnapshot(t *testing.T) {
 	s.put("key", 2)
 	s.stop()
 	want, _, _, err := s.member.HashKV(t.Context(), 0)
-	noError(t, err)
+	require.NoError(t, err)
 	results, err := s.open().Replay(t.Context(), t.TempDir())
 	if err != nil || len(results) != 1 || results[0].Err != nil || results[0].Snapshots != 2 || results[0].Hash != want {
 		t.Fatalf("replayed %+v, want the hash %d: %v", results, want, err)
@@ -170,7 +171,7 @@ func TestReplayComparesWithEachSnapshot(t *testing.T) {
 	}
 	s.takeOver()
 	_, err = s.tail.Demand(t.Context())
-	noError(t, err)
+	require.NoError(t, err)
 	scratch := t.TempDir()
 	results, err = s.open().Replay(t.Context(), scratch)
 	if err != nil || len(results) != 1 || !strings.Contains(fmt.Sprint(results[0].Err), "does not lead to") {
@@ -194,9 +195,9 @@ func TestBackupOnDemandReportsAFailure(t *testing.T) {
 // The backups in testdata have two chains, with the revisions 1 to 4 and 4 to 7.
 func TestBackupsOfRelease030(t *testing.T) {
 	dir, err := filepath.Abs("testdata/backups-0.3.0")
-	noError(t, err)
+	require.NoError(t, err)
 	backups, err := OpenBackups(dir, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	ranges, err := backups.List(t.Context())
 	if err != nil || len(ranges) != 2 {
 		t.Fatalf("the ranges are %+v: %v", ranges, err)
@@ -209,7 +210,7 @@ func TestBackupsOfRelease030(t *testing.T) {
 			}
 			return err
 		}})
-		noError(t, err)
+		require.NoError(t, err)
 	}
 	results, err := backups.Replay(t.Context(), t.TempDir())
 	if err != nil || len(results) != 2 || results[0].Err != nil || results[1].Err != nil {
@@ -222,19 +223,19 @@ func TestRestoreFillsTheDirectory(t *testing.T) {
 	s.put("key", 1)
 	s.stop()
 	disk, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
-	noError(t, os.Symlink(disk, link))
-	noError(t, os.Mkdir(filepath.Join(disk, "lost+found"), 0o700))
-	noError(t, os.MkdirAll(filepath.Join(disk, stagingName, "log"), 0o700)) // a restore was killed
+	require.NoError(t, os.Symlink(disk, link))
+	require.NoError(t, os.Mkdir(filepath.Join(disk, "lost+found"), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Join(disk, stagingName, "log"), 0o700)) // a restore was killed
 	owner := os.Geteuid()
 	if owner == 0 {
 		owner = 4711
-		noError(t, os.Chown(disk, owner, owner))
+		require.NoError(t, os.Chown(disk, owner, owner))
 	}
 	before, err := os.Stat(disk)
-	noError(t, err)
+	require.NoError(t, err)
 	config := server.Config{Dir: link + "/"}
 	_, err = s.open().Restore(t.Context(), Point{}, Options{Member: config})
-	noError(t, err)
+	require.NoError(t, err)
 	if after, err := os.Stat(link); err != nil || !os.SameFile(before, after) {
 		t.Errorf("the directory was replaced: %v", err)
 	}

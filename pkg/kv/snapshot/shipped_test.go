@@ -15,6 +15,7 @@ import (
 
 	"filippo.io/age"
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
@@ -48,19 +49,12 @@ func (u unreliable) Put(ctx context.Context, name string, r io.Reader, size int6
 	return u.Store.Put(ctx, name, r, size)
 }
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func quietMember(t *testing.T, config server.Config) *server.Server {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	config.Log = logrus.NewEntry(log)
 	member, err := server.Start(config)
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = member.Stop() })
 	<-member.Ready()
 	return member
@@ -70,10 +64,10 @@ func startShipping(t *testing.T, interval, retention time.Duration) *shipped {
 	s := &shipped{t: t, dir: t.TempDir(), data: t.TempDir(), key: filepath.Join(t.TempDir(), "key")}
 	s.member = quietMember(t, server.Config{Dir: s.data, KeepTail: true, MemoryQuota: 16 << 20})
 	identity, err := age.GenerateX25519Identity()
-	noError(t, err)
-	noError(t, os.WriteFile(s.key, []byte(identity.String()+"\r\n"), 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(s.key, []byte(identity.String()+"\r\n"), 0o600))
 	store, err := objects.Open(s.dir)
-	noError(t, err)
+	require.NoError(t, err)
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	s.config = backup.Config{
@@ -120,7 +114,7 @@ func (s *shipped) caughtUp() {
 func (s *shipped) do(r *etcdserverpb.InternalRaftRequest) {
 	s.t.Helper()
 	_, err := s.member.Do(s.t.Context(), r)
-	noError(s.t, err)
+	require.NoError(s.t, err)
 }
 
 func (s *shipped) put(key string, size int) {
@@ -129,13 +123,13 @@ func (s *shipped) put(key string, size int) {
 
 func (s *shipped) open() *Backups {
 	backups, err := OpenBackups(s.dir, []string{s.key})
-	noError(s.t, err)
+	require.NoError(s.t, err)
 	return backups
 }
 
 func (s *shipped) files(pattern string) []string {
 	found, err := filepath.Glob(filepath.Join(s.dir, pattern))
-	noError(s.t, err)
+	require.NoError(s.t, err)
 	return found
 }
 
@@ -144,9 +138,9 @@ func (s *shipped) restored(to Point) string {
 	s.t.Helper()
 	config := server.Config{Dir: filepath.Join(s.t.TempDir(), "data")}
 	_, err := s.open().Restore(s.t.Context(), to, Options{Member: config})
-	noError(s.t, err)
+	require.NoError(s.t, err)
 	member := quietMember(s.t, config)
-	defer func() { noError(s.t, member.Stop()) }()
+	defer func() { require.NoError(s.t, member.Stop()) }()
 	return stateOf(member)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 )
 
 type testBus struct {
@@ -23,13 +24,6 @@ type testBus struct {
 	t    *testing.T
 	path string
 	next atomic.Pointer[Access] // of new connections
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func errorName(err error) string {
@@ -45,26 +39,26 @@ func start(t *testing.T) *testBus {
 	b.next.Store(&Access{Admin: true})
 	b.Bus = New(func(uint32) Access { return *b.next.Load() }, []string{systemdName}, log)
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: b.path})
-	check(t, err)
-	check(t, b.Provide(t.Context()))
+	require.NoError(t, err)
+	require.NoError(t, b.Provide(t.Context()))
 	done := make(chan error)
 	go func() { done <- b.Serve(t.Context(), listener) }()
-	t.Cleanup(func() { check(t, <-done) })
+	t.Cleanup(func() { require.NoError(t, <-done) })
 	return b
 }
 
 func (b *testBus) client(access Access) *dbus.Conn {
 	b.next.Store(&access)
 	conn, err := dbus.Connect("unix:path="+b.path, dbus.WithContext(b.t.Context()))
-	check(b.t, err)
+	require.NoError(b.t, err)
 	return conn
 }
 
 func (b *testBus) service(name string, path dbus.ObjectPath, face string, table methods) *dbus.Conn {
 	conn := b.client(Access{Admin: true})
-	check(b.t, conn.ExportMethodTable(table, path, face))
+	require.NoError(b.t, conn.ExportMethodTable(table, path, face))
 	_, err := conn.RequestName(name, 0)
-	check(b.t, err)
+	require.NoError(b.t, err)
 	return conn
 }
 
@@ -86,13 +80,13 @@ func TestCalls(t *testing.T) {
 	client := b.client(Access{Admin: true})
 	object, large := client.Object("test.Service", "/"), strings.Repeat("x", 1<<20)
 	var reply string
-	check(t, object.Call("test.Face.Echo", 0, large).Store(&reply))
+	require.NoError(t, object.Call("test.Face.Echo", 0, large).Store(&reply))
 	if reply != client.Names()[0]+large {
 		t.Errorf("echo: %.40q", reply)
 	}
 	r, w, err := os.Pipe()
-	check(t, err)
-	check(t, errors.Join(object.Call("test.Face.Write", 0, dbus.UnixFD(w.Fd())).Err, w.Close()))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(object.Call("test.Face.Write", 0, dbus.UnixFD(w.Fd())).Err, w.Close()))
 	if text, err := io.ReadAll(r); string(text) != "through" { // ends only if the bus has closed its copies
 		t.Errorf("read %q: %v", text, err)
 	}
@@ -112,7 +106,7 @@ func TestNamesAndSignals(t *testing.T) {
 	first, second, watcher := b.client(Access{Admin: true}), b.client(Access{Admin: true}), b.client(Access{Admin: true})
 	signals := make(chan *dbus.Signal, 20)
 	watcher.Signal(signals)
-	check(t, watcher.AddMatchSignal(dbus.WithMatchSender("test.Name")))
+	require.NoError(t, watcher.AddMatchSignal(dbus.WithMatchSender("test.Name")))
 	for i, step := range []struct {
 		conn  *dbus.Conn
 		flags dbus.RequestNameFlags
@@ -138,13 +132,13 @@ func TestNamesAndSignals(t *testing.T) {
 		}
 		return s
 	}
-	check(t, errors.Join(first.Emit("/", "test.Face.Unmatched"), first.BusObject().Call(driverName+".GetId", 0).Err, second.Emit("/", "test.Face.Matched")))
+	require.NoError(t, errors.Join(first.Emit("/", "test.Face.Unmatched"), first.BusObject().Call(driverName+".GetId", 0).Err, second.Emit("/", "test.Face.Matched")))
 	expect("test.Face.Matched")
-	check(t, errors.Join(watcher.AddMatchSignal(dbus.WithMatchArg(0, "test.Name")), second.Close()))
+	require.NoError(t, errors.Join(watcher.AddMatchSignal(dbus.WithMatchArg(0, "test.Name")), second.Close()))
 	if s := expect(driverName + ".NameOwnerChanged"); s.Body[2] != first.Names()[0] {
 		t.Errorf("the name went to %v", s.Body)
 	}
-	check(t, watcher.RemoveMatchSignal(dbus.WithMatchSender("test.Name")))
+	require.NoError(t, watcher.RemoveMatchSignal(dbus.WithMatchSender("test.Name")))
 	if err := watcher.RemoveMatchSignal(dbus.WithMatchSender("test.Name")); errorName(err) != "MatchRuleNotFound" {
 		t.Error(err)
 	}
@@ -157,11 +151,11 @@ func TestAccess(t *testing.T) {
 		t.Errorf("networkd took systemd's name: %v", err)
 	}
 	_, err := network.RequestName(networkName, 0)
-	check(t, err)
+	require.NoError(t, err)
 	for conn, want := range map[*dbus.Conn]bool{admin: true, network: false} {
 		var got authorization
 		who := subject{"system-bus-name", map[string]dbus.Variant{"name": dbus.MakeVariant(conn.Names()[0])}}
-		check(t, admin.Object("org.freedesktop.PolicyKit1", "/org/freedesktop/PolicyKit1/Authority").
+		require.NoError(t, admin.Object("org.freedesktop.PolicyKit1", "/org/freedesktop/PolicyKit1/Authority").
 			Call("org.freedesktop.PolicyKit1.Authority.CheckAuthorization", 0, who, "action", map[string]string{}, uint32(0), "").Store(&got))
 		if got.Authorized != want {
 			t.Errorf("%s: authorized is %v", conn.Names()[0], got.Authorized)
@@ -180,7 +174,7 @@ func TestAccess(t *testing.T) {
 	b.service(systemdName, "/org/freedesktop/systemd1", systemdName+".Manager", methods{
 		"StartUnit": func(unit, mode string) *dbus.Error { started <- unit + " " + mode; return nil },
 	})
-	check(t, (<-call.Done).Err)
+	require.NoError(t, (<-call.Done).Err)
 	if job := <-started; job != "poweroff.target replace-irreversibly" {
 		t.Error(job)
 	}
@@ -203,7 +197,7 @@ func TestOnlyTheCalleeReplies(t *testing.T) {
 	other.SendWithContext(context.Background(), &dbus.Message{Type: dbus.TypeMethodReply, Headers: map[dbus.HeaderField]dbus.Variant{
 		dbus.FieldDestination: dbus.MakeVariant(caller.Names()[0]), dbus.FieldReplySerial: dbus.MakeVariant(<-called),
 	}}, nil)
-	check(t, other.BusObject().Call(driverName+".GetId", 0).Err)
+	require.NoError(t, other.BusObject().Call(driverName+".GetId", 0).Err)
 	close(release)
 	if reply := <-call.Done; len(reply.Body) != 1 || reply.Body[0] != "callee" {
 		t.Errorf("got %v, %v", reply.Body, reply.Err)
@@ -215,13 +209,13 @@ func TestServiceAccountSignals(t *testing.T) {
 	watcher, network := b.client(Access{Admin: true}), b.client(Access{Name: networkName})
 	signals := make(chan *dbus.Signal, 20)
 	watcher.Signal(signals)
-	check(t, watcher.AddMatchSignal(dbus.WithMatchInterface("test.Face")))
+	require.NoError(t, watcher.AddMatchSignal(dbus.WithMatchInterface("test.Face")))
 	const link = dbus.ObjectPath("/org/freedesktop/network1/link/_31")
-	check(t, network.Send(&dbus.Message{Type: dbus.TypeSignal, Headers: map[dbus.HeaderField]dbus.Variant{
+	require.NoError(t, network.Send(&dbus.Message{Type: dbus.TypeSignal, Headers: map[dbus.HeaderField]dbus.Variant{
 		dbus.FieldDestination: dbus.MakeVariant(watcher.Names()[0]), dbus.FieldPath: dbus.MakeVariant(link),
 		dbus.FieldInterface: dbus.MakeVariant("test.Face"), dbus.FieldMember: dbus.MakeVariant("Addressed"),
 	}}, nil).Err)
-	check(t, errors.Join(network.Emit(driverPath, "test.Face.Foreign"), network.Emit(link, "test.Face.Own")))
+	require.NoError(t, errors.Join(network.Emit(driverPath, "test.Face.Foreign"), network.Emit(link, "test.Face.Own")))
 	s := <-signals
 	for s.Sender == driverName {
 		s = <-signals

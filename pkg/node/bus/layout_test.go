@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/godbus/dbus/v5"
+	"github.com/stretchr/testify/require"
 )
 
 func encodeSignal(t *testing.T, order binary.ByteOrder, values body) []byte {
@@ -15,7 +16,7 @@ func encodeSignal(t *testing.T, order binary.ByteOrder, values body) []byte {
 	m := sample(t).Message
 	m.Body, m.Headers[dbus.FieldSignature] = values, dbus.MakeVariant(dbus.SignatureOf(values...))
 	var data bytes.Buffer
-	check(t, m.EncodeTo(&data, order))
+	require.NoError(t, m.EncodeTo(&data, order))
 	order.PutUint32(data.Bytes()[serialAt:], 1)
 	return data.Bytes()
 }

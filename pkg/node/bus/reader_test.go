@@ -9,6 +9,7 @@ import (
 	"testing/fstest"
 
 	"github.com/godbus/dbus/v5"
+	"github.com/stretchr/testify/require"
 )
 
 func TestReader(t *testing.T) {
@@ -16,7 +17,7 @@ func TestReader(t *testing.T) {
 	done := func() *dbus.Error { return nil }
 	table := methods{"ListUnits": done, "StartUnit": done, "Dump": done, "Get": done, "Set": done}
 	systemd := b.service(systemdName, "/", systemdName+".Manager", table)
-	check(t, systemd.ExportMethodTable(table, "/", driverName+".Properties"))
+	require.NoError(t, systemd.ExportMethodTable(table, "/", driverName+".Properties"))
 	b.service("test.Other", "/", driverName+".Properties", table)
 	reader := b.client(Access{Reader: true})
 	for _, call := range []struct{ to, method, want string }{
@@ -50,9 +51,9 @@ func TestConfinedAdministratorOnlyReads(t *testing.T) {
 		t.Skip("only root can be somebody else")
 	}
 	b := start(t)
-	check(t, os.Chmod(b.path, 0o666))
+	require.NoError(t, os.Chmod(b.path, 0o666))
 	for _, dir := range []string{filepath.Dir(b.path), filepath.Dir(filepath.Dir(b.path))} {
-		check(t, os.Chmod(dir, 0o755))
+		require.NoError(t, os.Chmod(dir, 0o755))
 	}
 	for _, confinement := range []string{"", "--no-new-privs", "--bounding-set -all"} {
 		args := strings.Fields("--reuid 65534 --regid 65534 --clear-groups " + confinement + " dbus-send --print-reply --reply-timeout=300000 --bus=unix:path=" + b.path)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/godbus/dbus/v5"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
 
@@ -18,7 +19,7 @@ type holder struct {
 func newHolder(b *testBus, access Access) holder {
 	conn := b.client(access)
 	h := holder{b.t, conn.Object(loginName, loginPath), make(chan *dbus.Signal, 16)}
-	check(b.t, conn.AddMatchSignal(dbus.WithMatchInterface(loginManager), dbus.WithMatchMember("PrepareForShutdown"), dbus.WithMatchObjectPath(loginPath)))
+	require.NoError(b.t, conn.AddMatchSignal(dbus.WithMatchInterface(loginManager), dbus.WithMatchMember("PrepareForShutdown"), dbus.WithMatchObjectPath(loginPath)))
 	conn.Signal(h.signals)
 	return h
 }
@@ -31,8 +32,8 @@ func (h holder) inhibit(what, who, mode string) (fd dbus.UnixFD, err error) {
 func (h holder) take(what string) (release func()) {
 	h.t.Helper()
 	fd, err := h.inhibit(what, "kubelet", "delay")
-	check(h.t, err)
-	return func() { check(h.t, unix.Close(int(fd))) }
+	require.NoError(h.t, err)
+	return func() { require.NoError(h.t, unix.Close(int(fd))) }
 }
 
 func (h holder) expect(active bool) {
@@ -50,7 +51,7 @@ func (h holder) expect(active bool) {
 
 func (h holder) list() (locks []lockInfo) {
 	h.t.Helper()
-	check(h.t, h.login.Call(loginManager+".ListInhibitors", 0).Store(&locks))
+	require.NoError(h.t, h.login.Call(loginManager+".ListInhibitors", 0).Store(&locks))
 	return locks
 }
 
@@ -77,7 +78,7 @@ func TestRebootWaitsForLocks(t *testing.T) {
 	defer h.take("sleep")()
 	first, second := h.take("shutdown"), h.take("sleep:shutdown")
 
-	check(t, h.login.Call(loginManager+".Reboot", 0, false).Err)
+	require.NoError(t, h.login.Call(loginManager+".Reboot", 0, false).Err)
 	h.expect(true)
 	if _, err := h.inhibit("shutdown", "late", "delay"); errorName(err) != loginName+".OperationInProgress" {
 		t.Errorf("a lock during the shutdown: %v", err)
@@ -103,9 +104,9 @@ func TestRebootLeavesLocksToTheUnit(t *testing.T) {
 		},
 	})
 	active := func(string, string) (dbus.Variant, *dbus.Error) { return dbus.MakeVariant("active"), nil }
-	check(t, systemd.ExportMethodTable(methods{"Get": active}, inhibitorsUnit, driverName+".Properties"))
+	require.NoError(t, systemd.ExportMethodTable(methods{"Get": active}, inhibitorsUnit, driverName+".Properties"))
 	defer h.take("shutdown")()
-	check(t, h.login.Call(loginManager+".Reboot", 0, false).Err)
+	require.NoError(t, h.login.Call(loginManager+".Reboot", 0, false).Err)
 	select {
 	case locks := <-held:
 		if locks != 1 {
@@ -140,7 +141,7 @@ func TestFailedShutdownIsTakenBack(t *testing.T) {
 	h := newHolder(b, Access{Admin: true})
 	fakeSystemd(b, h, failure("Failed", "the target is masked"))
 	release := h.take("shutdown")
-	check(t, h.login.Call(loginManager+".PowerOff", 0, false).Err)
+	require.NoError(t, h.login.Call(loginManager+".PowerOff", 0, false).Err)
 	h.expect(true)
 	release()
 	h.expect(false)
@@ -150,13 +151,13 @@ func TestFailedShutdownIsTakenBack(t *testing.T) {
 func TestLockIsOverdue(t *testing.T) {
 	in := newInhibitors(t.Context())
 	file, err := in.take(lockInfo{Who: "stuck"}, true)
-	check(t, err)
+	require.NoError(t, err)
 	held, _ := in.begin(0)
 	in.begin(maxInhibitDelay) // a second request does not move the deadline
 	if overdue := in.await(held); len(overdue) != 1 || overdue[0].Who != "stuck" {
 		t.Errorf("overdue are %+v", overdue)
 	}
-	check(t, file.Close())
+	require.NoError(t, file.Close())
 }
 
 func TestRefusedLocks(t *testing.T) {

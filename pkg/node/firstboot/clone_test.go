@@ -5,21 +5,17 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestACloneLosesItsIdentityAndKeepsItsData(t *testing.T) {
 	const hostKey, seed, machineID, data = "lib/corebox/ssh/ssh_host_ed25519_key", "lib/systemd/random-seed", "lib/corebox/machine-id", "lib/corebox/config/data"
 	s, renewals := State(t.TempDir()), 0
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	write := func(names ...string) {
 		for _, name := range names {
-			must(os.MkdirAll(filepath.Dir(s.path(name)), 0o755))
-			must(os.WriteFile(s.path(name), nil, 0o600))
+			require.NoError(t, os.MkdirAll(filepath.Dir(s.path(name)), 0o755))
+			require.NoError(t, os.WriteFile(s.path(name), nil, 0o600))
 		}
 	}
 	has := func(want ...string) {
@@ -39,7 +35,7 @@ func TestACloneLosesItsIdentityAndKeepsItsData(t *testing.T) {
 	write(hostKey, seed, machineID, data)
 	boot(false, 0)
 	has(hostKey, seed, machineID, data)
-	must(s.RequestIdentity())
+	require.NoError(t, s.RequestIdentity())
 	has(machineID, data)
 	write(hostKey, seed) // as the rest of that boot may
 	boot(true, 1)

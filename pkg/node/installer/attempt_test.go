@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
@@ -41,7 +43,7 @@ func TestDamagedCountOfAttemptsIsNone(t *testing.T) {
 	const progress = "progress"
 	for _, damaged := range []string{"", "\x09", persistent + progress, persistent + progress + "\x09\x09"} {
 		vars := variables(t.TempDir())
-		must(t, os.WriteFile(filepath.Join(string(vars), attemptVariable), []byte(damaged), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(string(vars), attemptVariable), []byte(damaged), 0o600))
 		for attempt, want := range []error{nil, nil, errIgnored} {
 			if err := vars.noteAttempt([]byte(progress)); !errors.Is(err, want) {
 				t.Errorf("attempt %d after the value %q: %v, want %v", attempt+1, damaged, err, want)

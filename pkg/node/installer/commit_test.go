@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
@@ -222,7 +224,7 @@ func TestOldSignaturesAreWiped(t *testing.T) {
 	for _, at := range []int64{start, end} {
 		_, _ = d.WriteAt([]byte("RAID metadata"), at)
 	}
-	must(t, writeAtomically(d, testPlan(), nothing))
+	require.NoError(t, writeAtomically(d, testPlan(), nothing))
 	if d.sectors[start] != [mbrSize]byte{} || d.sectors[end] != [mbrSize]byte{} {
 		t.Error("the ends of the disk are not wiped")
 	}

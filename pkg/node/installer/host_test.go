@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -19,13 +21,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/internal/testing/roottest"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func refused(t *testing.T, err error, want string) {
 	t.Helper()
@@ -70,9 +65,9 @@ func (h *host) runLive() {
 	other, tree := h.AddDevice("loop1", gpt.Align), h.AddDevice("loop2", gpt.Align)
 	root := strings.Repeat("root", verity.Block/2)
 	_, err := verity.Format(strings.NewReader(root), verity.Superblock{Size: verity.Block}, other)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	hash, err := verity.Format(strings.NewReader(root), verity.Superblock{Size: int64(len(root))}, tree)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	h.SetAttribute("dm-0", "dev", "253:0")
 	h.SetAttribute("dm-0", "dm/name", "root")
 	h.Mkdir("/sys/class/block/dm-0/slaves/loop0", "/sys/class/block/dm-0/slaves/loop2", esp.Vars)
@@ -86,7 +81,7 @@ func (h *host) runLive() {
 
 func (h *host) survey(r Rule) map[string]Disk {
 	disks, err := r.Survey()
-	must(h.t, err)
+	require.NoError(h.t, err)
 	byName := map[string]Disk{}
 	for _, d := range disks {
 		byName[d.Name] = d
@@ -96,18 +91,18 @@ func (h *host) survey(r Rule) map[string]Disk {
 
 func (d testDisk) write(at int64, text string) {
 	_, err := d.WriteAt([]byte(text), at)
-	must(d.t, err)
+	require.NoError(d.t, err)
 }
 
 func (d testDisk) install() testDisk {
-	must(d.t, writeAtomically(d, testPlan(), nothing))
+	require.NoError(d.t, writeAtomically(d, testPlan(), nothing))
 	return d
 }
 
 func (d testDisk) partition(kind gpt.GUID) gpt.Partition {
 	d.t.Helper()
 	table, err := gpt.Read(d, layout.MinDisk, 512)
-	must(d.t, err)
+	require.NoError(d.t, err)
 	p, _ := table.FindType(kind)
 	return p
 }
@@ -116,7 +111,7 @@ func (d testDisk) partition(kind gpt.GUID) gpt.Partition {
 func (d testDisk) file(name string) string {
 	p := d.partition(gpt.ESP)
 	files, err := fat.Open(readOnly{io.NewSectionReader(d, p.Start, p.Size)}, p.Size)
-	must(d.t, err)
+	require.NoError(d.t, err)
 	data, _ := files.ReadFile(name, 1<<20)
 	return string(data)
 }

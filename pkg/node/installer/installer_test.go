@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk"
@@ -25,10 +26,10 @@ func TestRunningOpensTheVerifiedSlot(t *testing.T) {
 	h := newHost(t)
 	h.runLive()
 	s, err := Running()
-	must(t, err)
+	require.NoError(t, err)
 	defer s.Close()
 	root, tree, uki := s.Parts()
-	must(t, verity.Check(root, tree, s.slot.Hash))
+	require.NoError(t, verity.Check(root, tree, s.slot.Hash))
 	if s.Version != "1.0.0" || string(uki) != "the kernel" {
 		t.Errorf("version %q has the kernel %q", s.Version, uki)
 	}
@@ -43,13 +44,13 @@ func TestDiskThatCannotBootIsNotWrittenTo(t *testing.T) {
 	d := h.addDisk("sda")
 	write := func() error {
 		s, err := Running()
-		must(t, err)
+		require.NoError(t, err)
 		defer s.Close()
 		return s.Write("/dev/sda", false, silent)
 	}
-	must(t, d.Truncate(layout.MinDisk-512))
+	require.NoError(t, d.Truncate(layout.MinDisk-512))
 	refused(t, write(), "cannot use /dev/sda: it has")
-	must(t, d.Truncate(layout.MinDisk))
+	require.NoError(t, d.Truncate(layout.MinDisk))
 	h.Remove(esp.Vars)
 	refused(t, write(), "a BIOS cannot boot")
 	if got := h.survey(Rule{})["sda"]; got.use != blank {
@@ -64,7 +65,7 @@ func TestInstallReplacesAMirror(t *testing.T) {
 	d.mirror(1, 0)
 	h.addDisk("sdb").install().mirror(1, 1)
 	r := Rule{Name: "sda", Reinstall: "new", Erase: true}
-	must(t, r.Install(h.survey(r)["sda"], source.Data{Name: "a test", Config: []byte("the config")}, silent))
+	require.NoError(t, r.Install(h.survey(r)["sda"], source.Data{Name: "a test", Config: []byte("the config")}, silent))
 
 	after := h.survey(r)
 	if after["sda"].use != wanted || after["sdb"].use != unfinished {
@@ -83,7 +84,7 @@ func TestInstallSparesADiskInUse(t *testing.T) {
 	h.runLive()
 	h.addLoopDisk("sda")
 	holder, err := os.OpenFile("/dev/sda", os.O_RDONLY|unix.O_EXCL, 0)
-	must(t, err)
+	require.NoError(t, err)
 	defer func() { _ = holder.Close() }()
 	err = Rule{}.Install(h.survey(Rule{})["sda"], source.Data{}, silent)
 	if got := h.survey(Rule{})["sda"]; !errors.Is(err, unix.EBUSY) || got.use != blank {
@@ -98,8 +99,8 @@ func TestOnlyTheOtherHalfIsRetired(t *testing.T) {
 	h.addDisk("sdc").install().mirror(2, 1)
 	h.addDisk("sdd").install()
 	before := h.survey(Rule{})
-	must(t, Rule{}.retireHalves(before["sdd"], silent))
-	must(t, Rule{}.retireHalves(before["sda"], silent))
+	require.NoError(t, Rule{}.retireHalves(before["sdd"], silent))
+	require.NoError(t, Rule{}.retireHalves(before["sda"], silent))
 	for name, d := range h.survey(Rule{}) {
 		if (d.use == unfinished) != (name == "sdb") {
 			t.Errorf("left %v", d)
@@ -142,13 +143,13 @@ func TestEachInstallationHasItsOwnIDs(t *testing.T) {
 func TestSeedHasOnlyWhatIsGiven(t *testing.T) {
 	const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAB me"
 	empty := t.TempDir() + "/empty.pub"
-	must(t, os.WriteFile(empty, nil, 0o600))
+	require.NoError(t, os.WriteFile(empty, nil, 0o600))
 	for input, want := range map[string]string{empty: "holds no key", empty + "x": "no such file", "ssh-ed25519 AAAA": "malformed SSH key"} {
 		_, err := ReadKeys(input)
 		refused(t, err, want)
 	}
 	keys, err := ReadKeys(key)
-	must(t, err)
+	require.NoError(t, err)
 	s := &Source{}
 	s.Seed(nil, keys)
 	s.Seed([]byte("the config"), nil)

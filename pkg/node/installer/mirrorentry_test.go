@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
@@ -37,8 +39,8 @@ func TestFirmwareGetsAnEntryForEachDisk(t *testing.T) {
 	v := variables(esp.Vars)
 	first := h.addDisk("sda").install()
 	h.addDisk("sdb").install()
-	must(t, BootFirst("/dev/sda"))
-	must(t, BootEither([]string{"/dev/sda", "/dev/sdb"}))
+	require.NoError(t, BootFirst("/dev/sda"))
+	require.NoError(t, BootEither([]string{"/dev/sda", "/dev/sdb"}))
 	if err := BootEither([]string{"/dev/absent"}); err == nil {
 		t.Error("a missing disk has an entry")
 	}
@@ -50,7 +52,7 @@ func TestFirmwareGetsAnEntryForEachDisk(t *testing.T) {
 	// Firmware compares the entry with the partition table, whose first entry has its ID here.
 	id := make([]byte, 16)
 	_, err := first.ReadAt(id, 2*512+16)
-	must(t, err)
+	require.NoError(t, err)
 	if option, _ := v.read("Boot0000"); !bytes.Contains(option, id) {
 		t.Errorf("the entry %x lacks the ESP's ID %x", option, id)
 	}

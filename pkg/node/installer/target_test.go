@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/block"
@@ -72,7 +73,7 @@ func TestInspectSaysWhatWouldBeLost(t *testing.T) {
 	h.addDisk("sdc")
 	h.Remove("/dev/sdc")
 	all, err := block.Host().Devices()
-	must(t, err)
+	require.NoError(t, err)
 	for minor, want := range map[uint32]string{1: "a partition table (gpt)", 2: "several filesystem signatures", 3: "cannot read", 4: "not a whole disk"} {
 		target, err := inspect("it", unix.Stat_t{Mode: unix.S_IFBLK, Rdev: unix.Mkdev(8, minor)}, all, 0)
 		if got := fmt.Sprint(target.Holds, err); !strings.Contains(got, want) || target.InUse {

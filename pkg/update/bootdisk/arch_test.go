@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
@@ -47,9 +49,9 @@ func TestOtherArchitectureIsRefused(t *testing.T) {
 
 func TestPartitionTypesOfARM64(t *testing.T) {
 	image := filepath.Join(t.TempDir(), "disk")
-	check(t, forARM64(newReleases(t)["1"]).WriteImage(image))
+	require.NoError(t, forARM64(newReleases(t)["1"]).WriteImage(image))
 	output, err := exec.Command("sgdisk", "--info=2", "--info=3", image).CombinedOutput()
-	check(t, err)
+	require.NoError(t, err)
 	for _, want := range []string{"(Linux ARM64 root (/))", "(Linux ARM64 root verity)"} {
 		if !bytes.Contains(output, []byte(want)) {
 			t.Errorf("sgdisk does not see %s:\n%s", want, output)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -18,7 +20,7 @@ const (
 func (n *node) arguments() bootdisk.Arguments {
 	n.t.Helper()
 	a, err := n.disk().Arguments()
-	check(n.t, err)
+	require.NoError(n.t, err)
 	return a
 }
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
@@ -68,10 +70,10 @@ func TestInstalledDiskBootsBothWays(t *testing.T) {
 		plan := release(t, "1").Layout()
 		plan.Sector = sector
 		m := &memory{sector: sector, pages: map[int64]*[page]byte{}}
-		check(t, layout.Write(m, plan))
-		check(t, layout.Check(m, plan))
+		require.NoError(t, layout.Write(m, plan))
+		require.NoError(t, layout.Check(m, plan))
 		_, err := disktest.BootUEFI(m, plan.Size, sector)
-		check(t, err)
+		require.NoError(t, err)
 		_, err = disktest.BootBIOS(m, plan.Size, sector)
 		if want := sector == 512; (err == nil) != want || plan.BootsFromBIOS() != want {
 			t.Errorf("a BIOS with %d-byte sectors: %v", sector, err)

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -35,7 +37,7 @@ func TestPowerCutsInDepth(t *testing.T) {
 // boot with the model. It needs `make disk`.
 func TestSystemdBoot(t *testing.T) {
 	loader, err := os.ReadFile("../../../build/slot/loader.efi")
-	check(t, err)
+	require.NoError(t, err)
 	all := newReleases(t)
 	for version, r := range all {
 		// In place of a stub, each UKI gets code that exits QEMU with its version.
@@ -78,11 +80,11 @@ func (n *node) bootAndCompare() disktest.Started {
 // the primary GPT and the used part of the ESP.
 func (n *node) bootQEMU() (version string, writes []write) {
 	code, template, err := vm.Firmware()
-	check(n.t, err)
+	require.NoError(n.t, err)
 	data, err := os.ReadFile(template)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	vars, image := filepath.Join(n.t.TempDir(), "vars"), n.memory.export(n.t, 0, layout.MinDisk)
-	check(n.t, os.WriteFile(vars, data, 0o600))
+	require.NoError(n.t, os.WriteFile(vars, data, 0o600))
 	ctx, cancel := context.WithTimeout(n.t.Context(), 5*time.Minute)
 	defer cancel()
 	qemu := exec.CommandContext(ctx, "qemu-system-x86_64", "-machine", "q35", "-accel", "tcg", "-m", "128", "-nodefaults",
@@ -99,13 +101,13 @@ func (n *node) bootQEMU() (version string, writes []write) {
 // writesTo returns the sectors at the start of an exported disk that have changed.
 func (n *node) writesTo(image string) (writes []write) {
 	f, err := os.Open(image)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	now, old := make([]byte, 8<<20), make([]byte, 8<<20)
 	_, err = f.ReadAt(now, 0)
-	check(n.t, err)
-	check(n.t, f.Close())
+	require.NoError(n.t, err)
+	require.NoError(n.t, f.Close())
 	_, err = n.memory.ReadAt(old, 0)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	for at := int64(0); at < int64(len(now)); at += 512 {
 		if !bytes.Equal(now[at:][:512], old[at:][:512]) {
 			writes = append(writes, write{at, now[at:][:512]})

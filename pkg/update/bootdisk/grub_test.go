@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
@@ -61,12 +63,12 @@ func reportingReleases(t *testing.T) releases {
 		var sections []uki.Section
 		for _, name := range []string{".osrel", ".cmdline", ".initrd"} {
 			data, err := uki.Read(bytes.NewReader(r.UKI), name)
-			check(t, err)
+			require.NoError(t, err)
 			sections = append(sections, uki.Section{Name: name, Data: data})
 		}
 		var err error
 		r.UKI, err = uki.Build(disktest.Program("stub"), append(sections, uki.Section{Name: ".linux", Data: reportingKernel(version)}))
-		check(t, err)
+		require.NoError(t, err)
 		all[version] = r
 	}
 	return all
@@ -95,16 +97,16 @@ func reportingKernel(version string) []byte {
 // copyGRUB takes the boot code and the gap before the first partition from an image.
 func (n *node) copyGRUB(image string) {
 	f, err := os.Open(image)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	start := make([]byte, gpt.Align)
 	_, err = f.ReadAt(start, 0)
-	check(n.t, err)
-	check(n.t, f.Close())
+	require.NoError(n.t, err)
+	require.NoError(n.t, f.Close())
 	const bootCode, gap = 440, 34 * 512
 	_, err = n.memory.WriteAt(start[:bootCode], 0)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	_, err = n.memory.WriteAt(start[gap:], gap)
-	check(n.t, err)
+	require.NoError(n.t, err)
 }
 
 // bootGRUB boots a disk while keys are typed, and returns the command line of the version that has to start.
@@ -123,7 +125,7 @@ func (n *node) bootGRUB(image, keys, version string) []string {
 		n.t.Fatalf("GRUB did not start version %s: %v\n%q", version, err, output)
 	}
 	text, err := os.ReadFile(reported)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	return strings.Fields(strings.TrimSuffix(string(text), "\x00"))[1:] // GRUB puts BOOT_IMAGE= first
 }
 
@@ -149,6 +151,6 @@ func (n *node) bootGRUBAndCompare() disktest.Started {
 
 func (n *node) grubState() string {
 	data, err := n.files().ReadFile(esp.Folder+"/"+grub.StateName, grub.MaxState)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	return string(data)
 }

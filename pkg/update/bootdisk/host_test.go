@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/secureboot"
@@ -18,8 +20,8 @@ import (
 // rootWith returns a directory with an empty file at a node's path.
 func rootWith(t *testing.T, file string) string {
 	root := t.TempDir()
-	check(t, os.MkdirAll(filepath.Dir(root+file), 0o755))
-	check(t, os.WriteFile(root+file, nil, 0o644))
+	require.NoError(t, os.MkdirAll(filepath.Dir(root+file), 0o755))
+	require.NoError(t, os.WriteFile(root+file, nil, 0o644))
 	return root
 }
 
@@ -62,7 +64,7 @@ func TestWhichHostsTakeAnUnsignedRelease(t *testing.T) {
 					d.SetRoot(rootWith(t, secureboot.EnrolledMark))
 				}
 				if host.refusal == "" {
-					check(t, c.do(d))
+					require.NoError(t, c.do(d))
 					return
 				}
 				n.refuses(host.refusal, func() error { return c.do(d) })
@@ -86,7 +88,7 @@ func TestWhichReleasesAnEncryptedNodeTakes(t *testing.T) {
 		d.SetRoot(encrypted)
 		for _, step := range []func(*bootdisk.Disk) error{stageKernel(all[version]), (*bootdisk.Disk).Activate} {
 			if opens {
-				check(t, step(d))
+				require.NoError(t, step(d))
 			} else {
 				n.refuses("cannot unlock it", func() error { return step(d) })
 			}
@@ -103,7 +105,7 @@ func TestWhichStepsNoticeARottenKernel(t *testing.T) {
 		{updated + "stage 3; activate; boot 3", "corebox_2.efi", "reject"},
 	} {
 		n := newNode(t, all, 512, "1").run(c.script)
-		check(t, n.files().WriteFile(esp.Folder+"/"+c.file, rotten))
+		require.NoError(t, n.files().WriteFile(esp.Folder+"/"+c.file, rotten))
 		n.refuses("version 2 is damaged", func() error { return n.step(c.step) })
 	}
 }

@@ -9,40 +9,35 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func release(t *testing.T, version string) disktest.Release {
 	t.Helper()
 	dir := t.TempDir()
-	check(t, disktest.MakeSlot(dir, version))
+	require.NoError(t, disktest.MakeSlot(dir, version))
 	r, err := disktest.ReadSlot(dir)
-	check(t, err)
+	require.NoError(t, err)
 	return r
 }
 
 func newImage(t *testing.T, version string) string {
 	t.Helper()
 	dir := t.TempDir()
-	check(t, disktest.MakeSlot(dir, version))
+	require.NoError(t, disktest.MakeSlot(dir, version))
 	image := filepath.Join(dir, "disk.raw")
-	check(t, disktest.MakeImage(image, dir))
+	require.NoError(t, disktest.MakeImage(image, dir))
 	return image
 }
 
 func openImage(t *testing.T, image, version string) *bootdisk.Disk {
 	t.Helper()
 	d, err := bootdisk.OpenImage(image, version)
-	check(t, err)
-	t.Cleanup(func() { check(t, d.Close()) })
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d
 }
 
@@ -50,21 +45,21 @@ func TestImageFile(t *testing.T) {
 	image, old := newImage(t, "1"), release(t, "1")
 	for i, version := range []string{"2", "3", "1"} {
 		d, next := openImage(t, image, old.Version), release(t, version)
-		check(t, d.Bless())
-		check(t, d.UpdateLoader(old.Loader))
+		require.NoError(t, d.Bless())
+		require.NoError(t, d.UpdateLoader(old.Loader))
 		root, uki, err := d.Source()
-		check(t, err)
-		check(t, next.Stage(d))
-		check(t, d.Activate())
+		require.NoError(t, err)
+		require.NoError(t, next.Stage(d))
+		require.NoError(t, d.Activate())
 		for r, want := range map[io.Reader][]byte{root: old.Root, uki: old.UKI} {
 			if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("the source of %s differs after the update: %v", old.Version, err)
 			}
 		}
 		booted, err := disktest.Boot(image)
-		check(t, err)
+		require.NoError(t, err)
 		got, err := openImage(t, image, booted).State()
-		check(t, err)
+		require.NoError(t, err)
 		names := []string{"A", "B"}
 		want := bootdisk.State{
 			Running: bootdisk.Slot{Name: names[1-i%2], Version: version, RootHash: next.RootHash.String(), Status: bootdisk.Trial},
@@ -80,7 +75,7 @@ func TestImageFile(t *testing.T) {
 
 func TestOpenImageRefuses(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty")
-	check(t, os.WriteFile(empty, nil, 0o600))
+	require.NoError(t, os.WriteFile(empty, nil, 0o600))
 	for _, path := range []string{empty, empty + "-missing", t.TempDir(), newImage(t, "2")} {
 		if _, err := bootdisk.OpenImage(path, "1"); err == nil {
 			t.Errorf("%s was opened as version 1", path)
@@ -92,7 +87,7 @@ func TestOpenImageRefuses(t *testing.T) {
 func TestConcurrentUse(t *testing.T) {
 	image := newImage(t, "1")
 	shared := openImage(t, image, "1")
-	check(t, release(t, "2").Stage(shared))
+	require.NoError(t, release(t, "2").Stage(shared))
 	var users sync.WaitGroup
 	for i, d := range []*bootdisk.Disk{shared, shared, openImage(t, image, "1"), openImage(t, image, "1")} {
 		users.Go(func() {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 const page = 4096
@@ -90,14 +92,14 @@ func (m *memory) Exclusive(_ bool, use func() error) error { return use() }
 func (m *memory) export(t *testing.T, start, size int64) string {
 	t.Helper()
 	f, err := os.CreateTemp(t.TempDir(), "disk")
-	check(t, err)
-	check(t, f.Truncate(size))
+	require.NoError(t, err)
+	require.NoError(t, f.Truncate(size))
 	for i, p := range m.pages {
 		if at := i*page - start; at >= 0 && at < size {
 			_, err := f.WriteAt(p[:], at)
-			check(t, err)
+			require.NoError(t, err)
 		}
 	}
-	check(t, f.Close())
+	require.NoError(t, f.Close())
 	return f.Name()
 }

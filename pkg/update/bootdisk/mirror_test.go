@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
@@ -50,7 +52,7 @@ func (p *pair) startFrom(first, second *memory) *pair {
 		started.running, started.commandLine = got.Version, got.CommandLine
 		started.checkFiles()
 		reboot, err := started.disk().CatchUp()
-		check(p.t, err)
+		require.NoError(p.t, err)
 		if !reboot {
 			return started
 		}
@@ -203,12 +205,12 @@ func TestMirrorCopiesAndRemovesOtherFiles(t *testing.T) {
 
 func TestMirrorRefusesOlderReleases(t *testing.T) {
 	d, root := openImage(t, newImage(t, "1"), "1"), t.TempDir()
-	check(t, os.MkdirAll(filepath.Join(root, mirror.Dir), 0o755))
+	require.NoError(t, os.MkdirAll(filepath.Join(root, mirror.Dir), 0o755))
 	d.SetRoot(root)
 	if err := release(t, "0.3.0").Stage(d); err == nil || !strings.Contains(err.Error(), "mirrored") {
 		t.Errorf("got %v", err)
 	}
-	check(t, release(t, "0.4.0").Stage(d))
+	require.NoError(t, release(t, "0.4.0").Stage(d))
 }
 
 func TestDamagedSlotIsNotCopied(t *testing.T) {

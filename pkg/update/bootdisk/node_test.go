@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -28,9 +30,9 @@ func newReleases(t *testing.T) releases {
 	all := releases{}
 	for _, version := range []string{"1", "2", "3"} {
 		dir := t.TempDir()
-		check(t, disktest.MakeSlotWithRoot(dir, version, bytes.Repeat([]byte(version), 4*page)))
+		require.NoError(t, disktest.MakeSlotWithRoot(dir, version, bytes.Repeat([]byte(version), 4*page)))
 		r, err := disktest.ReadSlot(dir)
-		check(t, err)
+		require.NoError(t, err)
 		all[version] = r
 	}
 	return all
@@ -67,13 +69,13 @@ func install(t *testing.T, all releases, sector int, grub []byte, versions []str
 		kernels = append(kernels, layout.Kernel(version, all[version].UKI))
 	}
 	plan.ESP = layout.BootFiles(all[versions[0]].Loader, kernels...)
-	check(t, layout.Write(m, plan))
+	require.NoError(t, layout.Write(m, plan))
 	files, err := plan.Files()
-	check(t, err)
+	require.NoError(t, err)
 	if len(versions) == 1 && grub == nil { // as 0.1.0 installs it
 		files = slices.DeleteFunc(files, func(f fat.File) bool { return f.Path == esp.LastResortFile })
 	}
-	check(t, fat.Format(io.NewOffsetWriter(m, gpt.Align), fat.Volume{Size: espSize, Sector: sector, Label: "ESP", Time: layout.Epoch}, files))
+	require.NoError(t, fat.Format(io.NewOffsetWriter(m, gpt.Align), fat.Volume{Size: espSize, Sector: sector, Label: "ESP", Time: layout.Epoch}, files))
 	return &node{t: t, memory: m.clone(), releases: all, running: versions[0], firmware: (*node).simulate, bios: grub != nil}
 }
 
@@ -94,7 +96,7 @@ func (n *node) disk() *bootdisk.Disk {
 func (n *node) state() bootdisk.State {
 	n.t.Helper()
 	s, err := n.disk().State()
-	check(n.t, err)
+	require.NoError(n.t, err)
 	return s
 }
 
@@ -105,20 +107,20 @@ func (n *node) simulate() disktest.Started {
 		boot = disktest.BootBIOS
 	}
 	started, err := boot(n.memory, layout.MinDisk, n.memory.sector)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	return started
 }
 
 func (n *node) files() *fat.FS {
 	files, err := fat.Open(region.Of(n.memory, gpt.Partition{Start: gpt.Align, Size: espSize}), espSize)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	return files
 }
 
 // names lists the UKIs, without their common prefix.
 func (n *node) names() string {
 	list, err := n.files().ReadDir(esp.Folder)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	var names []string
 	for _, e := range list {
 		if !strings.HasPrefix(e.Name, "slots.") {
@@ -133,9 +135,9 @@ func (n *node) names() string {
 func (n *node) rename(from string, to ...string) {
 	files := n.files()
 	list, err := files.ReadDir(esp.Folder)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	file, err := files.Stat(esp.Folder + "/corebox_" + from)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	list = slices.DeleteFunc(list, func(e fat.Entry) bool { return e.Is(file.Name) })
 	for _, file.Name = range to {
 		if !strings.Contains(file.Name, "~") {
@@ -143,16 +145,16 @@ func (n *node) rename(from string, to ...string) {
 		}
 		list = append(list, file)
 	}
-	check(n.t, files.WriteDir(esp.Folder, list))
+	require.NoError(n.t, files.WriteDir(esp.Folder, list))
 }
 
 // fill leaves the ESP only so many free clusters, by marking the others bad.
 func (n *node) fill(leave int64) {
 	free, err := n.files().Free()
-	check(n.t, err)
+	require.NoError(n.t, err)
 	table, at := make([]byte, 2*espSize/page*4), int64(gpt.Align+32*n.memory.sector)
 	_, err = n.memory.ReadAt(table, at)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	i := 0
 	for ; free > leave*page; i += 4 {
 		if binary.LittleEndian.Uint32(table[i:]) == 0 {
@@ -161,8 +163,8 @@ func (n *node) fill(leave int64) {
 		}
 	}
 	_, err = n.memory.WriteAt(table[:i], at)
-	check(n.t, err)
-	check(n.t, n.files().Repair())
+	require.NoError(n.t, err)
+	require.NoError(n.t, n.files().Repair())
 }
 
 func (n *node) fsck() {

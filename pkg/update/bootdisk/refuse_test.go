@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
@@ -67,9 +69,9 @@ func TestAlmostFullESP(t *testing.T) {
 func TestSmallSlot(t *testing.T) {
 	n := newNode(t, newReleases(t), 512, "1").run("stage 2")
 	table, err := gpt.Read(n.memory, layout.MinDisk, 512)
-	check(t, err)
+	require.NoError(t, err)
 	table.Partitions[3].Size = gpt.Align
-	check(t, table.Write(n.memory))
+	require.NoError(t, table.Write(n.memory))
 	for want, sizes := range map[string]bootdisk.Sizes{
 		"ROOT-B has 1048576":    {Root: gpt.Align + 1, Verity: 1, UKI: 1},
 		"VERITY-B has 16777216": {Root: 1, Verity: layout.VeritySize + 1, UKI: 1},
@@ -79,7 +81,7 @@ func TestSmallSlot(t *testing.T) {
 		n.refuses(want, func() error { _, _, err := n.disk().Begin(sizes); return err })
 	}
 	root, _, err := n.disk().Begin(bootdisk.Sizes{Root: gpt.Align, Verity: 1, UKI: 1})
-	check(t, err)
+	require.NoError(t, err)
 	for _, at := range []int64{-1, gpt.Align - 1, math.MaxInt64} {
 		n.refuses("ROOT-B has", func() error { _, err := root.WriteAt([]byte("xx"), at); return err })
 	}
@@ -93,7 +95,7 @@ func TestStageRefuses(t *testing.T) {
 	n, two := newNode(t, all, 512, "1").run("stage 2"), all["2"]
 	d := n.disk()
 	root, _, err := d.Begin(two.Sizes())
-	check(t, err)
+	require.NoError(t, err)
 	for _, test := range []struct {
 		version, root string
 		uki           []byte
@@ -114,8 +116,8 @@ func TestStageRefuses(t *testing.T) {
 		})
 	}
 	stage := func() error { return d.Stage("2", two.RootHash.String(), disktest.Section(two.UKI)) }
-	check(t, stage()) // Begin has left the partitions alone
-	check(t, stage())
+	require.NoError(t, stage()) // Begin has left the partitions alone
+	require.NoError(t, stage())
 	n.refuses("has been staged", func() error { _, err := root.WriteAt([]byte("x"), 0); return err })
 	n.run("activate").refuses("still holds version 2", stage)
 	trial := n.with(n.memory.clone()).run("boot 2")

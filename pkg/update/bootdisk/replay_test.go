@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -62,7 +64,7 @@ func effective(t *testing.T, m *memory, writes []write) []write {
 	return slices.DeleteFunc(slices.Clone(writes), func(w write) bool {
 		old := make([]byte, len(w.data))
 		_, err := m.ReadAt(old, w.at)
-		check(t, err)
+		require.NoError(t, err)
 		m.apply(w)
 		return bytes.Equal(old, w.data)
 	})
@@ -126,14 +128,14 @@ func replay(n *node, script string, d depth) (states int) {
 func (n *node) checkFiles() {
 	n.t.Helper()
 	_, r, err := n.disk().Source()
-	check(n.t, err)
+	require.NoError(n.t, err)
 	uki, err := io.ReadAll(r)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	if !bytes.Equal(uki, n.releases[n.running].UKI) {
 		n.t.Fatalf("the UKI of version %s is damaged", n.running)
 	}
 	loader, err := n.files().ReadFile("EFI/BOOT/BOOTX64.EFI", 1<<20)
-	check(n.t, err)
+	require.NoError(n.t, err)
 	if !bytes.Equal(loader, n.releases["1"].Loader) && !bytes.Equal(loader, n.releases["2"].Loader) {
 		n.t.Fatal("the bootloader is damaged")
 	}

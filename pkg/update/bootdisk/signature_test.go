@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
 	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
 	"github.com/corebox-os/corebox/pkg/secureboot"
@@ -37,14 +39,14 @@ func newSecureHost(t *testing.T, arguments ...string) secureHost {
 	const timeSize = 16
 	dir := t.TempDir()
 	keys, err := secureboot.Generate(dir, secureboot.KeyOptions{})
-	check(t, err)
+	require.NoError(t, err)
 	update, err := os.ReadFile(filepath.Join(dir, "db.auth"))
-	check(t, err)
+	require.NoError(t, err)
 	list := update[timeSize+binary.LittleEndian.Uint32(update[timeSize:]):]
 	h := secureHost{t: t, keys: keys, image: filepath.Join(t.TempDir(), "disk.raw"), vars: fstest.MapFS{
 		secureBootVariable: {Data: []byte{6, 0, 0, 0, 1}}, dbVariable: {Data: append([]byte{0x27, 0, 0, 0}, list...)},
 	}}
-	check(t, h.signed("1", arguments...).WriteImage(h.image))
+	require.NoError(t, h.signed("1", arguments...).WriteImage(h.image))
 	return h
 }
 
@@ -52,9 +54,9 @@ func (h secureHost) signed(version string, arguments ...string) (r disktest.Rele
 	var err error
 	r = release(h.t, version)
 	r.UKI, err = h.keys.SignUKI(r.UKI, secureboot.SignOptions{AddArguments: arguments})
-	check(h.t, err)
+	require.NoError(h.t, err)
 	r.Loader, err = h.keys.SignProgram(r.Loader)
-	check(h.t, err)
+	require.NoError(h.t, err)
 	return r
 }
 
@@ -67,7 +69,7 @@ func (h secureHost) boot(version string) *bootdisk.Disk {
 func TestStagesOnlyWhatTheFirmwareStarts(t *testing.T) {
 	h := newSecureHost(t)
 	d := h.boot("1")
-	check(t, d.Bless())
+	require.NoError(t, d.Bless())
 	refused := func(what string, err error) {
 		t.Helper()
 		if !errors.Is(err, secureboot.ErrRefused) {
@@ -86,25 +88,25 @@ func TestStagesOnlyWhatTheFirmwareStarts(t *testing.T) {
 		refused(what+" loader", d.UpdateLoader(r.Loader))
 	}
 	good := h.signed("2")
-	check(t, good.Stage(d))
-	check(t, d.UpdateLoader(good.Loader))
+	require.NoError(t, good.Stage(d))
+	require.NoError(t, d.UpdateLoader(good.Loader))
 	h.vars[dbxVariable] = h.vars[dbVariable]
 	refused("revoked since staging", d.Activate())
 	delete(h.vars, dbxVariable)
-	check(t, d.Activate())
+	require.NoError(t, d.Activate())
 
 	h.vars[dbxVariable] = h.vars[dbVariable]
 	if err := h.boot("2").Reject(); !errors.Is(err, bootdisk.ErrNoFallback) {
 		t.Errorf("falling back to a revoked version: %v", err)
 	}
 	h.vars[secureBootVariable].Data[4] = 0
-	check(t, release(t, "3").Stage(d))
+	require.NoError(t, release(t, "3").Stage(d))
 }
 
 func TestSignedImageKeepsItsArguments(t *testing.T) {
 	d := newSecureHost(t, "nosmt").boot("1")
-	check(t, d.Bless())
-	check(t, d.ProposeArguments(kargs.Edit{Add: []string{"nosmt"}, Remove: []string{"quiet"}}, false))
+	require.NoError(t, d.Bless())
+	require.NoError(t, d.ProposeArguments(kargs.Edit{Add: []string{"nosmt"}, Remove: []string{"quiet"}}, false))
 	err := d.ProposeArguments(kargs.Edit{Add: []string{"nosmt", "mitigations=off"}}, false)
 	if err == nil || !strings.Contains(err.Error(), "sign a release with these arguments") {
 		t.Errorf("other arguments: %v", err)
@@ -143,16 +145,16 @@ func TestNoChangeLocksStateOrItsFallback(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	check(t, d.Bless())
-	check(t, second.Stage(d))
+	require.NoError(t, d.Bless())
+	require.NoError(t, second.Stage(d))
 	loader, kernel = first.Loader, second.UKI
 	refused("the update", d.Activate())
-	check(t, d.CheckNextBoot())
+	require.NoError(t, d.CheckNextBoot())
 	kernel = first.UKI
 	refused("its fallback", d.Activate())
 	refused("the next boot", d.CheckNextBoot())
 	loader = second.Loader
-	check(t, d.Activate())
+	require.NoError(t, d.Activate())
 	refused("a bootloader for the running version", d.UpdateLoader(second.Loader))
 	kernel = second.UKI
 	refused("a bootloader for the other version", d.UpdateLoader(second.Loader))
@@ -172,7 +174,7 @@ func TestWhichKernelsABootMayStart(t *testing.T) {
 	} {
 		n := newNode(t, all, 512, "1").run(script)
 		programs, err := n.disk().Programs()
-		check(t, err)
+		require.NoError(t, err)
 		var versions []string
 		for _, p := range programs {
 			if version, isKernel := strings.CutPrefix(p.Name, "version "); isKernel && holds(p.Data, all[version].UKI) {
@@ -213,7 +215,7 @@ func TestOnlyOlderReleasesNeedAnExactForecast(t *testing.T) {
 			exact = append(exact, next.Exact)
 			return nil
 		})
-		check(t, d.Activate())
+		require.NoError(t, d.Activate())
 		if got := fmt.Sprint(exact); got != want {
 			t.Errorf("%s: got %s, want %s", version, got, want)
 		}
@@ -226,7 +228,7 @@ func TestUnreadableSealsStopAnActivation(t *testing.T) {
 	d.BreakSeals(errors.New("no TPM"))
 	n.refuses("no TPM", d.Activate)
 	d.SetSeals(nil) // STATE is not encrypted
-	check(t, d.Activate())
+	require.NoError(t, d.Activate())
 }
 
 func holds(r *io.SectionReader, want []byte) bool {

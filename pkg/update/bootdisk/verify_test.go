@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
@@ -17,9 +19,9 @@ func TestVerify(t *testing.T) {
 		t.Fatalf("%d bytes, %v", size, err)
 	}
 	f, err := os.OpenFile(image, os.O_WRONLY, 0)
-	check(t, err)
+	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("rot"), gpt.Align+layout.ESPSize+9000)
-	check(t, errors.Join(err, f.Close()))
+	require.NoError(t, errors.Join(err, f.Close()))
 	if _, err := disk.Verify(); !errors.Is(err, verity.ErrCorrupt) {
 		t.Errorf("a damaged root: %v", err)
 	}

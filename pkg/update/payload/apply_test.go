@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/payload/internal/delta"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -55,7 +57,7 @@ func TestResumeAfterPowerCutAtEveryOperation(t *testing.T) {
 			err := Apply(t.Context(), job)
 			u.finish(t, n)
 			if left >= 0 {
-				check(t, err)
+				require.NoError(t, err)
 				return
 			}
 			wantError(t, err, syscall.ENOSPC)
@@ -84,7 +86,7 @@ func TestEndlessInput(t *testing.T) {
 			n := u.node(t)
 			n.Open = func(context.Context, int64) (io.ReadCloser, error) { return io.NopCloser(r), nil }
 			if err := Apply(t.Context(), n.Job); good == len(u.data) {
-				check(t, err)
+				require.NoError(t, err)
 			} else {
 				wantError(t, err, ErrCorrupt)
 			}
@@ -149,7 +151,7 @@ func TestUnusableCheckpointStartsOver(t *testing.T) {
 	} {
 		n := u.node(t)
 		n.Resume = c
-		check(t, Apply(t.Context(), n.Job))
+		require.NoError(t, Apply(t.Context(), n.Job))
 	}
 }
 
@@ -183,7 +185,7 @@ func TestApplyMemory(t *testing.T) {
 	n := u.node(t)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	check(t, Apply(t.Context(), n.Job))
+	require.NoError(t, Apply(t.Context(), n.Job))
 	runtime.ReadMemStats(&after)
 	if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 48 {
 		t.Errorf("allocated %d MiB", mib)

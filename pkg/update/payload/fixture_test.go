@@ -10,20 +10,15 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func read(t testing.TB, dir, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(dir, name))
-	check(t, err)
+	require.NoError(t, err)
 	return data
 }
 
@@ -75,9 +70,9 @@ type update struct {
 func newUpdate(t testing.TB, from, to string, literals int) update {
 	var data bytes.Buffer
 	info, err := create(t.Context(), &data, from, to, literals)
-	check(t, err)
+	require.NoError(t, err)
 	want, err := Describe(to)
-	check(t, err)
+	require.NoError(t, err)
 	return update{from, to, data.Bytes(), info, want}
 }
 
@@ -137,7 +132,7 @@ func (u update) finish(t *testing.T, n *node) {
 	}
 	n.served = slices.Clone(u.data)
 	clear(n.served[:n.Resume.Offset])
-	check(t, Apply(t.Context(), n.Job))
+	require.NoError(t, Apply(t.Context(), n.Job))
 	for i, p := range u.want.parts() {
 		if !bytes.Equal(n.devices[i].stable, read(t, u.to, p.name)) {
 			t.Fatalf("%s differs", p.name)
@@ -149,7 +144,7 @@ func (u update) finish(t *testing.T, n *node) {
 func (u update) boundaries(t *testing.T) []int {
 	n, offsets := u.node(t), []int{0}
 	n.Save = func(c Checkpoint) error { offsets = append(offsets, int(c.Offset)); return nil }
-	check(t, Apply(t.Context(), n.Job))
+	require.NoError(t, Apply(t.Context(), n.Job))
 	if len(offsets) < 4 {
 		t.Fatalf("too few chunks to test with: %v", offsets)
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
@@ -15,9 +17,9 @@ func TestStoredDeltaStillApplies(t *testing.T) {
 		Info  Info
 		Image Image
 	}
-	check(t, json.Unmarshal(read(t, "testdata", "cbp1.json"), &stored))
+	require.NoError(t, json.Unmarshal(read(t, "testdata", "cbp1.json"), &stored))
 	n := update{data: read(t, "testdata", "cbp1.delta"), info: stored.Info, want: stored.Image}.node(t)
 	n.OldRoot = section(slices.Concat(noise(1, 10000), payloadtest.Program(5000, 0), []byte("1"), make([]byte, 4096)))
 	n.OldUKI = section(read(t, "testdata", "cbp1.old-uki"))
-	check(t, Apply(t.Context(), n.Job))
+	require.NoError(t, Apply(t.Context(), n.Job))
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
@@ -14,12 +16,12 @@ func TestDescribeRejectsMixedSlots(t *testing.T) {
 	for _, name := range []string{versionFile, rootHashFile, rootFile, verityFile, ukiFile} {
 		own := read(t, good, name)
 		for fault, data := range map[string][]byte{"foreign": read(t, other, name), "truncated": own[:len(own)-2], "empty": nil} {
-			check(t, os.WriteFile(filepath.Join(good, name), data, 0o666))
+			require.NoError(t, os.WriteFile(filepath.Join(good, name), data, 0o666))
 			if _, err := Describe(good); err == nil || !strings.Contains(err.Error(), good) {
 				t.Errorf("%s %s: got error %v", fault, name, err)
 			}
 		}
-		check(t, os.WriteFile(filepath.Join(good, name), own, 0o666))
+		require.NoError(t, os.WriteFile(filepath.Join(good, name), own, 0o666))
 	}
 }
 
@@ -41,19 +43,19 @@ func TestExtract(t *testing.T) {
 	dir, file := filepath.Join(t.TempDir(), "slot"), filepath.Join(t.TempDir(), "payload")
 	extract := func(u update, holds Image) error {
 		t.Helper()
-		check(t, os.WriteFile(file, u.data, 0o666))
+		require.NoError(t, os.WriteFile(file, u.data, 0o666))
 		err := Extract(t.Context(), file, u.info, u.want, dir)
 		if got, err := Describe(dir); got != holds {
 			t.Fatalf("the directory holds %+v (%v), want %+v", got, err, holds)
 		}
 		return err
 	}
-	check(t, extract(full, full.want))
+	require.NoError(t, extract(full, full.want))
 	wantError(t, extract(diff, full.want), ErrCorrupt)
 	full.data = full.data[:len(full.data)/2]
 	wantError(t, extract(full, full.want), ErrCorrupt)
 
-	check(t, os.Remove(filepath.Join(diff.from, loaderFile)))
+	require.NoError(t, os.Remove(filepath.Join(diff.from, loaderFile)))
 	noLoader := newUpdate(t, "", diff.from, 1<<20)
-	check(t, extract(noLoader, noLoader.want))
+	require.NoError(t, extract(noLoader, noLoader.want))
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/scripts/vm"
@@ -55,14 +57,8 @@ func TestClusterUnlocksANode(t *testing.T) {
 // config asks for encryption. The keys of a rotation are in the directory next.
 func (l segment) startEncryptedMember() *node {
 	t := l.t
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	ticket, err := token.Founding([]string{labAddress(2)}, 1, time.Now().Add(3*time.Hour))
-	must(err)
+	require.NoError(t, err)
 	config := func(name, more string) map[string]string {
 		return map[string]string{"corebox.config": fmt.Sprintf(`%s%s
 passwd: {users: [{name: core, ssh_authorized_keys: [%q]}]}
@@ -76,11 +72,11 @@ storage:
 	start(t, l.plug(2, "", vm.Config{Secrets: config("store", "")}))
 
 	image, err := vm.SignImage(t.Context(), filepath.Join(build, "corebox.raw"), l.dir, "systemd.show_status=yes")
-	must(err)
+	require.NoError(t, err)
 	keys, err := secureboot.Open(filepath.Join(l.dir, "keys"), secureboot.Access{})
-	must(err)
+	require.NoError(t, err)
 	_, err = keys.Rotate(filepath.Join(l.dir, "next"), secureboot.KeyOptions{})
-	must(err)
+	require.NoError(t, err)
 	encrypted := config("web", "boot_device: {luks: {tpm2: true}}")
 	return start(t, l.plug(3, "", vm.Config{Image: image, SecureBoot: true, TPM: true, DiskSize: "5G", Secrets: encrypted}))
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/application/internal/runner"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -18,12 +20,12 @@ func accept(t *testing.T, r *reader) error {
 		return err
 	}
 	l := project.Local{Root: t.TempDir(), Group: r.request.Group}
-	must(t, os.MkdirAll(l.PartPath(""), 0o700))
+	require.NoError(t, os.MkdirAll(l.PartPath(""), 0o700))
 	var a project.Assignment
 	for i, s := range loaded.Services {
 		s.Definition["image"] = json.RawMessage(`"pinned"`)
 		plain, err := json.Marshal(s)
-		must(t, err)
+		require.NoError(t, err)
 		packed := project.Pack(plain)
 		switch {
 		case len(packed) > project.MaxPart:
@@ -33,7 +35,7 @@ func accept(t *testing.T, r *reader) error {
 		case len(s.Secrets) > 0:
 			return fmt.Errorf("service %s needs the cluster's secrets %v", s.Name, s.Secrets)
 		}
-		must(t, os.WriteFile(l.PartPath(s.Name), packed, 0o600))
+		require.NoError(t, os.WriteFile(l.PartPath(s.Name), packed, 0o600))
 		a.Services = append(a.Services, project.Assigned{Name: s.Name, Part: s.Name})
 	}
 	onNode, err := runner.Node{Root: l.Root, Docker: r.docker}.Project(t.Context(), l, a)
@@ -50,9 +52,9 @@ func accept(t *testing.T, r *reader) error {
 			there.Deploy.Placement = here.Deploy.Placement
 		}
 		want, err := json.Marshal(here)
-		must(t, err)
+		require.NoError(t, err)
 		got, err := json.Marshal(there)
-		must(t, err)
+		require.NoError(t, err)
 		if string(got) != string(want) {
 			return fmt.Errorf("service %s differs on the node:\n%s\n%s", name, want, got)
 		}
@@ -62,7 +64,7 @@ func accept(t *testing.T, r *reader) error {
 
 func TestANodeReadsEachKeyAsOneHostDoes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "compose.yaml")
-	must(t, os.WriteFile(file, []byte(`
+	require.NoError(t, os.WriteFile(file, []byte(`
 services:
   web:
     image: a
@@ -83,5 +85,5 @@ services:
 secrets: {token: {environment: TOKEN}}
 `), 0o600))
 	t.Setenv("TOKEN", "value")
-	must(t, accept(t, testReader(t, project.LoadRequest{Files: []string{file}})))
+	require.NoError(t, accept(t, testReader(t, project.LoadRequest{Files: []string{file}})))
 }

@@ -35,10 +35,10 @@ func TestThisHostsCopyDoesNotReplaceAnImageOfARegistry(t *testing.T) {
 	defer server.Close()
 	address := server.Listener.Addr().String()
 	docker, err := command.NewDockerCli(command.WithCombinedStreams(io.Discard))
-	must(t, err)
-	must(t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"tcp://" + address}, ConfigDir: t.TempDir()}))
+	require.NoError(t, err)
+	require.NoError(t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"tcp://" + address}, ConfigDir: t.TempDir()}))
 	r, err := newReader(docker, project.LoadRequest{Pinned: map[string]project.Image{address + "/db": {Pinned: "earlier"}}})
-	must(t, err)
+	require.NoError(t, err)
 	for name, want := range map[string]string{"db": "cannot resolve", "local": "cannot export"} {
 		if _, err := newPinner(r, nil).resolve(t.Context(), address+"/"+name, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", name, err, want)
@@ -50,16 +50,16 @@ func TestAnImagesVolumeIsData(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
 	tag, err := name.NewTag(server.Listener.Addr().String() + "/db:1")
-	must(t, err)
+	require.NoError(t, err)
 	image, err := mutate.Config(empty.Image, v1.Config{Volumes: map[string]struct{}{"/data/": {}, "/tmp": {}}})
-	must(t, err)
-	must(t, remote.Write(tag, image))
+	require.NoError(t, err)
+	require.NoError(t, remote.Write(tag, image))
 	digest, err := image.Digest()
-	must(t, err)
+	require.NoError(t, err)
 	t.Setenv("TAG", tag.String())
 	t.Setenv("DIGEST", tag.Digest(digest.String()).String())
 	file := filepath.Join(t.TempDir(), "compose.yaml")
-	must(t, os.WriteFile(file, []byte(`
+	require.NoError(t, os.WriteFile(file, []byte(`
 services:
   bare: {image: $TAG, depends_on: {migration: {condition: service_completed_successfully}}}
   digest: {image: $DIGEST}
@@ -73,7 +73,7 @@ volumes: {data: }
 	pinned := map[string]project.Image{}
 	for range 2 { // the second time, the revision in effect knows the image
 		loaded, err := testReader(t, project.LoadRequest{Files: []string{file}, Pinned: pinned}).load(t.Context(), io.Discard)
-		must(t, err)
+		require.NoError(t, err)
 		for _, s := range loaded.Services {
 			pinned[s.Images[0].Name] = s.Images[0]
 			if got := strings.Join(s.Data, ", "); got != want[s.Name] {

@@ -12,25 +12,19 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/flags"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func testReader(t *testing.T, request project.LoadRequest) *reader {
 	t.Helper()
 	docker, err := command.NewDockerCli(command.WithCombinedStreams(io.Discard))
-	must(t, err)
-	must(t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"unix:///nonexistent"}, ConfigDir: t.TempDir()}))
+	require.NoError(t, err)
+	require.NoError(t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"unix:///nonexistent"}, ConfigDir: t.TempDir()}))
 	request.Group = "shop"
 	r, err := newReader(docker, request)
-	must(t, err)
+	require.NoError(t, err)
 	return r
 }
 
@@ -39,9 +33,9 @@ func read(t *testing.T, files map[string]string, profiles ...string) (map[string
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "project")
 	for name, text := range files {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name+"x")), 0o755))
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name+"x")), 0o755))
 		if !strings.HasSuffix(name, "/") {
-			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 		}
 	}
 	loaded, err := testReader(t, project.LoadRequest{Files: []string{filepath.Join(dir, "compose.yaml")}, Profiles: profiles}).read(t.Context())
@@ -88,7 +82,7 @@ secrets: {file: {file: token}, cluster: {external: true, name: api-key}}`,
 		".env": "KEY=of-dotenv\nUNUSED=of-nobody\n", "web.env": "A=of-env-file\n", "token": "of-a-file\n", "www/index.html": "x", "www/.git/HEAD": "x", "../shared.conf": "x",
 		"db/compose.yaml": "services: {db: {image: db, environment: {P: '${P}'}, volumes: [./init.sql:/init.sql, 'data:/data']}}\nvolumes: {data: }", "db/.env": "P=of-the-include", "db/init.sql": "x",
 	})
-	must(t, err)
+	require.NoError(t, err)
 	web, db := services["web"], services["db"]
 	equal(t, "order", []string{loaded.Services[0].Name, loaded.Services[len(loaded.Services)-1].Name}, "db", "web")
 	equal(t, "web's values", web.Hidden, "of-a-file", "of-dotenv", "of-env-file", "of-the-shell")
@@ -120,7 +114,7 @@ func TestWhatCannotWorkAcrossNodesNamesItsFix(t *testing.T) {
 		{"depends_on: [db]", `ports: ["80:80"], labels: {io.corebox.service.name: pg}`, "not registered as shop-db"},
 	} {
 		services, _, err := read(t, map[string]string{"compose.yaml": "services:\n  web: {image: a, " + c.web + "}\n  db: {image: a, " + c.db + "}\nnetworks: {back: {internal: true}}"})
-		must(t, err)
+		require.NoError(t, err)
 		if got := services["web"].Beside["db"]; !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s with %s: got %q, want %q", c.web, c.db, got, c.want)
 		}
@@ -166,7 +160,7 @@ services:
     profiles: [edge]
     x-corebox: {standby: true, address: 10.0.0.100/24, volumes: per-node}
     deploy: {placement: {constraints: [node.labels.zone != a, node.role==manager, node.platform.os == linux]}}`}, "edge")
-	must(t, err)
+	require.NoError(t, err)
 	o, front := loaded.Options, services["front"]
 	if o.Selector.String() != "role=shop" || *o.Parallel != 2 || *o.Settle != 0 || o.Timeout != nil {
 		t.Errorf("options: %+v", o)

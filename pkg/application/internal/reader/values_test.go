@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -20,7 +22,7 @@ secrets: {key: {file: conf/key}}`,
 		"conf/production": "A=of-env-file\n", "conf/key": "of-a-secret\n", "conf/other": "B=public\n",
 		"queue/compose.yaml": "services: {queue: {image: a, environment: [QUEUE_PASSWORD, C=public]}}", "queue/.env": "QUEUE_PASSWORD=of-the-include",
 	})
-	must(t, err)
+	require.NoError(t, err)
 	equal(t, "web", services["web"].Hidden, "of-a-secret", "of-env-file")
 	equal(t, "queue", services["queue"].Hidden, "of-the-include")
 }
@@ -30,8 +32,8 @@ func TestAMistakeInAnEnvironmentFileShowsNoValue(t *testing.T) {
 		for line, want := range map[string]string{`A="canary`: "unterminated", "A!=canary": "line 1: unexpected character", "A=canary${": "Invalid template"} {
 			dir := t.TempDir()
 			file := filepath.Join(dir, "compose.yaml")
-			must(t, os.WriteFile(file, []byte("services: {web: {image: a, env_file: "+name+"}}"), 0o600))
-			must(t, os.WriteFile(filepath.Join(dir, name), []byte(line+"\n"), 0o600))
+			require.NoError(t, os.WriteFile(file, []byte("services: {web: {image: a, env_file: "+name+"}}"), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(line+"\n"), 0o600))
 			r := testReader(t, project.LoadRequest{Files: []string{file}})
 			got := Load(t.Context(), r.docker, r.request, nil).Failure
 			if !strings.Contains(got, name) || !strings.Contains(got, want) || strings.Contains(got, "canary") {

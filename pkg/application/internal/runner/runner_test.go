@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -14,8 +16,8 @@ func TestAContainersOutputLosesSecretsAndPasswords(t *testing.T) {
 		l.PartPath("web"):    project.Pack(encode(project.Service{Hidden: []string{"postgres://shop:in-a-url@db/shop", "1234"}})),
 		secretPath(l, "key"): []byte("of-the-cluster\n"),
 	} {
-		must(t, os.MkdirAll(filepath.Dir(name), 0o700))
-		must(t, os.WriteFile(name, data, 0o600))
+		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		require.NoError(t, os.WriteFile(name, data, 0o600))
 	}
 	if got := redact(l, "bad: in-a-url, of-the-cluster, 1234"); got != "bad: [redacted], [redacted], [redacted]" {
 		t.Error(got)

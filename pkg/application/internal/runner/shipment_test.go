@@ -7,15 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // ship delivers a directory whose files are given as NAME=CONTENT.
 func ship(l project.Local, files ...string) error {
@@ -37,25 +32,25 @@ func TestWhatAServiceWroteOutlastsRevisions(t *testing.T) {
 	has := func(want string) {
 		t.Helper()
 		entries, err := os.ReadDir(dir)
-		must(t, err)
+		require.NoError(t, err)
 		var contents []string
 		for _, entry := range entries {
 			text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
-			must(t, err)
+			require.NoError(t, err)
 			contents = append(contents, entry.Name()[:1]+"="+string(text))
 		}
 		if got := strings.Join(contents, " "); got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 	}
-	must(t, ship(l, "a=", "b=1", "c=1"))
-	must(t, os.WriteFile(filepath.Join(dir, "a"), []byte("certificates"), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "d"), []byte("rows"), 0o600))
-	must(t, ship(l, "a=", "b=2"))
+	require.NoError(t, ship(l, "a=", "b=1", "c=1"))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "a"), []byte("certificates"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "d"), []byte("rows"), 0o600))
+	require.NoError(t, ship(l, "a=", "b=2"))
 	has("a=certificates b=2 d=rows")
-	must(t, ship(l, "a=new", "b=2"))
+	require.NoError(t, ship(l, "a=new", "b=2"))
 	has("a=new a=certificates b=2 d=rows")
-	must(t, newShipment(l, nil).sweep())
+	require.NoError(t, newShipment(l, nil).sweep())
 	has("a=certificates d=rows")
 }
 
@@ -68,36 +63,36 @@ func TestAServiceThatComesBackFindsItsFiles(t *testing.T) {
 			t.Errorf("after %s: got %q, %v", after, text, err)
 		}
 	}
-	must(t, ship(l, "db=seed", "db-wal=stale"))
-	must(t, os.WriteFile(db, []byte("rows"), 0o600))
-	must(t, os.Remove(log))
-	must(t, ship(l, "db=seed", "db-wal=stale"))
+	require.NoError(t, ship(l, "db=seed", "db-wal=stale"))
+	require.NoError(t, os.WriteFile(db, []byte("rows"), 0o600))
+	require.NoError(t, os.Remove(log))
+	require.NoError(t, ship(l, "db=seed", "db-wal=stale"))
 	if _, err := os.Stat(log); err == nil {
 		t.Error("a file that the service has deleted is back")
 	}
 
-	must(t, ship(l, "db=other"))
-	must(t, os.WriteFile(db, []byte("of the bad revision"), 0o600))
-	must(t, ship(l, "db=seed"))
+	require.NoError(t, ship(l, "db=other"))
+	require.NoError(t, os.WriteFile(db, []byte("of the bad revision"), 0o600))
+	require.NoError(t, ship(l, "db=seed"))
 	has("a revert", "rows")
 
-	must(t, newShipment(l, nil).sweep())
-	must(t, ship(l, "db=seed"))
+	require.NoError(t, newShipment(l, nil).sweep())
+	require.NoError(t, ship(l, "db=seed"))
 	has("a relabelling", "rows")
 
-	must(t, os.RemoveAll(filepath.Dir(db)))
-	must(t, ship(l, "db=seed"))
+	require.NoError(t, os.RemoveAll(filepath.Dir(db)))
+	require.NoError(t, ship(l, "db=seed"))
 	has("an operator has deleted the directory", "seed")
 }
 
 func TestARevertRepairsADeliveryThatWasCutShort(t *testing.T) {
 	l := project.Local{Root: t.TempDir(), Group: "shop"}
-	must(t, ship(l, "changed=good", "removed=good"))
-	must(t, os.WriteFile(l.Path(project.FilesDir, "conf/obstacle"), nil, 0o600))
+	require.NoError(t, ship(l, "changed=good", "removed=good"))
+	require.NoError(t, os.WriteFile(l.Path(project.FilesDir, "conf/obstacle"), nil, 0o600))
 	if ship(l, "changed=bad", "obstacle/file=") == nil {
 		t.Fatal("the delivery has succeeded")
 	}
-	must(t, ship(l, "changed=good", "removed=good"))
+	require.NoError(t, ship(l, "changed=good", "removed=good"))
 	for _, name := range []string{"changed", "removed"} {
 		if text, err := os.ReadFile(l.Path(project.FilesDir, "conf", name)); string(text) != "good" {
 			t.Errorf("%s: got %q, %v", name, text, err)
@@ -107,18 +102,18 @@ func TestARevertRepairsADeliveryThatWasCutShort(t *testing.T) {
 
 func TestADirectoryStaysWhileItIsMounted(t *testing.T) {
 	l := project.Local{Root: t.TempDir(), Group: "shop"}
-	must(t, ship(l))
+	require.NoError(t, ship(l))
 	// The next revision is from a checkout, which has no empty directories.
 	s := service{Service: project.Service{Definition: object{"volumes": []byte(`[{"source": "./files/conf"}]`)}}}
-	must(t, newShipment(l, []service{s}).sweep())
+	require.NoError(t, newShipment(l, []service{s}).sweep())
 	_, err := os.Stat(l.Path(project.FilesDir, "conf"))
-	must(t, err)
+	require.NoError(t, err)
 }
 
 func TestAContainersLinkLeadsNoFileOutOfTheProject(t *testing.T) {
 	l, outside := project.Local{Root: t.TempDir(), Group: "shop"}, t.TempDir()
-	must(t, ship(l))
-	must(t, os.Symlink(outside, l.Path(project.FilesDir, "conf/sub")))
+	require.NoError(t, ship(l))
+	require.NoError(t, os.Symlink(outside, l.Path(project.FilesDir, "conf/sub")))
 	err := ship(l, "sub/file=x")
 	if entries, _ := os.ReadDir(outside); err == nil || len(entries) > 0 {
 		t.Errorf("got %v, and %d files outside", err, len(entries))

@@ -17,19 +17,13 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A fixture is a server whose journalctl prints a file.
 type fixture struct {
@@ -48,11 +42,11 @@ case "$*" in *--follow*) exec sleep 600; esac
 func newFixture(t *testing.T, journal string, edits ...func(*Server)) *fixture {
 	f := &fixture{Cluster: callertest.New(t), t: t, root: local.Root(t.TempDir())}
 	f.trust.Store(&f.Trust)
-	must(t, os.WriteFile(f.root.Path("journalctl"), []byte(journalctl), 0o755))
-	must(t, os.WriteFile(f.root.Path("journal"), []byte(journal), 0o644))
+	require.NoError(t, os.WriteFile(f.root.Path("journalctl"), []byte(journalctl), 0o755))
+	require.NoError(t, os.WriteFile(f.root.Path("journal"), []byte(journal), 0o644))
 	t.Setenv("PATH", string(f.root)+":"+os.Getenv("PATH"))
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	require.NoError(t, err)
 	f.url = "https://" + listener.Addr().String()
 	own := f.Issue("server", "server", layout.Node)
 	s := Server{
@@ -73,9 +67,9 @@ func (f *fixture) open(as *tls.Certificate, path string) *http.Response {
 	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
 	f.t.Cleanup(cancel)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, f.url+path, nil)
-	must(f.t, err)
+	require.NoError(f.t, err)
 	response, err := (&http.Transport{TLSClientConfig: f.ClientTLS(as)}).RoundTrip(request)
-	must(f.t, err)
+	require.NoError(f.t, err)
 	return response
 }
 
@@ -84,8 +78,8 @@ func (f *fixture) get(as *tls.Certificate, path string) string {
 	f.t.Helper()
 	response := f.open(as, path)
 	body, err := io.ReadAll(response.Body)
-	must(f.t, err)
-	must(f.t, response.Body.Close())
+	require.NoError(f.t, err)
+	require.NoError(f.t, response.Body.Close())
 	return fmt.Sprint(response.StatusCode, " ", string(body))
 }
 
@@ -121,13 +115,13 @@ func TestARevocationEndsAFollower(t *testing.T) {
 	if !lines.Scan() || lines.Text() != `{"error":"permission denied: the certificate of alice was revoked"}` || lines.Scan() {
 		t.Errorf("got %q, %v", lines.Text(), lines.Err())
 	}
-	must(t, response.Body.Close())
+	require.NoError(t, response.Body.Close())
 }
 
 func TestAClientThatStopsReadingLosesItsSlot(t *testing.T) {
 	f := newFixture(t, message(1, strings.Repeat("x", maxMessage)), func(s *Server) { s.stall = 3 * time.Second })
 	endless := "#!/bin/sh\nexec yes \"$(cat \"${0%/*}/journal\")\"\n"
-	must(t, os.WriteFile(f.root.Path("journalctl"), []byte(endless), 0o755))
+	require.NoError(t, os.WriteFile(f.root.Path("journalctl"), []byte(endless), 0o755))
 	operator := f.operator()
 	for range maxRequests {
 		response := f.open(operator, "/v1/logs?follow=true")
@@ -149,8 +143,8 @@ func TestAClientThatStopsReadingLosesItsSlot(t *testing.T) {
 func TestLogs(t *testing.T) {
 	f := newFixture(t, message(1, "too old")+message(3, "password hunter2, yes")+message(4, strings.Repeat("x", maxMessage+1))+
 		message(5, strings.Repeat("x", maxLine))+message(6, "last"))
-	must(t, os.MkdirAll(f.root.Path(local.SecretsDir), 0o755))
-	must(t, os.WriteFile(f.root.Path(local.SecretsDir+"/db"), []byte("yes\nhunter2\n"), 0o400))
+	require.NoError(t, os.MkdirAll(f.root.Path(local.SecretsDir), 0o755))
+	require.NoError(t, os.WriteFile(f.root.Path(local.SecretsDir+"/db"), []byte("yes\nhunter2\n"), 0o400))
 	got := strings.Split(f.get(f.operator(), "/v1/logs?since=1970-01-01T00:00:02Z"), "\n")
 	want := []string{`{"time":"1970-01-01T00:00:03Z","source":"web","message":"password [redacted], yes"}`, `x [truncated]"}`, `unreadable]"}`, `"last"}`, ""}
 	if len(got) != len(want) {
@@ -161,7 +155,7 @@ func TestLogs(t *testing.T) {
 			t.Errorf("line %d: %.200s", i, got[i])
 		}
 	}
-	must(t, os.Remove(f.root.Path("journal")))
+	require.NoError(t, os.Remove(f.root.Path("journal")))
 	if got := f.get(f.operator(), "/v1/logs"); !strings.Contains(got, `{"error":"cannot read the journal: exit status 1`) {
 		t.Errorf("a failing journalctl: %s", got)
 	}
@@ -185,7 +179,7 @@ func TestQuery(t *testing.T) {
 		strings.Repeat("unit=a&", 17):     "16 units",
 	} {
 		values, err := url.ParseQuery(text)
-		must(t, err)
+		require.NoError(t, err)
 		q, err := parseQuery(values)
 		got := fmt.Sprint(journalArguments(q))
 		if err != nil {

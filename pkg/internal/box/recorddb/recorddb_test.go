@@ -9,15 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 type sample struct {
 	A int               `json:",omitempty"`
@@ -29,7 +23,7 @@ type sample struct {
 
 func TestPut(t *testing.T) {
 	db, err := Open(filepath.Join(t.TempDir(), "db"), 1)
-	check(t, err)
+	require.NoError(t, err)
 	for _, test := range []struct{ name, stored, put, want string }{
 		{"large number", `{"A":1,"x":18446744073709551615}`, `{"A":2}`, `{"A":2,"x":18446744073709551615}`},
 		{"cleared field", `{"A":1,"x":null}`, `{}`, `{"x":null}`},
@@ -41,20 +35,20 @@ func TestPut(t *testing.T) {
 		{"equal elements", `{"L":[{"x":1},{"x":2}]}`, `{"L":[{},{},{}]}`, `{"L":[{"x":1},{"x":2},{}]}`},
 		{"undecodable", `{"A":`, `{"A":1}`, `{"A":1}`},
 	} {
-		check(t, db.Update(func(tx *bbolt.Tx) error {
+		require.NoError(t, db.Update(func(tx *bbolt.Tx) error {
 			b, err := tx.CreateBucket([]byte(test.name))
-			check(t, err)
-			check(t, b.Put([]byte("key"), []byte(test.stored)))
+			require.NoError(t, err)
+			require.NoError(t, b.Put([]byte("key"), []byte(test.stored)))
 			var record sample
-			check(t, json.Unmarshal([]byte(test.put), &record))
-			check(t, Put(b, "key", record))
+			require.NoError(t, json.Unmarshal([]byte(test.put), &record))
+			require.NoError(t, Put(b, "key", record))
 			if got := string(b.Get([]byte("key"))); got != test.want {
 				t.Errorf("%s: got %s, want %s", test.name, got, test.want)
 			}
 			return nil
 		}))
 	}
-	check(t, db.Close())
+	require.NoError(t, db.Close())
 }
 
 func TestSalvage(t *testing.T) {
@@ -66,10 +60,10 @@ func TestSalvage(t *testing.T) {
 func TestNewerFormat(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	db, err := Open(path, 2)
-	check(t, err)
-	check(t, db.Close())
+	require.NoError(t, err)
+	require.NoError(t, db.Close())
 	before, err := os.ReadFile(path)
-	check(t, err)
+	require.NoError(t, err)
 	if _, err := Open(path, 1); err == nil || !strings.Contains(err.Error(), `has format "2"`) {
 		t.Errorf("got %v", err)
 	}

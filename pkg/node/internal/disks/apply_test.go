@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 )
 
@@ -25,7 +27,7 @@ func TestOnlyWhatDiffersIsFormatted(t *testing.T) {
 	if refusal != "" {
 		t.Fatal(refusal)
 	}
-	must(t, w.Apply(t.Context()))
+	require.NoError(t, w.Apply(t.Context()))
 	want := []string{
 		"mke2fs -q -F -t ext4 -v /dev/sdd", "mkfs.xfs -q -f -m uuid=" + uuid + " -L b /dev/sdb",
 		"mount -t xfs -o defaults /dev/sdb /srv", "mount -t ext4 -o defaults,ro /dev/sda /srv/inner",
@@ -36,7 +38,7 @@ func TestOnlyWhatDiffersIsFormatted(t *testing.T) {
 	if h.start("/dev/sda") != kept || probe(t, "/dev/sdc").Type != "" {
 		t.Error("the filesystem to keep has changed, or the one to erase is left")
 	}
-	must(t, w.Unmount())
+	require.NoError(t, w.Unmount())
 	if h.Has("/srv/inner") {
 		t.Error("/srv is still mounted")
 	}
@@ -50,7 +52,7 @@ func TestArrayIsCreatedOnceAndKeepsItsFilesystem(t *testing.T) {
 	}
 	h.put("/dev/sda", 512<<10, "old")
 	h.putExt4("/dev/md127", 0, 8) // what the disks of a new array happen to hold
-	must(t, h.apply(raid+"filesystems: [{device: /dev/md/data, format: swap}]"))
+	require.NoError(t, h.apply(raid+"filesystems: [{device: /dev/md/data, format: swap}]"))
 	if !h.ran("--raid-devices=2 --spare-devices=1 /dev/sda /dev/sdb /dev/sdc") || strings.Contains(h.start("/dev/sda"), "old") {
 		t.Errorf("ran %q, or the members are not wiped", h.commands)
 	}
@@ -59,20 +61,20 @@ func TestArrayIsCreatedOnceAndKeepsItsFilesystem(t *testing.T) {
 	}
 
 	before := h.start("/dev/md127") + h.start("/dev/sda")
-	must(t, h.apply(raid+"filesystems: [{device: /dev/md/data, format: swap}]"))
+	require.NoError(t, h.apply(raid+"filesystems: [{device: /dev/md/data, format: swap}]"))
 	if h.ran("--create") || !h.ran("--assemble /dev/md127") {
 		t.Errorf("the second boot ran %q", h.commands)
 	}
 	refused(t, h.apply(raid+"filesystems: [{device: /dev/md/data, format: ext4}]"), "holds swap")
 	refused(t, h.apply(raid+"luks: [{name: a, device: /dev/md/data}]"), "holds swap")
 	refused(t, h.apply(raid+"luks: [{name: a, device: /dev/md/data}], filesystems: [{device: /dev/md/data, format: swap}]"), "listed twice")
-	must(t, h.apply(raid+"luks: [{name: a, device: /dev/sdd}], filesystems: [{device: /dev/mapper/a, format: none}]"))
+	require.NoError(t, h.apply(raid+"luks: [{name: a, device: /dev/sdd}], filesystems: [{device: /dev/mapper/a, format: none}]"))
 	if h.start("/dev/md127")+h.start("/dev/sda") != before {
 		t.Error("the array has changed")
 	}
 
 	h.put("/dev/sdc", 4<<10+16, "another array's")
-	must(t, h.Assemble(t.Context(), Array{Name: "data", UUID: strings.Repeat("ab", 16)}))
+	require.NoError(t, h.Assemble(t.Context(), Array{Name: "data", UUID: strings.Repeat("ab", 16)}))
 	if last := h.commands[len(h.commands)-1]; !strings.HasSuffix(last, "ab /dev/sda /dev/sdb") {
 		t.Errorf("a later boot ran %q", last)
 	}
@@ -85,7 +87,7 @@ func TestEachEntryStaysOnItsOwnDevice(t *testing.T) {
 		h.AddDevice(name, fileDiskSize)
 	}
 	const entries = "raid: [{name: data, level: raid5, devices: [/dev/sda, /dev/sdd]}], luks: [{name: a, device: /dev/sdb}"
-	must(t, h.apply(entries+"], filesystems: [{device: /dev/sdc, format: swap, label: disk}, "+
+	require.NoError(t, h.apply(entries+"], filesystems: [{device: /dev/sdc, format: swap, label: disk}, "+
 		"{device: /dev/md/data, format: swap, label: array}, {device: /dev/mapper/a, format: swap, label: volume}]"))
 	for device, label := range map[string]string{"/dev/sdc": "disk", "/dev/md127": "array", "/dev/dm-1": "volume"} {
 		if found := probe(t, device); found.Label != label {
@@ -93,7 +95,7 @@ func TestEachEntryStaysOnItsOwnDevice(t *testing.T) {
 		}
 	}
 	h.opened = nil
-	must(t, h.apply(entries+", {name: b, device: /dev/md/data, wipe_volume: true}]"))
+	require.NoError(t, h.apply(entries+", {name: b, device: /dev/md/data, wipe_volume: true}]"))
 	if len(h.opened) != 2 || h.opened[0].Device != "/dev/sdb" || h.opened[1].Device != "/dev/md127" {
 		t.Errorf("opened %d volumes, or on other devices", len(h.opened))
 	}
@@ -104,15 +106,15 @@ func TestVolumeIsMadeOnceAndOpensWithItsStoredKey(t *testing.T) {
 	const volume = "luks: [{name: data, device: /dev/sda, label: outer, uuid: " + uuid + ", discard: true}]"
 	h := newFileHost(t)
 	device := h.AddDevice("sda", luks.MinSize)
-	must(t, h.apply(volume+", filesystems: [{device: /dev/mapper/data, format: swap}]"))
+	require.NoError(t, h.apply(volume+", filesystems: [{device: /dev/mapper/data, format: swap}]"))
 	key, first, inside := h.Read("/var/keys/data"), h.start("/dev/sda"), h.start("/dev/dm-1")
 	info, err := os.Stat("/var/keys/data")
-	must(t, err)
+	require.NoError(t, err)
 	if len(key) != 64 || strings.Trim(key, "0") == "" || info.Mode() != 0o600 || probe(t, "/dev/dm-1").Type != "swap" {
 		t.Errorf("the key has %d bytes and the mode %v; the volume holds %+v", len(key), info.Mode(), probe(t, "/dev/dm-1"))
 	}
 
-	must(t, h.apply(volume+", filesystems: [{device: /dev/disk/by-id/dm-name-data, format: swap}]"))
+	require.NoError(t, h.apply(volume+", filesystems: [{device: /dev/disk/by-id/dm-name-data, format: swap}]"))
 	refused(t, h.apply(volume+", filesystems: [{device: /dev/mapper/data, format: ext4}]"), "holds swap")
 	h.expectPlans(map[string]string{
 		strings.Replace(volume, "outer", "other", 1):                            `with label "outer"`,
@@ -130,23 +132,23 @@ func TestVolumeIsMadeOnceAndOpensWithItsStoredKey(t *testing.T) {
 
 	h.put("/dev/sda", 0, string(make([]byte, 4096)))
 	h.expectPlans(map[string]string{"filesystems: [{device: /dev/sda, format: swap}]": "holds crypto_LUKS"})
-	must(t, h.apply(volume))
+	require.NoError(t, h.apply(volume))
 	if found := probe(t, "/dev/sda"); found.Label != "outer" {
 		t.Errorf("the first header is not repaired: %+v", found)
 	}
 
 	for _, name := range []string{"copy", "member"} {
 		_, err := io.Copy(h.AddDevice(name, luks.MinSize), io.NewSectionReader(device, 0, 1<<20))
-		must(t, err)
+		require.NoError(t, err)
 	}
 	h.put("/dev/member", luks.MinSize-memberSize, string(memberImage(0, memberSize-64<<10, 0)))
 	recorded := Encrypted{Name: "data", UUID: uuid, Device: "/dev/renamed"}
 	present := recorded.Present()
 	refused(t, h.Unlock(recorded, present), "/dev/sda and /dev/copy have the same UUID")
 	refused(t, h.Unlock(recorded, Encrypted{UUID: "other"}.Present()), "no device has")
-	must(t, h.Unlock(recorded, present[:1]))
+	require.NoError(t, h.Unlock(recorded, present[:1]))
 	recorded.Device = "/dev/copy"
-	must(t, h.Unlock(recorded, present))
+	require.NoError(t, h.Unlock(recorded, present))
 	if last := h.opened[len(h.opened)-1]; last.Device != "/dev/copy" || len(last.Key) == 0 || !bytes.Equal(last.Key, h.opened[0].Key) {
 		t.Errorf("a later boot opens %s, or with another key", last.Device)
 	}
@@ -173,7 +175,7 @@ func TestVolumeNeedsABlankDeviceAndAStoredKey(t *testing.T) {
 		t.Errorf("a volume was made without its key: %v", w.VolumeError())
 	}
 
-	must(t, h.apply("luks: [{name: b, device: /dev/blank, key_file: {inline: s3cret}}]"))
+	require.NoError(t, h.apply("luks: [{name: b, device: /dev/blank, key_file: {inline: s3cret}}]"))
 	if header := h.start("/dev/blank"); h.Read("/var/keys/b") != "s3cret" || !strings.Contains(header, "argon2id") || strings.Contains(header, "allow-discards") {
 		t.Error("the given key is not stored, its derivation is fast, or discards are on")
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
@@ -118,7 +119,7 @@ func TestWhichTablesKeepTheSystem(t *testing.T) {
 			c.edit(table)
 			err := checkSystemKept(table, system, system[stateNumber-1])
 			if c.refusal == "" {
-				must(t, err)
+				require.NoError(t, err)
 				return
 			}
 			refused(t, err, c.refusal)

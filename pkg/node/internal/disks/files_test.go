@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk"
@@ -80,7 +81,7 @@ func (h *fileHost) ran(text string) bool {
 }
 
 func (h *fileHost) put(device string, at int64, text string) {
-	must(h.t, open(device, os.O_RDWR, func(d *disk.Disk) error {
+	require.NoError(h.t, open(device, os.O_RDWR, func(d *disk.Disk) error {
 		_, err := d.WriteAt([]byte(text), at)
 		return err
 	}))
@@ -101,10 +102,10 @@ func (h *fileHost) putExt4(device string, at int64, mib byte) {
 
 func (h *fileHost) start(device string) string {
 	f, err := os.Open(device)
-	must(h.t, err)
+	require.NoError(h.t, err)
 	defer func() { _ = f.Close() }()
 	data, err := io.ReadAll(io.LimitReader(f, 1<<20))
-	must(h.t, err)
+	require.NoError(h.t, err)
 	return string(data)
 }
 
@@ -113,16 +114,16 @@ func (h *fileHost) addPartitioned(name string, size int64, labels ...string) {
 	f, table := h.AddDevice(name, size), gpt.New(randomGUID(), size, 512)
 	for _, label := range labels {
 		p, err := table.Add(gpt.Partition{Name: label, Type: randomGUID(), ID: randomGUID()}, 8<<20)
-		must(h.t, err)
+		require.NoError(h.t, err)
 		h.AddPartition(name, p.Number, p.Size)
 	}
-	must(h.t, table.Write(f))
+	require.NoError(h.t, table.Write(f))
 }
 
 // mountState makes a device the one that holds STATE's filesystem.
 func (h *fileHost) mountState(name string) {
 	var stat unix.Stat_t
-	must(h.t, unix.Stat("/", &stat))
+	require.NoError(h.t, unix.Stat("/", &stat))
 	h.SetAttribute(name, "dev", fmt.Sprintf("%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
 	h.State = "/"
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 )
 
@@ -17,21 +19,15 @@ func TestCheckAndRepair(t *testing.T) {
 		runs++
 		return exec.Command(name, args...).Run()
 	}
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	clean := func() bool {
 		_, condition, err := examineIdle(device)
 		return err == nil && condition == ext4.Clean
 	}
 	damage := func(request string) {
-		must(tool("debugfs", "-w", "-R", request, device))
-		must(tool("debugfs", "-w", "-R", "ssv state 2", device))
+		require.NoError(t, tool("debugfs", "-w", "-R", request, device))
+		require.NoError(t, tool("debugfs", "-w", "-R", "ssv state 2", device))
 	}
-	must(exec.Command("mke2fs", "-q", "-t", "ext4", device, "8M").Run())
+	require.NoError(t, exec.Command("mke2fs", "-q", "-t", "ext4", device, "8M").Run())
 	if err := CheckFilesystem(device, tool); err != nil || runs > 0 {
 		t.Errorf("a clean file system: %d runs, %v", runs, err)
 	}
@@ -54,8 +50,8 @@ func TestCheckAndRepair(t *testing.T) {
 	}
 	for signature, want := range map[string]string{"XFSB\x00\x00\x10\x00": "xfs_repair", "other data": ""} {
 		ran = ""
-		must(os.WriteFile(device, append([]byte(signature), make([]byte, 1<<20)...), 0o600))
-		must(CheckFilesystem(device, note))
+		require.NoError(t, os.WriteFile(device, append([]byte(signature), make([]byte, 1<<20)...), 0o600))
+		require.NoError(t, CheckFilesystem(device, note))
 		if ran != "" {
 			t.Errorf("%q is checked with %s", signature, ran)
 		}

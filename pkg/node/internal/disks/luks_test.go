@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 )
 
@@ -34,7 +36,7 @@ func newCryptHost(t *testing.T, device string) *cryptHost {
 
 func contentOf(t *testing.T, file string) []byte {
 	data, err := os.ReadFile(file)
-	must(t, err)
+	require.NoError(t, err)
 	return data
 }
 
@@ -51,8 +53,8 @@ func TestGeneratedKey(t *testing.T) {
 	first := contentOf(t, partition)
 
 	h.OpenCrypt = working
-	must(t, setUp(t, h.Host, device, storage))
-	must(t, run("cryptsetup", "open", "--test-passphrase", "--key-file", h.keyFile("data"), partition))
+	require.NoError(t, setUp(t, h.Host, device, storage))
+	require.NoError(t, run("cryptsetup", "open", "--test-passphrase", "--key-file", h.keyFile("data"), partition))
 	if !bytes.Equal(first, contentOf(t, partition)) {
 		t.Error("the second boot has formatted the volume again")
 	}
@@ -62,16 +64,16 @@ func TestGeneratedKey(t *testing.T) {
 
 	recorded := Encrypted{Name: "data", UUID: uuid, Device: "/dev/renamed"}
 	present := recorded.Present()
-	must(t, h.Unlock(recorded, present))
+	require.NoError(t, h.Unlock(recorded, present))
 	later := h.opened[1]
 	if later.Device != partition || !bytes.Equal(later.Key, h.opened[0].Key) || !slices.Contains(later.Options, "allow_discards") {
 		t.Errorf("a later boot opens %s with %q, or with another key", later.Device, later.Options)
 	}
 	refused(t, h.Unlock(recorded, nil), "no device has")
 	refused(t, h.Unlock(recorded, []string{partition, device}), "the same UUID")
-	must(t, os.WriteFile(h.keyFile("data"), []byte("wrong"), 0o600))
+	require.NoError(t, os.WriteFile(h.keyFile("data"), []byte("wrong"), 0o600))
 	refused(t, h.Unlock(recorded, present), "opens none")
-	must(t, os.Remove(h.keyFile("data"))) // as a reset does
+	require.NoError(t, os.Remove(h.keyFile("data"))) // as a reset does
 	refused(t, h.Unlock(recorded, present), "cannot read the key")
 	refused(t, setUp(t, h.Host, device, storage), "has no key for it")
 	if !bytes.Equal(first, contentOf(t, partition)) {
@@ -85,12 +87,12 @@ func TestReuseOfVolumes(t *testing.T) {
 	volume := func(settings string) error {
 		return setUp(t, h.Host, device, "luks: [{name: data, device: DISK, "+settings+"}]")
 	}
-	must(t, setUp(t, h.Host, device, "filesystems: [{device: DISK, format: swap}]"))
+	require.NoError(t, setUp(t, h.Host, device, "filesystems: [{device: DISK, format: swap}]"))
 	refused(t, volume("label: a"), "holds swap; set wipe_volume")
 
 	keyFile := filepath.Join(t.TempDir(), "key")
-	must(t, os.WriteFile(keyFile, []byte("s3cret"), 0o600))
-	must(t, run("cryptsetup", "luksFormat", "-q", "--label=theirs", "--pbkdf=argon2id", "--pbkdf-memory=2048", "--pbkdf-force-iterations=4", device, keyFile))
+	require.NoError(t, os.WriteFile(keyFile, []byte("s3cret"), 0o600))
+	require.NoError(t, run("cryptsetup", "luksFormat", "-q", "--label=theirs", "--pbkdf=argon2id", "--pbkdf-memory=2048", "--pbkdf-force-iterations=4", device, keyFile))
 	theirs := contentOf(t, device)
 	const key = "key_file: {inline: s3cret}"
 	for settings, want := range map[string]string{
@@ -107,20 +109,20 @@ func TestReuseOfVolumes(t *testing.T) {
 		}
 	}
 	refused(t, setUp(t, h.Host, device, "luks: [{name: a, device: DISK, "+key+"}], filesystems: [{device: DISK, format: swap}]"), "listed twice")
-	must(t, volume(key+", label: theirs"))
+	require.NoError(t, volume(key+", label: theirs"))
 	if !bytes.Equal(theirs, contentOf(t, device)) || string(contentOf(t, h.keyFile("data"))) != "s3cret" {
 		t.Error("the volume has changed, or its key is not stored")
 	}
 
-	must(t, os.WriteFile(device, make([]byte, 4096), 0)) // only the second header is left
+	require.NoError(t, os.WriteFile(device, make([]byte, 4096), 0)) // only the second header is left
 	refused(t, volume("key_file: {inline: wrong}"), "opens none")
 	refused(t, setUp(t, h.Host, device, "filesystems: [{device: DISK, format: swap}]"), "holds crypto_LUKS")
-	must(t, volume(key))
+	require.NoError(t, volume(key))
 	if found := probe(t, device); found.Label != "theirs" {
 		t.Errorf("the first header is not repaired: %+v", found)
 	}
 
-	must(t, volume("key_file: {inline: new}, wipe_volume: true"))
+	require.NoError(t, volume("key_file: {inline: new}, wipe_volume: true"))
 	refused(t, volume(key), "opens none")
-	must(t, run("cryptsetup", "open", "--test-passphrase", "--key-file", h.keyFile("data"), device))
+	require.NoError(t, run("cryptsetup", "open", "--test-passphrase", "--key-file", h.keyFile("data"), device))
 }

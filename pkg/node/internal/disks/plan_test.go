@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
@@ -106,7 +108,7 @@ func TestLeftoverTablesAreNotWrittenAgain(t *testing.T) {
 	h.put("/dev/two", 65536+64, "_BHRfS_M")
 	for _, name := range []string{"grown", "mirror"} {
 		h.addPartitioned(name, fileDiskSize, "a")
-		must(t, os.Truncate("/dev/"+name, 2*fileDiskSize))
+		require.NoError(t, os.Truncate("/dev/"+name, 2*fileDiskSize))
 	}
 	h.put("/dev/mirror", 2*fileDiskSize-1024, "Intel Raid ISM Cfg Sig. ")
 	for name, want := range map[string]string{
@@ -122,7 +124,7 @@ func TestNewTableSparesWhatItsPartitionsHold(t *testing.T) {
 	f, old := h.AddDevice("sda", size), gpt.New(randomGUID(), size, 512)
 	last := gpt.Partition{Number: 1, Type: randomGUID(), ID: randomGUID(), Start: gpt.Align, Size: size - 33*512 - gpt.Align}
 	old.Partitions = []gpt.Partition{last}
-	must(t, old.Write(f))
+	require.NoError(t, old.Write(f))
 	for partition, want := range map[string]int64{"label: a": last.End(), "label: a, size_mib: 8": 9 << 20, "label: a, start_mib: 2": fileDiskSize} {
 		w, refusal := h.survey("disks: [{device: /dev/sda, wipe_table: true, partitions: [{" + partition + "}]}]")
 		if refusal != "" || w.tables[0].Partitions[0].End() != want {
@@ -132,15 +134,15 @@ func TestNewTableSparesWhatItsPartitionsHold(t *testing.T) {
 
 	// Apply ends where it tells the kernel, which does not know a file.
 	for wipe, wantSignature := range map[string]bool{"false": true, "true": false} {
-		must(t, old.Write(f))
+		require.NoError(t, old.Write(f))
 		h.put("/dev/sda", gpt.Align-4, "old!")
 		h.put("/dev/sda", last.End()-4, "data")
 		refused(t, h.apply("disks: [{device: /dev/sda, wipe_table: "+wipe+", partitions: [{number: 1}]}]"), "cannot reread")
 		end := make([]byte, 4)
 		_, err := f.ReadAt(end, last.End()-4)
-		must(t, err)
+		require.NoError(t, err)
 		table, err := gpt.Read(f, size, 512)
-		must(t, err)
+		require.NoError(t, err)
 		hasSignature := strings.HasSuffix(h.start("/dev/sda"), "old!")
 		if string(end) != "data" || hasSignature != wantSignature || (table.ID == old.ID) != wantSignature {
 			t.Errorf("wipe_table: %s: the partition ends with %q; the old signature stays: %t", wipe, end, hasSignature)

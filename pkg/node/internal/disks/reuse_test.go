@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 )
@@ -13,15 +15,15 @@ import (
 // with ext4 that ends at a given distance from the end of the disk.
 func unalignedDisk(t *testing.T, distance int64) (device string, p gpt.Partition) {
 	device = loopDiskOf(t, 16<<20+700<<10)
-	must(t, with(device, os.O_RDWR, func(d *disk.Disk) error {
+	require.NoError(t, with(device, os.O_RDWR, func(d *disk.Disk) error {
 		table := gpt.New(randomGUID(), d.Size, d.Sector)
 		p = gpt.Partition{Number: 1, Type: randomGUID(), ID: randomGUID(), Start: gpt.Align, Size: d.Size - distance - gpt.Align}
 		table.Partitions = []gpt.Partition{p}
 		return table.Write(d)
 	}))
 	testHost("", device).Settle()
-	must(t, checkUnused(device+"p1")) // mke2fs would create a file of that name
-	must(t, run("mke2fs", "-q", "-t", "ext4", "-b", "4096", device+"p1"))
+	require.NoError(t, checkUnused(device+"p1")) // mke2fs would create a file of that name
+	require.NoError(t, run("mke2fs", "-q", "-t", "ext4", "-b", "4096", device+"p1"))
 	return device, p
 }
 
@@ -31,15 +33,15 @@ func TestNewTableKeepsTheWholeFilesystem(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			device, p := unalignedDisk(t, distance)
 			precious := bytes.Repeat([]byte("kept"), 1024)
-			must(t, with(device+"p1", os.O_RDWR, func(d *disk.Disk) error {
+			require.NoError(t, with(device+"p1", os.O_RDWR, func(d *disk.Disk) error {
 				_, err := d.WriteAt(precious, p.Size-int64(len(precious)))
 				return err
 			}))
 			before, err := os.ReadFile(device + "p1")
-			must(t, err)
-			must(t, setUp(t, testHost("", device), device, storage))
+			require.NoError(t, err)
+			require.NoError(t, setUp(t, testHost("", device), device, storage))
 			after, err := os.ReadFile(device + "p1")
-			must(t, err)
+			require.NoError(t, err)
 			if !bytes.Equal(before, after) {
 				t.Errorf("the partition has changed; it had %d bytes, and has %d", len(before), len(after))
 			}
@@ -57,13 +59,13 @@ func TestKeptFilesystemMustFit(t *testing.T) {
 
 func TestLeftoverTable(t *testing.T) {
 	device, _ := unalignedDisk(t, 700<<10)
-	must(t, os.WriteFile(device, memberImage(1, 4<<10, 4<<10), 0)) // the backup table stays
+	require.NoError(t, os.WriteFile(device, memberImage(1, 4<<10, 4<<10), 0)) // the backup table stays
 	refused(t, setUp(t, testHost("", ""), device, "disks: [{device: DISK, partitions: [{number: 1}]}]"), `a member of the array "data"`)
 }
 
 func TestForeignDataIsNotBlank(t *testing.T) {
 	device, h := loopDisk(t, 8), testHost("", "")
-	must(t, os.WriteFile(device, []byte("bluestore block device\n"), 0))
+	require.NoError(t, os.WriteFile(device, []byte("bluestore block device\n"), 0))
 	for _, storage := range []string{
 		"filesystems: [{device: DISK, format: swap}]",
 		"raid: [{name: a, level: raid1, devices: [DISK]}]",
@@ -76,7 +78,7 @@ func TestForeignDataIsNotBlank(t *testing.T) {
 func TestSignatureAtTheEndIsNotBlank(t *testing.T) {
 	const size = 8 << 20
 	device, h := loopDiskOf(t, size), testHost("", "")
-	must(t, with(device, os.O_RDWR, func(d *disk.Disk) error {
+	require.NoError(t, with(device, os.O_RDWR, func(d *disk.Disk) error {
 		_, err := d.WriteAt([]byte("Intel Raid ISM Cfg Sig. "), size-1024)
 		return err
 	}))
@@ -84,6 +86,6 @@ func TestSignatureAtTheEndIsNotBlank(t *testing.T) {
 	for _, storage := range []string{"filesystems: [{device: DISK, format: swap}]", "raid: [{name: a, level: raid1, devices: [DISK]}]", partitioned} {
 		refused(t, setUp(t, h, device, storage), "holds isw_raid_member")
 	}
-	must(t, with(device, os.O_RDWR, func(d *disk.Disk) error { return gpt.New(randomGUID(), size-gpt.Align, d.Sector).Write(d) }))
+	require.NoError(t, with(device, os.O_RDWR, func(d *disk.Disk) error { return gpt.New(randomGUID(), size-gpt.Align, d.Sector).Write(d) }))
 	refused(t, setUp(t, h, device, partitioned), "holds isw_raid_member")
 }

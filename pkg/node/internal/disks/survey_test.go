@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/blkid"
@@ -25,13 +26,6 @@ func run(command ...string) error {
 		return fmt.Errorf("%s: %w: %s", command, err, output)
 	}
 	return nil
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // testHost runs this host's own mkfs programs. Not every kernel can read a GPT, so partx
@@ -54,14 +48,14 @@ func loopDiskOf(t *testing.T, size int64) string {
 		t.Skip("loop devices need root")
 	}
 	file := filepath.Join(t.TempDir(), "disk")
-	must(t, os.WriteFile(file, nil, 0o600))
-	must(t, os.Truncate(file, size))
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	require.NoError(t, os.Truncate(file, size))
 	output, err := exec.Command("losetup", "--find", "--show", "--partscan", file).Output()
 	if err != nil {
 		t.Skipf("no loop device: %v", err)
 	}
 	device := strings.TrimSpace(string(output))
-	t.Cleanup(func() { must(t, run("losetup", "-d", device)) })
+	t.Cleanup(func() { require.NoError(t, run("losetup", "-d", device)) })
 	return device
 }
 
@@ -91,7 +85,7 @@ func refused(t *testing.T, err error, want string) {
 
 func probe(t *testing.T, device string) (found blkid.Content) {
 	t.Helper()
-	must(t, open(device, os.O_RDONLY, func(d *disk.Disk) (err error) {
+	require.NoError(t, open(device, os.O_RDONLY, func(d *disk.Disk) (err error) {
 		found, err = blkid.Probe(d)
 		return err
 	}))
@@ -100,7 +94,7 @@ func probe(t *testing.T, device string) (found blkid.Content) {
 
 func TestSurveyProtectsDisks(t *testing.T) {
 	device, h := loopDisk(t, 8), testHost("", "")
-	must(t, with(device, os.O_RDWR, func(d *disk.Disk) error { // holds it as a mount would
+	require.NoError(t, with(device, os.O_RDWR, func(d *disk.Disk) error { // holds it as a mount would
 		refused(t, setUp(t, h, device, "disks: [{device: DISK, wipe_table: true}]"), "in use")
 		refused(t, setUp(t, h, device, "filesystems: [{device: DISK, format: swap, wipe_filesystem: true}]"), "in use")
 		refused(t, setUp(t, h, device, "raid: [{name: a, level: raid1, devices: [DISK]}]"), "in use")
@@ -108,12 +102,12 @@ func TestSurveyProtectsDisks(t *testing.T) {
 	}))
 	refused(t, setUp(t, h, device, "disks: [{device: DISK, partitions: [{number: 1}]}]"), "holds swap")
 	refused(t, setUp(t, h, device, "raid: [{name: a, level: raid1, devices: [DISK]}]"), "holds swap")
-	must(t, setUp(t, h, device, "filesystems: [{device: DISK, format: none, wipe_filesystem: true}]"))
+	require.NoError(t, setUp(t, h, device, "filesystems: [{device: DISK, format: none, wipe_filesystem: true}]"))
 	refused(t, setUp(t, h, device, "filesystems: [{device: DISK, format: xfs}]"), "at least 300 MiB")
 	refused(t, setUp(t, h, device, "filesystems: [{device: DISK, format: btrfs}]"), "holds no btrfs")
 	refused(t, setUp(t, h, device, "raid: [{name: a, level: raid1, devices: [DISK]}], filesystems: [{device: DISK, format: swap}]"), "listed twice")
 
-	must(t, os.WriteFile(device, memberImage(1, 4<<10, 4<<10), 0))
+	require.NoError(t, os.WriteFile(device, memberImage(1, 4<<10, 4<<10), 0))
 	if found := probe(t, device); found.Type != "linux_raid_member" { // so mkfs.ext4 refuses it too
 		t.Errorf("blkid sees %+v", found)
 	}
@@ -127,7 +121,7 @@ func TestFormats(t *testing.T) {
 		{device: /dev/disk/by-partlabel/big, format: xfs, label: big, uuid: ` + uuid + `},
 		{device: DISKp2, format: ext4, label: small, options: [-b, "2048"]}]`
 	device := loopDisk(t, 400)
-	must(t, setUp(t, testHost("", device), device, strings.ReplaceAll(storage, "\t", " ")))
+	require.NoError(t, setUp(t, testHost("", device), device, strings.ReplaceAll(storage, "\t", " ")))
 	big, small := probe(t, device+"p1"), probe(t, device+"p2")
 	if big.Type != "xfs" || big.Label != "big" || big.UUID != uuid {
 		t.Errorf("the first partition holds %+v", big)
@@ -137,18 +131,18 @@ func TestFormats(t *testing.T) {
 	}
 	again := testHost("", device)
 	again.Tool = func(_ context.Context, name string, _ ...string) error { return errors.New(name + " ran again") }
-	must(t, setUp(t, again, device, strings.ReplaceAll(storage, "\t", " ")))
+	require.NoError(t, setUp(t, again, device, strings.ReplaceAll(storage, "\t", " ")))
 }
 
 func TestPartitionsBehindAMountedState(t *testing.T) {
 	device, state := loopDisk(t, 1000), t.TempDir()
-	must(t, setUp(t, testHost("", device), device, "disks: [{device: DISK, partitions: [{label: ROOT-B, size_mib: 10}, {label: STATE}]}]"))
-	must(t, checkUnused(device+"p2")) // mke2fs would create a file of that name
-	must(t, run("mke2fs", "-q", "-t", "ext4", "-b", "4096", device+"p2", "256M"))
-	must(t, run("mount", device+"p2", state))
-	t.Cleanup(func() { must(t, unix.Unmount(state, 0)) })
+	require.NoError(t, setUp(t, testHost("", device), device, "disks: [{device: DISK, partitions: [{label: ROOT-B, size_mib: 10}, {label: STATE}]}]"))
+	require.NoError(t, checkUnused(device+"p2")) // mke2fs would create a file of that name
+	require.NoError(t, run("mke2fs", "-q", "-t", "ext4", "-b", "4096", device+"p2", "256M"))
+	require.NoError(t, run("mount", device+"p2", state))
+	t.Cleanup(func() { require.NoError(t, unix.Unmount(state, 0)) })
 	precious := filepath.Join(state, "precious")
-	must(t, os.WriteFile(precious, []byte("kept"), 0o600))
+	require.NoError(t, os.WriteFile(precious, []byte("kept"), 0o600))
 	h := testHost(state, "") // the kernel must learn of the new partition without partx
 
 	const bootDisk = "disks: [{device: " + bootDiskName + ", partitions: [{label: root, size_mib: 600}, {label: extra}]}]"
@@ -164,9 +158,9 @@ func TestPartitionsBehindAMountedState(t *testing.T) {
 	}
 	storage := bootDisk + ", filesystems: [{device: /dev/disk/by-partlabel/extra, format: xfs, label: extra, path: " + state + "/extra}]"
 	for range 2 {
-		must(t, setUp(t, h, device, storage))
+		require.NoError(t, setUp(t, h, device, storage))
 	}
-	must(t, open(device+"p2", os.O_RDONLY, func(d *disk.Disk) error {
+	require.NoError(t, open(device+"p2", os.O_RDONLY, func(d *disk.Disk) error {
 		size, err := ext4.SizeOf(d)
 		if size != 256<<20 || d.Size != 600<<20 {
 			t.Errorf("STATE has %d MiB, and its filesystem %d", d.Size>>20, size>>20)
