@@ -111,10 +111,7 @@ func (e *Engine) ExecStart(_ context.Context, x *Exec, detach bool) (*Streams, e
 	if err != nil {
 		os.RemoveAll(dir)
 		err = reason("OCI runtime exec failed: exec failed", err)
-		code := 126
-		if strings.Contains(err.Error(), "not found") || strings.Contains(err.Error(), "no such file") {
-			code = 127 // as in a shell
-		}
+		code := execExitCode(err)
 		x.exitCode = &code
 		close(x.done)
 		e.retire(x)

@@ -5,9 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
-
-	"github.com/containerd/errdefs"
 
 	"github.com/corebox-os/corebox/pkg/box/shim"
 )
@@ -26,23 +23,4 @@ func (e *Engine) startShim(dir string) (*shim.Starting, error) {
 		return nil, err
 	}
 	return shim.Start(e.applet("boxshim", dir), dir)
-}
-
-// reason puts why a process did not start into Docker's words, which begin with doing.
-func reason(doing string, err error) error {
-	why := err.Error()
-	const cause = "unable to start container process"
-	if at := strings.Index(why, cause); at > 0 {
-		why = why[at:] // what stands before names the container, which everybody knows
-	}
-	message := doing + ": " + why
-	if strings.Contains(why, "error setting rlimit") || strings.Contains(why, "cgroup config") {
-		return errors.New(message + "; the kernel refuses this limit: use another value, or omit it")
-	}
-	for _, fault := range []string{"executable file not found", "no such file or directory", "permission denied", "is a directory"} {
-		if strings.Contains(why, fault) {
-			return errdefs.ErrInvalidArgument.WithMessage(message)
-		}
-	}
-	return errors.New(message)
 }

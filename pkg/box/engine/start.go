@@ -55,10 +55,7 @@ func (e *Engine) start(c *Container) error {
 		defer e.unmountVolumes(&r)
 		c.refuse(err)
 		noted := e.update(c, func(r *Record) {
-			r.ExitCode, r.Error, r.FinishedAt = 127, err.Error(), time.Now().UTC()
-			if strings.Contains(r.Error, "permission denied") || strings.Contains(r.Error, "is a directory") {
-				r.ExitCode = 126
-			}
+			r.ExitCode, r.Error, r.FinishedAt = startExitCode(err), err.Error(), time.Now().UTC()
 			if r.Status != container.StateCreated || len(r.More.Origin) > 0 { // Docker's stays one that has never run
 				r.Status = container.StateExited
 			}

@@ -19,7 +19,7 @@ var ErrEnded = libcontainer.ErrNotRunning
 func (r Runtime) Pause(id string) error {
 	container, _, err := r.find(id)
 	if err == nil {
-		err = freeze(container.Pause)
+		err = freeze(container.Pause, cgroups.IsCgroup2UnifiedMode())
 	}
 	if err != nil {
 		return fmt.Errorf("cannot pause the container %s: %w", id, err)

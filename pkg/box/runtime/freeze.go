@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,11 +12,12 @@ import (
 // libcontainer thaws and gives up after a fraction of a second, which a busy host can exceed.
 const freezeTries = 20
 
-// freeze calls pause again while it fails in that way. libcontainer has no error value for it.
-func freeze(pause func() error) (err error) {
+// freeze calls pause again while it fails on cgroup v1. libcontainer has no error value for a freezer
+// that is stuck, and its other failures return at once, so repeating those costs little.
+func freeze(pause func() error, cgroupV2 bool) (err error) {
 	for range freezeTries {
 		err = pause()
-		if err == nil || !strings.HasSuffix(err.Error(), "unable to freeze") {
+		if err == nil || cgroupV2 || errors.Is(err, ErrEnded) {
 			break
 		}
 	}

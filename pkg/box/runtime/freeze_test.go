@@ -8,14 +8,16 @@ import (
 	"testing"
 )
 
-func TestFreezeRepeatsOnlyAStuckFreezer(t *testing.T) {
+func TestFreezeRepeatsOnlyOnCgroupV1(t *testing.T) {
 	stuck := errors.New("unable to freeze")
 	for _, c := range []struct {
 		failure, want   error
 		failures, calls int
+		cgroupV2        bool
 	}{
 		{failure: stuck, failures: 3, calls: 4},
 		{failure: stuck, failures: 1000, calls: freezeTries, want: stuck},
+		{failure: stuck, failures: 3, calls: 1, want: stuck, cgroupV2: true},
 		{failure: ErrEnded, failures: 3, calls: 1, want: ErrEnded},
 	} {
 		calls := 0
@@ -25,7 +27,7 @@ func TestFreezeRepeatsOnlyAStuckFreezer(t *testing.T) {
 				return nil
 			}
 			return c.failure
-		})
+		}, c.cgroupV2)
 		if !errors.Is(err, c.want) || calls != c.calls {
 			t.Errorf("after %d times %q: got %v in %d calls", c.failures, c.failure, err, calls)
 		}
