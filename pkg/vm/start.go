@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -22,10 +21,16 @@ import (
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
 )
 
+// startTries is for another program that takes a port between our choice and QEMU's start. QEMU then exits
+// as it does for any other mistake, at once and before the guest runs, so every such exit is tried again.
+const startTries = 3
+
 // start powers a node on, under a supervisor that outlives this process.
 func (n *Node) start(ctx context.Context, boot Boot, accel string) (err error) {
-	for range 3 { // another program may take a port between our choice and QEMU's start
-		if err = n.tryStart(ctx, boot, accel); err == nil || !strings.Contains(err.Error(), "host forwarding rule") {
+	_ = os.Rename(n.path(consoleLog), n.path(consoleLog+".1")) // the first start has none
+	for range startTries {
+		err = n.tryStart(ctx, boot, accel)
+		if !errors.Is(err, qemu.ErrExited) {
 			break
 		}
 	}
@@ -45,7 +50,6 @@ func (n *Node) tryStart(ctx context.Context, boot Boot, accel string) error {
 	if err := errors.Join(n.save(), n.linkServed(boot.Serve)); err != nil {
 		return err
 	}
-	_ = os.Rename(n.path(consoleLog), n.path(consoleLog+".1")) // the first start has none
 	exited, err := n.spawn(args)
 	if err != nil {
 		return fmt.Errorf("cannot start %s: %w", n.Name, err)
@@ -54,6 +58,7 @@ func (n *Node) tryStart(ctx context.Context, boot Boot, accel string) error {
 	if err := n.monitor(context.WithoutCancel(ctx), "query-status", exited); err != nil {
 		select { // for its last words, and its lock
 		case <-exited:
+			err = qemu.ErrExited // also if it had accepted the connection
 		case <-time.After(10 * time.Second):
 		}
 		said, _ := os.ReadFile(n.path(qemuLog))
