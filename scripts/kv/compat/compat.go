@@ -68,12 +68,6 @@ func compat(o options, run string, slice bool, jobs int) error {
 	}
 	close(queue)
 	workers.Wait()
-	// A busy machine makes a few tests fail that wait for a fixed time: they get a second try.
-	if len(results.failed) <= 5 {
-		for _, r := range results.takeFailed() {
-			results.add(r, o.run(r))
-		}
-	}
 	return results.verdict()
 }
 

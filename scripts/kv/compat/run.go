@@ -88,12 +88,6 @@ func (s *results) add(r row, err error) {
 	}
 }
 
-func (s *results) takeFailed() []row {
-	failed := s.failed
-	s.failed = nil
-	return failed
-}
-
 func (s *results) verdict() error {
 	fmt.Printf("%d passed, %d failed that should pass\n", s.passed, len(s.failed))
 	if len(s.surprise) > 0 {
