@@ -1,6 +1,9 @@
 // Package group keeps the configs of groups in the store and carries out their rollouts.
 // Operators call Set; every node runs Follow, and every replica Coordinate. Package rollout
 // makes the decisions. See docs/adr/0026-group-rollouts.md.
+//
+// A depot is a replica's blob store: it serves the services' definitions and built images to nodes.
+// Package project defines the terms part, share, home and earn.
 package group
 
 import (

@@ -1,5 +1,6 @@
 // Package runner makes a node's containers equal to the assignments of its Compose groups. It runs
 // in a trial, after a revert, for a repair and at boot, and needs neither noded nor the store.
+// Package project defines the term part.
 package runner
 
 import (

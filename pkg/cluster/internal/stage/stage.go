@@ -1,6 +1,6 @@
 // Package stage orders a change of a Compose project across nodes, and its revert. It says what a
 // node's next turn brings it to, and whether a revert would abandon data. It has no I/O and no clock.
-// Package rollout hands out the turns.
+// Package rollout hands out the turns. Package project defines the terms part, share and home.
 //
 // A service with data or standbys must not run twice. So a node first gets a turn that only stops
 // the instances which the goal displaces, and their successors start AFTER every node has had it. A

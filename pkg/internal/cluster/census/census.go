@@ -1,4 +1,5 @@
 // Package census reads what a node's Compose groups should run, and what its engine has, for package condition to compare.
+// Package project defines the term part.
 package census
 
 import (

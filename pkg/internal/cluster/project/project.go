@@ -1,6 +1,14 @@
 // Package project has the records of a Compose project that runs as a group: in the store, on a
 // node, and between nodectl and the process that links Compose. It does not read Compose files, so
 // noded and nodectl can import it. See docs/adr/0063-compose-groups.md.
+//
+// The packages that handle projects use these terms:
+//
+//   - A part is a service's definition with its values and files, or the project's Compose files. Each has a
+//     key of its own in the store, so that a node gets only those of its services.
+//   - A node earns a part if its labels entitle it to read that part.
+//   - A share is the set of a revision's services that one node is to run.
+//   - A home is the node that has a service's data.
 package project
 
 import (

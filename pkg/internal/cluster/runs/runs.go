@@ -1,6 +1,7 @@
 // Package runs has the record of a service's scheduled runs: those of a job, or its backups. A timer of
 // systemd only wakes a node. The record in the store says whether a run is due, so each happens once in the
 // cluster, and one that a node was down for happens late. See docs/adr/0118-schedules.md.
+// Package project defines the term part.
 package runs
 
 import (

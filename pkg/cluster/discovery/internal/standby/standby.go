@@ -1,5 +1,7 @@
 // Package standby keeps this node in the queues of its locks, and has package fence run the units
 // of those that it holds. See docs/adr/0066-standbys.md.
+//
+// A wish is the desired state of one lock on this node: its settings, and whether it is removed or drained.
 package standby
 
 import (

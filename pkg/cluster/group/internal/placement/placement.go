@@ -1,5 +1,6 @@
 // Package placement decides on which nodes the services of a Compose project run, and refuses a project
 // that cannot work there. It has no I/O. Package group calls it before it stores a revision.
+// Package project defines the terms part, home and earn.
 package placement
 
 import (
