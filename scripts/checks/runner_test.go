@@ -3,8 +3,11 @@ package checks
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // standIn is every program that scripts/test calls. It logs its arguments, and fails if they match
@@ -47,6 +50,8 @@ func TestOnlyTheLongSuitesResume(t *testing.T) {
 		{"scripts/test --resume kv", false, "-distant", "robust"},
 		{`scripts/test --resume kv boot; grep ' kv [0-9]*s$' build/passed.txt`, false, "", "make"},
 		{"scripts/test boot", false, "TestNode", "robust"},
+		{"FAIL='*TestUpdate*' scripts/test boot", true, "TestNode", "robust"},
+		{"FAIL='*TestNode*' scripts/test boot", true, "TestUpdate", "robust"},
 		{"FAIL='*box/same' scripts/test --resume box", true, "-skip ^(TestKubelet)$", "TestOne"},
 		{"scripts/test --resume box", false, "-skip ^(TestKubelet|TestOne)$", "robust"},
 		{"echo a >new; scripts/test --resume boot", false, "TestNode", "robust"},
@@ -65,4 +70,10 @@ func TestOnlyTheLongSuitesResume(t *testing.T) {
 			t.Fatalf("%s: %v; want a call with %q, and none with %q\n%s\n%s", c.command, err, c.has, c.lacks, calls, output)
 		}
 	}
+}
+
+func TestTheNightlyWorkflowRunsEveryLongPart(t *testing.T) {
+	runner := regexp.MustCompile(`(?m)^all="\$quick (.*)"$`).FindStringSubmatch(read(t, "scripts/test"))
+	require.NotNil(t, runner)
+	require.Contains(t, read(t, ".github/workflows/nightly.yml"), "part: ["+strings.ReplaceAll(runner[1], " ", ", ")+"]")
 }
