@@ -219,7 +219,7 @@ func (r *round) run(ctx context.Context, step plan.Step) error {
 
 func (r *round) steps() map[plan.Step]func(context.Context) error {
 	return map[plan.Step]func(context.Context) error{
-		plan.Download: r.download, plan.Pin: r.pin, plan.Pull: r.pull,
+		plan.Download: r.download, plan.Pin: r.pin, plan.Pull: r.pull, plan.CheckRegistry: r.checkRegistry,
 		plan.Create: r.create, plan.Join: r.join, plan.Adopt: r.adopt, plan.Leave: r.leave, plan.Reset: r.reset,
 		plan.UpgradeCluster: r.upgradeCluster, plan.UpgradeControlPlane: r.upgradeNode, plan.UpgradeKubelet: r.upgradeKubelet,
 		plan.WriteNetwork: r.writeNetwork, plan.Renew: r.renew, plan.Enroll: r.enroll, plan.Restart: r.restart,

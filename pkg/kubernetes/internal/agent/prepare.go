@@ -188,6 +188,14 @@ func (r *round) pullImages(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
+// checkRegistry asks it for every pinned image. The leader has their layers already.
+func (r *round) checkRegistry(ctx context.Context) error {
+	if _, err := r.pullImages(ctx); err != nil {
+		return err
+	}
+	return record.ChangeProgress(ctx, r.store, func(p *plan.Progress) { p.Registry = &r.cluster.Spec.Registry })
+}
+
 // loadImages is pullImages for a bundle. boxd gets a copy that has been verified.
 func (r *round) loadImages(ctx context.Context) ([]string, error) {
 	const archive = programsDir + "/" + plan.ImageArchive

@@ -40,3 +40,8 @@ func TestImagesArePulledOnlyByTheirPinnedDigest(t *testing.T) {
 		require.Len(t, calls(), wantCalls)
 	}
 }
+
+func TestRegistryWithoutAnImageIsNotAccepted(t *testing.T) {
+	fakeBox(t, "pull*pause*")
+	require.Error(t, pinned(plan.ControlPlane).checkRegistry(t.Context()))
+}

@@ -63,6 +63,12 @@ func (o Operator) Enable(ctx context.Context, options Options) error {
 			return err
 		}
 	}
+	if stored.ID != "" && stored.Registry != c.Spec.Registry { // the leader then checks the new one
+		err := record.ChangeProgress(ctx, o.Store, func(p *plan.Progress) { p.Registry = cmp.Or(p.Registry, &stored.Registry) })
+		if err != nil {
+			return err
+		}
+	}
 	saveSpec := func() error {
 		return o.store(ctx, stored, func(s *plan.Spec) {
 			c.Spec.Leaving, c.Spec.Undrained = s.Leaving, s.Undrained

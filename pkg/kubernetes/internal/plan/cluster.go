@@ -101,6 +101,7 @@ type Progress struct {
 	Applied   string            `json:"applied,omitempty"`   // the Release whose add-ons are installed
 	Addons    []Addon           `json:"addons,omitempty"`    // those that may be installed
 	Restores  int               `json:"restores,omitempty"`  // Spec.Restores when they were last installed
+	Registry  *string           `json:"registry,omitempty"`  // the last one that was accepted; nil until the operator changes it
 }
 
 // A Report is what a node says about itself. It stays in the store while the node is down.

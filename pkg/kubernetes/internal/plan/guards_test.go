@@ -69,3 +69,22 @@ func TestWhichRequestsGetNoCertificate(t *testing.T) {
 		{"malformed", "system:node:a", pem.EncodeToMemory(&pem.Block{Bytes: []byte("text")})},
 	}))
 }
+
+func TestChangedRegistryIsChecked(t *testing.T) {
+	c := running()
+	steps := func() []Step { return Next(*c, Facts{Name: "b", Now: now, Downloaded: true}).Steps }
+	c.Spec.Registry = "good.test"
+	require.True(t, c.Done(), "release 0.4.0 has stored no registry")
+
+	c.Spec.Registry, c.Progress.Registry = "typo.test", new("good.test")
+	require.Equal(t, []Step{CheckRegistry}, steps())
+	require.False(t, c.Done())
+
+	c.Spec.Registry = "good.test"
+	require.Empty(t, steps(), "the change was taken back")
+	require.True(t, c.Done())
+
+	c.Spec.Registry, c.Spec.Programs = "", map[string]string{"amd64/" + ImageArchive: "hash"}
+	c.Progress.Pinned = c.Spec.Release()
+	require.NotContains(t, steps(), CheckRegistry, "a bundle needs none")
+}

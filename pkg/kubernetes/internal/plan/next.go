@@ -30,12 +30,13 @@ const (
 	Register     Step = "register the node again"
 	LabelNode    Step = "label the control-plane node"
 
-	IssueToken  Step = "issue a join token"
-	RevokeToken Step = "revoke the join token"
-	ApplyAddons Step = "install the add-ons"
-	SpreadDNS   Step = "spread CoreDNS over two nodes"
-	Approve     Step = "approve the kubelets' certificates"
-	Forget      Step = "delete departed nodes"
+	IssueToken    Step = "issue a join token"
+	RevokeToken   Step = "revoke the join token"
+	CheckRegistry Step = "find the images in the new registry"
+	ApplyAddons   Step = "install the add-ons"
+	SpreadDNS     Step = "spread CoreDNS over two nodes"
+	Approve       Step = "approve the kubelets' certificates"
+	Forget        Step = "delete departed nodes"
 )
 
 // Exclusive reports whether a node with a role needs the control plane's lock for a step.

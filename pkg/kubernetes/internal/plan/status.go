@@ -55,7 +55,7 @@ func (c Cluster) NodesAreDone() bool {
 		return m.Live && !done
 	})
 	_, serves := c.Leader()
-	return !busy && serves && c.Progress.Applied == c.Spec.Release()
+	return !busy && serves && c.Progress.Applied == c.Spec.Release() && !c.registryUnchecked()
 }
 
 // Unusable returns what is wrong with DNS and the add-ons, as the leader sees them.

@@ -40,6 +40,7 @@ func upkeep(c Cluster, self Member, f Facts) (steps []Step) {
 	add(RevokeToken, hasToken && !needed)
 	add(Approve, len(c.Approvable(f.Requests)) > 0)
 	add(Forget, len(c.Gone()) > 0)
+	add(CheckRegistry, c.registryUnchecked() && c.Progress.Pinned == c.Spec.Release())
 
 	_, unprepared := c.staying().first(func(m Member) bool { return m.Active && m.Joined != "" && m.Prepared != c.Spec.Release() })
 	_, outdated := c.staying().first(c.apiServerOutdated)
@@ -55,6 +56,13 @@ func upkeep(c Cluster, self Member, f Facts) (steps []Step) {
 func (c Cluster) AddonsDue() bool {
 	restoreAsked := c.Progress.Restores < c.Spec.Restores
 	return c.Progress.Applied != c.Spec.Release() || restoreAsked
+}
+
+// registryUnchecked reports whether the registry has changed. Nodes that have the images would not
+// notice a mistake in it before the next join or upgrade.
+func (c Cluster) registryUnchecked() bool {
+	changed := c.Progress.Registry != nil && *c.Progress.Registry != c.Spec.Registry
+	return changed && !c.Spec.Bundled()
 }
 
 func (m Member) needsToken() bool {
