@@ -116,6 +116,7 @@ func (r *round) readFiles() error {
 	self.Joined, self.Begun = plan.Role(readText(joinedFile)), exists(begunFile)
 	self.Prepared = readText(versionDir(spec.Version) + "/" + preparedName)
 	r.facts.Downloaded, r.facts.HasToken = exists(versionDir(spec.Version)), exists(tokenFile)
+	self.NoRoute = !hasDefaultRoute(readText("/proc/net/route"))
 	self.OldBridge = exists("/sys/class/net/box0")
 	if self.Joined == "" {
 		return nil
@@ -215,6 +216,18 @@ func expiry() (first time.Time) {
 func hasLapsed() bool {
 	pair, err := credentials(kubeletConfig)
 	return err != nil || time.Now().After(pair.Leaf.NotAfter)
+}
+
+// hasDefaultRoute reads the table in which kubeadm looks for one.
+func hasDefaultRoute(table string) bool {
+	const device, mask = 0, 7 // columns
+	for line := range strings.Lines(table) {
+		route := strings.Fields(line)
+		if len(route) > mask && route[mask] == "00000000" && route[device] != "*" { // a blackhole has no device
+			return true
+		}
+	}
+	return false
 }
 
 // apiServerVersion returns that of the image in the static pod, or zero.

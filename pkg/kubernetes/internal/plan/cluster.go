@@ -124,6 +124,7 @@ type Report struct {
 	Pressure string `json:"pressure,omitempty"` // conditions such as DiskPressure, under which a Ready node evicts pods
 	Serving  bool   `json:"serving,omitempty"`  // its API server is ready
 
+	NoRoute   bool `json:"noRoute,omitempty"`   // it has no default route for IPv4
 	OldBridge bool `json:"oldBridge,omitempty"` // boxd's is box0, which no add-on knows
 
 	Workloads *Verdict `json:"workloads,omitempty"` // nil unless it serves, and from release 0.4.0

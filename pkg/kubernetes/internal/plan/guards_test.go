@@ -88,3 +88,16 @@ func TestChangedRegistryIsChecked(t *testing.T) {
 	c.Progress.Pinned = c.Spec.Release()
 	require.NotContains(t, steps(), CheckRegistry, "a bundle needs none")
 }
+
+func TestNodeWithoutDefaultRouteDoesNotJoin(t *testing.T) {
+	c := running()
+	c.each("a", func(m *Member) { m.NoRoute = true })
+	require.NoError(t, c.Stuck(c.Members[0]), "it has joined already")
+
+	c.Members[0].Joined, c.Members[0].Configured = "", Version{}
+	require.Equal(t, Decision{Waiting: "a default route"}, Next(*c, Facts{Name: "a", Now: now, Downloaded: true, HasToken: true}))
+	require.ErrorContains(t, c.Stuck(c.Members[0]), "a has no default route")
+
+	c.Spec.Generation++
+	require.NoError(t, c.Stuck(c.Members[0]), "the operator may have added one since the report")
+}

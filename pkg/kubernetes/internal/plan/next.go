@@ -111,6 +111,8 @@ func advance(c Cluster, self Member, f Facts) (Step, string) {
 	switch {
 	case self.Obstacle() != "":
 		return "", "an operator"
+	case self.needsRoute():
+		return "", "a default route"
 	case !f.Downloaded:
 		return Download, ""
 	case c.Progress.Pinned != release && self.Role == ControlPlane:
@@ -130,6 +132,9 @@ func advance(c Cluster, self Member, f Facts) (Step, string) {
 	}
 	return "", ""
 }
+
+// needsRoute keeps a node out on which kubeadm would fail, and from which no Service could be reached.
+func (m Member) needsRoute() bool { return m.NoRoute && m.Joined == "" }
 
 func enter(c Cluster, self Member, f Facts) (Step, string) {
 	_, exists := c.first(func(m Member) bool { return m.Live && m.Joined == ControlPlane })

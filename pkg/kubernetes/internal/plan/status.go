@@ -96,7 +96,13 @@ func (c Cluster) Stuck(m Member) error {
 	if !ends && m.Obstacle() != "" {
 		return fmt.Errorf("%s: %s", m.Name, m.Obstacle())
 	}
-	if m.Active && m.Generation == c.Spec.Generation && m.Failure != nil && m.Failure.Attempts >= patience {
+	if !m.Active || m.Generation != c.Spec.Generation { // its report is older than the command
+		return nil
+	}
+	if !ends && m.needsRoute() {
+		return fmt.Errorf("%s has no default route for IPv4, which Kubernetes needs even without the Internet; give it a gateway", m.Name)
+	}
+	if m.Failure != nil && m.Failure.Attempts >= patience {
 		return fmt.Errorf("%s: %s", m.Name, m.Failure)
 	}
 	return nil
