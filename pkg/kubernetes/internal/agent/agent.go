@@ -46,6 +46,7 @@ type agent struct {
 	generation int // of the spec that they are for
 	published  plan.Report
 	nodeGone   time.Time // since when the API has had no Node object; zero if it has one
+	crashes    plan.Crashes
 }
 
 // A round is one look at the node and the cluster.
@@ -59,7 +60,7 @@ type round struct {
 
 // Run works until ctx ends.
 func Run(ctx context.Context, log *logrus.Logger) error {
-	a := &agent{log: log, setbacks: map[plan.Step]setback{}}
+	a := &agent{log: log, setbacks: map[plan.Step]setback{}, crashes: plan.Crashes{}}
 	for ctx.Err() == nil {
 		access, err := local.FindRoot().FindAccess("")
 		if err == nil {

@@ -21,7 +21,9 @@ func (r *round) observe(ctx context.Context) plan.Observed {
 		return plan.Observed{DNSErr: err}
 	}
 	defer api.close()
-	return observeWorkloads(ctx, r.cluster.Spec, api.get)
+	seen := observeWorkloads(ctx, r.cluster.Spec, api.get)
+	r.crashes.Note(r.facts.Now, seen)
+	return seen
 }
 
 // observeWorkloads reads the state of DNS and of the add-ons.
@@ -111,15 +113,14 @@ func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
 }
 
 type podObject struct {
-	Metadata struct{ DeletionTimestamp string }
+	Metadata struct{ Name, DeletionTimestamp string }
 	Spec     struct{ NodeName string }
 	Status   struct {
 		Phase             string
 		Conditions        []struct{ Type, Status string }
 		ContainerStatuses []struct {
-			RestartCount int
-			State        struct{ Waiting struct{ Reason string } }
-			LastState    struct {
+			State     struct{ Waiting, Terminated struct{ Reason string } }
+			LastState struct {
 				Terminated struct{ StartedAt, FinishedAt time.Time }
 			}
 		}
@@ -127,17 +128,17 @@ type podObject struct {
 }
 
 func (p podObject) summary() plan.Pod {
-	pod := plan.Pod{Node: p.Spec.NodeName}
+	pod := plan.Pod{Name: p.Metadata.Name, Node: p.Spec.NodeName}
 	for _, condition := range p.Status.Conditions {
 		if condition.Type == "Ready" {
 			pod.Ready = condition.Status == "True"
 		}
 	}
 	for _, container := range p.Status.ContainerStatuses {
-		pod.Reason = cmp.Or(pod.Reason, container.State.Waiting.Reason)
+		pod.Reason = cmp.Or(pod.Reason, container.State.Waiting.Reason, container.State.Terminated.Reason)
 		last := container.LastState.Terminated
 		wasShort := last.FinishedAt.Sub(last.StartedAt) < plan.CrashWindow
-		if container.RestartCount > 1 && wasShort && last.FinishedAt.After(pod.Crashed) {
+		if wasShort && last.FinishedAt.After(pod.Crashed) {
 			pod.Crashed = last.FinishedAt
 		}
 	}

@@ -20,7 +20,7 @@ const (
 	strandedPod = `{"spec": {"nodeName": "down"}, "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}]}}`
 	leavingPod  = `{"metadata": {"deletionTimestamp": "2030-01-01T00:00:00Z"}, "spec": {"nodeName": "up"}, "status": {"phase": "Running"}}`
 	waitingPod  = `{"spec": {"nodeName": "up"}, "status": {"containerStatuses": [{"state": {"waiting": {"reason": "CrashLoopBackOff"}}}]}}`
-	flappingPod = `{"spec": {"nodeName": "up"}, "status": {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"restartCount": 4,
+	flappingPod = `{"metadata": {"name": "flapping"}, "spec": {"nodeName": "up"}, "status": {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"restartCount": 4,
 		"lastState": {"terminated": {"startedAt": "2030-01-01T00:00:00Z", "finishedAt": "2030-01-01T00:00:02Z"}}}]}}`
 )
 
@@ -46,7 +46,7 @@ func TestReadyMeansUsable(t *testing.T) {
 	for _, c := range []struct {
 		suffix, response string
 		err              error
-		later            time.Duration
+		later, earlier   time.Duration // the verdict after the last crash, and another crash before it
 		want             string
 	}{
 		{suffix: "nothing"},
@@ -67,8 +67,10 @@ func TestReadyMeansUsable(t *testing.T) {
 		{suffix: "app=flannel", response: pods(readyPod, evictedPod, strandedPod, leavingPod)},
 		{suffix: "app=local-path", response: pods(strandedPod), want: "local-path: no pod is ready"},
 		{suffix: "app=local-path", response: pods(waitingPod), want: "local-path: its pod on up is not ready (CrashLoopBackOff)"},
-		{suffix: "app=local-path", response: pods(flappingPod), want: "local-path: its pod on up keeps crashing"},
-		{suffix: "app=local-path", response: pods(flappingPod), later: 2 * plan.CrashWindow},
+		{suffix: "app=local-path", response: pods(flappingPod), earlier: 5 * time.Minute, want: "local-path: its pod on up keeps crashing"},
+		{suffix: "app=local-path", response: pods(flappingPod), earlier: 5 * time.Minute, later: 2 * plan.CrashWindow},
+		{suffix: "app=local-path", response: pods(flappingPod), earlier: time.Hour},
+		{suffix: "app=local-path", response: pods(flappingPod)}, // once, after reboots
 	} {
 		spec := plan.Spec{Version: plan.Version{Minor: 36, Patch: 1}, Addons: plan.AllAddons()}
 		report := plan.Report{Prepared: spec.Release(), Joined: plan.ControlPlane, Configured: spec.Version, Kubelet: spec.Version, Ready: true, Serving: true}
@@ -78,7 +80,11 @@ func TestReadyMeansUsable(t *testing.T) {
 		}}
 		leader := &cluster.Members[1]
 		now := crash.Add(cmp.Or(c.later, time.Second))
-		leader.Workloads = cluster.Judge(now, observeWorkloads(t.Context(), spec, apiWith(c.suffix, c.response, c.err)))
+		crashes, before := plan.Crashes{}, crash.Add(-c.earlier)
+		crashes.Note(before, plan.Observed{Workloads: []plan.Workload{{Pods: []plan.Pod{{Name: "flapping", Crashed: before}}}}})
+		seen := observeWorkloads(t.Context(), spec, apiWith(c.suffix, c.response, c.err))
+		crashes.Note(now, seen)
+		leader.Workloads = cluster.Judge(now, seen)
 
 		require.Equal(t, c.want == "", cluster.Done(), "%+v: %q", c, cluster.Unusable())
 		require.True(t, cluster.NodesAreDone(), "a renewal waits for no add-on")

@@ -27,16 +27,42 @@ type Workload struct {
 
 // A Pod is one of a Workload's that is neither terminating nor finished.
 type Pod struct {
+	Name   string
 	Node   string // "" until it is scheduled
 	Ready  bool
 	Reason string // why it is not ready, such as ImagePullBackOff
-	// Crashed is when a container that has restarted before last failed soon after its start.
-	// A container that crashes again and again is ready for a moment each time.
+	// Crashed is when a container last exited soon after its start.
 	Crashed time.Time
+	// Looping says that it had crashed shortly before, too. Such a pod is ready for a moment each time.
+	Looping bool
 }
 
 // CrashWindow is how long a container must run before it no longer counts as crash-looping.
 const CrashWindow = time.Minute
+
+// Crashes are the last two that a node has seen of each pod, by name. A pod's count of restarts cannot tell
+// a loop: it includes reboots, after which an add-on may crash once because kube-proxy has not started.
+type Crashes map[string]struct{ last, former time.Time }
+
+// Note remembers the crashes of the observed pods, and sets their Looping.
+func (c Crashes) Note(now time.Time, seen Observed) {
+	const memory = 10 * time.Minute // the kubelet restarts a container within five
+	for name, known := range c {
+		if now.Sub(known.last) > memory {
+			delete(c, name)
+		}
+	}
+	for _, w := range seen.Workloads {
+		for i, pod := range w.Pods {
+			known := c[pod.Name]
+			if pod.Crashed.After(known.last) {
+				known.last, known.former = pod.Crashed, known.last
+				c[pod.Name] = known
+			}
+			w.Pods[i].Looping = !known.former.IsZero()
+		}
+	}
+}
 
 // Observed is what the API says of all that the cluster needs.
 type Observed struct {
@@ -136,7 +162,7 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 			return "a pod is not scheduled"
 		case !pod.Ready:
 			return fmt.Sprintf("its pod on %s is not ready (%s)", pod.Node, cmp.Or(pod.Reason, "starting"))
-		case now.Sub(pod.Crashed).Abs() < CrashWindow:
+		case pod.Looping && now.Sub(pod.Crashed).Abs() < CrashWindow:
 			return fmt.Sprintf("its pod on %s keeps crashing", pod.Node)
 		default:
 			ready++
