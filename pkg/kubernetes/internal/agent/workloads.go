@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
@@ -108,6 +109,26 @@ func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
 		if !finished && pod.Metadata.DeletionTimestamp == "" {
 			w.Pods = append(w.Pods, pod.summary())
 		}
+	}
+	someAreReady := slices.ContainsFunc(w.Pods, func(p plan.Pod) bool { return p.Ready })
+	if w.Serves != "" && someAreReady {
+		w.Unserved = checkItems(ctx, get, w.Serves)
+	}
+	return nil
+}
+
+// checkItems fails unless a list has some.
+func checkItems(ctx context.Context, get getter, path string) error {
+	text, err := get(ctx, path)
+	if err != nil {
+		return err
+	}
+	var list struct{ Items []struct{} }
+	if err := json.Unmarshal(text, &list); err != nil {
+		return err
+	}
+	if len(list.Items) == 0 {
+		return fmt.Errorf("%s is empty", path)
 	}
 	return nil
 }

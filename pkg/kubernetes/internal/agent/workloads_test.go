@@ -32,7 +32,7 @@ func apiWith(suffix, response string, err error) getter {
 			return []byte(response), err
 		case strings.Contains(path, "/endpointslices"):
 			return []byte(`{"items": [{"endpoints": [{"conditions": {"ready": false}}, {"conditions": {"ready": true}}]}]}`), nil
-		case strings.Contains(path, "/pods"):
+		case strings.Contains(path, "/pods"), strings.HasSuffix(path, "/nodes"):
 			return []byte(pods(readyPod)), nil
 		}
 		return []byte(`{"metadata": {"generation": 2}, "status": {"observedGeneration": 2}}`), nil
@@ -64,6 +64,8 @@ func TestReadyMeansUsable(t *testing.T) {
 		{suffix: "kube-system/daemonsets/flannel", err: errNotFound, want: "flannel: it is not installed"},
 		{suffix: "corebox-local-path/deployments/local-path", err: errors.New("timeout"), want: "local-path: cannot read its state: timeout"},
 		{suffix: "deployments/metrics-server", response: `{"metadata": {"generation": 2}}`, want: "metrics-server: it is being rolled out"},
+		{suffix: "metrics.k8s.io/v1beta1/nodes", response: `{"items": []}`, want: "metrics-server: it does not serve"},
+		{suffix: "metrics.k8s.io/v1beta1/nodes", err: errors.New("503"), want: "metrics-server: it does not serve: 503"},
 		{suffix: "app=flannel", response: pods(readyPod, evictedPod, strandedPod, leavingPod)},
 		{suffix: "app=local-path", response: pods(strandedPod), want: "local-path: no pod is ready"},
 		{suffix: "app=local-path", response: pods(waitingPod), want: "local-path: its pod on up is not ready (CrashLoopBackOff)"},

@@ -17,12 +17,15 @@ type Workload struct {
 	Optional bool
 	// Parts are the API's paths of other objects, without which it counts as deleted.
 	Parts []string
+	// Serves is the API's path of a list that its pods provide, if there is one.
+	Serves string
 
-	Err     error // it could not be read
-	Deleted bool
-	Changed bool // its controller has not seen the last change yet
-	Nodes   int  // on how many a DaemonSet should run
-	Pods    []Pod
+	Err      error // it could not be read
+	Deleted  bool
+	Changed  bool // its controller has not seen the last change yet
+	Nodes    int  // on how many a DaemonSet should run
+	Pods     []Pod
+	Unserved error // why the API has no items of Serves
 }
 
 // A Pod is one of a Workload's that is neither terminating nor finished.
@@ -104,6 +107,7 @@ func (s Spec) Workloads() []Workload {
 			w.Namespace, w.Parts = "corebox-local-path", []string{"/apis/storage.k8s.io/v1/storageclasses/local-path"}
 		case MetricsServer:
 			w.Parts = []string{"/api/v1/namespaces/kube-system/services/metrics-server", "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.metrics.k8s.io"}
+			w.Serves = "/apis/metrics.k8s.io/v1beta1/nodes"
 		}
 		needed = append(needed, w)
 	}
@@ -174,6 +178,9 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 	wanted := min(w.Nodes, c.readyNodes())
 	if ready < wanted {
 		return fmt.Sprintf("it runs on %d of %d nodes", ready, wanted)
+	}
+	if w.Unserved != nil {
+		return "it does not serve: " + w.Unserved.Error()
 	}
 	return ""
 }
