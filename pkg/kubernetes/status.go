@@ -46,6 +46,7 @@ func (o Operator) Status(ctx context.Context) (Status, error) {
 	if c.Spec.ID == "" {
 		return Status{}, record.ErrNotEnabled
 	}
+	c = c.AsReported()
 	status := Status{Version: c.Spec.Version.String(), Addons: []string{}}
 	for _, addon := range c.Spec.Addons {
 		status.Addons = append(status.Addons, string(addon))

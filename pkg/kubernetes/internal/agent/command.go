@@ -35,6 +35,7 @@ func cause(complaint string) string {
 	lines := slices.DeleteFunc(strings.Split(complaint, "\n"), func(line string) bool {
 		return line == "" || strings.HasPrefix(line, "To see the stack trace") || strings.Contains(line, "[WARNING ") || strings.Contains(line, "If you know what you are doing")
 	})
+	lines = slices.Compact(lines) // kubectl repeats itself for each object
 	text := strings.Join(strings.Fields(strings.Join(lines[max(0, len(lines)-3):], " ")), " ")
 	text = regexp.MustCompile(`\b([a-z0-9]{6})\.[a-z0-9]{16}\b`).ReplaceAllString(text, "$1.[redacted]")
 	return strings.ToValidUTF8(text[max(0, len(text)-maxCause):], "")

@@ -12,3 +12,7 @@ func TestHasDefaultRoute(t *testing.T) {
 	require.False(t, hasDefaultRoute(local+"* 00000000 00000000 0001 0 0 0 00000000 0 0 0"))
 	require.True(t, hasDefaultRoute(local+"eth0 00000000 010200C0 0003 0 0 1024 00000000 0 0 0"))
 }
+
+func TestRepeatedComplaintIsReportedOnce(t *testing.T) {
+	require.Equal(t, "no such host", cause("no such host\nno such host\nno such host\n"))
+}

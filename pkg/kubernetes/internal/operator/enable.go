@@ -29,6 +29,8 @@ type Options struct {
 	Addons                     *[]string
 }
 
+const undoesEdits = "applying all add-ons again, which undoes edits to them"
+
 // Enable sets Kubernetes up, adopts a cluster of kubernetes.bu, or changes the options of one that is enabled.
 func (o Operator) Enable(ctx context.Context, options Options) error {
 	c, err := o.read(ctx)
@@ -75,6 +77,14 @@ func (o Operator) Enable(ctx context.Context, options Options) error {
 			*s = c.Spec
 		})
 	}
+	for _, addon := range stored.Addons {
+		if !c.Spec.Has(addon) {
+			o.Say("deleting the add-on " + string(addon))
+		}
+	}
+	if stored.ID != "" && !slices.Equal(stored.Addons, c.Spec.Addons) {
+		o.Say(undoesEdits)
+	}
 	if c.Spec.Adopted {
 		return o.adopt(ctx, saveSpec)
 	}
@@ -106,6 +116,7 @@ func (o Operator) restoreAndSettle(ctx context.Context) error {
 		return nil
 	}
 	o.Say(fmt.Sprint("installing what was deleted: ", c.MissingAddons()))
+	o.Say(undoesEdits)
 	restores := max(c.Spec.Restores, c.Progress.Restores) + 1 // a command of release 0.4.0 drops the spec's count
 	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Restores = restores }); err != nil {
 		return err

@@ -101,3 +101,21 @@ func TestNodeWithoutDefaultRouteDoesNotJoin(t *testing.T) {
 	c.Spec.Generation++
 	require.NoError(t, c.Stuck(c.Members[0]), "the operator may have added one since the report")
 }
+
+func TestRepeatedCommandLeavesTheStatusAlone(t *testing.T) {
+	c := running()
+	c.Spec.Generation++
+	require.True(t, c.AsReported().Done())
+	require.False(t, c.Done(), "the command itself waits")
+	c.Spec.Renewals++
+	require.False(t, c.AsReported().Done())
+}
+
+func TestFailedStepDoesNotHideTheNodesState(t *testing.T) {
+	c := running()
+	c.each("a", func(m *Member) {
+		m.Failure, m.Ready, m.NotReady = &Failure{Step: Pull, Error: "refused"}, false, "no Node"
+	})
+	state, _ := c.State(c.Members[0])
+	require.Equal(t, "cannot pull the images: refused; NotReady: no Node", state)
+}

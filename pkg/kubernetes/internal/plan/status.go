@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -16,6 +17,8 @@ func (c Cluster) State(m Member) (state string, done bool) {
 		return m.Obstacle(), false
 	case !m.Active:
 		return "corebox-kubernetes.service does not report", false
+	case m.Failure != nil && m.NotReady != "":
+		return m.Failure.String() + "; NotReady: " + m.NotReady, false
 	case m.Failure != nil:
 		return m.Failure.String(), false
 	case m.Step != "":
@@ -36,6 +39,16 @@ func (c Cluster) State(m Member) (state string, done bool) {
 		return "Ready, with " + m.Pressure, true
 	}
 	return "Ready", true
+}
+
+// AsReported returns the cluster as if all reports were newer than the operator's last command. That
+// command has to wait for new ones, but if it has changed nothing, the cluster is as ready as before.
+func (c Cluster) AsReported() Cluster {
+	c.Members = slices.Clone(c.Members)
+	for i := range c.Members {
+		c.Members[i].Generation = c.Spec.Generation
+	}
+	return c
 }
 
 func (c Cluster) isBehind(m Member) bool {
@@ -68,7 +81,7 @@ func (c Cluster) Unusable() []string {
 	case !someAreReady: // no pod can run, and the nodes say why
 		return nil
 	case leader.Workloads.Applied != c.Progress.Applied:
-		return []string{"the add-ons have just been installed"}
+		return []string{"the add-ons have just been installed, and are not checked yet"}
 	}
 	return leader.Workloads.Problems
 }
