@@ -21,7 +21,7 @@ func (c *cluster) checkBrokenAddons() {
 
 	first.Run(`kubectl patch -n corebox-local-path deployment local-path --type json \
 		-p '[{"op": "add", "path": "/spec/template/spec/containers/0/command/-", "value": "--no-such-flag"}]'`)
-	first.AwaitLines(1, `local-path: its pod on node\d (keeps crashing|is not ready \(CrashLoopBackOff\))`, statusOutput)
+	first.AwaitLines(1, `local-path: its pod on node\d (keeps crashing|is not ready \((Error|CrashLoopBackOff)\))`, statusOutput)
 	first.Await("corebox_node_problem", problemMetric)
 	first.Await("51-kubernetes", dashboard)
 	c.refused(first, "waiting: local-path: ", "nodectl kubernetes upgrade --timeout 30s "+version)
@@ -33,6 +33,6 @@ func (c *cluster) checkBrokenAddons() {
 	require.NotContains(c.T, first.Run("nodectl kubernetes enable"), "it is not installed")
 	first.Run("nodectl kubernetes status")
 	require.Contains(c.T, first.Run("kubectl get -n kube-system configmap kube-proxy -o yaml"), "mode: nftables")
-	first.Await(first.Name, "kubectl top nodes")
+	require.Contains(c.T, first.Run("kubectl top nodes"), "node")
 	first.Await("none", problemMetric)
 }

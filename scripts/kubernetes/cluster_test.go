@@ -54,7 +54,7 @@ func newCluster(t *testing.T, replicas int, routed bool) *cluster {
 }
 
 func (c *cluster) configure(n *lab.Node) {
-	c.Write(n.Dir+"/etc/docker/daemon.json", `{"insecure-registries": ["`+registryHost+`"]}`)
+	c.Write(n.Dir+"/etc/docker/daemon.json", `{"insecure-registries": ["`+registryHost+`", "`+otherRegistry+`"]}`)
 	c.Write(n.Dir+"/etc/corebox/noded.conf", "METRICS_LISTEN=127.0.0.1:9111\n")
 	// The disk and the cgroups are the host's.
 	c.Write(n.Dir+"/etc/default/kubelet", `KUBELET_EXTRA_ARGS="--eviction-hard=memory.available<1Mi --image-gc-high-threshold=100 --fail-cgroupv1=false"`+"\n")

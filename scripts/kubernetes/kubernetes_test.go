@@ -26,6 +26,7 @@ func TestKubernetesCluster(t *testing.T) {
 	c.Step("keys", c.checkKeys)
 	c.Step("StatefulSet", c.checkStatefulSet)
 	c.Step("mistakes", c.checkMistakes)
+	c.Step("other registry", c.checkOtherRegistry)
 	c.Step("deleted Node", c.checkDeletedNode)
 	c.Step("upgrade", c.checkUpgrade)
 	c.Step("certificates", c.checkCertificates)

@@ -10,7 +10,10 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -134,6 +137,16 @@ func (c *cluster) awaitShop() {
 	}
 }
 
+// checkOtherRegistry changes to one that does not listen at first. The upgrade then pulls from it.
+func (c *cluster) checkOtherRegistry() {
+	first := c.Nodes[0]
+	c.refused(first, "cannot find the images in the new registry", "nodectl kubernetes enable --timeout 20s --registry "+otherRegistry)
+	listener, err := net.Listen("tcp", otherRegistry)
+	c.Check(err)
+	c.Serve(listener, httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registryHost}))
+	first.Run("nodectl kubernetes enable")
+}
+
 func (c *cluster) checkUpgrade() {
 	first := c.Nodes[0]
 	c.offer(c.current)
@@ -225,13 +238,17 @@ func (c *cluster) checkPowerCut() {
 	c.awaitNotes()
 }
 
-// checkRemove takes the worker out, and has it join again by its label. It also drops an add-on.
+// checkRemove takes the worker out, and has it join again by its label once it has a default route. It also drops an add-on.
 func (c *cluster) checkRemove() {
 	first, worker := c.Nodes[0], c.Nodes[3]
 	c.T.Log(first.Run("nodectl kubernetes remove node4"))
 	c.refused(first, "not found", "kubectl get node node4")
 	c.awaitClean(worker)
+	worker.Run("ip route add 10.77.0.0/16 via 10.77.4.1; ip route delete default")
 	first.Run("nodectl label node4 kubernetes=worker")
+	first.Await("waiting for a default route", statusOutput)
+	c.refused(first, "node4 has no default route", "nodectl kubernetes enable --timeout 2m")
+	worker.Run("ip route add default via 10.77.4.1")
 	first.AwaitLines(len(c.Nodes), " Ready", "nodectl kubernetes status")
 	c.awaitNoToken()
 	c.awaitLedger()

@@ -27,10 +27,11 @@ import (
 )
 
 const (
-	registryHost = lab.Gateway + ":5000"
-	addonsDir    = "../../build/kubernetes-addons/"
-	testImage    = "busybox:test"
-	unusedImage  = "unused:test"
+	registryHost  = lab.Gateway + ":5000"
+	otherRegistry = lab.Gateway + ":5001"
+	addonsDir     = "../../build/kubernetes-addons/"
+	testImage     = "busybox:test"
+	unusedImage   = "unused:test"
 
 	// sources are the options with which `enable` uses the test's mirror and registry.
 	sources = " --mirror http://" + lab.Gateway + " --registry " + registryHost
