@@ -14,7 +14,7 @@ import (
 
 // The MiB that a node may use. docs/performance.md has the measurements, and the targets.
 const (
-	maxLoneNode  = 104
+	maxLoneNode  = 102
 	maxMember    = 135
 	maxContainer = 5
 )

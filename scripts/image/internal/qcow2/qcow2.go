@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	clusterBits = 17
+	clusterBits = 18
 	// ClusterSize is the unit of compression. A larger one compresses better, and makes each first read slower.
 	ClusterSize = 1 << clusterBits
 

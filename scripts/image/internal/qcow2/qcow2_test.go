@@ -3,10 +3,12 @@ package qcow2
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,8 +33,12 @@ func TestQEMUReadsChecksAndWritesTheImage(t *testing.T) {
 		_, err := raw.WriteAt(data, offset)
 		require.NoError(t, err)
 	}
-	frames, err := Compress(raw, end, 1)
+	const headSize, tailStart = 16 * ClusterSize, ClusterSize * tableEntries // the hole between them is too long to read
+	head, err := Compress(raw, headSize, 1)
 	require.NoError(t, err)
+	tail, err := Compress(io.NewSectionReader(raw, tailStart, end-tailStart), end-tailStart, 1)
+	require.NoError(t, err)
+	frames := slices.Concat(head, make([][]byte, tableEntries-len(head)), tail)
 	var image bytes.Buffer
 	require.Error(t, Write(&image, ClusterSize, frames))
 	require.NoError(t, Write(&image, 16<<30, frames))
