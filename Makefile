@@ -8,7 +8,8 @@ LDFLAGS := -w -buildid= -linkmode external -extldflags '-static -Wl,--build-id=n
            -X github.com/docker/compose/v5/internal.Version=$(shell awk '$$1 == "github.com/docker/compose/v5" { print $$2 }' go.mod) \
            -X github.com/corebox-os/corebox/pkg/version.Version=$(VERSION)
 # Only packages whose speed counts are compiled with inlining, which makes code larger: see docs/adr/0135-inlining.md.
-INLINED := std golang.org/x/... google.golang.org/... go.etcd.io/... github.com/klauspost/... github.com/cespare/... github.com/ulikunitz/... github.com/miekg/... \
+INLINED := std golang.org/x/... google.golang.org/... go.etcd.io/... \
+           $(patsubst %,github.com/%/...,klauspost cespare ulikunitz miekg vishvananda mdlayher opencontainers) \
            $(addprefix github.com/corebox-os/corebox/pkg/,kv/... rpc/... metrics/... update/payload/...)
 export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS) -gcflags=all=-l $(INLINED:%=-gcflags=%=)
 export CGO_ENABLED := 1
@@ -54,7 +55,7 @@ demo-update: needs-demo disk ## watch a node update itself, then reject a broken
 test: ## what CI runs: lint, vet, unit and script tests, a few VM boots; part=lint|unit|boot for one
 	@scripts/test $(part)
 
-test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm for one
+test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm|pairs for one
 	@scripts/test --resume $(or $(part),all)
 
 bench: needs disk ## benchmark tool startup, image sizes, a first boot and an idle node
