@@ -36,6 +36,26 @@ func extendedSlot(t *testing.T, version string) string {
 	return dir
 }
 
+func TestRepairDoesNotHideALostExtension(t *testing.T) {
+	r, dir, stable := guarded(t), extendedSlot(t, "1"), AddOptions{Schedule: on("stable")}
+	added, err := r.Add(t.Context(), dir, stable)
+	require.NoError(t, err)
+	image := filepath.Join(r.Dir, added.Files[0].Path())
+	require.NoError(t, os.Remove(image))
+	require.ErrorContains(t, r.Repair(), "cannot repair corebox-zfs.sysext.raw of 1: add the same image again")
+	require.ErrorContains(t, second(Verify(t.Context(), r.Dir, VerifyOptions{})), "corebox-zfs")
+	require.Error(t, second(r.Bundle("1", filepath.Join(t.TempDir(), "bundle"))))
+
+	require.NoError(t, second(r.Add(t.Context(), dir, stable)))
+	require.NoError(t, r.Repair())
+	require.Len(t, verified(t, r).Releases[0].Files, 1)
+
+	require.NoError(t, os.Remove(image))
+	require.NoError(t, r.Withdraw("1", "lost"))
+	require.NoError(t, r.Repair())
+	verified(t, r)
+}
+
 func TestExtensionsGoWithTheirRelease(t *testing.T) {
 	r := guarded(t)
 	stable := AddOptions{Schedule: on("stable")}

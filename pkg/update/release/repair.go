@@ -13,7 +13,7 @@ import (
 // Repair signs a repository anew, from what it still holds and what the keys have signed last. It
 // believes only metadata that the trusted keys have signed, and keeps every withdrawal in any of it.
 // Deltas and downloads that are lost are no longer listed. It fails, after doing what it can, if a
-// release that nodes are offered has lost its full payload.
+// release that nodes are offered has lost its full payload or an extension.
 func (r *Repository) Repair() error {
 	if err := r.checkKeyDirs(); err != nil {
 		return err
@@ -44,29 +44,28 @@ func (r *Repository) Repair() error {
 			return err
 		}
 		if len(lost) > 0 {
-			return fmt.Errorf("cannot repair the full payload of %s: add the same image again, or withdraw the release and run 'updatectl release repair' once more", strings.Join(lost, ", "))
+			return fmt.Errorf("cannot repair %s: add the same image again, or withdraw the release and run 'updatectl release repair' once more", strings.Join(lost, ", "))
 		}
 		return nil
 	})
 }
 
-// dropLost takes the lost deltas and downloads out of a manifest. It returns the names of the releases
-// that have lost their full payload, unless they are withdrawn: those count as pruned.
+// dropLost takes the lost deltas and downloads out of a manifest. It returns what else releases have
+// lost, unless they are withdrawn: those count as pruned.
 func (r *Repository) dropLost(m *manifest.Manifest) (lost []string, err error) {
 	for platform, release := range m.All() {
 		version := release.Image.Version
 		if _, pruned := m.FindPruned(platform, version); pruned {
 			continue
 		}
-		full, _ := release.Payload("")
-		hasFull := r.hasPayload(full)
-		if !hasFull && release.Withdrawn != "" {
+		essentials := r.lostEssentials(*release)
+		if len(essentials) > 0 && release.Withdrawn != "" {
 			m.Pruned = append(m.Pruned, manifest.Pruned{Platform: platform, Version: version, RootHash: release.Image.RootHash, Offered: release.FirstOffered()})
 			*release = withoutDeltas(*release)
 			continue
 		}
-		if !hasFull {
-			lost = append(lost, Name(platform, version))
+		for _, essential := range essentials {
+			lost = append(lost, essential+" of "+Name(platform, version))
 		}
 		release.Payloads = slices.DeleteFunc(release.Payloads, func(p manifest.Payload) bool {
 			isLost := p.From != "" && !r.hasPayload(p)
@@ -82,9 +81,22 @@ func (r *Repository) dropLost(m *manifest.Manifest) (lost []string, err error) {
 	return lost, nil
 }
 
+// lostEssentials names what nodes cannot do without. An extension stays listed, since the root names it.
+func (r *Repository) lostEssentials(release manifest.Release) (lost []string) {
+	if full, _ := release.Payload(""); !r.hasPayload(full) {
+		lost = append(lost, "the full payload")
+	}
+	for _, f := range release.Files {
+		if f.IsExtension() && !r.has(f.Path(), f.Size, f.SHA256) {
+			lost = append(lost, f.Name)
+		}
+	}
+	return lost
+}
+
 // dropLostFiles writes the checksums of the files that remain. publish signs them.
 func (r *Repository) dropLostFiles(release *manifest.Release) error {
-	isLost := func(f manifest.File) bool { return !r.has(f.Path(), f.Size, f.SHA256) }
+	isLost := func(f manifest.File) bool { return !f.IsExtension() && !r.has(f.Path(), f.Size, f.SHA256) }
 	if !slices.ContainsFunc(release.Files, isLost) {
 		return nil
 	}
