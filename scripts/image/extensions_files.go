@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -35,6 +34,9 @@ func (b *builder) fillExtension(s *base, system *root.Tree, e *extension) error 
 	if err := e.takeFiles(pool, sections); err != nil {
 		return err
 	}
+	if err := e.takeOwnFiles(system); err != nil {
+		return err
+	}
 	if err := b.addExtensionModules(s, e); err != nil {
 		return err
 	}
@@ -55,7 +57,7 @@ func (b *builder) fillExtension(s *base, system *root.Tree, e *extension) error 
 	return nil
 }
 
-// takeFiles adds those of the packages, and then those beside the list. A package without lines is taken whole.
+// takeFiles adds those of the packages. A package without lines is taken whole.
 func (e *extension) takeFiles(pool *base, sections []root.Section) error {
 	for _, section := range sections {
 		dir, err := pool.dir(section.Name)
@@ -73,10 +75,24 @@ func (e *extension) takeFiles(pool *base, sections []root.Section) error {
 		}
 		e.place(taken)
 	}
+	return nil
+}
+
+// takeOwnFiles adds those beside the list. Unlike a package's, none of them may be left out.
+func (e *extension) takeOwnFiles(system *root.Tree) error {
 	own := root.NewTree()
-	for _, top := range []string{"etc", "usr"} {
-		if err := own.CopyAll(top, e.source(top)); err != nil && !os.IsNotExist(err) {
-			return err
+	if err := own.CopyAll("", e.source("")); err != nil {
+		return err
+	}
+	for _, name := range own.Names() {
+		f, _ := own.Get(name)
+		to := placeOf(name)
+		switch {
+		case f.Mode.IsDir(), name == "packages", name == "modules":
+		case to == "":
+			return fmt.Errorf("a node would not get %s; see docs/extensions.md for what an extension can have", e.source(name))
+		case system.Has(strings.TrimPrefix(to, factoryDir)):
+			return fmt.Errorf("%s would replace a file of the image; use EXTRA= for that", e.source(name))
 		}
 	}
 	e.place(own)

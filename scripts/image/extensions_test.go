@@ -37,6 +37,27 @@ func TestExtensionOnlyAddsToUsr(t *testing.T) {
 	}, got)
 }
 
+func TestOwnFileIsNeverLeftOut(t *testing.T) {
+	t.Chdir(t.TempDir())
+	system := root.NewTree()
+	system.Text("usr/bin/curl", nil)
+	system.Text("etc/os-release", nil)
+	take := func(name, file string) (*root.Tree, error) {
+		e := &extension{Name: name, tree: root.NewTree()}
+		require.NoError(t, os.MkdirAll(filepath.Dir(e.source(file)), 0o755))
+		require.NoError(t, os.WriteFile(e.source(file), nil, 0o644))
+		require.NoError(t, os.WriteFile(e.source("packages"), nil, 0o644))
+		return e.tree, e.takeOwnFiles(system)
+	}
+	tree, err := take("good", "usr/sbin/tool")
+	require.NoError(t, err)
+	require.True(t, tree.Has("usr/bin/tool"))
+	for _, file := range []string{"usr/sbin/curl", "etc/os-release", "opt/x", "module", "usr/local/bin/x"} {
+		_, err := take(strings.ReplaceAll(file, "/", "-"), file)
+		require.ErrorContains(t, err, file)
+	}
+}
+
 func TestChoiceOfExtensions(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"iscsi", "zfs"} {
