@@ -108,7 +108,7 @@ func (x Extensions) Check() error {
 	return errors.Join(err, x.checkModules())
 }
 
-// Add takes names, and paths of images, which have a slash. It changes nothing but the store
+// Add takes names, and paths of images, which have a slash or a dot. It changes nothing but the store
 // unless it can get them all.
 func (x Extensions) Add(ctx context.Context, operands []string) error {
 	catalog, err := extension.ReadCatalog(os.DirFS(x.Root))
@@ -135,7 +135,7 @@ func (x Extensions) Add(ctx context.Context, operands []string) error {
 }
 
 func (x Extensions) obtainOperand(ctx context.Context, catalog extension.Catalog, operand string) (extension.Extension, error) {
-	if strings.Contains(operand, "/") {
+	if strings.ContainsAny(operand, "/.") {
 		return x.importImage(catalog, operand)
 	}
 	e, offered := catalog.Find(operand)
