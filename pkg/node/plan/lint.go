@@ -70,7 +70,7 @@ func (p *planner) lintLink(at position, name string, e change.Entry) {
 			p.Errorf(at, "unknown time zone %s; use a name such as Europe/Berlin", strings.TrimPrefix(target, zoneDir))
 		}
 	case strings.HasPrefix(name, unitDir) && path.Ext(path.Dir(name)) == ".wants":
-		if !isMask(e) && !isUpdater(unit) && !p.hasUnit(at, unit) {
+		if !isMask(e) && !isUpdater(unit) && !p.hasUnit(at, unit) && !p.mayGetFrom(extensionWith(unit)) {
 			p.warnAbsentUnit(at, unit)
 		}
 	}
@@ -105,7 +105,7 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 	case path.Dir(name) == "/etc/corebox/health.d":
 		p.lintHealthCheck(at, e.Data)
 	case path.Dir(name) == extensionsDir:
-		p.lintExtensions(at, e)
+		p.lintExtensions(at, name, e)
 	case name == kvdEnvFile:
 		p.lintKvdEnv(at, string(e.Data))
 	case name == "/etc/fstab":

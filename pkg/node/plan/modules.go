@@ -37,8 +37,15 @@ func (p *planner) lintModules(at position, e change.Entry) {
 	lines := strings.SplitN(string(e.Data), "\n", most+1)
 	for _, line := range lines[:min(len(lines), most)] {
 		name := strings.TrimSpace(line)
-		if name != "" && name[0] != '#' && name[0] != ';' && !hasModule(name) && !p.namesExtensions() {
-			p.Warnf(at, "the default image has no kernel module %.80s", name)
+		if name == "" || name[0] == '#' || name[0] == ';' || hasModule(name) {
+			continue
+		}
+		provider := "modules"
+		if name == "zfs" || name == "spl" {
+			provider = "zfs"
+		}
+		if !p.mayGetFrom(provider) {
+			p.Warnf(at, "the default image has no kernel module %.80s; the extension %s may have it", name, provider)
 		}
 	}
 }

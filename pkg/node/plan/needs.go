@@ -119,10 +119,17 @@ func absentUnitHint(name string) string {
 	case "wg-quick@":
 		return "use a .netdev file in /etc/systemd/network"
 	}
+	if provider := extensionWith(name); provider != "" {
+		return "the extension " + provider + " has it, but a config can enable it only with a link in a .wants directory"
+	}
 	return "give its contents, or remove it"
 }
 
 // warnAbsentUnit reports a unit that is enabled and does not exist. Ignition goes on too.
 func (p *planner) warnAbsentUnit(at position, name string) {
-	p.Warnf(at, "there is no unit %s; %s", name, absentUnitHint(name))
+	hint := absentUnitHint(name)
+	if provider := extensionWith(name); provider != "" && !p.mayGetFrom(provider) {
+		hint = nameExtensionHint(provider)
+	}
+	p.Warnf(at, "there is no unit %s; %s", name, hint)
 }

@@ -31,13 +31,22 @@ func (p *planner) lacks(at position, program string) bool {
 }
 
 func (p *planner) lintProgram(at position, program string) {
-	if !p.lacks(at, program) || p.namesExtensions() {
+	if !p.lacks(at, program) {
+		return
+	}
+	provider := extensionWith(program)
+	if p.mayGetFrom(provider) {
 		return
 	}
 	hint := "run it in a container, or add it to /opt/bin"
+	if provider != "" {
+		hint = nameExtensionHint(provider)
+	}
 	switch path.Base(program) {
 	case "agetty":
 		hint = "use /usr/bin/getty, which takes --autologin too"
+	case "wg-quick":
+		hint = "use a .netdev file in /etc/systemd/network"
 	case "podman":
 		hint = "use /usr/bin/docker, or a .container file"
 	}
@@ -83,7 +92,7 @@ func (p *planner) lintRequired(at position, unit string) {
 	checkable := slices.Contains([]string{".service", ".socket", ".timer", ".path", ".target"}, path.Ext(unit))
 	switch {
 	case !checkable || !unitName().MatchString(unit):
-	case !p.hasUnit(at, unit) && p.namesExtensions():
+	case !p.hasUnit(at, unit) && p.mayGetFrom(extensionWith(unit)):
 	case !p.hasUnit(at, unit):
 		p.Warnf(at, "requires %s, which neither the image nor the config defines", unit)
 	case isMask(p.lookup(at, unitDir+p.canonical(at, unit))):

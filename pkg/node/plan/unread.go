@@ -33,7 +33,7 @@ func unreadRules() []unreadRule {
 		{"/etc/rc.local /etc/rc.d /etc/init.d", "use a service unit"},
 		{"/etc/systemd/system-preset", "enable units in the config"},
 		{"/etc/yum.repos.d /etc/dnf /etc/apt /etc/rpm-ostreed.conf", "software runs in containers"},
-		{"/etc/flatcar/enabled-sysext.conf /etc/corebox/extensions /etc/corebox/extensions.conf", "name extensions in " + extensionsDir + "/*.conf"},
+		{"/etc/flatcar/enabled-sysext.conf /etc/corebox/extension.d /etc/corebox/extensions /etc/corebox/extensions.conf", "name extensions in " + extensionsDir + "/*.conf"},
 		{"/etc/iscsi /etc/lvm", "name the extension iscsi in " + extensionsDir + "/iscsi.conf"},
 		{"/var/lib/iptables /var/lib/ip6tables /etc/iptables /etc/nftables* /etc/sysconfig/nftables.conf /etc/sysconfig/ip*tables /etc/ufw /etc/firewalld /etc/hosts.allow /etc/hosts.deny",
 			"the firewall's rules are in /etc/corebox/firewall.conf"},
