@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -57,6 +58,9 @@ func (r *Repository) publish(s *state, keys signers, lifetime time.Duration, roo
 	site, err := r.siteChanges(s)
 	if err != nil {
 		return err
+	}
+	if len(roots) == 0 && !exists(filepath.Join(r.Dir, RootFile)) { // a lost copy, which takes no key to replace
+		roots = []file{{RootFile, s.rootData}}
 	}
 	c := change{files: slices.Concat(metadataFiles, roots, site)}
 	if signed.Targets == signed.Timestamp {

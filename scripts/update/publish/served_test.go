@@ -75,3 +75,21 @@ func TestOnlyACurrentAndWholeCopyPasses(t *testing.T) {
 	t.Setenv(keysVariable, contentOf(t, keys+"/renew.secret"))
 	require.ErrorContains(t, r.renew(), "it serves the metadata of")
 }
+
+func TestRenewReplacesLostCopies(t *testing.T) {
+	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
+	setChannel(t, serve(t, site), site, keys)
+	require.NoError(t, r.setUp())
+	lost := map[string]string{}
+	for _, name := range []string{"root.json", "install.sh", "index.html", "targets.pem"} {
+		file := filepath.Join(site, name)
+		lost[file] = contentOf(t, file)
+		require.NoError(t, os.Remove(file))
+	}
+
+	t.Setenv(keysVariable, contentOf(t, keys+"/renew.secret"))
+	require.NoError(t, r.renew())
+	for file, content := range lost {
+		require.Equal(t, content, contentOf(t, file))
+	}
+}
