@@ -103,9 +103,9 @@ func writeAll(t *testing.T, dir string, files map[string]string) {
 
 // An upstream has the modules, the vulnerability database and Debian's packages.
 type upstream struct {
-	t       *testing.T
-	dir     string
-	reports map[string][]string // entries of the database's index, by module
+	t        *testing.T
+	dir      string
+	database vulnerabilityDB
 }
 
 func (u upstream) release(name, version, body string) {
@@ -129,14 +129,24 @@ func (u upstream) release(name, version, body string) {
 }
 
 func (u upstream) report(id, name, function, introduced, fixed string) {
+	u.database.report(id, "example.com/"+name, function, introduced, fixed)
+}
+
+// A vulnerabilityDB is a directory in the format of Go's vulnerability database.
+type vulnerabilityDB struct {
+	t       *testing.T
+	dir     string
+	reports map[string][]string // entries of the index, by module
+}
+
+func (db vulnerabilityDB) report(id, module, function, introduced, fixed string) {
 	const modified = `"modified": "2000-01-01T00:00:00Z"`
-	module := "example.com/" + name
-	u.reports[module] = append(u.reports[module], fmt.Sprintf(`{"id": %q, %s, "fixed": %q}`, id, modified, fixed))
+	db.reports[module] = append(db.reports[module], fmt.Sprintf(`{"id": %q, %s, "fixed": %q}`, id, modified, fixed))
 	var index []string
-	for module, reports := range u.reports {
+	for module, reports := range db.reports {
 		index = append(index, fmt.Sprintf(`{"path": %q, "vulns": [%s]}`, module, strings.Join(reports, ",")))
 	}
-	writeAll(u.t, u.dir+"/db", map[string]string{
+	writeAll(db.t, db.dir, map[string]string{
 		"index/db.json": "{" + modified + "}", "index/modules.json": "[" + strings.Join(index, ",") + "]",
 		"ID/" + id + ".json": fmt.Sprintf(`{"id": %q, %s, "details": "Made up for a test.", "affected": [{"package": {"name": %q, "ecosystem": "Go"},
 			"ranges": [{"type": "SEMVER", "events": [{"introduced": %q}, {"fixed": %q}]}],
@@ -158,7 +168,8 @@ func succeeds(t *testing.T, script string) string {
 
 // newUpstream enters a checkout with a channel, which has no release yet.
 func newUpstream(t *testing.T) upstream {
-	u := upstream{t, t.TempDir(), map[string][]string{}}
+	dir := t.TempDir()
+	u := upstream{t, dir, vulnerabilityDB{t, dir + "/db", map[string][]string{}}}
 	self, err := os.Executable()
 	require.NoError(t, err)
 	corebox, err := filepath.Abs("../../../build/corebox")
