@@ -88,6 +88,9 @@ func TestSetUpAndRenew(t *testing.T) {
 	require.NoError(t, os.RemoveAll(keys+"/offline"))
 	t.Setenv("URL", "")
 	env := contentOf(t, keys+"/env") + "export AWS_ACCESS_KEY_ID=mine\n"
+	require.NoError(t, os.WriteFile(keys+"/env", []byte("mine"), 0o600))
+	fails(t, r.setUp(), "which this set-up did not write")
+	require.Equal(t, "mine", contentOf(t, keys+"/env"))
 	require.NoError(t, os.WriteFile(keys+"/env", []byte(env), 0o600))
 	require.NoError(t, r.setUp())
 	require.Equal(t, env, contentOf(t, keys+"/env"))
