@@ -176,5 +176,5 @@ func (f *goFixes) try(taken, next goUpdates) (goUpdates, error) {
 	if err := f.takeUpdates(next); err != nil {
 		return next, err
 	}
-	return next, f.command("go", "build", "-o", os.DevNull, ".")
+	return next, f.command("go", "build", "-ldflags=-s", "-o", os.DevNull, ".")
 }
