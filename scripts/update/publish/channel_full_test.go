@@ -135,7 +135,7 @@ func (w world) setUp() {
 		cd "$W/owner"; rm -f rootfs/publisher.json; echo 1.0.0 >VERSION; go get "$MODULE@`+vulnerableVersion+`"
 		COREBOX_RELEASE_PASSPHRASE_ROOT=offline make publisher URL=http://updates.test TO="$W/site" KEYS="$W/keys" PLATFORMS=x86-64/default
 		rm -r "$W/keys/offline"; mv "$W/keys/online" "$W/keys/away"
-		sed -i 's/"3d"/"0s"/; s/"10%.*"/""/' rootfs/publisher.json; commit 'Set up the channel'`, "Commit it")
+		sed -i 's/"3d"/"0s"/; s/"10%.*"/""/; s/"keep"/"extensions": ["network"], &/' rootfs/publisher.json; commit 'Set up the channel'`, "Commit it")
 }
 
 func (w world) interruptFirstJob() {
@@ -151,7 +151,7 @@ func (w world) checkDownloads() {
 	w.run(`find "$W/site" ! -perm -o=r ! -name .lock`, "^$") // a web server is another user
 	w.run(`cd "$W/site"; cat index.html; cd $(mktemp -d -p "$W"); ln -s "$W"/site/files/*/* .
 		openssl pkeyutl -verify -pubin -inkey "$W/site/targets.pem" -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`,
-		`(?s)Verified Successfully.*darwin-arm64\.tar\.gz: OK.*secure-boot\.raw\.zst: OK.*\.iso: OK.*\.spdx\.json: OK.*\.deb: OK.*glibc_.*linux_6\S*\.source\.tar: OK.*provenance\.json: OK`)
+		`(?s)Verified Successfully.*darwin-arm64\.tar\.gz: OK.*secure-boot\.raw\.zst: OK.*\.iso: OK.*\.spdx\.json: OK.*\.deb: OK.*glibc_.*linux_6\S*\.source\.tar: OK.*provenance\.json: OK.*wireguard_\S*\.source\.tar: OK`)
 }
 
 // installDebian gives the user a host without a compiler.
@@ -163,11 +163,12 @@ func (w world) installTools() {
 	w.run(`user '! command -v cc go git make; curl -fsSL http://updates.test/install.sh | sh'`, "installed corebox in /tmp/.local/bin")
 }
 
-// nodeConfig shortens the waits, and gives the site's name the address that `vm up --serve` has.
+// nodeConfig names an extension, shortens the waits, and gives the site's name the address that `vm up --serve` has.
 const nodeConfig = `#cloud-config
 write_files:
 - {path: /etc/hosts, append: true, content: "10.0.2.100 updates.test\n"}
 - {path: /etc/corebox/update.conf.d/soon.conf, content: "CHECK_INTERVAL=30s\nREBOOT_DELAY=0s\n"}
+- {path: /etc/corebox/extensions.d/mine.conf, content: network}
 `
 
 func (w world) bootNode() {
@@ -208,7 +209,7 @@ func (w world) rebuildFix() {
 
 func (w world) awaitFix() {
 	w.run(`user 'timeout 40m sh -c "until corebox vm ssh updatectl status 2>/dev/null | grep -q \"^running  *1.0.1.*good\"; do sleep 10; done" || true
-		corebox vm ssh "updatectl status; updatectl history"'`, `(?s)running +1\.0\.1.*from a delta`)
+		corebox vm ssh "updatectl status; updatectl history; wg --version"'`, `(?s)running +1\.0\.1.*from a delta.*wireguard-tools`)
 	w.checkNodeRuns(w.fixedVersion())
 	w.run(`user 'corebox vm destroy'`, "")
 }
