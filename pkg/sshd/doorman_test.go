@@ -13,7 +13,10 @@ import (
 	"testing"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/account"
 )
 
 // A gate is a doorman in this process, over a directory with the one user ops.
@@ -21,6 +24,7 @@ type gate struct {
 	*testing.T
 	root string
 	more []ssh.Signer // the keys that the client tries after the first
+	mute []string     // words that the log must not have
 }
 
 func (g gate) try(err error) {
@@ -106,6 +110,9 @@ func (g gate) expect(key ssh.Signer, transport ssh.Config, isAdmitted bool, word
 			g.Errorf("the log lacks %q:\n%s", word, log.String())
 		}
 	}
+	for _, word := range g.mute {
+		require.NotContains(g, log.String(), word)
+	}
 	return d.connection
 }
 
@@ -129,6 +136,46 @@ func TestEverySourceOfKeysIsStrict(t *testing.T) {
 			g.expect(key, ssh.Config{}, true)
 		}
 	}
+}
+
+func TestStrictModesEndAtTheHomeDirectoryOrAtTheTop(t *testing.T) {
+	g := newGate(t)
+	key := g.newKey()
+	g.write("etc/passwd", fmt.Sprintf("ops:x:%d:%d::%s/users/ops:/bin/sh\n", os.Getuid(), os.Getgid(), g.root))
+	g.write("users/ops/.ssh/authorized_keys", listing(key))
+	g.try(os.Chmod(g.root+"/users", 0o777))
+	s := g.expect(key, ssh.Config{}, true).server
+
+	elsewhere := newGate(t)
+	_, err := s.readStrictly(account.User{UID: uint32(os.Getuid())}, elsewhere.root+"/etc/passwd", 1<<20, true)
+	require.NoError(t, err)
+}
+
+func TestOnlyRefusalsThatAnOperatorCanActOnAreWarnedOf(t *testing.T) {
+	g := newGate(t)
+	key := g.newKey()
+	g.mute = []string{"refused a key that is listed", "ignored the file", "cannot look up a user"}
+	g.expect(key, ssh.Config{}, false)
+	g.expect(g.certify(key, g.newKey(), nil), ssh.Config{}, false, "refused a certificate")
+	g.write("etc/ssh/sshd_config", "TrustedUserCAKeys none\n")
+	ca := g.newKey()
+	g.write("none", listing(ca))
+	g.expect(g.certify(key, ca, nil), ssh.Config{}, false, "the CA is neither")
+	g.write("etc/passwd", "")
+	g.expect(key, ssh.Config{}, false)
+
+	g.mute = nil
+	g.try(os.Remove(g.root + "/etc/passwd"))
+	g.expect(key, ssh.Config{}, false, "cannot look up a user")
+}
+
+func TestAKeyCommandDoesNotOverruleALineThatRefuses(t *testing.T) {
+	g := newGate(t)
+	key := g.newKey()
+	g.write("home/.ssh/authorized_keys", `expiry-time="20200101" `+listing(key))
+	g.write("listed", listing(key))
+	g.write("etc/ssh/sshd_config", "AuthorizedKeysCommand /bin/cat "+g.root+"/listed\nAuthorizedKeysCommandUser ops\n")
+	g.expect(key, ssh.Config{}, false, "refused a key that is listed")
 }
 
 func TestRefusalNamesFileAndLine(t *testing.T) {
@@ -204,6 +251,10 @@ func TestTouchIsWaivedOnlyIfAllAgree(t *testing.T) {
 	}
 	g.write("etc/ssh/sshd_config", "PubkeyAuthOptions touch-required\n")
 	g.expect(token, ssh.Config{}, false)
+
+	g.write("etc/ssh/sshd_config", "")
+	g.write("home/.ssh/authorized_keys", "cert-authority "+listing(ca))
+	g.expect(g.certify(g.newKey(), ca, func(c *ssh.Certificate) { c.Extensions = map[string]string{noTouch: ""} }), ssh.Config{}, true)
 }
 
 func TestExcludedHostNameUnderUseDNS(t *testing.T) {

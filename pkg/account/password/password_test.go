@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/go-crypt/x/yescrypt"
+	"github.com/stretchr/testify/require"
 )
 
 func TestMatches(t *testing.T) {
@@ -25,6 +28,25 @@ func TestMatches(t *testing.T) {
 		if ok, err := Matches(hash, ""); ok || !errors.Is(err, ErrUnsupported) {
 			t.Errorf("Matches(%q) = %t, %v", hash, ok, err)
 		}
+	}
+}
+
+func TestALongerPasswordThanCryptTakesMatchesNothing(t *testing.T) {
+	for length, want := range map[int]bool{MaxLength: true, MaxLength + 1: false} {
+		word := strings.Repeat("x", length)
+		hash, err := yescrypt.Hash([]byte(word), []byte("$y$j9T$abcdefgh12345678"))
+		require.NoError(t, err)
+		matches, err := Matches(string(hash), word)
+		require.NoError(t, err)
+		require.Equal(t, want, matches, length)
+	}
+}
+
+func TestADamagedHashMatchesNothing(t *testing.T) {
+	for _, hash := range []string{"$y$", "$6$"} {
+		matches, err := Matches(hash, "")
+		require.Error(t, err, hash)
+		require.False(t, matches, hash)
 	}
 }
 

@@ -3,12 +3,16 @@ package authority
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/testing/kvtest"
 )
 
 // offline returns an enrollment of the node n2 that needs no store. The node has the key "key",
@@ -63,6 +67,47 @@ func TestWhoIsReadmitted(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}
+}
+
+func TestOnlyANodesOwnCertificateFromATrustedCACounts(t *testing.T) {
+	ca, foreign, key := get(pki.NewCA(nil)), get(pki.NewCA(nil)), get(pki.NewKey())
+	counts := func(issuer *pki.CA, change func(*pki.Subject)) bool {
+		e, subject := offline(""), pki.Subject{Name: "n2", Role: layout.Node, ID: "key", Host: "n2", Address: address(2)}
+		change(&subject)
+		e.s.trust.CAs, e.request.Certificate = pki.Encode(ca.Cert), get(issuer.Issue(subject, &key.PublicKey, time.Now(), time.Hour))
+		return e.certificate() != nil
+	}
+	require.True(t, counts(ca, func(*pki.Subject) {}))
+	require.False(t, counts(foreign, func(*pki.Subject) {}))
+	require.False(t, counts(ca, func(s *pki.Subject) { s.Host = "n3" }))
+	require.False(t, counts(ca, func(s *pki.Subject) { s.ID = "another key" }))
+	require.False(t, counts(ca, func(s *pki.Subject) { s.Address = netip.Addr{} }))
+}
+
+func TestAStoreThatIsDownAdmitsNobodyAndRefusesNobody(t *testing.T) {
+	store, e := kvtest.New(), offline(layout.Node)
+	store.Down = true
+	e.Store, e.request.Token = store.Client(), "a token"
+	require.ErrorIs(t, e.checkToken(t.Context()), kvtest.ErrDown)
+	require.ErrorIs(t, e.admit(t.Context()), kvtest.ErrDown)
+}
+
+func TestWhatATokenGivesANewNode(t *testing.T) {
+	admit := func(ticket Ticket) (*enrollment, error) {
+		e := offline("")
+		ticket.Uses, ticket.Expires = 1, time.Now().Add(time.Hour)
+		e.ticket, e.request.Rename, e.request.MachineID = &ticket, true, "0123456789abcdef"
+		e.s.settings = registry.Settings{MaxReplicas: 1, Reserved: map[string]registry.Reservation{"n1": registry.Lost}}
+		return e, e.admitNew()
+	}
+	e, err := admit(Ticket{WatchOnly: true, Labels: registry.Labels{"zone": "a"}})
+	require.NoError(t, err)
+	require.Equal(t, "n2", e.node.Name, "it is free")
+	require.Equal(t, registry.Labels{"zone": "a"}, e.node.Granted)
+	require.Contains(t, e.s.settings.Reserved, "n1", "a watcher does not replace a lost replica")
+
+	e, err = admit(Ticket{Labels: registry.Labels{"no label": "a"}})
+	require.Regexp(t, "^denied: ", result(e, err))
 }
 
 func TestWhoseKeyCounts(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
@@ -169,6 +170,19 @@ type recordingKV struct {
 func (kv *recordingKV) Txn(context.Context, *pb.TxnRequest, ...grpc.CallOption) (*pb.TxnResponse, error) {
 	kv.direct = true
 	return new(pb.TxnResponse), nil
+}
+
+func TestADeployerMayCompareItsKeysAndProbeButNotWriteTheSpecs(t *testing.T) {
+	f := newFleet(t, 0)
+	f.put(keys.Part("web", "other"), "part") // unlike CarryOut, this waits for the store
+	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store, Limits: limits()}
+	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: []byte(keys.Part("web", "x"))}, {Key: []byte(keys.Specs + "other")}},
+		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Specs), Value: []byte("probe")}}}},
+	})
+	require.NoError(t, err)
+	require.True(t, reply.Succeeded)
+	require.Empty(t, reply.Responses)
 }
 
 func TestWhichTransactionsADeployerRelays(t *testing.T) {

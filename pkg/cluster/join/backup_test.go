@@ -27,6 +27,7 @@ func TestWhichStoreARestoreTakes(t *testing.T) {
 		"nodes before they joined":         {[]snapshot.Range{store("b1", 1, 2, 20), first, store("b2", 1, 1, 90)}, false, "c1"},
 		"a busy node before it joined":     {[]snapshot.Range{store("b1", 1, 5000, 20), first}, false, "c1"},
 		"a restored cluster":               {[]snapshot.Range{first, restored, store("b2", 1, 1, 90)}, false, "c2"},
+		"one restored from an empty store": {[]snapshot.Range{first, store("c2", revisionBump, revisionBump+50, 70)}, false, "c2"},
 		"a clock was ahead before that":    {[]snapshot.Range{store("c1", 1, 900, 9999), restored}, false, ask},
 		"both claim the time":              {[]snapshot.Range{first, restored}, true, ask},
 		"two clusters, whatever the clock": {[]snapshot.Range{first, store("c3", 1, 20, 40)}, false, ask},

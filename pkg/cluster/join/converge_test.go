@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -70,6 +72,18 @@ func TestAnExpelledNodeGivesUpItsKeysEvenIfKvdDoesNotStop(t *testing.T) {
 	n.update(nil)
 	n.called("restart kvd")
 	n.fails(n.Init(n.ctx, Options{}, registry.Settings{}), "nodectl leave")
+}
+
+func TestANodesOwnStoreIsSetAsideUnlessItFoundsTheCluster(t *testing.T) {
+	n := newMember(t, asWatcher)
+	n.put(dataDir+"/db", "its own keys")
+	n.put(foundingFile, "")
+	require.NoError(t, n.converge(n.ctx, n.state()))
+	require.True(t, n.exists(dataDir+"/db"))
+
+	require.NoError(t, n.remove(foundingFile))
+	require.NoError(t, n.converge(n.ctx, n.state()))
+	n.keeps("before-join")
 }
 
 func TestKvdFollowsTheState(t *testing.T) {

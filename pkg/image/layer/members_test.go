@@ -55,6 +55,21 @@ func TestOnlyHarmlessDevicesAreUnpacked(t *testing.T) {
 	}
 }
 
+func TestAMemberMayTakeAllThatIsLeft(t *testing.T) {
+	for size, fits := range map[int64]bool{-1: false, 100: true, 101: false} {
+		_, err := spend(t.TempDir(), &tar.Header{Size: size}, 4096+100)
+		require.Equal(t, fits, err == nil, size)
+	}
+}
+
+func TestOddMembers(t *testing.T) {
+	dir := t.TempDir()
+	require.ErrorContains(t, Unpack(dir, member(t, tar.Header{Name: "etc/.wh.."}), 1<<20), "the whiteout names no file")
+	require.NoError(t, Unpack(dir, member(t, tar.Header{Name: "file", Devmajor: 8}), 1<<20), "only a device has device numbers")
+	require.FileExists(t, dir+"/file")
+	require.NoError(t, unpack(nil, dir, &tar.Header{Typeflag: tar.TypeXGlobalHeader, Name: ".wh.file"}, nil), "a global header is no whiteout")
+}
+
 func TestOwnerAndModeAreThoseOfTheArchive(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, Unpack(dir, member(t, tar.Header{Name: "tool", Mode: 0o4777, Uid: 1234, Gid: 1235, Uname: "root", Gname: "root"}), 1<<20))

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 )
 
@@ -239,6 +241,18 @@ func TestNobodyIsCheckedUntilEnabled(t *testing.T) {
 }
 
 // BenchmarkCheck asks for a key among a hundred ranges of a user among a thousand.
+func TestWhatNeedsNoPermission(t *testing.T) {
+	view := Load(true, 1, []*authpb.User{{Name: []byte("root"), Roles: []string{"root"}}, {Name: []byte("u")}}, nil).View()
+	require.NoError(t, view.Permit(Caller{"u", 1}, txnOf(new(etcdserverpb.RequestOp)), nil), "an empty operation")
+
+	// Root's revision does not count for a lease.
+	revoke := &request{LeaseRevoke: &etcdserverpb.LeaseRevokeRequest{ID: 7}}
+	require.NoError(t, view.Permit(Caller{Name: "root"}, revoke, func(int64) []string { return []string{"a"} }))
+
+	nameless := &request{AuthUserGet: new(etcdserverpb.AuthUserGetRequest)}
+	require.ErrorIs(t, view.Permit(Caller{}, nameless, nil), rpctypes.ErrGRPCUserEmpty)
+}
+
 func BenchmarkCheck(b *testing.B) {
 	var users []*authpb.User
 	for i := range 1000 {

@@ -5,7 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 func TestWhoMayProposeWhat(t *testing.T) {
@@ -125,4 +128,17 @@ func TestWhoMayUseTheReserve(t *testing.T) {
 			t.Errorf("%s is essential without a policy", name)
 		}
 	}
+}
+
+func TestRefusalsHaveTheirCodes(t *testing.T) {
+	p := &Policy{Admin: "root", Revoked: []string{"eve"}}
+	_, err := p.Rights(holder("eve", "root"))
+	require.Equal(t, codes.PermissionDenied, status.Code(err))
+	err = rightsOf(t, p, holder("alice", "root")).Propose(&pb.InternalRaftRequest{AuthEnable: new(pb.AuthEnableRequest)}, nil)
+	require.Equal(t, codes.FailedPrecondition, status.Code(err))
+}
+
+func TestTheFirstOfTwoRulesForAPrefixDecides(t *testing.T) {
+	p := &Policy{Admin: "root", Rules: []Rule{{Read: []string{"user"}}, {Prefix: "a"}, {Prefix: "a", Read: []string{"user"}}}}
+	require.True(t, rightsOf(t, p, holder("bob", "user")).Hides([]byte("a"), nil))
 }

@@ -20,6 +20,7 @@ func TestNetworkSecretsStayOutOfTheHeader(t *testing.T) {
 		"wg.netdev":          "[WireGuard]\n PrivateKey = hunter2\n",
 		"wg.netdev.d/a.conf": "[WireGuardPeer]\nPresharedKey=\\\nhunter2\n",
 		"modem.network":      "[MobileNetwork]\nPassword=hunter2\n",
+		"dir.network/file":   "",
 		"wg.secret":          "hunter2",
 	} {
 		dir[name] = &fstest.MapFile{Data: []byte(text)}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
@@ -61,6 +62,7 @@ func TestResealInTheRescueEntryIsForTheNormalOne(t *testing.T) {
 	refused(t, n.reboot(), "PCR 7")
 	n.Write("/proc/cmdline", "corebox.rescue")
 	require.NoError(t, Reseal(ResealOptions{RecoveryKey: key}))
+	require.False(t, n.Has(forecast.BootKeysFile), "a locked boot predicts nothing")
 	refused(t, n.reboot(), "PCR 12")
 
 	n.Remove("/proc/cmdline")
@@ -143,4 +145,19 @@ func TestLockedNodeIsReachableAndTakesItsClustersSeal(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, Accept(seal))
 	require.NoError(t, n.reboot())
+}
+
+func TestResealInTheRescueEntryInventsNoSecureBoot(t *testing.T) {
+	n := newNode(t, tpmtest.Start{})
+	n.Write("/proc/cmdline", "corebox.rescue")
+	require.NoError(t, Reseal(ResealOptions{}))
+	require.False(t, n.status().SecureBoot)
+}
+
+func TestNoAnnouncementCountsWithoutTheTPMsClock(t *testing.T) {
+	n := newNode(t, tpmtest.Start{})
+	require.NoError(t, ExpectFirmwareChange())
+	require.True(t, isAnnounced(n.volume()))
+	openTPM = func() (tpm.TPM, error) { return tpm.TPM{}, tpm.ErrNone }
+	require.False(t, isAnnounced(n.volume()))
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 )
 
@@ -141,4 +142,10 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: %v", options, err)
 		}
 	}
+}
+
+func TestAnEmptyHostInPermitListenIsNoWildcard(t *testing.T) {
+	r := Rights{Forwarding: true, Listen: []string{":80"}}
+	require.True(t, r.MayListen("", "80"))
+	require.False(t, r.MayListen("localhost", "80"))
 }

@@ -129,6 +129,10 @@ func TestISCSIStaysWhileItHasSessions(t *testing.T) {
 	require.NoError(t, n.Remove([]string{"iscsi", "zfs"}))
 	require.Equal(t, "iscsi:in-use zfs:available", n.states())
 	require.Equal(t, "stop -- zfs.service", n.jobs[len(n.jobs)-1])
+
+	n.write(n.path(extension.ConfigDir, "group.conf"), "iscsi")
+	n.write(n.node().extensionStore().Path(n.catalog[0]), "iscsi9")
+	require.ErrorIs(t, n.Link(), extension.ErrDamaged, "one that the node names is checked, in use or not")
 }
 
 func TestUnverifiedImageIsNoExtension(t *testing.T) {
@@ -201,6 +205,13 @@ func TestUpdateWaitsForItsExtensions(t *testing.T) {
 	kept, err := filepath.Glob(string(store) + "/*")
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{store.Path(n.catalog[1]), store.Path(third)}, kept)
+
+	added := n.publish("network", "1")
+	require.NoError(t, a.stockExtensions(t.Context(), []string{"network"}, extension.Catalog{added}))
+	require.NoError(t, os.Remove(n.served(0, added)))
+	require.NoError(t, os.Remove(n.served(1, added)))
+	require.NoError(t, a.stockExtensions(t.Context(), []string{"network"}, extension.Catalog{added}), "the store has it")
+	require.NoError(t, store.Check(added))
 }
 
 func TestCheckNoticesAModuleThatCannotBeLoaded(t *testing.T) {
@@ -227,6 +238,7 @@ func TestProvideModule(t *testing.T) {
 	}
 	other, own := extension.ModuleSignature{Trailer: []byte("+other")}, extension.ModuleSignature{Digest: sha256.Sum256([]byte("module"))}
 	require.ErrorContains(t, provideModule(from, to, []extension.ModuleSignature{other, own}), "no signature")
+	require.Equal(t, "module", provided())
 	own.Trailer = []byte("+own")
 	require.NoError(t, provideModule(from, to, []extension.ModuleSignature{other, own}))
 	require.Equal(t, "module+own", provided())

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/account"
 )
 
@@ -318,5 +320,25 @@ func TestALimitedCallerIsNotUnrestricted(t *testing.T) {
 		if !policy.Knows(caller("ops")) || policy.Knows(caller("www")) || policy.IsUnrestricted(caller("ops")) {
 			t.Errorf("%s: ops is unknown or unrestricted, or www is known", rule)
 		}
+	}
+}
+
+func TestAnUnreadableFileAdmitsOnlyRoot(t *testing.T) {
+	p := load("ALL ALL=(ALL) NOPASSWD: ALL\n")
+	p.unreadable = fs.ErrPermission
+	require.ErrorIs(t, p.Validate(caller("ops")), fs.ErrPermission)
+	require.NoError(t, p.Validate(caller("root")))
+}
+
+func TestAnAliasThatHasOnlyItselfListsNobody(t *testing.T) {
+	p := load("User_Alias ADMINS = ADMINS\n")
+	require.Equal(t, unlisted, p.judge(userAlias, []member{{name: "ADMINS"}}, func(member) bool { return false }))
+}
+
+func TestARuleWithTargetsIsAskedAboutTheImpliedOne(t *testing.T) {
+	root := person("root")
+	r := Request{Caller: caller("ops"), Target: person("ops"), implied: &root}
+	for name, want := range map[string]bool{"root": true, "ops": false} {
+		require.Equal(t, want, load("").allowsTarget(&runas{users: []member{{name: name}}}, r, "root"), name)
 	}
 }

@@ -1,5 +1,5 @@
 // Package kvtest is a store in memory, for tests of decisions that have to be quick and deterministic.
-// It has keys, leases that never expire, and transactions that compare the revisions of changes.
+// It has keys, leases that never expire, and transactions that compare revisions.
 // Tests of anything else start a real kvd.
 package kvtest
 
@@ -65,6 +65,25 @@ func (s *Store) find(start, end []byte) (found []*mvccpb.KeyValue) {
 	return found
 }
 
+func (s *Store) compare(c *pb.Compare) (holds, supported bool) {
+	switch {
+	case c.Target == pb.Compare_MOD && c.Result == pb.Compare_EQUAL:
+		return s.Keys[string(c.Key)].GetModRevision() == c.GetModRevision(), true
+	case c.Target == pb.Compare_CREATE && c.Result == pb.Compare_LESS:
+		isLater := func(kv *mvccpb.KeyValue) bool { return kv.CreateRevision >= c.GetCreateRevision() }
+		return !slices.ContainsFunc(s.find(c.Key, c.RangeEnd), isLater), true
+	}
+	return false, false
+}
+
+func (s *Store) deleteRange(r *pb.DeleteRangeRequest) *pb.DeleteRangeResponse {
+	found := s.find(r.Key, r.RangeEnd)
+	for _, kv := range found {
+		delete(s.Keys, string(kv.Key))
+	}
+	return &pb.DeleteRangeResponse{Deleted: int64(len(found))}
+}
+
 type keys struct {
 	pb.KVClient
 	s *Store
@@ -77,16 +96,24 @@ func (k keys) Range(_ context.Context, r *pb.RangeRequest, _ ...grpc.CallOption)
 	return &pb.RangeResponse{Kvs: k.s.find(r.Key, r.RangeEnd)}, nil
 }
 
+func (k keys) DeleteRange(_ context.Context, r *pb.DeleteRangeRequest, _ ...grpc.CallOption) (*pb.DeleteRangeResponse, error) {
+	if k.s.Down {
+		return nil, ErrDown
+	}
+	return k.s.deleteRange(r), nil
+}
+
 func (k keys) Txn(_ context.Context, r *pb.TxnRequest, _ ...grpc.CallOption) (*pb.TxnResponse, error) {
 	if k.s.Down {
 		return nil, ErrDown
 	}
 	response := &pb.TxnResponse{Header: &pb.ResponseHeader{Revision: k.s.revision}}
 	for _, c := range r.Compare {
-		if c.Target != pb.Compare_MOD || c.Result != pb.Compare_EQUAL || len(r.Failure) > 0 {
+		holds, supported := k.s.compare(c)
+		if !supported || len(r.Failure) > 0 {
 			return nil, errors.ErrUnsupported
 		}
-		if k.s.Keys[string(c.Key)].GetModRevision() != c.GetModRevision() {
+		if !holds {
 			return response, nil
 		}
 	}
@@ -97,9 +124,7 @@ func (k keys) Txn(_ context.Context, r *pb.TxnRequest, _ ...grpc.CallOption) (*p
 		case *pb.RequestOp_RequestPut:
 			k.s.Put(string(op.RequestPut.Key), string(op.RequestPut.Value), op.RequestPut.Lease)
 		case *pb.RequestOp_RequestDeleteRange:
-			for _, kv := range k.s.find(op.RequestDeleteRange.Key, op.RequestDeleteRange.RangeEnd) {
-				delete(k.s.Keys, string(kv.Key))
-			}
+			result.Response = &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: k.s.deleteRange(op.RequestDeleteRange)}
 		case *pb.RequestOp_RequestRange:
 			result.Response = &pb.ResponseOp_ResponseRange{ResponseRange: &pb.RangeResponse{Kvs: k.s.find(op.RequestRange.Key, op.RequestRange.RangeEnd)}}
 		default:

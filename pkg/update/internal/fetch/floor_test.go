@@ -135,3 +135,14 @@ func TestMetadataStoredWithGzip(t *testing.T) {
 		_, _ = w.Write([]byte("this is not compressed"))
 	})
 }
+
+// The cached roots are followed to the last, also if a mirror no longer serves them.
+func TestAMirrorCannotHideALaterRoot(t *testing.T) {
+	r, node := clone(t, template), newNode(t)
+	require.NoError(t, r.Refresh(release.RefreshOptions{Root: true}))
+	stolen := clone(t, r)
+	require.NoError(t, r.Rotate([]string{"timestamp"}, release.Quorum{}))
+	sees(t, 0, node, files(r))
+	require.NoError(t, os.Remove(stolen.Dir+"/"+fetch.MetadataFile("root", 2)))
+	rejects(t, "not signed by enough", node, files(stolen))
+}

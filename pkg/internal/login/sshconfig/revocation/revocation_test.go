@@ -2,12 +2,15 @@ package revocation
 
 import (
 	"fmt"
+	"math"
+	"math/big"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
@@ -74,4 +77,13 @@ func FuzzParse(f *testing.F) {
 			t.Error("a list is accepted with something unknown at its end")
 		}
 	})
+}
+
+func TestABitmapRevokesNoSerialOutsideOfIt(t *testing.T) {
+	revokes := func(first, serial uint64) bool {
+		return authority{bitmaps: []bitmap{{first, big.NewInt(0b11)}}}.revokes(&ssh.Certificate{Serial: serial})
+	}
+	require.True(t, revokes(1, 2))
+	require.False(t, revokes(1, math.MaxUint64))
+	require.False(t, revokes(math.MaxUint64, 0))
 }
