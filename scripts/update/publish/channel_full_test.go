@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"debug/buildinfo"
 	"flag"
 	"fmt"
 	"io"
@@ -180,10 +179,8 @@ func (w world) bootNode() {
 
 // checkNodeRuns reads the build information of the program that the node's updater runs.
 func (w world) checkNodeRuns(moduleVersion string) {
-	w.run(`user 'corebox vm ssh "sudo cat /proc/\$(systemctl show -P MainPID updated)/exe"' >"$W/program"`, "")
-	info, err := buildinfo.ReadFile(w.dir + "/program")
-	require.NoError(w.t, err)
-	require.Contains(w.t, info.String(), "\t"+vulnerableModule+"\t"+moduleVersion+"\t")
+	w.run(`user 'corebox vm ssh "sudo grep -a ^dep.`+vulnerableModule+` /proc/\$(systemctl show -P MainPID updated)/exe"'`,
+		`(?m)^dep\t`+regexp.QuoteMeta(vulnerableModule+"\t"+moduleVersion+"\t"))
 }
 
 // fixedVersion is the module's in this checkout, which is not the owner's.
