@@ -3,6 +3,7 @@ package firewall
 import (
 	"encoding/binary"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +31,9 @@ type wire struct {
 
 func newWire(t *testing.T) *wire {
 	newThreadHost(t)
+	for _, name := range []string{"all", "default"} { // the host's setting is inherited, and no sender has a route here
+		require.NoError(t, os.WriteFile("/proc/sys/net/ipv4/conf/"+name+"/rp_filter", []byte("0"), 0o644))
+	}
 	w := &wire{t: t}
 	require.NoError(t, netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "peer"}))
 	var err error
