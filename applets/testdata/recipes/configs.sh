@@ -25,7 +25,7 @@ grep '^nodectl ' 'cluster/From the first-boot config.2' >block
 token=$(. ./block)
 sed "s/cbx1\.AAAA\.\.\./$token/" 'cluster/From the first-boot config.1' | nodectl config check --strict -
 
-silent updated --check-config 'updates/Set up.2'
+silent updated --check-config 'updates/Set up.1'
 silent updated --check-config 'updateserver/Run it.2'
 boxd --validate --config-file 'containers/Daemon configuration.1'
 

@@ -24,13 +24,6 @@ eventually() {
 	cat out; exit 1
 }
 
-(
-	mkdir short && cd short
-	export HOME=$PWD
-	run 'updates/Set up.1'
-	updatectl release verify --metadata-only repository
-)
-
 run 'releases/Quick start.1' 's/^(build.corebox updateserver).*/\1 \&/'
 eventually curl -fsS http://updates.example.com:8080/metadata/timestamp.json
 kill $!
