@@ -97,7 +97,7 @@ func TestDefaults(t *testing.T) {
 	})
 	t.Run("directories", func(t *testing.T) {
 		n.in(t).prints("stat -c %a /; head -c 4 /etc/localtime", "755\nTZif",
-			"sudo touch /media/new /var/lock/new /etc/sysctl.d/new.conf; ls /var/media", "new",
+			"sudo touch /media/new /var/lock/new /etc/sysctl.d/new.conf /usr/libexec/kubernetes/new; ls /var/media", "new",
 			"echo vm.swappiness=7 | sudo tee -a /etc/sysctl.conf", "vm.swappiness=7")
 	})
 	t.Run("modules", func(t *testing.T) {
