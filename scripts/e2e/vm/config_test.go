@@ -123,7 +123,8 @@ func TestConfigSamples(t *testing.T) {
 }
 
 // TestConfigRefusedThenInstalled boots the bad samples from a config-2 drive. That node then
-// installs another disk with a good config.
+// installs another disk with a good config. The VM boots from that one, with its own STATE,
+// although the first disk has the same slot.
 func TestConfigRefusedThenInstalled(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -141,16 +142,20 @@ func TestConfigRefusedThenInstalled(t *testing.T) {
 		expectAll(t, screen, `(?s)This node is not provisioned.*:3:1: packages.*:6:7: passwd.users.0.ssh_authorised_keys.*:14:9: storage.files.1.path`)
 	}
 
+	expectAll(t, n.run("! sudo install --disk /dev/vda --erase --confirm vda"), "this node is running from it")
+	expectAll(t, n.run("! sudo install --disk /dev/vdb"), "it holds ext4.*pass --erase --confirm vdb")
 	const config = `#cloud-config
 hostname: installed
 timezone: US/Hawaii
 coreos: {units: [{name: 10-static.network, content: "[Match]\nName=e*\n[Network]\nAddress=10.0.2.15/23"}]}`
-	n.pipe([]byte(config), "sudo corebox install --disk /dev/vdb --erase --confirm vdb --config - --ssh-key '"+sampleKey+"'")
+	output := n.pipe([]byte(config), "echo first > note; sync; sudo corebox install --disk /dev/vdb --erase --confirm vdb --config - --ssh-key '"+sampleKey+"'")
+	expectAll(t, string(output), "/dev/vdb now holds corebox ")
 	n.PowerCut()
 	writeConfig(t, dir+"/drive.iso", strings.Repeat("\x00", 1<<20))
 	n.powerOn()
 	n.up()
-	n.prints(settled, "", `hostname; date +%z; ip -br addr | grep -o '10\.[^ ]*'; cat .ssh/authorized_keys`, "installed\n-1000\n10.0.2.15/23\n"+sampleKey)
+	n.prints(settled, "", `hostname; date +%z; ip -br addr | grep -o '10\.[^ ]*'; cat .ssh/authorized_keys`, "installed\n-1000\n10.0.2.15/23\n"+sampleKey,
+		"test ! -e note && findmnt -no SOURCE /var; ls /sys/block/dm-0/slaves", "/dev/vdb6\nvdb2\nvdb3")
 	// A new store may use the reserved space: ext4 links only within one quota project.
 	n.run("sudo sh -ec 'systemctl stop kvd; cd /var/lib; mv kvd kvd.old; systemctl start kvd; ln kvd/db corebox/db; : > other; ! ln other corebox/other'")
 }
