@@ -5,17 +5,13 @@ package vm_test
 import (
 	"fmt"
 	"strings"
-	"testing"
-
-	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestGroups rolls configs out under real systemd, on a cluster of one.
-func TestGroups(t *testing.T) {
-	t.Parallel()
-	n := boot(t, vm.Config{Secrets: map[string]string{"corebox.config": butaneHeader + "storage: {files: [{path: /etc/own, contents: {inline: own}}]}"}})
-	n.container()
-	n.run("docker rm -f web; sudo nodectl init --label role=web")
+// groups rolls configs out under real systemd. The node has the label role=web, the container web, and
+// /etc/own from its own config.
+func (n *node) groups() {
+	t := n.t
+	n.run("docker rm -f web")
 	set := func(command, more, options string, want ...string) {
 		t.Helper()
 		quadlet := "[Container]\nImage=web\nExec=/busybox " + command + "\nPublishPort=8080:80\nStopTimeout=0\n[Install]\nWantedBy=multi-user.target\n"
