@@ -19,16 +19,12 @@ func configISO(t *testing.T, config string) string {
 	return iso
 }
 
-// TestConfigProductionOVA boots the production appliance on the hardware that it declares,
-// with a config CD, and logs in on the console with the config's password.
+// TestConfigProductionOVA boots the production image on the hardware that the appliance declares,
+// with a config CD, and logs in on the console with the config's password. TestImageFormats reads its disk.
 func TestConfigProductionOVA(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	image := exec.Command("go", "run", "./scripts/image", "-out", dir, "-formats", "raw,ova")
-	image.Dir = "../../.."
-	command(t, image)
-	command(t, exec.Command("tar", "-C", dir, "-xf", dir+"/corebox.ova"))
-	command(t, exec.Command("qemu-img", "convert", "-f", "vmdk", "-O", "raw", dir+"/corebox.vmdk", dir+"/disk"))
+	command(t, exec.Command("tar", "-C", dir, "-xf", builtImage(t, "corebox.ova"), "corebox.ovf"))
 	var ovf struct {
 		Items []struct {
 			ResourceType, VirtualQuantity int
@@ -40,7 +36,7 @@ func TestConfigProductionOVA(t *testing.T) {
 	}
 	hash := command(t, exec.Command("openssl", "passwd", "-6", "open sesame"))
 	iso := configISO(t, writeConfig(t, dir+"/config", butaneHeader+"passwd:\n  users:\n    - name: core\n      password_hash: "+hash))
-	config := vm.Config{Image: dir + "/disk", Accel: "tcg,thread=single", Args: []string{"-cdrom", iso}}
+	config := vm.Config{Image: productionImage(t), DiskSize: "16G", Accel: "tcg,thread=single", Args: []string{"-cdrom", iso}}
 	for _, item := range ovf.Items {
 		const processor, memory, ethernet, controller = 3, 4, 10, 20 // CIM resource types
 		switch item.ResourceType {

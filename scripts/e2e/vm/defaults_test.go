@@ -77,7 +77,7 @@ func TestDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	config := writeConfig(t, filepath.Join(dir, "node.bu"), fmt.Sprintf(extensionConfig, base64.StdEncoding.EncodeToString(extension)))
-	n := boot(t, vm.Config{Args: slices.Concat(fwCfg(config), []string{
+	n := boot(t, vm.Config{NICModel: "e1000e", Args: slices.Concat(fwCfg(config), []string{
 		"-device", "virtio-scsi-pci",
 		"-drive", "if=none,id=scsi,format=raw,file=" + dir + "/scsi",
 		"-device", "scsi-hd,drive=scsi,vendor=Google,product=PersistentDisk,serial=data,device_id=data",
@@ -118,4 +118,5 @@ func TestDefaults(t *testing.T) {
 		n.powerCycle()
 		n.prints(settled, "", greeted, "hello", "head -c 4 /etc/localtime", "TZif", "ls /media; sysctl -n vm.swappiness", "new\n7")
 	})
+	t.Run("host's clock", func(t *testing.T) { n.in(t).followsHostClock() })
 }

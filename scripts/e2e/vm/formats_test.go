@@ -11,8 +11,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/corebox-os/corebox/scripts/vm"
 )
 
 // readVMDK uses libvmdk, because 7-Zip takes no compressed VMDK of qemu-img's.
@@ -23,7 +21,7 @@ disk.open_extent_data_files()
 while data := disk.read(1 << 20): sys.stdout.buffer.write(data)`
 
 // TestImageFormats reads each image of `make image` with a program that has not written it. All hold
-// the raw disk and then zeros, so one boot stands for all. TestLibvirt boots the qcow2.
+// the raw disk and then zeros, as does the grown disk that TestPlatformBIOS boots. TestLibvirt boots the qcow2.
 func TestImageFormats(t *testing.T) {
 	t.Parallel()
 	const sevenZip = `"$(command -v 7zz || echo 7z)" e -so `
@@ -44,16 +42,19 @@ func TestImageFormats(t *testing.T) {
 		command(t, exec.Command("qemu-img", "check", build+"/corebox.qcow2"))
 		command(t, exec.Command("qemu-img", "compare", "-f", "qcow2", "-F", "raw", build+"/corebox.qcow2", build+"/corebox.raw"))
 	})
-	t.Run("boot", func(t *testing.T) {
-		disk := filepath.Join(t.TempDir(), "disk")
-		store := exec.Command("dd", "of="+disk, "bs=1M", "iflag=fullblock", "conv=sparse")
-		store.Stdin = readImage(t, readVHD)
-		command(t, store)
-		n := boot(t, vm.Config{Image: disk, BIOS: true, NICModel: "e1000e"})
-		// The backup of the partition table was where the raw disk ends.
-		expectAll(t, n.run("lsblk -bnro SIZE /dev/vda6"), `^10\d{8}$`)
-		n.followsHostClock()
-	})
+}
+
+// builtImage returns the path of an image of `make image DEV=-dev`, unless a later `make disk` has outdated it.
+func builtImage(t *testing.T, name string) string {
+	t.Helper()
+	const hint = "run 'make image DEV=-dev'"
+	path := filepath.Join(build, name)
+	image, err := os.Stat(path)
+	require.NoError(t, err, hint)
+	slot, err := os.Stat(filepath.Join(build, "slot/made"))
+	require.NoError(t, err, hint)
+	require.False(t, image.ModTime().Before(slot.ModTime()), "%s is outdated; %s", path, hint)
+	return path
 }
 
 // readImage returns the output of a script that runs in the build directory. Its $0 is an empty directory.
@@ -84,23 +85,4 @@ func requireSameDisk(t *testing.T, disk io.Reader, gibibytes int64) {
 	}
 	_, err = disk.Read(got)
 	require.ErrorIs(t, err, io.EOF)
-}
-
-// followsHostClock has the PTP clock of the network card stand for Azure's. The VM does not claim to
-// be on Azure, because it has no mock of Azure's services.
-func (n *node) followsHostClock() {
-	n.t.Helper()
-	n.eventually(`cd /run/systemd
-mkdir -p system/corebox-host-clock.socket.d timesyncd.conf.d
-printf '[Unit]\nConditionFirmware=\n' >system/corebox-host-clock.socket.d/test.conf
-printf '[Time]\nFallbackNTP=127.0.0.123\n' >timesyncd.conf.d/test.conf
-ln -sf ptp0 /dev/ptp_hyperv
-systemctl daemon-reload
-systemctl start corebox-host-clock.socket
-date +%s >/run/before
-date -s @$(($(date +%s) + 864000))
-systemctl restart systemd-timesyncd`, "")
-	n.eventually(`journalctl -o cat -u corebox-host-clock -u systemd-timesyncd
-test $(date +%s) -lt $(($(cat /run/before) + 86400))`, `Contacted time server 127\.0\.0\.123`)
-	n.eventually("systemctl show -P ActiveState corebox-host-clock.service", "^inactive$")
 }

@@ -16,7 +16,7 @@ func TestTimestamp(t *testing.T) {
 	require.Zero(t, timestamp(time.Date(2036, 2, 7, 6, 28, 16, 0, time.UTC)))
 }
 
-// TestImageFormats of scripts/e2e/vm has systemd-timesyncd for a client, and a real PTP clock.
+// TestDefaults of scripts/e2e/vm has systemd-timesyncd for a client, and a real PTP clock.
 func TestOnlyARequestWithAReadableClockIsAnswered(t *testing.T) {
 	server, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	require.NoError(t, err)
