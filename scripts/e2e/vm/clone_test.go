@@ -69,6 +69,7 @@ func TestLiveISOAloneInTheBootOrder(t *testing.T) {
 	n.expect("the firmware was told to boot it, and has started this medium again")
 	const clientID = "until sudo grep -h CLIENTID /run/systemd/netif/leases/* 2>/dev/null; do sleep 1; done"
 	n.awaitLogin()
+	n.prints("grep -c '^/dev/[sv]' /proc/mounts || true", "0") // the stick can be pulled out
 	live := n.run(clientID)
 	expectAll(t, live, `525400123456$`) // the card's address
 	n.PowerCut()

@@ -179,7 +179,7 @@ func TestExtensions(t *testing.T) {
 // goes on without the medium.
 func TestExtensionsFromISO(t *testing.T) {
 	t.Parallel()
-	const config = "#cloud-config\npackages: [open-iscsi]\nruncmd: ['iscsiadm --version >/run/said']\n"
+	const config = liveConfig + "packages: [open-iscsi]\nruncmd: ['iscsiadm --version >/run/said']\n"
 	dir := t.TempDir()
 	builder := exec.Command("go", "run", "./scripts/image", "-dev", "-out", "build/live-extensions", "-formats", "iso", "-extensions", "iscsi,modules,network")
 	builder.Dir = "../../.."
@@ -198,6 +198,7 @@ func TestExtensionsFromISO(t *testing.T) {
 		}
 	}
 	n.expect(`Reached target .*[^-]boot-complete\.target`)
+	n.isLive()
 	check("cat /run/said; updatectl extension list; lsmod | grep -c pvpanic || true", `(?s)^iscsiadm version.*iscsi +merged.*modules +available.*\n0\s*$`)
 	check("updatectl extension add modules network; udevadm settle; modprobe hfsplus; : </dev/uinput; lsmod", `(?s)uinput.*hfsplus.*pvpanic_pci`)
 	check("iptables -N mine; iptables -A mine -p tcp -m multiport --dports 1,2 -j DROP; nft list ruleset; wg genkey | wg pubkey; openssl version", `(?s)chain mine.*=\nOpenSSL`)

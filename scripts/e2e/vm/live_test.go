@@ -15,7 +15,6 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -30,21 +29,11 @@ const (
 	liveURL    = "http://" + vm.HostAddress + "/rack/"
 )
 
-// liveISO makes the ISO of the development image in the build directory, once.
-var liveISO = sync.OnceValues(func() ([]byte, error) {
-	cmd := exec.Command("go", "run", "./scripts/image", "-dev", "-out", "build/live", "-formats", "iso")
-	cmd.Dir = "../../.."
-	return cmd.CombinedOutput()
-})
-
-// prepareLive runs `corebox live` on that ISO, and returns the path of the result.
+// prepareLive runs `corebox live` on the ISO of the development image, and returns the path of the result.
 func prepareLive(t *testing.T, verb string, options ...string) string {
 	t.Helper()
-	if output, err := liveISO(); err != nil {
-		t.Fatalf("cannot build the ISO: %v\n%s", err, output)
-	}
 	result := filepath.Join(t.TempDir(), "live."+verb)
-	command(t, exec.Command(build+"/corebox", append([]string{"live", verb, build + "/live/corebox.iso", result}, options...)...))
+	command(t, exec.Command(build+"/corebox", append([]string{"live", verb, builtImage(t, "corebox.iso"), result}, options...)...))
 	return result
 }
 
@@ -90,57 +79,38 @@ func bootNetwork(t *testing.T, handler http.Handler, bootFile, cardOptions strin
 	}
 }
 
-// TestLiveNode runs from a USB stick with an embedded config, and installs by hand from there.
-func TestLiveNode(t *testing.T) {
-	t.Parallel()
-	n := start(t, vm.Config{Image: sparseDisk(t, 4, ""), Args: asStick(prepareLive(t, "iso", "--config", liveConfigFile(t)))})
-	n.expect(`Reached target .*[^-]boot-complete\.target`)
+// isLive checks a healthy node that runs from a medium with liveConfig.
+func (n *node) isLive() {
+	n.t.Helper()
 	for line, want := range map[string]string{
-		"cat /etc/note":                            "^from the config$",
-		"nodectl status":                           "nothing persists",
-		"cat /run/issue.d/* /run/motd.d/*":         "(?s)nothing persists.*nothing persists",
-		"become nodectl health":                    `^\d+ of \d+ health checks passed$`,
-		"systemctl --failed --no-legend":           "^$",
-		"become updatectl status || true":          "a live node does not update",
-		"become nodectl scrub":                     "verified",
-		"kvctl put /a b":                           "OK",
-		"grep -c 'vda\\|sda' /proc/mounts || true": "^0$",
+		"cat /etc/note":                             "^from the config$",
+		"nodectl status":                            "nothing persists",
+		"cat /run/issue.d/* /run/motd.d/*":          "(?s)nothing persists.*nothing persists",
+		"become nodectl health":                     `^\d+ of \d+ health checks passed$`,
+		"systemctl --failed --no-legend":            "^$",
+		"become updatectl status || true":           "a live node does not update",
+		"become nodectl scrub":                      "verified",
+		"kvctl put /a b":                            "OK",
+		"grep -c '^/dev/[sv]' /proc/mounts || true": "^0$",
 	} {
-		expectAll(t, n.run(line), want)
+		expectAll(n.t, n.run(line), want)
 	}
-	expectAll(t, n.run("become corebox install --disk /dev/vda"), "/dev/vda now holds corebox")
 }
 
-// TestLiveISOInstalls leaves the CD first in the boot order, and cuts the power on the way.
+// TestLiveISOInstalls leaves the CD first in the boot order of a BIOS, and cuts the power on the way.
+// TestLiveISOInstallsAMirror has UEFI.
 func TestLiveISOInstalls(t *testing.T) {
 	t.Parallel()
-	for name, bios := range map[string]bool{"BIOS": true, "UEFI": false} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			iso := prepareLive(t, "iso", "--config", liveConfigFile(t), "--install", "size>=5G,erase")
-			n := start(t, vm.Config{Image: sparseDisk(t, 6, "old data"), BIOS: bios, Args: asCD(iso)})
-			cycle := func() {
-				n.PowerCut()
-				if err := n.Start(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-			}
-			n.expect(`installing to vda \(6.0G\): unrecognised data`)
-			if bios {
-				n.expect("reading it back")
-				cycle()
-				n.expect(`installing to vda \(6.0G\): an unfinished installation`)
-			}
-			n.expect("corebox is installed on /dev/vda; rebooting")
-			if !bios {
-				n.expect(`BdsDxe: starting Boot\w+ "corebox"`)
-				cycle() // QEMU puts the CD first again
-				n.expect("not installing again: found vda")
-			}
-			n.up()
-			expectAll(t, n.run("cat /etc/note; grep ' /var ' /proc/mounts"), "^from the config/dev/vda6 ")
-		})
-	}
+	iso := prepareLive(t, "iso", "--config", liveConfigFile(t), "--install", "size>=5G,erase")
+	n := start(t, vm.Config{Image: sparseDisk(t, 6, "old data"), BIOS: true, Args: asCD(iso)})
+	n.expect(`installing to vda \(6.0G\): unrecognised data`)
+	n.expect("reading it back")
+	n.PowerCut()
+	n.powerOn()
+	n.expect(`installing to vda \(6.0G\): an unfinished installation`)
+	n.expect("corebox is installed on /dev/vda; rebooting")
+	n.up()
+	expectAll(t, n.run("cat /etc/note; grep ' /var ' /proc/mounts"), "^from the config/dev/vda6 ")
 }
 
 // TestLiveISOBoots covers the remaining pair of firmware and medium, up to the end of init.
@@ -231,6 +201,7 @@ func TestLiveHTTPBoot(t *testing.T) {
 	if report := <-server.reports; report != (installer.Report{Status: installer.StatusInstalled, Disk: device}) || !server.resumed.Load() {
 		t.Errorf("the report is %+v; the download was resumed: %v", report, server.resumed.Load())
 	}
+	n.expect(`BdsDxe: starting Boot\w+ "corebox"`)
 	n.up()
 	output := n.run("cat /etc/note; echo; lsblk -rno NAME,SERIAL")
 	expectAll(t, output, "^from the config\n", `(?m)^sd. system-free\nsd.1\b`)
