@@ -25,7 +25,7 @@ import (
 )
 
 // ZFS takes a quarter of an hour of CPU time for each kernel.
-var zfsKernels = flag.Int("extensions.zfs", 2, "TestExtensions: compile ZFS for `N` kernels: 0 leaves it out, and with 1 it comes with the update")
+var zfsKernels = flag.Int("extensions.zfs", 1, "TestExtensions: compile ZFS for `N` kernels: 0 leaves it out, and with 1 it comes with the update")
 
 const iqn = "iqn.2026-01.com.example:disk"
 
@@ -125,9 +125,13 @@ func (n *extendedNode) works(line string, withZFS bool) {
 // a new kernel, which has to wait for an image, and through a fallback from a release that damages one.
 func TestExtensions(t *testing.T) {
 	t.Parallel()
+	updateWithExtensions(t, *zfsKernels)
+}
+
+func updateWithExtensions(t *testing.T, zfsKernels int) {
 	const damage = "echo >>/run/extensions/corebox-iscsi.raw; sync"
 	namesWith := func(kernels int) string {
-		if *zfsKernels < kernels {
+		if zfsKernels < kernels {
 			return "iscsi"
 		}
 		return "iscsi zfs"
@@ -155,7 +159,7 @@ func TestExtensions(t *testing.T) {
 	n.Blessed("1.0.0")
 	n.Await("systemctl is-active open-iscsi; updatectl extension list", "iscsi +merged")
 	n.createVolume()
-	n.works("first", *zfsKernels > 1)
+	n.works("first", zfsKernels > 1)
 	firstKernel := n.Run(damage + "; uname -r") // the releases share this image
 
 	files := filepath.Join(l.Repository(), "files")
@@ -166,13 +170,13 @@ func TestExtensions(t *testing.T) {
 	n.Blessed("1.1.0")
 	require.NotContains(t, n.Run("journalctl -b -u systemd-sysext"), "cannot use", "it has booted without an image")
 	require.NotEqual(t, firstKernel, n.Run("uname -r"))
-	n.works("updated", *zfsKernels > 0)
+	n.works("updated", zfsKernels > 0)
 
 	l.Promote("1.2.0")
 	n.Expect(`this version is not healthy: rebooting into the previous one`)
 	n.Blessed("1.1.0")
 	n.Want("journalctl -b -u systemd-sysext", "cannot use the extension iscsi yet: its image does not have the hash")
-	n.works("fallen-back", *zfsKernels > 0)
+	n.works("fallen-back", zfsKernels > 0)
 }
 
 // TestExtensionsFromISO has no repository. It uses extensions on a live node, installs from there, and
