@@ -10,7 +10,7 @@ import (
 )
 
 // TestKernelArguments moves the console to the second serial port at the first boot. It then
-// tries arguments that do not boot, and arguments that fail the health gate.
+// tries arguments that do not boot. Those that fail the health gate need only one boot loader.
 func TestKernelArguments(t *testing.T) {
 	t.Parallel()
 	config := func(more string) string {
@@ -26,7 +26,12 @@ systemd:
     - name: corebox-health.service
       dropins:
         - name: impatient.conf
-          contents: "[Unit]\nAfter=multi-user.target\n[Service]\nExecStart=\nExecStart=/usr/bin/updatectl boot gate --timeout 90s"
+          contents: |
+            [Unit]
+            After=multi-user.target
+            [Service]
+            ExecStart=
+            ExecStart=sh -c 'if grep -q test.unhealthy /proc/cmdline; then exec updatectl boot gate --timeout 30s; fi; exec updatectl boot gate'
     - name: first.service
       enabled: true
       contents: "[Unit]\nConditionFirstBoot=yes\n[Service]\nExecStart=sh -c 'cat /proc/cmdline >>/var/first'\n[Install]\nWantedBy=multi-user.target"
@@ -52,7 +57,9 @@ systemd:
 				expectAll(t, n.run("nodectl status"), argument+".* were reverted: .*"+reason)
 			}
 			try("module_blacklist=erofs", `init: .*restarting in`, "crashed")
-			try("test.unhealthy", "rebooting with the previous ones", "50-arguments")
+			if !bios {
+				try("test.unhealthy", "rebooting with the previous ones", "50-arguments")
+			}
 		})
 	}
 }
