@@ -14,11 +14,22 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestRelease020UpdatesItself has a node of 0.2.0, with a cluster, a changed /etc and a container,
-// take this version from its repository by a delta, and then roll back.
+// TestRelease020UpdatesItself is for the oldest updater.
 func TestRelease020UpdatesItself(t *testing.T) {
 	t.Parallel()
-	const earlier, later = "0.2.0", "1.0"
+	updateAndRollBack(t, "0.2.0")
+}
+
+// TestRelease040UpdatesItself is for the previous release.
+func TestRelease040UpdatesItself(t *testing.T) {
+	t.Parallel()
+	updateAndRollBack(t, "0.4.0")
+}
+
+// updateAndRollBack has a node of an earlier release, with a cluster, a changed /etc and a container,
+// take this version from its repository by a delta, and then roll back.
+func updateAndRollBack(t *testing.T, earlier string) {
+	const later = "1.0"
 	l := lab.New(t, "../../..")
 	n := l.Start(l.ReleasedDisk(earlier))
 	t.Log(l.Add(later, earlier, nil))
