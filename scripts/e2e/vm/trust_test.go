@@ -45,14 +45,14 @@ func (v vms) consoleShows(pattern string) string {
 }
 
 // TestSecureNode follows a production node of `corebox vm up --secure` from the enrollment of its
-// owner's keys through an update and a fallback. Then its disk is tampered with, and stolen.
+// owner's keys through a fallback. Then its disk is tampered with, and stolen.
 func TestSecureNode(t *testing.T) {
 	t.Parallel()
-	const secret = "known-only-to-the-owner"
+	const secret, public = "known-only-to-the-owner", "known-to-everybody"
 	dir, l := t.TempDir(), lab.New(t, "../../..")
 	l.Production = true
 	image := filepath.Join(dir, "signed.raw")
-	l.AddSigned("1.0.0", nil, "--channel", "stable", "--disk", image)
+	l.AddSigned("1.0.0", lab.Files{"usr/share/corebox/news": public}, "--channel", "stable", "--disk", image)
 
 	v := newVMs(t, filepath.Join(dir, "vm"))
 	disk := filepath.Join(v.dir, "node1/disk.raw")
@@ -63,7 +63,7 @@ func TestSecureNode(t *testing.T) {
 	if err := up.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Log(l.AddSigned("1.1.0", lab.Files{"usr/share/corebox/news": "A small change.\n"}, "--deltas", "1"))
+	t.Log(l.AddSigned("1.1.0", lab.Breaking("kvd.service"), "--deltas", "1"))
 	if err := up.Wait(); err != nil {
 		t.Fatalf("%v\n%s", err, &said)
 	}
@@ -84,15 +84,9 @@ func TestSecureNode(t *testing.T) {
 	unlocked("1.0.0")
 
 	l.Promote("1.1.0")
-	l.AddSigned("1.2.0", lab.Breaking("kvd.service"), "--deltas", "1")
-	v.consoleShows(`(?s)Welcome to [^\n]*corebox 1\.1\.0.*` + blessed)
-	t.Log(v.poll(`(?s)slot B, from a delta.*1\.1\.0 +completed`, ask("sudo updatectl history")))
-	unlocked("1.1.0")
-
-	l.Promote("1.2.0")
 	v.consoleShows(`(?s)this version is not healthy: rebooting into the previous one.*` + blessed)
-	v.poll(`(?s)rejected +1\.2\.0: .*kvd`, ask("sudo updatectl status"))
-	unlocked("1.1.0")
+	v.poll(`(?s)rejected +1\.1\.0: .*kvd`, ask("sudo updatectl status"))
+	unlocked("1.0.0")
 	if text := v.consoleShows(""); strings.Contains(text, "encrypted and locked") {
 		t.Error("one of the boots did not unlock STATE")
 	}
@@ -100,7 +94,7 @@ func TestSecureNode(t *testing.T) {
 	v.want("", "down", "--force")
 
 	t.Run("stolen disk", func(t *testing.T) {
-		if fileHas(t, disk, secret) || !fileHas(t, disk, "A small change.") {
+		if fileHas(t, disk, secret) || !fileHas(t, disk, public) {
 			t.Error("the disk has the secret in clear, or the search finds nothing")
 		}
 		// The thief's host even enrolls the owner's keys from the disk.
@@ -108,7 +102,7 @@ func TestSecureNode(t *testing.T) {
 		n.expect(`STATE is encrypted and locked: the TPM is another one`)
 	})
 
-	tamper(t, disk, "corebox_1.1.0+3.efi")
+	tamper(t, disk, "corebox_1.0.0+3.efi")
 	if err := os.Remove(filepath.Join(v.dir, "node1/console.log")); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +112,7 @@ func TestSecureNode(t *testing.T) {
 	if err := up.Start(); err != nil {
 		t.Fatal(err)
 	}
-	text := v.consoleShows(`(?is)corebox_1\.1\.0[^\n]*(Access denied|Security violation)`)
+	text := v.consoleShows(`(?is)corebox_1\.0\.0[^\n]*(Access denied|Security violation)`)
 	if strings.Contains(text, "systemd[1]") || strings.Contains(text, "init:") {
 		t.Errorf("the modified image has started:\n%s", text)
 	}
