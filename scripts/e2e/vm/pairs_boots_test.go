@@ -70,7 +70,7 @@ func (s subject) update() {
 func (s subject) fallback() {
 	var version, reason string
 	if s.has(withEncryption) {
-		version, reason = s.publish(nil, "--kernel-argument", "module_blacklist=dm_crypt"), "it booted without STATE: .*dm_crypt"
+		version, reason = s.publish(impatientGate("10s"), "--kernel-argument", "module_blacklist=dm_crypt"), "it booted without STATE: .*dm_crypt"
 	} else {
 		files := impatientGate("10s")
 		files["usr/lib/systemd/network/70-broken.network"] = "[Match]\nType=ether\nKind=!*\n[Network]\nDHCP=no\n"
@@ -146,7 +146,7 @@ func (s subject) rescueBoot() {
 		unlock = "test ! -e /dev/mapper/corebox-state; echo " + s.recoveryKey + " | nodectl state unlock\n"
 	} else {
 		s.leaveWith("sudo nodectl rescue reboot")
-		s.expect(`rescue boot, because`)
+		s.expect(`rescue boot, because 'nodectl rescue reboot' asked for it`)
 	}
 	s.awaitLogin()
 	s.eventually("grep -q ' /var tmpfs ' /proc/mounts", "")

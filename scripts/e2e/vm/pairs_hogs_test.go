@@ -52,8 +52,12 @@ func (s subject) survives(hogs ...hog) {
 
 func (s subject) exhaustMemory() {
 	s.prints("cat /sys/fs/cgroup/init.scope/memory.min "+boxdCgroups+"engine/memory.min", "16777216\n50331648")
+	s.survives(hog{"a container", runHog + "web /bin/sh /hogs/memory", lastLogs + "-u boxd | grep -q 'out of memory.*container=hog'", removeHog})
+}
+
+// otherHogs lets a pod, a unit and a login take the memory, and then exhausts PIDs, the log and the disk's bandwidth.
+func (s subject) otherHogs() {
 	s.survives(
-		hog{"a container", runHog + "web /bin/sh /hogs/memory", lastLogs + "-u boxd | grep -q 'out of memory.*container=hog'", removeHog},
 		hog{"a pod", runHog + "--cgroup-parent /kubepods web /bin/sh /hogs/memory", lastLogs + "-k | grep -q 'task_memcg=/kubepods/'", removeHog},
 		hog{
 			"a unit", "systemd-run --unit hog /var/tmp/hogs/busybox tail /dev/zero",
@@ -61,9 +65,6 @@ func (s subject) exhaustMemory() {
 		},
 	)
 	s.prints("/var/tmp/hogs/busybox tail /dev/zero 2>/dev/null; echo $?; systemctl is-active $(grep -o 'session-.*' /proc/self/cgroup)", "137\nactive")
-}
-
-func (s subject) otherHogs() {
 	s.survives(
 		hog{"fork bomb", runHog + "web /bin/sh /hogs/fork", "grep -q 'max [1-9]' " + boxdCgroups + "containers/pids.events", removeHog},
 		hog{"log flood", "systemd-run --unit hog sh /var/tmp/hogs/log", "journalctl -n 1 -u hog | grep -q 'same line'", "systemctl stop hog"},
@@ -74,21 +75,25 @@ func (s subject) otherHogs() {
 	s.survives(hog{"disk hog", runHog + "web /bin/sh /hogs/disk", "docker logs hog 2>&1 | grep -q 'records out'", removeHog + "; sudo rm /var/tmp/hogs/written"})
 }
 
-func (s subject) exhaustSpace() { s.exhaust(fill, "MiB") }
+func (s subject) exhaustSpace() {
+	free := s.exhaust(fill, "MiB")
+	defer free()
+	if s.has(withCluster) { // the same check reports inodes
+		s.eventually("nodectl nodes || true", `(?s)unhealthy.*12-state-space`)
+	}
+}
 
 func (s subject) exhaustInodes() {
-	s.exhaust(`for dir in $(seq 1000); do mkdir /host/$dir && cd /host/$dir && touch $(seq 2000) || break; done 2>&1 | grep -o "quota exceeded" | tail -n 1`, "inodes")
+	free := s.exhaust(`for dir in $(seq 1000); do mkdir /host/$dir && cd /host/$dir && touch $(seq 2000) || break; done 2>&1 | grep -o "quota exceeded" | tail -n 1`, "inodes")
+	free()
 }
 
 // exhaust lets a container fill STATE. The node says so, and its store and /etc still take writes.
-func (s subject) exhaust(script, unit string) {
+func (s subject) exhaust(script, unit string) (free func()) {
 	s.prints("sudo mkdir /srv/fill; docker run --name fill --network none -v /srv/fill:/host web /bin/sh -c '"+script+"'", "quota exceeded")
-	defer s.run("sudo rm -r /srv/fill; docker rm fill")
 	s.reports(`nearly full: \d+ of \d+ ` + unit)
 	s.prints("sudo kvctl put /full "+unit+" && echo written | sudo tee /etc/"+unit, "OK\nwritten", "curl -s localhost:8080", "from a container")
-	if s.has(withCluster) {
-		s.eventually("nodectl nodes || true", `(?s)unhealthy.*12-state-space`)
-	}
+	return func() { s.run("sudo rm -r /srv/fill; docker rm fill") }
 }
 
 // flushRuleset does what `nft flush ruleset` does, when no process watches the host's table.

@@ -17,9 +17,10 @@ const (
 	withExtension  feature = "extension"
 	withDataDisk   feature = "data disk"
 	withCluster    feature = "cluster"
+	withArguments  feature = "kernel arguments"
 )
 
-var allFeatures = []feature{withBIOS, withSecureBoot, withEncryption, withFirewall, withExtension, withDataDisk, withCluster}
+var allFeatures = []feature{withBIOS, withSecureBoot, withEncryption, withFirewall, withExtension, withDataDisk, withCluster, withArguments}
 
 // An event is something that happens to a node.
 type event string
@@ -35,7 +36,7 @@ const (
 	noMemory      event = "exhausted memory"
 	noInodes      event = "exhausted inodes"
 	noSpace       event = "exhausted disk"
-	otherHogs     event = "fork bomb, log flood and disk hog"
+	otherHogs     event = "other hogs"
 	aFlush        event = "flushed ruleset"
 	aLostLink     event = "lost link"
 	aConfinedLoad event = "confined workloads"
@@ -57,7 +58,7 @@ type scenario struct {
 
 var scenarios = []scenario{
 	{
-		"BIOS", []feature{withBIOS, withFirewall, withExtension, withDataDisk, withCluster},
+		"BIOS", []feature{withBIOS, withFirewall, withExtension, withDataDisk, withCluster, withArguments},
 		[]event{
 			aKeyRotation, anUpdate, aFallback, aPowerCut, aWrongClock, aRescueBoot,
 			aConfinedLoad, aFlush, aLostLink, noMemory, otherHogs, noSpace, noInodes,

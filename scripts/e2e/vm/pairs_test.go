@@ -19,7 +19,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestPairs takes each node of the scenarios through its events. After each event the operator can
+// TestPairs takes each production node of the scenarios through its events. After each event the operator can
 // log in, all that was written before it is there, every feature works, and the node is healthy.
 // `-run TestPairs/secure/power_cut` selects a node and an event.
 func TestPairs(t *testing.T) {
@@ -62,6 +62,7 @@ type history struct {
 	releases    int
 	address     string
 	written     string // what each place of the data holds
+	volume      string // the directory of the container's volume
 	recoveryKey string
 }
 
@@ -75,6 +76,7 @@ const (
 
 func newSubject(t *testing.T, features []feature) subject {
 	h := &history{features: features, lab: lab.New(t, "../../.."), running: "1.0.0", address: "10.0.2.15"}
+	h.lab.Production = true
 	config := vm.Config{
 		BIOS: h.has(withBIOS), SecureBoot: h.has(withSecureBoot), TPM: h.has(withEncryption), DiskSize: "5G",
 		Servers: h.lab.Servers(), Ports: map[int]int{allowedPort: 0, closedPort: 0},
@@ -103,6 +105,7 @@ func newSubject(t *testing.T, features []feature) subject {
 	s.container()
 	s.run(fmt.Sprintf("docker rm -f web && docker run -d --name web --restart always --stop-signal KILL -p %d:80 -p %d:80 -v data:/data web /busybox httpd -f -h /",
 		allowedPort, closedPort))
+	s.volume = s.run("docker volume inspect -f '{{.Mountpoint}}' data")
 	return s
 }
 
@@ -112,6 +115,9 @@ func (h *history) config(t *testing.T) string {
 	if h.has(withFirewall) {
 		rules := fmt.Sprintf("allow tcp 22,%d\n", allowedPort)
 		parts = append(parts, fmt.Sprintf("%sstorage: {files: [{path: /etc/corebox/firewall.conf, contents: {inline: %q}}]}\n", butaneHeader, rules))
+	}
+	if h.has(withArguments) {
+		parts = append(parts, butaneHeader+"kernel_arguments: {should_exist: [consoleblank=60]}\n")
 	}
 	if h.has(withExtension) {
 		bake := exec.Command("sh", "-c", bakeExtension)
@@ -146,8 +152,8 @@ func (h *history) files() []string {
 func (s subject) write(e event) {
 	s.t.Helper()
 	s.written += string(e) + ";"
-	s.eventually(fmt.Sprintf("echo '%s' | tee %s $(docker volume inspect -f '{{.Mountpoint}}' data)/events && sync && kvctl put /events '%[1]s'",
-		s.written, strings.Join(s.files(), " ")), "OK$")
+	s.eventually(fmt.Sprintf("echo '%s' | tee %s %s/events && sync && kvctl put /events '%[1]s'",
+		s.written, strings.Join(s.files(), " "), s.volume), "OK$")
 }
 
 // eventually repeats a script as root, with a new login each time, until it succeeds and its output matches.
@@ -195,6 +201,8 @@ func (s subject) isIntact() {
 		feature         feature // "" for all nodes
 		script, pattern string
 	}{
+		// This is the last to hold after an event, so it comes first, and ends the script before the costly ones.
+		{withCluster, "nodectl nodes | grep -E 'corebox +" + regexp.QuoteMeta(s.address) + " +healthy' || { nodectl nodes; exit 1; }", ""},
 		{"", "nodectl status", `running +` + regexp.QuoteMeta(s.running) + `\b`},
 		{"", "cat " + strings.Join(s.files(), " ") + "; kvctl get /events --print-value-only; curl -fsS localhost:8080/data/events",
 			fmt.Sprintf(`(\n%s){%d}\n`, regexp.QuoteMeta(s.written), len(s.files())+2)},
@@ -204,7 +212,7 @@ func (s subject) isIntact() {
 		{withFirewall, "nodectl firewall", "drop everything else"},
 		{withExtension, "greet; cat /run/greeter/said; systemctl is-active greeter", "hello"},
 		{withDataDisk, "grep -o ' /var/srv/data ext4 rw' /proc/mounts", ""},
-		{withCluster, "nodectl nodes", `corebox +` + regexp.QuoteMeta(s.address) + ` +healthy`},
+		{withArguments, "grep -q consoleblank=60 /proc/cmdline; nodectl status", "kernel arguments: with consoleblank=60"},
 		{"", "nodectl health; echo failed: $(systemctl --failed --no-legend --plain)", `failed:$`},
 	}
 	script, pattern := "", "(?s)"

@@ -38,7 +38,7 @@ func TestSupportTable(t *testing.T) {
 	for _, p := range platforms() {
 		tested = append(tested, p.name)
 	}
-	tested = append(tested, "QEMU on arm64", "libvirt") // in TestARM64 and TestLibvirt
+	tested = append(tested, "QEMU", "QEMU on arm64", "libvirt") // in TestPairs, TestARM64 and TestLibvirt
 	slices.Sort(claimed)
 	slices.Sort(tested)
 	if !slices.Equal(claimed, tested) {
@@ -57,13 +57,9 @@ func withKey(key string) string { return userData + "ssh_authorized_keys: [" + k
 func platforms() []platform {
 	return []platform{
 		proxmoxPlatform(),
-		{name: "Proxmox VE with OVMF", disk: "virtio_scsi", nic: "virtio_net", more: proxmoxPlatform().more, machine: func(t *testing.T, key string) vm.Config {
-			config := proxmox(t, key, "")
-			config.BIOS = false
-			return config
-		}},
-		{name: "QEMU", disk: "virtio_blk", nic: "virtio_net", machine: func(t *testing.T, key string) vm.Config {
-			return vm.Config{Args: fwCfg(writeConfig(t, filepath.Join(t.TempDir(), "config"), withKey(key)))}
+		{name: "Proxmox VE with OVMF", disk: "virtio_scsi", nic: "virtio_net", machine: proxmoxWithVolume, more: func(n *node, config vm.Config) {
+			expectAll(n.t, n.run("df /mnt/data"), `drive-scsi1 .*/mnt/data`)
+			proxmoxPlatform().more(n, config)
 		}},
 		{name: "VirtualBox", disk: "ahci", nic: "e1000", machine: func(t *testing.T, key string) vm.Config {
 			return vm.Config{
@@ -128,6 +124,21 @@ func metadata(t *testing.T, base, header string, files ...string) int {
 	}))
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().(*net.TCPAddr).Port
+}
+
+// proxmoxWithVolume has UEFI, and the vendor data of the recipe in docs/install.md.
+func proxmoxWithVolume(t *testing.T, key string) vm.Config {
+	config := proxmox(t, key, butaneHeader+`storage:
+  filesystems:
+    - device: /dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_drive-scsi1
+      path: /mnt/data
+      format: ext4
+      with_mount_unit: true
+`)
+	config.BIOS = false
+	config.Args = append(config.Args, "-drive", "if=none,id=drive-scsi1,format=raw,file="+sparseDisk(t, 1, ""),
+		"-device", "scsi-hd,bus=scsihw0.0,lun=1,drive=drive-scsi1")
+	return config
 }
 
 func openStack(t *testing.T, key string) vm.Config {
