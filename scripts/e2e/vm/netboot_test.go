@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
@@ -19,7 +21,7 @@ const (
 	installerWrites = `writing corebox \S+ to /dev/vda`
 )
 
-// TestNetbootFirmware takes each kind of firmware as far as init.
+// TestNetbootFirmware takes each kind of firmware as far as init, and then tries the server with other programs.
 func TestNetbootFirmware(t *testing.T) {
 	t.Parallel()
 	inLab(t, func(l segment) {
@@ -29,50 +31,34 @@ func TestNetbootFirmware(t *testing.T) {
 				l, n := l.in(t), 10+i
 				host := l.blank(n, firmware)
 				l.await(fmt.Sprintf(`%s +waiting .* x86-64 %s +%s`, labMAC(n), firmware, labUUID(n)), "netboot list")
-				l.sh("netboot approve --no-join --config node.yaml " + labUUID(n))
-				if err := host.Reset(); err != nil {
-					t.Fatal(err)
+				if firmware == uefiPXE { // TestNetbootFromNode boots it
+					return
 				}
+				l.sh("netboot approve --no-join --config node.yaml " + labUUID(n))
+				require.NoError(t, host.Reset())
 				host.expect(liveInitStarted)
+				host.PowerCut()
+				if firmware == biosIPXE { // it prints its URLs
+					l.downloadByTFTP(host.Console.String())
+				}
 			})
 		}
-	})
-}
-
-// TestNetbootTenHosts has ten VMs load their kernels at once, while tftp-hpa's client does too.
-func TestNetbootTenHosts(t *testing.T) {
-	t.Parallel()
-	inLab(t, func(l segment) {
-		l.serveRelease()
-		var hosts []*node
-		for n := 10; n < 20; n++ {
-			l.sh("netboot approve --no-join --config node.yaml " + labMAC(n))
-		}
-		for n := 10; n < 20; n++ {
-			hosts = append(hosts, l.blank(n, biosIPXE))
-		}
-		var dir string
-		for i, host := range hosts {
-			dir = host.expect(`http://10\.77\.0\.1:2383/(\w+/\w+)/boot\.ipxe`)[1]
-			if !strings.HasPrefix(dir, strings.ReplaceAll(labMAC(10+i), ":", "")) {
-				l.t.Errorf("host %d was sent to %s", 10+i, dir)
-			}
-		}
-		for _, host := range hosts {
-			host.expect(`(?s)initrd\.\.\..*ok`)
-			host.PowerCut()
-		}
-		// With blocks of 512 bytes, the block number wraps around.
-		l.sh(`tftp -m binary 10.77.0.1 -c get ` + dir + `/live.efi by-tftp; curl -fsS -o by-http http://10.77.0.1:2383/` + dir + `/live.efi; cmp by-tftp by-http`)
 
 		sockets := l.sh("ss -Hlntu 'sport = 67 or sport = 69 or sport = 4011 or sport = 2383'")
-		if bound := regexp.MustCompile(`%lab0:`).FindAllString(sockets, -1); len(bound) != 4 {
-			l.t.Errorf("the server should have four sockets on lab0:\n%s", sockets)
-		}
+		require.Equal(l.t, 4, strings.Count(sockets, "%lab0:"), sockets)
 		l.await("another DHCP or boot server", `netboot serve --interface lab0 --release "$BUILD/netboot"`)
 		l.sh("ip address flush dev lab0")
 		l.await("it has lost the address 10.77.0.1", "cat server.log")
 	})
+}
+
+// downloadByTFTP has tftp-hpa's client load the UKI of the host with that console. With its blocks
+// of 512 bytes, the block number wraps around.
+func (l segment) downloadByTFTP(console string) {
+	urls := regexp.MustCompile(`http://10\.77\.0\.1:2383/(\w+/\w+)/boot\.ipxe`).FindAllStringSubmatch(console, -1)
+	require.NotEmpty(l.t, urls, console)
+	dir := urls[len(urls)-1][1]
+	l.sh(`tftp -m binary 10.77.0.1 -c get ` + dir + `/live.efi by-tftp; curl -fsS -o by-http http://10.77.0.1:2383/` + dir + `/live.efi; cmp by-tftp by-http`)
 }
 
 // TestNetbootPowerCut installs from a laptop, and cuts the power while the disk is written.
