@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The MiB that a node may use. docs/performance.md has the measurements, and the targets.
+// The MiB that a node may use: what docs/performance.md gives as measured, and room for the noise
+// of a measurement. The target for a lone node is lower, and missed.
 const (
 	maxLoneNode  = 102
 	maxMember    = 135
@@ -21,6 +22,7 @@ const (
 
 // TestMemory measures the production image, on the default node of `corebox vm up`.
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	v := newVMs(t, t.TempDir())
 	v.want("", "up", "--quiet", "--offline", "--image", productionImage(t))
 	measure := func(what string) float64 {

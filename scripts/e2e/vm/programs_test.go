@@ -37,7 +37,7 @@ func TestProgramsThatPeopleBring(t *testing.T) {
 	mirror := httptest.NewServer(http.FileServer(http.Dir(dir + "/mirror")))
 	defer mirror.Close()
 	n := boot(t, vm.Config{
-		Memory: 1536, Restrict: true, Servers: map[int]int{80: mirror.Listener.Addr().(*net.TCPAddr).Port},
+		Memory: 1536, DiskSize: "8G", Ports: map[int]int{2376: 0}, Servers: map[int]int{80: mirror.Listener.Addr().(*net.TCPAddr).Port},
 		Cmdline: "systemd.default_timeout_start_sec=20min", // for a busy host without KVM
 		Args:    []string{"-drive", "if=none,format=raw,readonly=on,id=programs,file=" + dir + "/programs.erofs", "-device", "virtio-blk-pci,drive=programs,serial=programs"},
 	})
@@ -72,6 +72,12 @@ func TestProgramsThatPeopleBring(t *testing.T) {
 		n.in(t).runScript("testdata/programs/install-agent.sh", "sudo bash -s -- --mirror http://"+vm.HostAddress, "installed 1.0\nnode_load1")
 	})
 	t.Run("Kamal", func(t *testing.T) { n.in(t).deployAsKamal() })
+
+	// scripts/box/peers/build provides these clients.
+	n.container()
+	n.page(t)
+	t.Run("crictl", func(t *testing.T) { n.in(t).pod(t) })
+	t.Run("docker from outside", func(t *testing.T) { n.in(t).outside(t) })
 }
 
 func (n *node) deployAsKamal() {

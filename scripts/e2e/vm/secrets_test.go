@@ -8,16 +8,22 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestSecrets covers what depends on systemd: credentials, restarts, the order at boot, and the journal.
-func TestSecrets(t *testing.T) {
+// TestQuadletAndSecrets has the two share a node.
+func TestQuadletAndSecrets(t *testing.T) {
 	t.Parallel()
+	n := boot(t, vm.Config{})
+	t.Run("Quadlet without boxd", func(t *testing.T) { n.in(t).quadletWithoutBoxd() })
+	t.Run("secrets", func(t *testing.T) { n.in(t).secrets() })
+}
+
+// secrets covers what depends on systemd: credentials, restarts, the order at boot, and the journal.
+func (n *node) secrets() {
 	until := func(condition string) string {
 		return "timeout 300 sh -c 'until " + condition + "; do sleep 1; done' 2> /dev/null"
 	}
 	const set = " | sudo nodectl secret set db-password --timeout 10m"
 	const delivered = "db-password: delivered to 1/1 nodes"
 
-	n := boot(t, vm.Config{})
 	n.run("sudo nodectl init --name n1 --label role=db")
 	n.pipe([]byte(`[Unit]
 Requires=corebox-secret@db-password.service
