@@ -139,11 +139,6 @@ func (p *patient) restart(script string) {
 	p.powerOn()
 }
 
-func (p *patient) reboot() {
-	p.restart("sudo reboot")
-	p.up()
-}
-
 func (p *patient) powerOff() {
 	p.must(p.PressPowerButton())
 	p.off()

@@ -3,10 +3,10 @@
 package vm_test
 
 import (
-	"cmp"
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,18 +14,19 @@ import (
 // A mistake is one row of TestRecovery. Its scripts run as core.
 type mistake struct {
 	name      string
-	make      string // as root
-	health    string // a pattern for what `nodectl health` reports, once the operator is in
-	procedure string // the heading in troubleshooting.md whose commands repair it
-	repaired  string // succeeds afterwards
+	make      string         // as root
+	enter     func(*patient) // leads to a node that admits the operator; nil if the last way in serves
+	health    string         // a pattern for what `nodectl health` reports, once the operator is in
+	procedure string         // the heading in troubleshooting.md whose commands repair it
+	repaired  string         // succeeds afterwards
 }
 
-// A situation is mistakes that are made together, because one way in serves them all.
+// A situation is mistakes that are made together and repaired in order. They share a way in, or
+// the reboot that repairs one brings the next to light.
 type situation struct {
 	name     string
 	mistakes []mistake
-	enter    func(*patient) // leads from the mistakes to a node that admits the operator
-	leave    func(*patient) // leads from the procedures to a normal boot
+	leave    func(*patient) // leads from the last procedure to a normal boot
 }
 
 func situations() []situation {
@@ -35,13 +36,15 @@ func situations() []situation {
 		{"running", []mistake{{
 			name:      "full STATE",
 			make:      "fallocate -l $(($(df -m /var | awk 'END { print $4 }') - 40))M /var/tmp/large",
+			enter:     (*patient).diskTrouble,
 			health:    `12-state-space.*nearly full`,
 			procedure: "STATE is full",
 			repaired:  "test ! -e /var/tmp/large",
-		}}, (*patient).diskTrouble, stay},
+		}}, stay},
 		{"boot menu", []mistake{{
 			name:      "lost key",
 			make:      "rm /etc/ssh/authorized_keys.d/core",
+			enter:     (*patient).chooseRescue,
 			procedure: "A lost SSH key",
 			repaired:  "test -s /etc/ssh/authorized_keys.d/core",
 		}, {
@@ -54,67 +57,75 @@ func situations() []situation {
 			make:      "systemctl mask sshd",
 			procedure: "A masked or disabled sshd",
 			repaired:  "sudo systemctl is-enabled sshd",
-		}}, (*patient).chooseRescue, (*patient).reboot},
-		{"ext4 error", []mistake{{
+		}, {
+			name:      "check of a mounted STATE",
+			make:      "nodectl state repair 2>&1 | grep -q 'in use as /var'",
+			procedure: "Check STATE on demand", // it has to undo `nodectl rescue mount`
+		}}, rebooted},
+		{"ext4 error and emergency mode", []mistake{{
 			name:      "error flag",
 			make:      "echo test > /sys/fs/ext4/vda6/trigger_fs_error",
+			enter:     (*patient).diskTrouble,
 			health:    `11-state-errors.*has file system errors`,
 			procedure: "STATE has errors or is read-only",
 			repaired:  "grep -q 'STATE: .* files' /run/corebox/e2fsck.log",
-		}}, (*patient).diskTrouble, rebooted},
-		{"destroyed superblock", []mistake{{
-			name:      "first blocks",
-			health:    `10-state.*the superblock of STATE \(/dev/vda6\) is damaged`,
-			procedure: "STATE is not mounted",
-		}}, (*patient).destroySuperblock, rebooted},
-		{"emergency mode", []mistake{{
+		}, {
 			name:      "fstab line",
 			make:      "echo 'none /mnt/data nosuchfs defaults 0 0' >> /etc/fstab",
+			enter:     (*patient).emergency,
 			health:    `15-mounts.*none is not mounted at /mnt/data`,
 			procedure: "Emergency mode",
 			repaired:  "! grep /mnt/data /etc/fstab",
-		}}, (*patient).emergency, (*patient).awaitBlessed}, // the console no longer shows the boot's progress
-		{"held up", []mistake{{
+		}}, (*patient).awaitBlessed}, // the console no longer shows the boot's progress
+		{"destroyed superblock", []mistake{{
+			name:      "first blocks",
+			enter:     (*patient).destroySuperblock,
+			health:    `10-state.*the superblock of STATE \(/dev/vda6\) is damaged`,
+			procedure: "STATE is not mounted",
+		}}, rebooted},
+		{"read-only and held up", []mistake{{
+			name:      "remounted",
+			make:      "echo u > /proc/sysrq-trigger; while touch /var/tmp/probe 2> /dev/null; do sleep 1; done",
+			enter:     (*patient).diskTrouble,
+			health:    `11-state-errors.*(cannot be written to|has file system errors)`, // writes in flight become errors
+			procedure: "STATE has errors or is read-only",
+			repaired:  "sudo touch /var/tmp/probe",
+		}, {
 			name: "required mount of an absent disk",
 			make: `printf '[Mount]\nWhat=LABEL=absent\nWhere=/media/scratch\n[Install]\nRequiredBy=local-fs.target\n' > /etc/systemd/system/media-scratch.mount; ` +
-				"systemctl enable media-scratch.mount",
+				"systemctl --no-reload enable media-scratch.mount",
+			enter:     (*patient).heldUp,
 			health:    `15-mounts.* is not mounted at /media/scratch`,
 			procedure: "A boot that is held up",
 			repaired:  "test ! -e /etc/systemd/system/local-fs.target.requires/media-scratch.mount",
-		}}, (*patient).heldUp, rebooted},
+		}}, rebooted},
+		{"failed boots", []mistake{{name: "three resets", enter: (*patient).resetThrice}}, (*patient).endUnattended},
 		{"soft reboot", []mistake{{
 			name: "cycle of units",
 			make: "mkdir -p /etc/systemd/system/sshd.service.d; " +
 				`printf '[Unit]\nAfter=corebox.target\nBefore=multi-user.target\n' > /etc/systemd/system/sshd.service.d/override.conf`,
+			enter:     (*patient).softReboot,
 			procedure: "An ordering cycle",
 			repaired:  "test ! -e /etc/systemd/system/sshd.service.d && systemctl is-active 'corebox-power-button@*.socket' | grep -x active",
-		}}, (*patient).softReboot, stay},
-		{"unsafe repair", []mistake{{
+		}}, stay},
+		{"unsafe repair and no rescue", []mistake{{
 			name:      "directory without a name",
 			make:      "mkdir /var/orphan; echo found > /var/orphan/file",
+			enter:     (*patient).unlinkDirectory,
 			health:    `10-state.*not safe to repair automatically`,
 			procedure: "STATE is not mounted",
 			repaired:  "sudo sh -c 'grep -q found /var/lost+found/*/file'",
-		}}, (*patient).unlinkDirectory, rebooted},
-		{"read-only", []mistake{{
-			name:      "remounted",
-			make:      "echo u > /proc/sysrq-trigger; while touch /var/tmp/probe 2> /dev/null; do sleep 1; done",
-			health:    `11-state-errors.*(cannot be written to|has file system errors)`, // writes in flight become errors
-			procedure: "STATE has errors or is read-only",
-			repaired:  "sudo touch /var/tmp/probe",
-		}}, (*patient).diskTrouble, rebooted},
-		{"failed boots", []mistake{{name: "three resets"}}, (*patient).resetThrice, (*patient).endUnattended},
-		{"requested", []mistake{{name: "no mistake", procedure: "Check STATE on demand"}}, (*patient).requestRescue, rebooted},
-		{"turned off", []mistake{{
-			name: "switch",
-			make: "mkdir -p /etc/corebox; touch /etc/corebox/no-rescue; nodectl rescue reboot 2>&1 | grep -q 'turns it off'",
-		}}, (*patient).chooseRescueInVain, stay},
+		}, {
+			name:  "rescue turned off",
+			make:  "mkdir -p /etc/corebox; touch /etc/corebox/no-rescue; nodectl rescue reboot 2>&1 | grep -q 'turns it off'",
+			enter: (*patient).chooseRescueInVain,
+		}}, stay},
 	}
 }
 
 // TestRecovery makes mistakes on one node, gets in by the documented way, and repairs each with
 // the commands of troubleshooting.md. The node's data and identity must survive all of them.
-// -run selects situations and mistakes, as in TestRecovery/boot_menu/lost_key.
+// -run selects situations, as in TestRecovery/boot_menu.
 func TestRecovery(t *testing.T) {
 	t.Parallel()
 	p := newPatient(t)
@@ -130,22 +141,18 @@ func TestRecovery(t *testing.T) {
 }
 
 func (s situation) run(p *patient) {
-	var made []mistake
-	for _, m := range s.mistakes {
-		p.t.Run(m.name, func(*testing.T) { made = append(made, m) })
-	}
-	if made == nil {
-		p.t.Skip("-run selects none of its mistakes")
-	}
-	script := "sync\n"
-	for _, m := range made {
-		script += m.make + "\n"
+	script := ""
+	for _, m := range slices.Backward(s.mistakes) { // the first one may end all writes
+		script += "sync\n" + m.make + "\n"
 	}
 	p.pipe([]byte(script), "sudo sh -e")
-	s.enter(p)
-	p.await("true")
-	p.sameHostKeys()
-	for _, m := range made {
+	for _, m := range s.mistakes {
+		p.t.Log(m.name)
+		if m.enter != nil {
+			m.enter(p)
+			p.await("true")
+			p.sameHostKeys()
+		}
 		if m.health != "" {
 			p.matches("! sudo nodectl health", m.health)
 		}
@@ -155,8 +162,10 @@ func (s situation) run(p *patient) {
 	}
 	s.leave(p)
 	p.run("sudo nodectl health --wait 5m")
-	for _, m := range made {
-		p.run(cmp.Or(m.repaired, "true"))
+	for _, m := range s.mistakes {
+		if m.repaired != "" {
+			p.run(m.repaired)
+		}
 	}
 	p.sameIdentity()
 	p.matches("cat kept; kvctl get /kept --print-value-only; cat /etc/kept", `^in /var\nin the store\nin /etc$`)
@@ -168,14 +177,12 @@ func (p *patient) diskTrouble() {
 }
 
 func (p *patient) emergency() {
-	p.restart("sudo reboot")
 	p.consolesShow(`(?s)in emergency mode.*none is not mounted at /mnt/data.*Log in over SSH`)
 	p.await("sudo systemctl is-active emergency.target getty@tty1.service")
 	p.run("sudo networkctl reload")
 }
 
 func (p *patient) heldUp() {
-	p.restart("sudo reboot")
 	p.consolesShow(`(?s)boot of this node is held up.*waiting for dev-disk-by.x2dlabel-absent`)
 	p.matches("cat /proc/self/cgroup", `/session-\d+\.scope$`) // the login did not wait for the boot, and give up
 }
@@ -210,22 +217,14 @@ func (p *patient) chooseRescue() {
 	p.matches("mkdir /tmp/esp && sudo mount -r -t vfat /dev/vda1 /tmp/esp && ls /tmp/esp/EFI/Linux && sudo umount /tmp/esp", `\+3\.efi`)
 	p.follow("The rescue boot")
 	p.matches("cat /mnt/node/etc/kept /mnt/node/var/home/core/kept", `^in /etc\nin /var$`)
-	// For a run without the row "lost key".
-	p.follow("A lost SSH key")
 }
 
+// chooseRescueInVain takes over from a reboot that is still in the firmware.
 func (p *patient) chooseRescueInVain() {
-	p.powerOff()
+	p.PowerCut()
 	p.chooseInMenu()
 	p.expect(`corebox.rescue is ignored`)
 	p.up()
-}
-
-func (p *patient) requestRescue() {
-	p.matches("! sudo nodectl state repair", `in use as /var`)
-	p.restart("sudo nodectl rescue reboot")
-	p.expect(`rescue boot, because 'nodectl rescue reboot' asked for it`)
-	p.await("sudo nodectl rescue mount") // the repair has to undo this
 }
 
 func (p *patient) resetThrice() {
