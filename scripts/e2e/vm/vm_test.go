@@ -113,8 +113,8 @@ func TestVM(t *testing.T) {
 	}
 	v.want(`node1 +stopped`, "status")
 
-	v.want("applied the changed config", "up", "--config", config("second"))
-	v.want("^42-node1-first\nhello\nsecond$", "ssh", "cat kept; kvctl get /message --print-value-only; cat /etc/note")
+	v.want("applied the changed config", "up", "--cpus", "2", "--config", config("second"))
+	v.want("^42-node1-first\nhello\n2\nsecond$", "ssh", "cat kept; kvctl get /message --print-value-only; nproc; cat /etc/note")
 	v.want("^$", "ssh", "ip -4 route show default") // it is still offline
 	if _, err := v.try("ssh", "exit 7"); err == nil || err.Error() != "exit status 7" {
 		t.Errorf("the command's exit code became %v", err)
