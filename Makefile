@@ -55,8 +55,11 @@ demo-update: needs-demo disk ## watch a node update itself, then reject a broken
 test: ## what CI runs: lint, vet, unit and script tests, a few VM boots; part=lint|unit|boot for one
 	@scripts/test $(part)
 
-test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm|pairs for one
-	@scripts/test --resume $(or $(part),all)
+# The value is taken as it is, because a regular expression may have a $.
+test-full soak: export STEPS := $(if $(run),$(value run))
+RESUME = JOBS='$(JOBS)' scripts/test $(if $(list),--list,--resume)
+test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm|pairs for one, run=REGEXP selects steps, list=1 shows which have passed, JOBS=2 VM tests run at once
+	@$(RESUME) $(or $(part),all)
 
 bench: needs disk ## benchmark tool startup, image sizes, a first boot and an idle node
 	@go build -ldflags "-s $(LDFLAGS)" -o build/empty ./scripts/bench/empty
@@ -74,7 +77,7 @@ bench-update: needs ## benchmark deltas against xdelta3 and zstd, and updateserv
 	go run ./scripts/update/fleet
 
 soak: ## the longest tests: power cuts during first boots and updates, fault injection in kvd and in a cluster
-	@scripts/test --resume soak
+	@$(RESUME) soak
 
 fuzz: ## run every fuzz target for time=10s each; run=REGEXP and skip=REGEXP select by "./DIR FuzzName"
 	@scripts/install-needs build tests

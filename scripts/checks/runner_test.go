@@ -10,65 +10,108 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// standIn is every program that scripts/test calls. It logs its arguments, and fails if they match
-// $FAIL. As the tests of scripts/box/same, it passes one and then fails another.
+// standIn is every program that scripts/test calls, except scripts/inputs. It logs its arguments,
+// runs $DO if they match $AT, and fails if they match $FAIL.
 const standIn = `#!/bin/sh
 call="${0##*/} $*"
-[ "$call" != "id -u" ] || { echo 0; exit; }
+case $call in
+'id -u') exec echo 0 ;;
+'go build -o '*) exec ln -s "$PWD/build/inputs" "$3" ;;
+make*) echo built >>build/corebox.vdi; case $call in 'make build'*) echo built >>build/corebox ;; esac ;;
+esac
 echo "$call" >>build/calls
-case $call in *box/same) echo '--- PASS: TestOne (1s)' ;; esac
-case $call in $EDIT) echo more >>Makefile ;; esac
+case $call in $AT) eval "$DO" ;; esac
 case $call in $FAIL) exit 1 ;; esac
 `
 
-func TestOnlyTheLongSuitesResume(t *testing.T) {
+const standInCheckout = `mkdir -p bin scripts/kv/peers scripts/box/peers/moby scripts/box/peers/tools scripts/e2e/vm pkg/a
+for name in bin/go bin/make bin/id scripts/install-needs scripts/restore-owner scripts/released scripts/kv/peers/build \
+	scripts/kv/peers/minio scripts/box/peers/build scripts/box/peers/moby/build scripts/box/peers/tools/build; do printf %s "$STAND_IN" >$name; done
+printf %s "$RUNNER" >scripts/test; chmod -R +x bin scripts; echo build >.gitignore; touch Makefile
+printf 'package vm\nfunc TestOne() { one() }\nfunc TestTwo() { two() }\nfunc TestNode() {}\n' >scripts/e2e/vm/vm_test.go
+printf 'package a\nfunc TestUntagged() {}\n' >pkg/a/a_test.go
+printf '//go:build full\npackage a\nfunc TestTagged() {}\n' >pkg/a/full_test.go
+git init -q`
+
+// A session is commands, each with what it prints and calls.
+type session []struct {
+	command    string
+	fails      bool
+	has, lacks string // regular expressions for the output, followed by the calls
+}
+
+func (s session) run(t *testing.T, inputs string) {
+	t.Parallel()
 	dir := t.TempDir()
 	shell := func(script string) (string, error) {
 		cmd := exec.Command("sh", "-ec", script)
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"), "RUNNER="+read(t, "scripts/test"), "STAND_IN="+standIn,
-			"GIT_CONFIG_GLOBAL=/dev/null", "GIT_AUTHOR_NAME=a", "GIT_AUTHOR_EMAIL=a", "GIT_COMMITTER_NAME=a", "GIT_COMMITTER_EMAIL=a")
+		cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "RUNNER=" + read(t, "scripts/test"), "STAND_IN=" + standIn}
 		output, err := cmd.CombinedOutput()
 		return string(output), err
 	}
-	output, err := shell(`mkdir -p bin build scripts/kv/peers scripts/box/peers/moby
-		for name in bin/go bin/make bin/id scripts/install-needs scripts/restore-owner scripts/released scripts/kv/peers/build \
-			scripts/kv/peers/minio scripts/box/peers/build scripts/box/peers/moby/build; do printf %s "$STAND_IN" >$name; done
-		printf %s "$RUNNER" >scripts/test; chmod -R +x bin scripts; echo build >.gitignore; touch Makefile
-		git init -q; git add .; git commit -qm first`)
-	if err != nil {
-		t.Fatal(err, output)
+	require.NoError(t, os.Mkdir(dir+"/build", 0o755))
+	require.NoError(t, os.Symlink(inputs, dir+"/build/inputs"))
+	output, err := shell(standInCheckout)
+	require.NoError(t, err, output)
+	for _, c := range s {
+		output, err := shell(": >build/calls; trap 'cat build/calls' EXIT; " + c.command)
+		require.Equal(t, c.fails, err != nil, "%s: %v\n%s", c.command, err, output)
+		require.Regexp(t, "(?s)"+c.has, output, c.command)
+		require.NotRegexp(t, c.lacks, output, c.command)
 	}
-	for _, c := range []struct {
-		command    string
-		fails      bool
-		has, lacks string // of the calls
-	}{
-		{"FAIL='*-distant' scripts/test kv boot", true, "-distant", "robust"},
-		{"FAIL='make build' scripts/test --resume kv boot", true, "TestNode", "kv/compat"},
-		{"FAIL='*-distant' scripts/test --resume kv boot", true, "robust", "TestNode"},
-		{"scripts/test --resume kv", false, "-distant", "robust"},
-		{`scripts/test --resume kv boot; grep ' kv [0-9]*s$' build/passed.txt`, false, "", "make"},
-		{"scripts/test boot", false, "TestNode", "robust"},
-		{"FAIL='*TestUpdate*' scripts/test boot", true, "TestNode", "robust"},
-		{"FAIL='*TestNode*' scripts/test boot", true, "TestUpdate", "robust"},
-		{"FAIL='*box/same' scripts/test --resume box", true, "-skip ^(TestKubelet)$", "TestOne"},
-		{"scripts/test --resume box", false, "-skip ^(TestKubelet|TestOne)$", "robust"},
-		{"echo a >new; scripts/test --resume boot", false, "TestNode", "robust"},
-		{"echo b >new; scripts/test --resume boot", false, "TestNode", "robust"},
-		{"git add new; git commit -qm second; scripts/test --resume boot", false, "", "TestNode"},
-		{"echo prose >page.md; scripts/test --resume boot", false, "", "TestNode"},
-		{"printf '```\\nrecipe\\n```\\n' >>page.md; scripts/test --resume boot", false, "TestNode", "robust"},
-		{"ln -s nowhere link; scripts/test --resume boot", false, "TestNode", "robust"},
-		{"chmod +x new; scripts/test --resume boot", false, "TestNode", "robust"},
-		{"echo c >new; EDIT='make disk' scripts/test --resume boot", false, "TestNode", "robust"},
-		{"git checkout Makefile; scripts/test --resume boot", false, "TestNode", "robust"},
+}
+
+func TestTheRunner(t *testing.T) {
+	inputs := t.TempDir() + "/inputs"
+	output, err := exec.Command("go", "build", "-o", inputs, "../inputs").CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	const (
+		vm  = " scripts/test --resume vm"
+		one = " STEPS=One" + vm
+	)
+	for name, s := range map[string]session{
+		"make test stops at a failure, and records nothing": {
+			{"FAIL='*-distant' scripts/test kv boot", true, "-distant", "robust"},
+			{"FAIL='*TestUpdate*' scripts/test boot", true, "TestNode", "passed"},
+			{"FAIL='*TestNode*' scripts/test boot", true, "TestUpdate", "passed"},
+			{"scripts/test boot; scripts/test boot", false, "make disk.*TestNode.*make disk.*TestNode", "-count"},
+		},
+		"make test-full goes on, and resumes": {
+			{"FAIL='make build*' STEPS='compat|pkg/a' scripts/test --resume kv slow", true, "kv FAILED to prepare.*slow FAILED to prepare", "go run"},
+			{"FAIL='*-distant' STEPS='distant|robust' scripts/test --resume kv", true, "kv/distant FAILED.*kv/robust passed in", "compat"},
+			{"STEPS='distant|robust' scripts/test --resume kv", false, "-distant", "robust|make"},
+			{"STEPS='distant|robust' scripts/test --resume kv", false, "have passed", "go run|make|build \n"},
+			{"STEPS=pkg/a scripts/test --resume slow", false, `-run \^\(TestTagged\)\$`, "Untagged"},
+			{"STEPS=nothing" + vm, true, "no step matches", "make build"},
+			{"JOBS=0" + vm, true, "give a number", "make"},
+		},
+		"a pass lasts as long as its inputs": {
+			{vm, false, "make build.*make -o build disk.*make -o build image", "TestNode"},
+			{"sed -i s/one/uno/ scripts/e2e/vm/vm_test.go; echo prose >README.md; scripts/test --list vm", false,
+				`TestOne +not passed with these files; last took \d+ s\nvm/TestTwo +passed in \d+ s\n1 passed in \d+ s; 1 not passed`, "make|go test|install"},
+			{vm, false, "TestOne passed", "TestTwo|make"},
+			{"mkdir -p build/clone/build; tar -c --exclude ./build . | tar -x -C build/clone; (cd build/clone; cp -P ../inputs build; " +
+				"cat ../passed.txt ../passed.txt >build/passed.txt; scripts/test --list vm)", false, "2 passed", "these files"},
+			{"echo >>Makefile; JOBS=1" + vm, false, "TestOne passed.*TestTwo passed.*make build", "FAILED"},
+		},
+		"only a whole run against the current build is a pass": {
+			{"AT='go test*' DO='echo --- SKIP: TestOne'" + one, true, "SKIPPED", "passed in"},
+			{"AT='go test*' DO='echo testing: warning: no tests to run'" + one, true, "SKIPPED", "passed in"},
+			{"AT='go test*' DO='echo >>build/corebox' JOBS=1" + vm, true, "TestOne NOT RECORDED.*TestTwo DID NOT RUN", "make"},
+			{"AT='go test*' DO='sed -i s/one/uno/ scripts/e2e/vm/vm_test.go'" + one, true, "NOT RECORDED.*make build", "DID NOT"},
+			{"rm build/corebox.vdi; AT='make*' DO='echo >>Makefile'" + one, true, "sources changed", "go test"},
+			{`AT='go test*' DO='echo "    --- SKIP: TestOne/part"'` + one, false, "SKIP: TestOne/part.*TestOne passed", "SKIPPED"},
+		},
+		"steps and runs side by side": {
+			// Each test waits for the other to start.
+			{`AT='go test*' DO='touch build/began$$; timeout 60 sh -c "until [ \$(ls build/began* | wc -l) = 2 ]; do sleep 0.01; done" || exit 1'` + vm,
+				false, "-parallel 1", "FAILED"},
+			{"echo >>Makefile;" + one + " & " + one + "; wait $!",
+				false, "make build.*go test", "(?s)make build.*make build|go test.*go test"},
+		},
 	} {
-		output, err := shell(": >build/calls; " + c.command)
-		calls, _ := os.ReadFile(dir + "/build/calls") // the command has made it
-		if (err != nil) != c.fails || !strings.Contains(string(calls), c.has) || strings.Contains(string(calls), c.lacks) {
-			t.Fatalf("%s: %v; want a call with %q, and none with %q\n%s\n%s", c.command, err, c.has, c.lacks, calls, output)
-		}
+		t.Run(name, func(t *testing.T) { s.run(t, inputs) })
 	}
 }
 
