@@ -38,6 +38,11 @@ func boot(t *testing.T, config vm.Config) *node {
 // start switches a machine on, with a key for core to come in with.
 func start(t *testing.T, config vm.Config) *node {
 	t.Helper()
+	return startWith(t, config, vm.New)
+}
+
+func startWith(t *testing.T, config vm.Config, switchOn func(context.Context, vm.Config) (*vm.Machine, error)) *node {
+	t.Helper()
 	config.Dir = t.TempDir()
 	if config.Image == "" {
 		config.Image = filepath.Join(build, "corebox.raw")
@@ -66,7 +71,7 @@ func start(t *testing.T, config vm.Config) *node {
 		t.Fatal(err)
 	}
 	config.Log = log
-	machine, err := vm.New(t.Context(), config)
+	machine, err := switchOn(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
