@@ -65,6 +65,7 @@ bench: needs disk ## benchmark tool startup, image sizes, a first boot and an id
 	@go build -ldflags "-s $(LDFLAGS)" -o build/empty ./scripts/bench/empty
 	@go run ./scripts/bench
 	@go test -count=1 -v -run '^TestNode$$/^idle$$' ./scripts/e2e/vm
+	@go test -count=1 -v -timeout 1h -tags $(TAGS),full -run '^TestEncryptionCost$$' ./scripts/e2e/vm -encryption.cost
 	@go test -count=1 -v -timeout 1h -tags $(TAGS),full -run '^TestMemory$$' ./scripts/e2e/vm
 
 bench-reboot: needs build ## benchmark a container's downtime in a reboot against Debian with docker.io; needs root

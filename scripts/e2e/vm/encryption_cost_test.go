@@ -3,6 +3,7 @@
 package vm_test
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,6 +17,8 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
+var measureEncryption = flag.Bool("encryption.cost", false, "run TestEncryptionCost, which only measures")
+
 const plainStorePort = 12379
 
 const costConfig = butaneHeader + `boot_device: {luks: {tpm2: true}}
@@ -28,6 +31,9 @@ storage:
 // encrypted STATE and on a plain partition of the same disk. The two take turns, so that the
 // host's load falls on both.
 func TestEncryptionCost(t *testing.T) {
+	if !*measureEncryption {
+		t.Skip("`make bench` runs it")
+	}
 	config := writeConfig(t, filepath.Join(t.TempDir(), "config"), costConfig)
 	n := boot(t, vm.Config{TPM: true, DiskSize: "5G", Args: fwCfg(config), Ports: map[int]int{2379: 0, plainStorePort: 0}})
 	n.run(settled)
