@@ -42,7 +42,7 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				&ucli.StringFlag{Name: "registry", Usage: "pull the images from `HOST[/PATH]`", DefaultText: "as before, or upstream"}),
 		}, {
 			Name: "status", Usage: "Show each node's part in Kubernetes; fails unless all, DNS and the add-ons are ready", Description: "nodectl kubernetes status -o json", Action: k.status,
-			Flags: flags(10*time.Second, formatFlag()),
+			Flags: flags(30*time.Second, formatFlag()),
 		}, {
 			Name: "kubeconfig", Usage: "Print a kubeconfig for an administrator", Description: "ssh core@node1 sudo nodectl kubernetes kubeconfig > kubeconfig", Action: k.kubeconfig,
 			Flags: flags(30*time.Second,

@@ -37,16 +37,32 @@ func (s Status) Err() error {
 	return errors.New(strings.Join(s.Problems, "; "))
 }
 
-// Status reads how the cluster is doing.
+// Status reads how the cluster is doing. If it is ready only by reports from before the store's last
+// election, Status waits until the nodes report again or their leases expire.
 func (o Operator) Status(ctx context.Context) (Status, error) {
-	c, err := record.Read(ctx, o.commands.Store)
-	if err != nil {
-		return Status{}, err
+	for {
+		c, err := record.Read(ctx, o.commands.Store)
+		if err != nil {
+			return Status{}, err
+		}
+		if c.Spec.ID == "" {
+			return Status{}, record.ErrNotEnabled
+		}
+		status, silent := statusOf(c.AsReported()), c.Unconfirmed()
+		if !status.Ready || len(silent) == 0 {
+			return status, nil
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			status.Ready = false
+			status.Problems = []string{"no report since the store has elected its leader: " + strings.Join(silent, ", ")}
+			return status, nil
+		}
 	}
-	if c.Spec.ID == "" {
-		return Status{}, record.ErrNotEnabled
-	}
-	c = c.AsReported()
+}
+
+func statusOf(c plan.Cluster) Status {
 	status := Status{Version: c.Spec.Version.String(), Addons: []string{}}
 	for _, addon := range c.Spec.Addons {
 		status.Addons = append(status.Addons, string(addon))
@@ -74,5 +90,5 @@ func (o Operator) Status(ctx context.Context) (Status, error) {
 	}
 	status.Problems = append(status.Problems, unusable...)
 	status.Ready = len(status.Problems) == 0
-	return status, nil
+	return status
 }

@@ -236,7 +236,7 @@ func (c *cluster) checkPowerCut() {
 	c.awaitShop()
 	c.awaitLedger()
 	c.awaitNotes()
-	c.Nodes[0].Await("", "nodectl kubernetes status") // its first success may rest on reports from before the cut
+	c.Nodes[0].Await("", "nodectl kubernetes status")
 }
 
 // checkRemove takes the worker out, and has it join again by its label once it has a default route. It also drops an add-on.

@@ -22,6 +22,7 @@ var ErrDown = errors.New("the store is down")
 // A Store is for one goroutine.
 type Store struct {
 	Down bool
+	Term uint64 // in the responses to reads
 	Keys map[string]*mvccpb.KeyValue
 	TTLs map[clientv3.LeaseID]int64 // of the leases, in seconds
 
@@ -93,7 +94,7 @@ func (k keys) Range(_ context.Context, r *pb.RangeRequest, _ ...grpc.CallOption)
 	if k.s.Down {
 		return nil, ErrDown
 	}
-	return &pb.RangeResponse{Kvs: k.s.find(r.Key, r.RangeEnd)}, nil
+	return &pb.RangeResponse{Header: &pb.ResponseHeader{RaftTerm: k.s.Term}, Kvs: k.s.find(r.Key, r.RangeEnd)}, nil
 }
 
 func (k keys) DeleteRange(_ context.Context, r *pb.DeleteRangeRequest, _ ...grpc.CallOption) (*pb.DeleteRangeResponse, error) {

@@ -47,6 +47,8 @@ type agent struct {
 	published  plan.Report
 	nodeGone   time.Time // since when the API has had no Node object; zero if it has one
 	crashes    plan.Crashes
+	// podsReported says that the API no longer has the status of an add-on's pod from a former boot.
+	podsReported bool
 }
 
 // A round is one look at the node and the cluster.

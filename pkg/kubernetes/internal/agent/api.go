@@ -109,6 +109,11 @@ func get(ctx context.Context, kubeconfig, server, path string) ([]byte, error) {
 	return api.get(ctx, path)
 }
 
+// getAsKubelet is the getter that every node has.
+func getAsKubelet(ctx context.Context, path string) ([]byte, error) {
+	return get(ctx, kubeletConfig, clusterAPI, path)
+}
+
 // checkServing fails unless this node's API server is ready.
 func checkServing(ctx context.Context) error {
 	_, err := get(ctx, adminConfig, localAPI, "/readyz")
@@ -128,7 +133,7 @@ type nodeObject struct {
 }
 
 func getNode(ctx context.Context, name string) (n nodeObject, err error) {
-	text, err := get(ctx, kubeletConfig, clusterAPI, "/api/v1/nodes/"+name)
+	text, err := getAsKubelet(ctx, "/api/v1/nodes/"+name)
 	if errors.Is(err, errNotFound) {
 		return n, errNoNode
 	}
@@ -200,7 +205,7 @@ func controllersLease(ctx context.Context) (acquired, renewed time.Time, err err
 
 // checkProxies fails while kube-proxy is being rolled out. A cluster may do without it.
 func checkProxies(ctx context.Context) error {
-	text, err := get(ctx, kubeletConfig, clusterAPI, "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")
+	text, err := getAsKubelet(ctx, "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")
 	if errors.Is(err, errNotFound) {
 		return nil
 	}

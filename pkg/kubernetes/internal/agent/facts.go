@@ -93,13 +93,17 @@ func (a *agent) gather(ctx context.Context) (*round, error) {
 			continue
 		}
 		m.Live, m.Active = true, true
-		m.Report = plan.Report{Cluster: r.cluster.Spec.ID, Generation: r.cluster.Spec.Generation, MachineID: node.Node.MachineID, BootID: bootID()}
+		m.Report = plan.Report{Cluster: r.cluster.Spec.ID, Generation: r.cluster.Spec.Generation, MachineID: node.Node.MachineID, BootID: bootID(), Term: r.cluster.Term}
 		r.self = m
 		if err := r.readFiles(); err != nil {
 			return nil, err
 		}
 		r.askKubernetes(ctx)
 		r.cluster.Members[i] = r.self
+		if r.self.Serving { // the verdict needs this node's own report too
+			r.self.Workloads = r.cluster.Judge(r.facts.Now, r.observe(ctx))
+			r.cluster.Members[i] = r.self
+		}
 		if leader, _ := r.cluster.Leader(); leader.Name == m.Name {
 			return r, r.gatherAsLeader(ctx)
 		}
@@ -164,6 +168,9 @@ func (r *round) askKubernetes(ctx context.Context) {
 		r.self.Pressure = n.pressure()
 		err = n.checkReady(plan.Version{})
 	}
+	if err == nil {
+		err = r.checkPodsReported(ctx, getAsKubelet)
+	}
 	r.self.Ready = err == nil
 	if err != nil {
 		r.self.NotReady = err.Error()
@@ -172,9 +179,6 @@ func (r *round) askKubernetes(ctx context.Context) {
 		r.self.Ready, r.self.NotReady = false, "the kubelet's certificate has expired"
 	}
 	r.self.Serving = r.self.Joined == plan.ControlPlane && checkServing(ctx) == nil
-	if r.self.Serving {
-		r.self.Workloads = r.cluster.Judge(r.facts.Now, r.observe(ctx))
-	}
 }
 
 func (r *round) gatherAsLeader(ctx context.Context) error {

@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
@@ -104,9 +106,7 @@ func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
 		return err
 	}
 	for _, pod := range list.Items {
-		// Evictions and shutdowns leave finished pods behind.
-		finished := pod.Status.Phase == "Failed" || pod.Status.Phase == "Succeeded"
-		if !finished && pod.Metadata.DeletionTimestamp == "" {
+		if pod.counts() {
 			w.Pods = append(w.Pods, pod.summary())
 		}
 	}
@@ -133,6 +133,42 @@ func checkItems(ctx context.Context, get getter, path string) error {
 	return nil
 }
 
+// checkPodsReported fails while the API calls a pod of DNS or of an add-on ready whose containers do not
+// run on this node. After a power cut, the kubelet reports its Node as Ready independently of its pods,
+// which keep their former status until it has synced each. Times of start would tell that too, but
+// would go on failing after the clock has been stepped.
+func (r *round) checkPodsReported(ctx context.Context, get getter) error {
+	if r.podsReported {
+		return nil
+	}
+	var apps []string
+	for _, w := range r.cluster.Spec.Workloads() {
+		apps = append(apps, w.App)
+	}
+	// A kubelet may list only the pods of its own node.
+	query := url.Values{"fieldSelector": {"spec.nodeName=" + r.self.Name}, "labelSelector": {"k8s-app in (" + strings.Join(apps, ",") + ")"}}
+	text, err := get(ctx, "/api/v1/pods?"+query.Encode())
+	if err != nil {
+		return err
+	}
+	var list struct{ Items []podObject }
+	if err := json.Unmarshal(text, &list); err != nil {
+		return err
+	}
+	listed, err := execute(ctx, nil, "box", "ps", "--quiet", "--no-trunc") // AFTER the API, so that it has the newest
+	if err != nil {
+		return err
+	}
+	running := strings.Fields(listed)
+	for _, pod := range list.Items {
+		if pod.counts() && pod.summary().Ready && !pod.runsAmong(running) {
+			return fmt.Errorf("the kubelet has not reported on the pod %s yet", pod.Metadata.Name)
+		}
+	}
+	r.podsReported = true
+	return nil
+}
+
 type podObject struct {
 	Metadata struct{ Name, DeletionTimestamp string }
 	Spec     struct{ NodeName string }
@@ -140,12 +176,30 @@ type podObject struct {
 		Phase             string
 		Conditions        []struct{ Type, Status string }
 		ContainerStatuses []struct {
-			State     struct{ Waiting, Terminated struct{ Reason string } }
-			LastState struct {
+			ContainerID string // RUNTIME://ID
+			State       struct{ Waiting, Terminated struct{ Reason string } }
+			LastState   struct {
 				Terminated struct{ StartedAt, FinishedAt time.Time }
 			}
 		}
 	}
+}
+
+// counts is false for a pod that is terminating, and for the finished ones that evictions and shutdowns leave behind.
+func (p podObject) counts() bool {
+	finished := p.Status.Phase == "Failed" || p.Status.Phase == "Succeeded"
+	return !finished && p.Metadata.DeletionTimestamp == ""
+}
+
+// runsAmong reports whether all its containers have one of some IDs.
+func (p podObject) runsAmong(ids []string) bool {
+	for _, container := range p.Status.ContainerStatuses {
+		_, id, _ := strings.Cut(container.ContainerID, "://")
+		if !slices.Contains(ids, id) {
+			return false
+		}
+	}
+	return true
 }
 
 func (p podObject) summary() plan.Pod {

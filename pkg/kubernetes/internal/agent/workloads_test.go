@@ -98,3 +98,27 @@ func TestReadyMeansUsable(t *testing.T) {
 		require.False(t, cluster.Done(), "a verdict from before the add-ons were installed")
 	}
 }
+
+func TestPodStatusFromBeforeTheBootIsNoEvidence(t *testing.T) {
+	n := newScriptedNode(t)
+	n.script("/scripts/box", "echo other; echo new")
+	pod := func(ready, id string) string {
+		return `{"metadata": {"name": "dns"}, "status": {"conditions": [{"type": "Ready", "status": "` + ready + `"}],
+			"containerStatuses": [{"containerID": "corebox://` + id + `"}]}}`
+	}
+	boot := func() *round { return &round{agent: &agent{}, self: plan.Member{Name: "up"}} }
+	check := func(r *round, list ...string) error {
+		const query = "?fieldSelector=spec.nodeName%3Dup&labelSelector=k8s-app+in+%28kube-dns%2Ckube-proxy%29"
+		return r.checkPodsReported(t.Context(), apiWith(query, pods(list...), nil))
+	}
+	r := boot()
+	for range 2 {
+		require.ErrorContains(t, check(r, pod("True", "new"), pod("True", "old")), "has not reported on the pod dns yet")
+	}
+	require.NoError(t, check(r, pod("True", "new")))
+	require.NoError(t, check(r, pod("True", "crashed")), "that is the pod's problem, and not the node's")
+
+	require.NoError(t, check(boot(), pod("False", "old")))
+	require.NoError(t, check(boot(), strings.Replace(pod("True", "old"), `"name"`, `"deletionTimestamp"`, 1)))
+	require.NoError(t, check(boot()))
+}

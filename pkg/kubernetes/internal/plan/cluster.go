@@ -110,6 +110,7 @@ type Report struct {
 	Generation int    `json:"generation"`
 	MachineID  string `json:"machineID"`
 	BootID     string `json:"bootID"`
+	Term       uint64 `json:"term,omitempty"` // Cluster.Term when it was made; 0 from release 0.4.0
 
 	Prepared   string  `json:"prepared,omitempty"` // the Release whose images it has
 	Joined     Role    `json:"joined,omitempty"`
@@ -168,6 +169,7 @@ type Cluster struct {
 	Departed []string // have a report, but are no nodes of the corebox cluster any more
 	Strays   []string // have lost their label without a reset
 	Others   []Member // the names and addresses of the nodes without the label
+	Term     uint64   // of the store's leader; every election and every restart of the store changes it
 }
 
 // Member returns the member with a name.

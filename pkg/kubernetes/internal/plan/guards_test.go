@@ -89,6 +89,30 @@ func TestChangedRegistryIsChecked(t *testing.T) {
 	require.NotContains(t, steps(), CheckRegistry, "a bundle needs none")
 }
 
+func TestAWrongRegistryNamesTheWayOut(t *testing.T) {
+	for _, test := range []struct {
+		step             Step
+		registry, former string
+		want             string
+	}{
+		{CheckRegistry, "typo.test", "good.test", "run 'nodectl kubernetes enable --registry=good.test'$"},
+		{CheckRegistry, "typo.test", "", "run 'nodectl kubernetes enable --registry='$"},
+		{CheckRegistry, "", "good.test", "--registry=good.test'$"},
+		{Pin, "typo.test", "", "run 'nodectl kubernetes enable --registry=HOST"},
+		{Pull, "typo.test", "", "--registry=HOST"},
+		{Pull, "", "", "refused$"},
+		{Join, "good.test", "", "refused$"},
+	} {
+		c := running()
+		c.Spec.Registry, c.Progress.Registry = test.registry, &test.former
+		m := c.Members[1]
+		m.Failure = &Failure{Step: test.step, Error: "refused", Attempts: patience}
+		state, _ := c.State(m)
+		require.Regexp(t, test.want, state)
+		require.ErrorContains(t, c.Stuck(m), state)
+	}
+}
+
 func TestNodeWithoutDefaultRouteDoesNotJoin(t *testing.T) {
 	c := running()
 	c.each("a", func(m *Member) { m.NoRoute = true })

@@ -18,9 +18,9 @@ func (c Cluster) State(m Member) (state string, done bool) {
 	case !m.Active:
 		return "corebox-kubernetes.service does not report", false
 	case m.Failure != nil && m.NotReady != "":
-		return m.Failure.String() + "; NotReady: " + m.NotReady, false
+		return c.explain(*m.Failure) + "; NotReady: " + m.NotReady, false
 	case m.Failure != nil:
-		return m.Failure.String(), false
+		return c.explain(*m.Failure), false
 	case m.Step != "":
 		return "working: " + string(m.Step), false
 	case ends && m.Joined == "" && !m.Begun:
@@ -41,6 +41,20 @@ func (c Cluster) State(m Member) (state string, done bool) {
 	return "Ready", true
 }
 
+// explain names the way out if a wrong registry may be the cause. Only the nodes can tell whether one
+// works, so it is stored before they try it.
+func (c Cluster) explain(f Failure) string {
+	const command = "nodectl kubernetes enable --registry="
+	pulls := f.Step == Pin || f.Step == Pull
+	switch {
+	case f.Step == CheckRegistry && c.registryUnchecked():
+		return fmt.Sprintf("%s; to go back to the former registry, run '%s%s'", f, command, *c.Progress.Registry)
+	case pulls && c.Spec.Registry != "":
+		return fmt.Sprintf("%s; if the registry is wrong, run '%sHOST[/PATH]', with an empty value for none", f, command)
+	}
+	return f.String()
+}
+
 // AsReported returns the cluster as if all reports were newer than the operator's last command. That
 // command has to wait for new ones, but if it has changed nothing, the cluster is as ready as before.
 func (c Cluster) AsReported() Cluster {
@@ -49,6 +63,17 @@ func (c Cluster) AsReported() Cluster {
 		c.Members[i].Generation = c.Spec.Generation
 	}
 	return c
+}
+
+// Unconfirmed returns the members that have not reported since the store's last election. That renews
+// all leases, so after a power cut of the whole cluster they are Live and Active by their former boots.
+func (c Cluster) Unconfirmed() (names []string) {
+	for _, m := range c.Members {
+		if m.Term != 0 && m.Term != c.Term {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 func (c Cluster) isBehind(m Member) bool {
@@ -82,8 +107,16 @@ func (c Cluster) Unusable() []string {
 		return nil
 	case leader.Workloads.Applied != c.Progress.Applied:
 		return []string{"the add-ons have just been installed, and are not checked yet"}
+	case len(leader.Workloads.Problems) > 0:
+		return leader.Workloads.Problems
 	}
-	return leader.Workloads.Problems
+	newcomer, found := c.staying().first(func(m Member) bool {
+		return m.Active && m.Ready && !slices.Contains(leader.Workloads.Boots, m.BootID)
+	})
+	if found {
+		return []string{newcomer.Name + " has just become Ready, and its add-ons are not checked yet"}
+	}
+	return nil
 }
 
 // Warnings returns what an operator should know before installing a network add-on.
@@ -116,7 +149,7 @@ func (c Cluster) Stuck(m Member) error {
 		return fmt.Errorf("%s has no default route for IPv4, which Kubernetes needs even without the Internet; give it a gateway", m.Name)
 	}
 	if m.Failure != nil && m.Failure.Attempts >= patience {
-		return fmt.Errorf("%s: %s", m.Name, m.Failure)
+		return fmt.Errorf("%s: %s", m.Name, c.explain(*m.Failure))
 	}
 	return nil
 }

@@ -90,6 +90,9 @@ type Verdict struct {
 	Applied  string   `json:"applied"` // Progress.Applied BEFORE the API was read
 	Missing  []Addon  `json:"missing,omitempty"`
 	Problems []string `json:"problems,omitempty"`
+	// Boots has the BootID of each member that was Ready BEFORE the API was read. What the API said of
+	// the pods of any other may have been from its former boot.
+	Boots []string `json:"boots,omitempty"`
 }
 
 // Workloads returns those that a spec needs, without any observation.
@@ -119,6 +122,11 @@ const notInstalled = "it is not installed; 'nodectl kubernetes enable' installs 
 // Judge says what keeps pods from using DNS and the add-ons.
 func (c Cluster) Judge(now time.Time, seen Observed) *Verdict {
 	v := &Verdict{Applied: c.Progress.Applied}
+	for _, m := range c.Members {
+		if m.Active && m.Ready {
+			v.Boots = append(v.Boots, m.BootID)
+		}
+	}
 	coreDNSDeleted := slices.ContainsFunc(seen.Workloads, func(w Workload) bool { return Addon(w.Name) == CoreDNS && w.Deleted })
 	unreplaced := coreDNSDeleted && !seen.DNS
 	switch {

@@ -64,3 +64,22 @@ func TestFlannelsConfigurationGoesWithIt(t *testing.T) {
 	c.Spec.Addons = nil
 	require.Contains(t, Next(*c, Facts{Name: "a", Now: now, NetworkStale: true}).Steps, WriteNetwork)
 }
+
+func TestAVerdictCoversOnlyTheBootsThatWereReady(t *testing.T) {
+	c := running()
+	judge := func() { c.each("b", func(m *Member) { m.Workloads = c.Judge(now, Observed{DNS: true}) }) }
+	c.each("abcd", func(m *Member) { m.BootID = m.Name })
+	judge()
+	require.True(t, c.Done())
+
+	c.each("a", func(m *Member) { m.BootID, m.Ready = "second", false })
+	judge()
+	c.each("a", func(m *Member) { m.Ready = true })
+	require.Equal(t, []string{"a has just become Ready, and its add-ons are not checked yet"}, c.Unusable())
+	judge()
+	require.True(t, c.Done())
+
+	c.each("a", down)
+	judge()
+	require.True(t, c.Done(), "a node that is down holds up no command")
+}

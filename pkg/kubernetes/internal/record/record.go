@@ -45,6 +45,7 @@ func Read(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 	if err != nil {
 		return c, fmt.Errorf("cannot read the state of Kubernetes: %w", err)
 	}
+	c.Term = reply.Header.GetRaftTerm()
 	reports, agents := map[string]plan.Report{}, map[string]bool{}
 	for _, kv := range reply.Kvs {
 		key := string(kv.Key)
