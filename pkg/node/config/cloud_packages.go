@@ -40,7 +40,6 @@ func (c cloud) takePackages(list *node) {
 		case provider == "":
 			missing = append(missing, item.Text)
 		default:
-			c.Warnf(item.At, "%s is in the extension %s, which the node's release must offer", item.Text, provider)
 			extensions = append(extensions, provider)
 		}
 	}

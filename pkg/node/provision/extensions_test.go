@@ -19,7 +19,7 @@ func TestCheckOfExtensions(t *testing.T) {
 	require.Contains(t, names("zsf"), "corebox has no extension zsf")
 	require.Contains(t, names("lvm2"), "lvm2 is a package; name the extension iscsi")
 	require.Contains(t, names("../zfs"), "is not the name of an extension")
-	require.Contains(t, check("packages: [open-iscsi]"), "open-iscsi is in the extension iscsi")
+	require.Empty(t, check("packages: [open-iscsi, lvm2, wireguard, zfsutils-linux]\n"+fmt.Sprintf(uses, "")), "a warning would fail --strict")
 }
 
 func TestExtensionExcusesOnlyWhatItHas(t *testing.T) {
