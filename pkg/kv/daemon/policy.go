@@ -60,6 +60,9 @@ func (g *guard) load() error {
 	if err != nil {
 		return fmt.Errorf("cannot read the access policy %s: %w", g.path, err)
 	}
+	for _, prefix := range p.RepeatedPrefixes() {
+		g.log.WithField("file", g.path).WithField("prefix", prefix).Warn("the access policy has several rules for a prefix, and only the first decides; merge them")
+	}
 	g.text = text
 	g.policy.Store(p)
 	return nil

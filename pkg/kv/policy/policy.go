@@ -62,6 +62,19 @@ func Parse(data []byte) (*Policy, error) {
 	return p, nil
 }
 
+// RepeatedPrefixes returns those that have several rules, of which the first decides. Parse accepts
+// them, because a member must still start with a file that an earlier release has accepted.
+func (p *Policy) RepeatedPrefixes() (repeated []string) {
+	rules := map[string]int{}
+	for _, rule := range p.Rules {
+		rules[rule.Prefix]++
+		if rules[rule.Prefix] == 2 {
+			repeated = append(repeated, rule.Prefix)
+		}
+	}
+	return repeated
+}
+
 // Revokes reports whether a certificate is revoked.
 func (p *Policy) Revokes(cert *x509.Certificate) bool {
 	_, found := slices.BinarySearch(p.Revoked, cert.Subject.SerialNumber)
