@@ -181,10 +181,12 @@ func refusal(response *http.Response) error {
 	if err != nil {
 		return err
 	}
-	if response.StatusCode == http.StatusNotFound && strings.Contains(string(text), "page not found") {
-		return errors.New("the daemon does not support migration: it is not boxd, or too old")
+	message := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(string(text)), `{"message":"`), `"}`)
+	// Every release of boxd has the routes, so its own 404 is about the container.
+	if response.StatusCode == http.StatusNotFound && response.Header.Get("Server") != "corebox" {
+		return fmt.Errorf("the daemon does not support migration: it is not boxd, and says: %.200s", message)
 	}
-	return fmt.Errorf("Error response from daemon: %s", strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(string(text)), `{"message":"`), `"}`))
+	return fmt.Errorf("Error response from daemon: %s", message)
 }
 
 func cancelMove(ctx context.Context, c command.Cli, container string) error {
