@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -78,7 +79,7 @@ func (n Node) RunScheduled(ctx context.Context, group, name string) error {
 		}
 		run := t.runJob
 		if tasks.Backup != nil {
-			run = t.runBackup
+			run = func(ctx context.Context) error { return t.runBackup(ctx, tasks.When()) }
 		}
 		failure := run(ctx)
 		wasCalledOff := ctx.Err() != nil || errors.Is(failure, errNotOurs)
@@ -145,7 +146,19 @@ func (t *task) record(ctx context.Context, failure error, also func(*runs.Record
 	})
 }
 
-func (t *task) runBackup(ctx context.Context) error {
+// runBackup ends one that hangs, which would keep every later backup, move and restore of the group waiting.
+func (t *task) runBackup(ctx context.Context, schedule string) error {
+	deadline := runs.BackupDeadline(schedule, time.Now())
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	err := t.backUpInTurn(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("it was stopped, because it had not ended when the backup of %s was due: %w", runs.Format(deadline), err)
+	}
+	return err
+}
+
+func (t *task) backUpInTurn(ctx context.Context) error {
 	o, err := t.begin(ctx, t.local, func(format string, args ...any) { t.warnf(t.local, format, args...) })
 	if err != nil {
 		return err

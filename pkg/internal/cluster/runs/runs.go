@@ -20,6 +20,8 @@ const (
 	// RetryDelay is how often a timer fires between its times. Two of them outlast a stale lock of restic.
 	RetryDelay = 20 * time.Minute
 	maxRetries = 2
+	// minBackupTime lets a backup finish that is slower than its schedule, as the first one may be.
+	minBackupTime = 6 * time.Hour
 )
 
 // A Record is public, so it has no hidden value.
@@ -77,6 +79,11 @@ func (r Record) BeginBackup(schedule string, now time.Time) (_ Record, isDue boo
 		r.Retries++
 	}
 	return r, isDue
+}
+
+// BackupDeadline returns when a backup that begins now has to make way for the next.
+func BackupDeadline(schedule string, now time.Time) time.Time {
+	return Record{Schedule: schedule}.next(now.Add(minBackupTime))
 }
 
 // PutBack returns the record after a run was called off before it did anything. It is then due again.

@@ -33,6 +33,12 @@ func TestEachTimeRunsOnce(t *testing.T) {
 	require.True(t, fire("* * * * *", at(6, 1)), "does not end all runs")
 }
 
+func TestBackupDeadline(t *testing.T) {
+	require.Equal(t, at(24, 0), BackupDeadline("daily", at(0, 0)))
+	require.Equal(t, at(48, 0), BackupDeadline("daily", at(23, 59)), "one that begins late has its time too")
+	require.Equal(t, at(8, 0), BackupDeadline("hourly", at(1, 1)))
+}
+
 func TestProblems(t *testing.T) {
 	var r Record
 	problem := func(now time.Time) string { return r.Problem("hourly", at(1, 0), now) }
