@@ -4,11 +4,8 @@ package vm_test
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/corebox-os/corebox/scripts/vm"
 )
 
 // TestFirewall covers what depends on systemd and on the image's kernel: the unit and its modules,
@@ -20,8 +17,8 @@ func TestFirewall(t *testing.T) {
 	}
 	const rules = "allow tcp 22 from 10.0.2.0/24 fd00::/8\nallow tcp,udp 8000-8099 from role=web containers on e*\n"
 	const countsSSH = `sudo nodectl firewall | grep -c '^[1-9].* allow tcp 22 from 10.0.2.0/24'`
-	first := writeConfig(t, filepath.Join(t.TempDir(), "first.bu"), config(rules))
-	n := boot(t, vm.Config{Args: fwCfg(first)})
+	n := booted(t, nil, nil)
+	n.pipe([]byte(config(rules)), "sudo nodectl config apply -")
 	n.prints(countsSSH, "1")
 
 	// The session that closes SSH stays open, and cannot confirm.

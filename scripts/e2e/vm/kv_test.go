@@ -1,3 +1,5 @@
+//go:build full
+
 package vm_test
 
 import (
@@ -6,8 +8,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/corebox-os/corebox/scripts/vm"
 )
 
 // TestFromEtcd runs the first recipe of docs/from-etcd.md as it is written, on a node whose kvd
@@ -19,7 +19,7 @@ func TestFromEtcd(t *testing.T) {
 	if err := errors.Join(errPage, errData); err != nil {
 		t.Fatal(err)
 	}
-	n := boot(t, vm.Config{})
+	n := booted(t, nil, nil)
 	n.run("become mkdir /var/lib/etcd")
 	n.pipe(data, "become tar -xzf - -C /var/lib/etcd")
 	n.pipe(bytes.Split(page, []byte("```\n"))[1], "become sh -e")
