@@ -4,12 +4,11 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/peer"
 
 	"github.com/corebox-os/corebox/scripts/kv/history"
 )
@@ -64,10 +63,12 @@ func (w *writer) do(ctx context.Context, o history.Op) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()
 	o.Call = time.Since(w.start)
-	err := w.ask(ctx, &o)
+	var member peer.Peer // gRPC fills it in only if it has opened a stream for the request
+	err := w.ask(ctx, &o, grpc.Peer(&member))
 	o.Return = time.Since(w.start)
 	if err != nil {
-		if o.Kind == history.Get || refused(err) {
+		wasSent := member.Addr != nil
+		if o.Kind == history.Get || !wasSent {
 			return false
 		}
 		o.Return = history.Never
@@ -114,9 +115,4 @@ func swap(key []byte, old string, value []byte) *etcdserverpb.TxnRequest {
 	}
 	put := &etcdserverpb.RequestOp_RequestPut{RequestPut: &etcdserverpb.PutRequest{Key: key, Value: value}}
 	return &etcdserverpb.TxnRequest{Compare: []*etcdserverpb.Compare{is}, Success: []*etcdserverpb.RequestOp{{Request: put}}}
-}
-
-// refused says whether the request certainly did not reach the member.
-func refused(err error) bool {
-	return strings.Contains(status.Convert(err).Message(), "error while dialing")
 }
