@@ -35,9 +35,6 @@ func TestMoby(t *testing.T) {
 			t.Run(fmt.Sprint(suite, i), func(t *testing.T) { // the name would make the paths of sockets too long
 				t.Parallel()
 				err := m.run(t, program, test)
-				if errors.Is(err, errTwoEngines) {
-					err = m.run(t, program, test, "--iptables=false")
-				}
 				judging.Lock()
 				defer judging.Unlock()
 				list.judge(t, name, err)
@@ -50,6 +47,7 @@ func TestMoby(t *testing.T) {
 type mobyHost struct {
 	tools  string // testdata/moby
 	path   string // with dockerd, for tests that start their own
+	refuse string // a directory in which dockerd fails at once
 	images string // an archive
 	lister side   // a suite needs an engine even to list its tests
 }
@@ -73,6 +71,10 @@ func newMobyHost(t *testing.T) mobyHost {
 		}
 	}
 	m := mobyHost{tools: tools, path: bin + ":" + peers(t) + "/usr/bin:" + peers(t) + "/usr/sbin"}
+	m.refuse = t.TempDir()
+	if err := os.Symlink("/bin/false", m.refuse+"/dockerd"); err != nil {
+		t.Fatal(err)
+	}
 	m.lister = startBoxd(t, "moby", m.path)
 	m.images = m.lister.dir + "/images.tar"
 	m.lister.must(t, tools+"/images "+m.images)
@@ -89,26 +91,23 @@ func (m mobyHost) tests(t *testing.T, program string) (names []string) {
 	return names
 }
 
-// errTwoEngines is the failure of a test that has started an engine of its own. If both engines
-// write firewall rules, each replaces the other's, at moments that vary.
-var errTwoEngines = errors.New("two engines have shared the firewall")
-
 // run gives a test an engine and a network namespace of its own, because many change the host's
 // interfaces, sysctls and firewall. It returns why the test did not pass.
-func (m mobyHost) run(t *testing.T, program, test string, options ...string) error {
+//
+// If a test starts a second engine, the first must leave the firewall alone, or each replaces the other's
+// rules. So the first attempt cannot start one, and does not count if it has tried, whatever its result.
+func (m mobyHost) run(t *testing.T, program, test string) error {
 	t.Helper()
-	var s side
-	sweep := m.tools + "/sweep"
+	line := strings.Join([]string{m.tools + "/run", m.images, program, test, m.tools}, " ")
 	if *peer {
-		sweep = m.tools + "/peer/sweep"
-		s = startDockerd(t, m.path, "--userland-proxy=true")
-	} else {
-		s = startBoxd(t, "moby", m.path, options...)
+		out, err := startDockerd(t, m.path, "--userland-proxy=true").output(line + "/peer/sweep")
+		return mobyResult(t, test, out, err)
 	}
-	out, err := s.output(strings.Join([]string{m.tools + "/run", m.images, program, test, sweep}, " "))
+	s := startBoxd(t, "moby", m.refuse+":"+m.path)
+	out, err := s.output(line + "/sweep")
 	engines, _ := os.ReadDir(s.dir + "/daemons") // mobyResult reports a test that did not start
-	if err != nil && len(engines) > 0 && len(options) == 0 && !*peer {
-		err = fmt.Errorf("%w: %w", errTwoEngines, err)
+	if len(engines) > 0 {
+		out, err = startBoxd(t, "moby", m.path, "--iptables=false").output(line + "/sweep")
 	}
 	return mobyResult(t, test, out, err)
 }

@@ -12,7 +12,7 @@ import (
 func TestCosign(t *testing.T) {
 	bin := filepath.Join(peers(t), "cosign/bin")
 	if _, err := os.Stat(bin + "/cosign"); err != nil {
-		t.Skip("there is no cosign: scripts/box/peers/build fetches it where there is micromamba; pkg/image/signature looks at what it has signed")
+		t.Fatal("there is no cosign: scripts/box/peers/build fetches it, for which it needs micromamba")
 	}
 	dir := t.TempDir()
 	policy := filepath.Join(dir, "policy.json")
