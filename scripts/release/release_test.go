@@ -1,7 +1,7 @@
 //go:build full
 
 // Package release tests what `make release` and `make install` leave, outside the checkout
-// and without root.
+// and without root. The tests need `make build`, and leave its files alone, because other tests may be running them.
 package release
 
 import (
@@ -125,9 +125,17 @@ func TestClients(t *testing.T) {
 	h.build(`cd "$1"; unzip -q *-windows-amd64.zip; cmp nodectl.exe kvctl.exe; go version -m nodectl.exe`, `(?s)CGO_ENABLED=0.*GOOS=windows`)
 }
 
+// TestBestCompression makes one platform's images as they are published, which fails if they exceed their limit.
+func TestBestCompression(t *testing.T) {
+	h := newHost(t)
+	h.build(`unset ZSTD_CLEVEL NO_LIMIT EXTRA; scripts/release/images "$1/work" "$1" "$(cat VERSION)" x86-64 default`, "")
+	h.build(`cd "$1"; zstd -dc *.raw.zst | cmp - work/corebox.raw; xz -dc *.raw.xz | cmp - work/corebox.raw; qemu-img compare -q work/corebox.raw *.qcow2`, "^$")
+}
+
+// TestRelease compresses lightly, and builds one client of the three.
 func TestRelease(t *testing.T) {
 	h := newHost(t)
-	t.Log(h.build(`make release; cp -r build/release "$1"; cp VERSION "$1"`, `(?s)kernel modules.*github.com/docker/cli.*MiB  corebox-.*\.raw\.zst`))
+	t.Log(h.build(`ZSTD_CLEVEL=1 CLIENTS=darwin-arm64 make -o build release; mv build/release "$1"; rm -r build/release-work; cp VERSION "$1"`, `(?s)kernel modules.*github.com/docker/cli.*MiB  corebox-.*\.raw\.zst`))
 	h.user("cd release; sha256sum --quiet -c SHA256SUMS; diff <(cut -c 67- SHA256SUMS | sort) <(find . -type f ! -name SHA256SUMS -printf '%P\\n' | sort)", "^$")
 	h.user(`dpkg-deb -x release/*_amd64.deb deb; echo $(ls deb/usr/bin)`, ownNames)
 	h.user(`[ "$(dpkg-deb -f release/*_amd64.deb Version)" = "$(cat VERSION)" ]; dpkg-deb -c release/*_amd64.deb | awk '$2 != "root/root" || $6 !~ /^\.\/($|usr\/)/'`, "^$")
@@ -165,10 +173,9 @@ func TestRelease(t *testing.T) {
 	h.user("sha256sum prefix/bin/corebox", "^"+listed["corebox"].PackageChecksums[0].Value)
 
 	t.Run("arm64", func(t *testing.T) { host{t, h.home}.arm64() })
-	t.Run("boot", func(t *testing.T) { host{t, h.home}.boots("--image release/corebox-$(cat VERSION).qcow2") })
 	t.Run("qemu", func(t *testing.T) {
 		host{t, h.home}.build(`script=$PWD/scripts/release/testdata/qemu.sh; cd "$1"
-			HOME=$1 timeout -s KILL 20m unshare --map-root-user --net --pid --kill-child sh -eu "$script"`, "logged in as core$")
+			HOME=$1 timeout -s KILL 20m unshare --map-root-user --net --pid --kill-child sh -eu "$script"`, "logged in as core\nstored in a production node$")
 	})
 }
 
@@ -192,7 +199,7 @@ func TestAptInstallsThePackage(t *testing.T) {
 		t.Skip("a Debian root needs root")
 	}
 	h := newHost(t)
-	h.build(`make build; scripts/release/install "$1/prefix"; scripts/release/deb "$1/prefix" "$(cat VERSION)" "$1/corebox.deb"`, "")
+	h.build(`scripts/release/install "$1/prefix"; scripts/release/deb "$1/prefix" "$(cat VERSION)" "$1/corebox.deb"`, "")
 	h.build(`TMPDIR=$1 unshare --mount mmdebstrap --variant=apt --include=man-db --dpkgopt=force-unsafe-io \
 		--customize-hook="copy-in $1/corebox.deb scripts/release/testdata/apt.sh /" \
 		--customize-hook='chroot "$1" sh -eux /apt.sh' bookworm /dev/null`, "(?m)^installed and purged$")
@@ -204,7 +211,6 @@ func TestBuildHostDoesNotMatter(t *testing.T) {
 		t.Skip("a Debian root needs root")
 	}
 	h := host{t, t.ArtifactDir()}
-	h.build("make disk", "") // fills Go's caches
 	const build = `unshare --mount sh -eu scripts/release/testdata/build-in.sh "$1" `
 	t.Log(h.build(build+"bookworm /src 022 UTC", `(?s)Debian GNU/Linux 12.*compiling again: runtime/cgo.*libseccomp.*root hash`))
 	t.Log(h.build(build+"trixie /home/other/corebox 077 XYZ-9", `(?s)Debian GNU/Linux 13.*compiling again: runtime/cgo.*libseccomp.*root hash`))

@@ -5,8 +5,9 @@ cp "release/corebox-$(cat VERSION).qcow2" build/corebox.qcow2
 cp prefix/bin/corebox build
 ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
 ssh() {
+	check='! grep -q corebox.dev /proc/cmdline && kvctl put key "stored in a production node" >/dev/null && kvctl get --print-value-only key'
 	until command ssh -F none -i .ssh/id_ed25519 -o BatchMode=yes -o ConnectTimeout=20 -o StrictHostKeyChecking=no \
-		-o UserKnownHostsFile=known "$@" 'echo logged in as $(whoami)' 2>>ssh.log; do
+		-o UserKnownHostsFile=known "$@" "echo logged in as \$(whoami); $check" 2>>ssh.log; do
 		kill -0 $!
 		sleep 2
 	done
