@@ -38,7 +38,7 @@ func TestRefresh(t *testing.T) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 		cmd.Dir = dir
-		cmd.Env = append(inherited, "COREBOX_RELEASE_REPO="+repository, "COREBOX_RELEASE_KEYS="+checkout+"/build/keys", "COREBOX_RELEASE_PASSPHRASE=test")
+		cmd.Env = append(inherited, "COREBOX_RELEASE_REPO="+repository, "COREBOX_RELEASE_KEYS="+checkout+"/build/keys", "COREBOX_RELEASE_PASSPHRASE=test", "ZSTD_CLEVEL=1")
 		output, err := cmd.CombinedOutput()
 		t.Logf("%s", output)
 		if (err == nil) != succeeds || !regexp.MustCompile(pattern).Match(output) {

@@ -229,3 +229,16 @@ func TestWrongSettings(t *testing.T) {
 		fails(t, err, want)
 	}
 }
+
+func TestPayloadsAreCompressedBestUnlessALevelIsSet(t *testing.T) {
+	r := inCheckout(t)
+	require.NoError(t, os.Mkdir("build", 0o755))
+	require.NoError(t, os.Symlink("/bin/sh", "build/corebox"))
+	require.NoError(t, os.WriteFile("updatectl", []byte(`printf %s "$COREBOX_RELEASE_ZSTD" >program`), 0o644))
+	t.Setenv("COREBOX_RELEASE_ZSTD", "")
+	for level, want := range map[string]string{"": "zstd", "1": ""} {
+		t.Setenv("ZSTD_CLEVEL", level)
+		require.NoError(t, r.updatectl())
+		require.Equal(t, want, contentOf(t, "program"))
+	}
+}
