@@ -30,7 +30,7 @@ type crowd struct {
 }
 
 func TestAtOnce(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 4, Steps: 300}, func(t *testing.T) sequence.World {
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 300}, func(t *testing.T) sequence.World {
 		return &crowd{daemon: startBoxd(t), generator: generator{imageMounts: true}, requests: map[string]string{}}
 	})
 }

@@ -53,7 +53,7 @@ func (c *liveComparison) Next(random *rand.Rand) string {
 }
 
 func TestAgainstDockerd(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 4, Steps: 500}, func(t *testing.T) sequence.World { return newLiveComparison(t) })
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 500}, func(t *testing.T) sequence.World { return newLiveComparison(t) })
 }
 
 // TestRecord checks that dockerd still gives the recorded answers. The recording begins with

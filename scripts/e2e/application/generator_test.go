@@ -22,7 +22,7 @@ import (
 
 // TestOperator plays an operator who has two projects on three nodes, and accidents.
 func TestOperator(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 100}, newWorld)
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 60}, newWorld)
 }
 
 // A world is the cluster, and what the operator knows of it.

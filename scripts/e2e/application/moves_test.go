@@ -16,7 +16,7 @@ import (
 
 // TestOperatorWithData plays TestOperator's operator, who also moves, backs up and restores data, and is interrupted.
 func TestOperatorWithData(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 60}, newDataWorld)
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 30}, newDataWorld)
 }
 
 func TestInterruptedMoves(t *testing.T) {

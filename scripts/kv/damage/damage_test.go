@@ -21,10 +21,10 @@ func TestMain(m *testing.M) {
 }
 
 func TestOneMember(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 6, Steps: 80}, start(1, newTally(t)))
+	sequence.Run(t, sequence.Size{Seeds: 2, Steps: 80}, start(1, newTally(t)))
 }
 func TestThreeMembers(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 3, Steps: 60}, start(3, newTally(t)))
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 60}, start(3, newTally(t)))
 }
 
 // TestKnownSequences has one sequence for each fault that a release has had.

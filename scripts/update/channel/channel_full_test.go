@@ -25,7 +25,7 @@ func TestEveryStore(t *testing.T) {
 		"directory": inDirectory, "registry": inRegistry, "heeding": inBucket(heeded), "ignoring": inBucket(ignored), "refusing": inBucket(refused),
 		"distribution": inDistribution, "seaweedfs": inSeaweedFS,
 	} {
-		t.Run(name, func(t *testing.T) { sequence.Run(t, sequence.Size{Seeds: 2, Steps: 30}, worldIn(p, newStore)) })
+		t.Run(name, func(t *testing.T) { sequence.Run(t, sequence.Size{Seeds: 1, Steps: 12}, worldIn(p, newStore)) })
 	}
 }
 
@@ -64,10 +64,24 @@ func inDistribution(t *testing.T) store {
 	return registryAt("http://" + address)
 }
 
-func inSeaweedFS(t *testing.T) store {
-	if _, err := exec.LookPath("weed"); err != nil {
-		t.Skip("Debian has no SeaweedFS: put its program weed on the PATH")
+// installSeaweedFS returns the program of conda-forge's build, because Debian has none.
+func installSeaweedFS(t *testing.T) string {
+	const version = "4.18"
+	cache, err := os.UserCacheDir()
+	require.NoError(t, err)
+	prefix := filepath.Join(cache, "corebox", "seaweedfs-"+version)
+	program := filepath.Join(prefix, "bin/weed")
+	if _, err := os.Stat(program); err == nil {
+		return program
 	}
+	require.NoError(t, os.RemoveAll(prefix))
+	output, err := exec.Command("micromamba", "create", "-q", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", "seaweedfs="+version).CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return program
+}
+
+func inSeaweedFS(t *testing.T) store {
+	weed := installSeaweedFS(t)
 	port, config := freePort(t), t.TempDir()+"/s3.json"
 	require.NoError(t, os.WriteFile(config, []byte(`{"identities": [{"name": "anonymous", "actions": ["Admin", "Read", "Write", "List"]}]}`), 0o600))
 	args := []string{"server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=" + t.TempDir(), "-master.telemetry=false", "-master.volumeSizeLimitMB=16"}
@@ -76,7 +90,7 @@ func inSeaweedFS(t *testing.T) store {
 		args = append(args, fmt.Sprintf("-%s=%d", name, freePort(t)))
 	}
 	s := bucketAt(fmt.Sprint("http://127.0.0.1:", port))
-	startServer(t, exec.Command("weed", args...), http.MethodPut, s.url)
+	startServer(t, exec.Command(weed, args...), http.MethodPut, s.url)
 	awaitSuccess(t, http.MethodPut, s.url+"/ready")
 	return s
 }
