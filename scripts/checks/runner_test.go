@@ -75,6 +75,7 @@ func TestTheRunner(t *testing.T) {
 			{"FAIL='*-distant' scripts/test kv boot", true, "-distant", "robust"},
 			{"FAIL='*TestUpdate*' scripts/test boot", true, "TestNode", "passed"},
 			{"FAIL='*TestNode*' scripts/test boot", true, "TestUpdate", "passed"},
+			{"echo 'func TestDockerHost() {}' >>scripts/e2e/vm/vm_test.go; scripts/test vm", false, "\nbuild \n.*TestDockerHost", "grep"},
 			{"scripts/test boot; scripts/test boot", false, "make disk.*TestNode.*make disk.*TestNode", "-count"},
 		},
 		"make test-full goes on, and resumes": {
