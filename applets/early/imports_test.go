@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -67,11 +66,9 @@ func startsWithAny(path string, prefixes []string) bool {
 // next, does its work. The time would depend on the machine, this hardly does: some tables
 // are built for some processors only, and there is room for them.
 func TestBudget(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "corebox")
-	for _, line := range [][]string{{"go", "build", "-ldflags=-w", "-o", program, "../.."}, {"go", "run", "../../scripts/initorder", program}} {
-		if out, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%q: %v\n%s", line, err, out)
-		}
+	const program = "../../build/corebox"
+	if _, err := os.Stat(program); err != nil {
+		t.Fatalf("%v: make build makes it", err)
 	}
 	for _, budget := range []struct {
 		tool          []string
