@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // A Balancer is two HAProxies on a node, under a steady load of requests: one follows a service
@@ -107,12 +109,12 @@ func StartBalancer(n *Node, service, path string, servers ...*Node) *Balancer {
 
 func (b *Balancer) startProxy(config string) *exec.Cmd {
 	log, err := os.Create(b.node.Root.Path(config + ".log"))
-	b.node.c.check(err)
+	require.NoError(b.t, err)
 	cmd := b.node.Command("/usr/sbin/haproxy", "-W", "-db", "-f", config)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr.Setpgid = true
-	b.node.c.check(b.node.Start(cmd))
-	b.node.c.check(log.Close())
+	require.NoError(b.t, b.node.Start(cmd))
+	require.NoError(b.t, log.Close())
 	b.t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the master and its workers
 		_ = cmd.Wait()                                      // it reports the signal

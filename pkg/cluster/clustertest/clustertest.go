@@ -1,27 +1,24 @@
-// Package clustertest runs nodes as real processes: each has a network namespace, a root
-// directory, and a stand-in for systemd that runs kvd and noded. It needs root, and touches
-// nothing of the host's network. Only tests import it.
+// Package clustertest runs the test's own binary as kvd and noded, on hosts of package testbed. Each
+// node has a root directory, and a stand-in for systemd that the test can watch and make fail.
+// It needs root but no image, and touches nothing of the host's network. Only tests import it.
 package clustertest
 
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed"
 )
 
 // Main is the TestMain of a package that starts nodes. The table needs kvd, noded and nodectl;
@@ -49,7 +46,7 @@ type Cluster struct {
 
 	t      testing.TB
 	dir    string
-	fabric *namespace
+	fabric *testbed.Switch
 }
 
 // New returns a switch without nodes. It skips the test unless it runs as root.
@@ -60,13 +57,11 @@ func New(t testing.TB) *Cluster {
 	}
 	dir, err := os.MkdirTemp("", "cluster") // short, for unix sockets
 	c := &Cluster{t: t, dir: dir}
-	c.check(err)
-	t.Cleanup(func() { c.check(os.RemoveAll(dir)) })
-	c.check(os.Chmod(dir, 0o755))
-	c.fabric = c.newNamespace()
-	c.check(c.fabric.do(func() error {
-		return netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "switch", Flags: net.FlagUp}})
-	}))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	require.NoError(t, os.Chmod(dir, 0o755))
+	c.fabric, err = c.newHost().AddSwitch("switch", "")
+	require.NoError(t, err)
 	return c
 }
 
@@ -117,54 +112,12 @@ func Eventually(t testing.TB, condition func() error) {
 	}
 }
 
-func (c *Cluster) check(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 // Address returns the nth address of Subnet.
 func Address(n int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 0, byte(n)}) }
 
-// A namespace is a thread in a network namespace of its own. Its children die with it.
-type namespace struct {
-	thread int
-	work   chan func()
-	ended  chan struct{}
-}
-
-func (c *Cluster) newNamespace() *namespace {
-	ns := &namespace{work: make(chan func()), ended: make(chan struct{})}
-	c.t.Cleanup(sync.OnceFunc(func() { close(ns.ended) }))
-	entered := make(chan error)
-	go func() {
-		runtime.LockOSThread() // for good, so that the thread ends with the goroutine
-		ns.thread = unix.Gettid()
-		err := unix.Unshare(unix.CLONE_NEWNET)
-		for entered <- err; err == nil; {
-			select {
-			case work := <-ns.work:
-				work()
-			case <-ns.ended:
-				return
-			}
-		}
-	}()
-	c.check(<-entered)
-	return ns
-}
-
-func (ns *namespace) do(work func() error) error {
-	result := make(chan error, 1)
-	select {
-	case ns.work <- func() { result <- work() }:
-		return <-result
-	case <-ns.ended:
-		return errors.New("the test has ended")
-	}
-}
-
-func (ns *namespace) open() (*os.File, error) {
-	return os.Open(fmt.Sprintf("/proc/self/task/%d/ns/net", ns.thread))
+func (c *Cluster) newHost() *testbed.Host {
+	host, err := testbed.NewHost()
+	require.NoError(c.t, err)
+	c.t.Cleanup(host.Close)
+	return host
 }

@@ -2,27 +2,24 @@ package clustertest
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
 
-	"github.com/vishvananda/netlink"
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/testbed"
 )
 
 // A Node is a host on the switch. One that is never powered on serves as a workstation.
@@ -37,8 +34,8 @@ type Node struct {
 	Systemctl func(args []string) (output string, ok bool)
 
 	c     *Cluster
-	ns    *namespace
-	port  string // on the switch
+	host  *testbed.Host
+	link  *testbed.Link
 	mu    sync.Mutex
 	on    bool
 	units map[string]*unit
@@ -48,27 +45,14 @@ type Node struct {
 func (c *Cluster) Add() *Node {
 	c.t.Helper()
 	number := len(c.Nodes) + 1
-	n := &Node{Name: fmt.Sprint("n", number), port: fmt.Sprint("port", number), c: c, ns: c.newNamespace(), units: map[string]*unit{}}
+	n := &Node{Name: fmt.Sprint("n", number), Address: Address(number), c: c, host: c.newHost(), units: map[string]*unit{}}
 	n.Root = local.Root(filepath.Join(c.dir, n.Name))
 	c.Nodes = append(c.Nodes, n)
 	n.WriteFile("/etc/machine-id", randomID())
 	n.WriteFile("/proc/sys/kernel/hostname", n.Name+"\n")
-	own, err := n.ns.open()
-	c.check(err)
-	c.check(c.fabric.do(func() error {
-		bridge, err := netlink.LinkByName("switch")
-		if err != nil {
-			return err
-		}
-		return netlink.LinkAdd(&netlink.Veth{
-			LinkAttrs: netlink.LinkAttrs{Name: n.port, Flags: net.FlagUp, MasterIndex: bridge.Attrs().Index, TxQLen: -1},
-			PeerName:  "eth0", PeerNamespace: netlink.NsFd(own.Fd()), PeerTxQLen: -1,
-		})
-	}))
-	c.check(own.Close())
-	c.check(n.Do(func() error { return withLink("lo", netlink.LinkSetUp) }))
-	c.check(n.Do(func() error { return withLink("eth0", netlink.LinkSetUp) }))
-	n.SetAddress(Address(number))
+	var err error
+	n.link, err = c.fabric.Plug(n.host, "eth0", number, n.Address.String())
+	require.NoError(c.t, err)
 	n.serveSystemctl()
 	c.t.Cleanup(func() {
 		n.PowerOff()
@@ -88,71 +72,26 @@ func randomID() string {
 	return fmt.Sprintf("%x\n", id)
 }
 
-func withLink(name string, use func(netlink.Link) error) error {
-	link, err := netlink.LinkByName(name)
-	if err != nil {
-		return err
-	}
-	return use(link)
-}
-
 // WriteFile writes a file below the node's root.
 func (n *Node) WriteFile(path, content string) {
 	n.c.t.Helper()
-	n.c.check(os.MkdirAll(filepath.Dir(n.Root.Path(path)), 0o755))
-	n.c.check(os.WriteFile(n.Root.Path(path), []byte(content), 0o644))
+	require.NoError(n.c.t, os.MkdirAll(filepath.Dir(n.Root.Path(path)), 0o755))
+	require.NoError(n.c.t, os.WriteFile(n.Root.Path(path), []byte(content), 0o644))
 }
 
 // Do calls work in the node's network namespace. Sockets that it opens stay there.
-func (n *Node) Do(work func() error) error {
-	ns, err := n.ns.open()
-	if err != nil {
-		return err
-	}
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // for good, so that the thread ends with the goroutine
-		err := unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET)
-		if err == nil {
-			err = work()
-		}
-		result <- err
-	}()
-	return errors.Join(<-result, ns.Close())
-}
+func (n *Node) Do(work func() error) error { return n.host.Do(work) }
 
 // Dial connects from the node to an IP address and port.
-// Only its socket is made in the namespace, so a dial that hangs does not occupy a thread.
 func (n *Node) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	replace := func(_, _ string, raw syscall.RawConn) (err error) {
-		controlErr := raw.Control(func(fd uintptr) { err = n.Do(func() error { return replaceSocket(int(fd)) }) })
-		return cmp.Or(controlErr, err)
-	}
-	return (&net.Dialer{Control: replace}).DialContext(ctx, network, address)
-}
-
-// replaceSocket puts a socket of this thread's network namespace in the place of an unused one.
-func replaceSocket(fd int) error {
-	domain, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DOMAIN)
-	if err != nil {
-		return err
-	}
-	kind, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TYPE)
-	if err != nil {
-		return err
-	}
-	replacement, err := unix.Socket(domain, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	return errors.Join(unix.Dup3(replacement, fd, unix.O_CLOEXEC), unix.Close(replacement))
+	return n.host.Dial(ctx, network, address)
 }
 
 // Client connects from the node to the store, until the test ends.
 func (n *Node) Client(access local.Access) *clientv3.Client {
 	n.c.t.Helper()
 	client, err := access.Dial(grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return n.Dial(ctx, "tcp", address) }))
-	n.c.check(err)
+	require.NoError(n.c.t, err)
 	n.c.t.Cleanup(func() { _ = client.Close() }) // it reports its own cancellation
 	return client
 }
@@ -174,7 +113,7 @@ func (n *Node) Command(args ...string) *exec.Cmd {
 }
 
 // Start starts a command on the node. It is killed when the test ends.
-func (n *Node) Start(cmd *exec.Cmd) error { return n.ns.do(cmd.Start) }
+func (n *Node) Start(cmd *exec.Cmd) error { return n.host.Start(cmd) }
 
 // Run returns a program's standard output without surrounding space. The error has its standard error.
 func (n *Node) Run(args ...string) (string, error) {
@@ -204,35 +143,12 @@ func (n *Node) MustRun(args ...string) string {
 // SetAddress replaces the node's address.
 func (n *Node) SetAddress(address netip.Addr) {
 	n.c.t.Helper()
-	assigned := func(a netip.Addr) *netlink.Addr {
-		return &netlink.Addr{IPNet: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(24, 32)}}
-	}
-	n.c.check(n.Do(func() error {
-		return withLink("eth0", func(link netlink.Link) (err error) {
-			if n.Address.IsValid() {
-				err = netlink.AddrDel(link, assigned(n.Address))
-			}
-			if err != nil {
-				return err
-			}
-			return netlink.AddrAdd(link, assigned(address))
-		})
-	}))
+	require.NoError(n.c.t, n.link.SetAddress(address.String()))
 	n.Address = address
 }
 
 // Partition drops all the node's traffic. Its link stays up.
-func (n *Node) Partition() {
-	n.c.t.Helper()
-	n.c.check(n.c.fabric.do(func() error { return withLink(n.port, netlink.LinkSetNoMaster) }))
-}
+func (n *Node) Partition() { require.NoError(n.c.t, n.link.Partition()) }
 
 // Heal ends a partition.
-func (n *Node) Heal() {
-	n.c.t.Helper()
-	n.c.check(n.c.fabric.do(func() error {
-		return withLink("switch", func(bridge netlink.Link) error {
-			return withLink(n.port, func(port netlink.Link) error { return netlink.LinkSetMaster(port, bridge) })
-		})
-	}))
-}
+func (n *Node) Heal() { require.NoError(n.c.t, n.link.Heal()) }

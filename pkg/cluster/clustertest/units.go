@@ -3,17 +3,16 @@ package clustertest
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -49,8 +48,8 @@ func systemctl(c *cli.Call) error {
 
 func (n *Node) serveSystemctl() {
 	listener, err := net.Listen("unix", n.Root.Path(systemctlSocket))
-	n.c.check(err)
-	n.c.t.Cleanup(func() { n.c.check(listener.Close()) })
+	require.NoError(n.c.t, err)
+	n.c.t.Cleanup(func() { require.NoError(n.c.t, listener.Close()) })
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			go func() {
@@ -94,8 +93,8 @@ type unit struct {
 // PowerOn boots the node: a new boot ID, an empty /run, and the units whose conditions hold.
 func (n *Node) PowerOn() {
 	n.c.t.Helper()
-	n.c.check(os.RemoveAll(n.Root.Path("/run")))
-	n.c.check(os.MkdirAll(n.Root.Path("/run/corebox"), 0o755))
+	require.NoError(n.c.t, os.RemoveAll(n.Root.Path("/run")))
+	require.NoError(n.c.t, os.MkdirAll(n.Root.Path("/run/corebox"), 0o755))
 	n.WriteFile("/proc/sys/kernel/random/boot_id", randomID())
 	n.mu.Lock()
 	n.on = true
@@ -119,18 +118,8 @@ func (n *Node) PowerOff() {
 // KillHelpers kills the node's processes that apply group configs, and reports whether there
 // were any. They outlive noded, and would write below a root that the test is deleting.
 func (n *Node) KillHelpers() (found bool) {
-	own, err := os.Readlink(fmt.Sprintf("/proc/self/task/%d/ns/net", n.ns.thread))
-	n.c.check(err)
-	dirs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
-	for _, dir := range dirs {
-		if ns, _ := os.Readlink(dir + "/ns/net"); ns != own { // empty once it has exited
-			continue
-		}
-		args, _ := os.ReadFile(dir + "/cmdline")
-		if pid, err := strconv.Atoi(filepath.Base(dir)); err == nil && string(args) == "nodectl\x00"+group.HelperVerb+"\x00" {
-			found = syscall.Kill(pid, syscall.SIGKILL) == nil || found
-		}
-	}
+	found, err := n.host.Kill("nodectl", group.HelperVerb)
+	require.NoError(n.c.t, err)
 	return found
 }
 

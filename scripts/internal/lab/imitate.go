@@ -14,6 +14,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/testbed"
 	"github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/gate"
@@ -29,18 +30,16 @@ const (
 // Main is the TestMain of a package with labs. It gives the tests a network namespace with no way out.
 // Commands that download something run before that.
 func Main(m *testing.M, downloads ...string) {
-	const mark = "COREBOX_LAB"
-	switch {
-	case filepath.Base(os.Args[0]) == filepath.Base(imitator):
+	if filepath.Base(os.Args[0]) == filepath.Base(imitator) {
 		if err := imitate(os.Args[1]); err != nil {
 			log.Fatal(err)
 		}
-	case os.Getenv(mark) == "":
-		script := strings.Join(append(downloads, `exec unshare --mount --net -- "$@"`), "\n")
-		log.Fatal(syscall.Exec("/bin/sh", append([]string{"sh", "-ec", script, "sh"}, os.Args...), append(os.Environ(), mark+"=own")))
-	default:
-		m.Run()
+		return
 	}
+	if _, err := testbed.Enter(strings.Join(downloads, "\n")); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
 }
 
 // imitate does the work of a unit that uses the boot disk, with a disk image.

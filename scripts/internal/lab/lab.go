@@ -1,5 +1,5 @@
 // Package lab runs nodes for tests that need the real systemd, on a host too slow for several VMs.
-// Each node is the root of `make disk` in namespaces of its own. The kernel is the host's, and the
+// Each node is the root of `make disk` on a host of package testbed. The kernel is shared, and the
 // boot disk and its loader are imitated. The test is the nodes' gateway, and their only neighbor.
 package lab
 
@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/testbed"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
@@ -49,6 +50,7 @@ type Lab struct {
 	Routed bool
 
 	test       *testing.T
+	fabric     *testbed.Switch
 	root       string // the image's, mounted
 	repository *release.Repository
 }
@@ -66,8 +68,12 @@ func NewOf(t *testing.T, build string) *Lab {
 	l.Check(os.Mkdir(l.root, 0o755))
 	l.Host("sh", "-ec", mountRoot, cmp.Or(build, l.Source+"/build")+"/slot/root.erofs", l.root)
 	t.Cleanup(func() { l.Host("umount", "--lazy", l.root) })
-	l.Host("sh", "-ec", "ip link set lo up; ip link add switch up address 02:00:00:00:00:01 type bridge; ip address add "+Gateway+"/24 dev switch")
-	t.Cleanup(func() { l.Host("ip", "link", "delete", "switch") })
+	gateway, err := testbed.Self()
+	l.Check(err)
+	t.Cleanup(gateway.Close)
+	l.fabric, err = gateway.AddSwitch("switch", Gateway)
+	l.Check(err)
+	t.Cleanup(func() { l.Check(l.fabric.Remove()) })
 	l.serveFiles()
 
 	l.repository = &release.Repository{Dir: dir + "/www/updates", Keys: release.NewKeys(t.TempDir(), "a passphrase for the test")}

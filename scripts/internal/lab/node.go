@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/testbed"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
@@ -28,17 +29,19 @@ type Node struct {
 	Name, Address string
 	Dir           string // has the node's /var, and the changes to its /etc
 
-	l       *Lab
-	router  string
-	init    *os.Process
-	exited  chan struct{} // closed when init has exited
-	cgroups []cgroup
+	l      *Lab
+	number int
+	router string
+	init   *os.Process
+	exited chan struct{} // closed when init has exited
+	link   *testbed.Link
+	cgroup *testbed.Cgroup
 }
 
 // Add returns a new node that is off.
 func (l *Lab) Add() *Node {
 	number := len(l.Nodes) + 1
-	n := &Node{l: l, Name: fmt.Sprint("node", number), Address: fmt.Sprint(Subnet, 10+number), router: Gateway}
+	n := &Node{l: l, number: number, Name: fmt.Sprint("node", number), Address: fmt.Sprint(Subnet, 10+number), router: Gateway}
 	if l.Routed {
 		n.Address, n.router = fmt.Sprintf("10.77.%d.%d", number, 10+number), fmt.Sprintf("10.77.%d.1", number)
 	}

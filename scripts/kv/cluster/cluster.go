@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/corebox-os/corebox/pkg/testbed"
 )
 
 // Config says what a cluster is made of.
@@ -55,9 +57,13 @@ func Start(c Config) ([]*Member, error) {
 		members = append(members, m)
 		initial = append(initial, m.Name+"="+m.peerURL())
 	}
-	if err := run("sh", "-ec", fmt.Sprintf(`
-		for net in client%[1]d peer%[1]d; do ip link add $net type bridge; ip link set $net up; done
-		ip address add %[2]s/24 dev client%[1]d`, c.Number, address(c.Number, clients, 254))); err != nil {
+	self, err := testbed.Self()
+	if err != nil {
+		return nil, err
+	}
+	clientSwitch, errClients := self.AddSwitch(fmt.Sprint("client", c.Number), HostAddress(c.Number))
+	peerSwitch, errPeers := self.AddSwitch(fmt.Sprint("peer", c.Number), "")
+	if err := errors.Join(errClients, errPeers); err != nil {
 		return nil, err
 	}
 	for _, m := range members {
@@ -71,12 +77,13 @@ func Start(c Config) ([]*Member, error) {
 		if m.log, err = os.Create(m.dir + ".log"); err != nil {
 			return nil, err
 		}
-		if err := m.plug(); err != nil {
+		if err := m.plug(clientSwitch, peerSwitch); err != nil {
 			return nil, err
 		}
 		if c.Relay {
-			if err := m.startRelay(); err != nil {
-				return nil, err
+			delay := func() time.Duration { return time.Duration(m.delay.Load()) }
+			if err := m.host.Relay(strings.TrimPrefix(m.peerURL(), "http://"), relayedAddress, delay); err != nil {
+				return nil, fmt.Errorf("cannot start the relay of %s: %w", m.Name, err)
 			}
 		}
 		if err := m.Start(0); err != nil {
@@ -91,6 +98,9 @@ const (
 	clients = 1
 	peers   = 2
 )
+
+// relayedAddress is where a member listens for its peers behind a relay.
+const relayedAddress = "127.0.0.1:2381"
 
 func address(cluster, net, host int) string { return fmt.Sprintf("10.%d.%d.%d", cluster, net, host) }
 

@@ -1,37 +1,17 @@
 package cluster
 
-import (
-	"cmp"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
-)
+import "github.com/corebox-os/corebox/pkg/testbed"
 
 // A Limit is a cgroup that limits the memory of its processes, with their page cache.
-type Limit struct{ dir string }
+type Limit struct{ cgroup *testbed.Cgroup }
 
 // NewLimit needs root. The caller removes the cgroup.
 func NewLimit(bytes int64) (*Limit, error) {
-	parent, file := "/sys/fs/cgroup", "memory.max"
-	groups, err := os.ReadFile("/proc/self/cgroup")
+	cgroup, err := testbed.NewCgroup(bytes)
 	if err != nil {
 		return nil, err
 	}
-	for line := range strings.Lines(string(groups)) {
-		if _, own, v1 := strings.Cut(strings.TrimSpace(line), ":memory:"); v1 {
-			parent, file = filepath.Join(parent, "memory", own), "memory.limit_in_bytes"
-		}
-	}
-	dir, err := os.MkdirTemp(parent, "kv-member-")
-	if err != nil {
-		return nil, fmt.Errorf("cannot create a cgroup: %w", err)
-	}
-	l := &Limit{dir}
-	if err := os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, bytes), 0); err != nil {
-		return nil, cmp.Or(fmt.Errorf("cannot limit the memory: %w", err), l.Remove())
-	}
-	return l, nil
+	return &Limit{cgroup}, nil
 }
 
 // SetLimit takes effect at the member's next start. It may be nil.
@@ -42,19 +22,14 @@ func (l *Limit) Command(args ...string) []string {
 	if l == nil {
 		return args
 	}
-	return append([]string{"sh", "-ec", `echo $$ >"$0/cgroup.procs"; exec "$@"`, l.dir}, args...)
+	return l.cgroup.Limited(args...)
 }
 
 // Kills returns how many processes the kernel has killed for lack of memory.
-func (l *Limit) Kills() (count int) {
-	for _, file := range []string{"memory.events", "memory.oom_control"} {
-		text, _ := os.ReadFile(filepath.Join(l.dir, file)) // each version of cgroups has one of them
-		if _, number, ok := strings.Cut(string(text), "\noom_kill "); ok {
-			_, _ = fmt.Sscan(number, &count)
-		}
-	}
-	return count
+func (l *Limit) Kills() int {
+	count, _ := l.cgroup.OOMKillCount() // older kernels do not count
+	return int(count)
 }
 
 // Remove fails while there is a process in the cgroup.
-func (l *Limit) Remove() error { return os.Remove(l.dir) }
+func (l *Limit) Remove() error { return l.cgroup.Destroy() }

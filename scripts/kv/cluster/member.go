@@ -6,12 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/testbed"
 )
 
 // A Member is one process of the store and the machine that it believes to be on.
@@ -24,6 +25,8 @@ type Member struct {
 	log             *os.File
 	limit           *Limit       // may be nil
 	delay           atomic.Int64 // of its relay
+	host            *testbed.Host
+	wire            *testbed.Link // to the other members
 	cmd             *exec.Cmd
 	done            chan struct{} // closed when cmd has ended
 }
@@ -33,10 +36,6 @@ func (m *Member) Endpoint() string { return address(m.cluster, clients, m.number
 
 func (m *Member) peerURL() string { return "http://" + address(m.cluster, peers, m.number) + ":2380" }
 
-// space is the name of its network namespace, and wire that of its cable to the other members.
-func (m *Member) space() string { return fmt.Sprintf("%d.%d", m.cluster, m.number) }
-func (m *Member) wire() string  { return "peer" + m.space() }
-
 // PID is that of the process.
 func (m *Member) PID() int { return m.cmd.Process.Pid }
 
@@ -44,11 +43,10 @@ func (m *Member) PID() int { return m.cmd.Process.Pid }
 // reboot: a member must not believe a time that it has written down.
 func (m *Member) Start(ahead time.Duration) error {
 	seconds := fmt.Sprint(int(ahead.Seconds()))
-	args := m.limit.Command(append([]string{"nsenter", "--net=/run/netns/" + m.space(),
-		"unshare", "--time", "--monotonic", seconds, "--boottime", seconds}, m.args...)...)
+	args := m.limit.Command(append([]string{"unshare", "--time", "--monotonic", seconds, "--boottime", seconds}, m.args...)...)
 	m.cmd = exec.Command(args[0], args[1:]...)
 	m.cmd.Stdout, m.cmd.Stderr = m.log, m.log
-	if err := m.cmd.Start(); err != nil {
+	if err := m.host.Start(m.cmd); err != nil {
 		return fmt.Errorf("cannot start %s: %w", m.Name, err)
 	}
 	m.done = make(chan struct{})
@@ -90,17 +88,20 @@ func (m *Member) signal(s os.Signal) error {
 }
 
 // Cut takes the member from the network of the members; clients still reach it.
-func (m *Member) Cut() error { return run("ip", "link", "set", m.wire(), "down") }
+func (m *Member) Cut() error { return m.wire.Cut() }
 
 // Split keeps the member from all others that are split too.
-func (m *Member) Split() error {
-	return run("bridge", "link", "set", "dev", m.wire(), "isolated", "on")
-}
+func (m *Member) Split() error { return m.wire.Isolate() }
 
 // Join undoes Cut and Split.
-func (m *Member) Join() error {
-	return errors.Join(run("ip", "link", "set", m.wire(), "up"), run("bridge", "link", "set", "dev", m.wire(), "isolated", "off"))
-}
+func (m *Member) Join() error { return m.wire.Heal() }
+
+// SetDelay delays everything on the connections that peers make to the member, in both
+// directions. Its cluster must have Config.Relay.
+func (m *Member) SetDelay(oneWay time.Duration) { m.delay.Store(int64(oneWay)) }
+
+// Throttle limits what the member receives from its peers, in bits per second; 0 lifts the limit.
+func (m *Member) Throttle(bits int) error { return m.wire.Throttle(bits) }
 
 // Fill leaves no room on the member's disk, and Empty gives it back.
 func (m *Member) Fill() error {
@@ -129,21 +130,19 @@ func (m *Member) Empty() error {
 func (m *Member) ballast() string { return filepath.Join(m.dir, "ballast") }
 
 // plug connects the member to the networks of clients and of members, with a disk of its own.
-func (m *Member) plug() error {
-	script := strings.NewReplacer("SPACE", m.space(), "CLUSTER", fmt.Sprint(m.cluster), "DIR", m.dir,
-		"CLIENT", address(m.cluster, clients, m.number), "PEER", address(m.cluster, peers, m.number)).Replace(`
-		mkdir -p DIR
-		ip netns add SPACE
-		ip -n SPACE link set lo up
-		for net in client peer; do
-			ip link add ${net}SPACE type veth peer name $net netns SPACE
-			ip link set ${net}SPACE master ${net}CLUSTER up
-			ip -n SPACE link set $net up
-		done
-		ip -n SPACE address add CLIENT/24 dev client
-		ip -n SPACE address add PEER/24 dev peer`)
-	if m.disk {
-		script += "\nmount -t tmpfs -o size=300m tmpfs " + m.dir
+func (m *Member) plug(clientSwitch, peerSwitch *testbed.Switch) (err error) {
+	if m.host, err = testbed.NewHost(); err != nil {
+		return err
 	}
-	return run("sh", "-ec", script)
+	if _, err := clientSwitch.Plug(m.host, "client", m.number, address(m.cluster, clients, m.number)); err != nil {
+		return err
+	}
+	if m.wire, err = peerSwitch.Plug(m.host, "peer", m.number, address(m.cluster, peers, m.number)); err != nil {
+		return err
+	}
+	script := `mkdir -p "$1"`
+	if m.disk {
+		script += `; mount -t tmpfs -o size=300m tmpfs "$1"`
+	}
+	return m.host.Shell(script, m.dir)
 }
