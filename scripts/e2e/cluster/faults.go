@@ -6,6 +6,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // hold lets a fault last: sometimes less than an election and a lease, sometimes more.
@@ -42,7 +44,7 @@ func (s *soak) partition(n *node) {
 func (s *soak) fillDisk(n *node) {
 	s.t.Logf("fill the disk of %s", n.Name)
 	filler, err := os.Create(n.Root.Path("/var/lib/filler"))
-	s.check(err)
+	require.NoError(s.t, err)
 	for block := make([]byte, 1<<20); err == nil; {
 		_, err = filler.Write(block)
 	}
@@ -50,7 +52,7 @@ func (s *soak) fillDisk(n *node) {
 		s.t.Fatal(err)
 	}
 	s.hold()
-	s.check(errors.Join(filler.Close(), os.Remove(filler.Name())))
+	require.NoError(s.t, errors.Join(filler.Close(), os.Remove(filler.Name())))
 }
 
 func (s *soak) rollOutConfig() {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -20,48 +22,78 @@ import (
 // pool is where a load balancer would find the nodes that take traffic.
 const pool = "/pool/"
 
-// TestFleetUpdatesAndRollsBack has three nodes drain, update and keep a release, one at a time,
-// and then return to the previous one on the publisher's word. The store, the engine, the
-// containers, service discovery, the updater and the gate are real. systemd and the boot
-// loader are imitated; TestGateWithWorkloads in rootfs has the real ones.
+// TestFleetUpdatesAndRollsBack has three nodes drain, update and keep a release, one at a time, and then
+// return to the previous one on the publisher's word. No request through HAProxy may fail. The store, the
+// engine, the containers, service discovery, the updater and the gate are real. systemd and the boot
+// loader are imitated; TestGateWithWorkloads in scripts/e2e/vm has the real ones.
 func TestFleetUpdatesAndRollsBack(t *testing.T) {
 	s := &soak{t: t, cluster: clustertest.New(t), updater: "gated-updated"}
 	s.createRepository()
 	s.start()
+	servers := slices.Clone(s.cluster.Nodes)
 	for _, n := range s.nodes {
-		s.addWorkloads(n)
+		n.addWorkloads()
 	}
 	s.awaitServices()
+	proxy := s.cluster.Add()
+	proxy.PowerOn()
+	proxy.MustRun("nodectl", "join", s.nodes[0].MustRun("nodectl", "ticket", "--watcher"))
+	balancer := clustertest.StartBalancer(proxy, "shop", "/index.html", servers...)
+	noneFailed := func(during string) {
+		balancer.AwaitServers(servers...)
+		balancer.NoneFailed(during)
+	}
+
+	for _, n := range s.nodes {
+		n.MustRun("box", "stop", "shop")
+		n.MustRun("box", "start", "shop")
+	}
+	noneFailed("the restarts of the containers")
 
 	version := s.publish()
-	s.followRollout(version, "update from 1")
-	s.check(s.repository.Rollback(version, release.RollbackOptions{Reason: "it loses data"}))
-	s.followRollout("1", "the publisher's rollback from "+version)
+	s.followRollout(version, "update from 1", func(*node) {})
+	noneFailed("the update, for which no node has a hook")
+
+	for _, n := range s.nodes {
+		s.addHooks(n)
+	}
+	require.NoError(t, s.repository.Rollback(version, release.RollbackOptions{Reason: "it loses data"}))
+	s.followRollout("1", "the publisher's rollback from "+version, s.checkPool)
+	s.awaitOutput(s.nodes[0], 3, "completed", "kvctl", "get", "--prefix", pool)
+	noneFailed("the rollback")
 }
 
-// addWorkloads registers the node's web server as a service, adds containers whose health is
-// checked once an hour, and installs hooks that take the node out of the pool and put it back.
-func (s *soak) addWorkloads(n *node) {
+// addWorkloads adds two services, one by a file and one by a label, and containers whose health is checked once an hour.
+func (n *node) addWorkloads() {
 	n.Systemctl = n.systemctl
-	n.WriteFile("/etc/corebox/services.d/shop.conf", "PORT=80\n")
-	n.MustRun("sh", "-c", "ln -s busybox image/bin/sh && tar -C image -c . | box import - shell")
+	n.WriteFile("/etc/corebox/services.d/site.conf", "PORT=80\n")
+	n.WriteFile("/image/index.html", "shop")
+	n.MustRun("sh", "-c", "ln -s busybox image/bin/sh && tar -C image -c . | box import - shop")
+	// httpd as init ignores SIGTERM, and the test binary, which --init would mount, needs shared libraries.
+	n.MustRun("box", "run", "--detach", "--name", "shop", "--restart", "always", "--network", "host", "--stop-signal", "KILL", "--label", "io.corebox.service.port=8000",
+		"shop", "/bin/busybox", "httpd", "-f", "-p", "8000", "-h", "/")
 	for name, check := range map[string]string{"worker": "exit 0", "sick": "exit 1"} {
 		n.MustRun("box", "run", "--detach", "--name", name, "--restart", "always", "--network", "none",
-			"--health-cmd", check, "--health-interval", "1h", "shell", "/bin/busybox", "sleep", "1000000")
+			"--health-cmd", check, "--health-interval", "1h", "shop", "/bin/busybox", "sleep", "1000000")
 	}
-	s.t.Cleanup(func() {
-		halt(n.boxd, syscall.SIGKILL)
-		s.startEngine(n) // the test may have ended while it was down
-		n.MustRun("box", "rm", "--force", "worker", "sick")
-	})
+}
+
+// addHooks installs hooks that take the node out of the pool and put it back.
+func (s *soak) addHooks(n *node) {
 	for file, command := range map[string]string{
 		"/etc/corebox/pre-reboot.d/drain":    "kvctl del " + pool + n.Name,
 		"/etc/corebox/post-reboot.d/undrain": "kvctl put " + pool + n.Name + " $UPDATE_OUTCOME",
 	} {
 		n.WriteFile(file, "#!/bin/sh\n"+command+"\n")
-		s.check(os.Chmod(n.Root.Path(file), 0o755))
+		require.NoError(s.t, os.Chmod(n.Root.Path(file), 0o755))
 	}
 	n.MustRun("kvctl", "put", pool+n.Name, "new")
+}
+
+func (s *soak) checkPool(rebooting *node) {
+	serving := rebooting.MustRun("kvctl", "get", "--prefix", "--keys-only", pool)
+	require.Equal(s.t, 2, strings.Count(serving, pool), serving)
+	require.NotContains(s.t, serving, pool+rebooting.Name)
 }
 
 // systemctl reports every unit as active.
@@ -88,20 +120,16 @@ func (s *soak) awaitOutput(n *node, want int, text string, args ...string) {
 
 func (s *soak) awaitServices() {
 	s.t.Helper()
-	s.awaitOutput(s.nodes[0], 3, "80/tcp", "nodectl", "services", "shop")
+	s.awaitOutput(s.nodes[0], 3, "80/tcp", "nodectl", "services", "site")
 }
 
-func (s *soak) followRollout(version, history string) {
+func (s *soak) followRollout(version, history string, beforeReboot func(*node)) {
 	for range s.nodes {
 		n := s.awaitRebootRequest()
-		serving := n.MustRun("kvctl", "get", "--prefix", "--keys-only", pool)
-		if strings.Count(serving, pool) != 2 || strings.Contains(serving, pool+n.Name) {
-			s.t.Fatalf("%s reboots, and the pool has:\n%s", n.Name, serving)
-		}
+		beforeReboot(n)
 		s.checkBaseline(n, version)
-		s.rebootThroughGate(n, version, "web", "worker", "sick")
+		s.rebootThroughGate(n, version)
 	}
-	s.awaitOutput(s.nodes[0], 3, "completed", "kvctl", "get", "--prefix", pool)
 	s.awaitServices()
 	for _, n := range s.nodes {
 		clustertest.Eventually(s.t, func() error { return s.settled(n, version, history) })
@@ -112,8 +140,8 @@ func (s *soak) followRollout(version, history string) {
 // checkBaseline proves that the gate has something to judge.
 func (s *soak) checkBaseline(n *node, version string) {
 	b, err := gate.Load(n.Root.Path(gate.Dir), version)
-	s.check(err)
-	for _, name := range []string{"kvd", "container web", "container worker", "service shop", gate.Repository} {
+	require.NoError(s.t, err)
+	for _, name := range []string{"kvd", "container web", "container worker", "service site", gate.Repository} {
 		if !b.Works[name] {
 			s.t.Fatalf("the baseline of %s lacks %s: %v", n.Name, name, b.Works)
 		}
@@ -124,16 +152,16 @@ func (s *soak) checkBaseline(n *node, version string) {
 }
 
 // rebootThroughGate stops everything on a node, and does what the boot units would.
-func (s *soak) rebootThroughGate(n *node, version string, containers ...string) {
+func (s *soak) rebootThroughGate(n *node, version string) {
 	halt(n.updater, syscall.SIGTERM)
 	n.StopUnit("noded", syscall.SIGTERM)
-	n.MustRun(append([]string{"box", "stop", "--time", "0"}, containers...)...)
+	n.MustRun("box", "stop", "--time", "0", "web", "shop", "worker", "sick")
 	halt(n.boxd, syscall.SIGTERM)
 	n.StopUnit("kvd", syscall.SIGTERM)
 
 	var err error
 	n.running, err = disktest.Boot(n.Root.Path(diskImage))
-	s.check(err)
+	require.NoError(s.t, err)
 	if n.running != version {
 		s.t.Fatalf("%s booted %s, want %s", n.Name, n.running, version)
 	}

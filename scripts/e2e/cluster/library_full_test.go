@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/scripts/checks"
 )
@@ -17,15 +19,15 @@ import (
 func TestLibraryExample(t *testing.T) {
 	s := &soak{t: t}
 	source, err := filepath.Abs("../../..")
-	s.check(err)
+	require.NoError(t, err)
 	dir := t.TempDir()
-	s.check(checks.WriteBlocks(filepath.Join(source, "docs"), dir))
+	require.NoError(t, checks.WriteBlocks(filepath.Join(source, "docs"), dir))
 	build := exec.CommandContext(t.Context(), "sh", "-exc", `
 		cp '../library/Using corebox from Go.1' main.go
 		. '../library/Using corebox from Go.2'
 		go list -m all >/dev/null`)
 	build.Dir, build.Env = filepath.Join(dir, "instances"), append(os.Environ(), "SOURCE="+source)
-	s.check(os.Mkdir(build.Dir, 0o755))
+	require.NoError(t, os.Mkdir(build.Dir, 0o755))
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}

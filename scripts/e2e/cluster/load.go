@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -31,7 +32,7 @@ func (s *soak) startWriters() (stop func()) {
 		for i := range 2 {
 			w := &writer{store: store, key: fmt.Sprintf("/soak/%s/%d", n.Name, i)}
 			_, err := store.Put(ctx, w.key, "0")
-			s.check(err)
+			require.NoError(s.t, err)
 			s.writers = append(s.writers, w)
 			running.Go(func() {
 				for pace := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-pace {
@@ -96,7 +97,7 @@ func (s *soak) startContainer(n *node) {
 	s.t.Cleanup(func() {
 		halt(n.boxd, syscall.SIGKILL)
 		s.startEngine(n) // the test may have ended while it was down
-		n.MustRun("box", "rm", "--force", "web")
+		n.MustRun("sh", "-c", "box ps --all --quiet | xargs box rm --force")
 		halt(n.boxd, syscall.SIGTERM)
 	})
 	n.MustRun("sh", "-c", "mkdir -p image/bin && cp /bin/busybox image/bin && tar -C image -c . | box import - busybox")
@@ -110,12 +111,12 @@ func (n *node) inspectContainer() string {
 
 func (s *soak) anonymousMemory(pid int) (kib int) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	s.check(err)
+	require.NoError(s.t, err)
 	found := regexp.MustCompile(`RssAnon:\s*(\d+)`).FindSubmatch(status)
 	if found == nil {
 		s.t.Fatalf("a daemon has exited:\n%s", status)
 	}
 	kib, err = strconv.Atoi(string(found[1]))
-	s.check(err)
+	require.NoError(s.t, err)
 	return kib
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -65,24 +66,17 @@ func Run(t *testing.T, duration time.Duration, seed uint64) {
 	s.checkWrites()
 }
 
-func (s *soak) check(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
 func (s *soak) start() {
 	for range 3 {
 		n := &node{Node: s.cluster.Add()}
 		s.nodes = append(s.nodes, n)
 		state := n.Root.Path("/var/lib")
-		s.check(errors.Join(os.MkdirAll(state, 0o755), unix.Mount("tmpfs", state, "tmpfs", 0, "size=256m")))
-		s.t.Cleanup(func() { s.check(unix.Unmount(state, unix.MNT_DETACH)) })
+		require.NoError(s.t, errors.Join(os.MkdirAll(state, 0o755), unix.Mount("tmpfs", state, "tmpfs", 0, "size=256m")))
+		s.t.Cleanup(func() { require.NoError(s.t, unix.Unmount(state, unix.MNT_DETACH)) })
 		n.WriteFile("/etc/corebox/kvd.env", "KVD_AUTO_COMPACTION_RETENTION=10s\n")
 		for _, program := range []string{"/usr/bin/systemctl", "/usr/bin/systemd-run"} { // the configs have no units
 			n.WriteFile(program, "#!/bin/sh\n")
-			s.check(os.Chmod(n.Root.Path(program), 0o755))
+			require.NoError(s.t, os.Chmod(n.Root.Path(program), 0o755))
 		}
 		n.Env = []string{"DOCKER_HOST=unix://" + n.Root.Path("/run/docker.sock")}
 		n.PowerOn()
@@ -146,10 +140,10 @@ func (s *soak) awaitRecovery() {
 // spawn starts a daemon that clustertest does not manage, with its output in NAME.log.
 func (s *soak) spawn(n *node, args ...string) *exec.Cmd {
 	log, err := os.OpenFile(n.Root.Path(args[0]+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
-	s.check(err)
+	require.NoError(s.t, err)
 	cmd := n.Command(args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	s.check(errors.Join(n.Start(cmd), log.Close()))
+	require.NoError(s.t, errors.Join(n.Start(cmd), log.Close()))
 	return cmd
 }
 

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
@@ -63,33 +64,33 @@ func runUpdated(c *cli.Call, baseline func(context.Context) (gate.Baseline, erro
 func (s *soak) createRepository() {
 	s.slots = s.t.TempDir()
 	s.repository = &release.Repository{Dir: s.t.TempDir(), Keys: release.NewKeys(s.t.TempDir(), "soak passphrase")}
-	s.check(s.repository.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
+	require.NoError(s.t, s.repository.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
 	s.publish()
 }
 
 func (s *soak) publish() (version string) {
 	s.version++
 	version = fmt.Sprint(s.version)
-	s.check(disktest.MakeSlot(filepath.Join(s.slots, version), version))
+	require.NoError(s.t, disktest.MakeSlot(filepath.Join(s.slots, version), version))
 	_, err := s.repository.Add(s.t.Context(), filepath.Join(s.slots, version), release.AddOptions{Schedule: release.Schedule{Channels: []string{"stable"}}, Deltas: 1})
-	s.check(err)
+	require.NoError(s.t, err)
 	return version
 }
 
 // installUpdater gives a node a disk with the first release, and a mirror of the repository on its loopback.
 func (s *soak) installUpdater(n *node) {
 	var listener net.Listener
-	s.check(n.Do(func() (err error) {
+	require.NoError(s.t, n.Do(func() (err error) {
 		listener, err = net.Listen("tcp", "127.0.0.1:8080")
 		return err
 	}))
 	mirror := &http.Server{Handler: http.FileServer(http.Dir(s.repository.Dir))}
 	go func() { _ = mirror.Serve(listener) }() // it ends with Close
-	s.t.Cleanup(func() { s.check(mirror.Close()) })
+	s.t.Cleanup(func() { require.NoError(s.t, mirror.Close()) })
 
 	n.WriteFile("/etc/corebox/update.conf", "REPOSITORY=http://127.0.0.1:8080\nCHECK_INTERVAL=2s\nREBOOT_STRATEGY=lock\n")
-	s.check(os.Symlink(filepath.Join(s.repository.Dir, release.RootFile), n.Root.Path("/etc/corebox/update-root.json")))
-	s.check(disktest.MakeImage(n.Root.Path(diskImage), filepath.Join(s.slots, "1")))
+	require.NoError(s.t, os.Symlink(filepath.Join(s.repository.Dir, release.RootFile), n.Root.Path("/etc/corebox/update-root.json")))
+	require.NoError(s.t, disktest.MakeImage(n.Root.Path(diskImage), filepath.Join(s.slots, "1")))
 	s.boot(n)
 	s.t.Cleanup(func() {
 		halt(n.updater, syscall.SIGKILL)
@@ -103,7 +104,7 @@ func (s *soak) installUpdater(n *node) {
 func (s *soak) boot(n *node) {
 	var err error
 	n.running, err = disktest.Boot(n.Root.Path(diskImage))
-	s.check(err)
+	require.NoError(s.t, err)
 	n.updater = s.spawn(n, s.updater, n.running)
 	healthy := regexp.MustCompile(` healthy(,drained)? +voter `) // an update drains a node until it is blessed
 	clustertest.Eventually(s.t, func() error {
@@ -118,8 +119,8 @@ func (s *soak) boot(n *node) {
 
 func (s *soak) bless(n *node) {
 	disk, err := bootdisk.OpenImage(n.Root.Path(diskImage), n.running)
-	s.check(err)
-	s.check(errors.Join(disk.Bless(), disk.Close()))
+	require.NoError(s.t, err)
+	require.NoError(s.t, errors.Join(disk.Bless(), disk.Close()))
 }
 
 // rollOutUpdate publishes a release and reboots each node when its updater asks. The container
