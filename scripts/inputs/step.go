@@ -105,6 +105,7 @@ func (s step) addFile(name string) {
 	}
 	text, dir := s.files[name].text, workingDir(name)
 	if strings.HasSuffix(name, ".md") && !isTestdata(name) {
+		s.found[name] = "prose" // a step may need the page to exist
 		if strings.Contains(text, "```") {
 			s.found[name] = checksum(withoutProse(text))
 		}

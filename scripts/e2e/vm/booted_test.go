@@ -69,7 +69,7 @@ func currentSnapshot(t *testing.T) string {
 	return snapshot
 }
 
-// snapshotName changes whenever the image, the emulator or the machine does.
+// snapshotName changes whenever the image, the emulator or the code that boots it does.
 func snapshotName(t *testing.T) string {
 	t.Helper()
 	emulator, err := exec.LookPath(qemu.Program)
@@ -79,7 +79,7 @@ func snapshotName(t *testing.T) string {
 	sources, err := filepath.Glob("../../vm/*.go")
 	require.NoError(t, err)
 	description := fmt.Sprintln(plainNode)
-	for _, file := range append(sources, filepath.Join(build, "corebox.raw"), emulator, firmware) {
+	for _, file := range append(sources, "booted_test.go", "node_test.go", filepath.Join(build, "corebox.raw"), emulator, firmware) {
 		info, err := os.Stat(file)
 		require.NoError(t, err)
 		path, err := filepath.Abs(file)
