@@ -28,15 +28,14 @@ func TestMirror(t *testing.T) {
 	steps := []struct {
 		name event
 		run  func(mirrored)
-		only feature // "" for both nodes
 	}{
-		{"first boot", mirrored.firstBoot, ""},
-		{"loss of the first disk", mirrored.loseFirst, ""},
-		{"update", mirrored.updateDegraded, ""},
-		{"return of the stale disk", mirrored.returnStale, ""},
-		{"blank replacement", mirrored.replaceFirst, withEncryption},
-		{"loss of the second disk", mirrored.loseSecond, ""},
-		{"both have run alone", mirrored.diverge, withBIOS},
+		{"first boot", mirrored.firstBoot},
+		{"loss of the first disk", mirrored.loseFirst},
+		{"update", mirrored.updateDegraded},
+		{"return of the stale disk", mirrored.returnStale},
+		{"blank replacement", mirrored.replaceFirst},
+		{"loss of the second disk", mirrored.loseSecond},
+		{"both have run alone", mirrored.diverge},
 	}
 	for name, features := range map[string][]feature{"BIOS": {withBIOS}, "encrypted": {withEncryption}} {
 		t.Run(name, func(t *testing.T) {
@@ -45,9 +44,6 @@ func TestMirror(t *testing.T) {
 			before := filepath.Join(t.TempDir(), "before")
 			command(t, exec.Command("cp", first.third, before))
 			for _, step := range steps {
-				if step.only != "" && !first.has(step.only) {
-					continue
-				}
 				passed := t.Run(string(step.name), func(t *testing.T) {
 					m := mirrored{subject{first.in(t), first.history}, first.second, first.third}
 					began := time.Now()
@@ -207,7 +203,7 @@ func (m mirrored) replaceFirst() {
 	m.becomesWhole()
 }
 
-// loseSecond boots the disk that was added, which has both versions.
+// loseSecond boots the replacement, which has both versions.
 func (m mirrored) loseSecond() {
 	m.restart(func() { m.takeOut(m.second) })
 	m.reports(`16-mirror.*degraded`)
@@ -224,8 +220,9 @@ func (m mirrored) diverge() {
 	m.reports(`/dev/vdb has run without the other disk`)
 	m.refuses("sudo nodectl mirror add /dev/vdb", "data that the other lacks.*--erase --confirm vdb")
 	m.refuses("sudo nodectl mirror add /dev/vda", "the disk that still works")
-	// As the manual reads a half.
-	m.prints(`sudo sh -ec 'half=$(losetup --find --show --read-only --offset 16M /dev/vdb6); mount -o ro,noload $half /mnt; cat /mnt/events; umount /mnt; losetup -d $half'`, "other")
+	if !m.has(withEncryption) { // as the manual reads a half
+		m.prints(`sudo sh -ec 'half=$(losetup --find --show --read-only --offset 16M /dev/vdb6); mount -o ro,noload $half /mnt; cat /mnt/events; umount /mnt; losetup -d $half'`, "other")
+	}
 	command(m.t, exec.Command("cmp", m.second, before))
 	m.run("sudo nodectl mirror add --erase --confirm vdb /dev/vdb")
 	m.becomesWhole()
