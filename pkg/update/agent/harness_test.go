@@ -27,12 +27,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
+	"github.com/corebox-os/corebox/pkg/update/internal/keytest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
 const patience = 3 * time.Minute
 
-// The tests share one set of unlocked keys, because scrypt is slow on purpose.
+// The tests share one set of unlocked keys.
 var (
 	template *release.Repository
 	signing  sync.Mutex
@@ -42,6 +43,7 @@ func TestMain(m *testing.M) {
 	for _, override := range []string{"TZ", "SSL_CERT_DIR", "SSL_CERT_FILE"} { // of the nodes' own files
 		_ = os.Unsetenv(override)
 	}
+	keytest.SkipScrypt("test passphrase")
 	dir, err := os.MkdirTemp("", "agent")
 	if err == nil {
 		template = &release.Repository{Dir: dir + "/repository", Keys: release.NewKeys(dir+"/keys", "test passphrase")}

@@ -21,23 +21,6 @@ func keyFileOf(t *testing.T, r *Repository, role string) string {
 	return r.besideKeys(summary.Roles[slices.Index(Roles(), role)].Keys[0])
 }
 
-// skipScrypt stores keys with this one passphrase in plain text. All others are encrypted as usual.
-func skipScrypt(usual string) {
-	encrypt, decrypt, mark := encryptKey, decryptKey, []byte("not encrypted:")
-	encryptKey = func(der, passphrase []byte) ([]byte, error) {
-		if string(passphrase) == usual {
-			return slices.Concat(mark, der), nil
-		}
-		return encrypt(der, passphrase)
-	}
-	decryptKey = func(data, passphrase []byte) ([]byte, error) {
-		if der, marked := bytes.CutPrefix(data, mark); marked && string(passphrase) == usual {
-			return der, nil
-		}
-		return decrypt(data, passphrase)
-	}
-}
-
 func TestPrivateKeysAreEncryptedAndPrivate(t *testing.T) {
 	dir := t.TempDir()
 	r := &Repository{Dir: dir + "/repo", Keys: NewKeys(dir+"/keys", "a real one")}

@@ -21,6 +21,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata/updater"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/keytest"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -34,7 +35,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	skipScrypt("secret")
+	keytest.SkipScrypt("secret")
 	template = &Repository{Dir: dir + "/repo", Keys: NewKeys(dir+"/keys", "secret")}
 	if err := template.Init(InitOptions{}); err != nil {
 		panic(err)

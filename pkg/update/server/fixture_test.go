@@ -14,12 +14,13 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/update/internal/keytest"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
-// template is an empty repository that tests copy, because encrypting keys is slow.
+// template is an empty repository that tests copy.
 var template *release.Repository
 
 func TestMain(m *testing.M) {
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	keytest.SkipScrypt("secret")
 	template = &release.Repository{Dir: dir + "/repo", Keys: release.NewKeys(dir+"/keys", "secret")}
 	if err := template.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}); err != nil {
 		panic(err)

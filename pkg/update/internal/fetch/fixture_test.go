@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/keytest"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -27,6 +28,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	keytest.SkipScrypt("secret")
 	template = &release.Repository{Dir: dir + "/repo", Keys: release.NewKeys(dir+"/keys", "secret")}
 	if err := template.Init(release.InitOptions{}); err != nil {
 		panic(err)
