@@ -156,3 +156,13 @@ func TestLiveBootTakesOnlyItsOwnRelease(t *testing.T) {
 		})
 	}
 }
+
+func TestALiveRootNeedsATreeOfItsSize(t *testing.T) {
+	tree, err := os.Create(t.TempDir() + "/tree")
+	require.NoError(t, err)
+	defer func() { require.NoError(t, tree.Close()) }()
+	_, err = verity.Format(strings.NewReader(strings.Repeat("x", 2*verity.Block)), verity.Superblock{Size: 2 * verity.Block}, tree)
+	require.NoError(t, err)
+	l := liveBoot{tree: liveFile{File: tree}, root: liveFile{size: 3 * verity.Block}}
+	require.ErrorContains(t, l.verify(), "belongs to another root")
+}

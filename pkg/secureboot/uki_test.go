@@ -126,3 +126,24 @@ func TestSignDisk(t *testing.T) {
 	require.NoError(t, disk.Bless())
 	wantError(t, o.SignDisk(image, secureboot.SignOptions{}), "the disk of a node")
 }
+
+func TestASignedCommandLineFitsTheKernel(t *testing.T) {
+	o := newOwner(t, secureboot.KeyOptions{})
+	sign := func(length int) ([]byte, error) {
+		image, err := uki.Build(disktest.Program("stub"), []uki.Section{
+			{Name: ".osrel", Data: []byte(secureboot.Supported + "\n")}, {Name: ".cmdline", Data: bytes.Repeat([]byte("x"), length)},
+			{Name: ".linux", Data: disktest.Program("linux")},
+		})
+		require.NoError(t, err)
+		return o.SignUKI(image, secureboot.SignOptions{})
+	}
+	signed, err := sign(1)
+	require.NoError(t, err)
+	line, err := uki.Read(bytes.NewReader(signed), ".cmdline")
+	require.NoError(t, err)
+	added := len(line) - 1
+	_, err = sign(2047 - added)
+	require.NoError(t, err)
+	_, err = sign(2048 - added)
+	require.ErrorContains(t, err, "more than 2047 bytes")
+}

@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/volume"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/image"
 )
 
 // volumeDirs includes those of volumes that are removed, and whose files are left.
@@ -100,4 +102,38 @@ func TestWhichOfAContainersVolumesOutliveIt(t *testing.T) {
 	require.NoError(t, e.Volumes.Remove(at["/gone"]))
 	require.NoError(t, e.Remove(c, engine.Removal{Volumes: true}))
 	require.ElementsMatch(t, []string{"named", at["/shared"], at["/disk"]}, volumeDirs(t, e))
+}
+
+func TestWhichNetworksAPruneRemoves(t *testing.T) {
+	e := enginetest.Start(t)
+	for _, name := range []string{"config", "gone", "unused"} {
+		_, err := e.Networks.Create(network.CreateRequest{Name: name, ConfigOnly: name == "config"})
+		require.NoError(t, err)
+	}
+	removed, err := e.PruneNetworks(func(n *network.Network) bool {
+		if n.Name == "gone" {
+			_, err := e.Networks.Remove(n.ID)
+			require.NoError(t, err)
+		}
+		return true
+	})
+	require.NoError(t, err)
+	require.Len(t, removed, 1)
+	require.Equal(t, "unused", removed[0].Name)
+	_, err = e.Networks.Remove("config")
+	require.NoError(t, err)
+}
+
+func TestAPruneFreesTheBlobsAndPassesOverAnImageThatHasGone(t *testing.T) {
+	e := enginetest.Start(t)
+	report, err := e.PruneImages(func(*image.Image) bool {
+		_, err := e.RemoveImage("busybox", engine.ImageRemoval{})
+		require.NoError(t, err)
+		return true
+	})
+	require.NoError(t, err)
+	require.Empty(t, report.ImagesDeleted)
+	blobs, err := e.Images.Blobs.All()
+	require.NoError(t, err)
+	require.Empty(t, blobs)
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 
 func TestOnlyWhatIsGoneAlreadyIsNoFailureOfARemoval(t *testing.T) {
@@ -24,4 +26,20 @@ func TestOnlyWhatIsGoneAlreadyIsNoFailureOfARemoval(t *testing.T) {
 
 	require.NoError(t, os.RemoveAll(parent.Name()))
 	require.NoError(t, emptyDirectory(parent, "."), "it has gone while it was open")
+}
+
+func TestSweepingErasesOnlyWhatWasRemovedOrNeverFilled(t *testing.T) {
+	dir := t.TempDir()
+	fsynctest.Write(t, dir, removing+"a/_data/rows empty/"+recordFile+" restored/_data/rows")
+	require.NoError(t, os.MkdirAll(dir+"/empty/_data", 0o700))
+	require.NoError(t, os.MkdirAll(dir+"/half-made/_data", 0o700))
+	require.NoError(t, sweep(dir))
+	const kept = "empty/" + recordFile + " restored/_data/rows"
+	require.Equal(t, kept, fsynctest.Files(t, dir))
+	require.DirExists(t, dir+"/empty/_data")
+	require.NoDirExists(t, dir+"/half-made")
+
+	fsynctest.Write(t, dir, removing+"b/_data/rows")
+	require.NoError(t, (&Store{dir: dir}).Sweep())
+	require.Equal(t, kept, fsynctest.Files(t, dir))
 }

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -47,12 +45,14 @@ func TestWhatIsIssued(t *testing.T) {
 			f.check(f.state().trust.Revoked[cert.Subject.SerialNumber].Equal(cert.NotAfter), "revoked: %v", f.state().trust.Revoked)
 		},
 		"a revocation takes more than fit into a transaction": func(f *fixture) {
+			const many = maxPruned + 2
 			var c change
-			for i := range maxPruned + 1 {
+			for i := range many {
 				put(&c, fmt.Sprint(layout.Credentials, i), Credential{ID: fmt.Sprint(i), Name: "alice"})
 			}
-			get(f.Store.Do(f.ctx, clientv3.OpTxn(nil, c.ops, nil)))
-			f.check(get(f.Revoke(f.ctx, "alice")) == maxPruned+1 && len(f.state().trust.Revoked) == maxPruned+1, "some are left")
+			before := get(f.Store.Txn(f.ctx).Then(c.ops...).Commit()).Header.Revision
+			f.check(get(f.Revoke(f.ctx, "alice")) == many && len(f.state().trust.Revoked) == many, "some are left")
+			f.check(get(f.Store.Get(f.ctx, layout.Root)).Header.Revision >= before+2, "one transaction has taken them all")
 		},
 		"an unknown token is not revoked": func(f *fixture) { f.fails(f.RevokeToken(f.ctx, f.first.id()), "no token has") },
 		"a secret needs a valid name": func(f *fixture) {

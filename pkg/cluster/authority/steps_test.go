@@ -230,3 +230,38 @@ func TestTheTrustOverridesTheRecords(t *testing.T) {
 		},
 	})
 }
+
+func TestWhatATokenDoesToALockedOutNode(t *testing.T) {
+	unlock := func(replica, watchOnly bool) (*enrollment, error) {
+		e := offline("")
+		e.node, e.holder.next = registry.Node{Name: "n2", Replica: replica}, &get(pki.NewKey()).PublicKey
+		e.ticket = &Ticket{Uses: 1, Expires: time.Now().Add(time.Hour), WatchOnly: watchOnly}
+		e.s.settings.Reserved = map[string]registry.Reservation{"n2": registry.Lost}
+		return e, e.unlock()
+	}
+	require.Regexp(t, "^denied: node n2 has a replica", result(unlock(true, forWatchers)))
+
+	e, err := unlock(true, forReplicas)
+	require.NoError(t, err)
+	require.Equal(t, 1, e.ticket.Used)
+
+	e, err = unlock(false, forWatchers)
+	require.NoError(t, err)
+	require.Empty(t, e.s.settings.Reserved, "a watcher keeps no replica's seat")
+	require.True(t, e.settingsChanged)
+}
+
+func TestWhatARevocationNames(t *testing.T) {
+	each(t, 1, map[string]func(*fixture){"one ID, or nothing": func(f *fixture) {
+		get(f.Issue(f.ctx, "alice", layout.Operator, time.Hour))
+		get(f.Issue(f.ctx, "alice", layout.Operator, time.Hour))
+		all := get(f.Credentials(f.ctx))
+		require.Equal(f.t, 1, get(f.Revoke(f.ctx, all[0].ID)))
+		require.Equal(f.t, all[1:], get(f.Credentials(f.ctx)))
+		require.Contains(f.t, f.state().trust.Revoked, all[0].ID)
+
+		before := get(f.Store.Get(f.ctx, layout.Root)).Header.Revision
+		require.ErrorContains(f.t, errOf(f.Revoke(f.ctx, "bob")), "no credentials have")
+		require.Equal(f.t, before, get(f.Store.Get(f.ctx, layout.Root)).Header.Revision)
+	}})
+}

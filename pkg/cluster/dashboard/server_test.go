@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
@@ -165,5 +167,16 @@ func TestOtherSitesGetNoData(t *testing.T) {
 		if f.must(response.Body.Close()); response.StatusCode < 400 || response.Header.Get("Access-Control-Allow-Origin") != "" {
 			t.Errorf("%s: %v", method, response)
 		}
+	}
+}
+
+func TestOnlyTheTokenReachesAHandler(t *testing.T) {
+	handler := (&Server{token: "secret"}).authenticated(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	for token, want := range map[string]int{"secret": http.StatusNoContent, "guess": http.StatusUnauthorized} {
+		request, response := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
+		request.Header.Set("Authorization", "Bearer "+token)
+		handler(response, request)
+		require.Equal(t, want, response.Code)
+		require.Equal(t, want == http.StatusUnauthorized, response.Header().Get("WWW-Authenticate") != "")
 	}
 }

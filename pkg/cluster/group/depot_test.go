@@ -210,10 +210,12 @@ func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
 	if value, err := keys.Get(t.Context(), f.store, keys.Part("shop", "unused")); value != nil || err != nil {
 		t.Errorf("a new revision leaves an unused part: %v", err)
 	}
+	f.put(keys.Part("shop", "the last write"), "x")
 	c := f.open()
 	f.put(keys.Part("shop", "of another operator"), "x")
 	f.must(c.sweepParts(t.Context(), "shop", c.groups["shop"].Revisions, c.loaded))
 	want := map[string]bool{keys.Part("shop2", "unused"): true, keys.Part("shop", "of another operator"): true, keys.Part("shop", saltID): true}
+	want[keys.Part("shop", "the last write")] = false
 	for _, r := range c.groups["shop"].Revisions {
 		m, err := c.manifest(t.Context(), "shop", r)
 		f.must(err)

@@ -5,7 +5,9 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 
 func TestAFailedRestoreKeepsAnInterruptedOne(t *testing.T) {
@@ -25,4 +27,15 @@ func TestAFailedRestoreKeepsAnInterruptedOne(t *testing.T) {
 			t.Errorf("%s has %q, want %q", path, got, want)
 		}
 	}
+}
+
+func TestEachStepOfASwapIsSynced(t *testing.T) {
+	const stopped = "*/no-kvd "
+	fsynctest.Check(t, func(dir string) func() error {
+		fsynctest.Write(t, dir, local.NoStoreFile+" "+dataDir+"/db=old "+restoredDir+"/db=restored")
+		return func() error { return Host{Root: local.Root(dir), Log: storetest.Quiet()}.swapStore(t.Context()) }
+	},
+		fsynctest.Step{Call: "fsync var/lib", Files: stopped + "*/kvd.before-restore-*/db=old */kvd.restored/db=restored"},
+		fsynctest.Step{Call: "fsync var/lib", Files: stopped + "*/kvd/db=restored */kvd.before-restore-*/db=old"},
+	)
 }

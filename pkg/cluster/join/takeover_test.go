@@ -1,17 +1,26 @@
 package join
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"reflect"
+	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
 )
@@ -118,6 +127,7 @@ func TestANewNodeRestoresACluster(t *testing.T) {
 	n.holds(replicaFiles)
 	n.keeps("before-restore")
 	n.isAhead()
+	require.Contains(t, n.read(local.PolicyFile), `"peer"`, "kvd must refuse the predecessor")
 	s := n.state()
 	if _, revoked := s.Trust.Revoked["peer"]; !revoked || s.Node.Granted.String() != "a=b" || s.Trust.CAs != c.trust().CAs {
 		t.Errorf("got %+v", s)
@@ -130,11 +140,15 @@ func TestRecoverKeepsTheKeysAndDropsTheOtherMembers(t *testing.T) {
 	get(store.Put(n.ctx, "/own", ""))
 	get(store.MemberAddAsLearner(n.ctx, []string{"https://" + lostAddress + ":2380"}))
 	n.put(restoredDir+"/db", "an attempt that did not commit")
+	n.put(unpackedDir+"/db", "the same")
+	require.NoError(t, os.Chown(n.Root.Path(dataDir), 8, 8))
 	subnet := netip.MustParsePrefix("10.77.0.0/16")
 	n.fail("restart kvd.service")
 	n.fails(n.Recover(n.ctx, subnet), "systemctl restart")
 	n.fail("")
 	n.must(n.Recover(n.ctx, netip.Prefix{}))
+	require.NoDirExists(t, n.Root.Path(unpackedDir))
+	require.Zero(t, get(os.Stat(n.Root.Path(dataDir))).Sys().(*syscall.Stat_t).Uid, "kvd.service would not take over root's new files")
 	if n.exists(restoredDir) {
 		t.Error("a repeated recovery could put that store in place")
 	}
@@ -183,5 +197,68 @@ func TestAnHeirIsAReplicaAtItsCurrentAddress(t *testing.T) {
 	want.Moves++
 	if !reflect.DeepEqual(g.Node, want) || len(g.Settings.Replicas) != 1 || g.Trust.Serial <= s.Trust.Serial || moved(n.state()).Moves != 0 {
 		t.Errorf("got %+v, %+v", g.Node, g.Settings)
+	}
+}
+
+func TestARepeatedRecoveryGoesOnWhereItStopped(t *testing.T) {
+	n := founded(t)
+	subnet := netip.MustParsePrefix("10.77.0.0/16")
+	n.update(func(s *local.State) { s.Subnet = subnet })
+	// A late step fails: the store is recovered and runs, but has not heard of the takeover.
+	require.NoError(t, errors.Join(os.Remove(n.Root.Path(updateDropIn)), os.Mkdir(n.Root.Path(updateDropIn), 0o700)))
+	n.fails(n.Recover(n.ctx, netip.Prefix{}), "cannot write")
+	require.NoError(t, os.Remove(n.Root.Path(updateDropIn)))
+
+	n.fail("restart kvd.service")
+	require.NoError(t, n.Recover(n.ctx, netip.Prefix{}))
+	require.Equal(t, subnet, n.state().Subnet)
+	require.Less(t, get(registry.ReadKeys(n.ctx, n.store())).Revision, int64(2*revisionBump))
+}
+
+func TestNoRestoreWithAnUnreadableStateOrAnUnsetClock(t *testing.T) {
+	h := Host{Root: local.Root(t.TempDir()), Log: storetest.Quiet()}
+	synctest.Test(t, func(t *testing.T) { // its clock says 2000
+		require.ErrorContains(t, h.Restore(t.Context(), Backup{}, Options{SetAside: true}), "the clock says")
+	})
+	require.NoError(t, h.write(local.StateFile, "{", 0o600))
+	_, unreadable := h.Root.State()
+	require.Error(t, unreadable)
+	require.EqualError(t, h.Restore(t.Context(), Backup{}, Options{}), unreadable.Error())
+}
+
+func TestAnEmptyStoreNeedsNoConsentToBeReplaced(t *testing.T) {
+	n := newNode(t)
+	require.NoError(t, n.checkOwnStore(n.ctx, Options{}))
+}
+
+func TestARestoredStoreIsSyncedBeforeTheTakeoverIsCommitted(t *testing.T) {
+	n := founded(t)
+	backup, s := n.snapshot(), n.state()
+	err := fsynctest.Intercept(t, func() error { return n.restore(n.ctx, s, backup, Options{}) }, func(_, path string) unix.Errno {
+		if n.exists(restoredDir) && strings.HasSuffix(path, "/var/lib") {
+			return unix.EIO
+		}
+		return 0
+	})
+	require.ErrorIs(t, err, unix.EIO)
+	require.False(t, n.Founding())
+}
+
+func TestWhichNameAndLabelsANewHeirGets(t *testing.T) {
+	n := newMember(t, asReplica)
+	former, given := registry.Labels{"zone": "former"}, registry.Labels{"zone": "given"}
+	old := oldCluster{
+		known: get(n.Testimony()), settings: registry.Settings{Reserved: map[string]registry.Reservation{"reserved": registry.Lost}},
+		nodes: map[string]registry.Node{"lost": {Lost: true, Granted: former}, "reserved": {Granted: former}},
+	}
+	for _, c := range []struct {
+		Options
+		want registry.Labels
+	}{{Options{Name: "new"}, nil}, {Options{Name: "lost"}, former}, {Options{Name: "reserved", Labels: given}, given}} {
+		c.Subnet = netip.MustParsePrefix("10.77.0.0/16")
+		_, g, err := n.inheritAsNew(local.State{}, old, c.Options)
+		require.NoError(t, err, c.Name)
+		require.Equal(t, c.want, g.Node.Granted, c.Name)
+		require.True(t, g.Current, "the node would take it for a grant of a replica without a quorum")
 	}
 }

@@ -16,6 +16,7 @@ func TestRedactorFindsWhatAProgramGetsOfASecret(t *testing.T) {
 		{"A=\"first-line\nsecond-line\"", "first-line second-line", "[redacted] [redacted]"},
 		{"URL=postgres://shop:plum%40otter@db/shop", "bad password plum@otter", "bad password [redacted]"},
 		{"A=plum@otter&47", `u:plum%40otter&47@h?p=plum%40otter%2647 "plum@otter\u002647"`, `u:[redacted]@h?p=[redacted] "[redacted]"`},
+		{"secret\nsecret-otter", "secret-otter, secret", "[redacted], [redacted]"},
 		{"DEBUG=yes\nEMPTY=\n", "yes, DEBUG", "yes, DEBUG"},
 	} {
 		root := Root(t.TempDir())

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 
 const text = "sixteen bytes..."
@@ -151,4 +154,18 @@ func TestTidy(t *testing.T) {
 	if want := []string{filepath.Join(s.dir, "partial", young), s.path(whole)}; err != nil || !slices.Equal(left, want) {
 		t.Errorf("left %v, %v; want %v", left, err, want)
 	}
+}
+
+func TestABlobIsSyncedBeforeItGetsItsName(t *testing.T) {
+	fsynctest.Check(t, func(dir string) func() error {
+		s, err := Open(dir)
+		require.NoError(t, err)
+		return func() error {
+			_, _, err := s.Add(strings.NewReader("layer"))
+			return err
+		}
+	},
+		fsynctest.Step{Call: "fsync partial/*", Files: "partial/*=layer", Failed: "none"},
+		fsynctest.Step{Call: "fsync sha256", Files: "sha256/*=layer"},
+	)
 }

@@ -224,6 +224,7 @@ func TestMayRefer(t *testing.T) {
 		trusted, want bool
 	}{
 		{"10.0.0.1", "192.168.0.1", false, true}, {"::ffff:10.0.0.1", "fd00::1", false, true}, {"127.0.0.1", "127.0.0.2", false, true},
+		{"10.0.0.1", "fd00:ec2:1::1", true, false},
 		{"192.0.2.1", "10.0.0.1", false, false}, {"192.0.2.1", "10.0.0.1", true, true},
 		{"10.0.0.1", "127.0.0.1", true, false}, {"10.0.0.1", "::ffff:127.0.0.1", true, false}, {"10.0.0.1", "fe80::1", true, false}, {"127.0.0.1", "0.0.0.0", true, false},
 	} {

@@ -1,12 +1,17 @@
 package daemon
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"os"
 	"testing"
 
 	"github.com/sirupsen/logrus"
 	"github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/kv/policy"
 )
 
 func TestARepeatedPrefixLoadsWithAWarning(t *testing.T) {
@@ -27,4 +32,36 @@ func TestARepeatedPrefixLoadsWithAWarning(t *testing.T) {
 	require.Len(t, logged.Entries, 1, "one for each prefix and each change of the file")
 	require.Equal(t, logrus.WarnLevel, logged.LastEntry().Level)
 	require.Equal(t, "a", logged.LastEntry().Data["prefix"])
+}
+
+func TestWhichConnectionsTheGuardTakes(t *testing.T) {
+	g := &guard{}
+	g.policy.Store(&policy.Policy{Revoked: []string{"revoked"}})
+	admit := func(g *guard, name, id string) (conn *begun, err error) {
+		var state tls.ConnectionState
+		if id != "" {
+			state.PeerCertificates = []*x509.Certificate{{Subject: pkix.Name{SerialNumber: id}}}
+			state.VerifiedChains = [][]*x509.Certificate{state.PeerCertificates}
+		}
+		conn = &begun{}
+		return conn, g.admit(&door{name: name}, conn, state)
+	}
+	isWatched := func(conn *begun) bool {
+		_, found := g.conns.Load(conn)
+		return found
+	}
+	_, err := admit(g, "peer", "revoked")
+	require.ErrorIs(t, err, errRevoked)
+	_, err = admit(nil, "peer", "revoked")
+	require.NoError(t, err, "there is no policy")
+	for _, id := range []string{"", "revoked"} {
+		_, err := admit(g, "client", id)
+		require.NoError(t, err)
+	}
+
+	conn, err := admit(g, "peer", "valid")
+	require.NoError(t, err)
+	require.True(t, isWatched(conn), "a later revocation must close it")
+	conn.closed()
+	require.False(t, isWatched(conn))
 }

@@ -6,7 +6,9 @@ import (
 	"io"
 	"testing"
 
+	"github.com/golang-jwt/jwt/v5"
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/crypto/bcrypt"
@@ -103,5 +105,24 @@ func TestUnknownToken(t *testing.T) {
 		if _, err := New(nil, Config{Token: kind}); err == nil || err.Error() != want {
 			t.Errorf("%s\ngave %v\nwant %s", kind, err, want)
 		}
+	}
+}
+
+func TestWhichClaimsATokenNeeds(t *testing.T) {
+	s, err := newSigner("sign-method=HS256,priv-key=testdata/secret")
+	require.NoError(t, err)
+	for _, c := range []struct {
+		claims
+		valid bool
+	}{
+		{claims{Username: "a", Revision: new(0.0)}, true},
+		{claims{Username: "a", Revision: new(-1.0)}, false},
+		{claims{Username: "a"}, false},
+		{claims{Revision: new(1.0)}, false},
+	} {
+		token, err := jwt.NewWithClaims(s.method, c.claims).SignedString(s.key)
+		require.NoError(t, err)
+		_, err = s.verify(token)
+		require.Equal(t, c.valid, err == nil, "%+v", c)
 	}
 }

@@ -3,15 +3,18 @@ package v2api
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/corebox-os/corebox/pkg/kv/auth"
 	"github.com/corebox-os/corebox/pkg/kv/identity"
+	"github.com/corebox-os/corebox/pkg/kv/policy"
 )
 
 // TestUsers has alice, who may write to /a and what is below, and read /r alone.
@@ -91,4 +94,19 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s: %s: %d %s %v, want %d", test.user, test.request, resp.StatusCode, body, err, test.code)
 		}
 	}
+}
+
+func TestThePolicyHidesANodeButNotTheRoot(t *testing.T) {
+	s, _ := start(t)
+	callers, err := identity.New(s, identity.Config{})
+	require.NoError(t, err)
+	a := &api{server: s, config: Config{Callers: callers}}
+	p, err := policy.Parse([]byte(`{"format":1,"admin":"admin","anonymous":"guest","rules":[{"prefix":"/public","read":["guest"]}]}`))
+	require.NoError(t, err)
+	rights, err := p.Rights(nil)
+	require.NoError(t, err)
+	request := httptest.NewRequestWithContext(policy.With(t.Context(), rights), http.MethodGet, "/", nil)
+	require.NoError(t, a.mayRead(request, "", true))
+	require.NoError(t, a.mayRead(request, "/public", false))
+	require.ErrorContains(t, a.mayRead(request, "/pay", false), "permission denied")
 }

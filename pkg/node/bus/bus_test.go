@@ -160,6 +160,10 @@ func TestAccess(t *testing.T) {
 		if got.Authorized != want {
 			t.Errorf("%s: authorized is %v", conn.Names()[0], got.Authorized)
 		}
+		who.Kind = "unix-process"
+		require.NoError(t, admin.Object("org.freedesktop.PolicyKit1", "/org/freedesktop/PolicyKit1/Authority").
+			Call("org.freedesktop.PolicyKit1.Authority.CheckAuthorization", 0, who, "action", map[string]string{}, uint32(0), "").Store(&got))
+		require.False(t, got.Authorized, "the bus knows only its own names")
 	}
 	powerOff := func(conn *dbus.Conn) *dbus.Call {
 		return conn.Object("org.freedesktop.login1", "/org/freedesktop/login1").Go("org.freedesktop.login1.Manager.PowerOffWithFlags", 0, nil, uint64(0))

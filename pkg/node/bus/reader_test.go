@@ -77,3 +77,20 @@ func TestWhoReads(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatAReaderMayAskOfWhom(t *testing.T) {
+	for _, c := range []struct {
+		callee, face, method string
+		want                 bool
+	}{
+		{networkName, driverName + ".Properties", "GetAll", true},
+		{timesyncName, driverName + ".Peer", "Ping", true},
+		{networkName, systemdName + ".Manager", "ListUnits", false},
+		{"org.example", driverName + ".Peer", "Ping", false},
+	} {
+		m := &message{Message: &dbus.Message{Headers: map[dbus.HeaderField]dbus.Variant{
+			dbus.FieldInterface: dbus.MakeVariant(c.face), dbus.FieldMember: dbus.MakeVariant(c.method),
+		}}}
+		require.Equal(t, c.want, Access{Reader: true}.mayCall([]string{c.callee}, m), "%+v", c)
+	}
+}

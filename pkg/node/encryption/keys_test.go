@@ -38,6 +38,9 @@ func TestRecoveryKeyOpensALockedNode(t *testing.T) {
 	}
 	refused(t, ShowRecoveryKey(nil), "STATE is locked")
 	refused(t, Unlock([]byte("wrong")), "not its recovery key")
+	require.NoError(t, os.Rename("/usr/lib/modules", "/modules"))
+	require.ErrorContains(t, Unlock(key), "cannot load dm-crypt")
+	require.NoError(t, os.Rename("/modules", "/usr/lib/modules"))
 	require.NoError(t, Unlock(key))
 	if n.mapping.Device != partitionPath {
 		t.Fatalf("the mapping is of %q", n.mapping.Device)
@@ -160,4 +163,11 @@ func TestNoAnnouncementCountsWithoutTheTPMsClock(t *testing.T) {
 	require.True(t, isAnnounced(n.volume()))
 	openTPM = func() (tpm.TPM, error) { return tpm.TPM{}, tpm.ErrNone }
 	require.False(t, isAnnounced(n.volume()))
+}
+
+func TestRotationAnnouncesNoChangeByItself(t *testing.T) {
+	n := newNode(t, tpmtest.Start{})
+	require.NoError(t, RotateKeys(func(string) error { return nil }))
+	require.Len(t, n.volume().Seals(), 1)
+	require.False(t, n.status().Announced)
 }

@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
 )
 
@@ -110,4 +113,45 @@ func (n *node) tryKey(key []byte) error {
 	require.NoError(n.t, err)
 	_, err = v.Unlock(key)
 	return err
+}
+
+func TestAStartThatFailsReportsNoNewVolume(t *testing.T) {
+	n := newPlainNode(t, tpmtest.Start{})
+	require.NoError(t, Host{}.Request(false))
+	fails := func(want string) {
+		t.Helper()
+		isNew, err := Start("/", partitionPath)
+		require.ErrorContains(t, err, want)
+		require.False(t, isNew)
+		require.Equal(t, handover.Contents{Requested: true}, n.contents())
+	}
+	n.Remove("/usr/lib/modules")
+	fails("cannot load dm-crypt")
+	openTPM = func() (tpm.TPM, error) { return tpm.TPM{}, tpm.ErrNone }
+	fails(tpm.ErrNone.Error())
+	n.Mkdir(handover.ImagePolicyKey)
+	fails("is a directory")
+	n.parent = 2
+	fails("only init")
+}
+
+func TestErasingIsSynced(t *testing.T) {
+	fsynctest.Check(t, func(dir string) func() error {
+		fsynctest.Write(t, dir, "partition=headerjournal")
+		d := &disk.Disk{File: openFile(t, dir+"/partition", os.O_RDWR), Size: 13}
+		return func() error { return erase(d, 6) }
+	}, fsynctest.Step{Call: "fsync partition", Files: "partition"})
+}
+
+func TestAPartitionThatCannotBeErasedIsReported(t *testing.T) {
+	dir := t.TempDir()
+	fsynctest.Write(t, dir, "partition=journal")
+	require.ErrorIs(t, erase(&disk.Disk{File: openFile(t, dir+"/partition", os.O_RDONLY), Size: 7}, 0), unix.EBADF)
+}
+
+func openFile(t *testing.T, name string, flag int) *os.File {
+	f, err := os.OpenFile(name, flag, 0)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, f.Close()) })
+	return f
 }

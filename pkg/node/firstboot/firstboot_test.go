@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 
 func TestResetErasesOnlyOnRequest(t *testing.T) {
@@ -40,4 +42,27 @@ func TestCompleteFailsOnlyIfTheMarkStays(t *testing.T) {
 	if err := s.Complete(); err != nil {
 		t.Errorf("without a mark: %v", err)
 	}
+}
+
+func TestTheRequestOutlastsWhatAResetErases(t *testing.T) {
+	fsynctest.Check(t, func(dir string) func() error {
+		fsynctest.Write(t, dir, ".corebox-reset lib/key=secret")
+		return func() error {
+			_, err := State(dir).Reset()
+			return err
+		}
+	},
+		fsynctest.Step{Call: "syncfs .", Files: ".corebox-reset", Failed: "none"},
+		fsynctest.Step{Call: "fsync .", Files: "none"},
+	)
+}
+
+func TestTheFirstBootEndsOnlyWhenItsFilesAreOnTheDisk(t *testing.T) {
+	fsynctest.Check(t, func(dir string) func() error {
+		fsynctest.Write(t, dir, "lib/corebox/first-boot")
+		return State(dir).Complete
+	},
+		fsynctest.Step{Call: "syncfs .", Files: "lib/corebox/first-boot"},
+		fsynctest.Step{Call: "fsync lib/corebox", Files: "none"},
+	)
 }

@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/verity"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
@@ -156,4 +158,22 @@ func TestSeedHasOnlyWhatIsGiven(t *testing.T) {
 	if len(s.esp) != 2 || !strings.Contains(string(s.esp[0].Data), key) || string(s.esp[1].Data) != "the config" {
 		t.Errorf("the files are %v", s.esp)
 	}
+}
+
+func TestARetiredDiskLosesItsSignaturesOnTheDisk(t *testing.T) {
+	const size, signature = 4 << 20, "an array's superblock"
+	path := t.TempDir() + "/disk"
+	require.NoError(t, os.WriteFile(path, bytes.Repeat([]byte(signature), size/len(signature)+1)[:size], 0o600))
+	var synced []byte
+	err := fsynctest.Intercept(t, func() error { return Retire(path) }, func(string, string) unix.Errno {
+		var err error
+		synced, err = os.ReadFile(path)
+		require.NoError(t, err)
+		if bytes.Contains(synced[size-4096:], []byte(signature)) {
+			return 0
+		}
+		return unix.EIO
+	})
+	require.ErrorIs(t, err, unix.EIO, "no sync follows the wipe")
+	require.False(t, bytes.Contains(synced[:1<<20], []byte(signature)))
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRedactsSecrets(t *testing.T) {
@@ -106,5 +108,11 @@ func bundle(t *testing.T, timeout time.Duration, sources ...Source) (entries map
 			t.Fatal(err)
 		}
 		entries[strings.TrimPrefix(h.Name, directory)] = string(text)
+	}
+}
+
+func TestLongIDsAndNamesAreNoSecrets(t *testing.T) {
+	for _, text := range []string{strings.Repeat("0123abcd", 8), strings.Repeat("LongName", 8)} {
+		require.Equal(t, text, Redact(text))
 	}
 }

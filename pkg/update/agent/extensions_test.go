@@ -240,8 +240,10 @@ func TestProvideModule(t *testing.T) {
 	require.ErrorContains(t, provideModule(from, to, []extension.ModuleSignature{other, own}), "no signature")
 	require.Equal(t, "module", provided())
 	own.Trailer = []byte("+own")
-	require.NoError(t, provideModule(from, to, []extension.ModuleSignature{other, own}))
-	require.Equal(t, "module+own", provided())
+	for _, signatures := range [][]extension.ModuleSignature{{other, own}, {own, other}} {
+		require.NoError(t, provideModule(from, to, signatures))
+		require.Equal(t, "module+own", provided())
+	}
 	require.NoError(t, provideModule(from, to, nil))
 	require.Equal(t, "module", provided())
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -206,4 +207,20 @@ func FuzzApply(f *testing.F) {
 			t.Fatal("accepted a wrong root")
 		}
 	})
+}
+
+func TestVerifySaysHowAHashTreeDoesNotFit(t *testing.T) {
+	u, _ := smallUpdates(t)
+	for want, change := range map[string]func(*node){
+		"has root hash":        func(n *node) { n.Want.RootHash = strings.Repeat("0", 64) },
+		"the hash tree covers": func(n *node) { n.Want.Root.Size += 4096 },
+		"":                     func(n *node) { clear(n.devices[1].stable) },
+	} {
+		n := u.node(t)
+		u.finish(t, n)
+		change(n)
+		err := n.verify(t.Context())
+		require.ErrorIs(t, err, ErrCorrupt)
+		require.ErrorContains(t, err, want)
+	}
 }

@@ -1,6 +1,9 @@
 package release
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,7 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
@@ -123,4 +128,37 @@ func TestPruneDeletesOnlyItsOwnUnusedFiles(t *testing.T) {
 	add(t, r, "4", AddOptions{Deltas: 3})
 	add(t, r, "1", AddOptions{})
 	verified(t, r)
+}
+
+func TestABucketKeepsWhatAnotherPublisherMayBeAdding(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", t.TempDir()+"/none")
+	uploaded, hash := time.Now().UTC().Truncate(time.Second), strings.Repeat("a1", 32)
+	p := manifest.Payload{Path: "1/full.payload"}
+	p.Info.SHA256 = hash
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprintf(w, "<ListBucketResult><Contents><Key>%s</Key><LastModified>%s</LastModified></Contents></ListBucketResult>",
+			fetch.TargetFile(p.Path, hash), uploaded.Format(time.RFC3339))
+	}))
+	defer server.Close()
+	site, err := objects.OpenSite("s3://updates?region=local&endpoint=" + server.URL)
+	require.NoError(t, err)
+	sweep := func(s *state, age time.Duration) (files int, log string) {
+		r := &Repository{remote: &remote{destination: bucket{site}, ctx: t.Context()}}
+		r.Now, r.Log = func() time.Time { return uploaded.Add(age) }, func(line string) { log += line }
+		removed, err := r.sweep(s, true)
+		require.NoError(t, err)
+		return removed.Files, log
+	}
+	files, log := sweep(&state{}, metadataGrace-time.Second)
+	require.Zero(t, files)
+	require.Contains(t, log, "1 unused files stay")
+
+	files, log = sweep(&state{}, metadataGrace)
+	require.Equal(t, 1, files)
+	require.Empty(t, log)
+
+	signed := lastSigned{Manifest: manifest.Manifest{Releases: []manifest.Release{{Payloads: []manifest.Payload{p}}}}}
+	files, _ = sweep(&state{unpublished: signed}, metadataGrace)
+	require.Zero(t, files, "an interrupted change needs it")
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 
 func TestASwapSurvivesAPowerCut(t *testing.T) {
@@ -34,4 +36,13 @@ func TestDataMustFit(t *testing.T) {
 
 func TestTargetsHaveDistinctNames(t *testing.T) {
 	require.Equal(t, "var-lib-a%2Db%2A", stagedName("/var/lib/a-b*"))
+}
+
+func TestASwapIsSyncedEvenIfItWasMadeBefore(t *testing.T) {
+	for _, before := range []string{"staged/rows=new data/rows=old", "data/rows=new aside/rows=old"} {
+		fsynctest.Check(t, func(dir string) func() error {
+			fsynctest.Write(t, dir, before)
+			return swap{dir + "/staged", dir + "/data", dir + "/aside"}.make
+		}, fsynctest.Step{Call: "fsync .", Files: "aside/rows=old data/rows=new"})
+	}
 }

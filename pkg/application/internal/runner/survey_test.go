@@ -124,6 +124,7 @@ func TestConsentsForFiles(t *testing.T) {
 	s.write("app.db", "rows")
 	next := db("app.db:/app.db", "app.db=other")
 	require.Contains(t, s.refusal(next), "--keep-files db")
+	require.NoError(t, (&run{survey: s.survey(next), mode: mode{trial: true}}).refuseLosses(t.Context()), "the trial is of another service")
 	next.consent.KeepFiles = true
 	s.run(next)
 	require.Equal(t, "rows", s.read("app.db"))

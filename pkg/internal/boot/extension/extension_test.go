@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 
 // named returns an extension whose image is its name.
@@ -111,4 +113,14 @@ func TestPruneKeepsOnlyTheGivenImages(t *testing.T) {
 	left, err := filepath.Glob(string(s) + "/*")
 	require.NoError(t, err)
 	require.Equal(t, []string{s.Path(named("zfs"))}, left)
+}
+
+func TestAnImageIsSyncedBeforeItGetsItsName(t *testing.T) {
+	e := Extension{Size: 5, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("image")))}
+	fsynctest.Check(t, func(dir string) func() error {
+		return func() error { return Store(dir).Add(e, strings.NewReader("image")) }
+	},
+		fsynctest.Step{Call: "fsync *.raw.part", Files: "*.raw.part=image", Failed: "*.raw.part"},
+		fsynctest.Step{Call: "fsync .", Files: "*.raw=image"},
+	)
 }

@@ -223,3 +223,20 @@ func TestWhichPolicyKeysGetASeal(t *testing.T) {
 	require.Equal(t, [][]byte{running, other}, v.policyKeys(tpm.Policy{Key: running, Arguments: []byte("Secure Boot is on")}))
 	require.Equal(t, [][]byte{nil}, v.policyKeys(tpm.Policy{Key: running}))
 }
+
+func TestAnAnnouncementDoesNotExcuseTurningSecureBootOff(t *testing.T) {
+	plain, secure := tpm.Policy{SecureBoot: []byte("sealed")}, tpm.Policy{SecureBoot: []byte("sealed"), Arguments: []byte("any")}
+	for _, c := range []struct {
+		seal             tpm.Sealed
+		pcr              string
+		secureBoot, want bool
+	}{
+		{tpm.Sealed{Policy: secure}, "sealed", true, true},
+		{tpm.Sealed{Policy: secure}, "another", true, false},
+		{tpm.Sealed{Policy: secure, Until: 1}, "another", true, true},
+		{tpm.Sealed{Policy: secure, Until: 1}, "another", false, false},
+		{tpm.Sealed{Policy: plain, Until: 1}, "another", false, true},
+	} {
+		require.Equal(t, c.want, mayUnseal(c.seal, []byte(c.pcr), tpm.Boot{SecureBoot: c.secureBoot}), "%+v", c)
+	}
+}

@@ -2,11 +2,18 @@ package objects
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 
 func TestOpenRefuses(t *testing.T) {
@@ -65,4 +72,45 @@ func TestSweepLeavesAnUploadInProgress(t *testing.T) {
 	if _, err := os.Stat(dead); err == nil {
 		t.Error("the abandoned part is still there")
 	}
+}
+
+func TestAnObjectIsSyncedBeforeItGetsItsName(t *testing.T) {
+	fsynctest.Check(t, func(dir string) func() error {
+		d := newDirectory(dir)
+		d.space = func(string) (free, total uint64, err error) { return 1 << 40, 1 << 40, nil }
+		return func() error { return d.Put(t.Context(), "store/log", strings.NewReader("entries"), 7) }
+	},
+		fsynctest.Step{Call: "fsync .part-*", Files: ".part-*=entries", Failed: "none"},
+		fsynctest.Step{Call: "fsync store", Files: "store/log=entries"},
+		fsynctest.Step{Call: "fsync .", Files: "store/log=entries"},
+	)
+}
+
+func TestWhichPartsAreSwept(t *testing.T) {
+	dir := t.TempDir()
+	fsynctest.Write(t, dir, ".part-empty .part-new .part-orphan=x .part-slow=x .part-full/file=x object=x")
+	for _, name := range []string{".part-empty", ".part-slow"} {
+		require.NoError(t, os.Chtimes(dir+"/"+name, time.Time{}, time.Now().Add(-2*time.Hour)))
+	}
+	require.NoError(t, os.Symlink("absent", dir+"/.part-gone"))
+	writer, err := os.Open(dir + "/.part-slow")
+	require.NoError(t, err)
+	defer func() { require.NoError(t, writer.Close()) }()
+	require.NoError(t, unix.Flock(int(writer.Fd()), unix.LOCK_EX))
+
+	require.ErrorIs(t, newDirectory(dir).Sweep(t.Context(), nil), unix.ENOTEMPTY)
+	require.NoError(t, os.RemoveAll(dir+"/.part-full"))
+	require.NoError(t, newDirectory(dir).Sweep(t.Context(), nil))
+	require.Equal(t, ".part-new .part-slow=x object=x", fsynctest.Files(t, dir))
+	require.False(t, orphaned(dir+"/.part-gone"))
+}
+
+func TestAPutNeedsItsReserveAndItsContext(t *testing.T) {
+	d := newDirectory(t.TempDir())
+	d.space = func(string) (free, total uint64, err error) { return maxReserve + 4<<20, 1 << 40, nil }
+	require.NoError(t, d.Put(t.Context(), "fits", strings.NewReader("x"), 1))
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.ErrorIs(t, d.Put(ended, "late", strings.NewReader("x"), 1), context.Canceled)
+	require.Equal(t, "fits=x", fsynctest.Files(t, d.root))
 }

@@ -8,6 +8,8 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
@@ -149,4 +151,10 @@ func TestOnlyTheFirstLineOfASettingCounts(t *testing.T) {
 	if want := "[a] [aes256-ctr] [hmac-sha2-256] [no]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestAnInvalidLineAdmitsNobody(t *testing.T) {
+	settings := Settings{invalidKey: {{}}}
+	_, err := settings.Admit(Login{User: "core"}, false, authorized.Rights{})
+	require.ErrorContains(t, err, "an invalid line")
 }

@@ -3,11 +3,14 @@ package sudopolicy
 import (
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
 )
 
 // A line that is read in part could grant more than it says.
@@ -154,5 +157,24 @@ User ops may run the following commands on node:
 `
 	if got := policy.List(caller("ops")); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestWhoseFilesAreTrusted(t *testing.T) {
+	for _, c := range []struct {
+		mode     fs.FileMode
+		uid, gid int
+		want     bool
+	}{
+		{0o660, 0, 0, true}, {0o640, os.Geteuid(), 7, true},
+		{0o660, 0, 7, false}, {0o642, 0, 0, false}, {0o640, os.Geteuid() + 1, 0, false},
+	} {
+		info, err := fs.Stat(fstest.MapFS{"file": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: uint32(c.uid), Gid: uint32(c.gid)}}}, "file")
+		require.NoError(t, err)
+		r := reader{Policy: &Policy{}}
+		require.Equal(t, c.want, r.trusts("file", info), "%+v", c)
+		if !c.want {
+			require.Equal(t, Invalid, r.Problems[0].Severity)
+		}
 	}
 }

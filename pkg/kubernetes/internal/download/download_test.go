@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 )
 
@@ -52,4 +53,12 @@ func TestMirrorCheck(t *testing.T) {
 			t.Errorf("%q: %v", mirror, err)
 		}
 	}
+}
+
+func TestAProgramIsSynced(t *testing.T) {
+	spec := plan.Spec{Version: plan.Version{Minor: 34}, Mirror: t.TempDir(), Programs: map[string]string{"amd64/kubelet": fmt.Sprintf("%x", sha256.Sum256([]byte("program")))}}
+	fsynctest.Write(t, spec.Mirror, "v1.34.0/bin/linux/amd64/kubelet=program")
+	fsynctest.Check(t, func(dir string) func() error {
+		return func() error { return Program(t.Context(), spec, "amd64", "kubelet", dir+"/kubelet") }
+	}, fsynctest.Step{Call: "fsync kubelet", Files: "kubelet=program"})
 }

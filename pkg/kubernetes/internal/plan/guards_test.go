@@ -51,21 +51,22 @@ func TestOnlyNodesThatHaveLeftAreDeleted(t *testing.T) {
 	require.ErrorContains(t, c.CheckRemoval("a", false), "use --force")
 }
 
+func newRequest(t *testing.T, name, node string, csr x509.CertificateRequest) Request {
+	csr.Subject = pkix.Name{CommonName: "system:node:" + node}
+	der, err := x509.CreateCertificateRequest(nil, &csr, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+	require.NoError(t, err)
+	return Request{name, csr.Subject.CommonName, pem.EncodeToMemory(&pem.Block{Bytes: der})}
+}
+
 func TestWhichRequestsGetNoCertificate(t *testing.T) {
 	c := running()
 	c.Members[1].Granted, c.Members[2].Name = false, "kubernetes"
-	request := func(name, node string, csr x509.CertificateRequest) Request {
-		csr.Subject = pkix.Name{CommonName: "system:node:" + node}
-		der, err := x509.CreateCertificateRequest(nil, &csr, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
-		require.NoError(t, err)
-		return Request{name, csr.Subject.CommonName, pem.EncodeToMemory(&pem.Block{Bytes: der})}
-	}
 	require.Equal(t, []string{"plain"}, c.Approvable([]Request{
-		request("plain", "a", x509.CertificateRequest{}),
-		request("a node that chose its label", "b", x509.CertificateRequest{}),
-		request("no node", "x", x509.CertificateRequest{}),
-		request("the API server's name", "kubernetes", x509.CertificateRequest{DNSNames: []string{"kubernetes"}}),
-		request("an email address", "a", x509.CertificateRequest{EmailAddresses: []string{"a@example.com"}}),
+		newRequest(t, "plain", "a", x509.CertificateRequest{}),
+		newRequest(t, "a node that chose its label", "b", x509.CertificateRequest{}),
+		newRequest(t, "no node", "x", x509.CertificateRequest{}),
+		newRequest(t, "the API server's name", "kubernetes", x509.CertificateRequest{DNSNames: []string{"kubernetes"}}),
+		newRequest(t, "an email address", "a", x509.CertificateRequest{EmailAddresses: []string{"a@example.com"}}),
 		{"malformed", "system:node:a", pem.EncodeToMemory(&pem.Block{Bytes: []byte("text")})},
 	}))
 }

@@ -46,11 +46,33 @@ func down(m *Member)     { m.Live, m.Active = false, false }
 func lapsed(m *Member)   { m.Lapsed, m.Ready, m.Serving = true, false, false }
 func upgraded(m *Member) { m.Configured = newer }
 
+func silent(m *Member)     { m.Active = false }
+func unprepared(m *Member) { m.Prepared = "" }
+func notServing(m *Member) { m.Serving = false }
+func notReady(m *Member)   { m.Ready = false }
+func drained(m *Member)    { m.Upgrading = true }
+func newKubelet(m *Member) { m.Kubelet = newer }
+
 // upgrading sets the newer version, whose images all nodes have.
 func (c *Cluster) upgrading() {
 	c.Spec.Version = newer
 	c.Progress.Pinned, c.Progress.Applied = c.Spec.Release(), c.Spec.Release()
 	c.each("abcd", func(m *Member) { m.Prepared = c.Spec.Release() })
+}
+
+// atKubelets is an upgrade that has reached the kubelets.
+func (c *Cluster) atKubelets() {
+	c.upgrading()
+	c.each("bcd", upgraded)
+}
+
+// atWorkers is one that has reached the workers a and e.
+func (c *Cluster) atWorkers() {
+	c.atKubelets()
+	c.each("bcd", newKubelet)
+	second := c.Members[0]
+	second.Name = "e"
+	c.Members = append(c.Members, second)
 }
 
 func TestNext(t *testing.T) {
@@ -129,6 +151,56 @@ func TestNext(t *testing.T) {
 			c.each("d", func(m *Member) { m.Serving = false })
 		}, nil, "the API server of d"},
 		{"workers last", "a", func(c *Cluster, _ *Facts) { c.upgrading(); c.each("bcd", upgraded) }, nil, "the kubelet of b"},
+
+		{"a silent worker has no control plane", "c", func(c *Cluster, _ *Facts) { c.each("abcd", blank); c.each("a", silent) }, []Step{Create}, ""},
+		{"nor has a node that chose its label", "c", func(c *Cluster, _ *Facts) {
+			c.each("abcd", blank)
+			c.each("d", func(m *Member) { m.Active, m.Granted = false, false })
+		}, []Step{Create}, ""},
+		{"join despite an older API server that is down", "a", func(c *Cluster, _ *Facts) {
+			c.upgrading()
+			c.each("a", blank)
+			c.each("bc", upgraded)
+			c.each("d", down)
+		}, []Step{Join}, ""},
+		{"no images for a silent node", "b", func(c *Cluster, _ *Facts) { c.upgrading(); c.each("a", unprepared); c.each("a", silent) }, []Step{UpgradeCluster}, ""},
+		{"nor for one that has not joined", "b", func(c *Cluster, f *Facts) {
+			c.upgrading()
+			c.each("a", blank)
+			c.each("a", unprepared)
+			f.TokenIssued = now
+		}, []Step{UpgradeCluster}, ""},
+		{"an upgrade that has stopped its own API server", "b", func(c *Cluster, _ *Facts) { c.upgrading(); c.each("b", notServing) }, []Step{UpgradeCluster}, ""},
+		{"a kubelet whose own API server is down", "b", func(c *Cluster, _ *Facts) { c.atKubelets(); c.each("b", notServing) }, []Step{UpgradeKubelet}, ""},
+		{"a kubelet after a silent one", "c", func(c *Cluster, _ *Facts) { c.atKubelets(); c.each("b", silent); c.each("b", notServing) }, []Step{UpgradeKubelet}, ""},
+		{"a drained node goes on", "c", func(c *Cluster, _ *Facts) { c.atKubelets(); c.each("bc", drained) }, []Step{UpgradeKubelet}, ""},
+		{"a drained node that is down", "b", func(c *Cluster, _ *Facts) { c.atKubelets(); c.each("a", drained); c.each("a", down) }, []Step{UpgradeKubelet}, ""},
+		{"workers take turns", "e", func(c *Cluster, _ *Facts) { c.atWorkers() }, nil, "the kubelet of a"},
+		{"the second worker", "e", func(c *Cluster, _ *Facts) { c.atWorkers(); c.each("a", newKubelet) }, []Step{UpgradeKubelet}, ""},
+		{"a silent worker loses its turn", "e", func(c *Cluster, _ *Facts) { c.atWorkers(); c.each("a", silent) }, []Step{UpgradeKubelet}, ""},
+		{"a worker stops no API server", "a", func(c *Cluster, _ *Facts) { c.atWorkers(); c.each("d", notServing) }, []Step{UpgradeKubelet}, ""},
+
+		{"no upkeep before an adoption", "b", func(c *Cluster, f *Facts) {
+			c.each("b", func(m *Member) { m.Configured = Version{} })
+			f.NetworkStale = true
+		}, []Step{Adopt}, ""},
+		{"a worker has no certificates to renew", "a", func(c *Cluster, _ *Facts) { c.Spec.Renewals++ }, nil, ""},
+		{"expired worker without a token", "a", func(c *Cluster, f *Facts) { c.each("a", lapsed); f.HasToken = false }, nil, ""},
+		{"no label without an API server", "c", func(c *Cluster, f *Facts) { c.each("c", notServing); f.Unlabelled = true }, nil, ""},
+		{"120 days left", "c", func(_ *Cluster, f *Facts) { f.Now = now.AddDate(1, 0, -120) }, nil, ""},
+		{"half of a token's life", "b", func(c *Cluster, f *Facts) { c.each("a", blank); f.TokenIssued = now.Add(-TokenLifetime / 2) }, []Step{IssueToken}, ""},
+		{"a request", "b", func(_ *Cluster, f *Facts) {
+			f.Requests = []Request{newRequest(t, "plain", "a", x509.CertificateRequest{})}
+		}, []Step{Approve}, ""},
+		{"a registry is checked with the new pins", "b", func(c *Cluster, _ *Facts) { c.Progress.Registry, c.Progress.Pinned = new("old.test"), "" }, []Step{Pin}, ""},
+		{"add-ons wait for the images", "b", func(c *Cluster, _ *Facts) { c.Spec.Restores++; c.each("a", unprepared) }, nil, ""},
+		{"but not for a silent node's", "b", func(c *Cluster, _ *Facts) { c.Spec.Restores++; c.each("a", unprepared); c.each("a", silent) }, []Step{ApplyAddons}, ""},
+		{"nor for a new node's", "b", func(c *Cluster, _ *Facts) { c.Spec.Restores++; c.each("a", blank); c.each("a", unprepared) }, []Step{IssueToken, ApplyAddons}, ""},
+		{"add-ons wait for the API servers", "b", func(c *Cluster, _ *Facts) { c.upgrading(); c.Spec.Restores++ }, []Step{UpgradeCluster}, ""},
+		{"no second node is ready", "b", func(c *Cluster, _ *Facts) { c.Progress.Spread = false; c.each("acd", notReady) }, nil, ""},
+		{"the first is not ready", "b", func(c *Cluster, _ *Facts) { c.Progress.Spread = false; c.each("b", notReady) }, nil, ""},
+		{"an adopted DNS stays", "b", func(c *Cluster, _ *Facts) { c.Progress.Spread, c.Spec.Adopted = false, true }, nil, ""},
+		{"no API server is left to spare", "c", func(c *Cluster, _ *Facts) { c.each("bcd", func(m *Member) { m.Stale, m.Serving = true, false }) }, []Step{Restart}, ""},
 
 		{"leave", "a", func(c *Cluster, _ *Facts) { c.Spec.Leaving = []string{"a"} }, []Step{Leave}, ""},
 		{"has left", "a", func(c *Cluster, _ *Facts) { c.Spec.Leaving = []string{"a"}; c.each("a", blank) }, nil, ""},

@@ -8,6 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
+	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
@@ -60,5 +64,19 @@ func TestSnapshotFromTheFutureDelaysNoOther(t *testing.T) {
 func TestMarkDependsOnTheRequest(t *testing.T) {
 	if mark(tail.Entry{Index: 7, Data: []byte("a")}) == mark(tail.Entry{Index: 7, Data: []byte("b")}) {
 		t.Error("two requests have one mark")
+	}
+}
+
+func TestOnlyAnEncryptedObjectNeedsAnIdentity(t *testing.T) {
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	encoder, err := zstd.NewWriter(nil)
+	require.NoError(t, err)
+	for _, recipients := range [][]age.Recipient{nil, {identity.Recipient()}} {
+		o := catalog.Object{Kind: catalog.Snapshot, Encrypted: recipients != nil}
+		var sealed bytes.Buffer
+		require.NoError(t, seal(&sealed, encoder, recipients, header{Name: o.Name()}, func(io.Writer) error { return nil }))
+		err := unseal(&sealed, o, nil, func(header, *bufio.Reader) error { return nil })
+		require.ErrorIs(t, err, map[bool]error{true: errNoIdentity}[o.Encrypted])
 	}
 }

@@ -1,15 +1,19 @@
 package disks
 
 import (
+	"bytes"
 	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/internal/testing/roottest"
 )
 
 func TestOnlyPartitionsBehindStateAreNotTheSystems(t *testing.T) {
@@ -58,4 +62,18 @@ func TestAnInterruptedFormatIsEncryptedWithoutAWipe(t *testing.T) {
 	h.putSwap("/dev/half", 0)
 	h.put("/dev/half", 0, ext4.ClaimText)
 	h.expectPlans(map[string]string{"luks: [{name: a, device: /dev/half}]": "[encrypt /dev/half]"})
+}
+
+func TestAWipeIsSyncedWhenBothEndsAreZero(t *testing.T) {
+	device := t.TempDir() + "/device"
+	require.NoError(t, os.WriteFile(device, bytes.Repeat([]byte{1}, 3<<20), 0o600))
+	openDisk = roottest.OpenDisk
+	t.Cleanup(func() { openDisk = disk.Open })
+	err := fsynctest.Intercept(t, func() error { return wipe(device) }, func(string, string) unix.Errno {
+		content, err := os.ReadFile(device)
+		require.NoError(t, err)
+		require.Equal(t, 1<<20, len(bytes.Trim(content, "\x00")))
+		return unix.EIO
+	})
+	require.ErrorIs(t, err, unix.EIO)
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -167,6 +168,7 @@ func TestBundle(t *testing.T) {
 		{whole, time.Unix(0, 0), "set the clock"},
 		{whole[:len(whole)-5000], now, "truncated"},
 		{nil, now, "no metadata"},
+		{regexp.MustCompile(`("_type": ?"target)s`).ReplaceAll(whole, []byte("${1}z")), now, "targetz"},
 		{bytes.Replace(whole, []byte(`"version":"2"`), []byte(`"version":"3"`), 1), now, "does not match"},
 		{bytes.Replace(whole, []byte(`"1/full`), []byte(`"3/full`), 1), now, "not signed by enough"},
 	} {

@@ -1,0 +1,22 @@
+package project
+
+import (
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+)
+
+func TestAHoldBeginsAndEndsOnTheDisk(t *testing.T) {
+	set := func(before string, h Hold) func(string) func() error {
+		return func(dir string) func() error {
+			l := Local{Root: dir, Group: "shop"}
+			fsynctest.Write(t, l.Path(), before)
+			return func() error { return l.SetHold(h) }
+		}
+	}
+	fsynctest.Check(t, set("held.json=old", Hold{Services: []string{"db"}}),
+		fsynctest.Step{Call: "fsync */shop/.held.json.*", Files: "*/.held.json.* */held.json=old", Failed: "*/held.json=old"},
+		fsynctest.Step{Call: "fsync */shop", Files: "*/held.json"},
+	)
+	fsynctest.Check(t, set("held.json=old", Hold{}), fsynctest.Step{Call: "fsync */shop", Files: "none"})
+}
