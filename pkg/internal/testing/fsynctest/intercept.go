@@ -52,7 +52,7 @@ func Intercept(t testing.TB, operation func() error, result func(call, path stri
 			failure = operation()
 		}
 	}()
-	require.NoError(t, <-started, "cannot install a seccomp filter")
+	require.NoError(t, <-started, "cannot install a seccomp listener; a container runtime that has its own, such as LXD, prevents that")
 	defer func() {
 		_ = unix.Close(listener) // if the test has failed, this ends the sync that waits
 		<-ended
@@ -86,9 +86,23 @@ func listen() (int, error) {
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_USER_NOTIF},
 	}
+	// A signal must not restart a sync that has been received, or it would count twice.
+	listener, err := install(filter, unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
+	if !errors.Is(err, unix.EINVAL) {
+		return listener, err
+	}
+	// Linux before 5.19 lacks that flag. Block the signals that a test gets.
+	var signals unix.Sigset_t
+	signals.Val[0] = 1<<(unix.SIGURG-1) | 1<<(unix.SIGCHLD-1)
+	if err := unix.PthreadSigmask(unix.SIG_BLOCK, &signals, nil); err != nil {
+		return 0, err
+	}
+	return install(filter, 0)
+}
+
+func install(filter []unix.SockFilter, flags uintptr) (int, error) {
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	// Without the second flag, a signal would restart a sync that has been received, and it would count twice.
-	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
+	flags |= unix.SECCOMP_FILTER_FLAG_NEW_LISTENER
 	listener, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))
 	if errno != 0 {
 		return 0, errno
