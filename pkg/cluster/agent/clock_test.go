@@ -62,3 +62,28 @@ func TestOffsetOfAReplicaThatIsAhead(t *testing.T) {
 		t.Error("the time of another cluster's replica is believed")
 	}
 }
+
+func TestOnlyAReplicaOfTheClusterTellsTheTime(t *testing.T) {
+	own, err := pki.NewCA(nil)
+	require.NoError(t, err)
+	foreign, err := pki.NewCA(nil)
+	require.NoError(t, err)
+	access := local.Access{CA: filepath.Join(t.TempDir(), "ca.pem")}
+	require.NoError(t, os.WriteFile(access.CA, []byte(pki.Encode(own.Cert)), 0o600))
+	subject := pki.Subject{Name: "n2", Role: layout.Replica, Host: "n2", Address: netip.MustParseAddr("10.0.0.2")}
+	later := time.Now().Add(24 * time.Hour)
+
+	text, err := own.IssuePair(subject, later, time.Hour)
+	require.NoError(t, err)
+	require.NoError(t, verifyAtAnyTime(access, pki.Certificates(text)))
+
+	text, err = foreign.IssuePair(subject, later, time.Hour)
+	require.NoError(t, err)
+	require.Error(t, verifyAtAnyTime(access, pki.Certificates(text)))
+
+	for _, subject.Role = range []layout.Role{layout.Node, layout.Operator, layout.Application} {
+		text, err = own.IssuePair(subject, later, time.Hour)
+		require.NoError(t, err)
+		require.ErrorContains(t, verifyAtAnyTime(access, pki.Certificates(text)), "is not a replica")
+	}
+}

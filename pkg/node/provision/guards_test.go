@@ -8,9 +8,11 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -95,4 +97,17 @@ func TestOnlyAKeyThatIsGoneIsRevokedAndOnlyOnce(t *testing.T) {
 	}
 	r.findRevoked()
 	require.Equal(t, []string{keyOf(secondKey)}, r.next.Revoked)
+}
+
+func TestAVolumeIsKeptOnlyOnceItsCredentialsAreSynced(t *testing.T) {
+	n, f := withNewVolume(t)
+	n.write(keyCredential, publicKey)
+	err := fsynctest.Intercept(t, func() error { return (&boot{Node: &n.Node}).pin(source.Data{}) }, func(call, _ string) unix.Errno {
+		if call == "syncfs" && n.exists("/var/"+handover.SavedCredentials+"/ssh.authorized_keys.core") {
+			return unix.EIO
+		}
+		return 0
+	})
+	require.ErrorIs(t, err, unix.EIO)
+	require.Empty(t, f.steps)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-tpm/tpm2"
 	"github.com/google/go-tpm/tpm2/transport"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
@@ -192,6 +193,17 @@ func TestSecretStaysOffTheBusAndOutlastsPowerCuts(t *testing.T) {
 		if string(got) != secret || bytes.Contains(recorded.seen, got) {
 			t.Fatalf("unsealed %q, %v; on the bus: %t", got, err, bytes.Contains(recorded.seen, got))
 		}
+	}
+}
+
+// A TPM has room for three sessions and three objects.
+func TestUnsealingLeavesNothingInTheTPM(t *testing.T) {
+	h := tpmtest.New(t)
+	s := seal(t, h, tpmtest.Start{})
+	h.Boot(tpmtest.Start{})
+	for range 6 {
+		_, err := tpm.TPM{TPMCloser: h.TPM}.Unseal(s, nil)
+		require.NoError(t, err)
 	}
 }
 
