@@ -109,7 +109,7 @@ func (h Host) restore(ctx context.Context, s local.State, b Backup, o Options) e
 		return err
 	}
 	h.Log.Info("restored " + restored)
-	return h.takeOver(ctx, s, takeover{Grant: grant})
+	return h.takeOver(ctx, s, takeover{Grant: grant, Subnet: o.Subnet})
 }
 
 // discardRestored removes what an interrupted attempt has left.

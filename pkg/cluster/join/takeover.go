@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,8 @@ type takeover struct {
 	// Recover says that the node's own replica has yet to drop the other members. Otherwise the data
 	// is in restoredDir, or in place already.
 	Recover bool `json:"recover,omitempty"`
+	// Subnet is the one that the operator has given, if any. The state gets it together with the grant.
+	Subnet netip.Prefix `json:"subnet,omitzero"`
 }
 
 // Recover makes this replica the only one, at the node's current address and with the data that
@@ -47,7 +50,17 @@ func (h Host) Recover(ctx context.Context, subnet netip.Prefix) error {
 			return err
 		}
 		if h.exists(takeoverFile) {
-			return h.repeat(ctx, s, Options{})
+			if err := h.repeat(ctx, s, Options{}); err != nil {
+				return err
+			}
+			s, err = h.Root.State()
+			if err != nil {
+				return err
+			}
+			asksForAnother := subnet.IsValid() && subnet != s.Subnet
+			if !asksForAnother {
+				return nil
+			}
 		}
 		if err := checkRepeat(s, Options{Subnet: subnet}); err != nil {
 			return err
@@ -78,7 +91,7 @@ func (h Host) Recover(ctx context.Context, subnet netip.Prefix) error {
 		if err != nil {
 			return err
 		}
-		return h.takeOver(ctx, s, takeover{Grant: grant, Recover: true})
+		return h.takeOver(ctx, s, takeover{Grant: grant, Recover: true, Subnet: subnet})
 	})
 }
 
@@ -162,6 +175,7 @@ func (h Host) finishTakeover(ctx context.Context, s local.State) error {
 	if err := json.Unmarshal([]byte(h.read(takeoverFile)), &t); err != nil {
 		return fmt.Errorf("cannot read %s: %w", takeoverFile, err)
 	}
+	s.Subnet = cmp.Or(t.Subnet, s.Subnet)
 	s, err := h.install(s, t.Grant)
 	if err != nil {
 		return err

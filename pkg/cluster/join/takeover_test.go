@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
@@ -213,6 +215,50 @@ func TestARepeatedRecoveryGoesOnWhereItStopped(t *testing.T) {
 	require.NoError(t, n.Recover(n.ctx, netip.Prefix{}))
 	require.Equal(t, subnet, n.state().Subnet)
 	require.Less(t, get(registry.ReadKeys(n.ctx, n.store())).Revision, int64(2*revisionBump))
+}
+
+func (n *node) systemctlCalls() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.calls)
+}
+
+func TestAnInterruptedTakeoverKeepsItsSubnet(t *testing.T) {
+	former, subnet := netip.MustParsePrefix(ownAddress+"/32"), netip.MustParsePrefix("10.78.0.0/24")
+	recoverIn := func(subnet netip.Prefix) func(*node) error {
+		return func(n *node) error { return n.Recover(n.ctx, subnet) }
+	}
+	restore := func(n *node) error { return n.Restore(n.ctx, n.snapshot(), Options{Subnet: subnet, SetAside: true}) }
+	noded := func(n *node) error {
+		_, err := n.Update(n.ctx, nil)
+		return err
+	}
+	for name, c := range map[string]struct{ first, second func(*node) error }{
+		"repeated":                   {recoverIn(subnet), recoverIn(subnet)},
+		"finished by noded":          {recoverIn(subnet), noded},
+		"a restore":                  {restore, noded},
+		"repeated with a new subnet": {recoverIn(netip.Prefix{}), recoverIn(subnet)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := founded(t)
+			n.update(func(s *local.State) { s.Subnet = former })
+			lo, added := get(netlink.LinkByName("lo")), get(netlink.ParseAddr("10.78.0.1/24"))
+			require.NoError(t, netlink.AddrAdd(lo, added))
+			t.Cleanup(func() { require.NoError(t, netlink.AddrDel(lo, added)) })
+
+			n.fail("stop noded.service")
+			require.ErrorContains(t, c.first(n), "systemctl stop")
+			n.fail("")
+			before := len(n.systemctlCalls())
+			require.NoError(t, c.second(n))
+			s := n.state()
+			got := []string{s.Subnet.String(), s.Node.Address.String(), CurrentAddress(s).String()}
+			require.Equal(t, []string{subnet.String(), "10.78.0.1", "10.78.0.1"}, got, "the subnet, the address, and the one that noded would move to")
+			require.False(t, n.Founding())
+			recoveredTwice := slices.Contains(n.systemctlCalls()[before:], "stop noded.service")
+			require.Equal(t, name == "repeated with a new subnet", recoveredTwice)
+		})
+	}
 }
 
 func TestNoRestoreWithAnUnreadableStateOrAnUnsetClock(t *testing.T) {
