@@ -86,7 +86,7 @@ func (d *drill) cleanUp() error {
 			return err
 		}
 	}
-	return os.RemoveAll(filepath.Join(d.dir, "backups"))
+	return d.removeBackups()
 }
 
 // until repeats a check until it passes, and returns its last error when the context ends.

@@ -28,6 +28,7 @@ type drill struct {
 	members        []*cluster.Member
 	limits         []*cluster.Limit
 	client         *clientv3.Client
+	s3             *exec.Cmd
 	url, key       string // of the backups; key is a file
 	writes, events atomic.Int64
 	stopLoad       func()
@@ -113,9 +114,20 @@ func (d *drill) startS3(address string) error {
 	if err != nil {
 		return err
 	}
-	server := exec.Command(d.minio, "server", "--address", address, "--certs-dir", filepath.Join(d.dir, "certs"), data)
-	server.Stdout, server.Stderr = log, log
-	return server.Start() // it ends with this PID namespace
+	d.s3 = exec.Command(d.minio, "server", "--address", address, "--certs-dir", filepath.Join(d.dir, "certs"), data)
+	d.s3.Stdout, d.s3.Stderr = log, log
+	return d.s3.Start() // after a failure, it ends with this PID namespace
+}
+
+// removeBackups first stops the S3 server, which would go on writing among them.
+func (d *drill) removeBackups() error {
+	if d.s3 != nil {
+		if err := d.s3.Process.Kill(); err != nil {
+			return err
+		}
+		_ = d.s3.Wait() // killed
+	}
+	return os.RemoveAll(filepath.Join(d.dir, "backups"))
 }
 
 // awaitBackupStatus waits until the leader reports a problem, or none.
