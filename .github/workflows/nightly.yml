@@ -2,7 +2,8 @@
 name: nightly
 on:
   schedule:
-    - cron: "23 1 * * *"
+    - cron: "23 1 * * 1-6"
+    - cron: "23 1 * * 0"
   workflow_dispatch:
 permissions:
   contents: read
@@ -23,13 +24,13 @@ jobs:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0; MinIO, Helm and others come from conda-forge
       - run: make runner-kvm
-      - run: echo "WEEK=$(date -u +%G-%V)" >>"$GITHUB_ENV" # each week starts over, because Debian's packages change
       - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
-        with: {path: build/passed.txt, key: none, restore-keys: "passed-${{ env.WEEK }}-${{ matrix.part }}-"} # the newest record
+        if: github.event.schedule != '23 1 * * 0' # Sundays start over, because Debian's packages change
+        with: {path: build/passed.txt, key: none, restore-keys: "passed-${{ matrix.part }}-"} # the newest record
       - run: make test-full "part=$PART"
         timeout-minutes: 350 # the next run goes on from there
         env:
           PART: ${{ matrix.part }}
       - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         if: always()
-        with: {path: build/passed.txt, key: "passed-${{ env.WEEK }}-${{ matrix.part }}-${{ github.run_id }}-${{ github.run_attempt }}"}
+        with: {path: build/passed.txt, key: "passed-${{ matrix.part }}-${{ github.run_id }}-${{ github.run_attempt }}"}
