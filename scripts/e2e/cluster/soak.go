@@ -71,7 +71,8 @@ func (s *soak) start() {
 		n := &node{Node: s.cluster.Add()}
 		s.nodes = append(s.nodes, n)
 		state := n.Root.Path("/var/lib")
-		require.NoError(s.t, errors.Join(os.MkdirAll(state, 0o755), unix.Mount("tmpfs", state, "tmpfs", 0, "size=256m")))
+		require.NoError(s.t, os.MkdirAll(state, 0o755))
+		require.NoError(s.t, unix.Mount("tmpfs", state, "tmpfs", 0, "size=256m"))
 		s.t.Cleanup(func() { require.NoError(s.t, unix.Unmount(state, unix.MNT_DETACH)) })
 		n.WriteFile("/etc/corebox/kvd.env", "KVD_AUTO_COMPACTION_RETENTION=10s\n")
 		for _, program := range []string{"/usr/bin/systemctl", "/usr/bin/systemd-run"} { // the configs have no units
