@@ -45,6 +45,9 @@ func (m *Member) setClock(wrong time.Duration) error {
 		return errors.New("supported only on amd64")
 	}
 	proc := fmt.Sprintf("/proc/%d/", m.PID())
+	if err := started(proc, m.args[0]); err != nil {
+		return err
+	}
 	start, end, err := vdso(proc)
 	if err != nil {
 		return err
@@ -86,6 +89,18 @@ func (m *Member) setClock(wrong time.Duration) error {
 	jump := binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(at-entry-5))
 	_, err = memory.WriteAt(jump, start+int64(entry))
 	return err
+}
+
+// started waits until a process runs the program. Start returns before the kernel has mapped the
+// vDSO, and the programs that lead up to the member's have a vDSO of their own.
+func started(proc, program string) error {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		args, err := os.ReadFile(proc + "cmdline")
+		if err != nil || bytes.HasPrefix(args, []byte(program+"\x00")) {
+			return err
+		}
+	}
+	return fmt.Errorf("it has not started %s within a minute", program)
 }
 
 // stopped waits until all threads of a process have heard that they are to stop.

@@ -18,7 +18,8 @@ func TestSetClock(t *testing.T) {
 		}
 		return
 	}
-	m := &Member{Name: "clock", cmd: exec.Command(os.Args[0], "-test.run=TestSetClock"), done: make(chan struct{})}
+	m := &Member{Name: "clock", args: []string{os.Args[0], "-test.run=TestSetClock"}, done: make(chan struct{})}
+	m.cmd = exec.Command("env", m.args...) // like a member, it starts as another program
 	m.cmd.Env = append(os.Environ(), "TELL_TIME=1")
 	in, err := m.cmd.StdinPipe()
 	if err != nil {
@@ -33,7 +34,7 @@ func TestSetClock(t *testing.T) {
 	}
 	defer m.cmd.Process.Kill()
 	times := bufio.NewReader(out)
-	for _, wrong := range []time.Duration{0, 24 * time.Hour, -time.Hour, 0} {
+	for _, wrong := range []time.Duration{24 * time.Hour, 0, -time.Hour, 0} {
 		if err := m.SetClock(wrong); err != nil {
 			t.Fatal(err)
 		}
