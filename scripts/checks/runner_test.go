@@ -29,6 +29,7 @@ for name in bin/go bin/make bin/id scripts/install-needs scripts/restore-owner s
 	scripts/kv/peers/minio scripts/box/peers/build scripts/box/peers/moby/build scripts/box/peers/tools/build; do printf %s "$STAND_IN" >$name; done
 printf %s "$RUNNER" >scripts/test; chmod -R +x bin scripts; echo build >.gitignore; touch Makefile
 printf 'package vm\nfunc TestOne() { one() }\nfunc TestTwo() { two() }\nfunc TestNode() {}\n' >scripts/e2e/vm/vm_test.go
+printf '//go:build full && soak\npackage vm\nfunc TestSoak() {}\n' >scripts/e2e/vm/soak_test.go
 printf 'package a\nfunc TestUntagged() {}\n' >pkg/a/a_test.go
 printf '//go:build full\npackage a\nfunc TestTagged() {}\n' >pkg/a/full_test.go
 git init -q`
@@ -88,7 +89,7 @@ func TestTheRunner(t *testing.T) {
 			{"JOBS=0" + vm, true, "give a number", "make"},
 		},
 		"a pass lasts as long as its inputs": {
-			{vm, false, "make build.*make -o build disk.*make -o build image", "TestNode"},
+			{vm, false, "make build.*make -o build disk.*make -o build image", "TestNode|TestSoak"},
 			{"sed -i s/one/uno/ scripts/e2e/vm/vm_test.go; echo prose >README.md; scripts/test --list vm", false,
 				`TestOne +not passed with these files; last took \d+ s\nvm/TestTwo +passed in \d+ s\n1 passed in \d+ s; 1 not passed`, "make|go test|install"},
 			{vm, false, "TestOne passed", "TestTwo|make"},
