@@ -137,9 +137,9 @@ func updateWithExtensions(t *testing.T, zfsKernels int) {
 		return "iscsi zfs"
 	}
 	l, image := lab.New(t, "../../.."), filepath.Join(t.TempDir(), "signed.raw")
-	l.Production, l.Options = true, []string{"-extensions", namesWith(2), "-lock", olderKernelLock(t)}
+	l.Production, l.Extensions, l.Lock = true, namesWith(2), olderKernelLock(t)
 	l.AddSigned("1.0.0", nil, "--channel", "stable", "--disk", image)
-	l.Options = []string{"-extensions", namesWith(1)}
+	l.Extensions, l.Lock = namesWith(1), ""
 	l.AddSigned("1.1.0", nil, "--deltas", "0")
 	bad := lab.Breaking("kvd.service")
 	bad["usr/lib/damage"] = damage

@@ -33,7 +33,8 @@ type Lab struct {
 	Arch       arch.Arch // of the images and the node; x86-64 unless it is changed
 	Accel      string    // for vm.Config
 	Production bool      // build production images instead of development ones
-	Options    []string  // more of the image builder's
+	Extensions string    // the image builder's -extensions, if not empty
+	Lock       string    // its -lock, if not empty
 
 	t        T
 	checkout string
@@ -95,7 +96,14 @@ type Files map[string]string
 // build returns the output directory of a version that follows this repository.
 func (l *Lab) build(version, formats string, files Files) string {
 	l.t.Helper()
-	return l.buildFrom(l.checkout, version, formats, files, append([]string{"-arch", string(l.Arch)}, l.Options...)...)
+	flags := []string{"-arch", string(l.Arch)}
+	if l.Extensions != "" {
+		flags = append(flags, "-extensions", l.Extensions)
+	}
+	if l.Lock != "" {
+		flags = append(flags, "-lock", l.Lock)
+	}
+	return l.buildFrom(l.checkout, version, formats, files, flags...)
 }
 
 // buildFrom runs the image builder of a source tree.
