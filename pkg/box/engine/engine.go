@@ -89,7 +89,7 @@ type Engine struct {
 
 	ctx    context.Context // ends with the engine
 	cancel context.CancelFunc
-	tasks  sync.WaitGroup
+	tasks  taskGroup
 	ending atomic.Bool // with the machine: what stops now is to run after its start
 }
 
@@ -148,7 +148,7 @@ func (e *Engine) Context() context.Context { return e.ctx }
 // Close lets go of everything. The containers run on.
 func (e *Engine) Close() error {
 	e.cancel()
-	e.tasks.Wait()
+	e.tasks.Close()
 	if e.Networks != nil {
 		e.Networks.Close()
 	}
