@@ -248,6 +248,8 @@ func minorOf(version string) int {
 func (a *API) fail(w http.ResponseWriter, r *http.Request, err error) {
 	code := http.StatusInternalServerError
 	switch {
+	case errors.Is(err, http.ErrHijacked): // the client has left, and w takes no response
+		return
 	case errdefs.IsNotModified(err):
 		w.WriteHeader(http.StatusNotModified)
 		return

@@ -51,7 +51,7 @@ func hijack(w http.ResponseWriter, r *http.Request, tty bool) (io.ReadWriteClose
 	}
 	if _, err := io.WriteString(conn, status); err != nil {
 		conn.Close()
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", http.ErrHijacked, err)
 	}
 	return connection{conn, buffered, headerRead(conn)}, nil
 }
