@@ -28,6 +28,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/volume"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
+	"github.com/corebox-os/corebox/pkg/internal/tasks"
 )
 
 // A Config says where the engine keeps things.
@@ -89,7 +90,7 @@ type Engine struct {
 
 	ctx    context.Context // ends with the engine
 	cancel context.CancelFunc
-	tasks  taskGroup
+	tasks  tasks.Group
 	ending atomic.Bool // with the machine: what stops now is to run after its start
 }
 

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	api "github.com/moby/moby/api/types/network"
@@ -17,6 +16,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/internal/tasks"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
 
@@ -63,7 +63,7 @@ type advertiser struct {
 	log     *logrus.Entry
 	ctx     context.Context
 	cancel  context.CancelFunc
-	running sync.WaitGroup
+	running tasks.Group
 	threads chan struct{} // limits how many wait for a socket to close
 }
 
@@ -74,7 +74,7 @@ func newAdvertiser(log *logrus.Entry) *advertiser {
 
 func (a *advertiser) close() {
 	a.cancel()
-	a.running.Wait()
+	a.running.Close()
 }
 
 // start begins a schedule. port is the host's end of a new veth pair, or "".

@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/corebox-os/corebox/pkg/internal/tasks"
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
@@ -86,7 +87,7 @@ type Server struct {
 
 	ctx        context.Context
 	stop       context.CancelFunc
-	background sync.WaitGroup
+	background tasks.Group
 	ready      chan struct{} // closed when the cluster knows the member
 	ended      chan struct{} // closed when the loop has ended
 	done       chan struct{} // closed when everything has
@@ -124,7 +125,7 @@ func Start(config Config) (*Server, error) {
 		close(s.ended)
 		s.stop()
 		s.network.Close()
-		s.background.Wait()
+		s.background.Close()
 		s.err = errors.Join(s.err, s.close(s.err == nil))
 	}()
 	return s, nil

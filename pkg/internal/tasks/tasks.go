@@ -1,10 +1,11 @@
-package engine
+// Package tasks runs the background work of a daemon.
+package tasks
 
 import "sync"
 
-// A taskGroup runs the engine's background work. Unlike a sync.WaitGroup, it may be given a task at
-// any time: a request can outlive the server that received it, and reach the engine while it closes.
-type taskGroup struct {
+// A Group is like a sync.WaitGroup, but may be given a task at any time. That is needed where
+// requests start tasks, because a request can outlive the shutdown of its server.
+type Group struct {
 	mu      sync.Mutex
 	closing bool
 	running int
@@ -13,7 +14,7 @@ type taskGroup struct {
 
 // Go starts a task. Once Close has no task left to wait for, it drops the task instead, as the end
 // of the process would.
-func (g *taskGroup) Go(task func()) {
+func (g *Group) Go(task func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closing && g.running == 0 {
@@ -26,14 +27,14 @@ func (g *taskGroup) Go(task func()) {
 	})
 }
 
-func (g *taskGroup) finish() {
+func (g *Group) finish() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.running--
 }
 
 // Close waits for the tasks, including those that they start.
-func (g *taskGroup) Close() {
+func (g *Group) Close() {
 	g.mu.Lock()
 	g.closing = true
 	g.mu.Unlock()

@@ -1,4 +1,4 @@
-package engine
+package tasks
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 
 func TestCloseWaitsForTheTasksOfTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var tasks taskGroup
+		var tasks Group
 		first, second := make(chan struct{}), make(chan struct{})
 		tasks.Go(func() {
 			<-first
@@ -31,9 +31,9 @@ func TestCloseWaitsForTheTasksOfTasks(t *testing.T) {
 
 func TestNoTaskRunsAfterClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var tasks taskGroup
+		var tasks Group
 		tasks.Close()
-		tasks.Go(func() { t.Error("a task ran on a closed engine") })
+		tasks.Go(func() { t.Error("a task ran after Close") })
 		synctest.Wait()
 	})
 }
