@@ -157,6 +157,11 @@ func TestCompactionThroughALaggingMemberHasParts(t *testing.T) {
 	g := smallGroup(t)
 	leader, slow := g.leader(), g.follower()
 	g.writeThroughAll()
+	// A member whose file is smaller than its rewriteLimit plans no parts, and this one's file will lag too.
+	for i := range 5 {
+		check(t, slow.try(t, fmt.Sprint("ballast", i), 512<<10))
+	}
+	check(t, slow.Sync(t.Context()))
 	end := slow.stallFlusher(g)
 	overwrite(t, leader)
 	before := leader.Applied()
