@@ -55,7 +55,8 @@ func TestNetbootFirmware(t *testing.T) {
 // downloadByTFTP has tftp-hpa's client load the UKI of the host with that console. With its blocks
 // of 512 bytes, the block number wraps around.
 func (l segment) downloadByTFTP(console string) {
-	urls := regexp.MustCompile(`http://10\.77\.0\.1:2383/(\w+/\w+)/boot\.ipxe`).FindAllStringSubmatch(console, -1)
+	joined := strings.NewReplacer("\r", "", "\n", "").Replace(console) // the BIOS wraps lines at 80 columns
+	urls := regexp.MustCompile(`http://10\.77\.0\.1:2383/(\w+/\w+)/boot\.ipxe`).FindAllStringSubmatch(joined, -1)
 	require.NotEmpty(l.t, urls, console)
 	dir := urls[len(urls)-1][1]
 	l.sh(`tftp -m binary 10.77.0.1 -c get ` + dir + `/live.efi by-tftp; curl -fsS -o by-http http://10.77.0.1:2383/` + dir + `/live.efi; cmp by-tftp by-http`)
