@@ -22,9 +22,18 @@ type mirrored struct {
 	second, third string
 }
 
-// TestMirror loses and replaces each disk of a mirror. A step builds on those before it.
-func TestMirror(t *testing.T) {
+func TestMirrorWithBIOS(t *testing.T) {
 	t.Parallel()
+	loseAndReplaceDisks(t, withBIOS)
+}
+
+func TestMirrorWithEncryption(t *testing.T) {
+	t.Parallel()
+	loseAndReplaceDisks(t, withEncryption)
+}
+
+// loseAndReplaceDisks loses and replaces each disk of a mirror. A step builds on those before it.
+func loseAndReplaceDisks(t *testing.T, features ...feature) {
 	steps := []struct {
 		name event
 		run  func(mirrored)
@@ -37,27 +46,22 @@ func TestMirror(t *testing.T) {
 		{"loss of the second disk", mirrored.loseSecond},
 		{"both have run alone", mirrored.diverge},
 	}
-	for name, features := range map[string][]feature{"BIOS": {withBIOS}, "encrypted": {withEncryption}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			first := newMirrored(t, features)
-			before := filepath.Join(t.TempDir(), "before")
-			command(t, exec.Command("cp", first.third, before))
-			for _, step := range steps {
-				passed := t.Run(string(step.name), func(t *testing.T) {
-					m := mirrored{subject{first.in(t), first.history}, first.second, first.third}
-					began := time.Now()
-					defer func() { t.Logf("took %v; failed: %v", time.Since(began).Round(time.Second), t.Failed()) }()
-					step.run(m)
-					m.hasAllData()
-					m.store(step.name)
-					command(t, exec.Command("cmp", m.third, before))
-				})
-				if !passed {
-					return
-				}
-			}
+	first := newMirrored(t, features)
+	before := filepath.Join(t.TempDir(), "before")
+	command(t, exec.Command("cp", first.third, before))
+	for _, step := range steps {
+		passed := t.Run(string(step.name), func(t *testing.T) {
+			m := mirrored{subject{first.in(t), first.history}, first.second, first.third}
+			began := time.Now()
+			defer func() { t.Logf("took %v; failed: %v", time.Since(began).Round(time.Second), t.Failed()) }()
+			step.run(m)
+			m.hasAllData()
+			m.store(step.name)
+			command(t, exec.Command("cmp", m.third, before))
 		})
+		if !passed {
+			return
+		}
 	}
 }
 

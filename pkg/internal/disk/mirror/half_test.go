@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 )
 
-// partitionWith returns a half with the number 2. TestMirror reads those of mdadm and the kernel.
+// partitionWith returns a half with the number 2. TestMirrorWithBIOS reads those of mdadm and the kernel.
 func partitionWith(features uint32, roles ...uint16) []byte {
 	le := binary.LittleEndian
 	partition := make([]byte, 8192)
