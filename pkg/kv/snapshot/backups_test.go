@@ -160,6 +160,8 @@ func TestAbsentTargetHoldsUpNoWrite(t *testing.T) {
 	for range 6 { // more than the tail holds
 		s.put("large", 1<<20)
 	}
+	refusals := s.refusals.Load()
+	s.wait("an upload that has read the dropped entries has failed", func() bool { return s.refusals.Load() > refusals })
 	s.away.Store(false)
 	s.caughtUp()
 	if ranges, err := s.open().List(t.Context()); err != nil || len(ranges) != 2 || ranges[0].To.Revision != 2 {

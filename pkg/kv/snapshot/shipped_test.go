@@ -35,15 +35,18 @@ type shipped struct {
 	shipper  *backup.Shipper
 	stop     func()
 	away     atomic.Bool // the target fails
+	refusals atomic.Int64
 }
 
 type unreliable struct {
 	objects.Store
-	away *atomic.Bool
+	away     *atomic.Bool
+	refusals *atomic.Int64
 }
 
 func (u unreliable) Put(ctx context.Context, name string, r io.Reader, size int64) error {
 	if u.away.Load() {
+		u.refusals.Add(1)
 		return errors.New("connection refused")
 	}
 	return u.Store.Put(ctx, name, r, size)
@@ -71,7 +74,7 @@ func startShipping(t *testing.T, interval, retention time.Duration) *shipped {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	s.config = backup.Config{
-		Store: unreliable{store, &s.away}, Recipients: []age.Recipient{identity.Recipient()},
+		Store: unreliable{store, &s.away, &s.refusals}, Recipients: []age.Recipient{identity.Recipient()},
 		Interval: interval, LogInterval: 10 * time.Millisecond, Retention: retention, Log: logrus.NewEntry(log),
 	}
 	s.takeOver()
