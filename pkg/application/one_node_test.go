@@ -5,6 +5,8 @@ package application_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
 
 const shop = `
@@ -88,8 +90,8 @@ func TestAProjectOnOneNode(t *testing.T) {
 		t.Error("the database was restarted")
 	}
 
-	asNode := "c=var/lib/corebox/cluster; kvctl --endpoints https://127.0.0.1:2379 --cacert $c/ca.crt --cert $c/node.pem --key $c/node.pem get --prefix /"
-	public += n.says(asNode, `"compose":1`) + n.says("nodectl group show shop", "${PASSWORD}") + n.says("nodectl group status shop") + n.Log("noded")
+	asNode := "c=var/lib/corebox/cluster; kvctl --endpoints https://127.0.0.1:2379 --cacert $c/ca.crt --cert $c/node.pem --key $c/node.pem get --prefix "
+	public += n.says(asNode+"/", `"compose":1`) + n.says("nodectl group show shop", "${PASSWORD}") + n.says("nodectl group status shop") + n.Log("noded")
 	public += n.says("nodectl logs --container shop-migrate-1", "because of")
 	if at := strings.Index(public, "canary"); at >= 0 {
 		t.Errorf("a value is shown: %s", public[max(0, at-200):at+10])
@@ -106,6 +108,8 @@ func TestAProjectOnOneNode(t *testing.T) {
 	n.PowerOn()
 	n.stopEngine() // PowerOn has emptied /run, where its socket was
 	n.startEngine()
+	// The node is down for a moment when the lease of its last boot expires, and then registers this one.
+	n.await(n.sh("cat proc/sys/kernel/random/boot_id"), asNode+layout.Live)
 
 	n.await("no node has its config", "nodectl group delete shop")
 	n.says("box ps -aq | wc -l; box volume ls -q; cd var/lib/corebox/compose/shop; find files parts -type f; cat files/project/uploads/file", "0 ", " shop_data files/project/uploads/file kept")
