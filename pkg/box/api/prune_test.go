@@ -238,7 +238,8 @@ func TestWhichImagesPruneDeletes(t *testing.T) {
 		}
 		return names
 	}
-	recent := v1.ConfigFile{Created: v1.Time{Time: time.Now()}}
+	// A fixed date gives fixed IDs, which decide the order of a prune.
+	recent := v1.ConfigFile{Created: v1.Time{Time: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)}}
 	labeled := recent
 	labeled.Config.Labels = map[string]string{"a": "1"}
 	p.addImage("old", "", false, v1.ConfigFile{Created: v1.Time{Time: time.Unix(1000, 0)}})
@@ -255,11 +256,13 @@ func TestWhichImagesPruneDeletes(t *testing.T) {
 	p.create("two", `{"Image":"`+used+`","HostConfig":{"Mounts":[{"Type":"image","Source":"mounted","Target":"/m"}]}}`)
 
 	p.whileUnreadable("two", func() { p.deletes("dangling=false", "") })
-	p.deletes("until=24h", "old")
+	p.deletes("until=2010-01-01", "old")
 	p.deletes("label=a", "labeled step")
 	p.deletes("dangling=true", "dangling on-tagged on-used undated")
 	p.deletes("", "")
+	p.call("GET /images/base-of-used/json", "", 200, "")
 	p.deletes("dangling=false", "shared-step tagged tagged-base tagged-too")
+	p.call("GET /images/base-of-used/json", "", 404, "") // it stays for its child, but loses its tag
 
 	step := p.addImage("step", "", false, recent)
 	p.addImage("top", step, true, recent)
