@@ -13,7 +13,11 @@ import (
 	"strings"
 )
 
-const module = "github.com/corebox-os/corebox/"
+const (
+	module = "github.com/corebox-os/corebox/"
+	// record lists the passes. It is no input, or adding a pass to it would void that pass.
+	record = "docs/test-passes.txt"
+)
 
 var (
 	// runner matches the files that only choose steps. Their effect is in the steps' commands.
@@ -30,7 +34,8 @@ type file struct {
 
 func newFile(text string, mode fs.FileMode) file { return file{text, mode.String() + checksum(text)} }
 
-// readCheckout returns the files that git does not ignore. Of their modes it keeps what git keeps.
+// readCheckout returns the files that git does not ignore, except the record. Of their modes it
+// keeps what git keeps.
 func readCheckout() (map[string]file, error) {
 	names, err := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
 	if err != nil {
@@ -60,6 +65,7 @@ func readCheckout() (map[string]file, error) {
 			files[name] = newFile(target, fs.ModeSymlink)
 		}
 	}
+	delete(files, record)
 	return files, nil
 }
 

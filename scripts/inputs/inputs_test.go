@@ -112,13 +112,15 @@ func TestKeysFollowWhatGitKeeps(t *testing.T) {
 		{"git add -A", false},
 		{"ln -s nowhere link", true},
 		{"ln -sf elsewhere link", true},
+		{"mkdir docs; echo a >docs/other.txt", true},
+		{"echo a >docs/test-passes.txt", false},
 	} {
 		cmd := exec.Command("sh", "-ec", c.command)
 		cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 		require.NoError(t, cmd.Run(), c.command)
 		files, err := readCheckout()
 		require.NoError(t, err)
-		key := newCheckout(files).key
+		key := newCheckout(files).inputsOf(commands["lint"]).key()
 		require.Equal(t, c.changes, key != previous, c.command)
 		previous = key
 	}
