@@ -92,9 +92,10 @@ func (s *Server) awaitMember(ctx context.Context, id uint64) error {
 // alive says whether this member can speak to another.
 func (s *Server) alive(id uint64) bool { return id == s.ID() || s.network.Connected(id) > 0 }
 
-// steady says whether it could do so for as long as etcd wants: 5 s.
+// steady says whether it could do so for as long as etcd wants: 5 s, or five election timeouts
+// if those are shorter.
 func (s *Server) steady(id uint64) bool {
-	return id == s.ID() || s.network.Connected(id) >= 5*s.config.Election
+	return id == s.ID() || s.network.Connected(id) >= 5*min(s.config.Election, time.Second)
 }
 
 // PromoteMember gives a learner that has caught up its vote. The leader knows who has.

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -32,4 +33,19 @@ func TestConnectedMemberThatDoesNotRespond(t *testing.T) {
 		_ = a.RemoveMember(t.Context(), mute.ID()) // it may fail in an election
 		return a.Cluster().Member(mute.ID()) == nil
 	})
+}
+
+// etcd's clients wait five seconds before they change the members, whatever the election timeout.
+func TestMembersChangeAfterFiveSeconds(t *testing.T) {
+	t.Parallel()
+	g := patientGroup(t)
+	a, b, c := g.members["a"], g.members["b"], g.members["c"]
+	g.wait("connected for five seconds", func() bool {
+		return min(a.network.Connected(b.ID()), a.network.Connected(c.ID())) >= 5*time.Second
+	})
+	leaving := b
+	if a.Leader() == b.ID() {
+		leaving = c
+	}
+	check(t, a.RemoveMember(t.Context(), leaving.ID()))
 }
