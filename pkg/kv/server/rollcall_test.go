@@ -35,7 +35,7 @@ func TestConnectedMemberThatDoesNotRespond(t *testing.T) {
 	})
 }
 
-// etcd's clients wait five seconds before they change the members, whatever the election timeout.
+// etcd allows a membership change after five seconds, whatever the election timeout.
 func TestMembersChangeAfterFiveSeconds(t *testing.T) {
 	t.Parallel()
 	g := patientGroup(t)
