@@ -15,7 +15,7 @@ import (
 
 const (
 	module = "github.com/corebox-os/corebox/"
-	// record lists the passes. It is no input, or adding a pass to it would void that pass.
+	// record lists the passes. Its text is no input, or adding a pass to it would void that pass.
 	record = "docs/test-passes.txt"
 )
 
@@ -34,8 +34,8 @@ type file struct {
 
 func newFile(text string, mode fs.FileMode) file { return file{text, mode.String() + checksum(text)} }
 
-// readCheckout returns the files that git does not ignore, except the record. Of their modes it
-// keeps what git keeps.
+// readCheckout returns the files that git does not ignore, with the record emptied. Of their modes
+// it keeps what git keeps.
 func readCheckout() (map[string]file, error) {
 	names, err := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
 	if err != nil {
@@ -65,7 +65,9 @@ func readCheckout() (map[string]file, error) {
 			files[name] = newFile(target, fs.ModeSymlink)
 		}
 	}
-	delete(files, record)
+	if _, exists := files[record]; exists { // the manual links to it
+		files[record] = newFile("", 0)
+	}
 	return files, nil
 }
 

@@ -4,7 +4,7 @@
 //
 // Every step depends on the product. The command, with its comment, names the rest:
 //
-//	./...                     every file but the record of passes
+//	./...                     every file, but not the text of the record of passes
 //	./DIR                     a package, what it imports, and the paths in its strings
 //	go test ./DIR             also the package's tests and testdata
 //	go test -run '^(A|B)$'    of the test files, only the declarations that A and B can reach
