@@ -112,7 +112,9 @@ func TestKeysFollowWhatGitKeeps(t *testing.T) {
 		{"git add -A", false},
 		{"ln -s nowhere link", true},
 		{"ln -sf elsewhere link", true},
-		{"mkdir docs; echo a >docs/test-passes.txt", true},
+		{"mkdir docs; echo a >docs/other.txt", true},
+		{"echo b >docs/other.txt", true},
+		{"echo a >docs/test-passes.txt", true},
 		{"echo b >docs/test-passes.txt", false},
 		{"rm docs/test-passes.txt", true},
 	} {
