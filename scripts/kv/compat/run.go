@@ -51,15 +51,22 @@ func (o options) run(r row) (err error) {
 	} else if err != nil {
 		return err
 	}
-	if skipped(log.Name()) {
-		return errors.New("skipped itself")
+	output, err := os.ReadFile(log.Name())
+	if err != nil {
+		return err
 	}
-	return nil
+	return checkRan(output)
 }
 
-func skipped(log string) bool {
-	text, err := os.ReadFile(log)
-	return err == nil && regexp.MustCompile(`(?m)^--- SKIP`).Match(text)
+// checkRan reads the output of a suite that has exited with 0, which it also does without running a test.
+func checkRan(output []byte) error {
+	switch {
+	case regexp.MustCompile(`(?m)^--- SKIP`).Match(output):
+		return errors.New("skipped itself")
+	case regexp.MustCompile(`(?m)^testing: warning: no tests to run`).Match(output):
+		return errors.New("the suite has no such test, or no such subtest")
+	}
+	return nil
 }
 
 // results are those of the tests that have run so far.
