@@ -19,7 +19,7 @@ type list struct {
 	file   string // in docs
 	specs  map[string]spec
 	passed int
-	failed map[string]bool // with -peer, for those that ran
+	failed map[string]bool // for those that ran
 }
 
 // A spec is one test of a list.
@@ -66,9 +66,10 @@ func (l *list) runs(t *testing.T, name string) bool {
 func (l *list) judge(t *testing.T, name string, err error) {
 	t.Helper()
 	want, known := l.specs[name]
+	l.failed[name] = err != nil
 	switch {
 	case *peer:
-		if l.failed[name] = err != nil; err == nil {
+		if err == nil {
 			l.passed++
 		} else {
 			t.Logf("%s: %s", name, err)
@@ -94,6 +95,19 @@ func (l *list) sum(t *testing.T) {
 		t.Error("none passed")
 	} else if *peer {
 		l.mark(t)
+	} else if *only == "" {
+		l.requireStarred(t)
+	}
+}
+
+// requireStarred fails for a test with a star that the suite lacks or has left out.
+func (l *list) requireStarred(t *testing.T) {
+	t.Helper()
+	for name, s := range l.specs {
+		_, ran := l.failed[name]
+		if s.star && !ran {
+			t.Errorf("%s\nhas a star in docs/%s, but did not run", name, l.file)
+		}
 	}
 }
 
