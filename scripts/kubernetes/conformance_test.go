@@ -23,7 +23,7 @@ const suiteDir = "../../build/peers/e2e" // what releases/build fills
 
 // TestKubernetesConformance runs Kubernetes' conformance suite on a control-plane node and a worker.
 // Every test has to pass, except those that docs/compat-kubernetes.txt lists. A whole run keeps its
-// report beside that list, and writes the list anew from it. A partial run that changes the list adds its report.
+// report beside that list, and writes the list anew from it. A partial run changes neither.
 func TestKubernetesConformance(t *testing.T) {
 	c := newCluster(t, 1, false)
 	c.Step("enable", func() {
@@ -113,30 +113,20 @@ func (c *cluster) runSuite() report {
 	c.Check(output.Close())
 
 	text := strings.NewReplacer(c.Source, ".", c.Dir, "LAB").Replace(c.Read(logs + "/conformance.json"))
-	return parseReports(c.T, text)[0]
-}
-
-// keep updates the reports and the list of failures.
-func (c *cluster) keep(run report) {
-	reports := []report{run}
-	if *focus != "" {
-		reports = append(parseReports(c.T, readDocument(c.T, keptReport)), run)
-	}
-	former := c.Read(failureList)
-	list := listFailures(former, latest(reports))
-	if *focus == "" || list != former {
-		keepReports(c.T, reports)
-		c.Write(failureList, list)
-	}
+	return parseReport(c.T, text)
 }
 
 // judge compares the results with the list of tests that fail.
 func (c *cluster) judge(run report) {
+	former := c.Read(failureList)
 	listed := map[string]bool{}
-	for line := range strings.Lines(c.Read(failureList)) {
+	for line := range strings.Lines(former) {
 		listed[strings.TrimSpace(line)] = true
 	}
-	c.keep(run)
+	if *focus == "" {
+		keepReport(c.T, run)
+		c.Write(failureList, listFailures(former, run.SpecReports))
+	}
 	for _, r := range run.SpecReports {
 		switch {
 		case r.State == "passed" && listed[r.name()]:

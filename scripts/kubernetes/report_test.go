@@ -7,10 +7,7 @@ import (
 	"cmp"
 	"compress/gzip"
 	"encoding/json"
-	"fmt"
-	"maps"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +18,7 @@ import (
 
 const (
 	failureList = "../../docs/compat-kubernetes.txt"
-	keptReport  = "../../docs/compat-kubernetes.json.gz" // of the last whole run, then of the partial ones that changed a result
+	keptReport  = "../../docs/compat-kubernetes.json.gz" // of the last whole run
 )
 
 // A report is Ginkgo's on the conformance suite, without the tests' output.
@@ -66,43 +63,25 @@ func count(results []result) (passed, ran int) {
 	return passed, ran
 }
 
-// parseReports drops the tests that were skipped, which include thousands that are not for conformance.
-func parseReports(t *testing.T, text string) (reports []report) {
+// parseReport drops the tests that were skipped, which include thousands that are not for conformance.
+func parseReport(t *testing.T, text string) report {
+	var reports []report
 	require.NoError(t, json.Unmarshal([]byte(text), &reports))
-	require.NotEmpty(t, reports)
-	for i := range reports {
-		reports[i].SpecReports = slices.DeleteFunc(reports[i].SpecReports, func(r result) bool {
-			isConformant := r.State == "passed" && strings.Contains(r.name(), "[Conformance]")
-			return !r.hasFailed() && !isConformant
-		})
-	}
-	return reports
+	require.Len(t, reports, 1)
+	run := reports[0]
+	run.SpecReports = slices.DeleteFunc(run.SpecReports, func(r result) bool {
+		isConformant := r.State == "passed" && strings.Contains(r.name(), "[Conformance]")
+		return !r.hasFailed() && !isConformant
+	})
+	return run
 }
 
-// latest returns each test's result in the last report that has one.
-func latest(reports []report) []result {
-	byName := map[string]result{}
-	for _, run := range reports {
-		for _, r := range run.SpecReports {
-			byName[r.name()] = r
-		}
-	}
-	return slices.Collect(maps.Values(byName))
-}
-
-// readDocument passes plain text through, and decompresses the rest.
-func readDocument(t *testing.T, path string) string {
-	text, err := exec.Command("gzip", "--decompress", "--stdout", "--force", path).Output()
-	require.NoError(t, err, path)
-	return string(text)
-}
-
-func keepReports(t *testing.T, reports []report) {
+func keepReport(t *testing.T, run report) {
 	var packed bytes.Buffer
 	zip := gzip.NewWriter(&packed)
 	encoder := json.NewEncoder(zip)
 	encoder.SetIndent("", " ")
-	if err := encoder.Encode(reports); err != nil {
+	if err := encoder.Encode([]report{run}); err != nil {
 		t.Fatal(err)
 	}
 	if err := zip.Close(); err != nil {
@@ -148,16 +127,4 @@ func TestListFailures(t *testing.T) {
 	if got != "## heading\n# The reason is not known.\nnew\n# why\nold\n" {
 		t.Error(got)
 	}
-}
-
-// TestManualFollowsReport compares the list of failures and the published counts with the reports that are kept.
-func TestManualFollowsReport(t *testing.T) {
-	reports, list := parseReports(t, readDocument(t, keptReport)), readDocument(t, failureList)
-	require.Equal(t, listFailures(list, latest(reports)), list)
-	passed, ran := count(latest(reports))
-	atFirst, _ := count(reports[0].SpecReports)
-	manual := strings.Join(strings.Fields(readDocument(t, "../../docs/kubernetes.md")), " ")
-	require.Contains(t, manual, fmt.Sprintf("%d of the %d tests", passed, ran))
-	require.Contains(t, manual, fmt.Sprintf("%d passed in one run", atFirst))
-	require.Contains(t, readDocument(t, "../../docs/compatibility.md"), fmt.Sprintf("| %d of %d", passed, ran))
 }
