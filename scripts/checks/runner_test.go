@@ -24,9 +24,9 @@ case $call in $AT) eval "$DO" ;; esac
 case $call in $FAIL) exit 1 ;; esac
 `
 
-const standInCheckout = `mkdir -p bin scripts/kv/peers scripts/box/peers/moby scripts/box/peers/tools scripts/e2e/vm pkg/a
+const standInCheckout = `mkdir -p bin scripts/kv/peers scripts/box/peers/moby scripts/box/peers/tools scripts/peers scripts/e2e/vm pkg/a
 for name in bin/go bin/make bin/id scripts/install-needs scripts/restore-owner scripts/released scripts/kv/peers/build \
-	scripts/kv/peers/minio scripts/box/peers/build scripts/box/peers/moby/build scripts/box/peers/tools/build; do printf %s "$STAND_IN" >$name; done
+	scripts/peers/unpack scripts/kv/peers/minio scripts/box/peers/build scripts/box/peers/moby/build scripts/box/peers/tools/build; do printf %s "$STAND_IN" >$name; done
 printf %s "$RUNNER" >scripts/test; chmod -R +x bin scripts; echo build >.gitignore; touch Makefile
 printf 'package vm\nfunc TestOne() { one() }\nfunc TestTwo() { two() }\nfunc TestNode() {}\n' >scripts/e2e/vm/vm_test.go
 printf '//go:build full && soak\npackage vm\nfunc TestSoak() {}\n' >scripts/e2e/vm/soak_test.go
@@ -77,7 +77,10 @@ func TestTheRunner(t *testing.T) {
 			{"FAIL='*TestUpdate*' scripts/test boot", true, "TestNode", "passed"},
 			{"FAIL='*TestNode*' scripts/test boot", true, "TestUpdate", "passed"},
 			{"echo 'func TestDockerHost() {}' >>scripts/e2e/vm/vm_test.go; scripts/test vm", false, "\nbuild \n.*TestDockerHost", "grep"},
-			{"scripts/test boot; scripts/test boot", false, "make disk.*TestNode.*make disk.*TestNode", "-count"},
+			{"scripts/test boot; scripts/test boot", false, "make disk.*TestNode.*make disk.*TestNode", "have passed"},
+		},
+		"make test takes no result from go's cache": {
+			{"scripts/test unit boot", false, `-count=1[^\n]*pkg/kv/server.*-count=1[^\n]*TestUpdate`, "go test -vet=off -[^c]"},
 		},
 		"make test-full goes on, and resumes": {
 			{"FAIL='make build*' STEPS='compat|pkg/a' scripts/test --resume kv slow", true, "kv FAILED to prepare.*slow FAILED to prepare", "go run"},
@@ -103,7 +106,14 @@ func TestTheRunner(t *testing.T) {
 			{"AT='go test*' DO='echo >>build/corebox' JOBS=1" + vm, true, "TestOne NOT RECORDED.*TestTwo DID NOT RUN", "make"},
 			{"AT='go test*' DO='sed -i s/one/uno/ scripts/e2e/vm/vm_test.go'" + one, true, "NOT RECORDED.*make build", "DID NOT"},
 			{"rm build/corebox.vdi; AT='make*' DO='echo >>Makefile'" + one, true, "sources changed", "go test"},
+			{"AT='go test* -v *' DO='echo --- SKIP: TestUntagged' scripts/test --resume unit", true, "unit SKIPPED", "passed in"},
 			{`AT='go test*' DO='echo "    --- SKIP: TestOne/part"'` + one, false, "SKIP: TestOne/part.*TestOne passed", "SKIPPED"},
+		},
+		"a run fails unless each step has a pass at its end": {
+			{"AT='*TestTwo*' DO='sed -i s/one/uno/ scripts/e2e/vm/vm_test.go' JOBS=1" + vm, true, "TestOne passed.*did not pass: vm/TestOne\n", "FAILED"},
+			// No job can take the step, as when /tmp is full.
+			{`printf '#!/bin/sh\ncase $1 in *taken-*) exit 1; esac; exec /bin/mkdir "$@"' >bin/mkdir; chmod +x bin/mkdir;` + one,
+				true, "did not pass: vm/TestOne\n", "go test"},
 		},
 		"steps and runs side by side": {
 			// Each test waits for the other to start.
