@@ -32,7 +32,7 @@ printf 'package vm\nfunc TestOne() { one() }\nfunc TestTwo() { two() }\nfunc Tes
 printf '//go:build full && soak\npackage vm\nfunc TestSoak() {}\n' >scripts/e2e/vm/soak_test.go
 printf 'package a\nfunc TestUntagged() {}\n' >pkg/a/a_test.go
 printf '//go:build full\npackage a\nfunc TestTagged() {}\n' >pkg/a/full_test.go
-git init -q`
+git init -q; git add .`
 
 // A session is commands, each with what it prints and calls.
 type session []struct {
@@ -90,6 +90,15 @@ func TestTheRunner(t *testing.T) {
 			{"STEPS=pkg/a scripts/test --resume slow", false, `-run \^\(TestTagged\)\$`, "Untagged"},
 			{"STEPS=nothing" + vm, true, "no step matches", "make build"},
 			{"JOBS=0" + vm, true, "give a number", "make"},
+			{"list=1 scripts/test boot", true, "are for make test-full", "go test"},
+			{"truncate -s -1 build/passed.txt;" + one + "; scripts/test --list vm", false, "TestOne +passed", "FAILED"},
+		},
+		"files that are not in git": {
+			{"AT='go test*' DO='date | tee -a full.log >>nohup.out'" + one, false, "TestOne passed", "not in git"},
+			{"touch notes.txt; STEPS=One scripts/test --list vm; rm notes.txt", false, "notes.txt is not in git.*TestOne +not passed", "log is not"},
+			{"mkdir rootfs; touch rootfs/build; STEPS=One scripts/test --list vm", false, "rootfs/build is not in git.*TestOne +not passed", "notes"},
+			{"git rm -qf scripts/e2e/vm/*.go pkg/a/*.go; echo 'package  a' >new.go; STEPS=gofmt scripts/test --resume lint", true, "would change: new.go", "passed in"},
+			{"git add new.go; rm new.go; echo 'package a' >renamed.go; STEPS=gofmt scripts/test --resume lint", false, "gofmt passed", "FAILED"},
 		},
 		"a pass lasts as long as its inputs": {
 			{vm, false, "make build.*make -o build disk.*make -o build image", "TestNode|TestSoak"},
@@ -119,6 +128,9 @@ func TestTheRunner(t *testing.T) {
 			// Each test waits for the other to start.
 			{`AT='go test*' DO='touch build/began$$; timeout 60 sh -c "until [ \$(ls build/began* | wc -l) = 2 ]; do sleep 0.01; done" || exit 1'` + vm,
 				false, "-parallel 1", "FAILED"},
+			// Ctrl-C reaches the whole process group. cat waits for the last job to exit.
+			{"echo >>Makefile; { AT='go test*' DO='kill -INT 0' setsid -w" + vm + " 2>&1 || echo stopped; } | cat",
+				false, "-- vm/Test.*stopped", "FAILED|DID NOT|passed in"},
 			{"echo >>Makefile;" + one + " & " + one + "; wait $!",
 				false, "make build.*go test", "(?s)make build.*make build|go test.*go test"},
 		},

@@ -34,15 +34,38 @@ type file struct {
 
 func newFile(text string, mode fs.FileMode) file { return file{text, mode.String() + checksum(text)} }
 
-// readCheckout returns the files that git does not ignore, with the record emptied. Of their modes
-// it keeps what git keeps.
-func readCheckout() (map[string]file, error) {
-	names, err := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
+func listFiles(args ...string) ([]string, error) {
+	names, err := exec.Command("git", append([]string{"ls-files", "-z"}, args...)...).Output()
 	if err != nil {
 		return nil, fmt.Errorf("git ls-files: %w", err)
 	}
+	return strings.FieldsFunc(string(names), func(r rune) bool { return r == 0 }), nil
+}
+
+// untrackedFiles leaves out what git ignores, and the output of a run, which would void its own passes.
+// It has all of rootfs, because that is embedded whether git ignores a file or not.
+func untrackedFiles() ([]string, error) {
+	outside, err := listFiles("--others", "--exclude-standard", "--exclude=/*.log", "--exclude=/nohup.out", "--exclude=/rootfs/")
+	if err != nil {
+		return nil, err
+	}
+	inside, err := listFiles("--others", "rootfs")
+	return append(outside, inside...), err
+}
+
+// readCheckout returns the tracked and the untracked files, with the record emptied. Of their modes
+// it keeps what git keeps.
+func readCheckout() (map[string]file, error) {
+	tracked, err := listFiles("--cached")
+	if err != nil {
+		return nil, err
+	}
+	untracked, err := untrackedFiles()
+	if err != nil {
+		return nil, err
+	}
 	files := map[string]file{}
-	for name := range strings.SplitSeq(string(names), "\x00") {
+	for _, name := range append(tracked, untracked...) {
 		info, err := os.Lstat(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue

@@ -28,19 +28,23 @@ import (
 
 func main() {
 	verbose := flag.Bool("v", false, "print each step's inputs, except the product's files")
+	untracked := flag.Bool("untracked", false, "only print the product's files that git does not track")
 	flag.Parse()
-	if err := run(*verbose); err != nil {
+	if err := run(*verbose, *untracked); err != nil {
 		fmt.Fprintln(os.Stderr, "inputs:", err)
 		os.Exit(1)
 	}
 }
 
-func run(verbose bool) error {
+func run(verbose, untracked bool) error {
 	files, err := readCheckout()
 	if err != nil {
 		return fmt.Errorf("cannot read the checkout: %w", err)
 	}
 	c := newCheckout(files)
+	if untracked {
+		return printUntracked(c.product)
+	}
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
 		name, command, _ := strings.Cut(lines.Text(), " ")
@@ -54,6 +58,19 @@ func run(verbose bool) error {
 		}
 	}
 	return lines.Err()
+}
+
+func printUntracked(product inputs) error {
+	names, err := untrackedFiles()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if product[name] != "" {
+			fmt.Println(name)
+		}
+	}
+	return nil
 }
 
 // inputs has the checksum of each input, by its name.
