@@ -224,11 +224,17 @@ func tagged(name string) string {
 // idLength is how many digits an ID has.
 const idLength = 64
 
-// NewID returns a new random ID, as containers have.
+// NewID returns a new random ID, as containers have. Its first 12 characters are a container's
+// default hostname, so they include a letter: resolvers take a name of digits alone for an address.
 func NewID() string {
-	var id [idLength / 2]byte
-	rand.Read(id[:]) // never fails
-	return hex.EncodeToString(id[:])
+	for {
+		var id [idLength / 2]byte
+		rand.Read(id[:]) // never fails
+		text := hex.EncodeToString(id[:])
+		if strings.ContainsAny(text[:12], "abcdef") {
+			return text
+		}
+	}
 }
 
 // IsID says whether a text has the form of an ID.
