@@ -10,7 +10,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
+	"sync/atomic"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -30,6 +30,8 @@ type intranet struct {
 	next     http.RoundTripper
 	registry name.Registry
 	trusted  bool // the operator lists it as insecure
+
+	wantsLogin atomic.Bool // a request has been refused with 401
 }
 
 // restricted reports whether an address needs mayRefer.
@@ -60,6 +62,9 @@ func (n *intranet) allows(ctx context.Context, to *url.URL) bool {
 func (n *intranet) RoundTrip(r *http.Request) (*http.Response, error) {
 	for hops := 0; ; hops++ {
 		response, err := n.next.RoundTrip(r)
+		if err == nil && response.StatusCode == http.StatusUnauthorized {
+			n.wantsLogin.Store(true)
+		}
 		if err != nil || response.StatusCode/100 != 3 || r.Method != http.MethodGet && r.Method != http.MethodHead {
 			return response, err
 		}
@@ -83,12 +88,16 @@ func (n *intranet) RoundTrip(r *http.Request) (*http.Response, error) {
 // login returns an authenticated transport.
 func (n *intranet) login(ctx context.Context, auth authn.Authenticator, scopes []string) (http.RoundTripper, error) {
 	t, refused := transport.NewWithContext(ctx, n.registry, auth, n, scopes)
-	if refused == nil || !strings.Contains(refused.Error(), "invalid realm") {
+	if refused == nil || !n.wantsLogin.Load() {
 		return t, refused
 	}
 	challenge, err := transport.Ping(ctx, n.registry, n)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; before that: %w", err, refused)
+	}
+	// FromToken sends no request. If it accepts the realm, the login has failed for another reason.
+	if _, err := transport.FromToken(n.registry, auth, n, challenge, &transport.Token{}); err == nil {
+		return nil, refused
 	}
 	realm, err := url.Parse(challenge.Parameters["realm"])
 	if err != nil || !n.allows(ctx, realm) {

@@ -217,6 +217,25 @@ func TestPrivateTokenServiceAndBlobStore(t *testing.T) {
 	}
 }
 
+// A token service may lock an account after a few attempts.
+func TestAWrongPasswordIsSentOnce(t *testing.T) {
+	var attempts atomic.Int32
+	tag, _ := stocked(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		if r.URL.Path == "/token" {
+			attempts.Add(1)
+			http.Error(w, "invalid realm", http.StatusUnauthorized)
+			return
+		}
+		w.Header().Set("WWW-Authenticate", `Bearer realm="http://`+r.Host+`/token",service="test"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	})
+	c := Client{Store: imagetest.Store(t)}
+	err := c.Login(t.Context(), tag.RegistryStr(), &authn.Basic{Username: "me", Password: "wrong"})
+	if err == nil || attempts.Load() != 1 {
+		t.Errorf("after %d attempts: %v", attempts.Load(), err)
+	}
+}
+
 // TestMayRefer only evaluates the rule; it opens no connection.
 func TestMayRefer(t *testing.T) {
 	for _, test := range []struct {
