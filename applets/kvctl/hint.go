@@ -3,9 +3,9 @@ package kvctl
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -29,10 +29,12 @@ func hint(err error) string {
 			return known.next
 		}
 	}
-	switch text := err.Error(); {
-	case strings.Contains(text, "quota exceeded"):
-		return "delete keys or raise the quota: see 'quota list' and 'quota set'"
-	case status.Code(err) == codes.Unavailable:
+	for _, detail := range status.Convert(err).Details() {
+		if _, isQuota := detail.(*errdetails.QuotaFailure); isQuota {
+			return "delete keys or raise the quota: see 'quota list' and 'quota set'"
+		}
+	}
+	if status.Code(err) == codes.Unavailable {
 		return "no member is reachable: is kvd running? Check --endpoints"
 	}
 	return ""

@@ -4,9 +4,11 @@ package quota
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -82,11 +84,21 @@ func (l *Limit) add(v *mvcc.Version, times int64) {
 func (u *Use) check(before Limit) error {
 	switch {
 	case u.Keys > 0 && u.Used.Keys > max(u.Keys, before.Keys):
-		return status.Errorf(codes.ResourceExhausted, "etcdserver: quota exceeded: no more than %d keys may begin with %q", u.Keys, u.Prefix)
+		return exceeded(fmt.Sprintf("no more than %d keys may begin with %q", u.Keys, u.Prefix))
 	case u.Bytes > 0 && u.Used.Bytes > max(u.Bytes, before.Bytes):
-		return status.Errorf(codes.ResourceExhausted, "etcdserver: quota exceeded: the keys that begin with %q may take %d bytes", u.Prefix, u.Bytes)
+		return exceeded(fmt.Sprintf("the keys that begin with %q may take %d bytes", u.Prefix, u.Bytes))
 	}
 	return nil
+}
+
+// exceeded returns a refusal with the detail by which a client can tell it from other limits.
+func exceeded(limit string) error {
+	refusal := status.New(codes.ResourceExhausted, "etcdserver: quota exceeded: "+limit)
+	detailed, err := refusal.WithDetails(&errdetails.QuotaFailure{})
+	if err != nil {
+		return refusal.Err()
+	}
+	return detailed.Err()
 }
 
 // set returns the uses with the limit that v holds, or without it when v is a tombstone or
