@@ -149,6 +149,9 @@ func (x *exchange) ask(ctx context.Context, q *question) error {
 		x.explain()
 	}
 	if err != nil {
+		if r, ok := x.conn.(*recorder); ok && r.isNotHTTP() {
+			return failf(1, "Received HTTP/0.9 when not allowed")
+		}
 		return err
 	}
 	x.tool.jar.update(q.url, x.response)

@@ -8,7 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
+	"regexp"
 	"syscall"
 	"time"
 )
@@ -40,6 +40,15 @@ func (x *exchange) late(err error) error {
 	return err
 }
 
+// isNotHTTP reports whether the server has sent something that no status line begins with.
+func (r *recorder) isNotHTTP() bool {
+	const example = "HTTP/1.1 200 " // completes a line that was cut short
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	line := string(r.received) + example[min(len(r.received), len(example)):]
+	return !regexp.MustCompile(`^HTTP/\d\.\d +\d{3}\s`).MatchString(line)
+}
+
 // classify finds curl's number for an error.
 func classify(err error) *failure {
 	var known *failure
@@ -59,8 +68,6 @@ func classify(err error) *failure {
 		return &failure{56, "CONNECT tunnel failed: " + plain(err)}
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return &failure{52, "Empty reply from server"}
-	case strings.Contains(err.Error(), "malformed HTTP"):
-		return &failure{1, "Received HTTP/0.9 when not allowed"}
 	}
 	return &failure{56, err.Error()}
 }
