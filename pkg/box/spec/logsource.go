@@ -74,18 +74,6 @@ func (s LogSource) Attributes() map[string]string {
 // ExtraAttributes is Attributes for templates, which call it as (.ExtraAttributes nil).
 func (s LogSource) ExtraAttributes(func(string) string) map[string]string { return s.Attributes() }
 
-// checkTag finds the mistakes that do not depend on a container: syntax, and unknown fields.
-func checkTag(c container.LogConfig) error {
-	if _, err := templates.Parse(c.Config["tag"]); err != nil {
-		return invalid("invalid log opt 'tag': %v", err)
-	}
-	_, err := LogSource{Config: c.Config}.Tag()
-	if err != nil && strings.Contains(err.Error(), "can't evaluate field") {
-		return err
-	}
-	return nil
-}
-
 // LogBuffer returns how many bytes of output may wait for the log driver, or 0 if it blocks.
 func LogBuffer(c container.LogConfig) int64 {
 	if c.Config["mode"] != "non-blocking" {

@@ -7,14 +7,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// text/template has no error value for an unknown field, so checkTag reads its text. This fails if Go rewords it.
 func TestOnlyATagThatFitsNoContainerIsRefused(t *testing.T) {
 	check := func(tag string) error { return checkTag(container.LogConfig{Config: map[string]string{"tag": tag}}) }
-	require.ErrorContains(t, check("{{.Nmae}}"), "Nmae")
+	for _, tag := range []string{
+		"{{.Nmae}}", "{{.ID}}/{{.Name.Nmae}}", "{{upper (lower .Nmae)}}", "{{.ContainerCreated.Nmae}}",
+		"{{if .Nmae}}{{end}}", "{{with .Nmae}}{{end}}", "{{range .Nmae}}{{end}}", "{{$.Nmae}}", "{{(.Nmae).X}}", "{{index .ContainerArgs 2}}{{.Nmae}}",
+	} {
+		require.ErrorContains(t, check(tag), "Nmae", tag)
+	}
 	require.Error(t, check("{{.Name"))
 
 	const needsArguments = "{{index .ContainerArgs 2}}"
 	_, err := LogSource{Config: map[string]string{"tag": needsArguments}}.Tag()
 	require.Error(t, err)
-	require.NoError(t, check(needsArguments))
+	for _, more := range []string{"", "{{.Name}}", "{{.ContainerLabels.team}}", "{{.ContainerCreated.Unix}}", "{{with .ExtraAttributes nil}}{{.team}}{{end}}"} {
+		require.NoError(t, check(needsArguments+more), more)
+	}
 }
