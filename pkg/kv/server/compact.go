@@ -40,7 +40,11 @@ func (s *Server) compact(ctx context.Context, r *etcdserverpb.InternalRaftReques
 	defer s.compacting.Unlock()
 	var flushes []int64
 	limit := min(s.rewriteLimit(), maxRewrite)
-	if _, used := s.backend.Size(); used > limit {
+	var applied int64 // a member whose disk lags has a smaller file than the others
+	if err := s.call(ctx, func() { applied = s.machine().Store.Footprint() }); err != nil {
+		return nil, err
+	}
+	if _, used := s.backend.Size(); max(used, applied) > limit {
 		flushes = rewrite.Steps(s.View(), r.Compaction.Revision, limit/2)
 	}
 	if len(flushes) > 0 { // it may take longer than the client waits

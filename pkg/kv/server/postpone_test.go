@@ -157,11 +157,6 @@ func TestCompactionThroughALaggingMemberHasParts(t *testing.T) {
 	g := smallGroup(t)
 	leader, slow := g.leader(), g.follower()
 	g.writeThroughAll()
-	// A member whose file is smaller than its rewriteLimit plans no parts, and this one's file will lag too.
-	for i := range 5 {
-		check(t, slow.try(t, fmt.Sprint("ballast", i), 512<<10))
-	}
-	check(t, slow.Sync(t.Context()))
 	end := slow.stallFlusher(g)
 	overwrite(t, leader)
 	before := leader.Applied()
@@ -177,6 +172,36 @@ func TestCompactionThroughALaggingMemberHasParts(t *testing.T) {
 	end()
 	check(t, <-done)
 	if steps := slow.Applied() - before; steps < 10 {
+		t.Errorf("it took %d steps", steps)
+	}
+}
+
+func TestCompactionOfWhatTheFileStillLacksHasParts(t *testing.T) {
+	g := readyGroup(t, func(c *Config) { c.MemoryQuota = 16 << 20 }, "a")
+	a := g.members["a"]
+	end := a.stallFlusher(g)
+	txn := &etcdserverpb.TxnRequest{}
+	for i := range 120 {
+		put := &etcdserverpb.PutRequest{Key: fmt.Append(nil, i)}
+		txn.Success = append(txn.Success, &etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestPut{RequestPut: put}})
+	}
+	for range 120 {
+		_, err := a.Do(t.Context(), &etcdserverpb.InternalRaftRequest{Txn: txn})
+		check(t, err)
+	}
+	if _, used := a.backend.Size(); used > a.rewriteLimit() {
+		t.Fatalf("the file does not lag: it has %d bytes", used)
+	}
+	before := a.Applied()
+	done := make(chan error, 1)
+	go func() {
+		_, err := a.Do(t.Context(), compaction(a.View().Rev))
+		done <- err
+	}()
+	g.wait("the compaction begins", func() bool { return a.View().Compacted > 0 })
+	end()
+	check(t, <-done)
+	if steps := a.Applied() - before; steps < 10 {
 		t.Errorf("it took %d steps", steps)
 	}
 }
