@@ -57,7 +57,7 @@ test: ## what CI runs: lint, vet, unit and script tests, a few VM boots; part=li
 
 # The value is taken as it is, because a regular expression may have a $.
 test-full soak: export STEPS := $(if $(run),$(value run))
-RESUME = JOBS='$(JOBS)' scripts/test $(if $(list),--list,--resume)
+RESUME = JOBS='$(JOBS)' exec scripts/test $(if $(filter-out 0,$(list)),--list,--resume)
 test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm|pairs for one, run=REGEXP selects steps, list=1 shows which have passed, JOBS=2 VM tests run at once
 	@$(RESUME) $(or $(part),all)
 

@@ -131,6 +131,9 @@ func TestTheRunner(t *testing.T) {
 			// Ctrl-C reaches the whole process group. cat waits for the last job to exit.
 			{"echo >>Makefile; { AT='go test*' DO='kill -INT 0' setsid -w" + vm + " 2>&1 || echo stopped; } | cat",
 				false, "-- vm/Test.*stopped", "FAILED|DID NOT|passed in"},
+			// SIGTERM reaches only the runner.
+			{"mkfifo build/started; { AT='go test*' DO='echo >build/started; sleep 60; echo survived >>build/calls' JOBS=1" + vm + " 2>&1 & " +
+				"cat build/started; kill $!; wait $! || echo stopped; } | cat", false, "-- vm/TestOne.*stopped", "survived|TestTwo|passed in"},
 			{"echo >>Makefile;" + one + " & " + one + "; wait $!",
 				false, "make build.*go test", "(?s)make build.*make build|go test.*go test"},
 		},
