@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/proc"
 )
@@ -203,6 +204,23 @@ func TestHealthGate(t *testing.T) {
 			n.fails(err, c.want)
 			n.expect(units+"a.service", "absent")
 			n.fails(n.TryGroups(t.Context(), trial), c.want)
+		}
+	}
+}
+
+// systemd calls a unit failed if a handover stops it while it starts.
+func TestOnlyTheHolderOfALockFailsATrialForItsUnit(t *testing.T) {
+	const dropIn = "/run/systemd/generator/a.service.d/" + lockfile.DropIn
+	for _, holds := range []bool{false, true} {
+		n := groupNode(t, "")
+		n.write(dropIn, lockfile.Lock{Name: "app"}.DropInText("a.service"))
+		n.write(lockfile.HeldFile("another"), "")
+		n.unitStates("ActiveState=active", "ActiveState=active", "ActiveState=failed Result=signal DropInPaths="+dropIn)
+		if holds {
+			n.write(lockfile.HeldFile("app"), "")
+			n.fails(n.TryGroups(t.Context(), trialOf("web", service)), "a.service failed (signal)")
+		} else {
+			n.must(n.TryGroups(t.Context(), trialOf("web", service)))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -24,6 +25,7 @@ type unit struct {
 	invocation                     string   // changes at each start
 	queued                         bool     // it has a job
 	mayRest                        bool     // a condition or a lock keeps it from running, or a socket or timer starts it on demand
+	standsBy                       bool     // the node does not hold its lock
 	dependents                     []string // stop and restart with it
 }
 
@@ -45,6 +47,7 @@ func (n *Node) units(names []string) (units []unit, err error) {
 			units = append(units, unit{
 				name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
 				invocation: p["InvocationID"], queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
+				standsBy:   project.UnitStandsBy(n.Root, p["DropInPaths"]),
 				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
 			})
 		}
@@ -75,7 +78,7 @@ func (u unit) problem(ranBefore bool) (final bool, problem error) {
 		return false, fmt.Errorf("%s has not finished starting", u.name)
 	case u.sub == "auto-restart":
 		return false, fmt.Errorf("%s keeps restarting (%s)", u.name, u.result)
-	case u.state == "failed":
+	case u.state == "failed" && !u.standsBy:
 		return true, fmt.Errorf("%s failed (%s)", u.name, u.result)
 	case u.load == "bad-setting", u.load == "error":
 		return true, fmt.Errorf("%s cannot be loaded (%s)", u.name, u.load)

@@ -47,7 +47,7 @@ type Comparison struct {
 // workloads. A text stays the same while its problem does.
 func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (map[string]string, error) {
 	dead, histories := map[string]string{}, map[string]history{}
-	units, err := showUnits(ctx, w.units())
+	units, err := w.showUnits(ctx, w.units())
 	for _, u := range units {
 		histories[u.name] = w.ofUnits[u.name].observe(u.restarts, now)
 		switch {

@@ -67,7 +67,7 @@ func (n Node) Find(ctx context.Context, name string) (s Set, standby bool, err e
 		return s, standby, nil
 	}
 	if service.CheckUnit(name) == nil {
-		units, err := showUnits(ctx, []string{name})
+		units, err := n.showUnits(ctx, []string{name})
 		if err != nil {
 			return s, false, err
 		}

@@ -195,7 +195,7 @@ func (n Node) Await(ctx context.Context, p Proof) error {
 
 // look runs one round of checks. starts changes whenever something has started anew.
 func (n Node) look(ctx context.Context, p Proof) (starts string, err error) {
-	units, err := showUnits(ctx, p.Units)
+	units, err := n.showUnits(ctx, p.Units)
 	if err != nil {
 		return "", err
 	}

@@ -71,7 +71,7 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 }
 
 // showUnits takes names and patterns.
-func showUnits(ctx context.Context, names []string) (units []unit, err error) {
+func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -87,6 +87,9 @@ func showUnits(ctx context.Context, names []string) (units []unit, err error) {
 		u.restarts, _ = strconv.Atoi(p["NRestarts"]) // only services have it
 		wasSkipped := p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0"
 		u.barred = wasSkipped && strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
+		if u.state == "failed" && project.UnitStandsBy(string(n.Root), p["DropInPaths"]) {
+			u.state = "inactive"
+		}
 		if u.name != "" {
 			units = append(units, u)
 		}

@@ -147,13 +147,12 @@ func TestAnUnreadableStateMayHaveUnitsRunning(t *testing.T) {
 }
 
 func TestOnlyUnitsThatMayRunAreStrays(t *testing.T) {
-	var stopped []string
+	got := map[string][]string{}
 	s := System{Systemctl: func(_ context.Context, args ...string) (string, error) {
-		if args[0] == "stop" {
-			stopped = args[2:]
-		}
+		got[args[0]] = args[2:]
 		return "Id=a\nActiveState=inactive\n\nId=b\nActiveState=activating\n\nId=c\nActiveState=failed\n", nil
 	}}
 	require.NoError(t, s.StopStrays(t.Context(), lockfile.Lock{Units: []string{"a.service", "b.service", "c.service"}}))
-	require.Equal(t, []string{"b"}, stopped)
+	require.Equal(t, []string{"b"}, got["stop"])
+	require.Equal(t, []string{"b"}, got["reset-failed"])
 }

@@ -102,8 +102,11 @@ func (s System) StopStrays(ctx context.Context, lock lockfile.Lock) error {
 			strays = append(strays, u.Name)
 		}
 	}
-	_, err = s.onUnits(ctx, "stop", strays)
-	return err
+	if _, err := s.onUnits(ctx, "stop", strays); err != nil {
+		return err
+	}
+	_, _ = s.onUnits(ctx, "reset-failed", strays) // or a failed stop would count once the node holds the lock
+	return nil
 }
 
 // withoutEnabled leaves out the units that have lost their lock in order to run on every node.

@@ -55,7 +55,7 @@ func TestWhatAnInspectionDoes(t *testing.T) {
 		"one with a container":      {events{noTerm, idle, hasContainer}, "kill", ""},
 		"a term that has expired":   {events{cutOff, idle, hasContainer}, "kill", ""},
 
-		"a new lock":                {events{unprepared, noTerm, idle}, "daemon-reload stop wait", ""},
+		"a new lock":                {events{unprepared, noTerm, idle}, "daemon-reload stop reset-failed wait", ""},
 		"one that systemd knows":    {events{unprepared, noTerm, idle, hasDropIn, unitIsDown}, "", ""},
 		"one that cannot be loaded": {events{unprepared, idle, fails("daemon-reload")}, "wait", "systemd refuses"},
 		"a stray that cannot stop":  {events{unprepared, idle, hasDropIn, fails("stop")}, "", "systemd refuses"},

@@ -1,0 +1,42 @@
+package workload
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+)
+
+func TestAUnitThatAHandoverStopsHasNotFailed(t *testing.T) {
+	n := Node{Root: local.Root(t.TempDir())}
+	write := func(name, text string) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(n.Root.Path(name)), 0o700))
+		require.NoError(t, os.WriteFile(n.Root.Path(name), []byte(text), 0o700))
+	}
+	const own, generated = "/etc/own.conf", "/run/systemd/generator/a.service.d/" + lockfile.DropIn
+	write("/bin/systemctl", "#!/bin/sh\nprintf 'Id=a.service\\nActiveState=failed\\nDropInPaths="+own+" "+generated+"\\n'\n")
+	t.Setenv("PATH", n.Root.Path("/bin"))
+	write(own, "[Unit]\nConditionPathExists=/missing\n")
+	write("/etc/systemd/system/a.service", "[Unit]\n")
+	write(groupsFile, `{"web": {"record": {"written": {"/etc/systemd/system/a.service": ""}}}}`)
+	expect := func(hasFailed bool, why string) {
+		dead, err := NewWatch(n).DeadUnits(t.Context(), time.Now())
+		require.NoError(t, err)
+		require.Equal(t, hasFailed, dead["a.service"] != "", why)
+		var restarted Proof
+		restarted.Units = []string{"a.service"}
+		_, err = n.look(t.Context(), restarted)
+		require.Equal(t, hasFailed, err != nil, why)
+	}
+
+	expect(true, "its lock is not known")
+	write(generated, lockfile.Lock{Name: "app"}.DropInText("a.service"))
+	expect(false, "the node has given the lock up")
+	write(lockfile.HeldFile("app"), "")
+	expect(true, "the node holds the lock")
+}
