@@ -61,7 +61,9 @@ func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
 func WantOf(l project.Local, s project.Service) condition.Want {
 	w := condition.Want{Group: l.Group, Service: s.Name, Scale: s.Scale(), Networks: networksOf(s), Once: s.Once, MayEnd: s.Completes}
 	if s.Lock != nil {
-		w.Lock, w.StandsBy = s.Lock.Name, !s.Lock.Holds(l.Root)
+		w.Lock = s.Lock.Name
+		w.LockedSince = s.Lock.HeldSince(l.Root)
+		w.StandsBy = w.LockedSince.IsZero()
 	}
 	w.IsHeld = l.Hold().Has(s.Name)
 	w.HasCompleted = s.Completes && s.Lock == nil && exists(completedMark(l.Root, w))

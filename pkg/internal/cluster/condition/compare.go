@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -28,6 +29,7 @@ type Want struct {
 	Scale          int
 	Networks       []string // by name
 	Lock           string
+	LockedSince    time.Time
 	StandsBy       bool // another node has the lock
 	Once           bool // only a trial runs it
 	MayEnd         bool // an exit with 0 is no failure
@@ -137,6 +139,9 @@ func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 		return Finding{}
 	}
 	f := describe(c)
+	if now == Exited && w.hasExitedInAnEarlierTerm(c) {
+		f.Final = false // its unit is about to start it
+	}
 	isSuccess := now == Exited && c.State.ExitCode == 0
 	switch {
 	case now == Exited && w.WasStopped(c):
@@ -149,6 +154,12 @@ func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 		f.Kind = Ended
 	}
 	return f
+}
+
+// hasExitedInAnEarlierTerm compares wall times. That decides only whether a trial waits, never whether it passes.
+func (w Want) hasExitedInAnEarlierTerm(c container.InspectResponse) bool {
+	finished, err := time.Parse(time.RFC3339Nano, c.State.FinishedAt)
+	return err == nil && finished.Before(w.LockedSince)
 }
 
 // Detached returns a network of the service that a container is not on, or "". A container that does

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
 
 // RunDir has what a node knows of its projects until the next boot.
@@ -34,9 +37,15 @@ func JudgeLock(root, lock string) (cannotStart, broken error) {
 }
 
 // Holds reports whether the node with this root directory has the lock.
-func (l Lock) Holds(root string) bool {
-	_, err := os.Stat(filepath.Join(root, "/run/corebox/locks", l.Name+".held"))
-	return err == nil
+func (l Lock) Holds(root string) bool { return !l.HeldSince(root).IsZero() }
+
+// HeldSince returns the zero time if the node does not have the lock.
+func (l Lock) HeldSince(root string) time.Time {
+	info, err := os.Stat(filepath.Join(root, lockfile.HeldFile(l.Name)))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
 
 // GroupsOnTrial returns those whose assignments may still be reverted. Package provision writes the file.

@@ -12,7 +12,7 @@ import (
 )
 
 // UnitStandsBy reports whether the unit with these DropInPaths has a lock that the node does not hold.
-// If such a unit has failed, that says only how its stop went, and the lock's guard is about to reset it.
+// If such a unit has failed, that says only how its stop went, and the lock's guard resets it.
 // Call it AFTER asking systemd for the unit's state: the guard marks the lock as not held first.
 func UnitStandsBy(root, dropInPaths string) bool {
 	for dropIn := range strings.FieldsSeq(dropInPaths) {
