@@ -5,6 +5,7 @@ package vm_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
@@ -31,12 +32,35 @@ func newVMs(t *testing.T, dir string, corebox ...string) vms {
 	if corebox == nil {
 		v.corebox = []string{filepath.Join(build, "corebox")}
 	}
+	v.destroyAtExit()
 	t.Cleanup(func() {
 		if output, err := v.command(context.Background(), "destroy").CombinedOutput(); err != nil {
 			t.Errorf("destroy: %v\n%s", err, output)
 		}
 	})
 	return v
+}
+
+// destroyAtExit destroys the nodes if a signal or a timeout ends the test without its cleanup.
+// A detached shell waits on a pipe, which the cleanup writes to and the end of this process closes.
+func (v vms) destroyAtExit() {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		v.t.Fatal(err)
+	}
+	v.t.Cleanup(func() {
+		_, err := writer.WriteString("\n")
+		if err := errors.Join(err, writer.Close(), reader.Close()); err != nil {
+			v.t.Error(err)
+		}
+	})
+	detached := []string{"--fork", "sh", "-c", `read -r line || exec "$@"`, "sh"}
+	destroy := v.command(v.t.Context(), "destroy")
+	watcher := exec.CommandContext(v.t.Context(), "setsid", slices.Concat(detached, destroy.Args)...)
+	watcher.Stdin = reader
+	if err := watcher.Run(); err != nil {
+		v.t.Fatal(err)
+	}
 }
 
 func (v vms) command(ctx context.Context, verb string, args ...string) *exec.Cmd {
