@@ -17,7 +17,8 @@ import (
 func TestTour(t *testing.T) {
 	dir := t.TempDir()
 	newVMs(t, filepath.Join(dir, "vm"))
-	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Minute)
+	// Three emulated nodes can saturate two cores, and each then takes 20 minutes to reboot into the update.
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Hour)
 	defer cancel()
 	run := func(input string, args ...string) string {
 		var output strings.Builder
