@@ -13,6 +13,8 @@ INLINED := std golang.org/x/... google.golang.org/... go.etcd.io/... \
            $(addprefix github.com/corebox-os/corebox/pkg/,kv/... rpc/... metrics/... update/payload/...)
 export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS) -gcflags=all=-l $(INLINED:%=-gcflags=%=)
 export CGO_ENABLED := 1
+# The Go of go.mod builds everything, also where the host's Go is set not to fetch another. GOTOOLCHAIN=go1.N.P overrides it.
+export GOTOOLCHAIN := $(or $(filter go1%,$(GOTOOLCHAIN)),go$(shell sed -n 's/^go //p' go.mod))
 export PATH := $(CURDIR)/build/go/bin:$(PATH)# where scripts/install-needs puts a Go that the machine lacks
 
 # ARCH=x86-64 or ARCH=arm64 is the architecture to build for. What is built for the host's own goes
