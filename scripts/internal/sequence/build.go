@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // Release returns the release that COREBOX_TEST_RELEASE names, or "" to test this checkout.
@@ -15,10 +17,10 @@ func Release() string { return os.Getenv("COREBOX_TEST_RELEASE") }
 // That is build/, which `make disk` fills, or the same directory of Release.
 func Build(t testing.TB) string {
 	t.Helper()
-	root := filepath.Dir(output(t, "go", "env", "GOMOD"))
 	if Release() == "" {
-		return filepath.Join(root, "build")
+		return need.Build(t)
 	}
+	root := filepath.Dir(output(t, "go", "env", "GOMOD"))
 	return output(t, filepath.Join(root, "scripts", "released"), "disk", Release())
 }
 

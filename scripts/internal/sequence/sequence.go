@@ -8,6 +8,7 @@
 package sequence
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,10 +18,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 var (
-	firstSeed  = flag.Uint64("sequence.seed", 1, "the first seed")
+	firstSeed  = flag.Uint64("sequence.seed", 0, "the first seed (default: $COREBOX_TEST_SEED, or a new one)")
+	runFor     = flag.Duration("sequence.time", 0, "start further seeds for this long (default: $COREBOX_TEST_TIME)")
 	seedCount  = flag.Int("sequence.seeds", 0, "number of seeds (default: the test's own)")
 	stepCount  = flag.Int("sequence.steps", 0, "steps for each seed (default: the test's own)")
 	replayFile = flag.String("sequence.replay", "", "take the steps in this file, and generate none")
@@ -60,7 +64,8 @@ func Violated(kind, detail string) error { return &Violation{Kind: kind, Detail:
 // Size is the length of a run without flags.
 type Size struct{ Seeds, Steps int }
 
-// Run generates a sequence for each seed, each in a subtest.
+// Run generates a sequence for each seed, each in a subtest, until one fails. It reports what
+// became of each kind of step. A long run fails if a kind has never succeeded.
 func Run(t *testing.T, size Size, start Start) {
 	t.Helper()
 	if *replayFile != "" {
@@ -77,8 +82,27 @@ func Run(t *testing.T, size Size, start Start) {
 	if *stepCount > 0 {
 		size.Steps = *stepCount
 	}
-	for i := range uint64(size.Seeds) {
-		runSeed(t, *firstSeed+i, size.Steps, start)
+	first := *firstSeed
+	if first == 0 {
+		first = need.Seed(t)
+	}
+	duration := cmp.Or(*runFor, need.Time(t))
+	end := time.Now().Add(duration)
+	results, seeds := tally{}, 0
+	for seeds < size.Seeds || time.Now().Before(end) {
+		passed := runSeed(t, first+uint64(seeds), size.Steps, start, results)
+		seeds++
+		if !passed {
+			break
+		}
+	}
+	if len(results) == 0 {
+		return
+	}
+	fmt.Printf("%s, seeds %d to %d:\n%s\n", t.Name(), first, first+uint64(seeds)-1, results)
+	kinds := results.unproven(duration >= longTime || seeds*size.Steps >= longSteps)
+	if len(kinds) > 0 && !t.Failed() {
+		t.Errorf("these kinds of steps never succeeded, so the run has not tested them: %s", strings.Join(kinds, ", "))
 	}
 }
 
@@ -86,43 +110,47 @@ func Run(t *testing.T, size Size, start Start) {
 func Replay(t *testing.T, start Start, text string) {
 	t.Helper()
 	steps := parse(text)
-	taken, err := play(t, start(t), len(steps), listed(steps))
+	taken, err := play(t, start(t), len(steps), listed(steps), tally{})
 	if err != nil {
 		t.Fatalf("step %d of %d: %v", len(taken), len(steps), err)
 	}
 }
 
-func runSeed(t *testing.T, seed uint64, length int, start Start) {
+// runSeed reports whether the seed has run and passed.
+func runSeed(t *testing.T, seed uint64, length int, start Start, results tally) bool {
 	var steps []string
 	var failure error
-	t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+	passed := t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+		fmt.Println(t.Name()) // a timeout would lose what is only logged
 		world := start(t)
 		random := rand.New(rand.NewPCG(seed, 0))
-		steps, failure = play(t, world, length, func(int) string { return world.Next(random) })
+		steps, failure = play(t, world, length, func(int) string { return world.Next(random) }, results)
 		if failure != nil {
 			t.Errorf("step %d: %v", len(steps), failure)
 		}
 	})
 	if failure == nil {
-		return
+		return passed && len(steps) > 0
 	}
 	if kind := kindOf(failure); kind != "" {
 		steps = shorten(steps, time.Now().Add(*shortenFor), func(fewer []string) bool { return repeats(t, start, fewer, kind) })
 	}
 	t.Errorf("seed %d: %v\nTo replay, save these steps and pass -sequence.replay=FILE:\n%s", seed, failure, strings.Join(steps, "\n"))
+	return false
 }
 
 // repeats reports whether the steps end in a violation of that kind in a new World.
 func repeats(t *testing.T, start Start, steps []string, kind string) bool {
 	var err error
 	t.Run("shorten", func(t *testing.T) {
-		_, err = play(t, start(t), len(steps), listed(steps))
+		_, err = play(t, start(t), len(steps), listed(steps), tally{})
 	})
 	return kindOf(err) == kind
 }
 
 // play returns the steps that it took, the failing one included.
-func play(t *testing.T, world World, length int, step func(int) string) ([]string, error) {
+func play(t *testing.T, world World, length int, step func(int) string, results tally) ([]string, error) {
+	results.begin(world)
 	var taken []string
 	for i := range length {
 		next := step(i)
@@ -133,6 +161,7 @@ func play(t *testing.T, world World, length int, step func(int) string) ([]strin
 		if err := unlessIgnored(t, world.Do(next)); err != nil {
 			return taken, err
 		}
+		results.add(world, next)
 	}
 	finisher, ok := world.(Finisher)
 	if !ok {

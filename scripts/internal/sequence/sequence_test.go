@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,7 +14,10 @@ import (
 )
 
 // store loses its record if it is pruned while it is stopped.
-type store struct{ written, stopped bool }
+type store struct {
+	Outcome
+	written, stopped bool
+}
 
 func (s *store) Next(random *rand.Rand) string {
 	verbs := []string{"write", "stop", "start", "prune", "read"}
@@ -22,6 +26,8 @@ func (s *store) Next(random *rand.Rand) string {
 
 func (s *store) Do(step string) error {
 	switch step {
+	case os.Getenv("SEQUENCE_REFUSES"):
+		s.Refused()
 	case "write":
 		s.written = true
 	case "stop", "start":
@@ -33,6 +39,8 @@ func (s *store) Do(step string) error {
 	}
 	return nil
 }
+
+func (s *store) Kinds() []string { return strings.Fields(os.Getenv("SEQUENCE_KINDS")) }
 
 func TestMain(m *testing.M) {
 	if os.Getenv("SEQUENCE_FAULTY") == "" {
@@ -70,6 +78,42 @@ func TestOnlyTheNamedKindIsIgnored(t *testing.T) {
 	require.NoError(t, err, text)
 	text, err = runFaulty("-sequence.ignore", "other")
 	require.Error(t, err, text)
+}
+
+func TestSeedsAreNewUnlessGiven(t *testing.T) {
+	run := func() string {
+		text, err := runFaulty("-sequence.steps", "2")
+		require.NoError(t, err, text)
+		return text
+	}
+	t.Setenv("COREBOX_TEST_TIME", "")
+	t.Setenv("COREBOX_TEST_SEED", "")
+	require.NotEqual(t, run(), run())
+	t.Setenv("COREBOX_TEST_SEED", "7")
+	require.Equal(t, run(), run())
+	require.Contains(t, run(), "seeds 7 to 7")
+}
+
+func TestATimedRunGoesOnUntilASeedFails(t *testing.T) {
+	text, err := runFaulty("-sequence.seed", "1", "-sequence.steps", "3", "-sequence.time", "1h")
+	require.Error(t, err, text)
+	require.Contains(t, text, "seed-2")
+	require.Contains(t, text, "lost record")
+}
+
+func TestALongRunFailsIfAKindNeverSucceeds(t *testing.T) {
+	t.Setenv("COREBOX_TEST_TIME", "")
+	t.Setenv("COREBOX_TEST_SEED", "1")
+	t.Setenv("SEQUENCE_REFUSES", "prune")
+	t.Setenv("SEQUENCE_KINDS", "read compact")
+	text, err := runFaulty("-sequence.steps", "19")
+	require.NoError(t, err, text)
+	require.Regexp(t, `[1-9] +0 +[1-9] +0  prune`, text)
+	for steps, kinds := range map[string]string{"200": "prune", "1000": "compact, prune"} {
+		text, err = runFaulty("-sequence.steps", steps)
+		require.Error(t, err, text)
+		require.Contains(t, text, "has not tested them: "+kinds+"\n")
+	}
 }
 
 func TestShorteningStopsAtTheDeadline(t *testing.T) {
