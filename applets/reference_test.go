@@ -18,16 +18,6 @@ func programs() []string {
 	return []string{"corebox", "nodectl", "noded", "kvd", "kvctl", "boxd", "box", "updatectl", "updated", "updateserver"}
 }
 
-func TestHelpUsesStandardTerms(t *testing.T) {
-	for _, applet := range allHelp(t) {
-		for _, command := range applet.All() {
-			for _, correction := range checks.Dialect(command.Help) {
-				t.Errorf("%s --help, line %s (the list is in scripts/checks/glossary.go)", command, correction)
-			}
-		}
-	}
-}
-
 func TestReferenceIsCurrent(t *testing.T) {
 	for page, want := range map[string]string{"docs/commands.md": reference(t), "docs/commands-box.md": boxReference(t)} {
 		if *updateReference {

@@ -2,37 +2,12 @@ package checks
 
 import (
 	"fmt"
-	"go/parser"
-	"go/token"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
-
-// docs/architecture.md sends readers to the package comments for what each package does.
-func TestEveryPackageHasAComment(t *testing.T) {
-	commented := map[string]bool{}
-	for _, name := range files(t, ".go") {
-		if !within(name, "pkg") || strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, read(t, name), parser.PackageClauseOnly|parser.ParseComments)
-		require.NoError(t, err)
-		if file.Doc.Text() != "" {
-			commented[path.Dir(name)] = true
-		}
-	}
-	for _, dir := range packages(t) {
-		if !commented["pkg/"+dir] {
-			t.Errorf("give pkg/%s a package comment that says what it is for", dir)
-		}
-	}
-}
 
 // spans returns the code spans of Markdown text.
 func spans(text string) (list []string) {

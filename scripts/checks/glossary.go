@@ -47,6 +47,8 @@ var standard = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // Dialect returns a correction for each word of the glossary in text, as "LINE: ...".
+//
+// Deprecated: nothing enforces the glossary. The function stays because releases have exported it.
 func Dialect(text string) (corrections []string) {
 	for i, line := range strings.Split(standard().ReplaceAllString(text, ""), "\n") {
 		if line == "" {
