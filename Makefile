@@ -171,13 +171,13 @@ endif
 CONFIG :=
 DEV := $(if $(CONFIG),,-dev)
 image: DEV :=
-image: needs-image build ## the production image: build/corebox.raw, .qcow2, .vdi, .ova and .iso, and build/netboot; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files, EXTENSIONS=NAME,... extensions; ARCH=arm64 cross-builds
+image: needs-image build check-pins ## the production image: build/corebox.raw, .qcow2, .vdi, .ova and .iso, and build/netboot; FLAVOR=metal adds firmware and drivers, EXTRA=DIR your files, EXTENSIONS=NAME,... extensions; ARCH=arm64 cross-builds
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) $(CONTENTS)
 
-disk: build ## the development image: build/corebox.raw alone, which takes seconds
+disk: build check-pins ## the development image: build/corebox.raw alone, which takes seconds
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) $(DEV) -formats raw -extensions '' $(CONTENTS)
 
-release: needs-image needs-release build ## images, packages, SBOM, checksums and an update repository in build/release, for both architectures or for ARCH=
+release: needs-image needs-release build check-pins ## images, packages, SBOM, checksums and an update repository in build/release, for both architectures or for ARCH=
 	@scripts/release/make '$(VERSION)' $(if $(filter command line,$(origin ARCH)),$(TARGET))
 
 clients: needs-release ## nodectl and kvctl for macOS and Windows, in build/clients; CLIENTS=darwin-arm64 selects some, also for release and publish
@@ -187,7 +187,7 @@ clients: needs-release ## nodectl and kvctl for macOS and Windows, in build/clie
 PREFIX := /usr/local
 # The shell leaves a ~ alone in PREFIX=~/.local unless it is bash.
 DESTINATION = $(DESTDIR)$(if $(filter ~/%,$(firstword $(PREFIX))),$(HOME)$(PREFIX:~/%=/%),$(PREFIX))
-install: needs-image build ## install our own commands, their man pages and completions, and an image for `corebox vm` under PREFIX=/usr/local
+install: needs-image build check-pins ## install our own commands, their man pages and completions, and an image for `corebox vm` under PREFIX=/usr/local
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out build/install -formats qcow2 $(CONTENTS)
 	@scripts/restore-owner
 	scripts/release/install "$(DESTINATION)" build/install/corebox.qcow2
@@ -199,6 +199,13 @@ lock: ## pin the current Debian packages for the image in rootfs/packages*.lock,
 	@scripts/install-needs build
 	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/image lock
 	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/peers lock
+
+.PHONY: pins check-pins
+pins: lock ## take the fixes of Debian, of Go and of the Go modules into the locks and go.mod
+	@scripts/pins refresh
+
+check-pins:
+	@scripts/pins check
 
 outdated: ## compare the lock with Debian, and run govulncheck; VULNDB=DIR|URL names a copy of its database
 	@scripts/install-needs build
