@@ -34,8 +34,8 @@ func buildProduct(t *testing.T) product {
 const standIn = `#!/bin/sh
 case $* in
 rev-parse*) echo 0000000000000000000000000000000000000000 ;;
-'env GOVERSION') echo go1.26.0 ;;
-'list -m'*) echo 1.26.0 ;;
+'env GOVERSION') echo go1.99.0 ;;
+'list -m'*) echo 1.99.0 ;;
 *outdated*) echo '{"config": {}}' ;;
 esac
 while [ $# -gt 1 ]; do

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -36,6 +37,9 @@ func (j *job) findGoFixes() (*goFixes, error) {
 	f := &goFixes{job: j, checkout: parseUpdates(toolchain, nil), shipped: map[manifest.Platform]goUpdates{}}
 	if err := j.at(f.readShipped); err != nil {
 		return nil, err
+	}
+	if err := checkGoSupport(toolchain, time.Now()); err != nil {
+		f.failures = append(f.failures, err)
 	}
 	fixes := f.scan(f.checkout)
 	f.wanted = f.checkout

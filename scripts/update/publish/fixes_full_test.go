@@ -256,4 +256,9 @@ func TestGoFixesShip(t *testing.T) {
 	t.Log("the database and the list of Go's releases are gone")
 	succeeds(t, `rm -r "$VULNDB" "$WORLD/patch"; echo 'libssl 3 0' >"$WORLD/debian"`)
 	day("cannot look for vulnerabilities", "1.0.4", `^v1.5.0 v1.0.0 go1.\d+.999 libssl 3`, "GO-2000-0005", "GO-2000-0006")
+
+	t.Log("the series of Go has lost its support")
+	t.Setenv("GOTOOLCHAIN", "go1.21.0") // only a name to standInGo
+	writeAll(t, u.dir, map[string]string{"debian": "libssl 4 0\n"})
+	day("Go 1.21 gets no security fixes", "1.0.5", `^v1.5.0 v1.0.0 go1.21.0 `, "GO-2000-0005", "GO-2000-0006")
 }
