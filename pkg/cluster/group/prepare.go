@@ -161,7 +161,7 @@ func (p *preparation) download(ctx context.Context, id string) (project.Service,
 
 // assign returns what the node runs after the turn.
 func (p *preparation) assign(m project.Manifest, share project.Share, before project.Assignment) (project.Assignment, error) {
-	a := project.Assignment{Document: share.Document}
+	a := project.Assignment{Document: share.Document, Partial: share.Partial}
 	var claims []string
 	for i, e := range m.Services {
 		if !share.Services.Has(i) {

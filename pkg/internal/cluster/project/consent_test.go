@@ -25,3 +25,12 @@ func TestAConsentIsForOneServiceOfOneRevision(t *testing.T) {
 	require.ErrorContains(t, m.SetConsents(Consents{KeepFiles: []string{"bd"}}, 5), `--keep-files: the project has no service "bd"`)
 	require.ErrorContains(t, m.SetConsents(Consents{KeepFiles: []string{"db"}, ReplaceFiles: []string{"db"}}, 5), "either")
 }
+
+func TestEveryConsentReachesItsService(t *testing.T) {
+	db, web := Entry{Placement: Placement{Name: "db"}, Part: "1"}, Entry{Placement: Placement{Name: "web"}, Part: "12"}
+	m, names := Manifest{Services: []Entry{db, web}}, []string{"db"}
+	require.NoError(t, m.SetConsents(Consents{ShareData: names, SplitData: names, Downgrade: names, Adopt: "old_shop"}, 2))
+	require.Equal(t, Consent{ShareData: true, SplitData: true, Downgrade: true, Adopt: "old_shop", Revision: 2}, m.ConsentOf(db))
+	require.Equal(t, Consent{Adopt: "old_shop", Revision: 2}, m.ConsentOf(web))
+	require.ErrorContains(t, m.SetConsents(Consents{Adopt: "a/../b"}, 3), "cannot adopt")
+}

@@ -77,6 +77,8 @@ type Verdict struct {
 	Problem string
 	Final   bool   // waiting is of no use
 	Starts  string // changes whenever a container has started anew
+	// Notes say what a revert has not undone, and the ways on.
+	Notes []string `json:",omitempty"`
 	// Locks says after a Repair, for each lock of the node's services, whether those work here.
 	Locks map[string]bool `json:",omitempty"`
 }

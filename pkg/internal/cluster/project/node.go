@@ -34,6 +34,8 @@ const (
 type Assignment struct {
 	Document string     `json:"document"`
 	Services []Assigned `json:"services"`
+	// Partial says that it is only a step towards the document, after which the application need not work.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Assigned is a service of an Assignment.

@@ -20,6 +20,12 @@ type Outline struct {
 	Services []Service // see Outlined
 	Leaving  []string  // the services that would move from this node to another
 	Consents Consents
+	// Steps asks for the plan's steps too. A client of release 0.5.0 would print them as warnings.
+	Steps    bool     `json:",omitempty"`
+	Document string   `json:",omitempty"` // the digest of the manifest, for which a migration runs once
+	Balanced []string `json:",omitempty"` // the services whose Entry says so
+	// Output asks ONLY for the last output of the containers that failed the trial of Document.
+	Output bool `json:",omitempty"`
 	// NoEngine says that the node has never had a container, so that nobody starts boxd to ask.
 	NoEngine bool
 }
@@ -28,11 +34,16 @@ type Outline struct {
 func (s Service) Outlined() Service {
 	outline := Service{Name: s.Name, Images: s.Images, Once: s.Once, Completes: s.Completes, PerNode: s.PerNode, Lock: s.Lock, Definition: map[string]json.RawMessage{}}
 	outline.Resources = map[string]map[string]json.RawMessage{"networks": s.Resources["networks"], "volumes": s.Resources["volumes"]}
-	for _, key := range []string{"container_name", "devices", "image", "network_mode", "networks", "ports", "tmpfs", "volumes", "volumes_from"} {
+	for _, key := range []string{
+		"container_name", "depends_on", "deploy", "devices", "image", "ipc", "mac_address", "network_mode", "networks", "pid", "ports", "scale",
+		"stop_grace_period", "tmpfs", "volumes", "volumes_from",
+	} {
 		if value, given := s.Definition[key]; given {
 			outline.Definition[key] = value
 		}
 	}
+	outline.Data = s.Data
+	outline.Definition[summaryKey], _ = json.Marshal(s.Summary()) // no field can fail
 	for _, f := range s.Files {
 		sum := sha256.Sum256(f.Data)
 		outline.Files = append(outline.Files, File{Path: f.Path, Mode: f.Mode, Data: sum[:]})
@@ -45,6 +56,10 @@ type Problem struct {
 	Service string `json:"service"`
 	Text    string `json:"text"`            // completes the sentence "service NAME ...", and has the fix
 	Fatal   bool   `json:"fatal,omitempty"` // the turn would fail
+	// Step makes it no problem, but a step of the plan. Text then describes that.
+	Step *Step `json:"step,omitempty"`
+	// Output is the response to Outline.Output. Only who may deploy the group may see it.
+	Output string `json:"output,omitempty"`
 }
 
 func (p Problem) String() string { return "service " + p.Service + " " + p.Text }

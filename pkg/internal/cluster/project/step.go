@@ -1,0 +1,76 @@
+package project
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+)
+
+// A Step is what a node's plan does to one service.
+type Step struct {
+	Action   Action `json:"action"`
+	Downtime bool   `json:"downtime,omitempty"` // no container of the service runs on the node for a while
+	// Irreversible says why a revert cannot undo the step, or is empty.
+	Irreversible string `json:"irreversible,omitempty"`
+	Data         []Data `json:"data,omitempty"`
+}
+
+// An Action is the kind of a Step.
+type Action string
+
+// The actions.
+const (
+	Keep    Action = "keep"
+	Create  Action = "create"
+	Start   Action = "start"
+	Scale   Action = "scale"
+	Replace Action = "replace"
+	Migrate Action = "migrate" // runs a service that others wait for
+	Adopt   Action = "adopt"
+	Remove  Action = "remove"
+)
+
+// Data is a volume or a directory of a service, as its node has found it.
+type Data struct {
+	Name     string `json:"name"`   // for people
+	Target   string `json:"target"` // in the container
+	ReadOnly bool   `json:"readOnly,omitempty"`
+	Written  bool   `json:"written,omitempty"` // it has more than the project's own files
+}
+
+// PartlyReverted is in the failure of a turn whose revert has left something. The notes of the revert follow it.
+const PartlyReverted = "not everything was reverted"
+
+// summaryKey is the key of an outlined Definition that has its Summary.
+const summaryKey = "x-corebox-summary"
+
+// A Summary is what a plan needs of the keys that an Outline leaves out, because they may have hidden values.
+type Summary struct {
+	// Digest changes with whatever replaces the service's containers, except for its image.
+	Digest      string `json:"digest"`
+	Healthcheck bool   `json:"healthcheck,omitempty"`
+}
+
+// Summary is the same for a service and for its outline.
+func (s Service) Summary() (summary Summary) {
+	if json.Unmarshal(s.Definition[summaryKey], &summary) == nil {
+		return summary
+	}
+	definition := maps.Clone(s.Definition)
+	for _, key := range []string{"depends_on", "deploy", "image", "scale", TasksKey, OwnersKey} {
+		delete(definition, key)
+	}
+	var deploy map[string]json.RawMessage
+	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
+	delete(deploy, "placement")
+	delete(deploy, "replicas")
+	lock := ""
+	if s.Lock != nil {
+		lock = s.Lock.Name
+	}
+	sum := sha256.New()
+	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Files, Secrets: s.Secrets, Completes: s.Completes}
+	_ = json.NewEncoder(sum).Encode([]any{inputs, deploy, lock}) // it was JSON before
+	return Summary{Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Healthcheck: s.Definition["healthcheck"] != nil}
+}
