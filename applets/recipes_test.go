@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
@@ -15,9 +16,7 @@ import (
 // (see checks.WriteBlocks). It has network, mount and PID namespaces of its own.
 func runRecipe(t *testing.T, script, dir string) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	need.Root(t)
 	t.Parallel()
 	docs, err := filepath.Abs("../docs")
 	if err != nil {

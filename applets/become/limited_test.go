@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/become"
 )
 
@@ -22,9 +23,7 @@ func TestLimitedCaller(t *testing.T) {
 		sendOddRequests(t, socket)
 		return
 	}
-	if os.Getuid() != 0 {
-		t.Skip("only root can be somebody else")
-	}
+	need.Root(t)
 	h := startHost(t)
 	h.write("etc/sudoers", "guest ALL=(root,guest) NOPASSWD: /usr/bin/true, /usr/bin/test -e roots, /usr/bin/grep\n")
 	h.try(os.Symlink("/usr/bin/grep", h.dir+"/grep"))

@@ -4,18 +4,17 @@ package become
 
 import (
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // TestWheelKeepsSudoOfRelease holds that a member of wheel may still run what 0.3.0 let them run,
 // whatever sudoers says.
 func TestWheelKeepsSudoOfRelease(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can be somebody else")
-	}
+	need.Root(t)
 	build := exec.Command("../../scripts/released", "binary", "0.3.0")
 	build.Stderr = t.Output()
 	dir, err := build.Output()

@@ -6,14 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // TestFlags tries the flags that change a container or a process in it. Each line is for a shell,
 // in which $R is runc and $ID a container that runs.
 func TestFlags(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("containers need root here")
-	}
+	need.Root(t)
 	dir := t.TempDir()
 	id := "corebox-test-" + filepath.Base(filepath.Dir(dir))
 	shell := func(line string) string {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/applets"
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
@@ -24,9 +25,7 @@ func TestMain(m *testing.M) { clitest.Main(m, applets.Table(), applets.Main) }
 
 // TestContainers runs containers whose root holds nothing but busybox.
 func TestContainers(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("containers need root here")
-	}
+	need.Root(t)
 	dir := t.TempDir()
 	root := filepath.Join(dir, "state")
 	id := "corebox-test-" + filepath.Base(filepath.Dir(dir)) // cgroups are the machine's

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestWhoMayLogIn(t *testing.T) {
@@ -46,9 +48,7 @@ func TestWhoMayLogIn(t *testing.T) {
 }
 
 func TestNodeIsClosed(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("nobody but root is ever kept out by run/nologin, and the user of this test is who runs it")
-	}
+	need.Root(t)
 	n := startNode(t, "--patient")
 	n.write("run/nologin", "going down at noon\n")
 	output, err := n.ssh(nil, "echo in").CombinedOutput()

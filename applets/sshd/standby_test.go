@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // inOwnNamespaces runs the calling test again with mounts and a network of its own, and reports
 // whether this is that run.
 func inOwnNamespaces(t *testing.T) bool {
 	const marker = "SSHD_TEST_NAMESPACES"
-	if os.Getuid() != 0 {
-		t.Skip("mounts and other users need root")
-	}
+	need.Root(t)
 	if os.Getenv(marker) != "" {
 		if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
@@ -38,9 +39,7 @@ sort passwd; sort group; sort shadow; find /var/home /var/srv -printf '%p %U %G\
 
 // play runs a command line with our tool or with Debian's, and returns the state after it.
 func play(t *testing.T, isOurs bool, before, line, after string) string {
-	if os.Getuid() != 0 {
-		t.Skip("mounts need root")
-	}
+	need.Root(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,8 @@
 package need
 
 import (
+	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +26,15 @@ func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("this test takes too long for -short")
+	}
+}
+
+// LongPackage is Long for all tests of a package. TestMain calls it before its set-up.
+func LongPackage() {
+	flag.Parse()
+	if testing.Short() {
+		fmt.Println("the tests of this package take too long for -short")
+		os.Exit(0)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestWrite(t *testing.T) {
@@ -28,9 +30,7 @@ func TestWrite(t *testing.T) {
 }
 
 func TestWriteKeepsOwner(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
-	}
+	need.Root(t)
 	path := filepath.Join(t.TempDir(), "config")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)

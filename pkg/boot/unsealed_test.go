@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
@@ -18,9 +19,7 @@ import (
 // inInitramfs runs do below a root of its own. That has an encrypted partition, /state, and a
 // stand-in for `nodectl open-state`, which writes its arguments to /asked and runs a command.
 func inInitramfs(t *testing.T, command string, do func()) {
-	if os.Getuid() != 0 {
-		t.Skip("chroot needs root")
-	}
+	need.Root(t)
 	shell, err := os.ReadFile("/bin/busybox")
 	if err != nil {
 		t.Fatal(err)

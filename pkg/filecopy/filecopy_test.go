@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/tree"
 )
 
@@ -63,7 +64,7 @@ func TestAttributes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, "file", []byte("x"))
 	if err := unix.Setxattr("file", "user.colour", []byte("red"), 0); errors.Is(err, unix.ENOTSUP) {
-		t.Skip("the file system for temporary files has no extended attributes")
+		need.Missing(t, "extended attributes in the temporary directory")
 	} else if err != nil {
 		t.Fatal(err)
 	}

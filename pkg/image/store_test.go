@@ -14,14 +14,13 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 )
 
 func withTwoImages(t *testing.T) *twoImages {
-	if os.Geteuid() != 0 {
-		t.Skip("unpacking a layer needs root")
-	}
+	need.Root(t)
 	return newTwoImages(t)
 }
 

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 )
@@ -69,9 +70,7 @@ func (s *twoImages) left() string {
 }
 
 func TestWhichLayersTheSweepDeletes(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("unpacking a layer needs root")
-	}
+	need.Root(t)
 	const all, onlyB = "base a b; base a b", "base b; base b"
 	remove := func(s *twoImages) { require.NoError(s.t, s.Remove(s.a.ID)) }
 	for name, c := range map[string]struct {

@@ -5,13 +5,14 @@ import (
 	"encoding/binary"
 	"net"
 	"net/netip"
-	"os"
 	"testing"
 	"time"
 
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func extendedError(errno unix.Errno, origin, kind, code byte, info uint32, offender ...byte) []byte {
@@ -69,9 +70,7 @@ func FuzzAnswer(f *testing.F) {
 
 // A router is played on loopback: it says that a request went through too many of them.
 func TestErrorFromTheNetwork(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root may play a router")
-	}
+	need.Root(t)
 	loopback := netip.MustParseAddr("127.0.0.1")
 	s, err := Open(loopback, Options{From: loopback})
 	if err != nil {

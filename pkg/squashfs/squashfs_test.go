@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/archive"
 )
 
@@ -84,9 +85,7 @@ func line(t *testing.T, h *tar.Header, content io.Reader) string {
 }
 
 func TestEach(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("device files need root")
-	}
+	need.Root(t)
 	dir := tree(t)
 	want := map[string]string{}
 	var packed bytes.Buffer

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 const (
@@ -205,9 +207,7 @@ func TestMaxAuthTries(t *testing.T) {
 }
 
 func TestKeyCommand(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can set the command's groups")
-	}
+	need.Root(t)
 	g := newGate(t)
 	key, ca := g.newKey(), g.newKey()
 	g.write("keys-of-ops", listing(key))

@@ -19,6 +19,7 @@ import (
 	"github.com/spdx/tools-golang/spdx"
 	"github.com/spdx/tools-golang/spdxlib"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
@@ -200,9 +201,7 @@ func TestInstall(t *testing.T) {
 
 // TestAptInstallsThePackage installs, uses and purges the .deb in a new Debian 12.
 func TestAptInstallsThePackage(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a Debian root needs root")
-	}
+	need.Root(t)
 	h := newHost(t)
 	h.build(`scripts/release/install "$1/prefix"; scripts/release/deb "$1/prefix" "$(cat VERSION)" "$1/corebox.deb"`, "")
 	h.build(`TMPDIR=$1 unshare --mount mmdebstrap --variant=apt --include=man-db --dpkgopt=force-unsafe-io \
@@ -212,9 +211,7 @@ func TestAptInstallsThePackage(t *testing.T) {
 
 // TestBuildHostDoesNotMatter builds the image in a new Debian 12 and in a new Debian 13.
 func TestBuildHostDoesNotMatter(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a Debian root needs root")
-	}
+	need.Root(t)
 	h := host{t, t.ArtifactDir()}
 	const build = `unshare --mount sh -eu scripts/release/testdata/build-in.sh "$1" `
 	t.Log(h.build(build+"bookworm /src 022 UTC", `(?s)Debian GNU/Linux 12.*compiling again: runtime/cgo.*libseccomp.*root hash`))

@@ -20,7 +20,7 @@ import (
 // TestMain gives the tests a namespaceDir of their own. The programs that they start inherit the mark.
 func TestMain(m *testing.M) {
 	const mark = "CRI_TEST_MOUNTS"
-	if os.Getenv(mark) == "" {
+	if os.Getenv(mark) == "" && os.Getuid() == 0 {
 		const inside = `mkdir -p "$0"; mount -t tmpfs tmpfs "$0"; mount --make-rshared /; exec "$@"`
 		command := append([]string{"env", mark + "=own", "unshare", "--mount", "sh", "-ec", inside, namespaceDir}, os.Args...)
 		log.Fatal(syscall.Exec("/usr/bin/env", command, os.Environ()))

@@ -1,19 +1,17 @@
 package engine
 
 import (
-	"os"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 func TestBindSourceOnReadOnlyRoot(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("a mount needs root")
-	}
+	need.Root(t)
 	root := t.TempDir()
 	var refusal error
 	err := thread.Run(func() error {

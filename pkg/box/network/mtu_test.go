@@ -2,13 +2,13 @@ package network
 
 import (
 	"net/netip"
-	"os"
 	"testing"
 
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
 
@@ -25,9 +25,7 @@ func addUplink(mtu int) error {
 }
 
 func TestEndpointFollowsTheUplinkMTU(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("a network namespace needs root")
-	}
+	need.Root(t)
 	for _, c := range []struct {
 		name         string
 		network      api.Network

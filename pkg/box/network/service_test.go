@@ -11,6 +11,8 @@ import (
 
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestRepliesFitTheClient(t *testing.T) {
@@ -62,7 +64,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 func TestProxyWaitsForItsPort(t *testing.T) {
 	held, err := net.ListenTCP("tcp6", &net.TCPAddr{IP: net.IPv6loopback})
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.EAFNOSUPPORT) {
-		t.Skip("the host has no IPv6")
+		need.Missing(t, "IPv6 on the loopback interface")
 	} else if err != nil {
 		t.Fatal(err)
 	}

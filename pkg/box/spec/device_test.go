@@ -9,12 +9,12 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestDeviceDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("mknod needs root")
-	}
+	need.Root(t)
 	dir := t.TempDir()
 	err := errors.Join(os.MkdirAll(dir+"/dri/below", 0o755), os.Mkdir(dir+"/empty", 0o755), os.WriteFile(dir+"/dri/text", nil, 0o600),
 		unix.Mknod(dir+"/dri/a", unix.S_IFCHR, int(unix.Mkdev(1, 3))), unix.Mknod(dir+"/dri/below/b", unix.S_IFCHR, int(unix.Mkdev(1, 5))), os.Symlink("dri/a", dir+"/link"))

@@ -12,16 +12,19 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // UseLocked replaces /usr, and with it /bin and /lib, by the packages that scripts/peers pins. It
 // affects ONLY the calling goroutine and the programs that it starts: subtests still see the host.
-// It works only in corebox's own repository, and skips the test without root.
+// It works only in corebox's own repository, and skips the test without root, or with -short.
 func UseLocked(t *testing.T) {
 	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("mounting the locked programs needs root")
 	}
+	need.Long(t) // the first call downloads them
 	usr, err := lockedUsr()
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	prerequisite "github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -29,9 +30,7 @@ import (
 
 // serving moves the test into a network namespace, and returns when a component listens on its port there.
 func serving(t *testing.T, run func(context.Context, *Env) error, port int) (f fixture, c *callertest.Cluster, dial func(*tls.Certificate) *tls.Conn) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, for a network namespace")
-	}
+	prerequisite.Root(t)
 	c = callertest.New(t)
 	f = newFixture(t, local.State{Trust: c.Trust})
 	own := c.Issue(callertest.Name, callertest.ID, layout.Node)

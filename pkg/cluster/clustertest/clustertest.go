@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
 	"github.com/corebox-os/corebox/pkg/testbed"
@@ -49,12 +50,13 @@ type Cluster struct {
 	fabric *testbed.Switch
 }
 
-// New returns a switch without nodes. It skips the test unless it runs as root.
+// New returns a switch without nodes. It skips the test without root, or with -short.
 func New(t testing.TB) *Cluster {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
 	}
+	need.Long(t)
 	dir, err := os.MkdirTemp("", "cluster") // short, for unix sockets
 	c := &Cluster{t: t, dir: dir}
 	require.NoError(t, err)

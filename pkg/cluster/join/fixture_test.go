@@ -21,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/kv/config"
@@ -75,7 +76,7 @@ type node struct {
 
 func newNode(t *testing.T) *node {
 	if os.Getenv(inNamespace) == "" {
-		t.Skip("needs root, for a network namespace")
+		need.Missing(t, "root, for a network namespace")
 	}
 	n := &node{Host: Host{Root: local.Root(t.TempDir()), Log: storetest.Quiet()}, t: t, ctx: t.Context()}
 	n.put("/etc/machine-id", strings.Repeat("a", 32))

@@ -9,15 +9,14 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 )
 
 // TestFullDisk pulls an image to a disk that has room for its layer or its files but not for both, and again when there is room.
 func TestFullDisk(t *testing.T) {
-	if unix.Getuid() != 0 {
-		t.Skip("this user is not root, who alone may mount a small disk")
-	}
+	need.Root(t)
 	tag := serve(t, plain)
 	noise := make([]byte, 2<<20)
 	rand.NewChaCha8([32]byte{}).Read(noise)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
@@ -27,9 +28,7 @@ type threadHost struct {
 }
 
 func newThreadHost(t *testing.T) threadHost {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, for a network namespace")
-	}
+	need.Root(t)
 	h := threadHost{Host{Root: local.Root(t.TempDir())}, t}
 	runtime.LockOSThread() // the thread ends with the test
 	h.must(unix.Unshare(unix.CLONE_NEWNET))

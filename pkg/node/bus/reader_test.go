@@ -10,6 +10,8 @@ import (
 
 	"github.com/godbus/dbus/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestReader(t *testing.T) {
@@ -47,9 +49,7 @@ func TestReader(t *testing.T) {
 }
 
 func TestConfinedAdministratorOnlyReads(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can be somebody else")
-	}
+	need.Root(t)
 	b := start(t)
 	require.NoError(t, os.Chmod(b.path, 0o666))
 	for _, dir := range []string{filepath.Dir(b.path), filepath.Dir(filepath.Dir(b.path))} {

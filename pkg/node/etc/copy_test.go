@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestACopyWithTheWrongOwnerIsNotSetUserID(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("another user's file needs root")
-	}
+	need.Root(t)
 	t.Chdir(t.TempDir())
 	for _, err := range []error{os.Chmod(".", 0o777), os.WriteFile("from", nil, 0o644), unix.Chmod("from", 0o4755)} {
 		if err != nil {

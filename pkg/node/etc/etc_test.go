@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 type node struct {
@@ -125,7 +127,7 @@ func TestFallbackKeepsDeletions(t *testing.T) {
 	n := newNode(t)
 	n.boot("A")
 	if err := unix.Mknod(n.Upper()+"/gone", unix.S_IFCHR, 0); err != nil {
-		t.Skipf("the temporary directory cannot hold whiteouts: %v", err)
+		need.Missing(t, "whiteouts in the temporary directory ("+err.Error()+")")
 	}
 	n.boot("B")
 	n.boot("A")

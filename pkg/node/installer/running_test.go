@@ -9,13 +9,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 // TestInspectFindsTheRunningDisk mounts a loop device in a namespace, and then makes it the root.
 func TestInspectFindsTheRunningDisk(t *testing.T) {
 	if _, err := os.Stat("/dev/loop-control"); err != nil || os.Getuid() != 0 {
-		t.Skip("this needs root and loop devices")
+		need.Missing(t, "root and loop devices")
 	}
 	dir := t.TempDir()
 	err := thread.Run(func() error {

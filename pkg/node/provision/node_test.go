@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
@@ -32,9 +33,7 @@ type testNode struct {
 }
 
 func newNode(t *testing.T) *testNode {
-	if os.Geteuid() != 0 {
-		t.Skip("giving files to other users needs root")
-	}
+	need.Root(t)
 	n := &testNode{t: t}
 	n.Root, n.Log = t.TempDir(), &n.log
 	n.Run = func(command ...string) error { n.commands.WriteString(strings.Join(command, " ") + "\n"); return nil }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/mount"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
@@ -28,9 +29,7 @@ type host struct {
 }
 
 func newHost(t *testing.T) host {
-	if os.Geteuid() != 0 {
-		t.Skip("loop devices need root")
-	}
+	need.Root(t)
 	return host{t, t.TempDir(), sequence.Build(t)}
 }
 

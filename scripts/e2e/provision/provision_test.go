@@ -7,13 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
 func starter(t *testing.T) sequence.Start {
-	if os.Geteuid() != 0 {
-		t.Skip("loop devices and mounts need root")
-	}
+	need.Root(t)
 	corebox := filepath.Join(sequence.Build(t), "corebox")
 	return func(t *testing.T) sequence.World {
 		return &world{node: newNode(t, corebox), precious: map[string]string{}, decided: map[string]bool{}}

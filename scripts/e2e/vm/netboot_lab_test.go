@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
@@ -31,9 +32,7 @@ func labAddress(n int) string { return fmt.Sprintf("10.77.0.%d", n) }
 func inLab(t *testing.T, body func(segment)) {
 	const marker = "COREBOX_TEST_IN_LAB"
 	if os.Getenv(marker) == "" {
-		if os.Geteuid() != 0 {
-			t.Skip("network namespaces need root")
-		}
+		need.Root(t)
 		again := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=90m", "-test.run=^"+t.Name()+"$/"+subtests())
 		again.Env = append(os.Environ(), marker+"=1")
 		again.Stdout, again.Stderr = t.Output(), t.Output()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/testbed"
 	"github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
@@ -36,6 +37,7 @@ func Main(m *testing.M, downloads ...string) {
 		}
 		return
 	}
+	need.LongPackage()
 	if _, err := testbed.Enter(strings.Join(downloads, "\n")); err != nil {
 		log.Fatal(err)
 	}

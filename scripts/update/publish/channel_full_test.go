@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 var worldDir = flag.String("world", "", "absolute path of a directory in which TestChannel leaves its files and its node")
@@ -92,9 +94,7 @@ func (w world) run(script, pattern string) {
 // vulnerability although nobody has committed or typed anything for that. With -world, -run and
 // -skip can repeat a step that has failed, and go on from there.
 func TestChannel(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a Debian root and port 80 need root")
-	}
+	need.Root(t)
 	w := world{t, cmp.Or(*worldDir, t.ArtifactDir())}
 	w.serve()
 	if *worldDir == "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
 )
 
@@ -102,9 +103,7 @@ func TestCommands(t *testing.T) {
 
 // mountExt4 makes a file system of the test's own, at two paths, the only one that an agent sees.
 func mountExt4(t *testing.T, a *Agent) (dir string) {
-	if os.Geteuid() != 0 {
-		t.Skip("mounting needs root")
-	}
+	need.Root(t)
 	top := t.TempDir()
 	script := `mkdir a b; mke2fs -q -t ext4 image 8M; mount -o loop image a; mount --bind a b`
 	cmd := exec.Command("sh", "-ec", script)

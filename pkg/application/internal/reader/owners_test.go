@@ -11,14 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // The project belongs to 1000:1000, and its files to one user and one group.
 func TestAnOwnerTravelsOrItsLossIsWarnedOf(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root")
-	}
+	need.Root(t)
 	for _, c := range []struct {
 		service   string
 		uid, gid  int

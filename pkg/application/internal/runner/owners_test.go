@@ -8,13 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 func TestOwnersFollowTheProjectInPlace(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root")
-	}
+	need.Root(t)
 	s := newSite(t)
 	ownedBy := func(uid int) service {
 		one := db("conf:/conf:ro", "conf/a=1", "data:/data")

@@ -16,6 +16,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/vishvananda/netlink"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/shim"
@@ -53,6 +54,9 @@ func Main(m *testing.M) {
 // new process can have one in all its threads.
 func ownNetwork() error {
 	const mark = "ENGINETEST_NETWORK"
+	if os.Getuid() != 0 {
+		return nil // Config stops the tests that need an engine
+	}
 	if os.Getenv(mark) == "" {
 		unshare, err := exec.LookPath("unshare")
 		if err != nil {
@@ -79,6 +83,8 @@ func ps(args []string) error {
 // Config returns folders for an engine that are gone after the test.
 func Config(t testing.TB) engine.Config {
 	t.Helper()
+	need.Long(t)
+	need.Root(t)
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

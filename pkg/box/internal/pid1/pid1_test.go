@@ -2,11 +2,12 @@ package pid1
 
 import (
 	"bufio"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // asInit runs the test binary, which has the constructor, as the engine would.
@@ -35,9 +36,7 @@ func TestStatus(t *testing.T) {
 }
 
 func TestReapsAndForwards(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a PID namespace needs root")
-	}
+	need.Root(t)
 	// kill -0 finds an orphan until it has been reaped.
 	cmd := asInit("sh", "-c", `trap "exit 7" TERM; orphan=$(sh -c 'sleep 0.05 & echo $!')
 		for i in $(seq 3000); do kill -0 $orphan 2>/dev/null || { echo reaped; sleep 60 & wait; }; sleep 0.02; done`)

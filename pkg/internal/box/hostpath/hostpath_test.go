@@ -8,13 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 func TestOnAReadOnlyRoot(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("a mount needs root")
-	}
+	need.Root(t)
 	root := t.TempDir()
 	for _, dir := range []string{"etc/timezone", "srv", "added", "var"} {
 		require.NoError(t, os.MkdirAll(filepath.Join(root, dir), 0o755))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/account"
 )
 
@@ -88,9 +89,7 @@ func TestDigestNeedsPathOfRoot(t *testing.T) {
 
 // The caller could point a link elsewhere between the decision and the start of the command.
 func TestDefaultsRunThePathThatTheyName(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("the program must belong to root")
-	}
+	need.Root(t)
 	dir := t.TempDir()
 	for _, err := range []error{
 		os.Mkdir(dir+"/bin", 0o755), os.WriteFile(dir+"/bin/id", nil, 0o755),

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/mount"
 )
@@ -33,7 +34,7 @@ func (r *Root) AddLoopDevice(name string, size int64) *os.File {
 		loop, err = mount.AttachLoop("", r.Dir+path, config)
 	})
 	if err != nil {
-		r.t.Skip("this needs loop devices:", err)
+		need.Missing(r.t, "loop devices ("+err.Error()+")")
 	}
 	r.t.Cleanup(func() { _ = loop.Close() })
 	var stat unix.Stat_t

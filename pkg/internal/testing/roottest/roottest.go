@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // A Root is the root directory of one goroutine. Its methods take absolute paths, and never reach
@@ -24,13 +26,11 @@ type Root struct {
 	devices           int
 }
 
-// Enter changes the root directory until the test ends, and skips the test without root. It
+// Enter changes the root directory until the test ends, and needs root. It
 // affects ONLY the calling goroutine: subtests and other goroutines still see the host.
 func Enter(t testing.TB) *Root {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("this needs root")
-	}
+	need.Root(t)
 	r := &Root{Dir: t.TempDir(), t: t}
 	// On tmpfs, requests to resize or relabel a file system cannot reach one of the host.
 	r.must(unix.Mount("tmpfs", r.Dir, "tmpfs", 0, ""))

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
@@ -44,15 +45,13 @@ func testHost(state, device string) Host {
 func loopDisk(t *testing.T, mib int64) string { return loopDiskOf(t, mib<<20) }
 
 func loopDiskOf(t *testing.T, size int64) string {
-	if os.Geteuid() != 0 {
-		t.Skip("loop devices need root")
-	}
+	need.Root(t)
 	file := filepath.Join(t.TempDir(), "disk")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	require.NoError(t, os.Truncate(file, size))
 	output, err := exec.Command("losetup", "--find", "--show", "--partscan", file).Output()
 	if err != nil {
-		t.Skipf("no loop device: %v", err)
+		need.Missing(t, "loop devices ("+err.Error()+")")
 	}
 	device := strings.TrimSpace(string(output))
 	t.Cleanup(func() { require.NoError(t, run("losetup", "-d", device)) })

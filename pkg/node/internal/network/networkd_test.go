@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // inNamespace runs systemd-networkd on the files in a directory, with two veths for cards. It
@@ -51,9 +53,7 @@ bonds:
 // TestNetworkd holds that networkd understands every line of every sample, and brings some of
 // them up. Bonds and VLANs need drivers that a build host may lack: TestDescribedNetwork has them.
 func TestNetworkd(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("namespaces need root")
-	}
+	need.Root(t)
 	outcomes := map[string][]string{
 		"static version 1":             {"ens18 *inet 192.0.2.5/24", "default via 192.0.2.1", "10.0.0.0/8 via 192.0.2.2 .*metric 7", "default via fe80::1", "mtu 1400", "DOMAINS=example.test"},
 		"a gateway outside the subnet": {"default via 172.31.1.1 dev ens18"},

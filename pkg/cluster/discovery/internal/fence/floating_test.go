@@ -3,7 +3,6 @@ package fence
 import (
 	"net"
 	"net/netip"
-	"os"
 	"runtime"
 	"slices"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
 
@@ -29,9 +29,7 @@ type network struct {
 const forever = 0
 
 func enterNetwork(t *testing.T) network {
-	if os.Getuid() != 0 {
-		t.Skip("this needs root")
-	}
+	need.Root(t)
 	runtime.LockOSThread() // never unlocked, so that no other goroutine gets this thread
 	require.NoError(t, unix.Unshare(unix.CLONE_NEWNET))
 	links, err := netlink.NewHandle(unix.NETLINK_ROUTE)
