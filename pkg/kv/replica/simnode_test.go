@@ -216,9 +216,12 @@ func (n *node) read() {
 
 // proposed accepts that raft drops proposals.
 func (n *node) proposed(err error) {
-	if !errors.Is(err, raft.ErrProposalDropped) {
-		n.survives(err)
+	if errors.Is(err, raft.ErrProposalDropped) {
+		n.seen["refused proposal"]++
+		return
 	}
+	n.seen["proposal"]++
+	n.survives(err)
 }
 
 func (n *node) write() {

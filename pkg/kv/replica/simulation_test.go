@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"testing"
 	"testing/cryptotest"
+	"time"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 var seeds = flag.Uint64("seeds", 500, "number of seeds for TestSimulation")
@@ -26,16 +29,17 @@ func simulate(t *testing.T, seed uint64, crashAt int, seen map[string]int) *worl
 // TestSimulation checks one leader per term, equal committed logs, fresh reads and convergence
 // through membership changes, wipes, snapshots, partitions and crashes. To repeat seed N:
 //
-//	go test ./pkg/kv/replica -run 'TestSimulation/^N$' -seeds 100000
+//	COREBOX_TEST_SEED=N go test ./pkg/kv/replica -run TestSimulation -seeds 1
 func TestSimulation(t *testing.T) {
 	seen, ran := map[string]int{}, 0
-	for seed := range *seeds {
+	first, end := need.Seed(t), time.Now().Add(need.Time(t))
+	for seed := first; seed < first+*seeds || time.Now().Before(end); seed++ {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { ran++; simulate(t, seed, 0, seen) }) {
 			return
 		}
 	}
 	t.Log(seen)
-	for _, event := range []string{"add", "promote", "demote", "remove", "joint configuration", "wipe", "snapshot", "read"} {
+	for _, event := range []string{"add", "promote", "demote", "remove", "joint configuration", "wipe", "snapshot", "read", "proposal"} {
 		if seen[event] < ran/20 {
 			t.Errorf("%s happened only %d times in %d seeds", event, seen[event], ran)
 		}
@@ -47,7 +51,8 @@ func TestSimulation(t *testing.T) {
 
 // TestCrashAtEverySyncPoint repeats a run once for each of its sync points.
 func TestCrashAtEverySyncPoint(t *testing.T) {
-	for seed := range 2 + *seeds/5000 {
+	from := need.Seed(t)
+	for seed := from; seed < from+2+*seeds/5000; seed++ {
 		first, again := simulate(t, seed, 0, map[string]int{}), simulate(t, seed, 0, map[string]int{})
 		if first.syncs != again.syncs || first.newest().digest != again.newest().digest {
 			t.Fatalf("seed %d is not deterministic", seed)

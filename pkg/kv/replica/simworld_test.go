@@ -148,6 +148,7 @@ func (w *world) step(flushes int) {
 	case dice < 40:
 		w.deliver()
 	case dice < 43:
+		w.seen["partition"]++
 		n.side = 1 - n.side
 	case dice < 45:
 		for _, n := range w.nodes {
@@ -158,10 +159,13 @@ func (w *world) step(flushes int) {
 			other.change(on(cluster.Remove, n), cluster.Step{Verb: cluster.Add, Member: cluster.Member{ID: w.add().id, IsLearner: true, Returning: true}})
 		}
 	case n.replica == nil:
+		w.seen["start"]++
 		n.start()
 	case dice < 48:
+		w.seen["crash"]++
 		n.crash()
 	case dice < 53:
+		w.seen["power cut"]++
 		n.fuse = 1 + w.random.IntN(6)
 	case dice < 73:
 		for range 1 + w.random.IntN(3) {
@@ -170,6 +174,7 @@ func (w *world) step(flushes int) {
 	case dice < 78:
 		n.read()
 	case dice < 81:
+		w.seen["transfer"]++
 		n.replica.Transfer(w.pick().id)
 	case dice < 95:
 		if n.replica.Leads() {

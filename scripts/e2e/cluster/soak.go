@@ -106,7 +106,8 @@ func (s *soak) phase(duration time.Duration, killable []*node, updates bool) map
 		faults = append(faults, s.rollOutUpdate)
 	}
 	peak := map[string]int{}
-	for start := time.Now(); len(peak) == 0 || time.Since(start) < duration; {
+	rounds := 0
+	for start := time.Now(); rounds == 0 || time.Since(start) < duration; rounds++ {
 		for _, i := range s.random.Perm(len(faults)) {
 			faults[i]()
 			s.awaitRecovery()
@@ -116,6 +117,7 @@ func (s *soak) phase(duration time.Duration, killable []*node, updates bool) map
 			}
 		}
 	}
+	s.t.Logf("the cluster has recovered %d times from each of %d kinds of faults", rounds, len(faults))
 	return peak
 }
 

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 )
 
@@ -17,7 +18,7 @@ func TestUpdatePowerCuts(t *testing.T) {
 	n := l.Start(l.Disk("1"))
 	n.Blessed("1")
 	n.AddData()
-	random := rand.New(rand.NewPCG(1, 1))
+	random := rand.New(rand.NewPCG(need.Seed(t), 1))
 	cut := func() {
 		n.PowerCut()
 		if err := n.Start(t.Context()); err != nil {

@@ -86,5 +86,21 @@ func (l *load) judge(ctx context.Context) error {
 	if len(events) < 1000 || len(holds) < 3 {
 		return errors.New("too few operations completed for a meaningful check")
 	}
-	return errors.Join(history.Check(ops, events), history.CheckHolds(holds), early)
+	return errors.Join(history.Check(ops, events), history.CheckHolds(holds), early, l.reportRequests())
+}
+
+// reportRequests prints what became of each kind of request, and fails if one has never succeeded.
+func (l *load) reportRequests() (err error) {
+	for kind, name := range []string{history.Get: "get", history.Put: "put", history.Swap: "swap"} {
+		succeeded, failed := 0, 0
+		for _, w := range l.writers {
+			succeeded += w.succeeded[kind]
+			failed += w.failed[kind]
+		}
+		fmt.Printf("%s: %d succeeded, %d refused or timed out\n", name, succeeded, failed)
+		if succeeded == 0 {
+			err = fmt.Errorf("no %s has succeeded", name)
+		}
+	}
+	return err
 }

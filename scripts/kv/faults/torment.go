@@ -53,6 +53,8 @@ func nothing(*cluster.Member) error { return nil }
 // all serve again.
 func torment(ctx context.Context, members []*cluster.Member, length time.Duration, random *rand.Rand) error {
 	start := time.Now()
+	taken := map[string]int{}
+	defer func() { fmt.Println("faults:", taken) }()
 	for round := 0; time.Since(start) < length; round++ {
 		f := faults[random.IntN(len(faults))]
 		random.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
@@ -61,8 +63,10 @@ func torment(ctx context.Context, members []*cluster.Member, length time.Duratio
 			if err := replace(ctx, members, round%8 == 5); err != nil {
 				return err
 			}
+			taken["replace"]++
 			continue
 		}
+		taken[f.name]++
 		victims := members[:1+random.IntN(len(members))]
 		fmt.Printf("%5.1f s: %s", time.Since(start).Seconds(), f.name)
 		for _, m := range victims {

@@ -23,6 +23,8 @@ type writer struct {
 	start time.Time
 	seen  map[string]string // last value of a key, to swap it
 	ops   []history.Op
+
+	succeeded, failed [3]int // requests, by their history.Kind
 }
 
 func newWriter(id int, conn *grpc.ClientConn, start time.Time) *writer {
@@ -38,7 +40,10 @@ func (w *writer) run(ctx context.Context) {
 			o.Value = fmt.Sprintf("%d.%d", w.id, n)
 		}
 		pause := time.Millisecond
-		if !w.do(ctx, o) {
+		if w.do(ctx, o) {
+			w.succeeded[o.Kind]++
+		} else {
+			w.failed[o.Kind]++
 			pause = 100 * time.Millisecond
 		}
 		select {

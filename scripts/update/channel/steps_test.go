@@ -100,6 +100,7 @@ func (w *world) Do(line string) error {
 	role, isLoss := strings.CutPrefix(line, "lose ")
 	switch {
 	case line == "a day passes":
+		w.Count(line, true)
 		return w.passDay()
 	case isLoss:
 		if err := w.remove(w.node.current[role]); err != nil {
@@ -123,6 +124,7 @@ func (w *world) Do(line string) error {
 	if err := w.judge(s, processes, before); err != nil {
 		return err
 	}
+	w.count(s, processes)
 	// Nothing is signed without a pause or a withdrawal that may have been signed, so the owner repeats it.
 	if first := (step{commands: s.commands[:1]}); s.kill > 0 && processes[0].err != nil && first.has("pause", "withdraw") {
 		return w.Do(s.commands[0])
@@ -133,6 +135,18 @@ func (w *world) Do(line string) error {
 		}
 	}
 	return w.checkUpdates()
+}
+
+// count reports each command of a step by its verb. One that the step was to kill has not been refused.
+func (w *world) count(s step, processes []*process) {
+	for i, p := range processes {
+		if i == 0 && s.kill > 0 && p.err != nil {
+			w.Count("kill", true)
+			continue
+		}
+		verb, _, _ := strings.Cut(s.commands[i], " ")
+		w.Count(verb, p.err == nil)
+	}
 }
 
 // Finish shows that whatever was interrupted has left nothing in the owner's way.

@@ -53,6 +53,7 @@ type host struct {
 
 // A world is a channel with its publishers and a node.
 type world struct {
+	sequence.Outcome
 	t *testing.T
 	product
 	store
