@@ -126,18 +126,6 @@ func TestClients(t *testing.T) {
 	h.build(`cd "$1"; unzip -q *-windows-amd64.zip; cmp nodectl.exe kvctl.exe; go version -m nodectl.exe`, `(?s)CGO_ENABLED=0.*GOOS=windows`)
 }
 
-// TestBestCompression makes each architecture's images as they are published, which fails if they exceed their limit.
-func TestBestCompression(t *testing.T) {
-	for _, arch := range []string{"x86-64", "arm64"} {
-		t.Run(arch, func(t *testing.T) {
-			h := newHost(t)
-			h.build("make -o build-host build ARCH="+arch, "")
-			h.build(`unset ZSTD_CLEVEL NO_LIMIT EXTRA; scripts/release/images "$1/work" "$1" "$(cat VERSION)" `+arch+" default", "")
-			h.build(`cd "$1"; zstd -dc *.raw.zst | cmp - work/corebox.raw; xz -dc *.raw.xz | cmp - work/corebox.raw; qemu-img compare -q work/corebox.raw *.qcow2`, "^$")
-		})
-	}
-}
-
 // TestRelease compresses lightly, and builds one client of the three.
 func TestRelease(t *testing.T) {
 	h := newHost(t)

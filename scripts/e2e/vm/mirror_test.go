@@ -47,6 +47,9 @@ func loseAndReplaceDisks(t *testing.T, features ...feature) {
 		{"both have run alone", mirrored.diverge},
 	}
 	first := newMirrored(t, features)
+	if first.has(withEncryption) {
+		steps = steps[:len(steps)-1] // the halves are compared below the encryption
+	}
 	before := filepath.Join(t.TempDir(), "before")
 	command(t, exec.Command("cp", first.third, before))
 	for _, step := range steps {
@@ -224,9 +227,8 @@ func (m mirrored) diverge() {
 	m.reports(`/dev/vdb has run without the other disk`)
 	m.refuses("sudo nodectl mirror add /dev/vdb", "data that the other lacks.*--erase --confirm vdb")
 	m.refuses("sudo nodectl mirror add /dev/vda", "the disk that still works")
-	if !m.has(withEncryption) { // as the manual reads a half
-		m.prints(`sudo sh -ec 'half=$(losetup --find --show --read-only --offset 16M /dev/vdb6); mount -o ro,noload $half /mnt; cat /mnt/events; umount /mnt; losetup -d $half'`, "other")
-	}
+	// The manual reads a half in this way.
+	m.prints(`sudo sh -ec 'half=$(losetup --find --show --read-only --offset 16M /dev/vdb6); mount -o ro,noload $half /mnt; cat /mnt/events; umount /mnt; losetup -d $half'`, "other")
 	command(m.t, exec.Command("cmp", m.second, before))
 	m.run("sudo nodectl mirror add --erase --confirm vdb /dev/vdb")
 	m.becomesWhole()

@@ -45,7 +45,7 @@ func (v vms) consoleShows(pattern string) string {
 }
 
 // TestSecureNode follows a production node of `corebox vm up --secure` from the enrollment of its
-// owner's keys through a fallback. Then its disk is tampered with, and stolen.
+// owner's keys until its disk is stolen, and tampered with. TestPairs has its update and fallback.
 func TestSecureNode(t *testing.T) {
 	t.Parallel()
 	const secret, public = "known-only-to-the-owner", "known-to-everybody"
@@ -57,35 +57,14 @@ func TestSecureNode(t *testing.T) {
 	v := newVMs(t, filepath.Join(dir, "vm"))
 	disk := filepath.Join(v.dir, "node1/disk.raw")
 	config := writeConfig(t, filepath.Join(dir, "node.yaml"), "#cloud-config\nwrite_files: [{path: /etc/secret, content: "+secret+"}]\n")
-	var said bytes.Buffer
-	up := v.command(t.Context(), "up", "--secure", "--image", image, "--config", config, "--offline", "--serve", l.Repository(), "--disk-size", "6", "--memory", "1024")
-	up.Stdout, up.Stderr = &said, &said
-	if err := up.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Log(l.AddSigned("1.1.0", lab.Breaking("kvd.service"), "--deltas", "1"))
-	if err := up.Wait(); err != nil {
-		t.Fatalf("%v\n%s", err, &said)
-	}
+	v.want("", "up", "--secure", "--image", image, "--config", config, "--offline", "--serve", l.Repository(), "--disk-size", "6", "--memory", "1024")
 	unlocked := func(version string) {
 		t.Helper()
 		v.want(`(?s)^Secure Boot is on\nPK +corebox PK.*\nversion `+version+`: accepted.*\nSTATE is encrypted, and the TPM has unlocked it\n`+secret+`\n+`+secret+`$`, "ssh",
 			"sudo updatectl secure-boot status; sudo nodectl state encryption | head -n 1; cat /etc/secret; echo; kvctl get /secret --print-value-only")
 		v.want(`^running  `+version, "ssh", "sudo nodectl status")
 	}
-	ask := func(command string) func() string {
-		return func() string {
-			output, _ := v.try("ssh", command)
-			return output
-		}
-	}
-	const blessed = `Finished [^\n]*corebox-bless\.service`
 	v.want("", "ssh", "kvctl put /secret "+secret)
-	unlocked("1.0.0")
-
-	l.Promote("1.1.0")
-	v.consoleShows(`(?s)this version is not healthy: rebooting into the previous one.*` + blessed)
-	v.poll(`(?s)rejected +1\.1\.0: .*kvd`, ask("sudo updatectl status"))
 	unlocked("1.0.0")
 	if text := v.consoleShows(""); strings.Contains(text, "encrypted and locked") {
 		t.Error("one of the boots did not unlock STATE")
@@ -108,7 +87,7 @@ func TestSecureNode(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	up = v.command(ctx, "up")
+	up := v.command(ctx, "up")
 	if err := up.Start(); err != nil {
 		t.Fatal(err)
 	}
