@@ -59,8 +59,11 @@ test: ## what CI runs: lint, vet, unit and script tests, a few VM boots; part=li
 
 # The value is taken as it is, because a regular expression may have a $.
 test-full soak: export STEPS := $(if $(run),$(value run))
+test-full soak: export AREA := $(area)
+test-full soak: export COREBOX_TEST_SEED := $(or $(seed),$(COREBOX_TEST_SEED))
+test-full soak: export COREBOX_TEST_TIME := $(or $(time),$(COREBOX_TEST_TIME))
 RESUME = JOBS='$(JOBS)' exec scripts/test $(if $(filter-out 0,$(list)),--list,--resume)
-test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; part=slow|race|mutation|kv|box|vm|pairs for one, run=REGEXP selects steps, list=1 shows which have passed, JOBS=2 VM tests run at once
+test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; area=NAME,..., part=slow|race|mutation|kv|box|vm|pairs and run=REGEXP select steps, list=1 shows them, JOBS=2 VM tests run at once
 	@$(RESUME) $(or $(part),all)
 
 bench: needs disk ## benchmark tool startup, image sizes, a first boot and an idle node
@@ -79,7 +82,7 @@ bench-update: needs ## benchmark deltas against xdelta3 and zstd, and updateserv
 	go run ./scripts/update/bench
 	go run ./scripts/update/fleet
 
-soak: ## the longest tests: power cuts during first boots and updates, fault injection in kvd and in a cluster
+soak: ## the longest tests: power cuts during first boots and updates, fault injection in kvd and in a cluster, and each generator for time=10m; seed=N repeats a run
 	@$(RESUME) soak
 
 fuzz: ## run every fuzz target for time=10s each; run=REGEXP and skip=REGEXP select by "./DIR FuzzName"
@@ -97,11 +100,11 @@ compat-box: needs disk ## run the moby, Kubernetes and OCI test suites against b
 	@scripts/box/peers/build
 	@scripts/box/peers/kubelet/build
 	@scripts/box/peers/moby/build
-	go test -count=1 -timeout 45m ./scripts/box/same -run '^Test(Kubelet|Kubernetes|Runtime|Moby)$$' -all
+	go test -count=1 -timeout 45m -tags $(TAGS),full ./scripts/box/same -run '^Test(Kubelet|Kubernetes|Runtime|Moby)$$' -all
 	go test -count=1 -timeout 3h -tags $(TAGS),full ./scripts/e2e/vm -run '^TestSuitesOnNode$$' -suites
 
 compat-box-peer: compat-box ## also run them against dockerd and containerd, and record the results in docs/compat-*.txt
-	go test -count=1 -timeout 90m ./scripts/box/same -run '^Test(Kubernetes|Moby)$$' -all -peer
+	go test -count=1 -timeout 90m -tags $(TAGS),full ./scripts/box/same -run '^Test(Kubernetes|Moby)$$' -all -peer
 
 compat-kubernetes: needs disk ## run Kubernetes' conformance suite on two nodes in namespaces; run=REGEXP selects tests
 	@scripts/install-needs full
@@ -110,13 +113,13 @@ compat-kubernetes: needs disk ## run Kubernetes' conformance suite on two nodes 
 
 compat-kv: needs build ## run etcd's own end-to-end tests against kvd
 	@scripts/kv/peers/build
-	go test ./scripts/kv/same
+	go test -tags $(TAGS),full ./scripts/kv/same
 	go run ./scripts/kv/compat
 
 bench-box: needs build ## benchmark containers against Docker, podman, runc and crun; run=pull selects benchmarks
 	@scripts/box/peers/build
 	@scripts/box/peers/runc/build
-	go test -timeout 30m -run '^$$' -bench . -benchtime 1x ./scripts/box/same -focus '$(run)'
+	go test -timeout 30m -run '^$$' -bench . -benchtime 1x -tags $(TAGS),full ./scripts/box/same -focus '$(run)'
 
 bench-cluster: needs build ## benchmark DNS against CoreDNS, 200 real nodes and 5,000 simulated ones; run=Rate selects benchmarks
 	scripts/cluster/bench/run '$(run)'

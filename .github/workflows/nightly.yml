@@ -1,9 +1,8 @@
-# Runs the parts of `make test-full` side by side. docs/hacking.md describes them.
+# Runs the areas of `make test-full`, and the generators of `make soak`, side by side. docs/hacking.md describes them.
 name: nightly
 on:
   schedule:
-    - cron: "23 1 * * 1-6"
-    - cron: "23 1 * * 0"
+    - cron: "23 1 * * *"
   workflow_dispatch:
 permissions:
   contents: read
@@ -16,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [slow, race, mutation, kv, box, vm, pairs]
+        area: [quick, applications, cluster, containers, kubernetes, kv, provisioning, disks, updates, releases, pairs, system, generators]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -24,13 +23,11 @@ jobs:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0; MinIO, Helm and others come from conda-forge
       - run: make runner-kvm
-      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
-        if: github.event.schedule != '23 1 * * 0' # Sundays start over, because Debian's packages change
-        with: {path: build/passed.txt, key: none, restore-keys: "passed-${{ matrix.part }}-"} # the newest record
-      - run: make test-full "part=$PART"
-        timeout-minutes: 350 # the next run goes on from there
+      - run: make "$GOAL" "area=$AREA"
+        timeout-minutes: 350
         env:
-          PART: ${{ matrix.part }}
-      - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+          GOAL: ${{ matrix.area == 'generators' && 'soak' || 'test-full' }}
+          AREA: ${{ matrix.area }}
+      - name: Print the seeds, and what became of the steps
         if: always()
-        with: {path: build/passed.txt, key: "passed-${{ matrix.part }}-${{ github.run_id }}-${{ github.run_attempt }}"}
+        run: grep -rahE 'COREBOX_TEST_SEED=|\bseeds? [0-9]|^ +taken |^( +[0-9]+){4}  ' --include '*.log' build/logs || true

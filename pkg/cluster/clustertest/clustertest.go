@@ -56,7 +56,9 @@ func New(t testing.TB) *Cluster {
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
 	}
-	need.Long(t)
+	if _, isBenchmark := t.(*testing.B); !isBenchmark {
+		need.Long(t)
+	}
 	dir, err := os.MkdirTemp("", "cluster") // short, for unix sockets
 	c := &Cluster{t: t, dir: dir}
 	require.NoError(t, err)

@@ -23,12 +23,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
 // TestMain runs the tests in mount and PID namespaces of their own, so that even a killed test
 // leaves no daemon, container or mount. The shell is their init.
 func TestMain(m *testing.M) {
+	need.LongPackage()
 	const mark = "CALLS_NAMESPACES"
 	if os.Getenv(mark) != "" {
 		os.Exit(m.Run())

@@ -1,3 +1,5 @@
+//go:build full || node
+
 package same
 
 import (

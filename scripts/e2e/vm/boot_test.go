@@ -12,11 +12,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
 // TestNode boots once and looks at everything that needs no other boot.
 func TestNode(t *testing.T) {
+	need.Build(t)
 	t.Parallel()
 	server := echoServer(t)
 	n := boot(t, vm.Config{DiskSize: "8G", Ports: map[int]int{2379: 0}, Servers: map[int]int{80: server}})

@@ -22,7 +22,7 @@ import (
 func TestPlatforms(t *testing.T) {
 	t.Parallel()
 	image := productionImage(t)
-	for _, p := range platforms()[1:] {
+	for _, p := range platforms() {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
 			p.run(t, image)

@@ -1,3 +1,5 @@
+//go:build full
+
 package vm_test
 
 import (
@@ -23,12 +25,6 @@ type platform struct {
 	machine   func(t *testing.T, key string) vm.Config
 	disk, nic string // the drivers that the node must end up with
 	more      func(*node, vm.Config)
-}
-
-// TestPlatformBIOS is the one row of TestPlatforms that `make test` has time for.
-func TestPlatformBIOS(t *testing.T) {
-	t.Parallel()
-	proxmoxPlatform().run(t, productionImage(t))
 }
 
 func productionImage(t *testing.T) string {

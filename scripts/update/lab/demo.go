@@ -4,34 +4,39 @@ import "strings"
 
 // Demo lets a node update itself once and survive a broken release, and checks each step.
 func (l *Lab) Demo() *Node {
-	step := func(text string) { l.t.Logf("\n== %s", text) }
-	show := func(output string) { l.t.Logf("   %s", strings.ReplaceAll(output, "\n", "\n   ")) }
+	n := l.DemoUpdate()
+	l.step("Publishing 1.2.0, in which the container engine does not start")
+	l.show(l.Add("1.2.0", "1.1.0", Breaking("boxd.service")))
+	l.Promote("1.2.0")
+	l.show(n.Expect(`this version is not healthy: rebooting into the previous one`))
+	n.Blessed("1.1.0")
+	l.step("The node is back on 1.1.0, says why, and does not try again")
+	l.show(n.Await("updatectl status", `(?s)idle: 1\.2\.0 was rejected.*rejected +1\.2\.0: .*boxd`))
+	l.show(n.CheckData())
+	return n
+}
 
-	step("Building 1.0.0 and booting a node with it")
+// DemoUpdate is the first half of Demo.
+func (l *Lab) DemoUpdate() *Node {
+	l.step("Building 1.0.0 and booting a node with it")
 	n := l.Start(l.Disk("1.0.0"))
 	added := l.Add("1.1.0", "1.0.0", Files{"usr/share/corebox/news": "A small change.\n"})
 	n.Blessed("1.0.0")
-	step("Storing a key in kvd and starting a container with a volume")
+	l.step("Storing a key in kvd and starting a container with a volume")
 	n.AddData()
-	show(n.Await("box ps; updatectl status", "up to date"))
+	l.show(n.Await("box ps; updatectl status", "up to date"))
 
-	step("Publishing 1.1.0; from here on the node acts by itself")
-	show(added)
+	l.step("Publishing 1.1.0; from here on the node acts by itself")
+	l.show(added)
 	l.Promote("1.1.0")
-	added = l.Add("1.2.0", "1.1.0", Breaking("boxd.service"))
-	show(n.Expect(`Broadcast message from updated: This node reboots into corebox 1\.1\.0.*status'\.`))
+	l.show(n.Expect(`Broadcast message from updated: This node reboots into corebox 1\.1\.0.*status'\.`))
 	n.Blessed("1.1.0")
-	show(n.Await("updatectl history", `(?s)slot B, from a delta.*1\.1\.0 +completed`))
-	step("1.1.0 passed the health gate; the key and the container's file are intact")
-	show(n.CheckData())
-
-	step("Publishing 1.2.0, in which the container engine does not start")
-	show(added)
-	l.Promote("1.2.0")
-	show(n.Expect(`this version is not healthy: rebooting into the previous one`))
-	n.Blessed("1.1.0")
-	step("The node is back on 1.1.0, says why, and does not try again")
-	show(n.Await("updatectl status", `(?s)idle: 1\.2\.0 was rejected.*rejected +1\.2\.0: .*boxd`))
-	show(n.CheckData())
+	l.show(n.Await("updatectl history", `(?s)slot B, from a delta.*1\.1\.0 +completed`))
+	l.step("1.1.0 passed the health gate; the key and the container's file are intact")
+	l.show(n.CheckData())
 	return n
 }
+
+func (l *Lab) step(text string) { l.t.Logf("\n== %s", text) }
+
+func (l *Lab) show(output string) { l.t.Logf("   %s", strings.ReplaceAll(output, "\n", "\n   ")) }

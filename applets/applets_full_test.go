@@ -1,0 +1,11 @@
+//go:build full
+
+package applets
+
+import (
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/cli/clitest"
+)
+
+func TestSlowScripts(t *testing.T) { clitest.Scripts(t, clitest.Files(t, ".", late(), "full/*.txtar")) }
