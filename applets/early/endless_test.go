@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 type endless struct{}
@@ -19,6 +21,7 @@ func (endless) Read(p []byte) (int, error) {
 
 // The filters whose originals need no whole line print before it ends, and keep none of it.
 func TestEndlessLine(t *testing.T) {
+	need.Long(t)
 	const input, limit = 96 << 20, 64 << 10 // bytes, KiB
 	for _, line := range []string{
 		"base64", "base64 -w0", "base64 -d", "cat", "cat -A", "cat -n", "cut -b2-", "cut -f1", "cut -dz -f2-", "dd bs=64k", "fold -w8", "fold -s",

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // Modules from elsewhere that early may import. Each is initialised before every tool.
@@ -66,10 +68,7 @@ func startsWithAny(path string, prefixes []string) bool {
 // next, does its work. The time would depend on the machine, this hardly does: some tables
 // are built for some processors only, and there is room for them.
 func TestBudget(t *testing.T) {
-	const program = "../../build/corebox"
-	if _, err := os.Stat(program); err != nil {
-		t.Fatalf("%v: make build makes it", err)
-	}
+	program := need.Build(t) + "/corebox"
 	for _, budget := range []struct {
 		tool          []string
 		bytes, allocs int

@@ -116,6 +116,7 @@ func TestContainers(t *testing.T) {
 // not every machine that tests may grant them.
 func bundle(t *testing.T, dir, script string) string {
 	t.Helper()
+	need.Programs(t, "/bin/busybox")
 	bin := filepath.Join(dir, "rootfs/bin")
 	if err := os.MkdirAll(bin, 0o755); err != nil {
 		t.Fatal(err)

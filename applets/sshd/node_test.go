@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
@@ -43,6 +44,7 @@ type node struct {
 }
 
 func startNode(t *testing.T, options ...string) *node {
+	need.Programs(t, "ssh", "ssh-keygen")
 	t.Parallel()
 	// Not t.TempDir: the user has to be able to reach it.
 	dir, err := os.MkdirTemp("/tmp", "sshd-test-")

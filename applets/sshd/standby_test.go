@@ -17,6 +17,7 @@ import (
 // inOwnNamespaces runs the calling test again with mounts and a network of its own, and reports
 // whether this is that run.
 func inOwnNamespaces(t *testing.T) bool {
+	need.Programs(t, "ip")
 	const marker = "SSHD_TEST_NAMESPACES"
 	need.Root(t)
 	if os.Getenv(marker) != "" {

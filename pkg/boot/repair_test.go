@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 )
 
@@ -26,6 +27,7 @@ func TestResultOfStatus(t *testing.T) {
 // stateImage returns a STATE with the directory "kept".
 func stateImage(t *testing.T) *os.File {
 	t.Helper()
+	need.Programs(t, "debugfs", "resize2fs")
 	f, err := os.Create(filepath.Join(t.TempDir(), "state"))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.Close() })
@@ -38,6 +40,7 @@ func stateImage(t *testing.T) *os.File {
 }
 
 func TestRepair(t *testing.T) {
+	need.Programs(t, "debugfs", "e2fsck")
 	zeros := strings.Repeat("\x00", 8192)
 	for name, test := range map[string]struct {
 		writes  map[int64]string

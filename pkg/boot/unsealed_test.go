@@ -20,6 +20,7 @@ import (
 // stand-in for `nodectl open-state`, which writes its arguments to /asked and runs a command.
 func inInitramfs(t *testing.T, command string, do func()) {
 	need.Root(t)
+	need.Programs(t, "/bin/busybox")
 	shell, err := os.ReadFile("/bin/busybox")
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
@@ -46,6 +47,7 @@ func TestSbverifyAcceptsOurSignatures(t *testing.T) {
 }
 
 func TestFirmwareDecision(t *testing.T) {
+	need.Programs(t, "sbsign")
 	o := newOwner(t, secureboot.KeyOptions{})
 	entry := secureboot.Entry
 	own, other := o.certificate("db"), o.certificate("KEK")

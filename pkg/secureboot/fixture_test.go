@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
@@ -90,6 +91,7 @@ func (o owner) sign(program []byte) []byte {
 
 // sbverify is the judge of our signatures.
 func (o owner) sbverify(program []byte) error {
+	need.Programs(o.t, "sbverify")
 	return exec.Command("sbverify", "--cert", o.file("db.crt"), write(o.t, program)).Run()
 }
 

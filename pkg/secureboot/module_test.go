@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/uki"
@@ -17,6 +18,7 @@ import (
 )
 
 func TestSignUKISignsModules(t *testing.T) {
+	need.Programs(t, "openssl")
 	o, module := newOwner(t, secureboot.KeyOptions{}), []byte("a module")
 	image, err := uki.Build(disktest.Program("stub"), []uki.Section{
 		{Name: ".osrel", Data: []byte(secureboot.Supported + "\n")}, {Name: ".cmdline", Data: []byte("quiet")},

@@ -67,6 +67,7 @@ func tree(t testing.TB) string {
 // pack makes an image of a folder with Debian's tool.
 func pack(t testing.TB, dir string, options ...string) string {
 	t.Helper()
+	need.Programs(t, "mksquashfs")
 	image := filepath.Join(t.TempDir(), "image")
 	if out, err := exec.Command("mksquashfs", append([]string{dir, image, "-quiet", "-no-progress"}, options...)...).CombinedOutput(); err != nil {
 		t.Fatalf("mksquashfs: %v\n%s", err, out)

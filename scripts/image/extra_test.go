@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
@@ -61,6 +62,7 @@ func TestExtraFilesThatANodeWouldNotSee(t *testing.T) {
 // testExtra adds one of Debian's modules as if it were the owner's: it needs another module
 // and firmware.
 func testExtra(t *testing.T, b builder, s *base) {
+	need.Programs(t, "xz")
 	linux, err := s.linux()
 	if err != nil {
 		t.Fatal(err)

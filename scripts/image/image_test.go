@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -18,6 +19,7 @@ import (
 // with the real one, so that modules and indexes are made anew.
 func builderFor(t *testing.T) *builder {
 	t.Helper()
+	need.Long(t)
 	t.Chdir("../..") // the lists are found from the top folder
 	dir := t.TempDir()
 	unpacked, err := filepath.Abs("build/apt/unpacked")

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
 
@@ -24,6 +25,7 @@ func (n *node) large(size int) {
 }
 
 func TestHAProxyFindsEveryInstance(t *testing.T) {
+	need.Programs(t, "/usr/sbin/haproxy")
 	n := newNode(t)
 	n.large(100)
 	n.write("/haproxy.cfg", `global

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // grown returns a file system of eight groups, with backups as the kernel leaves them.
@@ -50,6 +52,7 @@ func overwrite(t *testing.T, f *os.File, at int64, data []byte) {
 }
 
 func TestFixBackups(t *testing.T) {
+	need.Programs(t, "e2fsck")
 	for name, fix := range map[string]bool{"as the kernel left them": false, "fixed": true} {
 		t.Run(name, func(t *testing.T) {
 			f := grown(t)

@@ -8,12 +8,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 var epoch = time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC)
 
 // TestFormat has dosfstools check a volume and mtools read its files.
 func TestFormat(t *testing.T) {
+	need.Programs(t, "fsck.fat", "mtype")
 	big := bytes.Repeat([]byte("0123456789abcdef"), 100_000)
 	files := []File{
 		{"EFI/BOOT/BOOTX64.EFI", []byte("boot")},

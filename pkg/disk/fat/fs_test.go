@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func tool(t testing.TB, input []byte, name string, args ...string) []byte {
@@ -80,6 +82,7 @@ func TestWithMtools(t *testing.T) {
 }
 
 func TestCrossLinkAndLostClusters(t *testing.T) {
+	need.Programs(t, "fsck.fat")
 	i, data := newImage(t, 40<<10), bytes.Repeat([]byte("kernel"), 1000)
 	f := i.open(t)
 	require.NoError(t, errors.Join(f.WriteFile("d/one", data), f.WriteFile("d/lost", data)))

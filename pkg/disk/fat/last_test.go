@@ -7,9 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestLargeFilesLast(t *testing.T) {
+	need.Programs(t, "fsck.fat", "mtype")
 	large := bytes.Repeat([]byte("kernel.."), largeFile/8)
 	files := []File{{"EFI/Linux/a.efi", large}, {"loader/loader.conf", []byte("timeout 0\n")}}
 	volume := Volume{Size: 300 << 20, Sector: 512, Label: "ESP", Time: epoch, LargeFilesLast: true}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 var id = GUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
@@ -194,6 +196,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestSgdiskAgrees(t *testing.T) {
+	need.Programs(t, "sgdisk")
 	const size = 64 << 20
 	path := filepath.Join(t.TempDir(), "disk")
 	file, err := os.Create(path)

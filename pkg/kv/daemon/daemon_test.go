@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile/tlstest"
 )
@@ -104,6 +105,7 @@ func (n *node) wait(text string, ended <-chan error) string {
 // curl returns what Debian's curl prints, or its complaint.
 func (n *node) curl(args ...string) string {
 	n.t.Helper()
+	need.Programs(n.t, "/usr/bin/curl")
 	output, err := exec.CommandContext(n.t.Context(), "/usr/bin/curl", append([]string{"-sS", "--unix-socket", n.dir + "/s"}, args...)...).CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("%s%v", output, err)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // scrape returns each metric, summed over its labels.
@@ -42,6 +44,7 @@ func (n *node) awaitPositive(names ...string) {
 
 // begin starts a request that lasts until the test ends.
 func (n *node) begin(args ...string) {
+	need.Programs(n.t, "/usr/bin/curl")
 	cmd := exec.CommandContext(n.t.Context(), "/usr/bin/curl", append([]string{"--unix-socket", n.dir + "/s"}, args...)...)
 	if err := cmd.Start(); err != nil {
 		n.t.Fatal(err)

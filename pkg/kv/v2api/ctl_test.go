@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // TestEtcdctl runs etcd's own client of that time, which Debian still has, through ctl.txt.
 func TestEtcdctl(t *testing.T) {
+	need.Programs(t, "etcdctl")
 	_, front := start(t)
 	datadriven.RunTest(t, "ctl.txt", func(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder

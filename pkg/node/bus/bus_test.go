@@ -17,6 +17,8 @@ import (
 	"github.com/godbus/dbus/v5"
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 type testBus struct {
@@ -63,6 +65,7 @@ func (b *testBus) service(name string, path dbus.ObjectPath, face string, table 
 }
 
 func TestCalls(t *testing.T) {
+	need.Programs(t, "dbus-send")
 	b := start(t)
 	var service *dbus.Conn
 	ready := make(chan struct{})

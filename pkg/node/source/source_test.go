@@ -12,6 +12,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
 )
@@ -113,6 +114,7 @@ func TestDriveLayouts(t *testing.T) {
 }
 
 func TestISO(t *testing.T) {
+	need.Programs(t, "bsdtar")
 	for _, size := range []int{1, 2048, 70000} {
 		config := bytes.Repeat([]byte("x"), size)
 		image := bytes.NewReader(ISO(config))

@@ -19,6 +19,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
@@ -26,6 +27,7 @@ import (
 )
 
 func TestRequiredVersionThenRollback(t *testing.T) {
+	need.Programs(t, "mtype")
 	w := newWorld(t)
 	required := stable()
 	required.Required = true

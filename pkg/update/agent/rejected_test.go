@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 
@@ -25,6 +26,7 @@ func TestRejectionOutlivesARollback(t *testing.T) {
 }
 
 func TestNoRebootThatMissesTheUpdate(t *testing.T) {
+	need.Programs(t, "mcopy")
 	w := newWorld(t)
 	w.publish("2")
 	n := w.node("a", "REBOOT_STRATEGY=off")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
@@ -48,6 +49,7 @@ func TestOtherArchitectureIsRefused(t *testing.T) {
 }
 
 func TestPartitionTypesOfARM64(t *testing.T) {
+	need.Programs(t, "sgdisk")
 	image := filepath.Join(t.TempDir(), "disk")
 	require.NoError(t, forARM64(newReleases(t)["1"]).WriteImage(image))
 	output, err := exec.Command("sgdisk", "--info=2", "--info=3", image).CombinedOutput()

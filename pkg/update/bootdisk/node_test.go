@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -169,6 +170,7 @@ func (n *node) fill(leave int64) {
 
 func (n *node) fsck() {
 	n.t.Helper()
+	need.Programs(n.t, "fsck.fat")
 	output, err := exec.Command("fsck.fat", "-n", n.memory.export(n.t, gpt.Align, espSize)).CombinedOutput()
 	if err != nil || bytes.Count(output, []byte("\n")) != 2 { // its version and a summary
 		n.t.Fatalf("fsck.fat: %v\n%s", err, output)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -21,6 +22,7 @@ const zfsImage = "extensions/corebox-zfs.sysext.raw"
 // extendedSlot has one extension, whose image holds "zfs" and the version. The catalog is in the
 // format of 0.5.0, with a field of some later release.
 func extendedSlot(t *testing.T, version string) string {
+	need.Programs(t, "mkfs.erofs")
 	image, tree := []byte("zfs"+version), t.TempDir()
 	catalog := fmt.Appendf(nil, `{"extensions": [{"name": "zfs", "size": %d, "sha256": "%x", "later": 1}]}`, len(image), sha256.Sum256(image))
 	require.NoError(t, os.MkdirAll(tree+"/usr/share/corebox", 0o755))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -63,6 +64,7 @@ func TestPlatformsStayApart(t *testing.T) {
 
 // imageSlot has a real EROFS root with a list of packages, and a small Go program as its binary.
 func imageSlot(t *testing.T, version, packages string) string {
+	need.Programs(t, "mkfs.erofs")
 	tree := t.TempDir()
 	goroot, err := exec.Command("go", "env", "GOROOT").Output()
 	require.NoError(t, err)

@@ -6,9 +6,12 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestNewTPMHasOnlySHA256(t *testing.T) {
+	need.Programs(t, "swtpm")
 	dir := t.TempDir()
 	stop, err := AttachTPM(exec.Command("true"), dir)
 	if err != nil {

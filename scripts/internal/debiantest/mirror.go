@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // The suites of a Mirror.
@@ -66,6 +68,7 @@ Dir::Etc::parts "`+t.TempDir()+`";
 // Add publishes a package whose only file, /version, holds its version. depends may be "".
 func (m *Mirror) Add(suite, name, version, depends string) {
 	m.t.Helper()
+	need.Programs(m.t, "dpkg-deb")
 	control := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: none\nDescription: test\n", name, version)
 	if depends != "" {
 		control += "Depends: " + depends + "\n"

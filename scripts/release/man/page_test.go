@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
 func TestManShowsTheHelp(t *testing.T) {
+	need.Programs(t, "groff")
 	const getHelp = `Usage: tool get [OPTION...] KEY
 Print a key.
 

@@ -132,6 +132,7 @@ func StartWith(t testing.TB, c engine.Config) *engine.Engine {
 // Inside builds the program that pods need, and has an engine's containers get it.
 func Inside(t testing.TB, c *engine.Config) {
 	t.Helper()
+	need.Long(t)
 	c.Inside = filepath.Join(t.TempDir(), "inside")
 	build := exec.Command("go", "build", "-o", c.Inside, "github.com/corebox-os/corebox/pkg/box/engine/enginetest/inside")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")

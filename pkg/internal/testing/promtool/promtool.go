@@ -6,11 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 // find returns the installed one, or unpacks Debian's. Before Debian 13 it is a part of the
 // package prometheus, whose installation would start a server.
 func find(t *testing.T) string {
+	need.Long(t)
 	installed, err := exec.LookPath("promtool")
 	if err == nil {
 		return installed

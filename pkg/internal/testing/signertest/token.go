@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 const module = "/usr/lib/softhsm/libsofthsm2.so"
@@ -22,6 +24,7 @@ const (
 // Key generates a key in a token of its own, and returns the command that signs with it.
 func Key(t testing.TB, kind string) string {
 	t.Helper()
+	need.Programs(t, "softhsm2-util", "pkcs11-tool")
 	tokens := t.TempDir()
 	config := filepath.Join(t.TempDir(), "softhsm2.conf")
 	if err := os.WriteFile(config, []byte("directories.tokendir = "+tokens+"\n"), 0o600); err != nil {

@@ -9,10 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 )
 
 func TestCheckAndRepair(t *testing.T) {
+	need.Programs(t, "mke2fs")
 	t.Setenv("PATH", os.Getenv("PATH")+":/sbin")
 	device, runs := filepath.Join(t.TempDir(), "disk"), 0
 	tool := func(name string, args ...string) error {

@@ -46,6 +46,7 @@ func loopDisk(t *testing.T, mib int64) string { return loopDiskOf(t, mib<<20) }
 
 func loopDiskOf(t *testing.T, size int64) string {
 	need.Root(t)
+	need.Programs(t, "losetup")
 	file := filepath.Join(t.TempDir(), "disk")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	require.NoError(t, os.Truncate(file, size))
