@@ -3,6 +3,7 @@ package applets
 import (
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
 )
 
@@ -11,4 +12,7 @@ func TestScripts(t *testing.T) { clitest.Scripts(t, clitest.Files(t, ".", late()
 func TestSameAsDebian(t *testing.T) {
 	clitest.SameAsLocked(t, clitest.Files(t, ".", late(), "same.txt"))
 }
-func TestEveryApplet(t *testing.T) { clitest.EveryApplet(t, ".", late()) }
+func TestEveryApplet(t *testing.T) {
+	need.Long(t)
+	clitest.EveryApplet(t, ".", late())
+}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
@@ -26,6 +27,7 @@ var readAllHelp = sync.OnceValues(func() (map[string]checks.Command, error) {
 
 func allHelp(t *testing.T) map[string]checks.Command {
 	t.Helper()
+	need.Long(t)
 	all, err := readAllHelp()
 	if err != nil {
 		t.Fatal(err)

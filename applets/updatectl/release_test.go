@@ -13,12 +13,14 @@ import (
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
 func TestReleaseVerbs(t *testing.T) {
+	need.Long(t)
 	t.Chdir(t.TempDir())
 	t.Setenv("COREBOX_RELEASE_REPO", "www")
 	t.Setenv("COREBOX_RELEASE_KEYS", "keys")

@@ -9,9 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/internal/need"
 )
 
 func TestWhoIsRefusedBeforeTheRequestIsRead(t *testing.T) {
+	need.Root(t)
 	identify := func(uid int, name, text string) error {
 		root := hostWith("")
 		root[name] = &fstest.MapFile{Data: []byte(text)}
@@ -26,6 +29,7 @@ func TestWhoIsRefusedBeforeTheRequestIsRead(t *testing.T) {
 }
 
 func TestARuleForAnotherAddressLeavesAnAdministrator(t *testing.T) {
+	need.Root(t)
 	runtime.LockOSThread() // for good: the thread ends with its network namespace
 	require.NoError(t, unix.Unshare(unix.CLONE_NEWNET))
 	const sudoers = "core 203.0.113.77=!ALL"

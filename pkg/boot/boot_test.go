@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
@@ -112,6 +113,7 @@ func TestUsable(t *testing.T) {
 }
 
 func TestIdentity(t *testing.T) {
+	need.Root(t)
 	b := &boot{console: new(console)}
 	path := filepath.Join(t.TempDir(), "machine-id")
 	first, err := b.identity(path)

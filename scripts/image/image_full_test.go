@@ -50,14 +50,6 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// compile makes the two binaries in a folder.
-func compile(t *testing.T, dir string) {
-	t.Helper()
-	if out, err := exec.Command("make", "build", "OUT="+dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-}
-
 // testModulesAreClose finds a module of the initramfs again in the root, within zstd's window.
 func testModulesAreClose(t *testing.T, b *builder) {
 	disk, err := os.Open(b.raw())

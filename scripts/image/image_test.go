@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"debug/elf"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -36,6 +37,14 @@ func builderFor(t *testing.T) *builder {
 	}
 	compile(t, dir)
 	return &builder{build: dir, out: dir, version: "1.2.3", arch: arch.Host(), flavor: defaultFlavor, formats: "raw", start: time.Now()}
+}
+
+// compile makes the two binaries in a folder.
+func compile(t *testing.T, dir string) {
+	t.Helper()
+	if out, err := exec.Command("make", "build", "OUT="+dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 }
 
 // TestSystem looks at the root without an image of it.
