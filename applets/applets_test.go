@@ -3,8 +3,8 @@ package applets
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestMain(m *testing.M)    { clitest.Main(m, Table(), Main) }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 

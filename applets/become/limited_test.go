@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/become"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 const (

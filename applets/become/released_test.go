@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestWheelKeepsSudoOfRelease holds that a member of wheel may still run what 0.3.0 let them run,

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 type endless struct{}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // Modules from elsewhere that early may import. Each is initialised before every tool.

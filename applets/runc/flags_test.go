@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestFlags tries the flags that change a container or a process in it. Each line is for a shell,

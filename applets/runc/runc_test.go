@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/applets"
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // The whole table, because a container's first process has to find its way past it.

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestMain(m *testing.M) {

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestWrite(t *testing.T) {

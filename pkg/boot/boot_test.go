@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 const hash = "00112233445566778899aabbccddeeff0f1e2d3c4b5a69788796a5b4c3d2e1f0"

@@ -14,9 +14,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func withTwoImages(t *testing.T) *twoImages {

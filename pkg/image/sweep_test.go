@@ -10,9 +10,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // twoImages has the images a and b. Each has a layer of its own name, on the layer "base".

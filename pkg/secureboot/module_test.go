@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )

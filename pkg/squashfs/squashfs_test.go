@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // tree makes a folder with one file of each kind.

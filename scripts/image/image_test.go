@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestDeviceDirectory(t *testing.T) {

@@ -20,12 +20,12 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	prerequisite "github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	prerequisite "github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // serving moves the test into a network namespace, and returns when a component listens on its port there.

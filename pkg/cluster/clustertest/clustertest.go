@@ -16,10 +16,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/clitest"
 	"github.com/corebox-os/corebox/pkg/testbed"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // Main is the TestMain of a package that starts nodes. The table needs kvd, noded and nodectl;

@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // large registers a service that needs more than 1,232 bytes, on a subnet of the node's.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // grown returns a file system of eight groups, with backups as the kernel leaves them.

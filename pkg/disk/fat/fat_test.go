@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 var epoch = time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestLargeFilesLast(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestFullDisk pulls an image to a disk that has room for its layer or its files but not for both, and again when there is room.

@@ -14,11 +14,11 @@ import (
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/internal/ruleset"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A threadHost is a node of a cluster, in a network namespace that only the test's thread is in.

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile/tlstest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A node is a member that runs until the test ends.

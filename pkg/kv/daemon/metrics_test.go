@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // scrape returns each metric, summed over its labels.

@@ -8,7 +8,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 var seeds = flag.Uint64("seeds", 500, "number of seeds for TestSimulation")

@@ -12,9 +12,9 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 const dmi = "sys/class/dmi/id/"

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/scripts/vm"
 )

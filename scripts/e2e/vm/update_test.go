@@ -3,7 +3,7 @@ package vm_test
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 )
 

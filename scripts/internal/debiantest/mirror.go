@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // The suites of a Mirror.

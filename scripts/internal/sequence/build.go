@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // Release returns the release that COREBOX_TEST_RELEASE names, or "" to test this checkout.

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 var (

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // newAgent returns an agent that sees no file system of the host and runs no program.

@@ -16,13 +16,13 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/vishvananda/netlink"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/shim"
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/bundle"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // Main is what TestMain of a package with an engine calls: the test binary is also the

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // asInit runs the test binary, which has the constructor, as the engine would.

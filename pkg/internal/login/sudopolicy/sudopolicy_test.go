@@ -10,8 +10,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // applets/become also compares decisions about commands with those of the original sudo.

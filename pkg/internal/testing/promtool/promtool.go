@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // find returns the installed one, or unpacks Debian's. Before Debian 13 it is a part of the

@@ -6,9 +6,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/mount"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 const blockClass = "/sys/class/block/"

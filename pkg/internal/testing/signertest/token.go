@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 const module = "/usr/lib/softhsm/libsofthsm2.so"

@@ -20,9 +20,9 @@ import (
 	"github.com/google/go-tpm/tpm2"
 	"github.com/google/go-tpm/tpm2/transport"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A Host has a TPM, which keeps its seed from one boot to the next.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestCheckAndRepair(t *testing.T) {

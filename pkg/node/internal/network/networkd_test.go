@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/internal/need"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // inNamespace runs systemd-networkd on the files in a directory, with two veths for cards. It

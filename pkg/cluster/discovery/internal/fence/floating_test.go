@@ -14,8 +14,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A network is a namespace of the test's own goroutine. Its methods work on any.

@@ -1,6 +1,8 @@
 // Package need lets a test state its prerequisites. With -short, a test that lacks one is skipped,
 // so that anybody can run `go test -short ./...`. Without -short it fails, so that `make test`
 // cannot pass by leaving tests out.
+//
+// It is for the tests of this repository only.
 package need
 
 import (
