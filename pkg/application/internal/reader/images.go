@@ -27,10 +27,11 @@ type pinner struct {
 	offsets map[string]int64
 	// onlyByEngine says why this process cannot reach the registries that the engine can.
 	onlyByEngine map[string]error
+	down         map[string]error // by registry, so that an outage costs one timeout
 }
 
 func newPinner(r *reader, spool io.Writer) *pinner {
-	return &pinner{reader: r, known: map[string]project.Image{}, spool: spool, offsets: map[string]int64{}, onlyByEngine: map[string]error{}}
+	return &pinner{reader: r, known: map[string]project.Image{}, spool: spool, offsets: map[string]int64{}, onlyByEngine: map[string]error{}, down: map[string]error{}}
 }
 
 func (r *reader) pinImages(ctx context.Context, services []project.Service, spool io.Writer) (map[string]int64, error) {

@@ -3,14 +3,18 @@ package reader
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/containerd/errdefs"
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/image"
@@ -20,6 +24,9 @@ import (
 
 // resolveTimeout bounds each request to a registry or to the engine.
 const resolveTimeout = time.Minute
+
+// refreshTimeout takes its place when the deploy can go on without a response.
+const refreshTimeout = 20 * time.Second
 
 func directClient() *registry.Client {
 	return &registry.Client{Certs: "/etc/docker/certs.d", Attempts: 2}
@@ -42,12 +49,14 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 	case keeps && wasPinned:
 		return before, nil
 	}
-	digest, err := p.digestOf(ctx, ref)
+	if wasPinned && policy != types.PullPolicyAlways {
+		return p.refresh(ctx, ref, written)
+	}
+	digest, err := p.digestOf(ctx, ref, resolveTimeout)
 	if err == nil {
 		return p.describe(ctx, written, repository+":"+ref.Identifier()+"@"+digest)
 	}
-	// An outage of the registry must not replace what it gave before with whatever this host has.
-	needsRegistry := policy == types.PullPolicyAlways || wasPinned
+	needsRegistry := policy == types.PullPolicyAlways
 	if _, absent := p.docker.Client().ImageInspect(ctx, written); absent != nil || needsRegistry {
 		return project.Image{}, fmt.Errorf("cannot resolve the image %s: %w", written, err)
 	}
@@ -55,15 +64,44 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 	return p.export(ctx, written)
 }
 
+// refresh resolves a tag that the revision in effect has too. While the registry is down, the tag stands for what
+// it did then, and never for this host's copy.
+func (p *pinner) refresh(ctx context.Context, ref name.Reference, written string) (project.Image, error) {
+	if _, err := p.login(ref); err != nil {
+		return project.Image{}, err
+	}
+	host := ref.Context().RegistryStr()
+	if p.down[host] == nil {
+		digest, err := p.digestOf(ctx, ref, refreshTimeout)
+		if err == nil {
+			return p.describe(ctx, written, image.Full(ref.Context())+":"+ref.Identifier()+"@"+digest)
+		}
+		if isRefusal(err) {
+			return project.Image{}, fmt.Errorf("cannot resolve the image %s: %w; 'pull_policy: missing' keeps the one that runs", written, err)
+		}
+		p.down[host] = err
+	}
+	p.warnf("the image %s stays as it is, because its registry cannot say whether the tag has moved: %v", written, p.down[host])
+	return p.request.Pinned[written], nil
+}
+
+// isRefusal tells a wrong login or a deleted tag from an outage, which passes by itself.
+func isRefusal(err error) bool {
+	if response, responded := errors.AsType[*transport.Error](err); responded {
+		return slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, response.StatusCode)
+	}
+	return errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) || errdefs.IsNotFound(err)
+}
+
 // digestOf asks the registry, and then this host's engine, which may know a mirror, a proxy or an exception for it.
-func (p *pinner) digestOf(ctx context.Context, ref name.Reference) (string, error) {
+func (p *pinner) digestOf(ctx context.Context, ref name.Reference, timeout time.Duration) (string, error) {
 	login, err := p.login(ref)
 	if err != nil {
 		return "", err
 	}
 	host := ref.Context().RegistryStr()
 	if p.onlyByEngine[host] == nil {
-		limited, cancel := context.WithTimeout(ctx, resolveTimeout)
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		found, _, directErr := directClient().Inspect(limited, ref, authenticator(login))
 		if directErr == nil {
@@ -71,7 +109,7 @@ func (p *pinner) digestOf(ctx context.Context, ref name.Reference) (string, erro
 		}
 		err = directErr
 	}
-	limited, cancel := context.WithTimeout(ctx, resolveTimeout)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	viaEngine, engineErr := p.docker.Client().DistributionInspect(limited, ref.String(), client.DistributionInspectOptions{EncodedRegistryAuth: login.Header()})
 	if engineErr != nil {
