@@ -40,7 +40,12 @@ func (g groupVerbs) open(ctx *ucli.Context, store *clientv3.Client) (*group.Cata
 	if err != nil {
 		return nil, err
 	}
-	return group.OpenAs(ctx.Context, store, access, g.applets)
+	c, err := group.OpenAs(ctx.Context, store, access, g.applets)
+	if err != nil {
+		return nil, err
+	}
+	c.Warn = func(text string) { g.warnf("%s", text) }
+	return c, nil
 }
 
 func (g groupVerbs) apply(ctx *ucli.Context, store *clientv3.Client) error {

@@ -50,7 +50,7 @@ func TestAProjectOnOneNode(t *testing.T) {
 		n.WriteFile("/shop/"+name, text)
 	}
 	const set, diff = "nodectl group set shop -f shop/compose.yaml", "nodectl group diff shop -f shop/compose.yaml"
-	public := n.says(diff, "db n1 (has its data) 127.0.0.1:5000/app:1@", "migrate n1 (once)", "added")
+	public := n.says(diff, "db n1 (keeps data) 127.0.0.1:5000/app:1@", "migrate n1 (once)", "added")
 	n.says(set, "revision 1 is on 1 of 1 nodes")
 	n.runs("shop-db-1 shop-web-1")
 	n.says("box compose -p shop ps; box compose -p shop logs migrate", "shop-web-1", "because of")

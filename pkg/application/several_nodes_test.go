@@ -47,7 +47,7 @@ func TestAProjectOnSeveralNodes(t *testing.T) {
 	n1.WriteFile("/shop/index.html", "first\n")
 	const set = "nodectl group set shop -f shop"
 
-	n1.refuses("PORT=15432 "+set, "service web would run on n1 without db", `add 'ports: ["5432:5432"]' to db`)
+	n1.refuses("PORT=15432 "+set, "service web would run on n1 without db", "add 'x-corebox: {private-ports: [5432]}' to db")
 	n1.says(set, "revision 1 is on 2 of 2 nodes")
 	n1.runs("shop-web-1")
 	n2.runs("shop-db-1 shop-front-1 shop-web-1")

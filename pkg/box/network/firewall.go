@@ -25,6 +25,7 @@ type wall struct {
 	bridges []bridge
 	ports   []forward
 	nodes   []netip.Addr // that may connect to the private ones
+	detours map[detour]bool
 
 	hairpins []hairpin
 	openings []opening
@@ -191,6 +192,9 @@ func (r ruler) incoming(w *wall) {
 		at   *nftables.ChainHook
 	}{{"prerouting", nftables.ChainHookPrerouting}, {"output", nftables.ChainHookOutput}} {
 		c := r.chain(hook.name, nftables.ChainTypeNAT, hook.at, nftables.ChainPriorityNATDest)
+		if hook.at == nftables.ChainHookPrerouting {
+			r.detouring(c, w)
+		}
 		r.rule(c, toThisMachine(), []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: "ports"}})
 	}
 }

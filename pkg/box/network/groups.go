@@ -16,13 +16,14 @@ const (
 	balancedSuffix = ".balanced.corebox"
 )
 
-// GroupNames returns the alias for a group's container that has these labels, if `docker compose run` has left it out.
+// GroupNames returns the alias for a group's container that has these labels, if `docker compose run` has left it out,
+// and the names that stand for its detours.
 func GroupNames(labels map[string]string) []string {
 	group := labels["io.corebox.group"]
 	if group == "" || labels["com.docker.compose.oneoff"] != "True" {
-		return nil
+		return detourNames(labels)
 	}
-	return []string{group + groupSuffix}
+	return append(detourNames(labels), group+groupSuffix)
 }
 
 // groupService returns the name in the cluster's zone to try before anything else, or "". The caller holds mu.

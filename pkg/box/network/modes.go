@@ -2,6 +2,7 @@ package network
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -111,7 +112,7 @@ func (n *Networks) syncOpenings() error {
 			count++
 		}
 	}
-	if count != len(n.opened) {
+	if count != len(n.opened) || !maps.Equal(n.detours(), n.admitted.detours) {
 		return n.protect()
 	}
 	return nil

@@ -23,8 +23,9 @@ const nodesInterval = 500 * time.Millisecond
 
 // admission is whom the rules lead to private ports.
 type admission struct {
-	nodes []netip.Addr
-	timer *time.Timer // nil until there is such a port
+	nodes   []netip.Addr
+	detours map[detour]bool
+	timer   *time.Timer // nil until there is such a port
 }
 
 func (f forward) isPrivate() bool { return f.host.Addr() == privateport.Address() }
@@ -43,7 +44,8 @@ func (n *Networks) admit(w *wall) {
 	if n.admitted.timer != nil {
 		n.admitted.timer.Stop()
 	}
-	if slices.ContainsFunc(w.ports, forward.isPrivate) {
+	w.detours = n.detours()
+	if len(w.detours) > 0 || slices.ContainsFunc(w.ports, forward.isPrivate) {
 		w.nodes = clusterNodes()
 		n.admitted.timer = time.AfterFunc(nodesInterval, n.followNodes)
 	}

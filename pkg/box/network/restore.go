@@ -25,6 +25,7 @@ func (n *Networks) write(w *wall) error {
 		return err
 	}
 	n.written, n.admitted.nodes = seal, w.nodes
+	n.admitted.detours = w.detours
 	n.saveSeal()
 	return nil
 }

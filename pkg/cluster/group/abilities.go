@@ -13,7 +13,12 @@ func (c *Catalog) checkAbilities(pl placement.Request) error {
 		for _, n := range pl.NodesOf(i) {
 			can, isUp := c.live[n.Name]
 			isOld := isUp && can.Compose < project.Stopping
+			isEarlier := isUp && can.Compose < project.Concurrent
 			switch {
+			case isEarlier && s.Archive != nil:
+				return fmt.Errorf("service %s has more files than release 0.5.0 takes; update %s first", s.Name, n.Name)
+			case isEarlier && len(s.Detours()) > 0:
+				return fmt.Errorf("another group has the same private port, and under release 0.5.0 service %s would connect to that; update %s first", s.Name, n.Name)
 			case isOld && s.StartsFirst():
 				return fmt.Errorf("service %s has 'order: start-first', which release 0.4.0 ignores; update %s first", s.Name, n.Name)
 			case isOld && s.HasPrivatePorts():

@@ -96,7 +96,7 @@ func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Sn
 	}
 	all := []Snapshot{}
 	for _, s := range p.services(names) {
-		s.Files, s.Secrets, s.Images = nil, nil, s.Images[len(s.Images)-1:]
+		s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, s.Images[len(s.Images)-1:]
 		reply, err := t.callOnce(ctx, d.Group, t.readerOf(p.entry(s.Name)), transfer.Request{Verb: transfer.List, Services: []project.Service{s}})
 		if err != nil {
 			return nil, fmt.Errorf("cannot list the backups of service %s: %w", s.Name, err)
@@ -130,7 +130,7 @@ func (t Transfers) Restore(ctx context.Context, d Draft, names []string, snapsho
 	if err != nil {
 		return rollout.Revision{}, err
 	}
-	replaced := slices.DeleteFunc(slices.Clone(sharers), func(name string) bool { return len(p.uncovered(name, names)) > 0 })
+	replaced := slices.DeleteFunc(slices.Clone(sharers), func(name string) bool { return !p.hasData(name) || len(p.uncovered(name, names)) > 0 })
 	p.draft.Note = fmt.Sprintf("restore %s from %s", strings.Join(names, ", "), cmp.Or(snapshot, "the latest backup"))
 	p, err = t.assign(ctx, p, sharers, replaced, to)
 	if err != nil {

@@ -97,7 +97,7 @@ func modeOf(s project.Service) string {
 	case s.Once:
 		return "once"
 	case len(s.Data) > 0 && !s.PerNode:
-		return "has its data"
+		return "keeps data"
 	}
 	return ""
 }
@@ -135,7 +135,7 @@ func differences(old, now project.Service) []string {
 			changes = append(changes, kind+"."+name)
 		}
 	}
-	for _, file := range changedKeys(contents(old.Files), contents(now.Files)) {
+	for _, file := range changedKeys(contents(old.Sums()), contents(now.Sums())) {
 		changes = append(changes, "file "+strings.TrimPrefix(file, "project/"))
 	}
 	if !maps.Equal(old.Variables, now.Variables) || !maps.Equal(old.Secrets, now.Secrets) {

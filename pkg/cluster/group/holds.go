@@ -28,12 +28,22 @@ import (
 // longHold is how long services may be held before that is a problem of the node.
 const longHold = time.Minute
 
-// GetImages is the node's preparation for services that no revision has given it yet.
+// GetImages is the node's preparation for services that no revision has given it yet. It replaces each
+// that has an archive with one that has its files.
 func GetImages(ctx context.Context, root local.Root, group string, services []project.Service) (err error) {
 	p := preparation{Local: project.Local{Root: string(root), Group: group}}
 	p.depots, err = blobstore.ReplicasOf(root, local.NodeFile)
 	if err != nil {
 		return err
+	}
+	for i, s := range services {
+		if s.Archive == nil {
+			continue
+		}
+		services[i], _, err = p.getArchive(ctx, s)
+		if err != nil {
+			return fmt.Errorf("cannot get the files of service %s: %w", s.Name, err)
+		}
 	}
 	return p.prepareEngine(ctx, services, true)
 }

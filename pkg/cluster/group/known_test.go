@@ -21,7 +21,7 @@ func TestTheHomeOfDataOutlastsItsService(t *testing.T) {
 	require.NoError(t, f.setProject(db))
 	require.NoError(t, f.setProject(project.Service{Name: "web"}))
 	f.put(layout.Nodes+"n1", `{"name":"n1","machineID":"reinstalled"}`)
-	require.ErrorContains(t, f.setProject(db), "has its data on an earlier n1")
+	require.ErrorContains(t, f.setProject(db), "has its data on a former node that was also named n1")
 }
 
 // coordinator returns one that has read the store, and follows nothing.

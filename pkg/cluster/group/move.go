@@ -32,8 +32,8 @@ func (t Transfers) Move(ctx context.Context, group string, names []string, to st
 	if err != nil {
 		return rollout.Revision{}, err
 	}
-	if status := t.state().Status(group); status.Phase == rollout.Paused || !status.Settled() || !status.Target.Is(t.groups[group].Latest()) {
-		return rollout.Revision{}, fmt.Errorf("group %s is in a rollout; see 'nodectl group status %[1]s'", group)
+	if status := t.state().Status(group); !status.Settled() || !status.Target.Is(t.groups[group].Latest()) {
+		return rollout.Revision{}, fmt.Errorf("group %s is in a rollout; wait for its end with 'nodectl group status %[1]s --wait'", group)
 	}
 	names, err = p.withSharers(names)
 	if err != nil {
@@ -100,7 +100,7 @@ func (t Transfers) ownerOf(p plan, names []string, to string) (from project.Home
 		home := p.entry(name).Home
 		switch nodes := t.nodesFor(p.draft.Selector, p.entry(name).Placement); {
 		case !p.hasData(name) && len(nodes) > 1:
-			return from, fmt.Errorf("service %s runs on several nodes, and cannot be moved", name)
+			return from, fmt.Errorf("service %s runs on several nodes, and cannot be moved; give it the constraints of the service whose data it mounts, or 'x-corebox: {volumes: per-node}' to leave it behind", name)
 		case !p.hasData(name), home == t.homeAt(to):
 		case from != project.Home{} && from != home:
 			return from, fmt.Errorf("the services have data on %s and on %s; move them one after the other", from.Node, home.Node)

@@ -42,6 +42,8 @@ type Catalog struct {
 	EmptyVolumes []string
 	// ReplaceFiles and KeepFiles decide for the services that have written to a mount whose files differ in the project.
 	ReplaceFiles, KeepFiles []string
+	// Warn, if set, is told what an operator may not expect of a Compose project.
+	Warn func(text string)
 
 	*cache
 	allowed  []string // the groups of a deployer; nil for an operator

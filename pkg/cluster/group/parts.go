@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -35,6 +36,8 @@ type parts struct {
 	fresh map[string][]byte            // packed, by ID
 	spool *os.File                     // has no name, and so ends with the process
 	blobs map[string]*io.SectionReader // in spool, by digest
+
+	warned []string
 }
 
 func (c *Catalog) parts(group string) *parts {
@@ -88,6 +91,25 @@ func (p *parts) add(what string, plain []byte) (id string, err error) {
 	return id, nil
 }
 
+func (p *parts) addService(s project.Service) (id string, err error) {
+	plain, _ := json.Marshal(s) // it was JSON before
+	return p.add("service "+s.Name+" with the names of its files", plain)
+}
+
+// fitsInStore reports whether a service can have its files in its part, where every release finds them.
+func fitsInStore(s project.Service) bool {
+	const maxBytes = 4 << 20
+	size := 0
+	for _, f := range s.Files {
+		size += len(f.Data)
+	}
+	if size > maxBytes {
+		return false
+	}
+	plain, _ := json.Marshal(s) // it was JSON before
+	return len(project.Pack(plain)) <= project.MaxPart
+}
+
 // seal takes the values out of a project.
 func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
 	m.Compose, p.blobs = project.Format, map[string]*io.SectionReader{}
@@ -97,8 +119,13 @@ func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
 	}
 	for i, s := range loaded.Services {
 		e := project.Entry{Placement: loaded.Placements[i], Private: len(s.Hidden) > 0}
-		plain, _ := json.Marshal(s) // it was JSON before
-		e.Part, err = p.add("service "+s.Name+" with its files", plain)
+		if !fitsInStore(s) {
+			var blob []byte
+			s, blob = s.Archived(p.hash([]byte("archive")))
+			e.Blobs = append(e.Blobs, s.Archive.Digest)
+			p.blobs[s.Archive.Digest] = io.NewSectionReader(bytes.NewReader(blob), 0, s.Archive.Size)
+		}
+		e.Part, err = p.addService(s)
 		if err != nil {
 			return m, err
 		}
@@ -236,7 +263,7 @@ func (c *Catalog) uploadImages(ctx context.Context, p *parts) error {
 		}
 	}
 	if 2*len(failures) >= len(all.Addresses) {
-		return fmt.Errorf("cannot send the built images to a majority of the replicas, on port %d: %s", layout.JoinPort, strings.Join(failures, "; "))
+		return fmt.Errorf("cannot send the built images and large files to a majority of the replicas, on port %d: %s", layout.JoinPort, strings.Join(failures, "; "))
 	}
 	return nil
 }

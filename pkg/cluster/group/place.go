@@ -35,12 +35,13 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := p.loadSalt(ctx); err != nil {
 		return d, err
 	}
-	pl := placement.Request{Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: c.EmptyVolumes, Online: slices.Collect(maps.Keys(c.live))}
+	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: c.EmptyVolumes, Online: slices.Collect(maps.Keys(c.live))}
 	pl.Services, err = p.services(ctx, m)
 	if err != nil {
 		return d, err
 	}
 	pl.Running = c.servicesInUse(ctx, d.Group)
+	pl.Ran, pl.Unchanged = c.compareWithEffect(ctx, d.Group, m)
 	pl.Homes, pl.Before, err = c.pastHomes(ctx, d.Group)
 	if err != nil {
 		return d, err
@@ -51,6 +52,10 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := pl.Place(); err != nil {
 		return d, err
 	}
+	if err := c.addDetours(ctx, d.Group, pl); err != nil {
+		return d, err
+	}
+	c.warn(d.Group, pl.Warnings())
 	if err := c.checkSecrets(ctx, pl); err != nil {
 		return d, err
 	}
@@ -76,6 +81,28 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	return d, c.checkStops(ctx, d)
+}
+
+// compareWithEffect returns the nodes of each service in the revision in effect, and whether a manifest has the same services.
+func (c *Catalog) compareWithEffect(ctx context.Context, name string, m project.Manifest) (nodes map[string][]string, same bool) {
+	r := c.InEffect(name)
+	nodes = map[string][]string{}
+	for _, s := range r.Services {
+		nodes[s.Name] = c.nodesFor(r.Selector, s)
+	}
+	last, _ := c.manifest(ctx, name, r) // a new revision may repair that
+	return nodes, slices.EqualFunc(last.Services, m.Services, func(a, b project.Entry) bool { return a.Part == b.Part })
+}
+
+// warn passes each text on once, although a command places its draft several times.
+func (c *Catalog) warn(group string, texts []string) {
+	p := c.parts(group)
+	for _, text := range texts {
+		if c.Warn != nil && !slices.Contains(p.warned, text) {
+			p.warned = append(p.warned, text)
+			c.Warn(group + ": " + text)
+		}
+	}
 }
 
 // servicesInUse leaves out what cannot be read, so that a new revision can repair that.

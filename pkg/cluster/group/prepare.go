@@ -153,10 +153,35 @@ func (p *preparation) download(ctx context.Context, id string) (project.Service,
 	if err := os.MkdirAll(p.PartPath(""), 0o700); err != nil {
 		return s, err
 	}
+	if s.Archive != nil {
+		var contents []byte
+		s, contents, err = p.getArchive(ctx, s)
+		if err != nil {
+			return s, err
+		}
+		if err := atomicfile.Write(p.ContentsPath(id), contents, 0o600); err != nil {
+			return s, err
+		}
+	}
 	if err := atomicfile.Write(p.PartPath(id), packed, 0o600); err != nil {
 		return s, err
 	}
 	return s, atomicfile.SyncAll(p.PartPath(""))
+}
+
+// getArchive returns a service with its files, and their contents in one piece.
+func (p *preparation) getArchive(ctx context.Context, s project.Service) (project.Service, []byte, error) {
+	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Blobs+"/"+s.Archive.Digest)
+	if err != nil {
+		return s, nil, err
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	contents, err := project.Extract(body)
+	if err != nil {
+		return s, nil, err
+	}
+	s, err = s.WithContents(contents)
+	return s, contents, err
 }
 
 // assign returns what the node runs after the turn.

@@ -71,7 +71,7 @@ func (p *preparation) restoreImages(ctx context.Context) error {
 	defer func() { _ = boxd.Close() }() // idle connections
 	var failure error
 	for _, assigned := range a.Services {
-		s, err := p.Service(assigned.Part)
+		s, err := p.Part(assigned.Part)
 		if err != nil || s.Once { // the repair reports the first, and does not run the second
 			continue
 		}

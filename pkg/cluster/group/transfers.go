@@ -98,12 +98,21 @@ func (p plan) withSharers(named []string) (names []string, err error) {
 			return nil, fmt.Errorf("service %s has data of its own on each node, which cannot be moved", names[i])
 		}
 		for _, other := range p.parts {
-			if slices.ContainsFunc(other.Data, func(data string) bool { return slices.Contains(p.parts[at].Data, data) }) {
+			if staysWith(other, p.parts[at]) {
 				add(other.Name)
 			}
 		}
 	}
 	return names, nil
+}
+
+// staysWith reports whether one of two services mounts the other's data. One with per-node volumes has agreed to
+// see only what its node has, unless it writes to the very same place.
+func staysWith(other, s project.Service) bool {
+	if other.PerNode {
+		return slices.ContainsFunc(other.Data, func(data string) bool { return slices.Contains(s.Data, data) })
+	}
+	return other.SharedWith(s) != "" || s.SharedWith(other) != ""
 }
 
 func (c *Catalog) homeAt(node string) project.Home {

@@ -95,11 +95,11 @@ func (r *reader) whyBeside(client types.ServiceConfig, text string, server types
 		return ""
 	}
 	if len(ports) == 0 {
-		return fmt.Sprintf("it can reach %s only through a port that is published under its own number; add 'ports: [\"PORT:PORT\"]' to %[1]s, or 'x-corebox: {private-ports: [PORT]}' for the nodes alone, or %s. If it only waits for %[1]s, set 'required: false' in depends_on", server.Name, colocate)
+		return fmt.Sprintf("it can reach %s only through a port that is published under its own number; add 'x-corebox: {private-ports: [PORT]}' to %[1]s, which opens it to the nodes alone, or %s. If it only waits for %[1]s, set 'required: false' in depends_on", server.Name, colocate)
 	}
 	for _, port := range ports {
 		if !slices.ContainsFunc(server.Ports, func(p types.ServicePortConfig) bool { return keepsNumber(p) && p.Target == port }) {
-			return fmt.Sprintf("it can reach %s:%d only if that port is published under its own number; add 'ports: [\"%[2]d:%[2]d\"]' to %[1]s, or 'x-corebox: {private-ports: [%[2]d]}' for the nodes alone, or %[3]s", server.Name, port, colocate)
+			return fmt.Sprintf("it can reach %s:%d only if that port is published under its own number; add 'x-corebox: {private-ports: [%[2]d]}' to %[1]s, which opens it to the nodes alone, or %[3]s", server.Name, port, colocate)
 		}
 	}
 	return ""
@@ -155,7 +155,8 @@ func (r *reader) textOf(c types.ServiceConfig, files []project.File) string {
 
 // mentions looks for a name as a host: with a port, in a URL, or as the value of a variable for one.
 func mentions(text, name string) (ports []uint32, found bool) {
-	if !strings.Contains(text, name) {
+	text = linesWith(text, name) // the expressions would take seconds for a large project
+	if text == "" {
 		return nil, false
 	}
 	const lowestPort = 53 // "postgres:17" is an image
@@ -169,4 +170,14 @@ func mentions(text, name string) (ports []uint32, found bool) {
 	inURL := `://(?:[^\s/@]*@)?` + host + `(?:$|[\s/;"'])`
 	asVariable := `^\w*(?i:host|hostname|server|addr|address)=` + host + `$`
 	return ports, len(ports) > 0 || regexp.MustCompile(`(?m)`+inURL+`|`+asVariable).MatchString(text)
+}
+
+func linesWith(text, word string) string {
+	var found strings.Builder
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, word) {
+			found.WriteString(line)
+		}
+	}
+	return found.String()
 }

@@ -134,16 +134,20 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		"deploy: {placement: {constraints: [node.labels.a]}}":        "KEY == VALUE",
 		"deploy: {placement: {constraints: ['node.labels.a==b,c']}}": "KEY == VALUE",
 		"labels: {io.corebox.group: other}":                          "reserved",
-		"volumes: ['./large:/large']":                                "4 MiB",
+		"volumes: ['./large:/large']":                                "64 MiB",
 		"configs: [theirs]":                                          "is external",
 		"secrets: [lost]":                                            "cannot read the secret lost",
 		"port: 80":                                                   "services.web.port is no key",
 		"x-corbox: {standby: true}":                                  "write x-corebox",
 		"x-CoreBox: {standby: true}":                                 "write x-corebox",
 	} {
+		large := ""
+		if strings.Contains(service, "large") {
+			large = strings.Repeat("x", project.MaxFileBytes+1)
+		}
 		_, _, err := read(t, map[string]string{
 			"compose.yaml": "services: {web: {image: a, " + service + "}}\nconfigs: {theirs: {external: true}}\nsecrets: {lost: {file: lost}}",
-			"large":        strings.Repeat("x", project.MaxFileBytes+1),
+			"large":        large,
 		})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", service, err, want)

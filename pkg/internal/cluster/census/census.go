@@ -42,7 +42,7 @@ func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
 		for _, assigned := range a.Services {
 			s, known := c.parts[assigned.Part]
 			if !known {
-				s, err = l.Service(assigned.Part)
+				s, err = l.Part(assigned.Part)
 			}
 			if !known && err != nil {
 				failures[l.Group] = fmt.Errorf("cannot read service %s: %w", assigned.Name, err)

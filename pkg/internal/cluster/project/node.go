@@ -99,6 +99,19 @@ func (l Local) Assignment() (Assignment, error) {
 
 // Service reads a part that the node has.
 func (l Local) Service(id string) (Service, error) {
+	s, err := l.Part(id)
+	if err != nil || s.Archive == nil {
+		return s, err
+	}
+	contents, err := os.ReadFile(l.ContentsPath(id))
+	if err != nil {
+		return Service{}, err
+	}
+	return s.WithContents(contents)
+}
+
+// Part is Service for a caller that does not need the contents of the files.
+func (l Local) Part(id string) (Service, error) {
 	packed, err := os.ReadFile(l.PartPath(id))
 	if err != nil {
 		return Service{}, err
@@ -113,7 +126,10 @@ func (l Local) Hidden() []string {
 	var hidden []string
 	names := l.Group
 	for _, entry := range entries {
-		s, _ := l.Service(entry.Name()) // it may just have been deleted
+		if strings.HasSuffix(entry.Name(), contentsSuffix) {
+			continue
+		}
+		s, _ := l.Part(entry.Name()) // it may just have been deleted
 		hidden = append(hidden, s.Hidden...)
 		names += " " + s.Name
 	}
@@ -134,7 +150,7 @@ func (l Local) Prune() error {
 	}
 	entries, _ := os.ReadDir(l.PartPath("")) // there may be none
 	for _, entry := range entries {
-		if !used[entry.Name()] {
+		if !used[strings.TrimSuffix(entry.Name(), contentsSuffix)] {
 			err = errors.Join(err, os.Remove(l.PartPath(entry.Name())))
 		}
 	}

@@ -3,7 +3,6 @@ package project
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"io"
 	"slices"
@@ -44,10 +43,7 @@ func (s Service) Outlined() Service {
 	}
 	outline.Data = s.Data
 	outline.Definition[summaryKey], _ = json.Marshal(s.Summary()) // no field can fail
-	for _, f := range s.Files {
-		sum := sha256.Sum256(f.Data)
-		outline.Files = append(outline.Files, File{Path: f.Path, Mode: f.Mode, Data: sum[:]})
-	}
+	outline.Files = s.Sums()
 	return outline
 }
 

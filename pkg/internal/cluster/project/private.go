@@ -1,6 +1,9 @@
 package project
 
 import (
+	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,4 +13,61 @@ import (
 // HasPrivatePorts reports whether a service has ports that only the cluster's nodes can connect to.
 func (s Service) HasPrivatePorts() bool {
 	return slices.ContainsFunc(s.Claims, func(claim string) bool { return strings.HasSuffix(claim, " on "+privateport.Address().String()) })
+}
+
+// PrivateClaim returns the entry of Claims for a private port that has this number on the node.
+func PrivateClaim(number uint16, protocol string) string {
+	return fmt.Sprintf("port %d/%s on %s", number, protocol, privateport.Address())
+}
+
+// A Port is an entry of a Definition's ports.
+type Port struct {
+	HostIP              string `json:"host_ip"`
+	Target              uint16
+	Published, Protocol string
+}
+
+// IsPrivate reports whether only the cluster's nodes can connect to it.
+func (p Port) IsPrivate() bool { return p.HostIP == privateport.Address().String() }
+
+// Ports returns those that the service publishes.
+func (s Service) Ports() (ports []Port) {
+	_ = json.Unmarshal(s.Definition["ports"], &ports) // it may have none
+	return ports
+}
+
+func (s Service) labels() map[string]string {
+	labels := map[string]string{}
+	_ = json.Unmarshal(s.Definition["labels"], &labels) // it may have none
+	return labels
+}
+
+// Detours returns the private ports of the service's group that have other numbers on the nodes.
+func (s Service) Detours() []privateport.Detour {
+	return privateport.ParseDetours(s.labels()[privateport.DetoursLabel])
+}
+
+// WithDetour returns a service that takes a detour and, if the private port is its own, has it at the detour's end.
+func (s Service) WithDetour(d privateport.Detour) Service {
+	s.Definition, s.Claims = maps.Clone(s.Definition), slices.Clone(s.Claims)
+	labels := s.labels()
+	detours := append(strings.Fields(labels[privateport.DetoursLabel]), d.String())
+	slices.Sort(detours)
+	labels[privateport.DetoursLabel] = strings.Join(detours, " ")
+	s.Definition["labels"], _ = json.Marshal(labels) // strings always encode
+
+	at := slices.Index(s.Claims, PrivateClaim(d.From, d.Protocol))
+	if at < 0 {
+		return s
+	}
+	s.Claims[at] = PrivateClaim(d.To, d.Protocol)
+	var entries []map[string]json.RawMessage
+	_ = json.Unmarshal(s.Definition["ports"], &entries) // the claim comes from there
+	for i, p := range s.Ports() {
+		if p.IsPrivate() && p.Target == d.From && p.Protocol == d.Protocol {
+			entries[i]["published"] = fmt.Appendf(nil, `"%d"`, d.To)
+		}
+	}
+	s.Definition["ports"], _ = json.Marshal(entries) // it was JSON before
+	return s
 }

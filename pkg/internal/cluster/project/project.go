@@ -27,10 +27,10 @@ import (
 // The limits of a project.
 const (
 	MaxServices  = 64 // a Share has a bit for each
-	MaxFiles     = 2000
-	MaxFileBytes = 4 << 20 // of the files of one service
-	MaxPart      = 1 << 20 // compressed, which is what the store takes in one request
-	maxUnpacked  = 8 * MaxFileBytes
+	MaxFiles     = 10000
+	MaxFileBytes = 64 << 20 // of the files of one service
+	MaxPart      = 1 << 20  // compressed, which is what the store takes in one request
+	maxUnpacked  = 32 << 20
 )
 
 // Format is the version of a Manifest and its parts.
@@ -53,7 +53,7 @@ type Entry struct {
 	Part     string   `json:"part"`
 	Private  bool     `json:"private,omitempty"`  // only labels that an operator granted earn the part
 	Balanced bool     `json:"balanced,omitempty"` // its name resolves to all nodes, also where it runs
-	Blobs    []string `json:"blobs,omitempty"`    // the digests of the files of its built images
+	Blobs    []string `json:"blobs,omitempty"`    // the digests of its Archive and of the files of its built images
 }
 
 // IsManifest tells a Manifest from the other kinds of config.
@@ -96,6 +96,7 @@ type Service struct {
 	Resources  map[string]map[string]json.RawMessage `json:"resources,omitempty"`
 	Variables  map[string]string                     `json:"variables,omitempty"` // that its secrets are read from
 	Files      []File                                `json:"files,omitempty"`
+	Archive    *Archive                              `json:"archive,omitempty"`
 	Images     []Image                               `json:"images,omitempty"`
 	// Hidden are the values that came from the environment, .env and env_file.
 	Hidden []string `json:"hidden,omitempty"`
@@ -125,6 +126,15 @@ func (s Service) Repository() string {
 	dir, last := path.Split(s.Images[0].Name)
 	name, _, _ := strings.Cut(strings.Replace(last, "@", ":", 1), ":")
 	return dir + name
+}
+
+// ImageDigest tells the contents of the services' images apart, whatever their tags.
+func (s Service) ImageDigest() string {
+	if len(s.Images) == 0 {
+		return ""
+	}
+	pinned := s.Images[0].Pinned
+	return pinned[strings.LastIndex(pinned, ":")+1:]
 }
 
 // collide reports whether two Claims are for the same thing. A port without an address is on all.

@@ -16,6 +16,7 @@ import (
 
 // A Request is a project and the nodes of a cluster.
 type Request struct {
+	Group    string
 	Selector rollout.Selector
 	Entries  []project.Entry
 	Services []project.Service // in the order of Entries
@@ -24,6 +25,9 @@ type Request struct {
 	Homes    map[string]project.Home
 	Hash     func([]byte) string // for the keys of Homes
 	MayMove  []string            // the services that may start without their data
+
+	Ran       map[string][]string // the nodes of each service in the revision in effect
+	Unchanged bool                // that revision has the same services
 
 	Nodes  []registry.Node // sorted, with their facts
 	Online []string
@@ -75,7 +79,16 @@ func (p Request) Place() error {
 	for i := range p.Entries {
 		p.Entries[i].Home = project.Home{}
 	}
-	for _, step := range []func(int) error{p.checkMatch, p.checkLock, p.placeData, p.checkLeftBehind, p.placeOnce, p.checkNodes, p.checkClaims} {
+	if err := p.forEach(p.checkMatch, p.checkLock, p.checkSharers, p.placeData); err != nil {
+		return err
+	}
+	p.tieCompanions()
+	return p.forEach(p.checkLeftBehind, p.placeOnce, p.checkSplits, p.checkNodes, p.checkClaims)
+}
+
+// forEach takes one step for all services, and then the next.
+func (p Request) forEach(steps ...func(i int) error) error {
+	for _, step := range steps {
 		for i := range p.Entries {
 			if err := step(i); err != nil {
 				return fmt.Errorf("service %s %w", p.Entries[i].Name, err)
@@ -129,10 +142,11 @@ func (p Request) placeData(i int) error {
 		case at >= 0:
 			nodes = nodes[at : at+1]
 		case !slices.Contains(p.MayMove, s.Name):
-			return fmt.Errorf("has its data on %s, and would start on %s without it; let it match %[1]s again or, to start with the volumes that the other node has or with empty ones, give --empty-volumes %[3]s",
-				describeHome(home, nodes), strings.Join(namesOf(nodes), ", "), s.Name)
+			return fmt.Errorf("has its data on %s, and would start on %s without it; %s; --empty-volumes %s starts it with the volumes that the other node has, or with empty ones",
+				describeHome(home, nodes), strings.Join(namesOf(nodes), ", "), p.waysToKeep(s.Name, home, nodes[0]), s.Name)
 		}
 	}
+	nodes = p.besideEarlierData(i, nodes)
 	if len(nodes) > 1 {
 		return fmt.Errorf("keeps data in %s, and would run on %s; choose one node with --selector or deploy.placement.constraints, mount it read-only (:ro) if it is a directory of files, or add 'x-corebox: {volumes: per-node}' to give each node data of its own",
 			project.Redact(s.Data[0], s.Hidden), strings.Join(namesOf(nodes), ", "))
@@ -150,7 +164,7 @@ func (p Request) checkLeftBehind(i int) error {
 	for _, old := range p.Before {
 		hadData := len(old.Data) > 0 && old.Home != project.Home{}
 		if hadData && p.succeeds(s, old) && p.leavesUnnoticed(i, old) && !slices.Contains(p.MayMove, s.Name) {
-			return fmt.Errorf("would start on %s without the data that %s has on %s; to agree to that, give --empty-volumes %s",
+			return fmt.Errorf("would start on %s without the data that %s has on %s; keep its node and its mounts, and change its name in a revision of its own, or give the data up with --empty-volumes %s",
 				strings.Join(namesOf(nodes), ", "), old.Name, describeHome(old.Home, nodes), s.Name)
 		}
 	}
@@ -187,9 +201,17 @@ func (p Request) succeeds(s project.Service, old Earlier) bool {
 	return isNew && p.index(old.Name) < 0 && s.Repository() == old.Repository()
 }
 
+// waysToKeep says how a service that is to run on another node keeps its data.
+func (p Request) waysToKeep(service string, home project.Home, to registry.Node) string {
+	if !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return homeOf(n) == home }) {
+		return fmt.Sprintf("that node is gone, so restore a backup with 'nodectl group restore %s %s --to %s'", p.Group, service, to.Name)
+	}
+	return fmt.Sprintf("bring the data along first with 'nodectl group move %s %s --to %s', or let the service match %s again", p.Group, service, to.Name, home.Node)
+}
+
 func describeHome(home project.Home, nodes []registry.Node) string {
 	if slices.Contains(namesOf(nodes), home.Node) {
-		return "an earlier " + home.Node
+		return "a former node that was also named " + home.Node
 	}
 	return home.Node
 }

@@ -46,7 +46,7 @@ func TestDataStaysOnItsNode(t *testing.T) {
 		{nodes: "n1/a/ n2/b/db=yes", home: "n2"},
 		{nodes: "n1/a/db=yes n2/b/db=yes", home: "n2"},
 		{nodes: "n1/a/db=yes n2/b/", refusal: "has its data on n2, and would start on n1"},
-		{nodes: "n1/a/ n2/reinstalled/db=yes", refusal: "on an earlier n2"},
+		{nodes: "n1/a/ n2/reinstalled/db=yes", refusal: "also named n2"},
 		{nodes: "n1/a/db=yes n2/b/", mayMove: "bd", refusal: `no service "bd"`},
 		{nodes: "n1/a/db=yes n2/b/", mayMove: "db", home: "n1"},
 		{nodes: "n1/a/ n2/b/db=yes", refusal: "has its data on n1"},

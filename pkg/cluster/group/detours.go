@@ -1,0 +1,46 @@
+package group
+
+import (
+	"context"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/placement"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// addDetours gives a private port another number on the nodes if another group has its own there.
+func (c *Catalog) addDetours(ctx context.Context, group string, pl placement.Request) (err error) {
+	if !slices.ContainsFunc(pl.Services, project.Service.HasPrivatePorts) {
+		return nil
+	}
+	for _, d := range pl.Detours(c.claimsOfOthers(ctx, group)) {
+		for i, s := range pl.Services {
+			pl.Services[i] = s.WithDetour(d)
+			pl.Entries[i].Part, err = c.parts(group).addService(pl.Services[i])
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// claimsOfOthers returns them by node. It leaves out the groups that the caller cannot read; the node then reports the port as taken.
+func (c *Catalog) claimsOfOthers(ctx context.Context, group string) map[string][]string {
+	claims := map[string][]string{}
+	for name := range c.groups {
+		for _, r := range c.inUse(name) {
+			if name == group || len(r.Services) == 0 {
+				continue
+			}
+			m, _ := c.manifest(ctx, name, r)
+			services, _ := c.parts(name).services(ctx, m)
+			for i, s := range services {
+				for _, node := range c.nodesFor(r.Selector, m.Services[i].Placement) {
+					claims[node] = append(claims[node], s.Claims...)
+				}
+			}
+		}
+	}
+	return claims
+}

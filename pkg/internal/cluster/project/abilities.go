@@ -1,0 +1,10 @@
+package project
+
+// The abilities in a node's status that follow Stopping. Each includes those before it.
+const (
+	// Concurrent nodes take turns of several projects at once. They also know an Archive, and private ports
+	// that have another number on the node.
+	Concurrent = 3
+	// Guarding nodes never put an older image on data in a revert, and let a migration end before one.
+	Guarding = 4
+)

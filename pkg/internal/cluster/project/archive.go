@@ -1,0 +1,81 @@
+package project
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+)
+
+// An Archive has the contents of files that are too large for the store. It travels as a built image does. While
+// a Service has one, each of its Files has a SHA-256 in the place of its content. Releases up to 0.5.0 refuse such a service.
+type Archive struct {
+	Blob        // the contents one after the other, compressed with gzip
+	Sizes []int `json:"sizes"` // in the order of the Files
+}
+
+// Sums returns the service's files, each with the SHA-256 of its content in the place of that.
+func (s Service) Sums() (files []File) {
+	if s.Archive != nil {
+		return s.Files
+	}
+	for _, f := range s.Files {
+		sum := sha256.Sum256(f.Data)
+		files = append(files, File{Path: f.Path, Mode: f.Mode, Data: sum[:]})
+	}
+	return files
+}
+
+// Archived moves the contents of the files to a blob. Its digest is public, so the salt keeps readers from testing guesses.
+func (s Service) Archived(salt string) (Service, []byte) {
+	var blob bytes.Buffer
+	var archive Archive
+	w := gzip.NewWriter(&blob)
+	w.Comment = salt
+	for _, f := range s.Files {
+		_, _ = w.Write(f.Data) // a Buffer does not fail
+		archive.Sizes = append(archive.Sizes, len(f.Data))
+	}
+	_ = w.Close()
+	archive.Blob = Blob{Digest: fmt.Sprintf("%x", sha256.Sum256(blob.Bytes())), Size: int64(blob.Len())}
+	s.Files = s.Sums()
+	s.Archive = &archive
+	return s, blob.Bytes()
+}
+
+// Extract returns the contents that the blob of an Archive has.
+func Extract(blob io.Reader) ([]byte, error) {
+	r, err := gzip.NewReader(blob)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(r, MaxFileBytes))
+}
+
+// WithContents undoes Archived, and verifies each file.
+func (s Service) WithContents(contents []byte) (Service, error) {
+	errDamaged := errors.New("the archive of the service's files is damaged")
+	if len(s.Archive.Sizes) != len(s.Files) {
+		return Service{}, errDamaged
+	}
+	s.Files = slices.Clone(s.Files)
+	for i, size := range s.Archive.Sizes {
+		if size < 0 || size > len(contents) {
+			return Service{}, errDamaged
+		}
+		if sum := sha256.Sum256(contents[:size]); !bytes.Equal(sum[:], s.Files[i].Data) {
+			return Service{}, errDamaged
+		}
+		s.Files[i].Data, contents = contents[:size:size], contents[size:]
+	}
+	s.Archive = nil
+	return s, nil
+}
+
+const contentsSuffix = ".files"
+
+// ContentsPath returns the file that has the extracted Archive of a part.
+func (l Local) ContentsPath(id string) string { return l.PartPath(id) + contentsSuffix }

@@ -1,0 +1,80 @@
+package project
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// SharedWith returns the first of a writer's Data that the service mounts too, wholly or in part, or "".
+func (s Service) SharedWith(writer Service) string {
+	mounted := s.mountedPaths()
+	for _, data := range writer.Data {
+		written := cmp.Or(writer.boundVolumes()[data], path.Clean(data))
+		overlaps := func(other string) bool { return contains(written, other) || contains(other, written) }
+		isPath := !strings.HasPrefix(written, volumePrefix)
+		if slices.Contains(s.Data, data) || isPath && slices.ContainsFunc(mounted, overlaps) {
+			return data
+		}
+	}
+	return ""
+}
+
+// volumePrefix begins those of a service's Data that are no paths.
+const volumePrefix = "the volume "
+
+// contains takes two clean paths, each absolute, relative to the project, or below ~.
+func contains(dir, name string) bool {
+	if dir == "." {
+		top, _, _ := strings.Cut(name, "/")
+		return !slices.Contains([]string{"", "..", "~"}, top)
+	}
+	return strings.HasPrefix(name+"/", dir+"/")
+}
+
+// mountedPaths returns the sources of the service's bind mounts, as a Compose file would have them.
+func (s Service) mountedPaths() []string {
+	var mounts []struct{ Type, Source string }
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
+	paths := slices.Collect(maps.Values(s.boundVolumes()))
+	for _, m := range mounts {
+		if m.Type == "bind" && !IsSystemPath(path.Clean(m.Source)) {
+			paths = append(paths, asWritten(m.Source))
+		}
+	}
+	return paths
+}
+
+// asWritten undoes the reader's translation of a relative source.
+func asWritten(source string) string {
+	shipped, isShipped := strings.CutPrefix(source, "./"+FilesDir+"/")
+	if !isShipped {
+		return path.Clean(source)
+	}
+	top, rest, _ := strings.Cut(shipped, "/")
+	if top == "home" {
+		return path.Join("~", rest)
+	}
+	levels, _ := strconv.ParseUint(strings.TrimPrefix(top, "parent"), 10, 8) // 0 for the project's directory
+	return path.Clean(strings.Repeat("../", int(levels)) + rest)
+}
+
+// boundVolumes returns the directories of the node that volumes stand for, by the volumes' names in Data.
+func (s Service) boundVolumes() map[string]string {
+	dirs := map[string]string{}
+	for _, text := range s.Resources["volumes"] {
+		var volume struct {
+			Name    string
+			Options struct{ O, Device string } `json:"driver_opts"`
+		}
+		_ = json.Unmarshal(text, &volume) // the reader has written it
+		if strings.Contains(volume.Options.O, "bind") {
+			dirs[volumePrefix+volume.Name] = path.Clean(volume.Options.Device)
+		}
+	}
+	return dirs
+}
