@@ -26,6 +26,10 @@ func (g groupVerbs) trial(ctx *ucli.Context) (err error) {
 		}
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the config may restart noded
+	if name := ctx.Args().First(); name != "" {    // the timer of a Compose project's trial
+		_, err := node.Project(name).RevertGroups("reverted on the node by its timer")
+		return err
+	}
 	return group.Serve(ctx.Context, node, g.In, g.Out)
 }
 

@@ -16,7 +16,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
@@ -55,12 +57,35 @@ func (d *daemon) checkSettings(ctx context.Context) []noded.Result {
 
 func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {
 	for _, v := range d.registrar.CheckNow(ctx) {
+		labels := d.labelsOf(v.Container.ID)
+		group := labels[project.GroupLabel]
 		results = append(results, noded.Result{
 			Kind: noded.Service, ID: v.ID, Version: fingerprint(fmt.Sprintf("%+v", v.Definition)), Problem: v.Problem,
 			Name: v.Name, Unit: v.Unit, Container: v.Container.ID != "", Process: v.Process.PID != 0, Lock: d.lockOfService(v.Definition),
+			Group: group, Presumed: group != "" && v.Check.Kind == service.CheckTCP && !hasSetting(labels, "check"),
 		})
 	}
 	return results
+}
+
+// labelsOf returns nil unless a container with that ID runs.
+func (d *daemon) labelsOf(id string) map[string]string {
+	for _, c := range d.engine.List() {
+		if c.ID == id {
+			return c.Labels
+		}
+	}
+	return nil
+}
+
+// hasSetting reports whether a container's labels set a key, for the container or for one of its ports.
+func hasSetting(labels map[string]string, key string) bool {
+	for label := range labels {
+		if strings.HasPrefix(label, service.LabelPrefix) && strings.HasSuffix(label, "."+key) {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *daemon) checkTemplates() (results []noded.Result) {

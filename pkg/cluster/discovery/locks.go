@@ -109,6 +109,9 @@ func (d *daemon) lockOfService(definition service.Definition) string {
 func (d *daemon) checkLocks(ctx context.Context) (results []noded.Result) {
 	for _, s := range d.locks.CheckNow(ctx) {
 		result := noded.Result{Kind: noded.Lock, ID: "lock " + s.Lock.Name, Version: fingerprint(fmt.Sprint(s.Lock)), Unit: s.Lock.Units[0], Standby: !s.Holds}
+		if rest, isCompose := strings.CutPrefix(result.Unit, "compose-"); isCompose {
+			result.Group, _, _ = strings.Cut(rest, ".")
+		}
 		if s.Problem != nil {
 			result.Problem = s.Problem.Error()
 		}

@@ -53,7 +53,8 @@ type cache struct {
 
 // abilities is the part of a registry.Status that groups depend on.
 type abilities struct {
-	Compose int `json:"compose"`
+	Compose  int      `json:"compose"`
+	Problems []string `json:"problems"`
 }
 
 // withFacts adds the labels that services are placed by.

@@ -78,7 +78,8 @@ type coordinator struct {
 	term  int64 // every write is conditional on it
 	log   *logrus.Entry
 
-	details map[string][]stage.Details // by document
+	details   map[string][]stage.Details // by document
+	baselines map[string]baseline        // by group
 }
 
 // work writes all steps that are due. A write that loses a race is no error: the winner's
@@ -98,6 +99,7 @@ func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
 		}
 		step, bars, due := state.NextKnowing(known)
 		if !due {
+			poll = len(known.Harm) > 0
 			break
 		}
 		written, err := c.take(ctx, step, bars)

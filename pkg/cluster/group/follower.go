@@ -29,6 +29,7 @@ import (
 // it is while the store is unreachable.
 func Follow(ctx context.Context, store *clientv3.Client, node string, machine Machine, log *logrus.Entry) {
 	f := &follower{store: store, node: node, machine: machine, log: log}
+	defer f.projects.running.Wait()
 	last := ""
 	retry(ctx, func() error { return f.step(ctx) }, func(err error) {
 		if err.Error() != last {
@@ -44,6 +45,8 @@ type follower struct {
 	machine Machine
 	log     *logrus.Entry
 	held    map[string]string // nil if the machine has to be asked
+
+	projects projectTurns
 }
 
 // A reading is the node's key. Getting one takes a quorum.
@@ -71,15 +74,33 @@ func (f *follower) read(ctx context.Context) (r reading, err error) {
 	return r, nil
 }
 
-func (r reading) has(turn rollout.Turn) bool { return r.Turn != nil && r.Turn.ID == turn.ID }
+// about returns the progress with a turn as its Turn, if it has that.
+func (r reading) about(turn rollout.Turn) (_ rollout.Progress, has bool) {
+	for _, p := range r.ByTurn() {
+		if p.Turn.ID == turn.ID {
+			return p, true
+		}
+	}
+	return rollout.Progress{}, false
+}
 
-func (r reading) permits(turn rollout.Turn) bool { return r.has(turn) && !r.Turn.Cancelled }
+func (r reading) has(turn rollout.Turn) bool {
+	_, has := r.about(turn)
+	return has
+}
+
+func (r reading) permits(turn rollout.Turn) bool {
+	p, has := r.about(turn)
+	return has && !p.Turn.Cancelled
+}
+
+var errRecordChanged = errors.New("the node's record has changed, or the node was removed")
 
 func (f *follower) write(ctx context.Context, r reading, next rollout.Progress) error {
 	member := clientv3.Compare(clientv3.ModRevision(layout.Nodes+f.node), ">", 0)
 	reply, err := keys.Commit(ctx, f.store, []clientv3.Cmp{member, keys.Unchanged(f.key(), r.modified)}, clientv3.OpPut(f.key(), encode(next)))
 	if err == nil && !reply.Succeeded {
-		err = errors.New("the node's record has changed, or the node was removed")
+		err = errRecordChanged
 	}
 	return err
 }
@@ -89,6 +110,10 @@ func (f *follower) step(ctx context.Context) error {
 	r, err := f.read(ctx)
 	if err != nil {
 		return err
+	}
+	if f.startProjects(ctx, r) {
+		f.held = nil
+		return f.awaitProjects(ctx, r)
 	}
 	turn, failure := r.Turn, ""
 	if turn != nil && !turn.Cancelled {

@@ -2,8 +2,11 @@ package group
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -18,7 +21,8 @@ import (
 // services' parts, so it also knows it of revisions that release 0.4.0 has stored.
 
 func detailsOf(part string, s project.Service) stage.Details {
-	d := stage.Details{Part: part, Data: s.Data, Image: s.Repository()}
+	d := stage.Details{Part: part, Data: s.Data, Image: s.Repository(), Content: s.ImageDigest()}
+	_ = json.Unmarshal(s.Definition["container_name"], &d.Container) // most have none
 	if s.Lock != nil {
 		d.Lock = s.Lock.Name
 	}
@@ -52,7 +56,9 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 		node, _, _ := strings.Cut(rest, "/")
 		known.Queues[node] = append(known.Queues[node], lock)
 	}
+	known.Abilities, known.Harm = map[string]int{}, c.harm(state, time.Now())
 	for name, can := range c.live {
+		known.Abilities[name] = can.Compose
 		known.Legacy[name] = can.Compose < project.Stopping
 	}
 	known.Handoffs = map[string]stage.Handoff{}
@@ -86,7 +92,9 @@ func readDetails(ctx context.Context, store clientv3.KV, group, digest string, b
 			s, _ := project.ParseService(packed)
 			byPart[e.Part] = detailsOf(e.Part, s)
 		}
-		list = append(list, byPart[e.Part])
+		d := byPart[e.Part]
+		d.Mode = fmt.Sprint(e.Balanced, m.ConsentOf(e))
+		list = append(list, d)
 	}
 	return list, nil
 }

@@ -33,6 +33,8 @@ type Request struct {
 	Reason string          `json:"reason,omitempty"` // for Revert
 	// Resume makes Revert also end the drain. It waits for the services of Trial.ID for at most Trial.Timeout.
 	Resume bool `json:"resume,omitempty"`
+	// Project limits the request to the trial of one Compose project.
+	Project string `json:"project,omitempty"`
 }
 
 // A Reply is a Machine's answer.
@@ -85,6 +87,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 	if err := json.NewDecoder(in).Decode(&request); err != nil {
 		return fmt.Errorf("cannot read the request: %w", err)
 	}
+	node = node.Project(request.Project)
 	var reply Reply
 	switch request.Verb {
 	case Try:
@@ -97,7 +100,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 			node.ResumeServices(ctx, request.Trial.ID, request.Trial.Timeout)
 		}
 		if request.Resume && err == nil {
-			pruneParts(node)
+			pruneParts(node, request.Project)
 		}
 	default:
 		return fmt.Errorf("unknown verb %q", request.Verb)

@@ -87,7 +87,7 @@ func (t Transfers) awaitTurn(ctx context.Context, group, node string, r rollout.
 	for clock.Sleep(ctx, 100*time.Millisecond) {
 		var p rollout.Progress
 		_ = keys.GetJSON(ctx, t.Store, layout.Progress+node, &p) // it is read again
-		isInTurn := p.Turn != nil && p.Turn.Moves[group].Revision == r.Number
+		isInTurn := slices.ContainsFunc(p.ByTurn(), func(p rollout.Progress) bool { return p.Turn.Moves[group].Revision == r.Number })
 		if isInTurn || project.ParseShare(p.Held[group]).Document == r.Digest {
 			return
 		}

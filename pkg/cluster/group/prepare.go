@@ -55,6 +55,9 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial)
 			return err
 		}
 		t.Documents[i].Text = text
+		if p.changesNothing && len(t.Documents) == 1 {
+			t.Settle = 0
+		}
 	}
 	spent := time.Since(began).Truncate(time.Second)
 	t.Timeout, t.Expiry = max(t.Timeout-spent, time.Second), t.Expiry-spent
@@ -69,9 +72,13 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial)
 	return nil
 }
 
-// pruneParts follows each turn, so that a node keeps no value that it does not use.
-func pruneParts(node *provision.Node) {
+// pruneParts follows each turn, so that a node keeps no value that it does not use. After the turn of
+// one project it leaves the others, which may be on trial.
+func pruneParts(node *provision.Node, group string) {
 	for _, l := range project.Locals(node.Root) {
+		if group != "" && l.Group != group {
+			continue
+		}
 		if err := l.Prune(); err != nil {
 			_, _ = fmt.Fprintln(node.Log, "warning:", err) // the next turn tries again
 		}
@@ -83,6 +90,8 @@ type preparation struct {
 	restore  bool
 	depots   blobstore.Replicas
 	services map[string]project.Service // by part
+
+	changesNothing bool // no container starts or stops
 }
 
 func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([]byte, error) {
@@ -117,6 +126,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	if err != nil {
 		return nil, err
 	}
+	p.changesNothing = len(a.Services) == len(before.Services) && !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Changed })
 	if err := p.prepareEngine(ctx, own, len(before.Services) == 0); err != nil {
 		return nil, err
 	}

@@ -50,23 +50,29 @@ func (s State) NextKnowing(known stage.Known) (step Step, bars stage.Bars, due b
 func (s decider) nextTurn(groups []string) (Step, bool) {
 	busy := map[string]int{}
 	for _, n := range s.Nodes {
-		if n.Progress == nil || n.Progress.Turn == nil {
+		if n.Progress == nil {
 			continue
 		}
-		if next, changed := s.supervise(n); changed {
-			return Step{Node: n.Name, Progress: next}, true
-		}
-		for group := range n.Progress.Turn.Moves {
-			busy[group]++
+		for _, p := range n.Progress.ByTurn() {
+			if next, changed := s.supervise(n, p); changed {
+				return Step{Node: n.Name, Progress: next}, true
+			}
+			for group, move := range p.Turn.Moves {
+				if s.needsSlot(group, n, move.Digest) {
+					busy[group]++
+				}
+			}
 		}
 	}
+	groups = slices.DeleteFunc(groups, s.awaitsMigration)
 	for _, n := range s.Nodes {
-		if !n.Online || n.Progress == nil || n.Progress.Turn != nil {
+		if !n.Online || n.Progress == nil {
 			continue
 		}
-		next := *n.Progress
-		granted := s.grantStop(&next, n, groups, busy) || s.grant(&next, n, groups, busy)
+		next, open := *n.Progress, s.openTo(n, groups)
+		granted := s.grantStop(&next, n, open, busy) || s.grant(&next, n, open, busy)
 		if granted {
+			next.Turn.Project, next.Beside = s.projectOf(*next.Turn, n), n.Progress.turns()
 			return Step{Node: n.Name, Progress: next}, true
 		}
 	}
@@ -95,6 +101,9 @@ func (s decider) advance(name string) (Rollout, bool) {
 	if f, failed := s.stranded(name); failed && r.Phase == Rolling {
 		return s.halt(name, f), true
 	}
+	if f, failed := s.harmed(name); failed {
+		return s.halt(name, f), true
+	}
 	status := s.Status(name)
 	for _, n := range s.Nodes {
 		if f, failed := n.failure(name, r); failed && r.Phase == Rolling {
@@ -105,7 +114,7 @@ func (s decider) advance(name string) (Rollout, bool) {
 	tried := r.Target.Digest == "" || r.Target.Digest == r.Stable.Digest ||
 		slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Progress != nil && documentOf(n.Progress.Held[name]) == r.Target.Digest })
 	switch {
-	case status.Busy():
+	case status.Busy(), len(s.ailments(name)) > 0:
 		return r, false
 	case r.Phase == Reverting:
 		r.Phase = Reverted
@@ -128,7 +137,7 @@ func (r Rollout) begin(group Group) Rollout {
 			phase = Reverted
 		case earlier.Is(r.Target) && r.Phase == Done:
 			phase = Done
-		case phase == writing:
+		case phase == writing, earlier.Is(r.Target) && r.Phase == Paused:
 			phase = Paused
 		case phase == "":
 			phase = Superseded
@@ -152,20 +161,28 @@ func (n Node) failure(group string, r Rollout) (Failure, bool) {
 }
 
 // supervise ends a turn that takes too long, and cancels one that has lost its purpose.
-func (s State) supervise(n Node) (Progress, bool) {
-	p, turn := *n.Progress, *n.Progress.Turn
+func (s decider) supervise(n Node, p Progress) (Progress, bool) {
+	turn := *p.Turn
 	if n.Age > turn.Deadline() {
 		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline())), true
 	}
-	for group, move := range turn.Moves {
-		_, exists := s.Groups[group]
-		outdated := !exists || !leadsTo(move.Digest, s.Rollouts[group].Goal().For(n.Labels))
-		if outdated && !turn.Cancelled {
+	for group := range turn.Moves {
+		if s.isOutdated(group, n) && !turn.Cancelled && !s.mustFinish(group, n) {
 			turn.Cancelled, p.Turn = true, &turn
 			return p, true
 		}
 	}
 	return p, false
+}
+
+// isOutdated reports whether a node has a turn in a group that no longer leads to the goal.
+func (s State) isOutdated(group string, n Node) bool {
+	if n.Progress == nil {
+		return false
+	}
+	move, inTurn := n.Progress.moveOf(group)
+	_, exists := s.Groups[group]
+	return inTurn && (!exists || !leadsTo(move.Digest, s.Rollouts[group].Goal().For(n.Labels)))
 }
 
 // retryDelay is the pause after failures that did not halt a rollout, because it was over.
@@ -218,7 +235,7 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int
 		}
 		digest, due := s.stage(name, n)
 		stages[name] = digest
-		isProject := len(r.Goal().Services) > 0
+		isProject := len(r.Goal().Services) > 0 || s.sharesNode(name, n)
 		switch {
 		case !due:
 		case held != "" && held != r.Stable.For(n.Labels) && !isProject:
@@ -227,7 +244,7 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int
 			behind = append(behind, name)
 		}
 	}
-	full := func(name string) bool { return s.mustWait(name, n, busy[name]) }
+	full := func(name string) bool { return s.mustWait(name, n, busy[name]) && s.needsSlot(name, n, stages[name]) }
 	chosen := outdated
 	if len(outdated) == 0 {
 		chosen = slices.DeleteFunc(behind, full)

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
@@ -64,14 +65,13 @@ func (d decider) revision(r Revision) stage.Revision {
 
 func (d decider) node(group string, n Node) stage.Node {
 	staged := stage.Node{Facts: n.Labels, Online: n.Online, Queues: d.known.Queues[n.Name], Legacy: d.known.Legacy[n.Name], Bar: d.known.Bars[n.Name][group]}
+	staged.Guards = d.known.Abilities[n.Name] >= project.Guarding
 	if n.Progress == nil {
 		return staged
 	}
 	staged.Held = project.ParseShare(n.Progress.Held[group])
-	if turn := n.Progress.Turn; turn != nil {
-		move, isOurs := turn.Moves[group]
-		staged.Trying, staged.Leaving = project.ParseShare(move.Digest), isOurs && move.Digest == ""
-	}
+	move, inTurn := n.Progress.moveOf(group)
+	staged.Trying, staged.Leaving = project.ParseShare(move.Digest), inTurn && move.Digest == ""
 	staged.Failed = project.ParseShare(n.Progress.Failures[group].Digest)
 	return staged
 }
@@ -100,7 +100,7 @@ func (d decider) stage(group string, n Node) (digest string, due bool) {
 	}
 	_, mustStop, _ := d.prepare(group, n)
 	share, due := d.plan(group).Next(d.node(group, n))
-	return share.String(), due && !mustStop && r.Phase != Paused
+	return share.String(), due && !mustStop && r.Phase != Paused && !d.spreadsHarm(group, n, share)
 }
 
 // prepare is that of the group's plan.
@@ -149,10 +149,13 @@ func (d decider) displacedWhileDown(group string, n Node) bool {
 }
 
 // pausedBefore returns the revisions since the stable one under which services may have written to new places.
-func (d decider) pausedBefore(group string) (between []stage.Revision) {
+func (d decider) pausedBefore(group string) []stage.Revision { return d.sinceStable(group, Paused) }
+
+// sinceStable returns the revisions after the stable one that have ended in one of some phases.
+func (d decider) sinceStable(group string, phases ...Phase) (between []stage.Revision) {
 	r := d.Rollouts[group]
 	for _, old := range d.Groups[group].Revisions {
-		if old.Number > r.Stable.Number && r.Earlier[old.Number] == Paused {
+		if old.Number > r.Stable.Number && slices.Contains(phases, r.Earlier[old.Number]) {
 			between = append(between, d.revision(old))
 		}
 	}
@@ -164,13 +167,29 @@ func (d decider) halt(group string, f Failure) Rollout {
 	r := d.Rollouts[group]
 	r.Phase, r.Failure = Reverting, &f
 	if r.Earlier[r.Target.Number] != writing {
+		note, mustPause := d.whatStays(group)
+		f.Reason += note
+		if mustPause {
+			r.Phase = Paused
+		}
 		return r
 	}
 	services := d.plan(group).Outgrown(d.pausedBefore(group)...)
 	r.Phase = Paused
-	f.Reason += fmt.Sprintf("; not reverted, because revision %d would abandon what %s may have written since; set a corrected revision, or give that data up with 'nodectl group rollback %s --empty-volumes %s'",
-		r.Stable.Number, strings.Join(services, " and "), group, strings.Join(services, " --empty-volumes "))
+	f.Reason += fmt.Sprintf("; not reverted, because revision %d would abandon what %s may have written since; set a corrected revision, %sor give that data up with 'nodectl group rollback %s --empty-volumes %s'",
+		r.Stable.Number, strings.Join(services, " and "), r.waysBack(group, services), group, strings.Join(services, " --empty-volumes "))
 	return r
+}
+
+// waysBack returns the advice for the services that the target has put on other nodes.
+func (r Rollout) waysBack(group string, services []string) (advice string) {
+	for _, old := range r.Stable.Services {
+		hasMoved := slices.ContainsFunc(r.Target.Services, func(p project.Placement) bool { return p.Name == old.Name && p.Home != old.Home })
+		if hasMoved && old.Home.Node != "" && slices.Contains(services, old.Name) {
+			advice += fmt.Sprintf("bring it back with 'nodectl group move %s %s --to %s', ", group, old.Name, old.Home.Node)
+		}
+	}
+	return advice
 }
 
 // stranded returns the failure of a service that must run once, and whose node is down. Other

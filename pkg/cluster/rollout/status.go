@@ -48,8 +48,9 @@ func (s State) Status(name string) Status {
 		}
 		m := Member{Node: n.Name, Standing: Waiting, Selected: want != "", Revision: r.number(p.Held[name]), Down: !n.Online}
 		f, failed := n.failure(name, r)
+		_, inTurn := p.moveOf(name)
 		switch {
-		case p.Turn != nil && p.Turn.Moves[name].Revision != 0:
+		case inTurn:
 			m.Standing = Applying
 		case p.Held[name] == want && want == "":
 			continue

@@ -127,6 +127,8 @@ type Turn struct {
 	Settle    time.Duration   `json:"settle"`
 	Restore   bool            `json:"restore,omitempty"`   // it undoes a halted revision, so health is no condition
 	Cancelled bool            `json:"cancelled,omitempty"` // the node must undo what it has begun
+	// Project is its one group, if turns of other Compose projects may run beside it.
+	Project string `json:"project,omitempty"`
 }
 
 // Reach is how long a healthy node tries to reach a quorum before it reverts.
@@ -141,15 +143,47 @@ type Progress struct {
 	Held     map[string]string  `json:"held,omitempty"` // by group, the digest of the confirmed document
 	Turn     *Turn              `json:"turn,omitempty"`
 	Failures map[string]Failure `json:"failures,omitempty"` // by group
+	// Beside are the turns of further projects. There are none without Turn, which is all that releases up to 0.5.0 read.
+	Beside []Turn `json:"beside,omitempty"`
 }
 
-const maxReason = 1000
+// ByTurn returns the same progress once for each of its turns, with that one as Turn.
+func (p Progress) ByTurn() (all []Progress) {
+	turns := p.turns()
+	for i := range turns {
+		p.Turn, p.Beside = &turns[i], slices.Concat(turns[:i], turns[i+1:])
+		all = append(all, p)
+	}
+	return all
+}
+
+func (p Progress) turns() []Turn {
+	if p.Turn == nil {
+		return nil
+	}
+	return append([]Turn{*p.Turn}, p.Beside...)
+}
+
+// moveOf returns what a turn does in a group.
+func (p Progress) moveOf(group string) (_ Move, inTurn bool) {
+	for _, turn := range p.turns() {
+		if move, isOurs := turn.Moves[group]; isOurs {
+			return move, true
+		}
+	}
+	return Move{}, false
+}
+
+const maxReason = 2000
 
 // End returns the progress after its turn has ended: with a reason, in failure. The failure
 // of a cancelled turn does not count.
 func (p Progress) End(node string, held map[string]string, reason string) Progress {
 	next := Progress{Held: held, Failures: map[string]Failure{}}
 	maps.Copy(next.Failures, p.Failures)
+	if len(p.Beside) > 0 {
+		next.Turn, next.Beside = &p.Beside[0], p.Beside[1:]
+	}
 	if p.Turn == nil || p.Turn.Cancelled {
 		return next
 	}

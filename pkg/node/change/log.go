@@ -57,6 +57,17 @@ func (l Log) Apply(changes []Change) error {
 	return os.WriteFile(l.wholeMark(), nil, 0o600)
 }
 
+// Write makes changes that the caller has logged. It makes all that it can.
+func (t Tree) Write(changes []Change) (failed error) {
+	for _, c := range changes {
+		err := t.put(c.Path, c.New)
+		if isGone := c.New.Kind == Absent && missing(err); !isGone {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
+}
+
 func (l Log) wholeMark() string { return l.File + ".whole" }
 
 // Whole reports whether Apply ran to its end and no Rollback has begun. A process other than

@@ -93,11 +93,15 @@ func (n *Node) finish() error {
 }
 
 func (n *Node) startTimer(after time.Duration) error {
-	return n.Run("systemd-run", "--quiet", "--collect", "--unit="+revertUnit, proc.TimerOption(after),
-		"--timer-property=AccuracySec=1s", "/usr/bin/nodectl", "config", "revert")
+	verb, operand := "config", "revert"
+	if n.project != "" {
+		verb, operand = "group-trial", n.project
+	}
+	return n.Run("systemd-run", "--quiet", "--collect", "--unit="+n.ofTrial(revertUnit), proc.TimerOption(after),
+		"--timer-property=AccuracySec=1s", "/usr/bin/nodectl", verb, operand)
 }
 
-func (n *Node) stopTimer() error { return n.Run("systemctl", "stop", revertUnit+".timer") }
+func (n *Node) stopTimer() error { return n.Run("systemctl", "stop", n.ofTrial(revertUnit)+".timer") }
 
 // Confirm keeps the config that is on trial.
 func (n *Node) Confirm() error {

@@ -17,15 +17,23 @@ import (
 const groupsFile = stateDir + "/groups.json"
 
 func (n *Node) groups() (groups appliedGroups, file change.Entry, err error) {
-	groups = appliedGroups{}
 	file, err = n.tree().Lookup(groupsFile)
-	if err == nil && file.Kind != change.Absent {
+	if err != nil {
+		return appliedGroups{}, file, err
+	}
+	groups, err = parseGroups(file)
+	return groups, file, err
+}
+
+func parseGroups(file change.Entry) (groups appliedGroups, err error) {
+	groups = appliedGroups{}
+	if file.Kind != change.Absent {
 		err = json.Unmarshal(file.Data, &groups)
 		if err != nil {
 			err = fmt.Errorf("cannot read %s: %w", groupsFile, err)
 		}
 	}
-	return groups, file, err
+	return groups, err
 }
 
 // planGroups returns the changes for some groups' documents. The last updates groupsFile.

@@ -49,6 +49,7 @@ type Node struct {
 	listCards       func() (network.Cards, error)           // nil for a node that has none to look at
 	grow            func() error                            // extends STATE's filesystem; nil for a node in a directory
 	staticAddresses []netip.Addr                            // of a network that is only now coming up
+	project         string                                  // see Project
 }
 
 // applied is stored in the same transaction as the changes that it describes.

@@ -40,7 +40,7 @@ func (n *Node) begin(changes []change.Change) error {
 	if err := n.keepCopies(foreign); err != nil {
 		return err
 	}
-	return n.undoLog().Apply(changes)
+	return n.trialLog().Apply(changes)
 }
 
 // records returns what configs and the platform have written. One that cannot be read only leads

@@ -28,6 +28,8 @@ type serviceGate struct {
 	Files []string `json:"files,omitempty"`
 	// Projects says that the trial changes Compose services, whose containers are checked apart.
 	Projects bool `json:"projects,omitempty"`
+
+	awaitsListeners bool // on new ports, whose programs may still be starting
 }
 
 // newServiceGate takes what systemd says about the units concerned and their dependents.
@@ -86,7 +88,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 		brokenBefore := existed && old.Problem != ""
 		untouched := old.Version == r.Version && !g.concerns(r.Unit)
 		exempt := brokenBefore && untouched
-		if r.Problem != "" && !exempt {
+		if r.Problem != "" && !exempt && !g.isUnused(r) {
 			return describe(r)
 		}
 	}
@@ -98,6 +100,25 @@ func (g serviceGate) judge(now []noded.Result) error {
 		}
 	}
 	return nil
+}
+
+// isUnused reports whether a Compose service's port has never been seen to accept a connection. Many files publish
+// ports for features that are off.
+func (g serviceGate) isUnused(r noded.Result) bool {
+	if !r.Presumed {
+		return false
+	}
+	isNew := true
+	for _, old := range g.Before {
+		if old.ID != r.ID && old.Name != r.Name {
+			continue
+		}
+		if old.Problem == "" {
+			return false
+		}
+		isNew = false
+	}
+	return !isNew || !g.awaitsListeners
 }
 
 // mayRemove reports whether the trial can have taken a service away on purpose. If a unit has
@@ -160,7 +181,7 @@ func find(results []noded.Result, like noded.Result) (noded.Result, bool) {
 func describe(r noded.Result) error {
 	switch r.Kind {
 	case noded.Service:
-		if r.Container {
+		if r.Presumed || r.Container && r.Group == "" {
 			return fmt.Errorf("service %s fails its check: %s; the label io.corebox.service.PORT.ignore=true exempts a container's port on which nothing listens", r.Name, r.Problem)
 		}
 		return fmt.Errorf("service %s fails its check: %s", r.Name, r.Problem)

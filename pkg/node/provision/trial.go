@@ -48,12 +48,12 @@ type trialState struct {
 }
 
 // inPlace reports whether the trial with this ID has written all its files, and told systemd.
-func (s trialState) inPlace(id string, log change.Log) bool {
+func (s trialState) inPlace(id string, log transaction) bool {
 	return s.ID == id && s.Active && log.Touches(groupsFile) && log.Whole()
 }
 
 func (n *Node) trialState() (s trialState, err error) {
-	text, err := os.ReadFile(n.path(trialFile))
+	text, err := os.ReadFile(n.path(n.ofTrial(trialFile)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	} else if err == nil {
@@ -67,7 +67,7 @@ func (n *Node) saveTrial(s trialState) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(n.path(trialFile), text, 0o600)
+	return atomicfile.Write(n.path(n.ofTrial(trialFile)), text, 0o600)
 }
 
 // TryGroups applies the documents and waits until the node is healthy. If it returns nil,
@@ -79,7 +79,7 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 	var state trialState
 	var err error
 	poll(ctx, t.Timeout, func() bool { // an operator's own trial may end in time
-		err = n.locked(func() (err error) { state, err = n.beginTrial(ctx, t); return err })
+		err = n.trialLocked(func() (err error) { state, err = n.beginTrial(ctx, t); return err })
 		return !errors.Is(err, errOnTrial)
 	})
 	if err != nil {
@@ -96,7 +96,7 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 		n.logf("warning: %v", err)
 		return nil
 	}
-	return errors.Join(err, n.locked(func() error {
+	return errors.Join(err, n.trialLocked(func() error {
 		if now, _ := n.trialState(); now.ID != t.ID {
 			return nil // a later trial has reverted this one
 		}
@@ -106,7 +106,7 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 }
 
 func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
-	log := n.undoLog()
+	log := n.trialLog()
 	state, err := n.trialState()
 	if err != nil {
 		return state, err
@@ -181,7 +181,7 @@ func (n *Node) armTrial(state trialState, expiry time.Duration) error {
 
 // revertGroups undoes the open trial of groups. With a reason, that trial has failed for good.
 func (n *Node) revertGroups(reason string) ([]change.Change, error) {
-	log := n.undoLog()
+	log := n.trialLog()
 	if !log.Touches(groupsFile) {
 		return nil, nil
 	}
@@ -220,17 +220,17 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 
 // ConfirmGroups makes a trial final.
 func (n *Node) ConfirmGroups(id string) error {
-	return n.locked(func() error {
+	return n.trialLocked(func() error {
 		state, err := n.trialState()
 		switch {
 		case err != nil:
 			return err
 		case state.ID == id && state.Failure != "":
 			return errors.New(state.Failure)
-		case !state.inPlace(id, n.undoLog()):
+		case !state.inPlace(id, n.trialLog()):
 			return errNoTrial
 		}
-		if err := n.undoLog().Commit(); err != nil {
+		if err := n.trialLog().Commit(); err != nil {
 			return err
 		}
 		return n.stopTimer()
@@ -240,7 +240,7 @@ func (n *Node) ConfirmGroups(id string) error {
 // RevertGroups undoes the trial of groups, if there is one, and returns the digest of each
 // group's config that the node then has. A reason makes the trial fail if it is tried again.
 func (n *Node) RevertGroups(reason string) (digests map[string]string, err error) {
-	err = n.locked(func() error {
+	err = n.trialLocked(func() error {
 		if _, err := n.revertGroups(reason); err != nil {
 			return err
 		}

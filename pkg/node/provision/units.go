@@ -91,7 +91,7 @@ func (u unit) problem(ranBefore bool) (final bool, problem error) {
 // checkHealth runs one round of checks. starts changes whenever a service has started anew.
 func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string, final bool, problem error) {
 	now, err := n.trialState()
-	stillOnTrial := now.ID == state.ID && now.Active
+	stillOnTrial := now.ID == state.ID && now.Active && n.trialLog().Open()
 	if err == nil && !stillOnTrial {
 		return "", true, errors.New(cmp.Or(now.Failure, "another process reverted the config"))
 	}
@@ -132,8 +132,11 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 	if err != nil {
 		return starts, false, err
 	}
-	return starts, false, state.Services.judge(services)
+	return starts, false, state.Services.judge(n.withoutOtherTrials(state.Services, services))
 }
+
+// listenPatience is how long a trial waits for a listener on a port that a Compose service newly publishes.
+const listenPatience = 15 * time.Second
 
 // awaitHealth waits until the changed units, the node's health checks, its services and its
 // templates have been healthy, with no restart, for the settle time.
@@ -141,7 +144,11 @@ func (n *Node) awaitHealth(ctx context.Context, state trialState, settle time.Du
 	var since time.Time
 	var seen string
 	var last error
+	began := time.Now()
+	deadline, _ := ctx.Deadline() // a trial has one
+	patience := min(listenPatience, (deadline.Sub(began)-settle)/2)
 	for {
+		state.Services.awaitsListeners = time.Since(began) < patience
 		starts, final, problem := n.checkHealth(ctx, state)
 		switch {
 		case final:
@@ -157,10 +164,14 @@ func (n *Node) awaitHealth(ctx context.Context, state trialState, settle time.Du
 		if !since.IsZero() && time.Since(since) >= settle {
 			return nil
 		}
+		pause := min(time.Second, 100*time.Millisecond+time.Since(began)/4) // most services are quick
+		if !since.IsZero() {
+			pause = min(time.Second, 100*time.Millisecond+settle/4, settle-time.Since(since))
+		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("not healthy in time: %w", cmp.Or(last, errors.New("a service restarted within the settle time, or too little time was left for it")))
-		case <-time.After(min(time.Second, 100*time.Millisecond+settle/4)):
+		case <-time.After(pause):
 		}
 	}
 }

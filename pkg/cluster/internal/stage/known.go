@@ -10,11 +10,13 @@ import (
 
 // Known is what the coordinator knows besides the state of the rollouts.
 type Known struct {
-	Details  map[string][]Details // by document, in the order of its services
-	Queues   map[string][]string  // by node
-	Legacy   map[string]bool      // by node
-	Bars     map[string]Bars      // by node, as they are stored
-	Handoffs map[string]Handoff   // by group
+	Details   map[string][]Details // by document, in the order of its services
+	Queues    map[string][]string  // by node
+	Legacy    map[string]bool      // by node
+	Abilities map[string]int       // of the nodes that are up
+	Harm      map[string]Harm      // by group
+	Bars      map[string]Bars      // by node, as they are stored
+	Handoffs  map[string]Handoff   // by group
 }
 
 // BarsPrefix + NODE is the key of a node's Bars.

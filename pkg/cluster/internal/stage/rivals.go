@@ -119,7 +119,7 @@ func (p Plan) toFetch(n Node) project.Set {
 	if !n.Online || n.Legacy || n.Bar != (Bar{}) || n.Held.Document == p.Goal.Document {
 		return 0
 	}
-	return p.Goal.share(n) & p.waiting &^ p.arriving(n)
+	return p.Goal.share(n) & (p.waiting | p.neededEarly(n)) &^ p.arriving(n)
 }
 
 // Stop returns the share that stops the displaced instances of a node, if it may have any.

@@ -21,6 +21,10 @@ type Details struct {
 	Data  []string // where it keeps data
 	Lock  string   // the name, if it has standbys
 	Image string   // its repository
+	// Content is the digest of its image, and Container its container_name.
+	Content, Container string
+	// Mode has what else makes a node start the same part anew: its consents, and how its name resolves.
+	Mode string
 }
 
 // A Service is one of a Revision.
@@ -83,6 +87,8 @@ type Node struct {
 	Leaving bool
 	// Legacy says that its release has no turn that only stops services.
 	Legacy bool
+	// Guards says that it has the ability project.Guarding.
+	Guards bool
 }
 
 func (n Node) is(home project.Home) bool {
@@ -106,11 +112,15 @@ type Plan struct {
 	lagging project.Set // the services of the goal that an online node still lacks
 	waiting project.Set // those that have a rival on some node
 	moved   project.Set // those that the stable revision may run on another node than the one with their data
+
+	upgraded     project.Set // those that give existing data another image
+	irreversible project.Set // those, and the migrations
 }
 
 // New returns the plan of a change.
 func New(c Change) Plan {
-	p := Plan{Change: c, moved: c.movedServices()}
+	p := Plan{Change: c, moved: c.movedServices(), upgraded: c.Goal.upgrading(c.Stable)}
+	p.irreversible = c.Goal.irreversible(c.Stable)
 	for _, n := range c.Nodes {
 		if n.Online {
 			p.lagging |= c.Goal.share(n) &^ c.Goal.in(n.Held)
@@ -130,7 +140,9 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 	had := p.Goal.in(n.Held) & own
 	whole := p.whole(n)
 	if !p.Rolling {
-		return whole, own&^had&p.waiting == 0
+		// Outside a rollout a node takes one turn, and only when none of the services that it would start may still run elsewhere.
+		starting := own &^ had
+		return whole, starting&p.waiting == 0
 	}
 	if arriving := p.arriving(n); arriving != 0 {
 		p.lagging = 0 // a move changes none of the services that it depends on
@@ -138,9 +150,14 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 		return project.Share{Document: p.Goal.Document, Services: ready, Partial: true}, ready&arriving != 0
 	}
 	// A service with new data gets a turn of its own. The failure of another would take it off the node again.
-	ready := p.ready(own, had, p.waiting|p.moved)
+	alone := p.moved
+	if !n.Guards { // or would bring its old image back
+		alone |= p.upgraded
+	}
+	later := p.waiting | p.deferred(n)
+	ready := p.ready(own, had, later|alone)
 	if ready == had {
-		startable := p.ready(own, had, p.waiting) &^ had
+		startable := p.ready(own, had, later) &^ had
 		ready |= startable & -startable // the first, which needs none of the others
 	}
 	if ready == own && !p.handsOver(n) {

@@ -75,6 +75,7 @@ type Result struct {
 	// Version changes with the definition, and with each start of a container.
 	Version string `json:"version"`
 	Problem string `json:"problem,omitempty"`
+	Group   string `json:"group,omitempty"` // of the Compose service that it belongs to
 
 	// Of services only.
 	Name      string `json:"name,omitempty"`
@@ -82,6 +83,8 @@ type Result struct {
 	Container bool   `json:"container,omitempty"`
 	Process   bool   `json:"process,omitempty"` // it ends with a process, as a container's does
 	Lock      string `json:"lock,omitempty"`    // it moves with the lock of this name
+	// Presumed says that a Compose service only publishes the port, and has not asked for a check of it.
+	Presumed bool `json:"presumed,omitempty"`
 
 	// Standby says of a lock that its units do not run on this node.
 	Standby bool `json:"standby,omitempty"`

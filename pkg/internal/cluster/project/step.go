@@ -70,7 +70,7 @@ func (s Service) Summary() (summary Summary) {
 		lock = s.Lock.Name
 	}
 	sum := sha256.New()
-	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Files, Secrets: s.Secrets, Completes: s.Completes}
+	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}
 	_ = json.NewEncoder(sum).Encode([]any{inputs, deploy, lock}) // it was JSON before
 	return Summary{Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Healthcheck: s.Definition["healthcheck"] != nil}
 }

@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"os/exec"
@@ -54,7 +53,7 @@ func Check(ctx context.Context, d service.Definition, endpoint netip.AddrPort, e
 func check(ctx context.Context, d service.Definition, endpoint netip.AddrPort, engine Engine) error {
 	switch d.Check.Kind {
 	case service.CheckTCP:
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", endpoint.String())
+		conn, err := dial(ctx, "tcp", endpoint.String())
 		if err == nil {
 			_ = conn.Close() // connecting was the check
 		}
@@ -108,7 +107,7 @@ func get(ctx context.Context, url string) error {
 		return err
 	}
 	request.Header.Set("User-Agent", "noded health check")
-	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	transport := &http.Transport{DialContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return err

@@ -1,0 +1,46 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Compose projects share no file, so a node can try several at once. Any other config has the node to itself.
+
+// sharesNode reports whether a node's next turn in a group could run beside those of other projects.
+func (d decider) sharesNode(group string, n Node) bool {
+	isConfig := func(digest string) bool { return digest != "" && documentOf(digest) == digest }
+	return d.known.Abilities[n.Name] >= project.Concurrent && !isConfig(n.Progress.Held[group]) && !isConfig(d.Rollouts[group].Goal().For(n.Labels))
+}
+
+// openTo returns those of some groups that a node could begin a turn in now. It catches up with one group after
+// the other, because a project may need the network of an earlier one.
+func (d decider) openTo(n Node, groups []string) []string {
+	if n.Progress.Turn == nil {
+		return groups
+	}
+	if n.Progress.Turn.Project == "" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
+		_, inTurn := n.Progress.moveOf(group)
+		isUnderWay := d.Rollouts[group].Phase == Rolling || d.Rollouts[group].Phase == Reverting
+		return inTurn || !isUnderWay || !d.sharesNode(group, n)
+	})
+}
+
+// projectOf returns the value of Turn.Project.
+func (d decider) projectOf(turn Turn, n Node) string {
+	for group := range turn.Moves {
+		if len(turn.Moves) == 1 && d.sharesNode(group, n) {
+			return group
+		}
+	}
+	return ""
+}
+
+// needsSlot reports whether a turn counts against a group's Parallel.
+func (d decider) needsSlot(group string, n Node, digest string) bool {
+	return !d.sharesNode(group, n) || !d.plan(group).ChangesNothing(d.node(group, n), project.ParseShare(digest))
+}

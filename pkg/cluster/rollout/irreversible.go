@@ -1,0 +1,53 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// whatStays continues the reason of a failure with the steps that no revert undoes. A node that does not guard
+// its data would undo them all the same, so then there must be no revert.
+func (d decider) whatStays(group string) (note string, mustPause bool) {
+	stable := d.Rollouts[group].Stable
+	if len(stable.Services) == 0 {
+		return "", false
+	}
+	var upgraded, migrated []string
+	plan, between := d.plan(group), d.sinceStable(group, Paused, Superseded)
+	for _, n := range plan.Nodes {
+		own := plan.Upgraded(n, between...)
+		if len(own) > 0 && !n.Guards {
+			mustPause = true
+		}
+		upgraded, migrated = append(upgraded, own...), append(migrated, plan.Migrated(n)...)
+	}
+	if len(migrated) > 0 {
+		note = fmt.Sprintf("; %s has run, and nothing undoes what it did", listed(migrated))
+	}
+	switch {
+	case mustPause:
+		note += fmt.Sprintf("; not reverted, because the old image of %s may not read what the new one has written; set a corrected revision or, if it can, run 'nodectl group rollback %s'", listed(upgraded), group)
+	case len(upgraded) > 0:
+		note += fmt.Sprintf("; %s keeps its new image if that has written to its data; set a corrected revision with that image, or restore a backup", listed(upgraded))
+	}
+	return note, mustPause
+}
+
+func listed(names []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and ")
+}
+
+// mustFinish reports whether a node would cut a migration short if its turn were cancelled.
+func (d decider) mustFinish(group string, n Node) bool {
+	staged := d.node(group, n)
+	return !staged.Guards && d.plan(group).TakesIrreversibleStep(staged)
+}
+
+// awaitsMigration reports whether a turn that has lost its purpose may still be migrating. No other node may then
+// restart its database, or start the next migration. The turn's deadline bounds that wait.
+func (d decider) awaitsMigration(group string) bool {
+	return slices.ContainsFunc(d.Nodes, func(n Node) bool {
+		return d.isOutdated(group, n) && d.plan(group).TakesIrreversibleStep(d.node(group, n))
+	})
+}
