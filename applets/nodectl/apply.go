@@ -2,6 +2,7 @@ package nodectl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -23,6 +24,7 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 		Flags: []ucli.Flag{
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show the changes; exit with 3 if there are any"},
 			&ucli.BoolFlag{Name: "prune", Usage: "also delete the groups that the directory does not have"},
+			&ucli.BoolFlag{Name: "keep-going", Usage: "after a group has failed, still roll out the others, but delete none"},
 			credentialsFlag(),
 		},
 		Action: func(ctx *ucli.Context) error {
@@ -72,10 +74,16 @@ func (g groupVerbs) apply(ctx *ucli.Context, store *clientv3.Client) error {
 	if ctx.Bool("dry-run") {
 		return g.preview(ctx, c, drafts)
 	}
+	var failures error
 	for i, d := range drafts {
-		if err := g.rollOut(ctx, store, c, d); err != nil {
-			return withRemaining(err, drafts[i+1:])
+		goesOn := ctx.Bool("keep-going") && d.Text != nil // a group that has failed may be the successor of a deleted one
+		if failures != nil && !goesOn {
+			return withRemaining(failures, drafts[i:])
 		}
+		failures = errors.Join(failures, g.rollOut(ctx, store, c, d))
+	}
+	if failures != nil {
+		return failures
 	}
 	return g.awaitUnchanged(ctx.Context, store, c, dir.Unchanged)
 }
@@ -94,7 +102,7 @@ func (g groupVerbs) preview(ctx *ucli.Context, c *group.Catalog, drafts []group.
 		if err := g.printPlan(ctx, p); err != nil {
 			return err
 		}
-		if err := g.foresee(ctx.Context, c, d); err != nil {
+		if err := g.foreseeSteps(ctx.Context, c, d, func(serviceStep) bool { return true }); err != nil {
 			return err
 		}
 	}
@@ -116,10 +124,7 @@ func (g groupVerbs) rollOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 		return fmt.Errorf("group %s: %w", d.Group, err)
 	}
 	g.say("%s: stored revision %d", d.Group, r.Number)
-	if err := g.follow(ctx.Context, store, d.Group, r.Number); err != nil {
-		return err
-	}
-	return g.repair(ctx.Context, store, c, d.Group)
+	return g.conclude(ctx.Context, store, c, d.Group, r)
 }
 
 func withRemaining(err error, drafts []group.Draft) error {

@@ -32,6 +32,10 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` start without its data, on another node or with other mounts; may be repeated"}
 	replace := &ucli.GenericFlag{Name: "replace-files", Value: new(repeated.Values), Usage: "overwrite what a Compose `SERVICE` has written with the project's files; may be repeated"}
 	keep := &ucli.GenericFlag{Name: "keep-files", Value: new(repeated.Values), Usage: "keep what a Compose `SERVICE` has written, although the project's files differ; may be repeated"}
+	share := &ucli.GenericFlag{Name: "share-data", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` write to data that another project writes; may be repeated"}
+	split := &ucli.GenericFlag{Name: "split-data", Value: new(repeated.Values), Usage: "separate a Compose `SERVICE` from others that read or write its data; may be repeated"}
+	downgrade := &ucli.GenericFlag{Name: "downgrade", Value: new(repeated.Values), Usage: "start a Compose `SERVICE`'s earlier image on data that a failed revision has written; may be repeated"}
+	adopt := &ucli.StringFlag{Name: "adopt", Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group"}
 	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(onePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
 	selector := &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
 	parallel := &ucli.IntFlag{Name: "parallel", Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
@@ -46,9 +50,9 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",
 		Subcommands: append([]*ucli.Command{
 			verb("set", "Store a group's config and roll it out", "sudo nodectl group set shop -f compose.yaml\nsudo nodectl group set web -f web.bu --selector role=web --parallel 2",
-				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, selector, parallel, timeout, settle, noWait),
+				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, parallel, timeout, settle, noWait),
 			verb("diff", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
-				g.plan, file, files, envFile, profile, empty, replace, keep, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
+				g.plan, file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
 			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{output, credentialsFlag()}, Action: g.list},
 			verb("status", "Show a group's rollout, node by node", "nodectl group status web --wait",
 				g.status, output, &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"}),
@@ -56,10 +60,11 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.document, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
 			verb("history", "List a group's revisions", "sudo nodectl group history web", g.history, output),
 			verb("rollback", "Roll out an earlier revision again", "sudo nodectl group rollback web --to 3",
-				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, replace, keep, parallel, timeout, settle, noWait),
+				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, replace, keep, share, split, downgrade, parallel, timeout, settle, noWait),
 			verb("delete", "Remove a group's config from its nodes", "sudo nodectl group delete web",
 				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
-		}, g.dataCommands(file, files, envFile, profile, empty)...),
+			g.renameCommand(file, files, envFile, profile),
+		}, g.dataCommands(file, files, envFile, profile, empty, share, split)...),
 	}, g.applyCommand(), dashboardCommand(call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
 }
 
@@ -83,9 +88,13 @@ func (g groupVerbs) fromFile(ctx *ucli.Context, c *group.Catalog) (group.Draft, 
 	if ctx.String("file") == "" {
 		return g.keepConfig(ctx, c)
 	}
-	return c.Read(ctx.Context, ctx.Args().First(), group.Source{
+	return c.Read(ctx.Context, ctx.Args().First(), g.source(ctx))
+}
+
+func (g groupVerbs) source(ctx *ucli.Context) group.Source {
+	return group.Source{
 		Files: repeated.Of(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: repeated.Of(ctx, "env-file"), Profiles: repeated.Of(ctx, "profile"), Log: g.Err,
-	})
+	}
 }
 
 // keepConfig drafts a revision that changes only options.
@@ -93,7 +102,7 @@ func (g groupVerbs) keepConfig(ctx *ucli.Context, c *group.Catalog) (group.Draft
 	name := ctx.Args().First()
 	r := c.InEffect(name)
 	needsFile := slices.ContainsFunc([]string{"file", "files-dir", "env-file", "profile"}, ctx.IsSet)
-	if r.Digest == "" || needsFile || !slices.ContainsFunc([]string{"selector", "parallel", "timeout", "settle", "empty-volumes", "replace-files", "keep-files"}, ctx.IsSet) {
+	if r.Digest == "" || needsFile || !slices.ContainsFunc([]string{"selector", "parallel", "timeout", "settle", "empty-volumes", "replace-files", "keep-files", "share-data", "split-data", "downgrade"}, ctx.IsSet) {
 		return group.Draft{}, cli.Usagef("missing config: give -f FILE, or -f - for standard input")
 	}
 	if ctx.Command.Name == "set" {
@@ -118,6 +127,8 @@ func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafte
 	}
 	c.EmptyVolumes = repeated.Of(ctx, "empty-volumes")
 	c.ReplaceFiles, c.KeepFiles = repeated.Of(ctx, "replace-files"), repeated.Of(ctx, "keep-files")
+	c.ShareData, c.SplitData = repeated.Of(ctx, "share-data"), repeated.Of(ctx, "split-data")
+	c.Downgrade, c.Adopt = repeated.Of(ctx, "downgrade"), ctx.String("adopt")
 	d, err := from(ctx, c)
 	if err == nil && ctx.IsSet("selector") {
 		d.Selector, err = rollout.ParseSelector(ctx.String("selector"))
@@ -160,10 +171,7 @@ func (g groupVerbs) change(from drafter) groupAction {
 			_, _ = group.Wait(brief, store, name, r.Number, func(rollout.Status) { begun() }, func(error) {})
 			return nil
 		}
-		if err := g.follow(ctx.Context, store, name, r.Number); err != nil {
-			return err
-		}
-		return g.repair(ctx.Context, store, c, name)
+		return g.conclude(ctx.Context, store, c, name, r)
 	}
 }
 
@@ -202,7 +210,7 @@ func (g groupVerbs) say(format string, args ...any) {
 func (g groupVerbs) follow(ctx context.Context, store *clientv3.Client, name string, revision int) error {
 	printed, halted := map[string]string{}, false
 	wasLive := false // a config that restarts noded may end its turn before the node is up again
-	status, err := group.Wait(ctx, store, name, revision, func(s rollout.Status) {
+	status, err := awaitRollout(ctx, store, name, revision, func(s rollout.Status) {
 		wasLive = wasLive || s.Live() > 0
 		if s.Failure != nil && !halted {
 			halted = true

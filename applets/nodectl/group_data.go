@@ -27,12 +27,12 @@ import (
 const progressInterval = 2 * time.Second
 
 // dataCommands are the verbs of `nodectl group` for the data of Compose services.
-func (g groupVerbs) dataCommands(file, files, envFile, profile, empty ucli.Flag) []*ucli.Command {
+func (g groupVerbs) dataCommands(file, files, envFile, profile, empty, share, split ucli.Flag) []*ucli.Command {
 	to := &ucli.StringFlag{Name: "to", Usage: "the `NODE` that gets the data"}
 	snapshot := &ucli.StringFlag{Name: "snapshot", Usage: "the `ID` of the backup (default: the latest)"}
 	return []*ucli.Command{{
 		Name: "move", ArgsUsage: "NAME SERVICE...", Usage: "Move Compose services with their data to another node", Description: "sudo nodectl group move shop db --to node2",
-		Flags: []ucli.Flag{to, credentialsFlag()}, Action: g.withTransfers(2, g.move),
+		Flags: []ucli.Flag{to, share, split, credentialsFlag()}, Action: g.withTransfers(2, g.move),
 	}, {
 		Name: "backup", ArgsUsage: "NAME [SERVICE...]", Usage: "Back up the data of Compose services now", Description: "sudo nodectl group backup shop",
 		Flags: []ucli.Flag{credentialsFlag()}, Action: g.withTransfers(1, backUp),
@@ -42,7 +42,7 @@ func (g groupVerbs) dataCommands(file, files, envFile, profile, empty ucli.Flag)
 	}, {
 		Name: "restore", ArgsUsage: "NAME SERVICE...", Usage: "Give Compose services the data of a backup, and keep what that replaces",
 		Description: "sudo nodectl group restore shop db --snapshot 4f1c9a2e\nsudo nodectl group restore shop db --to node3 -f compose.yaml",
-		Flags:       []ucli.Flag{to, snapshot, file, files, envFile, profile, empty, credentialsFlag()}, Action: g.withTransfers(2, g.restore),
+		Flags:       []ucli.Flag{to, snapshot, file, files, envFile, profile, empty, share, split, credentialsFlag()}, Action: g.withTransfers(2, g.restore),
 	}}
 }
 
@@ -63,6 +63,7 @@ func (g groupVerbs) withTransfers(operands int, action func(*ucli.Context, group
 			if err != nil {
 				return explainStore(ctx, err)
 			}
+			c.ShareData, c.SplitData = repeated.Of(ctx, "share-data"), repeated.Of(ctx, "split-data")
 			return explainStore(ctx, action(ctx, g.transfers(ctx, store, c)))
 		})
 	}

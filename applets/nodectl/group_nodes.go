@@ -24,17 +24,25 @@ const (
 	foreseeTimeout = time.Minute
 	// lockPatience is how long a lock may be on its way between nodes.
 	lockPatience = 30 * time.Second
+	// revertPatience is how long a command waits to see the services work again after a revert.
+	revertPatience = 30 * time.Second
 )
 
 // A serviceProblem is a line of the response to foresee.
 type serviceProblem struct {
 	Service, Text string
 	Fatal         bool
+	Step          serviceStep
+	Output        string
 }
+
+// A serviceStep with an Action makes its line a step of the node's plan.
+type serviceStep struct{ Action, Irreversible string }
 
 // A repairVerdict is the response to repair.
 type repairVerdict struct {
 	Problem string
+	Notes   []string        // what a revert has left
 	Locks   map[string]bool // whether the node runs their services
 }
 
@@ -55,8 +63,12 @@ func explainRefusal(err error) error {
 	return err
 }
 
-// foresee prints the nodes' warnings, and fails if a turn would. A node that cannot be asked guards its data in its turn.
+// foresee prints the nodes' warnings and the steps that cannot be undone, and fails if a turn would. A node that cannot be asked guards its data in its turn.
 func (g groupVerbs) foresee(ctx context.Context, c *group.Catalog, d group.Draft) error {
+	return g.foreseeSteps(ctx, c, d, func(s serviceStep) bool { return s.Irreversible != "" })
+}
+
+func (g groupVerbs) foreseeSteps(ctx context.Context, c *group.Catalog, d group.Draft, shows func(serviceStep) bool) error {
 	outlines, err := c.Outlines(ctx, d)
 	if err != nil {
 		return err
@@ -93,10 +105,13 @@ func (g groupVerbs) foresee(ctx context.Context, c *group.Catalog, d group.Draft
 	var failures []string
 	for _, p := range problems {
 		line := strings.Join(slices.Compact(slices.Sorted(slices.Values(found[p]))), ", ") + ": service " + p.Service + " " + p.Text
-		if p.Fatal {
+		switch {
+		case p.Fatal:
 			failures = append(failures, oneLine(line))
-		} else {
+		case p.Step.Action == "":
 			g.warnf("%s", line)
+		case shows(p.Step):
+			g.say("%s", line)
 		}
 	}
 	if len(failures) > 0 {
@@ -151,11 +166,18 @@ func (g groupVerbs) repairOnce(ctx context.Context, store *clientv3.Client, c *g
 			nodes, reported[e.Name] = append(nodes, e.Node), e.Status.Problems
 		}
 	}
+	timeout := statuses[at].Target.Timeout
+	if statuses[at].Halted() { // the command fails in any case
+		timeout = min(timeout, revertPatience)
+	}
 	runs, allAsked := map[string]bool{}, true
-	fanout.Run(ctx, askAbout(c, name, "repair", statuses[at].Target.Timeout), nodes, fanout.Handler[repairVerdict]{
+	fanout.Run(ctx, askAbout(c, name, "repair", timeout), nodes, fanout.Handler[repairVerdict]{
 		Object: func(node string, v repairVerdict) {
 			if v.Problem != "" {
 				failures = append(failures, oneLine(node+": "+v.Problem))
+			}
+			for _, note := range v.Notes {
+				g.warnf("%s: %s", node, note)
 			}
 			for lock, here := range v.Locks {
 				runs[lock] = runs[lock] || here

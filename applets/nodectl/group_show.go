@@ -137,7 +137,7 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 	if ctx.Bool("wait") && !asJSON {
 		return g.follow(ctx.Context, store, name, s.Target.Number)
 	} else if ctx.Bool("wait") {
-		if s, err = group.Wait(ctx.Context, store, name, s.Target.Number, func(rollout.Status) {}, func(error) {}); err != nil {
+		if s, err = awaitRollout(ctx.Context, store, name, s.Target.Number, func(rollout.Status) {}, func(error) {}); err != nil {
 			return err
 		} else if hasFailed(s) || s.Problem != "" {
 			g.Fail()
@@ -265,7 +265,7 @@ func (g groupVerbs) plan(ctx *ucli.Context, store *clientv3.Client, _ string) er
 	if err := g.showPlan(ctx, p); err != nil {
 		return err
 	}
-	return g.foresee(ctx.Context, c, d)
+	return g.foreseeSteps(ctx.Context, c, d, func(serviceStep) bool { return ctx.String("output") != "json" })
 }
 
 func (g groupVerbs) showPlan(ctx *ucli.Context, p group.Plan) error {

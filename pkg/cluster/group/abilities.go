@@ -15,6 +15,10 @@ func (c *Catalog) checkAbilities(pl placement.Request) error {
 			isOld := isUp && can.Compose < project.Stopping
 			isEarlier := isUp && can.Compose < project.Concurrent
 			switch {
+			case c.Adopt != "" && !isUp && len(s.Data) > 0:
+				return fmt.Errorf("service %s cannot adopt data on %s, which is down; wait for that node", s.Name, n.Name)
+			case c.Adopt != "" && isUp && can.Compose < project.Guarding:
+				return fmt.Errorf("the release of %s cannot adopt a project; update that node first", n.Name)
 			case isEarlier && s.Archive != nil:
 				return fmt.Errorf("service %s has more files than release 0.5.0 takes; update %s first", s.Name, n.Name)
 			case isEarlier && len(s.Detours()) > 0:

@@ -126,7 +126,7 @@ func (t Transfers) Restore(ctx context.Context, d Draft, names []string, snapsho
 	if err != nil {
 		return rollout.Revision{}, err
 	}
-	sharers, err := p.withSharers(names)
+	sharers, err := p.withSharers(names, t.SplitData...)
 	if err != nil {
 		return rollout.Revision{}, err
 	}

@@ -30,7 +30,7 @@ func (c *Catalog) claimsOfOthers(ctx context.Context, group string) map[string][
 	claims := map[string][]string{}
 	for name := range c.groups {
 		for _, r := range c.inUse(name) {
-			if name == group || len(r.Services) == 0 {
+			if name == group || name == c.Adopt || len(r.Services) == 0 {
 				continue
 			}
 			m, _ := c.manifest(ctx, name, r)

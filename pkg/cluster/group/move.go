@@ -35,7 +35,7 @@ func (t Transfers) Move(ctx context.Context, group string, names []string, to st
 	if status := t.state().Status(group); !status.Settled() || !status.Target.Is(t.groups[group].Latest()) {
 		return rollout.Revision{}, fmt.Errorf("group %s is in a rollout; wait for its end with 'nodectl group status %[1]s --wait'", group)
 	}
-	names, err = p.withSharers(names)
+	names, err = p.withSharers(names, t.SplitData...)
 	if err != nil {
 		return rollout.Revision{}, err
 	}

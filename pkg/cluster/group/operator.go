@@ -42,6 +42,11 @@ type Catalog struct {
 	EmptyVolumes []string
 	// ReplaceFiles and KeepFiles decide for the services that have written to a mount whose files differ in the project.
 	ReplaceFiles, KeepFiles []string
+	// ShareData, SplitData and Downgrade name the services that may write to another project's data, be separated
+	// from data that they share, and start an earlier image on what a failed revision has written.
+	ShareData, SplitData, Downgrade []string
+	// Adopt is a project of `docker compose up`, or a deleted group, whose data the services take over.
+	Adopt string
 	// Warn, if set, is told what an operator may not expect of a Compose project.
 	Warn func(text string)
 
@@ -52,6 +57,7 @@ type Catalog struct {
 	projects map[string]*parts // by group
 
 	conditions []clientv3.Cmp // further ones for Set
+	renaming   bool           // the group of Adopt is about to be deleted
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.

@@ -11,7 +11,10 @@ import (
 )
 
 func (c *Catalog) consents() project.Consents {
-	return project.Consents{EmptyVolumes: c.EmptyVolumes, ReplaceFiles: c.ReplaceFiles, KeepFiles: c.KeepFiles}
+	return project.Consents{
+		EmptyVolumes: c.EmptyVolumes, ReplaceFiles: c.ReplaceFiles, KeepFiles: c.KeepFiles,
+		ShareData: c.ShareData, SplitData: c.SplitData, Downgrade: c.Downgrade, Adopt: c.Adopt,
+	}
 }
 
 // addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.
@@ -47,11 +50,21 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		return nil, err
 	}
 	byNode := map[string]project.Outline{}
+	for name, p := range c.progress {
+		canPlan := c.live[name].Compose >= project.Guarding
+		if canPlan && p.Held[d.Group] != "" && len(services) > 0 { // it may lose all its services
+			byNode[name] = project.Outline{}
+		}
+	}
+	m, _ := project.ParseManifest(d.Text) // without one there are no services
 	for i, s := range services {
 		outlined, nodes := s.Outlined(), c.nodesFor(d.Selector, d.Services[i])
 		for _, name := range nodes {
 			o := byNode[name]
 			o.Services = append(o.Services, outlined)
+			if m.Services[i].Balanced {
+				o.Balanced = append(o.Balanced, s.Name)
+			}
 			byNode[name] = o
 		}
 		for _, name := range c.leftFor(d.Group, s, nodes) {
@@ -64,7 +77,7 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		var request []byte
 		if _, online := c.live[name]; online {
 			o := byNode[name]
-			o.Consents = c.consents()
+			o.Consents, o.Steps, o.Document = c.consents(), true, d.Digest
 			request, _ = json.Marshal(o) // it was JSON before
 		}
 		outlines = append(outlines, Outline{c.nodes[name], request})

@@ -23,7 +23,7 @@ import (
 func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if !project.IsManifest(d.Text) {
 		if !c.consents().IsZero() {
-			return d, fmt.Errorf("--empty-volumes, --keep-files and --replace-files are for Compose projects, and group %s is none", d.Group)
+			return d, fmt.Errorf("options for the data of services, such as --empty-volumes, are for Compose projects, and group %s is none", d.Group)
 		}
 		return d, nil
 	}
@@ -35,7 +35,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := p.loadSalt(ctx); err != nil {
 		return d, err
 	}
-	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: c.EmptyVolumes, Online: slices.Collect(maps.Keys(c.live))}
+	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: c.EmptyVolumes, MaySplit: c.SplitData, Online: slices.Collect(maps.Keys(c.live))}
 	pl.Services, err = p.services(ctx, m)
 	if err != nil {
 		return d, err
@@ -48,6 +48,9 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.nodes)) {
 		pl.Nodes = append(pl.Nodes, c.nodes[name])
+	}
+	if err := c.inheritHomes(ctx, pl); err != nil {
+		return d, err
 	}
 	if err := pl.Place(); err != nil {
 		return d, err

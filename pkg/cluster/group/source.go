@@ -139,6 +139,9 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 		return Draft{}, project.Options{}, err
 	}
 	request.Pinned = c.pinnedImages(ctx, name)
+	if c.renaming {
+		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, c.Adopt), true
+	}
 	loaded, err := project.Load(ctx, request, p.spool, log)
 	if err == nil && loaded.NeedsAuth != "" {
 		request.Auth, request.AuthKnown = c.secretValue(ctx, loaded.NeedsAuth), true

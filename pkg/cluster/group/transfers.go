@@ -79,8 +79,8 @@ func (p plan) services(names []string) []project.Service {
 	return slices.DeleteFunc(slices.Clone(p.parts), func(s project.Service) bool { return !slices.Contains(names, s.Name) })
 }
 
-// withSharers adds the services that must be on one node with some others, because they share data.
-func (p plan) withSharers(named []string) (names []string, err error) {
+// withSharers adds the services that must be on one node with some others, because they share data. It adds none of apart.
+func (p plan) withSharers(named []string, apart ...string) (names []string, err error) {
 	add := func(name string) {
 		if !slices.Contains(names, name) {
 			names = append(names, name)
@@ -98,7 +98,7 @@ func (p plan) withSharers(named []string) (names []string, err error) {
 			return nil, fmt.Errorf("service %s has data of its own on each node, which cannot be moved", names[i])
 		}
 		for _, other := range p.parts {
-			if staysWith(other, p.parts[at]) {
+			if staysWith(other, p.parts[at]) && !slices.Contains(apart, other.Name) {
 				add(other.Name)
 			}
 		}

@@ -39,7 +39,7 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 		return project.Image{}, fmt.Errorf("image %q: %w", written, err)
 	}
 	before, wasPinned := p.request.Pinned[written]
-	keeps := policy == types.PullPolicyMissing || policy == types.PullPolicyIfNotPresent
+	keeps := p.request.KeepsImages || policy == types.PullPolicyMissing || policy == types.PullPolicyIfNotPresent
 	repository := image.Full(ref.Context())
 	switch _, hasDigest := ref.(name.Digest); {
 	case policy == types.PullPolicyNever:

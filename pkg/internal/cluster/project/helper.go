@@ -20,14 +20,15 @@ func HelperArgs() []string { return []string{"group", "compose"} }
 
 // A LoadRequest asks for the project of some Compose files.
 type LoadRequest struct {
-	Group     string
-	Files     []string // empty for the default names in Dir
-	Dir       string   // the project directory; empty for that of the first file
-	EnvFiles  []string
-	Profiles  []string
-	Pinned    map[string]Image // by name, the images of the revision in effect
-	Auth      []byte           // a Docker config.json
-	AuthKnown bool             // Auth is the content of the secret RegistryAuth, as far as it can be read
+	Group       string
+	Files       []string // empty for the default names in Dir
+	Dir         string   // the project directory; empty for that of the first file
+	EnvFiles    []string
+	Profiles    []string
+	Pinned      map[string]Image // by name, the images of the revision in effect
+	KeepsImages bool             // no tag of Pinned is resolved again
+	Auth        []byte           // a Docker config.json
+	AuthKnown   bool             // Auth is the content of the secret RegistryAuth, as far as it can be read
 }
 
 // Options are those of `nodectl group set`, as a Compose file may have them.

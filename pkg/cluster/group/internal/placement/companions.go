@@ -114,7 +114,8 @@ func (p Request) checkSplits(i int) error {
 		// Of two writers, the one that leaves needs the consent, and placeData has asked for that.
 		isMutual := p.Services[p.index(s.writer)].SharedWith(p.Services[i]) != ""
 		isAgreed := slices.Contains(p.MayMove, p.Entries[i].Name) || isMutual && slices.Contains(p.MayMove, s.writer)
-		if !s.isOld && !isAgreed {
+		maySplit := slices.Contains(p.MaySplit, p.Entries[i].Name) || slices.Contains(p.MaySplit, s.writer)
+		if !s.isOld && !isAgreed && !maySplit {
 			return errors.New(s.String())
 		}
 	}

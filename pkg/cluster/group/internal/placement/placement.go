@@ -25,6 +25,7 @@ type Request struct {
 	Homes    map[string]project.Home
 	Hash     func([]byte) string // for the keys of Homes
 	MayMove  []string            // the services that may start without their data
+	MaySplit []string            // those that may be separated from data that they share
 
 	Ran       map[string][]string // the nodes of each service in the revision in effect
 	Unchanged bool                // that revision has the same services
