@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/internal/need"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -25,10 +26,12 @@ type app struct {
 	nodes         string // their names
 	volume, lock  string
 	after         []string
+	image         string // its version
+	once          bool
 }
 
 func (a app) part() string {
-	return fmt.Sprintf("%s.%s.%s", a.name, a.volume, strings.TrimPrefix(a.lock, "lock"))
+	return fmt.Sprintf("%s.%s.%s", a.name, a.volume, strings.TrimPrefix(a.lock, "lock")) + a.image
 }
 
 func (a app) data() string { return a.volume + " on " + a.nodes }
@@ -67,8 +70,8 @@ func (s *site) deploy(parallel int, apps ...app) {
 				others = append(others, project.NameLabel+"!="+n.Name)
 			}
 		}
-		p := project.Placement{Name: a.name, After: a.after, Constraints: selector(s.t, strings.Join(others, ","))}
-		d := stage.Details{Part: a.part(), Lock: a.lock, Image: a.program}
+		p := project.Placement{Name: a.name, After: a.after, Once: a.once, Constraints: selector(s.t, strings.Join(others, ","))}
+		d := stage.Details{Part: a.part(), Lock: a.lock, Image: a.program, Content: a.program + a.image}
 		if a.volume != "" {
 			p.Home.Node, d.Data = a.nodes, []string{a.volume}
 		}
@@ -401,6 +404,7 @@ func randomProject(random *rand.Rand, nodes string) (apps []app) {
 		default:
 			a.nodes += string(nodes[random.IntN(len(nodes))])
 		}
+		a.image = []string{"", "", "2"}[random.IntN(3)]
 		if len(apps) > 0 && random.IntN(2) == 0 {
 			a.after = []string{apps[len(apps)-1].name}
 		}
@@ -413,11 +417,16 @@ func randomProject(random *rand.Rand, nodes string) (apps []app) {
 // faults stop, a revision reaches every node.
 func TestRandomChangesOfProjects(t *testing.T) {
 	seen := map[Phase]int{}
-	for seed := range uint64(*seeds) {
+	first := need.Seed(t)
+	for seed := first; seed < first+uint64(*seeds); seed++ {
 		random := rand.New(rand.NewPCG(seed, 1))
 		nodes := "abcd"[:1+random.IntN(4)]
 		s := newSite(t, len(nodes))
 		s.log = []string{fmt.Sprint("seed ", seed)}
+		s.known.Abilities = map[string]int{}
+		for _, n := range s.Nodes {
+			s.known.Abilities[n.Name] = []int{project.Stopping, project.Guarding}[random.IntN(2)]
+		}
 		for range 150 {
 			switch n, dice := &s.Nodes[random.IntN(len(nodes))], random.IntN(100); {
 			case dice < 7:

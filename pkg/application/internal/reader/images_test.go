@@ -97,3 +97,25 @@ func TestDriversThatANodeLacksAreRefused(t *testing.T) {
 	_, _, err := read(t, map[string]string{"compose.yaml": "services: {web: {image: a, runtime: runsc}}"})
 	require.ErrorContains(t, err, "a node has only runc")
 }
+
+func TestAKnownImageNeedsNoRegistry(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	host := server.Listener.Addr().String()
+	server.Close()
+	known := project.Image{Name: host + "/db:1", Pinned: "earlier"}
+	p := newPinner(testReader(t, project.LoadRequest{Pinned: map[string]project.Image{known.Name: known}}), nil)
+	got, err := p.resolve(t.Context(), known.Name, "")
+	require.NoError(t, err)
+	require.Equal(t, known, got)
+	require.Contains(t, p.warnings[0], "stays as it is")
+	_, err = p.resolve(t.Context(), known.Name, "always")
+	require.ErrorContains(t, err, "cannot resolve")
+}
+
+func TestAStorageLimitGetsNoWarning(t *testing.T) {
+	r := readerOf(t, map[string]string{"compose.yaml": "services: {web: {image: a, storage_opt: {size: 1G}}}"})
+	loaded, err := r.read(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, r.warnings)
+	require.Contains(t, loaded.Services[0].Definition, "storage_opt")
+}

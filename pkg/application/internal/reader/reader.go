@@ -250,6 +250,7 @@ func (r *reader) warnUnsupported(found []api.UnsupportedAttribute) {
 		switch {
 		case a.Path == "deploy.placement": // see placement
 		case a.Path == "deploy.update_config": // see warnOfUpdateConfig
+		case strings.HasPrefix(a.Path, "storage_opt."): // Compose passes it on, and the engine refuses what it does not know
 		case a.Service != "":
 			r.warnf("service %s: %s has no effect: %s", a.Service, a.Path, a.Reason)
 		default:

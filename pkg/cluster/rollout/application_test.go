@@ -1,0 +1,108 @@
+package rollout
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// newSiteOf has deployed some services on nodes with an ability.
+func newSiteOf(t *testing.T, nodes, ability int, apps ...app) *site {
+	s := newSite(t, nodes)
+	s.known.Abilities = map[string]int{}
+	for _, n := range s.Nodes {
+		s.known.Abilities[n.Name] = ability
+	}
+	s.recover(apps)
+	return s
+}
+
+func (a app) upgraded(after ...string) app {
+	a.image, a.after = "2", after
+	return a
+}
+
+func TestWhatCanFailHarmlesslyComesBeforeANewImageOnData(t *testing.T) {
+	s := newSiteOf(t, 2, project.Guarding, database("a"), web("b"))
+	s.deploy(2, database("a").upgraded(), web("b").upgraded())
+	s.play("", "rolling a:v1+1 b:v1+2>v2+0+web..+2")
+	s.play("ok b", "rolling a:v1+1 b:v2+0+web..+2>v2+2")
+	s.play("fail b; ok b", "reverted a:v1+1 b:v1+2")
+	require.Equal(t, "broken", s.Rollouts["v"].Failure.Reason)
+}
+
+func TestOnlyANodeThatGuardsItsDataIsRevertedAfterAnUpgrade(t *testing.T) {
+	for ability, want := range map[int]string{project.Stopping: "paused a:v2+1 b:v2+0+web..+2", project.Guarding: "reverting a:v2+1>v1+1! b:v2+0+web..+2"} {
+		s := newSiteOf(t, 2, ability, database("a"), web("b"))
+		s.deploy(1, database("a").upgraded(), web("b").upgraded("db"))
+		s.play("ok b; ok a; fail b", want)
+		require.Contains(t, s.Rollouts["v"].Failure.Reason, "set a corrected revision")
+	}
+}
+
+func TestAnEarlierReleaseKeepsAnUpgradeThroughLaterFailures(t *testing.T) {
+	s := newSiteOf(t, 1, project.Stopping, database("a"), web("a"))
+	s.deploy(1, database("a").upgraded(), web("a").upgraded("db"))
+	s.play("ok a; fail a", "paused a:v2+1+")
+	s.deploy(1, database("a").upgraded(), web("a"))
+	s.play("ok a; fail a", "paused a:v3+2+")
+}
+
+func TestALaterRevisionWaitsForAMigration(t *testing.T) {
+	migration := app{program: "m", name: "m", nodes: "b", once: true, after: []string{"db"}}
+	for ability, cancelled := range map[int]string{project.Stopping: "", project.Guarding: "?"} {
+		s := newSiteOf(t, 2, ability, database("a"), migration)
+		s.deploy(2, database("a"), migration)
+		s.take("ok a")
+		s.deploy(2, database("a").upgraded(), migration)
+		s.play("", "rolling a:v2+1 b:v1+2>v2+2"+cancelled)
+		s.take("ok b")
+		require.NotNil(t, s.node("a").Progress.Turn)
+	}
+}
+
+func TestNodesWhereNothingChangesNeedNoSlot(t *testing.T) {
+	s := newSiteOf(t, 4, project.Guarding, worker("w", "abd"), web("bc"))
+	s.deploy(1, worker("w", "abd"), web("bc").upgraded())
+	s.play("", "rolling a:v1+1>v2+1 b:v1+3>v2+3 c:v1+2 d:v1+1>v2+1")
+}
+
+func TestHarmOnAnotherNodeHoldsARolloutAndThenFailsIt(t *testing.T) {
+	s := newSiteOf(t, 3, project.Guarding, database("a"), web("bc"))
+	s.deploy(1, database("a"), web("bc").upgraded())
+	s.take("ok a")
+	harm := stage.Harm{Ailments: []stage.Ailment{{Node: "a", Service: "db", Problem: "it is unhealthy"}}}
+	s.known.Harm = map[string]stage.Harm{"v": harm}
+	s.play("ok b", "rolling a:v2+1 b:v2+2 c:v1+2")
+	delete(s.known.Harm, "v")
+	s.play("", "rolling a:v2+1 b:v2+2 c:v1+2>v2+2")
+	s.known.Harm["v"] = harm
+	s.play("ok c", "rolling a:v2+1 b:v2+2 c:v2+2")
+	require.False(t, s.Status("v").Settled())
+	harm.Idle = time.Minute
+	s.known.Harm["v"] = harm
+	s.play("ok a; ok b; ok c", "reverted a:v1+1 b:v1+2 c:v1+2")
+	require.Equal(t, "service db worked before this revision, and now it is unhealthy", s.Rollouts["v"].Failure.Reason)
+}
+
+func TestProjectsTakeTurnsBesideEachOtherAndConfigsDoNot(t *testing.T) {
+	for ability, turns := range map[int]int{project.Stopping: 1, project.Concurrent: 2} {
+		s := newSiteOf(t, 1, ability, web("a"))
+		s.deploy(1, web("a").upgraded())
+		s.rest()
+		s.set("config", "c1", "", 1)
+		s.set("w", "w1", "", 1)
+		s.Groups["w"].Revisions[0].Services = []project.Placement{{Name: "blog"}}
+		s.rest()
+		require.Len(t, s.node("a").Progress.ByTurn(), turns)
+		require.Equal(t, Waiting, s.Status("config").Members[0].Standing)
+		if turns == 2 {
+			s.end(s.node("a"), "")
+			s.play("", "rolling rolling done a:v1+1+w1+1>v2+1")
+		}
+	}
+}

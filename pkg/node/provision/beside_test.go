@@ -1,0 +1,66 @@
+package provision
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+)
+
+func TestTrialsOfProjectsEndApart(t *testing.T) {
+	for _, order := range []string{"+a -b", "-b +a", "-a +b", "+b -a", "+a +b", "-a -b", "+a boot", "+b boot", "-a boot"} {
+		n := groupNode(t, "")
+		n.must(n.setGroups("a", oneFile("/etc/p/a", "old")))
+		want := map[string]string{"a": oneFile("/etc/p/a", "old")}
+		files := map[string]string{"a": "<old>", "b": "absent"}
+		trials := map[string]Trial{}
+		for _, name := range []string{"a", "b"} {
+			trials[name] = trialOf(name, oneFile("/etc/p/"+name, "new"))
+			n.must(n.Project(name).TryGroups(t.Context(), trials[name]))
+		}
+		require.ErrorIs(t, n.Confirm(), errGroup)
+		for step := range strings.FieldsSeq(order) {
+			switch name := step[1:]; step[0] {
+			case '+':
+				n.must(n.Project(name).ConfirmGroups(trials[name].ID))
+				want[name], files[name] = trials[name].Documents[0].Digest, "<new>"
+			case '-':
+				_, err := n.Project(name).RevertGroups("it has failed")
+				n.must(err)
+			default:
+				n.must(n.boot(butane))
+			}
+		}
+		require.False(t, n.undoLog().Open(), order)
+		held, err := n.RevertGroups("")
+		require.NoError(t, err)
+		require.Equal(t, want, held, order)
+		n.expect("/etc/p/a", files["a"], "/etc/p/b", files["b"])
+	}
+}
+
+func TestAProjectWaitsForTheTrialOfAConfig(t *testing.T) {
+	n := groupNode(t, "")
+	n.must(n.TryGroups(t.Context(), trialOf("base", oneFile("/etc/a", "new"))))
+	trial := trialOf("shop", oneFile("/etc/b", "new"))
+	trial.Timeout = time.Millisecond
+	require.ErrorIs(t, n.Project("shop").TryGroups(t.Context(), trial), errOnTrial)
+	_, err := n.Project("shop").RevertGroups("it has failed")
+	require.NoError(t, err)
+	n.expect("/etc/a", "<new>", "/etc/b", "absent")
+}
+
+func TestAPublishedPortNeedsAListenerOnlyIfItHadOne(t *testing.T) {
+	open := noded.Result{Kind: noded.Service, ID: "shop-web-1:80", Name: "shop-web", Version: "1", Container: true, Presumed: true}
+	closed := open
+	closed.Problem = "refused"
+	now := []noded.Result{closed}
+	now[0].Version = "2"
+	require.Error(t, serviceGate{awaitsListeners: true}.judge(now))
+	require.NoError(t, serviceGate{}.judge(now))
+	require.NoError(t, serviceGate{Before: []noded.Result{closed}, awaitsListeners: true}.judge(now))
+	require.Error(t, serviceGate{Before: []noded.Result{open}}.judge(now))
+}
