@@ -28,6 +28,7 @@ func TestOperator(t *testing.T) {
 // A world is the cluster, and what the operator knows of it.
 type world struct {
 	*operator
+	sequence.Outcome
 	files     map[string]file         // by project, as they are edited
 	revisions map[string]map[int]file // by project and number
 	deployed  map[string]service      // by program, as it last ran
@@ -36,6 +37,8 @@ type world struct {
 	drained   *lab.Node
 	away      *lab.Node // cut off, or without power
 	reported  string    // what does not run, as the status says
+	// hasMissedTurns says that a node has been away since both projects were last done.
+	hasMissedTurns bool
 }
 
 func newWorld(t *testing.T) sequence.World {
@@ -77,7 +80,7 @@ func (w *world) Next(random *rand.Rand) string {
 	pick := func(values ...string) string { return values[random.IntN(len(values))] }
 	program, node := pick(programs()...), pick("node1", "node2", "node3")
 	project := projectOf(program)
-	if edited := w.edited(); edited != "" && random.IntN(3) == 0 {
+	if edited := w.edited(); edited != "" && random.IntN(3) > 0 {
 		victim := pick(slices.DeleteFunc(programs(), func(p string) bool { return projectOf(p) != edited })...)
 		return "set " + edited + pick("", " consent", " consent") + pick("", "", "", " litter") + pick("", "", "", " unhealthy="+victim, " absent="+victim)
 	}
@@ -87,6 +90,8 @@ func (w *world) Next(random *rand.Rand) string {
 	switch dice := random.IntN(100); {
 	case w.away != nil && dice < 12:
 		return "heal"
+	case dice < 26:
+		return w.nextRelease(pick, project)
 	case dice < 66:
 		s, key := w.files[project].services[program], pick(slices.Sorted(maps.Keys(choices()))...)
 		if s.kind() == "data" {
@@ -142,6 +147,8 @@ func (w *world) Do(step string) error {
 	switch verb, operand := words[0], words[1]; verb {
 	case "set":
 		err = w.set(operand, words[2:])
+	case "release", "twice", "beside", "interrupt":
+		err = w.release(verb, operand, words[2:])
 	case "rollback":
 		err = w.change(operand, nil, words[2] == "consent")
 	case "compare":
@@ -156,7 +163,7 @@ func (w *world) Do(step string) error {
 		w.onNode(verb, w.node(operand), words[2])
 	}
 	// Also after a violation, because a run may ignore its kind.
-	return cmp.Or(err, w.converge(), w.witness.check())
+	return cmp.Or(err, w.converge(), w.checkJournal())
 }
 
 func (w *world) Finish() error { return w.Do("heal") }
@@ -196,6 +203,7 @@ func (w *world) up() []*lab.Node {
 
 func (w *world) onNode(verb string, n *lab.Node, program string) {
 	if n == w.away {
+		w.Skipped()
 		return
 	}
 	switch verb {
@@ -227,11 +235,12 @@ func (w *world) undrain() {
 
 func (w *world) cutOff(n *lab.Node, power bool) {
 	if w.away != nil { // the store needs two nodes
+		w.Skipped()
 		return
 	}
 	w.undrain()
 	w.witness.note(n, "away")
-	w.away = n
+	w.away, w.hasMissedTurns = n, true
 	if power {
 		n.CutPower()
 	} else {
@@ -243,6 +252,7 @@ func (w *world) cutOff(n *lab.Node, power bool) {
 func (w *world) heal() error {
 	n := w.away
 	if n == nil {
+		w.Skipped()
 		return nil
 	}
 	if n.Pid() == 0 {
@@ -292,6 +302,11 @@ func (w *world) give(name string, mode os.FileMode) {
 }
 
 func (w *world) set(project string, options []string) error {
+	return w.change(project, w.write(project, options), slices.Contains(options, "consent"))
+}
+
+// write writes a project's file as it is edited, with the faults of some options.
+func (w *world) write(project string, options []string) *file {
 	f := w.files[project].clone()
 	f.bad = map[string]string{}
 	for _, option := range options {
@@ -299,20 +314,26 @@ func (w *world) set(project string, options []string) error {
 			f.bad[program] = how
 		}
 	}
-	w.writeProject(w.Dir+"/"+project, f, f.forCluster(), slices.Contains(options, "litter"))
-	return w.change(project, &f, slices.Contains(options, "consent"))
+	f.litter = slices.Contains(options, "litter")
+	w.writeProject(w.Dir+"/"+project, f, f.forCluster(), f.litter)
+	return &f
+}
+
+func setArgs(project string) []string {
+	return []string{"group", "set", project, "-f", project, "--parallel", "3", "--settle", "0s", "--timeout", "60s"}
 }
 
 // change sets a file, or else rolls back. If that is refused for the data of a service and the operator consents, it names the service.
 func (w *world) change(project string, f *file, consents bool) error {
 	args := []string{"group", "rollback", project}
 	if f != nil {
-		args = []string{"group", "set", project, "-f", project, "--parallel", "3", "--settle", "0s", "--timeout", "40s"}
+		args = setArgs(project)
 	}
 	before, old := w.containers(), w.statuses()[project]
 	if f == nil && old.Phase == "reverted" {
 		args = append(args, "--to", strconv.Itoa(max(old.Stable.Number-1, 1)))
 	}
+	isHarmless := f != nil && w.isHarmless(*f, old)
 	output, err := w.nodectl(args...)
 	now := w.statuses()[project]
 	for err != nil && consents && now.Target.Number == old.Target.Number {
@@ -327,20 +348,36 @@ func (w *world) change(project string, f *file, consents bool) error {
 	if testing.Verbose() {
 		w.T.Logf("%q: %v\n%s", args, err, output)
 	}
-	w.noteRevision(project, f, now)
-	w.noteServices(w.revisions[project][old.goal()], w.revisions[project][now.Target.Number], w.revisions[project][now.goal()])
-	if goal, exists := w.revisions[project][now.goal()]; exists {
-		w.files[project], w.dirty[project] = goal.clone(), false
+	w.noteOutcome(project, f, old, now)
+	if isHarmless && (err != nil || len(args) > len(setArgs(project))) {
+		return sequence.Violated("harmless change refused", fmt.Sprintf("%q: %s", args, output))
 	}
 	if err != nil {
+		w.Refused()
 		return nil
 	}
 	return cmp.Or(w.checkSuccess(project, now), w.checkRestarts(project, old, now, before))
 }
 
+// noteOutcome takes the status before a command and after it.
+func (w *world) noteOutcome(project string, f *file, old, now status) {
+	w.noteRevision(project, f, now)
+	latest := w.revisions[project][now.Target.Number]
+	w.noteServices(w.revisions[project][old.goal()], latest, w.revisions[project][now.goal()])
+	if goal, exists := w.revisions[project][now.goal()]; exists {
+		w.files[project], w.dirty[project] = goal.clone(), false
+	}
+	for program, s := range latest.services {
+		if w.away == nil && old.Phase != "rolling" { // no node is still on its way to an earlier request
+			w.witness.formats[program] = nil
+		}
+		w.witness.formats[program] = append(w.witness.formats[program], cmp.Or(s["format"], "1"))
+	}
+}
+
 // consentTo returns the options that a refusal asks for, and that a command lacks. Only one of them gives up data.
 func (w *world) consentTo(refusal string, args []string) (options []string) {
-	for _, named := range regexp.MustCompile(`(--empty-volumes|--keep-files) (([a-z]+)\d?)`).FindAllStringSubmatch(refusal, -1) {
+	for _, named := range regexp.MustCompile(`(--empty-volumes|--keep-files|--downgrade) (([a-z]+)\d?)`).FindAllStringSubmatch(refusal, -1) {
 		flag, name, program := named[1], named[2], named[3]
 		if option := flag + "=" + name; !slices.Contains(slices.Concat(args, options), option) {
 			options = append(options, option)
@@ -400,6 +437,7 @@ func (w *world) crash() error {
 		return c.kind == "standby" && goal.services[c.program]["place"] == "" && !s.isStuck() && len(goal.bad) == 0
 	})
 	if at < 0 || w.reported != "" {
+		w.Skipped()
 		return nil
 	}
 	w.undrain()

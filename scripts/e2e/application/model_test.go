@@ -3,6 +3,7 @@
 package application
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -16,15 +17,19 @@ type service map[string]string
 // choices has the values of each key. The empty one is written "-".
 func choices() map[string][]string {
 	return map[string][]string{
-		"suffix":  {"", "2", "3"}, // of its name
-		"place":   {"", "node1", "node2", "node3", "label"},
-		"mount":   {"", "volume-a", "volume-b", "dir-a", "dir-b", "anonymous"},
-		"standby": {"", "yes"},
-		"user":    {"", "1000:1000"},
-		"shared":  {"", "yes"}, // it is also on the network that both projects use
-		"stop":    {"", "3s", "200s"},
-		"tag":     {"", "one"}, // of the same image
-		"version": {"", "2", "3"},
+		"suffix":    {"", "2", "3"}, // of its name
+		"place":     {"", "node1", "node2", "node3", "label"},
+		"mount":     {"", "volume-a", "volume-b", "dir-a", "dir-b", "anonymous"},
+		"standby":   {"", "yes"},
+		"user":      {"", "1000:1000"},
+		"shared":    {"", "yes"}, // it is also on the network that both projects use
+		"stop":      {"", "3s", "200s"},
+		"tag":       {"", "one"}, // of the same image
+		"version":   {"", "2", "3"},
+		"format":    {"", "2", "3"}, // of the data that its image writes
+		"after":     {"", "yes"},    // it depends on the first program of its project
+		"migration": {"", "yes"},
+		"reader":    {"", "yes"}, // another service reads its directory
 	}
 }
 
@@ -60,6 +65,7 @@ type file struct {
 	services map[string]service // by program
 	mtu      string             // of the shared network, which is the shop's
 	bad      map[string]string  // by program, how it fails
+	litter   bool               // its data directories have the records of a local test
 }
 
 func (f file) clone() file {
@@ -86,25 +92,29 @@ type (
 		Volumes  map[string]struct{}       `json:"volumes"`
 		Networks map[string]composeNetwork `json:"networks"`
 	}
+	dependency struct {
+		Condition string `json:"condition"`
+	}
 	composeNetwork struct {
 		Name     string            `json:"name,omitempty"`
 		External bool              `json:"external,omitempty"`
 		Options  map[string]string `json:"driver_opts,omitempty"`
 	}
 	composeService struct {
-		Image       string            `json:"image"`
-		Restart     string            `json:"restart"`
-		Command     []string          `json:"command,omitempty"`
-		User        string            `json:"user,omitempty"`
-		Stop        string            `json:"stop_grace_period,omitempty"`
-		Environment map[string]string `json:"environment"`
-		Labels      map[string]string `json:"labels,omitempty"`
-		Volumes     []string          `json:"volumes"`
-		Networks    []string          `json:"networks"`
-		Ports       []string          `json:"ports,omitempty"`
-		Healthcheck json.RawMessage   `json:"healthcheck,omitempty"`
-		Deploy      json.RawMessage   `json:"deploy,omitempty"`
-		Corebox     json.RawMessage   `json:"x-corebox,omitempty"`
+		Image       string                `json:"image"`
+		Restart     string                `json:"restart"`
+		Command     []string              `json:"command,omitempty"`
+		User        string                `json:"user,omitempty"`
+		Stop        string                `json:"stop_grace_period,omitempty"`
+		Environment map[string]string     `json:"environment"`
+		Labels      map[string]string     `json:"labels,omitempty"`
+		Volumes     []string              `json:"volumes"`
+		Networks    []string              `json:"networks"`
+		Ports       []string              `json:"ports,omitempty"`
+		DependsOn   map[string]dependency `json:"depends_on,omitempty"`
+		Healthcheck json.RawMessage       `json:"healthcheck,omitempty"`
+		Deploy      json.RawMessage       `json:"deploy,omitempty"`
+		Corebox     json.RawMessage       `json:"x-corebox,omitempty"`
 	}
 )
 
@@ -116,8 +126,8 @@ func (f file) compose() composeFile {
 			Image: "registry.test/recorder:1", Restart: "unless-stopped", User: s["user"], Stop: s["stop"],
 			Environment: map[string]string{"VERSION": s["version"]}, Volumes: []string{"./conf:/conf:ro"}, Networks: []string{"default"},
 		}
-		if s["tag"] != "" {
-			one.Image = "registry.test/recorder:" + s["tag"]
+		if tag := cmp.Or(s["format"], s["tag"]); tag != "" {
+			one.Image = "registry.test/recorder:" + tag
 		}
 		if s["shared"] != "" {
 			one.Networks = append(one.Networks, "shared")
@@ -162,6 +172,7 @@ func (f file) forCluster() composeFile {
 		if s["standby"] != "" {
 			one.Corebox = []byte(`{"standby": true, "ttl": "6s"}`)
 		}
+		one.DependsOn = f.addHelpers(c, program, one.Deploy)
 		switch f.bad[program] {
 		case "unhealthy": // it writes records until then
 			one.Healthcheck = []byte(`{"test": ["CMD", "false"], "interval": "300ms", "retries": 1}`)
@@ -171,6 +182,31 @@ func (f file) forCluster() composeFile {
 		c.Services[f.name(program)] = one
 	}
 	return c
+}
+
+func (s service) hasReader() bool { return s["reader"] != "" && strings.HasPrefix(s["mount"], "dir") }
+
+// addHelpers adds a program's reader and migration, and returns what the program depends on.
+func (f file) addHelpers(c composeFile, program string, place json.RawMessage) map[string]dependency {
+	s, dependencies := f.services[program], map[string]dependency{}
+	helper := func(verb, restart string, mounts ...string) composeService {
+		return composeService{
+			Image: "registry.test/recorder:1", Restart: restart, Command: []string{"recorder", verb}, Networks: []string{"default"}, Deploy: place,
+			Environment: map[string]string{"PROGRAM": program}, Volumes: append(mounts, witnessDir+":/witness"),
+		}
+	}
+	if s.hasReader() {
+		c.Services[program+"reader"] = helper("read", "unless-stopped", "./"+program+"-"+s["mount"]+":/data:ro")
+	}
+	if s["migration"] != "" {
+		c.Services[program+"migration"] = helper("migrate", "no")
+		dependencies[program+"migration"] = dependency{"service_completed_successfully"}
+	}
+	first := programs()[slices.Index(programs(), program)/3*3]
+	if s["after"] != "" && program != first && f.services[first] != nil {
+		dependencies[f.name(first)] = dependency{"service_started"}
+	}
+	return dependencies
 }
 
 func (c composeFile) String() string {

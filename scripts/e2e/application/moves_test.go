@@ -85,6 +85,7 @@ func (w *dataWorld) Do(step string) error {
 	old := w.statuses()[project]
 	f := w.revisions[project][old.goal()]
 	if f.services[program] == nil || len(f.bad) > 0 {
+		w.Skipped()
 		return nil
 	}
 	err := w.witness.check()
@@ -98,7 +99,7 @@ func (w *dataWorld) Do(step string) error {
 	default:
 		err = cmp.Or(err, w.restore(f, old, program, words[2]))
 	}
-	return cmp.Or(err, w.converge(), w.witness.check())
+	return cmp.Or(err, w.converge(), w.checkJournal())
 }
 
 // move interrupts the command, or cuts the power of a node, when a line of the output has a word.
@@ -128,6 +129,9 @@ func (w *dataWorld) move(f file, old status, program, to, victim, word string) e
 		return nil
 	})
 	now := w.notePlace(f, old, program, to)
+	if failure != nil && victim == "" {
+		w.Refused()
+	}
 	if failure != nil {
 		return nil
 	}
@@ -157,6 +161,8 @@ func (w *dataWorld) backUp(f file, program string) error {
 	if err == nil {
 		w.saved[f.name(program)] = before
 		w.backups[f.name(program)]++
+	} else {
+		w.Refused()
 	}
 	if s := f.services[program]; err != nil && s["backup"] != "" && s.kind() == "data" && isCalm {
 		return sequence.Violated("failed backup", output)
@@ -167,6 +173,9 @@ func (w *dataWorld) backUp(f file, program string) error {
 func (w *dataWorld) list(f file, program string) error {
 	output, err := w.nodectl("group", "snapshots", f.project, f.name(program))
 	w.T.Log(output)
+	if err != nil {
+		w.Refused()
+	}
 	if want := w.backups[f.name(program)]; err == nil && strings.Count(output, "/backup/") < want {
 		return sequence.Violated("lost backup", fmt.Sprintf("%d have succeeded, and the list is:\n%s", want, output))
 	}
@@ -179,8 +188,10 @@ func (w *dataWorld) restore(f file, old status, program, to string) error {
 	now := w.notePlace(f, old, program, to)
 	if now.Target.Number != old.Target.Number {
 		w.witness.givenUp[program] = true
+		w.witness.formats[program] = append(w.witness.formats[program], cmp.Or(f.services[program]["format"], "1"))
 	}
 	if err != nil {
+		w.Refused()
 		return nil
 	}
 	violation := cmp.Or(w.witness.check(), w.checkSuccess(f.project, now))

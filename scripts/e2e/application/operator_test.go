@@ -30,6 +30,9 @@ func newOperator(l *lab.Lab, build, heartbeat string) *operator {
 	for _, tag := range []string{"1", "one"} {
 		o.push("registry.test/recorder:"+tag, layer, v1.Config{Cmd: []string{"recorder"}})
 	}
+	for _, format := range []string{"2", "3"} {
+		o.push("registry.test/recorder:"+format, layer, v1.Config{Cmd: []string{"recorder"}, Env: []string{"FORMAT=" + format}})
+	}
 	o.Boot()
 	o.FormCluster(3)
 	o.Nodes[0].Await("", "nodectl settings --heartbeat "+heartbeat)

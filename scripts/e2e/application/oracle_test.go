@@ -126,15 +126,19 @@ func (w *world) converge() error {
 			if s.has("applying") || s.has("waiting") && s.Phase != "paused" {
 				return fmt.Errorf("%s is still %s: %+v", project, s.Phase, s.Nodes)
 			}
-			if !s.isStuck() {
-				missing = append(missing, w.differences(project, s, running)...)
+			for _, difference := range w.differences(project, s, running) {
+				if !s.isStuck() || w.isUntouched(project, s, strings.Fields(difference)[0]) {
+					missing = append(missing, difference)
+				}
 			}
 		}
 		if err := checkSingle(running); err != nil {
 			return err
 		}
 		text = strings.Join(missing, "; ")
-		if text == "" || text == w.reported || time.Since(began) > repair && w.isReported(missing) {
+		hasCause := w.away != nil || statuses["shop"].Phase != "done" || statuses["blog"].Phase != "done"
+		if text == "" || text == w.reported || hasCause && time.Since(began) > repair && w.isReported(missing) {
+			w.hasMissedTurns = w.hasMissedTurns && hasCause
 			return w.endConsents(statuses, running)
 		}
 		return errors.New(text)
@@ -177,7 +181,7 @@ func (w *world) matches(s service, node string) bool {
 // differences compares the goal of a project with what runs. Each begins with the name of a service.
 func (w *world) differences(project string, now status, running []container) (all []string) {
 	f := w.revisions[project][now.goal()]
-	if len(f.bad) > 0 { // no node that was up has tried the bad service
+	if len(f.bad) > 0 && now.Phase != "paused" { // no node that was up has tried the bad service
 		return nil
 	}
 	nodesOf := map[string][]string{}
@@ -202,7 +206,7 @@ func (w *world) differences(project string, now status, running []container) (al
 			}
 		}
 		runsOnce := s.kind() != "plain" && len(got) == 1 && slices.Contains(matching, got[0])
-		awaitsItsNode := s.kind() == "data" && len(got) == 0 && now.Problem != ""
+		awaitsItsNode := s.kind() == "data" && len(got) == 0 && w.isStranded(program, s)
 		if !runsOnce && !awaitsItsNode && !slices.Equal(got, matching) {
 			all = append(all, fmt.Sprintf("%s (%s) runs on %q, and matches %q", f.name(program), s.kind(), got, matching))
 		}

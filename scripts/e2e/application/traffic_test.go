@@ -44,6 +44,7 @@ type release struct {
 // A traffic is a cluster with the project of testdata/traffic.yaml, and clients that never pause.
 type traffic struct {
 	*operator
+	sequence.Outcome
 	history []release // those that were good
 	count   int       // of all
 	public  bool      // in the file
@@ -160,6 +161,7 @@ func (w *traffic) deploy(fault string) error {
 func (w *traffic) rollBack() error {
 	const kept = 15
 	if w.current() == w.history[0] || w.count > kept {
+		w.Skipped()
 		return nil
 	}
 	w.count++

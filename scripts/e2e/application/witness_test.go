@@ -27,6 +27,10 @@ type witness struct {
 	programs  map[string][]*instance  // in the order of their starts
 	latest    map[string]journalEntry // by program, the last record that it has acknowledged
 	givenUp   map[string]bool         // the programs that may start without that record, once
+
+	formats   map[string][]string     // by program, those that the operator has asked for
+	migrating map[string]journalEntry // by the ID of a migration that has not ended
+	seen      map[string]journalEntry // by program, what its reader has last found
 }
 
 // A journalEntry is a line. The test writes those with the events away and back.
@@ -58,6 +62,7 @@ func newWitness(l *lab.Lab) *witness {
 	return &witness{
 		l: l, file: file, lines: bufio.NewReader(reader), away: map[string]bool{},
 		instances: map[string]*instance{}, programs: map[string][]*instance{}, latest: map[string]journalEntry{}, givenUp: map[string]bool{},
+		formats: map[string][]string{}, migrating: map[string]journalEntry{}, seen: map[string]journalEntry{},
 	}
 }
 
@@ -94,6 +99,20 @@ func (w *witness) take(e journalEntry) error {
 	case "back":
 		delete(w.away, e.node)
 		return nil
+	case "migrating":
+		w.migrating[e.origin] = e
+		return nil
+	case "migrated":
+		delete(w.migrating, e.origin)
+		return nil
+	case "sees":
+		w.seen[e.program] = e
+		return nil
+	case "downgrade":
+		if slices.Contains(w.formats[e.program], e.origin) {
+			return nil
+		}
+		return sequence.Violated("old image on new data", fmt.Sprintf("%s starts on %s with the format %s, and the operator has asked for %q", e.program, e.node, e.origin, w.formats[e.program]))
 	case "start":
 		w.instances[e.instance] = &instance{journalEntry: e, wasAway: w.away[e.node], known: len(w.programs[e.program]) + 1}
 		w.programs[e.program] = append(w.programs[e.program], w.instances[e.instance])

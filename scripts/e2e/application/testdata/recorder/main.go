@@ -1,8 +1,10 @@
 // Command recorder is a service that writes numbered records to /data, and acknowledges each in the
-// journal that all nodes of a lab share. `recorder describe` prints what a container was given.
+// journal that all nodes of a lab share. `recorder describe` prints what a container was given,
+// `recorder migrate` takes its time, and `recorder read` follows the records of another container.
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -32,7 +34,7 @@ func check(err error) {
 
 func main() {
 	if len(os.Args) > 1 {
-		describe()
+		map[string]func(){"describe": describe, "migrate": migrate, "read": read}[os.Args[1]]()
 		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -69,6 +71,7 @@ func record(ctx context.Context) {
 	if kind == "data" {
 		data, err = os.OpenFile(records, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o666)
 		check(err)
+		convert()
 	}
 	if _, err := os.Stat(records); err == nil { // after a revert, a service of any kind may have them
 		number, origin = lastRecord(instance)
@@ -87,6 +90,43 @@ func record(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// note writes a line that belongs to no instance of a service.
+func note(event string, number int, origin string) {
+	node, err := os.ReadFile(witness + "node")
+	check(err)
+	journal, err := os.OpenFile(witness+"journal", os.O_WRONLY|os.O_APPEND, 0)
+	check(err)
+	_, err = fmt.Fprintln(journal, string(node), event, os.Getenv("PROGRAM"), "- -", number, origin)
+	check(err)
+	check(journal.Close())
+}
+
+// convert gives the data the image's format. A real database would exit if it found a later one.
+func convert() {
+	const file = "/data/format"
+	own := cmp.Or(os.Getenv("FORMAT"), "1")
+	if found, _ := os.ReadFile(file); string(found) > own { // new data has none
+		note("downgrade", 0, own)
+	}
+	check(os.WriteFile(file, []byte(own), 0o666))
+}
+
+func migrate() {
+	id := rand.Text()[:6]
+	note("migrating", 0, id)
+	time.Sleep(3 * time.Second)
+	note("migrated", 0, id)
+}
+
+func read() {
+	for range time.Tick(200 * time.Millisecond) {
+		if _, err := os.Stat(records); err == nil {
+			number, origin := lastRecord("-")
+			note("sees", number, origin)
 		}
 	}
 }
