@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -32,56 +33,58 @@ func makeBuiltins() map[string]command {
 		".":         {(*Shell).sourceBuiltin, true, ". FILE [ARG...]: run a file's commands in this shell"},
 		":":         {succeed, true, ": [ARG...]: do nothing, and return 0"},
 		"[":         {bracketBuiltin, false, "[ EXPRESSION ]: test a condition; see 'test --help'"},
-		"alias":     {aliasBuiltin, false, "alias [NAME[=TEXT]...]: define or list aliases"},
+		"alias":     {aliasBuiltin, false, "alias [-p] [NAME[=TEXT]...]: define or list aliases"},
 		"bg":        {resume("bg", false), false, "bg [JOB]: resume a stopped job in the background"},
 		"break":     {unwind("break", breaking), true, "break [N]: leave N loops"},
 		"builtin":   {builtinBuiltin, false, "builtin NAME [ARG...]: call a builtin, not a function of its name"},
+		"caller":    {callerBuiltin, false, "caller [N]: print the line, function and file of the Nth enclosing call"},
 		"cd":        {cdBuiltin, false, "cd [-L|-P] [DIR|-]: change the working directory"},
 		"command":   {commandBuiltin, false, "command [-v|-V|-p] NAME [ARG...]: call a program, not a function; -v says what NAME is"},
+		"compgen":   {compgenBuiltin, false, "compgen [-abcdefv] [-A KIND] [-G GLOB] [-W WORDS] [PREFIX]: list the names that begin with PREFIX"},
 		"continue":  {unwind("continue", continuing), true, "continue [N]: start the next iteration of the Nth loop"},
 		"declare":   {declareBuiltin("declare"), false, "declare [-aAfFgilnprux] [NAME[=VALUE]...]: set variables and their attributes"},
-		"dirs":      {dirsBuiltin, false, "dirs: print the directory stack"},
-		"disown":    {disownBuiltin, false, "disown [JOB...]: remove jobs from the job table, so that they outlive the shell"},
+		"dirs":      {dirsBuiltin, false, "dirs [-clpv]: print or clear the directory stack"},
+		"disown":    {disownBuiltin, false, "disown [-ahr] [JOB...]: remove jobs from the job table, so that they outlive the shell"},
 		"echo":      {echoBuiltin, false, "echo [-n] [-e] [ARG...]: print words"},
 		"eval":      {(*Shell).evalBuiltin, true, "eval [ARG...]: run the arguments as a command"},
-		"exec":      {(*Shell).execBuiltin, true, "exec [COMMAND [ARG...]]: replace the shell with a program; without one, keep the redirections"},
+		"exec":      {(*Shell).execBuiltin, true, "exec [-cl] [-a NAME] [COMMAND [ARG...]]: replace the shell with a program; without one, keep the redirections"},
 		"exit":      {exitBuiltin, true, "exit [CODE]: exit the shell"},
 		"export":    {declareBuiltin("export"), true, "export [-n] [NAME[=VALUE]...]: export variables to the environment"},
 		"false":     {func(*Shell, []string) int { return 1 }, false, "false: do nothing, and return 1"},
 		"fg":        {resume("fg", true), false, "fg [JOB]: bring a job to the foreground"},
 		"getopts":   {getoptsBuiltin, false, "getopts LETTERS NAME [ARG...]: parse a script's options"},
-		"hash":      {hashBuiltin, false, "hash [-r] [NAME...]: check that commands exist; their paths are never cached"},
+		"hash":      {hashBuiltin, false, "hash [-drt] [NAME...]: check that commands exist; their paths are never cached"},
 		"help":      {helpBuiltin, false, "help [NAME...]: list the builtins"},
 		"history":   {historyBuiltin, false, "history [N]: list the last command lines"},
-		"jobs":      {jobsBuiltin, false, "jobs [-l|-p] [JOB...]: list background and stopped jobs"},
+		"jobs":      {jobsBuiltin, false, "jobs [-l|-p] [-r|-s] [JOB...]: list background and stopped jobs"},
 		"kill":      {killBuiltin, false, "kill [-SIGNAL] PID|JOB...: send a signal; -l lists them"},
 		"let":       {letBuiltin, false, "let EXPRESSION...: evaluate arithmetic"},
-		"local":     {declareBuiltin("local"), false, "local [NAME[=VALUE]...]: declare variables of a function"},
+		"local":     {declareBuiltin("local"), false, "local [-] [NAME[=VALUE]...]: declare variables of a function"},
 		"logout":    {exitBuiltin, false, "logout: exit the shell"},
-		"mapfile":   {mapfileBuiltin, false, "mapfile [-t] [-d C] [NAME]: read lines into an array"},
+		"mapfile":   {mapfileBuiltin, false, "mapfile [-t] [-d C] [-n COUNT] [-s SKIP] [-O INDEX] [-u FD] [-C COMMAND [-c N]] [NAME]: read lines into an array"},
 		"popd":      {popdBuiltin, false, "popd: return to the directory before pushd"},
-		"printf":    {printfBuiltin, false, "printf FORMAT [ARG...]: format and print the arguments"},
+		"printf":    {printfBuiltin, false, "printf [-v NAME] FORMAT [ARG...]: format and print the arguments"},
 		"pushd":     {pushdBuiltin, false, "pushd [DIR]: change directory and push the old one on the stack"},
 		"pwd":       {pwdBuiltin, false, "pwd [-L|-P]: print the working directory"},
-		"read":      {readBuiltin, false, "read [-r] [-s] [-p PROMPT] [-t SECONDS] [-n N] [-d C] [-a] [NAME...]: read a line"},
-		"readarray": {mapfileBuiltin, false, "readarray [-t] [NAME]: read lines into an array"},
-		"readonly":  {declareBuiltin("readonly"), true, "readonly [NAME[=VALUE]...]: make variables read-only"},
+		"read":      {readBuiltin, false, "read [-r] [-s] [-p PROMPT] [-t SECONDS] [-n|-N N] [-d C] [-u FD] [-e [-i DEFAULT]] [-a] [NAME...]: read a line"},
+		"readarray": {mapfileBuiltin, false, "readarray: the same as mapfile"},
+		"readonly":  {declareBuiltin("readonly"), true, "readonly [-f] [NAME[=VALUE]...]: make variables or functions read-only"},
 		"return":    {returnBuiltin, true, "return [CODE]: leave a function or a sourced file"},
-		"set":       {(*Shell).setBuiltin, true, "set [-aCEefmnuvx] [-o NAME] [--] [ARG...]: set options and $1, $2, ..."},
+		"set":       {(*Shell).setBuiltin, true, "set [-aCEefmnPTuvx] [-o NAME] [--] [ARG...]: set options and $1, $2, ..."},
 		"shift":     {shiftBuiltin, true, "shift [N]: drop the first N of $1, $2, ..."},
-		"shopt":     {(*Shell).shoptBuiltin, false, "shopt [-s|-u|-q] [NAME...]: set shell options, such as nullglob"},
+		"shopt":     {(*Shell).shoptBuiltin, false, "shopt [-s|-u] [-opq] [NAME...]: set shell options, such as nullglob"},
 		"source":    {(*Shell).sourceBuiltin, true, "source FILE [ARG...]: run a file's commands in this shell"},
 		"test":      {testBuiltin, false, "test EXPRESSION: test a condition; see 'test --help'"},
 		"times":     {timesBuiltin, true, "times: print the CPU time used so far"},
-		"trap":      {(*Shell).trapBuiltin, true, "trap [ACTION|-] SIGNAL|EXIT|ERR...: run a command on a signal"},
+		"trap":      {(*Shell).trapBuiltin, true, "trap [ACTION|-] SIGNAL|EXIT|ERR|RETURN|DEBUG...: run a command on a signal"},
 		"true":      {succeed, false, "true: do nothing, and return 0"},
-		"type":      {typeBuiltin, false, "type [-t|-p] NAME...: show whether a name is an alias, a builtin, a function or a program"},
+		"type":      {typeBuiltin, false, "type [-af] [-t|-p|-P] NAME...: show whether a name is an alias, a builtin, a function or a program"},
 		"typeset":   {declareBuiltin("typeset"), false, "typeset: the same as declare"},
 		"ulimit":    {ulimitBuiltin, false, "ulimit [-HSa] [-cdefilmnqrstuvx [LIMIT]]: show or set resource limits"},
 		"umask":     {umaskBuiltin, false, "umask [-S] [MODE]: show or set the file creation mask"},
 		"unalias":   {unaliasBuiltin, false, "unalias [-a] [NAME...]: drop aliases"},
 		"unset":     {unsetBuiltin, true, "unset [-v|-f] NAME...: unset variables or functions"},
-		"wait":      {waitBuiltin, false, "wait [-n] [PID|JOB...]: wait for background jobs"},
+		"wait":      {waitBuiltin, false, "wait [-fn] [-p NAME] [PID|JOB...]: wait for background jobs"},
 	}
 }
 
@@ -268,6 +271,7 @@ func (sh *Shell) sourceBuiltin(args []string) int {
 	if sh.flow == returning {
 		sh.flow = onward
 	}
+	sh.runHook("RETURN")
 	return status
 }
 
@@ -282,8 +286,9 @@ func (sh *Shell) findScript(name string) string {
 }
 
 func (sh *Shell) execBuiltin(args []string) int {
-	if len(args) > 0 && args[0] == "--" {
-		args = args[1:]
+	flags, values, args, err := lettersWithValues(args, "cl", "a")
+	if err != nil {
+		return sh.fail("exec", err)
 	}
 	if len(args) == 0 {
 		return 0
@@ -297,13 +302,20 @@ func (sh *Shell) execBuiltin(args []string) int {
 		}
 		return code
 	}
+	args[0] = cmp.Or(values['a'], args[0])
+	if flags['l'] {
+		args[0] = "-" + args[0]
+	}
+	if flags['c'] {
+		sh.vars, sh.funcs = newVars(nil), map[string]*function{}
+	}
 	if !sh.inline {
 		sh.replace(syntax.Pos{}, path, args)
 		sh.flow = exiting
 		return sh.status
 	}
 	sh.traps = traps{}
-	sh.program(syntax.Pos{}, args)
+	sh.runProgram(syntax.Pos{}, path, args)
 	sh.flow = exiting
 	return sh.status
 }

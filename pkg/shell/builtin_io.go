@@ -105,7 +105,7 @@ func cdBuiltin(sh *Shell, args []string) int {
 			}
 		}
 	}
-	if err := sh.changeDir(target, flags['P']); err != nil {
+	if err := sh.changeDir(target, flags['P'] || sh.opts[physicalPaths] && !flags['L']); err != nil {
 		sh.errorf(syntax.Pos{}, "cd: %v", err)
 		return 1
 	}
@@ -159,7 +159,7 @@ func pwdBuiltin(sh *Shell, args []string) int {
 		return sh.fail("pwd", err)
 	}
 	dir := sh.dir
-	if flags['P'] {
+	if flags['P'] || sh.opts[physicalPaths] && !flags['L'] {
 		if real, err := filepath.EvalSymlinks(dir); err == nil {
 			dir = real
 		}
@@ -167,16 +167,37 @@ func pwdBuiltin(sh *Shell, args []string) int {
 	return sh.printed("pwd", sh.write(1, dir+"\n"))
 }
 
-func dirsBuiltin(sh *Shell, _ []string) int {
+func dirsBuiltin(sh *Shell, args []string) int {
+	flags, _, err := letters(args, "clpv")
+	if err != nil {
+		return sh.fail("dirs", err)
+	}
+	if flags['c'] {
+		sh.dirs = nil
+		return 0
+	}
 	list := []string{sh.dir}
 	for _, dir := range slices.Backward(sh.dirs) {
 		list = append(list, dir)
 	}
-	sh.write(1, strings.Join(list, " ")+"\n")
+	separator := " "
+	if flags['p'] || flags['v'] {
+		separator = "\n"
+	}
+	if flags['v'] {
+		for i, dir := range list {
+			list[i] = fmt.Sprintf("%2d  %s", i, dir)
+		}
+	}
+	sh.write(1, strings.Join(list, separator)+"\n")
 	return 0
 }
 
 func pushdBuiltin(sh *Shell, args []string) int {
+	_, args, err := letters(args, "")
+	if err != nil {
+		return sh.fail("pushd", err)
+	}
 	here := sh.dir
 	target := ""
 	switch {
@@ -195,7 +216,10 @@ func pushdBuiltin(sh *Shell, args []string) int {
 	return dirsBuiltin(sh, nil)
 }
 
-func popdBuiltin(sh *Shell, _ []string) int {
+func popdBuiltin(sh *Shell, args []string) int {
+	if len(args) > 0 && args[0] != "--" && args[0] != "+0" {
+		return sh.fail("popd", errors.New("only the top of the stack can be removed"))
+	}
 	if len(sh.dirs) == 0 {
 		return min(sh.fail("popd", errors.New("the directory stack is empty")), 1)
 	}
@@ -277,7 +301,7 @@ func (sh *Shell) readable(fd int, milliseconds int) bool {
 }
 
 func readBuiltin(sh *Shell, args []string) int {
-	flags, values, names, err := lettersWithValues(args, "rse", "apdnNtu")
+	flags, values, names, err := lettersWithValues(args, "rse", "apdinNtu")
 	if err != nil {
 		return sh.fail("read", err)
 	}
@@ -299,14 +323,11 @@ func readBuiltin(sh *Shell, args []string) int {
 		}
 	}
 	if u, ok := values['u']; ok {
-		fd, err := strconv.Atoi(u)
-		if err != nil || sh.file(fd) == nil {
-			return sh.fail("read", fmt.Errorf("cannot read descriptor %s: it is not open", u))
+		restore, err := sh.readFrom(u)
+		if err != nil {
+			return min(sh.fail("read", err), 1)
 		}
-		stdin := sh.files
-		sh.files = retain(stdin)
-		sh.setFile(0, sh.file(fd).retain())
-		defer func() { release(sh.files); sh.files = stdin }()
+		defer restore()
 	}
 	in := sh.file(0)
 	if in == nil {
@@ -315,6 +336,10 @@ func readBuiltin(sh *Shell, args []string) int {
 	terminal := tty.Is(in.fd)
 	if terminal {
 		sh.write(2, values['p'])
+	}
+	hasDefault := terminal && flags['e'] && values['i'] != ""
+	if hasDefault {
+		sh.write(2, "["+values['i']+"] ")
 	}
 	var deadline time.Time
 	if t, ok := values['t']; ok {
@@ -331,6 +356,9 @@ func readBuiltin(sh *Shell, args []string) int {
 		defer sh.quietTerminal(in.fd, flags['s'], count > 0)()
 	}
 	line, ok := sh.readUntil(deadline, delimiter, count, flags['r'])
+	if hasDefault && ok && line == "" {
+		line = values['i']
+	}
 	if len(names) == 0 && !flags['a'] {
 		names = []string{"REPLY"}
 		if !flags['r'] {
@@ -367,6 +395,9 @@ func (sh *Shell) assignFields(names []string, line string, flags map[rune]bool) 
 	}
 	if flags['a'] {
 		name := append(names, "REPLY")[0]
+		if target, _ := sh.vars.get(name).Resolve(environ{sh}); target != "" {
+			name = target
+		}
 		return environ{sh}.Set(name, expand.Variable{Set: true, Kind: expand.Indexed, List: append([]string{}, splitLine(line, ifs, -1, flags['r'])...)})
 	}
 	fields := splitLine(line, ifs, len(names), flags['r'])
@@ -400,33 +431,16 @@ func (sh *Shell) quietTerminal(fd int, silent, single bool) func() {
 	return func() { unix.IoctlSetTermios(fd, unix.TCSETSW, old) }
 }
 
-func mapfileBuiltin(sh *Shell, args []string) int {
-	flags, values, names, err := lettersWithValues(args, "t", "d")
-	if err != nil {
-		return sh.fail("mapfile", err)
+// readFrom makes a descriptor the standard input, for the option -u.
+func (sh *Shell) readFrom(descriptor string) (restore func(), err error) {
+	fd, err := strconv.Atoi(descriptor)
+	if err != nil || fd < 0 || sh.file(fd) == nil {
+		return nil, fmt.Errorf("cannot read descriptor %s: it is not open", descriptor)
 	}
-	list, delimiter := []string{}, "\n"
-	if d, ok := values['d']; ok {
-		delimiter = d[:min(len(d), 1)]
-	}
-	for {
-		line, ok := sh.readLine((delimiter + "\x00")[0], -1, true)
-		if !ok && line == "" {
-			break
-		}
-		if ok && !flags['t'] {
-			line += delimiter
-		}
-		list = append(list, line)
-		if !ok {
-			break
-		}
-	}
-	name := append(names, "MAPFILE")[0]
-	if err := (environ{sh}).Set(name, expand.Variable{Set: true, Kind: expand.Indexed, List: list}); err != nil {
-		return sh.fail("mapfile", err)
-	}
-	return 0
+	before := sh.files
+	sh.files = retain(before)
+	sh.setFile(0, sh.file(fd).retain())
+	return func() { release(sh.files); sh.files = before }, nil
 }
 
 func timesBuiltin(sh *Shell, _ []string) int {

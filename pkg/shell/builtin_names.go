@@ -3,6 +3,7 @@ package shell
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
@@ -12,6 +13,9 @@ import (
 
 func aliasBuiltin(sh *Shell, args []string) int {
 	status := 0
+	if len(args) > 0 && (args[0] == "-p" || args[0] == "--") {
+		args = args[1:]
+	}
 	if len(args) == 0 {
 		args = sortedKeys(sh.alias)
 	}
@@ -48,29 +52,41 @@ func unaliasBuiltin(sh *Shell, args []string) int {
 	return status
 }
 
-// meaning says what a command's name is: its kind and, for a program or alias, where or
-// what.
+// meanings yields what a command's name can be, in the order of precedence: the kind and, for a
+// program or alias, where or what.
+func (sh *Shell) meanings(name string) iter.Seq2[string, string] {
+	return func(yield func(kind, detail string) bool) {
+		if value, ok := sh.alias[name]; ok && !yield("alias", value) {
+			return
+		}
+		if syntax.IsKeyword(name) && !yield("keyword", "") {
+			return
+		}
+		if sh.funcs[name] != nil && !yield("function", "") {
+			return
+		}
+		if isBuiltin(name) && !yield("builtin", "") {
+			return
+		}
+		for _, dir := range strings.Split(sh.value("PATH"), ":") {
+			path, err := sh.findIn(dir, name)
+			if err == nil && !yield("file", path) || strings.Contains(name, "/") {
+				return
+			}
+		}
+	}
+}
+
+// meaning returns the first of meanings, or no kind.
 func (sh *Shell) meaning(name string) (kind, detail string) {
-	if value, ok := sh.alias[name]; ok {
-		return "alias", value
-	}
-	if syntax.IsKeyword(name) {
-		return "keyword", ""
-	}
-	if sh.funcs[name] != nil {
-		return "function", ""
-	}
-	if isBuiltin(name) {
-		return "builtin", ""
-	}
-	if path, err := sh.find(name); err == nil {
-		return "file", path
+	for kind, detail := range sh.meanings(name) {
+		return kind, detail
 	}
 	return "", ""
 }
 
-func (sh *Shell) describe(name string) bool {
-	switch kind, detail := sh.meaning(name); kind {
+func (sh *Shell) describe(name, kind, detail string) bool {
+	switch kind {
 	case "":
 		sh.errorf(syntax.Pos{}, "cannot find %s", name)
 		return false
@@ -89,27 +105,33 @@ func (sh *Shell) describe(name string) bool {
 }
 
 func typeBuiltin(sh *Shell, args []string) int {
-	flags, names, err := letters(args, "tpP")
+	flags, names, err := letters(args, "aftpP")
 	if err != nil {
 		return sh.fail("type", err)
 	}
-	status := 0
+	status, isTerse := 0, flags['t'] || flags['p'] || flags['P']
 	for _, name := range names {
-		kind, detail := sh.meaning(name)
-		if flags['P'] {
-			kind = ""
-			if detail, err = sh.find(name); err == nil {
-				kind = "file"
+		found := false
+		for kind, detail := range sh.meanings(name) {
+			switch {
+			case flags['P'] && kind != "file", flags['f'] && kind == "function":
+				continue
+			case !isTerse:
+				sh.describe(name, kind, detail)
+			case flags['t']:
+				sh.printf("%s\n", kind)
+			case kind == "file":
+				sh.printf("%s\n", detail)
+			}
+			found = true
+			if !flags['a'] {
+				break
 			}
 		}
-		switch {
-		case flags['t'] && kind != "":
-			sh.printf("%s\n", kind)
-		case (flags['p'] || flags['P']) && kind == "file":
-			sh.printf("%s\n", detail)
-		case flags['t'] || flags['p'] || flags['P']:
-			status = max(status, truth(kind != ""))
-		case !sh.describe(name):
+		if !found && isTerse {
+			status = 1
+		} else if !found {
+			sh.describe(name, "", "")
 			status = sh.unknownName()
 		}
 	}
@@ -124,7 +146,12 @@ func commandBuiltin(sh *Shell, args []string) int {
 	case len(words) == 0:
 		return 0
 	case flags['V']:
-		return truth(sh.describe(words[0]))
+		found := false
+		for _, name := range words {
+			kind, detail := sh.meaning(name)
+			found = sh.describe(name, kind, detail) || found
+		}
+		return truth(found)
 	case flags['v']:
 		status := sh.unknownName()
 		for _, name := range words {
@@ -192,13 +219,15 @@ func (sh *Shell) unknownName() int {
 }
 
 func hashBuiltin(sh *Shell, args []string) int {
-	_, names, err := letters(args, "r")
+	flags, names, err := letters(args, "drt")
 	if err != nil {
 		return sh.fail("hash", err)
 	}
 	status := 0
 	for _, name := range names {
-		if kind, _ := sh.meaning(name); kind == "" {
+		if kind, path := sh.meaning(name); kind == "file" && flags['t'] {
+			sh.printf("%s\n", path)
+		} else if kind == "" {
 			sh.errorf(syntax.Pos{}, "hash: cannot find %s", name)
 			status = 1
 		}

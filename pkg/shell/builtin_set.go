@@ -56,6 +56,8 @@ func unsetBuiltin(sh *Shell, args []string) int {
 		}
 		if !flags['f'] && (flags['v'] || sh.vars.get(name).Declared()) {
 			err = errors.Join(err, sh.unset(name))
+		} else if f := sh.funcs[name]; f != nil && f.isReadOnly {
+			err = errors.Join(err, fmt.Errorf("cannot unset %s: it is read-only", name))
 		} else if !flags['v'] {
 			delete(sh.funcs, name)
 		}
@@ -142,7 +144,9 @@ func getoptsBuiltin(sh *Shell, args []string) int {
 		if quiet {
 			return finish("?", &letter, next, following)
 		}
-		sh.errorf(syntax.Pos{}, "unknown option -%s", letter)
+		if sh.value("OPTERR") != "0" {
+			sh.errorf(syntax.Pos{}, "unknown option -%s", letter)
+		}
 		return finish("?", nil, next, following)
 	case i+1 >= len(known) || known[i+1] != ':':
 		return finish(letter, nil, next, following)
@@ -154,7 +158,9 @@ func getoptsBuiltin(sh *Shell, args []string) int {
 	case quiet:
 		return finish(":", &letter, at+1, 0)
 	}
-	sh.errorf(syntax.Pos{}, "option -%s needs an argument", letter)
+	if sh.value("OPTERR") != "0" {
+		sh.errorf(syntax.Pos{}, "option -%s needs an argument", letter)
+	}
 	return finish("?", nil, at+1, 0)
 }
 
@@ -196,7 +202,7 @@ func umaskBuiltin(sh *Shell, args []string) int {
 	}
 	allowed, err := symbolicMode(^mask&0o777, args[0])
 	if err != nil {
-		return sh.fail("umask", err)
+		return min(sh.fail("umask", err), 1)
 	}
 	unix.Umask(^allowed & 0o777)
 	return 0
@@ -243,10 +249,10 @@ var limits = []struct {
 	unit     uint64
 	name     string
 }{
-	{'c', unix.RLIMIT_CORE, 512, "core file size (512-byte blocks)"},
+	{'c', unix.RLIMIT_CORE, 512, "core file size (blocks)"},
 	{'d', unix.RLIMIT_DATA, 1024, "data (KiB)"},
 	{'e', unix.RLIMIT_NICE, 1, "scheduling priority"},
-	{'f', unix.RLIMIT_FSIZE, 512, "file size (512-byte blocks)"},
+	{'f', unix.RLIMIT_FSIZE, 512, "file size (blocks)"},
 	{'i', unix.RLIMIT_SIGPENDING, 1, "pending signals"},
 	{'l', unix.RLIMIT_MEMLOCK, 1024, "locked memory (KiB)"},
 	{'m', unix.RLIMIT_RSS, 1024, "resident memory (KiB)"},
@@ -260,11 +266,26 @@ var limits = []struct {
 	{'x', unix.RLIMIT_LOCKS, 1, "file locks"},
 }
 
+// ulimitBuiltin takes several limits, as in `ulimit -S -c 0 -n 1024`.
 func ulimitBuiltin(sh *Shell, args []string) int {
-	flags, args, err := letters(args, "HSacdefilmnqrstuvx")
-	if err != nil {
-		return sh.fail("ulimit", err)
+	var hard, soft bool
+	for {
+		flags, rest, err := letters(args, "HSacdefilmnqrstuvx")
+		if err != nil {
+			return sh.fail("ulimit", err)
+		}
+		hard, soft = hard || flags['H'], soft || flags['S']
+		flags['H'], flags['S'] = hard, soft
+		status := sh.limit(flags, rest)
+		if status != 0 || len(rest) < 2 || !strings.HasPrefix(rest[1], "-") {
+			return status
+		}
+		args = rest[1:]
 	}
+}
+
+// limit prints the chosen limits, or sets them to the first argument.
+func (sh *Shell) limit(flags map[rune]bool, args []string) int {
 	chosen := 0
 	for _, l := range limits {
 		if flags[l.letter] {
@@ -274,6 +295,9 @@ func ulimitBuiltin(sh *Shell, args []string) int {
 	for _, l := range limits {
 		if !flags['a'] && !flags[l.letter] && (chosen > 0 || l.letter != 'f') {
 			continue
+		}
+		if l.unit == 512 && !sh.opts[posix] { // bash has larger blocks than POSIX
+			l.unit = 1024
 		}
 		var r unix.Rlimit
 		if err := unix.Getrlimit(l.resource, &r); err != nil {
@@ -295,8 +319,8 @@ func ulimitBuiltin(sh *Shell, args []string) int {
 			}
 			continue
 		}
-		value := uint64(unix.RLIM_INFINITY)
-		if args[0] != "unlimited" {
+		value, isNamed := map[string]uint64{"unlimited": unix.RLIM_INFINITY, "hard": r.Max, "soft": r.Cur}[args[0]]
+		if !isNamed {
 			n, err := strconv.ParseUint(args[0], 10, 50)
 			if err != nil {
 				return sh.fail("ulimit", fmt.Errorf("cannot read %q as a limit: use a number or 'unlimited'", args[0]))

@@ -102,6 +102,7 @@ type function struct {
 	body       *syntax.Stmt
 	source     string // the file that defined it
 	isExported bool
+	isReadOnly bool
 }
 
 // A frame is a call of a function or of `source`.
@@ -142,15 +143,16 @@ func (sh *Shell) callFunction(pos syntax.Pos, f *function, args []string) {
 	sh.params, sh.loops, sh.replaceable = args[1:], 0, false
 	sh.calls++
 	defer sh.enter(args[0], f.source)()
-	onError, trapped := sh.traps["ERR"]
-	hidden := trapped && !sh.opts[errtrace]
-	if hidden {
-		delete(sh.traps, "ERR")
-	}
+	hidden, outerOptions := sh.hideHooks(), sh.savedOptions
+	sh.savedOptions = nil
 	sh.stmt(f.body)
-	if _, replaced := sh.traps["ERR"]; hidden && !replaced {
-		sh.traps["ERR"] = onError
+	sh.runHook("RETURN")
+	sh.restoreHooks(hidden)
+	if sh.savedOptions != nil {
+		copy(sh.opts[:dotglob], sh.savedOptions)
+		sh.configure()
 	}
+	sh.savedOptions = outerOptions
 	sh.calls--
 	sh.vars, sh.params, sh.loops, sh.replaceable = vars, params, loops, replaceable
 	if sh.flow == returning {
@@ -241,6 +243,10 @@ func (sh *Shell) program(pos syntax.Pos, args []string) {
 		sh.replace(pos, path, args)
 		return
 	}
+	sh.runProgram(pos, path, args)
+}
+
+func (sh *Shell) runProgram(pos syntax.Pos, path string, args []string) {
 	p, err := sh.start(path, args, sh.files)
 	if err != nil {
 		sh.errorf(pos, "cannot run %s: %v", args[0], err)
@@ -270,12 +276,14 @@ func (sh *Shell) notFound(pos syntax.Pos, name string, err error) int {
 }
 
 // find returns the file that a command's name means.
-func (sh *Shell) find(name string) (string, error) {
+func (sh *Shell) find(name string) (string, error) { return sh.findIn(sh.value("PATH"), name) }
+
+func (sh *Shell) findIn(dirs, name string) (string, error) {
 	if strings.Contains(name, "/") {
 		return name, executable(sh.path(name))
 	}
 	result := error(fs.ErrNotExist)
-	for _, dir := range strings.Split(sh.value("PATH"), ":") {
+	for _, dir := range strings.Split(dirs, ":") {
 		path := filepath.Join(dir, name)
 		if !filepath.IsAbs(path) {
 			path = "./" + path

@@ -1,11 +1,9 @@
 package shell
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"mvdan.cc/sh/v3/expand"
@@ -57,8 +55,16 @@ func (sh *Shell) declareAll(pos syntax.Pos, command string, list []*syntax.Assig
 	flags := map[rune]bool{}
 	for ; len(list) > 0 && list[0].Naked && strings.IndexAny(list[0].Name.Value, "-+") == 0; list = list[1:] {
 		word := list[0].Name.Value
+		if word == "-" && command == "local" && sh.calls > 0 {
+			if sh.savedOptions == nil {
+				sh.savedOptions = slices.Clone(sh.opts[:dotglob])
+			}
+			if len(list) == 1 {
+				return 0
+			}
+		}
 		for _, letter := range word[1:] {
-			if !strings.ContainsRune("xraAnpfFgilu-", letter) || letter == 'f' && command == "readonly" {
+			if !strings.ContainsRune("xraAnpfFgilu-", letter) {
 				return sh.fail(command, fmt.Errorf("unsupported option -%c", letter))
 			}
 			flags[letter] = word[0] == '-'
@@ -73,8 +79,8 @@ func (sh *Shell) declareAll(pos syntax.Pos, command string, list []*syntax.Assig
 	case command == "local" && sh.calls == 0:
 		return sh.specialf(pos, "cannot declare a local variable outside of a function")
 	}
-	if exports, said := flags['x']; said && flags['f'] && len(list) > 0 {
-		return sh.exportFunctions(command, list, exports)
+	if _, said := flags['x']; (said || flags['r']) && flags['f'] && len(list) > 0 {
+		return sh.markFunctions(command, list, flags)
 	}
 	if flags['p'] || flags['f'] || flags['F'] || len(list) == 0 {
 		return sh.listDeclared(command, flags, list)
@@ -207,7 +213,7 @@ func (sh *Shell) listDeclared(command string, flags map[rune]bool, list []*synta
 	names, vars := sh.vars.all()
 	for _, name := range names {
 		v := vars[name]
-		if len(list) > 0 || flags['x'] && !v.Exported || flags['r'] && !v.ReadOnly || command == "local" && !v.Local {
+		if len(list) > 0 || !hasAll(sh.attributes(name, v), flags) || command == "local" && !v.Local {
 			continue
 		}
 		sh.printVariable(command, name, v)
@@ -222,47 +228,4 @@ func (sh *Shell) listDeclared(command string, flags map[rune]bool, list []*synta
 		sh.printVariable(command, as.Name.Value, v)
 	}
 	return status
-}
-
-// printVariable prints a variable so that the shell can read it again.
-func (sh *Shell) printVariable(command, name string, v expand.Variable) {
-	sh.write(1, sh.declaration(command, name, v))
-}
-
-func (sh *Shell) declaration(command, name string, v expand.Variable) string {
-	prefix := ""
-	if command != "" {
-		prefix = command + " "
-	}
-	if command != "" && command != "export" && command != "readonly" {
-		flags := v.Flags()
-		if letter := sh.vars.conversion(name); letter != 0 {
-			flags += string(letter)
-		}
-		prefix = "declare -" + cmp.Or(flags, "-") + " "
-	}
-	if !v.Set {
-		return prefix + name + "\n"
-	}
-	switch v.Kind {
-	case expand.Indexed:
-		var items []string
-		for i, value := range v.List {
-			if v.Indexes != nil {
-				i = v.Indexes[i]
-			}
-			items = append(items, "["+strconv.Itoa(i)+"]="+singleQuote(value))
-		}
-		return prefix + name + "=(" + strings.Join(items, " ") + ")\n"
-	case expand.Associative:
-		var items []string
-		for _, key := range sortedKeys(v.Map) {
-			items = append(items, "["+singleQuote(key)+"]="+singleQuote(v.Map[key]))
-		}
-		return prefix + name + "=(" + strings.Join(items, " ") + ")\n"
-	}
-	if command == "" && strings.Contains(v.Str, "\n") { // `set | grep` needs one line each
-		return name + "=" + quote(v.Str) + "\n"
-	}
-	return prefix + name + "=" + singleQuote(v.Str) + "\n"
 }

@@ -10,15 +10,20 @@ import (
 // A function travels in the environment as bash has it: BASH_FUNC_name%%=() { body }.
 const functionPrefix, functionSuffix = "BASH_FUNC_", "%%"
 
-// exportFunctions is `export -f` and `export -nf`.
-func (sh *Shell) exportFunctions(command string, list []*syntax.Assign, exports bool) (status int) {
+// markFunctions is `export -f`, `export -nf` and `readonly -f`.
+func (sh *Shell) markFunctions(command string, list []*syntax.Assign, flags map[rune]bool) (status int) {
 	for _, as := range list {
 		f := sh.funcs[as.Name.Value]
 		if f == nil {
 			status = min(1, sh.fail(command, fmt.Errorf("%s is not a function", as.Name.Value)))
 			continue
 		}
-		sh.funcs[as.Name.Value] = &function{f.body, f.source, exports} // subshells share the old one
+		marked := *f // subshells share the old one
+		if exports, said := flags['x']; said {
+			marked.isExported = exports
+		}
+		marked.isReadOnly = f.isReadOnly || flags['r']
+		sh.funcs[as.Name.Value] = &marked
 	}
 	return status
 }
@@ -57,7 +62,7 @@ func (sh *Shell) importFunctions(env []string) {
 			continue
 		}
 		if declared, ok := file.Stmts[0].Cmd.(*syntax.FuncDecl); ok {
-			sh.funcs[name] = &function{declared.Body, "environment", true}
+			sh.funcs[name] = &function{body: declared.Body, source: "environment", isExported: true}
 		}
 	}
 }

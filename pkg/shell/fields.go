@@ -14,7 +14,9 @@ func (sh *Shell) fields(words []*syntax.Word) ([]string, error) {
 	add := func(word *syntax.Word) error {
 		pieces, err := sh.argument(word)
 		for _, field := range split(pieces, sh.separators()) {
-			fields = sh.appendPaths(fields, field)
+			if err == nil {
+				fields, err = sh.appendPaths(fields, field)
+			}
 		}
 		return err
 	}

@@ -58,7 +58,7 @@ func (sh *Shell) state() string {
 	names, vars := sh.vars.all()
 	for _, name := range names {
 		if v := vars[name]; v.Kind != expand.String || !v.Exported || v.ReadOnly || name == "IFS" || sh.vars.conversion(name) != 0 {
-			s.WriteString(sh.declaration("declare", name, v))
+			s.WriteString(sh.declaration("declare", name, v, singleQuote))
 		}
 	}
 	for name, body := range sh.funcs {
@@ -68,7 +68,7 @@ func (sh *Shell) state() string {
 		fmt.Fprintf(&s, "alias %s=%s\n", name, singleQuote(value))
 	}
 	for name, action := range sh.traps {
-		if action == "" || name == "ERR" && sh.opts[errtrace] {
+		if action == "" || sh.passesOn(name) && name != "DEBUG" {
 			fmt.Fprintf(&s, "trap -- %s %s\n", singleQuote(action), name)
 		}
 	}

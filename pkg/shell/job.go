@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -27,6 +28,7 @@ type job struct {
 	group     int // 0 without job control
 	text      string
 	stopped   bool
+	noHangUp  bool // after disown -h
 	shown     bool // its end was told to the person
 }
 
@@ -49,9 +51,20 @@ func (j *job) kill(sig unix.Signal) error {
 	return err
 }
 
+// isStopped asks the kernel, because any process can stop or continue a job.
+func (j *job) isStopped() bool {
+	return slices.ContainsFunc(j.processes, func(p *process) bool {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid))
+		afterName := stat[bytes.LastIndexByte(stat, ')')+1:]
+		return err == nil && !p.ended() && bytes.HasPrefix(afterName, []byte(" T"))
+	})
+}
+
+func (j *job) isRunning() bool { return !j.ended() && !j.isStopped() }
+
 func (j *job) state() string {
 	switch {
-	case !j.ended() && j.stopped:
+	case j.isStopped():
 		return "Stopped"
 	case !j.ended():
 		return "Running"
@@ -88,6 +101,9 @@ func (j *jobs) remove(old *job) {
 
 func (j *jobs) hangUp() {
 	for _, job := range j.list {
+		if job.noHangUp {
+			continue
+		}
 		job.kill(unix.SIGHUP)
 		job.kill(unix.SIGCONT)
 	}
@@ -235,7 +251,7 @@ func (sh *Shell) tellJobs() {
 }
 
 func jobsBuiltin(sh *Shell, args []string) int {
-	flags, specs, err := letters(args, "lp")
+	flags, specs, err := letters(args, "lprs")
 	if err != nil {
 		return sh.fail("jobs", err)
 	}
@@ -246,12 +262,16 @@ func jobsBuiltin(sh *Shell, args []string) int {
 	for _, spec := range specs {
 		j, err := sh.jobs.find(spec)
 		if err != nil {
-			return sh.fail("jobs", err)
+			return min(sh.fail("jobs", err), 1)
 		}
 		list = append(list, j)
 	}
 	for _, j := range list {
 		switch {
+		case flags['r'] && !j.isRunning(), flags['s'] && !j.isStopped():
+			continue
+		case j.owner != sh.jobs && j.ended(): // or a loop that waits for $(jobs -p) to shrink would never end
+			continue
 		case flags['p']:
 			sh.printf("%d\n", j.processes[0].pid)
 			continue
@@ -262,6 +282,7 @@ func jobsBuiltin(sh *Shell, args []string) int {
 		}
 		if j.ended() {
 			sh.jobs.remove(j)
+			sh.jobs.remember(j)
 		}
 	}
 	return 0
@@ -295,17 +316,36 @@ func resume(name string, toFront bool) func(*Shell, []string) int {
 }
 
 func disownBuiltin(sh *Shell, args []string) int {
-	if len(args) == 0 {
-		args = []string{"%+"}
+	flags, specs, err := letters(args, "ahr")
+	if err != nil {
+		return sh.fail("disown", err)
 	}
-	for _, spec := range args {
-		j, err := sh.jobs.find(spec)
-		if err != nil {
-			return sh.fail("disown", err)
+	var list []*job
+	switch {
+	case len(specs) > 0:
+	case flags['a'], flags['r']:
+		list = slices.Clone(sh.jobs.list)
+	default:
+		specs = []string{"%+"}
+	}
+	status := 0
+	for _, spec := range specs {
+		if j, err := sh.jobs.find(spec); err != nil {
+			status = min(sh.fail("disown", err), 1)
+		} else {
+			list = append(list, j)
 		}
-		sh.jobs.remove(j)
 	}
-	return 0
+	for _, j := range list {
+		switch {
+		case flags['r'] && !j.isRunning():
+		case flags['h']:
+			j.noHangUp = true
+		default:
+			sh.jobs.remove(j)
+		}
+	}
+	return status
 }
 
 // killBuiltin is `kill`: the shell's own, because only it knows what %1 is.
@@ -324,8 +364,8 @@ func killBuiltin(sh *Shell, args []string) int {
 			name, args = args[0], args[1:]
 		}
 		var ok bool
-		if _, sig, ok = signalNamed(name); !ok || name == "EXIT" {
-			return sh.fail("kill", fmt.Errorf("cannot send %s: there is no such signal; 'kill -l' lists them", name))
+		if _, sig, ok = signalNamed(name); !ok || sig == 0 && name != "0" {
+			return min(sh.fail("kill", fmt.Errorf("cannot send %s: there is no such signal; 'kill -l' lists them", name)), 1)
 		}
 	}
 	if len(args) > 0 && args[0] == "--" {

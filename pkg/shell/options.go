@@ -2,6 +2,7 @@ package shell
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
@@ -21,12 +22,15 @@ const (
 	verbose
 	xtrace
 	errtrace
+	functrace
+	physicalPaths
 	pipefail // from here on without a letter
 	ignoreeof
 	posix
 	dotglob // from here on shopt's
 	extglob
 	expandAliases
+	failglob
 	globstar
 	inheritErrexit
 	lastpipe
@@ -36,11 +40,11 @@ const (
 	lastOption
 )
 
-const optionLetters = "aCefmnuvxE"
+const optionLetters = "aCefmnuvxETP"
 
 var optionNames = [lastOption]string{
-	"allexport", "noclobber", "errexit", "noglob", "monitor", "noexec", "nounset", "verbose", "xtrace", "errtrace",
-	"pipefail", "ignoreeof", "posix", "dotglob", "extglob", "expand_aliases", "globstar", "inherit_errexit", "lastpipe", "nocaseglob", "nocasematch", "nullglob",
+	"allexport", "noclobber", "errexit", "noglob", "monitor", "noexec", "nounset", "verbose", "xtrace", "errtrace", "functrace", "physical",
+	"pipefail", "ignoreeof", "posix", "dotglob", "extglob", "expand_aliases", "failglob", "globstar", "inherit_errexit", "lastpipe", "nocaseglob", "nocasematch", "nullglob",
 }
 
 func (o *options) String() string {
@@ -62,6 +66,11 @@ func (o *options) byName(name string, from, to int) (*bool, error) {
 	return nil, fmt.Errorf("there is no option %q", name)
 }
 
+// alwaysHolds reports whether a setting of bash's asks for what a script gets here anyway.
+func alwaysHolds(setting string) bool {
+	return slices.Contains([]string{"+H", "+histexpand", "+h", "+hashall", "-B", "-braceexpand"}, setting)
+}
+
 // Set takes options as `set` does: -e, +e, -eu, -o pipefail. It returns what follows
 // them, and whether "--" or "-" ended them.
 func (sh *Shell) Set(args []string) (rest []string, ended bool, err error) {
@@ -79,8 +88,12 @@ func (sh *Shell) Set(args []string) (rest []string, ended bool, err error) {
 		}
 		args = args[1:]
 		for _, letter := range word[1:] {
-			if letter == 'H' && word[0] == '+' {
-				continue // history expansion is always off
+			if alwaysHolds(word[:1] + string(letter)) {
+				continue
+			}
+			if letter == 'o' && len(args) > 0 && alwaysHolds(word[:1]+args[0]) {
+				args = args[1:]
+				continue
 			}
 			if letter == 'o' {
 				if len(args) == 0 {
@@ -115,7 +128,9 @@ func (sh *Shell) setBuiltin(args []string) int {
 		}
 		return 0
 	case len(args) == 1 && (args[0] == "-o" || args[0] == "+o"):
-		sh.listOptions(0, dotglob, args[0] == "+o")
+		for i := range dotglob {
+			sh.printOption(i, args[0] == "+o")
+		}
 		return 0
 	}
 	rest, ended, err := sh.Set(args)
@@ -134,42 +149,52 @@ func (sh *Shell) setBuiltin(args []string) int {
 	return 0
 }
 
-func (sh *Shell) listOptions(from, to int, asCommands bool) {
-	for i := from; i < to; i++ {
-		state, sign := "off", "+"
-		if sh.opts[i] {
-			state, sign = "on", "-"
-		}
-		if asCommands {
-			sh.printf("set %so %s\n", sign, optionNames[i])
-		} else {
-			sh.printf("%-15s %s\n", optionNames[i], state)
-		}
+func (sh *Shell) printOption(i int, asCommand bool) {
+	state, set, shopt := "off", "set +o", "shopt -u"
+	if sh.opts[i] {
+		state, set, shopt = "on", "set -o", "shopt -s"
+	}
+	switch {
+	case !asCommand:
+		sh.printf("%-15s\t%s\n", optionNames[i], state)
+	case i < dotglob:
+		sh.printf("%s %s\n", set, optionNames[i])
+	default:
+		sh.printf("%s %s\n", shopt, optionNames[i])
 	}
 }
 
-// shoptBuiltin is bash's `shopt`, for the options about file names.
+// shoptBuiltin is bash's `shopt`. With -o, it takes the options of `set`.
 func (sh *Shell) shoptBuiltin(args []string) int {
-	flags, names, err := letters(args, "suqp")
+	flags, names, err := letters(args, "suqpo")
 	if err != nil {
 		return sh.fail("shopt", err)
 	}
-	if len(names) == 0 {
-		sh.listOptions(dotglob, lastOption, false)
+	from, to := dotglob, lastOption
+	if flags['o'] {
+		from, to = 0, dotglob
+	}
+	switches := flags['s'] || flags['u']
+	if len(names) == 0 && !flags['q'] {
+		for i := from; i < to; i++ {
+			if !switches || sh.opts[i] == flags['s'] {
+				sh.printOption(i, flags['p'])
+			}
+		}
 	}
 	status := 0
 	for _, name := range names {
-		option, err := sh.opts.byName(name, dotglob, lastOption)
+		option, err := sh.opts.byName(name, from, to)
 		switch {
 		case err != nil:
-			return sh.fail("shopt", err)
-		case flags['s'] || flags['u']:
+			status = min(sh.fail("shopt", err), 1)
+		case switches:
 			*option = flags['s']
-		case !*option:
-			status = 1
-		}
-		if !flags['s'] && !flags['u'] && !flags['q'] {
-			sh.printf("%-15s %v\n", name, map[bool]string{true: "on", false: "off"}[*option])
+		default:
+			status = max(status, truth(*option))
+			if !flags['q'] {
+				sh.printOption(slices.Index(optionNames[:], name), flags['p'])
+			}
 		}
 	}
 	sh.configure()

@@ -1,13 +1,14 @@
 package shell
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 )
 
 // appendPaths appends the paths that a field matches, or else the field (POSIX, 2.6.6).
-func (sh *Shell) appendPaths(fields []string, field []piece) []string {
+func (sh *Shell) appendPaths(fields []string, field []piece) ([]string, error) {
 	special := func(p piece) bool {
 		return p.kind != quotedPiece && p.text != "" && strings.ContainsAny(p.text, "*?](")
 	}
@@ -15,12 +16,15 @@ func (sh *Shell) appendPaths(fields []string, field []piece) []string {
 		source := patternSource(field)
 		if _, plain := compilePattern(source).plain(); !plain {
 			paths := sh.glob("", strings.Split(source, "/"))
+			if len(paths) == 0 && sh.opts[failglob] {
+				return nil, fmt.Errorf("no file matches %s", joined(field))
+			}
 			if slices.Sort(paths); len(paths) > 0 || sh.opts[nullglob] {
-				return append(fields, slices.Compact(paths)...)
+				return append(fields, slices.Compact(paths)...), nil
 			}
 		}
 	}
-	return append(fields, joined(field))
+	return append(fields, joined(field)), nil
 }
 
 // glob lists what the components of a pattern match below dir, which is empty or ends in a

@@ -3,7 +3,6 @@ package shell
 import (
 	"fmt"
 	"strconv"
-	"time"
 
 	"mvdan.cc/sh/v3/syntax"
 )
@@ -85,6 +84,9 @@ func (sh *Shell) command(st *syntax.Stmt) (own bool) {
 	if sh.setLine(st); sh.trap.name == "" {
 		sh.current = st
 	}
+	if !sh.runDebugHook(st.Cmd) {
+		return false
+	}
 	own = ownStatus(st.Cmd)
 	switch cm := st.Cmd.(type) {
 	case nil:
@@ -128,7 +130,11 @@ func (sh *Shell) compound(st *syntax.Stmt) {
 			return
 		}
 		old := sh.funcs[cm.Name.Value]
-		sh.funcs[cm.Name.Value] = &function{cm.Body, sh.sourceName(), old != nil && old.isExported}
+		if old != nil && old.isReadOnly {
+			sh.failed(cm.Pos(), fmt.Errorf("cannot change %s: it is read-only", cm.Name.Value), 1)
+			return
+		}
+		sh.funcs[cm.Name.Value] = &function{body: cm.Body, source: sh.sourceName(), isExported: old != nil && old.isExported}
 		sh.status = 0
 	case *syntax.DeclClause:
 		sh.declare(cm)
@@ -375,21 +381,4 @@ func (sh *Shell) matchesAny(word string, patterns []*syntax.Word) bool {
 		}
 	}
 	return false
-}
-
-func (sh *Shell) timeClause(cm *syntax.TimeClause) {
-	start, before := time.Now(), usedTime()
-	if cm.Stmt != nil {
-		sh.nested(func() { sh.stmt(cm.Stmt) })
-	}
-	used := usedTime()
-	format := "\nreal\t%s\nuser\t%s\nsys\t%s\n"
-	show := func(d time.Duration) string {
-		return fmt.Sprintf("%dm%.3fs", int(d.Minutes()), (d % time.Minute).Seconds())
-	}
-	if cm.PosixFormat {
-		format = "real %s\nuser %s\nsys %s\n"
-		show = func(d time.Duration) string { return fmt.Sprintf("%.2f", d.Seconds()) }
-	}
-	sh.write(2, fmt.Sprintf(format, show(time.Since(start)), show(used.user-before.user), show(used.system-before.system)))
 }

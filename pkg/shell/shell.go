@@ -80,11 +80,12 @@ type Shell struct {
 	lastArg      string  // $_
 	frames       []frame // functions being called and files being sourced, the innermost last
 	trap         runningTrap
-	outerTraps   traps // what $(trap) lists until the subshell sets its own
-	evaluating   int   // depth of eval and source
-	writeError   error // of the running builtin, on standard output
-	outerUmask   *int  // what an inline subshell has to restore
-	guarded      bool  // under `command`, where the error of a special builtin is not fatal
+	outerTraps   traps  // what $(trap) lists until the subshell sets its own
+	evaluating   int    // depth of eval and source
+	writeError   error  // of the running builtin, on standard output
+	outerUmask   *int   // what an inline subshell has to restore
+	savedOptions []bool // what `local -` restores when the function returns
+	guarded      bool   // under `command`, where the error of a special builtin is not fatal
 }
 
 // shared is what there is once in a process.
@@ -156,8 +157,10 @@ func (sh *Shell) subshell() *Shell {
 	sub.funcs, sub.alias = copyOf(sh.funcs), copyOf(sh.alias)
 	sub.files = retain(sh.files)
 	sub.traps, sub.outerTraps = sh.traps.inherited(), sh.traps
-	if action, ok := sh.traps["ERR"]; ok && sh.opts[errtrace] {
-		sub.traps["ERR"] = action
+	for name, action := range sh.traps {
+		if sh.passesOn(name) {
+			sub.traps[name] = action
+		}
 	}
 	sub.jobs = &jobs{list: slices.Clone(sh.jobs.list), pid: sh.jobs.pid}
 	sub.frames, sub.substitutedFiles = slices.Clip(sh.frames), nil

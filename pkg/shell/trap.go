@@ -15,7 +15,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// traps holds what `trap` set, by the signal's name without SIG, or EXIT or ERR.
+// traps holds what `trap` set, by the signal's name without SIG, or EXIT or a hook.
 // An empty action ignores the signal.
 type traps map[string]string
 
@@ -208,7 +208,7 @@ func signalNamed(s string) (name string, number unix.Signal, ok bool) {
 		return name, number, name != ""
 	}
 	name = strings.TrimPrefix(strings.ToUpper(s), "SIG")
-	if name == "EXIT" || name == "ERR" {
+	if name == "EXIT" || isHook(name) {
 		return name, 0, true
 	}
 	number = unix.SignalNum("SIG" + name)
@@ -230,7 +230,7 @@ func (sh *Shell) trapBuiltin(args []string) int {
 				continue
 			}
 			prefix := ""
-			if name != "EXIT" && name != "ERR" && !sh.opts[posix] {
+			if name != "EXIT" && !isHook(name) && !sh.opts[posix] {
 				prefix = "SIG"
 			}
 			sh.printf("trap -- %s %s%s\n", singleQuote(listed[name]), prefix, name)

@@ -1,7 +1,9 @@
 package shell
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 	"mvdan.cc/sh/v3/syntax"
@@ -17,7 +19,14 @@ func (j *jobs) remember(old *job) {
 
 // waitBuiltin is `wait`. A signal that is trapped ends it.
 func waitBuiltin(sh *Shell, args []string) int {
-	flags, specs, err := letters(args, "n")
+	flags, values, specs, err := lettersWithValues(args, "nf", "p") // a stopped job never ends the wait, so -f always holds
+	pidName := values['p']
+	if pidName != "" {
+		err = cmp.Or(sh.setString(pidName, ""), sh.unset(pidName))
+	}
+	if len(specs) == 0 && !flags['n'] {
+		pidName = ""
+	}
 	if err != nil {
 		return sh.fail("wait", err)
 	}
@@ -36,11 +45,11 @@ func waitBuiltin(sh *Shell, args []string) int {
 	}
 	status, ended := 127, false
 	if flags['n'] && len(list) > 0 {
-		status, _ = sh.waitAny(list)
+		status, _ = sh.waitAny(list, pidName)
 		return status
 	}
 	for i := range list {
-		if status, ended = sh.waitAny(list[i : i+1]); !ended {
+		if status, ended = sh.waitAny(list[i:i+1], pidName); !ended {
 			return status
 		}
 	}
@@ -53,8 +62,8 @@ func waitBuiltin(sh *Shell, args []string) int {
 	return status
 }
 
-// waitAny waits until one of the jobs has ended or a signal arrives.
-func (sh *Shell) waitAny(list []*job) (status int, ended bool) {
+// waitAny waits until one of the jobs has ended or a signal arrives. The variable pidName, if any, gets its process ID.
+func (sh *Shell) waitAny(list []*job, pidName string) (status int, ended bool) {
 	done, stop := make(chan *job, len(list)), make(chan struct{})
 	defer close(stop)
 	for _, j := range list {
@@ -73,6 +82,9 @@ func (sh *Shell) waitAny(list []*job) (status int, ended bool) {
 	case j := <-done:
 		sh.jobs.remove(j)
 		sh.jobs.remember(j)
+		if pidName != "" {
+			_ = sh.setString(pidName, strconv.Itoa(j.last().pid)) // waitBuiltin has tried it
+		}
 		return j.last().exitCode(), true
 	case <-sh.arrivals():
 		s := sh.shared.signals
