@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/applets/jq"
 	"github.com/corebox-os/corebox/applets/kvctl"
 	"github.com/corebox-os/corebox/applets/kvd"
+	"github.com/corebox-os/corebox/applets/lscpu"
 	"github.com/corebox-os/corebox/applets/mkfs"
 	"github.com/corebox-os/corebox/applets/mountnfs"
 	"github.com/corebox-os/corebox/applets/noded"
@@ -36,6 +37,7 @@ import (
 	"github.com/corebox-os/corebox/applets/updateserver"
 	"github.com/corebox-os/corebox/applets/useradd"
 	"github.com/corebox-os/corebox/applets/wget"
+	"github.com/corebox-os/corebox/applets/zgrep"
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
@@ -76,6 +78,7 @@ var own = cli.Table{
 	{Name: "jq", Group: "text", Summary: "Process JSON", Main: jq.Main},
 	{Name: "kvctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 	{Name: "kvd", Group: "node", Summary: "Run a member of the key-value store (etcd-compatible)", Main: kvd.Main},
+	{Name: "lscpu", Group: "system", Summary: "Describe the CPUs", Main: lscpu.Main},
 	{Name: "mkfs.ext4", Group: "system", Summary: "Create an ext4 filesystem on a block device", Main: mkfs.Ext4},
 	{Name: "mount.nfs", Group: "disk", Summary: "Mount a directory of an NFS server (run by mount)", Main: mountnfs.Main},
 	{Name: "netstat", Group: "network", Summary: "List open sockets (net-tools syntax)", Main: ss.Netstat},
@@ -96,9 +99,10 @@ var own = cli.Table{
 	{Name: "userdel", Group: "system", Summary: "Delete a user", Main: useradd.Userdel},
 	{Name: "usermod", Group: "system", Summary: "Change a user", Main: useradd.Usermod},
 	{Name: "wget", Group: "network", Summary: "Download files over HTTP", Main: wget.Main},
-	{Name: "xz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Xz},
+	{Name: "xz", Group: "archives", Summary: "Compress files with xz", Main: gzip.Xz},
 	{Name: "xzcat", Group: "archives", Summary: "Decompress .xz files to standard output", Main: gzip.Xzcat},
 	{Name: "zcat", Group: "archives", Summary: "Decompress .gz files to standard output", Main: gzip.Zcat},
+	{Name: "zgrep", Group: "archives", Summary: "Print the lines of compressed files that match a pattern", Main: zgrep.Main},
 	{Name: "zstd", Group: "archives", Summary: "Compress files with zstd", Main: gzip.Zstd},
 	{Name: "zstdcat", Group: "archives", Summary: "Decompress .zst files to standard output", Main: gzip.Zstdcat},
 }

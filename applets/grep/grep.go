@@ -27,6 +27,7 @@ type run struct {
 	options
 	call    *cli.Call
 	search  grep.Search
+	decode  func(io.Reader) (io.ReadCloser, error)
 	label   string
 	output  fs.FileInfo // if matches go to a regular file
 	matched bool
@@ -35,8 +36,11 @@ type run struct {
 }
 
 // Main prints the lines of files that match a pattern.
-func Main(c *cli.Call) error {
-	r := &run{call: c, label: "(standard input)", search: grep.Search{Max: -1, End: '\n'}}
+func Main(c *cli.Call) error { return Decoding(c, nil) }
+
+// Decoding is Main with each input passed through decode, unless that is nil.
+func Decoding(c *cli.Call, decode func(io.Reader) (io.ReadCloser, error)) error {
+	r := &run{call: c, decode: decode, label: "(standard input)", search: grep.Search{Max: -1, End: '\n'}}
 	switch c.Name {
 	case "egrep":
 		r.flags = posixre.Extended
@@ -180,6 +184,15 @@ func (r *run) read(name string, in io.Reader) {
 	if r.isOutput(in) {
 		r.fail(fmt.Errorf("cannot search %s: it is also the output", name))
 		return
+	}
+	if r.decode != nil {
+		plain, err := r.decode(in)
+		if err != nil {
+			r.fail(cli.Cannot("read", name, err))
+			return
+		}
+		defer plain.Close()
+		in = plain
 	}
 	shown := ""
 	if r.names > 0 {

@@ -29,7 +29,11 @@ type options struct {
 // declare names the options and what they set.
 func (r *run) declare(c *cli.Call) *cli.Options {
 	r.around, r.before, r.after = -1, -1, -1
-	o := c.Options("[PATTERN] [FILE...]", "grep -rn listen /etc\nps | grep -E 'kvd|boxd'")
+	example := "grep -rn listen /etc\nps | grep -E 'kvd|boxd'"
+	if r.decode != nil {
+		example = "zgrep -c error access.log*"
+	}
+	o := c.Options("[PATTERN] [FILE...]", example)
 	set := func(do func(), short rune, long, help string) {
 		o.Func(func(string) error { do(); return nil }, short, long, "", help)
 	}

@@ -1,5 +1,5 @@
 // Package gzip holds the applets that compress and uncompress single files: gzip, zstd and
-// xz, and the names under which they unpack or print. Xz can only be read.
+// xz, and the names under which they unpack or print.
 package gzip
 
 import (
@@ -51,7 +51,7 @@ func Zstdcat(c *cli.Call) error {
 	return (&tool{call: c, format: archive.Zstd, keep: true, unpack: true, print: true}).run()
 }
 
-// Xz unpacks .xz files; it says so when it is asked to pack.
+// Xz packs into .xz files.
 func Xz(c *cli.Call) error { return (&tool{call: c, format: archive.Xz}).run() }
 
 // Unxz unpacks .xz files.
@@ -65,7 +65,7 @@ func Xzcat(c *cli.Call) error {
 func (t *tool) options() ([]string, error) {
 	name, suffix := t.call.Name, suffixes()[t.format][0]
 	example := fmt.Sprintf("%s access.log          # makes access.log%s\n%s -dc access.log%s | tail", name, suffix, name, suffix)
-	if t.unpack || t.format == archive.Xz {
+	if t.unpack {
 		example = fmt.Sprintf("%s -c access.log%s | tail", name, suffix)
 	}
 	o := t.call.Options("[FILE...]", example)
@@ -78,7 +78,7 @@ func (t *tool) options() ([]string, error) {
 	o.Flag(&t.test, 't', "test", "test file integrity")
 	o.Flag(&t.quiet, 'q', "quiet", "print no warnings")
 	o.Flag(&t.verbose, 'v', "verbose", "print the compression ratio")
-	o.Value(&t.threads, 'T', "threads", "N", "use N threads; 0 (default) uses all CPUs")
+	o.Value(&t.threads, 'T', "threads", "N", "use N threads; 0 (default) uses all CPUs; xz uses one")
 	var digits string
 	for digit := '0'; digit <= '9'; digit++ {
 		help := map[rune]string{'1': "compress fastest", '9': "compress best"}[digit]
@@ -94,6 +94,8 @@ func (t *tool) options() ([]string, error) {
 		o.Flag(&always, 'n', "no-name", "do not store the name and timestamp (always the case)")
 		o.Func(func(string) error { digits = "1"; return nil }, 0, "fast", "", "the same as -1")
 		o.Func(func(string) error { digits = "9"; return nil }, 0, "best", "", "the same as -9")
+	case archive.Xz:
+		o.Func(func(string) error { t.unpack = false; return nil }, 'z', "compress", "", "compress")
 	case archive.Zstd:
 		o.Value(&t.output, 'o', "output", "FILE", "write to this file")
 		o.Flag(&t.remove, 0, "rm", "remove the input files afterwards")
@@ -113,10 +115,6 @@ func (t *tool) run() error {
 		return err
 	}
 	t.keep = (t.keep || t.print || t.test || t.list) && !t.remove
-	packs := !t.unpack && !t.test && !t.list
-	if packs && t.format == archive.Xz {
-		return cli.ExitWith(cli.ExitFailure, errors.New("xz compression is not supported, only decompression; use 'zstd'"))
-	}
 	if len(files) == 0 {
 		files = []string{"-"}
 	}

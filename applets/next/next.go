@@ -8,6 +8,7 @@ package next
 import (
 	"github.com/corebox-os/corebox/applets/awk"
 	"github.com/corebox-os/corebox/applets/blkid"
+	"github.com/corebox-os/corebox/applets/column"
 	"github.com/corebox-os/corebox/applets/dockerinit"
 	"github.com/corebox-os/corebox/applets/expr"
 	"github.com/corebox-os/corebox/applets/find"
@@ -23,9 +24,11 @@ import (
 	"github.com/corebox-os/corebox/applets/mount"
 	"github.com/corebox-os/corebox/applets/nl"
 	"github.com/corebox-os/corebox/applets/nsenter"
+	"github.com/corebox-os/corebox/applets/numfmt"
 	"github.com/corebox-os/corebox/applets/pgrep"
 	"github.com/corebox-os/corebox/applets/sed"
 	"github.com/corebox-os/corebox/applets/setsid"
+	"github.com/corebox-os/corebox/applets/shuf"
 	"github.com/corebox-os/corebox/applets/swapon"
 	"github.com/corebox-os/corebox/applets/sysctl"
 	"github.com/corebox-os/corebox/applets/timedatectl"
@@ -42,6 +45,7 @@ func init() { Table.Take() }
 var Table = cli.Table{
 	{Name: "awk", Group: "text", Summary: "Process text with an awk program", Main: awk.Main},
 	{Name: "blkid", Group: "disk", Summary: "Identify the contents of block devices and images", Main: blkid.Main},
+	{Name: "column", Group: "text", Summary: "Arrange text in columns", Main: column.Main},
 	{Name: "docker-init", Group: "containers", Summary: "Run as PID 1 of a container: forward signals and reap zombies", Main: dockerinit.Main},
 	{Name: "egrep", Group: "text", Summary: "Print the lines that match an extended regular expression", Main: grep.Main},
 	{Name: "expr", Group: "shell", Summary: "Evaluate an expression", Main: expr.Main},
@@ -62,11 +66,13 @@ var Table = cli.Table{
 	{Name: "mount", Group: "disk", Summary: "Mount file systems, or list mounts", Main: mount.Main},
 	{Name: "nl", Group: "text", Summary: "Number lines", Main: nl.Main},
 	{Name: "nsenter", Group: "system", Summary: "Run a program in the namespaces of another process", Main: nsenter.Main},
+	{Name: "numfmt", Group: "text", Summary: "Convert numbers to and from forms such as 1.5M", Main: numfmt.Main},
 	{Name: "pgrep", Group: "system", Summary: "Find processes by name or other attributes", Main: pgrep.Find},
 	{Name: "pkill", Group: "system", Summary: "Signal processes by name or other attributes", Main: pgrep.Kill},
 	{Name: "rmmod", Group: "system", Summary: "Remove kernel modules", Main: modprobe.Rmmod},
 	{Name: "sed", Group: "text", Summary: "Edit a stream of text with a script", Main: sed.Main},
 	{Name: "setsid", Group: "shell", Summary: "Run a program in a new session", Main: setsid.Main},
+	{Name: "shuf", Group: "text", Summary: "Print lines in random order", Main: shuf.Main},
 	{Name: "swapoff", Group: "disk", Summary: "Disable swap areas", Main: swapon.Off},
 	{Name: "swapon", Group: "disk", Summary: "Enable or list swap areas", Main: swapon.Main},
 	{Name: "sysctl", Group: "system", Summary: "Read and set kernel parameters", Main: sysctl.Main},

@@ -70,6 +70,8 @@ func (t *tool) checkBackupOptions() error {
 		return cli.Usagef("cannot create an archive in the V7 format, which -o means with -c")
 	case t.create && needsPAX && excludesPAX:
 		return cli.Usagef("cannot store holes, ACLs or extended attributes except with --format=pax")
+	case !t.create && t.removeFiles:
+		return cli.Usagef("cannot use --remove-files without -c, -r or -u")
 	case !t.create && selectsFiles:
 		return cli.Usagef("cannot use --exclude-caches or --newer-mtime without -c")
 	}

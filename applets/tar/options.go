@@ -29,6 +29,7 @@ type options struct {
 	transforms                                        []*sed.Machine
 	overwrite, skipOld, diff, keepNewer, showStripped bool
 	sameModes, sameOwner, hasList                     bool
+	appends, updates, removeFiles, keepDirLinks       bool
 	verbose, strip                                    int
 	exclude                                           []string
 	uname, gname                                      string
@@ -53,6 +54,8 @@ tar tvf backup.tar.gz`)
 	}
 
 	o.Flag(&t.create, 'c', "create", "create an archive")
+	o.Flag(&t.appends, 'r', "append", "add files to an uncompressed archive")
+	o.Flag(&t.updates, 'u', "update", "like -r, for files that are newer than their members")
 	o.Flag(&t.extract, 'x', "extract", "extract an archive; compression is detected")
 	o.Flag(&t.extract, 0, "get", "like -x")
 	o.Flag(&t.list, 't', "list", "list the contents")
@@ -68,7 +71,7 @@ tar tvf backup.tar.gz`)
 	}, 'C', "directory", "DIR", "change to this directory for the following files")
 	o.Func(format(archive.Gzip), 'z', "gzip", "", "compress with gzip")
 	o.Func(format(archive.Zstd), 0, "zstd", "", "compress with zstd")
-	o.Func(format(archive.Xz), 'J', "xz", "", "read xz")
+	o.Func(format(archive.Xz), 'J', "xz", "", "compress with xz")
 	o.Func(format(archive.Bzip2), 'j', "bzip2", "", "read bzip2")
 	o.Value(&t.compressor, 'I', "use-compress-program", "COMMAND", "filter the archive through COMMAND, with -d when reading")
 	o.Flag(&t.auto, 'a', "auto-compress", "choose the compression by the archive's suffix")
@@ -109,6 +112,9 @@ tar tvf backup.tar.gz`)
 	o.Flag(&t.follow, 'h', "dereference", "follow symlinks")
 	o.Flag(&t.oneDevice, 0, "one-file-system", "stay on one file system")
 	o.Flag(&t.flat, 0, "no-recursion", "do not descend into directories")
+	o.Func(off(&t.flat), 0, "recursion", "", "undo --no-recursion")
+	o.Flag(&t.removeFiles, 0, "remove-files", "remove the files once the archive is complete")
+	o.Flag(&t.keepDirLinks, 0, "keep-directory-symlink", "follow existing symlinks to directories, also out of the destination")
 	o.Flag(&t.wildcards, 0, "wildcards", "treat member names as patterns")
 	t.declareBackupOptions(o)
 	o.OnOperand(t.addOperand)
@@ -119,6 +125,11 @@ tar tvf backup.tar.gz`)
 	if err != nil {
 		return err
 	}
+	t.appends = t.appends || t.updates
+	if t.appends && t.create {
+		return cli.Usagef("cannot combine -c with -r or -u")
+	}
+	t.create = t.create || t.appends
 	return t.checkBackupOptions()
 }
 

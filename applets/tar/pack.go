@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,9 @@ func (t *tool) pack() error {
 	if t.auto && t.format == archive.Plain {
 		t.format = archive.FormatOf(t.file)
 	}
+	if t.appends && (t.file == "-" || t.format != archive.Plain || t.compressor != "") {
+		return errors.New("cannot append to a compressed archive, or to standard output")
+	}
 	out := io.Writer(t.call.Out)
 	var file *os.File
 	if t.file != "-" {
@@ -33,7 +37,9 @@ func (t *tool) pack() error {
 			return err
 		}
 		var err error
-		if file, err = os.Create(t.file); err != nil {
+		if file, err = t.openArchive(); err != nil && t.appends {
+			return cli.Cannot("append to", t.file, err)
+		} else if err != nil {
 			return cli.Cannot("create", t.file, err)
 		}
 		defer file.Close()
@@ -53,6 +59,12 @@ func (t *tool) pack() error {
 	if err := errors.Join(w.Close(), packed.Close(), buffer.Flush()); err != nil {
 		return cli.Cannot("write", t.file, err)
 	}
+	if t.removeFiles {
+		if err := t.syncArchive(file); err != nil {
+			return cli.Cannot("write", t.file, err)
+		}
+		t.removeArchived()
+	}
 	if file != nil {
 		return file.Close()
 	}
@@ -61,6 +73,9 @@ func (t *tool) pack() error {
 
 func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 	var self unix.Stat_t
+	if info, err := os.Stdout.Stat(); own == nil && t.removeFiles && err == nil && info.Mode().IsRegular() {
+		own = os.Stdout // or the archive could remove itself
+	}
 	if own != nil {
 		if err := unix.Fstat(int(own.Fd()), &self); err != nil {
 			return cli.Cannot("read", t.file, err)
@@ -70,18 +85,19 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 		Writer: w, Xattrs: t.xattrs || t.acls, Numeric: t.numeric, Follow: t.follow, OneDevice: t.oneDevice,
 		Own:  [2]uint64{self.Dev, self.Ino},
 		Edit: t.edit,
-		Fail: func(path string, err error) { t.warn(cli.Cannot("archive", path, err)) },
-	}
-	if t.ignoreUnreadable {
-		p.Fail = func(path string, err error) {
-			_, _ = fmt.Fprintf(t.call.Err, "tar: warning: %v\n", cli.Cannot("archive", path, err)) // there is nowhere else to say it
-		}
+		Fail: t.unreadable,
 	}
 	if t.sparse {
 		p.Raw = raw
 	}
-	if t.verbose > 0 {
-		p.Done = func(h *tar.Header) { t.print(h, t.verbose-1) }
+	var current archivedFile // has no info if it is to stay
+	p.Done = func(h *tar.Header) {
+		if t.verbose > 0 {
+			t.print(h, t.verbose-1)
+		}
+		if current.info != nil {
+			t.archived = append(t.archived, current)
+		}
 	}
 	for _, o := range t.operands {
 		path := o.name
@@ -96,13 +112,26 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 		p.Skip = func(name string) bool {
 			below := strings.TrimPrefix(name, strings.TrimSuffix(top, "/"))
 			asGiven := strings.TrimSuffix(o.name, "/") + below // with the leading / that the member's name lacks
-			return t.excluded(name) || t.excluded(asGiven) || t.leavesOut(filepath.Join(path, below))
+			current = archivedFile{path: filepath.Join(path, below)}
+			if t.removeFiles && filepath.Clean(name) != "." {
+				current.info, _ = os.Lstat(current.path)
+			}
+			return t.excluded(name) || t.excluded(asGiven) || t.leavesOut(current.path) || t.isUpToDate(name, current.path)
 		}
 		if err := p.Add(path, top); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (t *tool) unreadable(path string, err error) {
+	t.archived = slices.DeleteFunc(t.archived, func(f archivedFile) bool { return f.path == filepath.Clean(path) })
+	if t.ignoreUnreadable {
+		_, _ = fmt.Fprintf(t.call.Err, "tar: warning: %v\n", cli.Cannot("archive", path, err)) // there is nowhere else to say it
+		return
+	}
+	t.warn(cli.Cannot("archive", path, err))
 }
 
 func (t *tool) edit(h *tar.Header) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -37,7 +38,10 @@ type tool struct {
 	differs  bool
 	width    int
 	names    owner.Names
-	atRoot   *archive.Extractor // for the absolute names of -P, or nil
+	atRoot   *archive.Extractor   // for the absolute names of -P and --keep-directory-symlink, or nil
+	links    []*tar.Header        // see extractThroughLinks
+	archived []archivedFile       // for --remove-files
+	stored   map[string]time.Time // for -u: when each member was modified
 }
 
 // Main reads which of the four things is to be done, and does it.
@@ -117,7 +121,7 @@ func (t *tool) unpack() error {
 		Owner: t.sameOwner, Numeric: t.numeric, Modes: t.sameModes, Umask: umask(),
 		NoTimes: t.touch, Xattrs: t.xattrs || t.acls, KeepOld: t.keepOld || t.skipOld, Overwrite: t.overwrite,
 	}
-	if t.extract && !t.toStdout && t.absolute {
+	if t.extract && !t.toStdout && (t.absolute || t.keepDirLinks) {
 		t.atRoot = new(*into)
 		t.atRoot.Inside = true
 		if err := t.atRoot.Open("/"); err != nil {
@@ -139,6 +143,7 @@ func (t *tool) unpack() error {
 	if err := t.members(tar.NewReader(buffer), into); err != nil {
 		return cli.Cannot("read", t.file, err)
 	}
+	t.makeLinks()
 	// Zeros follow the end of an archive. Whoever writes them to us is not to be cut off.
 	// The checksum of a compressed one comes after them.
 	if (content.n-int64(buffer.Buffered()))%blockSize != 0 {
@@ -217,13 +222,21 @@ func (t *tool) members(r *tar.Reader, into *archive.Extractor) error {
 		if err := t.restoreAttributes(h); err != nil {
 			t.warn(cli.Cannot("restore the ACL of", name, err))
 		}
-		destination := into
-		if t.atRoot != nil && strings.HasPrefix(h.Name, "/") {
-			destination = t.atRoot
+		switch {
+		case t.keepDirLinks:
+			err = t.extractThroughLinks(h, r)
+		case t.absolute && strings.HasPrefix(h.Name, "/"):
+			err = t.atRoot.Add(h, r)
+		default:
+			err = into.Add(h, r)
 		}
-		if err := destination.Add(h, r); err != nil && (!t.skipOld || !errors.Is(err, os.ErrExist)) {
-			t.warn(cli.Cannot("extract", name, err))
-		}
+		t.checkExtracted(name, err)
+	}
+}
+
+func (t *tool) checkExtracted(name string, err error) {
+	if err != nil && (!t.skipOld || !errors.Is(err, os.ErrExist)) {
+		t.warn(cli.Cannot("extract", name, err))
 	}
 }
 

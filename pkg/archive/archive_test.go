@@ -14,7 +14,7 @@ import (
 
 func TestFormats(t *testing.T) {
 	text := strings.Repeat("what goes in has to come out\n", 10000)
-	for _, f := range []Format{Plain, Gzip, Zstd} {
+	for _, f := range []Format{Plain, Gzip, Xz, Zstd} {
 		for _, threads := range []int{0, 1, 2} {
 			var packed bytes.Buffer
 			w, err := f.NewWriter(&packed, 0, threads)
@@ -36,8 +36,8 @@ func TestFormats(t *testing.T) {
 			}
 		}
 	}
-	if _, err := Xz.NewWriter(io.Discard, 0, 0); !errors.Is(err, ErrReadOnly) {
-		t.Errorf("writing xz gives %v", err)
+	if _, err := Bzip2.NewWriter(io.Discard, 0, 0); !errors.Is(err, ErrReadOnly) {
+		t.Errorf("writing bzip2 gives %v", err)
 	}
 }
 

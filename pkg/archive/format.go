@@ -7,6 +7,7 @@ package archive
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/bzip2"
 	"errors"
 	"fmt"
@@ -16,12 +17,13 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/klauspost/pgzip"
+	"github.com/ulikunitz/xz"
 )
 
 // A Format is a way to compress a stream.
 type Format int
 
-// The formats that can be read. Bzip2 and Xz cannot be written.
+// The formats that can be read. Bzip2 cannot be written.
 const (
 	Plain Format = iota
 	Gzip
@@ -33,7 +35,7 @@ const (
 func (f Format) String() string { return [...]string{"plain", "gzip", "bzip2", "xz", "zstd"}[f] }
 
 // ErrReadOnly is returned for a format that can be read but not written.
-var ErrReadOnly = errors.New("this format can only be read; use gzip or zstd")
+var ErrReadOnly = errors.New("this format can only be read; use gzip, xz or zstd")
 
 // Detect returns the format of a stream that begins with head, which should be six bytes.
 func Detect(head []byte) Format {
@@ -125,6 +127,9 @@ func (f Format) NewWriter(w io.Writer, level, threads int) (io.WriteCloser, erro
 			err = z.SetConcurrency(1<<20, threads)
 		}
 		return z, err
+	case Xz:
+		// The level chooses the size of the dictionary, from 1 to 64 MiB.
+		return xz.WriterConfig{DictCap: 1 << (17 + min(max(cmp.Or(level, 6), 3), 9))}.NewWriter(w)
 	case Zstd:
 		if level == 0 {
 			level = 3
