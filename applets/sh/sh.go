@@ -102,14 +102,14 @@ func parse(args []string) (call, error) {
 				asked.interactive = true
 			case 'l':
 				asked.login = true
-			case 'o':
+			case 'o', 'O':
 				if len(args) == 0 {
-					return asked, cli.Usagef("option -o needs an argument; see 'sh --help'")
+					return asked, cli.Usagef("option -%c needs an argument; see 'sh --help'", letter)
 				}
-				asked.options = append(asked.options, sign+"o", args[0])
+				asked.options = append(asked.options, sign+string(letter), args[0])
 				args = args[1:]
 			default:
-				if !strings.ContainsRune("aCefmnuvxE", letter) {
+				if !strings.ContainsRune("aCefmnuvxETP", letter) {
 					return asked, cli.Usagef("unknown option %s%c; see 'sh --help'", sign, letter)
 				}
 				asked.options = append(asked.options, sign+string(letter))

@@ -54,6 +54,9 @@ func printfBuiltin(sh *Shell, args []string) int {
 	if len(args) > 1 && args[0] == "-v" {
 		return sh.printfTo(args[1], args[2:])
 	}
+	if len(args) > 1 && strings.HasPrefix(args[0], "-v") && syntax.ValidName(args[0][2:]) {
+		return sh.printfTo(args[0][2:], args[1:])
+	}
 	if len(args) > 0 && args[0] == "--" {
 		args = args[1:]
 	}

@@ -196,6 +196,9 @@ func umaskBuiltin(sh *Shell, args []string) int {
 	if sh.inline && sh.outerUmask == nil { // changesProcess cannot see into eval
 		sh.outerUmask = &mask
 	}
+	if flags['S'] && sh.shared.Bash {
+		defer umaskBuiltin(sh, []string{"-S"})
+	}
 	if n, err := strconv.ParseUint(args[0], 8, 12); err == nil {
 		unix.Umask(int(n))
 		return 0

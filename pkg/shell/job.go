@@ -270,8 +270,6 @@ func jobsBuiltin(sh *Shell, args []string) int {
 		switch {
 		case flags['r'] && !j.isRunning(), flags['s'] && !j.isStopped():
 			continue
-		case j.owner != sh.jobs && j.ended(): // or a loop that waits for $(jobs -p) to shrink would never end
-			continue
 		case flags['p']:
 			sh.printf("%d\n", j.processes[0].pid)
 			continue
@@ -364,7 +362,7 @@ func killBuiltin(sh *Shell, args []string) int {
 			name, args = args[0], args[1:]
 		}
 		var ok bool
-		if _, sig, ok = signalNamed(name); !ok || sig == 0 && name != "0" {
+		if _, sig, ok = signalNamed(name); !ok || isHook(strings.ToUpper(name)) || name == "EXIT" {
 			return min(sh.fail("kill", fmt.Errorf("cannot send %s: there is no such signal; 'kill -l' lists them", name)), 1)
 		}
 	}

@@ -67,7 +67,10 @@ func (o *options) byName(name string, from, to int) (*bool, error) {
 }
 
 // alwaysHolds reports whether a setting of bash's asks for what a script gets here anyway.
-func alwaysHolds(setting string) bool {
+func (sh *Shell) alwaysHolds(setting string) bool {
+	if setting == "+history" {
+		return !sh.shared.interactive
+	}
 	return slices.Contains([]string{"+H", "+histexpand", "+h", "+hashall", "-B", "-braceexpand"}, setting)
 }
 
@@ -88,18 +91,22 @@ func (sh *Shell) Set(args []string) (rest []string, ended bool, err error) {
 		}
 		args = args[1:]
 		for _, letter := range word[1:] {
-			if alwaysHolds(word[:1] + string(letter)) {
+			if sh.alwaysHolds(word[:1] + string(letter)) {
 				continue
 			}
-			if letter == 'o' && len(args) > 0 && alwaysHolds(word[:1]+args[0]) {
+			if letter == 'o' && len(args) > 0 && sh.alwaysHolds(word[:1]+args[0]) {
 				args = args[1:]
 				continue
 			}
-			if letter == 'o' {
+			if letter == 'o' || letter == 'O' {
 				if len(args) == 0 {
 					return nil, false, fmt.Errorf("option -o needs a name; 'set -o' lists them")
 				}
-				option, err := sh.opts.byName(args[0], 0, dotglob)
+				from, to := 0, dotglob
+				if letter == 'O' { // as in bash -O nullglob
+					from, to = dotglob, lastOption
+				}
+				option, err := sh.opts.byName(args[0], from, to)
 				if err != nil {
 					return nil, false, err
 				}

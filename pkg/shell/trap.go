@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
@@ -13,6 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/corebox-os/corebox/pkg/signame"
 )
 
 // traps holds what `trap` set, by the signal's name without SIG, or EXIT or a hook.
@@ -139,7 +142,7 @@ func (sh *Shell) runTraps() {
 		return
 	}
 	for _, sig := range sh.shared.signals.take() {
-		name := strings.TrimPrefix(unix.SignalName(sig), "SIG")
+		name := signame.Name(sig)
 		if _, ok := sh.traps[name]; ok {
 			sh.runTrap(name)
 			continue
@@ -197,22 +200,17 @@ func (sh *Shell) runExitTrap() {
 	}
 }
 
-// signalNamed accepts 15, TERM and SIGTERM; 0 and EXIT are the end of the shell.
+// signalNamed accepts 15, TERM, SIGTERM and RTMIN+3; 0 and EXIT are the end of the shell.
 func signalNamed(s string) (name string, number unix.Signal, ok bool) {
-	if n, err := strconv.Atoi(s); err == nil {
-		number = unix.Signal(n)
-		name = strings.TrimPrefix(unix.SignalName(number), "SIG")
-		if n == 0 {
-			name = "EXIT"
-		}
-		return name, number, name != ""
-	}
 	name = strings.TrimPrefix(strings.ToUpper(s), "SIG")
+	if name == "0" {
+		name = "EXIT"
+	}
 	if name == "EXIT" || isHook(name) {
 		return name, 0, true
 	}
-	number = unix.SignalNum("SIG" + name)
-	return name, number, number != 0
+	number, err := signame.Parse(name)
+	return signame.Name(number), number, err == nil && number > 0
 }
 
 // trapBuiltin is `trap`.
@@ -252,6 +250,10 @@ func (sh *Shell) trapBuiltin(args []string) int {
 		if !ok {
 			sh.errorf(syntax.Pos{}, "cannot trap %s: there is no such signal; 'kill -l' lists them", arg)
 			status = 1
+			continue
+		}
+		if number >= 32 && number <= 34 { // Go's runtime leaves these to the C library
+			status = min(sh.fail("trap", fmt.Errorf("the signal %s is reserved; use RTMIN+1 or a later one", arg)), 1)
 			continue
 		}
 		sh.setTrap(name, number, action)
