@@ -129,7 +129,12 @@ func (p *program) addFile(file *ast.File) {
 			return false
 		}
 		title := fmt.Sprintf("%s: %s", function, abridge(source[offset(labelled(e, stack).Pos()):offset(e.End())]))
-		changes := changesOf(p.info, e, stack)
+		var changes []change
+		if p.onlyOmissions || slices.Contains(p.actors, function) {
+			changes = omissionsOf(p.info, e, stack)
+		} else {
+			changes = changesOf(p.info, e, stack)
+		}
 		if len(changes) > 0 {
 			seen[title]++
 		}

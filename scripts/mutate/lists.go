@@ -18,7 +18,10 @@ type target struct {
 	dir    string
 	suites []string // the packages whose tests run
 	guards []string // each is "DIR/FILE FUNCTION"; without any, all functions are mutated
+	actors []string // the guards that are marked with "!": their mutants are omissions
 	tests  []string // names of tests and of their files; without any, all tests run
+
+	onlyOmissions bool // every function is an actor
 }
 
 func parseGuards(text string) (targets []target, err error) {
@@ -41,7 +44,11 @@ func parseGuards(text string) (targets []target, err error) {
 			continue
 		}
 		for _, function := range words[1:] {
-			last.guards = append(last.guards, path.Join(last.dir, words[0])+" "+function)
+			guard, isActor := strings.CutSuffix(path.Join(last.dir, words[0])+" "+function, "!")
+			last.guards = append(last.guards, guard)
+			if isActor {
+				last.actors = append(last.actors, guard)
+			}
 		}
 	}
 	for _, t := range targets {

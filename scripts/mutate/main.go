@@ -32,12 +32,14 @@ type options struct {
 	sample               int
 	seed                 uint64
 	list, retry, verbose bool
+	omissions            bool
 }
 
 func main() {
 	o := options{packages: regexp.MustCompile(""), mutants: regexp.MustCompile("")}
 	flag.TextVar(o.packages, "packages", o.packages, "mutate only the packages of guards.txt that match this regular `expression`")
 	flag.StringVar(&o.whole, "whole", "", "mutate every function of the package in this `directory`, and only report the survivors")
+	flag.BoolVar(&o.omissions, "omissions", false, "with -whole: mutate as if each function were marked with \"!\" in guards.txt")
 	flag.TextVar(o.mutants, "mutants", o.mutants, "run only the mutants whose names match this regular `expression`")
 	flag.StringVar(&o.tests, "run", "", "run the tests that match this regular `expression`, instead of those in guards.txt")
 	flag.IntVar(&o.sample, "sample", 0, "run at most this many mutants of each package; 0 runs all")
@@ -46,7 +48,7 @@ func main() {
 	flag.BoolVar(&o.retry, "retry", false, "after adding tests, or to resume: leave out the mutants that the last run has killed")
 	flag.BoolVar(&o.verbose, "v", false, "print how long each test takes, and how many mutants it has killed")
 	flag.Parse()
-	if flag.NArg() > 0 || o.sample < 0 {
+	if flag.NArg() > 0 || o.sample < 0 || o.omissions && o.whole == "" {
 		flag.Usage()
 		os.Exit(2)
 	}
@@ -63,7 +65,7 @@ func (o options) run() error {
 	}
 	if o.whole != "" {
 		dir := path.Clean(o.whole)
-		_, err := o.mutate(target{dir: dir, suites: []string{dir}}, reasons)
+		_, err := o.mutate(target{dir: dir, suites: []string{dir}, onlyOmissions: o.omissions}, reasons)
 		return err
 	}
 	targets, err := parseGuards(guardsText)

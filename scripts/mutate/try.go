@@ -134,7 +134,7 @@ func (s suite) run(variable string, cpu time.Duration, command ...string) (outpu
 		strings.Fields(`--unshare-net --unshare-pid --unshare-ipc --unshare-uts --die-with-parent --new-session --as-pid-1
 			--cap-drop CAP_SYS_TIME --cap-drop CAP_SYS_MODULE --cap-drop CAP_SYS_BOOT`),
 		[]string{"sh", "-c", `"$@"; exit $?`, "sh", "prlimit", "--data=3000000000", fmt.Sprint("--cpu=", int(cpu.Seconds()))}, command)...)
-	cmd.Env = append(os.Environ(), variable, "TMPDIR=/tmp")
+	cmd.Env = append(os.Environ(), variable, "TMPDIR=/tmp", "COREBOX_TEST_SEED=1")
 	printed, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		return "", 0, err

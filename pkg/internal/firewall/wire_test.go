@@ -2,10 +2,10 @@ package firewall
 
 import (
 	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -73,24 +73,36 @@ func (w *wire) await(what string, holds func() bool) {
 	}
 }
 
-// frame takes "PROTOCOL PORT SOURCE". It goes to all hosts, so eth0 needs no address.
+// frame takes "PROTOCOL [SOURCEPORT>]PORT SOURCE [DESTINATION]". By default it goes to all hosts, so eth0 needs no address.
 func (w *wire) frame(packet string) []byte {
 	words, be := strings.Fields(packet), binary.BigEndian
-	protocol := map[string]byte{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP, "esp": unix.IPPROTO_ESP}[words[0]]
-	port, err := strconv.ParseUint(words[1], 10, 16)
-	require.NoError(w.t, err)
+	protocol := map[string]byte{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP, "esp": unix.IPPROTO_ESP, "icmp": unix.IPPROTO_ICMP, "icmpv6": unix.IPPROTO_ICMPV6, "igmp": unix.IPPROTO_IGMP}[words[0]]
 	source := netip.MustParseAddr(words[2])
+	destination := netip.AddrFrom4([4]byte{255, 255, 255, 255})
+	if len(words) > 3 {
+		destination = netip.MustParseAddr(words[3])
+	} else if source.Is6() {
+		destination = netip.IPv6LinkLocalAllNodes()
+	}
 	w.sent++
+	ports := words[1]
+	if !strings.Contains(ports, ">") {
+		ports = fmt.Sprint(40000+w.sent, ">", ports)
+	}
+	var sourcePort, port uint16
+	_, err := fmt.Sscanf(ports, "%d>%d", &sourcePort, &port)
+	require.NoError(w.t, err)
 	const length = 20
 	payload := make([]byte, length)
-	be.PutUint16(payload, 40000+w.sent)
-	be.PutUint16(payload[2:], uint16(port))
+	be.PutUint16(payload, sourcePort)
+	be.PutUint16(payload[2:], port)
+	be.PutUint16(payload[4:], 0xfe80) // an IPv4 packet that is read as IPv6 has a link-local destination
 	ethernet := slices.Concat([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, w.peer.Attrs().HardwareAddr)
 	if source.Is6() {
 		header := []byte{0x60, 0, 0, 0, 0, length, protocol, 64}
-		return slices.Concat(be.AppendUint16(ethernet, unix.ETH_P_IPV6), header, source.AsSlice(), netip.IPv6LinkLocalAllNodes().AsSlice(), payload)
+		return slices.Concat(be.AppendUint16(ethernet, unix.ETH_P_IPV6), header, source.AsSlice(), destination.AsSlice(), payload)
 	}
-	header := slices.Concat([]byte{0x45, 0, 0, 20 + length, 0, 0, 0, 0, 64, protocol, 0, 0}, source.AsSlice(), []byte{255, 255, 255, 255})
+	header := slices.Concat([]byte{0x45, 0, 0, 20 + length, 0, 0, 0, 0, 64, protocol, 0, 0}, source.AsSlice(), destination.AsSlice())
 	var sum uint32
 	for word := range slices.Chunk(header, 2) {
 		sum += uint32(be.Uint16(word))
