@@ -15,7 +15,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        area: [quick, applications, cluster, containers, kubernetes, kv, provisioning, disks, updates, releases, pairs, system, generators]
+        area: [quick, applications, cluster, containers, kubernetes, kv, provisioning, disks, updates, releases, pairs, system]
+        include: # of the area generators
+          - {area: generators, run: deploys}
+          - {area: generators, run: "calls|configs"}
+          - {area: generators, run: "damage|faults|raft"}
+          - {area: generators, run: publishing}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -23,11 +28,12 @@ jobs:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0; MinIO, Helm and others come from conda-forge
       - run: make runner-kvm
-      - run: make "$GOAL" "area=$AREA"
+      - run: make "$GOAL" "area=$AREA" "run=$RUN"
         timeout-minutes: 350
         env:
           GOAL: ${{ matrix.area == 'generators' && 'soak' || 'test-full' }}
           AREA: ${{ matrix.area }}
+          RUN: ${{ matrix.run }}
       - name: Print the seeds, and what became of the steps
         if: always()
         run: grep -rahE 'COREBOX_TEST_SEED=|\bseeds? [0-9]|^ +taken |^( +[0-9]+){4}  ' --include '*.log' build/logs || true

@@ -134,7 +134,7 @@ func TestTheRunner(t *testing.T) {
 }
 
 func TestTheNightlyWorkflowRunsEveryArea(t *testing.T) {
-	runner := regexp.MustCompile(`(?m)^areas='(.*)'$`).FindStringSubmatch(read(t, "scripts/test-steps"))
+	runner := regexp.MustCompile(`(?m)^areas='(.*) generators'$`).FindStringSubmatch(read(t, "scripts/test-steps"))
 	require.NotNil(t, runner)
 	require.Contains(t, read(t, ".github/workflows/nightly.yml"), "area: ["+strings.ReplaceAll(runner[1], " ", ", ")+"]")
 }
