@@ -1,3 +1,5 @@
+//go:build full
+
 package updatectl
 
 import (
@@ -14,13 +16,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
 func TestReleaseVerbs(t *testing.T) {
-	need.Long(t)
 	t.Chdir(t.TempDir())
 	t.Setenv("COREBOX_RELEASE_REPO", "www")
 	t.Setenv("COREBOX_RELEASE_KEYS", "keys")

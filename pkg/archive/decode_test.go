@@ -9,10 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestTruncated cuts files of two streams, made by Debian's programs, at every offset.
 func TestTruncated(t *testing.T) {
+	need.Programs(t, "gzip", "busybox", "zstd", "xz")
 	text := strings.Repeat("all work and no play\n", 10) + "0123456789"
 	name := filepath.Join(t.TempDir(), "text")
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {

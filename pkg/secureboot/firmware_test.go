@@ -121,6 +121,7 @@ func TestFirmwareDecision(t *testing.T) {
 }
 
 func TestEveryModifiedByteIsRefused(t *testing.T) {
+	need.Long(t)
 	const checksumAt = 64 + 4 + 20 + 64
 	o := newOwner(t, secureboot.KeyOptions{})
 	plain := disktest.Program("loader")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func writeFile(t *testing.T, path, text string) {
@@ -80,6 +81,7 @@ func TestNetworkIsNotReadyWithoutCNI(t *testing.T) {
 
 // A node without pods gets connections to its NodePorts, and has to forward them.
 func TestStatusLiftsTheForwardPolicy(t *testing.T) {
+	need.Root(t)
 	writeFile(t, "/proc/sys/net/ipv4/ip_forward", "0")
 	s, _ := direct(t, &CNI{Config: t.TempDir(), Programs: []string{"/usr/lib/cni"}, Cache: t.TempDir(), Required: true})
 	drops := func() bool {
@@ -197,6 +199,7 @@ func TestLikeContainerd(t *testing.T) {
 
 // A node's resolver listens on port 53 of an address of its own.
 func TestHostPort53LeavesTheNodesResolver(t *testing.T) {
+	need.Root(t)
 	lo, err := netlink.LinkByName("lo")
 	require.NoError(t, err)
 	alias, err := netlink.ParseAddr("198.19.53.53/32")

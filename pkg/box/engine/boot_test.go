@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func (d *daemon) named(name string) *engine.Container {
@@ -24,6 +25,8 @@ func (d *daemon) named(name string) *engine.Container {
 }
 
 func TestStartIsRetriedUntilTheAddressIsThere(t *testing.T) {
+	need.Long(t)
+	need.Root(t)
 	lo, err := netlink.LinkByName("lo")
 	must(t, err)
 	lease, err := netlink.ParseAddr("10.26.0.1/32")

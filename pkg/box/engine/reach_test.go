@@ -18,6 +18,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
 
@@ -174,6 +175,8 @@ func TestLoopbackStaysLocal(t *testing.T) {
 }
 
 func TestNeighbours(t *testing.T) {
+	need.Long(t)
+	need.Root(t)
 	parent := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "wire"}, PeerName: "switch"}
 	must(t, netlink.LinkAdd(parent))
 	defer netlink.LinkDel(parent)

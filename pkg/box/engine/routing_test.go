@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	"github.com/corebox-os/corebox/pkg/box/shim"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A daemon is an engine that a test stops and starts. Its containers are removed at the end.
@@ -192,6 +193,8 @@ func setForwarding(t *testing.T, value string) {
 }
 
 func TestHostDoesNotBecomeRouter(t *testing.T) {
+	need.Long(t)
+	need.Root(t)
 	setForwarding(t, "0")
 	d := newDaemon(t, enginetest.Config(t))
 	d.network(network.CreateRequest{Name: "six", EnableIPv6: new(true)})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // gateway returns that of the container's IPv4 default route.
@@ -170,6 +171,8 @@ func iptables(t *testing.T, line string) string {
 
 // Rules as wg-quick and libvirt add them let traffic through, and open nothing of the containers.
 func TestIptablesLiftsTheDrop(t *testing.T) {
+	need.Long(t)
+	need.Root(t)
 	must(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0))
 	d := newDaemon(t, enginetest.Config(t))
 	neighbour(t, d.Engine, 24).serve()

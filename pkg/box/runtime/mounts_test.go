@@ -15,6 +15,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/corebox-os/corebox/pkg/box/spec"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // lookAround prints the mounts without their numbers, the devices, and what the filter allows.
@@ -23,6 +24,8 @@ stat -c '%N %A %u:%g %t:%T' /dev/* /etc/* /new /new/*; ls /sys/class/net /dev/mq
 
 // TestMounts looks at what containers see, and which images are refused.
 func TestMounts(t *testing.T) {
+	need.Long(t)
+	need.Root(t)
 	folder := t.TempDir()
 	bind := func(source, place string, options ...string) specs.Mount {
 		return specs.Mount{Type: "bind", Source: source, Destination: place, Options: append(options, "rbind")}

@@ -18,6 +18,8 @@ import (
 	libseccomp "github.com/seccomp/libseccomp-golang"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A filter is what libcontainer tells the library.
@@ -37,6 +39,7 @@ type rule struct {
 // TestFilters builds filters with our library and with libseccomp, and asks both programs
 // about calls of all architectures, with arguments around the values of the conditions.
 func TestFilters(t *testing.T) {
+	need.Long(t)
 	filters := []filter{
 		{name: "no rules", action: libseccomp.ActAllow},
 		{name: "no rules, more architectures", action: libseccomp.ActErrno.SetReturnCode(38), arches: []libseccomp.ScmpArch{libseccomp.ArchX32, libseccomp.ArchX86}},

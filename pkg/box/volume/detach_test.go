@@ -10,9 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/volume"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestInterruptedRemovalSparesTheFilesOfADevice(t *testing.T) {
+	need.Root(t)
 	dir, device := t.TempDir(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(device, "kept"), nil, 0o600))
 	s, err := volume.Open(dir)
@@ -33,6 +35,7 @@ func TestInterruptedRemovalSparesTheFilesOfADevice(t *testing.T) {
 }
 
 func TestDeletingStopsAtAMountPoint(t *testing.T) {
+	need.Root(t)
 	dir, disk := t.TempDir(), t.TempDir()
 	require.NoError(t, os.WriteFile(disk+"/kept", nil, 0o600))
 	s, err := volume.Open(dir)
@@ -75,6 +78,7 @@ func TestRestoredDirectoryIsAVolume(t *testing.T) {
 }
 
 func TestUnmountSparesTheMountsBelowABoundDirectory(t *testing.T) {
+	need.Root(t)
 	device := t.TempDir()
 	for _, point := range []string{device, device + "/disk"} {
 		require.NoError(t, os.MkdirAll(point, 0o755))

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/quota"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestEveryFieldIsClassified(t *testing.T) {
@@ -24,6 +25,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 }
 
 func TestOptions(t *testing.T) {
+	need.Root(t)
 	s, err := Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -6,9 +6,12 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestVolumes(t *testing.T) {
+	need.Root(t)
 	s, err := Open(filepath.Join(t.TempDir(), "volumes"))
 	if err != nil {
 		t.Fatal(err)
@@ -44,6 +47,7 @@ func TestVolumes(t *testing.T) {
 }
 
 func TestFileSystem(t *testing.T) {
+	need.Root(t)
 	s, err := Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -26,12 +26,14 @@ import (
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
 	kvdaemon "github.com/corebox-os/corebox/pkg/kv/daemon"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestMain gives the tests a mount namespace, for resolv.conf, and enginetest a network namespace.
 func TestMain(m *testing.M) {
 	const mark = "DISCOVERY_TEST_MOUNTS"
 	if os.Getenv(mark) == "" && strings.HasSuffix(os.Args[0], ".test") {
+		need.LongPackage()
 		err := syscall.Exec("/usr/bin/unshare", append([]string{"unshare", "--mount", "--"}, os.Args...), append(os.Environ(), mark+"=own"))
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 var id = Identity{UUID: [16]byte{0xab, 1}, HashSeed: [16]byte{0xcd, 2}, Created: time.Unix(1_800_000_000, 0)}
@@ -52,6 +54,7 @@ func partition(t *testing.T, size int64) *os.File {
 
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
+	need.Programs(t, name)
 	output, err := exec.Command(name, args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s %q: %v\n%s", name, args, err, output)

@@ -20,6 +20,7 @@ import (
 
 func tool(t testing.TB, input []byte, name string, args ...string) []byte {
 	t.Helper()
+	need.Programs(t, name)
 	cmd := exec.Command(name, args...)
 	cmd.Stdin, cmd.Env = bytes.NewReader(input), append(os.Environ(), "LC_ALL=C.UTF-8")
 	output, err := cmd.CombinedOutput()

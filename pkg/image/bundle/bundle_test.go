@@ -16,9 +16,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestImportSaveLoadRemove(t *testing.T) {
+	need.Root(t)
 	from, to := imagetest.Store(t), imagetest.Store(t)
 	hello, err := image.Parse("hello")
 	if err != nil {
@@ -71,6 +73,7 @@ func TestImportSaveLoadRemove(t *testing.T) {
 }
 
 func FuzzLoad(f *testing.F) {
+	need.Root(f)
 	from := imagetest.Store(f)
 	made, err := Import(context.Background(), from, bytes.NewReader(imagetest.Layer(f, map[string]string{"a": "b"})), v1.Config{}, "")
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 	"github.com/corebox-os/corebox/pkg/image/lxc"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 const metadata = `architecture: ARCH
@@ -36,6 +37,8 @@ func files(prefix string, more map[string]string) map[string]string {
 
 // TestLoadSystem loads one image in each form that it is published in.
 func TestLoadSystem(t *testing.T) {
+	need.Root(t)
+	need.Programs(t, "xz")
 	about := strings.Replace(metadata, "ARCH", "amd64", 1)
 	incus := map[string]string{"metadata.yaml": about, "templates/": "", "templates/hostname.tpl": "{{ container.name }}"}
 	dir := t.TempDir()

@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestChanges(t *testing.T) {
+	need.Root(t)
 	unpacked := func(names ...string) string {
 		dir := t.TempDir()
 		require.NoError(t, Unpack(dir, bytes.NewReader(pack(t, names...)), 1<<24))

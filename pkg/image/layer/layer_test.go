@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // pack makes an archive: a name that ends in "/" is a directory, "NAME -> TARGET" a symlink,
@@ -47,6 +48,7 @@ func pack(t testing.TB, names ...string) []byte {
 
 // TestOverlay lets the kernel say what a layer hides of the one below it.
 func TestOverlay(t *testing.T) {
+	need.Root(t)
 	dir := t.TempDir()
 	for name, content := range map[string][]byte{
 		"lower": pack(t, "keep", "gone", "emptied/", "emptied/old", "run/", "var/", "var/run -> /run"),
@@ -118,6 +120,7 @@ func TestHostile(t *testing.T) {
 }
 
 func TestImagesDoNotSteerOverlayfs(t *testing.T) {
+	need.Root(t)
 	dir := t.TempDir()
 	if err := Unpack(dir, bytes.NewReader(pack(t, "steered/")), 1<<24); err != nil {
 		t.Fatal(err)
@@ -146,6 +149,7 @@ func FuzzUnpack(f *testing.F) {
 
 // TestManyFiles unpacks an archive whose harm is in the number of its members.
 func TestManyFiles(t *testing.T) {
+	need.Root(t)
 	content := pack(t, slices.Repeat([]string{"empty"}, 300)...)
 	if err := Unpack(t.TempDir(), bytes.NewReader(content), 1<<20); !errors.Is(err, room.ErrBomb) {
 		t.Errorf("300 files within 1 MiB: %v", err)

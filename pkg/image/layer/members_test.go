@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // member returns an archive that ends after one header.
@@ -24,6 +25,7 @@ func member(t *testing.T, h tar.Header) io.Reader {
 }
 
 func TestOnlyHarmlessDevicesAreUnpacked(t *testing.T) {
+	need.Root(t)
 	for _, c := range []struct {
 		kind         byte
 		name         string
@@ -63,6 +65,7 @@ func TestAMemberMayTakeAllThatIsLeft(t *testing.T) {
 }
 
 func TestOddMembers(t *testing.T) {
+	need.Root(t)
 	dir := t.TempDir()
 	require.ErrorContains(t, Unpack(dir, member(t, tar.Header{Name: "etc/.wh.."}), 1<<20), "the whiteout names no file")
 	require.NoError(t, Unpack(dir, member(t, tar.Header{Name: "file", Devmajor: 8}), 1<<20), "only a device has device numbers")
@@ -71,6 +74,7 @@ func TestOddMembers(t *testing.T) {
 }
 
 func TestOwnerAndModeAreThoseOfTheArchive(t *testing.T) {
+	need.Root(t)
 	dir := t.TempDir()
 	require.NoError(t, Unpack(dir, member(t, tar.Header{Name: "tool", Mode: 0o4777, Uid: 1234, Gid: 1235, Uname: "root", Gname: "root"}), 1<<20))
 	var info unix.Stat_t
@@ -91,6 +95,7 @@ func TestFileThatWouldFillTheDiskIsNotBegun(t *testing.T) {
 }
 
 func TestHolesTravelWithoutFreeSpace(t *testing.T) {
+	need.Root(t)
 	from, to := t.TempDir(), t.TempDir()
 	require.NoError(t, unix.Mount("tmpfs", to, "tmpfs", 0, "size=1m"))
 	defer func() { _ = unix.Unmount(to, unix.MNT_DETACH) }()
@@ -110,6 +115,7 @@ func TestHolesTravelWithoutFreeSpace(t *testing.T) {
 }
 
 func TestPackRecordsFilesButNotOverlayfs(t *testing.T) {
+	need.Root(t)
 	dir := t.TempDir()
 	require.NoError(t, unix.Mknod(dir+"/a", unix.S_IFCHR, int(unix.Mkdev(0, 1))))
 	require.NoError(t, unix.Mknod(dir+"/b", unix.S_IFCHR, int(unix.Mkdev(5, 0))))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A shelf is a registry that believes everything: content by the last name of its path.
@@ -89,6 +90,7 @@ func gnuTar(t *testing.T, script string) []byte {
 // TestHostile pulls images that are out to do harm, or of no use. Each is refused with its reason,
 // and not a file of it stays.
 func TestHostile(t *testing.T) {
+	need.Root(t)
 	small := imagetest.Layer(t, map[string]string{"a": "b"})
 	layer := func(content []byte) func(shelf) { return func(s shelf) { s.image(t, content, nil) } }
 	changed := func(change func(*v1.Manifest, *v1.ConfigFile)) func(shelf) {

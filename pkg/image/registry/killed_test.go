@@ -17,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestMain lets the test binary be an engine that pulls an image until somebody kills it.
@@ -49,6 +50,7 @@ func pull(dir, from string) error {
 // TestKilled kills an engine at many moments of a pull. The next one finds the image either whole
 // or not at all; it can pull it, and then there is nothing but the image.
 func TestKilled(t *testing.T) {
+	need.Root(t)
 	tag := serve(t, plain)
 	var layers []map[string]string
 	for seed := range 3 {

@@ -17,6 +17,7 @@ import (
 	"github.com/notaryproject/notation-core-go/testhelper"
 
 	"github.com/corebox-os/corebox/pkg/image/signature"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -54,6 +55,7 @@ func notarize(t testing.TB, kind string, digest v1.Hash, expiry time.Time) []byt
 }
 
 func TestNotation(t *testing.T) {
+	need.Root(t)
 	pushed := imagetest.Image(t, map[string]string{"hello": "one"})
 	subject, err := partial.Descriptor(pushed)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 type middleware = func(http.ResponseWriter, *http.Request, http.Handler)
@@ -45,6 +46,7 @@ func stocked(t *testing.T, change middleware) (tag name.Tag, layer string) {
 }
 
 func TestBusyRegistry(t *testing.T) {
+	need.Root(t)
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 		var refused sync.Map // time by request
 		tag, _ := stocked(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -121,6 +123,7 @@ func stalling(t *testing.T, afterHeader bool) (name.Tag, <-chan struct{}) {
 }
 
 func TestStalledLayerIsFetchedAgain(t *testing.T) {
+	need.Root(t)
 	for _, afterHeader := range []bool{false, true} {
 		t.Run(fmt.Sprint(afterHeader), func(t *testing.T) {
 			t.Parallel()
@@ -168,6 +171,7 @@ func beside(t *testing.T, handler http.HandlerFunc) string {
 }
 
 func TestPrivateTokenServiceAndBlobStore(t *testing.T) {
+	need.Root(t)
 	var scopes []string
 	var token atomic.Int32 // only the newest is valid
 	var registry atomic.Pointer[http.Handler]

@@ -22,6 +22,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // top pulls an image into a new store, and returns the folder of its upper layer.
@@ -45,6 +46,7 @@ func expectFile(t *testing.T, path, want string) {
 // TestInPieces pulls layers as estargz and zstd:chunked have them: each file compressed by itself,
 // and at the end what only lazy readers want, in an empty gzip member or a frame to be skipped.
 func TestInPieces(t *testing.T) {
+	need.Root(t)
 	plain := imagetest.Layer(t, map[string]string{"a": "first", "b": "second"})
 	encoder, err := zstd.NewWriter(nil)
 	if err != nil {
@@ -71,6 +73,7 @@ func TestInPieces(t *testing.T) {
 
 // TestKindsOfFiles pulls what GNU tar has packed: holes, a hard link, a capability, and /dev.
 func TestKindsOfFiles(t *testing.T) {
+	need.Root(t)
 	s := shelf{}
 	s.image(t, gnuTar(t, `truncate -s 100M holes; echo end >>holes; echo x >ping; /sbin/setcap cap_net_raw=ep ping; ln ping pong
 		mkdir dev; mknod dev/null c 1 3; mknod dev/sda b 8 0`), nil)
@@ -83,6 +86,7 @@ func TestKindsOfFiles(t *testing.T) {
 
 // TestList pulls each image of a list, by the list's digest, after the tag has gone to another.
 func TestList(t *testing.T) {
+	need.Root(t)
 	s := shelf{}
 	var all []v1.Descriptor
 	for _, processor := range []string{"s390x", "amd64", "arm64"} {
@@ -99,6 +103,7 @@ func TestList(t *testing.T) {
 // TestToken pulls from a registry that gives a token for a password, and from the same as a mirror,
 // which must not see the password.
 func TestToken(t *testing.T) {
+	need.Root(t)
 	s := shelf{}
 	s.image(t, imagetest.Layer(t, map[string]string{"a": "b"}), nil)
 	passwords := make(chan string, 10)
@@ -129,6 +134,8 @@ func TestToken(t *testing.T) {
 
 // TestUnpackedMeanwhile holds the end of a layer back until its beginning is unpacked.
 func TestUnpackedMeanwhile(t *testing.T) {
+	need.Root(t)
+	need.Root(t)
 	s, dir := shelf{}, t.TempDir()
 	layer := imagetest.Layer(t, map[string]string{"first": "", "last": strings.Repeat("x", 8<<20)})
 	s.image(t, layer, nil)

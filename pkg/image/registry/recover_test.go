@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestDamagedPartialLayer resumes a download whose first bytes a power cut has turned to zeros.
 func TestDamagedPartialLayer(t *testing.T) {
+	need.Root(t)
 	tag, layer := stocked(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) { next.ServeHTTP(w, r) })
 	dir := t.TempDir()
 	store, err := image.Open(dir)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // serve starts a registry whose answers pass through change, and returns a name on it.
@@ -39,6 +40,7 @@ func plain(w http.ResponseWriter, r *http.Request, next http.Handler) { next.Ser
 func silent(Progress) {}
 
 func TestPullRunPush(t *testing.T) {
+	need.Root(t)
 	tag := serve(t, plain)
 	pushed := imagetest.Image(t, map[string]string{"bin/": "", "bin/hello": "one"}, map[string]string{"bin/hello": "two"})
 	if err := remote.Write(tag, pushed); err != nil {
@@ -69,6 +71,7 @@ func TestPullRunPush(t *testing.T) {
 
 // TestBrokenConnection cuts every answer with a layer after a few bytes more than before.
 func TestBrokenConnection(t *testing.T) {
+	need.Root(t)
 	var requests, resumed atomic.Int32
 	tag := serve(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if r.Method != http.MethodGet || !strings.Contains(r.URL.Path, "/blobs/") {

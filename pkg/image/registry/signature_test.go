@@ -22,10 +22,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 	"github.com/corebox-os/corebox/pkg/image/signature"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestSigned pulls an image before and after it is signed, in cosign's way.
 func TestSigned(t *testing.T) {
+	need.Root(t)
 	tag := serve(t, plain)
 	pushed := imagetest.Image(t, map[string]string{"hello": "one"})
 	if err := remote.Write(tag, pushed); err != nil {

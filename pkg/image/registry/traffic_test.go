@@ -17,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // requests records what a registry is asked.
@@ -67,6 +68,7 @@ func publishIndex(t *testing.T, tag name.Tag, platforms ...string) {
 }
 
 func TestUnchangedPullFetchesNoManifest(t *testing.T) {
+	need.Root(t)
 	var log requests
 	tag, c := serve(t, log.serve), Client{Store: imagetest.Store(t)}
 	expect := func(platform, want string, fetches bool) {
@@ -104,6 +106,7 @@ func TestInspectAsksTheMirror(t *testing.T) {
 }
 
 func TestMirrorPaths(t *testing.T) {
+	need.Root(t)
 	for _, test := range []struct{ registry, path, want string }{
 		{"docker.io", "/repository/hub/", "/repository/hub/v2/tools/hello/manifests/1"},
 		{"docker.io", "/v2/proxy", "/v2/proxy/tools/hello/manifests/1"},
@@ -156,6 +159,7 @@ func TestDockerHubsHost(t *testing.T) {
 }
 
 func TestPushMountsLayers(t *testing.T) {
+	need.Root(t)
 	var log requests
 	tag := serve(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if r.Method == http.MethodHead && strings.HasPrefix(r.URL.Path, "/v2/other/blobs/") { // this registry shares all blobs

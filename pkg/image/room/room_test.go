@@ -8,6 +8,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestBomb(t *testing.T) {
@@ -29,6 +31,7 @@ func TestBomb(t *testing.T) {
 }
 
 func TestReserve(t *testing.T) {
+	need.Root(t)
 	disk := t.TempDir()
 	if err := unix.Mount("small", disk, "tmpfs", 0, "size=20m"); err != nil {
 		t.Fatal(err)

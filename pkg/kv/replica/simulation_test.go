@@ -31,6 +31,7 @@ func simulate(t *testing.T, seed uint64, crashAt int, seen map[string]int) *worl
 //
 //	COREBOX_TEST_SEED=N go test ./pkg/kv/replica -run TestSimulation -seeds 1
 func TestSimulation(t *testing.T) {
+	need.Long(t)
 	seen, ran := map[string]int{}, 0
 	first, end := need.Seed(t), time.Now().Add(need.Time(t))
 	for seed := first; seed < first+*seeds || time.Now().Before(end); seed++ {
@@ -51,6 +52,7 @@ func TestSimulation(t *testing.T) {
 
 // TestCrashAtEverySyncPoint repeats a run once for each of its sync points.
 func TestCrashAtEverySyncPoint(t *testing.T) {
+	need.Long(t)
 	from := need.Seed(t)
 	for seed := from; seed < from+2+*seeds/5000; seed++ {
 		first, again := simulate(t, seed, 0, map[string]int{}), simulate(t, seed, 0, map[string]int{})

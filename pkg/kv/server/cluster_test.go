@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/corebox-os/corebox/pkg/metrics"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A group is several members in this process, which speak over loopback.
@@ -37,6 +38,7 @@ type node struct {
 }
 
 func newGroup(t *testing.T, names ...string) *group {
+	need.Long(t)
 	g := &group{t: t, dir: t.TempDir(), initial: map[string][]string{}, members: map[string]*node{}}
 	for _, name := range names {
 		g.initial[name] = []string{g.address()}

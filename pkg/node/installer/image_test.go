@@ -9,9 +9,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestCompressedImagesAreUnpacked(t *testing.T) {
+	need.Programs(t, "xz", "zstd")
 	want := append(append([]byte("\xe8\x01\x02\x03\x00 a call"), make([]byte, 300<<10)...), "after a hole\x00\x00"...)
 	for _, compressor := range []string{"cat", "gzip", "zstd", "xz", "xz --lzma2=preset=0,dict=128MiB"} {
 		command := exec.Command("sh", "-c", compressor)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/verity"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/uki"
 )
 
@@ -146,6 +147,7 @@ func tool(t *testing.T, name string, arguments ...string) string {
 }
 
 func TestOtherProgramsReadTheISO(t *testing.T) {
+	need.Programs(t, "bsdtar", "mtype", "sgdisk", "fsck.fat")
 	for machine, bootFile := range map[uint16]string{pe.IMAGE_FILE_MACHINE_AMD64: "BOOTX64.EFI", pe.IMAGE_FILE_MACHINE_ARM64: "BOOTAA64.EFI"} {
 		iso, esp := filepath.Join(t.TempDir(), "a.iso"), filepath.Join(t.TempDir(), "esp")
 		if err := must(Build(testRelease(machine))).WriteISO(iso, Boot{}, []byte("the config")); err != nil {
@@ -168,6 +170,7 @@ func TestOtherProgramsReadTheISO(t *testing.T) {
 
 // A copy of a copy must keep nothing of the first one's config and rule.
 func TestCopiesAreReproducible(t *testing.T) {
+	need.Programs(t, "bsdtar")
 	dir := t.TempDir()
 	plain, changed := filepath.Join(dir, "plain.iso"), filepath.Join(dir, "changed.iso")
 	f := testFiles()

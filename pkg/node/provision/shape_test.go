@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestWrongShapes replaces each value of a config in turn with values of other types. Every
 // problem must have a position, and nothing may crash, Ignition's validators included.
 func TestWrongShapes(t *testing.T) {
+	need.Long(t)
 	const disks = `disks: [{device: /dev/x, partitions: [{label: a, number: 1}, {label: b}]}], raid: [{name: a, level: raid1, devices: [/dev/y], spares: 0, options: [a]}], `
 	for _, c := range [][2]string{
 		{"", butane + `ignition: {config: {merge: [{inline: "#cloud-config"}]}, security: {tls: {certificate_authorities: [{source: "data:,"}]}}}

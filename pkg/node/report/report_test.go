@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestRedactsSecrets(t *testing.T) {
@@ -56,6 +58,7 @@ func TestKeepsDiagnostics(t *testing.T) {
 }
 
 func TestBrokenSourcesAreRecorded(t *testing.T) {
+	need.Long(t)
 	entries, failed := bundle(t, time.Minute,
 		Source{Name: "good", Command: []string{"echo", "password=hunter2"}},
 		Source{Name: "failing", Command: []string{"sh", "-c", "echo why >&2; exit 3"}},

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -67,6 +68,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
+	need.Long(t)
 	t.Parallel()
 	w := &world{t: t, repo: &release.Repository{Dir: t.TempDir(), Keys: template.Keys}, slots: t.TempDir()}
 	require.NoError(t, os.CopyFS(w.repo.Dir, os.DirFS(template.Dir)))

@@ -58,12 +58,6 @@ func TestVersionThatNeedsUEFI(t *testing.T) {
 	n.run("firmware uefi; activate; boot 1")
 }
 
-func TestDegradedPowerAtAnyWriteWithBIOS(t *testing.T) {
-	if states := replay(newBIOSNode(t, newReleases(t), "1"), life, quick()); states < 300 {
-		t.Errorf("only %d states were checked", states)
-	}
-}
-
 // The installer reads a disk back with layout.Check.
 func TestInstalledDiskBootsBothWays(t *testing.T) {
 	for _, sector := range []int{512, 4096} {

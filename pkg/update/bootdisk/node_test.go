@@ -62,6 +62,7 @@ func newBIOSNode(t *testing.T, all releases, versions ...string) *node {
 }
 
 func install(t *testing.T, all releases, sector int, grub []byte, versions []string) *node {
+	need.Long(t)
 	m := &memory{sector: sector, pages: map[int64]*[page]byte{}}
 	plan := layout.Disk{Size: layout.MinDisk, Sector: sector, GRUB: grub}
 	var kernels []fat.File

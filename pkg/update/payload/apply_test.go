@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/payload/internal/delta"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -26,6 +27,7 @@ func wantError(t *testing.T, err, want error) {
 }
 
 func TestResumeAfterTruncation(t *testing.T) {
+	need.Long(t)
 	forBoth(t, func(t *testing.T, u update) {
 		starts := u.boundaries(t)
 		for _, cut := range u.positions(t) {
@@ -41,6 +43,7 @@ func TestResumeAfterTruncation(t *testing.T) {
 }
 
 func TestResumeAfterPowerCutAtEveryOperation(t *testing.T) {
+	need.Long(t)
 	forBoth(t, func(t *testing.T, u update) {
 		for cut := 0; ; cut++ {
 			n, left := u.node(t), cut
@@ -67,6 +70,7 @@ func TestResumeAfterPowerCutAtEveryOperation(t *testing.T) {
 }
 
 func TestCorruptChunkIsNotDecoded(t *testing.T) {
+	need.Long(t)
 	forBoth(t, func(t *testing.T, u update) {
 		for _, at := range u.positions(t) {
 			n := u.node(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -34,6 +35,7 @@ func signedSlot(t *testing.T, version string, keys *secureboot.Keys, arguments .
 }
 
 func TestWhatAReleaseMayDrop(t *testing.T) {
+	need.Long(t)
 	keys, strangers := bootKeys(t), bootKeys(t)
 	rotated, err := keys.Rotate(t.TempDir()+"/next", secureboot.KeyOptions{})
 	require.NoError(t, err)

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func keyFileOf(t *testing.T, r *Repository, role string) string {
@@ -47,6 +49,7 @@ func TestPrivateKeysAreEncryptedAndPrivate(t *testing.T) {
 }
 
 func TestRefusedKeysLeaveNoFile(t *testing.T) {
+	need.Programs(t, "openssl")
 	const publicOnly = `signer() { [ "$1" = public-key ] && openssl genpkey -algorithm ed25519 | openssl pkey -pubout; }; signer`
 	keys := NewKeys(t.TempDir()+"/keys", "")
 	for want, c := range map[string]struct{ role, command string }{

@@ -10,9 +10,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestSite(t *testing.T) {
+	need.Programs(t, "curl")
 	r, home := clone(t, template), t.TempDir()
 	server := httptest.NewServer(http.FileServer(http.Dir(r.Dir)))
 	defer server.Close()

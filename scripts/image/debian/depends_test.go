@@ -5,10 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/internal/debiantest"
 )
 
 func TestWhatExtensionsNeed(t *testing.T) {
+	need.Programs(t, "apt-get")
 	mirror := debiantest.New(t)
 	for name, depends := range map[string]string{
 		"tool": "perl, liba (>= 1) | libb, libvirtual", "liba": "libc6", "libb": "", "libc6": "liba", "perl": "libperl", "libperl": "",

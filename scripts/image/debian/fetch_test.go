@@ -6,11 +6,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestReplaced pins versions that the archive has no more, as happens with every update of
 // Debian: the current ones are taken, and that is said.
 func TestReplaced(t *testing.T) {
+	need.Programs(t, "apt-get")
 	a := NewArchive(t.TempDir())
 	current, err := a.Current("libdeflate0", "linux-image-amd64")
 	if err != nil {

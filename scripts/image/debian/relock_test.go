@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/internal/debiantest"
 )
 
@@ -17,6 +18,7 @@ func wantError(t *testing.T, err error, want string) {
 }
 
 func TestEitherMirrorKeepsBothArchives(t *testing.T) {
+	need.Programs(t, "apt-get")
 	for _, variable := range []string{"COREBOX_DEBIAN_MIRROR", "COREBOX_DEBIAN_SECURITY_MIRROR"} {
 		t.Run(variable, func(t *testing.T) {
 			t.Setenv(variable, "http://mirror.example/debian")
@@ -34,6 +36,7 @@ func TestEitherMirrorKeepsBothArchives(t *testing.T) {
 }
 
 func TestRelock(t *testing.T) {
+	need.Programs(t, "apt-get")
 	mirror := debiantest.New(t)
 	mirror.Add(debiantest.Main, "libssl", "3.9", "")
 	mirror.Add(debiantest.Main, "linux-image-6.1-amd64", "6.1-1", "")
@@ -88,6 +91,7 @@ func TestRelock(t *testing.T) {
 }
 
 func TestSubstitution(t *testing.T) {
+	need.Programs(t, "apt-get")
 	mirror := debiantest.New(t)
 	mirror.Add(debiantest.Main, "libssl", "2", "")
 	for _, c := range []struct {

@@ -6,10 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/internal/debiantest"
 )
 
 func TestSources(t *testing.T) {
+	need.Programs(t, "apt-get")
 	mirror := debiantest.New(t)
 	// The text follows the field Depends.
 	mirror.Add(debiantest.Main, "libc6", "2.41-1+b1", "systemd\nSource: glibc (2.41-1)")

@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A fixture is a server whose journalctl prints a file.
@@ -119,6 +120,7 @@ func TestARevocationEndsAFollower(t *testing.T) {
 }
 
 func TestAClientThatStopsReadingLosesItsSlot(t *testing.T) {
+	need.Long(t)
 	f := newFixture(t, message(1, strings.Repeat("x", maxMessage)), func(s *Server) { s.stall = 3 * time.Second })
 	endless := "#!/bin/sh\nexec yes \"$(cat \"${0%/*}/journal\")\"\n"
 	require.NoError(t, os.WriteFile(f.root.Path("journalctl"), []byte(endless), 0o755))

@@ -12,9 +12,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestQEMUReadsChecksAndWritesTheImage(t *testing.T) {
+	need.Programs(t, "zstd", "qemu-img")
 	run := func(program string, args ...string) {
 		t.Helper()
 		output, err := exec.Command(program, args...).CombinedOutput()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/payload/internal/arith"
 	"github.com/corebox-os/corebox/pkg/update/payload/internal/match"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
@@ -43,6 +44,7 @@ func roundTrip(t testing.TB, d *Decoder, src, dst []byte, literals int) [][]byte
 }
 
 func TestRandomEdits(t *testing.T) {
+	need.Long(t)
 	d, pool := newDecoder(t), append(payloadtest.Program(300, 0), make([]byte, 9000)...)
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 0))

@@ -9,10 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
 func TestReferenceZstdIsSmallerAndDecodes(t *testing.T) {
+	need.Programs(t, "zstd")
 	// A whole piece of the largest size, and a short one after it.
 	dst := slices.Concat(make([]byte, MaxLiterals), payloadtest.Program(300, 0))
 	patches, err := EncodeFull(t.Context(), "zstd", dst, MaxLiterals)
@@ -30,6 +32,7 @@ func TestReferenceZstdIsSmallerAndDecodes(t *testing.T) {
 }
 
 func TestWrongCompressorIsRefused(t *testing.T) {
+	need.Programs(t, "zstd")
 	for script, want := range map[string]string{
 		"echo no such level >&2; exit 1": "no such level",
 		"cat":                            "cannot decompress",
