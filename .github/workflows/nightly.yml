@@ -34,6 +34,3 @@ jobs:
           GOAL: ${{ matrix.area == 'generators' && 'soak' || 'test-full' }}
           AREA: ${{ matrix.area }}
           RUN: ${{ matrix.run }}
-      - name: Print the seeds, and what became of the steps
-        if: always()
-        run: grep -rahE 'COREBOX_TEST_SEED=|\bseeds? [0-9]|^ +taken |^( +[0-9]+){4}  ' --include '*.log' build/logs || true

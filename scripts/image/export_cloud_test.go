@@ -12,10 +12,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // TestFormatsHoldTheDisk reads each format with a program that has not written it.
 func TestFormatsHoldTheDisk(t *testing.T) {
+	need.Programs(t, "qemu-img", "7zz", "zstd")
 	const size = 24 << 20
 	b, seed := &builder{out: t.TempDir()}, []byte("seed")
 	disk := make([]byte, size)

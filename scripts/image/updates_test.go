@@ -6,11 +6,13 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/image/root"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
 )
 
 func TestMakePassesTheReleaseVariables(t *testing.T) {
+	need.Programs(t, "make")
 	for _, target := range []string{"image", "disk"} {
 		script := `make -n -C "$(git rev-parse --show-toplevel)" "$0" VERSION=7.8.9 UPDATE_URL=http://u UPDATE_ROOT=r.json`
 		output, err := exec.Command("sh", "-c", script, target).CombinedOutput()
