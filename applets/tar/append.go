@@ -51,6 +51,10 @@ func (t *tool) isUpToDate(member, path string) bool {
 	if !t.updates || !isStored {
 		return false
 	}
-	info, err := os.Stat(path)
+	stat := os.Lstat
+	if t.follow {
+		stat = os.Stat
+	}
+	info, err := stat(path)
 	return err == nil && !info.IsDir() && info.ModTime().Unix() <= modified.Unix()
 }

@@ -84,13 +84,18 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 	p := &archive.Packer{
 		Writer: w, Xattrs: t.xattrs || t.acls, Numeric: t.numeric, Follow: t.follow, OneDevice: t.oneDevice,
 		Own:  [2]uint64{self.Dev, self.Ino},
-		Edit: t.edit,
 		Fail: t.unreadable,
 	}
 	if t.sparse {
 		p.Raw = raw
 	}
 	var current archivedFile // has no info if it is to stay
+	p.Edit = func(h *tar.Header) {
+		if current.info != nil && current.info.Mode().IsRegular() && h.Typeflag == tar.TypeReg {
+			current.resized = h.Size != current.info.Size()
+		}
+		t.edit(h)
+	}
 	p.Done = func(h *tar.Header) {
 		if t.verbose > 0 {
 			t.print(h, t.verbose-1)
@@ -100,9 +105,10 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 		}
 	}
 	for _, o := range t.operands {
-		path := o.name
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(o.dir, path)
+		path, err := locate(o.dir, o.name)
+		if err != nil {
+			t.unreadable(o.name, err)
+			continue
 		}
 		top := archive.MemberName(o.name)
 		if t.absolute && filepath.IsAbs(o.name) {
@@ -123,6 +129,23 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 		}
 	}
 	return nil
+}
+
+// locate returns an operand's path, in which no ".." follows a symlink. Cleaning such a path would name another file.
+func locate(dir, name string) (string, error) {
+	path := name
+	if !filepath.IsAbs(name) && dir != "" {
+		path = dir + "/" + name
+	}
+	if last := strings.LastIndex(path+"/", "/../"); last >= 0 {
+		end := last + len("/..")
+		parent, err := filepath.EvalSymlinks(path[:end])
+		return filepath.Join(parent, path[end:]), err
+	}
+	if filepath.IsAbs(name) {
+		return name, nil
+	}
+	return filepath.Join(dir, name), nil
 }
 
 func (t *tool) unreadable(path string, err error) {

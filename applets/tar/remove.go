@@ -15,8 +15,14 @@ import (
 
 // An archivedFile is a file as it was BEFORE it was read.
 type archivedFile struct {
-	path string
-	info os.FileInfo
+	path    string
+	info    os.FileInfo
+	resized bool // between the making of its header and info
+}
+
+func (f archivedFile) isStill(now os.FileInfo) bool {
+	sameSize := !f.resized && now.Size() == f.info.Size()
+	return os.SameFile(now, f.info) && sameSize && now.ModTime().Equal(f.info.ModTime())
 }
 
 // syncArchive precedes the removal of the only other copy. file is nil for standard output.
@@ -41,7 +47,7 @@ func (t *tool) removeArchived() {
 		now, err := os.Lstat(f.path)
 		switch {
 		case err != nil:
-		case now.IsDir(), os.SameFile(now, f.info) && now.Size() == f.info.Size() && now.ModTime().Equal(f.info.ModTime()):
+		case now.IsDir(), f.isStill(now):
 			err = os.Remove(f.path)
 		default:
 			err = errors.New("it has changed since it was archived")
