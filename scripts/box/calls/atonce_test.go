@@ -23,6 +23,7 @@ import (
 // "FILL VOLUME", which makes a volume slow to measure and to delete.
 type crowd struct {
 	*daemon
+	sequence.Outcome
 	generator generator
 	now       state
 	requests  map[string]string // the calls that created the containers
@@ -31,7 +32,7 @@ type crowd struct {
 
 func TestAtOnce(t *testing.T) {
 	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 300}, func(t *testing.T) sequence.World {
-		return &crowd{daemon: startBoxd(t), generator: generator{imageMounts: true}, requests: map[string]string{}}
+		return &crowd{daemon: startBoxd(t), generator: generator{imageMounts: true, aims: true}, requests: map[string]string{}}
 	})
 }
 
@@ -79,8 +80,11 @@ func (c *crowd) Do(step string) error {
 		})
 	}
 	all.Wait()
+	for call, got := range r.responses {
+		c.Count(kindOf(call), got.ok())
+	}
 	r.after = c.settled()
-	err := r.judge()
+	err := r.check(r.responded, r.usedThingsExist, r.volumesKeepData, r.servicesRun, r.tagsStay)
 	c.mark(r.after)
 	c.now = c.settled()
 	return err
@@ -100,6 +104,7 @@ func (c *crowd) directory(s state, volume string) string {
 func (c *crowd) fill(volume string) {
 	dir := c.directory(c.now, volume)
 	if dir == "" || os.Mkdir(filepath.Join(dir, "ballast"), 0o755) != nil {
+		c.Skipped()
 		return
 	}
 	for n := range 3000 {
@@ -146,8 +151,8 @@ func (r *round) asked(texts ...string) bool {
 	return false
 }
 
-func (r *round) judge() error {
-	for _, check := range []func() (kind, what string){r.responded, r.usedThingsExist, r.volumesKeepData, r.servicesRun, r.tagsStay} {
+func (r *round) check(checks ...func() (kind, what string)) error {
+	for _, check := range checks {
 		if kind, what := check(); kind != "" {
 			return sequence.Violated(kind, fmt.Sprintf("%s\nresponses: %v\nchanges:\n%s", what, r.responses, strings.Join(r.before.changes(r.after), "\n")))
 		}

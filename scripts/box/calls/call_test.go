@@ -27,7 +27,7 @@ import (
 // The two daemons choose different IDs, so calls have symbols in their place. <c7> is the ID of the
 // container with the label c=c7, and likewise <i7>, <n7> and <v7> for images, networks and volumes
 // without a name. <c7@a> is the volume that was made for /a of c7. <c7:12> is a prefix, <c7:upper> is
-// in upper case, and <bind> is a directory of the host.
+// in upper case, <bind> is a directory of the host, and <root> is a link to the data root.
 var (
 	placeholder = regexp.MustCompile(`<([a-z0-9@]+)(?::(\w+))?>`)
 	ownLabel    = regexp.MustCompile(`"Labels":\{"[cnv]":"(\w+)"`)
@@ -76,6 +76,8 @@ func (d *daemon) symbolic(text string) string {
 	})
 }
 
+var signals = map[string]syscall.Signal{"TERM": syscall.SIGTERM, "KILL": syscall.SIGKILL}
+
 // do makes a call whose symbols are known.
 func (d *daemon) do(call string) response {
 	expanded, _ := d.expand(call)
@@ -83,7 +85,7 @@ func (d *daemon) do(call string) response {
 	subject, body, _ := strings.Cut(rest, " ")
 	switch verb {
 	case "RESTART":
-		d.restart(map[string]syscall.Signal{"TERM": syscall.SIGTERM, "KILL": syscall.SIGKILL}[subject])
+		d.restart(signals[subject])
 		return response{code: 200}
 	case "LOAD":
 		return d.send("POST", "/images/load?quiet=1", d.imageArchive(subject, body))
@@ -113,12 +115,21 @@ func (d *daemon) archive(files map[string]string) []byte {
 	return out.Bytes()
 }
 
+const ballastFiles = 200
+
 // imageArchive returns what `docker save` would. All images share their first layer.
 func (d *daemon) imageArchive(symbol, tag string) []byte {
 	busybox, err := os.ReadFile("/bin/busybox")
 	require.NoError(d.t, err)
 	base := d.archive(map[string]string{"bin/": "", "bin/busybox": string(busybox)})
-	own := d.archive(map[string]string{"a/": "", "a/sub/": "", "a/sub/seed": symbol, "b/": "", "data/": "", "data/seed": symbol})
+	files := map[string]string{"a/": "", "a/sub/": "", "a/sub/seed": symbol, "b/": "", "data/": "", "data/seed": symbol}
+	if d.ballast {
+		for n := range ballastFiles {
+			files[fmt.Sprint("a/ballast/", n)] = symbol
+			files[fmt.Sprint("data/ballast/", n)] = symbol
+		}
+	}
+	own := d.archive(files)
 	volumes := "null"
 	if symbol[len(symbol)-1]%2 == 0 {
 		volumes = `{"/data":{}}`

@@ -22,6 +22,7 @@ type reference interface {
 
 // A comparison sends each call to boxd and to the reference.
 type comparison struct {
+	sequence.Outcome
 	ours   *daemon
 	theirs reference
 	// lag is how long the two may differ. dockerd removes a container from its list before its volumes.
@@ -41,6 +42,7 @@ func (c *comparison) Next(*rand.Rand) string { panic("a recording cannot answer 
 
 func (c *comparison) Do(call string) error {
 	if _, known := c.ours.expand(call); !known {
+		c.Skipped()
 		return nil
 	}
 	answered := make(chan response)
@@ -49,6 +51,9 @@ func (c *comparison) Do(call string) error {
 		answered <- c.theirs.do(call)
 	}()
 	got := c.ours.do(call)
+	if !got.ok() {
+		c.Refused()
+	}
 	o := outcome{call: call, got: got, want: <-answered, before: c.agreed, unlabeled: c.unlabeled}
 	o.noteUnlabeled()
 	for deadline := time.Now().Add(c.lag); ; time.Sleep(20 * time.Millisecond) {

@@ -2,7 +2,8 @@
 //
 // TestAgainstDockerd sends each call to boxd and to dockerd, and compares what exists afterwards.
 // TestAtOnce sends several calls to boxd at the same time, and checks that nothing in use is removed.
-// Both have the tag full. TestRecorded compares boxd with answers that dockerd gave earlier.
+// TestWithFaults adds kills, a full disk, damaged records and bind mounts into the data root.
+// These have the tag full. TestRecorded compares boxd with answers that dockerd gave earlier.
 package calls
 
 import (
@@ -54,6 +55,7 @@ type daemon struct {
 	command []string
 	process *process
 	client  *http.Client
+	ballast bool // its images have many files, so that filling a volume can be interrupted
 
 	mu      sync.Mutex
 	ids     map[string]string // by symbol, also of what was removed
@@ -90,8 +92,11 @@ func startBoxd(t *testing.T) *daemon {
 // serve starts the daemon, and removes its containers and stops it after the test.
 func (d *daemon) serve(command ...string) {
 	d.command = append(command, "-H", "unix://"+d.dir+"/s", "--data-root", d.dir+"/root", "--exec-root", d.dir+"/run")
-	d.start()
+	require.NoError(d.t, d.start())
 	d.t.Cleanup(func() {
+		if d.process.exited() { // the containers end with the PID namespace
+			return
+		}
 		defer d.process.stop(syscall.SIGTERM)
 		var containers []struct{ ID string }
 		d.get("/containers/json?all=1", &containers)
@@ -101,17 +106,16 @@ func (d *daemon) serve(command ...string) {
 	})
 }
 
-func (d *daemon) start() {
+func (d *daemon) start() error {
 	d.process = d.spawn(d.command...)
 	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
 		response, err := d.client.Get("http://daemon/_ping")
 		if err == nil {
-			require.NoError(d.t, response.Body.Close())
-			return
+			return response.Body.Close()
 		}
 		if d.process.exited() || time.Now().After(deadline) {
 			log, _ := os.ReadFile(d.dir + "/log")
-			d.t.Fatalf("%s does not respond: %v\n%s", d.command[0], err, log)
+			return fmt.Errorf("%s does not respond: %w\n%s", d.command[0], err, log[max(0, len(log)-2000):])
 		}
 	}
 }
@@ -119,7 +123,7 @@ func (d *daemon) start() {
 func (d *daemon) restart(signal syscall.Signal) {
 	d.client.CloseIdleConnections()
 	d.process.stop(signal)
-	d.start()
+	require.NoError(d.t, d.start())
 }
 
 type process struct {

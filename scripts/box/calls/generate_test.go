@@ -20,6 +20,8 @@ type generator struct {
 	pending string   // the next call
 
 	imageMounts bool // which Debian's dockerd lacks
+	aims        bool // see plugged; the recording was made without it
+	rootBinds   bool // which dockerd does not count as use
 }
 
 func (g *generator) see(next state) {
@@ -97,7 +99,7 @@ func (g *generator) uses() []choice {
 			return fmt.Sprintf(`POST /networks/create {"Labels":{"n":%q%s},"Name":%q}`, g.symbol("n"), g.keep(), g.networkName())
 		}},
 		{20 * min(1, len(g.now.all("network"))), func() string { // dockerd connects a stopped container to a network that does not exist
-			return fmt.Sprintf(`POST /networks/%s/connect {"Container":%q}`, g.pick(g.now.all("network")...), g.container())
+			return fmt.Sprintf(`POST /networks/%s/connect {"Container":%q}`, g.pick(g.now.all("network")...), cmp.Or(g.plugged(), g.container()))
 		}},
 		{25, func() string { return "POST /containers/" + g.container() + "/rename?name=" + g.containerName() }},
 	}
@@ -133,17 +135,24 @@ func (g *generator) next() string {
 		g.pending = ""
 		return call
 	}
-	return g.choose(slices.Concat(g.uses(), g.removals(), g.stops(), []choice{
+	return g.choose(slices.Concat(g.uses(), g.removals(), g.stops(), g.others(), []choice{{3, g.restart}}))
+}
+
+// others are the calls that change an object in use.
+func (g *generator) others() []choice {
+	return []choice{
 		{15, func() string { return "DELETE /images/" + g.image() + "?force=1" }},
 		{10, func() string {
+			if c := g.plugged(); c != "" {
+				return fmt.Sprintf(`POST /networks/%s/disconnect {"Container":%q}`, cmp.Or(g.pick(g.now.facts("container", c, "network")...), "none"), c)
+			}
 			return fmt.Sprintf(`POST /networks/%s/disconnect {"Container":%q}`, g.network(), g.container())
 		}},
 		{10, func() string {
 			return "PUT /containers/" + g.container() + "/archive?path=" + g.pick("/a", "/b", "/data") + " " + g.symbol("text")
 		}},
 		{8, func() string { return "POST /containers/" + g.container() + "/restart?t=0" }},
-		{3, g.restart},
-	}))
+	}
 }
 
 // restart first renames a container whose name is another's full ID. dockerd would not load the other again.
@@ -187,6 +196,14 @@ func (g *generator) nameOrID(kind, fact string) string {
 
 func (g *generator) container() string { return g.nameOrID("container", "name") }
 func (g *generator) network() string   { return g.nameOrID("network", "name") }
+
+// plugged returns a container whose networks can be changed, or "". Few can, so chance seldom hits one.
+func (g *generator) plugged() string {
+	if !g.aims {
+		return ""
+	}
+	return g.pick(slices.DeleteFunc(g.now.all("container"), func(c string) bool { return g.now.fact("container", c, "network") == "host" })...)
+}
 
 func (g *generator) image() string {
 	image := g.nameOrID("image", "tag")
@@ -250,6 +267,10 @@ func (g *generator) createContainer() string {
 			g.mount(&m, target)
 		}
 	}
+	if g.rootBinds && g.chance(40) {
+		m.binds = append(m.binds, `"<root>/`+g.pathInRoot()+":"+rootTarget+g.pick("", ":ro")+`"`)
+		g.pending = "POST /containers/<" + symbol + ">/start"
+	}
 	// dockerd takes an inherited tmpfs for a volume, lists a volume that Tmpfs hides, and counts most
 	// inherited volumes as unused until they have been mounted. So an heir is plain, and starts at once.
 	plain := len(m.tmpfs) == 0 && !strings.Contains(fmt.Sprint(m.mounts), "tmpfs") && !strings.Contains(fmt.Sprint(m.mounts), "Subpath")
@@ -269,6 +290,32 @@ func (g *generator) createContainer() string {
 		`"HostConfig":{"AutoRemove":%[4]t,"NetworkMode":%[9]q,"Binds":[%s],"Mounts":[%s],"Tmpfs":{%s},"VolumesFrom":[%s]}}`,
 		g.containerName(), symbol, job, autoRemove, g.keep(), g.image(), command, list(m.volumes),
 		network, list(m.binds), list(m.mounts), list(m.tmpfs), list(m.donors))
+}
+
+// rootTarget is where a container has a directory of the data root.
+const rootTarget = "/host"
+
+// pathInRoot returns a path that dockerd or boxd has, or one beside those.
+func (g *generator) pathInRoot() string {
+	if g.chance(60) {
+		return "volumes/" + g.volume() + g.pick("/_data", "/_data", "/_data/", "/_data/sub", "", "/volume.json")
+	}
+	return g.pick("", "overlay2", "overlay2/l", "engine-id", "image", "containers", "containers/logs", "volumes", "volumes/metadata.db",
+		"images/layers/own", "build/own", "network/files", "plugins")
+}
+
+// kindOf returns a call's route, such as "POST containers/start", or the first word of another step.
+func kindOf(call string) string {
+	verb, rest, _ := strings.Cut(call, " ")
+	if !strings.HasPrefix(rest, "/") {
+		return verb
+	}
+	path := rest[:strings.IndexAny(rest+" ", "? ")]
+	parts := strings.Split(strings.TrimPrefix(path, "/v1.41"), "/")[1:]
+	if verb == "DELETE" || len(parts) == 1 {
+		return verb + " " + parts[0]
+	}
+	return verb + " " + parts[0] + "/" + parts[len(parts)-1]
 }
 
 // donor avoids giving an heir a volume twice: if one of the mounts is overridden, dockerd counts the volume as unused.

@@ -119,6 +119,7 @@ func (d *daemon) readContainers(s state) {
 	d.get("/containers/json?all=1", &containers)
 	slices.Reverse(containers) // a volume is called after its first container
 	for _, c := range containers {
+		d.learn(c.Labels["c"], c.ID) // a kill may have swallowed the response
 		facts := []string{
 			"name=" + d.symbolic(strings.TrimPrefix(strings.Join(c.Names, ","), "/")), "state=" + c.State, "image=" + d.symbolic(strings.TrimPrefix(c.ImageID, "sha256:")),
 			"job=" + c.Labels["job"], "rm=" + c.Labels["rm"],
@@ -165,6 +166,7 @@ func (d *daemon) readNetworks(s state) {
 	d.get("/networks", &networks)
 	for _, n := range networks {
 		if n.Labels["n"] != "" {
+			d.learn(n.Labels["n"], n.ID)
 			s.add("network", d.symbolic(n.ID), "name="+d.symbolic(n.Name))
 		}
 	}
@@ -196,7 +198,7 @@ func files(dir string) (facts []string) {
 		switch {
 		case err != nil:
 			facts = append(facts, "unreadable="+path)
-		case path == "ballast":
+		case entry.Name() == "ballast":
 			return fs.SkipDir
 		case !entry.IsDir():
 			content, _ := os.ReadFile(filepath.Join(dir, path)) // it shows as empty
