@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
 	"testing"
@@ -150,4 +151,25 @@ func TestDefaultBridgeCanBeChosen(t *testing.T) {
 	d.configure(`{"bridge": "docker0"}`)
 	require.Equal(t, "docker0", device())
 	require.NoError(t, netlink.LinkDel(lan), "the host's bridge must stay")
+}
+
+func TestPortOnLoopbackIsReachableOnlyThere(t *testing.T) {
+	d := newDaemon(t, enginetest.Config(t))
+	d.network(network.CreateRequest{Name: "clients", Options: map[string]string{bridgeOption + "name": "br-others"}})
+	client := newPeer(t, d.Engine, "", container.HostConfig{NetworkMode: "clients"})
+	for value, option := range map[string]string{"routed": "gateway_mode_ipv4", "nat-unprotected": "gateway_mode_ipv4", "br-others": "trusted_host_interfaces"} {
+		d.network(network.CreateRequest{Name: value, Options: map[string]string{bridgeOption + option: value}})
+		tcp := network.MustParsePort("53/tcp")
+		ports := network.PortMap{tcp: {{HostIP: netip.MustParseAddr("127.0.0.1")}, {HostIP: netip.IPv6Loopback()}}, network.MustParsePort("53/udp"): {{}}}
+		server := newPeer(t, d.Engine, "", container.HostConfig{NetworkMode: container.NetworkMode(value), PortBindings: ports}).serve()
+		address := server.on(value).IPAddress
+		require.False(t, client.reaches(address, false), value)
+		d.restart()
+		require.NoError(t, client.in(asking("udp", at(address, 53), "any", long)), "%s: its other port", value)
+		require.False(t, client.reaches(address, false), value)
+		require.Len(t, server.Record().Ports[tcp], 2)
+		for _, b := range server.Record().Ports[tcp] {
+			require.NoError(t, asking("tcp", net.JoinHostPort(b.HostIP.String(), b.HostPort), "any", long)(), value)
+		}
+	}
 }

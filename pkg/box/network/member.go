@@ -19,7 +19,8 @@ type member struct {
 	dns       *dnsConfig                       // how it finds others; may be nil
 	plugs     map[string]*api.EndpointSettings // by network
 	published []*published
-	open      api.PortSet            // its own ports that are published
+	open      map[api.Port]bool      // its own ports that are published; false for those that are only on loopback
+	unknown   []string               // the IDs of its networks that are unreadable
 	links     map[string]api.PortSet // see Link
 	outside   *outsider              // in place of plugs
 	tenure
@@ -225,6 +226,8 @@ func (n *Networks) Restore(id, name string, plugs map[string]*api.EndpointSettin
 	for _, s := range plugs {
 		if s != nil && n.all[s.NetworkID] != nil {
 			m.plugs[s.NetworkID] = s
+		} else if s != nil {
+			m.unknown = append(m.unknown, s.NetworkID)
 		}
 	}
 	n.members[id] = m

@@ -68,6 +68,7 @@ type opening struct {
 
 	through string     // only from this interface, if it is set
 	from    netip.Addr // only from this address, if it is valid
+	shut    bool       // it drops them instead, on a network that admits all others
 }
 
 // openings returns the direct ways to a container's published ports, and its ways to the containers
@@ -80,9 +81,15 @@ func (n *Networks) openings(m *member) (all []opening) {
 			if n.config.DirectRouting || modeOf(one, address.Is6()) == modeRouted {
 				interfaces = []string{""}
 			}
-			for _, through := range interfaces {
-				for port := range m.open {
-					all = append(all, opening{bridge: Device(one), udp: port.Proto() == api.UDP, to: netip.AddrPortFrom(address, port.Num()), through: through})
+			for port, isOpen := range m.open {
+				o := opening{bridge: Device(one), udp: port.Proto() == api.UDP, to: netip.AddrPortFrom(address, port.Num()), shut: !isOpen}
+				if isOpen {
+					for _, through := range interfaces {
+						o.through = through
+						all = append(all, o)
+					}
+				} else if modeOf(one, address.Is6()) == modeUnprotected {
+					all = append(all, o)
 				}
 			}
 		}
@@ -133,7 +140,11 @@ func (r ruler) opening(c *nftables.Chain, o opening) {
 	if o.from.IsValid() {
 		match = append(match, r.address(offsetFrom(r.v6), exactly(o.from), true)...)
 	}
-	r.rule(c, match, verdict(expr.VerdictAccept))
+	kind := expr.VerdictAccept
+	if o.shut {
+		kind = expr.VerdictDrop
+	}
+	r.rule(c, match, verdict(kind))
 }
 
 // admitting accepts what a bridge's gateway mode, or the packet's mark, lets in from elsewhere.

@@ -49,7 +49,6 @@ type Networks struct {
 	log    *logrus.Entry
 
 	warnings []string // fixed after Restored
-	sealed   []bridge // likewise; see seal
 
 	mu       sync.Mutex
 	all      map[string]*api.Network // by ID
@@ -62,6 +61,7 @@ type Networks struct {
 	sealFile string                  // see KeepRules
 	admitted admission               // by those rules
 
+	unreadable []unreadable
 	opened     map[opening]bool // by those rules
 	hostBridge bool             // Bridge.Name has replaced the stored default network; see overrideBridge
 
@@ -230,6 +230,9 @@ func (n *Networks) create(ask api.CreateRequest) (*api.Network, error) {
 			return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("the bridge %s belongs to the network %s", Device(one), one.Name))
 		}
 	}
+	if err := n.checkUnreadable(ask); err != nil {
+		return nil, err
+	}
 	id := make([]byte, 32)
 	rand.Read(id) // never fails
 	one := &api.Network{
@@ -337,6 +340,9 @@ func localSubnet(id string) netip.Prefix {
 }
 
 func (n *Networks) subnets() (all []netip.Prefix) {
+	for _, u := range n.unreadable {
+		all = append(all, u.subnets...)
+	}
 	for _, one := range n.all {
 		if one.ConfigOnly {
 			continue
@@ -418,6 +424,9 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	one, err := n.find(what)
+	if errdefs.IsNotFound(err) {
+		return n.removeUnreadable(what, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -434,9 +443,8 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 			return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("error while removing network: network %s has active endpoints (name:%q id:%q)", one.Name, m.name, m.id[:12]))
 		}
 	}
-	err = n.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucket).Delete([]byte(one.ID)) })
-	if err != nil {
-		return nil, fmt.Errorf("cannot delete the record of the network: %w", err)
+	if err := n.forget(one.ID); err != nil {
+		return nil, err
 	}
 	delete(n.all, one.ID)
 	if err := n.releaseParent(one); err != nil {
@@ -454,7 +462,12 @@ func (n *Networks) Remove(what string) (*api.Network, error) {
 
 // wall returns the rules for all that is there now. The caller holds mu, or is alone.
 func (n *Networks) wall() *wall {
-	w := &wall{bridges: append([]bridge(nil), n.sealed...), mark: n.config.AcceptMark}
+	w := &wall{mark: n.config.AcceptMark}
+	for _, u := range n.unreadable {
+		if u.bridge != "" {
+			w.bridges = append(w.bridges, bridge{name: u.bridge, internal: true, isolated: true})
+		}
+	}
 	for _, one := range n.all {
 		if one.Driver != "bridge" {
 			continue

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
 // published is a port of this machine that leads to a container. Nobody reads from its
@@ -152,17 +151,15 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 		}
 	}
 	if m.open == nil {
-		m.open = api.PortSet{}
+		m.open = map[api.Port]bool{}
 	}
-	isPrivate := binding.HostIP == privateport.Address() // and so not open at the container's own address
-	if !isPrivate {
-		m.open[port] = struct{}{}
-	}
+	isLocal := binding.HostIP.IsLoopback() // as a private port is too
+	m.open[port] = m.open[port] || !isLocal
 	var group []*published
 	var direct []api.PortBinding // without a port of the host
 	for _, host := range hosts {
 		wasDirect := !n.restored && binding.HostPort == ""
-		if wasDirect || n.restored && !isPrivate && n.isRouted(m, host) {
+		if wasDirect || n.restored && !isLocal && n.isRouted(m, host) {
 			direct = append(direct, api.PortBinding{HostIP: host})
 			continue
 		}

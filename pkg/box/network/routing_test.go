@@ -138,7 +138,7 @@ func TestPrivatePortsFollowTheClustersNodes(t *testing.T) {
 		to := netip.MustParseAddrPort("10.9.0.2:80")
 		h.members["web"] = &member{
 			id: "web", plugs: map[string]*api.EndpointSettings{"0123456789ab": {NetworkID: "0123456789ab", IPAddress: to.Addr()}},
-			open:      api.PortSet{api.MustParsePort("80/tcp"): {}},
+			open:      map[api.Port]bool{api.MustParsePort("80/tcp"): true},
 			published: []*published{{forward: forward{host: netip.AddrPortFrom(privateport.Address(), 8080), to: to}}},
 		}
 		require.NoError(t, h.protect())
