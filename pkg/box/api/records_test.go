@@ -132,6 +132,10 @@ func TestUnreadableContainer(t *testing.T) {
 		s.call("GET /containers/web/json", "", 200, `"Running":true`)
 	}
 	s.restart("box.db", "containers", s.web.ID, otherType)
+	s.call("POST /volumes/create", `{"Name":"unrelated"}`, 201, "")
+	s.call("DELETE /volumes/unrelated", "", 204, "")
+	s.call("POST /networks/create", `{"Name":"unrelated"}`, 201, "")
+	s.call("POST /networks/prune", "", 200, `["unrelated"]`)
 	s.call("GET /networks/back", "", 200, s.web.Networks["back"].IPAddress.String())
 	s.call("POST /containers/create?name=web", `{"Image":"busybox","Cmd":["true"]}`, 409, s.web.ID)
 	used, err := s.engine.Images.Find(s.web.ImageID)
@@ -176,6 +180,39 @@ func TestUnreadableNetwork(t *testing.T) {
 			t.Errorf("the record became %q", kept)
 		}
 	}
+}
+
+func TestUnreadableNetworkKeepsItsNameAndSubnetUntilItIsRemoved(t *testing.T) {
+	s := newStoredEngine(t)
+	n, err := s.engine.Networks.Find("back")
+	s.check(err)
+	subnet := `"IPAM":{"Config":[{"Subnet":"` + n.IPAM.Config[0].Subnet.String() + `"}]}`
+	s.restart("box.db", "networks", n.ID, strings.NewReplacer(`"Internal":false`, `"Internal":"partly"`).Replace)
+	s.call("POST /networks/create", `{"Name":"back"}`, 403, "docker network rm "+n.ID)
+	s.call("DELETE /networks/back", "", 403, "stop the container web")
+	s.restart("box.db", "networks", n.ID, valueOf("garbage"))
+	s.call("POST /networks/create", `{"Name":"other",`+subnet+`}`, 403, "overlaps")
+	s.call("POST /containers/web/stop?t=0", "", 204, "")
+	s.call("DELETE /networks/"+n.ID, "", 204, "")
+	s.call("GET /info", "", 200, `"Warnings":null`)
+	s.call("POST /networks/create", `{"Name":"back",`+subnet+`}`, 201, "")
+	s.call("POST /containers/web/start", "", 204, "")
+}
+
+func TestUnreadableVolume(t *testing.T) {
+	s := newStoredEngine(t)
+	s.call("POST /volumes/create", `{"Name":"bad"}`, 201, "")
+	s.check(os.WriteFile(s.config.Root+"/volumes/metadata.db", nil, 0o600))
+	for _, damage := range []string{"", "null", `{"Name":"bad","Options":1}`} {
+		s.check(os.WriteFile(s.config.Root+"/volumes/bad/volume.json", []byte(damage), 0o600))
+		s.call("POST /volumes/create", `{"Name":"good"}`, 201, "")
+		s.call("GET /volumes", "", 200, `"Name":"bad"`)
+		s.call("GET /info", "", 200, "cannot read the record of volume bad")
+		s.call("POST /containers/create", `{"Image":"busybox","HostConfig":{"Binds":["bad:/data"]}}`, 500, "to keep its data")
+		s.call(`POST /volumes/prune?filters={"all":["true"]}`, "", 200, `"VolumesDeleted":["good"]`)
+	}
+	s.call("DELETE /volumes/bad", "", 204, "")
+	s.call("GET /info", "", 200, `"Warnings":null`)
 }
 
 func TestNewerDatabaseFormat(t *testing.T) {

@@ -134,6 +134,12 @@ func TestDockerdsDataRootIsRefused(t *testing.T) {
 	if err := load(t, New(), fmt.Sprintf(`{"data-root": %q}`, dir)); err == nil || !strings.Contains(err.Error(), "belongs to dockerd") {
 		t.Error(err)
 	}
+	if err := os.WriteFile(filepath.Join(dir, "box.db"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := load(t, New(), fmt.Sprintf(`{"data-root": %q}`, dir)); err != nil {
+		t.Errorf("its own data root: %v", err)
+	}
 }
 
 func FuzzParse(f *testing.F) {

@@ -50,7 +50,8 @@ func (c *Config) check() (err error) {
 		}
 	}
 	// dockerd has directories of the same names there, with other contents.
-	if exists(c.Engine.Root, "engine-id") || exists(c.Engine.Root, "image") && exists(c.Engine.Root, "overlay2") {
+	likeDockerds := exists(c.Engine.Root, "engine-id") || exists(c.Engine.Root, "image") && exists(c.Engine.Root, "overlay2")
+	if isOurs := exists(c.Engine.Root, "box.db"); likeDockerds && !isOurs {
 		return fmt.Errorf("cannot use the data-root %s: it belongs to dockerd; choose another with --data-root", c.Engine.Root)
 	}
 	if _, err := c.Level(); err != nil {

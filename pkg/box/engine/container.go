@@ -37,6 +37,9 @@ type Record struct {
 	// Config.Volumes, and those of other containers. Releases up to 0.4.0 did not record it.
 	Anonymous []string `json:",omitempty"`
 
+	// Bound lists the volumes into whose directories its bind mounts have led. They need not exist.
+	Bound []string `json:",omitempty"`
+
 	// Filled says that its volumes got the image's files when it was created. Releases up to 0.4.0
 	// filled them at each start.
 	Filled bool `json:",omitempty"`
@@ -54,6 +57,7 @@ type Record struct {
 	Restarts   int
 	Stopped    bool // by a person: no policy starts it again
 
+	Removing  *pendingRemoval  `json:",omitempty"`
 	Departure *Departure       `json:",omitempty"`
 	Arriving  []IncomingVolume `json:",omitempty"`
 	Arrived   bool             `json:",omitempty"` // from another machine, and has not run here yet
@@ -152,6 +156,26 @@ func (e *Engine) update(c *Container, change func(*Record)) error {
 	return nil
 }
 
+// insist is update for what must happen on a full disk too, such as a stop. If the change cannot be
+// stored, it takes effect now and is stored later. It fails only for a container that was removed.
+func (e *Engine) insist(c *Container, change func(*Record)) error {
+	err := e.update(c, change)
+	if err == nil || errdefs.IsNotFound(err) {
+		return err
+	}
+	c.mu.Lock()
+	change(&c.record)
+	c.tell()
+	c.mu.Unlock()
+	e.retry("the outdated record of container "+c.Record().ID, func() error {
+		if err := e.update(c, func(*Record) {}); !errdefs.IsNotFound(err) {
+			return err
+		}
+		return nil
+	})
+	return nil
+}
+
 // tell wakes those who wait for a change. The caller holds mu.
 func (c *Container) tell() {
 	close(c.changed)
@@ -176,6 +200,10 @@ func (e *Engine) load() error {
 	})
 	if err != nil {
 		return err
+	}
+	e.leftovers.note("the data root", e.moveDockerdNames())
+	for _, c := range e.List() {
+		e.reviewOldBinds(c)
 	}
 	stuck := e.heal()
 	e.Images.Collect(e.usedImages)
@@ -281,9 +309,9 @@ func (e *Engine) Remove(c *Container, how Removal) error {
 	return e.remove(c, how.Volumes)
 }
 
-// remove removes a container that does not run. The record goes last: half removed, it can
+// erase does the work of remove. The record goes last: half removed, it can
 // be removed again.
-func (e *Engine) remove(c *Container, volumes bool) error {
+func (e *Engine) erase(c *Container, volumes bool) error {
 	if c.removed { // by a person and for --rm at once
 		return nil
 	}

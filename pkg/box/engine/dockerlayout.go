@@ -8,8 +8,7 @@ import (
 )
 
 // Some tools do not ask the API, and expect a running container in the places where dockerd has it.
-// These places are only links, which clean removes. The data root must not get a directory
-// "overlay2": with that and "image", every release takes it for dockerd's and refuses it.
+// These places are only links, which clean removes. The data root must not get any of dockerdNames.
 
 // mountIDPath is the file in which cAdvisor looks for the name of a container's directory below overlay2.
 func (e *Engine) mountIDPath(id string) string {

@@ -54,7 +54,7 @@ func (e *Engine) ended(c *Container, atStart bool) {
 	}
 	ending := e.ending.Load()
 	again, off := false, spec.IsSystem(r.Host) && end.Code == poweredOff && !ending
-	err = e.update(c, func(r *Record) {
+	err = e.insist(c, func(r *Record) {
 		r.Status, r.PID, r.Shim, r.Ports = container.StateExited, 0, 0, nil
 		r.Networks = unplugged(r)
 		if again = !ending && restarts(r, end.Code); again { // a person may have stopped it just now
@@ -136,7 +136,7 @@ func (e *Engine) restartLater(c *Container, lasted time.Duration) {
 	if r := c.Record(); r.Status != container.StateRestarting || e.ending.Load() {
 		return // a person was quicker, or the machine ends
 	}
-	err := e.update(c, func(r *Record) { r.Restarts++ })
+	err := e.insist(c, func(r *Record) { r.Restarts++ })
 	if err != nil {
 		e.config.Log.WithError(err).WithField("container", c.Record().ID).Error("cannot restart the container")
 		return
@@ -146,7 +146,11 @@ func (e *Engine) restartLater(c *Container, lasted time.Duration) {
 
 // adopt finds out what became of a container while there was no engine.
 func (e *Engine) adopt(c *Container) {
+	if e.resumeRemoval(c) {
+		return
+	}
 	r := c.Record()
+	e.resumeCreation(&r)
 	if len(r.Arriving) > 0 {
 		if _, err := e.arrived(c); err != nil {
 			e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot complete the incoming migration")

@@ -85,6 +85,8 @@ type Engine struct {
 	unreadable map[string]*unreadable // by ID
 	execs      map[string]*Exec       // by ID
 
+	filling sync.Map // a *sync.Mutex by volume
+
 	leftovers leftovers
 	plugins   chan struct{} // holds a token for each network plugin that runs in the background
 
@@ -150,6 +152,9 @@ func (e *Engine) Context() context.Context { return e.ctx }
 func (e *Engine) Close() error {
 	e.cancel()
 	e.tasks.Close()
+	if err := e.moveDockerdNames(); err != nil {
+		e.config.Log.WithError(err).Warn("an earlier release may refuse the data root")
+	}
 	if e.Networks != nil {
 		e.Networks.Close()
 	}

@@ -19,3 +19,6 @@ func (c *Container) Reads() int {
 	defer c.mu.Unlock()
 	return c.reads
 }
+
+// CloseDatabase makes every change of a record fail, as a full disk can.
+func (e *Engine) CloseDatabase() error { return e.db.Close() }

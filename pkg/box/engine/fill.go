@@ -10,13 +10,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/internal/populate"
 	mountoptions "github.com/corebox-os/corebox/pkg/mount"
 )
 
@@ -57,16 +58,10 @@ func (e *Engine) fillFromImage(r *Record, volumes []container.MountPoint) (compl
 	for _, p := range volumes {
 		dir, reached := e.reach(r, p)
 		complete = complete && reached
-		if !reached || !isEmpty(dir) {
+		if !reached {
 			continue
 		}
-		if err := fill(r, p, root, dir, nil); err != nil {
-			return false, err
-		}
-		if isEmpty(dir) {
-			continue
-		}
-		if err := atomicfile.SyncAll(dir); err != nil { // BEFORE the record says Filled
+		if err := e.fill(r, p, root, dir, nil); err != nil {
 			return false, err
 		}
 	}
@@ -98,9 +93,17 @@ func (e *Engine) reach(r *Record, p container.MountPoint) (dir string, reached b
 	return dir, err == nil
 }
 
-// fill copies what root has at a volume's destination into the directory to, if that is empty.
-func fill(r *Record, p container.MountPoint, root, to string, change func(*tar.Header)) error {
-	if strings.Contains(p.Mode, "nocopy") || volumeOptions(r, p.Destination).NoCopy || !isEmpty(to) {
+// fill copies what root has at a volume's destination into the directory to, if that is empty
+// and the container has not filled it before. The files are on the disk when it returns.
+func (e *Engine) fill(r *Record, p container.MountPoint, root, to string, change func(*tar.Header)) error {
+	stored, _ := e.filling.LoadOrStore(p.Name, &sync.Mutex{})
+	lock := stored.(*sync.Mutex)
+	lock.Lock()
+	defer lock.Unlock()
+	if err := populate.Resume(to); err != nil {
+		return fmt.Errorf("cannot finish an interrupted copy to the volume %s: %w", p.Name, err)
+	}
+	if r.Filled || strings.Contains(p.Mode, "nocopy") || volumeOptions(r, p.Destination).NoCopy || !isEmpty(to) {
 		return nil
 	}
 	read, write := io.Pipe()
@@ -112,7 +115,7 @@ func fill(r *Record, p container.MountPoint, root, to string, change func(*tar.H
 			return archive.Pack(write, p.Destination+"/.", ".", change) // what a link leads to
 		}))
 	}()
-	err := archive.Unpack(to, read)
+	err := populate.From(to, read)
 	read.CloseWithError(err)
 	if err != nil {
 		return fmt.Errorf("cannot copy the image's %s to the volume %s: %w", p.Destination, p.Name, err)

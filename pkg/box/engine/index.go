@@ -15,10 +15,10 @@ type index struct {
 	users map[string]map[string]*Container // by volume name or image ID, and then by ID
 }
 
-// needs returns the names of a container's volumes and the IDs of its images. They never change.
+// needs returns the names of a container's volumes and the IDs of its images. Only reviewBinds adds to them.
 // No volume has a colon in its name, and every image ID has one.
 func (r *Record) needs() []string {
-	needs := r.images()
+	needs := slices.Concat(r.images(), r.Bound)
 	for _, p := range r.Mounts {
 		if p.Type == mount.TypeVolume {
 			needs = append(needs, p.Name)
@@ -34,11 +34,16 @@ func (e *Engine) list(c *Container) {
 	at, _ := slices.BinarySearch(x.ids, r.ID)
 	x.ids = slices.Insert(x.ids, at, r.ID)
 	x.names[r.Name] = c
-	for _, what := range r.needs() {
+	x.use(c, r.ID, r.needs())
+}
+
+// use makes a container a user of volumes or images.
+func (x *index) use(c *Container, id string, needs []string) {
+	for _, what := range needs {
 		if x.users[what] == nil {
 			x.users[what] = map[string]*Container{}
 		}
-		x.users[what][r.ID] = c
+		x.users[what][id] = c
 	}
 }
 

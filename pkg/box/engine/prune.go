@@ -61,12 +61,9 @@ func (e *Engine) NeededNetworks() map[string]bool {
 func (e *Engine) PruneNetworks(wanted func(*network.Network) bool) (removed []*network.Network, err error) {
 	e.deleting.Lock()
 	defer e.deleting.Unlock()
-	if len(e.Unreadable()) > 0 {
-		return nil, nil
-	}
 	needed := e.NeededNetworks()
 	for _, n := range e.Networks.List() {
-		if n.ConfigOnly || needed[n.ID] || !wanted(n) {
+		if n.ConfigOnly || needed[n.ID] || e.hasUnreadableMember(n) || !wanted(n) {
 			continue
 		}
 		_, err := e.Networks.Remove(n.ID)

@@ -48,7 +48,7 @@ func (e *Engine) RemoveImage(what string, how ImageRemoval) ([]api.DeleteRespons
 // DeleteImage removes an image with all its names, or fails with a conflict if anything needs it.
 func (e *Engine) DeleteImage(id v1.Hash) error {
 	_, err := e.removeImages(func(x *imageRemover) error {
-		if ids := e.Unreadable(); len(ids) > 0 {
+		if ids := e.unreadableUsers(id.String()); len(ids) > 0 {
 			return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: container %[1]s, whose record is unreadable, may be using the image; remove it with 'docker rm --force %[1]s'", ids[0]))
 		}
 		if err := x.unused(id, id.String(), false); err != nil {
@@ -128,7 +128,7 @@ func (x *imageRemover) prune(id v1.Hash, wanted func(*image.Image) bool) error {
 	if err != nil {
 		return err
 	}
-	if !wanted(i) || x.Images.Held(id) || len(x.Unreadable()) > 0 {
+	if !wanted(i) || x.Images.Held(id) || len(x.unreadableUsers(id.String())) > 0 {
 		return nil
 	}
 	if x.UserCount(id.String()) > 0 {
@@ -242,7 +242,7 @@ func (x *imageRemover) unused(id v1.Hash, what string, force bool) error {
 	if x.Images.Held(id) {
 		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: unable to delete %s (cannot be forced) - a build or migration is using it", id.Hex[:12]))
 	}
-	if ids := x.Unreadable(); len(ids) > 0 && !force {
+	if ids := x.unreadableUsers(id.String()); len(ids) > 0 && !force {
 		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("conflict: unable to delete %s (must be forced) - container %s, whose record is unreadable, may be using it", id.Hex[:12], ids[0]))
 	}
 	for _, c := range x.users(id.String()) {

@@ -13,8 +13,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/volume"
 )
 
-// VolumeUserCount returns how many containers have a volume. An unreadable one may have any.
-func (e *Engine) VolumeUserCount(name string) int { return e.UserCount(name) + len(e.Unreadable()) }
+// VolumeUserCount returns how many containers have a volume, or may have it.
+func (e *Engine) VolumeUserCount(name string) int {
+	return e.UserCount(name) + len(e.unreadableUsers(name))
+}
 
 // RemoveVolume removes a volume, or fails with a conflict if a container has it.
 func (e *Engine) RemoveVolume(name string) error {
@@ -33,7 +35,8 @@ func (e *Engine) RemoveVolume(name string) error {
 }
 
 // PruneVolumes removes the volumes that no container has, and for which wanted is true. As in
-// dockerd, a volume with driver options stays. So does one with a mount point in it.
+// dockerd, a volume with driver options stays. So does one with a mount point in it, and one
+// whose directory the engine is not known to have created.
 func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, error) {
 	report := api.PruneReport{VolumesDeleted: []string{}}
 	all, err := e.Volumes.List()
@@ -48,7 +51,7 @@ func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, e
 		if e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" {
 			continue
 		}
-		files, err := e.detachUnused(v.Name, func(now *api.Volume) bool { return len(now.Options) == 0 && wanted(now) })
+		files, err := e.detachUnused(v.Name, func(now *api.Volume) bool { return e.Volumes.Owns(v.Name) && len(now.Options) == 0 && wanted(now) })
 		if errdefs.IsConflict(err) || errdefs.IsNotFound(err) {
 			continue
 		}
@@ -69,13 +72,16 @@ func (e *Engine) detachUnused(name string, wanted func(*api.Volume) bool) (files
 	e.deleting.Lock()
 	defer e.deleting.Unlock()
 	v, err := e.Volumes.Find(name)
+	if errdefs.IsDataLoss(err) {
+		v, err = &api.Volume{Name: name}, nil
+	}
 	if err != nil {
 		return "", err
 	}
 	if !wanted(v) {
 		return "", errdefs.ErrConflict
 	}
-	ids := e.Unreadable()
+	ids := e.unreadableUsers(name)
 	for _, c := range e.users(name) {
 		ids = append(ids, c.Record().ID)
 	}
@@ -114,6 +120,7 @@ func (e *Engine) detachAnonymous(r *Record) (detached []string, err error) {
 func (e *Engine) detach(name string) (files string, err error) {
 	files, err = e.Volumes.Detach(name)
 	if err == nil {
+		e.filling.Delete(name)
 		e.Events.Tell(events.VolumeEventType, events.ActionDestroy, name, map[string]string{"driver": "local"})
 	}
 	return files, err

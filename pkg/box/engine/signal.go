@@ -87,7 +87,7 @@ func catches(pid int, signal syscall.Signal) bool {
 // returns the record as it is then: the container may have ended by itself. It notes nothing when
 // the machine ends: that may be at any moment.
 func (e *Engine) halt(c *Container) (noted Record, err error) {
-	err = e.update(c, func(r *Record) {
+	err = e.insist(c, func(r *Record) {
 		if r.Stopped = r.Stopped || !e.ending.Load(); r.Status == container.StateRestarting {
 			r.Status = container.StateExited
 		}

@@ -38,7 +38,7 @@ func (e *Engine) Start(c *Container) error {
 
 func (e *Engine) start(c *Container) error {
 	r := c.Record()
-	if c.removed {
+	if c.removed || r.Status == container.StateRemoving {
 		return errdefs.ErrNotFound.WithMessage("No such container: " + r.ID)
 	}
 	if err := departing(&r); err != nil {
@@ -48,8 +48,9 @@ func (e *Engine) start(c *Container) error {
 		if _, err := e.arrived(c); err != nil {
 			return fmt.Errorf("cannot complete the incoming migration: %w", err)
 		}
-		r = c.Record()
 	}
+	e.reviewBinds(c)
+	r = c.Record()
 	starting, err := e.launch(&r)
 	if err != nil {
 		defer e.unmountVolumes(&r)

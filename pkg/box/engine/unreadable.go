@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
@@ -19,10 +21,11 @@ import (
 const format = 1
 
 // An unreadable container has a record that this version cannot decode. The engine does not
-// manage it, but leaves its record, processes and files alone, and every layer and volume,
-// since it may need any of them.
+// manage it, but leaves its record, processes and files alone, and every layer. If the record
+// does not tell its images, volumes and networks, it counts as a user of all.
 type unreadable struct {
 	salvaged *Container   // with the fields that could be decoded; never stored
+	needs    *Record      // with only those; nil if they cannot be decoded
 	problem  error        // for the user
 	release  func() error // lets the image store delete layers again
 }
@@ -48,10 +51,51 @@ func (e *Engine) setAside(id string, data []byte, reason error) {
 	}
 	e.unreadable[id] = &unreadable{
 		salvaged: &Container{record: r, changed: make(chan struct{})},
+		needs:    decodeNeeds(data),
 		problem: errdefs.ErrConflict.WithMessage(fmt.Sprintf(
-			"cannot read the record of container %[1]s: %[2]v; its data and all layers and volumes are kept until 'docker rm --force %[1]s'", id, reason)),
+			"cannot read the record of container %[1]s: %[2]v; its data and whatever it may use are kept until 'docker rm --force %[1]s'", id, reason)),
 		release: e.Images.Write(),
 	}
+}
+
+func decodeNeeds(data []byte) *Record {
+	var part struct {
+		ImageID  string
+		Mounts   json.RawMessage // which must not be missing
+		Bound    []string
+		Networks map[string]*network.EndpointSettings
+	}
+	if json.Unmarshal(data, &part) != nil || part.ImageID == "" {
+		return nil
+	}
+	r := &Record{ImageID: part.ImageID, Bound: part.Bound, Networks: part.Networks}
+	if json.Unmarshal(part.Mounts, &r.Mounts) != nil {
+		return nil
+	}
+	return r
+}
+
+// unreadableUsers returns the IDs of the unreadable containers that may have a volume or an image.
+func (e *Engine) unreadableUsers(what string) []string {
+	return e.unreadableWith(func(r *Record) bool { return slices.Contains(r.needs(), what) })
+}
+
+func (e *Engine) hasUnreadableMember(n *network.Network) bool {
+	means := func(name string) bool { return name == n.Name || strings.HasPrefix(n.ID, name) }
+	members := e.unreadableWith(func(r *Record) bool { return slices.ContainsFunc(slices.Collect(maps.Keys(r.Networks)), means) })
+	return len(members) > 0
+}
+
+func (e *Engine) unreadableWith(has func(needs *Record) bool) (ids []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for id, u := range e.unreadable {
+		if u.needs == nil || has(u.needs) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // checkUnreadable fails for the ID or name of an unreadable container. The caller holds mu.
@@ -72,11 +116,12 @@ func (e *Engine) Unreadable() []string {
 	return slices.Sorted(maps.Keys(e.unreadable))
 }
 
-// Warnings describes every record of a container, image or network that cannot be decoded,
+// Warnings describes every record of a container, image, volume or network that cannot be decoded,
 // every clean-up that has failed, and every setting of the daemon that has no effect.
 func (e *Engine) Warnings() []string {
 	warnings := append(e.Networks.Warnings(), e.config.Warnings...)
 	warnings = append(warnings, e.leftovers.warnings()...)
+	warnings = append(warnings, e.Volumes.Warnings()...)
 	if err := e.Images.Leftover(); err != nil {
 		warnings = append(warnings, "cannot clean up unused image data yet: "+err.Error())
 	}
@@ -121,7 +166,7 @@ func (e *Engine) RemoveUnreadable(id string) error {
 	if err := errors.Join(e.clean(id), runtime.EndCgroup(e.cgroup(new(c.Record())))); err != nil {
 		return fmt.Errorf("cannot stop container %s: %w", id, err)
 	}
-	if err := e.remove(c, false); err != nil {
+	if err := e.erase(c, false); err != nil {
 		return err
 	}
 	e.mu.Lock()

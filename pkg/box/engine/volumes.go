@@ -81,10 +81,7 @@ func (e *Engine) mountVolumes(r *Record) error {
 			}
 			dir = place
 		}
-		if r.Filled {
-			continue
-		}
-		if err := fill(r, p, e.rootfs(r.ID), dir, r.unshift()); err != nil {
+		if err := e.fill(r, p, e.rootfs(r.ID), dir, r.unshift()); err != nil {
 			return err
 		}
 	}
@@ -95,14 +92,14 @@ func (e *Engine) mountVolumes(r *Record) error {
 // they can be checked or unplugged. A server that hangs delays it only for a while.
 func (e *Engine) unmountVolumes(r *Record) {
 	const patience = 10 * time.Second
-	if len(r.Mounts) == 0 || len(e.Unreadable()) > 0 { // one of those may be running
+	if len(r.Mounts) == 0 {
 		return
 	}
 	done, mounts, log := make(chan struct{}), r.Mounts, e.config.Log.WithField("container", r.ID)
 	go func() {
 		defer close(done)
 		for _, p := range mounts {
-			if p.Type != mount.TypeVolume {
+			if p.Type != mount.TypeVolume || len(e.unreadableUsers(p.Name)) > 0 { // one of those may be running
 				continue
 			}
 			err := e.Volumes.Unmount(p.Name, func() bool { return e.inUse(p.Name, "") })

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/quota"
+	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/mount"
 )
 
@@ -82,7 +83,7 @@ func (s *Store) Available(options map[string]string) error {
 		return quota.Check(s.dir)
 	}
 	if device := options["device"]; strings.HasPrefix(device, "/") && !strings.HasPrefix(device, "//") { // that is a CIFS share
-		_, err := os.Stat(device)
+		_, err := os.Stat(hostpath.Resolve(device))
 		return err
 	}
 	return nil
@@ -91,7 +92,11 @@ func (s *Store) Available(options map[string]string) error {
 func mountDevice(options map[string]string, target string) error {
 	o := mount.ParseOptions(options["o"])
 	if o.Flags&unix.MS_BIND != 0 { // which needs a second call for ro and the like
-		return mount.Mount(mount.Request{Source: options["device"], Target: target, Options: o})
+		source := hostpath.Resolve(options["device"])
+		if source != options["device"] && source != hostpath.Timezone { // nobody can create the path as it was given
+			_ = os.MkdirAll(source, 0o755) // it may be a file; the mount reports all else
+		}
+		return mount.Mount(mount.Request{Source: source, Target: target, Options: o})
 	}
 	data, err := resolveServer(o.Data)
 	if err == nil {

@@ -28,16 +28,16 @@ func TestOnlyWhatIsGoneAlreadyIsNoFailureOfARemoval(t *testing.T) {
 	require.NoError(t, emptyDirectory(parent, "."), "it has gone while it was open")
 }
 
-func TestSweepingErasesOnlyWhatWasRemovedOrNeverFilled(t *testing.T) {
+func TestSweepingErasesOnlyWhatWasRemoved(t *testing.T) {
 	dir := t.TempDir()
 	fsynctest.Write(t, dir, removing+"a/_data/rows empty/"+recordFile+" restored/_data/rows")
 	require.NoError(t, os.MkdirAll(dir+"/empty/_data", 0o700))
-	require.NoError(t, os.MkdirAll(dir+"/half-made/_data", 0o700))
+	require.NoError(t, os.MkdirAll(dir+"/bound/_data", 0o700))
 	require.NoError(t, sweep(dir))
 	const kept = "empty/" + recordFile + " restored/_data/rows"
 	require.Equal(t, kept, fsynctest.Files(t, dir))
 	require.DirExists(t, dir+"/empty/_data")
-	require.NoDirExists(t, dir+"/half-made")
+	require.DirExists(t, dir+"/bound/_data")
 
 	fsynctest.Write(t, dir, removing+"b/_data/rows")
 	require.NoError(t, (&Store{dir: dir}).Sweep())

@@ -3,14 +3,12 @@ package volume
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"sync"
 	"time"
 
@@ -33,6 +31,7 @@ type Store struct {
 	mu  sync.Mutex
 
 	mounting *sync.Map // a *sync.Mutex for each volume: a server that hangs must not block the others
+	damaged  *sync.Map // the names of the volumes whose record could once not be read
 }
 
 // Open returns the volumes in dir, which it makes when it is missing.
@@ -41,7 +40,7 @@ func Open(dir string) (*Store, error) {
 		return nil, fmt.Errorf("cannot create the volume directory: %w", err)
 	}
 	_ = sweep(dir) // Sweep reports it
-	s := &Store{dir: dir, mounting: &sync.Map{}}
+	s := &Store{dir: dir, mounting: &sync.Map{}, damaged: &sync.Map{}}
 	s.adopt()
 	return s, nil
 }
@@ -50,7 +49,7 @@ func Open(dir string) (*Store, error) {
 func (s *Store) adopt() {
 	entries, _ := os.ReadDir(s.dir) // List reports it
 	for _, entry := range entries {
-		if _, err := os.Stat(filepath.Join(s.dir, entry.Name(), recordFile)); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := s.read(entry.Name()); !errdefs.IsNotFound(err) {
 			continue // without a look at _data, which may be on a server that hangs
 		}
 		if info, err := os.Stat(s.Path(entry.Name())); err == nil && info.IsDir() {
@@ -61,10 +60,7 @@ func (s *Store) adopt() {
 
 // Sweep deletes the files of removed volumes that are still there.
 func (s *Store) Sweep() error {
-	left, err := filepath.Glob(filepath.Join(s.dir, removing+"*"))
-	for _, path := range left {
-		err = errors.Join(err, removeTree(path))
-	}
+	err := sweep(s.dir)
 	mayBeMounted, _ := filepath.Glob(filepath.Join(s.dir, detached+"*")) // the first has reported a bad pattern
 	for _, path := range mayBeMounted {
 		err = errors.Join(err, Discard(path))
@@ -76,20 +72,11 @@ func (s *Store) Sweep() error {
 // it without unmounting, so a volume that may still be mounted gets the prefix detached.
 const removing, detached = ".removing-", ".detached-"
 
-// sweep finishes what was under way when the engine ended: volumes half removed, and half
-// made ones, which are empty.
+// sweep finishes the removals of those releases.
 func sweep(dir string) error {
-	entries, err := os.ReadDir(dir)
-	for _, entry := range entries {
-		volume := filepath.Join(dir, entry.Name())
-		if strings.HasPrefix(entry.Name(), removing) {
-			err = errors.Join(err, removeTree(volume))
-			continue
-		}
-		if _, missing := os.Stat(filepath.Join(volume, recordFile)); errors.Is(missing, fs.ErrNotExist) {
-			os.Remove(filepath.Join(volume, dataDir)) // both fail if there is something in it
-			os.Remove(volume)
-		}
+	left, err := filepath.Glob(filepath.Join(dir, removing+"*"))
+	for _, path := range left {
+		err = errors.Join(err, removeTree(path))
 	}
 	return err
 }
@@ -110,14 +97,7 @@ func (s *Store) Create(name string, options, labels map[string]string) (*api.Vol
 		return nil, errdefs.ErrInvalidArgument.WithMessage(fmt.Sprintf("create %s: %v", name, err))
 	}
 	v := &api.Volume{Name: name, Driver: "local", Scope: "local", CreatedAt: time.Now().Format(time.RFC3339), Options: options, Labels: labels}
-	data, err := json.Marshal(v)
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(os.MkdirAll(s.Path(name), 0o755), limit(name, options, s.Path(name))); err != nil {
-		return nil, fmt.Errorf("cannot create the volume %s: %w", name, err)
-	}
-	if err := atomicfile.Write(filepath.Join(s.dir, name, recordFile), data, 0o600); err != nil {
+	if err := s.store(*v); err != nil {
 		return nil, fmt.Errorf("cannot create the volume %s: %w", name, err)
 	}
 	return s.find(name)
@@ -131,6 +111,8 @@ const incoming = ".new-"
 
 // Tidy removes what came from elsewhere and did not become a volume before the engine ended.
 func (s *Store) Tidy() error {
+	s.mu.Lock() // Create makes such a directory too
+	defer s.mu.Unlock()
 	unfinished, err := filepath.Glob(filepath.Join(s.dir, incoming+"*"))
 	for _, path := range unfinished {
 		err = errors.Join(err, os.RemoveAll(path))
@@ -147,14 +129,10 @@ func (s *Store) Incoming(v api.Volume) (dir string, err error) {
 	if !pattern().MatchString(v.Name) {
 		return "", errdefs.ErrInvalidArgument.WithMessage(fmt.Sprintf("invalid volume name %q", v.Name))
 	}
-	data, err := json.Marshal(v)
-	if err != nil {
-		return "", err
-	}
 	if dir, err = os.MkdirTemp(s.dir, incoming); err != nil {
 		return "", err
 	}
-	return dir, errors.Join(atomicfile.Write(filepath.Join(dir, recordFile), data, 0o600), os.Mkdir(Data(dir), 0o755), limit(v.Name, v.Options, Data(dir)))
+	return dir, furnish(dir, record{Volume: v})
 }
 
 // Data returns where the content of an incoming volume is.
@@ -187,26 +165,14 @@ func (s *Store) Find(name string) (*api.Volume, error) {
 }
 
 func (s *Store) find(name string) (*api.Volume, error) {
-	notFound := errdefs.ErrNotFound.WithMessage("get " + name + ": no such volume")
-	if !pattern().MatchString(name) {
-		return nil, notFound
-	}
-	data, err := os.ReadFile(filepath.Join(s.dir, name, recordFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, notFound
-	}
+	r, err := s.read(name)
 	if err != nil {
 		return nil, err
 	}
-	v := &api.Volume{}
-	if err := json.Unmarshal(data, v); err != nil {
-		return nil, fmt.Errorf("cannot read the record of volume %s: %w", name, err)
-	}
-	v.Mountpoint = s.Path(name)
-	return v, nil
+	return &r.Volume, nil
 }
 
-// List returns all volumes, sorted by name.
+// List returns all volumes, sorted by name. One whose record is damaged has no labels or options.
 func (s *Store) List() ([]api.Volume, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -215,11 +181,11 @@ func (s *Store) List() ([]api.Volume, error) {
 	list := []api.Volume{}
 	for _, entry := range entries {
 		v, err := s.Find(entry.Name())
-		if errdefs.IsNotFound(err) { // half made or half removed when the power went
+		if errdefs.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
-			return nil, err
+			v = &api.Volume{Name: entry.Name(), Driver: "local", Scope: "local", Mountpoint: s.Path(entry.Name())}
 		}
 		list = append(list, *v)
 	}
@@ -240,8 +206,8 @@ func (s *Store) Remove(name string) error {
 func (s *Store) Detach(name string) (files string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v, err := s.find(name)
-	if err != nil {
+	v, err := s.read(name)
+	if errdefs.IsNotFound(err) { // a damaged one can be removed
 		return "", err
 	}
 	if v.Options["size"] != "" {

@@ -1,0 +1,142 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/realpath"
+)
+
+// This file keeps bind mounts into the data root apart from the engine's own files.
+// See docs/adr/0145-owners-in-the-data-root.md.
+
+// standInDir, in the data root, has the sources of bind mounts that cannot be where they were requested.
+const standInDir = "binds"
+
+// dockerdNames make releases up to 0.5.0 take a data root for dockerd's, and refuse it.
+var dockerdNames = []string{"overlay2", "engine-id"}
+
+// managedDirs are those in which the engine creates and deletes files without asking.
+var managedDirs = []string{"build", "buildkit", "cni", "containers", "docker", "images", "places"}
+
+// namesBelow returns the names that lead from dir to path, or nil if it is not below dir.
+func namesBelow(dir, path string) []string {
+	dir, err := realpath.Resolve(dir, realpath.ExistNothing)
+	if err != nil {
+		return nil
+	}
+	path, err = realpath.Resolve(path, realpath.ExistNothing)
+	if err != nil { // nor can it be mounted
+		return nil
+	}
+	rest, isBelow := strings.CutPrefix(path, dir+"/")
+	if !isBelow {
+		return nil
+	}
+	return strings.Split(rest, "/")
+}
+
+// standIn returns source, or another path if it is missing and creating it would get in the engine's way.
+func (e *Engine) standIn(source string) string {
+	if _, err := os.Lstat(source); !errors.Is(err, fs.ErrNotExist) {
+		return source
+	}
+	names := namesBelow(e.config.Root, source)
+	if len(names) == 0 {
+		return source
+	}
+	isManaged := len(names) > 1 && slices.Contains(managedDirs, names[0])
+	isRecord := len(names) > 2 && names[0] == "volumes" && names[2] == "volume.json"
+	if isManaged || isRecord || slices.Contains(dockerdNames, names[0]) {
+		return filepath.Join(e.config.Root, standInDir, filepath.Join(names...))
+	}
+	return source
+}
+
+// moveDockerdNames moves the directories that an earlier release or a container has made under
+// those names, so that the node can fall back.
+func (e *Engine) moveDockerdNames() error {
+	root := e.config.Root
+	if id, err := os.Lstat(filepath.Join(root, "engine-id")); err == nil && !id.IsDir() {
+		return fmt.Errorf("dockerd has used %s too, and releases up to 0.5.0 will refuse it; move engine-id and overlay2 elsewhere", root)
+	}
+	for _, name := range dockerdNames {
+		from, to := filepath.Join(root, name), filepath.Join(root, standInDir, name)
+		if _, err := os.Lstat(from); err != nil {
+			continue
+		}
+		if _, err := os.Lstat(to); err == nil {
+			to += "." + NewID()[:12]
+		}
+		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+			return err
+		}
+		if err := os.Rename(from, to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reviewOldBinds is reviewBinds for a container that an earlier release may have created. It looks
+// only at likely paths: a file server that hangs must not keep the engine from starting.
+func (e *Engine) reviewOldBinds(c *Container) {
+	e.reviewBindsOf(c, func(source string) bool {
+		return slices.ContainsFunc(strings.Split(source, "/"), func(name string) bool {
+			return name == "volumes" || slices.Contains(dockerdNames, name)
+		})
+	})
+}
+
+// reviewBinds gives a container's bind mounts their stand-ins, and makes it a user of the volumes
+// that they lead into. Links can change, so it comes BEFORE each start too. The caller holds work.
+func (e *Engine) reviewBinds(c *Container) { e.reviewBindsOf(c, filepath.IsAbs) }
+
+func (e *Engine) reviewBindsOf(c *Container, concerns func(source string) bool) {
+	r := c.Record()
+	mounts, bound := slices.Clone(r.Mounts), slices.Clone(r.Bound)
+	for i, p := range mounts {
+		source := p.Source
+		if p.Type != mount.TypeBind {
+			source = e.deviceOf(p.Name)
+		}
+		if !concerns(source) {
+			continue
+		}
+		if p.Type == mount.TypeBind {
+			mounts[i].Source = e.standIn(source)
+		}
+		names := namesBelow(filepath.Join(e.config.Root, "volumes"), source)
+		if len(names) > 0 && !slices.Contains(bound, names[0]) {
+			bound = append(bound, names[0])
+		}
+	}
+	if slices.Equal(mounts, r.Mounts) && slices.Equal(bound, r.Bound) {
+		return
+	}
+	e.deleting.Lock()
+	defer e.deleting.Unlock()
+	if e.insist(c, func(r *Record) { r.Mounts, r.Bound = mounts, bound }) != nil { // it was removed
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.index.use(c, r.ID, bound)
+}
+
+// deviceOf returns what a volume mounts, or "".
+func (e *Engine) deviceOf(volume string) string {
+	v, err := e.Volumes.Find(volume)
+	if err != nil {
+		return ""
+	}
+	return hostpath.Resolve(v.Options["device"])
+}
