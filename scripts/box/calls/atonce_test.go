@@ -177,7 +177,7 @@ func (r *round) usedThingsExist() (kind, what string) {
 	for _, c := range r.after.all("container") {
 		for _, kind := range []string{"volume", "image"} {
 			for _, what := range r.after.facts("container", c, kind) {
-				if !r.after.has(kind, what) {
+				if !r.after.has(kind, what) && !r.isForcedOut(kind, what) {
 					return "a container's " + kind + " is gone", c + " has " + what
 				}
 			}
@@ -192,6 +192,19 @@ func (r *round) usedThingsExist() (kind, what string) {
 		}
 	}
 	return "", ""
+}
+
+// isForcedOut is true for an image that `rmi --force` may have taken from a container, in this round or an earlier one.
+func (r *round) isForcedOut(kind, what string) bool {
+	if kind != "image" {
+		return false
+	}
+	for call := range r.responses {
+		if strings.HasPrefix(call, "DELETE /images/") && strings.HasSuffix(call, "force=1") {
+			return true
+		}
+	}
+	return !r.before.has(kind, what) && len(r.before.users(kind, what)) > 0
 }
 
 func (r *round) volumesKeepData() (kind, what string) {

@@ -196,7 +196,8 @@ func (h *faultyHost) mountsAreWhole() (kind, what string) {
 			if m.Type == "volume" && c.State != "created" && hasPartOfBallast(m.Source) {
 				return "a container has a half-filled volume", where
 			}
-			if m.Destination != rootTarget {
+			mayBeCovered := strings.Contains(m.Source, "/volumes/bound/") // by that volume's device
+			if m.Destination != rootTarget || mayBeCovered {
 				continue
 			}
 			var dir syscall.Stat_t
