@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -125,8 +126,9 @@ func decodeAs[T any](want string, arguments func(T) []string) decoder {
 		in := json.NewDecoder(bytes.NewReader(raw))
 		in.DisallowUnknownFields()
 		if err := in.Decode(&value); err != nil {
-			if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-				return nil, fmt.Errorf("%q cannot be a %s: the value must be %s", wrong.Field, wrong.Value, want)
+			if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && strings.Trim(wrong.Field, "0123456789") != "" {
+				key := strings.TrimLeft(wrong.Field, "0123456789.") // without its index in a list
+				return nil, fmt.Errorf("%q cannot be a %s: the value must be %s", key, wrong.Value, want)
 			} else if ok {
 				return nil, errors.New("the value must be " + want)
 			}
