@@ -222,16 +222,9 @@ func (a *API) tagImage(w http.ResponseWriter, r *http.Request, what string) erro
 	if err != nil {
 		return err
 	}
-	target := r.FormValue("repo")
-	if tag := r.FormValue("tag"); tag != "" {
-		target += ":" + tag
-	}
-	ref, err := image.Parse(target)
+	ref, err := newTag(r, r.FormValue("repo"))
 	if err != nil {
-		return invalid("%v", err)
-	}
-	if _, ok := ref.(name.Digest); ok { // a pull trusts these names
-		return invalid("refusing to create a tag with a digest reference")
+		return err
 	}
 	if image.Repository(ref) == "sha256" {
 		return invalid("refusing to create an ambiguous tag using digest algorithm as name")
@@ -259,9 +252,7 @@ type pushResult struct {
 func (a *API) pushImage(w http.ResponseWriter, r *http.Request, what string) error {
 	defer a.keepImageFiles()()
 	repository := what
-	if tag := r.FormValue("tag"); tag != "" {
-		what += ":" + tag
-	}
+	what = withTag(r, what)
 	first, err := name.NewTag(what)
 	if err != nil {
 		return invalid("%v", err)
@@ -327,12 +318,9 @@ func (a *API) commit(w http.ResponseWriter, r *http.Request) error {
 	}
 	var names []name.Reference
 	if repo := r.FormValue("repo"); repo != "" {
-		if tag := r.FormValue("tag"); tag != "" {
-			repo += ":" + tag
-		}
-		ref, err := image.Parse(repo)
+		ref, err := newTag(r, repo)
 		if err != nil {
-			return invalid("%v", err)
+			return err
 		}
 		names = append(names, ref)
 	}

@@ -210,14 +210,7 @@ func (a *API) createImage(w http.ResponseWriter, r *http.Request) error {
 	if r.FormValue("fromSrc") != "" {
 		return a.importImage(w, r)
 	}
-	from, tag := r.FormValue("fromImage"), r.FormValue("tag")
-	if tag != "" {
-		separator := ":"
-		if _, err := v1.NewHash(tag); err == nil {
-			separator = "@"
-		}
-		from += separator + tag
-	}
+	from := withTag(r, r.FormValue("fromImage"))
 	ref, err := image.Parse(from)
 	if err != nil {
 		return invalid("%v", err)
@@ -269,12 +262,9 @@ func (a *API) importImage(w http.ResponseWriter, r *http.Request) error {
 	}
 	var names []name.Reference
 	if repo := r.FormValue("repo"); repo != "" {
-		if tag := r.FormValue("tag"); tag != "" {
-			repo += ":" + tag
-		}
-		ref, err := image.Parse(repo)
+		ref, err := newTag(r, repo)
 		if err != nil {
-			return invalid("%v", err)
+			return err
 		}
 		names = append(names, ref)
 	}
