@@ -253,6 +253,9 @@ func (a *API) listContainers(w http.ResponseWriter, r *http.Request) error {
 			health[record.ID] = c.Health()
 		}
 	}
+	if isTraefik(r) {
+		records = a.onlyServing(records)
+	}
 	slices.SortFunc(records, func(a, b engine.Record) int { return b.Created.Compare(a.Created) })
 	if limit > 0 && len(records) > limit {
 		records = records[:limit]

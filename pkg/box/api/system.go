@@ -178,11 +178,18 @@ func (a *API) events(w http.ResponseWriter, r *http.Request) error {
 	}
 	past, next, end := a.Engine.Events.Listen(from)
 	defer end()
+	if isTraefik(r) {
+		gone := a.Engine.NoteProxy()
+		defer gone()
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusOK)
 	out := json.NewEncoder(flushed(w))
 	flushed(w).control.Flush()
 	show := func(m events.Message) error {
+		if isTraefik(r) {
+			m = forTraefik(m)
+		}
 		if !wanted.event(m) {
 			return nil
 		}

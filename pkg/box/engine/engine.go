@@ -90,10 +90,11 @@ type Engine struct {
 	leftovers leftovers
 	plugins   chan struct{} // holds a token for each network plugin that runs in the background
 
-	ctx    context.Context // ends with the engine
-	cancel context.CancelFunc
-	tasks  tasks.Group
-	ending atomic.Bool // with the machine: what stops now is to run after its start
+	ctx     context.Context // ends with the engine
+	cancel  context.CancelFunc
+	tasks   tasks.Group
+	proxies atomic.Int32 // see NoteProxy
+	ending  atomic.Bool  // with the machine: what stops now is to run after its start
 }
 
 // Open reads what there is in config's folders and takes the containers that run under its

@@ -4,14 +4,49 @@ import (
 	"context"
 	"time"
 
+	"github.com/moby/moby/api/types/events"
+
 	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
 )
+
+// ActionHandOver is the event of a container whose traffic has passed to its successor.
+const ActionHandOver events.Action = "handover"
+
+// proxyDelay is how long a proxy may take to act on an event. Traefik applies one change in two seconds by default.
+const proxyDelay = 3 * time.Second
+
+// NoteProxy says that a proxy takes its routes from the events, until gone is called.
+func (e *Engine) NoteProxy() (gone func()) {
+	e.proxies.Add(1)
+	return func() { e.proxies.Add(-1) }
+}
+
+// passOn is handOver for a stop. Until the proxies have turned to the successor, which may listen
+// on another port, they still reach the container. The caller holds work.
+func (e *Engine) passOn(c *Container, timeout time.Duration) bool {
+	r := c.Record()
+	if e.proxies.Load() == 0 || timeout == 0 {
+		return e.handOver(&r)
+	}
+	end := e.Networks.Linger(r.ID)
+	defer end()
+	if !e.handOver(&r) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, proxyDelay)
+	defer cancel()
+	c.awaitUrgent(ctx)
+	return true
+}
 
 // handOver gives a container's traffic to its successor, if it has one, and reports whether it has.
 func (e *Engine) handOver(r *Record) bool {
 	handedOver, err := e.Networks.Retire(r.ID)
 	if err != nil {
 		e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot hand over the container's ports")
+	}
+	if handedOver {
+		e.Events.Container(ActionHandOver, r, nil)
 	}
 	return handedOver
 }

@@ -73,7 +73,7 @@ func (e *Engine) stop(c *Container, how Halt) error {
 		return err
 	}
 	timeout := how.timeout(&r)
-	handedOver := e.handOver(&r)
+	handedOver := e.passOn(c, timeout)
 	if timeout != 0 && e.drain(c) {
 		return nil
 	}

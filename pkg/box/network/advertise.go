@@ -176,6 +176,7 @@ func (n *Networks) Announce(id, namespace string) {
 	if m == nil {
 		return
 	}
+	m.namespace = namespace
 	for network, s := range m.plugs {
 		n.advertiser.start(namespace, "", addresses(s), schedule{count: min(1, scheduleOf(n.all[network]).count)})
 	}

@@ -15,7 +15,7 @@ type allocation struct {
 
 // allocate chooses one address of each family that a network has: the requested one, or the
 // first free one of the first subnet that is not full. ask may be nil. The caller holds mu.
-func (n *Networks) allocate(one *api.Network, ask *api.EndpointIPAMConfig) (all []allocation, err error) {
+func (n *Networks) allocate(one *api.Network, replica string, ask *api.EndpointIPAMConfig) (all []allocation, err error) {
 	if ask == nil {
 		ask = &api.EndpointIPAMConfig{}
 	}
@@ -27,7 +27,7 @@ func (n *Networks) allocate(one *api.Network, ask *api.EndpointIPAMConfig) (all 
 		if len(subnets) == 0 {
 			continue
 		}
-		got, err := n.allocateFrom(one.ID, subnets, family.wanted)
+		got, err := n.allocateFrom(one.ID, replica, subnets, family.wanted)
 		if err != nil {
 			return nil, err
 		}
@@ -36,13 +36,13 @@ func (n *Networks) allocate(one *api.Network, ask *api.EndpointIPAMConfig) (all 
 	return all, nil
 }
 
-func (n *Networks) allocateFrom(network string, subnets []api.IPAMConfig, wanted netip.Addr) (allocation, error) {
+func (n *Networks) allocateFrom(network, replica string, subnets []api.IPAMConfig, wanted netip.Addr) (allocation, error) {
 	failure := wrong("no configured subnet contains IP address %s", wanted)
 	for _, config := range subnets {
 		if wanted.IsValid() && !config.Subnet.Contains(wanted) {
 			continue
 		}
-		address, err := n.choose(network, config, wanted)
+		address, err := n.choose(network, replica, config, wanted)
 		if err == nil {
 			return allocation{address, config}, nil
 		}

@@ -19,6 +19,7 @@ type tenure struct {
 	replica string // "" for a container of no group
 	created time.Time
 	stage   stage
+	lingers bool // see Linger
 }
 
 type stage int
@@ -29,16 +30,25 @@ const (
 	ended
 )
 
-// Enter tells which replica a container is, if any. Call it BEFORE Join, or AFTER Restore.
-func (n *Networks) Enter(id, name string, labels map[string]string, created time.Time) {
+// replicaOf returns GROUP/SERVICE/NUMBER for a container with these labels, or "".
+func replicaOf(labels map[string]string) string {
 	const compose = "com.docker.compose."
 	parts := []string{labels["io.corebox.group"], labels[compose+"service"], labels[compose+"container-number"]}
 	if slices.Contains(parts, "") || labels[compose+"oneoff"] != "False" {
+		return ""
+	}
+	return strings.Join(parts, "/")
+}
+
+// Enter tells which replica a container is, if any. Call it BEFORE Join, or AFTER Restore.
+func (n *Networks) Enter(id, name string, labels map[string]string, created time.Time) {
+	replica := replicaOf(labels)
+	if replica == "" {
 		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.member(id, name).tenure = tenure{replica: strings.Join(parts, "/"), created: created}
+	n.member(id, name).tenure = tenure{replica: replica, created: created}
 }
 
 // Retire reports whether another container now gets the new connections that this one got. Those that it has stay.
@@ -54,11 +64,50 @@ func (n *Networks) Retire(id string) (handedOver bool, err error) {
 	return !wasWaiting && len(n.ahead(m)) > 0, err
 }
 
+// Linger, called BEFORE Retire, lets a serving container's own addresses lead to it until end is called.
+func (n *Networks) Linger(id string) (end func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := cmp.Or(n.members[id], &member{})
+	m.lingers = len(n.ahead(m)) == 0
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		m.lingers = false
+		n.steer()
+	}
+}
+
+// Yielding returns a function that reports whether another container has a container's traffic.
+// All its answers are for the same moment.
+func (n *Networks) Yielding() func(id string, labels map[string]string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	leaders := n.leaders()
+	return func(id string, labels map[string]string) bool {
+		leader := leaders[replicaOf(labels)]
+		return leader != nil && leader.id != id
+	}
+}
+
+// leaders returns the member that has the traffic of each replica.
+func (n *Networks) leaders() map[string]*member {
+	leaders := map[string]*member{}
+	for _, m := range n.members {
+		if other := leaders[m.replica]; other == nil || m.precedes(other) {
+			leaders[m.replica] = m
+		}
+	}
+	delete(leaders, "")
+	return leaders
+}
+
 func (n *Networks) advance(m *member, to stage) error {
 	m.stage = to
 	if len(n.twins(m)) == 0 {
 		return nil
 	}
+	n.steer() // BEFORE a name gives out the successor's address
 	return errors.Join(n.sync(m.id), n.lead(m))
 }
 
@@ -77,9 +126,11 @@ func (n *Networks) twins(m *member) (all []*member) {
 
 // ahead returns the twins to which a member leaves the traffic.
 func (n *Networks) ahead(m *member) []*member {
-	return slices.DeleteFunc(n.twins(m), func(twin *member) bool {
-		return cmp.Or(cmp.Compare(m.stage, twin.stage), m.created.Compare(twin.created), cmp.Compare(m.id, twin.id)) < 0
-	})
+	return slices.DeleteFunc(n.twins(m), m.precedes)
+}
+
+func (m *member) precedes(twin *member) bool {
+	return cmp.Or(cmp.Compare(m.stage, twin.stage), m.created.Compare(twin.created), cmp.Compare(m.id, twin.id)) < 0
 }
 
 // publishes reports whether one of some members has a port of the host, on any address.

@@ -24,6 +24,10 @@ type member struct {
 	links     map[string]api.PortSet // see Link
 	outside   *outsider              // in place of plugs
 	tenure
+
+	namespace string
+	redirects redirects // the rules in it
+	unsteered bool      // those may be others: a write has failed, or was an earlier engine's
 }
 
 // member adds one if there is none with that ID. The caller holds mu.
@@ -50,7 +54,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 	if m.plugs[one.ID] != nil {
 		return nil, errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("endpoint with name %s already exists in network %s", name, one.Name))
 	}
-	settings, p, err := n.plan(one, ask)
+	settings, p, err := n.plan(one, m.replica, ask)
 	if err != nil {
 		return nil, err
 	}
@@ -74,11 +78,14 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 		return nil, errors.Join(err, disconnect(namespace, settings))
 	}
 	n.advertiser.start(namespace, p.port, addresses(settings), scheduleOf(one))
+	m.namespace = namespace
+	n.renew(m)
+	n.steer()
 	return settings, n.follow(m)
 }
 
 // plan chooses a container's addresses on a network.
-func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.EndpointSettings, *plug, error) {
+func (n *Networks) plan(one *api.Network, replica string, ask *api.EndpointSettings) (*api.EndpointSettings, *plug, error) {
 	s := ask.Copy()
 	if s == nil {
 		s = &api.EndpointSettings{}
@@ -95,7 +102,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 		p.ipvlan = ipvlan(one)
 	}
 	p.name, p.sysctls = s.DriverOpts[endpointName], s.DriverOpts[endpointSysctls]
-	allocations, err := n.allocate(one, s.IPAMConfig)
+	allocations, err := n.allocate(one, replica, s.IPAMConfig)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -139,7 +146,7 @@ func (n *Networks) plan(one *api.Network, ask *api.EndpointSettings) (*api.Endpo
 	return s, p, nil
 }
 
-func (n *Networks) choose(network string, config api.IPAMConfig, wanted netip.Addr) (netip.Addr, error) {
+func (n *Networks) choose(network, replica string, config api.IPAMConfig, wanted netip.Addr) (netip.Addr, error) {
 	used := func(a netip.Addr) bool {
 		if a == config.Gateway {
 			return true
@@ -168,7 +175,7 @@ func (n *Networks) choose(network string, config api.IPAMConfig, wanted netip.Ad
 	if !within.IsValid() {
 		within = config.Subnet
 	}
-	address, err := freeAddress(config.Subnet, within, used)
+	address, err := n.pick(network, replica, config.Subnet, within, used)
 	if err != nil {
 		return address, errdefs.ErrPermissionDenied.WithMessage(err.Error())
 	}
@@ -194,6 +201,7 @@ func (n *Networks) Leave(id, namespace, what string) error {
 	if err := restoreRoutes(namespace, n.preferredGateways(m)); err != nil {
 		n.log.WithError(err).WithField("container", id).Warn("cannot restore the container's default route")
 	}
+	n.steer()
 	return n.follow(m)
 }
 
@@ -206,7 +214,9 @@ func (n *Networks) End(id string) error {
 		return nil
 	}
 	n.bequeath(m)
+	n.renew(m)
 	delete(n.members, id)
+	n.steer()
 	if err := n.sync(id); err != nil { // the container is gone in any case
 		n.log.WithError(err).Error("cannot update container DNS")
 	}
@@ -248,6 +258,7 @@ func (n *Networks) Restored() error {
 		n.warnings = append(n.warnings, "the settings of the default bridge are not in effect: "+err.Error())
 	}
 	n.restored = true
+	n.restoreLeases()
 	if err := n.syncAll(); err != nil {
 		n.log.WithError(err).Error("cannot restore container DNS and IPv6 port proxies")
 	}

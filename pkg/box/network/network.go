@@ -61,6 +61,7 @@ type Networks struct {
 	sealFile string                  // see KeepRules
 	admitted admission               // by those rules
 
+	leases     []lease // the least recently used first
 	unreadable []unreadable
 	opened     map[opening]bool // by those rules
 	hostBridge bool             // Bridge.Name has replaced the stored default network; see overrideBridge
@@ -96,6 +97,7 @@ func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error)
 		if err != nil {
 			return err
 		}
+		n.loadLeases(tx)
 		return b.ForEach(func(id, data []byte) error {
 			n.load(string(id), data)
 			return nil
