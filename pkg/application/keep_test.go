@@ -114,7 +114,7 @@ volumes: {flags: }`)
 	n.await("rows", "box exec shop-db-1 cat /data/file")
 	n.says("nodectl group status slow; nodectl group delete slow", "applying")
 
-	n.sh("box stop shop-db-1; box rm shop-db-1; box volume prune -f")
+	n.sh("box stop shop-db-1; box rm shop-db-1; rm -r boxd/volumes/$(box volume ls -qf label=com.docker.volume.anonymous)")
 	n.refuses(set, "n1: service db has lost the volume")
 	n.refuses("box group compose boot 2>&1", "service db has lost the volume")
 	n.says("nodectl group set shop --empty-volumes db")

@@ -97,7 +97,7 @@ func (l *lab) add() *node {
 	n.startEngine()
 	t.Cleanup(func() {
 		n.PowerOff()
-		n.sh("box ps -aq | xargs -r box rm -fv")
+		n.sh("box ps -aq | xargs -r box rm -f")
 		n.stopEngine()
 	})
 	return n

@@ -306,7 +306,10 @@ func (e *Engine) Remove(c *Container, how Removal) error {
 			return err
 		}
 	}
-	return e.remove(c, how.Volumes)
+	if err := e.remove(c, how.Volumes); err != nil || !how.Volumes {
+		return err
+	}
+	return e.reportKept(&r)
 }
 
 // erase does the work of remove. The record goes last: half removed, it can
@@ -339,9 +342,10 @@ func (e *Engine) erase(c *Container, volumes bool) error {
 func (e *Engine) release(c *Container, volumes bool) (detached []string, err error) {
 	r := c.Record()
 	if volumes && len(r.Mounts) > 0 {
+		kept := e.deployedVolumes(&r)
 		e.deleting.Lock()
 		defer e.deleting.Unlock() // AFTER unlist, or a new container could take its volumes from this one
-		if detached, err = e.detachAnonymous(&r); err != nil {
+		if detached, err = e.detachAnonymous(&r, kept); err != nil {
 			return detached, err
 		}
 	}

@@ -18,8 +18,13 @@ func (e *Engine) VolumeUserCount(name string) int {
 	return e.UserCount(name) + len(e.unreadableUsers(name))
 }
 
-// RemoveVolume removes a volume, or fails with a conflict if a container has it.
+// RemoveVolume removes a volume, or fails with a conflict if a container has it. It denies
+// permission for the data of a deployed application.
 func (e *Engine) RemoveVolume(name string) error {
+	check := e.guardDeployed()
+	if err := check(name, nil); err != nil {
+		return err
+	}
 	inner, err := e.Volumes.InnerMounts()
 	if err != nil {
 		return err
@@ -34,7 +39,7 @@ func (e *Engine) RemoveVolume(name string) error {
 	return deleteVolumes(files)
 }
 
-// PruneVolumes removes the volumes that no container has, and for which wanted is true. As in
+// PruneVolumes removes the volumes that no container or deployed application has, and for which wanted is true. As in
 // dockerd, a volume with driver options stays. So does one with a mount point in it, and one
 // whose directory the engine is not known to have created.
 func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, error) {
@@ -47,8 +52,9 @@ func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, e
 	if err != nil {
 		return report, err
 	}
+	check := e.guardDeployed()
 	for _, v := range all {
-		if e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" {
+		if e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" || check(v.Name, nil) != nil {
 			continue
 		}
 		files, err := e.detachUnused(v.Name, func(now *api.Volume) bool { return e.Volumes.Owns(v.Name) && len(now.Options) == 0 && wanted(now) })
@@ -92,8 +98,8 @@ func (e *Engine) detachUnused(name string, wanted func(*api.Volume) bool) (files
 	return e.detach(name)
 }
 
-// detachAnonymous detaches the unnamed volumes that only this container has. The caller holds deleting.
-func (e *Engine) detachAnonymous(r *Record) (detached []string, err error) {
+// detachAnonymous detaches the unnamed volumes that only this container has, except those in kept. The caller holds deleting.
+func (e *Engine) detachAnonymous(r *Record, kept map[string]error) (detached []string, err error) {
 	if !slices.ContainsFunc(r.Mounts, r.unnamed) {
 		return nil, nil
 	}
@@ -102,7 +108,7 @@ func (e *Engine) detachAnonymous(r *Record) (detached []string, err error) {
 		return nil, err
 	}
 	for _, p := range r.Mounts {
-		if !r.unnamed(p) || e.VolumeUserCount(p.Name) > 1 || inner[p.Name] != "" {
+		if !r.unnamed(p) || e.VolumeUserCount(p.Name) > 1 || inner[p.Name] != "" || kept[p.Name] != nil {
 			continue
 		}
 		files, err := e.detach(p.Name)
@@ -137,7 +143,9 @@ func deleteVolumes(detached ...string) (failed error) {
 // removeUnused removes those of some volumes that no container has.
 func (e *Engine) removeUnused(names []string) (failed error) {
 	for _, name := range names {
-		if err := e.RemoveVolume(name); !errdefs.IsNotFound(err) && !errdefs.IsConflict(err) {
+		err := e.RemoveVolume(name)
+		isKept := errdefs.IsConflict(err) || errdefs.IsPermissionDenied(err)
+		if !errdefs.IsNotFound(err) && !isKept {
 			failed = errors.Join(failed, err)
 		}
 	}

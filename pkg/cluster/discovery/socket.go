@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 )
@@ -54,6 +55,12 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 		d.scanFiles(ctx)
 		respond(w, d.check(r.Context()), nil)
 	})
+	routes.HandleFunc("POST "+noded.DataPath, func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
+		defer cancel()
+		has, err := group.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		respond(w, has, err)
+	})
 	routes.HandleFunc("POST "+noded.RedundantPath, func(w http.ResponseWriter, r *http.Request) {
 		scope, err := d.redundant(r.Context())
 		respond(w, scope, err)
@@ -94,7 +101,7 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 	defer handlers.Unlock()
 }
 
-func respond[T []noded.Result | noded.Scope | noded.Wait](w http.ResponseWriter, reply T, err error) {
+func respond[T []noded.Result | noded.Scope | noded.Wait | bool](w http.ResponseWriter, reply T, err error) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return

@@ -29,6 +29,7 @@ const clusterDir = "/var/lib/corebox/cluster"
 // The routes of Socket. All are POST.
 const (
 	CheckPath     = "/check"     // returns a []Result
+	DataPath      = "/data"      // ?group=NAME&service=NAME; returns a bool
 	RedundantPath = "/redundant" // returns a Scope
 	SettlePath    = "/settle"    // applies the holds; returns a Wait
 	StoppingPath  = "/stopping"  // ?container=ID; returns a Wait
@@ -95,6 +96,14 @@ func (c Client) Check(ctx context.Context) ([]Result, error) {
 	return post[[]Result](ctx, c, CheckPath, CheckTimeout)
 }
 
+// HasData reports whether the node has the data of a deployed service. In a cluster, that takes a quorum.
+func (c Client) HasData(ctx context.Context, group, service string) (bool, error) {
+	if !c.InCluster() {
+		return false, nil
+	}
+	return post[bool](ctx, c, DataPath+"?"+url.Values{"group": {group}, "service": {service}}.Encode(), SettleTimeout)
+}
+
 // A Wait is how long the clients of withdrawn services still need.
 type Wait struct {
 	Remaining time.Duration `json:"remaining"`
@@ -123,7 +132,7 @@ func (c Client) withdraw(ctx context.Context, path string) error {
 	}
 }
 
-func post[T []Result | Scope | Wait](ctx context.Context, c Client, path string, timeout time.Duration) (reply T, err error) {
+func post[T []Result | Scope | Wait | bool](ctx context.Context, c Client, path string, timeout time.Duration) (reply T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout+slack)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://noded"+path, nil)
