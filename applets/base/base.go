@@ -29,6 +29,7 @@ import (
 	"github.com/corebox-os/corebox/applets/ping"
 	"github.com/corebox-os/corebox/applets/setfacl"
 	"github.com/corebox-os/corebox/applets/ss"
+	"github.com/corebox-os/corebox/applets/sysext"
 	"github.com/corebox-os/corebox/applets/tar"
 	"github.com/corebox-os/corebox/applets/toolbox"
 	"github.com/corebox-os/corebox/applets/unzip"
@@ -88,6 +89,7 @@ var own = cli.Table{
 	{Name: "setfacl", Group: "files", Summary: "Give named users and groups access to files", Main: setfacl.Main},
 	{Name: "ss", Group: "network", Summary: "List open sockets", Main: ss.Main},
 	{Name: "tar", Group: "archives", Summary: "Create, list and extract tar archives", Main: tar.Main},
+	{Name: "systemd-sysext", Group: "system", Summary: "Merge extensions into /usr, and link their files into /opt and /usr/local", Main: sysext.Main},
 	{Name: "toolbox", Group: "containers", Summary: "Run a privileged container with the node mounted, for debugging", Main: toolbox.Main},
 	{Name: "unxz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Unxz},
 	{Name: "unzip", Group: "archives", Summary: "Extract zip archives", Main: unzip.Main},

@@ -5,6 +5,7 @@ package nodectl
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/mountinfo"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -59,8 +61,12 @@ func checkMounts(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
+	mounts, err := mountinfo.Self()
+	if err != nil {
+		return err
+	}
 	node := provision.Node{Root: "/"}
-	if missing := append(node.LockedVolumes(), units.MissingMounts()...); len(missing) > 0 {
+	if missing := slices.Concat(node.LockedVolumes(), units.MissingMounts(), diagnosis.OffDisk(mounts)); len(missing) > 0 {
 		return errors.New(strings.Join(missing, "; "))
 	}
 	return nil

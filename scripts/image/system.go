@@ -21,6 +21,10 @@ func (b *builder) system(s *base) (*root.Tree, error) {
 	if err != nil {
 		return nil, err
 	}
+	if sysext, ok := t.Get("usr/bin/systemd-sysext"); ok { // the applet of that name runs it
+		t.Put("usr/lib/systemd/systemd-sysext", sysext)
+		t.Remove("usr/bin/systemd-sysext")
+	}
 	if err := t.CopyAll("", s.modules); err != nil {
 		return nil, err
 	}

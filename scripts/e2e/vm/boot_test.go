@@ -216,5 +216,5 @@ func idle(t *testing.T, n *node) {
 var systemdPrograms = map[string]bool{
 	"systemctl": true, "journalctl": true, "networkctl": true, "udevadm": true, "systemd-analyze": true,
 	"systemd-tmpfiles": true, "systemd-run": true, "systemd-cgls": true, "systemd-cgtop": true, "systemd-cat": true,
-	"systemd-notify": true, "systemd-escape": true, "systemd-detect-virt": true, "systemd-sysext": true,
+	"systemd-notify": true, "systemd-escape": true, "systemd-detect-virt": true,
 }

@@ -1,0 +1,58 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/mountinfo"
+)
+
+// OffDisk describes the persistent directories that are not on their disk: those in memory or under
+// an overlay, and mounted disks that a later mount hides.
+func OffDisk(mounts []mountinfo.Mount) (problems []string) {
+	const persistent = "/var/home /var/lib /var/lib/boxd /var/lib/corebox /var/lib/kvd /var/opt /var/root /var/srv /var/usrlocal"
+	hasState := slices.ContainsFunc(mounts, func(m mountinfo.Mount) bool { return m.Path == "/var" && m.Type == "ext4" })
+	if !hasState { // a live node, or the concern of the check 10-state
+		return nil
+	}
+	for dir := range strings.FieldsSeq(persistent) {
+		m := mountOf(mounts, dir)
+		if m.Path == dir && slices.Contains([]string{"tmpfs", "ramfs", "overlay"}, m.Type) && !isSandbox(m) {
+			problems = append(problems, fmt.Sprintf("%s is not on its disk, but on a mount of type %s; copy new files elsewhere, and run 'sudo umount %[1]s'", dir, m.Type))
+		}
+	}
+	for _, m := range mounts {
+		isDisk := strings.HasPrefix(m.Source, "/dev/") && m.Root == "/" && slices.Contains([]string{"ext4", "xfs", "btrfs"}, m.Type)
+		if !isDisk || m.Path == "/" {
+			continue
+		}
+		if top := mountOf(mounts, m.Path); top.Device != m.Device && !isSandbox(top) {
+			problems = append(problems, fmt.Sprintf("%s at %s is hidden by a mount of type %s at %s", m.Source, m.Path, top.Type, top.Path))
+		}
+	}
+	return problems
+}
+
+// isSandbox reports whether systemd has made a mount for the unit that runs the check.
+func isSandbox(m mountinfo.Mount) bool {
+	return strings.HasPrefix(m.Root, "/systemd/") || strings.Contains(m.Root, "/systemd-private-")
+}
+
+// mountOf returns the mount that a path without links leads to. It goes the kernel's way: from each
+// mount to the child that comes first on the path.
+func mountOf(mounts []mountinfo.Mount, path string) mountinfo.Mount {
+	var onPath []mountinfo.Mount
+	for _, m := range mounts {
+		if m.Path == "/" || strings.HasPrefix(path+"/", m.Path+"/") {
+			onPath = append(onPath, m)
+		}
+	}
+	slices.SortStableFunc(onPath, func(a, b mountinfo.Mount) int { return len(a.Path) - len(b.Path) })
+	var top mountinfo.Mount
+	for i := 0; i >= 0 && len(onPath) > 0; {
+		top = onPath[i]
+		i = slices.IndexFunc(onPath, func(m mountinfo.Mount) bool { return m.Parent == top.ID && m.ID != top.ID })
+	}
+	return top
+}

@@ -1,0 +1,31 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/mountinfo"
+)
+
+func TestOffDisk(t *testing.T) {
+	const node = `1 1 254:0 / / ro - erofs /dev/mapper/root ro
+2 1 8:6 / /var rw - ext4 /dev/sda6 rw
+3 2 8:16 / /var/srv/a/data rw - xfs /dev/sdb rw
+`
+	for more, want := range map[string]string{
+		"4 2 0:9 / /var/opt/cache rw - tmpfs none rw":                                                   "^$",
+		"4 2 8:32 / /var/opt rw - ext4 /dev/sdc rw":                                                     "^$",
+		"4 2 0:9 /systemd/inaccessible/dir /var/home ro - tmpfs tmpfs rw":                               "^$",
+		"4 2 8:6 /srv /var/srv rw - ext4 /dev/sda6 rw\n5 4 8:16 / /var/srv/a/data rw - xfs /dev/sdb rw": "^$",
+		"4 2 0:9 /overlay/opt /var/opt rw - tmpfs sysext rw":                                            "^/var/opt is not on its disk",
+		"4 2 0:9 / /var/opt ro - overlay sysext ro":                                                     "^/var/opt is not on its disk",
+		"4 2 8:32 / /var/srv/a rw - ext4 /dev/sdc rw":                                                   "^/dev/sdb at /var/srv/a/data is hidden",
+		"4 3 0:9 / /var/srv/a/data rw - tmpfs none rw":                                                  "^/dev/sdb at /var/srv/a/data is hidden",
+	} {
+		mounts, err := mountinfo.Parse(strings.NewReader(node + more))
+		require.NoError(t, err)
+		require.Regexp(t, want, strings.Join(OffDisk(mounts), "\n"), more)
+	}
+}

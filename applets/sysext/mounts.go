@@ -1,0 +1,44 @@
+package sysext
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/mountinfo"
+)
+
+// withoutMountsIn takes the mounts below a directory away during a merge. systemd-sysext would move
+// them itself, but it loses them if one is inside another, or if the merge fails.
+func withoutMountsIn(dir string, merge func() error) (err error) {
+	mounts, err := mountinfo.Self()
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(mounts, func(a, b mountinfo.Mount) int { return cmp.Compare(b.Path, a.Path) }) // children first
+	for _, m := range mounts {
+		if !strings.HasPrefix(m.Path, dir+"/") || m.Path == dir+mergedMark {
+			continue
+		}
+		clone, cloneErr := unix.OpenTree(unix.AT_FDCWD, m.Path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+		if cloneErr != nil { // another mount hides it
+			continue
+		}
+		defer func() { _ = unix.Close(clone) }()
+		if unix.Unmount(m.Path, unix.MNT_DETACH) == nil {
+			defer func() { err = errors.Join(err, attach(clone, m.Path)) }()
+		}
+	}
+	return merge()
+}
+
+func attach(clone int, path string) error {
+	if err := unix.MoveMount(clone, "", unix.AT_FDCWD, path, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return fmt.Errorf("cannot mount %s again: %w", path, err)
+	}
+	return nil
+}
