@@ -139,6 +139,7 @@ func releaseVerbs() []releaseVerb {
 		usage: "Delete old releases and unused files", example: "--keep 3 --dry-run",
 		flags: []ucli.Flag{
 			&ucli.IntFlag{Name: "keep", Value: 5, Usage: "keep the `N` newest releases of each platform and channel"},
+			&ucli.BoolFlag{Name: "extensions", Usage: "also delete the extensions of pruned releases, which new nodes from their images need"},
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show what would be deleted"},
 		},
 	}, {

@@ -137,7 +137,7 @@ func (r releaseCall) mirror() error {
 }
 
 func (r releaseCall) prune() error {
-	o := release.PruneOptions{Keep: r.flags.Int("keep"), DryRun: r.flags.Bool("dry-run")}
+	o := release.PruneOptions{Keep: r.flags.Int("keep"), DryRun: r.flags.Bool("dry-run"), Extensions: r.flags.Bool("extensions")}
 	removed, err := r.repo.Prune(o)
 	if err != nil {
 		return err

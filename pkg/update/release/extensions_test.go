@@ -96,6 +96,9 @@ func TestExtensionsGoWithTheirRelease(t *testing.T) {
 	require.ErrorContains(t, second(r.Add(t.Context(), damaged, stable)), "hash")
 	require.NoError(t, second(r.Add(t.Context(), extendedSlot(t, "2"), stable)))
 	require.NoError(t, second(r.Prune(PruneOptions{Keep: 1})))
+	require.NoError(t, os.Remove(filepath.Join(copied, zfsImage)))
+	require.NoError(t, DownloadExtensions(t.Context(), r.Dir, copied, nil), "as a new node from the pruned image does")
+	require.NoError(t, second(r.Prune(PruneOptions{Keep: 1, Extensions: true})))
 	require.NoFileExists(t, filepath.Join(r.Dir, first.Files[0].Path()))
 	require.Len(t, verified(t, r).Releases, 1)
 }

@@ -100,7 +100,7 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 		return done, err
 	}
 	if o.Delete {
-		done.Removed, err = r.sweep(s, false)
+		done.Removed, err = r.sweep(s, PruneOptions{})
 	}
 	return done, err
 }

@@ -22,6 +22,9 @@ type PruneOptions struct {
 	DryRun bool // change nothing
 	// Awaiting is a channel. The releases after its newest one stay, because they may yet be promoted.
 	Awaiting string
+	// Extensions also deletes the extensions of pruned releases. A new node from such a release's image
+	// then lacks them until it has updated.
+	Extensions bool
 }
 
 // Removed is what was deleted, or would be.
@@ -54,7 +57,7 @@ func (r *Repository) Prune(o PruneOptions) (removed Removed, err error) {
 			s = published
 		}
 		pruned = append(pruned, names...)
-		removed, err = r.sweep(s, o.DryRun)
+		removed, err = r.sweep(s, o)
 		return err
 	})
 	removed.Releases = pruned
@@ -128,7 +131,7 @@ func withoutDeltas(r manifest.Release) manifest.Release {
 
 // sweep deletes the payloads and superseded metadata that s does not refer to. It leaves alone
 // the roots, and every file that is not named as these are. The caller holds the lock.
-func (r *Repository) sweep(s *state, dryRun bool) (removed Removed, err error) {
+func (r *Repository) sweep(s *state, o PruneOptions) (removed Removed, err error) {
 	used := map[string]bool{}
 	for _, f := range s.files {
 		used[f.name] = true
@@ -147,7 +150,8 @@ func (r *Repository) sweep(s *state, dryRun bool) (removed Removed, err error) {
 	recent := 0
 	for _, info := range all {
 		age := r.now().Sub(info.Modified)
-		if used[info.Name] || !isGarbage(info.Name, age) {
+		servesOldImages := !o.Extensions && manifest.File{Name: path.Base(info.Name)}.IsExtension()
+		if used[info.Name] || servesOldImages || !isGarbage(info.Name, age) {
 			continue
 		}
 		// A bucket shows the uploads of another publisher before that commits them.
@@ -162,7 +166,7 @@ func (r *Repository) sweep(s *state, dryRun bool) (removed Removed, err error) {
 	if recent > 0 {
 		r.logf("%d unused files stay until they are a day old, because another publisher may be adding them", recent)
 	}
-	if dryRun {
+	if o.DryRun {
 		return removed, nil
 	}
 	if err := r.removeAll(names); err != nil {

@@ -146,7 +146,7 @@ func TestABucketKeepsWhatAnotherPublisherMayBeAdding(t *testing.T) {
 	sweep := func(s *state, age time.Duration) (files int, log string) {
 		r := &Repository{remote: &remote{destination: bucket{site}, ctx: t.Context()}}
 		r.Now, r.Log = func() time.Time { return uploaded.Add(age) }, func(line string) { log += line }
-		removed, err := r.sweep(s, true)
+		removed, err := r.sweep(s, PruneOptions{DryRun: true})
 		require.NoError(t, err)
 		return removed.Files, log
 	}
