@@ -30,7 +30,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		),
 	}
 	linuxonly.Refuse(app, "log in to the node, and run it there",
-		"status", "health", "reset", "template", "fsck", "kernel-arguments", "firewall", "rescue", "state", "scrub", "mirror", "report",
+		"status", "health", "reset", "template", "fsck", "grow", "kernel-arguments", "firewall", "rescue", "state", "scrub", "mirror", "report",
 		"init", "join", "leave", "cluster", "recover", "secret wait", "services register", "services deregister", "services --local",
 		"config show", "config diff", "config apply", "config confirm", "config revert",
 		"drain-for-shutdown", "prepare-dns", "guard-lock", group.HelperVerb)

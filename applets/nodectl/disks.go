@@ -37,6 +37,30 @@ func (c configVerbs) fsck(ctx *ucli.Context, n *provision.Node) error {
 	return n.CheckDisk(ctx.Context, device, ctx.Bool("repair"), steadfast{c.Call})
 }
 
+func (c configVerbs) growCommand() *ucli.Command {
+	return &ucli.Command{
+		Name: "grow", Usage: "Extend the mounted file system of a data disk that has been enlarged", ArgsUsage: "MOUNTPOINT|DEVICE",
+		Description: "sudo nodectl grow /srv/data", Action: c.onNode(1, c.grow),
+	}
+}
+
+func (c configVerbs) grow(ctx *ucli.Context, n *provision.Node) error {
+	if err := wantOperands(ctx, 1, 1); err != nil {
+		return err
+	}
+	name := ctx.Args().First()
+	before, after, err := n.GrowDisk(ctx.Context, name)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot grow %s: %w", name, err)
+	case after > before:
+		_, err = fmt.Fprintf(c.Out, "%s has grown from %d to %d MiB\n", name, before>>20, after>>20)
+	default:
+		_, err = fmt.Fprintf(c.Out, "%s stays at %d MiB, because no free space follows it; enlarge its disk first\n", name, after>>20)
+	}
+	return err
+}
+
 // trim goes on after a disk that fails.
 func (c configVerbs) trim(*ucli.Context, *provision.Node) error {
 	mounts, err := mountinfo.Self()

@@ -36,6 +36,7 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		},
 		c.templateCommand(),
 		c.fsckCommand(),
+		c.growCommand(),
 		// For the units of the boot.
 		{Name: "check-instance", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.CheckInstance(ctx.Context) })},
 		{Name: "provision", Hidden: true, Action: c.onNode(0, func(ctx *ucli.Context, n *provision.Node) error { return n.Boot(ctx.Context) })},

@@ -239,3 +239,9 @@ func (m *Machine) Boot(ctx context.Context) error {
 	_, err := m.Console.Expect(ctx, `Finished .*corebox-bless\.service`)
 	return err
 }
+
+// ResizeDrive enlarges a drive of the running machine.
+func (m *Machine) ResizeDrive(id string, mebibytes int) error {
+	_, err := m.human(fmt.Sprintf("block_resize %s %dM", id, mebibytes))
+	return err
+}

@@ -21,3 +21,9 @@ func (n *Node) CheckDisk(ctx context.Context, device string, repair bool, output
 	}
 	return disks.CheckFilesystem(device, tool)
 }
+
+// GrowDisk extends the mounted file system of a data disk that has been enlarged, and returns its
+// size in bytes before and after.
+func (n *Node) GrowDisk(ctx context.Context, mountPointOrDevice string) (before, after uint64, err error) {
+	return n.disks().Grow(ctx, mountPointOrDevice)
+}

@@ -69,6 +69,12 @@ func (h *Header) mapping(deviceSize int64) (c dm.Crypt, number string, err error
 	}, number, nil
 }
 
+// DataSize returns the size of the open volume on a device of some bytes.
+func (h *Header) DataSize(deviceSize int64) (int64, error) {
+	c, _, err := h.mapping(deviceSize)
+	return c.Size, err
+}
+
 // sizeOf checks a segment, and returns the bytes that it has on a device.
 func (h *Header) sizeOf(s segment, deviceSize int64) (int64, error) {
 	headers, keyslots := 2*int64(h.fields.Size), h.metadata.Config.KeyslotsSize
