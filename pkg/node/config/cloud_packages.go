@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,11 +12,20 @@ import (
 )
 
 // builtInPackages are the packages of other distributions whose work a node does already.
-const builtInPackages = `apt-transport-https bash bind-utils bind9-dnsutils ca-certificates cloud-guest-utils cloud-utils-growpart coreutils curl
-	diffutils dnsutils docker docker-buildx docker-buildx-plugin docker-ce docker-ce-cli docker-cli docker-compose-plugin docker-compose-v2
-	docker.io etcd-client findutils gawk grep gzip hostname iproute iproute2 iputils iputils-ping jq kmod less mawk moby-engine nfs-common
-	nfs-utils openssh-server procps procps-ng qemu-guest-agent runc sed sudo systemd systemd-timesyncd tar tzdata udev wget
+const builtInPackages = `acl apparmor apt-transport-https awk bash bind-utils bind9-dnsutils bsdextrautils bsdutils ca-certificates cloud-guest-utils
+	cloud-utils-growpart containerd.io coreutils curl dash dbus debianutils diffutils dnsutils docker docker-buildx
+	docker-buildx-plugin docker-ce docker-ce-cli docker-cli docker-compose-plugin docker-compose-v2 docker.io
+	e2fsprogs etcd etcd-client etcd-server findutils gawk gettext-base grep gzip hostname iproute iproute2 iputils iputils-ping
+	jq kmod less libc-bin login mawk mdadm moby-cli moby-engine mount net-tools nfs-common nfs-utils openssh-server
+	openssh-sftp-server passwd procps procps-ng psmisc qemu-guest-agent runc sed shadow-utils sudo systemd systemd-networkd
+	systemd-sysv systemd-timesyncd systemd-udev tar tzdata udev unzip util-linux vi vim-minimal vim-tiny wget which xfsprogs
 	xxd xz xz-utils zstd`
+
+// isInImage reports whether the image is built from a package of Debian, such as a library.
+func isInImage(name string) bool {
+	list, _ := rootfs.Files.ReadFile("files") // embedded
+	return slices.Contains(regexp.MustCompile(`(?m)^[a-z]\S+`).FindAllString(string(list), -1), name)
+}
 
 // extensionWith returns the extension that has a package of Debian or of another distribution, or "".
 func extensionWith(name string) string {
@@ -37,6 +47,7 @@ func (c cloud) takePackages(list *node) {
 		case len(item.Children) > 0:
 			missing = append(missing, "a package with a version")
 		case slices.Contains(strings.Fields(builtInPackages), item.Text):
+		case provider == "" && isInImage(item.Text):
 		case provider == "":
 			missing = append(missing, item.Text)
 		default:

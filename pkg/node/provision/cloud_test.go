@@ -207,3 +207,11 @@ func TestMetadataFiles(t *testing.T) {
 		t.Errorf("without the cloud-init drive, Proxmox's names are gone: %v", own)
 	}
 }
+
+func TestPackagesThatTheImageHas(t *testing.T) {
+	for list, refused := range map[string]bool{"unzip, util-linux, net-tools, e2fsprogs, vim-tiny, containerd.io, libstdc++6": false, "git": true, "usr/bin/systemctl": true} {
+		if report := Check(Document{Text: []byte(cloud + "packages: [" + list + "]")}, applets); report.Failed() != refused {
+			t.Errorf("%s: %s", list, report)
+		}
+	}
+}
