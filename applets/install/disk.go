@@ -51,9 +51,7 @@ func (i *installation) run(c *cli.Call, applets cli.Table) error {
 	}
 	defer source.Close()
 	source.Seed(i.first.config, i.first.keys)
-	if !i.first.given() {
-		say("no --config or --ssh-key: nobody can log in to the new node unless it gets a config from another source")
-	}
+	i.first.warn(source, say)
 	target, partner, err := i.inspect() // again, because a download takes minutes
 	if err != nil {
 		return err

@@ -57,3 +57,21 @@ func (s *seed) read(c *cli.Call, applets cli.Table) error {
 	s.config, err = d.Bundle(names, c.Err)
 	return err
 }
+
+// warn says what the new node would lack.
+func (s *seed) warn(source *installer.Source, say func(string)) {
+	if !s.given() {
+		say("no --config or --ssh-key: nobody can log in to the new node unless it gets a config from another source")
+	}
+	if s.file == "" {
+		return
+	}
+	offered, err := source.OfferedExtensions()
+	if err != nil {
+		say("warning: " + err.Error())
+	}
+	d := provision.Document{Name: s.file, Text: s.config}
+	for _, warning := range d.Shortcomings(len(s.keys) > 0, offered) {
+		say("warning: " + warning)
+	}
+}

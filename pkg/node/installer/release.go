@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -73,4 +74,14 @@ func (s *Source) readGRUB() error {
 	}
 	s.bios = s.grub != nil && !HasUEFI()
 	return nil
+}
+
+// OfferedExtensions returns the names of the extensions that the version to install has.
+func (s *Source) OfferedExtensions() ([]string, error) {
+	root, err := erofs.Open(s.slot.Root)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the image's extensions: %w", err)
+	}
+	catalog, err := extension.ReadCatalog(root)
+	return catalog.Names(), err
 }

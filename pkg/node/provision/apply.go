@@ -3,6 +3,7 @@
 package provision
 
 import (
+	"fmt"
 	"context"
 	"errors"
 	"os"
@@ -39,6 +40,9 @@ func visible(changes []change.Change) []change.Change {
 // Diff returns what Apply would change.
 func (n *Node) Diff(ctx context.Context, d Document) ([]change.Change, error) {
 	changes, err := n.changesFor(ctx, d)
+	if lockout := n.checkAccess(changes); lockout != nil {
+		n.logf("warning: %v", lockout)
+	}
 	return visible(changes), err
 }
 
@@ -55,6 +59,9 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 		changes, err := n.changesFor(ctx, d)
 		if err != nil {
 			return err
+		}
+		if err := n.checkOwnAccess(changes, trial > 0); err != nil {
+			return fmt.Errorf("cannot apply the config: %w", err)
 		}
 		if err := n.prefetch(ctx, changes); err != nil {
 			return err
@@ -114,6 +121,9 @@ func (n *Node) Confirm() error {
 		}
 		if !n.undoLog().Whole() {
 			return errors.New("cannot confirm: the config is only partly in place; run 'nodectl config revert'")
+		}
+		if err := n.checkTrialAccess(); err != nil {
+			return fmt.Errorf("cannot confirm: %w", err)
 		}
 		if err := n.finish(); err != nil {
 			return err

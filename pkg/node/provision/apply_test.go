@@ -34,6 +34,7 @@ func (n *testNode) setTimer(began, delay time.Duration) {
 func TestApplyUndoesWhatIsDropped(t *testing.T) {
 	n := newNode(t)
 	n.must(n.boot(sample(t, "ok-flatcar-docker.bu")))
+	n.write(allowLockoutFile, "")
 	n.ran("hostname quay-one\nsystemctl daemon-reload", "start -- default.target")
 	n.must(n.apply(sample(t, "ok-fcos-crlf.bu"), 0))
 	n.expect("/etc/hostname", "<corebox\n>", keys+"core", "absent", units+"count-boxes.service", "absent", updates, "absent")
@@ -97,6 +98,10 @@ func TestTrial(t *testing.T) {
 	}
 
 	n.must(n.apply(config, time.Minute))
+	if err := n.Confirm(); err == nil || !strings.Contains(err.Error(), lockedOut) {
+		t.Errorf("confirming a lockout: %v", err)
+	}
+	n.write(allowLockoutFile, "")
 	n.must(n.Confirm())
 	n.must(n.boot(""))
 	if text, err := n.Document(); string(text) != config {

@@ -9,9 +9,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
@@ -97,3 +100,30 @@ const (
 	// cardWait is how long a card that the description names may take to appear.
 	cardWait = 20 * time.Second
 )
+
+// Shortcomings returns what a new node would lack with a valid document: a login,
+// unless the default user gets keys beside it, and extensions other than those offered.
+func (d Document) Shortcomings(hasKeys bool, offered []string) (warnings []string) {
+	var report document.Report
+	c := config.Load(d.Name, d.Text, config.Options{Files: d.Files}, &report)
+	files := &plan.Overlay{System: plan.Image{}}
+	files.Add(plan.Make(c, plan.Node{System: files.System}, &report).Changes)
+	var paths []string
+	for _, made := range files.Changes {
+		paths = append(paths, made.Path)
+		if matches, _ := path.Match("/"+extension.ConfigDir+"/*.conf", made.Path); !matches { // the pattern is valid
+			continue
+		}
+		named, _ := extension.ParseNames(string(made.New.Data)) // Check has reported the errors
+		for _, name := range named {
+			if !slices.Contains(offered, name) {
+				warnings = append(warnings, "the config names the extension "+name+", which this image lacks; the node will run without it, and fail 'nodectl health'")
+			}
+		}
+	}
+	access := plan.FindAccess(files, paths, "", time.Now())
+	if access.NoSSH != nil && !hasKeys && !c.Partial {
+		warnings = append(warnings, "no administrator can log in over SSH, unless a cloud supplies a key: "+access.NoSSH.Error()+"; pass --ssh-key, or add a key to the config")
+	}
+	return warnings
+}

@@ -60,6 +60,11 @@ func keyOf(line string) string {
 	return base64.StdEncoding.EncodeToString(key.Marshal())
 }
 
+// hasKey reports whether one of some grants has the key of another, for whichever user.
+func hasKey(grants []grant, g grant) bool {
+	return slices.ContainsFunc(grants, func(other grant) bool { return keyOf(other.Line) == keyOf(g.Line) })
+}
+
 // keyFiles edits the files of authorized keys line by line, and writes nothing.
 type keyFiles struct{ *plan.Overlay }
 
@@ -153,23 +158,6 @@ func keyFileNames(root fs.FS) (names []string) {
 		}
 	}
 	return names
-}
-
-// count returns the number of keys that all users have.
-func (k keyFiles) count(root fs.FS) (keys int) {
-	files := map[string]bool{}
-	for _, name := range keyFileNames(root) {
-		files[name] = true
-	}
-	for _, c := range k.Changes {
-		if holdsKeys(c.Path) {
-			files[c.Path] = true
-		}
-	}
-	for name := range files {
-		keys += len(source.Lines(string(k.entry(name).Data)))
-	}
-	return keys
 }
 
 func holdsKeys(name string) bool { return strings.Contains(name, "/authorized_keys") }

@@ -73,6 +73,7 @@ func TestGroupsLeaveTheOwnConfigAlone(t *testing.T) {
 	n.expect(keys+"core", " new\n"+publicKey+" web\n>", "/etc/passwd", ":/bin/bash", "/etc/group", groups)
 	n.must(n.apply(butane, 0))
 	n.expect(keys+"core", "<"+publicKey+" web\n>")
+	n.write(allowLockoutFile, "")
 	n.must(n.setGroups("web", ""))
 	n.expect(keys+"core", "<>", "/etc/corebox/update.conf.d/60-group-web.conf", "absent")
 }
@@ -119,6 +120,7 @@ func TestLayersInAnyOrder(t *testing.T) {
 		{appended("/etc/a", "more\n") + "passwd: {users: [{name: app}]}", []string{"/etc/a", "more\n", "/etc/passwd", "app:x:1001:"}},
 	}
 	n, random := groupNode(t, ""), rand.New(rand.NewPCG(1, 2))
+	n.write(allowLockoutFile, "")
 	var initial []string
 	for _, path := range []string{"/etc/hosts", "/etc/passwd", "/etc/shadow", units + "a.service", link} {
 		initial = append(initial, path, n.describe(path))

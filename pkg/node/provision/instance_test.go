@@ -37,6 +37,7 @@ func newVM(t *testing.T, userData string) *vm {
 	v := &vm{testNode: newNode(t)}
 	v.write(stateDevice, "")
 	v.write(uuidFile, someUUID)
+	v.enableSSH()
 	require.NoError(t, v.offer(userData))
 	return v
 }

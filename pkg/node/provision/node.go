@@ -58,7 +58,7 @@ type applied struct {
 	Record   plan.Record `json:"record"`
 	Storage  string      `json:"storage"` // the disks and filesystems of the first boot
 	// Superseded says that the platform's config has changed since the owner applied this one. Later
-	// lists the paths in Record, and the lines of keys, that came with those changes.
+	// lists the paths in Record, and the lines of keys, that are the platform's and not this config's.
 	Superseded bool     `json:"superseded,omitempty"`
 	Later      []string `json:"later,omitempty"`
 }
@@ -166,6 +166,10 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	if err != nil {
 		return nil, err
 	}
+	kept, err := n.keepPlatformLogins(d, c, &state) // a first boot has no offer yet
+	if err != nil {
+		return nil, err
+	}
 	n.leaveMounts(c, state.Record)
 	makePlan := plan.Make
 	if n.exists(cloneFile) {
@@ -175,7 +179,7 @@ func (n *Node) plan(d Document, c *config.Config, inService bool, report *docume
 	if report.Failed() {
 		return nil, ErrRefused
 	}
-	state = applied{Document: d.Text, Record: p.Record, Storage: state.Storage}
+	state = applied{Document: d.Text, Record: p.Record, Storage: state.Storage, Later: kept}
 	text, err := json.Marshal(state)
 	return append(p.Changes, change.Change{Path: appliedFile, Old: old, New: change.NewFile(0o600, string(text))}), err
 }

@@ -40,24 +40,30 @@ func withdrawnPasswords(files plan.System, before, after []plan.AccountSetting) 
 	return withdrawn
 }
 
-// lockPasswords adds the change that locks some of withdrawnPasswords.
-func (n *Node) lockPasswords(pending *plan.Overlay, withdrawn []plan.AccountSetting) {
+// locking returns the change that locks some of withdrawnPasswords, if there are any.
+func locking(files plan.System, withdrawn []plan.AccountSetting) []change.Change {
+	if len(withdrawn) == 0 {
+		return nil
+	}
+	old, table := readShadow(files)
 	for _, s := range withdrawn {
-		old, table := readShadow(pending)
 		table.Find(s.User)[fieldHash] = "!"
-		locked := old
-		locked.Data = []byte(table.String())
-		pending.Add([]change.Change{{Path: shadowFile, Old: old, New: locked}})
+	}
+	locked := old
+	locked.Data = []byte(table.String())
+	return []change.Change{{Path: shadowFile, Old: old, New: locked}}
+}
+
+func (n *Node) lockPasswords(pending *plan.Overlay, withdrawn []plan.AccountSetting) {
+	pending.Add(locking(pending, withdrawn))
+	for _, s := range withdrawn {
 		n.logf("locking the password of %s, which no config sets any more", s.User)
 	}
 }
 
-// lockUnlessLast is lockPasswords if a key or another password remains, which it reports.
+// lockUnlessLast is lockPasswords if an administrator can still log in afterwards, which it reports.
 func (n *Node) lockUnlessLast(pending *plan.Overlay, withdrawn []plan.AccountSetting) bool {
-	_, table := readShadow(pending)
-	passwords := len(slices.DeleteFunc(table, func(entry []string) bool { return !hasPassword(entry) }))
-	keys := keyFiles{pending}.count(n.Host.Root)
-	if keys > 0 || passwords > len(withdrawn) {
+	if n.checkFurtherAccess(pending.Changes, locking(pending, withdrawn)) == nil {
 		n.lockPasswords(pending, withdrawn)
 		return true
 	}

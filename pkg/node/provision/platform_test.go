@@ -132,6 +132,7 @@ func TestCorrectionTakesKeysBack(t *testing.T) {
 			n := newNode(t)
 			_ = n.boot(cloud + "packages: [a]\nssh_authorized_keys: [" + publicKey + "]\nusers: [{name: ann, groups: sudo, ssh_authorized_keys: [" + publicKey + "]}]")
 			n.expect(keys+"core", publicKey, "/etc/group", "wheel:x:27:core,ann")
+			n.write(allowLockoutFile, "")
 			n.must(correct(n))
 			n.expect(keys+"core", "absent", keys+"ann", "<"+otherKey+"\n>", "/etc/group", "wheel:x:27:core\n")
 		})

@@ -74,22 +74,61 @@ func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string,
 	r.superseded = r.own.Superseded || differs
 	r.next = r.last
 	r.pending = plan.Overlay{System: system{b.tree()}}
+	r.fillMissing()
 
-	networkErr := r.takeNetwork(ctx)
+	var networkErr error
+	if data.HasNetwork() || isCopy { // a copy must not keep the original's address
+		networkErr = r.takeNetwork(ctx)
+	}
 	if err := r.store(false); err != nil {
 		return err
 	}
 	r.findRevoked()
+	withoutConfig := *r
 	configErr := r.takeConfig(ctx)
-	r.takeHostname()
-	r.next.PlatformKeys = platformGrants(data.Keys, r.next.DefaultUser)
-	r.takeKeys()
-	r.takePasswords()
+	r.takeLogins()
+	if lockout := r.checkAccess(r.pending.Changes); lockout != nil {
+		*r, configErr = withoutConfig, lockout
+		r.takeLogins()
+	}
 	failure := errors.Join(networkErr, configErr)
 	if failure == nil { // otherwise the next boot tries again
 		r.next.Instance = instance
 	}
 	return errors.Join(failure, r.store(isCopy))
+}
+
+// fillMissing puts the last offer's user data or vendor data in place of one that is gone. Owners
+// detach them because of the secrets in them, and a snippet may lie on the storage of one host.
+func (r *refresh) fillMissing() {
+	user, vendor := config.SplitVendorData(r.last.Document)
+	scope, vendorIsGone := config.ScopeOf(r.data.Config), config.ScopeOf(r.data.Vendor) == config.ScopeNothing
+	switch {
+	case scope == config.ScopeNothing && vendorIsGone:
+		r.data.Config, r.data.Vendor = nil, nil // takeConfig has nothing to compare
+		return
+	case scope == config.ScopeNothing:
+		r.data.Config = user
+	case scope == config.ScopeGenerated && config.ScopeOf(user) == config.ScopeConfig:
+		// Proxmox sends its own user data in place of a detached one. That counts as metadata.
+		r.logf("the user data now has only a login and a host name, so the node keeps the earlier config")
+		generated := loadOffline(r.data.Config)
+		for _, g := range configGrants(generated) {
+			r.data.Keys = append(r.data.Keys, g.Line)
+		}
+		r.data.Hostname = strings.TrimSpace(string(generated.Contents[hostnameFile]))
+		r.data.Config = user
+	}
+	if vendorIsGone {
+		r.data.Vendor = vendor
+	}
+}
+
+func (r *refresh) takeLogins() {
+	r.takeHostname()
+	r.next.PlatformKeys = platformGrants(r.data.Keys, r.next.DefaultUser)
+	r.takeKeys()
+	r.takePasswords()
 }
 
 // store commits the pending changes with the records that describe them, and activates them.
@@ -182,7 +221,7 @@ func (r *refresh) takeConfig(ctx context.Context) error {
 	d := r.document(r.data)
 	isEmpty := len(bytes.TrimSpace(d.Text)) == 0
 	isSame := bytes.Equal(d.Text, r.last.Document) && !r.last.UsesAddress && !r.last.RefusedKeys
-	if isEmpty || isSame { // owners delete user data because of the secrets in it
+	if isEmpty || isSame {
 		return nil
 	}
 	var report document.Report

@@ -51,6 +51,7 @@ func (r *refresh) takeKeys() {
 	files := keyFiles{&r.pending}
 	before, after := r.last.grants(), r.next.grants()
 	r.next.Failed, r.next.Doubted = nil, nil
+	r.forgiveReentered(before, after)
 	for _, g := range after {
 		isSettled := slices.Contains(before, g) && !slices.Contains(r.last.Failed, g)
 		switch {
@@ -67,20 +68,32 @@ func (r *refresh) takeKeys() {
 		}
 	}
 	for _, g := range before {
-		stillOffered := slices.ContainsFunc(after, func(other grant) bool { return keyOf(other.Line) == keyOf(g.Line) })
-		removal, lines := files.without(g, !stillOffered)
+		removal, lines := files.without(g, !hasKey(after, g))
 		switch {
 		case slices.Contains(after, g), lines == 0:
 		case r.ownerLists(g):
 			r.logf("the platform has withdrawn an SSH key of %s, but the applied config has it: %s", g.User, g.Line)
-		case files.count(r.Host.Root) == lines:
-			r.logf("the platform has withdrawn an SSH key of %s, but it is the node's last one: %s", g.User, g.Line)
+		case r.checkFurtherAccess(r.pending.Changes, []change.Change{removal}) != nil:
+			r.logf("the platform has withdrawn an SSH key of %s, but no administrator could log in without it: %s", g.User, g.Line)
 			r.next.PlatformKeys = append(r.next.PlatformKeys, g) // it goes when there is another
 		default:
 			files.Add([]change.Change{removal})
 		}
 	}
 	r.recordKeyFiles()
+}
+
+// forgiveReentered is the way back into a node that admits no administrator: a revoked key counts
+// again if the owner has taken it out at the platform, and now enters it anew.
+func (r *refresh) forgiveReentered(before, after []grant) {
+	if r.accessAfter(nil).NoSSH == nil {
+		return
+	}
+	for _, g := range after {
+		if !hasKey(before, g) {
+			r.next.Revoked = slices.DeleteFunc(slices.Clone(r.next.Revoked), func(key string) bool { return key == keyOf(g.Line) })
+		}
+	}
 }
 
 // offerKeysOf lets a config that is refused change the keys of its users, as at a first boot. The

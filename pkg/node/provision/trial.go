@@ -134,6 +134,9 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	if err != nil {
 		return state, err
 	}
+	if err := n.checkAccess(changes); err != nil && !t.Restore {
+		return state, err
+	}
 	if err := n.prefetch(ctx, changes); err != nil && !t.Restore {
 		return state, err
 	}

@@ -3,6 +3,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,6 +114,23 @@ func (h Host) metadata(ctx context.Context, p *platform) (Data, error) {
 	p.read(s, &data)
 	data.Hostname, _, _ = strings.Cut(data.Hostname, ".") // the full name may exceed the kernel's limit
 	return data, s.err
+}
+
+// addCloudLogins adds the cloud's SSH keys and host name to what the installer has stored. The node
+// goes on without them, because its network may need that config to come up.
+func (h Host) addCloudLogins(ctx context.Context, p *platform, installed *Data) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	cloud, err := h.metadata(ctx, p)
+	if err != nil {
+		installed.Warnings = append(installed.Warnings, fmt.Sprintf("cannot read the cloud's SSH keys: %v", err))
+		return
+	}
+	installed.Keys = append(installed.Keys, cloud.Keys...)
+	installed.Hostname = cmp.Or(installed.Hostname, cloud.Hostname)
+	if len(cloud.Config) > 0 {
+		installed.Warnings = append(installed.Warnings, "the cloud's user data is not applied, because the installer has stored a config or keys")
+	}
 }
 
 // attributes are facts about an instance, by name. Each is looked up only when it is needed,

@@ -23,6 +23,9 @@ import (
 // SeedDir is the directory on the ESP where the installer leaves a NoCloud seed.
 const SeedDir = "corebox-seed"
 
+// installedLabel names that seed in messages.
+const installedLabel = "installed"
+
 // A layout names the files of a kind of config drive.
 type layout struct {
 	label, dir                          string
@@ -60,7 +63,7 @@ func Drives() (Data, error) {
 	if _, missing := os.Stat(device); err != nil || missing != nil {
 		return Data{}, nil // not started from an ESP
 	}
-	return noCloud("installed", SeedDir).mountAndRead(device, "vfat")
+	return noCloud(installedLabel, SeedDir).mountAndRead(device, "vfat")
 }
 
 // AzureDisc returns ovf-env.xml from the UDF disc that has one, or nil.
@@ -132,7 +135,7 @@ func (l layout) readWith(read fileReader) (Data, error) {
 		return data, err
 	}
 	data.takeMetadata(metadata)
-	data.instance = instanceOnDrive(metadata)
+	data.instance = instanceIn(byDrive, metadata)
 	if metadata.Get("seedfrom") != nil {
 		data.Warnings = append(data.Warnings, "seedfrom in the metadata is not supported and was not read; put '#include URL' into the user data")
 	}

@@ -12,17 +12,18 @@ import (
 
 // An instance is the kind of source that names it, followed by its ID.
 const (
-	byDrive = "drive "
-	byCloud = "cloud "
+	byDrive     = "drive "
+	byCloud     = "cloud "
+	byGuestInfo = "guestinfo "
 )
 
-// instanceOnDrive returns "" for the ID of corebox's own seeds, which all nodes share.
-func instanceOnDrive(metadata *document.Node) string {
+// instanceIn returns "" for the ID of corebox's own seeds, which all nodes share.
+func instanceIn(kind string, metadata *document.Node) string {
 	id := cmp.Or(metadata.Get("instance-id").Value(), metadata.Get("uuid").Value())
 	if id == "" || id == "corebox" {
 		return ""
 	}
-	return byDrive + id
+	return kind + id
 }
 
 // Instance names the VM that the data is for, or is "" if its source has no such name. For a cloud
@@ -37,6 +38,12 @@ func (h Host) CurrentInstance(ctx context.Context, earlier string) (current stri
 	case strings.HasPrefix(earlier, byDrive):
 		var data Data
 		data, err = h.Drives()
+		current = data.instance
+	case strings.HasPrefix(earlier, byGuestInfo):
+		var data Data
+		if h.GuestInfo != nil && h.onVMware() {
+			data, err = h.guestInfo()
+		}
 		current = data.instance
 	case p != nil:
 		s := h.connect(ctx, p)

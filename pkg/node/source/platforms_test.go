@@ -278,3 +278,36 @@ func FuzzMetadata(f *testing.F) {
 		}
 	})
 }
+
+func TestVMwareNamesItsInstance(t *testing.T) {
+	settings := map[string]string{"guestinfo.metadata": "instance-id: one"}
+	h := serving(t, files(dmi+"sys_vendor", "VMware, Inc."))
+	h.GuestInfo = func(name string) (string, error) { return settings[name], nil }
+	first, err := h.Find(t.Context())
+	if err != nil || first.Instance() == "" {
+		t.Fatalf("%+v, %v", first, err)
+	}
+	for metadata, want := range map[string]bool{"instance-id: one": false, "---": false, "instance-id: two": true} {
+		settings["guestinfo.metadata"] = metadata
+		if _, isNew, err := h.CurrentInstance(t.Context(), first.Instance()); err != nil || isNew != want {
+			t.Errorf("%s: new is %v, %v", metadata, isNew, err)
+		}
+	}
+}
+
+func TestAnInstalledConfigGetsTheCloudsKeys(t *testing.T) {
+	for metadata, want := range map[string]string{
+		"hostname: name\npublic-keys: [cloud]": "config name [own cloud] <nil>",
+		"[malformed":                           "config  [own] <nil>",
+	} {
+		service := http.FileServerFS(files("hetzner/v1/metadata", metadata, "hetzner/v1/userdata", "other"))
+		h := host(t, files("proc/cmdline", "ignition.platform.id=hetzner"), service.ServeHTTP)
+		h.Drives = func() (Data, error) {
+			return noCloud(installedLabel, ".").read(files("user-data", "config", "meta-data", "public-keys: [own]"))
+		}
+		data, err := h.Find(t.Context())
+		if got := summary(data, err); got != want || len(data.Warnings) != 1 {
+			t.Errorf("%q: %s, %q", metadata, got, data.Warnings)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"path"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -43,6 +44,9 @@ func (d Data) Network(report *document.Report) *network.Config {
 	}
 	return d.network(report)
 }
+
+// HasNetwork reports whether the source describes a network, rightly or not.
+func (d Data) HasNetwork() bool { return d.network != nil }
 
 // setNetwork stores a description in YAML or JSON, unless it is empty.
 func (d *Data) setNetwork(name string, text []byte, read func(*document.Node, *document.Report) *network.Config) {
@@ -102,6 +106,9 @@ func (h Host) Find(ctx context.Context) (Data, error) {
 	}
 	if p := h.platform(); p != nil && data.Name == "" && err == nil {
 		data, err = h.metadata(ctx, p)
+	}
+	if p := h.platform(); p != nil && path.Dir(data.Name) == installedLabel && err == nil {
+		h.addCloudLogins(ctx, p, &data)
 	}
 	data.Warnings = append(warnings, data.Warnings...)
 	return data, err

@@ -134,6 +134,7 @@ func (d *Data) readVMwareMetadata(text []byte) error {
 		return err
 	}
 	d.takeMetadata(root)
+	d.instance = instanceIn(byGuestInfo, root)
 	for _, key := range []string{"public-keys-data", "public_keys_data"} {
 		d.addKeys(root.Get(key))
 	}

@@ -94,7 +94,7 @@ func TestInstallAnImageOnAnyLinux(t *testing.T) {
 	disk, other := h.disk("first", ""), h.disk("second", strings.Repeat("\x00", 510)+"\x55\xaadata")
 	mirror := "variant: fcos\nversion: 1.5.0\nboot_device: {mirror: {devices: [" + disk + ", " + other + "]}}\n"
 	h.write("mirror.bu", mirror)
-	mirror += "storage: {disks: [{device: " + other + ", wipe_table: true}]}\n"
+	mirror += "storage: {disks: [{device: " + other + ", wipe_table: true}], files: [{path: /etc/corebox/extensions.d/a.conf, contents: {inline: absent}}]}\n"
 	h.write("wipe.bu", mirror)
 
 	h.refuses("pass --image FILE or --repository", disk)
@@ -116,7 +116,10 @@ func TestInstallAnImageOnAnyLinux(t *testing.T) {
 	})
 	h.refuses("wipe_table", disk, "--image", image, "--config", "mirror.bu")
 
-	h.run("corebox", "install", "--disk", disk, "--image", image, "--config", "wipe.bu")
+	output := h.run("corebox", "install", "--disk", disk, "--image", image, "--config", "wipe.bu")
+	require.Contains(t, output, "warning: no administrator can log in")
+	require.Contains(t, output, "the extension absent, which this image lacks")
+	require.NotContains(t, output, "cannot read")
 	require.Equal(t, strings.TrimSpace(mirror), h.onESP("first", "corebox-seed/user-data"))
 	require.Contains(t, h.run("sgdisk", "--verify", disk), "No problems found")
 	require.True(t, bytes.Equal(h.read(image, rootAt, 32<<20), h.read(disk, rootAt, 32<<20)), "the root differs")

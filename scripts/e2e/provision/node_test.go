@@ -150,14 +150,16 @@ func (n *node) expose(device string) {
 	require.NoError(n.t, unix.Mknod(n.root+"/dev/"+device, unix.S_IFBLK|0o600, int(unix.Mkdev(major, minor))))
 }
 
-// setDrive attaches a config drive with these files.
+// setDrive attaches a config drive with these files. Without any, its device is blank.
 func (n *node) setDrive(files map[string]string) {
 	n.remove("/cidata")
 	for name, text := range files {
 		n.write("/cidata/"+name, text)
 	}
 	image := n.sparse("drive", 2<<20)
-	n.host("mkfs.ext4", "-q", "-O", "^has_journal", "-L", "cidata", "-d", n.root+"/cidata", image)
+	if files != nil {
+		n.host("mkfs.ext4", "-q", "-O", "^has_journal", "-L", "cidata", "-d", n.root+"/cidata", image)
+	}
 	n.attach(&n.drive, image)
 }
 

@@ -16,10 +16,11 @@ type sight struct {
 	admitted []string
 	identity [2]string
 	swapID   string
+	name     string
 }
 
 func (w *world) look() sight {
-	s := sight{files: map[string]string{}, admitted: w.admitted(), identity: w.identity(), swapID: w.swapID()}
+	s := sight{files: map[string]string{}, admitted: w.admitted(), identity: w.identity(), swapID: w.swapID(), name: w.read("/etc/hostname")}
 	for _, path := range paths() {
 		s.files[path] = w.read(path)
 	}

@@ -22,6 +22,21 @@ type platform struct {
 	password               string // of the user, on Proxmox; "" for none
 	keys                   []string
 	files                  map[string]string
+	// missing is the part that is detached: "snippet" (the Butane), "logins" (Proxmox's cloud-config),
+	// "network", "drive" or none.
+	missing string
+}
+
+// bringsBack reports whether a verb changes the missing part, which is attached again for that.
+func (p platform) bringsBack(verb string) bool {
+	switch verb {
+	case "reboot", "new-id":
+		return false
+	case "attach":
+		return true
+	}
+	verbs := map[string]string{"snippet": "offer-file withdraw-file", "logins": "user password offer-key withdraw-key copy", "network": "dns copy"}
+	return p.missing == "drive" || slices.Contains(strings.Fields(verbs[p.missing]), verb)
 }
 
 // keyText returns the same Ed25519 public key for the same name.
@@ -75,6 +90,16 @@ func (p platform) drive() map[string]string {
 	}
 	if p.proxmox && p.password != "" {
 		files["user-data"] += "password: " + passwordHash(p.password) + "\n"
+	}
+	switch {
+	case p.missing == "drive":
+		return nil
+	case p.missing == "network":
+		delete(files, "network-config")
+	case p.missing == "snippet" && p.proxmox:
+		files["vendor-data"] = ""
+	case p.missing == "snippet", p.missing == "logins" && p.proxmox:
+		files["user-data"] = ""
 	}
 	files["meta-data"] += fmt.Sprintf("instance-id: i%x\n", sha256.Sum256(fmt.Append(nil, files, p.nonce)))
 	return files

@@ -20,6 +20,7 @@ func paths() []string {
 // A world is a VM, with what its owner knows about it.
 type world struct {
 	*node
+	sequence.Outcome
 	platform platform
 	created  bool
 	words    int
@@ -32,6 +33,8 @@ type world struct {
 	keys, revoked []string
 	// configKeys are the keys that the node has from configs, which the next one replaces.
 	configKeys []string
+	// appliedKey is the key of the config that the owner has applied, or "".
+	appliedKey string
 	// lastResort are withdrawn keys that have stayed because the node had no other. They may go at any time.
 	lastResort []string
 }
@@ -62,6 +65,11 @@ func (w *world) Next(random *rand.Rand) string {
 		func() string { return "authorize " + w.word("key") },
 		func() string { return "revoke " + key },
 		func() string { return cut + "apply " + w.word("key") + files() },
+		func() string { return "apply-keyless " + pick("nobody", "guest") + files() },
+		func() string { return "apply-keyless " + pick("nobody", "guest") + files() },
+		func() string { return cut + "detach " + pick("snippet", "logins", "network", "drive") },
+		func() string { return cut + "detach snippet" },
+		func() string { return cut + "attach" },
 		func() string {
 			return "try " + path + " " + w.word("config") + " " + w.word("hand") + " " + pick("revert", "reboot")
 		},
@@ -89,14 +97,29 @@ func parseFiles(words []string) map[string]string {
 	return files
 }
 
-func (w *world) Do(step string) error {
-	words, cutAt := strings.Fields(step), 0
+func parseStep(step string) (verb string, args []string, cutAt int) {
+	words := strings.Fields(step)
 	if words[0] == "cut" {
 		cutAt, _ = strconv.Atoi(words[1])
 		words = words[2:]
 	}
-	verb, args := words[0], words[1:]
+	return words[0], words[1:], cutAt
+}
+
+func (w *world) Kind(step string) string {
+	verb, _, _ := parseStep(step)
+	return verb
+}
+
+func (w *world) Kinds() []string {
+	return strings.Fields(`create edit delete authorize revoke apply apply-keyless try detach attach reboot new-id dns user password
+		offer-key withdraw-key offer-file withdraw-file copy template`)
+}
+
+func (w *world) Do(step string) error {
+	verb, args, cutAt := parseStep(step)
 	if w.created == (verb == "create") {
+		w.Skipped()
 		return nil
 	}
 	var err error
@@ -115,6 +138,8 @@ func (w *world) Do(step string) error {
 		w.revoke(args[0])
 	case "apply":
 		err = w.apply(args[0], parseFiles(args[1:]), cutAt)
+	case "apply-keyless":
+		err = w.applyKeyless(args[0] == "guest", parseFiles(args[1:]))
 	case "try":
 		err = w.try(args[0], args[1], args[2], args[3])
 	case "template":
@@ -166,6 +191,7 @@ func (w *world) edit(path, word string) {
 func (w *world) revoke(key string) {
 	admitted := w.admitted()
 	if len(admitted) < 2 || !slices.Contains(admitted, key) {
+		w.Skipped()
 		return
 	}
 	for _, file := range w.keyFiles() {
@@ -188,6 +214,7 @@ func (w *world) apply(key string, files map[string]string, cutAt int) error {
 	if errors.Is(err, errPowerCut) {
 		err = w.powerOn(0)
 		if err == nil && !slices.Contains(w.admitted(), key) {
+			w.Skipped()
 			return w.checkSame(before, paths())
 		}
 	}
@@ -195,11 +222,40 @@ func (w *world) apply(key string, files map[string]string, cutAt int) error {
 		return sequence.Violated("a config is refused", err.Error())
 	}
 	w.revoked = append(w.revoked, w.configKeys...)
-	w.configKeys = []string{key}
+	w.configKeys, w.appliedKey = []string{key}, key
+	return errors.Join(w.checkApplied(before, files), w.checkAdmitted(key))
+}
+
+// applyKeyless applies a config that gives no administrator a key. A guest has one, but no sudo.
+func (w *world) applyKeyless(hasGuest bool, files map[string]string) error {
+	const name = "/tmp/config.bu"
+	before, accounts := w.look(), ""
+	if hasGuest {
+		accounts = "passwd: {users: [{name: guest, ssh_authorized_keys: " + keyList([]string{"guest"}) + "}]}\n"
+	}
+	w.write(name, butane(files, accounts+"storage:\n"))
+	staying := slices.DeleteFunc(w.admitted(), func(key string) bool { return key == w.appliedKey })
+	err := w.nodectl("config", "apply", name)
+	if err != nil && len(staying) > 0 {
+		return sequence.Violated("a config is refused", err.Error())
+	}
+	if err != nil {
+		w.Refused()
+		return w.checkSame(before, paths())
+	}
+	w.revoked = append(w.revoked, w.appliedKey)
+	return errors.Join(w.checkAdmitted(staying...), w.checkApplied(before, files))
+}
+
+// checkApplied is for a config of the owner's, none of which names the node.
+func (w *world) checkApplied(before sight, files map[string]string) error {
 	for _, path := range paths() {
 		w.decided[path] = w.decided[path] || files[path] != "" || w.platform.files[path] != ""
 	}
-	return errors.Join(w.checkFiles(files), w.checkAdmitted(key))
+	if name := w.read("/etc/hostname"); name != before.name {
+		return sequence.Violated("the node loses its name", name)
+	}
+	return w.checkFiles(files)
 }
 
 // try writes over a file of a config on trial, which is then undone.
@@ -225,7 +281,7 @@ func (w *world) template(name string, blank bool, cutAt int) error {
 	if err := w.nodectl("template", "--confirm", w.host("uname", "-n")); err != nil {
 		return err
 	}
-	w.platform.name = name
+	w.platform.name, w.platform.missing = name, ""
 	if blank {
 		w.attachBlankDisk()
 	}
@@ -240,8 +296,13 @@ func (w *world) restart(verb string, args []string, cutAt int) error {
 	before, was := w.look(), w.platform
 	p := &w.platform
 	p.keys, p.files = slices.Clone(p.keys), maps.Clone(p.files)
+	if p.bringsBack(verb) {
+		p.missing = ""
+	}
 	switch verb {
-	case "reboot":
+	case "reboot", "attach":
+	case "detach":
+		p.missing = args[0]
 	case "new-id":
 		p.nonce = args[0]
 	case "dns":

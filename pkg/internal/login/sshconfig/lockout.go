@@ -49,6 +49,8 @@ type Host struct {
 	Files fs.FS
 	// MayGetKey reports whether a user without any key may yet get one. It may be nil.
 	MayGetKey func(account.User) bool
+
+	needsShell bool // keys with a forced command do not count
 }
 
 // FindLockout returns nil if somebody could log in from somewhere.
@@ -310,7 +312,8 @@ func (h Host) keysOf(user account.User, s Settings) (lines [][]byte) {
 			lines = append(lines, nil)
 		}
 		for line := range bytes.Lines(text) {
-			if authorized.Check(string(line)) == nil {
+			isTooWeak := h.needsShell && forcesCommand(line)
+			if authorized.Check(string(line)) == nil && !isTooWeak {
 				lines = append(lines, line)
 			}
 		}

@@ -1,0 +1,88 @@
+package plan
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
+)
+
+// Access says how an administrator can log in: root, or a user with a shell whom sudo lets do everything.
+type Access struct {
+	// NoSSH says why sshd would give no administrator a shell, or is nil.
+	NoSSH error
+	// SSHIsOff says that sshd or the network is turned off, whatever NoSSH says.
+	SSHIsOff bool
+	// Console says that an administrator has a password.
+	Console bool
+}
+
+// FindAccess asks the parsers of sshd and sudo. A System lists no directories, so names has the
+// paths of the files that their settings may include.
+func FindAccess(system System, names []string, hostname string, now time.Time) Access {
+	p := &planner{whole: system}
+	p.Applied.Written = map[string]string{}
+	for _, name := range names {
+		p.Applied.Written[name] = ""
+	}
+	files := p.plannedFiles()
+	db, err := account.Read(files)
+	if err != nil {
+		return Access{NoSSH: err}
+	}
+	secrets, _ := account.ReadSecrets(files) // without them, nobody has a password
+	policy := sudopolicy.Load(sudopolicy.Source{Root: files, Group: "wheel", Host: hostname})
+	access := Access{SSHIsOff: isSSHOff(files)}
+	var administrators []account.User
+	for _, user := range db.Users {
+		caller := sudopolicy.Caller{Person: sudopolicy.PersonOf(db, user), Now: now}
+		caller.Host.Name = hostname
+		secret := account.FindSecret(secrets, user.Name)
+		hasShell := !slices.Contains([]string{"nologin", "false"}, path.Base(user.Shell))
+		becomesRoot := user.UID == 0 || policy.IsUnrestricted(caller)
+		if hasShell && becomesRoot && !secret.Closed(now) {
+			administrators = append(administrators, user)
+			access.Console = access.Console || secret.HasPassword()
+		}
+	}
+	settings, problems := sshconfig.Load(sshconfig.Source{Root: files})
+	_, access.NoSSH = problems.Split(sshconfig.Fatal)
+	if access.NoSSH == nil {
+		access.NoSSH = settings.CheckAdministrators(files, db, administrators)
+	}
+	return access
+}
+
+func isSSHOff(files *plannedFiles) bool {
+	isMasked := func(unit string) bool {
+		e, _ := files.p.whole.Lookup(unitDir + unit) // what cannot be read is no mask
+		return isMask(e)
+	}
+	_, unitErr := files.Stat(imageUnitDir[1:] + "sshd.service")
+	_, linkErr := files.Stat(unitDir[1:] + "multi-user.target.wants/sshd.service")
+	isDisabled := unitErr == nil && errors.Is(linkErr, fs.ErrNotExist)
+	return isDisabled || isMasked("sshd.service") || isMasked("systemd-networkd.service")
+}
+
+// Loss says why the step from one Access to the next locks the owner out, or is nil. A password
+// makes up only for SSH that is turned off on purpose: a console may be far away.
+func (a Access) Loss(next Access) error {
+	switch {
+	case next.SSHIsOff && next.Console:
+		return nil
+	case next.SSHIsOff && !a.SSHIsOff && a.NoSSH == nil:
+		return errors.New("sshd or the network is turned off, and none has a password for the console")
+	case a.NoSSH == nil && next.NoSSH != nil:
+		return next.NoSSH
+	}
+	hasSSH := next.NoSSH == nil && !next.SSHIsOff
+	if a.Console && !next.Console && !hasSSH {
+		return errors.New("none has SSH access or a password")
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+//go:build !client
+
+package provision
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// allowLockoutFile is how a config of any kind asks for a node that no administrator can log in to.
+const allowLockoutFile = "/etc/corebox/allow-lockout"
+
+// lockoutMark says that the config on trial locks the administrators out. No trial outlives a reboot.
+const lockoutMark = "/run/corebox-config-lockout"
+
+// after returns the node's files as some changes would leave them.
+func (n *Node) after(changes []change.Change) *plan.Overlay {
+	files := &plan.Overlay{System: system{n.tree()}}
+	files.Add(changes)
+	return files
+}
+
+// accessAfter says how an administrator could log in after some changes.
+func (n *Node) accessAfter(changes []change.Change) plan.Access {
+	var names []string
+	for _, pattern := range []string{"etc/sudoers.d/*", "etc/ssh/*/*"} {
+		found, _ := fs.Glob(os.DirFS(n.Root), pattern) // the patterns are valid
+		for _, name := range found {
+			names = append(names, "/"+name)
+		}
+	}
+	for _, c := range changes {
+		names = append(names, c.Path)
+	}
+	files := n.after(changes)
+	hostname := strings.TrimSpace(string(keyFiles{files}.entry(hostnameFile).Data))
+	return plan.FindAccess(files, names, hostname, time.Now())
+}
+
+func (n *Node) allowsLockout(changes []change.Change) bool {
+	return keyFiles{n.after(changes)}.entry(allowLockoutFile).Kind != change.Absent
+}
+
+// checkAccess refuses changes that take away the last way for an administrator to log in.
+func (n *Node) checkAccess(changes []change.Change) error { return n.checkFurtherAccess(nil, changes) }
+
+// checkFurtherAccess is checkAccess for changes on top of pending ones.
+func (n *Node) checkFurtherAccess(pending, further []change.Change) error {
+	return n.checkAccessSince(n.accessAfter(pending), slices.Concat(pending, further))
+}
+
+func (n *Node) checkAccessSince(before plan.Access, changes []change.Change) error {
+	loss := before.Loss(n.accessAfter(changes))
+	if loss == nil || n.allowsLockout(changes) {
+		return nil
+	}
+	return fmt.Errorf("no administrator could log in with this config: %w; "+
+		"keep one's SSH access or, for a node without logins, have the config create %s", loss, allowLockoutFile)
+}
+
+// checkOwnAccess lets a trial pass, which ends by itself. It leaves the refusal to checkTrialAccess.
+func (n *Node) checkOwnAccess(changes []change.Change, isTrial bool) error {
+	lockout, mark := n.checkAccess(changes), n.path(lockoutMark)
+	if lockout == nil {
+		return os.RemoveAll(mark)
+	}
+	if !isTrial {
+		return lockout
+	}
+	n.logf("warning: %v", lockout)
+	return os.WriteFile(mark, nil, 0o600)
+}
+
+// checkTrialAccess fails if the config on trial has locked the administrators out, and none has SSH access again.
+func (n *Node) checkTrialAccess() error {
+	if !n.exists(lockoutMark) {
+		return nil
+	}
+	return n.checkAccessSince(plan.Access{}, nil)
+}

@@ -1,0 +1,135 @@
+package provision
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/node/config"
+)
+
+const (
+	thirdKey     = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDrQUUe8tpojXOKy7S9TEfte+bxkcgo3hD+iWkNA57Eb"
+	coreWithKey  = "{name: core, ssh_authorized_keys: [" + publicKey + "]}"
+	guestWithKey = "{name: guest, ssh_authorized_keys: [" + secondKey + "]}"
+	lockedOut    = "no administrator could log in"
+)
+
+func usersConfig(users ...string) string {
+	return butane + "passwd: {users: [" + strings.Join(users, ", ") + "]}\n"
+}
+
+func withFile(name, text string) string {
+	return "storage: {files: [{path: " + name + ", contents: {inline: '" + text + "'}}]}\n"
+}
+
+// cloudInitTab returns the user data that Proxmox generates.
+func cloudInitTab(name string, keys ...string) string {
+	return cloud + "hostname: " + name + "\nmanage_etc_hosts: true\nssh_authorized_keys: [" + strings.Join(keys, ", ") + "]\nusers: [default]\n"
+}
+
+// enableSSH makes a link of the image that rootfs.Files cannot hold.
+func (n *testNode) enableSSH() {
+	const dir = "/etc/systemd/system/multi-user.target.wants"
+	n.must(os.MkdirAll(n.path(dir), 0o755))
+	n.must(os.Symlink("/usr/lib/systemd/system/sshd.service", n.path(dir+"/sshd.service")))
+}
+
+func TestApplyKeepsAnAdministrator(t *testing.T) {
+	const masked = "systemd: {units: [{name: sshd.service, mask: true}]}"
+	for name, c := range map[string]struct {
+		config  string
+		refused bool
+	}{
+		"no key":                  {butane, true},
+		"only a guest":            {usersConfig(guestWithKey), true},
+		"only a password":         {usersConfig("{name: core, password_hash: $6$a$1}"), true},
+		"no shell":                {usersConfig("{name: core, shell: /sbin/nologin, ssh_authorized_keys: [" + publicKey + "]}"), true},
+		"a forced command":        {usersConfig(`{name: core, ssh_authorized_keys: ['command="sync" ` + publicKey + "']}"), true},
+		"sshd admits a guest":     {usersConfig(coreWithKey, guestWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "AllowUsers guest"), true},
+		"only SFTP":               {usersConfig(coreWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "ForceCommand internal-sftp"), true},
+		"no sudo":                 {usersConfig(coreWithKey) + withFile("/etc/sudoers.d/a", "core ALL=(ALL) !ALL"), true},
+		"sshd masked":             {usersConfig(coreWithKey) + masked, true},
+		"sshd disabled":           {usersConfig(coreWithKey) + "systemd: {units: [{name: sshd.service, enabled: false}]}", true},
+		"the console instead":     {usersConfig("{name: core, password_hash: $6$a$1}") + masked, false},
+		"a guest with sudo":       {usersConfig(guestWithKey) + withFile("/etc/sudoers.d/a", "guest ALL=(ALL) NOPASSWD: ALL"), false},
+		"root":                    {usersConfig("{name: root, ssh_authorized_keys: [" + secondKey + "]}"), false},
+		"a CA":                    {butane + withFile("/etc/ssh/user_ca.pub", secondKey), false},
+		"a lockout that is meant": {butane + withFile(allowLockoutFile, ""), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := newVM(t, usersConfig(coreWithKey))
+			if !c.refused {
+				v.must(v.apply(c.config, 0))
+				return
+			}
+			defer v.unchanged()()
+			require.ErrorContains(t, v.apply(c.config, 0), lockedOut, &v.log)
+		})
+	}
+}
+
+func TestAGroupKeepsAnAdministrator(t *testing.T) {
+	v := newVM(t, usersConfig(coreWithKey, guestWithKey))
+	d := GroupDocument{Group: "a", Digest: "1", Text: []byte(butane + withFile("/etc/ssh/sshd_config.d/a.conf", "AllowUsers guest"))}
+	require.ErrorContains(t, v.TryGroups(t.Context(), Trial{ID: "1", Documents: []GroupDocument{d}, Timeout: time.Minute}), lockedOut)
+	v.expect("/etc/ssh/sshd_config.d/a.conf", "absent")
+}
+
+func TestThePlatformKeepsAnAdministrator(t *testing.T) {
+	v := newVM(t, usersConfig(coreWithKey))
+	require.NoError(t, v.offer(usersConfig(guestWithKey)))
+	require.Equal(t, publicKey+"\n", v.text(configKeys))
+	require.ErrorContains(t, v.offer(usersConfig(guestWithKey, "{name: core, should_exist: false}")), lockedOut)
+	v.expect("/etc/passwd", "core:", configKeys, publicKey, refusedCheck, "false")
+	require.NoError(t, v.offer(usersConfig("{name: guest, groups: [wheel], ssh_authorized_keys: ["+secondKey+"]}")))
+	require.Empty(t, v.text(configKeys))
+}
+
+func TestAnEditedSnippetLeavesThePlatformsLogins(t *testing.T) {
+	snippet := func(keys string) string { return usersConfig("{name: core, ssh_authorized_keys: [" + keys + "]}") }
+	v := newVM(t, string(config.WithVendorData([]byte(cloudInitTab("web", publicKey)), []byte(snippet(secondKey)))))
+	v.must(v.apply(snippet(secondKey+", "+thirdKey), 0))
+	v.expect(configKeys, publicKey, configKeys, thirdKey)
+	v.must(v.apply(butane+withFile(hostnameFile, "own"), 0))
+	v.expect(configKeys, "<"+publicKey+"\n>", hostnameFile, "<own>")
+	v.must(v.apply(butane, 0))
+	v.expect(configKeys, "<"+publicKey+"\n>", hostnameFile, "<web\n>")
+
+	require.NoError(t, v.offer(cloudInitTab("renamed", thirdKey)))
+	v.expect(configKeys, "<"+thirdKey+"\n>", hostnameFile, "<renamed\n>")
+}
+
+func TestAKeyEnteredAgainOpensALockedNode(t *testing.T) {
+	v := newVM(t, cloudInitTab("web", publicKey))
+	v.write(configKeys, "")
+	require.NoError(t, v.offer(cloudInitTab("renamed", publicKey)))
+	require.Empty(t, v.text(configKeys))
+	require.NoError(t, v.offer(cloudInitTab("renamed")))
+	require.NoError(t, v.offer(cloudInitTab("renamed", publicKey)))
+	require.Equal(t, publicKey+"\n", v.text(configKeys))
+}
+
+func TestDetachedUserDataChangesNothing(t *testing.T) {
+	v := newVM(t, usersConfig(coreWithKey)+withFile("/etc/app.conf", "one"))
+	for _, inItsPlace := range []string{"", cloud, cloud + "{}", cloudInitTab("web", secondKey)} {
+		require.NoError(t, v.offer(inItsPlace))
+		v.expect("/etc/app.conf", "<one>", configKeys, publicKey)
+	}
+	v.expect("/var/home/core/.ssh/authorized_keys", secondKey)
+	require.NoError(t, v.offer(usersConfig(coreWithKey)))
+	v.expect("/etc/app.conf", "absent")
+}
+
+func TestShortcomings(t *testing.T) {
+	keyless := Document{Text: []byte(cloud + "packages: [open-iscsi]")}
+	require.Len(t, keyless.Shortcomings(false, nil), 2)
+	require.Empty(t, keyless.Shortcomings(true, []string{"iscsi"}))
+	require.Len(t, Document{Text: []byte(usersConfig(guestWithKey))}.Shortcomings(false, nil), 1)
+	for _, text := range []string{usersConfig(coreWithKey), cloud + "users: [{name: ann, sudo: 'ALL=(ALL) NOPASSWD:ALL', ssh_authorized_keys: [" + publicKey + "]}]"} {
+		require.Empty(t, Document{Text: []byte(text)}.Shortcomings(false, nil), text)
+	}
+}
