@@ -42,3 +42,16 @@ func attach(clone int, path string) error {
 	}
 	return nil
 }
+
+// checkNoMountsAside refuses to replace a directory of an extension that the owner has mounted something in.
+func checkNoMountsAside() error {
+	mounts, err := mountinfo.Self()
+	for _, m := range mounts {
+		name, isAside := strings.CutPrefix(m.Path, aside)
+		isInExtension := strings.HasPrefix(name, "/opt/") || strings.HasPrefix(name, "/usr/")
+		if isAside && isInExtension && !strings.HasSuffix(name, mergedMark) {
+			return fmt.Errorf("cannot change the extensions: %s is mounted in a directory of one; unmount it first", name)
+		}
+	}
+	return err
+}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strings"
 
@@ -44,6 +45,8 @@ func Main(c *cli.Call) error {
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
 		return fmt.Errorf("cannot lock %s: %w", lockFile, err)
 	}
+	// A lost session must not end this program while it holds the owner's mounts.
+	signal.Notify(make(chan os.Signal, 1), unix.SIGHUP, unix.SIGINT, unix.SIGPIPE, unix.SIGTERM)
 	unix.Umask(0o022) // a layer's directories give their modes to those of /usr
 	var images []image
 	if verb != "unmerge" {
@@ -88,11 +91,15 @@ func unverifiedImages() (images []image, err error) {
 
 // merge does what the arguments say. /usr comes LAST, because systemd may then reload its units.
 func merge(images []image, args []string) error {
-	replaced := layers()
-	if err := mergeAside(images, args); err != nil {
-		return fmt.Errorf("cannot merge the extensions in %s: %w", aside, err)
+	if err := checkNoMountsAside(); err != nil {
+		return err
 	}
-	if err := writeTopLayer(); err != nil {
+	replaced := layers()
+	asideErr := mergeAside(images, args) // a full STATE must not keep the extensions out of /usr
+	if asideErr != nil {
+		warn(fmt.Errorf("cannot update the extensions' files for /opt and /usr/local: %w", asideErr))
+	}
+	if err := writeTopLayer(asideErr != nil); err != nil {
 		return fmt.Errorf("cannot protect /usr/local: %w", err)
 	}
 	warn(updateLinks())

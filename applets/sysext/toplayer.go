@@ -10,10 +10,10 @@ import (
 // hide. systemd orders extensions as versions, and so takes a large number for the highest.
 const topLayer = "999999-corebox"
 
-// writeTopLayer leaves none if no link is in danger.
-func writeTopLayer() error {
+// writeTopLayer leaves none if no link is in danger. With unknown, aside does not show which are.
+func writeTopLayer(unknown bool) error {
 	const entry = "/run/extensions/" + topLayer
-	links := hiddenLinks()
+	links := hiddenLinks(unknown)
 	if err := os.RemoveAll(entry); err != nil || len(links) == 0 {
 		return err
 	}
@@ -37,10 +37,11 @@ func writeTopLayer() error {
 }
 
 // hiddenLinks returns the targets of the top layer's links, by path.
-func hiddenLinks() map[string]string {
+func hiddenLinks(unknown bool) map[string]string {
 	links := map[string]string{}
 	for name, dir := range writableDirs() {
-		if strings.HasPrefix(name, "/usr/") && exists(aside+name) {
+		isHidden := unknown || exists(aside+name)
+		if strings.HasPrefix(name, "/usr/") && isHidden {
 			links[name], _ = filepath.Rel(filepath.Dir(name), dir) // both are absolute
 		}
 	}
@@ -48,8 +49,9 @@ func hiddenLinks() map[string]string {
 		return links
 	}
 	// The image's /usr/sbin is a link to bin, through which the kernel runs modprobe.
-	programs, _ := os.ReadDir("/usr/bin") // this program is there
-	for _, p := range programs {
+	programs, _ := os.ReadDir("/usr/bin")      // this program is there
+	added, _ := os.ReadDir(aside + "/usr/bin") // there may be none
+	for _, p := range append(programs, added...) {
 		if name := "/usr/sbin/" + p.Name(); !exists(aside + name) {
 			links[name] = "../bin/" + p.Name()
 		}

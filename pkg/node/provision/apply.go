@@ -3,9 +3,9 @@
 package provision
 
 import (
-	"fmt"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"

@@ -160,4 +160,21 @@ func keyFileNames(root fs.FS) (names []string) {
 	return names
 }
 
+// count returns the number of keys that all users have.
+func (k keyFiles) count(root fs.FS) (keys int) {
+	files := map[string]bool{}
+	for _, name := range keyFileNames(root) {
+		files[name] = true
+	}
+	for _, c := range k.Changes {
+		if holdsKeys(c.Path) {
+			files[c.Path] = true
+		}
+	}
+	for name := range files {
+		keys += len(source.Lines(string(k.entry(name).Data)))
+	}
+	return keys
+}
+
 func holdsKeys(name string) bool { return strings.Contains(name, "/authorized_keys") }

@@ -45,7 +45,7 @@ func newVM(t *testing.T, userData string) *vm {
 func (v *vm) offer(userData string) error {
 	v.offers++
 	files := fstest.MapFS{
-		"meta-data": {Data: fmt.Appendf(nil, "instance-id: i%d\n%s", v.offers, v.metadata)},
+		"meta-data": {Data: fmt.Appendf(nil, "instance-id: a%039d\n%s", v.offers, v.metadata)},
 		"user-data": {Data: []byte(userData)}, "network-config": {Data: []byte(v.network)},
 	}
 	v.Host.Drives = func() (source.Data, error) { return source.NoCloud(files) }

@@ -133,3 +133,20 @@ func TestShortcomings(t *testing.T) {
 		require.Empty(t, Document{Text: []byte(text)}.Shortcomings(false, nil), text)
 	}
 }
+
+func TestDetachingARefusedSnippetBringsNoKeyBack(t *testing.T) {
+	tab := cloudInitTab("web", thirdKey)
+	with := func(snippet string) string { return string(config.WithVendorData([]byte(tab), []byte(snippet))) }
+	v := newVM(t, with(usersConfig(coreWithKey)))
+	require.ErrorIs(t, v.offer(with(usersConfig("{name: core, ssh_authorized_keys: ["+secondKey+"]}")+"misspelt: 1")), ErrRefused)
+	for range 2 {
+		require.NoError(t, v.offer(tab))
+		require.Equal(t, thirdKey+"\n"+secondKey+"\n", v.text(configKeys))
+	}
+}
+
+func TestTheLastKeyStaysWithoutSudoToo(t *testing.T) {
+	v := newVM(t, usersConfig(guestWithKey))
+	require.NoError(t, v.offer(usersConfig("{name: guest}")))
+	v.expect(keys+"guest", secondKey)
+}

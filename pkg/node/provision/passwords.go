@@ -63,7 +63,11 @@ func (n *Node) lockPasswords(pending *plan.Overlay, withdrawn []plan.AccountSett
 
 // lockUnlessLast is lockPasswords if an administrator can still log in afterwards, which it reports.
 func (n *Node) lockUnlessLast(pending *plan.Overlay, withdrawn []plan.AccountSetting) bool {
-	if n.checkFurtherAccess(pending.Changes, locking(pending, withdrawn)) == nil {
+	_, table := readShadow(pending)
+	passwords := len(slices.DeleteFunc(table, func(entry []string) bool { return !hasPassword(entry) }))
+	loginRemains := keyFiles{pending}.count(n.Host.Root) > 0 || passwords > len(withdrawn)
+	mayLock := loginRemains || n.allowsLockout(pending.Changes)
+	if mayLock && n.checkFurtherAccess(pending.Changes, locking(pending, withdrawn)) == nil {
 		n.lockPasswords(pending, withdrawn)
 		return true
 	}

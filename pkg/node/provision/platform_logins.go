@@ -47,6 +47,11 @@ func (n *Node) keepPlatformLogins(d Document, c *config.Config, previous *applie
 	}
 	kept = n.keepHostname(c, logins, *previous)
 	if replacesKeys(configGrants(c), grants, configGrants(loadOffline(vendor))) {
+		for _, g := range grants {
+			if (keyFiles{n.after(nil)}).has(g) && !hasKey(configGrants(c), g) {
+				n.logf("warning: the config's keys revoke the platform's SSH key for %s; to keep it, list it too: %s", g.User, g.Line)
+			}
+		}
 		return kept, nil
 	}
 	for _, g := range grants {

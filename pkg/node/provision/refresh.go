@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -34,6 +35,8 @@ type refresh struct {
 	// superseded says that the owner has applied a config in place of the platform's.
 	superseded bool
 	pending    plan.Overlay
+	// standIn is the part of the last offer that takes the place of a missing one.
+	standIn []byte
 }
 
 // adoptOffer takes the platform's present offer as the one that the node has, and applies nothing.
@@ -101,15 +104,20 @@ func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string,
 // fillMissing puts the last offer's user data or vendor data in place of one that is gone. Owners
 // detach them because of the secrets in them, and a snippet may lie on the storage of one host.
 func (r *refresh) fillMissing() {
+	if len(r.data.Vendor) == 0 { // the user data may be what `nodectl config show` has printed
+		r.data.Config, r.data.Vendor = config.SplitVendorData(r.data.Config)
+	}
 	user, vendor := config.SplitVendorData(r.last.Document)
 	scope, vendorIsGone := config.ScopeOf(r.data.Config), config.ScopeOf(r.data.Vendor) == config.ScopeNothing
+	wasOwners := slices.Contains([]config.Scope{config.ScopeLogin, config.ScopeConfig}, config.ScopeOf(user))
+	onProxmox := regexp.MustCompile(` [0-9a-f]{40}$`).MatchString(r.data.Instance()) // a hash of the drive
 	switch {
 	case scope == config.ScopeNothing && vendorIsGone:
 		r.data.Config, r.data.Vendor = nil, nil // takeConfig has nothing to compare
 		return
 	case scope == config.ScopeNothing:
-		r.data.Config = user
-	case scope == config.ScopeGenerated && config.ScopeOf(user) == config.ScopeConfig:
+		r.data.Config, r.standIn = user, user
+	case scope == config.ScopeGenerated && wasOwners && onProxmox:
 		// Proxmox sends its own user data in place of a detached one. That counts as metadata.
 		r.logf("the user data now has only a login and a host name, so the node keeps the earlier config")
 		generated := loadOffline(r.data.Config)
@@ -117,10 +125,10 @@ func (r *refresh) fillMissing() {
 			r.data.Keys = append(r.data.Keys, g.Line)
 		}
 		r.data.Hostname = strings.TrimSpace(string(generated.Contents[hostnameFile]))
-		r.data.Config = user
+		r.data.Config, r.standIn = user, user
 	}
 	if vendorIsGone {
-		r.data.Vendor = vendor
+		r.data.Vendor, r.standIn = vendor, config.WithVendorData(r.standIn, vendor)
 	}
 }
 
@@ -241,6 +249,7 @@ func (r *refresh) takeConfig(ctx context.Context) error {
 	r.take(merged)
 	r.next.setConfig(d, c, merged.Record)
 	r.next.UsesAddress = usesAddress
+	r.keepRefusedKeys()
 
 	r.own.Record = r.own.Record.With(merged.Changes, merged.Record)
 	r.own.Superseded = r.superseded

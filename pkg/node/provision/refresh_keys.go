@@ -73,7 +73,7 @@ func (r *refresh) takeKeys() {
 		case slices.Contains(after, g), lines == 0:
 		case r.ownerLists(g):
 			r.logf("the platform has withdrawn an SSH key of %s, but the applied config has it: %s", g.User, g.Line)
-		case r.checkFurtherAccess(r.pending.Changes, []change.Change{removal}) != nil:
+		case r.isLastWayIn(removal, lines):
 			r.logf("the platform has withdrawn an SSH key of %s, but no administrator could log in without it: %s", g.User, g.Line)
 			r.next.PlatformKeys = append(r.next.PlatformKeys, g) // it goes when there is another
 		default:
@@ -81,6 +81,31 @@ func (r *refresh) takeKeys() {
 		}
 	}
 	r.recordKeyFiles()
+}
+
+// isLastWayIn also holds for the node's very last key, whose user may get to be root by other means than sudo.
+func (r *refresh) isLastWayIn(removal change.Change, lines int) bool {
+	isLastKey := keyFiles{&r.pending}.count(r.Host.Root) == lines
+	if isLastKey && !r.allowsLockout(r.pending.Changes) {
+		return true
+	}
+	return r.checkFurtherAccess(r.pending.Changes, []change.Change{removal}) != nil
+}
+
+// keepRefusedKeys is for a source that was refused and is now missing. The version that stands in for
+// it is older than its keys, and must not undo them.
+func (r *refresh) keepRefusedKeys() {
+	if !r.last.RefusedKeys || len(r.standIn) == 0 {
+		return
+	}
+	older, accepted := configGrants(loadOffline(r.standIn)), configGrants(loadOffline(r.last.Document))
+	r.next.Keys = slices.DeleteFunc(r.next.Keys, func(g grant) bool { return hasKey(older, g) && !hasKey(r.last.Keys, g) })
+	for _, g := range r.last.Keys {
+		if !hasKey(accepted, g) && !hasKey(r.next.Keys, g) {
+			r.next.Keys = append(r.next.Keys, g)
+		}
+	}
+	r.next.RefusedKeys = true
 }
 
 // forgiveReentered is the way back into a node that admits no administrator: a revoked key counts

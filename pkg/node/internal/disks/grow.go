@@ -141,14 +141,11 @@ func growPartition(d *disk.Disk, partition block.Device) error {
 		return err
 	}
 	table, err := d.Table()
-	if errors.Is(err, gpt.ErrNone) {
+	if errors.Is(err, gpt.ErrNone) || !hasProtectiveMBR(d) { // a GPT may be left over from before the disk got an MBR
 		return errors.New("its disk has no GPT; use growpart and resize2fs or xfs_growfs in the toolbox")
 	}
 	if err != nil {
 		return err
-	}
-	if table.Damage != nil { // it may be left over from before the disk got an MBR
-		return fmt.Errorf("its partition table is damaged: %w; repair it with sgdisk in the toolbox", table.Damage)
 	}
 	if err := table.Resize(d.Size); err != nil {
 		return err
@@ -162,6 +159,13 @@ func growPartition(d *disk.Disk, partition block.Device) error {
 		return err
 	}
 	return d.Resize(grown)
+}
+
+func hasProtectiveMBR(d *disk.Disk) bool {
+	const firstTypeAt, protective = 450, 0xee
+	var kind [1]byte
+	_, err := d.ReadAt(kind[:], firstTypeAt)
+	return err == nil && kind[0] == protective
 }
 
 // growVolume gives an encrypted volume the size with which the next boot would open it.

@@ -66,6 +66,13 @@ test "$(grep -c ' /etc/' /proc/mounts)" = 0
 mount -t overlay -o lowerdir=/usr/bin:/var/tmp none /mnt
 umount /mnt
 
+# A mount inside an extension's directory is not dropped.
+mount -t tmpfs disk /opt/vendor/lib
+put /opt/vendor/lib/own own
+if systemd-sysext --no-reload unmerge; then exit 1; fi
+has /opt/vendor/lib/own own
+umount /opt/vendor/lib
+
 # A merge that fails leaves the last one.
 put /etc/extensions/broken.raw junk
 if systemd-sysext --no-reload refresh; then exit 1; fi
@@ -85,3 +92,9 @@ sysext unmerge
 lacks /usr/bin/plain
 test -z "$(find /var/opt /var/usrlocal /var/libexec /run/extensions -type l)"
 test "$(grep -c extensions.merged /proc/mounts)" = 0
+
+# /usr is merged even if nothing can be created on STATE.
+rm -r /var/lib/extensions.merged
+touch /var/lib/extensions.merged
+sysext refresh
+has /usr/bin/plain plain
