@@ -68,8 +68,9 @@ func (s session) run(t *testing.T) {
 
 func TestTheRunner(t *testing.T) {
 	const (
-		vm  = " scripts/test --resume vm"
-		one = " STEPS=One" + vm
+		vm   = " scripts/test --resume vm"
+		one  = " STEPS=One" + vm
+		soak = " STEPS=faults scripts/test --resume soak"
 	)
 	for name, s := range map[string]session{
 		"make test stops at a failure, and records nothing": {
@@ -78,9 +79,18 @@ func TestTheRunner(t *testing.T) {
 		},
 		"only make test fixes the seeds": {
 			{"AT='go test*' DO='echo seed=$COREBOX_TEST_SEED' scripts/test boot", false, "seed=1", "FAILED"},
-			{"AT='go *' DO='env >>build/calls' STEPS='faults|damage' scripts/test --resume kv soak", false, "COREBOX_TEST_TIME=10m", "SEED|[-.]seed"},
+			{"AT='go *' DO='env >>build/calls' STEPS='faults|damage' scripts/test --resume kv soak", false, "COREBOX_TEST_TIME=10m", `SEED=1\n|-seed 1 `},
 			{"COREBOX_TEST_SEED=7 COREBOX_TEST_TIME=1h STEPS=faults scripts/test --resume kv", false, "-seed 7 -for 1h", "FAILED"},
 			{"COREBOX_TEST_TIME=10" + vm, true, "such as 10m", "make"},
+		},
+		"a step keeps its seed until it passes": {
+			{"FAIL='go run*'" + soak + " || cp build/calls build/first", false, `FAILED with seed=\d+`, "passed in"},
+			{soak + "; cmp build/calls build/first", false, "passed in", "FAILED"},
+			{soak + "; ! cmp build/calls build/first", false, "passed in", "FAILED"},
+		},
+		"the soak finds the generators": {
+			{`mkdir scripts/kv/damage; printf 'func TestOther() {\n}\nfunc TestMembers() {\n\tsequence.Run(t)\n}\n' >scripts/kv/damage/a_test.go
+			STEPS=damage scripts/test --resume soak`, false, `-run \^\(TestMembers\)\$`, "TestOther"},
 		},
 		"areas select steps": {
 			{"AREA=kv,pairs scripts/test --list kv vm pairs", false, "kv/same +kv +not passed.*pairs/bios", "TestOne|make"},
@@ -110,6 +120,7 @@ func TestTheRunner(t *testing.T) {
 			{"echo >>Makefile;" + one, false, "TestOne passed", "TestTwo"},
 			{"git commit -qam second;" + one, false, "TestOne passed", "TestTwo"},
 			{"touch pkg/a/new.go;" + one, false, "TestOne passed", "TestTwo"},
+			{"AT='go test*' DO='touch pkg/a/edit.go'" + vm + "; rm pkg/a/edit.go; scripts/test --list vm", false, "TestTwo +system +not passed", "FAILED"},
 		},
 		"a skip is no pass": {
 			{"AT='go test*' DO='echo --- SKIP: TestOne'" + one, true, "SKIPPED.*did not pass: vm/TestOne", "passed in"},

@@ -44,7 +44,7 @@ func TestFaultsAreFound(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay, "-run", "TestSimulation", ".", "-seeds", "5000").CombinedOutput()
+			out, err := exec.CommandContext(t.Context(), "env", "COREBOX_TEST_SEED=1", "go", "test", "-vet=off", "-overlay", overlay, "-run", "TestSimulation", ".", "-seeds", "5000").CombinedOutput()
 			if err == nil || !bytes.Contains(out, []byte(fault.want)) {
 				t.Errorf("the simulation did not report %q", fault.want)
 			}

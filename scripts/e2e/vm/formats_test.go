@@ -21,7 +21,7 @@ disk.open_extent_data_files()
 while data := disk.read(1 << 20): sys.stdout.buffer.write(data)`
 
 // TestImageFormats reads each image of `make image` with a program that has not written it. All hold
-// the raw disk and then zeros, as does the grown disk that TestPlatformBIOS boots. TestLibvirt boots the qcow2.
+// the raw disk and then zeros, as does the grown disk that TestPlatforms boots. TestLibvirt boots the qcow2.
 func TestImageFormats(t *testing.T) {
 	t.Parallel()
 	const sevenZip = `"$(command -v 7zz || echo 7z)" e -so `

@@ -18,7 +18,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// TestPlatforms boots the production image once for each row. TestPlatformBIOS has the first.
+// TestPlatforms boots the production image once for each row.
 func TestPlatforms(t *testing.T) {
 	t.Parallel()
 	image := productionImage(t)
