@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 var policies = flag.Int("policies", 60, "how many sudoers files TestGeneratedPolicies makes")
@@ -66,7 +68,8 @@ func TestGeneratedPolicies(t *testing.T) {
 		"printenv PATH LOGNAME", "OWN=1 printenv OWN", "-u www printenv USER OWN",
 	}
 	granted, refused := 0, 0
-	for seed := range uint64(*policies) {
+	first := need.Seed(t)
+	for seed := first; seed < first+uint64(*policies); seed++ {
 		random := rand.New(rand.NewPCG(seed, 0))
 		rules := derive(random, sudoersGrammar(), "file")
 		for _, i := range random.Perm(len(calls))[:3] {

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // history returns the states of a cluster that revokes, rotates and retires at random.
@@ -39,7 +40,8 @@ func history(random *rand.Rand, length int) []Testimony {
 // up knowing all that they know, and each of them will follow it.
 func TestSurvivorsAgreeInAnyOrder(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	for seed := range uint64(30) {
+	first := need.Seed(t)
+	for seed := first; seed < first+30; seed++ {
 		random := rand.New(rand.NewPCG(seed, 0))
 		states := history(random, 8)
 		stored, last := states[random.IntN(len(states))], states[len(states)-1].Trust

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A world is a State that applies its own steps, and checks each against the invariants.
@@ -207,7 +208,8 @@ func (w *world) attempt(n *Node) {
 // TestRandomHistories interleaves operators, nodes and the coordinator at random. Every
 // grant keeps the invariants, and once the faults stop all nodes converge.
 func TestRandomHistories(t *testing.T) {
-	for seed := range uint64(400) {
+	first := need.Seed(t)
+	for seed := first; seed < first+400; seed++ {
 		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
 		w := newWorld(t, 1+random.IntN(7))

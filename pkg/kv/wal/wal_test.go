@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/kv/wal"
 	"github.com/corebox-os/corebox/pkg/kv/wal/waltest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func entry(index, term uint64, size int) *raftpb.Entry {
@@ -34,7 +35,8 @@ func sameEntries(a, b []*raftpb.Entry) bool {
 // steps and in the middle of writes: what was acknowledged is always there, and nothing but
 // the one frame that was under way may be there as well.
 func TestPowerCuts(t *testing.T) {
-	for seed := range uint64(200) {
+	first := need.Seed(t)
+	for seed := first; seed < first+200; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			disk := waltest.New(random)

@@ -44,6 +44,11 @@ func (s step) repairs() bool { return s.has("repair") }
 
 func pick(random *rand.Rand, choices ...string) string { return choices[random.IntN(len(choices))] }
 
+// Kinds leaves out those that need a certain store or state.
+func (*world) Kinds() []string {
+	return []string{"add", "pause", "promote", "refresh", "prune", "publish", "renew"}
+}
+
 func (w *world) Next(random *rand.Rand) string {
 	switch n := random.IntN(20); {
 	case n == 0 && w.passDay != nil:

@@ -16,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 type copier struct {
@@ -103,7 +105,8 @@ func disturb(top string, random *rand.Rand) {
 }
 
 func TestTheLastPassLeavesAnExactCopy(t *testing.T) {
-	for seed := range uint64(6) {
+	first := need.Seed(t)
+	for seed := first; seed < first+6; seed++ {
 		c, random := newCopier(t), rand.New(rand.NewPCG(seed, 0))
 		for round := range 5 {
 			for range 60 {
@@ -127,7 +130,8 @@ func (d *disturber) Write(p []byte) (int, error) {
 }
 
 func TestEarlierPassesBearChanges(t *testing.T) {
-	for seed := range uint64(3) {
+	first := need.Seed(t)
+	for seed := first; seed < first+3; seed++ {
 		c, random := newCopier(t), rand.New(rand.NewPCG(seed, 1))
 		c.granularity = time.Hour // a slow sync must not change the sequence
 		stream := &disturber{disturb: func() {

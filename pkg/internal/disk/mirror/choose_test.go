@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func half(disk string, number int, events uint64, peers ...int) Half {
@@ -58,7 +60,8 @@ func TestChoose(t *testing.T) {
 
 // TestNoHistoryLosesAWrite boots disks in random orders and combinations, and replaces some. Each boot writes.
 func TestNoHistoryLosesAWrite(t *testing.T) {
-	for seed := range uint64(2000) {
+	first := need.Seed(t)
+	for seed := first; seed < first+2000; seed++ {
 		random := rand.New(rand.NewPCG(seed, 0))
 		halves := []Half{half("a", 0, 1, 2).with('b'), half("b", 2, 1, 0).with('a')}
 		data := map[string]string{}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 var (
@@ -220,7 +222,8 @@ func TestNext(t *testing.T) {
 // In whatever order the nodes act, go down and return, the skew holds, at most one node that is up is
 // drained by choice, and the upgrade ends.
 func TestUpgradeInAnyOrder(t *testing.T) {
-	for seed := range uint64(60) {
+	first := need.Seed(t)
+	for seed := first; seed < first+60; seed++ {
 		random, c := rand.New(rand.NewPCG(seed, 0)), running()
 		c.Spec.Version = newer
 		applies := 0
