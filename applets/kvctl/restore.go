@@ -122,6 +122,10 @@ func (t *tool) restore(flags *ucli.Context) error {
 		return err
 	}
 	options := snapshot.Options{Member: member, SkipHash: flags.Bool("skip-hash-check"), Bump: bump, Inspect: t.warnOfExposure}
+	options.Others = flags.StringSlice("other-db")
+	if len(options.Others) > 0 && !flags.Bool("accept-damage") {
+		return errors.New("--other-db needs --accept-damage")
+	}
 	if flags.Bool("accept-damage") {
 		err = t.salvage(flags.Args().First(), options)
 	} else {
@@ -159,6 +163,10 @@ func (t *tool) salvage(path string, options snapshot.Options) error {
 	var report strings.Builder
 	for _, key := range loss.Keys {
 		report.WriteString("lost: " + strconv.Quote(string(key)) + "\n")
+	}
+	if len(loss.Keys) > 0 && loss.Unasked > 0 {
+		fmt.Fprintf(&report, "%s: warning: %d other member(s) may still have these keys: start all members with their data, "+
+			"which repairs them, or restore again with --other-db for each of their databases\n", t.Name, loss.Unasked)
 	}
 	for _, hole := range loss.Holes {
 		report.WriteString(t.Name + ": warning: " + hole + "\n")

@@ -19,8 +19,9 @@ type salvage struct {
 	options []clientv3.OpOption // the consistency
 	visit   func(*mvccpb.KeyValue) error
 
-	revision int64
-	lost     int
+	revision   int64
+	lost       int
+	unreadable int // a member that does not respond may have them
 }
 
 // eachIntactKey is eachKey that goes on around lost values. It names their keys, and then fails.
@@ -54,7 +55,7 @@ func (r *request) eachIntactKey(ctx context.Context, prefix string, visit func(*
 
 // meetsDamage reports whether an error may be about a value. Internal is a large response that ends early.
 func meetsDamage(err error) bool {
-	return status.Code(err) == codes.DataLoss || status.Code(err) == codes.Internal
+	return status.Code(err) == codes.DataLoss || status.Code(err) == codes.Internal || status.Code(err) == codes.Aborted
 }
 
 func (s *salvage) rest(ctx context.Context, from, end string) error {
@@ -71,6 +72,10 @@ func (s *salvage) rest(ctx context.Context, from, end string) error {
 			}
 		}
 	}
+	if s.unreadable > 0 {
+		return fmt.Errorf("this member is corrupt: it cannot read the values of %d keys, and all others were exported; "+
+			"start the other members, or export from one of them", s.lost+s.unreadable)
+	}
 	if s.lost > 0 {
 		return fmt.Errorf("the store is corrupt: the values of %d keys are lost, and all others were exported", s.lost)
 	}
@@ -85,6 +90,10 @@ func (s *salvage) read(ctx context.Context, keys []*mvccpb.KeyValue) error {
 			return err
 		}
 		return s.read(ctx, keys[len(keys)/2:])
+	case meetsDamage(err) && !s.isLost(ctx, string(keys[0].Key), err):
+		s.unreadable++
+		_, err := fmt.Fprintf(s.tool.Err, "unreadable: %q\n", keys[0].Key)
+		return err
 	case meetsDamage(err):
 		s.lost++
 		_, err := fmt.Fprintf(s.tool.Err, "lost: %q\n", keys[0].Key)
@@ -98,6 +107,18 @@ func (s *salvage) read(ctx context.Context, keys []*mvccpb.KeyValue) error {
 		}
 	}
 	return nil
+}
+
+// isLost takes the error of reading one key. A response that ends early does not say why, but a
+// comparison with the value does.
+func (s *salvage) isLost(ctx context.Context, key string, err error) bool {
+	if status.Code(err) == codes.Internal {
+		ctx, cancel := s.within(ctx)
+		defer cancel()
+		count := clientv3.OpGet(key, append(s.options, clientv3.WithCountOnly())...) // it sets the consistency
+		_, err = s.store.Txn(ctx).If(clientv3.Compare(clientv3.Value(key), ">", "")).Then(count).Commit()
+	}
+	return status.Code(err) == codes.DataLoss
 }
 
 func (s *salvage) get(ctx context.Context, keys []*mvccpb.KeyValue) (*pb.RangeResponse, error) {

@@ -41,6 +41,7 @@ func (t *tool) snapshotFiles() *ucli.Command {
 				Flags: append(memberFlags(),
 					&ucli.BoolFlag{Name: "skip-hash-check", Usage: "accept a file without a checksum, such as one copied from a data directory"},
 					&ucli.BoolFlag{Name: "accept-damage", Usage: "restore what can be read of a corrupt database, and name what is lost"},
+					&ucli.StringSliceFlag{Name: "other-db", Usage: "with --accept-damage, take lost values from another member's database `FILE`; can be repeated"},
 					&ucli.Int64Flag{Name: "bump-revision", Usage: "raise the revision by `NUMBER`, beyond any that clients have seen"},
 					&ucli.BoolFlag{Name: "mark-compacted", Usage: "mark the history as compacted (required with --bump-revision)"}),
 				Action: offline(operands{1, 1, "snapshot restore requires exactly one argument"}, t.restore),

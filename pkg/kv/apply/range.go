@@ -171,5 +171,8 @@ func Unreadable(cause error) error {
 	if errors.Is(cause, mvcc.ErrLost) {
 		return status.Error(codes.DataLoss, "etcdserver: "+cause.Error())
 	}
+	if errors.Is(cause, mvcc.ErrOutOfReach) {
+		return status.Error(codes.Aborted, "etcdserver: "+cause.Error())
+	}
 	return status.Error(codes.Unavailable, "etcdserver: "+cause.Error())
 }

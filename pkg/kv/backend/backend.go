@@ -89,6 +89,8 @@ type Backend struct {
 	isLastCopy func() bool             // may be nil, for always
 	survey     atomic.Pointer[survey]  // nil until a damaged file has been searched
 	remains    atomic.Pointer[remains] // in place of db, if the file was opened damaged
+
+	borrow func(*mvcc.Version) ([]byte, error) // see Borrow; may be nil
 }
 
 func options() *bbolt.Options {

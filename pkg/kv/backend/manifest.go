@@ -217,6 +217,11 @@ func (b *Backend) noteCommit(changes []change, sum uint64) {
 	if k.later != nil && k.later.commit(changes, sum) != nil {
 		k.stop()
 	}
+	b.renewManifestIfDue()
+}
+
+func (b *Backend) renewManifestIfDue() {
+	k := b.keeper
 	const slack = 50_000 // changes that are not worth reading the database for
 	isDue := k.current == nil || k.current.Weight > 2*k.current.Live+slack
 	if isDue && k.later == nil && time.Since(k.failed) > 10*time.Second {
@@ -313,6 +318,15 @@ func (b *Backend) dropManifest() error {
 		k.failed = time.Now()
 	}
 	return os.RemoveAll(b.path + manifestSuffix)
+}
+
+// renewSmallManifest does not wait for that if the new file is read in a moment.
+func (b *Backend) renewSmallManifest() {
+	const small = 64 << 20
+	if b.keeper != nil && b.used.Load() <= small {
+		b.keeper.failed = time.Time{}
+		b.renewManifestIfDue()
+	}
 }
 
 // closeManifest is for a caller that does NOT hold write.

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -63,9 +64,17 @@ func OpenDamaged(path, owner string, damage error, small, large int64) (*Backend
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.Open(path + manifestSuffix)
+	if err := r.readManifest(b, owner); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// readManifest takes all records from the manifest of a backend, which is to supply the values.
+func (r *remains) readManifest(b *Backend, owner string) error {
+	file, err := os.Open(b.path + manifestSuffix)
 	if err != nil {
-		return nil, errors.Join(errNoManifest(), b.Close())
+		return errNoManifest()
 	}
 	defer func() { _ = file.Close() }() // it is only read
 	gone := map[place]bool{}
@@ -83,11 +92,11 @@ func OpenDamaged(path, owner string, damage error, small, large int64) (*Backend
 		})
 	})
 	if err != nil {
-		return nil, errors.Join(err, b.Close())
+		return err
 	}
 	r.versions = slices.DeleteFunc(r.versions, func(v *mvcc.Version) bool { return gone[place{mod: v.Mod, sub: v.Sub}] })
 	mvcc.SortByRevision(r.versions)
-	return b, nil
+	return nil
 }
 
 // addAbsent takes a record of the manifest.
@@ -227,7 +236,7 @@ func (b *Backend) Salvage(path string, view *mvcc.View, last *Batch) (lost [][]b
 		r.change(change{Meta, []byte(MetaScheduledCompact), Revision(view.Rev, 0, false)})
 		r.change(change{Meta, []byte(MetaFinishedCompact), Revision(view.Rev, 0, false)})
 	}
-	return lost, r.write(path, versions)
+	return lost, r.write(context.Background(), path, versions, buckets, 0, 0)
 }
 
 func isUnreadable(v *mvcc.Version) (is bool) {
@@ -236,7 +245,8 @@ func isUnreadable(v *mvcc.Version) (is bool) {
 	return false
 }
 
-func (r *remains) write(path string, versions []*mvcc.Version) (err error) {
+// write makes a file with the versions and the records of some buckets, as of an entry of the log.
+func (r *remains) write(ctx context.Context, path string, versions []*mvcc.Version, buckets []Bucket, index, term uint64) (err error) {
 	to, err := Open(path)
 	if err != nil {
 		return err
@@ -257,10 +267,13 @@ func (r *remains) write(path string, versions []*mvcc.Version) (err error) {
 		if size < 16<<20 {
 			continue
 		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if err := to.Commit(batch, 0, 0); err != nil {
 			return err
 		}
 		batch, size = &Batch{}, 0
 	}
-	return to.Commit(batch, 0, 0)
+	return to.Commit(batch, index, term)
 }

@@ -65,6 +65,7 @@ func (b *Backend) InstallCandidate(c *Candidate) error {
 	b.loaded, c.versions = c.versions, nil
 	b.dropDamage()
 	b.damage.Store(nil)
+	b.renewSmallManifest()
 	return nil
 }
 

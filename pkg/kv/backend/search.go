@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
+	"iter"
 	"os"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend/internal/pages"
+	"github.com/corebox-os/corebox/pkg/kv/internal/reread"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
@@ -42,6 +45,9 @@ func newSurvey(path string) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if info, err := file.Stat(); err == nil && info.IsDir() {
+		return nil, errors.Join(fmt.Errorf("%s is a directory: name the file db in it", path), file.Close())
+	}
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -64,22 +70,36 @@ func newSurvey(path string) (*survey, error) {
 
 func (s *survey) read(p place) ([]byte, error) {
 	data := make([]byte, p.size)
-	_, err := s.file.ReadAt(data, p.at)
+	_, err := reread.At(s.file, data, p.at)
 	return data, err
 }
 
 // value returns nil unless some place has the value with the version's checksum.
 func (s *survey) value(v *mvcc.Version) []byte {
-	wanted := place{mod: v.Mod, sub: v.Sub}
-	i, _ := slices.BinarySearchFunc(s.places, wanted, place.compare)
-	for ; i < len(s.places) && s.places[i].compare(wanted) == 0; i++ {
-		var r record
-		data, err := s.read(s.places[i])
-		if err == nil && r.decode(data) == nil && v.Matches(r.value) {
-			return r.value
+	for value := range s.candidates(v.Mod, v.Sub) {
+		if v.Matches(value) {
+			return value
 		}
 	}
 	return nil
+}
+
+// candidates yields what the places of a revision have, right or wrong.
+func (s *survey) candidates(mod int64, sub int32) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		wanted := place{mod: mod, sub: sub}
+		i, _ := slices.BinarySearchFunc(s.places, wanted, place.compare)
+		for ; i < len(s.places) && s.places[i].compare(wanted) == 0; i++ {
+			var r record
+			data, err := s.read(s.places[i])
+			if err != nil || r.decode(data) != nil {
+				continue
+			}
+			if !yield(r.value) {
+				return
+			}
+		}
+	}
 }
 
 // surveyed returns the survey of the damaged file, and makes it the first time.

@@ -70,10 +70,12 @@ func (b *Backend) CacheUsage() (bytes int64, misses uint64) {
 	return b.values.current().Usage()
 }
 
-func (s *values) current() *mvcc.Cache {
+func (s *values) current() *mvcc.Cache { return s.currentSource().cache }
+
+func (s *values) currentSource() *source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.source.cache
+	return s.source
 }
 
 // retire comes before the commit of a batch, and stored after it. Both do nothing without a cache.
@@ -139,6 +141,18 @@ func (s *values) close() {
 }
 
 func (s *source) ReadValue(v *mvcc.Version) ([]byte, error) {
+	value, err := s.readOwn(v)
+	if !errors.Is(err, ErrDamaged) || s.backend.borrow == nil {
+		return value, err
+	}
+	value, err = s.backend.borrow(v)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return value, nil
+}
+
+func (s *source) readOwn(v *mvcc.Version) ([]byte, error) {
 	b := s.backend
 	if b.survey.Load() != nil || b.remains.Load() != nil {
 		return b.search(v)

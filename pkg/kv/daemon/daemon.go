@@ -48,7 +48,7 @@ type service struct {
 }
 
 // Run is a member from its start to its end, which comes with ctx. A member that is damaged starts
-// again, to get a new copy from the others.
+// again for its repair.
 func Run(ctx context.Context, c *config.Config, log *logrus.Entry) error {
 	var damage *server.DamageError
 	for {

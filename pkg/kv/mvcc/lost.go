@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"unsafe"
 )
 
 // ErrLost says that a value cannot be read, and that no other member has it.
 var ErrLost = errors.New("the value is lost")
+
+// ErrOutOfReach says that a value cannot be read until an operator brings back a member that may have it.
+var ErrOutOfReach = errors.New("the value is out of reach")
 
 var errInDoubt = fmt.Errorf("%w: a write of this key depended on a value that is corrupt", ErrLost)
 
@@ -20,6 +24,18 @@ func (v *Version) Matches(value []byte) bool {
 		return bytes.Equal(v.Value(), value)
 	}
 	return len(value) == int(v.size) && checksum(value) == v.sum
+}
+
+// InMemory is Value, unless that would have to read the source.
+func (v *Version) InMemory() (value []byte, ok bool) {
+	h := v.value.Load()
+	if h == nil {
+		return v.Value(), true
+	}
+	if h.data == nil {
+		return nil, false
+	}
+	return unsafe.Slice(h.data, v.size), true
 }
 
 // Retired reports whether the value left memory before the version was given to Cache.Retire.

@@ -63,15 +63,34 @@ func (s *Server) found(ctx context.Context) error {
 // fence raises CORRUPT when the leader of an earlier founding counts this member as its own.
 // The two histories never exchange entries, but both have a quorum, and clients cannot tell
 // them apart. The later one stops accepting writes and keeps its data.
+//
+// The leader calls the addresses of its members, so it does not matter which ID it expects there: that
+// changes when a member rejoins. The cluster ID changes with a recovery or a restore, and FirstID then
+// tells a member that has lost its data from a stranger.
 func (s *Server) fence(ctx context.Context, r versionRequest) error {
 	ours, theirs := s.Cluster().Agreement.Founding, r.From.Agreement.Founding
-	claimed := r.Leader && r.From.Cluster == s.ClusterID() && r.To == s.ID()
-	if !claimed || !ours.Foreign(theirs) || ours.Time < theirs.Time || s.Leader() == 0 || s.hasAlarm(etcdserverpb.AlarmType_CORRUPT) {
+	wasMember := r.FirstID == s.ID() && !s.me.Restored
+	claimed := r.Leader && (r.From.Cluster == s.ClusterID() || wasMember)
+	if !claimed || !ours.Foreign(theirs) || ours.Time < theirs.Time || s.Leader() == 0 {
+		return nil
+	}
+	s.claimed.Store(true)
+	if s.hasAlarm(etcdserverpb.AlarmType_CORRUPT) {
 		return nil
 	}
 	s.config.Log.WithField("peer", peer.Hex(r.From.Member)).Error("this member bootstrapped a new cluster while its old one is still running; " +
 		"to rejoin, stop it, move its data directory away, and start it with all members in --initial-cluster")
 	return s.raiseCorrupt(ctx, s.ID())
+}
+
+// firstID returns versionRequest.FirstID for a member, or 0.
+func (s *Server) firstID(member uint64) uint64 {
+	c := s.Cluster()
+	id := cluster.MemberID(c.Member(member).GetPeerURLs(), s.config.Token, time.Time{})
+	if id == member || slices.Contains(c.Removed, id) {
+		return id
+	}
+	return 0
 }
 
 // fenceRecovered has the leader raise CORRUPT for a member that went on alone after a recovery,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -12,51 +13,72 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // The backend tells of damage, whoever has met it. The member then shows the alarm CORRUPT, and
-// writes nothing more to the file: its log keeps what follows. If the others can do without it, it
-// ends with a *DamageError and rejoins (resync.go). Otherwise it raises the alarm for the cluster,
-// and serves what is intact. See docs/adr/0106-kv-damage.md.
+// writes nothing more to the file: its log keeps what follows. It borrows the values that it cannot read
+// (borrow.go), and repairs the file (repair.go). If that takes long and the others cannot do without it,
+// it raises the alarm for the cluster, which stops the writes. See docs/adr/0106-kv-damage.md.
 
 // Damage returns what the member has found wrong with its database, or nil.
 func (s *Server) Damage() error { return s.backend.Damage() }
 
-// isLastCopy reports whether clients have no way to wait for a repair of this member.
-func (s *Server) isLastCopy() bool { return s.sole.Load() || s.isNeeded.Load() }
-
 func (s *Server) foundDamage(err error) {
 	s.config.Log.WithError(err).Error("found damage in the database")
-	select {
-	case s.sawDamage <- struct{}{}:
-	default:
+	for _, waiting := range []chan struct{}{s.sawDamage, s.needsRepair} {
+		select {
+		case waiting <- struct{}{}:
+		default:
+		}
 	}
 }
 
-// A damageWatch decides what a damaged member does.
+// alarmFile keeps Server.ownsAlarm across a restart.
+const alarmFile = "damage-alarm"
+
+// A damageWatch raises and lowers the cluster's alarm for a damaged member. The same alarm also fences a
+// member, or says that its keys differ, and no repair may end it then.
 type damageWatch struct {
 	*Server
-	needed int  // how often in a row the others could not do without this member
-	raised bool // the cluster's alarm
-	since  time.Time
+	needed    int  // how often in a row the others could not do without this member
+	isForeign bool // the alarm is raised for another reason than damage
 }
 
 func (s *Server) watchDamage() func(context.Context) error {
-	return (&damageWatch{Server: s, since: time.Now()}).check
+	ownedBefore := s.config.Resync != nil && s.config.Resync.ownsAlarm
+	s.ownsAlarm.Store(ownedBefore || present(s.file(alarmFile)))
+	w := &damageWatch{Server: s}
+	w.noteForeignAlarm() // the database was intact when it took its alarms
+	return w.check
+}
+
+func (w *damageWatch) noteForeignAlarm() {
+	w.isForeign = w.hasAlarm(etcdserverpb.AlarmType_CORRUPT) && !w.ownsAlarm.Load()
 }
 
 func (w *damageWatch) check(ctx context.Context) error {
+	if w.claimed.Swap(false) {
+		w.isForeign = true
+		return w.disown()
+	}
 	w.checkFiles(ctx)
-	damage := w.Damage()
-	if damage == nil {
+	if w.Damage() == nil {
+		if !w.diskLow.Load() {
+			w.backend.EnsureManifest()
+		}
+		w.noteForeignAlarm()
 		return w.lower(ctx)
+	}
+	if w.hasAlarm(etcdserverpb.AlarmType_CORRUPT) && !w.isForeign { // release 0.5.0 wrote no alarmFile
+		w.own()
 	}
 	if !w.sole.Load() {
 		_ = w.yieldLeadership(ctx) // it can send no snapshot; the next check tries again
 		if w.isDispensable(ctx) {
-			return w.giveWay(ctx, damage)
+			return w.lower(ctx)
 		}
 		w.isNeeded.Store(true)
 		if _, err := w.readIndex(ctx); err != nil { // the others may still be starting
@@ -68,23 +90,24 @@ func (w *damageWatch) check(ctx context.Context) error {
 		}
 	}
 	if w.hasAlarm(etcdserverpb.AlarmType_CORRUPT) {
-		w.raised = true
 		return nil
 	}
-	w.config.Log.Error("raising CORRUPT: the store accepts no writes, and this member serves the values that are intact; " +
+	w.config.Log.Error("raising CORRUPT: the store accepts no writes until this member is repaired, and serves the values that are intact; " +
 		"start the other members if there are any, or save the keys with 'kvctl export'")
+	w.own()
 	return w.raiseCorrupt(ctx, w.ID())
 }
 
-// giveWay ends the member, so that it resyncs. If that has just failed, as on a full disk, it waits
-// for the next attempt, and lets the others write meanwhile.
-func (w *damageWatch) giveWay(ctx context.Context, damage error) error {
-	failedLately := w.resyncFailed && time.Since(w.since) < resumeWithin*w.config.Election
-	if !failedLately {
-		return w.call(ctx, func() { w.fatal = w.damageError(damage) })
+func (w *damageWatch) own() {
+	w.ownsAlarm.Store(true)
+	if !present(w.file(alarmFile)) {
+		_ = atomicfile.Write(w.file(alarmFile), nil, 0o600) // the next check tries again
 	}
-	w.raised = w.hasAlarm(etcdserverpb.AlarmType_CORRUPT)
-	return w.lower(ctx)
+}
+
+func (w *damageWatch) disown() error {
+	w.ownsAlarm.Store(false)
+	return os.RemoveAll(w.file(alarmFile))
 }
 
 // checkFiles takes it for damage if the database or the log has been deleted. The open files still
@@ -105,18 +128,20 @@ func (s *Server) checkFiles(ctx context.Context) {
 	}
 }
 
-// lower ends the alarm after a snapshot has replaced the file, or when the others do without it.
+// lower ends the alarm after a repair, or when the others do without this member.
 func (w *damageWatch) lower(ctx context.Context) error {
 	w.needed = 0
 	w.isNeeded.Store(false)
-	if !w.raised {
+	if !w.ownsAlarm.Load() {
 		return nil
 	}
 	_, err := w.Do(ctx, &etcdserverpb.InternalRaftRequest{Alarm: &etcdserverpb.AlarmRequest{
 		Action: etcdserverpb.AlarmRequest_DEACTIVATE, MemberID: w.ID(), Alarm: etcdserverpb.AlarmType_CORRUPT,
 	}})
-	w.raised = err != nil
-	return err
+	if err != nil {
+		return err
+	}
+	return w.disown()
 }
 
 // isDispensable reports whether the other voters are a quorum, and one of them can send a copy. If

@@ -224,7 +224,9 @@ func (g *group) resume(n *node) *node {
 	g.wait("the member stops", func() bool { return closed(n.Done()) })
 	config := n.config
 	require.ErrorAs(g.t, n.halt(), &config.Resync)
-	return g.start(config)
+	next := g.start(config)
+	next.config.Resync = nil
+	return next
 }
 
 func (g *group) requireRejoined(old, next *node) {
@@ -243,6 +245,7 @@ func TestMemberThatCannotDecideGetsANewCopy(t *testing.T) {
 	t.Parallel()
 	g := filledGroup(t, "a", "b", "c")
 	a, c := g.members["a"], g.members["c"]
+	g.withoutRepairRoutes("a", "b")
 	spoil(t, c.file("db"), valueOf(20), false)
 	g.wait("the swap", func() bool { _, err := a.Do(t.Context(), swapOf()); return err == nil })
 	next := g.resume(c)
@@ -271,6 +274,7 @@ func TestDamagedMemberThatIsBehind(t *testing.T) {
 	}
 	g.kill("b")
 	spoil(t, c.file("db"), valueOf(20), false)
+	spoil(t, a.file("db"), valueOf(20), false)
 	c.config.MemoryQuota = 16 << 20
 	c = g.start(c.config)
 	require.Less(t, c.backlogLimit(), int64(8*300<<10))
@@ -278,7 +282,7 @@ func TestDamagedMemberThatIsBehind(t *testing.T) {
 	require.True(t, c.has("large"))
 
 	g.start(b.config)
-	g.requireRejoined(c, g.resume(c))
+	g.requireRepaired()
 }
 
 // With a new log, the member would have forgotten its vote.
@@ -300,6 +304,7 @@ func TestFailedResyncStopsNoWrites(t *testing.T) {
 	g := filledGroup(t, "a", "b", "c")
 	a, c := g.members["a"], g.members["c"]
 	g.kill("c")
+	g.withoutRepairRoutes("a", "b")
 	spoil(t, c.file("db"), valueOf(20), false)
 	require.NoError(t, os.MkdirAll(c.file(askedFile+"/in the way"), 0o700)) // as on a full disk
 	c = g.resume(g.start(c.config))
@@ -308,7 +313,7 @@ func TestFailedResyncStopsNoWrites(t *testing.T) {
 	g.write(a, "meanwhile")
 
 	require.NoError(t, os.RemoveAll(c.file(askedFile)))
-	overdue := &damageWatch{Server: c.Server}
+	overdue := &repairer{Server: c.Server}
 	g.wait("the next attempt", func() bool { _ = overdue.check(t.Context()); return closed(c.Done()) })
 	g.requireRejoined(c, g.resume(c))
 }
@@ -332,7 +337,7 @@ func TestMemberWithDeletedFilesGetsANewCopy(t *testing.T) {
 		old := g.members["c"]
 		require.NoError(t, os.Rename(old.file(name), filepath.Join(t.TempDir(), name)))
 		next := g.resume(old)
-		require.NotEqual(t, old.ID(), next.ID(), name)
+		require.Equal(t, name == "db", old.ID() == next.ID(), name)
 		g.ready("c")
 		g.wait("it votes", func() bool { return slices.Contains(next.Cluster().Voters(), next.ID()) })
 		g.write(next, "again")
@@ -413,6 +418,7 @@ func TestNeededMemberNamesWhatIsLostAndServesNothingStale(t *testing.T) {
 	t.Parallel()
 	g := filledGroup(t, "a", "b")
 	a, b := g.members["a"], g.members["b"]
+	spoil(t, a.file("db"), valueOf(20), false)
 	spoil(t, b.file("db"), valueOf(20), false)
 	g.wait("the member is behind", func() bool {
 		_, _ = a.Do(t.Context(), swapOf())

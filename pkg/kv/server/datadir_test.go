@@ -120,7 +120,7 @@ func TestRotDoesNotCostTheQuorum(t *testing.T) {
 	if err := b.verifyStore(t.Context()); !errors.Is(err, backend.ErrDamaged) {
 		t.Error(err)
 	}
-	g.wait("the alarm", func() bool { return b.hasAlarm(etcdserverpb.AlarmType_CORRUPT) })
+	g.write(g.resume(b), "again")
 }
 
 func TestOldCopyStopsWithAdvice(t *testing.T) {

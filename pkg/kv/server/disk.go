@@ -68,6 +68,9 @@ func (w *diskWatch) check(ctx context.Context) error {
 	if _, err := w.Read(ctx); err != nil { // to judge by the newest alarms
 		return err
 	}
+	if present(w.keptFile()) && w.verifyStore(ctx) == nil && w.dropKept() == nil { // by Read, it has its new copy
+		return nil
+	}
 	if voters := w.Cluster().Voters(); !slices.Contains(voters, w.ID()) || len(w.fitMembers(ctx, voters)) > len(voters)/2 {
 		return errors.Join(w.lower(ctx), w.yieldLeadership(ctx))
 	}

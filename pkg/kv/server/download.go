@@ -43,7 +43,8 @@ func parseTransfer(r *http.Request) (t transfer, offset int64, err error) {
 			return t, 0, status.Errorf(codes.InvalidArgument, "invalid %s of a snapshot transfer", name)
 		}
 	}
-	return transfer{term: numbers[0], id: numbers[1]}, int64(numbers[2]), nil
+	total, _ := strconv.ParseInt(r.URL.Query().Get("total"), 10, 64) // 0 when absent
+	return transfer{term: numbers[0], id: numbers[1], total: total}, int64(numbers[2]), nil
 }
 
 func (s *Server) takePart(w http.ResponseWriter, r *http.Request) {
@@ -108,12 +109,47 @@ func (s *Server) savePart(t transfer, offset int64, part []byte) error {
 	if !d.continues(t, offset) {
 		return errUnknownTransfer
 	}
-	if _, err := d.file.WriteAt(part, offset); err != nil {
+	if err := s.writePart(d, offset, part); err != nil {
 		s.dropDownload()
 		return status.Errorf(codes.ResourceExhausted, "cannot save a snapshot: %v", err)
 	}
 	_ = unix.SyncFileRange(int(d.file.Fd()), offset, int64(len(part)), unix.SYNC_FILE_RANGE_WRITE) // only so that the last sync is short
 	d.size, d.last = max(d.size, offset+int64(len(part))), time.Now()
+	return nil
+}
+
+// writePart deletes a damaged file that was kept, if the rest of the snapshot fits only without it.
+func (s *Server) writePart(d *download, offset int64, part []byte) error {
+	_, err := d.file.WriteAt(part, offset)
+	if !isNoSpace(err) || d.total-allocated(d.file.Name()) > allocated(s.keptFile()) {
+		return err
+	}
+	if err := s.dropKept(); err != nil {
+		return err
+	}
+	_, err = d.file.WriteAt(part, offset)
+	return err
+}
+
+// badSnapshots are those of one leader that were damaged. Release 0.4.0 and older would send the same
+// file again at once.
+type badSnapshots struct {
+	term  uint64
+	retry backoff
+}
+
+func (b *badSnapshots) note(term uint64, unit time.Duration) {
+	if b.term != term {
+		*b = badSnapshots{term: term}
+	}
+	b.retry.note(time.Now(), time.Now(), unit)
+}
+
+// check refuses with the code after which those releases wait.
+func (b *badSnapshots) check(term uint64) error {
+	if b.term == term && !b.retry.isDue(time.Now()) {
+		return status.Error(codes.ResourceExhausted, "this leader's last snapshot was corrupt")
+	}
 	return nil
 }
 
@@ -127,11 +163,14 @@ func (s *Server) startDownload(t transfer) error {
 	if fromDeposedLeader {
 		return status.Error(codes.Aborted, "a later term has begun")
 	}
+	if err := s.badSnapshots.check(t.term); err != nil {
+		return err
+	}
 	s.dropDownload()
 	if err := s.call(s.ctx, func() { s.level = false }); err != nil {
 		return err
 	}
-	file, err := os.OpenFile(s.file("db.received"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	file, err := os.OpenFile(s.file(receivedFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return status.Errorf(codes.ResourceExhausted, "cannot save a snapshot: %v", err)
 	}

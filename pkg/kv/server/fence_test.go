@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/sirupsen/logrus/hooks/test"
@@ -60,7 +61,6 @@ func TestOnlyTheLeaderOfAnEarlierFoundingFencesAMember(t *testing.T) {
 	for name, change := range map[string]func(*versionRequest){
 		"a follower":          func(r *versionRequest) { r.Leader = false },
 		"another cluster":     func(r *versionRequest) { r.From.Cluster++ },
-		"for another member":  func(r *versionRequest) { r.To++ },
 		"of its own founding": func(r *versionRequest) { r.From.Agreement.Founding.ID-- },
 		"of a later one":      func(r *versionRequest) { r.From.Agreement.Founding.Time++ },
 	} {
@@ -75,6 +75,49 @@ func TestOnlyTheLeaderOfAnEarlierFoundingFencesAMember(t *testing.T) {
 		require.True(t, a.isFenced(a.ID()))
 	}
 	require.Equal(t, 1, fencings())
+}
+
+func TestFenceHoldsWhateverBecameOfTheIDs(t *testing.T) {
+	for name, change := range map[string]func(*versionRequest){
+		"the member had rejoined": func(r *versionRequest) { r.To++ },
+		"the store was recovered": func(r *versionRequest) { r.FirstID = r.To; r.From.Cluster++ },
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, a := foundedAlone(t)
+			claim := versionRequest{To: a.ID(), Leader: true, From: a.report()}
+			claim.From.Agreement.Founding.ID++
+			change(&claim)
+			require.NoError(t, a.fence(t.Context(), claim))
+			require.True(t, a.isFenced(a.ID()))
+		})
+	}
+}
+
+func TestStoreThatWasRestoredOnPurposeIsNotFenced(t *testing.T) {
+	g, a := foundedAlone(t)
+	g.kill("a")
+	a.me.Restored = true
+	require.NoError(t, a.me.write(a.config.Dir))
+	a = g.start(a.config)
+	g.ready("a")
+	claim := versionRequest{To: a.ID(), FirstID: a.ID(), Leader: true, From: a.report()}
+	claim.From.Agreement.Founding.ID++
+	claim.From.Cluster++
+	require.NoError(t, a.fence(t.Context(), claim))
+	require.False(t, a.isFenced(a.ID()))
+}
+
+func TestFenceTakesOverTheAlarmOfDamage(t *testing.T) {
+	g, a := foundedAlone(t)
+	release := a.holdRepair()
+	a.backend.Distrust(syscall.EIO)
+	g.wait("the alarm", func() bool { return a.hasAlarm(etcdserverpb.AlarmType_CORRUPT) })
+	claim := versionRequest{To: a.ID(), Leader: true, From: a.report()}
+	claim.From.Agreement.Founding.ID++
+	require.NoError(t, a.fence(t.Context(), claim))
+	g.wait("the alarm is the fence's", func() bool { return !present(a.file(alarmFile)) })
+	release()
+	g.requireAlarmStays(g.resume(a))
 }
 
 func TestOnlyAMemberThatWentOnAloneIsFenced(t *testing.T) {

@@ -87,6 +87,9 @@ func (s *Server) giveSeat(ctx context.Context, r joinRequest) (seat, error) {
 	case s.alive(m.ID):
 		return seat{}, status.Errorf(codes.FailedPrecondition, "member %s at %s is running: is this a duplicate with the same address?", peer.Hex(m.ID), strings.Join(m.PeerURLs, " or "))
 	}
+	if err := s.checkCanSpare(ctx); err != nil {
+		return seat{}, err
+	}
 	s.config.Log.WithField("peer", peer.Hex(m.ID)).Warn("a member lost its data and rejoins with a new ID")
 	isOwedAVote := !m.IsLearner || slices.Contains(c.Returning, m.ID) // it may lose its data again before it has one
 	next := cluster.Member{ID: cluster.MemberID(r.PeerURLs, s.config.Token, time.Now()), PeerURLs: r.PeerURLs, IsLearner: true, Returning: isOwedAVote}

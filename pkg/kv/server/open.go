@@ -22,6 +22,13 @@ func (s *Server) file(name string) string { return filepath.Join(s.config.Dir, n
 
 // open reads the data directory, or fills it when the member is new.
 func (s *Server) open() error {
+	ended := s.config.Resync
+	if ended != nil && ended.remedy != rejoin {
+		if err := s.applyRemedy(ended.remedy); err != nil {
+			return err
+		}
+		ended = nil
+	}
 	isNew, err := s.finishResync()
 	if err == nil && !isNew {
 		err = s.identify()
@@ -32,7 +39,7 @@ func (s *Server) open() error {
 	if err != nil {
 		return err
 	}
-	earlier := cmp.Or(s.config.Resync, s.interruptedResync())
+	earlier := cmp.Or(ended, s.interruptedResync())
 	damage := earlier
 	if damage == nil || !s.me.Known {
 		err := s.load()
@@ -40,11 +47,19 @@ func (s *Server) open() error {
 			return err
 		}
 		damage = s.damageError(err)
+		isInDatabase := s.backend == nil || s.Damage() != nil
 		if err := s.closeFiles(); err != nil {
 			return errors.Join(damage.cause, err)
 		}
 		s.backend, s.log, s.overflow = nil, nil, nil
 		s.current.Store(nil)
+		if isInDatabase {
+			err := s.copyBeforeStart()
+			if err == nil {
+				return s.load()
+			}
+			s.config.Log.WithError(err).Warn("cannot repair the database")
+		}
 	}
 	isNew, err = s.resync(damage)
 	switch {
@@ -87,7 +102,8 @@ func (s *Server) load() (err error) {
 	if err := s.openStore(s.me.Known); err != nil { // first: its lock also protects the log
 		return err
 	}
-	s.backend.OnDamage(s.foundDamage, s.isLastCopy)
+	s.backend.OnDamage(s.foundDamage, s.sole.Load)
+	s.backend.Borrow(s.borrow)
 	machine, err := apply.Load(s.backend)
 	if err != nil {
 		return err
@@ -146,7 +162,7 @@ func (s *Server) openStore(evenDamaged bool) (err error) {
 	s.backend.Linger(s.hasSpaceForACopy)
 	s.members, err = decodeConfState(s.backend.Get(backend.Meta, backend.MetaConfState))
 	// A crash may have left half a snapshot, and the store's file may be new.
-	return errors.Join(err, os.RemoveAll(s.file("db.received")), atomicfile.SyncDir(s.config.Dir))
+	return errors.Join(err, os.RemoveAll(s.file(receivedFile)), atomicfile.SyncDir(s.config.Dir))
 }
 
 func (s *Server) openLog() (state wal.State, err error) {

@@ -21,6 +21,9 @@ type versionRequest struct {
 	Leader bool           `json:"leader"` // the sender leads, so its cluster has a quorum
 	// Shipped is the last entry that the sender knows to be in the backups.
 	Shipped uint64 `json:"shipped,omitempty"`
+	// FirstID is the ID that a member at these peer URLs gives itself without data, if the sender's
+	// cluster has or had a member of that ID.
+	FirstID uint64 `json:"firstID,omitempty"`
 }
 
 type versionResponse struct {
@@ -70,7 +73,9 @@ func askOthers[Request, Response any](ctx context.Context, s *Server, limit time
 func (s *Server) poll(ctx context.Context) (map[uint64]cluster.Report, string) {
 	own := s.report()
 	reports, oldest := map[uint64]cluster.Report{s.ID(): own}, semver.New(version.Version)
-	request := func(id uint64) versionRequest { return versionRequest{id, own, s.Leader() == s.ID(), s.shipped()} }
+	request := func(id uint64) versionRequest {
+		return versionRequest{id, own, s.Leader() == s.ID(), s.shipped(), s.firstID(id)}
+	}
 	for id, response := range askOthers[versionRequest, versionResponse](ctx, s, s.config.Election, "/version", request) {
 		r := response.Report
 		if r.Member == id {

@@ -13,20 +13,28 @@ import (
 	"syscall"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/wal"
 )
 
-// A damaged member rejoins as one that has lost its data (join.go). It asks for its new seat FIRST.
-// Only a quorum of the others can grant that, so it never gives up files that the cluster needs.
+// A damaged member that cannot keep its ID (repair.go) rejoins as one that has lost its data (join.go).
+// It asks for its new seat FIRST. Only a quorum of the others can grant that, and only through a member
+// that finds its own database intact, so it never gives up files that the cluster needs.
 
-// A DamageError ends a member that is damaged and that the others can do without. Started again
-// with it as Config.Resync, the member gets a new copy from them.
+// A DamageError ends a member that is damaged and has found a remedy. Started again with it as
+// Config.Resync, the member is repaired.
 type DamageError struct {
 	cause    error
 	peerURLs []string
 	me       identity // only the IDs; the file may be gone
+
+	remedy    remedy
+	retry     backoff
+	ownsAlarm bool // the disk may have been too full for alarmFile
 }
 
 func (e *DamageError) Error() string { return e.cause.Error() }
@@ -40,12 +48,12 @@ func (s *Server) damageError(cause error) *DamageError {
 		for _, m := range machine.Cluster().Members {
 			urls = append(urls, m.PeerURLs...)
 		}
-		return &DamageError{cause, s.othersAmong(urls, machine.Cluster().Member(s.ID()).GetPeerURLs()), me}
+		return &DamageError{cause: cause, peerURLs: s.othersAmong(urls, machine.Cluster().Member(s.ID()).GetPeerURLs()), me: me}
 	}
 	for _, m := range s.me.Peers {
 		urls = append(urls, m.PeerURLs...)
 	}
-	return &DamageError{cause, s.othersAmong(append(urls, s.initialURLs()...), nil), me}
+	return &DamageError{cause: cause, peerURLs: s.othersAmong(append(urls, s.initialURLs()...), nil), me: me}
 }
 
 func (s *Server) initialURLs() (urls []string) {
@@ -75,7 +83,36 @@ func (s *Server) interruptedResync() *DamageError {
 	if err != nil {
 		return nil
 	}
-	return &DamageError{errors.New("it was before its last start"), strings.Fields(string(urls)), s.me}
+	return &DamageError{cause: errors.New("it was before its last start"), peerURLs: strings.Fields(string(urls)), me: s.me}
+}
+
+// checkRejoin says why a member that still runs must not give up its ID and its files.
+func (s *Server) checkRejoin(ctx context.Context) error {
+	errNeeded := errors.New("the other voters are no intact quorum")
+	if !s.isDispensable(ctx) {
+		return errNeeded
+	}
+	// The others may have damage that they have not met yet. Afterwards, they report it.
+	askOthers[struct{}, bool](ctx, s, installTimeout, "/verify", func(uint64) struct{} { return struct{}{} })
+	if !s.isDispensable(ctx) {
+		return errNeeded
+	}
+	_, used := s.backend.Size()
+	if err := s.reserveSpace(max(used, allocated(s.file("db")))); !errors.Is(err, errFitsOnlyInPlace) {
+		return err
+	}
+	return nil // the old file goes when the new one needs its space
+}
+
+// checkCanSpare comes before this member lets another give up its ID. That one waits only so long, so of a
+// large file only a part is read.
+func (s *Server) checkCanSpare(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*s.config.Election)
+	defer cancel()
+	if errors.Is(s.verifyStore(ctx), backend.ErrDamaged) {
+		return status.Errorf(codes.FailedPrecondition, "member %x is damaged, and cannot send a copy before it is repaired", s.ID())
+	}
+	return nil
 }
 
 // resync reports whether the member has a new seat. Its files must be closed.

@@ -18,6 +18,8 @@ func (s *Server) routes() []peer.Route {
 		{Path: "/raft/snapshot", Handler: http.HandlerFunc(s.takeSnapshot)},
 		{Path: partRoute, Handler: http.HandlerFunc(s.takePart)},
 		{Path: installRoute, Handler: http.HandlerFunc(s.installDownload)},
+		{Path: copyRoute, Handler: http.HandlerFunc(s.sendCopy)},
+		{Path: valueRoute, Handler: peer.Answer(s.lend)},
 		{Path: backupRoute, Handler: http.HandlerFunc(s.answerBackup)},
 		{Path: "/lease/renew-all", Handler: peer.Answer(s.RenewAll)},
 		{Path: "/lease/renew", Handler: peer.Answer(s.Renew)},

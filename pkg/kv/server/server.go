@@ -68,6 +68,10 @@ type Server struct {
 	inDoubt        atomic.Bool                   // see applyRequest
 	behind         atomic.Bool                   // it has skipped entries in doubt
 	isNeeded       atomic.Bool                   // it is damaged, and the others cannot do without it
+	ownsAlarm      atomic.Bool                   // its CORRUPT alarm in the log is about damage, and ends with that
+	claimed        atomic.Bool                   // by an earlier founding, since the damageWatch last looked; see fence
+	lastLender     atomic.Uint64                 // member id; see borrow
+	needsRepair    chan struct{}                 // has a value after foundDamage
 	sawDamage      chan struct{}                 // has a value after foundDamage
 	resyncFailed   bool                          // before this start
 	stopping       atomic.Bool                   // see HandOver
@@ -80,6 +84,7 @@ type Server struct {
 	tail           *tail.Tail
 	taking         sync.Mutex               // held while a snapshot comes in
 	download       *download                // nil unless a snapshot is coming in parts
+	badSnapshots   badSnapshots             // protected by taking
 	unpacker       atomic.Pointer[unpacker] // nil while a part has it, and between transfers
 	granting       sync.Mutex               // see submit
 	compacting     sync.Mutex               // see compact
@@ -101,7 +106,7 @@ func Start(config Config) (*Server, error) {
 		messages: make(chan *raftpb.Message, 4096), calls: make(chan func()), stored: make(chan flush, 1), wrote: make(chan struct{}, 1),
 		forwarded: make(chan *raftpb.Message, 4096), measures: newMeasures(), ready: make(chan struct{}), ended: make(chan struct{}), done: make(chan struct{}),
 	}
-	s.sawDamage = make(chan struct{}, 1)
+	s.sawDamage, s.needsRepair = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.turn.Lock() // for the loop
 	s.waiting = map[uint64]*proposal{}
 	s.tail = newTail(s.config)
@@ -118,7 +123,9 @@ func Start(config Config) (*Server, error) {
 		s.background.Go(func() { s.repeat(e, nil) })
 	}
 	s.background.Go(func() { s.repeat(errand{time.Second, false, s.watchDisk()}, s.wrote) })
-	s.background.Go(func() { s.repeat(errand{s.config.Election, false, s.watchDamage()}, s.sawDamage) })
+	watchDamage := s.watchDamage() // BEFORE the log is applied
+	s.background.Go(func() { s.repeat(errand{s.config.Election, false, watchDamage}, s.sawDamage) })
+	s.background.Go(func() { s.repeat(errand{s.config.Election, false, s.repairDamage()}, s.needsRepair) })
 	go func() {
 		defer close(s.done)
 		s.err = s.run(s.ctx)

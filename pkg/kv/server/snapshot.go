@@ -45,11 +45,16 @@ func (s *Server) sendSnapshot(m *raftpb.Message) {
 		log.WithField("bytes", size).WithField("took", time.Since(begin)).Info("sent database snapshot")
 	}
 	cannotSend := s.Damage() != nil || s.storeFull.Load()
-	if status.Code(err) == codes.ResourceExhausted || cannotSend { // a disk is full or damaged, and raft would try again at once
-		select {
-		case <-time.After(resumeWithin * s.config.Election):
-		case <-ctx.Done():
-		}
+	var pause time.Duration // raft would try again at once
+	switch {
+	case status.Code(err) == codes.ResourceExhausted || cannotSend: // a disk is full or damaged
+		pause = resumeWithin * s.config.Election
+	case errors.Is(err, errFile), errors.Is(err, errBusy):
+		pause = s.config.Election
+	}
+	select {
+	case <-time.After(pause):
+	case <-ctx.Done():
 	}
 	s.call(s.ctx, func() { s.replica.SnapshotSent(m.GetTo(), err == nil) })
 }
@@ -144,10 +149,13 @@ func (s *Server) downloadSnapshot(ctx context.Context, body io.Reader) error {
 	if m.GetType() != raftpb.MsgSnap || m.GetTo() != s.me.Member {
 		return errors.New("this is not a snapshot for this member")
 	}
+	if err := s.badSnapshots.check(m.GetTerm()); err != nil {
+		return err
+	}
 	if err := s.call(ctx, func() { s.level = false }); err != nil {
 		return err
 	}
-	path := s.file("db.received")
+	path := s.file(receivedFile)
 	defer os.Remove(path) // unless it has been installed
 	begin := time.Now()
 	if err := save(path, in); err != nil {
@@ -161,6 +169,9 @@ func (s *Server) downloadSnapshot(ctx context.Context, body io.Reader) error {
 func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) error {
 	debug.FreeOSMemory() // or the garbage of the transfer would add to the keys' peak
 	got, err := s.backend.Examine(path, s.fitsTwoIndexes())
+	if errors.Is(err, backend.ErrDamaged) {
+		s.badSnapshots.note(m.GetTerm(), s.config.Election)
+	}
 	if err != nil {
 		return err
 	}

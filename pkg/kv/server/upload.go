@@ -40,11 +40,15 @@ const (
 )
 
 // A transfer names one snapshot on its way.
-type transfer struct{ term, id uint64 }
+type transfer struct {
+	term, id uint64
+	total    int64 // bytes of the file; 0 from release 0.5.0 and older
+}
 
 func (t transfer) query(offset int64) string {
 	return "?" + url.Values{
 		"term": {strconv.FormatUint(t.term, 10)}, "id": {strconv.FormatUint(t.id, 10)}, "offset": {strconv.FormatInt(offset, 10)},
+		"total": {strconv.FormatInt(t.total, 10)},
 	}.Encode()
 }
 
@@ -75,7 +79,7 @@ func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *b
 	if err != nil {
 		return err
 	}
-	u := &upload{transfer: transfer{m.GetTerm(), rand.Uint64()}, ctx: ctx, server: s, to: m.GetTo(), encoder: encoder}
+	u := &upload{transfer: transfer{m.GetTerm(), rand.Uint64(), snapshot.Size}, ctx: ctx, server: s, to: m.GetTo(), encoder: encoder}
 	u.pace, u.body = throttle{w: io.Discard, begin: time.Now()}, encoder.EncodeAll(nil, nil)
 	if err := u.send(0); err != nil { // starts the transfer
 		return err

@@ -32,6 +32,8 @@ type Options struct {
 	Bump int64
 	// AcceptDamage makes Restore a Salvage.
 	AcceptDamage bool
+	// Others are the databases of other members, in which a Salvage looks for lost values.
+	Others []string
 	// Inspect, if it is set, sees the restored keys before the directory is filled. An error ends the restore.
 	Inspect func(Keys) error
 }
@@ -54,7 +56,7 @@ func Salvage(path string, o Options) (loss server.Salvaged, err error) {
 		}
 	}
 	err = o.stage(func(db string) (err error) {
-		loss, err = server.Salvage(path, db)
+		loss, err = server.SalvageWith(path, db, o.Others)
 		return err
 	}, nil)
 	return loss, err

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/kv/internal/reread"
 )
 
 // An FS is the folder of a log. Tests have one that loses power.
@@ -194,7 +195,7 @@ func (f segmentFile) ReadAll() (data []byte, unreadable error) {
 	}
 	data = make([]byte, info.Size())
 	for at := 0; at < len(data); {
-		n, err := f.ReadAt(data[at:], int64(at))
+		n, err := reread.At(f, data[at:], int64(at))
 		if err == nil {
 			break
 		}

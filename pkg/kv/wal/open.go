@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -37,11 +38,33 @@ func OpenAfter(fs FS, size int, owner Owner) (*Log, State, error) {
 	if err != nil {
 		return nil, State{}, err
 	}
-	isAffordable := owner.IsOnlyMember && r.hasStoredAll()
-	if r.gap && !isAffordable {
+	if !r.suffices(owner) {
 		return nil, State{}, r.loss()
 	}
 	return r.resume(size)
+}
+
+func (r *reading) suffices(owner Owner) bool {
+	isAffordable := owner.IsOnlyMember && r.hasStoredAll()
+	return !r.gap || isAffordable
+}
+
+// Check fails if OpenAfter would, or if there is no log, and changes nothing. It returns the last entry
+// that the log has released, which the owner must have elsewhere.
+func Check(fs FS, owner Owner) (released uint64, err error) {
+	owner.Wanted = math.MaxUint64
+	r, err := read(fs, owner)
+	switch {
+	case err != nil:
+		return 0, err
+	case len(r.segments) == 0:
+		return 0, fmt.Errorf("%w: it has no segments", ErrDamaged)
+	case !r.suffices(owner):
+		return 0, r.loss()
+	case len(r.state.Entries) == 0:
+		return r.state.Hard.GetCommit(), nil
+	}
+	return r.state.Entries[0].GetIndex() - 1, nil
 }
 
 // Salvage returns the entries after stored that can be read, in order, and changes nothing. If some

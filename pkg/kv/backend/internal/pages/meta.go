@@ -7,6 +7,8 @@ import (
 	"io"
 	"math"
 	"os"
+
+	"github.com/corebox-os/corebox/pkg/kv/internal/reread"
 )
 
 // Where the fields of a meta page are, after its header.
@@ -48,7 +50,7 @@ func (m *Meta) checksum() uint64 {
 
 func (m *Meta) read(file io.ReaderAt, page int) (valid bool, err error) {
 	m.at = int64(page) + headerSize
-	if _, err := file.ReadAt(m.data[:], m.at); err != nil {
+	if _, err := reread.At(file, m.data[:], m.at); err != nil {
 		return false, broken("cannot read the meta page at byte %d: %w", page, err)
 	}
 	return u64(m.data[checksumAt:]) == m.checksum(), nil

@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/kv/internal/reread"
 )
 
 // Sizes in bytes, and the kinds of page. Numbers in the file have the host's byte order.
@@ -241,7 +243,7 @@ func (r *Reader) fetch(id, count uint64, coming []link) ([]byte, error) {
 	}
 	size := int(ahead * r.pageSize)
 	r.first, r.buffer = id, slices.Grow(r.buffer[:0], size)[:size]
-	n, err := r.file.ReadAt(r.buffer, int64(id*r.pageSize))
+	n, err := reread.At(r.file, r.buffer, int64(id*r.pageSize))
 	r.buffer = r.buffer[:n]
 	switch {
 	case uint64(n) >= count*r.pageSize:

@@ -1,6 +1,10 @@
 package pages
 
-import "io"
+import (
+	"io"
+
+	"github.com/corebox-os/corebox/pkg/kv/internal/reread"
+)
 
 // Scan visits whatever looks like a record with a key of at most maxKey bytes, in any page of a
 // file. It follows no link, so it finds what is below a broken page, and also old copies in free
@@ -11,7 +15,7 @@ func Scan(file io.ReaderAt, fileSize int64, pageSize, maxKey int, visit func(key
 	var data []byte
 	for at := int64(2 * pageSize); at < fileSize; at += int64(pageSize) {
 		if len(data) == 0 {
-			n, _ := file.ReadAt(chunk, at) // what follows a page that cannot be read gets its own attempt
+			n, _ := reread.At(file, chunk, at) // what follows a page that cannot be read gets its own attempt
 			data = chunk[:n]
 		}
 		page := data[:min(pageSize, len(data))]
@@ -51,7 +55,7 @@ func (s *scanner) leaf(page []byte, at int64) {
 		case value <= uint64(len(page)):
 			s.visit(page[key:value], at+int64(value), int64(valueSize))
 		default:
-			if _, err := s.file.ReadAt(s.key[:keySize], at+int64(key)); err == nil {
+			if _, err := reread.At(s.file, s.key[:keySize], at+int64(key)); err == nil {
 				s.visit(s.key[:keySize], at+int64(value), int64(valueSize))
 			}
 		}
