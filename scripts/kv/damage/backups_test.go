@@ -77,6 +77,7 @@ func (w *world) checkContinued(before []string) error {
 func (w *world) spoil(words []string) error {
 	paths := w.objects(words[0])
 	if len(paths) == 0 {
+		w.Skipped()
 		return nil
 	}
 	path := paths[w.choose(len(paths), words[2])]
@@ -180,6 +181,7 @@ func (w *world) restoreAt(store string, revision int64) *restoreFailure {
 // fullTarget fills the target just beyond its limit, with backups that are about to expire.
 func (w *world) fullTarget() error {
 	if w.hurt != nil || len(w.spoiled) > 0 {
+		w.Skipped()
 		return nil
 	}
 	withRetention := func(retention string) error {

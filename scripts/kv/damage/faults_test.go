@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -66,15 +67,17 @@ func (w *world) failReads(path, when string) []string {
 }
 
 // hurtFile notes a fault, which is FILE KIND FRACTION, and returns the path. It returns "" while
-// another member is hurt.
+// another member is hurt, or if the store would need an operator to get a quorum again.
 func (w *world) hurtFile(m *member, fault []string) string {
-	if w.hurt != nil && w.hurt != m {
+	if w.hurt != nil && w.hurt != m || w.mayBeOnlyVoter() && fault[0] != "db" {
+		w.Skipped()
 		return ""
 	}
 	w.hurt = m
 	switch fault[0] {
 	case "db":
 		w.harm.pages++
+		w.harm.transient = w.harm.transient || fault[1] == "unreadable"
 		w.harm.wide = w.harm.wide || fault[1] == "truncate" || fault[1] == "unreadable"
 		return filepath.Join(m.data, "db")
 	case "manifest":
@@ -102,19 +105,23 @@ func (w *world) damage(m *member, fault []string) error {
 		w.mangle(path, fault[1], fault[2])
 		return nil
 	}
-	// Reads fail for the time of one request.
+	defer w.failReadsOf(m, path)() // for the time of one request
+	return w.maintain(m, []string{"backup", "defrag", "compact"}[w.choose(3, fault[2])])
+}
+
+// failReadsOf makes a running member's reads of a file fail, until undo is called.
+func (w *world) failReadsOf(m *member, path string) (undo func()) {
 	args := append(w.failReads(path, "1+")[2:], fmt.Sprint("--attach=", m.process.Process.Pid))
 	tracer := exec.Command("strace", args...)
 	require.NoError(w.t, tracer.Start())
-	defer func() {
+	eventually(func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", m.process.Process.Pid))
+		return !slices.ContainsFunc(threads, func(status string) bool { return count(status, "TracerPid:\t0\n") > 0 })
+	})
+	return func() {
 		_ = tracer.Process.Signal(syscall.SIGTERM) // it ends with the member, too
 		_ = tracer.Wait()
-	}()
-	eventually(func() bool {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.process.Process.Pid))
-		return err != nil || !bytes.Contains(status, []byte("TracerPid:\t0\n"))
-	})
-	return w.maintain(m, []string{"backup", "defrag", "compact"}[w.choose(3, fault[2])])
+	}
 }
 
 // restart ends a member, may hurt it, and starts it again.
@@ -180,6 +187,7 @@ func (w *world) awaitStart(m *member) error {
 		w.launch(m)
 		return w.awaitStart(m)
 	case len(w.members) == 1 && w.harm.redundancy:
+		w.Refused()
 		return w.rescue(m)
 	}
 	if err := w.revive(m); err != nil {
@@ -202,6 +210,8 @@ func (w *world) revive(m *member) error {
 	require.NoError(w.t, errors.Join(os.RemoveAll(m.data), os.RemoveAll(m.log)))
 	w.hurt, w.harm = nil, harm{}
 	if len(w.members) > 1 {
+		defer func(was bool) { m.isFounder = was }(m.isFounder)
+		m.isFounder = false
 		eventually(func() bool { // the others may not have noticed its end yet
 			if !m.runs() {
 				w.launch(m)
@@ -220,12 +230,13 @@ func (w *world) revive(m *member) error {
 	return err
 }
 
-// awaitHealth waits until all members vote, and are healthy.
+// awaitHealth waits until all members are healthy, and as many vote as should.
 func (w *world) awaitHealth() error {
 	for _, m := range w.members {
 		isReady := func() bool {
 			_, err := m.fetch(http.MethodGet, "/readyz", nil)
-			return err == nil && m.isHealthy()
+			_, voters := m.seats()
+			return err == nil && m.isHealthy() && (w.size < 3 || voters == 3)
 		}
 		if !eventually(func() bool { return !m.runs() || isReady() }) {
 			text, err := m.fetch(http.MethodGet, "/health", nil)
@@ -329,6 +340,7 @@ func (w *world) ballast(disk string, leave int64) (undo func()) {
 // full has another program fill a member's disk in the midst of writes, which make a file grow.
 func (w *world) full(m *member, file string) error {
 	if w.hurt != nil {
+		w.Skipped()
 		return nil
 	}
 	if err := w.fill(m, 0, 6000); err != nil {
@@ -367,7 +379,8 @@ func (w *world) full(m *member, file string) error {
 
 // fullAndDamaged starts one of three members with a damaged database and no space for a new one.
 func (w *world) fullAndDamaged(m *member, place string) error {
-	if w.hurt != nil || len(w.members) == 1 {
+	if w.hurt != nil {
+		w.Skipped()
 		return nil
 	}
 	if err := w.maintain(m, "defrag"); err != nil { // so that nearly every page is in use

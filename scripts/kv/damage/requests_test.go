@@ -90,7 +90,8 @@ func (m *member) metric(name string) float64 {
 // failed judges a request that has failed. Only damage or an election is a reason, and the only
 // member must then admit the damage.
 func (w *world) failed(m *member, cause any) error {
-	if len(w.members) > 1 || !m.runs() {
+	w.Refused()
+	if len(w.members) > 1 || !m.runs() || w.harm.transient {
 		return nil
 	}
 	if w.hurt == nil {
@@ -304,6 +305,7 @@ func (w *world) maintain(m *member, what string) error {
 	}[what]
 	if what == "compact" {
 		if w.revision() <= max(w.compacted, 1) {
+			w.Skipped()
 			return nil
 		}
 		w.compacted = w.revision()
@@ -337,7 +339,12 @@ func (w *world) export(m *member) error {
 	if got.ok {
 		return wrong(w.checkAll(content, 0, nil))
 	}
-	if len(w.members) > 1 || !m.runs() {
+	if len(w.members) > 1 && len(lost) > 0 && m.program == "" {
+		return violated("a key that another member has is called lost", "%q", lost)
+	}
+	mayHaveRestarted := w.harm.transient && !strings.Contains(got.errors, "all others were exported")
+	if len(w.members) > 1 || !m.runs() || mayHaveRestarted {
+		w.Refused()
 		return nil
 	}
 	if err := w.checkSaved(content, lost); err != nil {

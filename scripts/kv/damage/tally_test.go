@@ -53,6 +53,7 @@ func (w *world) countFaults() {
 	}
 	for _, m := range w.members {
 		w.faults["db full"] += count(m.log, "the database's disk is full")
+		w.faults["db full in a repair"] += count(m.log, "emptying the damaged database")
 		w.faults["log full"] += count(m.log, "the WAL's disk is full")
 		w.faults["backups full"] += count(m.log, "is nearly full: backups leave")
 	}
@@ -70,7 +71,7 @@ func TestEveryFaultTakesEffect(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			faults := tally{}
 			t.Cleanup(func() { require.NotZero(t, faults[fault]) }) // after the world's, which counts
-			sequence.Replay(t, start(1, faults), steps)
+			sequence.Replay(t, start(single, faults), steps)
 		})
 	}
 }

@@ -27,6 +27,8 @@ const patience = 30 * time.Second
 
 // A world is a store, the target of its backups, and what the store must hold.
 type world struct {
+	sequence.Outcome
+	shape
 	t            *testing.T
 	dir, program string
 	members      []*member
@@ -45,6 +47,7 @@ type world struct {
 type harm struct {
 	pages      int  // of the database that were damaged
 	wide       bool // any number of values may be lost
+	transient  bool // reads have failed, so the member may be intact again at any time
 	redundancy bool // the log or the manifest was damaged
 }
 
@@ -53,16 +56,18 @@ type member struct {
 	disk, data  string // disk is a file system of its own
 	url, peer   string
 	log         string
+	program     string // empty for the one under test
+	isFounder   bool   // its settings name no other member
 	process     *exec.Cmd
 	ended       chan struct{}
 	failedReads int // of databases, before the process started
 }
 
-func start(size int, faults tally) sequence.Start {
+func start(s shape, faults tally) sequence.Start {
 	return func(t *testing.T) sequence.World {
-		w := &world{t: t, dir: t.TempDir(), program: filepath.Join(sequence.Build(t), "corebox"), retention: "1h", spoiled: map[string]string{}, faults: faults}
+		w := &world{shape: s, t: t, dir: t.TempDir(), program: filepath.Join(sequence.Build(t), "corebox"), retention: "1h", spoiled: map[string]string{}, faults: faults}
 		w.target = w.newDisk("target", "64m")
-		for i := range size {
+		for i := range s.size {
 			m := &member{number: i, url: fmt.Sprint("http://127.0.0.1:", 2400+i), peer: fmt.Sprint("http://127.0.0.1:", 2500+i)}
 			m.disk, m.log = w.newDisk(fmt.Sprint("disk", i), "128m"), filepath.Join(w.dir, fmt.Sprint("log", i))
 			m.data = filepath.Join(m.disk, "data")
@@ -77,9 +82,7 @@ func start(size int, faults tally) sequence.Start {
 			}
 			w.countFaults()
 		})
-		for _, m := range w.members {
-			w.launch(m)
-		}
+		w.launchAll()
 		require.NoError(t, w.awaitHealth())
 		for key := 0; key < keyCount; key += fillCount {
 			require.NoError(t, w.fill(w.members[0], key, 2000))
@@ -99,16 +102,12 @@ func (w *world) newDisk(name, size string) string {
 
 // launch starts a member, below another program if there is one.
 func (w *world) launch(m *member, below ...string) {
-	var all []string
-	for _, other := range w.members {
-		all = append(all, fmt.Sprintf("m%d=%s", other.number, other.peer))
-	}
-	w.run(m, below, "--name", fmt.Sprint("m", m.number), "--initial-cluster", strings.Join(all, ","),
-		"--backup-url", w.target, "--backup-log-interval", "300ms", "--backup-retention", w.retention)
+	w.run(m, below, append(w.clusterOptions(m), "--name", fmt.Sprint("m", m.number),
+		"--backup-url", w.target, "--backup-log-interval", "300ms", "--backup-retention", w.retention)...)
 }
 
 func (w *world) run(m *member, below []string, options ...string) {
-	args := append(below, w.program, "kvd", "--data-dir", m.data, "--listen-client-urls", m.url, "--advertise-client-urls", m.url,
+	args := append(below, cmp.Or(m.program, w.program), "kvd", "--data-dir", m.data, "--listen-client-urls", m.url, "--advertise-client-urls", m.url,
 		"--listen-peer-urls", m.peer, "--initial-advertise-peer-urls", m.peer, "--heartbeat-interval", "40", "--election-timeout", "400",
 		"--value-cache-bytes", "32768", "--quota-memory-bytes", "16777216") // as in a store that is large for its host
 	log, err := os.OpenFile(m.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -232,6 +231,9 @@ func (w *world) step(words []string) error {
 	w.last = words[0]
 	switch words[0] {
 	case "heal":
+		if w.hurt == nil {
+			w.Skipped()
+		}
 		return w.heal()
 	case "verify":
 		return w.verify()
@@ -270,6 +272,16 @@ func (w *world) step(words []string) error {
 		return w.damage(m, words[2:])
 	case "full-and-damaged":
 		return w.fullAndDamaged(m, words[2])
+	case "rot":
+		return w.repairs(true, func() error { return w.rot(m, number(2), number(3), words[4]) })
+	case "tight":
+		return w.repairs(words[3] == "db", func() error { return w.tight(m, number(2), words[3]) })
+	case "hiccup":
+		return w.repairs(true, func() error { return w.hiccup(m, words[2]) })
+	case "replace":
+		return w.replaceDisk(m)
+	case "switch":
+		return w.switchRelease(m)
 	case "full":
 		return w.full(m, words[2])
 	}
