@@ -195,7 +195,7 @@ func (b *Backend) KeepManifest(owner string) {
 	}
 	if file, err := os.OpenFile(b.path+manifestSuffix, os.O_RDWR|os.O_APPEND, 0); err == nil {
 		last, atEnd, _ := readManifest(file, owner, func([]byte) {})
-		if atEnd && last.Sum == sum {
+		if atEnd && last.Sum == sum && !b.isManifestKept() {
 			b.keeper.current = &manifestWriter{file: file, tally: last.tally}
 			return
 		}

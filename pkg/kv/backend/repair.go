@@ -89,7 +89,7 @@ func (b *Backend) Rebuild(ctx context.Context, owner, path string, reserve func(
 		}
 		size += int64(len(v.Key()) + len(v.Value()) + overhead)
 	}
-	if err := reserve(size + size/2); err != nil { // pages are not full
+	if err := reserve(2 * size); err != nil { // pages may be half empty
 		return err
 	}
 	index, term := number(r.records[Meta][MetaIndex]), number(r.records[Meta][MetaTerm])
@@ -109,6 +109,13 @@ func Replace(path, with string) error {
 		return err
 	}
 	return atomicfile.SyncDir(filepath.Dir(path))
+}
+
+// isManifestKept reports whether the manifest is also that of the damaged file, and so must not grow.
+func (b *Backend) isManifestKept() bool {
+	current, _ := os.Stat(b.path + manifestSuffix) // a missing file is the same as no other
+	kept, _ := os.Stat(Damaged(b.path) + manifestSuffix)
+	return os.SameFile(current, kept)
 }
 
 // EnsureManifest starts to write a manifest if there is no current one. Commits do that too, but a store

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
+	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/cluster"
 	"github.com/corebox-os/corebox/pkg/kv/peer"
 )
@@ -74,13 +75,20 @@ func (s *Server) fence(ctx context.Context, r versionRequest) error {
 	if !claimed || !ours.Foreign(theirs) || ours.Time < theirs.Time || s.Leader() == 0 {
 		return nil
 	}
-	s.claimed.Store(true)
+	s.noteClaim()
 	if s.hasAlarm(etcdserverpb.AlarmType_CORRUPT) {
 		return nil
 	}
 	s.config.Log.WithField("peer", peer.Hex(r.From.Member)).Error("this member bootstrapped a new cluster while its old one is still running; " +
 		"to rejoin, stop it, move its data directory away, and start it with all members in --initial-cluster")
 	return s.raiseCorrupt(ctx, s.ID())
+}
+
+func (s *Server) noteClaim() {
+	s.claimed.Store(true)
+	if !present(s.file(fencedFile)) {
+		_ = atomicfile.Write(s.file(fencedFile), nil, 0o600) // the next claim tries again
+	}
 }
 
 // firstID returns versionRequest.FirstID for a member, or 0.

@@ -39,6 +39,9 @@ func (s *Server) foundDamage(err error) {
 // alarmFile keeps Server.ownsAlarm across a restart.
 const alarmFile = "damage-alarm"
 
+// fencedFile says that the member has been fenced. It never ends a CORRUPT alarm by itself again.
+const fencedFile = "fenced"
+
 // A damageWatch raises and lowers the cluster's alarm for a damaged member. The same alarm also fences a
 // member, or says that its keys differ, and no repair may end it then.
 type damageWatch struct {
@@ -50,6 +53,7 @@ type damageWatch struct {
 func (s *Server) watchDamage() func(context.Context) error {
 	ownedBefore := s.config.Resync != nil && s.config.Resync.ownsAlarm
 	s.ownsAlarm.Store(ownedBefore || present(s.file(alarmFile)))
+	s.claimed.Store(present(s.file(fencedFile)))
 	w := &damageWatch{Server: s}
 	w.noteForeignAlarm() // the database was intact when it took its alarms
 	return w.check
@@ -60,8 +64,7 @@ func (w *damageWatch) noteForeignAlarm() {
 }
 
 func (w *damageWatch) check(ctx context.Context) error {
-	if w.claimed.Swap(false) {
-		w.isForeign = true
+	if w.claimed.Load() && w.ownsAlarm.Load() {
 		return w.disown()
 	}
 	w.checkFiles(ctx)
@@ -99,6 +102,9 @@ func (w *damageWatch) check(ctx context.Context) error {
 }
 
 func (w *damageWatch) own() {
+	if w.claimed.Load() {
+		return
+	}
 	w.ownsAlarm.Store(true)
 	if !present(w.file(alarmFile)) {
 		_ = atomicfile.Write(w.file(alarmFile), nil, 0o600) // the next check tries again

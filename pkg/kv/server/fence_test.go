@@ -117,7 +117,9 @@ func TestFenceTakesOverTheAlarmOfDamage(t *testing.T) {
 	require.NoError(t, a.fence(t.Context(), claim))
 	g.wait("the alarm is the fence's", func() bool { return !present(a.file(alarmFile)) })
 	release()
-	g.requireAlarmStays(g.resume(a))
+	a = g.resume(a)
+	(&damageWatch{Server: a.Server}).own() // as if it were still damaged, and found the alarm in its log
+	g.requireAlarmStays(a)
 }
 
 func TestOnlyAMemberThatWentOnAloneIsFenced(t *testing.T) {

@@ -27,6 +27,10 @@ func (s *Server) open() error {
 		if err := s.applyRemedy(ended.remedy); err != nil {
 			return err
 		}
+		if ended.remedy == discard { // BEFORE the log can take the space
+			s.me = ended.me
+			_ = s.copyBeforeStart() // otherwise the member runs from its manifest, and tries again
+		}
 		ended = nil
 	}
 	isNew, err := s.finishResync()
@@ -57,6 +61,9 @@ func (s *Server) open() error {
 			err := s.copyBeforeStart()
 			if err == nil {
 				return s.load()
+			}
+			if errors.Is(err, errNoSpaceForCopy) && !needsNewID(err) { // a snapshot would not fit either
+				return fmt.Errorf("cannot repair the damaged database: %w", err)
 			}
 			s.config.Log.WithError(err).Warn("cannot repair the database")
 		}

@@ -39,7 +39,7 @@ type repairer struct {
 
 func (s *Server) repairDamage() func(context.Context) error {
 	r := &repairer{Server: s}
-	if s.config.Resync != nil {
+	if s.config.Resync != nil && (s.config.Resync.remedy != discard || s.Damage() == nil) { // an empty database does not wait
 		r.retry = s.config.Resync.retry
 	}
 	if s.resyncFailed { // each such attempt takes the member away for a while
@@ -134,8 +134,17 @@ func (s *Server) prepareDatabase(ctx context.Context) (_ remedy, index uint64, e
 		return rejoin, 0, fmt.Errorf("%w; the manifest is missing or out of date", noCopy)
 	}
 	index, err = s.checkReceived(s.backend.Rebuild(ctx, s.me.owner(), s.file(receivedFile), s.reserveSpace))
+	if err == nil && index < least {
+		err = errors.New("the end of the manifest could not be read")
+	}
+	if err == nil {
+		return replace, index, nil
+	}
+	if errors.Is(noCopy, errFitsOnlyInPlace) { // that offer is old by now, and its sender may be gone
+		index, noCopy = s.fetchCopy(ctx, s.network, s.lenders(), least)
+	}
 	switch {
-	case err == nil:
+	case noCopy == nil:
 		return replace, index, nil
 	case errors.Is(noCopy, errFitsOnlyInPlace):
 		return discard, listed, nil

@@ -36,7 +36,7 @@ func (s *Server) copyBeforeStart() error {
 		if err == nil {
 			return s.applyRemedy(replace)
 		}
-		if len(urls) < 2 || needsNewID(err) || pause > 8*s.config.Election {
+		if len(urls) < 2 || needsNewID(err) || errors.Is(err, errNoSpaceForCopy) || pause > 8*s.config.Election {
 			return err
 		}
 		time.Sleep(pause)

@@ -216,6 +216,39 @@ func TestDamagedFileIsEmptiedOnlyForACopyThatIsIntactAndFits(t *testing.T) {
 	require.ErrorContains(t, err, "does not match its checksum")
 }
 
+// withoutSpace stops a member, and has its next start find so many bytes free while its database has any.
+func (g *group) withoutSpace(n *node, free uint64) {
+	g.kill(n.config.Name)
+	n.config.disk = func(string) (uint64, uint64, error) {
+		if n.hasEmptyStore() {
+			return 1 << 30, 0, nil
+		}
+		return free, 0, nil
+	}
+	spoil(g.t, n.file("db"), valueOf(20), false)
+}
+
+func TestEmptiedDatabaseIsReplacedBeforeTheMemberRuns(t *testing.T) {
+	repairTest(t)
+	g := voterAndLearner(t)
+	a := g.members["a"]
+	g.withoutSpace(a, 2<<20+48<<10)
+	require.NoError(t, g.resume(g.start(a.config)).Damage())
+	require.Zero(t, allocated(a.keptFile()))
+	g.requireRepaired()
+}
+
+func TestMemberKeepsItsIDWithoutSpaceForACopy(t *testing.T) {
+	repairTest(t)
+	g := filledGroup(t, "a", "b", "c")
+	c := g.members["c"]
+	g.withoutSpace(c, 0)
+	require.NoError(t, os.Remove(c.file("db.manifest")))
+	_, err := Start(c.config)
+	require.ErrorIs(t, err, errNoSpaceForCopy)
+	require.Contains(t, g.members["a"].Cluster().Voters(), c.ID())
+}
+
 func TestKeptFilesGoWhenTheDiskIsNearlyFull(t *testing.T) {
 	repairTest(t)
 	g := readyGroup(t, func(c *Config) {

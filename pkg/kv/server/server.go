@@ -69,7 +69,7 @@ type Server struct {
 	behind         atomic.Bool                   // it has skipped entries in doubt
 	isNeeded       atomic.Bool                   // it is damaged, and the others cannot do without it
 	ownsAlarm      atomic.Bool                   // its CORRUPT alarm in the log is about damage, and ends with that
-	claimed        atomic.Bool                   // by an earlier founding, since the damageWatch last looked; see fence
+	claimed        atomic.Bool                   // by an earlier founding; see fencedFile
 	lastLender     atomic.Uint64                 // member id; see borrow
 	needsRepair    chan struct{}                 // has a value after foundDamage
 	sawDamage      chan struct{}                 // has a value after foundDamage
