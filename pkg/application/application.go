@@ -16,8 +16,8 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/data"
 	"github.com/corebox-os/corebox/pkg/application/internal/reader"
-	"github.com/corebox-os/corebox/pkg/application/internal/runner"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -30,16 +30,16 @@ func IsCall(args []string) bool {
 
 // Command returns the hidden command of box that reads and runs the projects.
 func Command(docker command.Cli) *cobra.Command {
-	node := runner.Node{Root: string(local.FindRoot()), Docker: docker}
+	node := node{root: string(local.FindRoot()), docker: docker}
 	verbs := &cobra.Command{Use: "compose"}
 	add := func(name string, args cobra.PositionalArgs, run func(context.Context, []string) error) {
 		verbs.AddCommand(&cobra.Command{Use: name, Args: args, RunE: func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), args) }})
 	}
 	add("load", cobra.NoArgs, func(ctx context.Context, _ []string) error { return load(ctx, docker) })
-	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.Boot(ctx) })
+	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.boot(ctx) })
 	add("foresee", cobra.NoArgs, func(ctx context.Context, _ []string) error { return foresee(ctx, node) })
 	add(project.OneOffVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return createOneOff(ctx, node) })
-	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.Start(ctx, args[0], args[1]) })
+	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.startStandby(ctx, args[0], args[1]) })
 	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check, project.Recreate, project.Repair} {
 		add(string(verb), cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
 			limit, err := time.ParseDuration(args[0])
@@ -48,10 +48,10 @@ func Command(docker command.Cli) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
-			return json.NewEncoder(os.Stdout).Encode(node.Run(ctx, verb, args[1:]))
+			return json.NewEncoder(os.Stdout).Encode(node.run(ctx, verb, args[1:]))
 		})
 	}
-	addDataVerbs(add, node)
+	addDataVerbs(add, data.Node{Root: node.root, Docker: docker})
 	group := &cobra.Command{Use: "group", Hidden: true}
 	group.AddCommand(verbs)
 	return group
@@ -71,21 +71,21 @@ func load(ctx context.Context, docker command.Cli) error {
 }
 
 // createOneOff is the other side of project.CreateOneOff.
-func createOneOff(ctx context.Context, node runner.Node) error {
+func createOneOff(ctx context.Context, node node) error {
 	var o project.OneOff
 	if err := json.NewDecoder(os.Stdin).Decode(&o); err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(node.CreateOneOff(ctx, o))
+	return json.NewEncoder(os.Stdout).Encode(node.oneOff(ctx, o))
 }
 
 // foresee is the other side of project.Foresee.
-func foresee(ctx context.Context, node runner.Node) error {
+func foresee(ctx context.Context, node node) error {
 	var outline project.Outline
 	if err := json.NewDecoder(os.Stdin).Decode(&outline); err != nil {
 		return err
 	}
-	problems, err := node.Foresee(ctx, outline)
+	problems, err := node.preview(ctx, outline)
 	if err != nil {
 		return err
 	}

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/runner"
+	"github.com/corebox-os/corebox/pkg/application/internal/data"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // addDataVerbs adds those that move, back up and restore data, and that of the timers.
-func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, []string) error), node runner.Node) {
+func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, []string) error), node data.Node) {
 	add(project.CleanUpVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error { return node.CleanUp(ctx, args[0]) })
 	add(project.ScheduledVerb, cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)

@@ -119,6 +119,12 @@ func rules() []rule {
 			reason: "the updater must be able to replace a broken engine or store, so it is only their client"},
 		{from: inPkg("node/plan"), to: inPkg("update"),
 			reason: "checking a config needs the parsers, which are leaves, and not the daemons"},
+		{from: inPkg("application/internal/spec application/internal/plan application/internal/judge application/internal/execute"),
+			to: append(inPkg("application/internal/observe application/internal/delivery atomicfile internal/cluster/census"),
+				"os", "syscall", "golang.org/x/sys", "github.com/moby/moby/client", "github.com/docker"),
+			reason: "these reach a node only through execute.Host, so that a model can stand for it"},
+		{from: inPkg("application/internal/observe application/internal/delivery"), to: inPkg("application/internal/plan application/internal/judge"),
+			reason: "what collects facts or writes files decides nothing"},
 		{from: inPkg("boot"), to: inPkg("cluster update internal/cluster"),
 			reason: "init is in the initramfs, which stays small (docs/adr/0006-small-init.md)"},
 	}

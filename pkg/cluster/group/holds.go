@@ -45,7 +45,7 @@ func GetImages(ctx context.Context, root local.Root, group string, services []pr
 			return fmt.Errorf("cannot get the files of service %s: %w", s.Name, err)
 		}
 	}
-	return p.prepareEngine(ctx, services, true)
+	return p.prepareEngine(ctx, services)
 }
 
 // Settle is called by noded again and again. It ends what a move, a backup or a restore has left of a group on
@@ -60,7 +60,7 @@ func Settle(ctx context.Context, l project.Local, store clientv3.KV, node string
 	}
 	h := l.Hold()
 	if len(h.Services) == 0 {
-		return false, nil
+		return false, h.Unreadable
 	}
 	var err error
 	if h.Move != "" {

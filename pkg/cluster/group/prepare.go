@@ -127,7 +127,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 		return nil, err
 	}
 	p.changesNothing = len(a.Services) == len(before.Services) && !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Changed })
-	if err := p.prepareEngine(ctx, own, len(before.Services) == 0); err != nil {
+	if err := p.prepareEngine(ctx, own); err != nil {
 		return nil, err
 	}
 	return p.config(a), nil

@@ -1,12 +1,7 @@
 package group
 
 import (
-	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"testing"
-
-	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -42,26 +37,5 @@ func TestAServiceWithHiddenValuesIsPrivate(t *testing.T) {
 	})
 	if err != nil || m.Services[0].Private || !m.Services[1].Private {
 		t.Errorf("%+v, %v", m, err)
-	}
-}
-
-func TestAGroupDoesNotTakeOverAProjectThatWasStartedByHand(t *testing.T) {
-	for owner, free := range map[string]bool{"shop": true, "": false} {
-		engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.FormValue("all") != "1" { // the container has stopped
-				_, _ = fmt.Fprint(w, "[]")
-				return
-			}
-			_, _ = fmt.Fprintf(w, `[{"Labels":{%q:%q}}]`, project.GroupLabel, owner)
-		}))
-		t.Cleanup(engine.Close)
-		boxd, err := client.New(client.WithHost("tcp://"+engine.Listener.Addr().String()), client.WithAPIVersion("1.44"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := &preparation{Local: project.Local{Group: "shop"}}
-		if err := p.checkNameIsFree(t.Context(), boxd); (err == nil) != free {
-			t.Errorf("a container of the group %q: %v", owner, err)
-		}
 	}
 }

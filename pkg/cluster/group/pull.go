@@ -30,17 +30,12 @@ import (
 )
 
 // prepareEngine gets what the services need to start: their secrets and their images.
-func (p *preparation) prepareEngine(ctx context.Context, services []project.Service, isNew bool) error {
+func (p *preparation) prepareEngine(ctx context.Context, services []project.Service) error {
 	boxd, err := engine.Client(local.Root(p.Root))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = boxd.Close() }() // idle connections
-	if isNew {
-		if err := p.checkNameIsFree(ctx, boxd); err != nil {
-			return err
-		}
-	}
 	for _, s := range services {
 		for _, name := range slices.Sorted(maps.Values(s.Secrets)) {
 			if _, err := p.awaitSecret(ctx, name); err != nil {
@@ -69,9 +64,9 @@ func (p *preparation) restoreImages(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = boxd.Close() }() // idle connections
-	var failure error
+	kept, failure := p.KeptParts()
 	for _, assigned := range a.Services {
-		s, err := p.Part(assigned.Part)
+		s, err := p.Part(cmp.Or(kept[assigned.Name], assigned.Part))
 		if err != nil || s.Once { // the repair reports the first, and does not run the second
 			continue
 		}
@@ -84,20 +79,6 @@ func (p *preparation) getImages(ctx context.Context, boxd *client.Client, s proj
 	for _, image := range s.Images {
 		if err := p.getImage(ctx, boxd, image, s.RegistryAuth); err != nil {
 			return fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err)
-		}
-	}
-	return nil
-}
-
-// checkNameIsFree protects a project that was started by hand, which a revert could not bring back.
-func (p *preparation) checkNameIsFree(ctx context.Context, boxd *client.Client) error {
-	found, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", "com.docker.compose.project="+p.Group)})
-	if err != nil {
-		return fmt.Errorf("cannot list the containers: %w", err)
-	}
-	for _, c := range found.Items {
-		if c.Labels[project.GroupLabel] != p.Group {
-			return fmt.Errorf("the node has a Compose project named %s that is not the group's; 'docker compose -p %[1]s down' removes it, and the group then uses its volumes", p.Group)
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ package provision
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -64,12 +66,35 @@ func (n *Node) checkProjects(ctx context.Context, groups []string) (starts strin
 	return v.Starts, v.Final, err
 }
 
-// restoreProjects follows a revert, which nothing may prevent.
-func (n *Node) restoreProjects(groups []string) {
+// restoreProjects follows a revert, which nothing may prevent. It returns what is not as it was before the trial, or "".
+func (n *Node) restoreProjects(groups []string) (left string) {
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
-	if _, err := n.runProjects(ctx, project.Restore, groups); err != nil {
+	v, err := n.runProjects(ctx, project.Restore, groups)
+	if err != nil {
 		n.logf("warning: %v", err)
 		n.retryProjects()
+		v.Notes = append(v.Notes, err.Error())
 	}
+	return strings.Join(v.Notes, "; ")
+}
+
+// revertProjects stores what is left with the trial, because another process may report its failure.
+func (n *Node) revertProjects(state trialState, groups []string) {
+	state.Left = n.restoreProjects(groups)
+	if state.Left == "" {
+		return
+	}
+	if err := n.saveTrial(state); err != nil {
+		n.logf("warning: cannot store the trial: %v", err)
+	}
+}
+
+// withLeft adds to the failure of a trial what its revert has not undone.
+func (n *Node) withLeft(failure error, id string) error {
+	state, _ := n.trialState() // the revert has logged that
+	if state.ID != id || state.Left == "" {
+		return failure
+	}
+	return fmt.Errorf("%w; %s: %s", failure, project.PartlyReverted, state.Left)
 }

@@ -43,6 +43,7 @@ type trialState struct {
 	Running  []string `json:"running,omitempty"` // of the units concerned, those that ran before
 	Failure  string   `json:"failure,omitempty"`
 	Projects []string `json:"projects,omitempty"` // the groups whose Compose services change
+	Left     string   `json:"left,omitempty"`     // what their revert has not undone
 
 	Services serviceGate `json:"services,omitzero"`
 }
@@ -96,13 +97,14 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 		n.logf("warning: %v", err)
 		return nil
 	}
-	return errors.Join(err, n.trialLocked(func() error {
+	undoErr := n.trialLocked(func() error {
 		if now, _ := n.trialState(); now.ID != t.ID {
 			return nil // a later trial has reverted this one
 		}
 		_, undoErr := n.revertGroups(err.Error())
 		return undoErr
-	}))
+	})
+	return errors.Join(n.withLeft(err, t.ID), undoErr)
 }
 
 func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
@@ -209,7 +211,7 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	if err := n.activate(undone, false); err != nil {
 		n.logf("warning: %v", err)
 	}
-	n.restoreProjects(changedProjects(undone))
+	n.revertProjects(state, changedProjects(undone))
 	if len(state.Running) > 0 {
 		if err := n.Run(slices.Concat([]string{"systemctl", "--no-block", "start", "--"}, state.Running)...); err != nil {
 			n.logf("warning: %v", err)

@@ -9,7 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/runner"
+	"github.com/corebox-os/corebox/pkg/application/internal/engine"
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -38,10 +40,14 @@ func accept(t *testing.T, r *reader) error {
 		require.NoError(t, os.WriteFile(l.PartPath(s.Name), packed, 0o600))
 		a.Services = append(a.Services, project.Assigned{Name: s.Name, Part: s.Name})
 	}
-	onNode, err := runner.Node{Root: l.Root, Docker: r.docker}.Project(t.Context(), l, a)
-	if err != nil {
+	request, err := observe.Request(l, a, spec.Trial)
+	require.NoError(t, err)
+	node := engine.New(r.docker, l)
+	if err := node.Define(t.Context(), request, nil); err != nil {
 		return fmt.Errorf("on the node: %w", err)
 	}
+	onNode, err := node.Project(t.Context())
+	require.NoError(t, err)
 	// Apart from what a group adds or moves, the node must read each key as this host did.
 	for name, here := range r.project.Services {
 		there := onNode.Services[name]

@@ -4,7 +4,7 @@
 // owners, modes, extended attributes and modification times. Sockets are left out.
 //
 // The source remembers what it has sent, so the receiver says nothing, and a copy cannot be resumed.
-// Neither side follows a symbolic link. Package runner calls it for moves and backups.
+// Neither side follows a symbolic link. Package data calls it for moves and backups.
 package treecopy
 
 import (

@@ -66,11 +66,15 @@ func WantOf(l project.Local, s project.Service) condition.Want {
 		w.StandsBy = w.LockedSince.IsZero()
 	}
 	w.IsHeld = l.Hold().Has(s.Name)
-	w.HasCompleted = s.Completes && s.Lock == nil && exists(completedMark(l.Root, w))
+	if mayBeSetUp(s) {
+		w.MayEnd, w.MayBeSetUp = true, true
+	}
+	w.HasCompleted = w.MayEnd && s.Lock == nil && exists(completedMark(l.Root, w))
 	for i := range w.Scale {
 		number := strconv.Itoa(i + 1)
 		if s.Lock == nil && exists(stoppedMark(l.Root, l.Group, s.Name, number)) { // a standby's is stopped by its unit
 			w.Stopped = append(w.Stopped, number)
+			w.HasCompleted = false // its exit may have been noted before its stop
 		}
 	}
 	for _, name := range slices.Sorted(maps.Values(s.Secrets)) {
@@ -79,6 +83,14 @@ func WantOf(l project.Local, s project.Service) condition.Want {
 		}
 	}
 	return w
+}
+
+// mayBeSetUp reports whether a service has no restart policy, no port, no health check and no standbys.
+func mayBeSetUp(s project.Service) bool {
+	var deploy map[string]json.RawMessage
+	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
+	serves := slices.ContainsFunc([]string{"restart", "ports", "expose", "healthcheck"}, func(key string) bool { return s.Definition[key] != nil })
+	return !serves && !s.Completes && s.Lock == nil && deploy["restart_policy"] == nil
 }
 
 func networksOf(s project.Service) (names []string) {
@@ -138,9 +150,9 @@ func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) 
 			if w.WasStopped(one) && one.State.Running { // its start was missed
 				err = errors.Join(err, c.NoteStop(one.Config.Labels, false))
 			}
-			if w.MayEnd {
-				completed := condition.Of(one.State) == condition.Exited && one.State.ExitCode == 0 && !w.WasStopped(one)
-				err = errors.Join(err, mark(completedMark(c.Root, w), completed))
+			// The hold is read AFTER the facts: a service that it has stopped has not completed.
+			if w.MayEnd && !(project.Local{Root: c.Root, Group: w.Group}).Hold().Has(w.Service) {
+				err = errors.Join(err, mark(completedMark(c.Root, w), w.HasDoneItsWork(one)))
 			}
 		}
 	}

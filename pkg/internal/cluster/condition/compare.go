@@ -33,6 +33,7 @@ type Want struct {
 	StandsBy       bool // another node has the lock
 	Once           bool // only a trial runs it
 	MayEnd         bool // an exit with 0 is no failure
+	MayBeSetUp     bool // MayEnd is only presumed, because nothing in its definition says that it has to keep running
 	HasCompleted   bool // in this boot, so that it needs no container
 	IsHeld         bool // its data is being copied
 	LacksSecret    string
@@ -77,6 +78,19 @@ func (w Want) Owns(c container.InspectResponse) bool {
 // WasStopped takes a container that the service owns.
 func (w Want) WasStopped(c container.InspectResponse) bool {
 	return slices.Contains(w.Stopped, c.Config.Labels[NumberLabel])
+}
+
+// longestSetUp tells a service that sets something up from a worker that has quit.
+const longestSetUp = 15 * time.Minute
+
+// HasDoneItsWork reports whether a container of the service has exited with 0 by itself, and was free to.
+func (w Want) HasDoneItsWork(c container.InspectResponse) bool {
+	if !w.MayEnd || Of(c.State) != Exited || c.State.ExitCode != 0 || w.WasStopped(c) {
+		return false
+	}
+	started, _ := time.Parse(time.RFC3339Nano, c.State.StartedAt) // it has run, so the engine has set both
+	finished, _ := time.Parse(time.RFC3339Nano, c.State.FinishedAt)
+	return !w.MayBeSetUp || finished.Sub(started) < longestSetUp
 }
 
 // Compare returns the findings about the wanted services, and then those about other containers.
@@ -146,7 +160,7 @@ func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 	switch {
 	case now == Exited && w.WasStopped(c):
 		f.Problem += ", after somebody stopped it"
-	case isSuccess && w.MayEnd && w.Lock == "":
+	case w.HasDoneItsWork(c) && w.Lock == "":
 		return Finding{}
 	case isSuccess && w.Lock == "":
 		f.Detail = `; if it is meant to end, give it 'restart: "no"'`
@@ -188,6 +202,9 @@ func describe(c container.InspectResponse) Finding {
 	case Starting:
 		return Finding{Kind: Pending, Problem: "has not passed its health check", Detail: lastCheck(state.Health)}
 	case Unhealthy:
+		if state.OOMKilled {
+			return Finding{Kind: Failing, Problem: "is unhealthy, and has run out of memory", Detail: lastCheck(state.Health), Final: true}
+		}
 		return Finding{Kind: Failing, Problem: "is unhealthy", Detail: lastCheck(state.Health), Final: true}
 	case Paused:
 		return Finding{Kind: Failing, Problem: "is paused", Detail: "; resume it with 'docker unpause'", Final: true}

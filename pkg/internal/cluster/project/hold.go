@@ -3,8 +3,10 @@ package project
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -29,12 +31,23 @@ type Hold struct {
 	// Move is the ID of the move that is taking their data away. Only the store can tell whether it has,
 	// so noded ends such a hold. Any other ends with its operation.
 	Move string `json:"move,omitempty"`
+	// Unreadable says why nobody can tell which services it has. It then has all.
+	Unreadable error `json:"-"`
 }
 
 // Hold returns the zero value if there is none.
 func (l Local) Hold() (h Hold) {
-	text, _ := os.ReadFile(l.Path(HoldFile)) // it is missing almost always
-	_ = json.Unmarshal(text, &h)
+	text, err := os.ReadFile(l.Path(HoldFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return h
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &h)
+	}
+	if err != nil {
+		const format = "cannot read %s, which keeps services stopped while their data moves: %w; if 'nodectl group status %s' has them on this node, delete that file"
+		return Hold{Unreadable: fmt.Errorf(format, l.Path(HoldFile), err, l.Group)}
+	}
 	return h
 }
 
@@ -51,7 +64,9 @@ func (l Local) SetHold(h Hold) error {
 }
 
 // Has reports whether a service must not start.
-func (h Hold) Has(service string) bool { return slices.Contains(h.Services, service) }
+func (h Hold) Has(service string) bool {
+	return h.Unreadable != nil || slices.Contains(h.Services, service)
+}
 
 // The helper's verbs for data. Each takes a group.
 const (

@@ -144,9 +144,13 @@ func (l Local) Prune() error {
 	if err != nil {
 		return err
 	}
+	kept, err := l.KeptParts()
+	if err != nil {
+		return err
+	}
 	used := map[string]bool{}
 	for _, s := range a.Services {
-		used[s.Part] = true
+		used[s.Part], used[kept[s.Name]] = true, true
 	}
 	entries, _ := os.ReadDir(l.PartPath("")) // there may be none
 	for _, entry := range entries {

@@ -1,0 +1,232 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/compose/v5/pkg/api"
+	"github.com/docker/compose/v5/pkg/compose"
+	"github.com/moby/moby/client"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file finds the files of a service's data. Between nodes and in backups, data goes by the
+// path at which its service has it, because the name of a volume may differ.
+
+// A location is a mount with data, and where this node has it.
+type location struct {
+	transfer.Mount
+	place spec.Place
+}
+
+// localPlaces leaves out those that are not copied.
+func localPlaces(all []location) (places []spec.Place) {
+	for _, l := range all {
+		if !l.IsRemote {
+			places = append(places, l.place)
+		}
+	}
+	return places
+}
+
+func mayHaveData(s spec.Service, m spec.Mount) bool {
+	switch {
+	case m.Kind == spec.Inherited:
+		return !s.Once && !project.IsScratchPath(m.Target)
+	case m.Kind != spec.Named:
+		return false
+	case m.Volume != "":
+		return !slices.ContainsFunc(s.Volumes, func(v spec.Resource) bool { return v.Name == m.Volume && v.Options["type"] == "tmpfs" })
+	}
+	isOfProject := spec.IsBelow(project.DataDir, m.Source) || m.Shipped != "" || slices.Contains(s.Redirected, m.Place)
+	return isOfProject || !project.IsSystemPath(m.Source)
+}
+
+// placesOf returns those of a service by target. What its containers had wins over its definition.
+func placesOf(f *state.Facts, s spec.Service) (map[string]spec.Place, error) {
+	places, hadContainer := map[string]spec.Place{}, map[string]bool{}
+	for _, m := range s.Mounts {
+		if isConfig := m.ReadOnly && m.Volume == ""; m.Kind == spec.Named && mayHaveData(s, m) && !isConfig {
+			places[m.Target] = m.Place
+		}
+	}
+	for _, p := range f.Record.Data[s.Name].Places {
+		switch m, isKnown := s.MountAt(p.Target); {
+		case isKnown && !mayHaveData(s, m):
+		case hadContainer[p.Target]:
+			return nil, fmt.Errorf("each replica of service %s has a volume of its own at %s; only data that they share can be copied", s.Name, p.Target)
+		default:
+			places[p.Target], hadContainer[p.Target] = p, true
+		}
+	}
+	return places, nil
+}
+
+// dataOf returns the locations of the services of some facts. None is inside another.
+func dataOf(f *state.Facts) ([]location, error) {
+	var all []location
+	for _, s := range f.Services {
+		if err := plan.CheckData(f, s); err != nil {
+			return nil, err
+		}
+		places, err := placesOf(f, s)
+		if err != nil {
+			return nil, err
+		}
+		for _, target := range slices.Sorted(maps.Keys(places)) {
+			found, err := locate(f, s, places[target])
+			if err != nil {
+				return nil, err
+			}
+			isData, err := hasData(f, found)
+			if err != nil {
+				return nil, fmt.Errorf("cannot find %s of service %s: %w", found.Name, s.Name, err)
+			}
+			if isData {
+				all = append(all, found)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b location) int { return cmp.Compare(len(a.place.Path), len(b.place.Path)) })
+	var outermost []location
+	for _, one := range all {
+		if !slices.ContainsFunc(outermost, func(outer location) bool { return spec.IsBelow(outer.place.Path, one.place.Path) }) {
+			outermost = append(outermost, one)
+		}
+	}
+	return outermost, nil
+}
+
+// hasData leaves out sockets and devices, and a file of the project that is only not marked read-only.
+func hasData(f *state.Facts, l location) (bool, error) {
+	if l.IsRemote {
+		return true, nil
+	}
+	info, err := os.Lstat(l.place.Path)
+	if err != nil {
+		return false, err
+	}
+	isProjects := l.place.Shipped != "" && !f.Written[l.place.Location]
+	return info.IsDir() || info.Mode().IsRegular() && !isProjects, nil
+}
+
+func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
+	l := location{transfer.Mount{Service: s.Name, Target: p.Target, Name: observe.Redact(f.Local, p.String())}, p}
+	base := p.Source
+	found, exists := f.Volumes[p.Volume]
+	switch {
+	case spec.IsBelow(f.Local.Path(project.FilesDir), p.Source):
+		base = f.Local.Path(project.FilesDir)
+	case p.Volume == "":
+	case !exists:
+		return l, fmt.Errorf("cannot find %s of service %s", l.Name, s.Name)
+	case slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph"}, found.Options["type"]):
+		l.IsRemote = true
+		return l, nil
+	case found.Options["device"] != "" && found.BoundPath() == "":
+		return l, fmt.Errorf("%s of service %s is a device, which cannot be copied", l.Name, s.Name)
+	default:
+		base = cmp.Or(found.BoundPath(), found.Mountpoint)
+		l.place.Source, l.place.Path = base, observe.RealPath(path.Join(base, p.Subpath))
+	}
+	if !spec.IsBelow(observe.RealPath(base), l.place.Path) { // a container can make such a link
+		return l, fmt.Errorf("%s of service %s is a symbolic link to %s", l.Name, s.Name, l.place.Path)
+	}
+	l.IsRemote = isOnNetwork(l.place.Path)
+	return l, nil
+}
+
+func isOnNetwork(name string) bool {
+	var info unix.Statfs_t
+	err := unix.Statfs(name, &info)
+	return err == nil && slices.Contains([]int64{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC}, info.Type)
+}
+
+// destination returns where a service's next container will have a target. It creates a volume that is missing, and adds it to the facts.
+func (o *operation) destination(ctx context.Context, f *state.Facts, name, target string) (l location, err error) {
+	s, exists := f.Find(name)
+	if !exists {
+		return l, fmt.Errorf("there is no service %q", name)
+	}
+	m, exists := s.MountAt(target)
+	switch {
+	case !exists, !mayHaveData(s, m):
+		return l, fmt.Errorf("service %s has data at %s, and this revision mounts nothing there to keep it in", name, target)
+	case m.Kind == spec.Inherited:
+		m.Place, err = o.anonymousVolume(ctx, f, s, target)
+	case m.Volume != "":
+		err = o.namedVolume(ctx, f, s, m.Volume)
+	}
+	if err != nil {
+		return l, fmt.Errorf("cannot create the volume at %s of service %s: %w", target, name, err)
+	}
+	return locate(f, s, m.Place)
+}
+
+func (o *operation) createVolume(ctx context.Context, f *state.Facts, options client.VolumeCreateOptions) (name string, err error) {
+	created, err := o.Docker.Client().VolumeCreate(ctx, options)
+	if err != nil {
+		return "", err
+	}
+	v := created.Volume
+	f.Volumes[v.Name] = state.Volume{Resource: spec.Resource{Name: v.Name, Options: v.Options}, Mountpoint: v.Mountpoint}
+	return v.Name, nil
+}
+
+// anonymousVolume returns the one that the service's container inherits.
+func (o *operation) anonymousVolume(ctx context.Context, f *state.Facts, s spec.Service, target string) (p spec.Place, err error) {
+	if s.Replicas > 1 {
+		return p, errors.New("each replica would need its own")
+	}
+	name, err := o.createVolume(ctx, f, client.VolumeCreateOptions{Name: f.Record.Volumes[s.Name].At("1", target)}) // it may have been deleted
+	if err != nil {
+		return p, err
+	}
+	p = spec.Place{Target: target, Volume: name, Location: spec.VolumeLocation(name, "")}
+	f.Record.Volumes[s.Name] = f.Record.Volumes[s.Name].With("1", p)
+	return p, f.Record.SaveData(o.local)
+}
+
+// namedVolume does as Compose would, which then takes the volume for its own.
+func (o *operation) namedVolume(ctx context.Context, f *state.Facts, s spec.Service, name string) error {
+	options := client.VolumeCreateOptions{Name: name} // for an adopted one
+	for key := range s.Resources["volumes"] {
+		var config types.VolumeConfig
+		if err := loader.Transform(spec.Field[map[string]any](s.Resources["volumes"], key), &config); err != nil {
+			return err
+		}
+		if config.Name != name {
+			continue
+		}
+		if config.External {
+			return nil
+		}
+		hash, err := compose.VolumeHash(config)
+		if err != nil {
+			return err
+		}
+		options.Driver, options.DriverOpts = config.Driver, config.DriverOpts
+		options.Labels = map[string]string{api.ProjectLabel: o.local.Group, api.VolumeLabel: key, api.VersionLabel: api.ComposeVersion, api.ConfigHashLabel: hash}
+		maps.Copy(options.Labels, config.Labels)
+	}
+	if cmp.Or(options.DriverOpts["size"], f.Volumes[name].Options["size"]) != "" { // the limit belongs to the directory that would be replaced
+		return errors.New("a volume with the option size cannot be moved or restored")
+	}
+	_, err := o.createVolume(ctx, f, options)
+	return err
+}

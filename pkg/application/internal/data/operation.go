@@ -1,0 +1,227 @@
+// Package data is a node's side of moves, backups and restores, and runs what timers start. It copies bytes and runs
+// restic. Whatever stops or starts a service, or replaces its data, is a plan of package plan.
+package data
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/engine"
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+const (
+	// releaseTimeout is how long an operation waits for noded to end the hold of an earlier move.
+	releaseTimeout = 30 * time.Second
+	// jobPatience is how long it waits for the jobs and migrations that use its data.
+	jobPatience = 15 * time.Minute
+)
+
+// A Node is the host that runs the projects.
+type Node struct {
+	Root   string
+	Docker command.Cli
+}
+
+// An operation moves, backs up or restores data of a group. A node has one at a time for each group.
+type operation struct {
+	Node
+	local   project.Local
+	notef   func(format string, args ...any)
+	unlock  func()
+	leftOut []string // the data that its backup has not saved
+}
+
+// host returns a new one each time, because a turn may have changed the project.
+func (n Node) host(l project.Local) *engine.Engine { return engine.New(n.Docker, l) }
+
+// begin waits for other operations. The caller calls end.
+func (n Node) begin(ctx context.Context, l project.Local, notef func(string, ...any)) (*operation, error) {
+	if err := os.MkdirAll(l.Path(), 0o700); err != nil {
+		return nil, err
+	}
+	waiting := time.AfterFunc(3*time.Second, func() {
+		notef("waiting for another move, backup or restore of the group; 'systemctl stop backup-%s.SERVICE.service' on the node ends a scheduled one", l.Group)
+	})
+	defer waiting.Stop()
+	unlock, err := n.host(l).Lock(ctx, project.DataLock)
+	if err != nil {
+		return nil, err
+	}
+	o := &operation{Node: n, local: l, notef: notef, unlock: unlock}
+	if err := o.takeOver(ctx); err != nil {
+		unlock()
+		return nil, err
+	}
+	return o, nil
+}
+
+func (o *operation) takeOver(ctx context.Context) error {
+	if err := o.cleanUp(ctx); err != nil {
+		return fmt.Errorf("cannot finish an interrupted move, backup or restore: %w", err)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout, errors.New("an earlier move has not ended on this node; see 'nodectl nodes'"))
+	defer cancel()
+	return engine.Await(ctx, func() (bool, error) {
+		hold := o.local.Hold()
+		return len(hold.Services) == 0, hold.Unreadable
+	})
+}
+
+// end leaves to noded what it cannot do.
+func (o *operation) end(ctx context.Context) {
+	defer o.unlock()
+	if err := o.cleanUp(context.WithoutCancel(ctx)); err != nil {
+		o.host(o.local).Warnf("cannot clean up: %v", err)
+	}
+}
+
+// CleanUp is the end of an operation whose process has died.
+func (n Node) CleanUp(ctx context.Context, name string) error {
+	o := &operation{Node: n, local: project.Local{Root: n.Root, Group: name}}
+	brief, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	unlock, err := n.host(o.local).Lock(brief, project.DataLock)
+	if errors.Is(err, context.DeadlineExceeded) { // another operation has begun, and has cleaned up
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return o.cleanUp(ctx)
+}
+
+// isExclusive is false for one that only lists snapshots, and was not begun.
+func (o *operation) isExclusive() bool { return o.unlock != nil }
+
+// openJournal must come BEFORE anything that cleanUp has to remove. It adds some directories to that.
+func (o *operation) openJournal(staging ...string) error {
+	var journal state.Journal
+	if err := state.Read(o.local, project.JournalFile, &journal); err != nil {
+		return err
+	}
+	journal.Staging = append(journal.Staging, staging...)
+	return o.host(o.local).SetJournal(journal)
+}
+
+// stage returns a new directory in another, which lasts until the operation ends.
+func (o *operation) stage(parent string) (string, error) {
+	dir := filepath.Join(parent, ".corebox-staging-"+rand.Text()[:8])
+	if err := o.openJournal(dir); err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(parent, 0o755); err != nil {
+		return "", err
+	}
+	return dir, os.Mkdir(dir, 0o700)
+}
+
+// cleanUp goes by the stored journal, and may be repeated.
+func (o *operation) cleanUp(ctx context.Context) error {
+	if !observe.Exists(o.local.Path(project.JournalFile)) {
+		return nil
+	}
+	var journal state.Journal
+	if err := state.Read(o.local, project.JournalFile, &journal); err != nil {
+		return err
+	}
+	if len(journal.Swaps)+len(journal.Stopped) > 0 || observe.Exists(o.local.Path(project.HoldFile)) {
+		if err := o.inTurn(ctx, func() error { return o.carryOut(ctx, nil, plan.Release) }); err != nil {
+			return err
+		}
+	}
+	left, err := o.Docker.Client().ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", operationLabel+"="+o.local.Group)})
+	if err != nil {
+		return fmt.Errorf("cannot list the containers: %w", err)
+	}
+	for _, c := range left.Items {
+		o.discard(ctx, c.ID)
+	}
+	for _, dir := range journal.Staging {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+	}
+	return os.Remove(o.local.Path(project.JournalFile))
+}
+
+// look returns the facts about some services, whether the node runs them or not.
+func (o *operation) look(ctx context.Context, parts ...project.Service) (*state.Facts, error) {
+	r := spec.Request{Purpose: spec.Repair}
+	for _, part := range parts {
+		r.Services = append(r.Services, spec.Decode(part))
+	}
+	facts, err := o.host(o.local).Observe(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if facts.Unreadable != nil {
+		return nil, facts.Unreadable
+	}
+	r.Services = slices.Clone(facts.Services)
+	for i, s := range r.Services {
+		facts.Services[i] = plan.WithAdopted(r, facts.Record, s)
+	}
+	return facts, facts.Record.SaveData(o.local) // BEFORE a deleted volume is created again, or a container is removed
+}
+
+// carryOut observes, plans and executes. The caller has project.TurnLock.
+func (o *operation) carryOut(ctx context.Context, parts []project.Service, makePlan func(*state.Facts) (plan.Plan, error)) error {
+	facts, err := o.look(ctx, parts...)
+	if err != nil {
+		return err
+	}
+	p, err := makePlan(facts)
+	if err != nil {
+		return err
+	}
+	return o.host(o.local).Executor(ctx).Run(ctx, facts, p)
+}
+
+// errOnTrial makes inTurn wait for the end of the group's trial, which is bounded.
+var errOnTrial = errors.New("the group is being changed")
+
+// inTurn does some work with project.TurnLock, and tries again while a job or a migration is in its way.
+func (o *operation) inTurn(ctx context.Context, work func() error) error {
+	host, began := o.host(o.local), time.Now()
+	for attempt := 0; ; attempt++ {
+		unlock, err := host.Lock(ctx, project.TurnLock)
+		if err != nil {
+			return err
+		}
+		err = work()
+		unlock()
+		mayWait := isBusy(err) && time.Since(began) < jobPatience || errors.Is(err, errOnTrial)
+		if !mayWait || ctx.Err() != nil {
+			return err
+		}
+		if attempt == 0 {
+			o.notef("waiting, because %v", err)
+		}
+		host.Sleep(ctx, 500*time.Millisecond)
+	}
+}
+
+func isBusy(err error) bool { return errors.As(err, new(plan.BusyError)) }
+
+// obstacle returns why a plan that is due later could not run, so that nothing is copied in vain.
+func obstacle(_ plan.Plan, err error) error {
+	if isBusy(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,211 @@
+package data
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// chunk is the most that a source sends at once.
+const chunk = 256 << 10
+
+// A session is one connection of package transfer.
+type session struct {
+	Node
+	local    project.Local
+	services []project.Service
+	op       *operation
+
+	offered []location
+	sources []*treecopy.Source
+	isHeld  bool
+
+	arrivals []arrival
+	in       *bufio.Reader
+}
+
+// ServeTransfer serves one client.
+func (n Node) ServeTransfer(ctx context.Context, group string, in io.Reader, out io.Writer) {
+	s := &session{Node: n, local: project.Local{Root: n.Root, Group: group}}
+	transfer.Serve(ctx, in, out, s.handle, func() {
+		if s.op != nil {
+			s.op.end(ctx)
+		}
+	})
+}
+
+func (s *session) handle(ctx context.Context, r transfer.Request, stream *transfer.Stream) (reply transfer.Reply, err error) {
+	if r.Services != nil {
+		s.services = r.Services
+	}
+	if s.op == nil && r.Verb != transfer.List {
+		s.op, err = s.begin(ctx, s.local, stream.Notef)
+		if err != nil {
+			return reply, err
+		}
+	}
+	switch r.Verb {
+	case transfer.BackUp:
+		err = s.backUpNow(ctx, s.op, r.Service)
+	case transfer.List:
+		reply.Snapshots, err = s.list(ctx)
+	case transfer.Fetch:
+		err = s.fetch(ctx, r.Snapshot)
+	case transfer.Offer:
+		reply.Mounts, err = s.offer(ctx)
+	case transfer.Send:
+		err = s.send(ctx, stream)
+	case transfer.Hold:
+		err = s.holdFor(ctx, r.Move)
+	case transfer.Prepare:
+		err = s.prepare(ctx, r.Mounts)
+	case transfer.Receive:
+		err = s.receive(stream)
+	case transfer.Install:
+		err = s.op.install(ctx, s.arrivals, r.Revision)
+	default:
+		err = fmt.Errorf("this release cannot %s", r.Verb)
+	}
+	if err != nil {
+		return reply, errors.New(redactOf(s.local, s.services, err.Error()))
+	}
+	return reply, nil
+}
+
+// redactOf also knows the values of services that the node does not have.
+func redactOf(l project.Local, services []project.Service, text string) string {
+	for _, s := range services {
+		text = project.Redact(text, slices.DeleteFunc(slices.Clone(s.Hidden), func(value string) bool { return value == l.Group || value == s.Name }))
+	}
+	return observe.Redact(l, text)
+}
+
+func (s *session) offer(ctx context.Context) (mounts []transfer.Mount, err error) {
+	facts, err := s.op.look(ctx, s.services...)
+	if err != nil {
+		return nil, err
+	}
+	s.offered, err = dataOf(facts)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range s.offered {
+		if !l.IsRemote {
+			l.Bytes, s.sources = treecopy.Usage(l.place.Path), append(s.sources, treecopy.NewSource(l.place.Path))
+		}
+		mounts = append(mounts, l.Mount)
+	}
+	return mounts, obstacle(plan.Evict(facts, localPlaces(s.offered), ""))
+}
+
+func (s *session) send(ctx context.Context, stream io.Writer) error {
+	out := bufio.NewWriterSize(stream, chunk)
+	for _, source := range s.sources {
+		if err := source.Send(ctx, out, s.isHeld); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+// holdFor returns when nothing can write to the data any more.
+func (s *session) holdFor(ctx context.Context, move string) error {
+	evict := func(f *state.Facts) (plan.Plan, error) { return plan.Evict(f, localPlaces(s.offered), move) }
+	if err := s.op.inTurn(ctx, func() error { return s.op.carryOut(ctx, s.services, evict) }); err != nil {
+		return err
+	}
+	s.isHeld = true
+	facts, err := s.op.look(ctx, s.services...)
+	if err != nil {
+		return err
+	}
+	now, err := dataOf(facts)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(now, s.offered) {
+		return errors.New("the services have data in other places than when the move began; repeat it")
+	}
+	_, err = evict(facts) // another writer may have started meanwhile
+	return err
+}
+
+// getImages also waits for the services' secrets.
+func (s *session) getImages(ctx context.Context) error {
+	return group.GetImages(ctx, local.Root(s.Root), s.local.Group, s.services)
+}
+
+func (s *session) prepare(ctx context.Context, mounts []transfer.Mount) error {
+	if err := s.getImages(ctx); err != nil {
+		return err
+	}
+	facts, err := s.op.look(ctx, s.services...)
+	if err != nil {
+		return err
+	}
+	if err := plan.CheckArrival(facts); err != nil {
+		return err
+	}
+	s.arrivals, err = s.op.expect(ctx, facts, mounts)
+	return err
+}
+
+func (s *session) receive(stream io.Reader) error {
+	if s.in == nil {
+		s.in = bufio.NewReaderSize(stream, treecopy.BufferSize)
+	}
+	for _, a := range s.arrivals {
+		if err := treecopy.Receive(s.in, a.staged); err != nil {
+			return fmt.Errorf("cannot receive %s: %w", a.Name, err)
+		}
+	}
+	return nil
+}
+
+// repository returns that of the session's one service.
+func (s *session) repository(ctx context.Context, o *operation) (repository, error) {
+	if len(s.services) != 1 {
+		return repository{}, errors.New("the request needs one service")
+	}
+	if err := s.getImages(ctx); err != nil {
+		return repository{}, err
+	}
+	return o.repositoryOf(s.services[0])
+}
+
+// list waits for no other operation.
+func (s *session) list(ctx context.Context) ([]transfer.Snapshot, error) {
+	r, err := s.repository(ctx, &operation{Node: s.Node, local: s.local})
+	if err != nil {
+		return nil, err
+	}
+	return r.snapshots(ctx)
+}
+
+func (s *session) fetch(ctx context.Context, snapshot string) error {
+	r, err := s.repository(ctx, s.op)
+	if err != nil {
+		return err
+	}
+	return s.withTask(s.local.Group, r.service.Name, func(t *task) error {
+		cluster, err := tagOfCluster(ctx, t.store)
+		if err != nil {
+			return err
+		}
+		arrivals, err := r.fetch(ctx, snapshot, cluster)
+		s.arrivals = append(s.arrivals, arrivals...)
+		return err
+	})
+}

@@ -1,0 +1,109 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/compose/v5/pkg/api"
+	"github.com/docker/compose/v5/pkg/compose"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+)
+
+// Only Compose can turn a service into a container, and it does that only as a part of `up` or `run`.
+// This file has clients of the engine that leave out their other parts.
+
+// composeOn returns a Compose that uses a client.
+func (e *Engine) composeOn(boxd client.APIClient) (api.Compose, error) {
+	// The only question is whether to delete a volume whose options have changed.
+	refuse := func(question string, _ bool) (bool, error) {
+		statement, _, _ := strings.Cut(question, ". Recreate")
+		return false, fmt.Errorf("%s, and a group never deletes data; keep its options, or give the volume a new name", statement)
+	}
+	return compose.NewComposeService(withClient{e.docker, boxd}, compose.WithPrompt(refuse), compose.WithOutputStream(e.docker.Err()))
+}
+
+type withClient struct {
+	command.Cli
+	engine client.APIClient
+}
+
+func (c withClient) Client() client.APIClient { return c.engine }
+
+// A creator creates containers. It starts, stops and renames none, and removes only those of hooks.
+type creator struct {
+	client.APIClient
+	inherit state.Volumes
+	mu      sync.Mutex
+	created []string // the IDs of those that are no hooks
+}
+
+func (c *creator) ContainerCreate(ctx context.Context, options client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
+	if options.Config.Labels[api.ConfigHashLabel] == "" {
+		return c.APIClient.ContainerCreate(ctx, options)
+	}
+	// Compose hands these on too, but not if the old container has just been removed.
+	for _, m := range c.inherit[options.Config.Labels[api.ContainerNumberLabel]] {
+		host := options.HostConfig
+		isBound := slices.ContainsFunc(host.Binds, func(bind string) bool { return strings.Contains(bind+":", ":"+m.Target+":") })
+		switch at := slices.IndexFunc(host.Mounts, func(has mount.Mount) bool { return path.Clean(has.Target) == m.Target }); {
+		case at < 0 && !isBound:
+			host.Mounts = append(host.Mounts, m)
+		case at >= 0 && host.Mounts[at].Source == "":
+			host.Mounts[at] = m
+		}
+	}
+	result, err := c.APIClient.ContainerCreate(ctx, options)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil {
+		c.created = append(c.created, result.ID)
+	}
+	return result, err
+}
+
+func (*creator) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {
+	return client.ContainerStartResult{}, nil
+}
+
+func (*creator) ContainerStop(context.Context, string, client.ContainerStopOptions) (client.ContainerStopResult, error) {
+	return client.ContainerStopResult{}, nil
+}
+
+func (*creator) ContainerRename(context.Context, string, client.ContainerRenameOptions) (client.ContainerRenameResult, error) {
+	return client.ContainerRenameResult{}, nil
+}
+
+func (c *creator) ContainerRemove(ctx context.Context, id string, options client.ContainerRemoveOptions) (client.ContainerRemoveResult, error) {
+	found, err := c.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+	if err != nil || found.Container.Config.Labels[api.ConfigHashLabel] != "" {
+		return client.ContainerRemoveResult{}, unlessGone(err)
+	}
+	return c.APIClient.ContainerRemove(ctx, id, options)
+}
+
+// A starter makes Compose start one container of a service, with its hooks and secrets. Compose sees
+// only that one, and those of the same config that run, after which it does not repeat pre_start.
+type starter struct {
+	client.APIClient
+	next *state.Container
+}
+
+func (s starter) ContainerList(ctx context.Context, options client.ContainerListOptions) (client.ContainerListResult, error) {
+	list, err := s.APIClient.ContainerList(ctx, options)
+	list.Items = slices.DeleteFunc(list.Items, func(c container.Summary) bool {
+		hash := c.Labels[api.ConfigHashLabel] // which the container of a hook lacks
+		isReplica := hash != "" && c.Labels[api.ServiceLabel] == s.next.Service
+		isDone := c.State == container.StateRunning && hash == s.next.ConfigHash
+		return isReplica && !isDone && c.ID != s.next.ID
+	})
+	return list, err
+}

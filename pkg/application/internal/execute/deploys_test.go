@@ -1,0 +1,213 @@
+package execute_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// edit returns the next revision, and whether it must succeed on a node that runs the assigned one.
+func (o *operator) edit() (next revision, isHarmless bool) {
+	o.revisions++
+	next, isHarmless = revision{file: o.last, number: o.revisions}, true
+	if o.oneIn(40) { // the group is deleted
+		return revision{number: next.number}, true
+	}
+	if !o.oneIn(4) {
+		o.followAdvice(&next.file)
+	}
+	for range 1 + o.random.IntN(3) {
+		isHarmless = o.editOne(&next) && isHarmless
+	}
+	next.file[migrate].needs = next.file[db].name
+	for _, b := range o.where((*box).writes) {
+		d := next.file[b.role]
+		isHarmless = isHarmless && d.version >= b.format() && (d.version != strictVersion || b.format() == strictVersion)
+	}
+	return next, isHarmless
+}
+
+// followAdvice puts into a file the images and the mounts that services have kept.
+func (o *operator) followAdvice(f *file) {
+	for _, b := range o.where(func(b *box) bool { return b.writes() && b.runs() }) {
+		f[b.role].version, f[b.role].source = b.format(), cmp.Or(b.Mounts[0].Volume, b.Mounts[0].Source)
+		if len(b.Mounts[0].Volume) == 64 {
+			f[b.role].source = anonymous
+		}
+	}
+	f[proxy].source = f[app].source
+}
+
+func (o *operator) editOne(r *revision) (isHarmless bool) {
+	d, writer := &r.file[o.random.IntN(roles)], &r.file[pick(o, db, app)]
+	consent := &r.consents[writer.role]
+	switch o.random.IntN(16) {
+	case 0, 1, 2, 3:
+		d.version = min(d.version+1, strictVersion)
+	case 4:
+		writer.version = max(writer.version-1, 1)
+		consent.Downgrade, consent.Revision = o.oneIn(2), r.number
+	case 5, 6:
+		r.file[web].replicas, r.file[web].order = 1+o.random.IntN(3), pick(o, spec.AtOnce, spec.OneByOne, spec.StartFirst)
+	case 7:
+		r.file[migrate].name, r.file[migrate].duration = pick(o, "", "migrate"), pick(o, 0, 0, 20*time.Second, 2*timeout)
+		return r.file[migrate].duration < timeout
+	case 8, 9:
+		d.flaw = pick(o, typo, crashes, crashes, sick)
+		if d.role == web && o.oneIn(2) {
+			d.flaw = incompatible
+		}
+		return false
+	case 10:
+		writer.source = fmt.Sprint(pick(o, "volume", "/srv/dir"), writer.role, "-", r.number)
+		consent.EmptyVolumes, consent.Revision = !o.oneIn(3), r.number
+		if !o.oneIn(4) {
+			r.file[proxy].source = r.file[app].source
+		}
+		return consent.EmptyVolumes && r.file[proxy].source == r.file[app].source
+	case 11:
+		r.file[db].source = pick(o, foreignVolume, anonymous)
+		r.consents[db] = project.Consent{EmptyVolumes: r.file[db].source == foreignVolume, Revision: r.number}
+		return false
+	case 12:
+		r.file[db].name = pick(o, "db", "store")
+		return o.last[db].source != anonymous
+	default:
+		d.setting = o.random.IntN(3)
+	}
+	return true
+}
+
+// try is a node's trial, without a settle time.
+func (o *operator) try(ctx context.Context, r spec.Request) error {
+	e := o.executor()
+	o.mayMigrate = true
+	_, err := e.Converge(ctx, r)
+	o.mayMigrate = false
+	for err == nil {
+		var v project.Verdict
+		v, err = e.Check(ctx, r)
+		switch {
+		case err != nil, ctx.Err() != nil, v.Problem == "":
+			return cmp.Or(err, ctx.Err())
+		case v.Final, o.now.After(e.Deadline):
+			return errors.New(v.Problem)
+		}
+		o.pass(conversion / 2)
+	}
+	return err
+}
+
+func (o *operator) preview(r spec.Request) plan.Plan {
+	r.Preview = true
+	facts, err := o.Observe(context.Background(), r)
+	o.check(err == nil, "cannot observe: %v", err)
+	p, err := plan.Make(facts, false)
+	o.check(err == nil, "cannot plan: %v", err)
+	return p
+}
+
+func (o *operator) deploy() {
+	next, isHarmless := o.edit()
+	request := o.request(next, spec.Trial, o.assigned.file)
+	o.log("deploy")
+	for _, s := range request.Services {
+		if s.Changed {
+			o.log("  file:", s.Part, "--empty-volumes="+strconv.FormatBool(s.Consent.EmptyVolumes))
+		}
+	}
+	worked := o.assigned.file != file{} && !o.isMigrating() && o.difference(o.assigned.file, false) == ""
+	isHarmless = isHarmless && worked && o.difference(o.assigned.file, true) == ""
+	shown := o.preview(request)
+	if err := shown.Refusal(); err != nil {
+		o.note("refused", err.Error())
+		o.check(!isHarmless, "a harmless change is refused")
+		if !o.oneIn(4) { // otherwise the node could not be asked, and has to guard itself
+			return
+		}
+	}
+	err := o.runTrial(next, request)
+	o.check(err == nil || !isHarmless || o.isDisturbed, "a harmless change has failed: %v", err)
+	if err == nil && worked && !o.isDisturbed {
+		difference := o.difference(next.file, isHarmless)
+		o.check(difference == "", "a deploy has succeeded, but %s", difference)
+		o.checkSteps(shown.Steps)
+	}
+	// A flaw that nothing on this node could show is found on the next.
+	isFlawed := slices.ContainsFunc(next.file[:], func(d definition) bool { return d.flaw != sound || d.duration > timeout })
+	if err == nil && (isFlawed || next.file[proxy].source != next.file[app].source || o.oneIn(10)) {
+		err = errors.New("another node has failed")
+	}
+	if err != nil {
+		o.log("failed:", err.Error())
+		o.revert()
+		return
+	}
+	o.note("deployed")
+	o.assigned, o.last = next, cmp.Or(next.file, o.last)
+}
+
+func (o *operator) runTrial(next revision, request spec.Request) (err error) {
+	for role, d := range next.file {
+		if d.version != o.assigned.file[role].version || next.consents[role].Downgrade {
+			o.asked[role] = d.version
+		}
+	}
+	for role, consent := range next.consents {
+		if !consent.EmptyVolumes {
+			continue
+		}
+		o.givenUp[role], o.owed[role] = o.owed[role], ""
+		for _, b := range o.where(func(b *box) bool { return b.role == role && b.runs() }) {
+			o.givenUp[role] = b.location()
+		}
+	}
+	hasCrashed := o.disturbed(100, func(ctx context.Context) { err = o.try(ctx, request) })
+	if hasCrashed && o.oneIn(2) {
+		o.note("resumed")
+		err = o.try(context.Background(), request)
+	}
+	o.asked = [roles]int{}
+	return err
+}
+
+func (o *operator) revert() {
+	if o.oneIn(2) {
+		o.log("clients")
+		o.serveClients()
+	}
+	var notes []string
+	var err error
+	attempt := func(ctx context.Context) {
+		notes, err = o.executor().Revert(ctx, o.request(o.assigned, spec.Revert, file{}))
+	}
+	o.isDisturbed = false
+	o.disturbed(100, attempt)
+	if o.isDisturbed {
+		attempt(context.Background())
+	}
+	o.checkRuns("a revert", err)
+	if err != nil && o.oneIn(2) { // the unit of the boot tries again, and the next deploy may come first
+		o.begin()
+		o.deploy()
+	}
+	if err != nil {
+		o.pass(2 * timeout)
+		o.checkRuns("the migration", o.converge(context.Background(), spec.Boot))
+		return
+	}
+	if o.difference(o.assigned.file, true) == "" {
+		o.note("reverted")
+		return
+	}
+	o.note("partly reverted", notes...)
+	o.check(len(notes) > 0, "a revert has not said what it has left")
+}

@@ -1,0 +1,146 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/judge"
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file collects what package judge needs, and keeps the evidence of a failure.
+
+// afterRevert is how long a revert waits to see the application work. A turn has little time left by then.
+const afterRevert = 10 * time.Second
+
+// watch returns a run that changes no container.
+func (e Executor) watch(request spec.Request, record state.Record) *run {
+	return &run{Executor: e, plan: plan.Plan{Request: request}, record: record}
+}
+
+// Check judges the whole application once, during a trial.
+func (e Executor) Check(ctx context.Context, request spec.Request) (v project.Verdict, err error) {
+	record, err := e.Host.Load()
+	if err != nil {
+		return v, err
+	}
+	r := e.watch(request, record)
+	status, err := r.look(ctx)
+	if err != nil {
+		return v, err
+	}
+	bystanders := judge.Bystanders(status, request, record.Trial)
+	f := judge.Changed(status, request, record.Trial)
+	if f.Problem == "" {
+		if err := r.noteReady(status.Now); err != nil {
+			return v, err
+		}
+		f = r.judgeRest(ctx, status, bystanders)
+	}
+	v = project.Verdict{Problem: judge.Sentence(f), Final: f.Final, Starts: judge.Starts(status, request, bystanders)}
+	isLastCheck := f.Final || e.Deadline.Sub(status.Now) < afterRevert
+	if f.Problem != "" && isLastCheck {
+		r.keepOutput(ctx, f.Want.Service)
+	}
+	return v, nil
+}
+
+// noteReady records when the changed services first work.
+func (r *run) noteReady(now time.Time) error {
+	if !r.record.Trial.ReadySince.IsZero() {
+		return nil
+	}
+	r.record.Trial.ReadySince = now
+	for _, s := range r.plan.Services {
+		if s.Changed {
+			r.record.NoteWorking(s.Name)
+		}
+	}
+	return r.save()
+}
+
+// judgeRest probes the containers whose health is stale, and judges the bystanders.
+func (r *run) judgeRest(ctx context.Context, status state.Status, bystanders []string) condition.Finding {
+	var failing []string
+	for _, c := range judge.Stale(status, r.plan.Request, r.record.Trial, bystanders) {
+		passes, err := r.Host.Probe(ctx, c)
+		if err != nil {
+			return condition.Finding{Want: status.Wants[c.Service], Problem: "could not be checked", Detail: ": " + err.Error()}
+		}
+		if !passes {
+			failing = append(failing, c.Service)
+		}
+	}
+	return judge.Unharmed(status, r.record.Trial, bystanders, failing)
+}
+
+// Revert is Converge, and then judges the application by what worked before the trial. Its notes say what is not as it was.
+func (e Executor) Revert(ctx context.Context, request spec.Request) (notes []string, err error) {
+	p, err := e.Converge(ctx, request)
+	if err != nil {
+		return p.Notes, err
+	}
+	r := e.watch(p.Request, p.Record)
+	r.record.Trial = state.Trial{Healthy: p.Worked, ReadySince: e.Host.Now()}
+	wait := r.until(e.Host.Now().Add(afterRevert), r.sleeper(ctx))
+	last := r.await(ctx, wait, func(status state.Status) condition.Finding {
+		return r.judgeRest(ctx, status, judge.Bystanders(status, request, r.record.Trial))
+	})
+	if last.Problem != "" {
+		return append(p.Notes, judge.Sentence(last)), nil
+	}
+	return p.Notes, nil
+}
+
+// Await waits until a goal of package judge is reached. It needs no lock.
+func (e Executor) Await(ctx context.Context, request spec.Request, goal func(state.Status) condition.Finding) error {
+	r := e.watch(request, state.Record{})
+	if last := r.await(ctx, r.sleeper(ctx), goal); last.Problem != "" {
+		return errors.New(judge.Sentence(last))
+	}
+	return nil
+}
+
+// failure turns the last finding of a wait into an error that completes the sentence "service NAME ...", or nil.
+func (r *run) failure(ctx context.Context, service string, last condition.Finding) error {
+	if last.Problem == "" {
+		return nil
+	}
+	isLate := errors.Is(r.ended(ctx), context.DeadlineExceeded)
+	if r.isTrial() && (last.Final || isLate) {
+		r.keepOutput(ctx, service)
+	}
+	if isLate && strings.HasPrefix(last.Problem, "has not ") {
+		last.Problem += " in time"
+	}
+	return errors.New(last.Problem + last.Detail)
+}
+
+// keepOutput records the last lines of a failed service for whoever has deployed it. The revert removes the container, and
+// the reason of a failure is too public for them.
+func (r *run) keepOutput(ctx context.Context, service string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	status, _ := r.look(ctx) // the failure is reported without them
+	started := status.Containers.Of(service).Where(func(c *state.Container) bool { return c.HasStarted })
+	if len(started) == 0 {
+		return
+	}
+	failed := max(0, slices.IndexFunc(started, func(c *state.Container) bool { return c.Condition != condition.Healthy }))
+	output := r.Host.Output(ctx, started[failed])
+	if output == r.record.Trial.Output[service] {
+		return
+	}
+	r.Host.Warnf("the last output of %s:\n%s", service, output)
+	r.record.Trial.Output = map[string]string{service: output}
+	if err := r.save(); err != nil {
+		r.Host.Warnf("%v", err)
+	}
+}

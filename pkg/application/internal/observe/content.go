@@ -1,0 +1,95 @@
+package observe
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/delivery"
+)
+
+// maxStamped bounds the walk for a stamp, during which the service is stopped.
+const maxStamped = 50000
+
+// inspectData looks into the places, and at the project's files.
+func (v observation) inspectData() {
+	v.Written, v.Stamps, v.Edited = map[string]bool{}, map[string]string{}, map[string][]string{}
+	tree, err := delivery.Open(v.Facts)
+	if err != nil {
+		v.Unreadable = cmp.Or(v.Unreadable, err)
+		return
+	}
+	v.HasFiles, v.Files = tree.HasFiles(), tree.Mounts()
+	for _, s := range v.Services {
+		if v.Preview {
+			v.Edited[s.Name] = tree.EditedByHand(s)
+		}
+	}
+	mountPoints := v.Record.MountPoints()
+	for _, p := range v.Places() {
+		if _, isKnown := v.Written[p.Location]; isKnown {
+			continue
+		}
+		found, exists := v.Volumes[p.Volume]
+		switch {
+		case p.Shipped != "":
+			v.Written[p.Location] = tree.IsWritten(p.Shipped)
+		case p.Volume != "" && !exists, found.Options["type"] == "tmpfs":
+			v.Written[p.Location] = false
+		case found.Options["device"] != "" && found.BoundPath() == "": // it is mounted only while a container runs
+			v.Written[p.Location] = true
+			continue
+		default:
+			v.Written[p.Location] = HasContent(p.Path, mountPoints)
+		}
+		if v.Written[p.Location] && v.NeedsStamp(p.Location) {
+			v.Stamps[p.Location] = stamp(p.Path)
+		}
+	}
+}
+
+// HasContent reports whether a tree has a file or a link that is not one of some mount points. In doubt it has.
+func HasContent(top string, mountPoints map[string]bool) (has bool) {
+	_ = filepath.WalkDir(top, func(name string, entry fs.DirEntry, err error) error { // it returns no error
+		if err != nil {
+			has = name != top || !errors.Is(err, fs.ErrNotExist)
+		} else {
+			has = delivery.IsContent(entry) && !mountPoints[name]
+		}
+		if has {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return has
+}
+
+// stamp changes when a file of a tree is added, deleted, replaced or written to. It ignores owners and modes, which
+// many images set at each start. It is empty if the tree is too large, or cannot be read.
+func stamp(top string) string {
+	sum, count := sha256.New(), 0
+	err := filepath.WalkDir(top, func(name string, entry fs.DirEntry, err error) error {
+		count++
+		if count > maxStamped {
+			return fs.SkipAll
+		}
+		if err != nil || !delivery.IsContent(entry) {
+			return err
+		}
+		var info unix.Stat_t
+		if err := unix.Lstat(name, &info); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(sum, "%q %d %d %d\n", name, info.Ino, info.Size, info.Mtim.Nano())
+		return err
+	})
+	if err != nil || count > maxStamped {
+		return ""
+	}
+	return fmt.Sprintf("%.16x", sum.Sum(nil))
+}

@@ -1,0 +1,183 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// A group can adopt a project that `docker compose up` runs, or a group that was deleted: the donor. Nothing is
+// copied. The donor's places enter the record as if the group's services had written them, and from then on stand for
+// the volumes and relative directories that the services have at the same targets.
+
+// isOfProject reports whether a container has the group's name as its project's, or the one that is adopted.
+func (p *planner) isOfProject(c *state.Container, adopted string) bool {
+	return c.Project == p.facts.Local.Group || adopted != "" && c.Project == adopted
+}
+
+// byHand returns the containers that `docker compose up` has made for the group's name, or the one that is adopted.
+func (p *planner) byHand(adopted string) state.Containers {
+	return p.facts.Others.Where(func(c *state.Container) bool {
+		return c.IsByHand() && p.isOfProject(c, adopted)
+	})
+}
+
+// donors returns the containers whose place a service takes.
+func (p *planner) donors(s spec.Service) state.Containers {
+	return p.byHand(s.Consent.Adopt).Of(s.Name)
+}
+
+// nameConflict completes the sentence "service NAME ...", or returns "". A container that somebody has put in the
+// place of a deployed one is no conflict, and is replaced again.
+func (p *planner) nameConflict(s spec.Service) string {
+	name, strangers := p.facts.Local.Group, p.byHand("")
+	_, hasRun := p.facts.Record.Data[s.Name]
+	isDeployed := p.facts.IsDefined && (hasRun || len(strangers.Of(s.Name)) == 0)
+	if len(strangers) == 0 || isDeployed || s.Consent.Adopt == name {
+		return ""
+	}
+	return fmt.Sprintf("finds a Compose project named %s that is not the group's; take it over with all its data by --adopt %[1]s, or give the group another name", name)
+}
+
+func (p *planner) adopt() {
+	for _, s := range p.Services {
+		if text := p.nameConflict(s); text != "" && p.checks(s) {
+			p.refusef(s.Name, "%s", text)
+			return
+		}
+		if s.Consent.Adopt != "" {
+			p.adoptService(s, s.Consent.Adopt)
+		}
+	}
+	for _, s := range p.Services {
+		for _, m := range s.Mounts {
+			place, isAdopted := p.Record.Adopted[m.Location]
+			_, exists := p.facts.Volumes[place.Volume]
+			switch {
+			case !isAdopted:
+			case place.Volume != "" && !exists && s.Consent.EmptyVolumes:
+				delete(p.Record.Adopted, m.Location)
+			case p.checks(s) && !m.ReadOnly && shipsFiles(s, m):
+				p.warnf(s.Name, "has adopted %s, and does not get the project's files in %s; mount configs separately, with :ro", place, m.Place)
+			}
+		}
+	}
+}
+
+func (p *planner) adoptService(s spec.Service, from string) {
+	theirs, found := p.facts.Donor.Data[s.Name]
+	own, run := p.Record.Data[s.Name], p.Record.Runs[s.Name]
+	abandoned := slices.IndexFunc(own.Places, func(place spec.Place) bool { return p.facts.Written[place.Location] && !theirs.Has(place.Location) })
+	switch {
+	case len(p.facts.Neighbours[from].Services) > 0:
+		p.refusef(s.Name, "cannot be taken from group %s, which the node still runs; 'nodectl group delete %[1]s' stops it, and keeps its data", from)
+		return
+	case run.AdoptedFrom == from && len(p.donors(s)) == 0: // in an earlier trial
+		return
+	case !found:
+		p.checkNothingToAdopt(s, from)
+		return
+	case abandoned >= 0 && !s.Consent.EmptyVolumes:
+		p.refusef(s.Name, "would get the data of %s instead of what it wrote to %s; leave out --adopt, or give that up with --empty-volumes %s", from, own.Places[abandoned], s.Name)
+		return
+	}
+	for _, place := range theirs.Places {
+		m, _ := s.MountAt(place.Target)
+		isNamedByProject := m.Shipped != "" || m.Volume != ""
+		mayHaveData := p.facts.Written[place.Location] || place.Volume != "" || len(p.donors(s).Active()) > 0
+		switch {
+		case place.IsAnonymous():
+			p.handOverVolumes(p.facts.Donor.Volumes[s.Name], s.Name, place.Target)
+		case isNamedByProject && mayHaveData && m.Location != place.Location:
+			p.Record.Adopted[m.Location] = place
+			p.warnf(s.Name, "uses %s for %s from now on; do not delete that", place, m.Place)
+		}
+		p.Record.Writers[place.Location] = p.facts.Donor.Writers[place.Location]
+	}
+	p.Record.Data[s.Name] = state.Data{Repository: theirs.Repository, Places: theirs.Places, Targets: theirs.Targets, Deleted: theirs.Deleted, Writable: own.Writable}
+	run.AdoptedFrom = from
+	p.Record.Runs[s.Name] = run
+	for _, c := range p.byHand(from) {
+		if !p.Includes(c.Service) && !p.Partial {
+			p.warnf(c.Service, "of the project %s is not adopted, and its container %s stays", from, c.Name)
+		}
+	}
+}
+
+// checkNothingToAdopt refuses a service with data if the donor is on another node, or has it under another name.
+func (p *planner) checkNothingToAdopt(s spec.Service, from string) {
+	mayBeMissed := len(p.facts.Donor.Data) == 0
+	for name, d := range p.facts.Donor.Data {
+		for _, place := range d.Places {
+			_, hasTarget := s.MountAt(place.Target)
+			mayBeMissed = mayBeMissed || hasTarget && !p.Includes(name) && p.facts.Written[place.Location]
+		}
+	}
+	needsData := len(s.Data) > 0 && s.Replicas > 0 && !s.Once && !s.PerNode && len(p.Record.Data[s.Name].Places) == 0
+	if mayBeMissed && needsData && !s.Consent.EmptyVolumes {
+		p.refusef(s.Name, "finds no service of its name in a project %s on this node; correct the name or the node, or start without that data with --empty-volumes %s", from, s.Name)
+	}
+}
+
+// planTakeover removes the donor's containers. Their places are in the record by then.
+func (p *planner) planTakeover(u *Update) {
+	s := u.Service
+	donors := p.donors(s)
+	if len(donors) == 0 {
+		return
+	}
+	u.Obstacle = cmp.Or(u.Obstacle, p.nameConflict(s))
+	u.Remove = slices.Concat(u.Remove, donors)
+	u.Step.Action, u.Step.Downtime = project.Adopt, len(donors.Active()) > 0
+	if s.Consent.Adopt != "" {
+		u.Step.Irreversible = "no revert brings back the containers of " + s.Consent.Adopt
+		u.Trace = "the adopted container of " + s.Name + " is gone, and its data stays; set a corrected revision with --adopt " + s.Consent.Adopt
+	}
+}
+
+// forgetAdoptions is for a trial that has failed before it took a container over. The data stays that container's.
+func (p *planner) forgetAdoptions() {
+	for name, run := range p.Record.Runs {
+		if run.AdoptedFrom == "" || run.ConfigHash != "" || len(p.byHand(run.AdoptedFrom).Of(name)) == 0 {
+			continue
+		}
+		p.Record.Runs[name], p.Record.Data[name], p.Record.Volumes[name] = state.Run{}, state.Data{}, state.Volumes{}
+		remaining := slices.Collect(maps.Values(p.Record.Data))
+		maps.DeleteFunc(p.Record.Adopted, func(_ string, place spec.Place) bool {
+			return !slices.ContainsFunc(remaining, func(d state.Data) bool { return d.Has(place.Location) })
+		})
+	}
+}
+
+// WithAdopted returns a service with the adopted places that stand for its mounts.
+func WithAdopted(r spec.Request, record state.Record, s spec.Service) spec.Service {
+	for _, m := range s.Mounts {
+		innermost := ""
+		for location := range record.Adopted {
+			if spec.IsBelow(location, m.Location) && len(location) > len(innermost) {
+				innermost = location
+			}
+		}
+		if innermost == "" {
+			continue
+		}
+		hasWriter := isMounted(r.Services, func(other spec.Mount) bool { return !other.ReadOnly && other.Location == m.Location })
+		if isConfig := !hasWriter && shipsFiles(s, m); isConfig {
+			continue
+		}
+		rest, _ := spec.Below(innermost, m.Location)
+		place := record.Adopted[innermost].Inside(rest)
+		place.Target, place.ReadOnly = m.Target, m.ReadOnly
+		s = s.Redirect(place)
+	}
+	return s
+}
+
+func shipsFiles(s spec.Service, m spec.Mount) bool {
+	return slices.ContainsFunc(s.Files, func(f project.File) bool { return spec.IsBelow(m.Shipped, f.Path) && !f.Mode.IsDir() })
+}

@@ -1,0 +1,92 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// A mount that a service can write to follows the project only until the service has written to it. From then on it is
+// the service's as a whole, because a file that is added beside a database can ruin it as well as one that replaces it.
+
+// Treatments returns what a delivery does to each writable mount, by its source.
+func Treatments(f *state.Facts) map[string]state.Treatment {
+	all := map[string]state.Treatment{}
+	for _, m := range f.Files {
+		all[m.Source] = treat(f.Request, m)
+	}
+	return all
+}
+
+func treat(r spec.Request, m state.FileMount) state.Treatment {
+	if !m.IsWritten {
+		return state.Update
+	}
+	for _, name := range m.Services { // one's consent counts for all that share the mount
+		switch s, _ := r.Find(name); {
+		case s.Consent.KeepFiles:
+			return state.Withhold
+		case s.Consent.ReplaceFiles:
+			return state.Update
+		}
+	}
+	if r.Purpose != spec.Trial && m.CanTakeBack {
+		return state.Update
+	}
+	if !m.IsKnown { // an operator has copied it from another node
+		return state.Accept
+	}
+	return state.Leave
+}
+
+// outdatedFiles returns the writable mounts of a service that differ from the project.
+func (p *planner) outdatedFiles(s spec.Service) []state.FileMount {
+	return state.Without(p.facts.Files, func(m state.FileMount) bool {
+		return !slices.Contains(m.Services, s.Name) || len(m.Changed)+len(m.Dropped) == 0
+	})
+}
+
+// changesWritableFiles reports whether a delivery writes to a mount that the service may be writing to.
+func (p *planner) changesWritableFiles(s spec.Service) bool {
+	if s.Part != "" && p.Record.KeptParts[s.Name] == s.Part && !s.Changed { // it has its files, and the facts are about the requested ones
+		return false
+	}
+	return slices.ContainsFunc(p.outdatedFiles(s), func(m state.FileMount) bool { return treat(p.Request, m) == state.Update })
+}
+
+func (p *planner) checkFiles(s spec.Service) {
+	for _, m := range p.outdatedFiles(s) {
+		source := spec.DescribeShipped(m.Source)
+		switch treatment := treat(p.Request, m); {
+		case treatment == state.Update:
+		case len(m.Changed) == 0:
+			p.warnf(s.Name, "has written to %s, so nothing there is deleted, although the project no longer has %s", source, describeFiles(m.Dropped))
+		case treatment != state.Leave:
+			p.warnf(s.Name, "keeps %s as it is on the node, and does not get the project's %s", source, describeFiles(m.Changed))
+		default:
+			overwritten := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Changed, m.Withheld))))
+			p.refusef(s.Name, "has written to %s, and the project now differs in %s; keep what the node has with --keep-files %s, or overwrite it with --replace-files %[3]s",
+				source, describeFiles(overwritten), s.Name)
+		}
+	}
+	if edited := p.facts.Edited[s.Name]; len(edited) > 0 {
+		p.warnf(s.Name, "mounts %s, which somebody has changed or deleted below %s; to get the project's again, delete the node's and then the container",
+			describeFiles(edited), p.facts.Local.Path(project.FilesDir))
+	}
+}
+
+func describeFiles(names []string) string {
+	const most = 3
+	var shown []string
+	for _, name := range names[:min(len(names), most)] {
+		shown = append(shown, spec.DescribeShipped(name))
+	}
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), len(names)-most)
+	}
+	return strings.Join(shown, ", ")
+}

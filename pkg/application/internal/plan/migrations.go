@@ -1,0 +1,143 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/judge"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file orders the steps that cannot be undone, and protects those that are under way.
+
+func (p *planner) markIrreversible(u *Update) {
+	s := u.Service
+	converted, ran := "", p.Record.Runs[s.Name].Images
+	for _, place := range p.placesOf(s) {
+		h, found := p.historyOf(s, place)
+		isWritten := p.facts.Written[place.Location]
+		if place.ReadOnly || s.Once || h.Image.Is(s.Image) || !found && !isWritten {
+			continue
+		}
+		u.ChangesWriter = true
+		isUpgrade := found || len(ran) > 0 && !ran[len(ran)-1].Is(s.Image) // restored data has no history
+		maySaveAtExit := len(p.facts.Containers.Of(h.Service).Active()) > 0
+		if isUpgrade && (isWritten || maySaveAtExit) {
+			converted = place.String()
+		}
+	}
+	if !p.changes(s) || u.Step.Action == project.Keep {
+		return
+	}
+	switch {
+	case s.Once:
+		u.Step.Irreversible = "no revert takes back what it does"
+		u.Trace = "the migration " + s.Name + " has started, and what it did stays; set a corrected revision, or restore a backup"
+	case converted != "":
+		u.Step.Irreversible = "another image starts on " + converted + ", and may convert it"
+	}
+	// A service without data of its own may migrate that of a database.
+	hasNewImage := !slices.ContainsFunc(p.containers.Of(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
+	mayUseData := len(s.Dependencies) > 0 || slices.ContainsFunc(p.Services, func(other spec.Service) bool { return len(other.Data) > 0 })
+	if len(s.Data) > 0 || u.ChangesWriter || hasNewImage && mayUseData {
+		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
+	}
+}
+
+// putIrreversibleLast makes the irreversible updates wait for those that can fail harmlessly, and returns rehearsals for the rest.
+// An update that waits for health does not go first: without saying so, it may need what an irreversible one brings.
+func (p *planner) putIrreversibleLast() (rehearsals []Operation) {
+	if !slices.ContainsFunc(p.Updates, func(u Update) bool { return u.Step.Irreversible != "" }) {
+		return nil
+	}
+	var first, last []Update
+	var harmless []string
+	for _, u := range p.Updates {
+		followsOthers := slices.ContainsFunc(u.After, func(name string) bool { return !slices.Contains(harmless, name) })
+		waitsForHealth := len(u.Awaits) > 0 || u.Order != spec.AtOnce
+		if u.Step.Irreversible != "" || followsOthers || waitsForHealth || p.takesPortOfAnother(u.Service) {
+			last = append(last, u)
+			continue
+		}
+		first, harmless = append(first, u), append(harmless, u.Service.Name)
+	}
+	for i, u := range last {
+		if u.Step.Irreversible != "" {
+			last[i].After = append(u.After, harmless...)
+		}
+		if p.changes(u.Service) && u.Service.Replicas > 0 {
+			rehearsals = append(rehearsals, Rehearse{u.Service})
+		}
+	}
+	p.Updates = append(first, last...)
+	return rehearsals
+}
+
+func (p *planner) takesPortOfAnother(s spec.Service) bool {
+	return slices.ContainsFunc(s.Ports, func(port spec.Port) bool {
+		holder := p.holderOf(port)
+		return holder != nil && holder.Service != s.Name
+	})
+}
+
+func (p *planner) findMigrations() {
+	for _, c := range p.containers {
+		if !judge.IsMigrating(c, p.Record.Runs[c.Service], p.facts.Now) {
+			continue
+		}
+		if p.Preview {
+			p.warnf(c.Service, "is still migrating, and the change waits for that")
+			continue
+		}
+		p.migrating = append(p.migrating, c)
+	}
+}
+
+// isProtected reports whether a service migrates, or runs with data that a migration may be working on.
+func (p *planner) isProtected(service string) bool {
+	if len(p.migrating) == 0 {
+		return false
+	}
+	hasData := len(p.facts.Record.Data[service].Places) > 0 && len(p.containers.Of(service).Active()) > 0
+	return hasData || slices.ContainsFunc(p.migrating, func(c *state.Container) bool {
+		return c.Service == service || slices.Contains(p.Record.Runs[c.Service].DependsOn, service)
+	})
+}
+
+// succeedsProtected reports whether a service would write beside one that has to go, and cannot yet.
+func (p *planner) succeedsProtected(s spec.Service) bool {
+	return slices.ContainsFunc(p.containers, func(c *state.Container) bool {
+		if p.Includes(c.Service) || p.Record.Runs[c.Service].IsMigration {
+			return false
+		}
+		wasRenamed := p.Record.Data[c.Service].Succeeds == s.Name
+		return wasRenamed || slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool { return !place.ReadOnly && writes(c.Mounts, place) })
+	})
+}
+
+// StillMigrating is the reason why something has to wait for a container.
+func StillMigrating(c *state.Container) error {
+	return fmt.Errorf("service %s is still migrating; wait until it has ended, or cut it short with 'docker stop %s' on its node", c.Service, c.Name)
+}
+
+func (p *planner) postpone() { p.Postponed = StillMigrating(p.migrating[0]) }
+
+// outlastsMigrations reports whether one runs, so that nothing may be tidied up. A revert then waits for as long as
+// the migration's own trial would have, so that the next revision starts it on no other node. It never ends one.
+func (p *planner) outlastsMigrations() bool {
+	if len(p.migrating) == 0 || p.Purpose != spec.Revert {
+		return len(p.migrating) > 0
+	}
+	for _, c := range p.migrating {
+		if until := p.Record.Runs[c.Service].MigratesUntil; p.facts.Now.Before(until) {
+			p.Finish = append(p.Finish, AwaitMigration{c, until})
+			p.IsProvisional = true
+		}
+	}
+	if p.Postponed == nil {
+		p.Notes = append(p.Notes, StillMigrating(p.migrating[0]).Error())
+	}
+	return true
+}

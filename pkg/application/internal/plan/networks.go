@@ -1,0 +1,80 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+)
+
+func attached(containers state.Containers, n state.Network) state.Containers {
+	return containers.Where(func(c *state.Container) bool { return slices.Contains(c.Networks, n.Name) })
+}
+
+func isOn(s spec.Service, name string) bool {
+	return slices.ContainsFunc(s.Networks, func(n spec.Network) bool { return n.Name == name })
+}
+
+func isBuiltIn(name string) bool { return name == "bridge" || name == "host" || name == "none" }
+
+func (p *planner) network(name string) (state.Network, bool) {
+	at := slices.IndexFunc(p.facts.Networks, func(n state.Network) bool { return n.Name == name })
+	if at < 0 {
+		return state.Network{}, false
+	}
+	return p.facts.Networks[at], true
+}
+
+// guestsOn returns the names of the containers on a network that are not the group's services. One
+// that does not run counts too: it could not start on a network that was replaced.
+func (p *planner) guestsOn(n state.Network) (names []string) {
+	for _, c := range attached(p.facts.Others, n) {
+		if !p.isOwn(c) || c.IsActive {
+			names = append(names, c.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// planNetworks creates the external networks that nobody has, and removes the outdated ones, which Compose then creates anew.
+func (p *planner) planNetworks() {
+	for _, s := range p.Services {
+		for _, n := range s.Networks {
+			_, exists := p.network(n.Name)
+			if n.External && !n.HasAddress && !exists && !isBuiltIn(n.Name) {
+				p.Prepare = append(p.Prepare, CreateNetwork{n.Name})
+			}
+		}
+	}
+	for _, n := range p.facts.Networks {
+		if n.IsOutdated {
+			p.replaceNetwork(n)
+		}
+	}
+}
+
+func (p *planner) replaceNetwork(n state.Network) {
+	guests := strings.Join(p.guestsOn(n), ", ")
+	users := state.Without(p.Services, func(s spec.Service) bool { return !isOn(s, n.Name) }) // none after a rename
+	switch {
+	case len(p.migrating) > 0:
+		p.postpone()
+		p.keptNetworks = append(p.keptNetworks, n)
+	case guests == "":
+		p.remove(attached(p.containers, n))
+		p.Prepare = append(p.Prepare, RemoveNetwork{Network: n})
+	case len(users) == 0: // the old one stays for its guests
+		p.remove(attached(p.containers, n))
+	default:
+		p.keptNetworks = append(p.keptNetworks, n)
+		for _, s := range users {
+			if p.checks(s) {
+				p.refusef(s.Name, "needs the network %s with other options, but it is in use by %s; give the network a new name, or remove those containers first", n.Name, guests)
+			} else {
+				p.notef(s.Name, "keeps the options of the network %s, because it is in use by %s", n.Name, guests)
+			}
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file removes what is no longer needed. That is never a volume, or a file that a service has written.
+
+// remove adds an operation to Prepare.
+func (p *planner) remove(some state.Containers) {
+	if len(some) == 0 {
+		return
+	}
+	p.Prepare = append(p.Prepare, Remove{some})
+	p.containers = p.containers.Where(func(c *state.Container) bool { return !slices.Contains(some, c) })
+}
+
+// removeUnwanted comes before the updates, which may need the ports of the services that go.
+func (p *planner) removeUnwanted() {
+	for _, c := range p.facts.Containers {
+		s, isWanted := p.Find(c.Service)
+		own := p.containers.Of(c.Service)
+		switch {
+		case len(own) == 0:
+		case isWanted:
+			isFailedMigration := s.Once && p.goesBack() && len(p.migrating.Of(s.Name)) == 0 && !p.hasCompleted(s)
+			if isFailedMigration {
+				p.remove(own)
+			}
+		case p.isProtected(c.Service):
+			p.postpone()
+		default:
+			p.Prepare = append(p.Prepare, Stop{p.oneOffs(c.Service)})
+			p.remove(own)
+			p.showRemoval(c.Service)
+		}
+	}
+	for name, run := range p.Record.Runs {
+		run.HasLeft = run.HasLeft || !p.Includes(name)
+		p.Record.Runs[name] = run
+	}
+	if !slices.ContainsFunc(p.Services, p.changes) {
+		return
+	}
+	for name, d := range p.Record.Data {
+		if !p.Includes(name) && d.SettledIn == "" {
+			d.SettledIn = p.Document
+			p.Record.Data[name] = d
+		}
+	}
+}
+
+func (p *planner) showRemoval(service string) {
+	step := project.Step{Action: project.Remove, Downtime: true}
+	for _, place := range p.Record.Data[service].Places {
+		step.Data = append(step.Data, project.Data{Name: place.String(), Target: place.Target, ReadOnly: place.ReadOnly, Written: p.facts.Written[place.Location]})
+	}
+	p.show(service, step, spec.AtOnce)
+}
+
+// takeDown is for a node that runs no service of the group.
+func (p *planner) takeDown() {
+	if p.outlastsMigrations() {
+		return
+	}
+	clear(p.Record.KeptParts)
+	for _, n := range p.facts.Networks {
+		neighbour, isOfGroup := p.facts.Neighbours[n.Project]
+		isOrphan := isOfGroup && len(neighbour.Services) == 0 && !neighbour.IsUnreadable
+		stayedForUs := isOrphan && len(attached(p.facts.Containers, n)) > 0
+		if (n.Project == p.facts.Local.Group || stayedForUs) && len(p.guestsOn(n)) == 0 {
+			p.Finish = append(p.Finish, RemoveNetwork{n, true})
+		}
+	}
+	// After a failed first deploy, or a turn that only stops services, the next one needs the images.
+	if p.Purpose == spec.Trial && p.Document == "" {
+		p.Finish = append(p.Finish, p.forgetImages(0))
+	}
+	p.Finish = append(p.Finish, Sweep{}, Undefine{})
+}
+
+// noteImages moves the document to the end of the record's, and adds the services' images to it.
+func (p *planner) noteImages() {
+	var names []string
+	for _, s := range p.Services {
+		for _, image := range s.Images {
+			names = append(names, image.Pinned)
+		}
+	}
+	var history []state.DocumentImages
+	for _, d := range p.Record.Images {
+		if d.Document == p.Document {
+			names = append(names, d.Images...)
+		} else {
+			history = append(history, d)
+		}
+	}
+	slices.Sort(names)
+	p.Record.Images = append(history, state.DocumentImages{Document: p.Document, Images: slices.Compact(names)})
+}
+
+// forgetImages removes those that neither the last documents nor other groups use.
+func (p *planner) forgetImages(documents int) (op RemoveImages) {
+	split := max(0, len(p.Record.Images)-documents)
+	old, kept := p.Record.Images[:split], p.Record.Images[split:]
+	inUse := slices.Clip(kept)
+	for _, n := range p.facts.Neighbours {
+		if n.IsUnreadable {
+			return op
+		}
+		inUse = append(inUse, n.Record.Images...)
+	}
+	isNeeded := func(name string) bool {
+		isSame := func(other string) bool { return spec.Image{Name: name}.Is(spec.Image{Name: other}) }
+		return slices.ContainsFunc(inUse, func(d state.DocumentImages) bool { return slices.ContainsFunc(d.Images, isSame) })
+	}
+	var pending []state.DocumentImages
+	for _, d := range old {
+		d.Images = state.Without(d.Images, isNeeded)
+		if len(d.Images) > 0 {
+			pending, op.Names = append(pending, d), append(op.Names, d.Images...)
+		}
+	}
+	p.Record.Images = append(pending, kept...)
+	return op
+}

@@ -1,0 +1,161 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file is about the data that several services use. It goes by real paths, across all projects of the node.
+
+// A use is a mount of another project.
+type use struct {
+	spec.Place
+	user string // for people
+}
+
+// foreignUses returns those of the other groups' services, whether they run or not, and of the other containers that run.
+func (p *planner) foreignUses(adopted string) (uses []use) {
+	for _, name := range slices.Sorted(maps.Keys(p.facts.Neighbours)) {
+		n := p.facts.Neighbours[name]
+		for _, service := range n.Services {
+			for _, place := range n.Record.Data[service].Places {
+				uses = append(uses, use{place, "service " + service + " of group " + name})
+			}
+		}
+	}
+	for _, c := range p.facts.Others.Active() {
+		if p.isOfProject(c, adopted) {
+			continue
+		}
+		for _, place := range c.Mounts {
+			uses = append(uses, use{place, "the container " + c.Name})
+		}
+	}
+	return slices.DeleteFunc(uses, func(u use) bool { return u.IsSystem })
+}
+
+// checkWriters is about the places that a service begins to write to.
+func (p *planner) checkWriters(s spec.Service) {
+	if !s.Changed || s.Once || s.Consent.ShareData || p.Record.Data[s.Name].ArrivedFor != 0 {
+		return
+	}
+	for _, place := range p.placesOf(s) {
+		if place.ReadOnly {
+			continue
+		}
+		writers := p.containers.Where(func(c *state.Container) bool { return writes(c.Mounts, place) })
+		if len(writers) == 0 {
+			p.checkForeignWriters(s, place)
+			continue
+		}
+		other, stays := p.Find(writers[0].Service)
+		if len(writers.Of(s.Name)) == 0 && s.Replicas > 0 && stays && !other.Once && p.facts.Written[place.Location] {
+			p.warnf(s.Name, "becomes a second writer of %s, beside service %s; if it only reads, mount that with :ro", place, other.Name)
+		}
+	}
+}
+
+// writes reports whether one of some mounts can write to all of a place.
+func writes(mounts []spec.Place, place spec.Place) bool {
+	return slices.ContainsFunc(mounts, func(m spec.Place) bool { return !m.ReadOnly && !m.IsSystem && spec.IsBelow(m.Path, place.Path) })
+}
+
+// checkForeignWriters only warns of a directory inside or around another's, as a file manager has it.
+func (p *planner) checkForeignWriters(s spec.Service, place spec.Place) {
+	others := slices.DeleteFunc(p.foreignUses(s.Consent.Adopt), func(u use) bool { return u.ReadOnly || !spec.Overlap(u.Path, place.Path) })
+	same := slices.IndexFunc(others, func(u use) bool { return u.Path == place.Path })
+	switch {
+	case same >= 0:
+		p.refusef(s.Name, "would write to %s, as %s does; use another name or path, mount it with :ro, or allow both with --share-data %s", place, others[same].user, s.Name)
+	case len(others) > 0:
+		p.warnf(s.Name, "can write to %s, and %s to %s, which overlap", place, others[0].user, others[0].Place)
+	}
+}
+
+// checkReaders refuses a trial after which a reader would no longer see what its writer writes.
+func (p *planner) checkReaders() {
+	for _, writer := range p.Services {
+		if writer.Once || writer.Consent.SplitData {
+			continue
+		}
+		for _, old := range p.facts.Record.Data[writer.Name].Places {
+			next, goesOn := writer.MountAt(old.Target)
+			if old.ReadOnly || !goesOn || next.ReadOnly || next.Kind != spec.Named {
+				continue
+			}
+			if writer.Changed && !writes(p.placesOf(writer), old) {
+				p.refuseForeignReaders(writer.Name, old)
+			}
+			if !p.Partial { // in which the other of the two may change later
+				p.refuseSplit(writer, old)
+			}
+		}
+	}
+}
+
+func (p *planner) refuseSplit(writer spec.Service, old spec.Place) {
+	for _, c := range p.containers {
+		reader, stays := p.Find(c.Service)
+		if !stays || reader.Name == writer.Name || reader.Consent.SplitData || !reader.Changed && !writer.Changed {
+			continue
+		}
+		for _, had := range c.Mounts {
+			next, goesOn := reader.MountAt(had.Target)
+			didRead := had.ReadOnly && had.Path == old.Path
+			if !didRead || !goesOn || next.Kind != spec.Named {
+				continue
+			}
+			if !slices.ContainsFunc(p.placesOf(writer), func(place spec.Place) bool { return spec.Overlap(place.Path, next.Path) }) {
+				p.refusef(reader.Name, "would no longer see at %s what service %s writes; give both the same mount, or separate them with --split-data %s", had.Target, writer.Name, reader.Name)
+			}
+		}
+	}
+}
+
+func (p *planner) refuseForeignReaders(writer string, place spec.Place) {
+	for _, u := range p.foreignUses("") {
+		if u.ReadOnly && spec.IsBelow(place.Path, u.Path) {
+			p.refusef(writer, "would leave %s, which %s reads; change or stop that first, or separate them with --split-data %s", place, u.user, writer)
+			return
+		}
+	}
+}
+
+// checkLeaving also finds the data that no Compose file shows, such as a config file that its service saves to.
+func (p *planner) checkLeaving(name string, consent project.Consent) {
+	for _, place := range p.Record.Data[name].Places {
+		if place.ReadOnly {
+			continue
+		}
+		if !consent.EmptyVolumes && p.facts.Written[place.Location] {
+			p.refusef(name, "would move to another node without what it wrote to %s; keep it here, or give that up with --empty-volumes %s", place, name)
+		}
+		if !consent.SplitData {
+			p.refuseForeignReaders(name, place)
+		}
+	}
+}
+
+// followWriters gives a reader the place that its writer keeps instead of the requested one.
+func (p *planner) followWriters(requested []spec.Service) {
+	for i, writer := range requested {
+		for _, asked := range writer.Mounts {
+			got, _ := p.Services[i].MountAt(asked.Target)
+			if asked.ReadOnly || asked.Location == "" || got.Location == "" || got.Location == asked.Location {
+				continue
+			}
+			for j, reader := range p.Services {
+				for _, m := range reader.Mounts {
+					if m.ReadOnly && m.Location == asked.Location {
+						got.Target, got.ReadOnly = m.Target, true
+						p.Services[j] = p.Services[j].Redirect(got.Place)
+					}
+				}
+			}
+		}
+	}
+}

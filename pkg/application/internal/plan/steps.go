@@ -1,0 +1,115 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file says what people are shown of a plan.
+
+// classify sets the action of an update, and whether it has downtime.
+func (p *planner) classify(u *Update, actions map[string]project.Action) {
+	s := u.Service
+	own := p.containers.Of(s.Name)
+	losesHost := slices.ContainsFunc(s.Hosts, func(host string) bool { return actions[host] == project.Replace || actions[host] == project.Create })
+	lacksVolumes := len(u.Remove) > max(0, len(own)-s.Replicas)
+	isStopped := s.Lock == nil && len(own.Active()) < len(own) // a standby's unit starts it
+	switch {
+	case s.Once:
+		u.Step.Action = project.Migrate
+	case p.losesContainers(s.Name):
+		u.Step.Action = project.Replace
+	case len(own) == 0 && s.Replicas == 0 && !p.changes(s):
+		u.Step.Action = project.Keep
+	case len(own) == 0:
+		u.Step.Action = project.Create
+	case !p.isCurrent(s), u.Force, losesHost, lacksVolumes:
+		u.Step.Action = project.Replace
+	case len(own) != s.Replicas:
+		u.Step.Action = project.Scale
+	case isStopped, len(u.Stop) > 0:
+		u.Step.Action = project.Start
+	default:
+		u.Step.Action = project.Keep
+	}
+	anotherServes := u.Order == spec.StartFirst || u.Order == spec.OneByOne && min(len(own.Active()), s.Replicas) > 1
+	stops := u.Step.Action == project.Replace && !anotherServes || len(u.Stop) > 0 || s.Replicas == 0
+	u.Step.Downtime = stops && len(p.facts.Containers.Of(s.Name).Active()) > 0
+}
+
+func (p *planner) describeData(s spec.Service) (all []project.Data) {
+	if !p.Preview {
+		return nil
+	}
+	for _, place := range p.placesOf(s) {
+		isWritten := p.facts.Written[place.Location]
+		if isWritten || !place.ReadOnly {
+			all = append(all, project.Data{Name: place.String(), Target: place.Target, ReadOnly: place.ReadOnly, Written: isWritten})
+		}
+	}
+	return all
+}
+
+func (p *planner) show(service string, step project.Step, order spec.Order) {
+	text := describeAction(step.Action, order)
+	if step.Downtime && step.Action != project.Remove {
+		text += ", with downtime"
+	}
+	if step.Irreversible != "" {
+		text += "; that cannot be undone, because " + step.Irreversible
+	}
+	p.Steps = append(p.Steps, project.Problem{Service: service, Text: text, Step: &step})
+}
+
+func describeAction(action project.Action, order spec.Order) string {
+	switch action {
+	case project.Create:
+		return "is created"
+	case project.Start:
+		return "is started again"
+	case project.Scale:
+		return "gets another number of containers"
+	case project.Replace:
+		return [...]string{spec.AtOnce: "is replaced", spec.OneByOne: "is replaced one container at a time", spec.StartFirst: "is replaced once its successor serves"}[order]
+	case project.Migrate:
+		return "runs once"
+	case project.Adopt:
+		return "is taken over"
+	case project.Remove:
+		return "is removed"
+	}
+	return "stays as it is"
+}
+
+// checkTraffic warns where requests may be lost although the file asks for no downtime.
+func (p *planner) checkTraffic(u Update, actions map[string]project.Action) {
+	s, own := u.Service, p.facts.Containers.Of(u.Service.Name).Active()
+	for _, other := range p.Services {
+		dependsOnIt := slices.ContainsFunc(other.Dependencies, func(d spec.Dependency) bool { return d.Name == s.Name })
+		stays := cmp.Or(actions[other.Name], project.Keep) == project.Keep && len(p.active(other.Name)) > 0
+		if dependsOnIt && stays && len(own) > s.Replicas {
+			p.warnf(s.Name, "loses containers whose addresses service %s may have resolved once; if so, give its depends_on 'restart: true'", other.Name)
+		}
+	}
+	if s.Order != spec.StartFirst || u.Step.Action != project.Replace || len(own) == 0 {
+		return
+	}
+	const risk = "may lose requests in spite of start-first, because "
+	hasCheck := s.HasHealthcheck || own[0].Health != nil // the next image may not be here yet
+	hasPort := slices.ContainsFunc(s.Ports, func(port spec.Port) bool { return port.Protocol == "tcp" })
+	leavesNetwork := s.NetworkMode == "" && slices.ContainsFunc(own[0].Networks, func(name string) bool { return !isOn(s, name) })
+	switch {
+	case u.Step.Downtime:
+		p.warnf(s.Name, risk+"it has to stop first this time: its network is replaced, or it had data or standbys")
+	case leavesNetwork:
+		p.warnf(s.Name, risk+"it leaves a network")
+	case !hasCheck && !hasPort:
+		p.warnf(s.Name, risk+"nothing says when it is ready; give it a healthcheck")
+	case s.StopGrace() < time.Second:
+		p.warnf(s.Name, risk+"its stop_grace_period leaves open connections no time")
+	}
+}

@@ -1,0 +1,122 @@
+package plan
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/judge"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+)
+
+// This file keeps an image off the data that a later one has written.
+
+// historyOf finds none for a place that the service only reads.
+func (p *planner) historyOf(s spec.Service, place spec.Place) (state.History, bool) {
+	if place.ReadOnly || s.Once {
+		return state.History{}, false
+	}
+	return p.Record.HistoryOf(place.Location, s.Name, state.Owns(p.Request, s))
+}
+
+func (p *planner) hasRun(image spec.Image) bool {
+	for _, run := range p.Record.Runs {
+		if slices.ContainsFunc(run.Images, image.Is) {
+			return true
+		}
+	}
+	return false
+}
+
+// laterWriter returns the image that has written some of a service's data since the service's own image ran.
+func (p *planner) laterWriter(s spec.Service) (writer spec.Image, written spec.Place, found bool) {
+	if !p.hasRun(s.Image) { // it is the later one itself
+		return writer, written, false
+	}
+	for _, place := range p.placesOf(s) {
+		h, hasHistory := p.historyOf(s, place)
+		isEmpty, isUntouched := !p.facts.Written[place.Location], h.IsUntouched(p.facts.Stamps[place.Location])
+		mayHaveRefusedIt := isUntouched && h.IsUnproven && !h.Fits(s.Image)
+		if !hasHistory || h.Image.Is(s.Image) && !mayHaveRefusedIt {
+			continue
+		}
+		if !isEmpty && !isUntouched {
+			return h.Image, place, true
+		}
+		running := p.active(h.Service).Where(func(c *state.Container) bool { return c.Image.Is(h.Image) })
+		fits := isEmpty || h.Fits(s.Image)
+		staysAnyway := !fits && h.Before[0].Is(h.Image)
+		if staysAnyway {
+			return h.Image, place, true
+		}
+		if len(running) > 0 {
+			p.awaitsStop(running) // and until it has stopped, it may write
+			return h.Image, place, true
+		}
+		if !fits {
+			writer, written, found = h.Before[0], place, true
+		}
+	}
+	return writer, written, found
+}
+
+// guardImage returns a service with the image that may start on its data.
+func (p *planner) guardImage(s spec.Service) spec.Service {
+	run := p.Record.Runs[s.Name]
+	writer, place, found := p.laterWriter(s)
+	h, _ := p.historyOf(s, place)
+	// After a failed revision, a file that still names the old image does not ask for a change of the image.
+	isAskedFor := p.changes(s) && (!p.Record.Runs[h.Service].KeepsImage || s.Consent.Downgrade)
+	if keeps := found && !isAskedFor; keeps != run.KeepsImage {
+		run.KeepsImage = keeps
+		p.Record.Runs[s.Name] = run
+	}
+	const waysOn = "set a revision with that image, restore a backup, or start the earlier image on that data with --downgrade"
+	switch {
+	case isAskedFor:
+	case !found:
+		delete(p.Record.KeptParts, s.Name)
+	case p.changes(s):
+		p.refusef(s.Name, "would go back to an earlier image, although %s has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
+	default:
+		p.notef(s.Name, "keeps the image %s, which has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
+		return p.withImage(s, writer)
+	}
+	return s
+}
+
+// withImage keeps the whole definition that has worked with an image, which may need other settings than the
+// earlier one. If there is none, all but the image is reverted.
+func (p *planner) withImage(s spec.Service, image spec.Image) spec.Service {
+	candidates := []string{p.Record.KeptParts[s.Name]}
+	if p.isRecorded(s) && slices.Contains(judge.Working(p.facts.Status), s.Name) {
+		candidates = append(candidates, p.Record.Runs[s.Name].Part)
+	}
+	for _, id := range candidates {
+		kept, exists := p.facts.Parts[id]
+		if exists && kept.Image.Is(image) && fitsInPlaceOf(kept, s) {
+			p.Record.KeptParts[s.Name] = id
+			kept.Balanced = s.Balanced
+			return p.keepData(WithAdopted(p.facts.Request, p.Record, kept))
+		}
+	}
+	s.Image = image
+	return s
+}
+
+// fitsInPlaceOf reports whether the other services, and noded's comparison, can take one definition for the other.
+func fitsInPlaceOf(a, b spec.Service) bool {
+	sameNetworks := slices.EqualFunc(a.Networks, b.Networks, func(x, y spec.Network) bool { return x.Name == y.Name })
+	sameTies := slices.Equal(a.Hosts, b.Hosts) && slices.Equal(a.Dependencies, b.Dependencies) && slices.Equal(a.Claims, b.Claims)
+	return sameNetworks && sameTies && a.Replicas == b.Replicas && a.Once == b.Once && reflect.DeepEqual(a.Lock, b.Lock)
+}
+
+// keepImageName leaves a service the name that it has for its image, because another would replace its containers.
+func (p *planner) keepImageName(s spec.Service) spec.Service {
+	for _, c := range p.containers.Of(s.Name) {
+		if c.Image.Is(s.Image) && p.facts.ImageIDs[c.Image.Name] == c.Image.ID {
+			s.Image = c.Image
+		}
+	}
+	return s
+}

@@ -1,0 +1,25 @@
+package state
+
+import (
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+)
+
+// A Journal is what the end of a move, a backup or a restore has to do, also after a power cut. Each entry is
+// stored BEFORE it is needed. Release 0.5.0 can finish it too.
+type Journal struct {
+	Staging  []string  `json:"staging,omitempty"`  // directories to delete
+	Stopped  []string  `json:"stopped,omitempty"`  // containers to start, in this order
+	Swaps    []Swap    `json:"swaps,omitempty"`    // once they are stored, ALL of them are made
+	Arrivals []Arrival `json:"arrivals,omitempty"` // to record with the swaps
+}
+
+// A Swap puts staged data in its place, and keeps what is there beside it.
+type Swap struct{ Staged, Path, Aside string }
+
+// An Arrival is data that a move or a restore has brought for a revision.
+type Arrival struct {
+	Service  string
+	Place    spec.Place
+	Location string // of Place
+	Revision int
+}

@@ -1,0 +1,67 @@
+//go:build !client
+
+package application
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/compose/v5/pkg/api"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// oneOff is `docker compose run --rm --no-deps`, but for the start. It waits for a turn of the group to end.
+func (n node) oneOff(ctx context.Context, o project.OneOff) project.Verdict {
+	l := project.Local{Root: n.root, Group: o.Group}
+	if err := n.createOneOff(ctx, o); err != nil {
+		return project.Verdict{Problem: observe.Redact(l, err.Error())}
+	}
+	return project.Verdict{}
+}
+
+func (n node) createOneOff(ctx context.Context, o project.OneOff) error {
+	e := n.engine(o.Group)
+	unlock, err := e.Lock(ctx, project.TurnLock)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	n.docker.In().SetIsTerminal(o.Terminal) // Compose checks that, and reads nothing
+	options := api.RunOptions{
+		Service: o.Service, Name: o.Name, Command: o.Command, Entrypoint: o.Entrypoint, User: o.User,
+		Tty: o.Terminal, Interactive: true, AutoRemove: true,
+	}
+	return e.CreateOneOff(ctx, options, func(s spec.Service, config *types.ServiceConfig) error {
+		isSingle := len(s.Data) > 0 || s.Lock != nil
+		switch runsItself := len(o.Command) == 0 && o.Entrypoint == nil; {
+		case runsItself && s.HasSchedule:
+			return fmt.Errorf("%s has a schedule, and must not run beside one of its runs; name a command", o.Service)
+		case runsItself && isSingle:
+			return fmt.Errorf("%s has data or standbys, and must not run twice; name a command, or use 'nodectl exec'", o.Service)
+		}
+		detachFromService(config)
+		return nil
+	})
+}
+
+// detachFromService leaves out what makes a container an instance of its spec.Service, or only one container can have.
+func detachFromService(s *types.ServiceConfig) {
+	s.Ports, s.MacAddress = nil, ""
+	s.HealthCheck = &types.HealthCheckConfig{Disable: true}
+	maps.DeleteFunc(s.Labels, func(key, _ string) bool {
+		return strings.HasPrefix(key, discovery.LabelPrefix) || key == project.LockLabel
+	})
+	s.Labels = s.Labels.Add(discovery.LabelPrefix+"ignore", "true") // its image may have such labels too
+	for _, network := range s.Networks {
+		if network != nil {
+			network.Ipv4Address, network.Ipv6Address, network.MacAddress = "", "", ""
+		}
+	}
+}

@@ -1,0 +1,315 @@
+//go:build !client
+
+package application
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/cli/cli/command"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/engine"
+	"github.com/corebox-os/corebox/pkg/application/internal/judge"
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file turns each verb of a node into a request, and takes the locks for it. It needs neither noded nor the store.
+
+var errReassigned = errors.New("another revision has taken over")
+
+type node struct {
+	root   string
+	docker command.Cli
+}
+
+func (n node) engine(group string) *engine.Engine {
+	return engine.New(n.docker, project.Local{Root: n.root, Group: group})
+}
+
+// run is the other side of project.Run.
+func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all project.Verdict) {
+	for _, group := range groups {
+		e := n.engine(group)
+		var v project.Verdict
+		var err error
+		switch verb {
+		case project.Check:
+			v, err = check(ctx, e)
+		case project.Try:
+			v.Notes, err = converge(ctx, e, spec.Trial)
+		case project.Restore:
+			v.Notes, err = converge(ctx, e, spec.Revert)
+		case project.Recreate:
+			v.Notes, err = bringBack(ctx, e, spec.Recreate)
+		case project.Repair:
+			v, err = repair(ctx, e)
+		}
+		if err != nil {
+			v.Problem = err.Error()
+		}
+		all.Starts, all.Locks = all.Starts+v.Starts, v.Locks
+		for _, note := range v.Notes {
+			e.Warnf("%s", note)
+			all.Notes = append(all.Notes, observe.Redact(e.Local, note))
+		}
+		if v.Problem != "" && !all.Final {
+			all.Problem, all.Final = observe.Redact(e.Local, v.Problem), v.Final
+		}
+	}
+	return all
+}
+
+// boot starts all projects. One that waits or fails does not hold up the others.
+func (n node) boot(ctx context.Context) error {
+	locals := project.Locals(n.root)
+	failures := make([]error, len(locals))
+	var running sync.WaitGroup
+	for i, l := range locals {
+		if a, err := l.Assignment(); err == nil && isGone(l, a) {
+			continue
+		}
+		running.Go(func() {
+			_, err := converge(ctx, n.engine(l.Group), spec.Boot)
+			if err != nil && !errors.Is(err, errReassigned) {
+				failures[i] = fmt.Errorf("cannot start group %s: %s", l.Group, observe.Redact(l, err.Error()))
+			}
+		})
+	}
+	running.Wait()
+	return errors.Join(failures...)
+}
+
+// isGone reports whether a project was taken down, so that to connect would start boxd for nothing.
+func isGone(l project.Local, a project.Assignment) bool {
+	return len(a.Services) == 0 && !observe.Exists(l.Path(spec.ComposeFile))
+}
+
+// converge gives up as soon as the assignment changes: whoever changed it comes next.
+func converge(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
+	a, err := e.Local.Assignment()
+	if err != nil || isGone(e.Local, a) && purpose != spec.Trial {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel(nil)
+	isReassigned := func() bool {
+		now, err := e.Local.Assignment()
+		return err == nil && !reflect.DeepEqual(now, a)
+	}
+	watcher.Go(func() {
+		if engine.Await(ctx, func() (bool, error) { return isReassigned(), nil }) == nil {
+			cancel(errReassigned)
+		}
+	})
+	unlock, err := takeTurn(ctx, e, a, purpose)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if !isReassigned() {
+		notes, err = carryOut(ctx, e, a, purpose)
+	}
+	if isReassigned() {
+		return nil, errReassigned
+	}
+	return notes, err
+}
+
+// takeTurn lets a trial wait for a hold of its services WITHOUT the lock, which the release needs.
+func takeTurn(ctx context.Context, e *engine.Engine, a project.Assignment, purpose spec.Purpose) (unlock func(), err error) {
+	held := -1
+	unlock, err = e.LockWhen(ctx, project.TurnLock, func() bool {
+		names := e.Local.Hold().Services
+		held = slices.IndexFunc(a.Services, func(s project.Assigned) bool { return slices.Contains(names, s.Name) })
+		return held < 0 || purpose != spec.Trial
+	})
+	if held >= 0 && errors.Is(err, context.DeadlineExceeded) {
+		return nil, fmt.Errorf("service %s %w", a.Services[held].Name, plan.ErrHeld)
+	}
+	return unlock, err
+}
+
+func carryOut(ctx context.Context, e *engine.Engine, a project.Assignment, purpose spec.Purpose) (notes []string, err error) {
+	request, err := observe.Request(e.Local, a, purpose)
+	if err != nil {
+		return nil, err
+	}
+	if purpose == spec.Revert {
+		return e.Executor(ctx).Revert(ctx, request)
+	}
+	p, err := e.Executor(ctx).Converge(ctx, request)
+	return p.Notes, err
+}
+
+func check(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {
+	unlock, err := e.Lock(ctx, project.TurnLock)
+	if err != nil {
+		return v, err
+	}
+	defer unlock()
+	request, err := observe.Assigned(e.Local, spec.Trial)
+	if err != nil || len(request.Services) == 0 {
+		return v, err
+	}
+	return e.Executor(ctx).Check(ctx, request)
+}
+
+// bringBack waits for the end of the group's trial, whose assignment may need a migration or a consent first.
+func bringBack(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
+	isNeeded := true
+	err = engine.Await(ctx, func() (bool, error) {
+		if !e.IsOnTrial() {
+			return true, nil
+		}
+		request, err := observe.Assigned(e.Local, purpose)
+		if err != nil {
+			return false, err
+		}
+		status, err := e.Status(ctx, request)
+		isNeeded = slices.ContainsFunc(request.Services, func(s spec.Service) bool { return plan.NeedsRepair(status, purpose, s) })
+		return !isNeeded, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot repair the group while it is on trial: %w", err)
+	}
+	if isNeeded {
+		notes, err = converge(ctx, e, purpose)
+	}
+	if errors.Is(err, errReassigned) {
+		return nil, nil
+	}
+	return notes, err
+}
+
+// repair starts all that does not run, and waits until all services work.
+func repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {
+	request, err := observe.Assigned(e.Local, spec.Repair)
+	if err != nil || len(request.Services) == 0 {
+		return v, err
+	}
+	began := time.Now()
+	v.Notes, err = bringBack(ctx, e, spec.Repair)
+	if err != nil {
+		return v, err
+	}
+	var judged state.Status
+	err = e.Executor(ctx).Await(ctx, request, func(status state.Status) condition.Finding {
+		judged = status
+		return judge.Repaired(status, request, began)
+	})
+	if err != nil {
+		return v, err
+	}
+	v.Locks = map[string]bool{}
+	for _, s := range request.Services {
+		if s.Lock != nil { // a standby is judged as fine, so the node must have had the lock before that, and have it still
+			v.Locks[s.Lock.Name] = !judged.Wants[s.Name].StandsBy && s.Lock.Holds(e.Local.Root)
+		}
+	}
+	return v, nil
+}
+
+// preview returns the plan of the turn that an outline would lead to. It changes nothing.
+func (n node) preview(ctx context.Context, o project.Outline) (lines []project.Problem, err error) {
+	observer := observe.Observer{Local: project.Local{Root: n.root, Group: o.Group}}
+	if o.Output {
+		return lastOutput(observer.Local, o.Document)
+	}
+	if !o.NoEngine {
+		observer.Engine = n.docker.Client()
+	}
+	request, err := observe.Preview(observer.Local, o)
+	if err != nil {
+		return nil, err
+	}
+	facts, err := observer.Observe(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	p, err := plan.Make(facts, false)
+	if err != nil && len(o.Services) > 0 { // a client takes an error for a node that cannot be asked, and goes on
+		return []project.Problem{{Service: o.Services[0].Name, Text: "cannot be changed: " + err.Error(), Fatal: true}}, nil
+	}
+	if !o.Steps {
+		p.Steps = nil
+	}
+	for _, line := range slices.Concat(p.Steps, p.Problems) {
+		lines = append(lines, redacted(observer.Local, line))
+	}
+	return lines, err
+}
+
+func redacted(l project.Local, line project.Problem) project.Problem {
+	line.Text = observe.Redact(l, line.Text)
+	if step := line.Step; step != nil {
+		step.Irreversible = observe.Redact(l, step.Irreversible)
+		for i, d := range step.Data {
+			step.Data[i].Name, step.Data[i].Target = observe.Redact(l, d.Name), observe.Redact(l, d.Target)
+		}
+	}
+	return line
+}
+
+func lastOutput(l project.Local, document string) (lines []project.Problem, err error) {
+	record, err := state.Load(l)
+	if err != nil || record.Trial.Document != document {
+		return nil, err
+	}
+	for service, output := range record.Trial.Output {
+		lines = append(lines, project.Problem{Service: service, Text: "has failed", Output: output})
+	}
+	return lines, nil
+}
+
+// startStandby starts a service that has standbys, for its unit. It waits for a trial or a repair that is not yet that far.
+func (n node) startStandby(ctx context.Context, group, name string) error {
+	e := n.engine(group)
+	err := engine.Await(ctx, func() (bool, error) {
+		lift, err := e.Fence(ctx, name)
+		if err != nil {
+			return false, err
+		}
+		defer lift()
+		request, err := observe.Assigned(e.Local, spec.Repair)
+		if err != nil {
+			return false, err
+		}
+		status, err := e.Status(ctx, request)
+		if err != nil {
+			return false, err
+		}
+		c, err := plan.Standby(status, request, name)
+		if c == nil {
+			return false, err
+		}
+		defer noteData(ctx, e)
+		return true, e.Start(ctx, c)
+	})
+	if err != nil {
+		return errors.New(observe.Redact(e.Local, err.Error()))
+	}
+	return nil
+}
+
+// noteData records where the containers have their data. The next plan does that again, so a failure is only logged.
+func noteData(ctx context.Context, e *engine.Engine) {
+	facts, err := e.Observe(context.WithoutCancel(ctx), spec.Request{Purpose: spec.Repair})
+	if err == nil && facts.Unreadable == nil {
+		err = facts.Record.SaveData(e.Local)
+	}
+	if err != nil {
+		e.Warnf("%v", err)
+	}
+}
