@@ -137,6 +137,17 @@ func TestDockerdsDataRootIsRefused(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "box.db"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if !isDockerds(dir) {
+		t.Error("a data root that both have used is accepted")
+	}
+	if err := os.Remove(filepath.Join(dir, "engine-id")); err != nil {
+		t.Fatal(err)
+	}
+	for _, bound := range []string{"engine-id", "image/overlay2/repositories.json", "overlay2"} {
+		if err := os.MkdirAll(filepath.Join(dir, bound), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if err := load(t, New(), fmt.Sprintf(`{"data-root": %q}`, dir)); err != nil {
 		t.Errorf("its own data root: %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -49,9 +50,7 @@ func (c *Config) check() (err error) {
 			return err
 		}
 	}
-	// dockerd has directories of the same names there, with other contents.
-	likeDockerds := exists(c.Engine.Root, "engine-id") || exists(c.Engine.Root, "image") && exists(c.Engine.Root, "overlay2")
-	if isOurs := exists(c.Engine.Root, "box.db"); likeDockerds && !isOurs {
+	if isDockerds(c.Engine.Root) { // it has directories of the same names there, with other contents
 		return fmt.Errorf("cannot use the data-root %s: it belongs to dockerd; choose another with --data-root", c.Engine.Root)
 	}
 	if _, err := c.Level(); err != nil {
@@ -76,4 +75,14 @@ func (c *Config) check() (err error) {
 	}
 	slices.Sort(c.Engine.Warnings)
 	return nil
+}
+
+// isDockerds goes by each engine's own records. Directories count only without those, because a bind mount can create any.
+func isDockerds(root string) bool {
+	for _, record := range []string{"engine-id", "image/overlay2/repositories.json"} {
+		if info, err := os.Lstat(filepath.Join(root, record)); err == nil && info.Mode().IsRegular() {
+			return true
+		}
+	}
+	return !exists(root, "box.db") && exists(root, "image") && exists(root, "overlay2")
 }

@@ -38,7 +38,9 @@ type Record struct {
 	Anonymous []string `json:",omitempty"`
 
 	// Bound lists the volumes into whose directories its bind mounts have led. They need not exist.
-	Bound []string `json:",omitempty"`
+	// Releases up to 0.5.0 did not record it; BindsReviewed says that it is complete.
+	Bound         []string `json:",omitempty"`
+	BindsReviewed bool     `json:",omitempty"`
 
 	// Filled says that its volumes got the image's files when it was created. Releases up to 0.4.0
 	// filled them at each start.
@@ -119,6 +121,7 @@ type Container struct {
 	stops     []*stopRequest
 	health    *container.Health // nil without checks
 
+	unstored atomic.Bool // its record has a change that the disk lacks
 	settling atomic.Bool // a task retries its clean-up
 
 	kills   atomic.Int64     // for memory, in this run, that were told of
@@ -152,6 +155,7 @@ func (e *Engine) update(c *Container, change func(*Record)) error {
 		return fmt.Errorf("cannot store the state of container %s: %w", next.ID, err)
 	}
 	c.record = next
+	c.unstored.Store(false)
 	c.tell()
 	return nil
 }
@@ -165,14 +169,21 @@ func (e *Engine) insist(c *Container, change func(*Record)) error {
 	}
 	c.mu.Lock()
 	change(&c.record)
+	c.unstored.Store(true)
 	c.tell()
 	c.mu.Unlock()
-	e.retry("the outdated record of container "+c.Record().ID, func() error {
-		if err := e.update(c, func(*Record) {}); !errdefs.IsNotFound(err) {
-			return err
-		}
+	e.retry("the outdated record of container "+c.Record().ID, func() error { return e.catchUp(c) })
+	return nil
+}
+
+// catchUp stores what insist could not.
+func (e *Engine) catchUp(c *Container) error {
+	if !c.unstored.Load() {
 		return nil
-	})
+	}
+	if err := e.update(c, func(*Record) {}); !errdefs.IsNotFound(err) {
+		return err
+	}
 	return nil
 }
 
@@ -202,9 +213,7 @@ func (e *Engine) load() error {
 		return err
 	}
 	e.leftovers.note("the data root", e.moveDockerdNames())
-	for _, c := range e.List() {
-		e.reviewOldBinds(c)
-	}
+	e.reviewOldBinds()
 	stuck := e.heal()
 	e.Images.Collect(e.usedImages)
 	all := e.List()

@@ -160,7 +160,7 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if err := e.makeVolumes(&r); err != nil {
 		return nil, errors.Join(err, e.remove(c, true))
 	}
-	e.reviewBinds(c)
+	e.reviewBinds(c, false)
 	if err := e.fillVolumes(c, donors); err != nil {
 		return nil, errors.Join(err, e.remove(c, true))
 	}

@@ -85,7 +85,7 @@ type Engine struct {
 	unreadable map[string]*unreadable // by ID
 	execs      map[string]*Exec       // by ID
 
-	filling sync.Map // a *sync.Mutex by volume
+	filling sync.Map // see lockToFill
 
 	leftovers leftovers
 	plugins   chan struct{} // holds a token for each network plugin that runs in the background
@@ -153,6 +153,11 @@ func (e *Engine) Context() context.Context { return e.ctx }
 func (e *Engine) Close() error {
 	e.cancel()
 	e.tasks.Close()
+	for _, c := range e.List() {
+		if err := e.catchUp(c); err != nil {
+			e.config.Log.WithError(err).Error("a container that was stopped may start again")
+		}
+	}
 	if err := e.moveDockerdNames(); err != nil {
 		e.config.Log.WithError(err).Warn("an earlier release may refuse the data root")
 	}

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
@@ -96,10 +95,8 @@ func (e *Engine) reach(r *Record, p container.MountPoint) (dir string, reached b
 // fill copies what root has at a volume's destination into the directory to, if that is empty
 // and the container has not filled it before. The files are on the disk when it returns.
 func (e *Engine) fill(r *Record, p container.MountPoint, root, to string, change func(*tar.Header)) error {
-	stored, _ := e.filling.LoadOrStore(p.Name, &sync.Mutex{})
-	lock := stored.(*sync.Mutex)
-	lock.Lock()
-	defer lock.Unlock()
+	unlock := e.lockToFill(to)
+	defer unlock()
 	if err := populate.Resume(to); err != nil {
 		return fmt.Errorf("cannot finish an interrupted copy to the volume %s: %w", p.Name, err)
 	}
@@ -121,6 +118,23 @@ func (e *Engine) fill(r *Record, p container.MountPoint, root, to string, change
 		return fmt.Errorf("cannot copy the image's %s to the volume %s: %w", p.Destination, p.Name, err)
 	}
 	return nil
+}
+
+// lockToFill locks a directory, which two volumes may share.
+func (e *Engine) lockToFill(dir string) (unlock func()) {
+	var info unix.Stat_t
+	_ = unix.Stat(dir, &info) // or nothing is copied there
+	key, done := [2]uint64{info.Dev, info.Ino}, make(chan struct{})
+	for {
+		holder, isHeld := e.filling.LoadOrStore(key, done)
+		if !isHeld {
+			return func() {
+				e.filling.Delete(key)
+				close(done)
+			}
+		}
+		<-holder.(chan struct{})
+	}
 }
 
 func isEmpty(dir string) bool {

@@ -126,7 +126,6 @@ func (e *Engine) detachAnonymous(r *Record, kept map[string]error) (detached []s
 func (e *Engine) detach(name string) (files string, err error) {
 	files, err = e.Volumes.Detach(name)
 	if err == nil {
-		e.filling.Delete(name)
 		e.Events.Tell(events.VolumeEventType, events.ActionDestroy, name, map[string]string{"driver": "local"})
 	}
 	return files, err

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/moby/moby/api/types/mount"
 
@@ -45,7 +47,7 @@ func namesBelow(dir, path string) []string {
 }
 
 // standIn returns source, or another path if it is missing and creating it would get in the engine's way.
-func (e *Engine) standIn(source string) string {
+func (e *Engine) standIn(source string, starting bool) string {
 	if _, err := os.Lstat(source); !errors.Is(err, fs.ErrNotExist) {
 		return source
 	}
@@ -53,7 +55,7 @@ func (e *Engine) standIn(source string) string {
 	if len(names) == 0 {
 		return source
 	}
-	isManaged := len(names) > 1 && slices.Contains(managedDirs, names[0])
+	isManaged := starting && len(names) > 1 && slices.Contains(managedDirs, names[0]) // until then, the engine may still create it
 	isRecord := len(names) > 2 && names[0] == "volumes" && names[2] == "volume.json"
 	if isManaged || isRecord || slices.Contains(dockerdNames, names[0]) {
 		return filepath.Join(e.config.Root, standInDir, filepath.Join(names...))
@@ -66,7 +68,7 @@ func (e *Engine) standIn(source string) string {
 func (e *Engine) moveDockerdNames() error {
 	root := e.config.Root
 	if id, err := os.Lstat(filepath.Join(root, "engine-id")); err == nil && !id.IsDir() {
-		return fmt.Errorf("dockerd has used %s too, and releases up to 0.5.0 will refuse it; move engine-id and overlay2 elsewhere", root)
+		return fmt.Errorf("dockerd has used %s too", root)
 	}
 	for _, name := range dockerdNames {
 		from, to := filepath.Join(root, name), filepath.Join(root, standInDir, name)
@@ -86,50 +88,59 @@ func (e *Engine) moveDockerdNames() error {
 	return nil
 }
 
-// reviewOldBinds is reviewBinds for a container that an earlier release may have created. It looks
-// only at likely paths: a file server that hangs must not keep the engine from starting.
-func (e *Engine) reviewOldBinds(c *Container) {
-	e.reviewBindsOf(c, func(source string) bool {
-		return slices.ContainsFunc(strings.Split(source, "/"), func(name string) bool {
-			return name == "volumes" || slices.Contains(dockerdNames, name)
-		})
-	})
+// reviewOldBinds reviews the containers of earlier releases. Their paths may be on a file server
+// that hangs, so after a while the engine starts without waiting for the rest.
+func (e *Engine) reviewOldBinds() {
+	var reviews sync.WaitGroup
+	for _, c := range e.List() {
+		if !c.Record().BindsReviewed {
+			reviews.Go(func() { e.reviewBinds(c, false) }) // not a task: Close must not wait for one that is stuck
+		}
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, healTime)
+	go func() {
+		reviews.Wait()
+		cancel()
+	}()
+	<-ctx.Done()
 }
 
 // reviewBinds gives a container's bind mounts their stand-ins, and makes it a user of the volumes
-// that they lead into. Links can change, so it comes BEFORE each start too. The caller holds work.
-func (e *Engine) reviewBinds(c *Container) { e.reviewBindsOf(c, filepath.IsAbs) }
-
-func (e *Engine) reviewBindsOf(c *Container, concerns func(source string) bool) {
+// that they lead into. Links can change, so it comes BEFORE each start too.
+func (e *Engine) reviewBinds(c *Container, starting bool) {
 	r := c.Record()
 	mounts, bound := slices.Clone(r.Mounts), slices.Clone(r.Bound)
+	reviewed := r.BindsReviewed
 	for i, p := range mounts {
 		source := p.Source
 		if p.Type != mount.TypeBind {
 			source = e.deviceOf(p.Name)
 		}
-		if !concerns(source) {
+		if !filepath.IsAbs(source) {
 			continue
 		}
+		reviewed = true
 		if p.Type == mount.TypeBind {
-			mounts[i].Source = e.standIn(source)
+			mounts[i].Source = e.standIn(source, starting)
 		}
 		names := namesBelow(filepath.Join(e.config.Root, "volumes"), source)
 		if len(names) > 0 && !slices.Contains(bound, names[0]) {
 			bound = append(bound, names[0])
 		}
 	}
-	if slices.Equal(mounts, r.Mounts) && slices.Equal(bound, r.Bound) {
+	if reviewed == r.BindsReviewed && slices.Equal(mounts, r.Mounts) && slices.Equal(bound, r.Bound) {
 		return
 	}
 	e.deleting.Lock()
 	defer e.deleting.Unlock()
-	if e.insist(c, func(r *Record) { r.Mounts, r.Bound = mounts, bound }) != nil { // it was removed
+	if e.insist(c, func(r *Record) { r.Mounts, r.Bound, r.BindsReviewed = mounts, bound, true }) != nil { // it was removed
 		return
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.index.use(c, r.ID, bound)
+	if e.containers[r.ID] == c {
+		e.index.use(c, r.ID, bound)
+	}
 }
 
 // deviceOf returns what a volume mounts, or "".

@@ -43,7 +43,7 @@ func TestBindMountsLeaveADataRootThatEarlierReleasesAccept(t *testing.T) {
 
 	// As 0.5.0 has left it.
 	require.NoError(t, d.Change(c, func(r *engine.Record) {
-		r.Mounts = slices.Clone(r.Mounts)
+		r.Mounts, r.BindsReviewed = slices.Clone(r.Mounts), false
 		r.Mounts[0].Source = root + "/overlay2"
 	}))
 	d.stop()
@@ -67,7 +67,7 @@ func TestABindMountUsesItsVolume(t *testing.T) {
 	_, err := d.Volumes.Create("alias", map[string]string{"o": "bind", "device": volumes + "device/_data"}, nil)
 	require.NoError(t, err)
 	d.runWith("true", "alias:/a", linkTo(t, volumes+"linked/_data")+":/b", volumes+"part/_data/sub:/c", volumes+"foreign/_data:/d")
-	require.NoError(t, d.Change(d.runWith("true", volumes+"old/_data:/a"), func(r *engine.Record) { r.Bound = nil }))
+	require.NoError(t, d.Change(d.runWith("true", linkTo(t, volumes+"old/_data")+":/a"), func(r *engine.Record) { r.Bound, r.BindsReviewed = nil, false }))
 	require.Equal(t, []string{"unused"}, d.pruneVolumes())
 	d.restart()
 	for _, name := range append(names, "foreign") {

@@ -49,7 +49,7 @@ func (e *Engine) start(c *Container) error {
 			return fmt.Errorf("cannot complete the incoming migration: %w", err)
 		}
 	}
-	e.reviewBinds(c)
+	e.reviewBinds(c, true)
 	r = c.Record()
 	starting, err := e.launch(&r)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
 	"golang.org/x/sys/unix"
 
@@ -60,16 +61,21 @@ func (e *Engine) setAside(id string, data []byte, reason error) {
 
 func decodeNeeds(data []byte) *Record {
 	var part struct {
-		ImageID  string
-		Mounts   json.RawMessage // which must not be missing
-		Bound    []string
-		Networks map[string]*network.EndpointSettings
+		ImageID       string
+		Mounts        json.RawMessage // which must not be missing
+		Bound         []string
+		BindsReviewed bool
+		Networks      map[string]*network.EndpointSettings
 	}
 	if json.Unmarshal(data, &part) != nil || part.ImageID == "" {
 		return nil
 	}
 	r := &Record{ImageID: part.ImageID, Bound: part.Bound, Networks: part.Networks}
 	if json.Unmarshal(part.Mounts, &r.Mounts) != nil {
+		return nil
+	}
+	hasBinds := slices.ContainsFunc(r.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeBind })
+	if hasBinds && !part.BindsReviewed { // they may lead into any volume
 		return nil
 	}
 	return r

@@ -93,8 +93,8 @@ func mountDevice(options map[string]string, target string) error {
 	o := mount.ParseOptions(options["o"])
 	if o.Flags&unix.MS_BIND != 0 { // which needs a second call for ro and the like
 		source := hostpath.Resolve(options["device"])
-		if source != options["device"] && source != hostpath.Timezone { // nobody can create the path as it was given
-			_ = os.MkdirAll(source, 0o755) // it may be a file; the mount reports all else
+		if _, err := os.Stat(source); err != nil && source != options["device"] { // it is not created: its disk may be missing
+			return fmt.Errorf("on this node, %s is at %s; create that, or mount its disk there: %w", options["device"], source, err)
 		}
 		return mount.Mount(mount.Request{Source: source, Target: target, Options: o})
 	}

@@ -16,6 +16,8 @@ func TestDeviceInATopLevelDirectoryThatANodeLacks(t *testing.T) {
 	root, state := t.TempDir(), t.TempDir()
 	require.NoError(t, os.Mkdir(root+"/var", 0o755))
 	require.NoError(t, os.Mkdir(state+"/volume", 0o755))
+	require.NoError(t, os.MkdirAll(state+"/toplevel/DATA/app", 0o755))
+	var missing error
 	require.NoError(t, thread.Run(func() error {
 		for _, step := range []func() error{
 			func() error { return unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS) },
@@ -30,7 +32,9 @@ func TestDeviceInATopLevelDirectoryThatANodeLacks(t *testing.T) {
 				return err
 			}
 		}
+		missing = mountDevice(map[string]string{"o": "bind", "device": "/DATA/typo"}, "/var/volume")
 		return os.WriteFile("/var/volume/rows", nil, 0o600)
 	}))
+	require.ErrorContains(t, missing, "is at /var/toplevel/DATA/typo")
 	require.FileExists(t, state+"/toplevel/DATA/app/rows")
 }

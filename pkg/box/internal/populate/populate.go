@@ -17,6 +17,8 @@ import (
 	"os"
 	"path"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/corebox-os/corebox/pkg/archive"
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
@@ -87,7 +89,7 @@ func Resume(dir string) error {
 		return err
 	}
 	defer func() { _ = root.Close() }()
-	if err := root.RemoveAll(incomplete); err != nil {
+	if err := discard(root); err != nil {
 		return err
 	}
 	if !has(complete) {
@@ -97,6 +99,19 @@ func Resume(dir string) error {
 		return err
 	}
 	return atomicfile.SyncDir(dir)
+}
+
+// discard renames each copy BEFORE it deletes it. If another host is still at work on one, that host
+// fails, and cannot take what is left for complete.
+func discard(root *os.Root) error {
+	copies, _ := fs.ReadDir(root.FS(), incomplete) // there may be none
+	for _, one := range copies {
+		err := root.Rename(path.Join(incomplete, one.Name()), path.Join(incomplete, rand.Text()))
+		if err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
+			return err
+		}
+	}
+	return root.RemoveAll(incomplete)
 }
 
 func moveUp(root *os.Root) error {
