@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -30,18 +31,22 @@ func (e *Engine) remove(c *Container, volumes bool) error {
 	return err
 }
 
-// resumeRemoval reports whether a container was being removed. If so, that goes on in the background.
+// resumeRemoval reports whether a container was being removed. If that takes long or fails, it goes on in the background.
 func (e *Engine) resumeRemoval(c *Container) bool {
 	r := c.Record()
 	if r.Removing == nil || !r.Removing.StartedAt.Equal(r.StartedAt) {
 		return false
 	}
 	_ = e.insist(c, func(r *Record) { r.Status = container.StateRemoving }) // it fails if somebody was quicker
+	first, tried := context.WithTimeout(e.ctx, healTime)
+	defer tried()
 	e.retry("the removed container "+r.ID, func() error {
+		defer tried()
 		c.work.Lock()
 		defer c.work.Unlock()
 		return e.erase(c, r.Removing.Volumes)
 	})
+	<-first.Done()
 	return true
 }
 
