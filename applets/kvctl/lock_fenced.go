@@ -80,10 +80,10 @@ func supervise(ctx context.Context, cmd *exec.Cmd, ttl time.Duration, renewed ti
 	}
 	send(syscall.SIGTERM)
 	select {
-	case <-exited:
+	case <-exited: //nolint:errcheck // the lost lock is the cause
 	case <-time.After(time.Until(renewed.Add(ttl * 9 / 10))):
 		send(syscall.SIGKILL)
-		<-exited
+		<-exited //nolint:errcheck // the lost lock is the cause
 	}
 	return errLockLost
 }

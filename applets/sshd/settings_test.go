@@ -85,7 +85,7 @@ func TestTimeouts(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- wait() }()
 		select {
-		case <-ended:
+		case <-ended: //nolint:errcheck // any end will do
 		case <-time.After(25 * time.Second): // below every default
 			t.Errorf("%s closes nothing", what)
 		}

@@ -111,8 +111,8 @@ func TestAReplicaHandsOverItsPortsAndItsName(t *testing.T) {
 	expect(next)
 	for _, conn := range open {
 		select {
-		case <-stopped:
-			t.Fatal("it was stopped while it had a client")
+		case err := <-stopped:
+			t.Fatal("it was stopped while it had a client:", err)
 		case <-time.After(750 * time.Millisecond):
 		}
 		require.Equal(t, "old", nameOn(conn))

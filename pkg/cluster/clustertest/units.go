@@ -188,7 +188,7 @@ func (n *Node) runOnce(name string, u *unit) bool {
 		case signal := <-u.stop:
 			again = false
 			_ = cmd.Process.Signal(signal) // it may have just exited
-		case <-exited:
+		case <-exited: //nolint:errcheck // the unit restarts whatever its status
 			if name == "noded" {
 				_ = os.Remove(n.Root.Path(local.ReportFile)) // as ExecStopPost does
 			}

@@ -114,7 +114,7 @@ func mayWrite(view *mvcc.View, r *etcdserverpb.TxnRequest) (keys [][]byte) {
 			keys = append(keys, op.RequestPut.Key)
 		case *etcdserverpb.RequestOp_RequestDeleteRange:
 			from, to := Bounds(op.RequestDeleteRange.Key, op.RequestDeleteRange.RangeEnd)
-			for v := range view.Range(from, to, 0) {
+			for v := range view.Range(from, to, 0) { //nolint:errcheck // the newest revision can always be read
 				keys = append(keys, v.Key())
 			}
 		case *etcdserverpb.RequestOp_RequestTxn:

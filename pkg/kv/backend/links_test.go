@@ -54,7 +54,7 @@ func (c *cached) closeCycle(bucket Bucket, spared int) {
 // Without a check, each of these ends the process with a stack overflow or for lack of memory.
 func TestCycleOfPagesIsDamage(t *testing.T) {
 	read := func(c *cached) {
-		for v := range c.store.View().Range(nil, nil, 0) {
+		for v := range c.store.View().Range(nil, nil, 0) { //nolint:errcheck // the newest revision can always be read
 			require.NoError(c.t, read(v), "a broken link costs no value")
 		}
 	}

@@ -225,7 +225,7 @@ func (b *Backend) Salvage(path string, view *mvcc.View, last *Batch) (lost [][]b
 	versions := slices.DeleteFunc(slices.Concat(r.versions, last.added), func(v *mvcc.Version) bool { return gone[v] })
 	if slices.ContainsFunc(versions, isUnreadable) {
 		versions = versions[:0]
-		for v := range view.Range(nil, nil, 0) { // the newest revision can always be read
+		for v := range view.Range(nil, nil, 0) { //nolint:errcheck // the newest revision can always be read
 			if isUnreadable(v) {
 				lost = append(lost, v.Key())
 			} else {

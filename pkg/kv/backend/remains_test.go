@@ -45,7 +45,7 @@ func countLost(t *testing.T, b *Backend, want *mvcc.Store) (lost int) {
 	require.NoError(t, err)
 	require.Equal(t, want.View().Rev, store.View().Rev)
 	require.Equal(t, want.View().Extent(), store.View().Extent())
-	for v := range store.View().Range(nil, nil, 0) {
+	for v := range store.View().Range(nil, nil, 0) { //nolint:errcheck // the newest revision can always be read
 		same, _ := want.View().Get(v.Key(), 0)
 		require.Equal(t, []int64{same.Create, same.Mod, same.Count}, []int64{v.Create, v.Mod, v.Count})
 		if err := read(v); errors.Is(err, mvcc.ErrLost) {

@@ -117,7 +117,7 @@ func TestValuesComeBackFromTheFile(t *testing.T) {
 	if size, _ := c.CacheUsage(); size > 2*cacheLimit || c.store.View().Extent() < 40 {
 		t.Errorf("the cache has %d bytes after a start with %d versions", size, c.store.View().Extent())
 	}
-	for v := range c.store.View().Range(nil, nil, 0) {
+	for v := range c.store.View().Range(nil, nil, 0) { //nolint:errcheck // the newest revision can always be read
 		c.check(read(v))
 	}
 }

@@ -41,7 +41,7 @@ func handshake(t *testing.T, client *tls.Config, endpoint string, shown tls.Cert
 	served := make(chan error, 1)
 	go func() { served <- server.HandshakeContext(t.Context()) }()
 	_, _, err = credentials.NewTLS(client).ClientHandshake(t.Context(), endpoint, near)
-	<-served // the client's result decides
+	<-served //nolint:errcheck // the client's result decides
 	if chain := server.ConnectionState().PeerCertificates; len(chain) > 0 {
 		return chain[0].Subject.CommonName, err
 	}

@@ -36,7 +36,7 @@ func TestStoreLargerThanTheMemoryQuota(t *testing.T) {
 	<-stream.Ready()
 	for _, n := range []*node{a, b} {
 		count := 0
-		for v := range n.View().Range(nil, nil, 0) {
+		for v := range n.View().Range(nil, nil, 0) { //nolint:errcheck // the newest revision can always be read
 			count += len(v.Value())
 		}
 		cached, misses := n.ValueCache()

@@ -151,7 +151,7 @@ func stateOf(member *server.Server) string {
 	var state strings.Builder
 	view, users := member.View(), member.Auth().View()
 	fmt.Fprintln(&state, "revision", view.Rev, "compacted", view.Compacted, "leases", member.Leases().All(), "auth", users.Revision, users.User("u3") != nil)
-	for v := range view.Range(nil, nil, 0) {
+	for v := range view.Range(nil, nil, 0) { //nolint:errcheck // the newest revision can always be read
 		fmt.Fprintln(&state, string(v.Key()), len(v.Value()), v.Create, v.Mod, v.Count, v.Lease)
 	}
 	return state.String()

@@ -45,7 +45,7 @@ func start(server *http.Server, listener net.Listener) (stop func()) {
 	go func() { done <- server.Serve(listener) }()
 	return func() {
 		_ = server.Close()
-		<-done
+		<-done //nolint:errcheck // http.ErrServerClosed
 	}
 }
 

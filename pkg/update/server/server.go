@@ -148,7 +148,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener, tlsConfig *tl
 			grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 			_ = httpServer.Shutdown(grace) // nodes resume the downloads that Close cuts
 			cancel()
-			<-stopped
+			<-stopped //nolint:errcheck // http.ErrServerClosed
 			return httpServer.Close()
 		}
 	}

@@ -80,7 +80,9 @@ func TestInitBreak(t *testing.T) {
 		"corebox.dev", "corebox.break=etc")
 	n.expect(`init: a shell before the step "etc"; the boot continues when it exits`)
 	n.expect(`[$#] $`)
-	n.Console.Send("cat /sysroot/etc/below; exit\r")
+	if err := n.Console.Send("cat /sysroot/etc/below; exit\r"); err != nil {
+		t.Fatal(err)
+	}
 	n.expect(`root's`)
 	expectAll(t, n.off(), `/dev/vda3 /var ext4`, `probe: done`)
 }

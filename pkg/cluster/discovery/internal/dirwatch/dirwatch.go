@@ -46,7 +46,7 @@ func Run(ctx context.Context, dirs []string, scan func()) {
 		case <-ctx.Done():
 			return
 		case <-events:
-		case <-overflows:
+		case <-overflows: //nolint:errcheck // reading the directory again makes up for lost events
 		case <-tick.C:
 		}
 	}
