@@ -134,6 +134,7 @@ func TestOnlyAFileThatIsAsItWasDeliveredIsRemoved(t *testing.T) {
 	require.NoError(t, root.WriteFile("too large", tooLarge, 0o600))
 	require.NoError(t, root.Symlink("target", "link"))
 	require.NoError(t, unix.Mkfifo(filepath.Join(root.Name(), "fifo"), 0o600))
+	require.True(t, isAsWritten(root, ".", receipt(nil)))
 	require.False(t, isAsWritten(root, "missing", receipt(nil)))
 	require.False(t, removeUnchanged(root, "largest", receipt(largest)))
 	require.True(t, removeUnchanged(root, "too large", receipt(tooLarge)))

@@ -17,6 +17,7 @@ import (
 func TestInDoubtAPlaceHasData(t *testing.T) {
 	empty, full, mounted := t.TempDir(), t.TempDir(), t.TempDir()
 	fsynctest.Write(t, full, "sub/rows")
+	require.NoError(t, os.Mkdir(full+"/unused", 0o700))
 	fsynctest.Write(t, mounted, "config")
 	for name, c := range map[string]struct {
 		volume, dir string

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +24,7 @@ func TestWhatAContainerWouldNoLongerSee(t *testing.T) {
 		"/elsewhere=v":              "",
 		"/a/data=v /a/data/old=w":   "",
 		"/a/data=v /a/data/x=v/x":   "",
+		"/a/data=v /a/database=w":   "",
 		"/a/data=v /elsewhere/x=w":  "",
 		"":                          "/a/data",
 		"/a=":                       "/a/data",
@@ -78,11 +80,11 @@ func TestWhichServiceSucceedsOneThatGoes(t *testing.T) {
 func TestWhoMayStartWithoutADeletedVolume(t *testing.T) {
 	device := map[string]string{"device": ":/export"}
 	for name, c := range map[string]struct {
-		name, mount                           string
-		consent                               project.Consent
-		volume                                spec.Resource
-		arrivedFor                            int
-		perNode, completes, restored, refused bool
+		name, mount                                    string
+		consent                                        project.Consent
+		volume                                         spec.Resource
+		arrivedFor                                     int
+		preview, perNode, completes, restored, refused bool
 	}{
 		"without consent":                      {refused: true},
 		"with consent":                         {consent: project.Consent{EmptyVolumes: true, Revision: 1}},
@@ -96,6 +98,8 @@ func TestWhoMayStartWithoutADeletedVolume(t *testing.T) {
 		"a job that inherits it":               {mount: "/data=", completes: true},
 		"with the data on a device":            {volume: spec.Resource{Name: "v", Options: device}},
 		"with a device beside it":              {volume: spec.Resource{Name: "nfs", Options: device}, refused: true},
+		"with the consent of a preview":        {consent: project.Consent{EmptyVolumes: true}, preview: true},
+		"with options that are no device":      {volume: spec.Resource{Name: "v"}, refused: true},
 		"with another volume":                  {mount: "/data=w"},
 		"at another target":                    {mount: "/cache="},
 	} {
@@ -104,6 +108,7 @@ func TestWhoMayStartWithoutADeletedVolume(t *testing.T) {
 		f := trialOf(s)
 		f.Record.Data["db"] = state.Data{Places: []spec.Place{mountOf("/data=v").Place}, ArrivedFor: c.arrivedFor}
 		f.Record.NoteDeleted(nil)
+		f.Preview = c.preview
 		f.Written["volume:v"] = c.restored
 		p := planOf(t, f)
 		require.Equal(t, c.refused, p.Refusal() != nil, name)
@@ -135,4 +140,52 @@ func TestWhatAServiceSavesAtItsExitCounts(t *testing.T) {
 	require.Equal(t, c.Mounts, planOf(t, f).Services[0].Redirected)
 	f.Purpose = spec.Trial
 	require.ErrorContains(t, Confirm(f, f.Services[0]), "--empty-volumes db")
+}
+
+func TestTheConsentOfARenameThatNeverStartedIsNotUsedAgain(t *testing.T) {
+	old := service("db", "/data=v")
+	f := trialOf(service("store", "/data=w"))
+	runs(f, old)
+	f.Services[0].Consent = project.Consent{EmptyVolumes: true, Revision: 2}
+	for _, next := range []spec.Request{
+		{Purpose: spec.Revert, Document: "old", Services: []spec.Service{old}},
+		{Document: "third", Services: []spec.Service{service("store", "/data=w")}},
+	} {
+		f.Record = planOf(t, f).Record
+		f.Record.Note(f.Containers)
+		f.Request = next
+	}
+	require.ErrorContains(t, planOf(t, f).Refusal(), "what service db wrote")
+}
+
+func TestWhoLeavesNothingBehind(t *testing.T) {
+	for name, c := range map[string]struct {
+		mount                 string
+		kind                  spec.MountKind
+		once, hasLeft, leaves bool
+	}{
+		"a migration":                    {mount: "/data=other", once: true},
+		"one that borrows its mount":     {mount: "/data=", kind: spec.Borrowed},
+		"one that is renamed back":       {mount: "/data=current", hasLeft: true},
+		"one that takes another's data":  {mount: "/data=current", leaves: true},
+		"one that comes back to neither": {mount: "/data=other", hasLeft: true, leaves: true},
+	} {
+		s, first := service("db", c.mount), mountOf("/data=first").Place
+		s.Once, s.Mounts[0].Kind = c.once, c.kind
+		f := trialOf(s)
+		runs(f, service("store", "/data=current"))
+		f.Record.Data["db"], f.Record.Runs["db"] = state.Data{Places: []spec.Place{first}, Targets: []string{"/data"}}, state.Run{HasLeft: c.hasLeft}
+		require.Equal(t, c.leaves, slices.Contains(newPlanner(f).leftBehind(s), loss{first, "db"}), name)
+	}
+}
+
+func TestFilesThatAreWrittenDuringAStopAreNotReplaced(t *testing.T) {
+	f := trialOf(service("db"))
+	f.Files = []state.FileMount{{Source: "project/data", Services: []string{"db"}, Changed: []string{"project/data/rows"}, IsWritten: true}}
+	require.Equal(t, state.Accept, Treatments(f)["project/data"])
+	require.NoError(t, Confirm(f, f.Services[0]), "a warning stops nothing")
+	f.Files[0].IsKnown = true
+	require.ErrorContains(t, Confirm(f, f.Services[0]), "--keep-files db")
+	f.Purpose = spec.Revert
+	require.NoError(t, Confirm(f, f.Services[0]))
 }

@@ -116,6 +116,8 @@ func TestAReaderIsNotLeftBehindUnasked(t *testing.T) {
 			f.Others = state.Containers{containerOf(f, "edge", reader)}
 			_, err := Evict(f, writer.Mounts, "move")
 			require.ErrorContains(t, err, "edge-proxy-1 also uses the volume old")
+			_, err = Install(f, []state.Arrival{{Place: writer.Mounts[0]}}, nil)
+			require.Error(t, err)
 			_, err = Pause(f, writer.Mounts)
 			require.NoError(t, err)
 		}

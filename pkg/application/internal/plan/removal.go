@@ -39,7 +39,8 @@ func (p *planner) removeUnwanted() {
 			p.showRemoval(c.Service)
 		}
 	}
-	for name, run := range p.Record.Runs {
+	for name := range p.Record.Data { // which also has those that had a consent, and never started
+		run := p.Record.Runs[name]
 		run.HasLeft = run.HasLeft || !p.Includes(name)
 		p.Record.Runs[name] = run
 	}
