@@ -81,3 +81,25 @@ services:
 	n1.refuses("PAGE=other "+shop+" --settle 15s --timeout 50s", "service web worked before this revision", "revision 3 is on 2 of 2 nodes")
 	n1.says("box exec shop-web-1 wget -qO- db:5432/name", "shop")
 }
+
+func TestARenamedGroupStaysWithItsData(t *testing.T) {
+	l := newLab(t, "a=b")
+	n1 := l.first
+	// Nothing listens on the port.
+	n1.says(n1.deploy("shop", "services: {db: {<<: *app, ports: ['81:81'], volumes: [data:/named, /own, ./data:/shipped]}}\nvolumes: {data: }"))
+	n1.sh("box exec shop-db-1 sh -c 'echo a >/named/rows; echo b >/own/rows; echo c >/shipped/rows'")
+	n2 := l.join("--watcher")
+	n1.push("app:1", "two")
+	n1.refuses("nodectl group set store -f shop --adopt shop", "nodectl group rename shop store")
+	n1.deploy("other", "services: {web: *app}")
+	n1.refuses("nodectl group rename shop store -f other", "no service of that name")
+	n1.runs("shop-db-1")
+
+	const rows = "box exec store-db-1 cat /named/rows /own/rows /shipped/rows /version"
+	n1.says("nodectl group rename shop store -f shop")
+	n1.runs("store-db-1")
+	n1.says(rows, "a b c one")
+	n1.refuses("nodectl group rollback shop", "--share-data db")
+	n1.says("nodectl group move store db --to n2")
+	n2.says(rows, "a b c one")
+}

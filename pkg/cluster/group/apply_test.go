@@ -68,6 +68,10 @@ func TestApply(t *testing.T) {
 	n.apply("--dry-run --prune", "exit status 3", "base: would be deleted")
 	n.apply("--prune", "base: deleted; no node has its config")
 	n.apply("--dry-run --prune")
+
+	n.declareWeb("selector: role=web, settle: 0s", "broken")
+	n.WriteFile("/repo/www.bu", motd("settle: 0s", "one"))
+	n.apply("--keep-going", "exit status 1", "revision 4 failed on n1", "www: revision 1 is on 1 of 1 nodes")
 }
 
 func TestDeployerSetsOnlyItsGroups(t *testing.T) {
