@@ -36,6 +36,7 @@ func (s *site) pushFromConda(reference, pkg string, programs ...string) {
 	for i := range programs {
 		programs[i] = prefix + "/" + programs[i]
 	}
+	programs = append(programs, "/usr/bin/true") // for the dynamic loader, which ldd does not list for Traefik
 	s.push(reference, s.layer(nil, programs...), v1.Config{Env: []string{"PATH=/bin:" + prefix + "/bin:" + prefix + "/sbin"}})
 }
 
