@@ -125,6 +125,23 @@ func (w *world) Next(random *rand.Rand) string {
 	return pick("crash", "stray", "stray")
 }
 
+// Kinds are broad, because a run counts as long after a few dozen of these slow steps.
+func (w *world) Kinds() []string { return []string{"edit", "deploy", "release", "accident"} }
+
+func (w *world) Kind(step string) string {
+	switch verb, _, _ := strings.Cut(step, " "); verb {
+	case "edit", "add", "remove", "mtu":
+		return "edit"
+	case "set", "rollback", "compare":
+		return "deploy"
+	case "release", "twice", "beside", "interrupt":
+		return "release"
+	case "move", "backup", "snapshots", "restore":
+		return verb
+	}
+	return "accident"
+}
+
 // edited returns a project whose file was edited since its last deploy, or "".
 func (w *world) edited() string {
 	for _, project := range []string{"blog", "shop"} {
@@ -353,7 +370,10 @@ func (w *world) change(project string, f *file, consents bool) error {
 		return sequence.Violated("harmless change refused", fmt.Sprintf("%q: %s", args, output))
 	}
 	if err != nil {
-		w.Refused()
+		failsOnPurpose := f != nil && len(f.bad) > 0 && now.Target.Number != old.Target.Number
+		if !failsOnPurpose {
+			w.Refused()
+		}
 		return nil
 	}
 	return cmp.Or(w.checkSuccess(project, now), w.checkRestarts(project, old, now, before))

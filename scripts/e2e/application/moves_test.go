@@ -75,6 +75,8 @@ func (w *dataWorld) Next(random *rand.Rand) string {
 	return w.world.Next(random)
 }
 
+func (w *dataWorld) Kinds() []string { return []string{"edit", "deploy", "move"} }
+
 func (w *dataWorld) Do(step string) error {
 	words := append(strings.Fields(step), "", "", "")
 	verb, program := words[0], words[1]

@@ -73,7 +73,9 @@ func (w *world) begin(project string, options []string) (violation error) {
 	f, old, started := w.write(project, options), w.statuses()[project], len(w.witness.instances)
 	isHarmless := w.isHarmless(*f, old)
 	output, err := w.nodectl(append(setArgs(project), "--no-wait")...)
-	w.Count("set --no-wait", err == nil)
+	if err != nil {
+		w.Refused()
+	}
 	w.noteOutcome(project, f, old, w.statuses()[project])
 	if err != nil && isHarmless {
 		return sequence.Violated("harmless change refused", output)

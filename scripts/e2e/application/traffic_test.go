@@ -108,6 +108,8 @@ func (w *traffic) Next(random *rand.Rand) string {
 	)
 }
 
+func (w *traffic) Kinds() []string { return []string{"deploy", "rollback", "edit", "exec", "run"} }
+
 func (w *traffic) Do(step string) (err error) {
 	words := append(strings.Fields(step), "")
 	node := slices.IndexFunc(w.Nodes, func(n *lab.Node) bool { return n.Name == words[1] })
