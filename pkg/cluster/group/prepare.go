@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
@@ -33,7 +34,8 @@ func try(ctx context.Context, node *provision.Node, t provision.Trial) error {
 	for _, d := range t.Documents {
 		hidden = append(hidden, project.Local{Root: node.Root, Group: d.Group}.Hidden()...)
 	}
-	return errors.New(project.Redact(err.Error(), hidden))
+	text := strings.Replace(err.Error(), "\n"+project.PartlyReverted, "; "+project.PartlyReverted, 1) // the reason becomes one line
+	return errors.New(project.Redact(text, hidden))
 }
 
 func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial) error {
