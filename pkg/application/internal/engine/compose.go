@@ -156,8 +156,9 @@ func (e *Engine) CreateOneOff(ctx context.Context, options api.RunOptions, adapt
 	one = one.WithoutUnnecessaryResources()
 	config := one.Services[s.Name]
 	config.PostStart = nil
-	config.Logging = &types.LoggingConfig{Driver: "none"} // its output may be the dump of a database
-	delete(config.Labels, project.SecretsLabel)           // a new value must not run it again
+	config.Logging = &types.LoggingConfig{Driver: "none"}        // its output may be the dump of a database
+	delete(config.Labels, project.SecretsLabel)                  // a new value must not run it again
+	config.Labels = config.Labels.Add("traefik.enable", "false") // or it would get the service's requests
 	if err := adapt(s, &config); err != nil {
 		return err
 	}
