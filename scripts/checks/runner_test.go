@@ -82,6 +82,9 @@ func TestTheRunner(t *testing.T) {
 			{"AT='go *' DO='env >>build/calls' STEPS='faults|damage' scripts/test --resume kv soak", false, "COREBOX_TEST_TIME=10m", `SEED=1\n|-seed 1 `},
 			{"COREBOX_TEST_SEED=7 COREBOX_TEST_TIME=1h STEPS=faults scripts/test --resume kv", false, "-seed 7 -for 1h", "FAILED"},
 			{"COREBOX_TEST_TIME=10" + vm, true, "such as 10m", "make"},
+			{"COREBOX_TEST_TIME=1..m" + vm, true, "such as 10m", "make"},
+			{"COREBOX_TEST_SEED=12345678901234567890" + vm, true, "18 digits", "make"},
+			{"part=kv" + soak, true, "has no parts", "go run"},
 		},
 		"a step keeps its seed until it passes": {
 			{"FAIL='go run*'" + soak + " || cp build/calls build/first", false, `FAILED with seed=\d+`, "passed in"},
