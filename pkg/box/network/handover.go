@@ -74,7 +74,7 @@ func (n *Networks) Linger(id string) (end func()) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		m.lingers = false
-		n.steer()
+		n.updateRedirects()
 	}
 }
 
@@ -107,7 +107,7 @@ func (n *Networks) advance(m *member, to stage) error {
 	if len(n.twins(m)) == 0 {
 		return nil
 	}
-	n.steer() // BEFORE a name gives out the successor's address
+	n.updateRedirects() // BEFORE a name gives out the successor's address
 	return errors.Join(n.sync(m.id), n.lead(m))
 }
 

@@ -117,5 +117,5 @@ func (n *Networks) restoreLeases() {
 	for _, m := range n.members {
 		n.renew(m)
 	}
-	n.steer()
+	n.updateRedirects()
 }

@@ -80,7 +80,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 	n.advertiser.start(namespace, p.port, addresses(settings), scheduleOf(one))
 	m.namespace = namespace
 	n.renew(m)
-	n.steer()
+	n.updateRedirects()
 	return settings, n.follow(m)
 }
 
@@ -201,7 +201,7 @@ func (n *Networks) Leave(id, namespace, what string) error {
 	if err := restoreRoutes(namespace, n.preferredGateways(m)); err != nil {
 		n.log.WithError(err).WithField("container", id).Warn("cannot restore the container's default route")
 	}
-	n.steer()
+	n.updateRedirects()
 	return n.follow(m)
 }
 
@@ -216,7 +216,7 @@ func (n *Networks) End(id string) error {
 	n.bequeath(m)
 	n.renew(m)
 	delete(n.members, id)
-	n.steer()
+	n.updateRedirects()
 	if err := n.sync(id); err != nil { // the container is gone in any case
 		n.log.WithError(err).Error("cannot update container DNS")
 	}

@@ -23,8 +23,8 @@ const redirectsTable = "corebox-replicas"
 // redirects has the address that a container reaches in place of another.
 type redirects map[netip.Addr]netip.Addr
 
-// steer brings the rules in all containers up to date. It tries a failure again at the next change. The caller holds mu.
-func (n *Networks) steer() {
+// updateRedirects brings the rules in all containers up to date. It tries a failure again at the next change. The caller holds mu.
+func (n *Networks) updateRedirects() {
 	if !n.restored {
 		return
 	}
