@@ -18,7 +18,7 @@ jobs:
         area: [quick, applications, cluster, containers, kubernetes, kv, provisioning, disks, updates, releases, pairs, system]
         include: # of the area generators
           - {area: generators, run: deploys}
-          - {area: generators, run: "calls|configs"}
+          - {area: generators, run: "plans|calls|configs"}
           - {area: generators, run: "damage|faults|raft"}
           - {area: generators, run: publishing}
     steps:

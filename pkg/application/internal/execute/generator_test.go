@@ -31,12 +31,13 @@ func TestAnyHistoryOfANode(t *testing.T) {
 	}
 	before := debug.SetGCPercent(1000) // the model has little but garbage
 	t.Cleanup(func() { debug.SetGCPercent(before) })
-	seed := uint64(need.Seed(t))
+	seed := need.Seed(t)
+	end := time.Now().Add(need.Time(t))
 	for shard := range shards {
 		t.Run(strconv.Itoa(shard), func(t *testing.T) {
 			t.Parallel()
 			counts := map[string]int{}
-			for history := shard; history < steps/length; history += shards {
+			for history := shard; history < steps/length || time.Now().Before(end); history += shards {
 				o := newOperator(rand.New(rand.NewPCG(seed, uint64(history))), counts)
 				for range length {
 					o.step()
