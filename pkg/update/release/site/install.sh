@@ -29,7 +29,7 @@ main() {
 	*) die "cannot find a stable release for $(uname -sm): there may be none at the moment; @SITE@/index.html lists what there is" ;;
 	esac
 	site='@SITE@' prefix=/usr/local
-	[ "$(id -u)" = 0 ] || prefix=$HOME/.local
+	[ "$(id -u)" = 0 ] || prefix=${PREFIX:-$HOME/.local}
 	site=${COREBOX_URL:-$site} prefix=${PREFIX:-$prefix}
 	work=$(mktemp -d)
 	trap 'rm -rf "$work"' EXIT
