@@ -11,9 +11,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
 	"github.com/corebox-os/corebox/pkg/image/signature"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestAStoredImageIsPulledOnlyUnderTheCurrentPolicy(t *testing.T) {
+	need.Root(t)
 	tag := serve(t, plain)
 	require.NoError(t, remote.Write(tag, imagetest.Image(t, map[string]string{"hello": "one"})))
 	c := Client{Store: imagetest.Store(t), Policy: filepath.Join(t.TempDir(), "policy.json")}
