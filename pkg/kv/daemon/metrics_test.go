@@ -93,6 +93,7 @@ func TestMetricsCountOperations(t *testing.T) {
 }
 
 func TestMetricsWithoutQuorum(t *testing.T) {
+	need.Long(t)
 	n := start(t, "--heartbeat-interval=20", "--election-timeout=200")
 	n.expect("a voter that never starts", n.send("POST", "/v3/cluster/member/add", fmt.Sprintf(`{"peerURLs":["unix://%s/absent"]}`, n.dir)), `"members"`)
 	n.begin("-d", `{"key":"YQ=="}`, "http://h/v3/kv/put")

@@ -20,6 +20,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata/config"
 	"github.com/theupdateframework/go-tuf/v2/metadata/updater"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/keytest"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -30,6 +31,7 @@ import (
 var template *Repository
 
 func TestMain(m *testing.M) {
+	need.LongPackage()
 	dir, err := os.MkdirTemp("", "release-test-")
 	if err != nil {
 		panic(err)

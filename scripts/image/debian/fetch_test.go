@@ -13,6 +13,7 @@ import (
 // TestReplaced pins versions that the archive has no more, as happens with every update of
 // Debian: the current ones are taken, and that is said.
 func TestReplaced(t *testing.T) {
+	need.Long(t)
 	need.Programs(t, "apt-get")
 	a := NewArchive(t.TempDir())
 	current, err := a.Current("libdeflate0", "linux-image-amd64")

@@ -18,6 +18,7 @@ func wantError(t *testing.T, err error, want string) {
 }
 
 func TestEitherMirrorKeepsBothArchives(t *testing.T) {
+	need.Long(t)
 	need.Programs(t, "apt-get")
 	for _, variable := range []string{"COREBOX_DEBIAN_MIRROR", "COREBOX_DEBIAN_SECURITY_MIRROR"} {
 		t.Run(variable, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
@@ -75,6 +76,7 @@ func (g fakeGitHub) changes() string {
 }
 
 func TestChannelOnGitHub(t *testing.T) {
+	need.Long(t)
 	r, keys := inCheckout(t), t.TempDir()
 	g := newFakeGitHub(t)
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))

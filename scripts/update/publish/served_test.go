@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
@@ -34,6 +35,7 @@ func TestSetUpReplacesNoOtherFile(t *testing.T) {
 }
 
 func TestOnlyACurrentAndWholeCopyPasses(t *testing.T) {
+	need.Long(t)
 	r, site, served, keys := inCheckout(t), t.TempDir(), t.TempDir(), t.TempDir()
 	setChannel(t, serve(t, served), site, keys)
 	require.NoError(t, r.setUp())
@@ -77,6 +79,7 @@ func TestOnlyACurrentAndWholeCopyPasses(t *testing.T) {
 }
 
 func TestRenewReplacesLostCopies(t *testing.T) {
+	need.Long(t)
 	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
 	setChannel(t, serve(t, site), site, keys)
 	require.NoError(t, r.setUp())

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/release"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
 	"github.com/corebox-os/corebox/scripts/update/lab"
@@ -64,6 +65,7 @@ func keyNames(t *testing.T, dir string) string {
 }
 
 func TestSetUpAndRenew(t *testing.T) {
+	need.Long(t)
 	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
 	server := httptest.NewServer(http.FileServer(http.Dir(site)))
 	defer server.Close()
@@ -118,6 +120,7 @@ func TestSetUpAndRenew(t *testing.T) {
 
 // A recovery that passed for complete without the Secure Boot keys would replace them, in the secret too.
 func TestInterruptedRecoveryOfTheKeys(t *testing.T) {
+	need.Long(t)
 	r, keys := inCheckout(t), t.TempDir()
 	for name, value := range map[string]string{"URL": serve(t, t.TempDir()), "TO": t.TempDir(), "KEYS": keys, "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {
 		t.Setenv(name, value)
@@ -137,6 +140,7 @@ func TestInterruptedRecoveryOfTheKeys(t *testing.T) {
 }
 
 func TestOwnersMishaps(t *testing.T) {
+	need.Long(t)
 	r, site, keys := inCheckout(t), t.TempDir(), t.TempDir()
 	url := serve(t, t.TempDir())
 	for name, value := range map[string]string{"URL": url + "/old", "TO": site, "KEYS": keys, "SECURE_BOOT": "no", "COREBOX_RELEASE_PASSPHRASE_ROOT": "the owner's"} {

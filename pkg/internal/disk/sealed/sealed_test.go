@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
 	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 const (
@@ -155,6 +156,7 @@ func (n *node) opens(d *memory, key string) bool {
 }
 
 func TestPowerCutsInTheSetUp(t *testing.T) {
+	need.Long(t)
 	h := tpmtest.New(t)
 	b := h.Boot(tpmtest.Start{})
 	d := (&memory{pages: map[int64][]byte{}}).store(bytes.Repeat([]byte("plain"), 200000), 0)
@@ -176,6 +178,7 @@ func TestPowerCutsInTheSetUp(t *testing.T) {
 }
 
 func TestPowerCutsInEachChange(t *testing.T) {
+	need.Long(t)
 	n := newNode(t)
 	for _, c := range []struct {
 		name   string
