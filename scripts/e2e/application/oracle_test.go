@@ -138,7 +138,8 @@ func (w *world) converge() error {
 		text = strings.Join(missing, "; ")
 		hasCause := w.away != nil || statuses["shop"].Phase != "done" || statuses["blog"].Phase != "done"
 		if text == "" || text == w.reported || hasCause && time.Since(began) > repair && w.isReported(missing) {
-			w.hasMissedTurns = w.hasMissedTurns && hasCause
+			failsToCatchUp := statuses["shop"].has("failed") || statuses["blog"].has("failed")
+			w.hasMissedTurns = w.hasMissedTurns && (hasCause || failsToCatchUp)
 			return w.endConsents(statuses, running)
 		}
 		return errors.New(text)
