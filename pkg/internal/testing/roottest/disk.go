@@ -44,6 +44,15 @@ func (r *Root) AddLoopDevice(name string, size int64) *os.File {
 	return loop
 }
 
+// AddBusyDevice is AddLoopDevice for a device that is in use, as if it were mounted. It returns the path.
+func (r *Root) AddBusyDevice(name string, size int64) string {
+	r.AddLoopDevice(name, size)
+	holder, err := os.OpenFile("/dev/"+name, os.O_RDONLY|unix.O_EXCL, 0)
+	r.must(err)
+	r.t.Cleanup(func() { _ = holder.Close() })
+	return holder.Name()
+}
+
 // AddPartition is AddDevice for a partition. Its file shares no data with that of its disk.
 func (r *Root) AddPartition(parent string, number int, size int64) *os.File {
 	name := disk.Partition(parent, number)

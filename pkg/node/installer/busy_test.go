@@ -1,0 +1,15 @@
+package installer
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/roottest"
+)
+
+func TestADeviceInUseIsNotRetired(t *testing.T) {
+	device := roottest.Enter(t).AddBusyDevice("sda", 64<<20)
+	require.ErrorIs(t, Retire(device), unix.EBUSY)
+}
