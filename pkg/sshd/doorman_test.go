@@ -36,6 +36,7 @@ func (g gate) try(err error) {
 
 func newGate(t *testing.T) gate {
 	g := gate{T: t, root: t.TempDir()}
+	g.try(os.Chmod(g.root, 0o755)) // sshd distrusts what a umask of 002 leaves
 	g.write("etc/passwd", fmt.Sprintf("ops:x:%d:%d::%s/home:/bin/sh\n", os.Getuid(), os.Getgid(), g.root))
 	g.write("etc/group", "")
 	return g

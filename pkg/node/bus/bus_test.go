@@ -37,7 +37,10 @@ func errorName(err error) string {
 func start(t *testing.T) *testBus {
 	log := logrus.New()
 	log.Out = io.Discard
-	b := &testBus{t: t, path: filepath.Join(t.TempDir(), "bus")}
+	dir, err := os.MkdirTemp("", "bus") // with the test's name, the path can be too long for a socket
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	b := &testBus{t: t, path: filepath.Join(dir, "bus")}
 	b.next.Store(&Access{Admin: true})
 	b.Bus = New(func(uint32) Access { return *b.next.Load() }, []string{systemdName}, log)
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: b.path})
