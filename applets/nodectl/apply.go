@@ -21,12 +21,12 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 	return &ucli.Command{
 		Name: "apply", Usage: "Make the groups equal to a directory of configs", ArgsUsage: "DIR",
 		Description: "sudo nodectl apply cluster/ --dry-run\nsudo nodectl apply cluster/ --prune",
-		Flags: []ucli.Flag{
+		Flags: append([]ucli.Flag{
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show the changes; exit with 3 if there are any"},
 			&ucli.BoolFlag{Name: "prune", Usage: "also delete the groups that the directory does not have"},
 			&ucli.BoolFlag{Name: "keep-going", Usage: "after a group has failed, still roll out the others, but delete none"},
 			credentialsFlag(),
-		},
+		}, scopedConsentFlags()...),
 		Action: func(ctx *ucli.Context) error {
 			if err := wantOperands(ctx, 1, 1); err != nil {
 				return err
@@ -55,7 +55,10 @@ func (g groupVerbs) apply(ctx *ucli.Context, store *clientv3.Client) error {
 	if err != nil {
 		return err
 	}
-	dir, err := c.ReadDirectory(ctx.Context, ctx.Args().First(), g.Err)
+	dir, err := c.ReadDirectoryWith(ctx.Context, ctx.Args().First(), g.Err, func(name string, all []string) error {
+		scopeConsents(ctx, c, name)
+		return checkScopes(ctx, all)
+	})
 	if err != nil {
 		return err
 	}
@@ -80,6 +83,7 @@ func (g groupVerbs) apply(ctx *ucli.Context, store *clientv3.Client) error {
 		if failures != nil && !goesOn {
 			return withRemaining(failures, drafts[i:])
 		}
+		scopeConsents(ctx, c, d.Group)
 		failures = errors.Join(failures, g.rollOut(ctx, store, c, d))
 	}
 	if failures != nil {
@@ -90,6 +94,7 @@ func (g groupVerbs) apply(ctx *ucli.Context, store *clientv3.Client) error {
 
 func (g groupVerbs) preview(ctx *ucli.Context, c *group.Catalog, drafts []group.Draft) error {
 	for _, d := range drafts {
+		scopeConsents(ctx, c, d.Group)
 		p, err := c.Plan(ctx.Context, d)
 		if err != nil {
 			return fmt.Errorf("group %s: %w", d.Group, err)

@@ -125,10 +125,8 @@ func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafte
 	if err != nil {
 		return nil, group.Draft{}, err
 	}
-	c.EmptyVolumes = repeated.Of(ctx, "empty-volumes")
-	c.ReplaceFiles, c.KeepFiles = repeated.Of(ctx, "replace-files"), repeated.Of(ctx, "keep-files")
-	c.ShareData, c.SplitData = repeated.Of(ctx, "share-data"), repeated.Of(ctx, "split-data")
-	c.Downgrade, c.Adopt = repeated.Of(ctx, "downgrade"), ctx.String("adopt")
+	setConsents(c, func(option string) []string { return repeated.Of(ctx, option) })
+	c.Adopt = ctx.String("adopt")
 	d, err := from(ctx, c)
 	if err == nil && ctx.IsSet("selector") {
 		d.Selector, err = rollout.ParseSelector(ctx.String("selector"))

@@ -30,14 +30,36 @@ const (
 
 // A serviceProblem is a line of the response to foresee.
 type serviceProblem struct {
-	Service, Text string
-	Fatal         bool
-	Step          serviceStep
-	Output        string
+	Service string      `json:"service"`
+	Text    string      `json:"text"`
+	Fatal   bool        `json:"fatal,omitempty"`
+	Step    serviceStep `json:"step,omitzero"`
+	Output  string      `json:"output,omitempty"`
+}
+
+func (p serviceProblem) sentence() string { return "service " + p.Service + " " + p.Text }
+
+// A planLine is a step, a warning or a refusal of one node.
+type planLine struct {
+	Node string `json:"node"`
+	serviceProblem
 }
 
 // A serviceStep with an Action makes its line a step of the node's plan.
-type serviceStep struct{ Action, Irreversible string }
+type serviceStep struct {
+	Action       string     `json:"action"`
+	Downtime     bool       `json:"downtime,omitempty"`
+	Irreversible string     `json:"irreversible,omitempty"`
+	Data         []stepData `json:"data,omitempty"`
+}
+
+// stepData is a volume or a directory of a step's service.
+type stepData struct {
+	Name     string `json:"name"`
+	Target   string `json:"target"`
+	ReadOnly bool   `json:"readOnly,omitempty"`
+	Written  bool   `json:"written,omitempty"`
+}
 
 // A repairVerdict is the response to repair.
 type repairVerdict struct {
@@ -69,9 +91,18 @@ func (g groupVerbs) foresee(ctx context.Context, c *group.Catalog, d group.Draft
 }
 
 func (g groupVerbs) foreseeSteps(ctx context.Context, c *group.Catalog, d group.Draft, shows func(serviceStep) bool) error {
-	outlines, err := c.Outlines(ctx, d)
+	lines, err := g.askForPlans(ctx, c, d)
 	if err != nil {
 		return err
+	}
+	return g.printLines(d.Group, lines, shows)
+}
+
+// askForPlans also limits the group's next revision to the irreversible steps that it returns.
+func (g groupVerbs) askForPlans(ctx context.Context, c *group.Catalog, d group.Draft) (lines []planLine, err error) {
+	outlines, err := c.Outlines(ctx, d)
+	if err != nil {
+		return nil, err
 	}
 	request := askAbout(c, d.Group, "foresee", foreseeTimeout)
 	request.Bodies = map[string][]byte{}
@@ -87,24 +118,41 @@ func (g groupVerbs) foreseeSteps(ctx context.Context, c *group.Catalog, d group.
 	if len(down) > 0 {
 		g.warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(down, ", "))
 	}
-	found := map[serviceProblem][]string{} // with their nodes
-	var problems []serviceProblem
+	agreed := map[string][]string{}
+	for _, n := range nodes {
+		agreed[n.Name] = nil
+	}
 	fanout.Run(ctx, request, nodes, fanout.Handler[serviceProblem]{
 		Object: func(node string, p serviceProblem) {
-			if found[p] == nil {
-				problems = append(problems, p)
+			lines = append(lines, planLine{node, p})
+			if p.Step.Irreversible != "" {
+				agreed[node] = append(agreed[node], p.Service)
 			}
-			found[p] = append(found[p], node)
 		},
 		End: func(node string, err error) {
 			if err != nil {
+				delete(agreed, node)
 				g.warnf("%s: cannot ask what would fail there: %v", node, explainRefusal(err))
 			}
 		},
 	})
+	c.Agree(d.Group, agreed)
+	return lines, nil
+}
+
+// printLines prints once what several nodes have said, and returns their refusals.
+func (g groupVerbs) printLines(name string, lines []planLine, shows func(serviceStep) bool) error {
+	nodes := map[string][]string{} // by sentence
+	var distinct []planLine
+	for _, p := range lines {
+		if nodes[p.sentence()] == nil {
+			distinct = append(distinct, p)
+		}
+		nodes[p.sentence()] = append(nodes[p.sentence()], p.Node)
+	}
 	var failures []string
-	for _, p := range problems {
-		line := strings.Join(slices.Compact(slices.Sorted(slices.Values(found[p]))), ", ") + ": service " + p.Service + " " + p.Text
+	for _, p := range distinct {
+		line := strings.Join(slices.Compact(slices.Sorted(slices.Values(nodes[p.sentence()]))), ", ") + ": " + p.sentence()
 		switch {
 		case p.Fatal:
 			failures = append(failures, oneLine(line))
@@ -115,7 +163,7 @@ func (g groupVerbs) foreseeSteps(ctx context.Context, c *group.Catalog, d group.
 		}
 	}
 	if len(failures) > 0 {
-		return fmt.Errorf("group %s would fail, and was left as it is:\n  %s", d.Group, strings.Join(failures, "\n  "))
+		return fmt.Errorf("group %s would fail, and was left as it is:\n  %s", name, strings.Join(failures, "\n  "))
 	}
 	return nil
 }

@@ -2,11 +2,13 @@ package nodectl
 
 import (
 	"fmt"
+	"slices"
 
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -35,7 +37,14 @@ func (g groupVerbs) rename(ctx *ucli.Context, store *clientv3.Client) error {
 	if err != nil {
 		return err
 	}
-	deletion, successor, err := c.Renaming(ctx.Context, from, to, g.source(ctx))
+	deletion, successor, err := c.Renaming(ctx.Context, from, to, g.source(ctx), func(d group.Draft) error {
+		lines, err := g.askForPlans(ctx.Context, c, d)
+		if err != nil {
+			return err
+		}
+		refusals := slices.DeleteFunc(lines, func(line planLine) bool { return !line.Fatal }) // its rollout prints the rest
+		return g.printLines(from, refusals, nil)
+	})
 	if err != nil {
 		return err
 	}

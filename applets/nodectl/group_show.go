@@ -262,21 +262,27 @@ func (g groupVerbs) plan(ctx *ucli.Context, store *clientv3.Client, _ string) er
 	if err != nil {
 		return err
 	}
-	if err := g.showPlan(ctx, p); err != nil {
+	lines, err := g.askForPlans(ctx.Context, c, d)
+	if err != nil {
 		return err
 	}
-	return g.foreseeSteps(ctx.Context, c, d, func(serviceStep) bool { return ctx.String("output") != "json" })
+	if err := g.showPlan(ctx, p, lines); err != nil {
+		return err
+	}
+	return g.printLines(d.Group, lines, func(serviceStep) bool { return ctx.String("output") != "json" })
 }
 
-func (g groupVerbs) showPlan(ctx *ucli.Context, p group.Plan) error {
+func (g groupVerbs) showPlan(ctx *ucli.Context, p group.Plan, lines []planLine) error {
 	if ctx.String("output") == "json" {
+		slices.SortStableFunc(lines, func(a, b planLine) int { return cmp.Compare(a.Node, b.Node) })
 		return json.NewEncoder(g.Out).Encode(struct {
 			Nodes    map[string][]string `json:"nodes"`
 			Changes  []map[string]string `json:"changes"`
 			Gained   []map[string]string `json:"gained"`
 			Lost     []map[string]string `json:"lost"`
 			Services []group.ServicePlan `json:"services,omitempty"`
-		}{map[string][]string{"join": p.Join, "change": p.Change, "leave": p.Leave}, changeRows(p.Changes), changeRows(p.Gained), changeRows(p.Lost), p.Services})
+			Plan     []planLine          `json:"plan,omitempty"`
+		}{map[string][]string{"join": p.Join, "change": p.Change, "leave": p.Leave}, changeRows(p.Changes), changeRows(p.Gained), changeRows(p.Lost), p.Services, lines})
 	}
 	return g.printPlan(ctx, p)
 }

@@ -40,7 +40,7 @@ func (c *Catalog) inheritHomes(ctx context.Context, pl placement.Request) error 
 
 // Renaming drafts the deletion of a Compose group, and the first revision of the group that adopts its data. The file is read
 // again, because the names of volumes and networks come from the group's. The caller sets Adopt AFTER the deletion is done.
-func (c *Catalog) Renaming(ctx context.Context, from, to string, s Source) (deletion, successor Draft, err error) {
+func (c *Catalog) Renaming(ctx context.Context, from, to string, s Source, foresee func(Draft) error) (deletion, successor Draft, err error) {
 	old, err := c.inEffect(ctx, from)
 	if err != nil {
 		return deletion, successor, err
@@ -59,6 +59,9 @@ func (c *Catalog) Renaming(ctx context.Context, from, to string, s Source) (dele
 	takeOptions(&successor.Revision, options)
 	deletion = c.Draft(from, nil)
 	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, "renamed from "+from
-	_, err = c.Plan(ctx, successor) // so that nothing stops for a project that would be refused
-	return deletion, successor, err
+	// Nothing may stop for a project that would be refused.
+	if _, err := c.Plan(ctx, successor); err != nil {
+		return deletion, successor, err
+	}
+	return deletion, successor, foresee(successor)
 }

@@ -30,7 +30,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-func encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars](value T) string {
+func encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars | project.Terms](value T) string {
 	text, _ := json.Marshal(value) // none of these types can fail
 	return string(text)
 }

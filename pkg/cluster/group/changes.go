@@ -44,7 +44,7 @@ func (c *Catalog) planServices(ctx context.Context, d Draft, old []byte) ([]Serv
 				p.Changes = append(p.Changes, moves(c.nodesFor(goal.Selector, goal.Services[at]), p.Nodes)...)
 			}
 		}
-		if s.Once && d.Digest != goal.Digest {
+		if s.Once && d.Digest != goal.Digest && !slices.Contains(c.SkipMigrations, s.Name) {
 			p.Changes = append(p.Changes, "runs")
 		}
 		plans = append(plans, p)

@@ -29,11 +29,20 @@ type Directory struct {
 // ReadDirectory drafts a group from each config in a directory, and checks them all. The options that
 // a config lacks have their defaults, so the result does not depend on earlier revisions.
 func (c *Catalog) ReadDirectory(ctx context.Context, dir string, log io.Writer) (all Directory, err error) {
+	return c.ReadDirectoryWith(ctx, dir, log, func(string, []string) error { return nil })
+}
+
+// ReadDirectoryWith calls prepare before it drafts each of the directory's groups, so that each can have its own consents.
+func (c *Catalog) ReadDirectoryWith(ctx context.Context, dir string, log io.Writer, prepare func(name string, all []string) error) (all Directory, err error) {
 	configs, ignored, err := listConfigs(dir)
 	if err != nil {
 		return all, err
 	}
-	for _, name := range slices.Sorted(maps.Keys(configs)) {
+	names := slices.Sorted(maps.Keys(configs))
+	for _, name := range names {
+		if err := prepare(name, names); err != nil {
+			return all, err
+		}
 		d, err := c.readDeclared(ctx, name, configs[name], log)
 		if err == nil && c.repeats(d, c.groups[name].Latest()) {
 			all.Unchanged = append(all.Unchanged, name)

@@ -176,10 +176,14 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 		}
 		trial.Documents = append(trial.Documents, d)
 	}
+	limits, err := f.limitsOf(ctx, turn)
+	if err != nil {
+		return "", err
+	}
 	var watcher sync.WaitGroup
 	trying, tried := context.WithCancel(ctx)
 	watcher.Go(func() { f.interruptIfWithdrawn(trying, turn) })
-	reply, err := f.machine(ctx, Request{Verb: Try, Trial: trial})
+	reply, err := f.machine(ctx, Request{Verb: Try, Trial: trial, Limits: limits})
 	tried()
 	watcher.Wait()
 	if err != nil || reply.Failure != "" {
@@ -191,6 +195,31 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 	}
 	reply, err = f.machine(ctx, Request{Verb: Confirm, Trial: provision.Trial{ID: turn.ID}})
 	return reply.Failure, err
+}
+
+// limitsOf returns the value of Request.Limits. A node that catches up after a rollout has no operator who could agree.
+func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]project.Limits, error) {
+	limits := map[string]project.Limits{}
+	for group, move := range turn.Moves {
+		var terms project.Terms
+		if err := keys.GetJSON(ctx, f.store, keys.Terms(group), &terms); err != nil {
+			return nil, err
+		}
+		if terms.Revision != move.Revision || terms.Document != project.ParseShare(move.Digest).Document {
+			continue
+		}
+		var r rollout.Rollout
+		if err := keys.GetJSON(ctx, f.store, keys.Rollouts+group, &r); err != nil {
+			return nil, err
+		}
+		if r.Phase == rollout.Done {
+			terms.Agreed = nil
+		}
+		for _, s := range r.Target.Services {
+			limits[group+"/"+s.Name] = terms.For(f.node, s.Name)
+		}
+	}
+	return limits, nil
 }
 
 // fetch returns a document, or nil. It checks that an operator meant the document for

@@ -93,7 +93,7 @@ func readDetails(ctx context.Context, store clientv3.KV, group, digest string, b
 			byPart[e.Part] = detailsOf(e.Part, s)
 		}
 		d := byPart[e.Part]
-		d.Mode = fmt.Sprint(e.Balanced, m.ConsentOf(e))
+		d.Mode, d.IsSkipped = fmt.Sprint(e.Balanced, m.ConsentOf(e)), m.Skips(e)
 		list = append(list, d)
 	}
 	return list, nil

@@ -13,6 +13,7 @@ import (
 	"runtime/debug"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -35,6 +36,8 @@ type Request struct {
 	Resume bool `json:"resume,omitempty"`
 	// Project limits the request to the trial of one Compose project.
 	Project string `json:"project,omitempty"`
+	// Limits has, for Try, those of the Compose services by GROUP/SERVICE.
+	Limits map[string]project.Limits `json:"limits,omitempty"`
 }
 
 // A Reply is a Machine's answer.
@@ -91,7 +94,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 	var reply Reply
 	switch request.Verb {
 	case Try:
-		err = try(ctx, node, request.Trial)
+		err = try(ctx, node, request.Trial, request.Limits)
 	case Confirm:
 		err = node.ConfirmGroups(request.Trial.ID)
 	case Revert:

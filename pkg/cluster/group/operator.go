@@ -47,6 +47,8 @@ type Catalog struct {
 	ShareData, SplitData, Downgrade []string
 	// Adopt is a project of `docker compose up`, or a deleted group, whose data the services take over.
 	Adopt string
+	// SkipMigrations are the services that run once, and do not run for the next revision.
+	SkipMigrations []string
 	// Warn, if set, is told what an operator may not expect of a Compose project.
 	Warn func(text string)
 
@@ -220,7 +222,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string) (_ rollout.Re
 	kept := slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
 		return old.Number <= d.Number-MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
 	})
-	ops := []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, encode(rollout.Group{Revisions: kept}))}
+	ops := []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, encode(rollout.Group{Revisions: kept})), c.termsOf(ctx, d)}
 	if d.Text != nil {
 		ops = append(ops, clientv3.OpPut(keys.Document(d.Group, d.Digest), string(d.Text)))
 	}

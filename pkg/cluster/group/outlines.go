@@ -19,15 +19,19 @@ func (c *Catalog) consents() project.Consents {
 
 // addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.
 func (c *Catalog) addConsents(ctx context.Context, d Draft, m *project.Manifest) error {
-	if err := m.SetConsents(c.consents(), d.Number); err != nil || !c.consents().IsZero() {
+	if err := m.SetConsents(c.consents(), d.Number); err != nil {
 		return err
+	}
+	m.SkipMigrations(c.SkipMigrations)
+	if !c.consents().IsZero() {
+		return nil
 	}
 	latest := c.groups[d.Group].Latest()
 	if !latest.Is(c.InEffect(d.Group)) || !latest.Is(c.rollouts[d.Group].Stable) {
 		return nil
 	}
 	last, _ := c.manifest(ctx, d.Group, latest) // a new revision may repair that
-	if slices.Equal(last.WithoutConsents().Encode(), m.Encode()) {
+	if slices.Equal(last.WithoutConsents().Encode(), m.WithoutConsents().Encode()) {
 		*m = last
 	}
 	return nil
@@ -62,6 +66,9 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		for _, name := range nodes {
 			o := byNode[name]
 			o.Services = append(o.Services, outlined)
+			if m.Skips(m.Services[i]) {
+				o.Skipped = append(o.Skipped, s.Name)
+			}
 			if m.Services[i].Balanced {
 				o.Balanced = append(o.Balanced, s.Name)
 			}
@@ -73,11 +80,12 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 			byNode[name] = o
 		}
 	}
+	returning := c.returning(ctx, d)
 	for _, name := range slices.Sorted(maps.Keys(byNode)) {
 		var request []byte
 		if _, online := c.live[name]; online {
 			o := byNode[name]
-			o.Consents, o.Steps, o.Document = c.consents(), true, d.Digest
+			o.Consents, o.Steps, o.Document, o.Returning = c.consents(), true, d.Digest, returning
 			request, _ = json.Marshal(o) // it was JSON before
 		}
 		outlines = append(outlines, Outline{c.nodes[name], request})

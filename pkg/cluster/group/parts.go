@@ -38,6 +38,7 @@ type parts struct {
 	blobs map[string]*io.SectionReader // in spool, by digest
 
 	warned []string
+	agreed map[string][]string // see Catalog.Agree
 }
 
 func (c *Catalog) parts(group string) *parts {

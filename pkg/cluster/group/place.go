@@ -94,7 +94,7 @@ func (c *Catalog) compareWithEffect(ctx context.Context, name string, m project.
 		nodes[s.Name] = c.nodesFor(r.Selector, s)
 	}
 	last, _ := c.manifest(ctx, name, r) // a new revision may repair that
-	return nodes, slices.EqualFunc(last.Services, m.Services, func(a, b project.Entry) bool { return a.Part == b.Part })
+	return nodes, haveSameParts(last, m)
 }
 
 // warn passes each text on once, although a command places its draft several times.
@@ -111,9 +111,7 @@ func (c *Catalog) warn(group string, texts []string) {
 // servicesInUse leaves out what cannot be read, so that a new revision can repair that.
 func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project.Service) {
 	for _, r := range c.inUse(name) {
-		m, _ := c.manifest(ctx, name, r)
-		services, _ := c.parts(name).services(ctx, m)
-		all = append(all, services...)
+		all = append(all, c.servicesAt(ctx, name, r)...)
 	}
 	return all
 }

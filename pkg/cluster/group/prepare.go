@@ -25,8 +25,8 @@ import (
 // until the services and their images are here.
 
 // try replaces each manifest with the config that assigns the node its services, and tries the documents.
-func try(ctx context.Context, node *provision.Node, t provision.Trial) error {
-	err := prepareAndTry(ctx, node, t)
+func try(ctx context.Context, node *provision.Node, t provision.Trial, limits map[string]project.Limits) error {
+	err := prepareAndTry(ctx, node, t, limits)
 	if err == nil {
 		return nil
 	}
@@ -38,7 +38,7 @@ func try(ctx context.Context, node *provision.Node, t provision.Trial) error {
 	return errors.New(project.Redact(text, hidden))
 }
 
-func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial) error {
+func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial, limits map[string]project.Limits) error {
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
@@ -51,7 +51,7 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial)
 		if !project.IsManifest(d.Text) {
 			continue
 		}
-		p := preparation{Local: l, restore: t.Restore, services: map[string]project.Service{}}
+		p := preparation{Local: l, restore: t.Restore, limits: limits, services: map[string]project.Service{}}
 		text, err := p.prepare(limited, d)
 		if err != nil {
 			return err
@@ -90,6 +90,7 @@ func pruneParts(node *provision.Node, group string) {
 type preparation struct {
 	project.Local
 	restore  bool
+	limits   map[string]project.Limits // see Request
 	depots   blobstore.Replicas
 	services map[string]project.Service // by part
 
@@ -204,7 +205,7 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 		if !share.Services.Has(i) {
 			continue
 		}
-		next := project.Assigned{Name: e.Name, Part: e.Part, Balanced: e.Balanced}
+		next := project.Assigned{Name: e.Name, Part: e.Part, Balanced: e.Balanced, Limits: p.limits[p.Group+"/"+e.Name]}
 		next.Changed = !slices.ContainsFunc(before.Services, func(old project.Assigned) bool {
 			return old.Part == next.Part && old.Balanced == next.Balanced
 		})
@@ -213,8 +214,7 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 		}
 		if e.Once {
 			next.Ran = share.Document
-			hasRun := slices.ContainsFunc(before.Services, func(old project.Assigned) bool { return old.Name == next.Name && old.Ran == next.Ran })
-			next.Changed = !p.restore && !hasRun
+			next.Changed = !p.restore && before.Owes(p.services[e.Part], share.Document, m.Skips(e), slices.Collect(maps.Values(p.services)))
 		}
 		a.Services = append(a.Services, next)
 		claims = append(claims, p.services[e.Part].Claims...)

@@ -3,6 +3,8 @@ package group
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -10,8 +12,8 @@ func TestAMigrationIsDueOnceForARevision(t *testing.T) {
 	m := project.Manifest{Services: []project.Entry{{Placement: project.Placement{Name: "migrate", Once: true}}, {Placement: project.Placement{Name: "web"}}}}
 	var held project.Assignment
 	for _, turn := range []struct {
-		why, share   string
-		restore, due bool
+		why, share          string
+		restore, skips, due bool
 	}{
 		{why: "the first revision", share: "v1+1", due: true},
 		{why: "a relabelling", share: "v1+3"},
@@ -19,9 +21,15 @@ func TestAMigrationIsDueOnceForARevision(t *testing.T) {
 		{why: "its revert", share: "v1+3", restore: true},
 		{why: "a relabelling after the revert", share: "v1+1"},
 		{why: "a retry", share: "v2+1", due: true},
+		{why: "a move", share: "v3+1", skips: true},
+		{why: "the deploy after it", share: "v4+1", due: true},
 	} {
-		var err error
-		held, err = (&preparation{restore: turn.restore}).assign(m, project.ParseShare(turn.share), held)
+		err := m.SetConsents(project.Consents{}, 1)
+		require.NoError(t, err)
+		if turn.skips {
+			m.SkipMigrations([]string{"migrate"})
+		}
+		held, err = (&preparation{restore: turn.restore, services: map[string]project.Service{"": {Name: "migrate"}}}).assign(m, project.ParseShare(turn.share), held)
 		if err != nil || held.Services[0].Changed != turn.due {
 			t.Fatalf("%s: %+v, %v", turn.why, held, err)
 		}

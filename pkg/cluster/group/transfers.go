@@ -142,6 +142,9 @@ func (t Transfers) assign(ctx context.Context, p plan, names, replaced []string,
 		}
 	}
 	t.EmptyVolumes, t.KeepFiles = slices.Concat(t.EmptyVolumes, replaced), slices.Concat(t.KeepFiles, replaced)
+	if err := t.skipDoneMigrations(ctx, p); err != nil {
+		return p, err
+	}
 	placed, err := t.Place(ctx, p.draft)
 	if err != nil {
 		return p, err
@@ -152,6 +155,7 @@ func (t Transfers) assign(ctx context.Context, p plan, names, replaced []string,
 	if err := t.Foresee(ctx, placed); err != nil {
 		return p, err
 	}
+	t.Agree(placed.Group, nil) // the nodes have planned without the data that they will get
 	return t.planOf(ctx, placed)
 }
 

@@ -57,6 +57,7 @@ func (d decider) revision(r Revision) stage.Revision {
 		s := stage.Service{Placement: placement}
 		if i < len(details) {
 			s.Details = details[i]
+			s.Once = s.Once && !s.IsSkipped
 		}
 		staged.Services = append(staged.Services, s)
 	}
@@ -194,9 +195,9 @@ func (r Rollout) waysBack(group string, services []string) (advice string) {
 
 // stranded returns the failure of a service that must run once, and whose node is down. Other
 // services may not go on without it.
-func (s State) stranded(group string) (Failure, bool) {
+func (s decider) stranded(group string) (Failure, bool) {
 	target := s.Rollouts[group].Target
-	for i, service := range target.Services {
+	for i, service := range s.revision(target).Services {
 		if !service.Once || service.Home == (project.Home{}) {
 			continue
 		}

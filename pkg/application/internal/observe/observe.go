@@ -45,6 +45,7 @@ func Request(l project.Local, a project.Assignment, purpose spec.Purpose) (spec.
 		}
 		s := spec.Decode(part)
 		s.Part, s.Changed, s.Balanced, s.Consent = assigned.Part, assigned.Changed, assigned.Balanced, assigned.Consent
+		s.Limits = assigned.Limits
 		r.Services = append(r.Services, s)
 	}
 	return r, nil
@@ -70,13 +71,17 @@ func Preview(l project.Local, o project.Outline) (spec.Request, error) {
 		s := spec.Decode(part)
 		s.Consent, s.Balanced = o.Consents.Of(s.Name), slices.Contains(o.Balanced, s.Name)
 		isAssigned := slices.ContainsFunc(a.Services, func(old project.Assigned) bool {
-			if old.Name != s.Name || s.Once {
-				return old.Name == s.Name && old.Ran == o.Document
+			if old.Name != s.Name {
+				return false
 			}
 			before, err := l.Service(old.Part) // a turn downloads a damaged one again
 			return err == nil && old.Balanced == s.Balanced && bytes.Equal(spec.Encode(before.Outlined()), spec.Encode(part))
 		})
 		s.Changed = !isAssigned || s.Consent != project.Consent{}
+		if s.Once {
+			s.Changed = a.Owes(part, o.Document, slices.Contains(o.Skipped, s.Name), o.Services)
+		}
+		s.Limits.IsReturning = slices.Contains(o.Returning, s.Name)
 		r.Services = append(r.Services, s)
 	}
 	for _, name := range o.Leaving {

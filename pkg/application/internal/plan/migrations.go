@@ -46,6 +46,13 @@ func (p *planner) markIrreversible(u *Update) {
 	}
 }
 
+// checkAgreement refuses a step that the node has come to need since its plan was shown.
+func (p *planner) checkAgreement(u Update) {
+	if u.Step.Irreversible != "" && u.Service.Limits.MustBeReversible {
+		p.refusef(u.Service.Name, "would take a step that cannot be undone, and that was not in the plan: %s; run the command again for the present plan", u.Step.Irreversible)
+	}
+}
+
 // putIrreversibleLast makes the irreversible updates wait for those that can fail harmlessly, and returns rehearsals for the rest.
 // An update that waits for health does not go first: without saying so, it may need what an irreversible one brings.
 func (p *planner) putIrreversibleLast() (rehearsals []Operation) {

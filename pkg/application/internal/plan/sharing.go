@@ -20,6 +20,9 @@ type use struct {
 // foreignUses returns those of the other groups' services, whether they run or not, and of the other containers that run.
 func (p *planner) foreignUses(adopted string) (uses []use) {
 	for _, name := range slices.Sorted(maps.Keys(p.facts.Neighbours)) {
+		if name == adopted {
+			continue
+		}
 		n := p.facts.Neighbours[name]
 		for _, service := range n.Services {
 			for _, place := range n.Record.Data[service].Places {

@@ -35,6 +35,7 @@ func (p *planner) bringUp() {
 	for _, u := range p.Updates {
 		p.show(u.Service.Name, u.Step, u.Order)
 		if p.changes(u.Service) {
+			p.checkAgreement(u)
 			p.checkTraffic(u, actions)
 		}
 	}

@@ -66,7 +66,8 @@ func (p *planner) guardImage(s spec.Service) spec.Service {
 	writer, place, found := p.laterWriter(s)
 	h, _ := p.historyOf(s, place)
 	// After a failed revision, a file that still names the old image does not ask for a change of the image.
-	isAskedFor := p.changes(s) && (!p.Record.Runs[h.Service].KeepsImage || s.Consent.Downgrade)
+	namesOldImage := p.Record.Runs[h.Service].KeepsImage || s.Limits.IsReturning
+	isAskedFor := p.changes(s) && (!namesOldImage || s.Consent.Downgrade)
 	if keeps := found && !isAskedFor; keeps != run.KeepsImage {
 		run.KeepsImage = keeps
 		p.Record.Runs[s.Name] = run

@@ -57,6 +57,7 @@ type Service struct {
 	Part              string
 	Changed, Balanced bool // see project.Assigned
 	Consent           project.Consent
+	Limits            project.Limits
 
 	Digest                                string // see project.Summary
 	Image                                 Image

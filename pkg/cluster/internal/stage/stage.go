@@ -25,6 +25,8 @@ type Details struct {
 	Content, Container string
 	// Mode has what else makes a node start the same part anew: its consents, and how its name resolves.
 	Mode string
+	// IsSkipped says that it is a migration which does not run for this revision.
+	IsSkipped bool
 }
 
 // A Service is one of a Revision.

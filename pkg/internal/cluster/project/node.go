@@ -47,8 +47,9 @@ type Assigned struct {
 	Changed bool `json:"changed,omitempty"`
 	// Ran is the document for which a service that runs once has had its turn.
 	Ran string `json:"ran,omitempty"`
-	// Consent counts only in the trial which wrote the assignment.
+	// Consent and Limits count only in the trial which wrote the assignment.
 	Consent Consent `json:"consent,omitzero"`
+	Limits  Limits  `json:"limits,omitzero"`
 }
 
 // AssignmentPath returns the file of a group's Assignment.

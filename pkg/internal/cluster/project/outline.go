@@ -20,9 +20,11 @@ type Outline struct {
 	Leaving  []string  // the services that would move from this node to another
 	Consents Consents
 	// Steps asks for the plan's steps too. A client of release 0.5.0 would print them as warnings.
-	Steps    bool     `json:",omitempty"`
-	Document string   `json:",omitempty"` // the digest of the manifest, for which a migration runs once
-	Balanced []string `json:",omitempty"` // the services whose Entry says so
+	Steps     bool     `json:",omitempty"`
+	Document  string   `json:",omitempty"` // the digest of the manifest, for which a migration runs once
+	Balanced  []string `json:",omitempty"` // the services whose Entry says so
+	Skipped   []string `json:",omitempty"` // the migrations that the manifest skips
+	Returning []string `json:",omitempty"` // see Terms
 	// Output asks ONLY for the last output of the containers that failed the trial of Document.
 	Output bool `json:",omitempty"`
 	// NoEngine says that the node has never had a container, so that nobody starts boxd to ask.

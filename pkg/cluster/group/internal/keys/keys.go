@@ -13,12 +13,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // The keys and prefixes.
 const (
-	Specs       = layout.Groups + "specs/"    // + NAME: rollout.Group
-	Rollouts    = layout.Rollouts + "groups/" // + NAME: rollout.Rollout
+	Specs       = layout.Groups + "specs/"       // + NAME: rollout.Group
+	Rollouts    = layout.Rollouts + "groups/"    // + NAME: rollout.Rollout
+	Baselines   = layout.Rollouts + "baselines/" // + NAME: the problems that the nodes had before its rollout
 	Coordinator = layout.Rollouts + "coordinator"
 )
 
@@ -29,6 +31,9 @@ const Timeout = 15 * time.Second
 func Document(group, digest string) string {
 	return layout.Groups + "documents/" + group + "/" + digest
 }
+
+// Terms has the project.Terms of a group's latest revision. It lies among the documents, which a deployer may write.
+func Terms(group string) string { return Document(group, "terms") }
 
 // Part has a part of a Compose project. It lies below layout.Secrets, so that no node can read it,
 // also from a replica of release 0.3.0.
@@ -63,7 +68,7 @@ func Get(ctx context.Context, store clientv3.KV, key string, options ...clientv3
 }
 
 // GetJSON leaves its result alone if the key does not exist.
-func GetJSON[T registry.Node | rollout.Group | rollout.Rollout | rollout.Progress](ctx context.Context, store clientv3.KV, key string, into *T) error {
+func GetJSON[T registry.Node | rollout.Group | rollout.Rollout | rollout.Progress | project.Terms](ctx context.Context, store clientv3.KV, key string, into *T) error {
 	value, err := Get(ctx, store, key)
 	if err != nil || value == nil {
 		return err

@@ -1,0 +1,29 @@
+package project
+
+import (
+	"slices"
+)
+
+// Terms limit the turns of one rollout to what its operator has been shown. They are stored beside the revision, because
+// they are no part of its document, and release 0.5.0 refuses a deployer's revision with a field that it does not know.
+type Terms struct {
+	Revision int    `json:"revision"`
+	Document string `json:"document"`
+	// Agreed has, for each node whose plan was shown, the services that may take a step that cannot be undone.
+	Agreed map[string][]string `json:"agreed,omitempty"`
+	// Returning are the services that go back to the stable revision's image from that of a revision which was never
+	// done. Like a revert, that is no request to downgrade their data.
+	Returning []string `json:"returning,omitempty"`
+}
+
+// Limits are the Terms for one service on one node.
+type Limits struct {
+	MustBeReversible bool `json:"mustBeReversible,omitempty"`
+	IsReturning      bool `json:"isReturning,omitempty"`
+}
+
+// For returns no limit on the steps of a node that could not be asked.
+func (t Terms) For(node, service string) Limits {
+	agreed, wasShown := t.Agreed[node]
+	return Limits{MustBeReversible: wasShown && !slices.Contains(agreed, service), IsReturning: slices.Contains(t.Returning, service)}
+}
