@@ -30,7 +30,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-func encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars | project.Terms](value T) string {
+func encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars | project.Terms | baseline](value T) string {
 	text, _ := json.Marshal(value) // none of these types can fail
 	return string(text)
 }
@@ -41,14 +41,15 @@ type cache struct {
 	loaded   int64 // the store's revision when the copy was made
 	versions map[string]version
 
-	groups   map[string]rollout.Group
-	rollouts map[string]rollout.Rollout
-	progress map[string]rollout.Progress
-	nodes    map[string]registry.Node
-	live     map[string]abilities
-	bars     map[string]stage.Bars
-	claims   map[string]transfer.Claim
-	queued   map[string]bool // the keys below layout.Locks, for the coordinator
+	groups    map[string]rollout.Group
+	rollouts  map[string]rollout.Rollout
+	progress  map[string]rollout.Progress
+	nodes     map[string]registry.Node
+	live      map[string]abilities
+	bars      map[string]stage.Bars
+	claims    map[string]transfer.Claim
+	baselines map[string]baseline
+	queued    map[string]bool // the keys below layout.Locks, for the coordinator
 }
 
 // abilities is the part of a registry.Status that groups depend on.
@@ -82,7 +83,7 @@ func loadWith(ctx context.Context, store clientv3.KV, more []string, options ...
 		prefixes: append([]string{layout.Rollouts, layout.Nodes, layout.Live}, more...), versions: map[string]version{},
 		groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}, progress: map[string]rollout.Progress{},
 		nodes: map[string]registry.Node{}, live: map[string]abilities{}, bars: map[string]stage.Bars{}, queued: map[string]bool{},
-		claims: map[string]transfer.Claim{},
+		claims: map[string]transfer.Claim{}, baselines: map[string]baseline{},
 	}
 	var ops []clientv3.Op
 	for _, prefix := range m.prefixes {
@@ -114,6 +115,7 @@ func (m *cache) put(key string, value []byte, revision int64, deleted bool) {
 	decode(m.live, layout.Live, key, value)
 	decode(m.bars, stage.BarsPrefix, key, value)
 	decode(m.claims, transfer.Claims, key, value)
+	decode(m.baselines, keys.Baselines, key, value)
 	if place, isPlace := strings.CutPrefix(key, layout.Locks); isPlace && deleted {
 		delete(m.queued, place)
 	} else if isPlace {

@@ -79,7 +79,9 @@ type coordinator struct {
 	log   *logrus.Entry
 
 	details   map[string][]stage.Details // by document
-	baselines map[string]baseline        // by group
+	idleSince map[string]time.Time       // of the groups that have ailments, and no turn that could end them
+	turnsSeen map[turnState]time.Time
+	tied      map[string]int // by group, the revision that tieCompanions has looked at
 }
 
 // work writes all steps that are due. A write that loses a race is no error: the winner's
@@ -92,6 +94,12 @@ func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
 		return false, err
 	}
 	for {
+		if isDone, err := c.tieCompanions(ctx); !isDone {
+			return true, err
+		}
+		if areStored, err := c.updateBaselines(ctx); !areStored {
+			return true, err
+		}
 		state := c.state()
 		known, err := c.known(ctx, state)
 		if err != nil {

@@ -2,55 +2,87 @@ package group
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
 // This file tells the coordinator which services have stopped working during a rollout, from the problems that the nodes report.
 
-// A baseline is how the nodes were before a group's rollout. A coordinator that takes one over begins with how they are then.
-type baseline struct {
-	live      map[string]abilities
-	idleSince time.Time // zero unless there are ailments, and no turn that could end them
+// A baseline has the problems of the workloads on each node that was up before a group's rollout. It is stored, so that
+// a coordinator which takes over does not excuse what the rollout has broken. It also outlasts a superseded revision.
+type baseline map[string][]string
+
+func needsBaseline(r rollout.Rollout) bool {
+	return r.Phase == rollout.Rolling && len(r.Stable.Services) > 0
+}
+
+// updateBaselines comes BEFORE any turn. It reports whether the store has those that it should have.
+func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err error) {
+	var ops []clientv3.Op
+	for name := range c.baselines {
+		if !needsBaseline(c.rollouts[name]) {
+			ops = append(ops, clientv3.OpDelete(keys.Baselines+name))
+		}
+	}
+	for name, r := range c.rollouts {
+		if _, exists := c.baselines[name]; !exists && needsBaseline(r) {
+			ops = append(ops, clientv3.OpPut(keys.Baselines+name, encode(c.takeBaseline())))
+		}
+	}
+	for _, op := range ops {
+		if written, err := c.write(ctx, op); !written {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// takeBaseline leaves out the texts of the problems, which would make the key of a large cluster too large.
+func (c *coordinator) takeBaseline() baseline {
+	b := baseline{}
+	for node, status := range c.live {
+		b[node] = nil
+		for _, problem := range status.Problems {
+			if topic, _, _ := strings.Cut(problem, ": "); strings.HasPrefix(topic, "workload ") {
+				b[node] = append(b[node], topic+": broken")
+			}
+		}
+	}
+	return b
 }
 
 // harm has an entry for each Compose project on trial that has new problems.
 func (c *coordinator) harm(state rollout.State, now time.Time) map[string]stage.Harm {
-	all, baselines := map[string]stage.Harm{}, map[string]baseline{}
-	for name, r := range c.rollouts {
-		if r.Phase != rollout.Rolling || len(r.Stable.Services) == 0 {
+	all, idleSince := map[string]stage.Harm{}, map[string]time.Time{}
+	for name, b := range c.baselines {
+		ailments := c.ailmentsSince(b, name, c.rollouts[name].Target)
+		if len(ailments) == 0 {
 			continue
 		}
-		b, hasBegun := c.baselines[name]
-		if !hasBegun {
-			b.live = maps.Clone(c.live)
-		}
-		ailments := c.ailmentsSince(b, name, r.Target)
 		inTurn := slices.ContainsFunc(state.Status(name).Members, func(m rollout.Member) bool { return m.Standing == rollout.Applying })
-		if inTurn || len(ailments) == 0 {
-			b.idleSince = time.Time{}
-		} else if b.idleSince.IsZero() {
-			b.idleSince = now
+		if !inTurn {
+			idleSince[name] = cmp.Or(c.idleSince[name], now)
 		}
-		if len(ailments) > 0 {
-			all[name] = stage.Harm{Ailments: ailments, Idle: now.Sub(cmp.Or(b.idleSince, now))}
-		}
-		baselines[name] = b
+		all[name] = stage.Harm{Ailments: ailments, Idle: now.Sub(cmp.Or(idleSince[name], now))}
 	}
-	c.baselines = baselines
+	c.idleSince = idleSince
 	return all
 }
 
 func (c *coordinator) ailmentsSince(b baseline, group string, r rollout.Revision) (all []stage.Ailment) {
 	details := c.details[r.Digest]
-	for _, node := range slices.Sorted(maps.Keys(b.live)) {
+	for _, node := range slices.Sorted(maps.Keys(b)) {
 		for i, s := range r.Services[:min(len(r.Services), len(details))] {
-			before := problemOf(b.live[node].Problems, group, s.Name, details[i].Container)
+			before := problemOf(b[node], group, s.Name, details[i].Container)
 			now := problemOf(c.live[node].Problems, group, s.Name, details[i].Container)
 			if before == "" && now != "" {
 				all = append(all, stage.Ailment{Node: node, Service: s.Name, Problem: now})

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 // services' parts, so it also knows it of revisions that release 0.4.0 has stored.
 
 func detailsOf(part string, s project.Service) stage.Details {
-	d := stage.Details{Part: part, Data: s.Data, Image: s.Repository(), Content: s.ImageDigest()}
+	d := stage.Details{Part: part, Data: s.Data, Image: s.Repository(), Content: s.ImageDigest(), HasCheck: s.Definition["healthcheck"] != nil}
 	_ = json.Unmarshal(s.Definition["container_name"], &d.Container) // most have none
 	if s.Lock != nil {
 		d.Lock = s.Lock.Name
@@ -56,7 +57,7 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 		node, _, _ := strings.Cut(rest, "/")
 		known.Queues[node] = append(known.Queues[node], lock)
 	}
-	known.Abilities, known.Harm = map[string]int{}, c.harm(state, time.Now())
+	known.Abilities, known.Harm, known.TurnAges = map[string]int{}, c.harm(state, time.Now()), c.turnAges(time.Now())
 	for name, can := range c.live {
 		known.Abilities[name] = can.Compose
 		known.Legacy[name] = can.Compose < project.Stopping
@@ -68,6 +69,25 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 		}
 	}
 	return known, nil
+}
+
+// A turnState changes when a turn is cancelled, after which it has its whole time again for the revert.
+type turnState struct {
+	id          string
+	isCancelled bool
+}
+
+func (c *coordinator) turnAges(now time.Time) map[string]time.Duration {
+	ages, seen := map[string]time.Duration{}, map[turnState]time.Time{}
+	for _, progress := range c.progress {
+		for _, p := range progress.ByTurn() {
+			key := turnState{p.Turn.ID, p.Turn.Cancelled}
+			seen[key] = cmp.Or(c.turnsSeen[key], now)
+			ages[key.id] = now.Sub(seen[key])
+		}
+	}
+	c.turnsSeen = seen
+	return ages
 }
 
 // atRest reports whether every node has a group's goal, and that stays so.

@@ -149,7 +149,8 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 		s.Name = e.Name
 		_, isUp := c.live[e.Home.Node]
 		mayNotHaveStarted := r.Phase == rollout.Paused && !slices.ContainsFunc(r.Stable.Services, func(p project.Placement) bool { return p.Name == e.Name })
-		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})
+		isTied := slices.ContainsFunc(c.InEffect(name).Services, func(p project.Placement) bool { return p.Name == e.Name && p.Home != project.Home{} })
+		last = append(last, placement.Earlier{Service: s, Home: e.Home, IsTied: isTied, Unguarded: !isUp || mayNotHaveStarted})
 	}
 	return homes, last, nil
 }

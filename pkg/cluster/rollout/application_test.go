@@ -106,3 +106,32 @@ func TestProjectsTakeTurnsBesideEachOtherAndConfigsDoNot(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeWithoutChangesRunsItsHealthChecksLast(t *testing.T) {
+	front := app{program: "f", name: "f", nodes: "a", checked: true}
+	s := newSiteOf(t, 2, project.Guarding, front, web("b"))
+	s.deploy(1, front, web("b").upgraded())
+	s.play("", "rolling a:v1+1>v2+1+ b:v1+2>v2+2")
+	s.play("ok a", "rolling a:v2+1+ b:v1+2>v2+2")
+	s.play("ok b", "rolling a:v2+1+>v2+1 b:v2+2")
+	s.play("fail a; ok a; ok b", "reverted a:v1+1 b:v1+2")
+}
+
+func TestTheWayBackFromASupersededRevisionIsARevert(t *testing.T) {
+	s := newSiteOf(t, 2, project.Guarding, web("b"), worker("w", "a"))
+	s.deploy(2, web("b").upgraded(), worker("w", "a").upgraded())
+	s.take("ok b")
+	s.node("b").Online = false
+	s.deploy(2, web("b").upgraded(), worker("w", "a").upgraded())
+	s.take("ok a; fail a")
+	s.node("b").Online = true
+	s.play("", "reverted a:v1+2 b:v2+1>v1+1!")
+}
+
+func TestATurnExpiresAlthoughOthersChangeTheRecordOfItsNode(t *testing.T) {
+	s := newSiteOf(t, 1, project.Guarding, web("a"))
+	s.deploy(1, web("a").upgraded())
+	s.rest()
+	s.known.TurnAges = map[string]time.Duration{s.node("a").Progress.Turn.ID: 2 * time.Hour}
+	s.play("", "reverted a:v1+1")
+}

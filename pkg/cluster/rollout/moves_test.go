@@ -27,7 +27,7 @@ type app struct {
 	volume, lock  string
 	after         []string
 	image         string // its version
-	once          bool
+	once, checked bool
 }
 
 func (a app) part() string {
@@ -71,7 +71,7 @@ func (s *site) deploy(parallel int, apps ...app) {
 			}
 		}
 		p := project.Placement{Name: a.name, After: a.after, Once: a.once, Constraints: selector(s.t, strings.Join(others, ","))}
-		d := stage.Details{Part: a.part(), Lock: a.lock, Image: a.program, Content: a.program + a.image}
+		d := stage.Details{Part: a.part(), Lock: a.lock, Image: a.program, Content: a.program + a.image, HasCheck: a.checked}
 		if a.volume != "" {
 			p.Home.Node, d.Data = a.nodes, []string{a.volume}
 		}

@@ -163,7 +163,7 @@ func (n Node) failure(group string, r Rollout) (Failure, bool) {
 // supervise ends a turn that takes too long, and cancels one that has lost its purpose.
 func (s decider) supervise(n Node, p Progress) (Progress, bool) {
 	turn := *p.Turn
-	if n.Age > turn.Deadline() {
+	if max(n.Age, s.known.TurnAges[turn.ID]) > turn.Deadline() {
 		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline())), true
 	}
 	for group := range turn.Moves {
@@ -259,7 +259,7 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int
 		p.Turn.Moves[name] = Move{r.Target.Number, stages[name]}
 		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.Limits().Timeout), max(p.Turn.Settle, r.Limits().Settle)
 		hasChange := p.Held[name] != "" || r.Phase == Reverting
-		cameFromTarget := leadsTo(p.Held[name], r.Target.For(n.Labels)) || project.ParseShare(p.Held[name]).OnlyStops()
+		cameFromTarget := leadsTo(p.Held[name], r.Target.For(n.Labels)) || s.isAheadOfStable(name, n) || project.ParseShare(p.Held[name]).OnlyStops()
 		p.Turn.Restore = p.Turn.Restore && r.goesBack() && cameFromTarget && hasChange
 	}
 	return true

@@ -213,11 +213,13 @@ func (s decider) stranded(group string) (Failure, bool) {
 	return Failure{}, false
 }
 
-// withServices puts back what a coordinator of release 0.3.0 drops when it writes a rollout.
+// withServices puts back what a coordinator of release 0.3.0 drops when it writes a rollout, and copies the homes
+// that a stored revision has gained.
 func (r Rollout) withServices(group Group) (next Rollout, changed bool) {
 	for _, stored := range group.Revisions {
 		for _, copied := range []*Revision{&r.Target, &r.Stable} {
-			if stored.Is(*copied) && len(stored.Services) > len(copied.Services) {
+			differs := !slices.EqualFunc(stored.Services, copied.Services, func(a, b project.Placement) bool { return a.Home == b.Home })
+			if stored.Is(*copied) && len(stored.Services) >= len(copied.Services) && differs {
 				copied.Services, changed = stored.Services, true
 			}
 		}

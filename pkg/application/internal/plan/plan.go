@@ -241,8 +241,5 @@ func (p *planner) noteTrial() {
 	if last.Document == p.Document && !last.Reverted && isNextTurn {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
 	}
-	if p.Partial && !slices.ContainsFunc(p.Services, p.changes) { // the rest may suffer until what it stops runs elsewhere
-		next.Healthy = nil
-	}
 	p.Record.Trial = next
 }

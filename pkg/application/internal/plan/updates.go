@@ -84,7 +84,8 @@ func (p *planner) update(s spec.Service, actions map[string]project.Action) (u U
 		return u, false
 	}
 	worked := slices.Contains(p.Record.Trial.Healthy, s.Name)
-	u.IsOptional = p.Purpose == spec.Trial && !s.Changed && !worked
+	maySuffer := p.Partial && !slices.ContainsFunc(p.Services, p.changes) // until what the turn stops runs elsewhere
+	u.IsOptional = p.Purpose == spec.Trial && !s.Changed && (!worked || maySuffer)
 	if p.facts.Hold.Has(s.Name) {
 		u.Obstacle = ErrHeld.Error()
 	}

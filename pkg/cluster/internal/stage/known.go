@@ -3,6 +3,7 @@ package stage
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -17,6 +18,8 @@ type Known struct {
 	Harm      map[string]Harm      // by group
 	Bars      map[string]Bars      // by node, as they are stored
 	Handoffs  map[string]Handoff   // by group
+	// TurnAges says by ID how long each turn has been as it is. The turns beside it change the rest of its node's record.
+	TurnAges map[string]time.Duration
 }
 
 // BarsPrefix + NODE is the key of a node's Bars.

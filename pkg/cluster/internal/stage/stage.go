@@ -27,6 +27,7 @@ type Details struct {
 	Mode string
 	// IsSkipped says that it is a migration which does not run for this revision.
 	IsSkipped bool
+	HasCheck  bool // its definition has a healthcheck
 }
 
 // A Service is one of a Revision.
@@ -129,6 +130,9 @@ func New(c Change) Plan {
 		}
 		p.waiting |= c.contested(n)
 	}
+	if c.Rolling { // a witness has its services early, but those that depend on them must still wait for the changes
+		p.lagging |= c.Goal.withDependents(p.lagging&c.changed()) &^ c.changed() & c.witnessed()
+	}
 	return p
 }
 
@@ -150,6 +154,9 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 		p.lagging = 0 // a move changes none of the services that it depends on
 		ready := p.ready(own, had, p.waiting|own&^p.Goal.withDependencies(arriving))
 		return project.Share{Document: p.Goal.Document, Services: ready, Partial: true}, ready&arriving != 0
+	}
+	if p.isWitness(n) && p.lagging&p.changed() != 0 {
+		return project.Share{Document: p.Goal.Document, Services: own, Partial: true}, had != own
 	}
 	// A service with new data gets a turn of its own. The failure of another would take it off the node again.
 	alone := p.moved

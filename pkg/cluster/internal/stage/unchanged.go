@@ -22,8 +22,32 @@ func (r Revision) differing(from Revision, had project.Set) project.Set {
 
 func (c Change) changed() project.Set { return c.Goal.differing(c.Stable, ^project.Set(0)) }
 
+// isWitness reports whether nothing changes on a node that has health checks. It notes what works in a turn BEFORE the
+// changes, and runs the checks in one AFTER them: by their own intervals, they could fail only when the rollout is done.
+func (c Change) isWitness(n Node) bool {
+	own, before := c.Goal.share(n), c.Stable.share(n)
+	hasChecks := own&c.Goal.where(func(s Service) bool { return s.HasCheck }) != 0
+	if !n.Guards || !hasChecks || own&c.changed() != 0 || !slices.Equal(c.Goal.names(own), c.Stable.names(before)) {
+		return false
+	}
+	return c.Goal.in(n.Held) == own || n.Held == project.Share{Document: c.Stable.Document, Services: before}
+}
+
+// witnessed returns the services of all witnesses.
+func (c Change) witnessed() (set project.Set) {
+	for _, n := range c.Nodes {
+		if c.isWitness(n) {
+			set |= c.Goal.share(n)
+		}
+	}
+	return set
+}
+
 // ChangesNothing reports whether a turn would only give a node's services the goal's document.
 func (c Change) ChangesNothing(n Node, next project.Share) bool {
+	if c.Rolling && c.isWitness(n) && c.Goal.in(next) != 0 {
+		return true
+	}
 	at := slices.IndexFunc(c.History, func(r Revision) bool { return r.Document == n.Held.Document })
 	if at < 0 || n.Held.Partial || c.Goal.in(next) == 0 {
 		return false

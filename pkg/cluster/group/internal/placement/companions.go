@@ -11,8 +11,8 @@ import (
 
 // This file keeps a service with another whose data it mounts, or which it can reach only on its own node.
 
-// tieCompanions gives such a service the other's home, so that no node which matches later gets it alone.
-func (p Request) tieCompanions() {
+// TieCompanions gives such a service the other's home, so that no node which matches later gets it alone.
+func (p Request) TieCompanions() {
 	for tied := true; tied; { // a companion may have companions
 		tied = false
 		for i := range p.Entries {
@@ -44,7 +44,7 @@ func (p Request) accompanies(i, j int) bool {
 		return false
 	}
 	old := p.earlier(s.Name)
-	wasConfined := old.Home != project.Home{} || old.Beside[other.Name] != ""
+	wasConfined := old.Home != project.Home{} || old.IsTied || old.Beside[other.Name] != ""
 	isNew := old.Name == ""
 	isPlacedAlike := slices.Equal(p.Entries[i].Constraints, p.Entries[j].Constraints)
 	return len(nodes) == 1 || s.Once || wasConfined || isNew && isPlacedAlike

@@ -38,6 +38,8 @@ type Request struct {
 type Earlier struct {
 	project.Service
 	Home project.Home
+	// IsTied says that it has a home, if only one that the coordinator has given it afterwards.
+	IsTied bool
 	// Unguarded says that its node cannot be relied on to refuse a loss: it is down, or may not know the service by this name.
 	Unguarded bool
 }
@@ -83,7 +85,7 @@ func (p Request) Place() error {
 	if err := p.forEach(p.checkMatch, p.checkLock, p.checkSharers, p.placeData); err != nil {
 		return err
 	}
-	p.tieCompanions()
+	p.TieCompanions()
 	return p.forEach(p.checkLeftBehind, p.placeOnce, p.checkSplits, p.checkNodes, p.checkClaims)
 }
 
