@@ -165,7 +165,7 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 	}
 	rows := [][]string{{"NODE", "REVISION", "STATE", "REASON"}}
 	for _, m := range s.Members {
-		rows = append(rows, []string{m.Node, describeHeld(m), describeStanding(m), m.Reason})
+		rows = append(rows, []string{m.Node, describeHeld(m), describeStanding(m), cmp.Or(m.Reason, m.Kept)})
 	}
 	defer g.warnOfNodes(ctx.Context, store, name)
 	return printRows(g.Out, ctx, s, rows)

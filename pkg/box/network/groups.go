@@ -16,11 +16,12 @@ const (
 	balancedSuffix = ".balanced.corebox"
 )
 
-// GroupNames returns the alias for a group's container that has these labels, if `docker compose run` has left it out,
-// and the names that stand for its detours.
+// GroupNames returns the alias for a group's container that has these labels, if `docker compose run` has left it out
+// or it has detours, and the names that stand for those.
 func GroupNames(labels map[string]string) []string {
 	group := labels["io.corebox.group"]
-	if group == "" || labels["com.docker.compose.oneoff"] != "True" {
+	lacksAlias := labels["com.docker.compose.oneoff"] == "True" || len(detourNames(labels)) > 0
+	if group == "" || !lacksAlias {
 		return detourNames(labels)
 	}
 	return append(detourNames(labels), group+groupSuffix)

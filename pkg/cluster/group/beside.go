@@ -69,12 +69,12 @@ func (f *follower) forProject(group string) *follower {
 
 // finish takes a project's turn, and reports its end. Like step, it is safe to interrupt anywhere.
 func (f *follower) finish(ctx context.Context, turn rollout.Turn) {
-	var held, failure string
+	var outcome Reply
 	f.persist(ctx, func() (err error) {
-		held, failure, err = f.attempt(ctx, turn)
+		outcome, err = f.attempt(ctx, turn)
 		return err
 	})
-	f.persist(ctx, func() error { return f.report(ctx, turn, held, failure) })
+	f.persist(ctx, func() error { return f.report(ctx, turn, outcome) })
 }
 
 // persist repeats an attempt until it succeeds or ctx ends.
@@ -93,32 +93,35 @@ func (f *follower) persist(ctx context.Context, attempt func() error) {
 	})
 }
 
-// attempt returns what the node has of the project afterwards.
-func (f *follower) attempt(ctx context.Context, turn rollout.Turn) (held, failure string, err error) {
+// attempt returns what the node has of the project afterwards, with the failure of the turn.
+func (f *follower) attempt(ctx context.Context, turn rollout.Turn) (Reply, error) {
 	r, err := f.read(ctx)
 	if err != nil {
-		return "", "", err
+		return Reply{}, err
 	}
+	var failure string
 	turn.Cancelled = !r.permits(turn)
 	if !turn.Cancelled {
 		failure, err = f.take(ctx, turn)
 		if err != nil {
-			return "", "", err
+			return Reply{}, err
 		}
 	}
 	reply, err := f.machine(ctx, Request{Verb: Revert, Reason: failure, Resume: true, Trial: provision.Trial{ID: turn.ID, Timeout: turn.Reach()}})
 	if err != nil {
-		return "", "", err
+		return Reply{}, err
 	}
 	if reply.Failure != "" {
-		return "", "", errors.New(reply.Failure)
+		return Reply{}, errors.New(reply.Failure)
 	}
 	f.logEnd(turn, failure)
-	return reply.Held[turn.Project], failure, nil
+	reply.Failure = failure
+	return reply, nil
 }
 
 // report tries again at once if another turn has written the record.
-func (f *follower) report(ctx context.Context, turn rollout.Turn, digest, failure string) error {
+func (f *follower) report(ctx context.Context, turn rollout.Turn, outcome Reply) error {
+	digest := outcome.Held[turn.Project]
 	for range MaxGroups {
 		r, err := f.read(ctx)
 		p, has := r.about(turn)
@@ -131,7 +134,14 @@ func (f *follower) report(ctx context.Context, turn rollout.Turn, digest, failur
 		if digest == "" {
 			delete(held, turn.Project)
 		}
-		if err := f.write(ctx, r, p.End(f.node, held, failure)); !errors.Is(err, errRecordChanged) {
+		kept := map[string]map[string]string{}
+		maps.Copy(kept, p.Kept)
+		kept[turn.Project] = outcome.Kept
+		if len(outcome.Kept) == 0 {
+			delete(kept, turn.Project)
+		}
+		p.Kept = kept
+		if err := f.write(ctx, r, p.End(f.node, held, outcome.Failure)); !errors.Is(err, errRecordChanged) {
 			return err
 		}
 	}

@@ -14,8 +14,15 @@ func (c *Catalog) addDetours(ctx context.Context, group string, pl placement.Req
 		return nil
 	}
 	for _, d := range pl.Detours(c.claimsOfOthers(ctx, group)) {
+		var owners []string
 		for i, s := range pl.Services {
-			pl.Services[i] = s.WithDetour(d)
+			if slices.Contains(s.Claims, project.PrivateClaim(d.From, d.Protocol)) {
+				owners = append(owners, s.Name)
+				pl.Entries[i].Balanced = false // so that the clients beside it need no detour
+			}
+		}
+		for i, s := range pl.Services {
+			pl.Services[i] = s.WithDetour(d, owners...)
 			pl.Entries[i].Part, err = c.parts(group).addService(pl.Services[i])
 			if err != nil {
 				return err

@@ -44,6 +44,8 @@ type Request struct {
 type Reply struct {
 	Failure string            `json:"failure,omitempty"`
 	Held    map[string]string `json:"held,omitempty"` // after Revert
+	// Kept is, after the Revert of one project, its entry of rollout.Progress.Kept.
+	Kept map[string]string `json:"kept,omitempty"`
 }
 
 // A Machine changes a node's files and units. An error means that the outcome is unknown,
@@ -104,6 +106,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 		}
 		if request.Resume && err == nil {
 			pruneParts(node, request.Project)
+			reply.Kept = project.Local{Root: node.Root, Group: request.Project}.KeptImages()
 		}
 	default:
 		return fmt.Errorf("unknown verb %q", request.Verb)

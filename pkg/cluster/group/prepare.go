@@ -9,12 +9,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -163,23 +161,14 @@ func (p *preparation) download(ctx context.Context, id string) (project.Service,
 	if err != nil {
 		return s, err
 	}
-	if err := os.MkdirAll(p.PartPath(""), 0o700); err != nil {
-		return s, err
-	}
+	var contents []byte
 	if s.Archive != nil {
-		var contents []byte
 		s, contents, err = p.getArchive(ctx, s)
 		if err != nil {
 			return s, err
 		}
-		if err := atomicfile.Write(p.ContentsPath(id), contents, 0o600); err != nil {
-			return s, err
-		}
 	}
-	if err := atomicfile.Write(p.PartPath(id), packed, 0o600); err != nil {
-		return s, err
-	}
-	return s, atomicfile.SyncAll(p.PartPath(""))
+	return s, p.StorePart(id, packed, contents)
 }
 
 // getArchive returns a service with its files, and their contents in one piece.

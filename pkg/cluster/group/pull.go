@@ -64,9 +64,9 @@ func (p *preparation) restoreImages(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = boxd.Close() }() // idle connections
-	kept, failure := p.KeptParts()
+	var failure error
 	for _, assigned := range a.Services {
-		s, err := p.Part(cmp.Or(kept[assigned.Name], assigned.Part))
+		s, err := p.StandIn(assigned.Part)
 		if err != nil || s.Once { // the repair reports the first, and does not run the second
 			continue
 		}

@@ -188,6 +188,11 @@ func (c *Catalog) pinnedImages(ctx context.Context, name string) map[string]proj
 			}
 		}
 	}
+	for _, image := range c.keptImages(ctx, name) {
+		if len(image.Blobs) == 0 {
+			pinned[image.Name] = image
+		}
+	}
 	return pinned
 }
 

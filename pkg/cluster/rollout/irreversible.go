@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -59,4 +60,12 @@ func (d decider) awaitsMigration(group string) bool {
 	return slices.ContainsFunc(d.Nodes, func(n Node) bool {
 		return d.isOutdated(group, n) && d.plan(group).TakesIrreversibleStep(d.node(group, n))
 	})
+}
+
+func describeKept(images map[string]string) string {
+	var texts []string
+	for _, service := range slices.Sorted(maps.Keys(images)) {
+		texts = append(texts, fmt.Sprintf("service %s keeps the image %.12s of a failed revision", service, images[service]))
+	}
+	return strings.Join(texts, "; ")
 }

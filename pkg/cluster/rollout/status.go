@@ -26,6 +26,8 @@ type Member struct {
 	Revision int      `json:"revision"`         // that it has; 0 for none, -1 for an outdated one
 	Reason   string   `json:"reason,omitempty"` // of a failure
 	Down     bool     `json:"down,omitempty"`   // whatever its Standing
+	// Kept says which services run the image of a failed revision.
+	Kept string `json:"kept,omitempty"`
 }
 
 // Status is a rollout with its nodes.
@@ -46,7 +48,7 @@ func (s State) Status(name string) Status {
 		if n.Progress != nil {
 			p = *n.Progress
 		}
-		m := Member{Node: n.Name, Standing: Waiting, Selected: want != "", Revision: r.number(p.Held[name]), Down: !n.Online}
+		m := Member{Node: n.Name, Standing: Waiting, Selected: want != "", Revision: r.number(p.Held[name]), Down: !n.Online, Kept: describeKept(p.Kept[name])}
 		f, failed := n.failure(name, r)
 		_, inTurn := p.moveOf(name)
 		switch {

@@ -145,6 +145,8 @@ type Progress struct {
 	Failures map[string]Failure `json:"failures,omitempty"` // by group
 	// Beside are the turns of further projects. There are none without Turn, which is all that releases up to 0.5.0 read.
 	Beside []Turn `json:"beside,omitempty"`
+	// Kept has, by group and service, the digests of the images that a revert has left on their data.
+	Kept map[string]map[string]string `json:"kept,omitempty"`
 }
 
 // ByTurn returns the same progress once for each of its turns, with that one as Turn.
@@ -179,7 +181,7 @@ const maxReason = 2000
 // End returns the progress after its turn has ended: with a reason, in failure. The failure
 // of a cancelled turn does not count.
 func (p Progress) End(node string, held map[string]string, reason string) Progress {
-	next := Progress{Held: held, Failures: map[string]Failure{}}
+	next := Progress{Held: held, Kept: p.Kept, Failures: map[string]Failure{}}
 	maps.Copy(next.Failures, p.Failures)
 	if len(p.Beside) > 0 {
 		next.Turn, next.Beside = &p.Beside[0], p.Beside[1:]

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"strings"
 
@@ -24,11 +25,16 @@ const (
 	ownersFile     = "owners.json"
 )
 
+// archivedSuffix ends the stored receipt of a file from an archive. Release 0.5.0 does not know that a service has that
+// file. It takes it for one that the service has written, and so does not delete it.
+const archivedSuffix = " archived"
+
 // A ledger tells what deliveries have written from what services have. Its maps go by the names of the files.
 type ledger struct {
 	local project.Local
 	// delivered has the receipts: the fingerprint of each file as it was last written.
 	delivered map[string]string
+	archived  map[string]bool
 	// intents has the next receipts while files change, or "" for a removal. After a power cut, the old
 	// receipts alone would take those changes for a service's own.
 	intents  map[string]string
@@ -50,11 +56,15 @@ type withholding struct {
 }
 
 func readLedger(l project.Local) (*ledger, error) {
-	all := &ledger{local: l}
-	return all, cmp.Or(
+	all := &ledger{local: l, archived: map[string]bool{}}
+	err := cmp.Or(
 		readMap(l, receiptFile, &all.delivered), readMap(l, intentFile, &all.intents), readMap(l, replacedFile, &all.replaced),
 		readMap(l, overwritesFile, &all.overwrites), readMap(l, withheldFile, &all.withheld), readMap(l, ownersFile, &all.given),
 	)
+	for name, receipt := range all.delivered {
+		all.delivered[name], all.archived[name] = strings.CutSuffix(receipt, archivedSuffix)
+	}
+	return all, err
 }
 
 func readMap[V any](l project.Local, name string, into *map[string]V) error {
@@ -138,7 +148,13 @@ func (l *ledger) store(receipts map[string]string) error {
 	if err := atomicfile.SyncAll(l.local.Path(project.FilesDir)); err != nil {
 		return err
 	}
-	if err := atomicfile.Write(l.local.Path(receiptFile), spec.Encode(receipts), 0o600); err != nil {
+	stored := maps.Clone(receipts)
+	for name := range stored {
+		if l.archived[name] {
+			stored[name] += archivedSuffix
+		}
+	}
+	if err := atomicfile.Write(l.local.Path(receiptFile), spec.Encode(stored), 0o600); err != nil {
 		return err
 	}
 	return os.RemoveAll(l.local.Path(intentFile))

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -22,6 +23,11 @@ import (
 )
 
 func (e *Engine) Define(ctx context.Context, r spec.Request, keptNetworks []state.Network) error {
+	for _, s := range r.Services {
+		if err := e.setStandIn(r, s); err != nil { // a full disk must not prevent a boot or a revert
+			e.Warnf("cannot prepare service %s for a fallback to release 0.5.0: %v", s.Name, err)
+		}
+	}
 	text := spec.Render(e.Local.Group, filepath.Join(e.Local.Root, local.SecretsDir), r)
 	if err := state.Write(e.Local, spec.ComposeFile, text); err != nil {
 		return err
@@ -33,6 +39,21 @@ func (e *Engine) Define(ctx context.Context, r spec.Request, keptNetworks []stat
 		e.project.Networks[n.Key] = types.NetworkConfig{Name: n.Name, External: true}
 	}
 	return nil
+}
+
+func (e *Engine) setStandIn(r spec.Request, s spec.Service) error {
+	assigned := cmp.Or(s.InPlaceOf, s.Part)
+	if assigned == "" {
+		return nil
+	}
+	if !r.NeedsStandIn(s) {
+		return e.Local.SetStandIn(assigned, nil)
+	}
+	part, err := e.Local.Part(s.Part)
+	if err != nil {
+		return err
+	}
+	return e.Local.SetStandIn(assigned, r.StandIn(s, part))
 }
 
 func (e *Engine) Undefine() error { return os.RemoveAll(e.Local.Path(spec.ComposeFile)) }

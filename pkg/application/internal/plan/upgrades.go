@@ -89,6 +89,7 @@ func (p *planner) guardImage(s spec.Service) spec.Service {
 // withImage keeps the whole definition that has worked with an image, which may need other settings than the
 // earlier one. If there is none, all but the image is reverted.
 func (p *planner) withImage(s spec.Service, image spec.Image) spec.Service {
+	s.InPlaceOf = s.Part
 	candidates := []string{p.Record.KeptParts[s.Name]}
 	if p.isRecorded(s) && slices.Contains(judge.Working(p.facts.Status), s.Name) {
 		candidates = append(candidates, p.Record.Runs[s.Name].Part)
@@ -97,7 +98,7 @@ func (p *planner) withImage(s spec.Service, image spec.Image) spec.Service {
 		kept, exists := p.facts.Parts[id]
 		if exists && kept.Image.Is(image) && fitsInPlaceOf(kept, s) {
 			p.Record.KeptParts[s.Name] = id
-			kept.Balanced = s.Balanced
+			kept.Balanced, kept.InPlaceOf = s.Balanced, s.Part
 			return p.keepData(WithAdopted(p.facts.Request, p.Record, kept))
 		}
 	}

@@ -128,7 +128,10 @@ func (s Service) networks(group string) map[string]Object {
 		if settings == nil {
 			settings = Object{}
 		}
-		aliases := append(Field[[]string](settings, "aliases"), group+".group.corebox")
+		aliases := append([]string{}, Field[[]string](settings, "aliases")...)
+		if len(s.Detours()) == 0 { // otherwise only a boxd that knows the detours adds it
+			aliases = append(aliases, group+".group.corebox")
+		}
 		if s.Balanced {
 			aliases = append(aliases, s.Name+".balanced.corebox")
 		}

@@ -74,6 +74,9 @@ type Service struct {
 	FileOwners                            map[string]project.Owner
 	HasHealthcheck, HasLinks, HasSchedule bool
 
+	// InPlaceOf is the assigned part, if a plan has given the service a later image, or the whole definition of one.
+	InPlaceOf string
+
 	// Mounts depend on the node and on the image, so package observe sets them. Each target is there once.
 	Mounts []Mount
 	// Redirected are the places that Redirect has put into Mounts.

@@ -75,7 +75,5 @@ func (s Service) WithContents(contents []byte) (Service, error) {
 	return s, nil
 }
 
+// contentsSuffix ends the name of the file that has the extracted Archive of a part.
 const contentsSuffix = ".files"
-
-// ContentsPath returns the file that has the extracted Archive of a part.
-func (l Local) ContentsPath(id string) string { return l.PartPath(id) + contentsSuffix }

@@ -23,3 +23,20 @@ func (l Local) KeptParts() (map[string]string, error) {
 	}
 	return record.KeptParts, nil
 }
+
+// KeptImages returns, by service, the digests of the images that run in the place of the assigned ones.
+func (l Local) KeptImages() map[string]string {
+	kept := map[string]string{}
+	a, _ := l.Assignment() // the node's health has what cannot be read
+	for _, s := range a.Services {
+		if _, err := os.Stat(l.Path(originalsDir, s.Part)); err != nil {
+			continue
+		}
+		assigned, _ := l.Part(s.Part)
+		running, err := l.StandIn(s.Part)
+		if err == nil && running.ImageDigest() != assigned.ImageDigest() {
+			kept[s.Name] = running.ImageDigest()
+		}
+	}
+	return kept
+}

@@ -104,20 +104,12 @@ func (l Local) Service(id string) (Service, error) {
 	if err != nil || s.Archive == nil {
 		return s, err
 	}
-	contents, err := os.ReadFile(l.ContentsPath(id))
+	contents, err := os.ReadFile(l.Path(originalsDir, id+contentsSuffix))
 	if err != nil {
 		return Service{}, err
 	}
+	s.WasArchived = true
 	return s.WithContents(contents)
-}
-
-// Part is Service for a caller that does not need the contents of the files.
-func (l Local) Part(id string) (Service, error) {
-	packed, err := os.ReadFile(l.PartPath(id))
-	if err != nil {
-		return Service{}, err
-	}
-	return ParseService(packed)
 }
 
 // Hidden returns the hidden values of all parts that the node has. It leaves out those that are in
@@ -127,9 +119,6 @@ func (l Local) Hidden() []string {
 	var hidden []string
 	names := l.Group
 	for _, entry := range entries {
-		if strings.HasSuffix(entry.Name(), contentsSuffix) {
-			continue
-		}
 		s, _ := l.Part(entry.Name()) // it may just have been deleted
 		hidden = append(hidden, s.Hidden...)
 		names += " " + s.Name
@@ -149,15 +138,9 @@ func (l Local) Prune() error {
 	if err != nil {
 		return err
 	}
-	used := map[string]bool{}
+	var used []string
 	for _, s := range a.Services {
-		used[s.Part], used[kept[s.Name]] = true, true
+		used = append(used, s.Part, kept[s.Name])
 	}
-	entries, _ := os.ReadDir(l.PartPath("")) // there may be none
-	for _, entry := range entries {
-		if !used[strings.TrimSuffix(entry.Name(), contentsSuffix)] {
-			err = errors.Join(err, os.Remove(l.PartPath(entry.Name())))
-		}
-	}
-	return err
+	return l.deletePartsBut(used)
 }

@@ -47,20 +47,27 @@ func (s Service) Detours() []privateport.Detour {
 	return privateport.ParseDetours(s.labels()[privateport.DetoursLabel])
 }
 
+// detouredLabel has the services that own the ports of Detours, separated by spaces.
+const detouredLabel = privateport.DetoursLabel + ".services"
+
+// DetouredServices returns the owners of the ports of Detours.
+func (s Service) DetouredServices() []string { return strings.Fields(s.labels()[detouredLabel]) }
+
 // WithDetour returns a service that takes a detour and, if the private port is its own, has it at the detour's end.
-func (s Service) WithDetour(d privateport.Detour) Service {
+func (s Service) WithDetour(d privateport.Detour, owners ...string) Service {
 	s.Definition, s.Claims = maps.Clone(s.Definition), slices.Clone(s.Claims)
 	labels := s.labels()
 	detours := append(strings.Fields(labels[privateport.DetoursLabel]), d.String())
 	slices.Sort(detours)
 	labels[privateport.DetoursLabel] = strings.Join(detours, " ")
+	labels[detouredLabel] = strings.Join(slices.Concat(s.DetouredServices(), owners), " ")
 	s.Definition["labels"], _ = json.Marshal(labels) // strings always encode
 
 	at := slices.Index(s.Claims, PrivateClaim(d.From, d.Protocol))
 	if at < 0 {
 		return s
 	}
-	s.Claims[at] = PrivateClaim(d.To, d.Protocol)
+	s.Claims[at], s.Published = PrivateClaim(d.To, d.Protocol), false
 	var entries []map[string]json.RawMessage
 	_ = json.Unmarshal(s.Definition["ports"], &entries) // the claim comes from there
 	for i, p := range s.Ports() {

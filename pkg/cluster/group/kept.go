@@ -1,0 +1,32 @@
+package group
+
+import (
+	"context"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// keptImages returns, by service, the images of failed revisions that nodes have left on their data. A tag stands for
+// such an image from then on, and not for that of the revision in effect.
+func (c *Catalog) keptImages(ctx context.Context, group string) map[string]project.Image {
+	services := map[string][]string{} // by digest
+	for _, p := range c.progress {
+		for name, digest := range p.Kept[group] {
+			services[digest] = append(services[digest], name)
+		}
+	}
+	images := map[string]project.Image{}
+	for _, r := range slices.Backward(c.groups[group].Revisions) {
+		if len(services) == 0 {
+			break
+		}
+		for _, s := range c.servicesAt(ctx, group, r) {
+			for _, name := range services[s.ImageDigest()] {
+				images[name] = s.Images[0]
+			}
+			delete(services, s.ImageDigest())
+		}
+	}
+	return images
+}

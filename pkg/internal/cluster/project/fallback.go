@@ -1,0 +1,114 @@
+package project
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+)
+
+// Release 0.5.0 runs the parts of an assignment as they are in PartPath. Where it could not read one, or would do harm
+// with it, that file has a stand-in, and the part itself is in originalsDir, which that release leaves alone.
+// See docs/adr/0151-stand-ins-for-a-fallback.md.
+const originalsDir = "originals"
+
+// Part is Service for a caller that does not need the contents of the files.
+func (l Local) Part(id string) (Service, error) {
+	packed, err := l.original(id)
+	if err != nil {
+		return Service{}, err
+	}
+	return ParseService(packed)
+}
+
+// original reads the two files in the opposite order of their writing, so it never returns a stand-in.
+func (l Local) original(id string) ([]byte, error) {
+	packed, err := os.ReadFile(l.PartPath(id))
+	if err != nil {
+		return nil, err
+	}
+	original, err := os.ReadFile(l.Path(originalsDir, id))
+	if errors.Is(err, fs.ErrNotExist) {
+		return packed, nil
+	}
+	return original, err
+}
+
+// StandIn returns the service that the node runs for a part, maybe without its files.
+func (l Local) StandIn(id string) (Service, error) {
+	packed, err := os.ReadFile(l.PartPath(id))
+	if err != nil {
+		return Service{}, err
+	}
+	return ParseService(packed)
+}
+
+// StorePart takes the contents of the part's Archive, if it has one.
+func (l Local) StorePart(id string, packed, contents []byte) error {
+	if err := os.MkdirAll(l.PartPath(""), 0o700); err != nil {
+		return err
+	}
+	if contents != nil {
+		if err := l.storeOriginal(id+contentsSuffix, contents); err != nil {
+			return err
+		}
+	}
+	if err := atomicfile.Write(l.PartPath(id), packed, 0o600); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(l.Path(originalsDir, id)); err != nil { // it may be the damaged one
+		return err
+	}
+	return atomicfile.SyncAll(l.PartPath(""))
+}
+
+// SetStandIn takes nil for a part that needs none. It writes nothing if nothing changes.
+func (l Local) SetStandIn(id string, s *Service) error {
+	original, err := l.original(id)
+	if err != nil {
+		return err
+	}
+	next := original
+	if s != nil {
+		plain, _ := json.Marshal(s) // it was JSON before
+		next = Pack(plain)
+	}
+	if now, err := os.ReadFile(l.PartPath(id)); err != nil || bytes.Equal(now, next) {
+		return err
+	}
+	if err := l.storeOriginal(id, original); err != nil {
+		return err
+	}
+	return atomicfile.Write(l.PartPath(id), next, 0o600)
+}
+
+func (l Local) storeOriginal(name string, content []byte) error {
+	if err := os.MkdirAll(l.Path(originalsDir), 0o700); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncDir(l.Path()); err != nil {
+		return err
+	}
+	return atomicfile.Write(l.Path(originalsDir, name), content, 0o600)
+}
+
+// deletePartsBut deletes a stand-in BEFORE its original.
+func (l Local) deletePartsBut(used []string) error {
+	for _, dir := range []string{"parts", originalsDir} {
+		entries, _ := os.ReadDir(l.Path(dir)) // there may be none
+		for _, entry := range entries {
+			if slices.Contains(used, strings.TrimSuffix(entry.Name(), contentsSuffix)) {
+				continue
+			}
+			if err := os.Remove(l.Path(dir, entry.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
