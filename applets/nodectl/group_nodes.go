@@ -168,6 +168,19 @@ func (g groupVerbs) printLines(name string, lines []planLine, shows func(service
 	return nil
 }
 
+// removeImages follows a deletion. A node on which no revision has succeeded gets no turn for that, and has kept its
+// images for the next attempt.
+func (g groupVerbs) removeImages(ctx context.Context, c *group.Catalog, name string) {
+	fanout.Run(ctx, askAbout(c, name, "repair", revertPatience), c.FormerNodes(name), fanout.Handler[repairVerdict]{
+		Object: func(string, repairVerdict) {},
+		End: func(node string, err error) {
+			if err != nil {
+				g.warnf("%s: cannot remove the group's images: %v", node, err)
+			}
+		},
+	})
+}
+
 // repair has the nodes that are online start what does not run, and fails unless all of it then does.
 func (g groupVerbs) repair(ctx context.Context, store *clientv3.Client, c *group.Catalog, name string) error {
 	for began := time.Now(); ; {

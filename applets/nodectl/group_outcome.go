@@ -49,6 +49,9 @@ func awaitRollout(ctx context.Context, store *clientv3.Client, name string, revi
 // conclude follows a revision, and judges the application that it leaves: also after a revert.
 func (g groupVerbs) conclude(ctx context.Context, store *clientv3.Client, c *group.Catalog, name string, r rollout.Revision) error {
 	failure := g.follow(ctx, store, name, r.Number)
+	if failure == nil && r.Digest == "" {
+		g.removeImages(ctx, c, name)
+	}
 	if failure == nil {
 		return g.repair(ctx, store, c, name)
 	}

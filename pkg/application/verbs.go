@@ -97,7 +97,7 @@ func isGone(l project.Local, a project.Assignment) bool {
 // converge gives up as soon as the assignment changes: whoever changed it comes next.
 func converge(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
 	a, err := e.Local.Assignment()
-	if err != nil || isGone(e.Local, a) && purpose != spec.Trial {
+	if err != nil || isGone(e.Local, a) && purpose != spec.Trial && purpose != spec.Repair {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -193,10 +193,11 @@ func bringBack(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (not
 	return notes, err
 }
 
-// repair starts all that does not run, and waits until all services work.
+// repair starts all that does not run, and waits until all services work. Of a group that the node does not have, it
+// removes the images.
 func repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {
 	request, err := observe.Assigned(e.Local, spec.Repair)
-	if err != nil || len(request.Services) == 0 {
+	if err != nil || !observe.Exists(e.Local.Path()) {
 		return v, err
 	}
 	began := time.Now()

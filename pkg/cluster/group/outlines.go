@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -105,4 +106,15 @@ func (c *Catalog) leftFor(group string, s project.Service, nodes []string) []str
 		return nil
 	}
 	return before
+}
+
+// FormerNodes returns the live nodes that some revision of a Compose group has selected, and that do not have the group.
+func (c *Catalog) FormerNodes(group string) (nodes []registry.Node) {
+	for name, n := range c.nodes {
+		wasSelected := slices.ContainsFunc(c.groups[group].Revisions, func(r rollout.Revision) bool { return len(r.Services) > 0 && r.For(n.Labels) != "" })
+		if wasSelected && c.progress[name].Held[group] == "" && c.live[name].Compose >= project.Guarding {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }

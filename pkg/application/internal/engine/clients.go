@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
@@ -52,14 +50,7 @@ func (c *creator) ContainerCreate(ctx context.Context, options client.ContainerC
 	}
 	// Compose hands these on too, but not if the old container has just been removed.
 	for _, m := range c.inherit[options.Config.Labels[api.ContainerNumberLabel]] {
-		host := options.HostConfig
-		isBound := slices.ContainsFunc(host.Binds, func(bind string) bool { return strings.Contains(bind+":", ":"+m.Target+":") })
-		switch at := slices.IndexFunc(host.Mounts, func(has mount.Mount) bool { return path.Clean(has.Target) == m.Target }); {
-		case at < 0 && !isBound:
-			host.Mounts = append(host.Mounts, m)
-		case at >= 0 && host.Mounts[at].Source == "":
-			host.Mounts[at] = m
-		}
+		addMount(options.HostConfig, m)
 	}
 	result, err := c.APIClient.ContainerCreate(ctx, options)
 	c.mu.Lock()

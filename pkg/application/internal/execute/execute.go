@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
@@ -118,6 +119,8 @@ func (r *run) do(waits context.Context, op plan.Operation) error {
 		return r.remove(ctx, op.Containers...)
 	case plan.Resume:
 		return r.resume(ctx, op.Containers)
+	case plan.Reinstate:
+		return r.reinstate(ctx, op.Donor)
 	case plan.Promote:
 		return r.promote(ctx, op.Handover)
 	case plan.CreateNetwork:
@@ -199,6 +202,16 @@ func (r *run) resume(ctx context.Context, containers state.Containers) error {
 		r.Host.Warnf("%v", failure)
 	}
 	return nil
+}
+
+// reinstate tries once, because nothing may prevent the rest of a revert.
+func (r *run) reinstate(ctx context.Context, d state.Donor) error {
+	trial := &r.record.Trial
+	if err := r.Host.Reinstate(ctx, d); err != nil {
+		trial.Traces = append(slices.Clip(trial.Traces), fmt.Sprintf("the container %s cannot be brought back: %v; its data stays", d.Name, err))
+	}
+	trial.Donors = state.Without(trial.Donors, func(other state.Donor) bool { return other.Name == d.Name })
+	return r.save()
 }
 
 // promote removes the old container, and gives the new one its name.

@@ -38,7 +38,8 @@ func (u update) roll(waits context.Context, handovers []state.Handover) ([]state
 		return rest, nil
 	}
 	for _, h := range rest {
-		if h.Old != nil && h.Old.IsActive {
+		isMigrating := judge.IsMigrating(h.New, u.record.Runs[u.Service.Name], status.Now) // the revert waits for it
+		if h.Old != nil && h.Old.IsActive && !isMigrating {
 			failure = errors.Join(failure, u.remove(ctx, h.New))
 		}
 	}
@@ -72,7 +73,8 @@ func (u update) handOver(waits context.Context, h state.Handover) (err error) {
 	return cannotStart(u.promote(ctx, h))
 }
 
-// keepsServing is reached by a container that has served for judge.Steady without a restart.
+// keepsServing is reached by a container that serves, and has passed its health check or has run for
+// judge.Steady without a restart.
 func (u update) keepsServing(ctx context.Context, c *state.Container, before []state.Listener, overlaps bool) func(state.Status) condition.Finding {
 	var since, started time.Time
 	return func(status state.Status) condition.Finding {
@@ -90,7 +92,7 @@ func (u update) keepsServing(ctx context.Context, c *state.Container, before []s
 		if since.IsZero() || !now.StartedAt.Equal(started) {
 			since, started = status.Now, now.StartedAt
 		}
-		if status.Now.Sub(since) < judge.Steady {
+		if status.Now.Sub(since) < judge.Steady && (now.Restarts > 0 || !judge.HasPassed(now)) {
 			f.Problem = "has not kept running"
 		}
 		return f

@@ -47,6 +47,8 @@ type Runtime interface {
 	Stop(ctx context.Context, c *state.Container) error
 	Remove(ctx context.Context, c *state.Container) error
 	Rename(ctx context.Context, c *state.Container, name string) error
+	// Reinstate creates a donor's container unless it exists, and starts it if it ran.
+	Reinstate(ctx context.Context, d state.Donor) error
 	// Fence keeps the unit of a service with standbys from starting it.
 	Fence(ctx context.Context, service string) (lift func(), err error)
 

@@ -313,7 +313,7 @@ func (n *node) Load() (state.Record, error)      { return n.record.Clone(), cmp.
 func (n *node) SetHold(h project.Hold) error     { return n.change(func() { n.hold = h }) }
 func (n *node) SetJournal(j state.Journal) error { return n.change(func() { n.journal = &j }) }
 
-// The model has no ports, output, standbys, networks or shipped files.
+// The model has no ports, output, standbys, networks, donors or shipped files.
 
 func (n *node) Ports(context.Context, *state.Container) ([]state.Listener, error) {
 	return nil, n.call()
@@ -325,4 +325,5 @@ func (n *node) RemoveNetwork(context.Context, state.Network) error              
 func (n *node) RemoveImage(context.Context, string) error                            { return n.call() }
 func (n *node) Deliver(*state.Facts, spec.Service, map[string]state.Treatment) error { return n.call() }
 func (n *node) Sweep(*state.Facts, map[string]state.Treatment) error                 { return n.call() }
+func (n *node) Reinstate(context.Context, state.Donor) error                         { return n.call() }
 func (n *node) MarkBooted(string) error                                              { return n.call() }

@@ -90,6 +90,14 @@ func (u update) awaitTurn(ctx context.Context) error {
 			u.Host.Warnf("starting %s, although %s %s", u.Service.Name, d.Name, last.Problem)
 		}
 	}
+	for _, name := range u.Watches {
+		last := u.await(ctx, wait, func(status state.Status) condition.Finding {
+			return judge.Survives(status, u.trial(), name, u.Service.Once)
+		})
+		if last.Final {
+			return fmt.Errorf("was left as it is, because service %s %w; if that needs the new %s first, add it to its depends_on", name, u.failure(ctx, name, last), u.Service.Name)
+		}
+	}
 	if u.ended(ctx) != nil {
 		return errors.New("did not start in time")
 	}
@@ -140,7 +148,7 @@ func (u update) deliver(ctx context.Context) error {
 	if err != nil {
 		return cannotStart(err)
 	}
-	if err := plan.Confirm(facts, u.Service); err != nil {
+	if err := plan.Confirm(facts, u.Service, u.Claims...); err != nil || len(u.Service.Files) == 0 {
 		return err
 	}
 	return cannotStart(u.Host.Deliver(facts, u.Service, plan.Treatments(facts)))
@@ -177,12 +185,12 @@ func (u update) start(ctx context.Context, containers state.Containers) error {
 		return nil
 	}
 	name := u.Service.Name
-	before := u.record.Data[name]
+	before := u.record.Clone()
 	if err := u.noteStart(ctx, containers); err != nil {
 		return err
 	}
 	if u.Service.Lock != nil { // its unit starts it, maybe never
-		u.record.Data[name] = before
+		u.record.Data[name] = before.Data[name]
 		return u.save()
 	}
 	if err := u.save(); err != nil {
@@ -215,7 +223,7 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	last := u.record.Runs[s.Name]
 	last.Part, last.Fingerprint, last.ConfigHash = s.Part, u.Fingerprint, containers[0].ConfigHash
 	last.IsMigration, last.MigratesUntil, last.DependsOn = s.Once, time.Time{}, nil
-	if u.Step.Irreversible != "" {
+	if u.Migrates {
 		last.MigratesUntil = u.Deadline
 		for _, d := range s.Dependencies {
 			last.DependsOn = append(last.DependsOn, d.Name)
@@ -225,13 +233,13 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	return nil
 }
 
-// forgetStart takes back the places of containers that are known never to have run.
-func (u update) forgetStart(ctx context.Context, before state.Data) error {
+// forgetStart takes back the places and the image of containers that are known never to have run.
+func (u update) forgetStart(ctx context.Context, before state.Record) error {
 	status, err := u.look(ctx)
 	own := status.Containers.Of(u.Service.Name)
 	if err != nil || len(own) == 0 || slices.ContainsFunc(own, func(c *state.Container) bool { return c.HasStarted }) {
 		return nil
 	}
-	u.record.Data[u.Service.Name] = before
+	u.record = before
 	return u.save()
 }

@@ -15,8 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
-// Steady is how long a container must have run before a handover or a repair believes in it. In that time
-// it is also registered for discovery, BEFORE the old one is withdrawn.
+// Steady is how long a container must have run before it is believed to work, unless a health check says so.
 const Steady = 2 * time.Second
 
 // Healthy judges a service whose containers should run and pass their health check, or were free to end.
@@ -38,6 +37,32 @@ func findings(status state.Status, trial state.Trial, w condition.Want) []condit
 		}
 	}
 	return all
+}
+
+// Survives judges only whether a service's new containers crash as they start. It does not wait for their health, which
+// may depend on a later step. With mayRetry, they may also need their restart policy until that step is done.
+func Survives(status state.Status, trial state.Trial, service string, mayRetry bool) (pending condition.Finding) {
+	for _, f := range findings(status, trial, status.Wants[service]) {
+		if f.Kind == condition.Ended && f.Final {
+			return f
+		}
+	}
+	for _, c := range status.Containers.Of(service).Active() {
+		hasCrashed := c.Restarts > 0 || c.Condition == condition.Restarting
+		switch {
+		case HasPassed(c), hasCrashed && mayRetry:
+		case hasCrashed:
+			return condition.Finding{Problem: "keeps restarting", Final: true}
+		case status.Now.Sub(c.StartedAt).Abs() < Steady:
+			pending.Problem = "has only just started"
+		}
+	}
+	return pending
+}
+
+// HasPassed reports whether a container has a health check, and that calls it healthy.
+func HasPassed(c *state.Container) bool {
+	return c.Condition == condition.Healthy && c.Health != nil && c.Health.Status == container.Healthy
 }
 
 // IsStarting reports whether a container is in its first run, and has not yet passed its health check.

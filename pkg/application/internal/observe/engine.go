@@ -155,6 +155,13 @@ func (v observation) inspectDonor(ctx context.Context, c *state.Container) (*sta
 		return nil, fmt.Errorf("cannot inspect the container %s: %w", c.Name, err)
 	}
 	donor := v.inspected(found.Container)
+	host := found.Container.HostConfig
+	if host.NetworkMode.IsContainer() { // which comes back with another ID
+		if other, err := v.boxd.ContainerInspect(ctx, host.NetworkMode.ConnectedContainer(), client.ContainerInspectOptions{}); err == nil {
+			host.NetworkMode = container.NetworkMode("container:" + strings.TrimPrefix(other.Container.Name, "/"))
+		}
+	}
+	c.Inspected = spec.Encode(found.Container)
 	for i, p := range donor.Mounts {
 		if spec.IsBelow(found.Container.Config.Labels[api.WorkingDirLabel], p.Source) {
 			donor.Mounts[i].IsSystem = false

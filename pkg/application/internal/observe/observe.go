@@ -152,6 +152,11 @@ func (v observation) load(l project.Local) (state.Record, error) {
 			d.Places[i] = asData(p)
 		}
 	}
+	for _, claim := range r.Claims {
+		for i, p := range claim.Places {
+			claim.Places[i] = asData(p)
+		}
+	}
 	for location, p := range r.Adopted {
 		r.Adopted[location] = asData(p)
 	}

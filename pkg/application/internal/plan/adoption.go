@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
@@ -80,6 +82,7 @@ func (p *planner) adoptService(s spec.Service, from string) {
 	case run.AdoptedFrom == from && len(p.donors(s)) == 0: // in an earlier trial
 		return
 	case !found:
+		p.adoptUnrecorded(s, from)
 		p.checkNothingToAdopt(s, from)
 		return
 	case abandoned >= 0 && !s.Consent.EmptyVolumes:
@@ -100,13 +103,50 @@ func (p *planner) adoptService(s spec.Service, from string) {
 		p.Record.Writers[place.Location] = p.facts.Donor.Writers[place.Location]
 	}
 	p.Record.Data[s.Name] = state.Data{Repository: theirs.Repository, Places: theirs.Places, Targets: theirs.Targets, Deleted: theirs.Deleted, Writable: own.Writable}
-	run.AdoptedFrom = from
+	theirRun := p.facts.Donor.Runs[s.Name]
+	run.AdoptedFrom, run.Images, run.KeepsImage = from, theirRun.Images, theirRun.KeepsImage
 	p.Record.Runs[s.Name] = run
+	p.adoptUnrecorded(s, from)
 	for _, c := range p.byHand(from) {
 		if !p.Includes(c.Service) && !p.Partial {
 			p.warnf(c.Service, "of the project %s is not adopted, and its container %s stays", from, c.Name)
 		}
 	}
+}
+
+// adoptUnrecorded is for the places that no container of the donor shows as its data: those of a job, and the volumes
+// that are only read.
+func (p *planner) adoptUnrecorded(s spec.Service, from string) {
+	for _, m := range s.Mounts {
+		_, isAdopted := p.Record.Adopted[m.Location]
+		place, found := p.counterpart(s, m, from)
+		if found && !isAdopted && place.Location != m.Location && !p.facts.Written[m.Location] {
+			p.Record.Adopted[m.Location] = place
+			p.warnf(s.Name, "uses %s for %s from now on; do not delete that", place, m.Place)
+		}
+	}
+}
+
+// counterpart returns what the donor has for a mount.
+func (p *planner) counterpart(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
+	for _, place := range p.facts.Donor.Claims[s.Name].Places {
+		if m.Shipped != "" && s.Replicas == 0 && place.Target == m.Target {
+			return place, true
+		}
+	}
+	key, isNamedByProject := strings.CutPrefix(m.Volume, p.facts.Local.Group+"_")
+	if !isNamedByProject {
+		return spec.Place{}, false
+	}
+	name := from + "_" + key
+	location := spec.VolumeLocation(name, m.Subpath)
+	if place, isAdopted := p.facts.Donor.Adopted[location]; isAdopted {
+		return place, true
+	}
+	volume := p.facts.Volumes[name]
+	place := spec.Place{Target: m.Target, Source: volume.Mountpoint, Volume: name, Subpath: m.Subpath, Location: location}
+	place.Path = path.Join(cmp.Or(volume.BoundPath(), volume.Mountpoint), m.Subpath)
+	return place, volume.Project == from
 }
 
 // checkNothingToAdopt refuses a service with data if the donor is on another node, or has it under another name.
@@ -135,15 +175,14 @@ func (p *planner) planTakeover(u *Update) {
 	u.Remove = slices.Concat(u.Remove, donors)
 	u.Step.Action, u.Step.Downtime = project.Adopt, len(donors.Active()) > 0
 	if s.Consent.Adopt != "" {
-		u.Step.Irreversible = "no revert brings back the containers of " + s.Consent.Adopt
-		u.Trace = "the adopted container of " + s.Name + " is gone, and its data stays; set a corrected revision with --adopt " + s.Consent.Adopt
+		u.Step.Irreversible = "a revert brings back the container of " + s.Consent.Adopt + " without the files that are in none of its mounts"
 	}
 }
 
-// forgetAdoptions is for a trial that has failed before it took a container over. The data stays that container's.
+// forgetAdoptions is for a failed trial whose donor still has its container, or has it again. The data stays that container's.
 func (p *planner) forgetAdoptions() {
 	for name, run := range p.Record.Runs {
-		if run.AdoptedFrom == "" || run.ConfigHash != "" || len(p.byHand(run.AdoptedFrom).Of(name)) == 0 {
+		if run.AdoptedFrom == "" || p.Includes(name) || len(p.byHand(run.AdoptedFrom).Of(name)) == 0 {
 			continue
 		}
 		p.Record.Runs[name], p.Record.Data[name], p.Record.Volumes[name] = state.Run{}, state.Data{}, state.Volumes{}

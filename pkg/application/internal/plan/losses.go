@@ -259,9 +259,13 @@ func (p *planner) dependsOn(s spec.Service, owner string, place spec.Place) bool
 }
 
 // Confirm takes the facts from AFTER an update's containers have stopped. It fails if the service has written, since the
-// plan was made, to what the update would replace or leave. The error completes the sentence "service NAME ...".
-func Confirm(f *state.Facts, s spec.Service) error {
+// plan was made, to what the update would replace or leave, or if another project has claimed the same places.
+// The error completes the sentence "service NAME ...".
+func Confirm(f *state.Facts, s spec.Service, claims ...spec.Place) error {
 	p := newPlanner(f)
+	for _, place := range claims {
+		p.checkForeignWriters(s, place)
+	}
 	if p.changes(s) {
 		p.refuseLosses(s)
 		p.checkFiles(s)

@@ -41,6 +41,8 @@ func (p *planner) markIrreversible(u *Update) {
 	// A service without data of its own may migrate that of a database.
 	hasNewImage := !slices.ContainsFunc(p.containers.Of(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
 	mayUseData := len(s.Dependencies) > 0 || slices.ContainsFunc(p.Services, func(other spec.Service) bool { return len(other.Data) > 0 })
+	isUpgraded := len(ran) > 0 && !ran[len(ran)-1].Is(s.Image)
+	u.Migrates = u.Step.Irreversible != "" || isUpgraded && len(s.Dependencies) > 0
 	if len(s.Data) > 0 || u.ChangesWriter || hasNewImage && mayUseData {
 		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
 	}
@@ -60,7 +62,7 @@ func (p *planner) putIrreversibleLast() (rehearsals []Operation) {
 		return nil
 	}
 	var first, last []Update
-	var harmless []string
+	var harmless, watched []string
 	for _, u := range p.Updates {
 		followsOthers := slices.ContainsFunc(u.After, func(name string) bool { return !slices.Contains(harmless, name) })
 		waitsForHealth := len(u.Awaits) > 0 || u.Order != spec.AtOnce
@@ -69,10 +71,13 @@ func (p *planner) putIrreversibleLast() (rehearsals []Operation) {
 			continue
 		}
 		first, harmless = append(first, u), append(harmless, u.Service.Name)
+		if p.changes(u.Service) && u.Step.Action == project.Replace {
+			watched = append(watched, u.Service.Name)
+		}
 	}
 	for i, u := range last {
 		if u.Step.Irreversible != "" {
-			last[i].After = append(u.After, harmless...)
+			last[i].After, last[i].Watches = append(u.After, harmless...), watched
 		}
 		if p.changes(u.Service) && u.Service.Replicas > 0 {
 			rehearsals = append(rehearsals, Rehearse{u.Service})
@@ -104,10 +109,10 @@ func (p *planner) findMigrations() {
 
 // isProtected reports whether a service migrates, or runs with data that a migration may be working on.
 func (p *planner) isProtected(service string) bool {
-	if len(p.migrating) == 0 {
+	if len(p.migrating) == 0 || len(p.containers.Of(service).Active()) == 0 {
 		return false
 	}
-	hasData := len(p.facts.Record.Data[service].Places) > 0 && len(p.containers.Of(service).Active()) > 0
+	hasData := len(p.facts.Record.Data[service].Places) > 0
 	return hasData || slices.ContainsFunc(p.migrating, func(c *state.Container) bool {
 		return c.Service == service || slices.Contains(p.Record.Runs[c.Service].DependsOn, service)
 	})

@@ -54,10 +54,13 @@ type Update struct {
 
 	After  []string          // the services whose updates must have ended
 	Awaits []spec.Dependency // until they are healthy
+	// Watches are the replaced services that must not have crashed, because this update cannot be undone.
+	Watches []string
 
 	Stop state.Containers // because they could write to what the update replaces or leaves
 	// Confirms says that Confirm must then agree, which also decides about the service's files.
 	Confirms bool
+	Claims   []spec.Place     // that no other project may have begun to write to
 	Trace    string           // for state.Trial
 	Remove   state.Containers // that get no successors
 	Inherit  state.Volumes    // what each replica gets at its anonymous targets
@@ -66,7 +69,9 @@ type Update struct {
 	Order    spec.Order
 	// ChangesWriter says that another image starts on the service's data, which is stamped first.
 	ChangesWriter bool
-	Fingerprint   string // for state.Run
+	// Migrates says that nothing may stop the service while it starts.
+	Migrates    bool
+	Fingerprint string // for state.Run
 }
 
 // An Operation is one of the following types. Each may be repeated.
@@ -90,6 +95,8 @@ type (
 	Remove struct{ Containers state.Containers }
 	// Resume starts containers as they are.
 	Resume struct{ Containers state.Containers }
+	// Reinstate creates a donor's container again, and forgets it.
+	Reinstate struct{ state.Donor }
 	// Promote ends a handover in favour of the new container.
 	Promote struct{ state.Handover }
 	// CreateNetwork makes a bridge network that is no group's.
@@ -118,6 +125,7 @@ func (AwaitMigration) isOperation() {}
 func (Stop) isOperation()           {}
 func (Remove) isOperation()         {}
 func (Resume) isOperation()         {}
+func (Reinstate) isOperation()      {}
 func (Promote) isOperation()        {}
 func (CreateNetwork) isOperation()  {}
 func (RemoveNetwork) isOperation()  {}

@@ -35,6 +35,7 @@ type planner struct {
 	unsettled            state.Containers
 	mayStop, undoesTrial bool
 	keptNetworks         []state.Network
+	returning            []state.Donor
 }
 
 func newPlanner(f *state.Facts) *planner {
@@ -56,6 +57,7 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	p.findMigrations()
 	p.mayStop = p.goesBack() && !isLast
 	p.resolve()
+	p.findReturning()
 	p.mayStop = false
 	p.check()
 	if !p.Preview && p.settle() {
@@ -63,6 +65,8 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 		return p.Plan, nil
 	}
 	p.noteTrial()
+	p.noteClaims()
+	p.noteDonors()
 	p.removeUnwanted()
 	if len(p.Services) == 0 {
 		p.takeDown()
@@ -160,12 +164,15 @@ func (p *planner) settle() bool {
 	}
 	for _, s := range p.Services {
 		for _, h := range p.containers.Handovers(s) {
-			p.Prepare = append(p.Prepare, endOf(h))
+			if !slices.Contains(p.migrating, h.New) {
+				p.Prepare = append(p.Prepare, endOf(h))
+			}
 		}
 	}
 	if len(p.unsettled) > 0 {
 		p.Prepare = append(p.Prepare, Stop{p.unsettled})
 	}
+	p.reinstate()
 	return len(p.Prepare) > 0
 }
 
@@ -232,6 +239,8 @@ func (p *planner) noteTrial() {
 	p.undoesTrial = p.Purpose == spec.Revert && isAnother && !last.Reverted
 	if p.undoesTrial {
 		p.Notes, p.Worked = append(p.Notes, last.Traces...), last.Healthy
+	}
+	if p.goesBack() {
 		p.forgetAdoptions()
 	}
 	if p.Purpose != spec.Trial {
@@ -240,6 +249,7 @@ func (p *planner) noteTrial() {
 	isNextTurn := last.Partial || last.Assignment == next.Assignment
 	if last.Document == p.Document && !last.Reverted && isNextTurn {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
+		next.Donors = last.Donors
 	}
 	p.Record.Trial = next
 }

@@ -175,6 +175,8 @@ func TestAnAdoptionLeavesNoDataBehind(t *testing.T) {
 
 	reverted := trialOf()
 	reverted.Purpose, reverted.Record, reverted.Others = spec.Revert, p.Record, f.Others
+	require.Equal(t, []Operation{Reinstate{p.Record.Trial.Donors[0]}}, planOf(t, reverted).Prepare)
+	reverted.Record.Trial.Donors = nil
 	require.Empty(t, planOf(t, reverted).Record.Adopted, "the donor still runs")
 	reverted.Others = nil
 	require.Len(t, planOf(t, reverted).Record.Adopted, 2)

@@ -78,7 +78,8 @@ func (p *planner) takeDown() {
 		}
 	}
 	// After a failed first deploy, or a turn that only stops services, the next one needs the images.
-	if p.Purpose == spec.Trial && p.Document == "" {
+	isDeleted := p.Document == "" && (p.Purpose == spec.Trial || p.Purpose == spec.Repair)
+	if isDeleted {
 		p.Finish = append(p.Finish, p.forgetImages(0))
 	}
 	p.Finish = append(p.Finish, Sweep{}, Undefine{})

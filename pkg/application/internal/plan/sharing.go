@@ -25,7 +25,11 @@ func (p *planner) foreignUses(adopted string) (uses []use) {
 		}
 		n := p.facts.Neighbours[name]
 		for _, service := range n.Services {
-			for _, place := range n.Record.Data[service].Places {
+			claim := n.Record.Claims[service]
+			if claim.HasEnded {
+				claim.Places = nil
+			}
+			for _, place := range slices.Concat(n.Record.Data[service].Places, claim.Places) {
 				uses = append(uses, use{place, "service " + service + " of group " + name})
 			}
 		}
@@ -41,23 +45,51 @@ func (p *planner) foreignUses(adopted string) (uses []use) {
 	return slices.DeleteFunc(uses, func(u use) bool { return u.IsSystem })
 }
 
-// checkWriters is about the places that a service begins to write to.
-func (p *planner) checkWriters(s spec.Service) {
-	if !s.Changed || s.Once || s.Consent.ShareData || p.Record.Data[s.Name].ArrivedFor != 0 {
-		return
+// newlyWritten returns the places that a service begins to write to without a consent.
+func (p *planner) newlyWritten(s spec.Service) []spec.Place {
+	hasArrived := p.Record.Data[s.Name].ArrivedFor != 0 && !p.Preview // the preview of the move has asked
+	if !p.changes(s) || s.Consent.ShareData || hasArrived {
+		return nil
 	}
-	for _, place := range p.placesOf(s) {
-		if place.ReadOnly {
+	return slices.DeleteFunc(p.placesOf(s), func(place spec.Place) bool { return place.ReadOnly || p.facts.Record.Claims[s.Name].Covers(place) })
+}
+
+func (p *planner) writersOf(place spec.Place) state.Containers {
+	return p.facts.Containers.Where(func(c *state.Container) bool { return writes(c.Mounts, place) })
+}
+
+// newToGroup returns those of newlyWritten that no other service of the group writes to either.
+func (p *planner) newToGroup(s spec.Service) []spec.Place {
+	return slices.DeleteFunc(p.newlyWritten(s), func(place spec.Place) bool { return len(p.writersOf(place)) > 0 })
+}
+
+func (p *planner) checkWriters(s spec.Service) {
+	for _, place := range p.newToGroup(s) {
+		p.checkForeignWriters(s, place)
+	}
+	for _, place := range p.newlyWritten(s) {
+		writers := p.writersOf(place)
+		if len(writers) == 0 || len(writers.Of(s.Name)) > 0 || s.Replicas == 0 || s.Once {
 			continue
 		}
-		writers := p.containers.Where(func(c *state.Container) bool { return writes(c.Mounts, place) })
-		if len(writers) == 0 {
-			p.checkForeignWriters(s, place)
-			continue
-		}
-		other, stays := p.Find(writers[0].Service)
-		if len(writers.Of(s.Name)) == 0 && s.Replicas > 0 && stays && !other.Once && p.facts.Written[place.Location] {
+		if other, stays := p.Find(writers[0].Service); stays && !other.Once && p.facts.Written[place.Location] {
 			p.warnf(s.Name, "becomes a second writer of %s, beside service %s; if it only reads, mount that with :ro", place, other.Name)
+		}
+	}
+}
+
+// noteClaims is stored BEFORE any update, and Confirm reads the other groups' claims AFTER that. So of two groups that
+// plan at the same moment, at least one sees the other.
+func (p *planner) noteClaims() {
+	for name, claim := range p.Record.Claims {
+		claim.HasEnded = true
+		p.Record.Claims[name] = claim
+	}
+	for _, s := range p.Services {
+		places := slices.DeleteFunc(p.placesOf(s), func(place spec.Place) bool { return place.ReadOnly || place.IsAnonymous() })
+		delete(p.Record.Claims, s.Name)
+		if len(places) > 0 {
+			p.Record.Claims[s.Name] = state.Claim{Places: places}
 		}
 	}
 }
@@ -69,8 +101,9 @@ func writes(mounts []spec.Place, place spec.Place) bool {
 
 // checkForeignWriters only warns of a directory inside or around another's, as a file manager has it.
 func (p *planner) checkForeignWriters(s spec.Service, place spec.Place) {
-	others := slices.DeleteFunc(p.foreignUses(s.Consent.Adopt), func(u use) bool { return u.ReadOnly || !spec.Overlap(u.Path, place.Path) })
-	same := slices.IndexFunc(others, func(u use) bool { return u.Path == place.Path })
+	isSame := func(u use) bool { return u.Path == place.Path || u.Location == place.Location } // a volume gets its path when it is created
+	others := slices.DeleteFunc(p.foreignUses(s.Consent.Adopt), func(u use) bool { return u.ReadOnly || !isSame(u) && !spec.Overlap(u.Path, place.Path) })
+	same := slices.IndexFunc(others, isSame)
 	switch {
 	case same >= 0:
 		p.refusef(s.Name, "would write to %s, as %s does; use another name or path, mount it with :ro, or allow both with --share-data %s", place, others[same].user, s.Name)

@@ -216,7 +216,8 @@ func (p *planner) orderOf(s spec.Service) spec.Order {
 // planStops finds the containers that must stop before the service's successors are even created.
 func (p *planner) planStops(u *Update, actions map[string]project.Action) {
 	s := u.Service
-	u.Confirms = len(s.Files) > 0
+	u.Claims = p.newToGroup(s)
+	u.Confirms = len(s.Files) > 0 || len(u.Claims) > 0
 	if p.changesWritableFiles(s) {
 		u.Stop = p.active(s.Name)
 	}

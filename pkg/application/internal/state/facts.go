@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -101,6 +102,9 @@ func (f *Facts) Anonymous(volumes Volumes, target string) (places []spec.Place) 
 
 // NeedsStamp reports whether a service asks for another image than has last run on a location. A stamp costs a walk.
 func (f *Facts) NeedsStamp(location string) bool {
+	if len(f.Record.Trial.Donors) > 0 && f.Purpose != spec.Trial {
+		return true
+	}
 	return slices.ContainsFunc(f.Services, func(s spec.Service) bool {
 		h, found := f.Record.HistoryOf(location, s.Name, Owns(f.Request, s))
 		if found {
@@ -125,6 +129,8 @@ type Container struct {
 
 	HasStarted bool // ever
 	IsActive   bool // it has a process, or is about to get one
+
+	Inspected json.RawMessage // see Donor; known only of one
 
 	// The rest is known only of the group's own.
 

@@ -4,6 +4,7 @@ package state
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"path"
 	"slices"
@@ -32,11 +33,25 @@ type Record struct {
 	Writers map[string][]History `json:"writers,omitempty"`
 	// KeptParts has, by service, the definition of a failed revision that has worked with its new image.
 	KeptParts map[string]string `json:"keptParts,omitempty"`
+	// Claims has, by service, the named places that its last plan lets it write to. Other groups see them BEFORE it
+	// starts, and between the runs of a job.
+	Claims map[string]Claim `json:"claims,omitempty"`
 	// Adopted has the places of another project that stand for locations of this one.
 	Adopted map[string]spec.Place `json:"adopted,omitempty"`
 	Trial   Trial                 `json:"trial,omitzero"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
+}
+
+// A Claim stays after its service has left, for a group that adopts the data.
+type Claim struct {
+	Places   []spec.Place `json:"places"`
+	HasEnded bool         `json:"hasEnded,omitempty"`
+}
+
+// Covers reports whether the claim is in force for a place.
+func (c Claim) Covers(p spec.Place) bool {
+	return !c.HasEnded && Data{Places: c.Places}.Has(p.Location)
 }
 
 // Data says where a service keeps its data.
@@ -127,14 +142,26 @@ type Trial struct {
 	MayMigrate []string  `json:"mayMigrate,omitempty"` // as they start, so that they get the whole timeout
 	ReadySince time.Time `json:"readySince,omitzero"`  // when the changed services first worked
 
-	Traces []string          `json:"traces,omitempty"` // a sentence for each migration and adoption that it has begun
+	Donors []Donor           `json:"donors,omitempty"`
+	Traces []string          `json:"traces,omitempty"` // a sentence for each migration that it has begun
 	Output map[string]string `json:"output,omitempty"` // the last of the services that failed, redacted
+}
+
+// A Donor is a container of `docker compose up` that a trial replaces, and that its revert brings back.
+type Donor struct {
+	Name      string          `json:"name"`
+	Service   string          `json:"service"`
+	Image     spec.Image      `json:"image"`
+	WasActive bool            `json:"wasActive,omitempty"`
+	Inspected json.RawMessage `json:"inspected"` // as the engine has described it
+	Taken     time.Time       `json:"taken"`
 }
 
 // Clone returns a record whose maps can be changed. None of them is nil.
 func (r Record) Clone() Record {
 	r.Data, r.Volumes, r.Runs = cloneMap(r.Data), cloneMap(r.Volumes), cloneMap(r.Runs)
 	r.Writers, r.KeptParts, r.Adopted = cloneMap(r.Writers), cloneMap(r.KeptParts), cloneMap(r.Adopted)
+	r.Claims = cloneMap(r.Claims)
 	return r
 }
 

@@ -1,0 +1,64 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+)
+
+// This file gives a project of `docker compose up` its containers back when its adoption fails.
+
+// donorPatience is how long a rollout may still fail on another node. A service that leaves later has moved, and its
+// donor must not start on what it leaves.
+const donorPatience = 2 * time.Hour
+
+// noteDonors records the containers that a trial is about to replace, and forgets them once the adoption has lasted.
+func (p *planner) noteDonors() {
+	donors := state.Without(p.Record.Trial.Donors, func(d state.Donor) bool { return p.Includes(d.Service) && (p.Purpose == spec.Repair || p.goesBack()) })
+	for _, s := range p.Services {
+		for _, c := range p.donors(s) {
+			if s.Consent.Adopt != "" && !slices.ContainsFunc(donors, func(d state.Donor) bool { return d.Name == c.Name }) {
+				donors = append(donors, state.Donor{Name: c.Name, Service: s.Name, Image: c.Image, WasActive: c.IsActive, Inspected: c.Inspected, Taken: p.facts.Now})
+			}
+		}
+	}
+	p.Record.Trial.Donors = donors
+}
+
+// findReturning decides which donors come back. It has their successors stopped first, to see what those have written.
+func (p *planner) findReturning() {
+	for _, d := range p.Record.Trial.Donors {
+		if !p.goesBack() || p.Includes(d.Service) || p.facts.Now.Sub(d.Taken) > donorPatience {
+			continue
+		}
+		successors := p.active(d.Service)
+		switch {
+		case len(successors) > 0:
+			p.awaitsStop(successors)
+		case p.isConverted(d):
+			p.notef(d.Service, "does not get its container %s back, because another image has written to its data; set a corrected revision with that image", d.Name)
+		default:
+			p.returning = append(p.returning, d)
+		}
+	}
+}
+
+func (p *planner) isConverted(d state.Donor) bool {
+	return slices.ContainsFunc(p.Record.Data[d.Service].Places, func(place spec.Place) bool {
+		h, found := p.Record.HistoryOf(place.Location, d.Service, func(state.History) bool { return false })
+		return found && !h.Image.Is(d.Image) && p.facts.Written[place.Location] && !h.IsUntouched(p.facts.Stamps[place.Location])
+	})
+}
+
+// reinstate waits until all successors are at rest, so that the donors start in the order of their dependencies.
+func (p *planner) reinstate() {
+	if len(p.unsettled) > 0 || len(p.migrating) > 0 || len(p.returning) == 0 {
+		return
+	}
+	p.remove(p.containers.Where(func(c *state.Container) bool { return !p.Includes(c.Service) })) // any may have a donor's port
+	for _, d := range p.returning {
+		p.Prepare = append(p.Prepare, Reinstate{d})
+	}
+}
