@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
@@ -62,10 +63,25 @@ func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {
 		results = append(results, noded.Result{
 			Kind: noded.Service, ID: v.ID, Version: fingerprint(fmt.Sprintf("%+v", v.Definition)), Problem: v.Problem,
 			Name: v.Name, Unit: v.Unit, Container: v.Container.ID != "", Process: v.Process.PID != 0, Lock: d.lockOfService(v.Definition),
-			Group: group, Presumed: group != "" && v.Check.Kind == service.CheckTCP && !hasSetting(labels, "check"),
+			Group: group, Presumed: isPresumed(v.Definition, labels),
 		})
 	}
 	return results
+}
+
+func isPresumed(s service.Definition, labels map[string]string) bool {
+	return labels[project.GroupLabel] != "" && s.Check.Kind == service.CheckTCP && !hasSetting(labels, "check")
+}
+
+// isUnusedPort reports whether a Compose service publishes a port on which it is not known to listen. During a trial,
+// that is for the trial to judge.
+func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
+	labels := d.labelsOf(v.Container.ID)
+	if v.HasPassed || !isPresumed(v.Definition, labels) {
+		return false
+	}
+	l := project.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
+	return slices.Contains(project.GroupsOnTrial(l.Root), l.Group) || slices.Contains(l.UnusedPorts(), v.Name)
 }
 
 // labelsOf returns nil unless a container with that ID runs.

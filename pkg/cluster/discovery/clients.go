@@ -3,6 +3,7 @@
 package discovery
 
 import (
+	"context"
 	"net/netip"
 	"os"
 	"slices"
@@ -43,4 +44,27 @@ func (d *daemon) hasNoClients(e registrar.Expectation) bool {
 		}
 	}
 	return true
+}
+
+// registerSuccessors comes BEFORE a group's container is withdrawn, so that its service's name does not vanish while a
+// container that has just started waits for its next check.
+func (d *daemon) registerSuccessors(ctx context.Context, container string) {
+	isRegistered := slices.ContainsFunc(d.registrar.Expectations(), func(e registrar.Expectation) bool { return e.Container == container })
+	if !isRegistered || d.labelsOf(container)[project.GroupLabel] == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	d.engine.Reload(ctx)
+	for _, successor := range d.registrar.CheckSiblings(ctx, container) {
+		_, _ = d.settle(ctx, successor) // the caller's own settle reports a store that is away
+	}
+}
+
+// hasSuccessor reports whether another container serves at the same port of the node, so that no client has to turn elsewhere.
+func (d *daemon) hasSuccessor(old registrar.Expectation) bool {
+	return !hasSetting(d.labelsOf(old.Container), "drain") && slices.ContainsFunc(d.registrar.Expectations(), func(e registrar.Expectation) bool {
+		next, was := e.Instance, old.Instance
+		return e.Present && next.Service == was.Service && next.Port == was.Port && next.Protocol == was.Protocol && slices.Equal(next.Addresses, was.Addresses)
+	})
 }

@@ -183,7 +183,7 @@ func (d *daemon) compareWithStore(ctx context.Context, expected []registrar.Expe
 
 // remaining is the longest wait among the withdrawn services. With spareLast, a service that has
 // no instance left does not count: its clients have nowhere to go, and a wait would only make
-// its restart longer. Neither does one that has no clients.
+// its restart longer. Neither does one that has no clients, or whose port another container has taken over.
 func (d *daemon) remaining(ctx context.Context, expected []registrar.Expectation, lastSeen map[string]time.Time, spareLast bool) (longest time.Duration) {
 	for _, e := range expected {
 		left := max(time.Until(e.Withdrawn.Add(e.Drain)), time.Until(lastSeen[e.Instance.Key()].Add(e.Drain)))
@@ -193,7 +193,7 @@ func (d *daemon) remaining(ctx context.Context, expected []registrar.Expectation
 		if spareLast {
 			instances, err := d.count(ctx, service.KeyPrefix(e.Instance.Service))
 			isLast := err == nil && instances == 0
-			if isLast || d.hasNoClients(e) {
+			if isLast || d.hasSuccessor(e) || d.hasNoClients(e) {
 				continue
 			}
 		}

@@ -17,7 +17,7 @@ const maxReported = 10
 // failures returns the services, templates and containers that do not work, by topic.
 func (d *daemon) failures() problems {
 	all := problems{}
-	for _, v := range d.registrar.Failing() {
+	for _, v := range slices.DeleteFunc(d.registrar.Failing(), d.isUnusedPort) {
 		topic := "service " + v.Name
 		if v.ID != v.Name {
 			topic += " (" + v.ID + ")"

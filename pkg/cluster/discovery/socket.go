@@ -77,6 +77,7 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 			http.Error(w, "the parameter container is missing", http.StatusBadRequest)
 			return
 		}
+		d.registerSuccessors(r.Context(), container)
 		d.registrar.Stopping(container)
 		remaining, err := d.settle(r.Context(), container)
 		respond(w, noded.Wait{Remaining: remaining}, err)

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -97,4 +99,27 @@ func (n *Node) withLeft(failure error, id string) error {
 		return failure
 	}
 	return fmt.Errorf("%w; %s: %s", failure, project.PartlyReverted, state.Left)
+}
+
+// noteUnusedPorts keeps the new ports that a trial accepts without a listener from being problems of the node. A port
+// that has lost its listener stays one.
+func (n *Node) noteUnusedPorts(state trialState, now []noded.Result) error {
+	for _, group := range state.Projects {
+		l := project.Local{Root: n.Root, Group: group}
+		unused := l.UnusedPorts()
+		for _, r := range now {
+			isNew := !slices.ContainsFunc(state.Services.Before, func(old noded.Result) bool { return old.Name == r.Name })
+			switch {
+			case r.Group != group || !r.Presumed:
+			case r.Problem == "":
+				unused = slices.DeleteFunc(unused, func(name string) bool { return name == r.Name })
+			case isNew && !slices.Contains(unused, r.Name):
+				unused = append(unused, r.Name)
+			}
+		}
+		if err := l.SetUnusedPorts(unused); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -88,7 +88,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 		brokenBefore := existed && old.Problem != ""
 		untouched := old.Version == r.Version && !g.concerns(r.Unit)
 		exempt := brokenBefore && untouched
-		if r.Problem != "" && !exempt && !g.isUnused(r) {
+		if r.Problem != "" && !exempt && !g.isUnused(r, now) {
 			return describe(r)
 		}
 	}
@@ -104,7 +104,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 
 // isUnused reports whether a Compose service's port has never been seen to accept a connection. Many files publish
 // ports for features that are off.
-func (g serviceGate) isUnused(r noded.Result) bool {
+func (g serviceGate) isUnused(r noded.Result, now []noded.Result) bool {
 	if !r.Presumed {
 		return false
 	}
@@ -118,7 +118,11 @@ func (g serviceGate) isUnused(r noded.Result) bool {
 		}
 		isNew = false
 	}
-	return !isNew || !g.awaitsListeners
+	container, _, _ := strings.Cut(r.ID, ":")
+	hasStarted := slices.ContainsFunc(now, func(other noded.Result) bool {
+		return other.Presumed && other.Problem == "" && strings.HasPrefix(other.ID, container+":")
+	})
+	return !isNew || hasStarted || !g.awaitsListeners
 }
 
 // mayRemove reports whether the trial can have taken a service away on purpose. If a unit has

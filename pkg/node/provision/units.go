@@ -132,10 +132,13 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 	if err != nil {
 		return starts, false, err
 	}
-	return starts, false, state.Services.judge(n.withoutOtherTrials(state.Services, services))
+	if err := state.Services.judge(n.withoutOtherTrials(state.Services, services)); err != nil {
+		return starts, false, err
+	}
+	return starts, false, n.noteUnusedPorts(state, services)
 }
 
-// listenPatience is how long a trial waits for a listener on a port that a Compose service newly publishes.
+// listenPatience is how long a trial waits for a Compose service to listen on any of the ports that it newly publishes.
 const listenPatience = 15 * time.Second
 
 // awaitHealth waits until the changed units, the node's health checks, its services and its

@@ -3,6 +3,7 @@
 package registrar
 
 import (
+	"context"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
@@ -76,4 +77,28 @@ func (r *Registrar) Expectations() []Expectation {
 		}
 	}
 	return all
+}
+
+// CheckSiblings checks now the unpublished instances that other containers have of a container's services. It returns
+// those containers.
+func (r *Registrar) CheckSiblings(ctx context.Context, container string) (others []string) {
+	r.mu.Lock()
+	names := map[string]bool{}
+	for _, m := range r.monitors {
+		if m.definition.Container.ID == container {
+			names[m.definition.Name] = true
+		}
+	}
+	var due []*monitor
+	for _, m := range r.monitors {
+		id := m.definition.Container.ID
+		if names[m.definition.Name] && id != "" && id != container && !m.published {
+			due, others = append(due, m), append(others, id)
+		}
+	}
+	r.mu.Unlock()
+	for _, m := range due {
+		r.checkOnce(ctx, m)
+	}
+	return others
 }

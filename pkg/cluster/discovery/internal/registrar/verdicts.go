@@ -72,7 +72,8 @@ func withoutOutput(d service.Definition, err error) error {
 // A Verdict is a service with the reason why it is unhealthy, or "".
 type Verdict struct {
 	service.Definition
-	Problem string
+	Problem   string
+	HasPassed bool // ever; only Failing sets it
 }
 
 // Failing returns the unhealthy services, except those that are starting or stopping.
@@ -82,7 +83,7 @@ func (r *Registrar) Failing() []Verdict {
 	var failing []Verdict
 	for _, m := range r.monitors {
 		if m.failure != "" {
-			failing = append(failing, Verdict{m.definition, m.failure})
+			failing = append(failing, Verdict{m.definition, m.failure, m.hasPassed})
 		}
 	}
 	return failing
@@ -123,5 +124,5 @@ func (r *Registrar) checkOnce(ctx context.Context, m *monitor) Verdict {
 	case held && !unknown: // or the end of the hold would publish it
 		r.record(ctx, m, probe.Down(withoutOutput(m.definition, err).Error()))
 	}
-	return Verdict{m.definition, withoutOutput(m.definition, err).Error()}
+	return Verdict{Definition: m.definition, Problem: withoutOutput(m.definition, err).Error()}
 }
