@@ -78,7 +78,7 @@ services:
 	n1.says(shop)
 
 	// A change on n2 breaks a service of n1 that it leaves as it is.
-	n1.refuses("PAGE=other "+shop+" --settle 15s --timeout 50s", "service web worked before this revision", "revision 3 is on 2 of 2 nodes")
+	n1.refuses("PAGE=other "+shop+" --timeout 30s", "service web worked before", "revision 3 is on 2 of 2 nodes")
 	n1.says("box exec shop-web-1 wget -qO- db:5432/name", "shop")
 }
 

@@ -3,10 +3,6 @@
 package application_test
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -25,14 +21,7 @@ networks: {back: {internal: true, labels: {price: "5$$"}, ipam: {config: [{subne
 
 func TestRelease050AndThisOneRestartNothingOfEachOther(t *testing.T) {
 	t.Parallel()
-	build := exec.Command("../../scripts/released", "binary", "0.5.0")
-	build.Stderr = t.Output()
-	output, err := build.Output()
-	require.NoError(t, err)
-	released := t.TempDir()
-	for _, name := range []string{"box", "noded", "nodectl"} {
-		require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(released, name)))
-	}
+	released := release050(t)
 	n := newLab(t, "role=shop").first
 	n.WriteFile("/shop/data/seed", "seed")
 	n.deploy("shop", ofEveryKind)

@@ -404,6 +404,7 @@ func randomProject(random *rand.Rand, nodes string) (apps []app) {
 		default:
 			a.nodes += string(nodes[random.IntN(len(nodes))])
 		}
+		a.checked = random.IntN(2) == 0
 		a.image = []string{"", "", "2"}[random.IntN(3)]
 		if len(apps) > 0 && random.IntN(2) == 0 {
 			a.after = []string{apps[len(apps)-1].name}
@@ -427,10 +428,16 @@ func TestRandomChangesOfProjects(t *testing.T) {
 		for _, n := range s.Nodes {
 			s.known.Abilities[n.Name] = []int{project.Stopping, project.Guarding}[random.IntN(2)]
 		}
+		last := randomProject(random, nodes)
 		for range 150 {
 			switch n, dice := &s.Nodes[random.IntN(len(nodes))], random.IntN(100); {
-			case dice < 7:
-				s.deploy(1+random.IntN(3), randomProject(random, nodes)...)
+			case dice < 3: // most services stay as they are
+				last = slices.Clone(last)
+				last[random.IntN(len(last))].image = fmt.Sprint(random.IntN(3))
+				s.deploy(1+random.IntN(3), last...)
+			case dice < 8:
+				last = randomProject(random, nodes)
+				s.deploy(1+random.IntN(3), last...)
 			case dice < 12 && n.Progress.Turn == nil:
 				n.Online = !n.Online
 				s.log = append(s.log, fmt.Sprint(n.Name, " online: ", n.Online))

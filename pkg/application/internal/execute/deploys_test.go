@@ -134,7 +134,11 @@ func (o *operator) deploy() {
 			return
 		}
 	}
+	if shown.Refusal() == nil {
+		o.agree(request, shown.Steps)
+	}
 	err := o.runTrial(next, request)
+	o.agreed = nil
 	o.check(err == nil || !isHarmless || o.isDisturbed, "a harmless change has failed: %v", err)
 	if err == nil && worked && !o.isDisturbed {
 		difference := o.difference(next.file, isHarmless)
@@ -148,11 +152,30 @@ func (o *operator) deploy() {
 	}
 	if err != nil {
 		o.log("failed:", err.Error())
+		crashedAtOnce := next.file[proxy].flaw == crashes && worked && !o.isDisturbed
+		o.check(!crashedAtOnce || len(o.irreversible) == 0, "a harmless failure has come after the steps of %v", o.irreversible)
 		o.revert()
 		return
 	}
 	o.note("deployed")
 	o.assigned, o.last = next, cmp.Or(next.file, o.last)
+}
+
+// agree limits a request to the irreversible steps that were shown. The node may change before its turn.
+func (o *operator) agree(request spec.Request, steps []project.Problem) {
+	o.agreed = map[string]bool{}
+	for _, line := range steps {
+		o.agreed[line.Service] = line.Step.Irreversible != ""
+	}
+	for i, s := range request.Services {
+		request.Services[i].Limits.MustBeReversible = !o.agreed[s.Name]
+	}
+	if o.oneIn(10) {
+		o.note("repair before the turn")
+		_ = o.converge(context.Background(), spec.Repair) // a migration may prevent it
+		o.serveClients()
+		o.isDisturbed = true
+	}
 }
 
 func (o *operator) runTrial(next revision, request spec.Request) (err error) {

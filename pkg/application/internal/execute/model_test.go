@@ -46,6 +46,7 @@ type node struct {
 	oracle
 	now    time.Time
 	serial int
+	schema int                   // the latest version of web that has started
 	boxes  []*box                // newest first
 	disk   map[string]*directory // by location
 

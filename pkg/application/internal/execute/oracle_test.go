@@ -20,6 +20,7 @@ type oracle struct {
 	givenUp                     [roles]string
 	asked                       [roles]int // the version that may start on any data
 	mayMigrate                  bool
+	agreed                      map[string]bool // the services whose irreversible steps were shown, if a plan was
 	touched, down, irreversible map[string]bool // by service
 }
 
@@ -38,10 +39,15 @@ func (o *oracle) acknowledge(b *box) {
 	}
 }
 
+func (o *oracle) noteIrreversible(b *box) {
+	o.irreversible[b.Service] = true
+	o.check(o.agreed == nil || o.agreed[b.Service], "%s takes an irreversible step that was not shown", b.Name)
+}
+
 func (n *node) checkStart(b *box) {
 	n.touched[b.Service] = true
 	if b.role == migrate {
-		n.irreversible[b.Service] = true
+		n.noteIrreversible(b)
 		n.check(n.mayMigrate, "a migration runs outside a deploy")
 		n.check(!n.isMigrating(), "two migrations run at once")
 	}

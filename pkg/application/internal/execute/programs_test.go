@@ -19,7 +19,7 @@ const (
 	db      = iota // it saves its records only when it exits
 	migrate        // it needs db
 	app            // it writes to a directory
-	web            // it has no data
+	web            // it has no data, and a new version migrates as it starts
 	proxy          // it reads app's directory, and works while web does
 	roles
 )
@@ -108,12 +108,15 @@ func (n *node) start(b *box) error {
 	n.checkStart(b)
 	b.status, b.HasStarted, b.hasPassed = container.StateRunning, true, false
 	b.StartedAt, b.workEnds, b.deadline = n.now, n.now.Add(b.duration), n.deadline
+	if b.role == web && b.format() > max(n.schema, 1) {
+		n.schema, b.workEnds = b.format(), n.now.Add(conversion)
+	}
 	switch d := n.disk[b.location()]; {
 	case !b.writes(), d.format == 0, d.format == b.format():
 	case !canRead(b.format(), d):
 		n.exit(b, 1)
 	default:
-		n.irreversible[b.Service] = true
+		n.noteIrreversible(b)
 		b.workEnds = n.now.Add(conversion)
 		n.write(b, 0)
 	}

@@ -1,0 +1,79 @@
+//go:build full
+
+package application_test
+
+import (
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestATurnTakesOnlyTheIrreversibleStepsThatWereShown(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	n.push("db:2", "two")
+	revision := func(image string) string {
+		return n.deploy("shop", "services: {db: {<<: *app, image: '127.0.0.1:5000/"+image+"', volumes: [data:/data]}}\nvolumes: {data: }")
+	}
+	n.says(revision("app:1") + "; box stop shop-db-1")
+	// The volume is empty when the plan is shown, and has data by the time of the turn.
+	lock, err := os.Open(n.Root.Path("/var/lib/corebox/compose/shop/" + project.TurnLock))
+	require.NoError(t, err)
+	require.NoError(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	require.NotContains(t, n.says(revision("db:2")+"--no-wait"), "cannot be undone")
+	n.sh("box start shop-db-1; box exec shop-db-1 sh -c 'echo row >/data/rows'")
+	require.NoError(t, lock.Close())
+	n.refuses("nodectl group status shop --wait", "was not in the plan")
+	n.says("box exec shop-db-1 cat /version", "one")
+	n.says("nodectl group diff shop -f shop -o json", `"plan":[{"node":"n1","service":"db"`, `"action":"replace","downtime":true,"irreversible":"another image`)
+	n.says(revision("db:2")+"; box exec shop-db-1 cat /version", "cannot be undone", "two")
+}
+
+func TestApplyGivesEachGroupItsOwnConsents(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	const file = "services: {db: {<<: *app, volumes: [data:/data]}}\nvolumes: {data: {name: orders}}"
+	n.deploy("all/a", file)
+	n.deploy("all/b", file)
+	n.refuses("nodectl apply all --share-data db", "--share-data GROUP/db")
+	n.refuses("nodectl apply all --share-data c/db", `no group "c"`)
+	n.refuses("nodectl apply all --share-data a/db", "group b would fail")
+	n.says("nodectl apply all --share-data b/db", "a: unchanged")
+	n.runs("a-db-1 b-db-1")
+}
+
+func TestAFailedAdoptionLeavesTheProjectAsItWas(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	n.push("web:2", "two")
+	file := func(web string) string {
+		return `
+services:
+  db: {<<: *app, command: httpd -f, ports: ['80:80', '81:81'], volumes: [./data:/a, /b, 'models:/c:ro']}
+  sidecar: {<<: *app, network_mode: 'service:db'}
+  web: {<<: *app, depends_on: [sidecar], ` + web + `}
+volumes: {models: }`
+	}
+	const rows = "-web-1 wget -qO- db/a/rows db/b/rows db/c/rows"
+	n.deploy("live", file(""))
+	n.sh("box compose -p shop -f live/compose.yaml up -d; box exec shop-db-1 sh -c 'echo a >/a/rows; echo b >/b/rows'")
+	n.sh("box run --rm -v shop_models:/c 127.0.0.1:5000/app:1 sh -c 'echo c >/c/rows'")
+	n.refuses(n.deploy("shop", file("image: '127.0.0.1:5000/web:2', command: cat /absent"))+"--adopt shop --settle 5s", "service web has exited")
+	n.runs("shop-db-1 shop-sidecar-1 shop-web-1")
+	n.says("box exec shop"+rows, "a b c")
+	n.says("box images", "5000/web")
+	require.NotContains(t, n.says("nodectl group delete shop; box images"), "5000/web")
+
+	n.says(n.deploy("shop", file("")) + "--adopt shop")
+	n.deploy("bad", file("devices: [/dev/absent]"))
+	started := n.start("shop-db-1")
+	n.refuses("nodectl group rename shop store -f bad", "needs the device")
+	require.Equal(t, started, n.start("shop-db-1"))
+	n.says("nodectl group rename shop store -f shop; box exec store"+rows, "a b c")
+	// Nothing listens on port 81, for longer than a service may take to start.
+	n.says("sleep 12; nodectl nodes", "n1 10.77.0.1 healthy")
+}

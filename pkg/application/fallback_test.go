@@ -1,0 +1,110 @@
+//go:build full
+
+package application_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// release050 returns a directory with the programs of that release.
+func release050(t *testing.T) string {
+	build := exec.Command("../../scripts/released", "binary", "0.5.0")
+	build.Stderr = t.Output()
+	output, err := build.Output()
+	require.NoError(t, err)
+	released := t.TempDir()
+	for _, name := range []string{"box", "boxd", "noded", "nodectl"} {
+		require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(released, name)))
+	}
+	return released
+}
+
+// bootInto does what a reboot into other programs does, or with "" into these.
+func (n *node) bootInto(programs string) {
+	n.StopUnit("noded", syscall.SIGTERM)
+	n.sh("box ps -q | xargs -r box kill")
+	n.stopEngine()
+	n.Programs = programs
+	n.startEngine()
+	n.MustRun("box", "group", "compose", "boot")
+	n.StartUnit("noded")
+	n.await(n.Name+" "+n.Address.String()+" healthy", "nodectl nodes")
+}
+
+func TestRelease050RunsLargeFilesAndAKeptImage(t *testing.T) {
+	t.Parallel()
+	released := release050(t)
+	n := newLab(t, "role=shop").first
+	// The video is more than that release could unpack from a part.
+	n.sh("mkdir -p site/www site/seed; head -c 30000000 /dev/zero >site/www/video; echo home >site/www/index; echo seed >site/seed/rows")
+	site := n.deploy("site", "services: {web: {<<: *app, volumes: ['./www:/www:ro', ./seed:/seed]}}")
+	n.says(site)
+	n.push("db:latest", "1")
+	n.says(n.deploy("shop", database("latest", "sleep 9999")))
+	n.push("db:latest", "2")
+	n.refuses(n.deploy("shop", database("latest", "cat /absent")), "service db keeps the image")
+	n.says("nodectl group status shop", "current service db keeps the image")
+	require.NoError(t, n.registry.Close())
+
+	for _, programs := range []string{released, ""} {
+		n.bootInto(programs)
+		n.says("box exec shop-db-1 cat /version /data/format", "2 2")
+		n.says("box exec site-web-1 sh -c 'cat /www/index /seed/rows; busybox wc -c </www/video'", "home seed 30000000")
+	}
+	n.sh("echo next >site/seed/rows")
+	n.says(site+"; box exec site-web-1 cat /seed/rows", "next")
+	// With the registry down, the tag stands for the kept image.
+	require.NotContains(t, n.says(n.deploy("shop", database("latest", "sleep 9998"))+"; nodectl group status shop"), "keeps the image")
+	n.says("box exec shop-db-1 cat /version", "2")
+}
+
+func TestRelease050ReachesNoPrivatePortOfAnotherGroup(t *testing.T) {
+	released := release050(t)
+	l := newLab(t, "a=b")
+	n1, n2 := l.first, l.join("--watcher")
+	file := `
+services:
+  db: {<<: *app, command: [sh, -c, 'echo $COMPOSE_PROJECT_NAME >/tmp/name; exec httpd -f -p 5432 -h /tmp'], x-corebox: {private-ports: [5432]}, ` + on("n1") + `}
+  near: {<<: *app, depends_on: [db], ` + on("n1") + `}
+  far: {<<: *app, depends_on: [db], ` + on("n2") + `}`
+	n1.says(n1.deploy("shop", file))
+	n1.says(n1.deploy("blog", file))
+	const ask = " wget -qO- db:5432/name"
+
+	n1.bootInto(released)
+	n1.says("box exec blog-near-1"+ask, "blog")
+	n2.await("blog <nil>", "box exec blog-far-1"+ask)
+	n2.bootInto(released)
+	n2.await("shop <nil>", "box exec shop-far-1"+ask)
+	n2.refuses("box exec blog-far-1"+ask, "unreachable")
+	n2.bootInto("")
+	n2.await("blog <nil>", "box exec blog-far-1"+ask)
+}
+
+func TestAProjectOfRelease050StaysTogetherAndMovesWithoutItsMigration(t *testing.T) {
+	released := release050(t)
+	l := newLab(t, "a=b")
+	n1 := l.first
+	n1.bootInto(released)
+	set := n1.deploy("shop", `
+services:
+  migrate: {<<: *app, volumes: [./uploads:/uploads], command: [sh, -c, 'echo ran >>/uploads/log']}
+  app: {<<: *app, volumes: [./uploads:/uploads], depends_on: {migrate: {condition: service_completed_successfully}}}
+  proxy: {<<: *app, volumes: ['./uploads:/www:ro']}`)
+	n1.MustRun("nodectl", "group", "set", "shop", "-f", "shop")
+	n1.bootInto("")
+	n1.says(set, "unchanged at revision 1")
+	n2 := l.join("--watcher")
+	n1.says("nodectl group status shop --wait", "1 of 1 nodes")
+	n2.runs("")
+	n1.says("nodectl group move shop app --to n2")
+	require.Equal(t, "ran", n2.sh("box exec shop-proxy-1 cat /www/log"))
+	n2.await("n2 10.77.0.2 healthy", "nodectl nodes")
+}

@@ -1,0 +1,114 @@
+package plan
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestOfTwoGroupsThatPlanAtOnceOneSeesTheOther(t *testing.T) {
+	for _, replicas := range []int{0, 1} {
+		f := trialOf(service("db", "/data=orders"))
+		f.Services[0].Replicas = replicas
+		p := planOf(t, f)
+		u := p.Updates[0]
+		require.True(t, u.Confirms)
+		f.Record = p.Record
+		require.NoError(t, Confirm(f, u.Service, u.Claims...))
+		f.Neighbours["other"] = state.Neighbour{Services: []string{"db"}, Record: p.Record}
+		require.ErrorContains(t, Confirm(f, u.Service, u.Claims...), "--share-data db")
+		require.NoError(t, planOf(t, f).Refusal(), "a service that has the claim needs no container for its next change")
+
+		deleted := trialOf()
+		deleted.Record = p.Record
+		f.Record = planOf(t, deleted).Record
+		require.ErrorContains(t, planOf(t, f).Refusal(), "--share-data db")
+		f.Neighbours["other"] = state.Neighbour{Services: []string{"db"}, Record: f.Record}
+		require.NoError(t, planOf(t, f).Refusal())
+	}
+}
+
+func upgraded(s spec.Service) spec.Service {
+	s.Image = spec.Image{Name: "app:2", ID: "2"}
+	return s
+}
+
+func TestAnIrreversibleStepMustHaveBeenShown(t *testing.T) {
+	for mount, isRefused := range map[string]bool{"/data=v": true, "/data=v:ro": false} {
+		f := trialOf(upgraded(service("db", mount)))
+		runs(f, service("db", mount))
+		require.NoError(t, planOf(t, f).Refusal())
+		f.Services[0].Limits.MustBeReversible = true
+		require.Equal(t, isRefused, planOf(t, f).Refusal() != nil, mount)
+	}
+}
+
+func TestTheOldFileDuringAnUpgradeAsksForNoDowngrade(t *testing.T) {
+	f := trialOf(service("db", "/data=v"))
+	runs(f, f.Services[0])
+	f.Containers = nil
+	runs(f, upgraded(f.Services[0]))
+	require.NoError(t, planOf(t, f).Refusal(), "after the upgrade is done, the file asks for it")
+	f.Services[0].Limits.IsReturning = true
+	require.ErrorContains(t, planOf(t, f).Refusal(), "--downgrade db")
+	f.Services[0].Consent = project.Consent{Downgrade: true, Revision: 1}
+	require.NoError(t, planOf(t, f).Refusal())
+}
+
+func TestARenamedGroupKeepsItsKeptImageAndTheDataOfItsJobs(t *testing.T) {
+	f := trialOf(service("db", "/data=shop_v"), service("job", "/dumps=shop_dumps", "/new=shop_new"))
+	f.Services[1].Replicas = 0
+	for i := range f.Services {
+		f.Services[i].Consent = project.Consent{Adopt: "old", Revision: 1}
+	}
+	f.Volumes = map[string]state.Volume{"old_dumps": {Project: "old"}}
+	f.Donor.Runs["db"] = state.Run{KeepsImage: true, Images: []spec.Image{f.Services[0].Image}}
+	f.Donor.Note(state.Containers{containerOf(f, "old", upgraded(service("db", "/data=old_v")))})
+	p := planOf(t, f)
+	require.ErrorContains(t, p.Refusal(), "--downgrade db")
+	require.Equal(t, "[the volume old_dumps]", fmt.Sprint(p.Services[1].Redirected))
+}
+
+func TestADonorReturnsOnlyToItsOwnData(t *testing.T) {
+	old := service("db", "/data=v")
+	for _, c := range []struct {
+		why       string
+		successor spec.Service
+		stamp     string
+		age       time.Duration
+		purpose   spec.Purpose
+		returns   bool
+	}{
+		{"the same image has written", old, "changed", 0, spec.Revert, true},
+		{"another has refused the data", upgraded(old), "same", 0, spec.Boot, true},
+		{"another has converted it", upgraded(old), "changed", 0, spec.Revert, false},
+		{"the service has moved away later", old, "same", 24 * time.Hour, spec.Revert, false},
+		{"the group is deleted", old, "same", 0, spec.Trial, false},
+	} {
+		f := trialOf()
+		f.Purpose, f.Now, f.Stamps = c.purpose, time.Time{}.Add(c.age), map[string]string{"volume:v": c.stamp}
+		f.Record.Trial.Donors = []state.Donor{{Service: "db", Image: old.Image}}
+		f.Containers = state.Containers{containerOf(f, "shop", c.successor)}
+		f.Record.NoteStart(f.Containers, state.Start{Stamps: map[string]string{"volume:v": "same"}})
+		require.NotContains(t, planOf(t, f).Prepare, Reinstate{f.Record.Trial.Donors[0]}, "its successor still runs")
+		f.Containers[0].IsActive = false
+		operations := planOf(t, f).Prepare
+		_, returns := operations[len(operations)-1].(Reinstate)
+		require.Equal(t, c.returns, returns, c.why)
+	}
+}
+
+func TestWhatWorkedBeforeAPartialTurnCountsInTheLast(t *testing.T) {
+	f := trialOf(service("web"))
+	f.Partial, f.Services[0].Changed = true, false
+	runs(f, f.Services[0])
+	f.Record = planOf(t, f).Record
+	f.Partial, f.Containers = false, nil
+	require.Equal(t, []string{"web"}, planOf(t, f).Record.Trial.Healthy)
+}
