@@ -65,8 +65,8 @@ volumes: {models: }`
 	n.refuses(n.deploy("shop", file("image: '127.0.0.1:5000/web:2', command: cat /absent"))+"--adopt shop --settle 5s", "service web has exited")
 	n.runs("shop-db-1 shop-sidecar-1 shop-web-1")
 	n.says("box exec shop"+rows, "a b c")
-	n.says("box images", "5000/web")
-	require.NotContains(t, n.says("nodectl group delete shop; box images"), "5000/web")
+	n.says("box images -a --digests", "5000/web")
+	require.NotContains(t, n.says("nodectl group delete shop; box images -a --digests"), "5000/web")
 
 	n.says(n.deploy("shop", file("")) + "--adopt shop")
 	n.deploy("bad", file("devices: [/dev/absent]"))

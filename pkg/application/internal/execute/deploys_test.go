@@ -49,7 +49,11 @@ func (o *operator) followAdvice(f *file) {
 func (o *operator) editOne(r *revision) (isHarmless bool) {
 	d, writer := &r.file[o.random.IntN(roles)], &r.file[pick(o, db, app)]
 	consent := &r.consents[writer.role]
-	switch o.random.IntN(16) {
+	kind := o.random.IntN(16)
+	if o.oneIn(2) {
+		kind = pick(o, o.habits...)
+	}
+	switch kind {
 	case 0, 1, 2, 3:
 		d.version = min(d.version+1, strictVersion)
 	case 4:

@@ -40,7 +40,11 @@ func (e Executor) Converge(ctx context.Context, r spec.Request) (p plan.Plan, er
 		if err != nil {
 			return p, err
 		}
-		if err := e.Run(ctx, facts, p); err != nil {
+		err = e.Run(ctx, facts, p)
+		if errors.Is(err, errRemoved) && r.Purpose != spec.Trial {
+			continue
+		}
+		if err != nil {
 			return p, err
 		}
 		if !p.IsProvisional {

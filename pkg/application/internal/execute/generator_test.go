@@ -70,12 +70,13 @@ type operator struct {
 	assigned    revision
 	last        file // that was deployed
 	revisions   int
-	isDisturbed bool // the last command was
+	habits      []int // the kinds of edits that it makes most, so that rare ones meet
+	isDisturbed bool  // the last command was
 }
 
 func newOperator(random *rand.Rand, counts map[string]int) *operator {
 	n := &node{now: time.Unix(1e9, 0), disk: map[string]*directory{}, programs: map[string]program{}}
-	o := &operator{node: n, random: random, counts: counts}
+	o := &operator{node: n, random: random, counts: counts, habits: random.Perm(16)[:3]}
 	for role, name := range []string{"db", "migrate", "app", "web", "proxy"} {
 		o.last[role] = definition{name: name, role: role, version: 1, replicas: 1}
 	}
@@ -192,7 +193,7 @@ func (o *operator) accident() {
 	if len(o.boxes) == 0 {
 		return
 	}
-	b := pick(o, o.boxes...)
+	b := pick(o, o.boxes[0], pick(o, o.boxes...)) // a command depends most on the newest
 	kind := pick(o, "exit", "docker rm")
 	o.note(kind, b.Name)
 	o.exit(b, 137)

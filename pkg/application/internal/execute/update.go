@@ -117,10 +117,15 @@ func (u update) replace(waits context.Context) error {
 	if err := u.deliver(ctx); err != nil {
 		return err
 	}
-	handovers, err := u.create(ctx)
+	created, err := u.create(ctx)
 	if err != nil {
 		return cannotStart(err)
 	}
+	own, err := u.containers(ctx, created)
+	if err != nil {
+		return cannotStart(err)
+	}
+	handovers := own.Handovers(u.Service)
 	if u.Order != spec.AtOnce {
 		handovers, err = u.roll(waits, handovers)
 		if err != nil {
@@ -132,11 +137,11 @@ func (u update) replace(waits context.Context) error {
 			return cannotStart(err)
 		}
 	}
-	status, err := u.look(ctx)
+	own, err = u.containers(ctx, created)
 	if err != nil {
 		return cannotStart(err)
 	}
-	return cannotStart(u.start(ctx, status.Containers.Of(u.Service.Name)))
+	return cannotStart(u.start(ctx, own))
 }
 
 // deliver writes the service's files, unless the facts have changed that the plan relies on.
@@ -154,7 +159,7 @@ func (u update) deliver(ctx context.Context) error {
 	return cannotStart(u.Host.Deliver(facts, u.Service, plan.Treatments(facts)))
 }
 
-func (u update) create(ctx context.Context) ([]state.Handover, error) {
+func (u update) create(ctx context.Context) (ids []string, err error) {
 	if traces := u.record.Trial.Traces; u.Trace != "" && !slices.Contains(traces, u.Trace) {
 		u.record.Trial.Traces = append(slices.Clip(traces), u.Trace)
 		if err := u.save(); err != nil {
@@ -165,18 +170,21 @@ func (u update) create(ctx context.Context) ([]state.Handover, error) {
 		return nil, err
 	}
 	u.changed()
-	ids, err := u.Host.Create(ctx, u.Update)
-	if err != nil {
-		return nil, err
-	}
+	return u.Host.Create(ctx, u.Update)
+}
+
+var errRemoved = errors.New("its new container was removed, as by a prune")
+
+// containers returns the service's. It fails if one that was just created is gone, because the old one would pass for it.
+func (u update) containers(ctx context.Context, created []string) (state.Containers, error) {
 	status, err := u.look(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(ids, func(id string) bool { return status.Containers.Find(id) == nil }) { // the old one would pass for it
-		return nil, errors.New("its new container was removed, as by a prune")
+	if slices.ContainsFunc(created, func(id string) bool { return status.Containers.Find(id) == nil }) {
+		return nil, errRemoved
 	}
-	return status.Containers.Handovers(u.Service), nil
+	return status.Containers.Of(u.Service.Name), nil
 }
 
 // start records some containers of the service, and THEN starts those that do not run.

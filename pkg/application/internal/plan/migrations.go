@@ -42,7 +42,8 @@ func (p *planner) markIrreversible(u *Update) {
 	hasNewImage := !slices.ContainsFunc(p.containers.Of(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
 	mayUseData := len(s.Dependencies) > 0 || slices.ContainsFunc(p.Services, func(other spec.Service) bool { return len(other.Data) > 0 })
 	isUpgraded := len(ran) > 0 && !ran[len(ran)-1].Is(s.Image)
-	u.Migrates = u.Step.Irreversible != "" || isUpgraded && len(s.Dependencies) > 0
+	isResumed := p.facts.Now.Before(p.Record.Runs[s.Name].MigratesUntil) // a crash may have come between the record and the start
+	u.Migrates = u.Step.Irreversible != "" || isResumed || isUpgraded && len(s.Dependencies) > 0
 	if len(s.Data) > 0 || u.ChangesWriter || hasNewImage && mayUseData {
 		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
 	}

@@ -141,7 +141,7 @@ func TestALossThatNoNodeWouldNoticeNeedsConsent(t *testing.T) {
 	} {
 		p := Request{
 			Entries: []project.Entry{{Placement: project.Placement{Name: test.next.Name}}}, Services: []project.Service{test.next},
-			Before: []Earlier{{service("db", "r:5000/pg:1", "data"), project.Home{Node: "n1"}, test.unguarded}}, MayMove: strings.Fields(test.mayMove),
+			Before: []Earlier{{Service: service("db", "r:5000/pg:1", "data"), Home: project.Home{Node: "n1"}, Unguarded: test.unguarded}}, MayMove: strings.Fields(test.mayMove),
 			Homes: map[string]project.Home{}, Hash: func(name []byte) string { return string(name) }, Nodes: []registry.Node{withFacts(registry.Node{Name: test.node})},
 		}
 		require.Equal(t, test.refused, p.Place() != nil, test)
