@@ -64,7 +64,12 @@ func (l Local) StorePart(id string, packed, contents []byte) error {
 	if err := os.RemoveAll(l.Path(originalsDir, id)); err != nil { // it may be the damaged one
 		return err
 	}
-	return atomicfile.SyncAll(l.PartPath(""))
+	for _, dir := range []string{".", "..", "../.."} { // each may have got a new directory
+		if err := atomicfile.SyncDir(l.Path(dir)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // SetStandIn takes nil for a part that needs none. It writes nothing if nothing changes.
