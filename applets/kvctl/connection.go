@@ -13,6 +13,7 @@ import (
 func connectionFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringSliceFlag{Name: "endpoints", EnvVars: env("ENDPOINTS"), Value: ucli.NewStringSlice("127.0.0.1:2379"), Usage: "comma-separated member `ADDRESSES`"},
+		&ucli.StringFlag{Name: "context", Usage: "use nodectl's context `NAME` instead of the current one [$NODECTL_CONTEXT]"},
 		&ucli.StringFlag{Name: "write-out", Aliases: []string{"w", "output", "o"}, EnvVars: env("WRITE_OUT"), Value: "simple", Usage: "output `FORMAT`: fields, json, protobuf, simple or table"},
 		&ucli.BoolFlag{Name: "hex", EnvVars: env("HEX"), Usage: "print keys, values and member IDs in hexadecimal"},
 		&ucli.DurationFlag{Name: "command-timeout", EnvVars: env("COMMAND_TIMEOUT"), Value: 5 * time.Second, Usage: "command timeout (`DURATION`); watch and copy commands have none"},
@@ -55,7 +56,12 @@ func connection(t *tool, flags *ucli.Context) (*remote.Options, error) {
 		User: flags.String("user"), Password: flags.String("password"), Token: flags.String("auth-jwt-token"),
 		Ask: askSecret,
 	}
-	asNodeOperator(o, flags)
+	if err := t.useContext(o, flags); err != nil {
+		return nil, err
+	}
+	if o.Route == nil {
+		asNodeOperator(o, flags)
+	}
 	if flags.Bool("debug") {
 		o.Debug = t.Err
 	}

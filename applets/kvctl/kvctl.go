@@ -19,6 +19,7 @@ import (
 // Main runs the verb that the call names.
 func Main(c *cli.Call) error {
 	t := &tool{Call: c}
+	defer t.disconnect()
 	app := &ucli.App{
 		Usage:       "Manage a kvd or etcd key-value store",
 		Description: c.Name + " put greeting hello\n" + c.Name + " get --prefix greet\n" + c.Name + " endpoint status -w table",

@@ -45,6 +45,7 @@ func makeMirror(ctx context.Context, r *request) error {
 		return err
 	}
 	options.Endpoints, options.Discovery.Domain = r.args, ""
+	options.Route = nil
 	options.CACert, options.Cert, options.Key = r.String("dest-cacert"), r.String("dest-cert"), r.String("dest-key")
 	options.Plain, options.SkipVerify = r.Bool("dest-insecure-transport"), false
 	options.User, options.Password, options.Token = r.String("dest-user"), r.String("dest-password"), ""

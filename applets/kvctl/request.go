@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/ctl/printer"
@@ -21,6 +22,8 @@ import (
 type tool struct {
 	*cli.Call
 	program []string // what stands behind "--"; nil when there is none
+
+	relayed *contexts.Connection // see useContext
 }
 
 // A request is one use of a verb that talks to the store.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
 // exitDiffers is the status of a dry run that found something to do. 1 and 2 are errors.
@@ -38,7 +37,7 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 
 // open returns the groups, as the caller's credentials may see and set them.
 func (g groupVerbs) open(ctx *ucli.Context, store *clientv3.Client) (*group.Catalog, error) {
-	access, err := local.FindRoot().FindAccess(ctx.String("credentials"))
+	access, err := findAccess(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		"config show", "config diff", "config apply", "config confirm", "config revert",
 		"drain-for-shutdown", "prepare-dns", "guard-lock", group.HelperVerb)
 	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "netboot")
+	withContexts(c, app)
 	refuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")
 	return explainHost(verb.Run(c, app))

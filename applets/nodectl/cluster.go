@@ -27,7 +27,7 @@ type clusterVerbs struct{ *cli.Call }
 
 func clusterCommands(call *cli.Call) []*ucli.Command {
 	c := clusterVerbs{call}
-	return slices.Concat(c.joinCommands(), c.nodeCommands(), c.drainCommands(), c.membershipCommands(), c.unlockCommands(), c.trustCommands())
+	return slices.Concat(c.contextCommands(), c.joinCommands(), c.nodeCommands(), c.drainCommands(), c.membershipCommands(), c.unlockCommands(), c.trustCommands())
 }
 
 // note tells the operator something beside the result.
@@ -90,7 +90,7 @@ func explainStore(ctx *ucli.Context, err error) error {
 	case !local.NoQuorum(err):
 		return err
 	case ctx.String("credentials") != "":
-		access, err := local.FindRoot().FindAccess(ctx.String("credentials"))
+		access, err := findAccess(ctx)
 		if err != nil {
 			return err
 		}

@@ -57,7 +57,7 @@ func onNode(action func(nodeCall) error) ucli.ActionFunc {
 		case ctx.NArg() == 1:
 			name = ctx.Args().First()
 		case withCredentials: // they may be of another cluster
-			return cli.Usagef("missing operand: with --credentials, name the node")
+			return cli.Usagef("missing operand: with a context or --credentials, name the node")
 		case stateErr != nil:
 			return stateErr
 		}

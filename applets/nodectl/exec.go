@@ -132,7 +132,7 @@ func connectSession(ctx *ucli.Context, name, service string) (node string, conn 
 
 // sessionAccess spares other roles a refusal from every node. It is the nodes that decide.
 func sessionAccess(ctx *ucli.Context, name string) (local.Access, error) {
-	access, err := local.FindRoot().FindAccess(ctx.String("credentials"))
+	access, err := findAccess(ctx)
 	if err != nil {
 		return access, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -190,7 +189,7 @@ func setAmongOthers(ctx *ucli.Context, c *group.Catalog, d group.Draft) (rollout
 
 // author is the name in the caller's certificate.
 func author(ctx *ucli.Context) string {
-	if access, err := local.FindRoot().FindAccess(ctx.String("credentials")); err == nil {
+	if access, err := findAccess(ctx); err == nil {
 		if pair, err := access.Certificate(); err == nil {
 			return pair.Leaf.Subject.CommonName
 		}

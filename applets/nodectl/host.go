@@ -48,7 +48,7 @@ func onlyHere(err error) error {
 // explainHost replaces the advice to join a cluster, which only a node can follow.
 func explainHost(err error) error {
 	if errors.Is(err, local.ErrAlone) && !isNode() {
-		return errors.New("cannot do this here: not a corebox node; the commands for a cluster also work with --credentials DIR")
+		return errors.New("cannot do this here: not a corebox node; the commands for a cluster also work with --credentials DIR, or after 'nodectl context add NAME ssh://core@HOST'")
 	}
 	return err
 }

@@ -90,7 +90,7 @@ func targets(ctx *ucli.Context, path string) (fanout.Request, []registry.Node, e
 // operatorAccess spares other roles a refusal from every node. It is the nodes that decide.
 func operatorAccess(ctx *ucli.Context) (local.Access, error) {
 	denied := errors.New("permission denied: this needs the role operator; use sudo on a node with a replica, or --credentials")
-	access, err := local.FindRoot().FindAccess(ctx.String("credentials"))
+	access, err := findAccess(ctx)
 	if err != nil {
 		return access, err
 	}

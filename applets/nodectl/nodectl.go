@@ -52,6 +52,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		),
 	}
 	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "recover", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")
+	withContexts(c, app)
 	refuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")
 	return explainHost(verb.Run(c, app))

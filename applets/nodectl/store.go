@@ -16,7 +16,7 @@ func credentialsFlag() ucli.Flag {
 // withStore connects to the cluster's store for the duration of use. Calls wait while the store
 // is unreachable, so they need a deadline.
 func withStore(ctx *ucli.Context, use func(*clientv3.Client) error) error {
-	access, err := local.FindRoot().FindAccess(ctx.String("credentials"))
+	access, err := findAccess(ctx)
 	if err != nil {
 		return err
 	}

@@ -27,5 +27,5 @@ func runInspect(ctx context.Context, env *Env) error {
 	repair := func(ctx context.Context, name string) (project.Verdict, error) {
 		return group.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
 	}
-	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Repair: repair}.Serve(ctx, listener)
+	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Repair: repair, Relay: relayServer(env)}.Serve(ctx, listener)
 }

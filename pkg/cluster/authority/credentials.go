@@ -24,6 +24,8 @@ type Credential struct {
 	Expires time.Time   `json:"expires"`
 	CA      string      `json:"ca"`               // the signer's fingerprint
 	Status  string      `json:"status,omitempty"` // set by Review, and not stored
+	// Renewal is how long a renewed certificate lasts. It is zero until the first renewal.
+	Renewal time.Duration `json:"renewal,omitempty"`
 }
 
 // MaxCredentialTTL is the longest life of a client certificate.
@@ -82,7 +84,7 @@ func (a Authority) issue(ctx context.Context, record Credential, ttl time.Durati
 		record.CA = pki.Fingerprint(s.ca.Cert)
 		old, err := a.Credentials(ctx)
 		for _, o := range old {
-			if a.Now().Sub(o.Expires) > keepExpired && len(c.ops) < maxPruned {
+			if o.isForgotten(a.Now()) && len(c.ops) < maxPruned {
 				c.delete(layout.Credentials + o.ID)
 			}
 		}

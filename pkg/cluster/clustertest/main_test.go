@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/applets/kvd"
 	"github.com/corebox-os/corebox/applets/nodectl"
 	"github.com/corebox-os/corebox/applets/noded"
+	"github.com/corebox-os/corebox/applets/sshd"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
@@ -27,6 +28,7 @@ func TestMain(m *testing.M) {
 		{Name: "nodectl", Main: nodectl.Main},
 		{Name: "noded", Main: noded.Main},
 		{Name: "rebootlock", Main: rebootLock},
+		{Name: "sshd", Main: sshd.Main},
 	}, engineApplets()...))
 }
 

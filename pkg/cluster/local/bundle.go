@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -125,8 +124,16 @@ func (a Access) probe(ctx context.Context, endpoint string) error {
 	if err != nil {
 		return err
 	}
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: 2 * time.Second}, Config: a.TLS()}).DialContext(ctx, "tcp", u.Host)
+	const limit = 2 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	plain, err := a.Transport(nil, limit).DialContext(ctx, "tcp", u.Host)
 	if err != nil {
+		return err
+	}
+	conn := tls.Client(plain, a.TLS())
+	defer func() { _ = conn.Close() }() // nothing was written
+	if err := conn.HandshakeContext(ctx); err != nil {
 		return err
 	}
 	// In TLS 1.3, the server's verdict on the client comes after the handshake.
@@ -134,6 +141,5 @@ func (a Access) probe(ctx context.Context, endpoint string) error {
 	if _, failed := conn.Read(make([]byte, 1)); !errors.Is(failed, os.ErrDeadlineExceeded) {
 		err = failed
 	}
-	_ = conn.Close() // nothing was written
 	return err
 }

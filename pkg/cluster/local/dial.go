@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -35,6 +36,8 @@ const Loopback = "127.0.0.1:2379"
 type Access struct {
 	Endpoints     []string
 	CA, Cert, Key string // empty for a local client without a certificate
+	// DialContext, if set, opens the connections to nodes in place of this host's network.
+	DialContext func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
 }
 
 // URL returns the https URL of a port of a node.
@@ -65,7 +68,7 @@ func (r Root) FindAccess(dir string) (Access, error) {
 		if err != nil {
 			return Access{}, fmt.Errorf("cannot read the credentials: %w; 'nodectl credentials' writes them", err)
 		}
-		return Access{strings.Fields(string(endpoints)), filepath.Join(dir, "ca.pem"), filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")}, nil
+		return Access{Endpoints: strings.Fields(string(endpoints)), CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}, nil
 	}
 	if _, err := r.State(); err != nil {
 		return Access{}, err
@@ -130,6 +133,10 @@ func (a Access) TLS() *tls.Config {
 
 // Dial returns a client, which connects in the background.
 func (a Access) Dial(options ...grpc.DialOption) (*clientv3.Client, error) {
+	if a.DialContext != nil {
+		dial := func(ctx context.Context, address string) (net.Conn, error) { return a.DialContext(ctx, "tcp", address) }
+		options = append([]grpc.DialOption{grpc.WithContextDialer(dial)}, options...)
+	}
 	retry := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}
 	config := clientv3.Config{
 		Endpoints: a.Endpoints, Logger: zap.NewNop(), DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 10 * time.Second,

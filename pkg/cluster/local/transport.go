@@ -1,6 +1,7 @@
 package local
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -16,4 +17,17 @@ func Transport(config *tls.Config, dialTimeout time.Duration) *http.Transport {
 		DisableKeepAlives: true,
 		DialContext:       (&net.Dialer{Timeout: dialTimeout}).DialContext,
 	}
+}
+
+// Transport is the function Transport, through a.DialContext.
+func (a Access) Transport(config *tls.Config, dialTimeout time.Duration) *http.Transport {
+	transport := Transport(config, dialTimeout)
+	if a.DialContext != nil {
+		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			defer cancel()
+			return a.DialContext(ctx, network, address)
+		}
+	}
+	return transport
 }

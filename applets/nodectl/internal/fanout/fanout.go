@@ -120,7 +120,7 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 		}
 		return verifyNode(state.PeerCertificates, roots, n)
 	}
-	response, err := local.Transport(config, dialTime).RoundTrip(request)
+	response, err := r.Access.Transport(config, dialTime).RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped, or older than release 0.3.0", layout.InspectPort)
 	}

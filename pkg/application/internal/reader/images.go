@@ -64,7 +64,7 @@ func (p *pinner) build(ctx context.Context) error {
 		return nil
 	}
 	if _, err := p.docker.Client().Ping(ctx, client.PingOptions{}); err != nil {
-		return fmt.Errorf("cannot build %s without an engine; start one, or point DOCKER_HOST to a node's: %w", strings.Join(built, ", "), err)
+		return fmt.Errorf("cannot build %s without an engine; start one, or give --build-on NODE: %w", strings.Join(built, ", "), err)
 	}
 	if err := p.compose.Build(ctx, p.project, api.BuildOptions{Services: built, Progress: "plain", Out: p.docker.Err()}); err != nil {
 		return fmt.Errorf("cannot build the images: %w", err)

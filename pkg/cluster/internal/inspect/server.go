@@ -24,13 +24,14 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/relay"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const (
-	maxConnections = 64
+	maxConnections = 64 + maxRelays
 	maxRequests    = 16 // each may run a journalctl
 	// recheck is how often the certificate of a running request is verified again.
 	recheck = time.Second
@@ -45,6 +46,7 @@ type Server struct {
 	Trust       func() registry.Trust
 	Log         *logrus.Entry
 	Repair      func(ctx context.Context, group string) (project.Verdict, error)
+	Relay       relay.Server
 
 	stall time.Duration // zero is maxStall
 }
@@ -70,7 +72,7 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.Handle("POST "+groupsPath+"{name}/repair", ofGroup(stall, s.repair))
 	s.handleSessions(mux)
 	server := &http.Server{
-		Handler: s.forOperators(requests, sessions, mux), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
+		Handler: s.withRelay(s.forOperators(requests, sessions, mux)), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	server.SetKeepAlivesEnabled(false)
@@ -86,6 +88,9 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 func (s Server) forOperators(requests, sessions chan struct{}, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		role := s.roleFor(r, r.TLS.PeerCertificates)
+		if r.URL.Path == relay.Path && len(r.TLS.PeerCertificates) > 0 {
+			role = relay.Role(r.TLS.PeerCertificates[0])
+		}
 		verify := func() error { return caller.Verify(r.TLS.PeerCertificates, role, s.Trust(), time.Now()) }
 		if err := verify(); err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)

@@ -3,7 +3,6 @@ package remote
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -24,11 +23,14 @@ func (o *Options) Metric(ctx context.Context, name string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return metric(ctx, config.Endpoints[0], config.TLS, name)
+	transport := &http.Transport{TLSClientConfig: config.TLS}
+	if o.Route != nil {
+		transport.TLSClientConfig, transport.DialContext = o.Route.TLS, o.Route.DialContext
+	}
+	return metric(ctx, config.Endpoints[0], transport, name)
 }
 
-func metric(ctx context.Context, endpoint string, secure *tls.Config, name string) (float64, error) {
-	transport := &http.Transport{TLSClientConfig: secure}
+func metric(ctx context.Context, endpoint string, transport *http.Transport, name string) (float64, error) {
 	defer transport.CloseIdleConnections()
 	scheme, address, ok := strings.Cut(endpoint, "://")
 	switch {

@@ -36,6 +36,8 @@ type Options struct {
 	Ask func(question string) (string, error)
 
 	Debug io.Writer // where gRPC tells what it does, or nil
+
+	Route *Route // may be nil
 }
 
 // Spec returns the options as the client library takes them.
@@ -101,15 +103,18 @@ func (o *Options) Dial() (*clientv3.Client, error) {
 	if o.Debug != nil {
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2WithVerbosity(o.Debug, o.Debug, o.Debug, 4))
 	}
-	return Dial(spec)
+	return dial(spec, o.Route)
 }
 
 // Dial returns a client. It is silent: an error of a request says what there is to say.
-func Dial(spec *clientv3.ConfigSpec) (*clientv3.Client, error) {
+func Dial(spec *clientv3.ConfigSpec) (*clientv3.Client, error) { return dial(spec, nil) }
+
+func dial(spec *clientv3.ConfigSpec, route *Route) (*clientv3.Client, error) {
 	config, err := clientv3.NewClientConfig(spec, zap.NewNop())
 	if err != nil {
 		return nil, exitcode.With(exitcode.BadArgs, err)
 	}
+	route.apply(config)
 	config.Logger = zap.NewNop()
 	client, err := clientv3.New(*config)
 	return client, exitcode.With(exitcode.BadConnection, err)

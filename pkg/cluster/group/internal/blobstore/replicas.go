@@ -59,7 +59,7 @@ func (r Replicas) Request(ctx context.Context, replica, method, path string, bod
 	if err != nil {
 		return nil, err
 	}
-	transport := local.Transport(r.Access.TLS(), 4*time.Second)
+	transport := r.Access.Transport(r.Access.TLS(), 4*time.Second)
 	transport.TLSHandshakeTimeout = 20 * time.Second
 	transport.ResponseHeaderTimeout = time.Minute
 	response, err := transport.RoundTrip(request)

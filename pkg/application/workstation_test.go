@@ -1,0 +1,54 @@
+//go:build full
+
+package application_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/testing/workstation"
+)
+
+// TestEverythingOverOneSSHPort works from a host without an engine, which reaches only port 22 of the first node.
+func TestEverythingOverOneSSHPort(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "role=a")
+	second := l.join("--watcher", "--label", "role=b")
+	w := workstation.New(t, l.Cluster)
+	w.StartSSH(l.first.Node)
+	w.Env = append(w.Env, "DOCKER_HOST=unix://"+w.Root.Path("no-engine"))
+	laptop := &node{Node: w.Node, t: t}
+	address := " root@" + w.Forward(l.first.Node, "22")
+	laptop.says("nodectl context add prod" + address)
+
+	laptop.WriteFile("shop/Dockerfile", "FROM 127.0.0.1:5000/app:1\nCOPY built /built\n")
+	laptop.WriteFile("shop/built", "on the laptop\n")
+	laptop.WriteFile("shop/compose.yaml", `
+services:
+  db:
+    build: .
+    command: sh -c 'cat /built; sleep 1000'
+    volumes: ["data:/data"]
+    `+on("n2")+`
+volumes: {data: {}}
+x-corebox: {settle: 0s}
+`)
+	laptop.refuses("nodectl group set shop -f shop --selector role", "--build-on")
+	laptop.says("nodectl group set shop -f shop --selector role --build-on n2 2>&1", "cluster: prod")
+	laptop.says("nodectl ps", "n2 shop-db-1")
+	laptop.sh("head -c 20000000 /dev/urandom >large; nodectl exec shop/db sh -c 'cat >/data/large' <large")
+	laptop.says("nodectl group move shop db --to n1")
+	l.first.runs("shop-db-1")
+	laptop.sh("nodectl exec shop/db cat /data/large | cmp - large")
+	laptop.says("nodectl logs --container shop-db-1 --node n1", "on the laptop")
+
+	require.NoError(t, laptop.Start(laptop.Command("sh", "-c", "exec nodectl dashboard --no-open >url")))
+	laptop.await(second.Address.String(), `curl -sS --max-time 3 -H "Authorization: Bearer $(cut -d= -f2 url)" 127.0.0.1:8480/api/live`)
+
+	laptop.sh("nodectl credentials ci --group shop; nodectl context add ci --credentials ci" + address)
+	laptop.refuses("nodectl exec --context ci shop/db cat /built", "permission denied")
+	laptop.refuses("nodectl group set shop -f shop --context ci --build-on n2", "permission denied")
+	laptop.says("sed -i s/n2/n1/ shop/compose.yaml; echo by the pipeline >shop/built; DOCKER_HOST=unix://" + second.Root.Path("/run/docker.sock") + " nodectl group set shop -f shop --context ci")
+	laptop.says("nodectl exec shop/db cat /built", "by the pipeline")
+}
