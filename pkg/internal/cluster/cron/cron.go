@@ -1,4 +1,4 @@
-// Package cron reads the schedules of backups and jobs, in the five fields of crontab(5) and in UTC. It
+// Package cron reads the schedules of backups and jobs, in the five fields of crontab(5) and by default in UTC. It
 // turns one into a timer of systemd, and says when that is due, so that a missed run is noticed. It has no clock.
 package cron
 
@@ -17,6 +17,7 @@ type Schedule struct {
 	minutes, hours, days, months, weekdays set
 	// eitherDay says that both kinds of day are restricted, so that a day needs to match only one.
 	eitherDay bool
+	zone      *time.Location // nil for UTC
 }
 
 type set uint64
@@ -33,6 +34,10 @@ const weekdayNames = "sun mon tue wed thu fri sat"
 
 // Parse also takes @hourly, @daily, @weekly and @monthly, with or without the @.
 func Parse(text string) (s Schedule, err error) {
+	text, s.zone, err = cutZone(text)
+	if err != nil {
+		return s, err
+	}
 	shorthands := map[string]string{"hourly": "0 * * * *", "daily": "0 0 * * *", "weekly": "0 0 * * 0", "monthly": "0 0 1 * *"}
 	words := strings.Fields(text)
 	if long, isShort := shorthands[strings.TrimPrefix(text, "@")]; isShort {
@@ -102,8 +107,7 @@ func (f field) value(text string) int {
 	return value
 }
 
-// Next returns the first minute after a time.
-func (s Schedule) Next(after time.Time) time.Time {
+func (s Schedule) nextInUTC(after time.Time) time.Time {
 	const longestGap = 41 // years between two 29 Februaries on the same weekday
 	t := after.UTC().Truncate(time.Minute).Add(time.Minute)
 	for end := t.AddDate(longestGap, 0, 0); t.Before(end); {
@@ -130,6 +134,9 @@ func (s Schedule) hasDay(t time.Time) bool {
 
 // Calendar returns the values of OnCalendar= in systemd.timer(5).
 func (s Schedule) Calendar() []string {
+	if s.zone != nil {
+		return s.wakeUps()
+	}
 	weekdays := s.weekdays.join(func(day int) string { return strings.Fields(weekdayNames)[day] })
 	months, days := s.months.numbers(12), s.days.numbers(31)
 	clock := s.hours.numbers(24) + ":" + s.minutes.numbers(60) + ":00 UTC"
