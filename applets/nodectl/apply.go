@@ -24,6 +24,7 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show the changes; exit with 3 if there are any"},
 			&ucli.BoolFlag{Name: "prune", Usage: "also delete the groups that the directory does not have"},
 			&ucli.BoolFlag{Name: "keep-going", Usage: "after a group has failed, still roll out the others, but delete none"},
+			noBackupFlag(),
 			credentialsFlag(),
 		}, scopedConsentFlags()...),
 		Action: func(ctx *ucli.Context) error {
@@ -123,12 +124,15 @@ func (g groupVerbs) rollOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 	if err := g.foresee(ctx.Context, c, d); err != nil {
 		return err
 	}
+	if err := g.backUpBefore(ctx, store, c, d); err != nil {
+		return err
+	}
 	r, _, err := setAmongOthers(ctx, c, d)
 	if err != nil {
 		return fmt.Errorf("group %s: %w", d.Group, err)
 	}
 	g.say("%s: stored revision %d", d.Group, r.Number)
-	return g.conclude(ctx.Context, store, c, d.Group, r)
+	return g.concludeDeploy(ctx, store, c, d.Group, r)
 }
 
 func withRemaining(err error, drafts []group.Draft) error {

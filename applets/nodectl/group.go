@@ -49,7 +49,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",
 		Subcommands: append([]*ucli.Command{
 			verb("set", "Store a group's config and roll it out", "sudo nodectl group set shop -f compose.yaml\nsudo nodectl group set web -f web.bu --selector role=web --parallel 2",
-				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, parallel, timeout, settle, noWait),
+				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, parallel, timeout, settle, noWait, noBackupFlag()),
 			verb("diff", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
 				g.plan, file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
 			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{output, credentialsFlag()}, Action: g.list},
@@ -59,7 +59,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.document, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
 			verb("history", "List a group's revisions", "sudo nodectl group history web", g.history, output),
 			verb("rollback", "Roll out an earlier revision again", "sudo nodectl group rollback web --to 3",
-				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, replace, keep, share, split, downgrade, parallel, timeout, settle, noWait),
+				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, replace, keep, share, split, downgrade, parallel, timeout, settle, noWait, noBackupFlag()),
 			verb("delete", "Remove a group's config from its nodes", "sudo nodectl group delete web",
 				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
 			g.renameCommand(file, files, envFile, profile),
@@ -151,6 +151,9 @@ func (g groupVerbs) change(from drafter) groupAction {
 		if err := g.foresee(ctx.Context, c, d); err != nil {
 			return err
 		}
+		if err := g.backUpBefore(ctx, store, c, d); err != nil {
+			return err
+		}
 		r, stored, err := setAmongOthers(ctx, c, d)
 		if err != nil {
 			return err
@@ -168,7 +171,7 @@ func (g groupVerbs) change(from drafter) groupAction {
 			_, _ = group.Wait(brief, store, name, r.Number, func(rollout.Status) { begun() }, func(error) {})
 			return nil
 		}
-		return g.conclude(ctx.Context, store, c, name, r)
+		return g.concludeDeploy(ctx, store, c, name, r)
 	}
 }
 

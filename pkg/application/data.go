@@ -22,11 +22,13 @@ func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, [
 		defer stop()
 		return node.RunScheduled(ctx, args[0], args[1])
 	})
-	add(project.TransferVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it has to clean up when the client has gone
-		out := os.Stdout
-		os.Stdout = os.Stderr
-		node.ServeTransfer(ctx, args[0], os.Stdin, out)
-		return nil
-	})
+	for _, verb := range []string{project.TransferVerb, project.BackUpVerb} {
+		add(verb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it has to clean up when the client has gone
+			out := os.Stdout
+			os.Stdout = os.Stderr
+			node.ServeTransfer(ctx, args[0], verb == project.BackUpVerb, os.Stdin, out)
+			return nil
+		})
+	}
 }

@@ -3,17 +3,20 @@ package group
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // A Snapshot is one backup of a service.
@@ -24,6 +27,10 @@ type Snapshot struct {
 	Group   string    `json:"group"` // that has made it. Its first tag is the name that the service had then
 	Paths   []string  `json:"paths"`
 	Tags    []string  `json:"tags"`
+
+	Bytes    int64  `json:"bytes,omitempty"`    // of its data
+	Revision int    `json:"revision,omitempty"` // that has written it
+	Trial    string `json:"trial,omitempty"`    // restored, verified or failed, if it had one
 }
 
 // planFor takes a draft without a text for the revision in effect. Without names, it returns all services that have backups.
@@ -36,12 +43,7 @@ func (c *Catalog) planFor(ctx context.Context, d Draft, names []string) (p plan,
 	if err != nil {
 		return p, nil, err
 	}
-	var all []string
-	for _, s := range p.parts {
-		if s.Tasks().Backup != nil {
-			all = append(all, s.Name)
-		}
-	}
+	all := p.withBackups()
 	for _, name := range names {
 		if !slices.Contains(all, name) {
 			return p, nil, fmt.Errorf("group %s has no service %q with x-corebox.backup", d.Group, name)
@@ -51,6 +53,21 @@ func (c *Catalog) planFor(ctx context.Context, d Draft, names []string) (p plan,
 		return p, nil, fmt.Errorf("no service of group %s has x-corebox.backup", d.Group)
 	}
 	return p, slices.DeleteFunc(all, func(name string) bool { return len(names) > 0 && !slices.Contains(names, name) }), nil
+}
+
+func (p plan) withBackups() (names []string) {
+	for _, s := range p.parts {
+		if s.Tasks().Backup != nil {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// isOf050 reports whether a node is up, and knows only the requests of release 0.5.0.
+func (c *Catalog) isOf050(node string) bool {
+	can, isUp := c.live[node]
+	return isUp && can.Compose < project.Guarding
 }
 
 // callOnce makes a request in a session of its own.
@@ -69,23 +86,100 @@ func (t Transfers) callOnce(ctx context.Context, group, node string, r transfer.
 
 // BackUp saves some services now, or all that have backups. One that fails does not keep the others from it.
 func (t Transfers) BackUp(ctx context.Context, group string, names []string) error {
-	p, names, err := t.planFor(ctx, Draft{Group: group}, names)
+	return t.backUp(ctx, group, names, transfer.Backup{By: transfer.ByOperator})
+}
+
+// AcceptSize is BackUp for data that has shrunk on purpose.
+func (t Transfers) AcceptSize(ctx context.Context, group string, names []string) error {
+	return t.backUp(ctx, group, names, transfer.Backup{By: transfer.ByOperator, AcceptsSize: true})
+}
+
+// byHome returns some services of a revision by their nodes, in the order of the dependencies.
+func byHome(r rollout.Revision, names []string) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		for rest := names; len(rest) > 0; {
+			home := homeIn(r, rest[0])
+			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return homeIn(r, name) != home })
+			rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(own, name) })
+			if !yield(home.Node, own) {
+				return
+			}
+		}
+	}
+}
+
+func (t Transfers) backUp(ctx context.Context, group string, names []string, b transfer.Backup) error {
+	_, names, err := t.planFor(ctx, Draft{Group: group}, names)
 	if err != nil {
 		return err
 	}
+	b.Run = strings.ToLower(rand.Text()[:8])
 	var failures []string
-	for _, name := range names {
-		_, err := t.callOnce(ctx, group, p.entry(name).Home.Node, transfer.Request{Verb: transfer.BackUp, Service: name})
-		if err != nil {
-			failures = append(failures, fmt.Sprintf("cannot back up service %s: %v", name, err))
-			continue
+	var made []transfer.Snapshot
+	for node, own := range byHome(t.InEffect(group), names) {
+		reply := t.backUpOn(ctx, group, node, own, b)
+		for _, name := range own {
+			at := slices.IndexFunc(reply.Snapshots, func(s transfer.Snapshot) bool { return slices.Contains(s.Tags, name) })
+			switch {
+			case reply.Failures[name] != "":
+				failures = append(failures, fmt.Sprintf("cannot back up service %s: %s", name, reply.Failures[name]))
+			case at < 0:
+				t.Say(fmt.Sprintf("%s: backed up %s", group, name))
+				made = append(made, transfer.Snapshot{})
+			default:
+				t.Say(fmt.Sprintf("%s: backed up %s as %s", group, name, describeSnapshot(reply.Snapshots[at])))
+				made = append(made, reply.Snapshots[at])
+			}
 		}
-		t.Say(fmt.Sprintf("%s: backed up %s", group, name))
+		t.warn(group, reply.Warnings)
 	}
+	t.sayPoint(group, made)
 	if len(failures) > 0 {
 		return errors.New(strings.Join(failures, "; "))
 	}
 	return nil
+}
+
+// backUpOn has all errors in the reply's Failures.
+func (t Transfers) backUpOn(ctx context.Context, group, node string, names []string, b transfer.Backup) (reply transfer.Reply) {
+	var err error
+	if !t.isOf050(node) {
+		reply, err = t.callOnce(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Names: names, Backup: b})
+		if err == nil {
+			return reply
+		}
+	}
+	reply.Failures = map[string]string{}
+	for _, name := range names {
+		if t.isOf050(node) {
+			_, err = t.callOnce(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Service: name})
+		}
+		if err != nil {
+			reply.Failures[name] = err.Error()
+		}
+	}
+	return reply
+}
+
+func describeSnapshot(s transfer.Snapshot) string {
+	details := []string{s.Time.UTC().Format(time.RFC3339)}
+	if s.Bytes() > 0 {
+		details = append(details, size.Human(uint64(s.Bytes())))
+	}
+	if s.Tag(transfer.TrialTag) == transfer.Failed {
+		details = append(details, "it has failed its trial")
+	}
+	return fmt.Sprintf("snapshot %.8s (%s)", s.ID, strings.Join(details, ", "))
+}
+
+func (t Transfers) sayPoint(group string, all []transfer.Snapshot) {
+	switch {
+	case len(all) < 2:
+	case transfer.AtOnePoint(all):
+		t.Say(group + ": these snapshots are of one point in time")
+	default:
+		t.Say(group + ": these snapshots are not of one point in time, so one may have changes that another lacks")
+	}
 }
 
 // Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.
@@ -95,17 +189,32 @@ func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Sn
 		return nil, err
 	}
 	all := []Snapshot{}
-	for _, s := range p.services(names) {
-		s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, s.Images[len(s.Images)-1:]
-		reply, err := t.callOnce(ctx, d.Group, t.readerOf(p.entry(s.Name)), transfer.Request{Verb: transfer.List, Services: []project.Service{s}})
+	for _, name := range names {
+		found, err := t.list(ctx, p, name, t.readerOf(p.entry(name)))
 		if err != nil {
-			return nil, fmt.Errorf("cannot list the backups of service %s: %w", s.Name, err)
+			return nil, err
 		}
-		for _, one := range reply.Snapshots {
-			all = append(all, Snapshot{s.Name, one.ID, one.Time, one.Group, one.Paths, one.Tags})
+		for _, s := range found {
+			revision, _ := strconv.Atoi(s.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
+			all = append(all, Snapshot{name, s.ID, s.Time, s.Group, s.Paths, s.Tags, s.Bytes(), revision, s.Tag(transfer.TrialTag)})
 		}
 	}
 	return all, nil
+}
+
+// forRestic returns a service with only what its repository needs.
+func (p plan) forRestic(name string) []project.Service {
+	s := p.parts[p.index(name)]
+	s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, s.Images[len(s.Images)-1:]
+	return []project.Service{s}
+}
+
+func (t Transfers) list(ctx context.Context, p plan, name, node string) ([]transfer.Snapshot, error) {
+	reply, err := t.callOnce(ctx, p.draft.Group, node, transfer.Request{Verb: transfer.List, Services: p.forRestic(name)})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the backups of service %s: %w", name, err)
+	}
+	return reply.Snapshots, nil
 }
 
 // readerOf returns a node that may know the password of a service's backups: its own, or else a replica.
@@ -117,125 +226,4 @@ func (c *Catalog) readerOf(e project.Entry) string {
 		}
 	}
 	return cmp.Or(replicas...)
-}
-
-// Restore gives services the data of a snapshot, or of their latest, and stores the revision that starts them with it: on
-// a node or, without one, where they belong. A draft without a text stands for the revision in effect.
-func (t Transfers) Restore(ctx context.Context, d Draft, names []string, snapshot, to string) (rollout.Revision, error) {
-	p, names, err := t.planFor(ctx, d, names)
-	if err != nil {
-		return rollout.Revision{}, err
-	}
-	sharers, err := p.withSharers(names, t.SplitData...)
-	if err != nil {
-		return rollout.Revision{}, err
-	}
-	replaced := slices.DeleteFunc(slices.Clone(sharers), func(name string) bool { return !p.hasData(name) || len(p.uncovered(name, names)) > 0 })
-	p.draft.Note = fmt.Sprintf("restore %s from %s", strings.Join(names, ", "), cmp.Or(snapshot, "the latest backup"))
-	p, err = t.assign(ctx, p, sharers, replaced, to)
-	if err != nil {
-		return rollout.Revision{}, err
-	}
-	if err := t.uploadImages(ctx, t.parts(d.Group)); err != nil {
-		return rollout.Revision{}, err
-	}
-	var stored rollout.Revision
-	err = t.withClaim(ctx, t.Store, d.Group, p.entries(names), func(ctx context.Context, _ transfer.Claim) error {
-		client := t.newClient(ctx)
-		defer client.Close()
-		sessions, err := t.fetch(ctx, client, p, names, snapshot)
-		if err != nil {
-			return err
-		}
-		stored, err = t.install(ctx, p, sessions)
-		if err != nil {
-			return fmt.Errorf("%w; the data may have been replaced nevertheless, and what was there is then beside it as NAME.TIME.replaced, as the node's log of noded says", err)
-		}
-		return nil
-	})
-	return stored, err
-}
-
-// fetch replaces nothing. It returns a session for each node.
-func (t Transfers) fetch(ctx context.Context, client *transfer.Client, p plan, names []string, snapshot string) (map[string]*transfer.Session, error) {
-	sessions := map[string]*transfer.Session{}
-	for _, e := range p.entries(names) {
-		node := e.Home.Node
-		if err := t.requireUpdated(node); err != nil {
-			return nil, fmt.Errorf("%w, or choose another node with --to", err)
-		}
-		if sessions[node] == nil {
-			session, err := t.connect(ctx, client, p.draft.Group, node)
-			if err != nil {
-				return nil, err
-			}
-			sessions[node] = session
-		}
-		request := transfer.Request{Verb: transfer.Fetch, Services: p.services([]string{e.Name}), Snapshot: snapshot}
-		if _, err := sessions[node].Call(request); err != nil {
-			return nil, fmt.Errorf("cannot restore service %s: %w", e.Name, err)
-		}
-	}
-	return sessions, t.Reload(ctx, p.draft)
-}
-
-func (t Transfers) install(ctx context.Context, p plan, sessions map[string]*transfer.Session) (rollout.Revision, error) {
-	for _, session := range sessions {
-		if _, err := session.Call(transfer.Request{Verb: transfer.Install, Revision: p.draft.Number}); err != nil {
-			return rollout.Revision{}, err
-		}
-	}
-	return t.commit(ctx, p)
-}
-
-// uncovered returns the data of a service that none of some services has.
-func (p plan) uncovered(name string, by []string) []string {
-	others := p.services(by)
-	return slices.DeleteFunc(slices.Clone(p.parts[p.index(name)].Data), func(data string) bool {
-		return slices.ContainsFunc(others, func(s project.Service) bool { return slices.Contains(s.Data, data) })
-	})
-}
-
-// A ServiceReport says whether a service's data has backups, or how its job has last run.
-type ServiceReport struct {
-	Service   string    `json:"service"`
-	Kind      string    `json:"kind,omitempty"` // backup or job
-	Schedule  string    `json:"schedule,omitempty"`
-	Succeeded time.Time `json:"succeeded,omitzero"`
-	Failure   string    `json:"failure,omitempty"`
-	Unsaved   []string  `json:"unsaved,omitempty"` // its data that no backup has
-	// Dumped is its data, if that is in several places and only a dump is saved.
-	Dumped []string `json:"dumped,omitempty"`
-}
-
-// Reports returns one for each service of a Compose project that has a schedule, or data without backups.
-func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceReport, err error) {
-	p, err := c.inEffect(ctx, group)
-	if err != nil {
-		return nil, err
-	}
-	_, saved, _ := c.planFor(ctx, p.draft, nil) // there may be none
-	for _, s := range p.parts {
-		one, tasks := ServiceReport{Service: s.Name}, s.Tasks()
-		for _, data := range p.uncovered(s.Name, saved) {
-			one.Unsaved = append(one.Unsaved, project.Redact(data, s.Hidden))
-		}
-		if tasks.Backup != nil && len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
-			for _, data := range s.Data {
-				one.Dumped = append(one.Dumped, project.Redact(data, s.Hidden))
-			}
-		}
-		if tasks.When() != "" {
-			record, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)
-			if err != nil {
-				return nil, err
-			}
-			one.Kind, one.Schedule, one.Succeeded, one.Failure = tasks.Kind(), tasks.When(), record.Succeeded, record.Failure
-			one.Unsaved = append(one.Unsaved, record.LeftOut...)
-		}
-		if one.Kind != "" || len(one.Unsaved) > 0 {
-			all = append(all, one)
-		}
-	}
-	return all, nil
 }

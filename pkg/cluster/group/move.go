@@ -50,6 +50,7 @@ func (t Transfers) Move(ctx context.Context, group string, names []string, to st
 	if err != nil {
 		return rollout.Revision{}, err
 	}
+	t.warnOfDirectories(p, withData, from.Node, to)
 	var stored rollout.Revision
 	err = t.withClaim(ctx, t.Store, group, p.entries(names), func(ctx context.Context, claim transfer.Claim) error {
 		client := t.newClient(ctx)
@@ -114,7 +115,7 @@ func (t Transfers) ownerOf(p plan, names []string, to string) (from project.Home
 	case from == project.Home{}:
 		return from, fmt.Errorf("service %s is on %s already", names[0], to)
 	case !isUp || t.homeAt(from.Node) != from:
-		return from, fmt.Errorf("the data is on %s, which is down or gone; wait for it, or restore a backup", from.Node)
+		return from, fmt.Errorf("the data is on %s, which is down or gone; restore a backup with 'nodectl group restore %s %s --to %s', or wait for that node", from.Node, p.draft.Group, names[0], to)
 	}
 	return from, t.requireUpdated(from.Node)
 }

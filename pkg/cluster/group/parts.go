@@ -43,7 +43,7 @@ type parts struct {
 
 func (c *Catalog) parts(group string) *parts {
 	if c.projects[group] == nil {
-		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}}
+		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]*io.SectionReader{}}
 	}
 	return c.projects[group]
 }
@@ -119,26 +119,42 @@ func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
 		return m, err
 	}
 	for i, s := range loaded.Services {
-		e := project.Entry{Placement: loaded.Placements[i], Private: len(s.Hidden) > 0}
-		if !fitsInStore(s) {
-			var blob []byte
-			s, blob = s.Archived(p.hash([]byte("archive")))
-			e.Blobs = append(e.Blobs, s.Archive.Digest)
-			p.blobs[s.Archive.Digest] = io.NewSectionReader(bytes.NewReader(blob), 0, s.Archive.Size)
-		}
-		e.Part, err = p.addService(s)
+		e, err := p.entryFor(s, loaded.Placements[i])
 		if err != nil {
 			return m, err
 		}
 		for _, image := range s.Images {
 			for _, blob := range image.Blobs {
-				e.Blobs = append(e.Blobs, blob.Digest)
 				p.blobs[blob.Digest] = io.NewSectionReader(p.spool, loaded.Offsets[blob.Digest], blob.Size)
 			}
 		}
 		m.Services = append(m.Services, e)
 	}
 	return m, nil
+}
+
+// entryFor adds the part of a service.
+func (p *parts) entryFor(s project.Service, placement project.Placement) (e project.Entry, err error) {
+	if s.Archive == nil && !fitsInStore(s) {
+		var blob []byte
+		s, blob = s.Archived(p.hash([]byte("archive")))
+		p.blobs[s.Archive.Digest] = io.NewSectionReader(bytes.NewReader(blob), 0, s.Archive.Size)
+	}
+	e = project.Entry{Placement: placement, Private: len(s.Hidden) > 0, Blobs: blobsOf(s)}
+	e.Part, err = p.addService(s)
+	return e, err
+}
+
+func blobsOf(s project.Service) (digests []string) {
+	if s.Archive != nil {
+		digests = append(digests, s.Archive.Digest)
+	}
+	for _, image := range s.Images {
+		for _, blob := range image.Blobs {
+			digests = append(digests, blob.Digest)
+		}
+	}
+	return digests
 }
 
 func (p *parts) read(ctx context.Context, id string) ([]byte, error) {

@@ -70,9 +70,19 @@ func (c *Catalog) checkTimers(pl placement.Request) error {
 			if isConcerned && c.live[name].Compose < project.Stopping {
 				return fmt.Errorf("the %s of service %s needs release 0.5.0 on its nodes and on all replicas; update %s first", s.Tasks().Kind(), s.Name, name)
 			}
+			if runsIt && c.isOf050(name) && hasLaterSettings(s.Tasks()) {
+				return fmt.Errorf("the %s of service %s has settings that release 0.5.0 would ignore; update %s first", s.Tasks().Kind(), s.Name, name)
+			}
 		}
 	}
 	return nil
+}
+
+func hasLaterSettings(t project.Tasks) bool {
+	if b := t.Backup; b != nil {
+		return b.Timing != project.Timing{} || len(b.Files) > 0 || b.TrialInterval > 0 || b.MisreadPassword != ""
+	}
+	return t.Job.Timing != project.Timing{}
 }
 
 // staleRuns returns the keys of the runs of services that are gone. One that comes back begins anew.

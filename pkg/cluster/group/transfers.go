@@ -33,6 +33,7 @@ type plan struct {
 	draft    Draft
 	manifest project.Manifest
 	parts    []project.Service
+	isFinal  bool // nodes wait for the draft's digest
 }
 
 func (c *Catalog) planOf(ctx context.Context, d Draft) (p plan, err error) {
@@ -182,7 +183,11 @@ func (t Transfers) newClient(ctx context.Context) *transfer.Client {
 }
 
 func (t Transfers) connect(ctx context.Context, client *transfer.Client, group, node string) (*transfer.Session, error) {
-	conn, err := t.Dial(ctx, t.nodes[node], "/v1/groups/"+group+"/transfer", transfer.Protocol)
+	route := project.TransferVerb
+	if t.allowed != nil {
+		route = project.BackUpVerb
+	}
+	conn, err := t.Dial(ctx, t.nodes[node], "/v1/groups/"+group+"/"+route, transfer.Protocol)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to %s: %w", node, err)
 	}
@@ -204,6 +209,9 @@ func (t Transfers) commit(ctx context.Context, p plan) (rollout.Revision, error)
 			if p.hasData(s.Name) && s.Home != p.draft.Services[i].Home {
 				return rollout.Revision{}, fmt.Errorf("the node of service %s has changed meanwhile", s.Name)
 			}
+		}
+		if p.isFinal && again.Digest != p.draft.Digest {
+			return rollout.Revision{}, errors.New("the cluster has changed meanwhile; repeat the command")
 		}
 		r, _, err := t.Set(ctx, again, t.Author)
 		if err != nil && !errors.Is(err, ErrStale) {

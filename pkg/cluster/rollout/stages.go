@@ -242,7 +242,7 @@ func (s State) idleService(r Revision) string {
 		case placed.Has(i):
 			return fmt.Sprintf("service %s has no live node: all its nodes are down", service.Name)
 		case service.Home != project.Home{}:
-			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels, or run 'nodectl group set' with --empty-volumes %[1]s", service.Name, service.Home.Node)
+			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels or, if it is lost, a backup with 'nodectl group restore GROUP --to NODE'; otherwise run 'nodectl group set' with --empty-volumes %[1]s", service.Name, service.Home.Node)
 		default:
 			return fmt.Sprintf("service %s runs nowhere: no node matches its constraints", service.Name)
 		}

@@ -1,221 +1,198 @@
 package data
 
 import (
-	"bufio"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
-	"slices"
+	"path"
+	"strings"
 	"time"
 
-	"github.com/moby/moby/api/types/mount"
-
-	"github.com/corebox-os/corebox/pkg/application/internal/engine"
-	"github.com/corebox-os/corebox/pkg/application/internal/judge"
-	"github.com/corebox-os/corebox/pkg/application/internal/plan"
-	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
 )
 
-// startPatience is how long a dump waits for its service, as after a boot.
-const startPatience = 2 * time.Minute
+// A backup is that of one service. Its steps end at its first failure, which does not hold up the other services.
+type backup struct {
+	*repository
+	task    *task
+	limit   limit
+	grace   time.Duration // of its service's stop
+	earlier []transfer.Snapshot
+	capture
 
-// backUp saves a service, and forgets the snapshots that it no longer keeps. restic sees only data that is
-// complete and at rest, unless the service asks for a live backup.
-func (r repository) backUp(ctx context.Context, s series, mayCreate bool) error {
-	if err := r.openJournal(); err != nil { // for restic's containers
-		return err
-	}
-	if err := r.open(ctx, mayCreate); err != nil { // BEFORE a service is stopped for nothing
-		return err
-	}
-	gather := r.gatherFiles
-	if len(r.Dump) > 0 {
-		gather = r.gatherDump
-	}
-	mounts, err := gather(ctx)
-	if err != nil {
-		return err
-	}
-	own := []string{"--host", r.local.Group, "--tag", r.service.Name + "," + s.cluster + "," + s.kind}
-	args := append([]string{"backup"}, own...)
-	for _, m := range mounts {
-		args = append(args, m.Target)
-	}
-	err = r.restic(ctx, nil, mounts, args...)
-	if exit, _ := errors.AsType[resticExit](err); exit.code == exitIncomplete {
-		tags := r.service.Name + "," + s.cluster + "," + incompleteTag
-		return errors.Join(err, r.restic(context.WithoutCancel(ctx), io.Discard, nil, slices.Concat([]string{"tag", "latest", "--set", tags}, own)...))
-	}
-	if err != nil || len(r.Keep) == 0 {
-		return err
-	}
-	args = slices.Concat([]string{"forget", "--prune", "--quiet", "--group-by", "host"}, own, s.retention(r.Keep))
-	if err := r.restic(ctx, io.Discard, nil, args...); err != nil {
-		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
-	}
-	return nil
+	snapshot transfer.Snapshot
+	saved    runs.Saved
+	proof    string
+	failure  error
 }
 
-// open removes stale locks, or else creates the repository. restic never creates one over another.
-func (r repository) open(ctx context.Context, mayCreate bool) error {
-	err := r.restic(ctx, io.Discard, nil, "unlock", "--cleanup-cache")
-	if err == nil || ctx.Err() != nil {
-		return err
+func newID() string { return strings.ToLower(rand.Text()[:8]) }
+
+// step does some work within the backup's limit, unless the backup has failed.
+func (b *backup) step(ctx context.Context, work func(context.Context) error) {
+	if b.failure != nil {
+		return
 	}
-	if !mayCreate { // its disk may not be mounted, or its bucket is gone
-		return fmt.Errorf("'nodectl group backup %s' would create the repository anew, which cannot be opened: %w", r.local.Group, err)
+	if b.limit.cause != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, b.limit.deadline, b.limit.cause)
+		defer cancel()
 	}
-	if failure := r.restic(ctx, io.Discard, nil, "init"); failure != nil {
-		return fmt.Errorf("%w; %w", err, failure)
-	}
-	r.notef("created the repository")
-	return nil
+	b.failure = orCause(ctx, work(ctx))
 }
 
-func (r repository) gatherDump(ctx context.Context) ([]mount.Mount, error) {
-	facts, err := r.look(ctx, r.service)
-	if err != nil {
-		return nil, err
+func failAll(all []*backup, err error) {
+	for _, b := range all {
+		b.failure = cmp.Or(b.failure, err)
 	}
-	starting, cancel := context.WithTimeout(ctx, startPatience)
-	defer cancel()
-	c, err := awaitHealth(starting, r.host(r.local), facts.Request)
-	if err != nil {
-		r.notef("%v", err)
-		return nil, errors.New("the service does not run, or is not healthy")
-	}
-	dir, err := r.stage(r.local.Path())
-	if err != nil {
-		return nil, err
-	}
-	file, err := os.OpenFile(filepath.Join(dir, "dump"), os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	err = r.exec(ctx, c.ID, execution{name: "dump", words: r.Dump, stdout: file})
-	written, _ := file.Seek(0, io.SeekCurrent) // 0 is refused
-	if err := errors.Join(err, file.Close()); err != nil {
-		return nil, err
-	}
-	if written == 0 {
-		return nil, errors.New("the dump command has written nothing to its standard output")
-	}
-	return []mount.Mount{bind(file.Name(), dumpInSnapshot, true)}, nil
 }
 
-func (r repository) gatherFiles(ctx context.Context) (mounts []mount.Mount, err error) {
-	facts, err := r.look(ctx, r.service)
-	if err != nil {
-		return nil, err
+// note adds the backup's results to the record of its runs.
+func (b *backup) note(r *runs.Record) {
+	if !b.saved.Snapshot.IsZero() {
+		r.Saved = b.saved
 	}
-	all, err := dataOf(facts)
-	if err != nil {
-		return nil, err
+	if b.proof != "" {
+		r.Proved, r.Proof = time.Now(), b.proof
 	}
-	var data []location
-	for _, l := range all {
-		if l.IsRemote {
-			r.notef("%s is on a network file system, and is left out", l.Name)
-			r.leftOut = append(r.leftOut, l.Name)
-			continue
+}
+
+// backUp saves some services, proves their snapshots, and forgets those that they no longer keep.
+func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.Backup) {
+	for _, b := range all { // BEFORE a service is stopped for nothing
+		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request.By) })
+	}
+	o.saveTogether(ctx, all, request)
+	for _, b := range all {
+		if errors.Is(b.failure, errRedeployed) || errors.Is(b.failure, errNoSpace) && len(all) > 1 {
+			b.failure = nil
+			b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request.By) })
+			o.saveTogether(ctx, []*backup{b}, request)
 		}
-		data, mounts = append(data, l), append(mounts, bind(l.place.Path, filesInSnapshot+stagedName(l.Target), true))
 	}
-	if len(data) == 0 {
-		return nil, errors.New("the service has no data on this node")
+	for _, b := range all {
+		b.step(ctx, b.check)
+		b.step(ctx, b.prove)
+		b.step(ctx, b.forget)
+		b.failure = cmp.Or(b.failure, b.harm)
 	}
-	if r.Live {
-		return mounts, nil
-	}
-	copies, err := r.copyAtRest(ctx, data)
-	for i, one := range copies {
-		mounts[i].Source = one.to
-	}
-	return mounts, err
 }
 
-// A localCopy is made on one node.
-type localCopy struct {
-	*treecopy.Source
-	to string
-}
-
-func (c localCopy) pass(ctx context.Context, isLast bool) error {
-	in, out := io.Pipe()
-	sent := make(chan struct{})
-	go func() {
-		defer close(sent)
-		out.CloseWithError(c.Send(ctx, out, isLast))
-	}()
-	err := treecopy.Receive(bufio.NewReaderSize(in, treecopy.BufferSize), c.to)
-	_ = in.Close() // it never fails
-	<-sent
+func (b *backup) prepare(ctx context.Context, o *operation, by string) (err error) {
+	b.capture, b.saved = capture{}, runs.Saved{}
+	b.assignment, err = o.awaitCalm(ctx)
+	if err != nil {
+		return err
+	}
+	b.repository, err = o.ownRepository(ctx, b.task)
+	if err != nil {
+		return err
+	}
+	b.task.hasBegun = true
+	if b.limit.cause == nil && b.Timeout > 0 {
+		b.limit = limitOf(b.service.Tasks(), time.Now())
+	}
+	last, err := b.task.Read(ctx, b.task.store)
+	if err != nil {
+		return err
+	}
+	b.earlier, err = b.open(ctx, by == transfer.ByOperator || last.Succeeded.IsZero())
+	if b.IsInDirectory() && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
+		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)
+	}
 	return err
 }
 
-func passAll(ctx context.Context, copies []localCopy, isLast bool) error {
-	for _, c := range copies {
-		if err := c.pass(ctx, isLast); err != nil {
-			return err
+// saveTogether takes the dumps BEFORE the files, so that each file which a row of a database names is there.
+func (o *operation) saveTogether(ctx context.Context, all []*backup, request transfer.Backup) {
+	for _, b := range all {
+		b.step(ctx, b.gather)
+	}
+	for _, b := range all {
+		b.step(ctx, b.dump)
+	}
+	o.finishCopies(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || !b.IsAtRest() }))
+	for _, b := range all {
+		if b.failure != nil {
+			_ = os.RemoveAll(b.dir) // for the space; the end of the operation reports it
 		}
 	}
+	for _, b := range all {
+		b.step(ctx, func(ctx context.Context) error { return b.upload(ctx, request) })
+		_ = os.RemoveAll(b.dir) // likewise
+	}
+}
+
+func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
+	series := transfer.ByTag + request.By
+	if baseline := b.owner.Baseline(b.earlier); b.hasShrunkFrom(baseline) && !request.AcceptsSize {
+		series = transfer.StateTag + transfer.Shrunk
+		const format = "the data has shrunk to less than half of %s, so the earlier snapshots all stay; bring it back with 'nodectl group restore %s --snapshot %.8s', or agree with 'nodectl group backup %[2]s %[4]s --accept-size'"
+		b.saved.Warning = fmt.Sprintf(format, size.Human(uint64(baseline.Bytes())), b.local.Group, baseline.ID, b.service.Name)
+	}
+	tags := []string{
+		b.service.Name, transfer.ClusterTag + b.owner.Cluster, series, fmt.Sprint(transfer.RevisionTag, b.revision), fmt.Sprint(transfer.BytesTag, b.bytes),
+		transfer.RunTag + request.Run, transfer.PointTag + b.point, transfer.RecipeTag + b.recipe(),
+	}
+	args := []string{"backup", "--host", b.local.Group, "--tag", strings.Join(tags, ",")}
+	for _, m := range b.mounts {
+		args = append(args, m.Target)
+		if treecopy.IsMountPoint(m.Source) {
+			args = append(args, "--exclude", path.Join(m.Target, treecopy.LostAndFound))
+		}
+	}
+	err := whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.restic(ctx, run{args: args, mounts: b.mounts}) })
+	switch {
+	case errors.Is(err, errIncomplete):
+		marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+		defer cancel()
+		return errors.Join(err, b.retag(marking, "--remove", series, "--add", transfer.StateTag+transfer.Incomplete))
+	case errors.Is(err, errNoSpace) && b.IsInDirectory():
+		return errors.Join(err, b.do(ctx, "prune", "--max-repack-size", "0")) // what it has written so far
+	case err != nil:
+		return err
+	}
+	return b.findSnapshot(ctx)
+}
+
+// disks returns the directories of the node that restic writes to.
+func (r *repository) disks() []string {
+	if r.IsInDirectory() {
+		return []string{r.local.Path(), observe.RealPath(r.Repository)}
+	}
+	return []string{r.local.Path()}
+}
+
+// retag gives the new snapshot another ID.
+func (b *backup) retag(ctx context.Context, options ...string) error {
+	if err := b.do(ctx, append([]string{"tag", "--tag", b.service.Name + "," + transfer.PointTag + b.point}, options...)...); err != nil {
+		return err
+	}
+	return b.findSnapshot(ctx)
+}
+
+func (b *backup) findSnapshot(ctx context.Context) error {
+	found, err := decode[[]transfer.Snapshot](ctx, b.repository, run{args: []string{"snapshots", "--tag", b.service.Name + "," + transfer.PointTag + b.point}})
+	if err != nil || len(found) == 0 {
+		return cmp.Or(err, errors.New("the repository does not have the new snapshot"))
+	}
+	b.snapshot = found[len(found)-1]
 	return nil
 }
 
-// copyAtRest stops the writers of some data only for what they have changed during a first copy. So the pause
-// depends neither on the network nor on the repository.
-func (o *operation) copyAtRest(ctx context.Context, data []location) (copies []localCopy, err error) {
-	dir, err := o.stage(o.local.Path())
-	if err != nil {
-		return nil, err
+// check is needed because restic uploads nothing that the repository's index has, even if its file is gone.
+func (b *backup) check(ctx context.Context) error {
+	if err := b.do(ctx, "check", "--no-lock"); err != nil {
+		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' and 'restic repair snapshots --forget' on it, and back up again: %w", err)
 	}
-	var bytes int64
-	for _, l := range data {
-		bytes, copies = bytes+treecopy.Usage(l.place.Path), append(copies, localCopy{treecopy.NewSource(l.place.Path), filepath.Join(dir, stagedName(l.Target))})
-	}
-	if err := requireSpace(map[string]int64{dir: bytes}); err != nil {
-		return nil, fmt.Errorf("%w; a backup of files first copies them, and one with dump or live does not", err)
-	}
-	if err := passAll(ctx, copies, false); err != nil {
-		return nil, err
-	}
-	return copies, o.inTurn(ctx, func() error { return o.lastPass(ctx, localPlaces(data), copies) })
-}
-
-// lastPass has project.TurnLock. If it cannot stop all writers, the end of the operation starts the others again.
-func (o *operation) lastPass(ctx context.Context, places []spec.Place, copies []localCopy) error {
-	if o.host(o.local).IsOnTrial() { // which would take the stop for a failure
-		return errOnTrial
-	}
-	began := time.Now()
-	if err := o.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) { return plan.Pause(f, places) }); err != nil {
-		return err
-	}
-	failure := passAll(ctx, copies, true)
-	if err := errors.Join(failure, o.carryOut(context.WithoutCancel(ctx), nil, plan.Release)); err != nil {
-		return err
-	}
-	o.notef("the service was stopped for %v", time.Since(began).Round(10*time.Millisecond))
+	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point
 	return nil
-}
-
-// awaitHealth returns a container of a request's one service.
-func awaitHealth(ctx context.Context, host *engine.Engine, r spec.Request) (*state.Container, error) {
-	name := r.Services[0].Name
-	var running state.Containers
-	err := host.Executor(ctx).Await(ctx, r, func(status state.Status) condition.Finding {
-		running = status.Containers.Of(name).Active()
-		return judge.Healthy(status, state.Trial{}, name)
-	})
-	if err != nil || len(running) == 0 {
-		return nil, cmp.Or(err, fmt.Errorf("service %s has no container that runs", name))
-	}
-	return running[0], nil
 }

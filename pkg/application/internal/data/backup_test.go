@@ -6,15 +6,19 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // A dumper is an engine whose one exec writes some output, and then has a result.
@@ -51,12 +55,54 @@ func TestOnlyAWholeDumpIsSaved(t *testing.T) {
 		d.runs("db-1", "db", t.TempDir())
 		o := d.operation(state.Journal{})
 		o.Docker = silentCli{boxd: d}
-		mounts, err := repository{o, &project.Backup{Dump: []string{"dump"}}, project.Service{Name: "db"}}.gatherDump(t.Context())
+		b := backup{repository: &repository{operation: o, Backup: &project.Backup{Dump: []string{"dump"}}, service: project.Service{Name: "db"}}}
+		b.dir = t.TempDir()
+		err := b.dump(t.Context())
 		if failure != "" {
 			require.ErrorContains(t, err, failure)
 			continue
 		}
 		require.NoError(t, err)
-		require.Equal(t, "dump=rows", fsynctest.Files(t, filepath.Dir(mounts[0].Source)))
+		require.Equal(t, "dump=rows", fsynctest.Files(t, filepath.Dir(b.mounts[0].Source)))
+	}
+}
+
+func TestAScriptFailsWithAnyLine(t *testing.T) {
+	need.Programs(t, "bash")
+	for script, fails := range map[string]bool{
+		"false\ntrue": true, "false; true": true, "false && true\ntrue": true, "false | cat": true, "false && cat <<E\n1\nE\ntrue": true,
+		"false || true\ntrue": false, "true && true # a && b\ntrue": false, "true && grep -qx 1 <<E\n1\nE\ntrue": false,
+	} {
+		words := strictly([]string{"bash", "-c", script})
+		require.Equal(t, fails, exec.Command(words[0], words[1:]...).Run() != nil, words[2])
+	}
+	require.Equal(t, []string{"psql", "-c", "select"}, strictly([]string{"psql", "-c", "select"}))
+}
+
+func TestOnlyFilesThatAreGoneMayBeMissing(t *testing.T) {
+	var said complaints
+	said.add("error: lstat /backup/data/a: no such file or directory")
+	said.add("Warning: at least one source file could not be read")
+	require.NoError(t, said.explain("backup", exitIncomplete))
+	said.add("error: read /backup/data/b: input/output error")
+	require.ErrorIs(t, said.explain("backup", exitIncomplete), errIncomplete)
+}
+
+func TestASnapshotOpensNoOtherRepository(t *testing.T) {
+	s := project.Service{Definition: spec.Object{"command": spec.Encode("of-the-service")}, Hidden: []string{"canary", "of-the-service"}}
+	s = withoutRepository(s.WithBackup(project.Backup{Repository: "rest:canary", Environment: map[string]string{"KEY": "canary"}, Dump: []string{"dump"}}))
+	require.NotContains(t, string(spec.Encode(s)), "canary")
+	require.Equal(t, []string{"of-the-service"}, s.Hidden)
+	require.Equal(t, []string{"dump"}, s.Tasks().Backup.Dump)
+}
+
+func TestADeployerCanNeitherReadNorReplaceData(t *testing.T) {
+	for _, verb := range []transfer.Verb{
+		transfer.Offer, transfer.Send, transfer.Hold, transfer.Prepare, transfer.Receive, transfer.Install, transfer.List,
+		transfer.Fetch, transfer.Describe, transfer.Recall, transfer.Stage, transfer.RunJob, transfer.BackUp,
+	} {
+		request := transfer.Request{Verb: verb, Backup: transfer.Backup{AcceptsSize: verb == transfer.BackUp}}
+		_, err := new(session{onlyBacksUp: true}).handle(t.Context(), request, nil)
+		require.ErrorContains(t, err, "permission denied", verb)
 	}
 }

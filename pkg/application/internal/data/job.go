@@ -1,12 +1,17 @@
 package data
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"math"
 	"os"
 	"os/signal"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
@@ -14,10 +19,44 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
-// runJob runs a one-off container of the service, whose output goes to the journal.
-func (t *task) runJob(ctx context.Context) error {
+// jobLock + the service is locked while a job runs.
+const jobLock = "job."
+
+// runNow is for an operator. Its result counts as that of the last run, and the schedule stays as it is.
+func (n Node) runNow(ctx context.Context, group, name string, notef func(string, ...any)) (isStandby bool, err error) {
+	err = n.withTask(group, name, func(t *task) error {
+		s, err := t.service(ctx)
+		if err != nil {
+			return err
+		}
+		job := s.Tasks().Job
+		isStandby = job == nil || !project.Lock{Name: job.Lock}.Holds(n.Root)
+		if isStandby {
+			return nil
+		}
+		output := &lines{each: func(line string) { notef("%s", line) }}
+		failure := t.runJob(ctx, output, notef)
+		_, _ = output.Write([]byte("\n")) // ends the last line, and never fails
+		if ctx.Err() != nil {
+			return failure
+		}
+		return errors.Join(failure, t.record(ctx, failure, func(*runs.Record) {}))
+	})
+	return isStandby, err
+}
+
+// runJob runs a one-off container of the service, after any other run has ended.
+func (t *task) runJob(ctx context.Context, output io.Writer, notef func(string, ...any)) error {
+	waiting := time.AfterFunc(time.Second, func() { notef("waiting for the end of another run of %s", t.Service) })
+	unlock, err := t.host(t.local).Lock(ctx, jobLock+t.Service)
+	waiting.Stop()
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	s, err := t.service(ctx)
 	if err != nil {
 		return err
@@ -33,14 +72,23 @@ func (t *task) runJob(ctx context.Context) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM) // Compose has reset all handlers
 	defer stop()
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	timeout := s.Tasks().Job.Timeout
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, math.MaxInt64))
+	defer cancel()
 	t.hasBegun = true
-	code, err := t.attend(ctx, name, os.Stdout, os.Stderr)
+	code, err := t.attend(ctx, name, output, output)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return timedOut(timeout)
+	}
 	if err != nil && ctx.Err() != nil {
-		t.discardJob(ctx, name)
 		return errStopped
 	}
 	if err != nil {
 		return fmt.Errorf("it cannot run: %w", err)
+	}
+	if code != 0 && output != os.Stdout {
+		return fmt.Errorf("it has exited with code %d", code)
 	}
 	if code != 0 {
 		return fmt.Errorf("it has exited with code %d; see 'nodectl logs --unit %s.service'", code, s.Tasks().Unit(t.Group, t.Service))

@@ -79,6 +79,13 @@ func placesOf(f *state.Facts, s spec.Service) (map[string]spec.Place, error) {
 
 // dataOf returns the locations of the services of some facts. None is inside another.
 func dataOf(f *state.Facts) ([]location, error) {
+	return dataWhere(f, func(spec.Service, spec.Place) bool { return true })
+}
+
+// isSaved leaves out of a backup what is another service's. See project.Service.SavedData.
+func isSaved(s spec.Service, p spec.Place) bool { return !p.ReadOnly || len(s.WrittenData()) == 0 }
+
+func dataWhere(f *state.Facts, counts func(spec.Service, spec.Place) bool) ([]location, error) {
 	var all []location
 	for _, s := range f.Services {
 		if err := plan.CheckData(f, s); err != nil {
@@ -89,6 +96,9 @@ func dataOf(f *state.Facts) ([]location, error) {
 			return nil, err
 		}
 		for _, target := range slices.Sorted(maps.Keys(places)) {
+			if !counts(s, places[target]) {
+				continue
+			}
 			found, err := locate(f, s, places[target])
 			if err != nil {
 				return nil, err
@@ -139,7 +149,7 @@ func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
 		l.IsRemote = true
 		return l, nil
 	case found.Options["device"] != "" && found.BoundPath() == "":
-		return l, fmt.Errorf("%s of service %s is a device, which cannot be copied", l.Name, s.Name)
+		return l, fmt.Errorf("%s of service %s is a device, which cannot be copied; mount the device on the node, and give the service its directory", l.Name, s.Name)
 	default:
 		base = cmp.Or(found.BoundPath(), found.Mountpoint)
 		l.place.Source, l.place.Path = base, observe.RealPath(path.Join(base, p.Subpath))
@@ -224,9 +234,20 @@ func (o *operation) namedVolume(ctx context.Context, f *state.Facts, s spec.Serv
 		options.Labels = map[string]string{api.ProjectLabel: o.local.Group, api.VolumeLabel: key, api.VersionLabel: api.ComposeVersion, api.ConfigHashLabel: hash}
 		maps.Copy(options.Labels, config.Labels)
 	}
-	if cmp.Or(options.DriverOpts["size"], f.Volumes[name].Options["size"]) != "" { // the limit belongs to the directory that would be replaced
-		return errors.New("a volume with the option size cannot be moved or restored")
-	}
 	_, err := o.createVolume(ctx, f, options)
 	return err
+}
+
+// writableDirs returns the targets at which a service has volumes and directories.
+func writableDirs(s spec.Service) (targets []string) {
+	for _, m := range s.Mounts {
+		isFile := m.Volume == "" && isOtherThanDir(m.Path)
+		if m.Shipped != "" {
+			isFile = slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() })
+		}
+		if mayHaveData(s, m) && !m.ReadOnly && !isFile {
+			targets = append(targets, m.Target)
+		}
+	}
+	return targets
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -39,10 +41,9 @@ type Node struct {
 // An operation moves, backs up or restores data of a group. A node has one at a time for each group.
 type operation struct {
 	Node
-	local   project.Local
-	notef   func(format string, args ...any)
-	unlock  func()
-	leftOut []string // the data that its backup has not saved
+	local  project.Local
+	notef  func(format string, args ...any)
+	unlock func()
 }
 
 // host returns a new one each time, because a turn may have changed the project.
@@ -121,6 +122,9 @@ func (o *operation) openJournal(staging ...string) error {
 // stage returns a new directory in another, which lasts until the operation ends.
 func (o *operation) stage(parent string) (string, error) {
 	dir := filepath.Join(parent, ".corebox-staging-"+rand.Text()[:8])
+	if info, err := os.Lstat(parent); err == nil && filepath.Base(parent) == treecopy.LostAndFound && !info.IsDir() { // a service can write there
+		return "", fmt.Errorf("%s is no directory", parent)
+	}
 	if err := o.openJournal(dir); err != nil {
 		return "", err
 	}
@@ -139,8 +143,10 @@ func (o *operation) cleanUp(ctx context.Context) error {
 	if err := state.Read(o.local, project.JournalFile, &journal); err != nil {
 		return err
 	}
-	if len(journal.Swaps)+len(journal.Stopped) > 0 || observe.Exists(o.local.Path(project.HoldFile)) {
-		if err := o.inTurn(ctx, func() error { return o.carryOut(ctx, nil, plan.Release) }); err != nil {
+	record, _ := state.Load(o.local) // no trial goes on without it
+	isStaged := slices.ContainsFunc(slices.Collect(maps.Values(record.Restores)), func(r state.Restore) bool { return r.Phase == state.Staged })
+	if isStaged || len(journal.Swaps)+len(journal.Stopped) > 0 || observe.Exists(o.local.Path(project.HoldFile)) {
+		if err := o.inTurn(ctx, func() error { return o.carryOut(ctx, nil, plan.Unstage) }); err != nil {
 			return err
 		}
 	}

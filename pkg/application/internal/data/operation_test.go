@@ -247,5 +247,5 @@ func TestWhichPathsArrivingDataMayReplace(t *testing.T) {
 	}
 	require.ErrorContains(t, check(spec.Place{Path: foreign}), "the group has not used it")
 	require.ErrorContains(t, check(spec.Place{Path: foreign + "/rows"}), "the group has not used it")
-	require.ErrorContains(t, check(spec.Place{Path: "/proc", Volume: "v"}), "is a mount point")
+	require.ErrorContains(t, check(spec.Place{Path: "/", Volume: "v"}), "is a mount point")
 }

@@ -1,233 +1,231 @@
 package data
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// The paths in a snapshot.
-const (
-	filesInSnapshot = "/backup/" // + stagedName
-	dumpInSnapshot  = "/dump"
-)
-
-// operationLabel has the group on the containers that end with an operation.
-const operationLabel = project.GroupLabel + ".operation"
-
-// A repository is that of one service. Its snapshots have the group as their host, and the service as their tag.
-type repository struct {
-	*operation
-	*project.Backup
-	service project.Service
-}
-
-func (o *operation) repositoryOf(s project.Service) (repository, error) {
-	r := repository{o, s.Tasks().Backup, s}
-	if r.Backup == nil {
-		return r, fmt.Errorf("service %s has no backup on this node", s.Name)
-	}
-	return r, os.MkdirAll(o.local.Path("restic"), 0o700)
-}
-
-func bind(source, target string, readOnly bool) mount.Mount {
-	return mount.Mount{Type: mount.TypeBind, Source: source, Target: target, ReadOnly: readOnly}
-}
+// This file runs restic in a container, and explains its failures.
 
 // exitIncomplete is restic's exit code when it has saved a snapshot without some files.
 const exitIncomplete = 3
 
-// A resticExit is a run of restic that has failed.
-type resticExit struct {
-	verb, output string
-	code         int
+// The failures that callers tell apart. Older versions of restic have no exit codes for them.
+var (
+	errNoRepository = errors.New("the repository does not exist")
+	errPassword     = errors.New("the password does not open the repository")
+	errLocked       = errors.New("another program has locked the repository; its lock expires 30 minutes after that has died")
+	errIncomplete   = errors.New("some files could not be read")
+)
+
+const (
+	// lockPatience is how long a run waits for a live lock.
+	lockPatience = time.Minute
+	// briefRetries is how often a brief run lets restic try again. It would go on for 15 minutes.
+	briefRetries = 2
+)
+
+// noProbes is a seccomp profile under which no process seems to exist: restic probes one with SIGHUP.
+const noProbes = `seccomp={"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [
+	{"names": ["kill", "pidfd_send_signal"], "action": "SCMP_ACT_ERRNO", "args": [{"index": 1, "value": 1, "op": "SCMP_CMP_EQ"}]}]}`
+
+// A run is one of restic.
+type run struct {
+	args    []string
+	mounts  []mount.Mount
+	stdout  io.Writer // without one, the operator sees its progress
+	isBrief bool      // it is the first contact with the repository
 }
 
-func (e resticExit) Error() string {
-	return fmt.Sprintf("restic %s has exited with code %d: %s", e.verb, e.code, e.output)
-}
-
-func (r repository) container(mounts []mount.Mount, args []string) client.ContainerCreateOptions {
+func (r *repository) container(one run) client.ContainerCreateOptions {
 	environment := []string{"RESTIC_REPOSITORY=" + r.Repository, "RESTIC_CACHE_DIR=/cache", "RESTIC_PROGRESS_FPS=0.1"}
 	for name, value := range r.Environment {
 		environment = append(environment, name+"="+value)
 	}
-	mounts = append(mounts, bind(r.local.Path("restic"), "/cache", false))
-	if strings.HasPrefix(r.Repository, "/") {
-		mounts, environment[0] = append(mounts, bind(r.Repository, "/repository", false)), "RESTIC_REPOSITORY=/repository"
+	host := &container.HostConfig{NetworkMode: "host", LogConfig: container.LogConfig{Type: "none"}}
+	host.Mounts = append(slices.Clip(one.mounts), bind(r.local.Path("restic"), "/cache", false))
+	if r.IsInDirectory() {
+		host.Mounts, environment[0] = append(host.Mounts, bind(r.Repository, "/repository", false)), "RESTIC_REPOSITORY=/repository"
+	}
+	if len(one.mounts) > 0 {
+		host.CapAdd = []string{"SYS_ADMIN"} // for the extended attributes trusted.* and security.*
+	}
+	if one.args[0] == "unlock" { // see open
+		host.SecurityOpt = []string{noProbes}
 	}
 	config := &container.Config{
-		Image: r.service.Images[len(r.service.Images)-1].Pinned, Entrypoint: []string{"restic"}, Cmd: args, Env: environment, User: "0:0",
+		Image: r.service.Images[len(r.service.Images)-1].Pinned, Entrypoint: []string{"restic"}, Cmd: one.args, Env: environment, User: "0:0", Hostname: r.hostname,
 		StopSignal: "SIGINT", // at which it unlocks the repository
+	}
+	if name := project.CredentialsDir + "ca-cert"; r.Files[name] != nil {
+		config.Entrypoint = append(config.Entrypoint, "--cacert", name)
 	}
 	if r.isExclusive() {
 		config.Labels = map[string]string{operationLabel: r.local.Group}
 	}
-	return client.ContainerCreateOptions{Config: config, HostConfig: &container.HostConfig{NetworkMode: "host", Mounts: mounts, LogConfig: container.LogConfig{Type: "none"}}}
+	return client.ContainerCreateOptions{Config: config, HostConfig: host}
 }
 
-// restic runs it in a container. Without stdout, the operator gets its output.
-func (r repository) restic(ctx context.Context, stdout io.Writer, mounts []mount.Mount, args ...string) error {
-	created, err := r.Docker.Client().ContainerCreate(ctx, r.container(mounts, args))
+func (r *repository) giveFiles(ctx context.Context, id string) error {
+	if len(r.Files) == 0 {
+		return nil
+	}
+	var content bytes.Buffer
+	archive := tar.NewWriter(&content)
+	for name, text := range r.Files {
+		if err := archive.WriteHeader(&tar.Header{Name: name[1:], Mode: 0o600, Size: int64(len(text))}); err != nil {
+			return err
+		}
+		_, _ = archive.Write(text) // Close reports that
+	}
+	if err := archive.Close(); err != nil {
+		return err
+	}
+	_, err := r.Docker.Client().CopyToContainer(ctx, id, client.CopyToContainerOptions{DestinationPath: "/", Content: &content})
+	return err
+}
+
+// do is restic for a command whose output nobody needs.
+func (r *repository) do(ctx context.Context, args ...string) error {
+	return r.restic(ctx, run{args: args, stdout: io.Discard})
+}
+
+func (r *repository) restic(ctx context.Context, one run) error {
+	if r.IsInDirectory() && !observe.Exists(observe.RealPath(r.Repository)) {
+		return fmt.Errorf("the repository's directory %s does not exist on the node; create it, or mount its disk", r.Repository)
+	}
+	for began := time.Now(); ; {
+		err := r.runOnce(ctx, one)
+		switch {
+		case errors.Is(err, errPassword) && r.MisreadPassword != "":
+			r.Environment[project.PasswordVariable], r.MisreadPassword, r.isMisread = r.MisreadPassword, "", true
+		case errors.Is(err, errLocked) && time.Since(began) < lockPatience && ctx.Err() == nil:
+			r.notef("waiting, because %v", err)
+			r.host(r.local).Sleep(ctx, lockPatience/6)
+		default:
+			return err
+		}
+	}
+}
+
+func (r *repository) runOnce(ctx context.Context, one run) error {
+	created, err := r.Docker.Client().ContainerCreate(ctx, r.container(one))
 	if err != nil {
 		return fmt.Errorf("cannot start restic: %w", err)
 	}
 	defer r.discard(ctx, created.ID)
-	if stdout == nil {
-		stdout = &lines{each: func(line string) { r.notef("%s", line) }}
+	if err := r.giveFiles(ctx, created.ID); err != nil {
+		return fmt.Errorf("cannot give restic its files: %w", err)
 	}
-	var last []string
-	stderr := &lines{each: func(line string) { last = append(last[max(0, len(last)-2):], line) }}
-	code, err := r.attend(ctx, created.ID, stdout, stderr)
-	if err != nil {
-		return fmt.Errorf("cannot run restic: %w", err)
+	if one.stdout == nil {
+		one.stdout = &lines{each: r.showProgress}
 	}
-	if code != 0 {
-		return resticExit{args[0], strings.Join(last, " "), code}
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	if one.isBrief {
+		silence := time.AfterFunc(15*time.Second, func() { r.notef("waiting for a response from the repository of %s", r.service.Name) })
+		defer silence.Stop()
 	}
-	return nil
-}
-
-// attend starts a container, and copies its output until it exits or ctx ends.
-func (n Node) attend(ctx context.Context, id string, stdout, stderr io.Writer) (code int, err error) {
-	engine := n.Docker.Client()
-	attached, err := engine.ContainerAttach(ctx, id, client.ContainerAttachOptions{Stream: true, Stdout: true, Stderr: true})
-	if err != nil {
-		return 0, err
-	}
-	defer attached.Close()
-	defer context.AfterFunc(ctx, attached.Close)()
-	if _, err := engine.ContainerStart(ctx, id, client.ContainerStartOptions{}); err != nil {
-		return 0, err
-	}
-	_, _ = stdcopy.StdCopy(stdout, stderr, attached.Reader) // the exit code counts
-	exit := engine.ContainerWait(ctx, id, client.ContainerWaitOptions{Condition: container.WaitConditionNotRunning})
-	select {
-	case result := <-exit.Result:
-		return int(result.StatusCode), nil
-	case err := <-exit.Error:
-		return 0, err
-	}
-}
-
-// discard stops and removes a container with its anonymous volumes. The next operation or run tries again.
-func (n Node) discard(ctx context.Context, id string) {
-	ctx = context.WithoutCancel(ctx)
-	_, _ = n.Docker.Client().ContainerStop(ctx, id, client.ContainerStopOptions{})
-	_, _ = n.Docker.Client().ContainerRemove(ctx, id, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
-}
-
-// lines passes on the lines that have text, shortened.
-type lines struct {
-	each func(string)
-	rest []byte
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	const longest = 300
-	for _, b := range p {
-		if b != '\n' {
-			l.rest = append(l.rest, b)[:min(len(l.rest)+1, longest)]
-			continue
+	var said complaints
+	code, err := r.attend(ctx, created.ID, one.stdout, &lines{each: func(line string) {
+		switch isRetry := said.add(line); {
+		case isRetry && one.isBrief && said.retries >= briefRetries:
+			giveUp(said.unreachable())
+		case isRetry && !one.isBrief && said.retries == 1:
+			r.notef("restic keeps trying: %s", redactOf(r.local, []project.Service{r.service}, said.cause))
 		}
-		if line := bytes.TrimSpace(l.rest); len(line) > 0 {
-			l.each(string(line))
-		}
-		l.rest = l.rest[:0]
+	}})
+	if err != nil {
+		return orCause(ctx, fmt.Errorf("cannot run restic: %w", err))
 	}
-	return len(p), nil
+	return said.explain(one.args[0], code)
+}
+
+func (r *repository) showProgress(line string) {
+	if strings.HasPrefix(line, "[") && !strings.HasPrefix(line, "[0:00]") {
+		r.notef("%s: %s", r.service.Name, line)
+	}
+}
+
+// complaints are what restic has written to its standard error.
+type complaints struct {
+	first     []string
+	last      string
+	retries   int
+	cause     string // of the last retry
+	hasUnread bool   // a file that still exists
+}
+
+func (c *complaints) add(line string) (isRetry bool) {
+	var structured struct{ Message string }
+	if json.Unmarshal([]byte(line), &structured) == nil {
+		line = strings.Join(strings.Fields(structured.Message), " ")
+	}
+	if _, rest, found := strings.Cut(line, "returned error, retrying after "); found {
+		_, c.cause, _ = strings.Cut(rest, ": ")
+		c.retries++
+		return true
+	}
+	isHarmless := strings.HasSuffix(line, "no such file or directory") || strings.HasPrefix(line, "Warning: at least one") || strings.Contains(line, "operation successful after")
+	c.hasUnread = c.hasUnread || !isHarmless
+	if len(c.first) < 3 {
+		c.first = append(c.first, line)
+	} else {
+		c.last = line
+	}
+	return false
+}
+
+func (c *complaints) unreachable() error {
+	if strings.Contains(c.cause, "does not exist") { // its bucket
+		return fmt.Errorf("%w: %s", errNoRepository, c.cause)
+	}
+	return fmt.Errorf("cannot reach the repository: %s", c.cause)
+}
+
+func (c *complaints) explain(verb string, code int) error {
+	text := strings.TrimSpace(strings.ReplaceAll(strings.Join(c.first, " ")+" "+c.last, "Fatal: ", ""))
+	text, _, lacksConfig := strings.Cut(text, " Is there a repository at")
+	switch {
+	case code == 0, code == exitIncomplete && verb == "backup" && !c.hasUnread: // files come and go in a live backup
+		return nil
+	case code == exitIncomplete && verb == "backup":
+		return fmt.Errorf("%w: %s", errIncomplete, text)
+	case strings.Contains(text, "wrong password"):
+		return errPassword
+	case strings.Contains(text, "already locked"):
+		return fmt.Errorf("%w: %s", errLocked, text)
+	case lacksConfig && (strings.Contains(text, "does not exist") || strings.Contains(text, "no such file")):
+		return errNoRepository
+	}
+	return fmt.Errorf("restic %s has exited with code %d: %s", verb, code, text)
 }
 
 // decode runs a command that only reads. It takes no lock, so that one of a dead node is not in the way.
-func decode[T []transfer.Snapshot | snapshotSize](ctx context.Context, r repository, args ...string) (value T, err error) {
+func decode[T []transfer.Snapshot | *transfer.Definition | []expiry](ctx context.Context, r *repository, one run) (value T, err error) {
 	var output bytes.Buffer
-	if err := r.restic(ctx, &output, nil, append(args, "--json", "--quiet", "--no-lock")...); err != nil {
+	one.args, one.stdout = append(one.args, "--json", "--quiet", "--no-lock"), &output
+	if err := r.restic(ctx, one); err != nil {
 		return value, err
 	}
 	if err := json.Unmarshal(output.Bytes(), &value); err != nil {
-		return value, fmt.Errorf("cannot read the output of restic %s: %w", args[0], err)
+		return value, fmt.Errorf("cannot read the output of restic %s: %w", one.args[0], err)
 	}
 	return value, nil
-}
-
-type snapshotSize struct {
-	Bytes int64 `json:"total_size"`
-}
-
-// snapshots returns the oldest first, also those from when the group or the service had another name.
-func (r repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
-	all, err := decode[[]transfer.Snapshot](ctx, r, "snapshots")
-	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
-	return all, err
-}
-
-// An execution is one of a service's own commands.
-type execution struct {
-	name   string // its key
-	words  []string
-	stdin  io.Reader
-	stdout io.Writer
-}
-
-// exec keeps the command's messages out of its error, which everybody may read.
-func (o *operation) exec(ctx context.Context, id string, c execution) error {
-	engine := o.Docker.Client()
-	created, err := engine.ExecCreate(ctx, id, client.ExecCreateOptions{Cmd: c.words, AttachStdin: c.stdin != nil, AttachStdout: true, AttachStderr: true})
-	if err != nil {
-		return fmt.Errorf("cannot run the %s command: %w", c.name, err)
-	}
-	attached, err := engine.ExecAttach(ctx, created.ID, client.ExecAttachOptions{})
-	if err != nil {
-		return fmt.Errorf("cannot run the %s command: %w", c.name, err)
-	}
-	defer attached.Close()
-	defer context.AfterFunc(ctx, attached.Close)()
-	fed := make(chan error, 1)
-	go func() { fed <- feed(attached.HijackedResponse, c.stdin) }()
-	const mostLines = 50
-	count := 0
-	_, err = stdcopy.StdCopy(c.stdout, &lines{each: func(line string) {
-		if count++; count <= mostLines {
-			o.notef("%s: %s", c.name, line)
-		}
-	}}, attached.Reader)
-	attached.Close()
-	unread := <-fed
-	if err != nil {
-		return fmt.Errorf("cannot copy the output of the %s command: %w", c.name, err)
-	}
-	state, err := engine.ExecInspect(ctx, created.ID, client.ExecInspectOptions{})
-	switch {
-	case err != nil:
-		return fmt.Errorf("cannot tell how the %s command has ended: %w", c.name, err)
-	case state.Running:
-		return fmt.Errorf("the output of the %s command has ended before it did", c.name)
-	case state.ExitCode != 0:
-		return fmt.Errorf("the %s command has exited with code %d", c.name, state.ExitCode)
-	case unread != nil:
-		return fmt.Errorf("the %s command has not read all its input: %w", c.name, unread)
-	}
-	return nil
-}
-
-func feed(to client.HijackedResponse, stdin io.Reader) error {
-	if stdin == nil {
-		return nil
-	}
-	_, err := io.Copy(to.Conn, stdin)
-	_ = to.CloseWrite() // the command may have exited
-	return err
 }

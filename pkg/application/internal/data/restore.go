@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/atomicfile"
@@ -18,97 +23,143 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
+// This file brings a snapshot's data beside its places, or finds there what a restore has displaced.
+
 // fetch stages the data of a snapshot, or of the latest.
-func (r repository) fetch(ctx context.Context, id, cluster string) ([]arrival, error) {
-	if err := r.openJournal(); err != nil { // for restic's containers
-		return nil, err
+func (s *session) fetch(ctx context.Context, id string) error {
+	r, err := s.repository(ctx, s.op)
+	if err != nil {
+		return err
+	}
+	if err := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return r.identify(ctx, t) }); err != nil {
+		return err
 	}
 	all, err := r.snapshots(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	snapshot, err := owner{cluster, r.local.Group, r.service.Name}.choose(all, id)
+	snapshot, err := r.owner.Choose(all, id)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	r.notef("restoring %s from the snapshot %.8s of %s", r.service.Name, snapshot.ID, runs.Format(snapshot.Time))
-	size, err := decode[snapshotSize](ctx, r, "stats", snapshot.ID)
+	arrivals, err := r.fetch(ctx, snapshot)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	for _, a := range arrivals {
+		if err := atomicfile.SyncAll(filepath.Dir(a.staged)); err != nil {
+			return err
+		}
+		s.arrivals = withArrival(s.arrivals, a)
+	}
+	s.fetched = append(s.fetched, r.service.Name)
+	return nil
+}
+
+// withArrival keeps one copy of data that the snapshots of several services have.
+func withArrival(all []arrival, a arrival) []arrival {
+	if slices.ContainsFunc(all, func(other arrival) bool { return spec.IsBelow(other.place.Path, a.place.Path) }) {
+		return all
+	}
+	return append(slices.DeleteFunc(all, func(other arrival) bool { return spec.IsBelow(a.place.Path, other.place.Path) }), a)
+}
+
+func (r *repository) fetch(ctx context.Context, s transfer.Snapshot) ([]arrival, error) {
 	facts, err := r.look(ctx, r.service)
 	if err != nil {
 		return nil, err
 	}
-	fill := r.fetchFiles
-	if slices.Contains(snapshot.Paths, dumpInSnapshot) {
-		fill = r.fetchDump
+	if slices.Contains(s.Paths, transfer.DumpPath) {
+		return r.fetchDump(ctx, facts, s)
 	}
-	arrivals, err := fill(ctx, facts, snapshot, size.Bytes)
+	return r.fetchFiles(ctx, facts, s)
+}
+
+// download writes one path of a snapshot to a name that does not exist.
+func (r *repository) download(ctx context.Context, s transfer.Snapshot, name, to string) error {
+	const target = "/restore"
+	dir, err := os.MkdirTemp(filepath.Dir(to), "restic") // restic gives it the mode that /backup had
+	if err != nil {
+		return err
+	}
+	one := run{args: []string{"restore", s.ID, "--no-lock", "--target", target, "--include", name, "--sparse"}}
+	one.mounts = []mount.Mount{bind(dir, path.Join(target, path.Dir(name)), false)}
+	err = r.restic(ctx, one)
+	if err != nil && strings.Contains(err.Error(), "unknown flag: --sparse") { // before version 0.15
+		one.args = one.args[:len(one.args)-1]
+		err = r.restic(ctx, one)
+	}
+	if err != nil {
+		return err
+	}
+	return os.Rename(filepath.Join(dir, path.Base(name)), to)
+}
+
+func (r *repository) fetchFiles(ctx context.Context, facts *state.Facts, s transfer.Snapshot) ([]arrival, error) {
+	mounts, err := r.mountsIn(facts.Services[0], s)
 	if err != nil {
 		return nil, err
-	}
-	for _, a := range arrivals {
-		if err := atomicfile.SyncAll(filepath.Dir(a.staged)); err != nil {
-			return nil, err
-		}
-	}
-	return arrivals, nil
-}
-
-// download writes one path of a snapshot into a directory.
-func (r repository) download(ctx context.Context, s transfer.Snapshot, name, dir string) error {
-	const target = "/restore"
-	mounts := []mount.Mount{bind(dir, path.Join(target, path.Dir(name)), false)}
-	return r.restic(ctx, nil, mounts, "restore", s.ID, "--no-lock", "--target", target, "--include", name)
-}
-
-func (r repository) fetchFiles(ctx context.Context, facts *state.Facts, s transfer.Snapshot, bytes int64) ([]arrival, error) {
-	wanted := facts.Services[0].Mounts
-	var mounts []transfer.Mount
-	for _, name := range s.Paths {
-		at := slices.IndexFunc(wanted, func(m spec.Mount) bool { return name == filesInSnapshot+stagedName(m.Target) })
-		if at < 0 {
-			return nil, fmt.Errorf("the snapshot has %s, and the service no longer has that mount; restore with a Compose file that does", name)
-		}
-		mounts, bytes = append(mounts, transfer.Mount{Service: r.service.Name, Target: wanted[at].Target, Bytes: bytes}), 0
-	}
-	for _, target := range writableDirs(facts.Services[0]) {
-		if !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
-			r.notef("the snapshot has nothing of its own for %s, which stays as it is on this node", target)
-		}
 	}
 	arrivals, err := r.expect(ctx, facts, mounts)
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range arrivals {
-		// restic gives the directory the mode that /backup had, so it gets one of its own.
-		dir, err := r.stage(filepath.Dir(a.staged))
-		if err != nil {
-			return nil, err
+	return arrivals, whileSpaceLasts(ctx, roomsFor(arrivals), func(ctx context.Context) error {
+		for _, a := range arrivals {
+			if err := r.download(ctx, s, transfer.FilesPath+stagedName(a.Target), a.staged); err != nil {
+				return err
+			}
 		}
-		if err := r.download(ctx, s, filesInSnapshot+stagedName(a.Target), dir); err != nil {
-			return nil, err
-		}
-		if err := relocate(ctx, filepath.Join(dir, stagedName(a.Target)), a.staged); err != nil {
-			return nil, err
-		}
-	}
-	return arrivals, nil
+		return nil
+	})
 }
 
-func (r repository) fetchDump(ctx context.Context, facts *state.Facts, s transfer.Snapshot, bytes int64) ([]arrival, error) {
+func roomsFor(arrivals []arrival) (dirs []string) {
+	for _, a := range arrivals {
+		dirs = append(dirs, roomFor(a.place.Path))
+	}
+	return dirs
+}
+
+// mountsIn returns those that a service gets from a snapshot of files.
+func (r *repository) mountsIn(service spec.Service, s transfer.Snapshot) (mounts []transfer.Mount, err error) {
+	paths := state.Without(s.Paths, func(name string) bool { return name == transfer.DefinitionPath })
+	for _, name := range paths {
+		at := slices.IndexFunc(service.Mounts, func(m spec.Mount) bool { return name == transfer.FilesPath+stagedName(m.Target) })
+		if at < 0 {
+			return nil, fmt.Errorf("the snapshot has %s, and the service no longer has that mount; restore with a Compose file that does", name)
+		}
+		m := service.Mounts[at]
+		if !isSaved(service, m.Place) && observe.HasContent(m.Path, nil) { // release 0.5.0 has saved those too
+			r.notef("%s only reads %s, which stays as it is", service.Name, m.Target)
+			continue
+		}
+		mounts = append(mounts, transfer.Mount{Service: service.Name, Target: m.Target})
+	}
+	if len(paths) == 1 && len(mounts) == 1 { // several may be on different disks
+		mounts[0].Bytes = s.Bytes()
+	}
+	for _, target := range writableDirs(service) {
+		if !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
+			r.notef("the snapshot has nothing of its own for %s, which stays as it is on this node", target)
+		}
+	}
+	return mounts, nil
+}
+
+func (r *repository) fetchDump(ctx context.Context, facts *state.Facts, s transfer.Snapshot) (filled []arrival, err error) {
 	if len(r.Restore) == 0 {
 		return nil, errors.New("the snapshot is a dump, and the service has no restore command")
 	}
 	var mounts []transfer.Mount
+	var data []location
 	for _, target := range writableDirs(facts.Services[0]) {
 		l, err := r.destination(ctx, facts, r.service.Name, target)
 		if err != nil {
 			return nil, err
 		}
-		mounts = append(mounts, l.Mount)
+		mounts, data = append(mounts, l.Mount), append(data, l)
 	}
 	if len(mounts) == 0 {
 		return nil, errors.New("the service has no volume or directory to load the dump into")
@@ -117,29 +168,90 @@ func (r repository) fetchDump(ctx context.Context, facts *state.Facts, s transfe
 	if err != nil {
 		return nil, err
 	}
-	dir, err := r.stage(r.local.Path())
+	dir, err := r.scratch(s.Bytes(), data)
 	if err != nil {
 		return nil, err
 	}
-	if err := requireSpace(map[string]int64{dir: 2 * bytes}); err != nil { // the dump, and what is made of it
+	if err := requireSpace(map[string]int64{dir: s.Bytes()}); err != nil {
 		return nil, err
 	}
-	if err := r.download(ctx, s, dumpInSnapshot, dir); err != nil {
-		return nil, err
-	}
-	return r.loadDump(ctx, dir, arrivals)
+	err = r.withInstanceSpace(ctx, append(roomsFor(arrivals), dir), func(ctx context.Context) error {
+		loaded, written, err := r.loadDump(ctx, s, dir, setup{arrivals: arrivals})
+		if err != nil {
+			return err
+		}
+		defer loaded.remove(ctx)
+		filled, err = loaded.handOver(ctx, arrivals, written)
+		return err
+	})
+	return filled, err
 }
 
-// writableDirs returns the targets at which a service has volumes and directories.
-func writableDirs(s spec.Service) (targets []string) {
-	for _, m := range s.Mounts {
-		isFile := m.Volume == "" && isOtherThanDir(m.Path)
-		if m.Shipped != "" {
-			isFile = slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() })
+// handOver stages what the load has written to. What only the image has filled, as with a key, is taken if the service has nothing there.
+func (i *instance) handOver(ctx context.Context, arrivals []arrival, written []string) (filled []arrival, err error) {
+	for _, a := range arrivals {
+		source := i.sourceOf(a.Target)
+		fillsGap := a.place.Shipped == "" && observe.HasContent(source, nil) && !observe.HasContent(a.place.Path, nil)
+		if !slices.Contains(written, a.Target) && !fillsGap {
+			i.notef("the dump has nothing for %s, which stays as it is on this node", a.Target)
+			continue
 		}
-		if mayHaveData(s, m) && !m.ReadOnly && !isFile {
-			targets = append(targets, m.Target)
+		if err := relocate(ctx, source, a.staged); err != nil {
+			return nil, err
+		}
+		filled = append(filled, a)
+	}
+	return filled, nil
+}
+
+func (s *session) recall(ctx context.Context, service string, revision int) error {
+	facts, err := s.op.look(ctx)
+	if err != nil {
+		return err
+	}
+	undo, err := plan.Undo(facts, service, revision, asideOf)
+	for _, e := range undo.Exchanges {
+		if !observe.Exists(e.Staged) {
+			return fmt.Errorf("the earlier data of service %s is gone: there is no %s", service, e.Staged)
 		}
 	}
-	return targets
+	s.recalled[service] = undo
+	return err
+}
+
+// stageForTrial leaves the data of the services that the node runs to the trial. The others get theirs at once: no
+// other revision starts them here, and after a trial that never came the next would start them empty.
+func (s *session) stageForTrial(ctx context.Context, request transfer.Request) error {
+	a, err := s.local.Assignment()
+	if err != nil {
+		return err
+	}
+	restores := maps.Clone(s.recalled)
+	for _, name := range s.fetched {
+		restores[name] = state.Restore{}
+	}
+	var newcomers []arrival
+	for i, record := range recordsOf(s.arrivals, request.Revision) {
+		if !slices.ContainsFunc(a.Services, func(assigned project.Assigned) bool { return assigned.Name == record.Service }) {
+			newcomers = append(newcomers, s.arrivals[i])
+			continue
+		}
+		r, name := restores[record.Service], record.Place.Path
+		swap := state.Swap{Staged: s.arrivals[i].staged, Path: name, Aside: asideOf(name), KeepsEmpty: true}
+		r.Exchanges = append(r.Exchanges, state.Exchange{Swap: swap, Arrival: record, Rejected: unusedName(name, "rejected")})
+		restores[record.Service] = r
+	}
+	if err := s.op.install(ctx, newcomers, request.Revision); err != nil {
+		return err
+	}
+	for name, r := range restores {
+		r.Revision, r.Document, r.Reverts = request.Revision, request.Document, []string{a.Document, request.Stable}
+		restores[name] = r
+		for _, e := range r.Exchanges {
+			s.op.notef("what %s has at %s now will be kept as %s", name, e.Arrival.Place.Target, e.Aside)
+		}
+	}
+	return s.op.inTurn(ctx, func() error {
+		return s.op.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) { return plan.Stage(f, restores) })
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -15,11 +16,22 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
 // This file decides whether a job or a backup runs, and records how it has ended.
 
 var errStopped = errors.New("it was stopped")
+
+func timedOut(timeout time.Duration) error {
+	return fmt.Errorf("%w at its timeout of %v", errStopped, timeout)
+}
+
+// scheduleLock is locked from the claim of a group's backups to their record. Take it BEFORE project.DataLock.
+const scheduleLock = "schedule.lock"
+
+// stopPatience is how long a backup that was stopped may take to end, beyond the grace periods of its services.
+const stopPatience = 5 * time.Minute
 
 // A task is a service's job or backup on this node.
 type task struct {
@@ -30,7 +42,6 @@ type task struct {
 	node     string
 	before   runs.Record // its claim
 	hasBegun bool        // its work, which cannot be left to another node then
-	leftOut  []string    // by its backup
 }
 
 func (n Node) withTask(group, name string, use func(*task) error) error {
@@ -68,34 +79,54 @@ func (t *task) service(ctx context.Context) (project.Service, error) {
 func (n Node) RunScheduled(ctx context.Context, group, name string) error {
 	return n.withTask(group, name, func(t *task) error {
 		var tasks project.Tasks
-		var isDue bool
 		t.persist(ctx, func() (err error) {
-			tasks, isDue, err = t.claim(ctx)
+			tasks, err = t.tasks(ctx)
 			return err
 		})
-		if !isDue {
-			return nil
+		switch {
+		case tasks.Backup != nil:
+			return t.runBackups(ctx)
+		case tasks.Job != nil && t.claim(ctx, tasks):
+			t.conclude(ctx, t.runJob(ctx, os.Stdout, t.host(t.local).Warnf), func(*runs.Record) {})
 		}
-		run := t.runJob
-		if tasks.Backup != nil {
-			run = func(ctx context.Context) error { return t.runBackup(ctx, tasks.When()) }
-		}
-		failure := run(ctx)
-		wasCalledOff := ctx.Err() != nil || errors.Is(failure, plan.ErrNotAssigned)
-		if wasCalledOff && !t.hasBegun { // as by a move
-			t.persist(ctx, func() error {
-				return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record { return r.PutBack(t.before) })
-			})
-			return nil
-		}
-		if ctx.Err() != nil && failure != nil {
-			failure = errStopped
-		}
-		if failure != nil {
-			t.host(t.local).Warnf("the %s of %s has failed: %v", tasks.Kind(), name, failure)
-		}
-		t.persist(ctx, func() error { return t.record(ctx, failure, func(r *runs.Record) { r.Running = false }) })
 		return nil
+	})
+}
+
+// tasks returns the zero value for a service that has left.
+func (t *task) tasks(ctx context.Context) (project.Tasks, error) {
+	s, err := t.service(ctx)
+	if errors.Is(err, plan.ErrNotAssigned) {
+		return project.Tasks{}, nil
+	}
+	return s.Tasks(), err
+}
+
+// of returns the task of another service.
+func (t *task) of(name string) *task {
+	return &task{Node: t.Node, Task: runs.Task{Group: t.Group, Service: name}, local: t.local, store: t.store, node: t.node}
+}
+
+// conclude records the end of a run that was claimed.
+func (t *task) conclude(ctx context.Context, failure error, also func(*runs.Record)) {
+	wasCalledOff := ctx.Err() != nil || errors.Is(failure, plan.ErrNotAssigned)
+	if wasCalledOff && !t.hasBegun { // as by a move
+		t.persist(ctx, func() error {
+			return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record { return r.PutBack(t.before) })
+		})
+		return
+	}
+	if ctx.Err() != nil && failure != nil {
+		failure = errStopped
+	}
+	if failure != nil {
+		t.host(t.local).Warnf("the scheduled run for %s has failed: %v", t.Service, failure)
+	}
+	t.persist(ctx, func() error {
+		return t.record(ctx, failure, func(r *runs.Record) {
+			also(r)
+			r.Running = false
+		})
 	})
 }
 
@@ -110,25 +141,21 @@ func (t *task) persist(ctx context.Context, attempt func() error) {
 	}
 }
 
-func (t *task) claim(ctx context.Context) (tasks project.Tasks, isDue bool, err error) {
-	s, err := t.service(ctx)
-	tasks = s.Tasks()
-	if errors.Is(err, plan.ErrNotAssigned) || err == nil && tasks.When() == "" {
-		return tasks, false, nil
-	}
-	if err != nil {
-		return tasks, false, err
-	}
-	err = t.Update(ctx, t.store, t.node, func(r runs.Record) runs.Record {
-		begin := r.Begin
-		if tasks.Backup != nil {
-			begin = r.BeginBackup
-		}
-		t.before = r
-		r, isDue = begin(tasks.When(), time.Now())
-		return r
+func (t *task) claim(ctx context.Context, tasks project.Tasks) (isDue bool) {
+	t.persist(ctx, func() error {
+		err := t.Update(ctx, t.store, t.node, func(r runs.Record) runs.Record {
+			begin := r.Begin
+			if tasks.Backup != nil {
+				begin = r.BeginBackup
+			}
+			t.before = r
+			r, isDue = begin(tasks.When(), time.Now())
+			return r
+		})
+		isDue = isDue && err == nil
+		return err
 	})
-	return tasks, isDue && err == nil, err
+	return isDue
 }
 
 func (t *task) record(ctx context.Context, failure error, also func(*runs.Record)) error {
@@ -138,54 +165,83 @@ func (t *task) record(ctx context.Context, failure error, also func(*runs.Record
 	}
 	return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record {
 		also(&r)
-		if failure == nil {
-			r.LeftOut = t.leftOut
-		}
 		return r.End(text, time.Now())
 	})
 }
 
-// runBackup ends one that hangs, which would keep every later backup, move and restore of the group waiting.
-func (t *task) runBackup(ctx context.Context, schedule string) error {
-	deadline := runs.BackupDeadline(schedule, time.Now())
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+// runBackups runs ALL the group's backups that are due on the node, so that they have their services at one point.
+func (t *task) runBackups(ctx context.Context) error {
+	unlock, err := t.host(t.local).Lock(ctx, scheduleLock)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	a, err := t.local.Assignment()
+	if err != nil {
+		return err
+	}
+	var due []*backup
+	for _, assigned := range a.Services {
+		other := t.of(assigned.Name)
+		s, _ := other.service(ctx) // its own timer tries again
+		if tasks := s.Tasks(); tasks.Backup != nil && other.claim(ctx, tasks) {
+			due = append(due, &backup{task: other, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	for _, b := range t.backUpInTime(ctx, due) {
+		b.task.conclude(ctx, b.failure, b.note)
+	}
+	return nil
+}
+
+// A limit ends a backup that hangs, which would keep every later backup, move and restore of the group waiting.
+type limit struct {
+	deadline time.Time
+	cause    error
+}
+
+func limitOf(tasks project.Tasks, now time.Time) limit {
+	if timeout := tasks.Backup.Timeout; timeout > 0 {
+		return limit{now.Add(timeout), timedOut(timeout)}
+	}
+	deadline := runs.BackupDeadline(tasks.When(), now)
+	return limit{deadline, fmt.Errorf("%w, because it had not ended when the backup of %s was due; the key timeout gives it longer", errStopped, runs.Format(deadline))}
+}
+
+// backUpInTime returns the results. A call to a dead disk never returns, so it gives up on backups that do not end when
+// they are stopped. The process then exits, and noded cleans up.
+func (t *task) backUpInTime(ctx context.Context, due []*backup) []*backup {
+	last := slices.MaxFunc(due, func(a, b *backup) int { return a.limit.deadline.Compare(b.limit.deadline) }).limit
+	ctx, cancel := context.WithDeadlineCause(ctx, last.deadline, last.cause)
 	defer cancel()
-	err := t.backUpInTurn(ctx)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("it was stopped, because it had not ended when the backup of %s was due: %w", runs.Format(deadline), err)
+	var stuck []*backup
+	patience := stopPatience
+	for _, b := range due {
+		patience += b.grace
+		stuck = append(stuck, &backup{task: t.of(b.task.Service), failure: errors.New("it hangs, and was given up; check the node's disks and mounts")})
 	}
-	return err
-}
-
-func (t *task) backUpInTurn(ctx context.Context) error {
-	o, err := t.begin(ctx, t.local, func(format string, args ...any) { t.host(t.local).Warnf(format, args...) })
-	if err != nil {
-		return err
+	done := make(chan struct{})
+	go func() {
+		defer cancel()
+		defer close(done)
+		o, err := t.begin(ctx, t.local, t.host(t.local).Warnf)
+		if err != nil {
+			failAll(due, err)
+			return
+		}
+		defer o.end(ctx)
+		o.backUp(ctx, due, transfer.Backup{Run: newID(), By: transfer.BySchedule})
+	}()
+	<-ctx.Done()
+	select {
+	case <-done:
+		return due
+	case <-time.After(patience):
+		return stuck
 	}
-	defer o.end(ctx)
-	return t.backUp(ctx, o, scheduledTag)
-}
-
-func (t *task) backUp(ctx context.Context, o *operation, kind string) error {
-	s, err := t.service(ctx) // AFTER the wait for a move
-	if err != nil {
-		return err
-	}
-	r, err := o.repositoryOf(s)
-	if err != nil {
-		return err
-	}
-	if err := t.getImages(ctx, s); err != nil {
-		return err
-	}
-	cluster, err := tagOfCluster(ctx, t.store)
-	if err != nil {
-		return err
-	}
-	t.hasBegun = true
-	err = r.backUp(ctx, series{cluster, kind}, kind == manualTag || t.before.Succeeded.IsZero())
-	t.leftOut = o.leftOut
-	return err
 }
 
 // getImages brings back those that a prune has removed, because no container had them.
@@ -194,12 +250,34 @@ func (t *task) getImages(ctx context.Context, s project.Service) error {
 }
 
 // backUpNow is for an operator. Its result counts as that of the last run, unless the operator has left.
-func (n Node) backUpNow(ctx context.Context, o *operation, name string) error {
-	return n.withTask(o.local.Group, name, func(t *task) error {
-		failure := t.backUp(ctx, o, manualTag)
-		if ctx.Err() != nil || errors.Is(failure, plan.ErrNotAssigned) {
-			return failure
+func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply transfer.Reply, err error) {
+	if r.Service != "" { // from release 0.5.0
+		r.Names, r.Backup = []string{r.Service}, transfer.Backup{Run: newID(), By: transfer.ByOperator}
+	}
+	reply.Failures = map[string]string{}
+	err = o.withTask(o.local.Group, "", func(t *task) error {
+		var all []*backup
+		for _, name := range r.Names {
+			all = append(all, &backup{task: t.of(name)})
 		}
-		return errors.Join(failure, t.record(ctx, failure, func(*runs.Record) {}))
+		o.backUp(ctx, all, r.Backup)
+		for _, b := range all {
+			if ctx.Err() == nil && b.repository != nil {
+				b.failure = errors.Join(b.failure, b.task.record(ctx, b.failure, b.note))
+			}
+			if b.failure != nil {
+				reply.Failures[b.task.Service] = observe.Redact(o.local, b.failure.Error())
+				continue
+			}
+			reply.Snapshots = append(reply.Snapshots, b.snapshot)
+			if b.saved.Warning != "" {
+				reply.Warnings = append(reply.Warnings, "service "+b.task.Service+": "+b.saved.Warning)
+			}
+		}
+		return nil
 	})
+	if failure := reply.Failures[r.Service]; failure != "" {
+		return reply, errors.New(failure)
+	}
+	return reply, err
 }

@@ -22,7 +22,14 @@ func TestABackupThatHangsIsStopped(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		defer time.AfterFunc(8*time.Hour, cancel).Stop()
-		backup := task{Node: Node{Docker: silentCli{}}, local: local}
-		require.ErrorContains(t, backup.runBackup(ctx, "5 * * * *"), "it had not ended when the backup of 2000-01-01 06:05 UTC was due")
+		waiting := &task{Node: Node{Docker: silentCli{}}, local: local}
+		for _, c := range []struct {
+			timeout time.Duration
+			want    string
+		}{{0, "it had not ended when the backup of 2000-01-01 06:05 UTC was due"}, {time.Minute, "at its timeout of 1m"}} {
+			tasks := project.Tasks{Backup: &project.Backup{Schedule: "5 * * * *", Timing: project.Timing{Timeout: c.timeout}}}
+			results := waiting.backUpInTime(ctx, []*backup{{task: waiting, limit: limitOf(tasks, time.Now())}})
+			require.ErrorContains(t, results[0].failure, c.want)
+		}
 	})
 }

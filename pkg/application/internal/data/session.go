@@ -24,21 +24,25 @@ const chunk = 256 << 10
 // A session is one connection of package transfer.
 type session struct {
 	Node
-	local    project.Local
-	services []project.Service
-	op       *operation
+	local       project.Local
+	services    []project.Service
+	op          *operation
+	onlyBacksUp bool
+	notef       func(format string, args ...any)
 
 	offered []location
 	sources []*treecopy.Source
 	isHeld  bool
 
 	arrivals []arrival
+	recalled map[string]state.Restore
+	fetched  []string // services
 	in       *bufio.Reader
 }
 
-// ServeTransfer serves one client.
-func (n Node) ServeTransfer(ctx context.Context, group string, in io.Reader, out io.Writer) {
-	s := &session{Node: n, local: project.Local{Root: n.Root, Group: group}}
+// ServeTransfer serves one client. With onlyBacksUp that may be a deployer, who can neither read nor replace data.
+func (n Node) ServeTransfer(ctx context.Context, group string, onlyBacksUp bool, in io.Reader, out io.Writer) {
+	s := &session{Node: n, local: project.Local{Root: n.Root, Group: group}, onlyBacksUp: onlyBacksUp, recalled: map[string]state.Restore{}}
 	transfer.Serve(ctx, in, out, s.handle, func() {
 		if s.op != nil {
 			s.op.end(ctx)
@@ -47,10 +51,14 @@ func (n Node) ServeTransfer(ctx context.Context, group string, in io.Reader, out
 }
 
 func (s *session) handle(ctx context.Context, r transfer.Request, stream *transfer.Stream) (reply transfer.Reply, err error) {
+	if s.onlyBacksUp && (r.Verb != transfer.BackUp && r.Verb != transfer.Probe || r.Backup.AcceptsSize) {
+		return reply, errors.New("permission denied: this needs the role operator")
+	}
+	s.notef = stream.Notef
 	if r.Services != nil {
 		s.services = r.Services
 	}
-	if s.op == nil && r.Verb != transfer.List {
+	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.RunJob}, r.Verb) {
 		s.op, err = s.begin(ctx, s.local, stream.Notef)
 		if err != nil {
 			return reply, err
@@ -58,7 +66,19 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	}
 	switch r.Verb {
 	case transfer.BackUp:
-		err = s.backUpNow(ctx, s.op, r.Service)
+		reply, err = s.op.backUpNow(ctx, r)
+	case transfer.Probe:
+		reply.Warnings, err = s.probe(ctx, r.Names)
+	case transfer.RunJob:
+		reply.IsStandby, err = s.runNow(ctx, s.local.Group, r.Service, stream.Notef)
+	case transfer.Describe:
+		reply.Definition, err = s.describe(ctx, r.Snapshot)
+	case transfer.Recall:
+		err = s.recall(ctx, r.Service, r.Revision)
+	case transfer.Keep:
+		err = s.op.inTurn(ctx, func() error { return s.op.carryOut(ctx, nil, plan.Keep) })
+	case transfer.Stage:
+		err = s.stageForTrial(ctx, r)
 	case transfer.List:
 		reply.Snapshots, err = s.list(ctx)
 	case transfer.Fetch:
@@ -175,37 +195,33 @@ func (s *session) receive(stream io.Reader) error {
 }
 
 // repository returns that of the session's one service.
-func (s *session) repository(ctx context.Context, o *operation) (repository, error) {
+func (s *session) repository(ctx context.Context, o *operation) (*repository, error) {
 	if len(s.services) != 1 {
-		return repository{}, errors.New("the request needs one service")
+		return nil, errors.New("the request needs one service")
 	}
 	if err := s.getImages(ctx); err != nil {
-		return repository{}, err
+		return nil, err
 	}
 	return o.repositoryOf(s.services[0])
 }
 
-// list waits for no other operation.
+// reading returns an operation that waits for no other.
+func (s *session) reading() *operation {
+	return &operation{Node: s.Node, local: s.local, notef: s.notef}
+}
+
 func (s *session) list(ctx context.Context) ([]transfer.Snapshot, error) {
-	r, err := s.repository(ctx, &operation{Node: s.Node, local: s.local})
+	r, err := s.repository(ctx, s.reading())
 	if err != nil {
 		return nil, err
 	}
 	return r.snapshots(ctx)
 }
 
-func (s *session) fetch(ctx context.Context, snapshot string) error {
-	r, err := s.repository(ctx, s.op)
+func (s *session) describe(ctx context.Context, id string) (*transfer.Definition, error) {
+	r, err := s.repository(ctx, s.reading())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.withTask(s.local.Group, r.service.Name, func(t *task) error {
-		cluster, err := tagOfCluster(ctx, t.store)
-		if err != nil {
-			return err
-		}
-		arrivals, err := r.fetch(ctx, snapshot, cluster)
-		s.arrivals = append(s.arrivals, arrivals...)
-		return err
-	})
+	return decode[*transfer.Definition](ctx, r, run{args: []string{"dump", id, transfer.DefinitionPath}})
 }

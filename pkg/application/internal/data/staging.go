@@ -3,25 +3,28 @@ package data
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/docker/go-units"
+	"github.com/moby/sys/mountinfo"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/disk/quota"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/size"
 )
 
-// Data from another node or from a backup is first staged beside its place, where no service sees it.
+// Data from another node or from a backup is first staged beside its place, where no service uses it.
 // This file makes that space, and then swaps the two.
-
-// headroom is what a file system must have left after a copy.
-const headroom = 64 << 20
 
 // An arrival is data that is being staged.
 type arrival struct {
@@ -62,11 +65,16 @@ func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []tra
 		if err := checkReplaceable(facts, l); err != nil {
 			return nil, err
 		}
-		dir, err := o.stage(filepath.Dir(l.place.Path))
+		room := roomFor(l.place.Path)
+		dir, err := o.stage(room)
+		if err == nil {
+			err = limitLike(facts, l, dir, m.Bytes)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot make space for %s: %w", l.Name, err)
 		}
-		arrivals, needed[dir] = append(arrivals, arrival{l, filepath.Join(dir, stagedName(m.Target))}), m.Bytes
+		arrivals = append(arrivals, arrival{l, filepath.Join(dir, stagedName(m.Target))})
+		needed[room] += m.Bytes
 	}
 	if err := obstacle(plan.Install(facts, recordsOf(arrivals, 0), nil)); err != nil {
 		return nil, err
@@ -83,42 +91,53 @@ func recordsOf(arrivals []arrival, revision int) (all []state.Arrival) {
 
 // checkReplaceable refuses what cannot be renamed, and a path of the node that may be somebody else's.
 func checkReplaceable(facts *state.Facts, l location) error {
-	var info unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, l.place.Path, 0, 0, &info) != nil { // it is absent, or staging reports it
+	if !observe.Exists(l.place.Path) {
 		return nil
 	}
-	if info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
-		return fmt.Errorf("%s is a mount point here, which cannot be replaced; keep the data in a directory below it", l.place.Path)
+	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(l.place.Path))
+	if err != nil {
+		return err
+	}
+	for _, m := range mounts {
+		if m.Mountpoint != l.place.Path || isOtherThanDir(m.Mountpoint) {
+			return fmt.Errorf("%s cannot be replaced, because %s is a mount point; mount that elsewhere on the node", l.Name, m.Mountpoint)
+		}
 	}
 	isKnown := l.place.Shipped != "" || l.place.Volume != ""
 	for _, d := range facts.Record.Data {
 		isKnown = isKnown || d.Has(l.place.Location)
 	}
-	if entries, err := os.ReadDir(l.place.Path); !isKnown && (err != nil || len(entries) > 0) {
+	entries, err := os.ReadDir(l.place.Path)
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == treecopy.LostAndFound })
+	if !isKnown && (err != nil || len(entries) > 0) {
 		return fmt.Errorf("%s exists here, and the group has not used it; rename it first", l.place.Path)
 	}
 	return nil
 }
 
-// requireSpace takes the bytes that some directories will get.
-func requireSpace(needed map[string]int64) error {
-	byDevice := map[uint64]int64{}
-	for dir, bytes := range needed {
-		var file unix.Stat_t
-		var system unix.Statfs_t
-		if err := unix.Stat(dir, &file); err != nil {
-			return err
-		}
-		if err := unix.Statfs(dir, &system); err != nil {
-			return err
-		}
-		byDevice[file.Dev] += bytes
-		want, free := uint64(byDevice[file.Dev]+headroom), system.Bavail*uint64(system.Bsize)
-		if want > free {
-			return fmt.Errorf("not enough free space: the data needs %s, and %s has %s", size.Human(want), filepath.Dir(dir), size.Human(free))
-		}
+// roomFor returns the directory in which data is staged for a path, and in which what it replaces is kept.
+func roomFor(name string) string {
+	if treecopy.IsMountPoint(name) {
+		return filepath.Join(name, treecopy.LostAndFound)
 	}
-	return nil
+	return filepath.Dir(name)
+}
+
+// limitLike gives what is staged for a volume that volume's size. It gets a quota of its own, so that it takes nothing
+// from the data that is in use, and so that each keeps its limit through any swap.
+func limitLike(facts *state.Facts, l location, dir string, bytes int64) error {
+	option := facts.Volumes[l.place.Volume].Options["size"]
+	if option == "" || l.place.Subpath != "" {
+		return nil
+	}
+	limit, err := units.RAMInBytes(option)
+	if err != nil {
+		return err
+	}
+	if bytes > limit {
+		return fmt.Errorf("the data needs %s, and %s has the size %s", size.Human(uint64(bytes)), l.Name, option)
+	}
+	return quota.Limit(max(1, crc32.ChecksumIEEE([]byte(dir))), limit, dir)
 }
 
 // install puts the staged data in its places.
@@ -143,9 +162,12 @@ func (o *operation) install(ctx context.Context, arrivals []arrival, revision in
 	return err
 }
 
-func asideOf(name string) string {
+func asideOf(name string) string { return unusedName(name, "replaced") }
+
+func unusedName(name, suffix string) string {
+	name = filepath.Join(roomFor(name), filepath.Base(name))
 	for now := time.Now().Unix(); ; now++ {
-		aside := fmt.Sprintf("%s.%d.replaced", name, now)
+		aside := fmt.Sprintf("%s.%d.%s", name, now, suffix)
 		if _, err := os.Lstat(aside); err != nil {
 			return aside
 		}

@@ -1,12 +1,8 @@
 package engine
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/delivery"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
@@ -24,21 +20,6 @@ func (e *Engine) SetHold(h project.Hold) error { return e.Local.SetHold(h) }
 
 func (e *Engine) SetJournal(j state.Journal) error {
 	return atomicfile.Write(e.Local.Path(project.JournalFile), spec.Encode(j), 0o600)
-}
-
-func (*Engine) Swap(s state.Swap) error {
-	if _, err := os.Lstat(s.Staged); errors.Is(err, fs.ErrNotExist) { // it was made before
-		return atomicfile.SyncDir(filepath.Dir(s.Path))
-	}
-	if err := unix.Rmdir(s.Path); err != nil && !errors.Is(err, unix.ENOENT) {
-		if err := unix.Renameat2(unix.AT_FDCWD, s.Path, unix.AT_FDCWD, s.Aside, unix.RENAME_NOREPLACE); err != nil {
-			return err
-		}
-	}
-	if err := os.Rename(s.Staged, s.Path); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(s.Path))
 }
 
 func (*Engine) Deliver(f *state.Facts, s spec.Service, treatments map[string]state.Treatment) error {

@@ -275,11 +275,14 @@ func (r *run) swap(journal state.Journal) error {
 			return fmt.Errorf("cannot replace %s: %w", s.Path, err)
 		}
 	}
-	if len(journal.Arrivals) == 0 {
+	if len(journal.Arrivals)+len(journal.Restores) == 0 {
 		return nil
 	}
 	for _, a := range journal.Arrivals {
 		r.record.NoteArrival(a)
+	}
+	for service, restore := range journal.Restores {
+		r.record.NoteRestore(service, restore)
 	}
 	return r.Host.Save(r.record)
 }

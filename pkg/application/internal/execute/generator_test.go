@@ -45,7 +45,7 @@ func TestAnyHistoryOfANode(t *testing.T) {
 				}
 			}
 			t.Log(counts)
-			for _, outcome := range []string{"deployed", "refused", "reverted", "partly reverted", "resumed", "superseded", "crash", "backup", "restore", "move"} {
+			for _, outcome := range []string{"deployed", "refused", "reverted", "partly reverted", "resumed", "superseded", "crash", "backup", "arrival", "move", "restored", "undone", "failed restore"} {
 				require.True(t, counts[outcome] > 0 || testing.Short(), "no step was of the kind %q", outcome)
 			}
 		})
@@ -69,6 +69,8 @@ type operator struct {
 	counts      map[string]int
 	assigned    revision
 	last        file // that was deployed
+	snapshots   [roles][]snapshot
+	displaced   [roles]snapshot // by the last restore
 	revisions   int
 	habits      []int // the kinds of edits that it makes most, so that rare ones meet
 	isDisturbed bool  // the last command was
@@ -119,6 +121,11 @@ func (o *operator) step() {
 	switch n := o.random.IntN(100); {
 	case n < 35:
 		o.deploy()
+	case n < 45:
+		role := pick(o, db, app)
+		for range pick(o, 1, 2, 4) {
+			o.restore(role)
+		}
 	case n < 62:
 		o.note("clients")
 		o.pass(time.Minute)
@@ -255,14 +262,15 @@ func (o *operator) carryOut(ctx context.Context, r spec.Request, makePlan func(*
 	return o.executor().Run(ctx, facts, p)
 }
 
-// transfer backs up the data of a service, restores it as it is, or begins a move that is then given up.
+// transfer backs up the data of a service, replaces it as a move to this node does, or begins a move that is then given up.
 func (o *operator) transfer() {
 	d := o.assigned.file[pick(o, db, app)]
 	if d.name == "" || o.difference(o.assigned.file, true) != "" {
 		return
 	}
-	b, kind := o.of(d.name)[0], pick(o, "backup", "restore", "move")
+	b, kind := o.of(d.name)[0], pick(o, "backup", "backup", "arrival", "move")
 	o.note(kind, d.name)
+	accidents := o.counts["exit"]
 	var err error
 	o.disturbed(25, func(ctx context.Context) {
 		err = o.carryOut(ctx, spec.Request{Services: []spec.Service{o.serviceOf(d)}}, func(f *state.Facts) (plan.Plan, error) {
@@ -278,10 +286,13 @@ func (o *operator) transfer() {
 		})
 	})
 	o.check(err == nil || o.isDisturbed || o.isMigrating(), "the %s has failed: %v", kind, err)
-	if err == nil && kind != "restore" {
+	if err == nil && kind != "arrival" {
 		err := o.converge(context.Background(), pick(o, spec.Repair, spec.Boot)) // a second command, during the copy
 		isAtRest := !slices.ContainsFunc(o.of(d.name), (*box).runs)
 		o.check(err == nil && (isAtRest || o.isDisturbed), "the data is not at rest: %v", err)
+	}
+	if err == nil && kind == "backup" && !o.isDisturbed {
+		o.save(b)
 	}
 	if o.journal != nil {
 		o.disturbed(10, func(ctx context.Context) { _ = o.carryOut(ctx, spec.Request{}, plan.Release) }) // noded repeats it
@@ -291,5 +302,8 @@ func (o *operator) transfer() {
 	o.journal, o.hold = nil, project.Hold{}
 	if kind == "backup" && !o.isDisturbed {
 		o.checkRuns("a backup", nil)
+	}
+	if o.counts["exit"] == accidents { // by itself, noded starts nothing that has exited
+		o.checkRuns("the "+kind, o.converge(context.Background(), spec.Recreate))
 	}
 }

@@ -303,7 +303,7 @@ func (n *node) Swap(s state.Swap) error {
 	return n.change(func() {
 		if staged := n.disk[s.Staged]; staged != nil {
 			n.check(len(n.where(func(b *box) bool { return b.location() == s.Path })) == 0, "%s is replaced under a container", s.Path)
-			n.disk[s.Path] = staged
+			n.disk[s.Aside], n.disk[s.Path] = n.disk[s.Path], staged
 			delete(n.disk, s.Staged)
 		}
 	})

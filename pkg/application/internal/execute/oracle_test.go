@@ -19,6 +19,7 @@ type oracle struct {
 	// Of the command that runs:
 	givenUp                     [roles]string
 	asked                       [roles]int // the version that may start on any data
+	restoring                   *restoring
 	mayMigrate                  bool
 	agreed                      map[string]bool // the services whose irreversible steps were shown, if a plan was
 	touched, down, irreversible map[string]bool // by service
@@ -55,6 +56,7 @@ func (n *node) checkStart(b *box) {
 	if !b.writes() {
 		return
 	}
+	n.checkRestoredData(b)
 	owed := n.owed[b.role]
 	n.check(owed == "" || owed == b.location(), "%s starts without the records in %s", b.Name, owed)
 	n.check(b.format() >= n.disk[b.location()].format || b.format() == n.asked[b.role], "%s starts unasked on data of a later version", b.Name)

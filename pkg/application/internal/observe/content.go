@@ -48,7 +48,7 @@ func (v observation) inspectData() {
 			v.Written[p.Location] = HasContent(p.Path, mountPoints)
 		}
 		if v.Written[p.Location] && v.NeedsStamp(p.Location) {
-			v.Stamps[p.Location] = stamp(p.Path)
+			v.Stamps[p.Location] = Stamp(p.Path)
 		}
 	}
 }
@@ -69,9 +69,9 @@ func HasContent(top string, mountPoints map[string]bool) (has bool) {
 	return has
 }
 
-// stamp changes when a file of a tree is added, deleted, replaced or written to. It ignores owners and modes, which
+// Stamp changes when a file of a tree is added, deleted, replaced or written to. It ignores owners and modes, which
 // many images set at each start. It is empty if the tree is too large, or cannot be read.
-func stamp(top string) string {
+func Stamp(top string) string {
 	sum, count := sha256.New(), 0
 	err := filepath.WalkDir(top, func(name string, entry fs.DirEntry, err error) error {
 		count++

@@ -51,14 +51,14 @@ func TestAStampChangesOnlyWithTheContent(t *testing.T) {
 	fsynctest.Write(t, dir, "rows=1")
 	require.NoError(t, os.Chtimes(rows, time.Time{}, time.Unix(1, 0)))
 	changes := func(change func() error) bool {
-		before := stamp(dir)
+		before := Stamp(dir)
 		require.NoError(t, change())
-		return stamp(dir) != before
+		return Stamp(dir) != before
 	}
 	require.False(t, changes(func() error { return os.Chmod(rows, 0o640) }))
 	require.False(t, changes(func() error { return os.Mkdir(dir+"/empty", 0o700) }))
 	require.True(t, changes(func() error { return os.WriteFile(rows, []byte("2"), 0o600) }))
 	require.True(t, changes(func() error { return os.Rename(rows, rows+".old") }))
 	require.True(t, changes(func() error { return os.Remove(rows + ".old") }))
-	require.Empty(t, stamp(dir+"/missing"))
+	require.Empty(t, Stamp(dir+"/missing"))
 }

@@ -237,8 +237,8 @@ func (p *planner) lostVolume(s spec.Service) string {
 	for owner, d := range p.Record.Data {
 		for _, place := range d.Places {
 			if slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place) && !p.facts.Written[place.Location] {
-				const format = "has lost the volume %s, at %s; restore it, or give 'nodectl group set' the option --empty-volumes %s"
-				texts = append(texts, fmt.Sprintf(format, place.Volume, place.Target, s.Name))
+				const format = "has lost the volume %s, at %s; restore it from a backup with 'nodectl group restore %s %s', or give 'nodectl group set' the option --empty-volumes %[4]s"
+				texts = append(texts, fmt.Sprintf(format, place.Volume, place.Target, p.facts.Local.Group, s.Name))
 			}
 		}
 	}

@@ -9,6 +9,7 @@
 //   - Data gets no writer from another project, and a reader stays with its writer (sharing.go).
 //   - A migration is not cut short, and neither is what it works on (migrations.go).
 //   - A held service does not start, and data is copied or replaced only at rest (transfers.go).
+//   - Restored data comes and goes with its revision (restores.go).
 //
 // See "A change on one node" in docs/architecture.md.
 package plan
@@ -55,6 +56,10 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 		return p.resumeOnly()
 	}
 	p.findMigrations()
+	if p.exchangesData() {
+		p.IsProvisional = true
+		return p.Plan, nil
+	}
 	p.mayStop = p.goesBack() && !isLast
 	p.resolve()
 	p.findReturning()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -87,6 +88,9 @@ func Pause(f *state.Facts, places []spec.Place) (Plan, error) {
 	var writers state.Containers
 	journal := f.Journal
 	for _, u := range usersOf(f.Containers, places) {
+		if u.writes && u.Condition == condition.Paused { // it would come back running
+			return Plan{}, fmt.Errorf("the container %s is paused, and cannot save its data; resume it with 'docker unpause'", u.Name)
+		}
 		if u.IsActive && (u.writes || u.isGuest) {
 			hold.Services = append(hold.Services, u.Service)
 			journal.Stopped = append(slices.Clip(journal.Stopped), u.ID)
@@ -115,6 +119,7 @@ func Evict(f *state.Facts, places []spec.Place, move string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+	p.Prepare = []Operation{SetJournal{f.Journal}} // so that Release follows a crash
 	p.evict(hold)
 	return p.Plan, nil
 }
@@ -157,6 +162,9 @@ func Release(f *state.Facts) (Plan, error) {
 	if slices.ContainsFunc(f.Journal.Swaps, func(s state.Swap) bool { return f.Paths[s.Staged].Exists }) {
 		p.evict(f.Hold) // release 0.4.0 may have started them in spite of the hold
 	}
+	if len(f.Journal.Stopped) == 0 { // an eviction may have ended after a stop, which noded would take for an operator's
+		p.remove(p.containers.Where(func(c *state.Container) bool { return f.Hold.Has(c.Service) && !c.IsActive }))
+	}
 	p.release(f.Journal, f.Hold)
 	return p.Plan, nil
 }
@@ -168,9 +176,12 @@ func (p *planner) release(journal state.Journal, hold project.Hold) {
 			stopped = append(stopped, c)
 		}
 	}
-	p.Prepare = append(p.Prepare, Swap{journal}, Resume{stopped}, SetJournal{state.Journal{Staging: journal.Staging}})
+	p.Prepare = append(p.Prepare, Swap{journal}, Resume{stopped}, SetJournal{state.Journal{Staging: journal.Staging, IsOfTurn: journal.IsOfTurn}})
 	if hold.Move == "" {
 		p.Prepare = append(p.Prepare, SetHold{})
+	}
+	if journal.IsOfTurn {
+		p.Prepare = append(p.Prepare, SetJournal{state.Journal{Staging: journal.Staging}})
 	}
 }
 
@@ -200,4 +211,14 @@ func CheckArrival(f *state.Facts) error {
 		}
 	}
 	return p.Refusal()
+}
+
+// Writers returns those of some containers that can write to some data.
+func Writers(containers state.Containers, places []spec.Place) (writers state.Containers) {
+	for _, u := range usersOf(containers, places) {
+		if u.writes {
+			writers = append(writers, u.Container)
+		}
+	}
+	return writers
 }

@@ -109,6 +109,9 @@ func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 	if err != nil {
 		return loaded, err
 	}
+	if err := r.checkVariableFiles(); err != nil {
+		return loaded, err
+	}
 	if err := r.parse(ctx); err != nil {
 		if key, isUnknown := strings.CutSuffix(err.Error(), " false schema"); isUnknown { // the validator's words
 			err = fmt.Errorf("%s is no key of a Compose file", key)

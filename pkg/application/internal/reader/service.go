@@ -45,7 +45,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	if err := r.takeSettings(d.config, &d.Service); err != nil {
 		return d.Service, placement, err
 	}
-	for _, step := range []func() error{d.check, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.encode} {
+	for _, step := range []func() error{d.check, d.checkOwnEnvFiles, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.encode} {
 		if err := step(); err != nil {
 			return d.Service, placement, err
 		}

@@ -1,117 +1,64 @@
 package reader
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"path"
-	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file reads a service's schedule and backup.
+// This file reads what a timer does for a service.
 
 const (
 	scheduleKey = "schedule"
-	backupKey   = "backup"
-	resticImage = "docker.io/restic/restic:0.18.1"
+	timezoneKey = "timezone"
+	timeoutKey  = "timeout"
+
+	day = 24 * time.Hour
 )
 
-// backupSettings are x-corebox.backup as it is written.
-type backupSettings struct {
-	Repository, Password, Schedule, Image string
-	Environment                           map[string]string
-	Keep                                  map[string]int
-	Dump, Restore                         commandLine
-	Live                                  bool
+// parseDuration also takes days. Its error completes the sentence "KEY takes ...".
+func parseDuration(text string) (time.Duration, error) {
+	duration, err := time.ParseDuration(text)
+	if number, inDays := strings.CutSuffix(text, "d"); inDays {
+		var days uint64
+		days, err = strconv.ParseUint(number, 10, 16)
+		duration = time.Duration(days) * day
+	}
+	if err != nil || duration < time.Second || duration > 365*day {
+		return 0, errors.New("a duration from 1s to 365d, such as 90m")
+	}
+	return duration, nil
 }
 
-// pipefail makes `dump | gzip` fail with the dump. A shell without that option exits, which is better than an empty backup.
-const pipefail = "set -o pipefail || exit; "
-
-// A commandLine is a list of words, or a text for the container's shell.
-type commandLine []string
-
-// UnmarshalYAML implements yaml.Unmarshaler.
-func (c *commandLine) UnmarshalYAML(node *yaml.Node) error {
-	if node.Kind == yaml.ScalarNode {
-		text := node.Value
-		if strings.Contains(strings.ReplaceAll(text, "||", ""), "|") {
-			text = pipefail + text
-		}
-		*c = commandLine{"/bin/sh", "-c", text}
-		return nil
+func readTiming(schedule, zone, timeout string) (t project.Timing, err error) {
+	t.Zone = zone
+	if _, err := cron.Parse(cron.In(schedule, cmp.Or(zone, "UTC"))); err != nil || timeout == "" {
+		return t, err
 	}
-	return node.Decode((*[]string)(c))
+	t.Timeout, err = parseDuration(timeout)
+	if err != nil {
+		return t, fmt.Errorf("%s takes %w", timeoutKey, err)
+	}
+	return t, nil
 }
 
-// readBackup returns nil for a service that has none.
-func readBackup(config types.ServiceConfig) (*backupSettings, error) {
-	settings, _ := config.Extensions[extension].(map[string]any) // takeSettings refuses another type
-	value, isGiven := settings[backupKey]
-	if !isGiven {
-		return nil, nil
+// setting returns "" for a key that the service's x-corebox does not have.
+func (d *draft) setting(key string) string {
+	settings, _ := d.config.Extensions[extension].(map[string]any) // takeSettings refuses another type
+	if settings[key] == nil {
+		return ""
 	}
-	given, isMap := value.(map[string]any)
-	keys := strings.Fields("repository password environment schedule keep dump restore live image")
-	if !isMap {
-		return nil, fmt.Errorf("%s.backup must be a mapping with the keys %s", extension, strings.Join(keys, ", "))
-	}
-	var b backupSettings
-	for _, key := range slices.Sorted(maps.Keys(given)) {
-		if !slices.Contains(keys, key) {
-			return nil, fmt.Errorf("%s.backup has no key %q; valid are %s", extension, key, strings.Join(keys, ", "))
-		}
-		text, err := yaml.Marshal(map[string]any{key: given[key]})
-		if err != nil || yaml.NewDecoder(bytes.NewReader(text)).Decode(&b) != nil { // the error may quote a password
-			return nil, fmt.Errorf("%s.backup.%s has the wrong type", extension, key)
-		}
-	}
-	b.Schedule, b.Image = cmp.Or(b.Schedule, "daily"), cmp.Or(b.Image, resticImage)
-	if err := b.check(); err != nil {
-		return nil, fmt.Errorf("%s.backup: %w", extension, err)
-	}
-	return &b, nil
-}
-
-func (b backupSettings) check() error {
-	backend, _, _ := strings.Cut(b.Repository, ":")
-	isRemote := slices.Contains(strings.Fields("s3 b2 azure gs swift rest sftp rclone"), backend)
-	switch {
-	case !isRemote && !strings.HasPrefix(b.Repository, "/"):
-		return errors.New("repository must be one of restic, such as s3:https://HOST/BUCKET, or an absolute path of the node")
-	case !isRemote && project.IsScratchPath(path.Clean(b.Repository)):
-		return errors.New("repository is in a directory for temporary files or logs; choose one that lasts")
-	case b.Password == "":
-		return errors.New("password is missing or empty; it encrypts the backups")
-	case (len(b.Dump) == 0) != (len(b.Restore) == 0):
-		return errors.New("dump and restore need each other: the first writes the data to standard output, and the second reads it")
-	case b.Live && len(b.Dump) > 0:
-		return errors.New("give either dump or live")
-	}
-	for name := range b.Environment {
-		if strings.HasPrefix(name, "RESTIC_PASSWORD") || strings.HasPrefix(name, "RESTIC_REPOSITORY") {
-			return fmt.Errorf("use the keys repository and password instead of the variable %s", name)
-		}
-	}
-	periods := strings.Fields("last hourly daily weekly monthly yearly")
-	for period, count := range b.Keep {
-		if !slices.Contains(periods, period) || count < 1 {
-			return fmt.Errorf("keep takes numbers from 1 for %s", strings.Join(periods, ", "))
-		}
-	}
-	_, err := cron.Parse(b.Schedule)
-	return err
+	return fmt.Sprint(settings[key])
 }
 
 func scheduleOf(config types.ServiceConfig) (schedule string, isJob bool) {
@@ -129,6 +76,8 @@ func (d *draft) takeTasks() error {
 		return err
 	case b == nil && isJob:
 		return d.takeJob(schedule)
+	case d.setting(timezoneKey) != "", d.setting(timeoutKey) != "":
+		return fmt.Errorf("%s has timezone or timeout, which belong beside a schedule, or below backup", extension)
 	case b == nil:
 		return nil
 	case isJob, d.Once:
@@ -136,19 +85,13 @@ func (d *draft) takeTasks() error {
 	case d.PerNode:
 		return errors.New("a service with a backup must have its data on one node")
 	}
-	if len(b.Dump) > 0 && d.config.HealthCheck == nil {
-		d.warnf("service %s has a dump and no healthcheck; unless its image has one, a restore would begin before the service is ready", d.Name)
-	}
-	environment := map[string]string{"RESTIC_PASSWORD": b.Password}
-	maps.Copy(environment, b.Environment)
-	d.Hidden = append(d.Hidden, b.Password)
-	d.tasks.Backup = &project.Backup{Schedule: b.Schedule, Repository: b.Repository, Environment: environment, Keep: b.Keep, Dump: b.Dump, Restore: b.Restore, Live: b.Live}
-	return nil
+	return d.takeBackup(*b)
 }
 
 // takeJob leaves the service no container, so that neither a turn nor a node of release 0.4.0 runs it.
 func (d *draft) takeJob(schedule string) error {
-	if _, err := cron.Parse(schedule); err != nil {
+	timing, err := readTiming(schedule, d.setting(timezoneKey), d.setting(timeoutKey))
+	if err != nil {
 		return fmt.Errorf("%s: %w", extension, err)
 	}
 	c, lock := &d.config, d.discoveryName(d.Name)
@@ -165,7 +108,7 @@ func (d *draft) takeJob(schedule string) error {
 		}
 	}
 	c.SetScale(0)
-	d.tasks.Job = &project.Job{Schedule: schedule, Lock: lock}
+	d.tasks.Job = &project.Job{Schedule: schedule, Lock: lock, Timing: timing}
 	return nil
 }
 
@@ -197,24 +140,5 @@ func checkTasks(services []project.Service) error {
 			}
 		}
 	}
-	return nil
-}
-
-// pinRestic comes after the service's other images, which may give it its data.
-func pinRestic(config types.ServiceConfig, s *project.Service, pin func(name string) (json.RawMessage, error)) error {
-	b, err := readBackup(config)
-	if err != nil || b == nil {
-		return err
-	}
-	if len(s.Data) == 0 {
-		return errors.New("it has a backup, but no volume or directory of its own")
-	}
-	if slices.ContainsFunc(s.Data, func(data string) bool { return strings.HasPrefix(path.Clean(b.Repository)+"/", data+"/") }) {
-		return errors.New("the repository of its backup is inside its data, which a restore would replace")
-	}
-	if _, err := pin(b.Image); err != nil {
-		return fmt.Errorf("%w; %s.backup.image names another image that has restic", err, extension)
-	}
-	s.Images[len(s.Images)-1].Platform = "" // that of the node
 	return nil
 }

@@ -1,9 +1,14 @@
 package reader
 
 import (
+	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 func TestBackupsAndSchedules(t *testing.T) {
@@ -31,6 +36,13 @@ func TestMistakesInBackupsAndSchedules(t *testing.T) {
 		"x-corebox: {backup: {password: [canary]}}":                    "wrong type",
 		backup + ", retain: 3}}":                                       `no key "retain"`,
 		backup + ", keep: {daily: 0}}}":                                "keep takes",
+		backup + ", trial: 7}}":                                        "trial takes",
+		backup + ", timeout: 0s}}":                                     "timeout takes",
+		backup + ", live: perhaps}}":                                   "true or false",
+		backup + ", timezone: Berlin}}":                                "unknown time zone",
+		backup + ", ssh-key: canary}}":                                 "need each other",
+		backup + ", files: {/a: canary}}}":                             "no such file",
+		"x-corebox: {timeout: 1h}":                                     "beside a schedule",
 		backup + ", dump: a}}":                                         "need each other",
 		backup + ", dump: a, restore: b, live: true}}":                 "either dump or live",
 		backup + ", schedule: nightly}}":                               "invalid schedule",
@@ -45,4 +57,37 @@ func TestMistakesInBackupsAndSchedules(t *testing.T) {
 		require.ErrorContains(t, err, want, service)
 		require.NotContains(t, err.Error(), "canary")
 	}
+}
+
+func TestAnySettingOfABackupTakesAVariable(t *testing.T) {
+	services, _, err := read(t, map[string]string{".env": "N=3\nYES=true\nZONE=Asia/Tokyo\nFILE=key.json", "key.json": "key", "compose.yaml": `
+services: {db: {image: a, x-corebox: {backup: {repository: "gs:$N", password: "0$N", keep: {daily: "${KEEP:-7}"}, live: $YES, trial: "${N}d",
+  trial-start: "${NO:-false}", timeout: "${N}h", timezone: $ZONE, schedule: "$N * * * *", files: {/key: $FILE}}}}}`})
+	require.NoError(t, err)
+	require.Equal(t, &project.Backup{
+		Repository: "gs:3", Environment: map[string]string{"RESTIC_PASSWORD": "03"}, Keep: map[string]int{"daily": 7}, Live: true, TrialInterval: 3 * day,
+		OnlyVerifies: true, Timing: project.Timing{Zone: "Asia/Tokyo", Timeout: 3 * time.Hour}, Schedule: "3 * * * *", Files: map[string][]byte{"/key": []byte("key")},
+	}, services["db"].Tasks().Backup)
+}
+
+func TestAPasswordStaysAsItWasTyped(t *testing.T) {
+	for typed := range strings.FieldsSeq("012345 12345 83749203948572039485720394 1e3 0x1F 1_000 1.10 True 2024-01-02") {
+		services, _, err := read(t, map[string]string{"compose.yaml": "x-key: &key " + typed + `
+services: {db: {image: a, x-corebox: {backup: {repository: /nas, password: ` + typed + ", environment: {KEY: *key}}}}}"})
+		require.NoError(t, err, typed)
+		require.Equal(t, map[string]string{"RESTIC_PASSWORD": typed, "KEY": typed}, services["db"].Tasks().Backup.Environment)
+	}
+}
+
+func TestAnEnvFileThatWouldBeMisread(t *testing.T) {
+	for _, name := range []string{".env", "own.env"} {
+		files := map[string]string{"own.env": "", "compose.yaml": "services: {db: {image: a, env_file: own.env}}"}
+		files[name] = "A=1\rB=2\r"
+		_, _, err := read(t, files)
+		require.ErrorContains(t, err, name+":1: lines end with a carriage return alone")
+	}
+	r, name := &reader{}, t.TempDir()+"/.env"
+	require.NoError(t, os.WriteFile(name, []byte("A=1\r\nB=\u00a0canary\r\n"), 0o600))
+	require.NoError(t, r.checkEnvFiles(name))
+	require.Contains(t, strings.Join(r.warnings, ""), ".env:2 has a no-break")
 }

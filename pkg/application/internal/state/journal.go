@@ -7,14 +7,20 @@ import (
 // A Journal is what the end of a move, a backup or a restore has to do, also after a power cut. Each entry is
 // stored BEFORE it is needed. Release 0.5.0 can finish it too.
 type Journal struct {
-	Staging  []string  `json:"staging,omitempty"`  // directories to delete
-	Stopped  []string  `json:"stopped,omitempty"`  // containers to start, in this order
-	Swaps    []Swap    `json:"swaps,omitempty"`    // once they are stored, ALL of them are made
-	Arrivals []Arrival `json:"arrivals,omitempty"` // to record with the swaps
+	Staging  []string           `json:"staging,omitempty"`  // directories to delete
+	Stopped  []string           `json:"stopped,omitempty"`  // containers to start, in this order
+	Swaps    []Swap             `json:"swaps,omitempty"`    // once they are stored, ALL of them are made
+	Arrivals []Arrival          `json:"arrivals,omitempty"` // to record with the swaps
+	Restores map[string]Restore `json:"restores,omitempty"` // likewise, by service
+	// IsOfTurn says that a trial or a revert has set the hold, so that the next plan may end it.
+	IsOfTurn bool `json:"isOfTurn,omitempty"`
 }
 
 // A Swap puts staged data in its place, and keeps what is there beside it.
-type Swap struct{ Staged, Path, Aside string }
+type Swap struct {
+	Staged, Path, Aside string
+	KeepsEmpty          bool `json:",omitempty"` // an empty directory too, so that it can come back
+}
 
 // An Arrival is data that a move or a restore has brought for a revision.
 type Arrival struct {

@@ -39,6 +39,8 @@ type Record struct {
 	// Adopted has the places of another project that stand for locations of this one.
 	Adopted map[string]spec.Place `json:"adopted,omitempty"`
 	Trial   Trial                 `json:"trial,omitzero"`
+	// Restores has the last one of each service.
+	Restores map[string]Restore `json:"restores,omitempty"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
 }
@@ -162,6 +164,7 @@ func (r Record) Clone() Record {
 	r.Data, r.Volumes, r.Runs = cloneMap(r.Data), cloneMap(r.Volumes), cloneMap(r.Runs)
 	r.Writers, r.KeptParts, r.Adopted = cloneMap(r.Writers), cloneMap(r.KeptParts), cloneMap(r.Adopted)
 	r.Claims = cloneMap(r.Claims)
+	r.Restores = cloneMap(r.Restores)
 	return r
 }
 

@@ -132,7 +132,7 @@ func (p *pass) update(ctx context.Context, dir int, base, name string, old *entr
 		return nil, err
 	}
 	now, kind := versionOf(&info), info.Mode&unix.S_IFMT
-	if kind == unix.S_IFSOCK {
+	if kind == unix.S_IFSOCK || name == LostAndFound && IsMountPoint(p.path) {
 		return nil, nil
 	}
 	if first, isKnown := p.linked[now.inode]; isKnown && kind != unix.S_IFDIR && info.Nlink > 1 {
@@ -285,6 +285,9 @@ func (p *pass) sendBlock(name string, offset int64, block []byte) error {
 func Usage(top string) (total int64) {
 	counted := map[[2]uint64]bool{}
 	_ = filepath.WalkDir(top, func(name string, _ fs.DirEntry, _ error) error { // a copy reports what fails
+		if name == top+"/"+LostAndFound && IsMountPoint(top) {
+			return fs.SkipDir
+		}
 		var info unix.Stat_t
 		if unix.Lstat(name, &info) != nil || counted[versionOf(&info).inode] {
 			return nil

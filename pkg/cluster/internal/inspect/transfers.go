@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"os"
+	"path"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -11,6 +12,7 @@ import (
 )
 
 // transfer upgrades the connection to package transfer's protocol, and hands it to a process that links Compose.
+// The end of the route is that process's verb.
 func (s Server) transfer(w http.ResponseWriter, r *http.Request) {
 	l := project.Local{Root: string(s.Root), Group: r.PathValue("name")}
 	if err := registry.CheckName(l.Group); err != nil {
@@ -28,7 +30,7 @@ func (s Server) transfer(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client knows what it has had a reply to
-	if err := project.ServeTransfer(l, conn, os.Stderr); err != nil {
+	if err := project.ServeTransfer(l, path.Base(r.Pattern), conn, os.Stderr); err != nil {
 		s.Log.WithError(err).WithField("group", l.Group).Debug("a transfer has ended early")
 	}
 }

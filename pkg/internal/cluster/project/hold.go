@@ -71,12 +71,13 @@ func (h Hold) Has(service string) bool {
 // The helper's verbs for data. Each takes a group.
 const (
 	TransferVerb = "transfer" // serves package transfer's requests on its standard streams
+	BackUpVerb   = "back-up"  // serves only those that a deployer may make
 	CleanUpVerb  = "clean-up" // ends an operation whose process has died
 )
 
 // ServeTransfer returns when the client has closed the connection, and the helper has cleaned up.
-func ServeTransfer(l Local, conn io.ReadWriter, log io.Writer) error {
-	cmd := helper(context.Background(), log, TransferVerb, l.Group)
+func ServeTransfer(l Local, verb string, conn io.ReadWriter, log io.Writer) error {
+	cmd := helper(context.Background(), log, verb, l.Group)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.WaitDelay = nodeEnvironment(l.Root), conn, conn, time.Second
 	return cmd.Run()
 }

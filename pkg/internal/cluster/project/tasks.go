@@ -1,6 +1,14 @@
 package project
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
+)
 
 // TasksKey is the key of a Definition that has the service's Tasks. Release 0.4.0 refuses a field of
 // Service that it does not know, and Compose ignores a key like this one.
@@ -19,6 +27,13 @@ type Tasks struct {
 type Job struct {
 	Schedule string `json:"schedule"`
 	Lock     string `json:"lock"` // whose holder has the timer
+	Timing
+}
+
+// A Timing has the settings of a schedule that release 0.5.0 ignores.
+type Timing struct {
+	Zone    string        `json:"zone,omitempty"`
+	Timeout time.Duration `json:"timeout,omitempty"` // of a run
 }
 
 // A Backup says how restic saves a service's data. restic's image is the last of the service's Images.
@@ -31,6 +46,60 @@ type Backup struct {
 	Dump    []string `json:"dump,omitempty"`
 	Restore []string `json:"restore,omitempty"`
 	Live    bool     `json:"live,omitempty"` // the files are read while the service runs
+
+	// Release 0.5.0 ignores the rest.
+
+	Timing
+	Files map[string][]byte `json:"files,omitempty"` // by their paths in restic's container
+	// MisreadPassword is what release 0.5.0 made of a password without quotes, and created the repository with.
+	MisreadPassword string        `json:"misreadPassword,omitempty"`
+	TrialInterval   time.Duration `json:"trialInterval,omitempty"` // 0 for the default, or NoTrials
+	OnlyVerifies    bool          `json:"onlyVerifies,omitempty"`  // a trial does not start the service
+}
+
+// Values in a Backup.
+const (
+	NoTrials         time.Duration = -1
+	PasswordVariable               = "RESTIC_PASSWORD"
+	CredentialsDir                 = "/corebox/" // + the key of a file in the Compose file
+)
+
+// IsInDirectory reports whether the repository is a path of the service's node.
+func (b Backup) IsInDirectory() bool { return strings.HasPrefix(b.Repository, "/") }
+
+// IsAtRest reports whether the service is stopped for its backup.
+func (b Backup) IsAtRest() bool { return len(b.Dump) == 0 && !b.Live }
+
+// WithBackup returns a copy of the service that has other settings.
+func (s Service) WithBackup(b Backup) Service {
+	s.Definition = maps.Clone(s.Definition)
+	s.Definition[TasksKey], _ = json.Marshal(Tasks{Backup: &b}) // no field can fail
+	return s
+}
+
+// WrittenData returns the service's Data without the volumes that it only reads.
+func (s Service) WrittenData() []string {
+	var mounts []struct {
+		Source   string
+		ReadOnly bool `json:"read_only"`
+	}
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
+	reads, writes := map[string]bool{}, map[string]bool{}
+	for _, m := range mounts {
+		var volume struct{ Name string }
+		_ = json.Unmarshal(s.Resources["volumes"][m.Source], &volume) // a bind mount has none
+		data := volumePrefix + volume.Name
+		reads[data], writes[data] = true, writes[data] || !m.ReadOnly
+	}
+	return slices.DeleteFunc(slices.Clone(s.Data), func(data string) bool { return reads[data] && !writes[data] })
+}
+
+// SavedData returns the Data that the service's backup has. What it only reads is another's, unless it has nothing else.
+func (s Service) SavedData() []string {
+	if written := s.WrittenData(); len(written) > 0 {
+		return written
+	}
+	return s.Data
 }
 
 // Tasks returns the zero value for most services.
@@ -39,13 +108,13 @@ func (s Service) Tasks() (t Tasks) {
 	return t
 }
 
-// When returns the schedule, or "".
+// When returns the schedule with its time zone, or "".
 func (t Tasks) When() string {
 	switch {
 	case t.Job != nil:
-		return t.Job.Schedule
+		return cron.In(t.Job.Schedule, t.Job.Zone)
 	case t.Backup != nil:
-		return t.Backup.Schedule
+		return cron.In(t.Backup.Schedule, t.Backup.Zone)
 	}
 	return ""
 }
@@ -60,3 +129,18 @@ func (t Tasks) Kind() string {
 
 // Unit returns the name of a service's timer, and of the unit that this starts, without the extension.
 func (t Tasks) Unit(group, service string) string { return t.Kind() + "-" + group + "." + service }
+
+// WithBackupOf returns a copy of the service that has the backups of another, which may have none.
+func (s Service) WithBackupOf(other Service) Service {
+	if s.Tasks().Backup != nil {
+		s.Definition, s.Images = maps.Clone(s.Definition), s.Images[:len(s.Images)-1]
+		delete(s.Definition, TasksKey)
+	}
+	b := other.Tasks().Backup
+	if b == nil {
+		return s
+	}
+	s.Images = append(slices.Clip(s.Images), other.Images[len(other.Images)-1])
+	s.Hidden = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Hidden, other.Hidden))))
+	return s.WithBackup(*b)
+}

@@ -34,7 +34,18 @@ type Record struct {
 	Failure   string    `json:"failure,omitempty"`
 	Retries   int       `json:"retries,omitempty"` // of the last scheduled backup
 	Succeeded time.Time `json:"succeeded,omitzero"`
-	LeftOut   []string  `json:"leftOut,omitempty"` // the data that the last good backup lacks
+	Saved
+	Proved time.Time `json:"proved,omitzero"` // when a backup last passed its trial
+	Proof  string    `json:"proof,omitempty"` // what that trial did
+}
+
+// Saved describes the last good backup.
+type Saved struct {
+	LeftOut  []string  `json:"leftOut,omitempty"` // the data that it lacks
+	Warning  string    `json:"warning,omitempty"`
+	Node     string    `json:"node,omitempty"`
+	Snapshot time.Time `json:"snapshot,omitzero"`
+	Point    string    `json:"point,omitempty"` // see transfer.PointTag
 }
 
 func (r Record) follows(schedule string, now time.Time) bool {
@@ -119,8 +130,8 @@ func (r Record) Problem(schedule string, since, now time.Time) string {
 	case !r.Missed.IsZero():
 		return fmt.Sprintf("the run of %s was missed", Format(r.Missed))
 	}
-	return ""
+	return r.Warning
 }
 
-// Format returns a time as schedules mean it.
+// Format returns a time for messages.
 func Format(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

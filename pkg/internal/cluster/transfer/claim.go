@@ -1,6 +1,13 @@
 package transfer
 
-import "github.com/corebox-os/corebox/pkg/cluster/layout"
+import (
+	"context"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+)
 
 // Claims is the prefix of each ClaimKey.
 const Claims = layout.Rollouts + "moves/"
@@ -23,4 +30,13 @@ type Handoff struct {
 	From     string   `json:"from"`
 	To       string   `json:"to"`
 	Services []string `json:"services"`
+}
+
+// ClusterID returns the value of ClusterTag.
+func ClusterID(ctx context.Context, store clientv3.KV) (string, error) {
+	reply, err := store.Get(ctx, Claims, clientv3.WithSerializable()) // any key has the header
+	if err != nil {
+		return "", fmt.Errorf("cannot read the cluster's ID: %w", err)
+	}
+	return fmt.Sprintf("%x", reply.Header.ClusterId), nil
 }

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -23,7 +22,7 @@ const Protocol = "corebox-transfer/1"
 // A Verb is what a node is asked to do.
 type Verb string
 
-// The verbs. Offer, Prepare, List and Fetch bring their Services, which the node need not run.
+// The verbs. Offer, Prepare, List, Describe and Fetch bring their Services, which the node need not run.
 const (
 	Offer Verb = "offer" // replies with the Mounts that have data
 	Send  Verb = "send"  // streams a pass over them
@@ -33,9 +32,18 @@ const (
 	Receive Verb = "receive" // applies a pass there
 	Install Verb = "install" // puts that in their place, and keeps what it replaces
 
-	BackUp Verb = "back-up" // saves a Service that the node runs
+	BackUp Verb = "back-up" // saves some Names that the node runs, or one Service
 	List   Verb = "list"    // replies with the Snapshots of a service
-	Fetch  Verb = "fetch"   // stages a service's Snapshot, or its latest, for Install
+	Fetch  Verb = "fetch"   // stages a service's Snapshot, or its latest, for Install or Stage
+
+	// Release 0.5.0 does not know the rest.
+
+	Probe    Verb = "probe"    // replies with the Warnings about the backups of some Names that the node runs
+	Describe Verb = "describe" // replies with the Definition in a Snapshot
+	Recall   Verb = "recall"   // stages the data of a Service that the restore of a Revision has displaced
+	Stage    Verb = "stage"    // leaves the staged data to the trial of a Document, for as long as the connection lasts
+	Keep     Verb = "keep"     // says that the trial has succeeded everywhere, so that no revert can be meant for it
+	RunJob   Verb = "run-job"  // runs a Service now, unless another node has its lock
 )
 
 // A Request is from the client.
@@ -47,21 +55,28 @@ type Request struct {
 	Move     string            `json:",omitempty"`
 	Service  string            `json:",omitempty"`
 	Snapshot string            `json:",omitempty"`
+
+	Names    []string `json:",omitempty"`
+	Backup   Backup   `json:",omitzero"`
+	Document string   `json:",omitempty"`
+	Stable   string   `json:",omitempty"` // the document that a failure of Document is reverted to
+}
+
+// A Backup is one run for some services, on any number of nodes.
+type Backup struct {
+	Run, By     string // see RunTag and ByTag
+	AcceptsSize bool   // data that has shrunk is as it should be
 }
 
 // A Reply ends a request that has succeeded.
 type Reply struct {
 	Mounts    []Mount    `json:",omitempty"`
 	Snapshots []Snapshot `json:",omitempty"`
-}
 
-// A Snapshot is as restic lists it.
-type Snapshot struct {
-	ID    string    `json:"id"`
-	Time  time.Time `json:"time"`
-	Group string    `json:"hostname"`
-	Paths []string  `json:"paths"`
-	Tags  []string  `json:"tags"`
+	Definition *Definition       `json:",omitempty"`
+	Failures   map[string]string `json:",omitempty"` // by service
+	Warnings   []string          `json:",omitempty"`
+	IsStandby  bool              `json:",omitempty"`
 }
 
 // A Mount has data. Each node finds its own path for it.

@@ -4,6 +4,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -102,6 +103,10 @@ func (p Request) forEach(steps ...func(i int) error) error {
 }
 
 func (p Request) checkMatch(i int) error {
+	old := p.earlier(p.Entries[i].Name)
+	if offer := p.offerRestore(old.Name, old.Home, registry.Node{Name: "NODE"}); offer != "" && len(p.NodesOf(i)) == 0 {
+		return fmt.Errorf("would run nowhere, and has its data on %s; %s", old.Home.Node, offer)
+	}
 	if len(p.NodesOf(i)) == 0 {
 		return fmt.Errorf("would run nowhere: no node of the group matches its constraints (%s); 'nodectl nodes' shows the labels", p.Entries[i].Constraints)
 	}
@@ -167,8 +172,9 @@ func (p Request) checkLeftBehind(i int) error {
 	for _, old := range p.Before {
 		hadData := len(old.Data) > 0 && old.Home != project.Home{}
 		if hadData && p.succeeds(s, old) && p.leavesUnnoticed(i, old) && !slices.Contains(p.MayMove, s.Name) {
-			return fmt.Errorf("would start on %s without the data that %s has on %s; keep its node and its mounts, and change its name in a revision of its own, or give the data up with --empty-volumes %s",
-				strings.Join(namesOf(nodes), ", "), old.Name, describeHome(old.Home, nodes), s.Name)
+			advice := cmp.Or(p.offerRestore(old.Name, old.Home, nodes[0]), "keep its node and its mounts, and change its name in a revision of its own")
+			return fmt.Errorf("would start on %s without the data that %s has on %s; %s, or give the data up with --empty-volumes %s",
+				strings.Join(namesOf(nodes), ", "), old.Name, describeHome(old.Home, nodes), advice, s.Name)
 		}
 	}
 	return nil
@@ -206,10 +212,30 @@ func (p Request) succeeds(s project.Service, old Earlier) bool {
 
 // waysToKeep says how a service that is to run on another node keeps its data.
 func (p Request) waysToKeep(service string, home project.Home, to registry.Node) string {
-	if !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return homeOf(n) == home }) {
-		return fmt.Sprintf("that node is gone, so restore a backup with 'nodectl group restore %s %s --to %s'", p.Group, service, to.Name)
+	if offer := p.offerRestore(service, home, to); offer != "" {
+		return offer
+	}
+	if p.isGone(home) {
+		return "that node is gone, and the service has no backup"
 	}
 	return fmt.Sprintf("bring the data along first with 'nodectl group move %s %s --to %s', or let the service match %s again", p.Group, service, to.Name, home.Node)
+}
+
+func (p Request) isGone(home project.Home) bool {
+	return !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return homeOf(n) == home })
+}
+
+// offerRestore returns "" unless a service's home is down or gone, and a backup has some of its data.
+func (p Request) offerRestore(service string, home project.Home, to registry.Node) string {
+	if !p.isGone(home) && slices.Contains(p.Online, home.Node) {
+		return ""
+	}
+	for _, s := range p.Services {
+		if s.Tasks().Backup != nil && p.earlier(service).SharedWith(s) != "" {
+			return fmt.Sprintf("that node is down or gone, so restore a backup with 'nodectl group restore %s %s --to %s'", p.Group, s.Name, to.Name)
+		}
+	}
+	return ""
 }
 
 func describeHome(home project.Home, nodes []registry.Node) string {

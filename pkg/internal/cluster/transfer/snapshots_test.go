@@ -1,18 +1,17 @@
-package data
+package transfer
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
 func TestWhichSnapshotARestoreTakes(t *testing.T) {
-	all := []transfer.Snapshot{
+	all := []Snapshot{
 		{ID: "a1", Group: "shop", Tags: []string{"db", "cluster=live"}},
 		{ID: "a2", Group: "shop", Tags: []string{"db", "cluster=live"}},
-		{ID: "a3", Group: "shop", Tags: []string{"db", "cluster=live", incompleteTag}},
+		{ID: "a3", Group: "shop", Tags: []string{"db", "cluster=live", "state=incomplete"}},
 		{ID: "b1", Group: "shop", Tags: []string{"db", "cluster=rehearsal"}},
 		{ID: "d1", Group: "shop", Tags: []string{"renamed", "cluster=live"}},
 		{ID: "d2", Group: "blog", Tags: []string{"db", "cluster=live"}},
@@ -33,7 +32,7 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 		{count: 4, id: "c", cluster: "live", failure: "has no snapshot c"},
 		{count: 0, cluster: "live", failure: "has no snapshot"},
 	} {
-		got, err := owner{clusterTag + c.cluster, "shop", "db"}.choose(all[:c.count], c.id)
+		got, err := Owner{c.cluster, "shop", "db"}.Choose(all[:c.count], c.id)
 		if c.failure != "" {
 			require.ErrorContains(t, err, c.failure, c)
 			continue
@@ -43,8 +42,26 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 	}
 }
 
-func TestOnlyAnOperatorsSnapshotsAllStayForAWeek(t *testing.T) {
-	keep := map[string]int{"daily": 7}
-	require.Equal(t, []string{"--keep-daily=7"}, series{kind: scheduledTag}.retention(keep))
-	require.Equal(t, []string{"--keep-daily=7", "--keep-within=7d"}, series{kind: manualTag}.retention(keep))
+func TestEmptyDataInANewClusterIsNotRestoredUnasked(t *testing.T) {
+	all := []Snapshot{
+		{ID: "a", Group: "shop", Tags: []string{"db", "cluster=lost"}},
+		{ID: "b", Group: "shop", Tags: []string{"db", "cluster=new", "state=shrunk"}},
+	}
+	owner := Owner{"new", "shop", "db"}
+	_, err := owner.Choose(all, "")
+	require.ErrorContains(t, err, "before that with --snapshot a")
+	_, err = owner.Choose(all, "b")
+	require.NoError(t, err)
+	_, err = owner.Choose(all[1:], "")
+	require.NoError(t, err)
+}
+
+func TestWhichSnapshotsGoTogether(t *testing.T) {
+	all := []Snapshot{{ID: "a", Time: time.Unix(10, 0), Tags: []string{"web", "run=1"}}, {ID: "b", Time: time.Unix(90, 0), Tags: []string{"web", "run=2"}}}
+	for run, want := range map[string]string{"run=2": "b", "run=3": "a"} {
+		got, err := Owner{Service: "web"}.Companion(all, Snapshot{Time: time.Unix(20, 0), Tags: []string{"db", run}})
+		require.NoError(t, err)
+		require.Equal(t, want, got.ID)
+	}
+	require.False(t, AtOnePoint(all))
 }

@@ -1,0 +1,263 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/client"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file gets what a snapshot holds. restic sees only data that is complete and at rest, unless the service asks for a live backup.
+
+// startPatience is how long a backup waits for a service to work, as after a boot.
+const startPatience = 2 * time.Minute
+
+var errRedeployed = errors.New("the group was changed during the backup")
+
+// A capture is a service's data, ready for restic.
+type capture struct {
+	assignment project.Assignment // under which it is taken
+	revision   int
+	point      string
+	data       []location
+	dir        string // has all that was written for it
+	copies     []localCopy
+	mounts     []mount.Mount
+	bytes      int64
+	harm       error // what no longer works since the pause
+}
+
+// awaitCalm returns the assignment at a time when neither a trial nor a migration changes the data.
+func (o *operation) awaitCalm(ctx context.Context) (a project.Assignment, err error) {
+	err = o.inTurn(ctx, func() error {
+		if o.host(o.local).IsOnTrial() {
+			return errOnTrial
+		}
+		facts, err := o.look(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err := plan.Pause(facts, nil); err != nil {
+			return err
+		}
+		a, err = o.local.Assignment()
+		return err
+	})
+	return a, err
+}
+
+func (b *backup) checkAssignment() error {
+	now, err := b.local.Assignment()
+	if err == nil && !reflect.DeepEqual(now, b.assignment) {
+		return errRedeployed
+	}
+	return err
+}
+
+// gather records the definition, and makes a first copy of the files while the service runs.
+func (b *backup) gather(ctx context.Context) error {
+	facts, err := b.look(ctx, b.service)
+	if err != nil {
+		return err
+	}
+	all, err := dataWhere(facts, isSaved)
+	if err != nil && len(b.Dump) == 0 {
+		return err
+	}
+	for _, l := range all {
+		switch {
+		case !l.IsRemote:
+			b.data = append(b.data, l)
+			b.bytes += treecopy.Usage(l.place.Path)
+		case len(b.Dump) == 0:
+			b.notef("%s is on a network file system, and is left out", l.Name)
+			b.saved.LeftOut = append(b.saved.LeftOut, l.Name)
+		}
+	}
+	b.point = newID()
+	b.dir, err = b.scratch(b.bytes, b.data)
+	if err != nil {
+		return err
+	}
+	if err := b.recordDefinition(ctx, facts); err != nil || len(b.Dump) > 0 {
+		return err
+	}
+	return b.gatherFiles(ctx)
+}
+
+func (b *backup) gatherFiles(ctx context.Context) error {
+	if len(b.data) == 0 {
+		return errors.New("the service has no data on this node")
+	}
+	for i, l := range b.data {
+		source := l.place.Path
+		if !b.Live {
+			source = filepath.Join(b.dir, strconv.Itoa(i))
+			b.copies = append(b.copies, localCopy{treecopy.NewSource(l.place.Path), source})
+		}
+		b.mounts = append(b.mounts, bind(source, transfer.FilesPath+stagedName(l.Target), true))
+	}
+	if b.Live {
+		return nil
+	}
+	if err := requireSpace(map[string]int64{b.dir: b.bytes}); err != nil {
+		return fmt.Errorf("%w; a backup of files first copies them, unless it is live", err)
+	}
+	return b.pass(ctx, false)
+}
+
+func (b *backup) pass(ctx context.Context, isLast bool) error {
+	return whileSpaceLasts(ctx, []string{b.dir}, func(ctx context.Context) error {
+		for _, c := range b.copies {
+			if err := c.pass(ctx, isLast); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (b *backup) dump(ctx context.Context) error {
+	if len(b.Dump) == 0 {
+		return nil
+	}
+	c, err := b.awaitService(ctx, b.service)
+	if err != nil {
+		b.notef("%v", err)
+		return cmp.Or(b.checkAssignment(), errors.New("the service does not run, or is not healthy"))
+	}
+	file, err := os.OpenFile(filepath.Join(b.dir, transfer.DumpPath), os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	err = b.exec(ctx, c.ID, execution{name: "dump", words: b.Dump, stdout: sparingWriter{file, filepath.Dir(b.dir)}})
+	b.bytes, _ = file.Seek(0, io.SeekCurrent) // 0 is refused
+	if err := cmp.Or(b.checkAssignment(), err, file.Close()); err != nil {
+		return errors.Join(err, os.Remove(file.Name()))
+	}
+	if b.bytes == 0 {
+		return errors.New("the dump command has written nothing to its standard output")
+	}
+	b.mounts = append(b.mounts, bind(file.Name(), transfer.DumpPath, true))
+	return nil
+}
+
+// awaitService returns a container of a service when that is healthy.
+func (o *operation) awaitService(ctx context.Context, s project.Service) (*state.Container, error) {
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	return awaitHealth(ctx, o.host(o.local), spec.Decode(s))
+}
+
+// finishCopies stops the writers of all the data at once, and only for what they have changed during the first copy.
+// So the pause depends neither on the network nor on the repositories.
+func (o *operation) finishCopies(ctx context.Context, all []*backup) {
+	if len(all) == 0 {
+		return
+	}
+	var running state.Containers
+	failAll(all, o.inTurn(ctx, func() (err error) {
+		running, err = o.lastPass(ctx, all)
+		return err
+	}))
+	harm := o.bringBack(ctx, running, all[0].assignment)
+	for _, b := range all {
+		b.point, b.bytes, b.harm = all[0].point, 0, harm
+		for _, c := range b.copies {
+			b.bytes += treecopy.Usage(c.to)
+		}
+	}
+}
+
+// lastPass has project.TurnLock. It returns the containers that were healthy before it stopped any.
+func (o *operation) lastPass(ctx context.Context, all []*backup) (healthy state.Containers, err error) {
+	if o.host(o.local).IsOnTrial() { // which would take the stop for a failure
+		return nil, errOnTrial
+	}
+	var places []spec.Place
+	for _, b := range all {
+		if err := b.checkAssignment(); err != nil {
+			return nil, err
+		}
+		places = append(places, localPlaces(b.data)...)
+	}
+	began := time.Now()
+	var active state.Containers
+	failure := o.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) {
+		active = f.Containers.Active()
+		return plan.Pause(f, places)
+	})
+	if isBusy(failure) {
+		return nil, failure
+	}
+	failAll(all, failure)
+	stopped := slices.Compact(slices.Sorted(slices.Values(o.local.Hold().Services)))
+	for _, b := range all {
+		b.step(ctx, func(ctx context.Context) error { return o.checkStops(ctx, plan.Writers(active, localPlaces(b.data))) })
+		b.step(ctx, func(ctx context.Context) error { return b.pass(ctx, true) })
+	}
+	if err := o.carryOut(context.WithoutCancel(ctx), nil, plan.Release); err != nil || len(stopped) == 0 {
+		return nil, err
+	}
+	o.notef("stopped %s for %v", strings.Join(stopped, " and "), time.Since(began).Round(10*time.Millisecond))
+	return active.Where(func(c *state.Container) bool { return c.Condition == condition.Healthy }), nil
+}
+
+// checkStops fails if one of some containers was killed, unless that is its stop signal.
+func (o *operation) checkStops(ctx context.Context, stopped state.Containers) error {
+	for _, c := range stopped {
+		found, err := o.Docker.Client().ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+		if err != nil {
+			return err
+		}
+		wantsKill := slices.Contains([]string{"9", "KILL", "SIGKILL"}, strings.ToUpper(found.Container.Config.StopSignal))
+		if found.Container.State.ExitCode == 128+int(unix.SIGKILL) && !wantsKill {
+			return fmt.Errorf("service %s did not exit at its stop signal and was killed, so its files may be half written; raise its stop_grace_period or, if it ignores the signal, give it 'init: true'", c.Service)
+		}
+	}
+	return nil
+}
+
+// bringBack waits until what was healthy before a pause is so again. It goes in the order of the dependencies,
+// and starts a service that has exited for want of another.
+func (o *operation) bringBack(ctx context.Context, healthy state.Containers, before project.Assignment) error {
+	for _, assigned := range before.Services {
+		s, err := o.local.Part(assigned.Part)
+		if err != nil || s.Completes || s.Lock != nil || len(healthy.Of(s.Name)) == 0 { // a turn prunes parts
+			continue
+		}
+		err = o.inTurn(ctx, func() error {
+			return o.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) { return plan.Revive(f, healthy.Of(s.Name)) })
+		})
+		if err == nil {
+			_, err = o.awaitService(ctx, s)
+		}
+		if now, _ := o.local.Assignment(); !reflect.DeepEqual(now, before) { // that turn answers for the services
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("the snapshot is saved, but after the pause %w", err)
+		}
+	}
+	return nil
+}

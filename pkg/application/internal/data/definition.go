@@ -1,0 +1,70 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// recordDefinition adds to the snapshot what the node runs. The backup then goes on with its service as that really runs.
+func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error {
+	d, err := group.DefinitionOf(ctx, b.task.store, b.local.Group, b.assignment.Document)
+	if err != nil {
+		return fmt.Errorf("cannot read the revision from the store: %w", err)
+	}
+	for _, assigned := range b.assignment.Services {
+		s, err := b.local.Service(cmp.Or(facts.Record.KeptParts[assigned.Name], assigned.Part))
+		if err != nil {
+			return cmp.Or(b.checkAssignment(), err)
+		}
+		if run := facts.Record.Runs[s.Name]; run.KeepsImage && len(run.Images) > 0 {
+			s = withImage(s, run.Images[len(run.Images)-1].Name)
+		}
+		if s.Name == b.service.Name {
+			s = s.WithBackupOf(b.service)
+			b.service = s
+		}
+		d.Services = append(d.Services, withoutRepository(s))
+	}
+	name := filepath.Join(b.dir, transfer.DefinitionPath)
+	b.revision, b.mounts = d.Revision, append(b.mounts, bind(name, transfer.DefinitionPath, true))
+	return os.WriteFile(name, spec.Encode(d), 0o600)
+}
+
+func withImage(s project.Service, name string) project.Service {
+	if s.Images[0].Pinned == name {
+		return s
+	}
+	s.Definition, s.Images = maps.Clone(s.Definition), slices.Clone(s.Images)
+	s.Definition["image"] = spec.Encode(name)
+	s.Images[0].Name, s.Images[0].Pinned, s.Images[0].Blobs = name, name, nil
+	return s
+}
+
+// withoutRepository keeps whoever can read one repository from getting into the others.
+func withoutRepository(s project.Service) project.Service {
+	b := s.Tasks().Backup
+	if b == nil {
+		return s
+	}
+	s = s.WithBackup(project.Backup{Dump: b.Dump, Restore: b.Restore})
+	hidden := s.Hidden
+	s.Hidden = nil
+	rest := string(spec.Encode(s))
+	s.Hidden = state.Without(hidden, func(value string) bool {
+		quoted := string(spec.Encode(value))
+		return !strings.Contains(rest, quoted[1:len(quoted)-1])
+	})
+	return s
+}

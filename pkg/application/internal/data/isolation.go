@@ -1,0 +1,110 @@
+package data
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file defines a second instance of a service, which can reach neither its data nor its clients.
+
+const (
+	// initScripts is where the images of databases look for what to run on an empty volume.
+	initScripts = "/docker-entrypoint-initdb.d"
+
+	// ties are the keys that no second instance has.
+	ties = "container_name depends_on deploy dns dns_opt dns_search external_links links logging mac_address networks ports restart scale volumes_from"
+	// trialKeys are ALL that one on trial keeps, so that a key which Compose adds later grants nothing.
+	trialKeys = "cap_drop command configs domainname entrypoint environment extra_hosts group_add healthcheck hostname image init platform " +
+		"read_only secrets shm_size stdin_open stop_grace_period stop_signal tmpfs tty ulimits user volumes working_dir " + project.OwnersKey
+	// privileges are the other keys that a service may not start without.
+	privileges = "cap_add device_cgroup_rules devices gpus ipc pid post_start pre_start privileged security_opt sysctls use_api_socket userns_mode"
+
+	trialCPUs      = 1
+	trialProcesses = 4096
+)
+
+// A setup says what a second instance gets.
+type setup struct {
+	arrivals  []arrival
+	hasData   bool // in their staged paths. Otherwise it starts empty
+	skipsInit bool
+	isTrial   bool
+	memory    int64 // the limit of a trial
+}
+
+// isolate also returns the first thing that only a trial withholds from the service, or "".
+func (u setup) isolate(s project.Service, group string) (_ project.Service, withheld string) {
+	s.Definition, s.Resources, s.Lock, s.Completes = maps.Clone(s.Definition), maps.Clone(s.Resources), nil, false
+	for _, key := range slices.Sorted(maps.Keys(s.Definition)) {
+		joinsAnother := (key == "ipc" || key == "pid") && strings.HasPrefix(spec.Field[string](s.Definition, key), types.ServicePrefix)
+		if hasWord(ties, key) || joinsAnother || u.isTrial && !hasWord(trialKeys, key) {
+			delete(s.Definition, key)
+		}
+		if u.isTrial && hasWord(privileges, key) {
+			withheld = cmp.Or(withheld, key)
+		}
+	}
+	delete(s.Resources, "networks")
+	mounts, lacking := u.mounts(spec.Decode(s))
+	delete(s.Resources, "volumes")
+	s.Definition["volumes"] = spec.Encode(mounts)
+	s.Definition["network_mode"] = spec.Encode("none")
+	s.Definition["labels"] = spec.Encode(map[string]string{operationLabel: group, discovery.LabelPrefix + "ignore": "true", "traefik.enable": "false"})
+	if u.isTrial {
+		for key, value := range map[string]int64{"cpus": trialCPUs, "pids_limit": trialProcesses, "mem_limit": u.memory, "oom_score_adj": 1000} {
+			s.Definition[key] = spec.Encode(value)
+		}
+	}
+	return s, cmp.Or(withheld, lacking)
+}
+
+func hasWord(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
+
+func (u setup) mounts(s spec.Service) (entries []spec.Object, withheld string) {
+	entries = []spec.Object{}
+	add := func(kind, source, target string) {
+		entry := spec.Object{"type": spec.Encode(kind), "target": spec.Encode(target)}
+		if source != "" {
+			entry["source"] = spec.Encode(source)
+		}
+		entries = append(entries, entry)
+	}
+	for _, a := range u.arrivals {
+		if u.hasData {
+			add(types.VolumeTypeBind, a.staged, a.Target)
+		}
+	}
+	if u.skipsInit {
+		add(types.VolumeTypeTmpfs, "", initScripts)
+	}
+	for _, entry := range spec.Field[[]spec.Object](s.Definition, "volumes") {
+		kind, source, target := spec.Field[string](entry, "type"), spec.Field[string](entry, "source"), path.Clean(spec.Field[string](entry, "target"))
+		at := slices.IndexFunc(u.arrivals, func(a arrival) bool { return a.Target == target })
+		isVolume := kind == types.VolumeTypeVolume
+		isDirOfNode := path.IsAbs(source) || isVolume && s.Volume(source).BoundPath() != ""
+		switch {
+		case at >= 0 && u.hasData, u.skipsInit && spec.IsBelow(initScripts, target):
+		case at >= 0 && isDirOfNode:
+			add(types.VolumeTypeBind, u.arrivals[at].staged, target)
+		case isVolume: // the engine gives it the image's owner and files
+			add(kind, "", target)
+		case !isDirOfNode: // it gets its own copy of the project's files
+			entries = append(entries, entry)
+		case !u.isTrial:
+			entry["read_only"] = spec.Encode(true)
+			entries = append(entries, entry)
+		case source != "/etc/localtime" && source != "/etc/timezone":
+			withheld = cmp.Or(withheld, source)
+		}
+	}
+	return entries, withheld
+}

@@ -1,0 +1,183 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// probeTimeout is how long a deploy waits for a repository that does not respond.
+const probeTimeout = 25 * time.Second
+
+// A repository is that of one service. Its snapshots have the group as their host, and the service as their tag.
+type repository struct {
+	*operation
+	*project.Backup
+	service   project.Service
+	owner     transfer.Owner
+	hostname  string // in restic's locks
+	isMisread bool   // MisreadPassword is in use
+}
+
+func (o *operation) repositoryOf(s project.Service) (*repository, error) {
+	r := &repository{operation: o, Backup: s.Tasks().Backup, service: s}
+	if r.Backup == nil {
+		return nil, fmt.Errorf("service %s has no backup on this node", s.Name)
+	}
+	if o.isExclusive() {
+		if err := o.openJournal(); err != nil { // for restic's containers
+			return nil, err
+		}
+	}
+	return r, os.MkdirAll(o.local.Path("restic"), 0o700)
+}
+
+// identify must come before the repository is written to, or a snapshot is chosen.
+func (r *repository) identify(ctx context.Context, t *task) error {
+	cluster, err := transfer.ClusterID(ctx, t.store)
+	r.owner = transfer.Owner{Cluster: cluster, Group: t.Group, Service: r.service.Name}
+	r.hostname = fmt.Sprintf("%.40s-%.8x", t.node, sha256.Sum256([]byte(cluster+" "+t.node+" "+t.Group)))
+	return err
+}
+
+// ownRepository is for a service that the node runs. With an error it returns nil only if that has no backups here.
+func (o *operation) ownRepository(ctx context.Context, t *task) (*repository, error) {
+	s, err := t.service(ctx) // AFTER the wait for a move
+	if err != nil {
+		return nil, err
+	}
+	r, err := o.repositoryOf(s)
+	if err != nil {
+		return r, err
+	}
+	if err := t.getImages(ctx, s); err != nil {
+		return r, err
+	}
+	return r, r.identify(ctx, t)
+}
+
+// snapshots returns the oldest first, also those from when the group or the service had another name.
+func (r *repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
+	all, err := decode[[]transfer.Snapshot](ctx, r, run{args: []string{"snapshots"}, isBrief: true})
+	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
+	return all, err
+}
+
+// open returns the snapshots and removes stale locks, or else creates the repository.
+//
+// restic takes a lock for stale if nobody has renewed it for 30 minutes, or if it has restic's own hostname and its
+// process is gone. Only this group's operations on this node have that hostname, and no other of them runs now. But
+// restic is process 1 in each container, so noProbes has to tell it that the process is gone.
+func (r *repository) open(ctx context.Context, mayCreate bool) ([]transfer.Snapshot, error) {
+	all, err := r.snapshots(ctx)
+	switch {
+	case err == nil:
+		return all, r.do(ctx, "unlock", "--cleanup-cache")
+	case !errors.Is(err, errNoRepository):
+		return nil, err
+	case !mayCreate:
+		return nil, r.vanished(err)
+	}
+	return nil, r.create(ctx)
+}
+
+func (r *repository) vanished(err error) error {
+	return fmt.Errorf("%w, although there were backups; if its disk is not mounted, or it has stayed on another node, bring it back; 'nodectl group backup %s' would create the repository anew", err, r.local.Group)
+}
+
+// create never replaces a repository.
+func (r *repository) create(ctx context.Context) error {
+	if err := r.restic(ctx, run{args: []string{"init"}, stdout: io.Discard, isBrief: true}); err != nil {
+		return fmt.Errorf("cannot create the repository: %w", err)
+	}
+	r.notef("created the repository of %s", r.service.Name)
+	return nil
+}
+
+// probe returns what stands in the way of some services' backups and restores. It waits for no other operation.
+func (s *session) probe(ctx context.Context, names []string) ([]string, error) {
+	warnings := make([]string, len(names))
+	err := s.withTask(s.local.Group, "", func(t *task) error {
+		var probes sync.WaitGroup
+		for i, name := range names {
+			r, err := s.reading().ownRepository(ctx, t.of(name))
+			var obstacle error
+			if err == nil {
+				obstacle = r.checkRestorable(ctx)
+			}
+			probes.Go(func() {
+				if err == nil {
+					err = r.probe(ctx, t.of(name))
+				}
+				if err := cmp.Or(err, obstacle); err != nil {
+					warnings[i] = fmt.Sprintf("the backups of service %s: %s", name, observe.Redact(s.local, err.Error()))
+				}
+			})
+		}
+		probes.Wait()
+		return nil
+	})
+	return slices.DeleteFunc(warnings, func(text string) bool { return text == "" }), err
+}
+
+func (r *repository) checkRestorable(ctx context.Context) error {
+	facts, err := r.look(ctx, r.service)
+	if err != nil {
+		return err
+	}
+	data, err := dataWhere(facts, isSaved)
+	for _, l := range data {
+		if l.IsRemote {
+			return fmt.Errorf("%s is on a network file system, and cannot be restored", l.Name)
+		}
+		err = cmp.Or(err, checkReplaceable(facts, l), checkSpaceBeside(l))
+	}
+	return err
+}
+
+func (r *repository) probe(ctx context.Context, t *task) error {
+	last, err := t.Read(ctx, t.store)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, fmt.Errorf("the repository has not responded within %v", probeTimeout))
+	defer cancel()
+	all, err := r.snapshots(ctx)
+	switch isMissing := errors.Is(err, errNoRepository); {
+	case isMissing && !last.Succeeded.IsZero():
+		return r.vanished(err)
+	case isMissing && r.IsInDirectory(): // the owner may be about to copy one there
+		return nil
+	case isMissing:
+		return r.create(ctx)
+	case err != nil:
+		return err
+	case r.isMisread:
+		return errors.New("release 0.5.0 has read the password as a number, so plain restic needs that number; see docs/upgrading.md")
+	case len(r.owner.Own(all)) == 0 && len(r.owner.Complete(all)) > 0 && !r.wasRestored():
+		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'nodectl group restore %s'", r.local.Group)
+	}
+	err = r.runOnce(ctx, run{args: []string{"cat", "config"}, stdout: io.Discard, isBrief: true}) // which writes a lock
+	if errors.Is(err, errLocked) {
+		return nil
+	}
+	return err
+}
+
+func (r *repository) wasRestored() bool {
+	record, _ := state.Load(r.local) // checkRestorable has reported that
+	_, exists := record.Restores[r.service.Name]
+	return exists
+}

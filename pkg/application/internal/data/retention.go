@@ -1,0 +1,76 @@
+package data
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file decides which snapshots stay. See docs/adr/0154-trials.md.
+
+// minShrinkage keeps a few small files from counting as a loss.
+const minShrinkage = 16 << 10
+
+// hasShrunkFrom compares a dump only with a dump, and files with files.
+func (b *backup) hasShrunkFrom(s transfer.Snapshot) bool {
+	isComparable := slices.Contains(s.Paths, transfer.DumpPath) == (len(b.Dump) > 0)
+	return isComparable && b.bytes < s.Bytes()/2 && s.Bytes()-b.bytes >= minShrinkage
+}
+
+// retention returns the options of `restic forget` for the series of a snapshot. Each series counts by itself, so that
+// neither a backup after an accident, nor one in another cluster, displaces a good one.
+func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int) []string {
+	series := transfer.ByTag + s.Tag(transfer.ByTag)
+	if s.Tag(transfer.StateTag) == transfer.Shrunk {
+		series = transfer.StateTag + transfer.Shrunk
+	}
+	options := []string{"--group-by=host", "--host=" + o.Group, "--tag=" + o.Service + "," + transfer.ClusterTag + o.Cluster + "," + series}
+	for _, period := range slices.Sorted(maps.Keys(keep)) {
+		options = append(options, fmt.Sprintf("--keep-%s=%d", period, keep[period]))
+	}
+	if s.Tag(transfer.ByTag) != transfer.BySchedule {
+		options = append(options, "--keep-within=7d")
+	}
+	return options
+}
+
+// An expiry is what `restic forget` would do.
+type expiry struct{ Remove []transfer.Snapshot }
+
+// expendable returns the IDs of expired snapshots, except for the last of all that has passed a trial, and the last such that had not shrunk.
+func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
+	var passed, whole string
+	for _, s := range all {
+		if s.HasPassed() {
+			passed = s.ID
+		}
+		if s.HasPassed() && s.Tag(transfer.StateTag) != transfer.Shrunk {
+			whole = s.ID
+		}
+	}
+	for _, e := range expired {
+		for _, s := range e.Remove {
+			if s.ID != passed && s.ID != whole {
+				ids = append(ids, s.ID)
+			}
+		}
+	}
+	return ids
+}
+
+func (b *backup) forget(ctx context.Context) error {
+	if len(b.Keep) == 0 || len(b.earlier) == 0 {
+		return nil
+	}
+	expired, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, b.snapshot, b.Keep)...)})
+	if ids := expendable(expired, append(b.owner.Own(b.earlier), b.snapshot)); len(ids) > 0 {
+		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, append([]string{"forget", "--prune"}, ids...)...) })
+	}
+	if err != nil {
+		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file restores a new snapshot on trial, into scratch space. See docs/adr/0154-trials.md.
+
+const defaultTrialInterval = 7 * 24 * time.Hour
+
+// A hindrance is why a trial cannot start the service, through no fault of the snapshot.
+type hindrance string
+
+func (h hindrance) Error() string { return string(h) }
+
+// recipe changes with what decides whether a snapshot can be restored.
+func (r *repository) recipe() string {
+	image := ""
+	if len(r.Dump) > 0 {
+		image = r.service.ImageDigest()
+	}
+	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %v", image, r.Dump, r.Restore, r.OnlyVerifies)))
+}
+
+// isTrialDue takes a service's earlier snapshots.
+func isTrialDue(earlier []transfer.Snapshot, latest transfer.Snapshot, interval time.Duration) bool {
+	if interval == project.NoTrials {
+		return false
+	}
+	interval = cmp.Or(interval, defaultTrialInterval)
+	interval -= min(interval/10, time.Hour) // a run that is a little early must not leave it to the next
+	for _, s := range slices.Backward(earlier) {
+		if s.Tag(transfer.TrialTag) != "" {
+			isOld := latest.Time.Sub(s.Time).Abs() >= interval
+			return isOld || !s.HasPassed() || s.Tag(transfer.RecipeTag) != latest.Tag(transfer.RecipeTag)
+		}
+	}
+	return true
+}
+
+func (b *backup) prove(ctx context.Context) error {
+	if !isTrialDue(b.owner.Own(b.earlier), b.snapshot, b.TrialInterval) {
+		return nil
+	}
+	result, proof := transfer.Restored, "restored on trial"
+	err := b.restoreOnTrial(ctx)
+	if errors.Is(err, errNoSpace) {
+		err = hindrance("the node has no free space for a trial")
+	}
+	if reason, isHindered := errors.AsType[hindrance](err); isHindered {
+		result, proof = transfer.Verified, observe.Redact(b.local, "verified by reading its files, because "+string(reason))
+		err = b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/") // restic checks each block against its hash
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err), b.retag(ctx, "--add", transfer.TrialTag+transfer.Failed))
+	}
+	b.notef("the snapshot of %s was %s", b.service.Name, proof)
+	b.proof = proof
+	return b.retag(ctx, "--add", transfer.TrialTag+result)
+}
+
+func (b *backup) restoreOnTrial(ctx context.Context) error {
+	if err := b.findHindrance(ctx); err != nil {
+		return err
+	}
+	needed := b.bytes
+	if len(b.Dump) > 0 {
+		for _, l := range b.data {
+			needed += treecopy.Usage(l.place.Path)
+		}
+	}
+	dir, err := b.scratch(needed, b.data)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // for the space; the end of the operation reports it
+	if err := requireSpace(map[string]int64{dir: needed}); err != nil {
+		return err
+	}
+	try := b.tryFiles
+	if len(b.Dump) > 0 {
+		try = b.tryDump
+	}
+	return b.withInstanceSpace(ctx, []string{dir}, func(ctx context.Context) error { return try(ctx, dir) })
+}
+
+// findHindrance leaves a dump to be tried in any case, because its restore needs an instance too.
+func (b *backup) findHindrance(ctx context.Context) error {
+	s := spec.Decode(b.service)
+	switch {
+	case b.OnlyVerifies:
+		return hindrance("trial-start is off")
+	case len(b.Dump) > 0:
+		return nil
+	case len(s.Dependencies) > 0:
+		return hindrance("the service cannot start without " + s.Dependencies[0].Name)
+	}
+	image, err := b.Docker.Client().ImageInspect(ctx, s.Image.Name)
+	if err != nil {
+		return err
+	}
+	check := spec.Field[struct {
+		Test    []string
+		Disable bool
+	}](s.Definition, "healthcheck")
+	if len(check.Test) == 0 && image.Config != nil && image.Config.Healthcheck != nil {
+		check.Test = image.Config.Healthcheck.Test
+	}
+	if check.Disable || len(check.Test) == 0 || check.Test[0] == "NONE" {
+		return hindrance("the service has no healthcheck")
+	}
+	return nil
+}
+
+func (b *backup) tryDump(ctx context.Context, dir string) error {
+	facts, err := b.look(ctx, b.service)
+	if err != nil {
+		return err
+	}
+	var arrivals []arrival
+	for i, target := range writableDirs(facts.Services[0]) {
+		m, _ := facts.Services[0].MountAt(target)
+		arrivals = append(arrivals, arrival{location{transfer.Mount{Target: target}, m.Place}, filepath.Join(dir, strconv.Itoa(i))})
+	}
+	loaded, _, err := b.loadDump(ctx, b.snapshot, dir, setup{arrivals: arrivals, isTrial: true})
+	if err != nil {
+		return err
+	}
+	defer loaded.remove(ctx)
+	return loaded.restart(ctx)
+}
+
+// tryFiles blames the snapshot only if the service works without any data. Otherwise it cannot start alone.
+func (b *backup) tryFiles(ctx context.Context, dir string) error {
+	var arrivals []arrival
+	for i, l := range b.data {
+		a := arrival{l, filepath.Join(dir, strconv.Itoa(i))}
+		arrivals = append(arrivals, a)
+		if err := b.download(ctx, b.snapshot, transfer.FilesPath+stagedName(a.Target), a.staged); err != nil {
+			return err
+		}
+	}
+	b.notef("starting an instance of %s on the snapshot, without a network", b.service.Name)
+	restored, failure := b.startInstance(ctx, dir, setup{arrivals: arrivals, hasData: true, isTrial: true})
+	restored.remove(ctx)
+	if failure == nil || errors.As(failure, new(hindrance)) {
+		return failure
+	}
+	empty, err := b.startInstance(ctx, dir, setup{arrivals: arrivals, isTrial: true})
+	empty.remove(ctx)
+	if err != nil {
+		return hindrance("the service cannot start alone")
+	}
+	return fmt.Errorf("%w, although one without data works; if the data makes it need the network, set 'trial-start: false'", failure)
+}

@@ -1,0 +1,169 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file ties restored data to its revision: the trial swaps it in, and the revert swaps it out again. So neither
+// revision ever starts on the other's data, whatever happens to the command. See docs/adr/0153-restores.md.
+
+// Stage records restores, by service, whose data lies beside its places. It stops nothing.
+func Stage(f *state.Facts, restores map[string]state.Restore) (Plan, error) {
+	p, err := forTransfer(f, exchanged(restores), false)
+	if err != nil {
+		return Plan{}, err
+	}
+	for name, r := range restores {
+		r.Phase, r.Previous = state.Staged, p.Record.Restores[name].InEffect()
+		p.Record.Restores[name] = r
+	}
+	p.Purpose = spec.Trial // so that it fails if the record cannot be stored
+	return p.Plan, nil
+}
+
+// Unstage is Release for the end of an operation, whose staged data is then deleted.
+func Unstage(f *state.Facts) (Plan, error) {
+	p, err := Release(f)
+	for name, r := range p.Record.Restores {
+		if r.Phase == state.Staged { // the journal overrules this if the swap has begun
+			r.Phase = state.Cancelled
+			p.Record.Restores[name] = r
+			p.Purpose = spec.Trial // as in Stage
+		}
+	}
+	return p, err
+}
+
+// Keep makes the installed restores final. Otherwise only the node's next trial does.
+func Keep(f *state.Facts) (Plan, error) {
+	p := newPlanner(f)
+	for name, r := range p.Record.Restores {
+		if r.Phase == state.Installed {
+			r.Phase = state.Kept
+			p.Record.Restores[name] = r
+		}
+	}
+	return p.Plan, nil
+}
+
+// Undo returns the restore that brings back what that of a revision has displaced. If that is in use, it has no exchanges.
+// asideOf names a place for the data that it displaces in turn.
+func Undo(f *state.Facts, service string, revision int, asideOf func(path string) string) (undo state.Restore, err error) {
+	last := f.Record.Restores[service]
+	done := last.InEffect()
+	switch {
+	case last.Revision == revision && last.Phase == state.Cancelled:
+		return undo, nil
+	case done == nil || done.Revision != revision:
+		return undo, fmt.Errorf("revision %d has displaced no data of service %s on this node", revision, service)
+	}
+	undo.Brings = done.Displaced
+	for _, e := range done.Exchanges {
+		e.Staged, e.Rejected, e.Aside = e.Aside, e.Aside, asideOf(e.Path)
+		undo.Exchanges = append(undo.Exchanges, e)
+	}
+	return undo, nil
+}
+
+func exchanged(restores map[string]state.Restore) (places []spec.Place) {
+	for _, r := range restores {
+		for _, e := range r.Exchanges {
+			place := e.Arrival.Place
+			place.Path, place.Location = e.Path, e.Arrival.Location
+			places = append(places, place)
+		}
+	}
+	return places
+}
+
+// exchangesData plans the swaps that must come before all else, and reports whether there are any.
+func (p *planner) exchangesData() bool {
+	if p.Preview || len(p.Record.Restores) == 0 {
+		return false
+	}
+	if p.facts.Journal.IsOfTurn { // a crash has interrupted them
+		p.evict(p.facts.Hold)
+		p.release(p.facts.Journal, p.facts.Hold)
+		return true
+	}
+	journal := p.facts.Journal
+	journal.IsOfTurn = true
+	opening := journal
+	journal.Restores = map[string]state.Restore{}
+	for _, name := range slices.Sorted(maps.Keys(p.Record.Restores)) {
+		p.advanceRestore(name, &journal)
+	}
+	if len(journal.Restores) == 0 {
+		return false
+	}
+	hold := project.Hold{Services: slices.Sorted(maps.Keys(journal.Restores))}
+	for _, u := range usersOf(p.containers, exchanged(journal.Restores)) {
+		hold.Services = append(hold.Services, u.Service)
+	}
+	for _, s := range p.Services { // the other revision's clients must not reach the data either
+		if !s.Once && !p.isCurrent(s) {
+			hold.Services = append(hold.Services, s.Name)
+		}
+	}
+	p.Prepare = []Operation{SetJournal{opening}} // without one, nobody would end the hold after a crash
+	p.evict(hold)
+	for _, u := range usersOf(p.facts.Others.Active(), exchanged(journal.Restores)) {
+		switch {
+		case p.Purpose == spec.Trial:
+			p.refusef(hold.Services[0], "cannot be restored: %v", u.inTheWay())
+		case p.isOwn(u.Container):
+			p.Prepare = append(p.Prepare, Stop{state.Containers{u.Container}})
+		}
+	}
+	p.Prepare = append(p.Prepare, SetJournal{journal})
+	p.release(journal, hold)
+	return true
+}
+
+// advanceRestore adds to a journal what the request means for the last restore of a service.
+func (p *planner) advanceRestore(name string, journal *state.Journal) {
+	r := p.Record.Restores[name]
+	s, isWanted := p.Find(name)
+	isItsTurn := isWanted && p.Document == r.Document && s.Consent.Revision == r.Revision
+	isReverted := p.goesBack() && slices.Contains(r.Reverts, p.Document)
+	switch {
+	case r.Phase == state.Staged && isItsTurn && len(p.migrating) == 0:
+		r.Phase, r.Displaced = state.Installed, p.Record.ProvenanceOf(name, r)
+		for _, e := range r.Exchanges {
+			e.Arrival.Revision = r.Revision
+			journal.Swaps, journal.Arrivals = append(journal.Swaps, e.Swap), append(journal.Arrivals, e.Arrival)
+		}
+		journal.Restores[name] = r
+	case r.Phase == state.Installed && isReverted && len(r.Exchanges) == 0:
+		r.Phase = state.Cancelled
+		p.Record.Restores[name] = r
+	case r.Phase == state.Installed && isReverted:
+		r.Phase = state.Cancelled
+		for _, e := range r.Exchanges {
+			journal.Swaps = append(journal.Swaps, state.Swap{Staged: e.Aside, Path: e.Path, Aside: e.Rejected})
+		}
+		journal.Restores[name] = r
+	case r.Phase == state.Installed && p.Purpose == spec.Trial && p.Document != r.Document:
+		r.Phase = state.Kept
+		p.Record.Restores[name] = r
+	case r.Phase == state.Cancelled && isItsTurn && p.Purpose == spec.Trial && len(r.Exchanges) > 0:
+		p.refusef(name, "was not restored, because the restore was interrupted; repeat it")
+	}
+}
+
+// Revive starts those of some containers that have exited, as a client may when its database pauses.
+func Revive(f *state.Facts, before state.Containers) (Plan, error) {
+	p := newPlanner(f)
+	for _, c := range slices.Backward(p.containers) {
+		if before.Find(c.ID) != nil && !c.IsActive {
+			p.Prepare = append(p.Prepare, Resume{state.Containers{c}})
+		}
+	}
+	return p.Plan, nil
+}

@@ -1,0 +1,96 @@
+package state
+
+import (
+	"maps"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+)
+
+// A Restore replaces the data of a service that the node runs, as a part of one revision's trial.
+type Restore struct {
+	Phase    Phase  `json:"phase"`
+	Revision int    `json:"revision"`
+	Document string `json:"document"`
+	// Reverts are the documents that the node may be taken back to if the trial fails.
+	Reverts   []string   `json:"reverts"`
+	Exchanges []Exchange `json:"exchanges"`
+	// Brings is known for the undoing of a restore, and Displaced once the data is replaced.
+	Brings    *Provenance `json:"brings,omitempty"`
+	Displaced *Provenance `json:"displaced,omitempty"`
+	// Previous is the one that can be undone if this one fails. It has none of its own.
+	Previous *Restore `json:"previous,omitempty"`
+}
+
+// A Phase is how far a Restore has come.
+type Phase string
+
+// The phases.
+const (
+	Staged    Phase = "staged"    // its data waits for the trial
+	Installed Phase = "installed" // a revert brings back what it has displaced
+	Kept      Phase = "kept"      // only an undo does
+	Cancelled Phase = "cancelled" // the earlier data is in use
+)
+
+// An Exchange is a Swap that can be taken back.
+type Exchange struct {
+	Swap
+	Arrival  Arrival
+	Rejected string // where the staged data is kept then
+}
+
+// A Provenance is what the record says about a service's data. It goes aside with the data, and comes back with it.
+type Provenance struct {
+	Data       Data                 `json:"data"`
+	Writers    map[string][]History `json:"writers,omitempty"`
+	KeptPart   string               `json:"keptPart,omitempty"`
+	KeepsImage bool                 `json:"keepsImage,omitempty"`
+}
+
+// InEffect returns the last restore whose data the service has got and kept, or nil.
+func (r Restore) InEffect() *Restore {
+	if r.Phase != Installed && r.Phase != Kept {
+		return r.Previous
+	}
+	r.Previous = nil
+	return &r
+}
+
+// Covers reports whether the restore replaces a location.
+func (r Restore) Covers(location string) bool {
+	for _, e := range r.Exchanges {
+		if spec.IsBelow(e.Arrival.Location, location) {
+			return true
+		}
+	}
+	return false
+}
+
+// ProvenanceOf returns that of the data which a restore is about to displace.
+func (r Record) ProvenanceOf(service string, restore Restore) *Provenance {
+	writers := maps.Clone(r.Writers)
+	maps.DeleteFunc(writers, func(location string, _ []History) bool { return !restore.Covers(location) })
+	return &Provenance{r.Data[service], writers, r.KeptParts[service], r.Runs[service].KeepsImage}
+}
+
+// NoteRestore follows the swaps that have installed or cancelled a restore.
+func (r Record) NoteRestore(service string, restore Restore) {
+	r.Restores[service] = restore
+	known := restore.Brings
+	if restore.Phase == Cancelled {
+		known = restore.Displaced
+		r.Data[service] = known.Data
+	}
+	if known == nil {
+		known = &Provenance{}
+	}
+	maps.DeleteFunc(r.Writers, func(location string, _ []History) bool { return restore.Covers(location) })
+	maps.Copy(r.Writers, known.Writers)
+	run := r.Runs[service]
+	run.KeepsImage, run.MigratesUntil = known.KeepsImage, time.Time{}
+	r.Runs[service] = run
+	if known.KeptPart != "" {
+		r.KeptParts[service] = known.KeptPart
+	}
+}

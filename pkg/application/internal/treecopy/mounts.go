@@ -1,0 +1,36 @@
+package treecopy
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// LostAndFound, at the top of a mount point, belongs to the file system and is not copied. Programs expect to
+// find it among their data, so it also has what is staged for that mount point, and what that has replaced.
+const LostAndFound = "lost+found"
+
+// IsMountPoint is false for a path that does not exist.
+func IsMountPoint(name string) bool {
+	var info unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, name, 0, 0, &info)
+	return err == nil && info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+}
+
+// Attributes reads those of a directory, and returns a function that gives them to another.
+func Attributes(dir string) (set func(dir string) error, err error) {
+	var info unix.Stat_t
+	if err := unix.Lstat(dir, &info); err != nil {
+		return nil, err
+	}
+	r := receiver{buffer: make([]byte, xattrMax)}
+	xattrs, err := readXattrs(dir, r.buffer)
+	return func(dir string) error {
+		file, err := os.Open(dir)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = file.Close() }() // it was only read
+		return r.finish(int(file.Fd()), ".", step{Mode: info.Mode, UID: info.Uid, GID: info.Gid, Modified: info.Mtim, Xattrs: xattrs})
+	}, err
+}

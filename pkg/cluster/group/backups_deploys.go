@@ -1,0 +1,78 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file is what a deploy or a move does about backups.
+
+// BackUpBefore saves the data that the steps which were given to Agree may change.
+func (t Transfers) BackUpBefore(ctx context.Context, d Draft) error {
+	steps := slices.Concat(slices.Collect(maps.Values(t.parts(d.Group).agreed))...)
+	if len(steps) == 0 || len(t.InEffect(d.Group).Services) == 0 {
+		return nil
+	}
+	if err := t.backUpBefore(ctx, d, steps); err != nil {
+		return fmt.Errorf("group %s was left as it is, because the change cannot be undone and its backup has failed; fix that, or go on without one with --no-backup: %w", d.Group, err)
+	}
+	return nil
+}
+
+func (t Transfers) backUpBefore(ctx context.Context, d Draft, steps []string) error {
+	next, err := t.planOf(ctx, d)
+	if err != nil {
+		return err
+	}
+	p, err := t.inEffect(ctx, d.Group)
+	if err != nil && len(next.withBackups()) > 0 { // otherwise the new revision may repair that
+		return err
+	}
+	names := slices.DeleteFunc(p.withBackups(), func(name string) bool { return slices.Contains(t.EmptyVolumes, name) })
+	mayChangeThem := slices.ContainsFunc(next.services(steps), func(s project.Service) bool {
+		sharesData := slices.ContainsFunc(p.services(names), func(saved project.Service) bool { return s.SharedWith(saved) != "" })
+		return s.Once || sharesData || len(next.entry(s.Name).After)+len(s.Beside) > 0
+	})
+	if len(names) == 0 || !mayChangeThem {
+		return nil
+	}
+	t.Say(fmt.Sprintf("%s: backing up %s first", d.Group, strings.Join(names, " and ")))
+	return t.backUp(ctx, d.Group, names, transfer.Backup{By: transfer.ByDeploy})
+}
+
+// CheckBackups follows the rollout of a revision. It tries the repositories, and tells Warn what a backup or a restore would run into.
+func (t Transfers) CheckBackups(ctx context.Context, group string, r rollout.Revision) {
+	var names []string
+	for _, s := range t.servicesAt(ctx, group, r) {
+		if s.Tasks().Backup != nil {
+			names = append(names, s.Name)
+		}
+	}
+	for node, own := range byHome(r, names) {
+		if t.live[node].Compose < project.Guarding {
+			continue
+		}
+		reply, err := t.callOnce(ctx, group, node, transfer.Request{Verb: transfer.Probe, Names: own})
+		if err != nil {
+			reply.Warnings = []string{fmt.Sprintf("cannot try the repository of %s: %v", strings.Join(own, " and "), err)}
+		}
+		t.warn(group, reply.Warnings)
+	}
+}
+
+// warnOfDirectories is for services that are about to move.
+func (t Transfers) warnOfDirectories(p plan, names []string, from, to string) {
+	for _, s := range p.services(names) {
+		if b := s.Tasks().Backup; b != nil && b.IsInDirectory() {
+			const format = "the repository of service %s is the directory %s, which stays on %s; unless the nodes share it, copy it to %s before the next backup"
+			t.warn(p.draft.Group, []string{fmt.Sprintf(format, s.Name, project.Redact(b.Repository, s.Hidden), from, to)})
+		}
+	}
+}

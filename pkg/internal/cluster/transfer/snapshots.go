@@ -1,0 +1,170 @@
+package transfer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file says what a snapshot records, and which one a restore takes. See docs/adr/0117-backups-of-data.md.
+
+// A Snapshot is as restic lists it. Its first tag is its service's name.
+type Snapshot struct {
+	ID       string    `json:"id"`
+	Original string    `json:"original,omitempty"` // its ID before it got another tag
+	Time     time.Time `json:"time"`
+	Group    string    `json:"hostname"`
+	Paths    []string  `json:"paths"`
+	Tags     []string  `json:"tags"`
+	Summary  struct {
+		Bytes int64 `json:"total_bytes_processed"`
+	} `json:"summary,omitzero"`
+}
+
+// The beginnings of the other tags. Release 0.5.0 wrote only the first three.
+const (
+	ClusterTag  = "cluster="
+	ByTag       = "by="
+	StateTag    = "state="
+	RevisionTag = "revision="
+	BytesTag    = "bytes="
+	RunTag      = "run="    // is the same for the services of one backup
+	PointTag    = "point="  // is the same for those that were at rest together
+	RecipeTag   = "recipe=" // changes with the commands for a dump, and with their image
+	TrialTag    = "trial="
+)
+
+// The values of ByTag, StateTag and TrialTag.
+const (
+	BySchedule = "schedule"
+	ByOperator = "operator"
+	ByDeploy   = "deploy"
+
+	Incomplete = "incomplete" // restic could not read all files
+	Shrunk     = "shrunk"
+
+	Restored = "restored"
+	Verified = "verified"
+	Failed   = "failed"
+)
+
+// Tag returns the rest of the tag that has a beginning, or "".
+func (s Snapshot) Tag(beginning string) string {
+	for _, tag := range s.Tags {
+		if value, found := strings.CutPrefix(tag, beginning); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// Bytes returns the size of the data, or 0 if it is not known.
+func (s Snapshot) Bytes() int64 {
+	bytes, _ := strconv.ParseInt(s.Tag(BytesTag), 10, 64) // it may have no such tag
+	return cmp.Or(bytes, s.Summary.Bytes)
+}
+
+// HasPassed reports whether it had a trial that succeeded.
+func (s Snapshot) HasPassed() bool { return s.Tag(TrialTag) == Restored || s.Tag(TrialTag) == Verified }
+
+// HasID takes the beginning of one.
+func (s Snapshot) HasID(id string) bool {
+	return strings.HasPrefix(s.ID, id) || strings.HasPrefix(s.Original, id)
+}
+
+// The paths in a snapshot.
+const (
+	FilesPath      = "/backup/" // + a name for the target of each mount
+	DumpPath       = "/dump"
+	DefinitionPath = "/definition.json"
+)
+
+// A Definition is the file in a snapshot that says what has written its data.
+type Definition struct {
+	Revision int              `json:"revision"`
+	Manifest project.Manifest `json:"manifest"`
+	// Services are those that its node ran, without the settings of their repositories.
+	Services []project.Service `json:"services"`
+}
+
+// An Owner is a service that has snapshots. Its methods take them with the oldest first.
+type Owner struct{ Cluster, Group, Service string }
+
+// Complete returns its snapshots that have all their files, from any cluster.
+func (o Owner) Complete(all []Snapshot) []Snapshot {
+	return slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool {
+		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(StateTag) == Incomplete
+	})
+}
+
+// Own returns those of Complete that its cluster has made.
+func (o Owner) Own(all []Snapshot) []Snapshot {
+	return slices.DeleteFunc(o.Complete(all), func(s Snapshot) bool { return s.Tag(ClusterTag) != o.Cluster })
+}
+
+// Baseline returns the last snapshot that had not shrunk, or the zero value. Another cluster's counts if its own has none.
+func (o Owner) Baseline(all []Snapshot) Snapshot {
+	for _, s := range slices.Backward(slices.Concat(o.Complete(all), o.Own(all))) {
+		if s.Tag(StateTag) != Shrunk {
+			return s
+		}
+	}
+	return Snapshot{}
+}
+
+// Choose returns the snapshot with an ID or, without one, its latest. That is one of another cluster only if
+// this one has none, and no third has any: one of them may only have rehearsed a restore.
+func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
+	found := o.Own(all)
+	switch {
+	case id != "":
+		found = slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return !s.HasID(id) })
+	case len(found) == 0:
+		found = o.Complete(all)
+	}
+	if len(found) == 0 {
+		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; 'nodectl group snapshots' lists those that --snapshot takes", cmp.Or(id, "of "+o.Group+"/"+o.Service+" that is complete"))
+	}
+	latest, baseline := found[len(found)-1], o.Baseline(all)
+	switch {
+	case len(found) > 1 && id != "":
+		return latest, fmt.Errorf("several snapshots begin with %s", id)
+	case slices.ContainsFunc(found, func(s Snapshot) bool { return s.Tag(ClusterTag) != latest.Tag(ClusterTag) }):
+		return latest, errors.New("several other clusters have snapshots in the repository; choose one of 'nodectl group snapshots' with --snapshot")
+	case id == "" && latest.Tag(StateTag) == Shrunk && baseline.ID != "":
+		return latest, fmt.Errorf("the data had suddenly shrunk before its latest snapshot; restore the last one before that with --snapshot %.8s, or the latest with --snapshot %.8s", baseline.ID, latest.ID)
+	}
+	return latest, nil
+}
+
+// Companion returns its snapshot from the same backup as another service's, or else the nearest in time from the same cluster.
+func (o Owner) Companion(all []Snapshot, other Snapshot) (Snapshot, error) {
+	found := Owner{other.Tag(ClusterTag), other.Group, o.Service}.Own(all)
+	if len(found) == 0 {
+		return Snapshot{}, fmt.Errorf("it has no snapshot that goes with %.8s; name the services to restore", other.ID)
+	}
+	distance := func(s Snapshot) time.Duration {
+		if s.Tag(RunTag) != "" && s.Tag(RunTag) == other.Tag(RunTag) {
+			return -1
+		}
+		return s.Time.Sub(other.Time).Abs()
+	}
+	return slices.MinFunc(found, func(a, b Snapshot) int { return cmp.Compare(distance(a), distance(b)) }), nil
+}
+
+// AtOnePoint reports whether some snapshots show their services at the same moment.
+func AtOnePoint(all []Snapshot) bool {
+	isApart := func(s Snapshot) bool { return s.Tag(PointTag) == "" || s.Tag(PointTag) != all[0].Tag(PointTag) }
+	return len(all) < 2 || !slices.ContainsFunc(all, isApart)
+}
+
+// Lacks reports whether a snapshot was made at a time, and some have none that is as recent.
+func Lacks(all []Snapshot, made time.Time) bool {
+	return !made.IsZero() && !slices.ContainsFunc(all, func(s Snapshot) bool { return !s.Time.Before(made) })
+}
