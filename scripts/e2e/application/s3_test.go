@@ -21,9 +21,10 @@ const (
 	s3Secret  = "a-secret-of-s3"
 )
 
-// pushRestic puts Debian's build in the place of the default image.
+// pushRestic puts conda-forge's build of the same version in the place of the default image.
 func (s *site) pushRestic() {
-	s.push("restic/restic:0.18.1", s.layer(nil, "/usr/bin/restic"), v1.Config{})
+	program := strings.TrimSpace(s.Host("sh", "testdata/conda.sh", "restic=0.18.1")) + "/bin/restic"
+	s.push("restic/restic:0.18.1", s.layer(map[string]string{"restic": program}), v1.Config{})
 }
 
 // startS3 runs MinIO, which scripts/kv/peers/minio must have installed: the lab has no way out.

@@ -29,6 +29,12 @@ services:
     command: [sh, -c, 'date +%s >>/reports/runs; echo reporting; test ! -e /reports/broken']
     volumes: [reports:/reports]
     x-corebox: {schedule: "* * * * *"}
+  tidy:
+    image: postgres:15
+    command: [sh, -c, 'printf tidying; test ! -e /reports/slow || sleep 9999']
+    stop_signal: SIGKILL
+    volumes: [reports:/reports]
+    x-corebox: {schedule: "${SCHEDULE}", timezone: Asia/Kolkata, timeout: 15s}
 volumes:
   data:
   reports:

@@ -1,0 +1,187 @@
+//go:build full
+
+package application_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+func TestARestoreBringsBackItsRevisionOrNothing(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.push("app:2", "two")
+	deploy := func(tag, migration string) string {
+		return n.deploy("shop", `
+services:
+  db:
+    image: 127.0.0.1:5000/app:`+tag+`
+    command: [sh, -c, 'test ! -e /data/corrupt && cat /version >>/data/starts && exec sleep 9999']
+    healthcheck: {test: cat /version, interval: 1s}
+    volumes: [data:/data]
+    x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}
+  migrate: {<<: *app, command: [sh, -c, '`+migration+`'], volumes: ['data:/data']}
+  web: {<<: *app, environment: [TAG=`+tag+`], depends_on: {migrate: {condition: service_completed_successfully}}}
+  cache: {<<: *app, environment: [TAG=`+tag+`], volumes: [/cache]}
+volumes: {data: }`)
+	}
+	state := func() string {
+		return strings.Join(strings.Fields(n.inside("db", "cat /data/rows /data/starts")+" "+n.inside("web", "echo $TAG")+n.inside("cache", "echo $TAG")), " ")
+	}
+	n.says(deploy("1", "echo orders >>/data/rows"))
+	n.refuses(restore+"--undo", "no restore to undo")
+	bad := deploy("2", "echo nothing >/data/rows")
+	require.NoError(t, os.Remove(v.dir+"/db"))
+	n.refuses(bad, "--no-backup", "does not exist on the node")
+	v.settings("db")
+	n.sh("nodectl credentials ci --group shop --dir ci")
+	n.says(bad+"--credentials ci", "backed up db")
+	n.says(restore+"--dry-run", "revision 1 has written that data", "service db goes back to the image", "service cache keeps its present definition")
+	require.Equal(t, "nothing one two 22", state())
+
+	t.Log(n.sh(restore))
+	require.Equal(t, "orders one one 12", state())
+	t.Log(n.sh(restore + "--undo"))
+	require.Equal(t, "nothing one two two 22", state())
+	n.says(restore + "--undo")
+	require.Equal(t, "orders one one one 12", state())
+
+	n.inside("db", ": >/data/corrupt")
+	n.says(backUp)
+	n.inside("db", "rm /data/corrupt; echo later >>/data/rows")
+	t.Log(n.refuses(restore, "have their earlier data again"))
+	require.Equal(t, "orders later one one one one 12", state())
+	n.sh("ls boxd/volumes/shop_data/_data.*.rejected/corrupt")
+
+	require.NotContains(t, n.says(bad+"--no-backup"), "backed up")
+	n.says(restore + "--data-only --snapshot " + n.snapshots("db")[0].ID)
+	require.Equal(t, "orders one two 22", state())
+}
+
+func TestFilesOnTheirOwnDiskComeBackExactly(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	disk := v.disk("disk", "200m")
+	n := v.newLab().first
+	set := n.deploy("shop", "services: {db: {<<: *app, "+politely+", volumes: ['"+disk+":/data', 'other:/other'], x-corebox: {backup: {"+v.settings("db")+"}}}}\nvolumes: {other: }")
+	require.NotContains(t, n.says(set), "the backups of")
+	dirs := []string{disk, n.sh("box volume inspect -f '{{.Mountpoint}}' shop_other")}
+	each := func(script string) string {
+		return n.sh("for dir in " + strings.Join(dirs, " ") + "; do cd $dir; " + script + "; done")
+	}
+	each(`echo rows >file; ln file link; ln -s nowhere symlink; mkfifo fifo; mknod null c 1 3; mkdir -m 1777 empty; : >"$(printf 'a\377 b')"
+		truncate -s 150M sparse; chown -h 70:71 . file symlink; chmod 2750 .; chmod 4755 file; setcap cap_net_raw=p file`)
+	for _, dir := range dirs {
+		require.NoError(t, unix.Setxattr(dir+"/file", "trusted.mark", []byte("1"), 0))
+	}
+	const list = `find . -name lost+found -prune -o -type d -printf '%p %M %U:%G %T@\n' -o -printf '%p %M %U:%G %T@ %n %s %l\n' | sort; getcap file; du -m sparse`
+	before := each(list)
+	n.says(backUp)
+	each("rm file; echo later >new; chown 0 .")
+	n.says(restore)
+	require.Equal(t, before, each(list))
+	for _, dir := range dirs {
+		_, err := unix.Getxattr(dir+"/file", "trusted.mark", nil)
+		require.NoError(t, err)
+	}
+	require.NotContains(t, n.says(backUp+">/dev/null; "+v.plain("db")+"ls latest", "/backup/data/file"), "replaced")
+	n.says(restore + "--undo")
+	require.Equal(t, "later\nlater", each("test ! -e file; cat new"))
+
+	n.sh("fallocate -l 110M " + disk + "/large")
+	n.says(set, "could be restored only on another node")
+	v.disk("disk/inner", "1m")
+	n.says(set, "inner is a mount point")
+}
+
+func TestSnapshotsOfRelease050AreRestored(t *testing.T) {
+	t.Parallel()
+	build := exec.Command("../../scripts/released", "binary", "0.5.0")
+	build.Stderr = t.Output()
+	output, err := build.Output()
+	require.NoError(t, err)
+	released := t.TempDir()
+	for _, name := range []string{"box", "noded", "nodectl"} {
+		require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(released, name)))
+	}
+	v := newVault(t)
+	n := v.newLab().first
+	use := func(programs string) {
+		n.StopUnit("noded", syscall.SIGTERM)
+		n.Programs = programs
+		n.StartUnit("noded")
+		n.await("n1 10.77.0.1 healthy", "nodectl nodes")
+	}
+	deploy := func(commands string) string {
+		return n.deploy("shop", `
+services:
+  db: {<<: *app, `+politely+`, volumes: [/data], x-corebox: {backup: {`+v.settings("db")+", "+commands+`}}}
+  app: {<<: *app, volumes: ['uploads:/uploads']}
+  web: {<<: *app, volumes: [/certs, 'uploads:/www:ro'], x-corebox: {backup: {`+strings.Replace(v.settings("web"), "of-restic", "012345", 1)+`}}}
+volumes: {uploads: }`)
+	}
+	write := func(text string) {
+		for service, file := range map[string]string{"db": "/data/rows", "app": "/uploads/photo", "web": "/certs/key"} {
+			n.inside(service, "echo "+text+" >"+file)
+		}
+	}
+	use(released)
+	deploy("dump: cat /data/rows, restore: cat >/data/rows")
+	n.MustRun("nodectl", "group", "set", "shop", "-f", "shop")
+	write("saved")
+	n.MustRun("nodectl", "group", "backup", "shop")
+	write("later")
+
+	use("")
+	n.says(deploy("dump: tar -c /data, restore: tar -x"), "has read the password as a number")
+	require.Equal(t, []string{"/dump"}, n.snapshots("db")[0].Paths, "release 0.5.0 has made it")
+	n.says(restore, "revision 1 has written that data")
+	require.Equal(t, "saved", n.inside("db", "cat /data/rows"))
+	require.Equal(t, "saved\nlater", n.inside("web", "cat /certs/key /www/photo"))
+
+	use(released)
+	n.sh("box rm -f shop-db-1")
+	n.await("saved", "box exec shop-db-1 cat /data/rows")
+}
+
+func TestARestoreOnAnotherNodeIsUndone(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	l := v.newLab()
+	n := l.first
+	n.says(n.deploy("shop", `
+services:
+  db:
+    <<: *app
+    command: [sh, -c, 'test ! -e /data/corrupt && exec sleep 9999']
+    healthcheck: {test: cat /version, interval: 1s}
+    volumes: [/data]
+    x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}`))
+	other := l.join("--watcher")
+	n.inside("db", "echo saved >/data/rows")
+	n.says(backUp + "; cp -a " + v.dir + "/db " + v.dir + "/stale")
+	n.inside("db", ": >/data/corrupt")
+	n.says(backUp)
+	n.inside("db", "rm /data/corrupt; echo later >/data/rows")
+	t.Log(n.refuses(restore+"--to n2", "have their earlier data again"))
+	require.Equal(t, "later", n.inside("db", "cat /data/rows"))
+
+	n.sh("cd " + v.dir + "; rm -r db; mv stale db") // as a node sees it that has a directory of its own
+	n.refuses(restore+"--to n2", "is in a directory of n1")
+	n.says(restore + "--to n2 --snapshot " + n.snapshots("db")[0].ID)
+	require.Equal(t, "saved", other.inside("db", "cat /data/rows"))
+	n.says(restore + "--undo")
+	require.Equal(t, "later", n.inside("db", "cat /data/rows"))
+	other.runs("")
+
+	n.says("nodectl group move shop db --to n2 2>&1", "which stays on n1")
+	n.says(backUp, "have stayed on n1")
+}
