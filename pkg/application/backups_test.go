@@ -49,7 +49,7 @@ func newVault(t *testing.T) *vault {
 // newLab returns one whose registry has restic, with some further programs of the host.
 func (v *vault) newLab(programs ...string) *lab {
 	l := newLab(v.t, "role=shop")
-	l.first.pushPrograms("restic:1", "cp "+v.restic+" bin", "", programs...)
+	l.first.pushPrograms("restic:1", "cp "+v.restic+" bin", "", append(programs, "/usr/bin/env")...) // which brings the dynamic loader
 	return l
 }
 

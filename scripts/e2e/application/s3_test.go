@@ -24,7 +24,7 @@ const (
 // pushRestic puts conda-forge's build of the same version in the place of the default image.
 func (s *site) pushRestic() {
 	program := strings.TrimSpace(s.Host("sh", "testdata/conda.sh", "restic=0.18.1")) + "/bin/restic"
-	s.push("restic/restic:0.18.1", s.layer(map[string]string{"restic": program}), v1.Config{})
+	s.push("restic/restic:0.18.1", s.layer(map[string]string{"restic": program}, "/usr/bin/env"), v1.Config{}) // which brings the dynamic loader
 }
 
 // startS3 runs MinIO, which scripts/kv/peers/minio must have installed: the lab has no way out.

@@ -27,7 +27,7 @@ volumes: {data: {driver_opts: {size: 20m}}}
 func TestRestoreIntoAVolumeWithASize(t *testing.T) {
 	prefix, err := exec.Command("sh", "../application/testdata/conda.sh", "restic=0.18.1").Output()
 	require.NoError(t, err)
-	image, err := exec.Command("tar", "-c", "-C", strings.TrimSpace(string(prefix)), "bin/restic", "-C", "/usr", "bin/busybox", "-C", "/", "--no-recursion", "tmp").Output()
+	image, err := exec.Command("tar", "-ch", "-C", strings.TrimSpace(string(prefix)), "bin/restic", "-C", "/usr", "bin/busybox", "-C", "/", "--no-recursion", "tmp", "lib64/ld-linux-x86-64.so.2").Output()
 	require.NoError(t, err)
 	n := booted(t, nil, nil)
 	n.pipe(image, "box import - restic:1")
