@@ -50,7 +50,10 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 			Action: c.ticket,
 		}, {
 			Name: "join", Usage: "Join a cluster; a TOKEN of - is read from standard input", ArgsUsage: "TOKEN", Description: "sudo nodectl join cbx1.AAAA... --label role=web",
-			Flags:  entering(&ucli.BoolFlag{Name: "set-aside", Usage: "join although this node's store has keys; it is kept in /var/lib/kvd.before-join-TIME"}),
+			Flags: entering(
+				&ucli.BoolFlag{Name: "set-aside", Usage: "join although this node's store has keys; it is kept in /var/lib/kvd.before-join-TIME"},
+				&ucli.BoolFlag{Name: "skip-probe", Usage: "join without testing that this node and the replicas can connect to each other"},
+			),
 			Action: c.join,
 		}, {
 			Name: "leave", Usage: "Make a removed node standalone again, with an empty store", Description: "sudo nodectl leave",

@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -40,6 +41,9 @@ type Request struct {
 	// Certificate is the member's current one, as PEM. It stands in for a record that a restore has lost.
 	Certificate string   `json:"certificate,omitempty"`
 	Next        *NextKey `json:"next,omitempty"`
+
+	// Probe asks only whether the node could join, and be reached. The grant then has Probed.
+	Probe *reach.Probe `json:"probe,omitempty"`
 }
 
 // A NextKey is what a node offers in place of its key. The cluster takes it if it has asked for one.
@@ -60,6 +64,8 @@ type Grant struct {
 	ApplicationCert string `json:"applicationCert,omitempty"`
 	// Current says that a quorum has decided this. Otherwise it may come from a replica that is behind.
 	Current bool `json:"current,omitempty"`
+
+	Probed *reach.Findings `json:"probed,omitempty"`
 }
 
 // The sides of token.Key.Prove.
@@ -126,6 +132,9 @@ func (a Authority) Enroll(ctx context.Context, r Request, key *ecdsa.PublicKey, 
 	}
 	if err := a.reconcileOwn(ctx); err != nil {
 		return Grant{}, err
+	}
+	if r.Probe != nil {
+		return a.probe(ctx, r, who, binding)
 	}
 	var e *enrollment
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {

@@ -82,7 +82,7 @@ func TestUnreachableAddressAndLastSeen(t *testing.T) {
 		}
 		return netlink.AddrAdd(link, hidden)
 	}))
-	n2.MustRun("nodectl", "join", n1.MustRun("nodectl", "ticket", "--watcher"), "--subnet", "10.88.0.0/24")
+	n2.MustRun("nodectl", "join", n1.MustRun("nodectl", "ticket", "--watcher"), "--subnet", "10.88.0.0/24", "--skip-probe")
 	await(t, n1, "n2 10.88.0.2 unhealthy watcher", "nodectl", "nodes")
 	await(t, n1, "n2: unreachable: n1 cannot connect to 10.88.0.2:2376 (no response)", "nodectl", "nodes")
 

@@ -16,6 +16,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -106,6 +107,10 @@ func (s Server) enroll(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the cluster has no quorum", http.StatusServiceUnavailable)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	case grant.Probed != nil:
+		from, _ := netip.ParseAddrPort(r.RemoteAddr) // it is only for a hint
+		grant.Probed.Source = from.Addr().Unmap()
+		_ = json.NewEncoder(w).Encode(grant) // the node asks again
 	default:
 		if request.Token != "" {
 			entry.WithFields(logrus.Fields{"node": grant.Node.Name, "token": request.Token, "replica": grant.Node.Replica}).Info("admitted a node")

@@ -15,6 +15,8 @@ type Options struct {
 	Labels registry.Labels
 	// SetAside allows joining although the node's own store has keys.
 	SetAside bool
+	// SkipProbe allows joining although connections to or from the replicas fail.
+	SkipProbe bool
 }
 
 // A Config is the content of local.ConfigFile.

@@ -88,13 +88,10 @@ func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip
 	if err != nil {
 		return err
 	}
-	var hosts []string
-	for _, peer := range peers {
-		hosts = append(hosts, joinPort(peer.String()))
-	}
-	grant, err := enroll.Client{Key: key, Token: &t, Now: time.Now}.Ask(ctx, hosts, authority.Request{
+	request := authority.Request{
 		Name: cmp.Or(o.Name, h.defaultName()), Rename: o.Name == "", Address: own.address, Labels: o.Labels, MachineID: h.machineID(), BootID: h.BootID(),
-	})
+	}
+	grant, err := h.apply(ctx, candidate{enroll.Client{Key: key, Token: &t, Now: time.Now}, request, peers}, o)
 	if refused := new(authority.Refusal); errors.As(err, &refused) && refused.Kind == authority.Expelled {
 		// An interrupted attempt was removed from the cluster; the next one has a new identity.
 		return errors.Join(errors.New(refused.Reason), h.remove(local.KeyFile))
@@ -325,6 +322,9 @@ func (h Host) StartAgent(ctx context.Context) error {
 		if report.Phase == local.Expelled || !clock.Sleep(ctx, 50*time.Millisecond) {
 			if ready {
 				return errors.New("the cluster has not accepted this node's new address yet; see 'nodectl nodes'")
+			}
+			if report.Phase == local.Connected {
+				return fmt.Errorf("this node has joined, but %s; check that the other replicas reach its port %d, and see 'journalctl -u kvd'", report.Reason, layout.PeerPort)
 			}
 			return fmt.Errorf("this node is a member, but is %s: %s; see 'journalctl -u noded -u kvd'", report.Phase, report.Reason)
 		}
