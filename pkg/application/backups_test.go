@@ -227,3 +227,15 @@ services:
 	n.says(restore + "--snapshot " + first)
 	require.Equal(t, "saved\nown", n.inside("db", "cat /data/rows /keys/key"))
 }
+
+func TestALiveBackupOfFilesThatComeAndGo(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], x-corebox: {backup: {"+v.settings("db")+", live: true, trial: off}}}}"))
+	n.inside("db", "head -c 2000000 /dev/urandom >/data/photo")
+	n.sh("box exec -d -w /data shop-db-1 sh -c 'while :; do mkdir dir; touch $(seq 300) dir/file; rm -r [0-9]* dir; done'")
+	for range 3 {
+		n.says(backUp)
+	}
+}

@@ -30,7 +30,7 @@ services:
     x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}
   migrate: {<<: *app, command: [sh, -c, '`+migration+`'], volumes: ['data:/data']}
   web: {<<: *app, environment: [TAG=`+tag+`], depends_on: {migrate: {condition: service_completed_successfully}}}
-  cache: {<<: *app, environment: [TAG=`+tag+`], volumes: [/cache]}
+  cache: {<<: *app, command: [sh, -c, 'test ! -e /cache/broken && exec sleep 9999'], environment: [TAG=`+tag+`], volumes: [/cache]}
 volumes: {data: }`)
 	}
 	state := func() string {
@@ -64,6 +64,12 @@ volumes: {data: }`)
 	require.NotContains(t, n.says(bad+"--no-backup"), "backed up")
 	n.says(restore + "--data-only --snapshot " + n.snapshots("db")[0].ID)
 	require.Equal(t, "orders one two 22", state())
+
+	n.inside("cache", ": >/cache/broken")
+	n.inside("db", "echo mistake >/data/rows")
+	n.sh("box restart shop-cache-1")
+	n.refuses(restore+"--snapshot "+n.snapshots("db")[0].ID, "is restored and in use", "service cache")
+	require.Equal(t, "orders", n.inside("db", "cat /data/rows"))
 }
 
 func TestFilesOnTheirOwnDiskComeBackExactly(t *testing.T) {

@@ -264,10 +264,13 @@ func (r *restoration) afterFailure(ctx context.Context, failure error) error {
 	if r.reload(ctx) != nil || !r.state().Status(r.group).Settled() {
 		return fmt.Errorf("%w; 'nodectl group history %s' shows how the restore has ended, and 'nodectl group restore %[2]s --undo' takes it back", failure, r.group)
 	}
+	isAboutRestored := slices.ContainsFunc(r.Services, func(name string) bool { return strings.Contains(failure.Error(), "service "+name+" ") })
 	_, displaced := parseRestoreNote(r.stored.Note)
 	switch {
 	case slices.ContainsFunc(r.plan.entries(r.Services), func(e project.Entry) bool { return r.isOf050(e.Home.Node) }):
 		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
+	case r.rollouts[r.group].Phase == rollout.Done && !isAboutRestored: // or one broken service would prevent every restore
+		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.Services, " and "), failure)
 	case displaced == 0:
 		return failure
 	case r.rollouts[r.group].Phase != rollout.Reverted && r.Undo:

@@ -254,14 +254,14 @@ func (r *restoration) rewind(then rewind.Services, downgrade []string, source st
 	return nil
 }
 
-// skipKnownMigrations leaves one to run only if the operator's file is the first to have it.
+// skipKnownMigrations leaves one to run only if the operator's file is the first to have it, or if it has to fill empty volumes.
 func (r *restoration) skipKnownMigrations(ctx context.Context) {
 	known := slices.Concat(r.servicesAt(ctx, r.group, r.InEffect(r.group)), r.servicesAt(ctx, r.group, r.groups[r.group].Latest()))
 	for _, s := range r.plan.parts {
 		isKnown := r.Draft.Text == nil || slices.ContainsFunc(known, func(old project.Service) bool {
 			return old.Summary() == s.Summary() && old.ImageDigest() == s.ImageDigest()
 		})
-		if s.Once && isKnown {
+		if s.Once && isKnown && !slices.Contains(r.EmptyVolumes, s.Name) {
 			r.SkipMigrations = append(r.SkipMigrations, s.Name)
 			r.sayf("the migration %s does not run", s.Name)
 		}

@@ -255,6 +255,9 @@ func (d *draft) takeMethod(b backupSettings) (err error) {
 	if len(b.Dump) > 0 && d.config.HealthCheck == nil {
 		d.warnf("service %s has a dump and no healthcheck; unless its image has one, a restore would begin before the service is ready", d.Name)
 	}
+	if strings.Contains(strings.Join(slices.Concat(b.Dump, b.Restore), ""), "\u00a0") {
+		d.warnf("service %s: its dump or restore has a no-break space, which a shell does not read as a space; retype it if it was pasted", d.Name)
+	}
 	if restore := strings.Join(b.Restore, " "); strings.Contains(restore, "psql") && !strings.Contains(restore, "ON_ERROR_STOP") {
 		d.warnf("service %s: psql ignores errors, so a restore that loses data would count as a success; add -v ON_ERROR_STOP=1", d.Name)
 	}
