@@ -62,7 +62,8 @@ test-full soak: export STEPS := $(if $(run),$(value run))
 test-full soak: export AREA := $(area)
 test-full soak: export COREBOX_TEST_SEED := $(or $(seed),$(COREBOX_TEST_SEED))
 test-full soak: export COREBOX_TEST_TIME := $(or $(time),$(COREBOX_TEST_TIME))
-RESUME = JOBS='$(JOBS)' exec scripts/test $(if $(filter-out 0,$(list)),--list,--resume)
+MISSPELLED = $(foreach name,areas parts seeds LIST PART RUN SEED TIME,$(if $(filter command line,$(origin $(name))),$(error unknown variable $(name): use area, part, run, list, seed or time)))
+RESUME = $(MISSPELLED) JOBS='$(JOBS)' exec scripts/test $(if $(filter-out 0,$(list)),--list,--resume)
 test-full: ## make test, plus the slow tests, comparisons with other projects and all VM tests; area=NAME,..., part=slow|race|mutation|kv|box|vm|pairs and run=REGEXP select steps, list=1 shows them, JOBS=2 VM tests run at once
 	@$(RESUME) $(or $(part),all)
 
