@@ -166,7 +166,7 @@ func (t *tool) salvage(path string, options snapshot.Options) error {
 	}
 	if len(loss.Keys) > 0 && loss.Unasked > 0 {
 		fmt.Fprintf(&report, "%s: warning: %d other member(s) may still have these keys: start all members with their data, "+
-			"which repairs them, or restore again with --other-db for each of their databases\n", t.Name, loss.Unasked)
+			"which repairs them, or restore again with --other-db for each of their databases, with its directory log beside it\n", t.Name, loss.Unasked)
 	}
 	for _, hole := range loss.Holes {
 		report.WriteString(t.Name + ": warning: " + hole + "\n")

@@ -14,8 +14,9 @@ import (
 // nobody has a value. Call it BEFORE Load.
 func (b *Backend) Borrow(find func(*mvcc.Version) ([]byte, error)) { b.borrow = find }
 
-// BorrowFromFiles is Borrow from the databases of members that do not run. The caller calls done.
-func (b *Backend) BorrowFromFiles(paths []string) (done func(), err error) {
+// BorrowFromFiles is Borrow from the databases of members that do not run, and then from logged, which
+// has values by key. The caller calls done.
+func (b *Backend) BorrowFromFiles(paths []string, logged map[string][][]byte) (done func(), err error) {
 	var surveys []*survey
 	done = func() {
 		for _, s := range surveys {
@@ -39,6 +40,10 @@ func (b *Backend) BorrowFromFiles(paths []string) (done func(), err error) {
 			if value := s.value(v); value != nil {
 				return value, nil
 			}
+		}
+		candidates := logged[string(v.Key())]
+		if i := slices.IndexFunc(candidates, v.Matches); i >= 0 {
+			return candidates[i], nil
 		}
 		return nil, mvcc.ErrLost
 	})

@@ -25,6 +25,8 @@ type joinRequest struct {
 	PeerURLs []string `json:"peerURLs"`
 	// Cluster is the only one that a restored member may join; 0 for other members.
 	Cluster uint64 `json:"cluster,omitempty"`
+	// Space is the size of the largest database that a damaged member could save; 0 if it gives up no files.
+	Space int64 `json:"space,omitempty"`
 }
 
 type seat struct {
@@ -44,15 +46,15 @@ func (s *Server) askForSeat() (*seat, error) {
 	if s.me.Restored {
 		only = s.me.Cluster
 	}
-	return s.askPeers(ctx, s.othersAmong(s.initialURLs(), nil), only)
+	return s.askPeers(ctx, s.othersAmong(s.initialURLs(), nil), only, 0)
 }
 
 // askPeers takes a seat only in the given cluster, unless that is 0.
-func (s *Server) askPeers(ctx context.Context, urls []string, only uint64) (*seat, error) {
+func (s *Server) askPeers(ctx context.Context, urls []string, only uint64, space int64) (*seat, error) {
 	transport := peer.TransportFrom(s.config.PeerSource, s.config.PeerTLS, 3*s.config.Election)
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport}
-	request := joinRequest{Name: s.config.Name, PeerURLs: s.config.PeerURLs, Cluster: only}
+	request := joinRequest{Name: s.config.Name, PeerURLs: s.config.PeerURLs, Cluster: only, Space: space}
 	var refused error
 	for _, url := range urls {
 		found := &seat{}
@@ -88,6 +90,9 @@ func (s *Server) giveSeat(ctx context.Context, r joinRequest) (seat, error) {
 		return seat{}, status.Errorf(codes.FailedPrecondition, "member %s at %s is running: is this a duplicate with the same address?", peer.Hex(m.ID), strings.Join(m.PeerURLs, " or "))
 	}
 	if err := s.checkCanSpare(ctx); err != nil {
+		return seat{}, err
+	}
+	if err := s.checkCopyFits(ctx, r.Space); err != nil {
 		return seat{}, err
 	}
 	s.config.Log.WithField("peer", peer.Hex(m.ID)).Warn("a member lost its data and rejoins with a new ID")

@@ -249,6 +249,71 @@ func TestMemberKeepsItsIDWithoutSpaceForACopy(t *testing.T) {
 	require.Contains(t, g.members["a"].Cluster().Voters(), c.ID())
 }
 
+func TestMemberWithADamagedLogKeepsItsIDWithoutSpace(t *testing.T) {
+	repairTest(t)
+	g := filledGroup(t, "a", "b", "c")
+	a, c := g.members["a"], g.members["c"]
+	g.kill("c")
+	g.wait("the store has grown", func() bool { return a.try(t, "large", 1<<20) == nil && g.members["b"].has("large") })
+	for _, name := range []string{"a", "b"} {
+		require.NoError(t, g.members[name].Sync(t.Context()))
+	}
+	require.NoError(t, os.Truncate(lastSegment(t, c.config.Dir), 100))
+	for _, free := range []uint64{0, spareBytes + 4096} {
+		tight := c.config
+		tight.disk = func(string) (uint64, uint64, error) { return free, 0, nil }
+		_, err := Start(tight)
+		require.ErrorIs(t, err, errNoSpaceForCopy)
+		require.Contains(t, a.Cluster().Voters(), c.ID())
+		require.NoFileExists(t, c.keptFile())
+	}
+	require.NotEqual(t, c.ID(), g.start(c.config).ID())
+	g.ready("c")
+}
+
+// The member asks for its free space when it has an offer, so that is where the sender fails.
+func TestDamagedFileStaysIfTheOfferNoLongerHolds(t *testing.T) {
+	repairTest(t)
+	g := voterAndLearner(t)
+	a, b := g.members["a"], g.members["b"]
+	g.kill("a")
+	var isArmed atomic.Bool
+	a.config.disk = func(string) (uint64, uint64, error) {
+		if isArmed.Swap(false) {
+			b.backend.Distrust(syscall.EIO)
+		}
+		return spareBytes + 48<<10, 0, nil
+	}
+	a = g.start(a.config)
+	g.ready("a")
+	a.holdRepair()
+	b.holdRepair()
+	a.damage(t, 20)
+	found, err := a.findRemedy(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, discard, found)
+	isArmed.Store(true)
+	_, err = a.findRemedy(t.Context())
+	require.ErrorContains(t, err, "no member can send a copy")
+}
+
+func TestKeptManifestStaysThatOfTheDamagedFile(t *testing.T) {
+	repairTest(t)
+	g := filledGroup(t, "a")
+	a := g.members["a"]
+	require.NoError(t, a.backend.Rebuild(t.Context(), a.me.owner(), a.file(receivedFile), a.reserveSpace))
+	g.kill("a")
+	require.NoError(t, a.applyRemedy(replace))
+	before, err := os.ReadFile(a.keptFile() + ".manifest")
+	require.NoError(t, err)
+	a = g.start(a.config)
+	g.write(a, "later")
+	require.NoError(t, a.Sync(t.Context()))
+	after, err := os.ReadFile(a.keptFile() + ".manifest")
+	require.NoError(t, err)
+	require.Len(t, after, len(before))
+}
+
 func TestKeptFilesGoWhenTheDiskIsNearlyFull(t *testing.T) {
 	repairTest(t)
 	g := readyGroup(t, func(c *Config) {
@@ -371,10 +436,21 @@ func TestSalvageTakesValuesFromOtherDatabases(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, loss.Keys, 2)
 	require.Equal(t, 1, loss.Unasked)
+
+	require.NoError(t, os.RemoveAll(logDirOf(own)))
+	loss, err = salvage(own)
+	require.NoError(t, err)
+	require.Equal(t, 1, loss.Unasked, "its own file is no other member's")
+	loss, err = salvage(other)
+	require.NoError(t, err)
+	require.Empty(t, loss.Keys, "the other's log has key 20")
+	require.Zero(t, loss.Unasked)
+
+	require.NoError(t, os.RemoveAll(logDirOf(other)))
 	loss, err = salvage(other)
 	require.NoError(t, err)
 	require.Equal(t, [][]byte{keyOf(20)}, loss.Keys)
-	require.Zero(t, loss.Unasked)
+	require.Equal(t, 1, loss.Unasked)
 	for _, wrong := range []string{filepath.Dir(other), other + ".manifest", other + ".missing"} {
 		_, err = salvage(wrong)
 		require.ErrorContains(t, err, wrong)

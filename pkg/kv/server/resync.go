@@ -121,10 +121,9 @@ func (s *Server) resync(damage *DamageError) (bool, error) {
 		return false, nil
 	}
 	s.config.Log.WithError(damage).Warn("this member is damaged, and asks its peers for a new copy")
-	var place *seat
-	err := atomicfile.Write(s.file(askedFile), []byte(strings.Join(damage.peerURLs, "\n")), 0o600)
-	if err == nil {
-		place, err = s.askForNewSeat(damage.peerURLs)
+	place, err := s.askForNewSeat(damage.peerURLs)
+	if errors.Is(err, errNoSpaceForCopy) {
+		damage.cause = fmt.Errorf("cannot get a new copy from the peers: %w, and start again; the member needs one because: %w", err, damage.cause)
 	}
 	if err != nil {
 		s.config.Log.WithError(err).Warn("cannot get a new copy from the peers")
@@ -153,10 +152,20 @@ func (s *Server) resyncWithoutFiles(refusal error) error {
 
 // askForNewSeat waits for the others to notice that this member has stopped, and to elect a leader.
 func (s *Server) askForNewSeat(urls []string) (*seat, error) {
+	space, err := s.spaceForSnapshot()
+	if err != nil {
+		return nil, err
+	}
+	if err := atomicfile.Write(s.file(askedFile), []byte(strings.Join(urls, "\n")), 0o600); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), max(10*s.config.Election, 5*time.Second))
 	defer cancel()
 	for {
-		place, err := s.askPeers(ctx, urls, s.me.Cluster)
+		place, err := s.askPeers(ctx, urls, s.me.Cluster, space)
+		if status.Code(err) == codes.OutOfRange {
+			return nil, fmt.Errorf("%w: %s in %s", errNoSpaceForCopy, status.Convert(err).Message(), s.config.Dir)
+		}
 		if place != nil && (place.First || place.Member == s.me.Member) {
 			return nil, errors.New("they do not know this member from before")
 		}

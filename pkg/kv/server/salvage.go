@@ -22,14 +22,14 @@ type Salvaged struct {
 	Holes []string // losses whose keys are not known, in words
 
 	Revision int64 // of what it has saved
-	Unasked  int   // members whose databases were not searched
+	Unasked  int   // members whose databases or logs were not searched
 }
 
 // Salvage writes a new database with all that can be read of the one at path, which may be damaged
 // and must not be in use. If that is in a member's data directory, the log counts too.
 func Salvage(path, to string) (loss Salvaged, err error) { return SalvageWith(path, to, nil) }
 
-// SalvageWith is Salvage that looks for lost values in the databases of other members, which may be damaged too.
+// SalvageWith is Salvage that looks for lost values in the databases and logs of other members, which may be damaged too.
 func SalvageWith(path, to string, others []string) (loss Salvaged, err error) {
 	defer mvcc.Catch(func(cause error) { err = cause })
 	if target, err := os.Readlink(logDirOf(path)); err == nil && filepath.Base(path) == "db" && !present(logDirOf(path)) {
@@ -40,7 +40,8 @@ func SalvageWith(path, to string, others []string) (loss Salvaged, err error) {
 		return loss, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	done, err := file.BorrowFromFiles(others)
+	logged, asked := searchLogs(path, others)
+	done, err := file.BorrowFromFiles(others, logged)
 	if err != nil {
 		return loss, err
 	}
@@ -72,7 +73,7 @@ func SalvageWith(path, to string, others []string) (loss Salvaged, err error) {
 	if len(loss.Holes) > 0 && machine.Store.Newest().Extent() == 0 {
 		return loss, fmt.Errorf("cannot find any key in %s: %s", path, loss.Holes[0])
 	}
-	loss.Unasked = max(0, len(machine.Cluster().Members)-1-len(others))
+	loss.Unasked = max(0, len(machine.Cluster().Members)-1-asked)
 	loss.Revision = machine.Store.Revision()
 	loss.Keys, err = file.Salvage(to, machine.Store.Newest(), machine.TakeBatch())
 	return loss, err
