@@ -123,7 +123,8 @@ func TestUnreadableContainer(t *testing.T) {
 		good := s.restart("box.db", "containers", s.web.ID, damage)
 		s.call("GET /info", "", 200, "cannot read the record of container "+s.web.ID)
 		s.call("DELETE /containers/"+s.web.ID, "", 409, "rm --force")
-		s.call("POST /volumes/prune?filters="+`{"all":{"true":true}}`, "", 200, `"VolumesDeleted":[]`)
+		s.call("POST /volumes/create", `{"Name":"unrelated"}`, 201, "")
+		s.call("POST /volumes/prune?filters="+`{"all":{"true":true}}`, "", 200, `"VolumesDeleted":["unrelated"]`)
 		s.call("POST /images/prune?filters="+`{"dangling":{"false":true}}`, "", 200, `"ImagesDeleted":[]`)
 		s.call("POST /networks/prune", "", 200, `"NetworksDeleted":[]`)
 		if kept := s.restart("box.db", "containers", s.web.ID, valueOf(good)); kept != damage(good) {
@@ -147,6 +148,18 @@ func TestUnreadableContainer(t *testing.T) {
 	s.wantLayers(false)
 	s.call("DELETE /volumes/data", "", 204, "")
 	s.call("GET /info", "", 200, `"Warnings":null`)
+}
+
+func TestContainerKeepsAllVolumesOnlyIfBothOfItsRecordsAreDamaged(t *testing.T) {
+	s := newStoredEngine(t)
+	s.call("POST /volumes/create", `{"Name":"first"}`, 201, "")
+	s.call("POST /volumes/create", `{"Name":"second"}`, 201, "")
+	s.restart("box.db", "needs", s.web.ID, valueOf("")) // as from an earlier release
+	good := s.restart("box.db", "containers", s.web.ID, valueOf("garbage"))
+	s.call("DELETE /volumes/first", "", 204, "")
+	s.restart("box.db", "needs", s.web.ID, valueOf("garbage"))
+	s.call("DELETE /volumes/second", "", 409, s.web.ID)
+	s.restart("box.db", "containers", s.web.ID, valueOf(good))
 }
 
 func TestUnreadableImage(t *testing.T) {

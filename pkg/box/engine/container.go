@@ -149,13 +149,18 @@ func (e *Engine) update(c *Container, change func(*Record)) error {
 	next := c.record
 	change(&next)
 	err := e.db.Update(func(tx *bbolt.Tx) error {
+		if err := putNeeds(tx, &next); err != nil {
+			return err
+		}
 		return recorddb.Put(tx.Bucket(containersBucket), next.ID, next)
 	})
 	if err != nil {
 		return fmt.Errorf("cannot store the state of container %s: %w", next.ID, err)
 	}
+	if c.unstored.Swap(false) {
+		_ = os.Remove(e.stopMark(&c.record)) // if there is one
+	}
 	c.record = next
-	c.unstored.Store(false)
 	c.tell()
 	return nil
 }
@@ -170,6 +175,7 @@ func (e *Engine) insist(c *Container, change func(*Record)) error {
 	c.mu.Lock()
 	change(&c.record)
 	c.unstored.Store(true)
+	e.markStop(&c.record)
 	c.tell()
 	c.mu.Unlock()
 	e.retry("the outdated record of container "+c.Record().ID, func() error { return e.catchUp(c) })
@@ -202,7 +208,7 @@ func (e *Engine) load() error {
 		}
 		return bucket.ForEach(func(id, data []byte) error {
 			if r, err := decodeRecord(string(id), data); err != nil {
-				e.setAside(string(id), data, err)
+				e.setAside(string(id), data, storedNeeds(tx, id), err)
 			} else {
 				e.list(&Container{record: r, changed: make(chan struct{})})
 			}
@@ -212,6 +218,8 @@ func (e *Engine) load() error {
 	if err != nil {
 		return err
 	}
+	_ = e.db.Update(e.renewNeeds) // the engine starts on a full disk too
+	e.recallStops()
 	e.leftovers.note("the data root", e.moveDockerdNames())
 	e.reviewOldBinds()
 	stuck := e.heal()

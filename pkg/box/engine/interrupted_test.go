@@ -36,9 +36,14 @@ func TestInterruptedCallsAreCompleted(t *testing.T) {
 
 func TestAContainerStopsWhenItsRecordCannotBeStored(t *testing.T) {
 	d := newDaemon(t, enginetest.Config(t))
-	c := newPeer(t, d.Engine, "", container.HostConfig{NetworkMode: "none"}).Container
+	policy := container.RestartPolicy{Name: container.RestartPolicyUnlessStopped}
+	c := newPeer(t, d.Engine, "", container.HostConfig{NetworkMode: "none", RestartPolicy: policy}).Container
 	require.NoError(t, d.CloseDatabase())
-	defer d.restart()
 	require.NoError(t, d.KillNow(c))
 	require.Equal(t, container.StateExited, c.Record().Status)
+
+	d.restart()
+	r := d.named(c.Record().ID).Record()
+	require.True(t, r.Stopped)
+	require.Equal(t, container.StateExited, r.Status)
 }

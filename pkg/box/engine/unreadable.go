@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
 	"golang.org/x/sys/unix"
 
@@ -22,8 +22,8 @@ import (
 const format = 1
 
 // An unreadable container has a record that this version cannot decode. The engine does not
-// manage it, but leaves its record, processes and files alone, and every layer. If the record
-// does not tell its images, volumes and networks, it counts as a user of all.
+// manage it, but leaves its record, processes and files alone, and every layer. If neither the record
+// nor needsBucket tells its images, volumes and networks, it counts as a user of all.
 type unreadable struct {
 	salvaged *Container   // with the fields that could be decoded; never stored
 	needs    *Record      // with only those; nil if they cannot be decoded
@@ -41,7 +41,7 @@ func decodeRecord(id string, data []byte) (r Record, err error) {
 	return r, nil
 }
 
-func (e *Engine) setAside(id string, data []byte, reason error) {
+func (e *Engine) setAside(id string, data, needs []byte, reason error) {
 	r := recorddb.Salvage[Record](data)
 	r.ID = id
 	if r.Config == nil {
@@ -52,33 +52,11 @@ func (e *Engine) setAside(id string, data []byte, reason error) {
 	}
 	e.unreadable[id] = &unreadable{
 		salvaged: &Container{record: r, changed: make(chan struct{})},
-		needs:    decodeNeeds(data),
+		needs:    cmp.Or(decodeNeeds(data), decodeNeeds(needs)),
 		problem: errdefs.ErrConflict.WithMessage(fmt.Sprintf(
 			"cannot read the record of container %[1]s: %[2]v; its data and whatever it may use are kept until 'docker rm --force %[1]s'", id, reason)),
 		release: e.Images.Write(),
 	}
-}
-
-func decodeNeeds(data []byte) *Record {
-	var part struct {
-		ImageID       string
-		Mounts        json.RawMessage // which must not be missing
-		Bound         []string
-		BindsReviewed bool
-		Networks      map[string]*network.EndpointSettings
-	}
-	if json.Unmarshal(data, &part) != nil || part.ImageID == "" {
-		return nil
-	}
-	r := &Record{ImageID: part.ImageID, Bound: part.Bound, Networks: part.Networks}
-	if json.Unmarshal(part.Mounts, &r.Mounts) != nil {
-		return nil
-	}
-	hasBinds := slices.ContainsFunc(r.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeBind })
-	if hasBinds && !part.BindsReviewed { // they may lead into any volume
-		return nil
-	}
-	return r
 }
 
 // unreadableUsers returns the IDs of the unreadable containers that may have a volume or an image.
