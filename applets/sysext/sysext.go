@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -94,15 +95,31 @@ func merge(images []image, args []string) error {
 	if err := checkNoMountsAside(); err != nil {
 		return err
 	}
-	replaced := layers()
 	asideErr := mergeAside(images, args) // a full STATE must not keep the extensions out of /usr
 	if asideErr != nil {
 		warn(fmt.Errorf("cannot update the extensions' files for /opt and /usr/local: %w", asideErr))
 	}
-	if err := writeTopLayer(asideErr != nil); err != nil {
+	warn(updateLinks())
+	links := hiddenLinks(asideErr != nil)
+	if err := mergeUsr(images, links, args); err != nil {
+		return err
+	}
+	// Only now does /usr/bin show the programs of the release's extensions.
+	current := hiddenLinks(asideErr != nil)
+	if maps.Equal(links, current) || changingVerb(args) == "unmerge" {
+		return nil
+	}
+	again := slices.Clone(args)
+	again[slices.Index(again, changingVerb(args))] = "refresh"
+	return mergeUsr(images, current, again)
+}
+
+// mergeUsr takes the links of the top layer.
+func mergeUsr(images []image, links map[string]string, args []string) error {
+	replaced := layers()
+	if err := writeTopLayer(links); err != nil {
 		return fmt.Errorf("cannot protect /usr/local: %w", err)
 	}
-	warn(updateLinks())
 	err := withoutMountsIn("/usr", func() error { return withCopies(images, command("/usr", args...).Run) })
 	if err != nil {
 		return fmt.Errorf("cannot change the extensions in /usr: %w", err)

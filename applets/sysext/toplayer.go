@@ -10,10 +10,9 @@ import (
 // hide. systemd orders extensions as versions, and so takes a large number for the highest.
 const topLayer = "999999-corebox"
 
-// writeTopLayer leaves none if no link is in danger. With unknown, aside does not show which are.
-func writeTopLayer(unknown bool) error {
+// writeTopLayer leaves none if no link is in danger.
+func writeTopLayer(links map[string]string) error {
 	const entry = "/run/extensions/" + topLayer
-	links := hiddenLinks(unknown)
 	if err := os.RemoveAll(entry); err != nil || len(links) == 0 {
 		return err
 	}
@@ -36,7 +35,8 @@ func writeTopLayer(unknown bool) error {
 	return makeLink(entry, root)
 }
 
-// hiddenLinks returns the targets of the top layer's links, by path.
+// hiddenLinks returns the targets of the top layer's links, by path. With unknown, aside does not show
+// which are in danger.
 func hiddenLinks(unknown bool) map[string]string {
 	links := map[string]string{}
 	for name, dir := range writableDirs() {

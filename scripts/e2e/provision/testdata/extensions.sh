@@ -51,13 +51,19 @@ extension /etc/extensions/foreign opt/foreign
 put /etc/extensions/foreign/usr/lib/extension-release.d/extension-release.foreign ID=other
 mv /var/tmp/packed.raw /opt/data/packed-1.raw
 ln -s /opt/data/packed-1.raw /etc/extensions/packed.raw
+ln -s /var/tmp/corebox-signed /run/extensions/
 for round in first second; do
 	sysext refresh
+	has /sbin/signed corebox-signed
+	has /sbin/plain plain
 	for file in $files; do has /$file zoo; done
 	has /opt/packed/file packed
 	has /usr/local/bin/numbered 50-numbered
 	lacks /opt/foreign
 done
+rm /run/extensions/corebox-signed
+sysext refresh
+lacks /sbin/signed
 put /usr/local/etc/own own
 test "$(ls /var/lib/extensions.merged/copies | wc -l)" = 3
 test "$(grep -c ' /etc/' /proc/mounts)" = 0
