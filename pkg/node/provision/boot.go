@@ -35,6 +35,8 @@ const (
 	// refusedCheck fails until the node has a config.
 	refusedCheck = "/run/corebox/health.d/06-config"
 	stateLost    = "/run/corebox/state-lost"
+	// keyCredentials matches the SSH keys that a hypervisor passes to systemd.
+	keyCredentials = "run/credentials/@system/ssh.*authorized_keys*"
 
 	// bootLimit leaves time to show an error before boot-complete.target gives up.
 	bootLimit = 8 * time.Minute
@@ -216,6 +218,7 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	if err := b.commit(b.defaultUserChanges(c, data)); err != nil {
 		return err
 	}
+	b.warnOfLockout()
 	own, _, err := b.applied()
 	if err != nil {
 		return err
@@ -241,7 +244,7 @@ func (b *boot) find(ctx context.Context) (data source.Data, err error) {
 
 // reachable reports whether somebody can log in without a config.
 func (n *Node) reachable() bool {
-	return session.IsDevelopment(n.Host.Root) || slices.ContainsFunc([]string{"run/credentials/@system/ssh.*authorized_keys*", "etc/ssh/authorized_keys.d/*"}, func(pattern string) bool {
+	return session.IsDevelopment(n.Host.Root) || slices.ContainsFunc([]string{keyCredentials, "etc/ssh/authorized_keys.d/*"}, func(pattern string) bool {
 		found, _ := fs.Glob(n.Host.Root, pattern)
 		return len(found) > 0
 	})

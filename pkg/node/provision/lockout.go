@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/session"
 )
 
 // allowLockoutFile is how a config of any kind asks for a node that no administrator can log in to.
@@ -84,4 +85,21 @@ func (n *Node) checkTrialAccess() error {
 		return nil
 	}
 	return n.checkAccessSince(plan.Access{}, nil)
+}
+
+// warnOfLockout is for a first boot. It refuses nothing: there is no earlier login to keep, and a node
+// without its config would be of no more use.
+func (b *boot) warnOfLockout() {
+	loss := plan.Access{}.Loss(b.accessAfter(nil))
+	credentials, _ := fs.Glob(b.Host.Root, keyCredentials) // the pattern is valid
+	if loss == nil || b.allowsLockout(nil) || len(credentials) > 0 || session.IsDevelopment(b.Host.Root) {
+		return
+	}
+	text := fmt.Sprintf("no administrator can log in over SSH: %v.\n"+
+		"Add a key at the platform and restart, or create the node again with a corrected config.\n"+
+		"For a node without logins, have the config create %s", loss, allowLockoutFile)
+	b.logf("warning: %s", text)
+	if err := b.writeFile(noticeFile, "Warning: "+strings.ReplaceAll(text, `\`, `\\`)+".\n\n"); err != nil {
+		b.logf("warning: %v", err)
+	}
 }

@@ -150,3 +150,25 @@ func TestTheLastKeyStaysWithoutSudoToo(t *testing.T) {
 	require.NoError(t, v.offer(usersConfig("{name: guest}")))
 	v.expect(keys+"guest", secondKey)
 }
+
+func TestAFirstBootWarnsOfALockout(t *testing.T) {
+	for text, want := range map[string]string{
+		usersConfig(guestWithKey): "no administrator can log in",
+		usersConfig(coreWithKey) + "systemd: {units: [{name: sshd.service, mask: true}]}": "turned off",
+		usersConfig(coreWithKey):                "absent",
+		butane + withFile(allowLockoutFile, ""): "absent",
+	} {
+		newVM(t, text).expect(noticeFile, want, refusedCheck, "absent")
+	}
+	v := newVM(t, cloudInitTab("web"))
+	v.expect(noticeFile, "Add a key at the platform")
+	require.NoError(t, v.offer(cloudInitTab("web", publicKey)))
+	v.expect(configKeys, publicKey)
+}
+
+func TestANewListOfKeysNamesThePlatformsKeyThatItRevokes(t *testing.T) {
+	v := newVM(t, cloudInitTab("web", secondKey))
+	v.must(v.apply(usersConfig(coreWithKey), 0))
+	require.Contains(t, v.log.String(), "to keep it, list it too: "+secondKey)
+	require.Equal(t, publicKey+"\n", v.text(configKeys))
+}
