@@ -104,7 +104,8 @@ func (x Extensions) obtain(ctx context.Context, e extension.Extension) (fetched 
 // anything. One extension's failure stays with that extension.
 func (x Extensions) Sync(ctx context.Context) error {
 	defer func() { _ = os.Remove(x.path(waitDropIn)) }()
-	if _, err := os.Stat(x.path(triedMark)); err != nil && x.create(triedMark, "") == nil {
+	isFirstTry := !x.exists(triedMark)
+	if isFirstTry && x.create(triedMark, "") == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, firstTry)
 		defer cancel()
@@ -120,6 +121,9 @@ func (x Extensions) Sync(ctx context.Context) error {
 			added = append(added, e)
 		}
 	}
+	if isFirstTry && errors.Is(failures, fs.ErrNotExist) && x.canUpdateFirst(ctx) {
+		failures = errors.Join(failures, errors.New("this new node updates now, and runs its config's commands after the reboot"), x.create(updateFirstMark, ""))
+	}
 	catalog, _ := extension.ReadCatalog(os.DirFS(x.Root)) // configErr has the error
 	removed := slices.DeleteFunc(catalog, func(e extension.Extension) bool {
 		_, isWanted := wanted.Find(e.Name)
@@ -131,6 +135,7 @@ func (x Extensions) Sync(ctx context.Context) error {
 	if failures != nil { // and not ErrExtensionConfig, which would end the retries
 		return failures
 	}
+	x.resumeFirstBoot()
 	return configErr
 }
 

@@ -29,6 +29,9 @@ func (a *agent) observe(ctx context.Context) (err error) {
 	if a.record.Pin != "" {
 		c.Pin = a.record.Pin
 	}
+	if (Extensions{Root: a.Root}).exists(updateFirstMark) {
+		c.Windows = nil
+	}
 	if a.Manual {
 		c.Automatic, c.MetricsListen = false, ""
 	}
