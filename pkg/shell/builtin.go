@@ -2,11 +2,11 @@ package shell
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,7 +43,7 @@ func makeBuiltins() map[string]command {
 		"compgen":   {compgenBuiltin, false, "compgen [-abcdefv] [-A KIND] [-G GLOB] [-W WORDS] [PREFIX]: list the names that begin with PREFIX"},
 		"continue":  {unwind("continue", continuing), true, "continue [N]: start the next iteration of the Nth loop"},
 		"declare":   {declareBuiltin("declare"), false, "declare [-aAfFgilnprux] [NAME[=VALUE]...]: set variables and their attributes"},
-		"dirs":      {dirsBuiltin, false, "dirs [-clpv]: print or clear the directory stack"},
+		"dirs":      {dirsBuiltin, false, "dirs [-clpv] [+N|-N]: print or clear the directory stack"},
 		"disown":    {disownBuiltin, false, "disown [-ahr] [JOB...]: remove jobs from the job table, so that they outlive the shell"},
 		"echo":      {echoBuiltin, false, "echo [-n] [-e] [ARG...]: print words"},
 		"eval":      {(*Shell).evalBuiltin, true, "eval [ARG...]: run the arguments as a command"},
@@ -62,9 +62,9 @@ func makeBuiltins() map[string]command {
 		"local":     {declareBuiltin("local"), false, "local [-] [NAME[=VALUE]...]: declare variables of a function"},
 		"logout":    {exitBuiltin, false, "logout: exit the shell"},
 		"mapfile":   {mapfileBuiltin, false, "mapfile [-t] [-d C] [-n COUNT] [-s SKIP] [-O INDEX] [-u FD] [-C COMMAND [-c N]] [NAME]: read lines into an array"},
-		"popd":      {popdBuiltin, false, "popd: return to the directory before pushd"},
+		"popd":      {popdBuiltin, false, "popd [+N|-N]: return to the directory before pushd"},
 		"printf":    {printfBuiltin, false, "printf [-v NAME] FORMAT [ARG...]: format and print the arguments"},
-		"pushd":     {pushdBuiltin, false, "pushd [DIR]: change directory and push the old one on the stack"},
+		"pushd":     {pushdBuiltin, false, "pushd [DIR|+N|-N]: change directory and push the old one on the stack"},
 		"pwd":       {pwdBuiltin, false, "pwd [-L|-P]: print the working directory"},
 		"read":      {readBuiltin, false, "read [-r] [-s] [-p PROMPT] [-t SECONDS] [-n|-N N] [-d C] [-u FD] [-e [-i DEFAULT]] [-a] [NAME...]: read a line"},
 		"readarray": {mapfileBuiltin, false, "readarray: the same as mapfile"},
@@ -285,6 +285,17 @@ func (sh *Shell) findScript(name string) string {
 	return name
 }
 
+// processName returns argument 0 for `exec -a`. Its last element selects the applet, so for one it is NAME/APPLET.
+func (sh *Shell) processName(name, path string) string {
+	own, _ := os.Stat(self) // a missing file is the same as no other
+	program, _ := os.Stat(sh.path(path))
+	applet := filepath.Base(path)
+	if !os.SameFile(own, program) || applet == "corebox" || applet == filepath.Base(strings.TrimPrefix(name, "-")) {
+		return name
+	}
+	return name + "/" + applet
+}
+
 func (sh *Shell) execBuiltin(args []string) int {
 	flags, values, args, err := lettersWithValues(args, "cl", "a")
 	if err != nil {
@@ -302,7 +313,9 @@ func (sh *Shell) execBuiltin(args []string) int {
 		}
 		return code
 	}
-	args[0] = cmp.Or(values['a'], args[0])
+	if name := values['a']; name != "" {
+		args[0] = sh.processName(name, path)
+	}
 	if flags['l'] {
 		args[0] = "-" + args[0]
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -168,70 +167,6 @@ func pwdBuiltin(sh *Shell, args []string) int {
 		}
 	}
 	return sh.printed("pwd", sh.write(1, dir+"\n"))
-}
-
-func dirsBuiltin(sh *Shell, args []string) int {
-	flags, _, err := letters(args, "clpv")
-	if err != nil {
-		return sh.fail("dirs", err)
-	}
-	if flags['c'] {
-		sh.dirs = nil
-		return 0
-	}
-	list := []string{sh.dir}
-	for _, dir := range slices.Backward(sh.dirs) {
-		list = append(list, dir)
-	}
-	separator := " "
-	if flags['p'] || flags['v'] {
-		separator = "\n"
-	}
-	if flags['v'] {
-		for i, dir := range list {
-			list[i] = fmt.Sprintf("%2d  %s", i, dir)
-		}
-	}
-	sh.write(1, strings.Join(list, separator)+"\n")
-	return 0
-}
-
-func pushdBuiltin(sh *Shell, args []string) int {
-	_, args, err := letters(args, "")
-	if err != nil {
-		return sh.fail("pushd", err)
-	}
-	here := sh.dir
-	target := ""
-	switch {
-	case len(args) > 0:
-		target = args[0]
-	case len(sh.dirs) == 0:
-		return sh.fail("pushd", errors.New("the directory stack is empty"))
-	default:
-		target = sh.dirs[len(sh.dirs)-1]
-		sh.dirs = sh.dirs[:len(sh.dirs)-1]
-	}
-	if err := sh.changeDir(target, false); err != nil {
-		return min(sh.fail("pushd", err), 1)
-	}
-	sh.dirs = append(sh.dirs, here)
-	return dirsBuiltin(sh, nil)
-}
-
-func popdBuiltin(sh *Shell, args []string) int {
-	if len(args) > 0 && args[0] != "--" && args[0] != "+0" {
-		return sh.fail("popd", errors.New("only the top of the stack can be removed"))
-	}
-	if len(sh.dirs) == 0 {
-		return min(sh.fail("popd", errors.New("the directory stack is empty")), 1)
-	}
-	target := sh.dirs[len(sh.dirs)-1]
-	sh.dirs = sh.dirs[:len(sh.dirs)-1]
-	if err := sh.changeDir(target, false); err != nil {
-		return min(sh.fail("popd", err), 1)
-	}
-	return dirsBuiltin(sh, nil)
 }
 
 // readLine reads up to a delimiter, or count characters, one byte at a time: what

@@ -271,19 +271,33 @@ var limits = []struct {
 
 // ulimitBuiltin takes several limits, as in `ulimit -S -c 0 -n 1024`.
 func ulimitBuiltin(sh *Shell, args []string) int {
-	var hard, soft bool
+	var words []string
+	var hard, soft bool // wherever they stand, they hold for all limits
+	for _, arg := range args {
+		if !strings.HasPrefix(arg, "-") {
+			words = append(words, arg)
+			continue
+		}
+		hard, soft = hard || strings.Contains(arg, "H"), soft || strings.Contains(arg, "S")
+		option := strings.TrimRight(arg, "0123456789") // as in -n1024
+		if option == "-" || strings.Trim(option, "HS") != "-" {
+			words = append(words, option)
+		}
+		if option != arg {
+			words = append(words, arg[len(option):])
+		}
+	}
 	for {
-		flags, rest, err := letters(args, "HSacdefilmnqrstuvx")
+		flags, rest, err := letters(words, "HSacdefilmnqrstuvx")
 		if err != nil {
 			return sh.fail("ulimit", err)
 		}
-		hard, soft = hard || flags['H'], soft || flags['S']
 		flags['H'], flags['S'] = hard, soft
 		status := sh.limit(flags, rest)
 		if status != 0 || len(rest) < 2 || !strings.HasPrefix(rest[1], "-") {
 			return status
 		}
-		args = rest[1:]
+		words = rest[1:]
 	}
 }
 

@@ -62,7 +62,7 @@ func (sh *Shell) declaration(command, name string, v expand.Variable, quoted fun
 	case v.Kind == expand.Associative:
 		for _, key := range sortedKeys(v.Map) {
 			subscript := key
-			if !syntax.ValidName(key) {
+			if !syntax.ValidName("_"+key) || key == "" {
 				subscript = quoted(key)
 			}
 			items = append(items, "["+subscript+"]="+quoted(v.Map[key]))

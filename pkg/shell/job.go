@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -28,8 +29,9 @@ type job struct {
 	group     int // 0 without job control
 	text      string
 	stopped   bool
-	noHangUp  bool // after disown -h
-	shown     bool // its end was told to the person
+	listed    atomic.Bool // by a subshell, after its end
+	noHangUp  bool        // after disown -h
+	shown     bool        // its end was told to the person
 }
 
 func (j *job) last() *process { return j.processes[len(j.processes)-1] }
@@ -250,6 +252,12 @@ func (sh *Shell) tellJobs() {
 	}
 }
 
+// listsEnded reports whether a subshell lists a job of its parent that has ended. As in bash, a script's
+// $(jobs) has that of $!. It has it only once, or a loop that waits for the list to shrink would never end.
+func (sh *Shell) listsEnded(j *job) bool {
+	return !sh.shared.noScript && j.last().pid == sh.jobs.pid && !j.listed.Swap(true)
+}
+
 func jobsBuiltin(sh *Shell, args []string) int {
 	flags, specs, err := letters(args, "lprs")
 	if err != nil {
@@ -269,6 +277,8 @@ func jobsBuiltin(sh *Shell, args []string) int {
 	for _, j := range list {
 		switch {
 		case flags['r'] && !j.isRunning(), flags['s'] && !j.isStopped():
+			continue
+		case j.owner != sh.jobs && j.ended() && !sh.listsEnded(j):
 			continue
 		case flags['p']:
 			sh.printf("%d\n", j.processes[0].pid)

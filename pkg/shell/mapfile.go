@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 )
 
@@ -25,6 +26,9 @@ func (sh *Shell) mapfile(name string, trims bool, values map[rune]string) error 
 	}
 	if target, _ := sh.vars.get(name).Resolve(environ{sh}); target != "" {
 		name = target
+	}
+	if sh.vars.get(name).Kind == expand.Associative {
+		return fmt.Errorf("cannot read into %s: it is an associative array", name)
 	}
 	limit, skip, origin, quantum := 0, 0, 0, 5000
 	for letter, number := range map[rune]*int{'n': &limit, 's': &skip, 'O': &origin, 'c': &quantum} {

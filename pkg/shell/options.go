@@ -177,6 +177,9 @@ func (sh *Shell) shoptBuiltin(args []string) int {
 	if err != nil {
 		return sh.fail("shopt", err)
 	}
+	if flags['s'] && flags['u'] {
+		return min(sh.fail("shopt", fmt.Errorf("cannot use both -s and -u")), 1)
+	}
 	from, to := dotglob, lastOption
 	if flags['o'] {
 		from, to = 0, dotglob

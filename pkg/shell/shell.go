@@ -53,7 +53,7 @@ type Shell struct {
 	opts   options
 	traps  traps
 	jobs   *jobs
-	dirs   []string // pushd's, the current one not among them
+	dirs   []string // pushd's, the latest first; the current one is not among them
 
 	status           int  // $?
 	flow             flow // anything but onward unwinds the statements being run

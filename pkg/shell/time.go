@@ -27,11 +27,11 @@ func (sh *Shell) timeClause(cm *syntax.TimeClause) {
 	}
 }
 
-// formatTimes fills in TIMEFORMAT: %P, and %R, %U and %S with a precision, and with l for minutes.
+// formatTimes fills in TIMEFORMAT: %P, and %R (or %E), %U and %S with a precision, and with l for minutes.
 func formatTimes(format string, elapsed time.Duration, used cpuTime) string {
 	pairs := []string{"%%", "%", "%P", fmt.Sprintf("%.2f", 100*float64(used.user+used.system)/float64(max(elapsed, 1)))}
-	for letter, d := range map[string]time.Duration{"R": elapsed, "U": used.user, "S": used.system} {
-		for precision, digits := range map[string]int{"": 3, "0": 0, "1": 1, "2": 2, "3": 3} {
+	for letter, d := range map[string]time.Duration{"R": elapsed, "E": elapsed, "U": used.user, "S": used.system} {
+		for precision, digits := range map[string]int{"": 3, "0": 0, "1": 1, "2": 2, "3": 3, "4": 3, "5": 3, "6": 3} {
 			cut := d.Truncate(time.Duration(math.Pow10(9 - digits)))
 			pairs = append(pairs,
 				"%"+precision+letter, fmt.Sprintf("%.*f", digits, cut.Seconds()),
