@@ -68,10 +68,15 @@ func (s *Server) found(ctx context.Context) error {
 // The leader calls the addresses of its members, so it does not matter which ID it expects there: that
 // changes when a member rejoins. The cluster ID changes with a recovery or a restore, and FirstID then
 // tells a member that has lost its data from a stranger.
+//
+// If the earlier founding has lost its quorum with this member, any of its members claims it. That counts
+// only against a member that has founded a store by itself.
 func (s *Server) fence(ctx context.Context, r versionRequest) error {
 	ours, theirs := s.Cluster().Agreement.Founding, r.From.Agreement.Founding
 	wasMember := r.FirstID == s.ID() && !s.me.Restored
-	claimed := r.Leader && (r.From.Cluster == s.ClusterID() || wasMember)
+	foundedAlone := s.sole.Load() && !s.me.Restored
+	hasSay := r.Leader || r.Leaderless && foundedAlone
+	claimed := hasSay && (r.From.Cluster == s.ClusterID() || wasMember)
 	if !claimed || !ours.Foreign(theirs) || ours.Time < theirs.Time || s.Leader() == 0 {
 		return nil
 	}
@@ -80,7 +85,8 @@ func (s *Server) fence(ctx context.Context, r versionRequest) error {
 		return nil
 	}
 	s.config.Log.WithField("peer", peer.Hex(r.From.Member)).Error("this member bootstrapped a new cluster while its old one is still running; " +
-		"to rejoin, stop it, move its data directory away, and start it with all members in --initial-cluster")
+		"to rejoin, stop it, move its data directory away, and start it with all members in --initial-cluster; " +
+		"if the others have no quorum, first run 'kvctl recover' on one of them, and add this member there")
 	return s.raiseCorrupt(ctx, s.ID())
 }
 

@@ -85,7 +85,8 @@ func advise(dir string, err error, alone string) error {
 	if logDir, err := os.Readlink(filepath.Join(dir, "log")); err == nil { // a restore follows the link
 		afterwards = "; in either case, move " + logDir + " away just before the next start"
 	}
-	return fmt.Errorf("%w; move %s away, and this member rejoins and resyncs from its peers; a single-member cluster then %s --data-dir %s'%s",
+	return fmt.Errorf("%w; move %s away, and this member rejoins and resyncs from its peers if --initial-cluster names them; "+
+		"if they have no quorum without it, first run 'kvctl recover' on one of them, which may be a learner; a single-member cluster then %s --data-dir %s'%s",
 		err, dir, alone, dir, afterwards)
 }
 

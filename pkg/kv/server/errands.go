@@ -17,6 +17,7 @@ type errand struct {
 func (s *Server) errands() []errand {
 	return []errand{
 		{s.config.Election, true, s.agreeOnVersion},
+		{s.config.Election, false, s.claimWithoutLeader},
 		{s.config.Election, true, s.steer()},
 		{leaseAge / 10, true, s.noteLeases},
 		{s.config.Election, true, s.dropOrphanedAlarms},

@@ -41,7 +41,7 @@ func (s *Server) standing() (applied uint64, settled bool) {
 }
 
 // PeerHandler answers the other members. It belongs behind the peer URLs.
-func (s *Server) PeerHandler() http.Handler { return s.network.Handler(s.routes()) }
+func (s *Server) PeerHandler() http.Handler { return s.noteCallers(s.network.Handler(s.routes())) }
 
 // meet tells the network where the members are.
 func (s *Server) meet() {

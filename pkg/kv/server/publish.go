@@ -17,6 +17,7 @@ func (s *Server) Ready() <-chan struct{} { return s.ready }
 // publish tells the cluster this member's name and client URLs, which may be others than at
 // its last start.
 func (s *Server) publish() {
+	isFirstStart := !s.me.Known
 	for {
 		if s.ctx.Err() != nil {
 			return
@@ -60,6 +61,9 @@ func (s *Server) publish() {
 		if err := s.agreeOnVersion(s.ctx); err != nil {
 			s.config.Log.WithError(err).Debug("cannot set the cluster version yet")
 		}
+	}
+	if isFirstStart {
+		s.awaitClaim()
 	}
 	s.config.Log.WithField("name", s.config.Name).Info("published local member to cluster through raft")
 	close(s.ready)

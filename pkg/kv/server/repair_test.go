@@ -420,6 +420,20 @@ func TestFounderThatHasRejoinedIsFencedOnANewDisk(t *testing.T) {
 	})
 }
 
+func TestLearnerFencesItsVoterBeforeThatServesFromANewDisk(t *testing.T) {
+	repairTest(t)
+	g := voterAndLearner(t)
+	config := g.members["a"].config
+	config.InitialCluster = map[string][]string{"a": config.PeerURLs}
+	g.kill("a")
+	require.NoError(t, os.RemoveAll(config.Dir))
+	a := g.start(config)
+	g.wait("it is called", a.isExpected.Load)
+	a.awaitClaim() // on a slow host, the start may have stopped listening too early
+	require.ErrorIs(t, a.try(t, "new", 1), rpctypes.ErrGRPCCorrupt)
+	require.Empty(t, lostKeys(t, g.members["b"].Server))
+}
+
 func TestSalvageTakesValuesFromOtherDatabases(t *testing.T) {
 	repairTest(t)
 	g := filledGroup(t, "a", "b")

@@ -24,6 +24,8 @@ type versionRequest struct {
 	// FirstID is the ID that a member at these peer URLs gives itself without data, if the sender's
 	// cluster has or had a member of that ID.
 	FirstID uint64 `json:"firstID,omitempty"`
+	// Leaderless says that the sender reaches no leader.
+	Leaderless bool `json:"leaderless,omitempty"`
 }
 
 type versionResponse struct {
@@ -74,7 +76,7 @@ func (s *Server) poll(ctx context.Context) (map[uint64]cluster.Report, string) {
 	own := s.report()
 	reports, oldest := map[uint64]cluster.Report{s.ID(): own}, semver.New(version.Version)
 	request := func(id uint64) versionRequest {
-		return versionRequest{id, own, s.Leader() == s.ID(), s.shipped(), s.firstID(id)}
+		return versionRequest{id, own, s.Leader() == s.ID(), s.shipped(), s.firstID(id), s.isLeaderless()}
 	}
 	for id, response := range askOthers[versionRequest, versionResponse](ctx, s, s.config.Election, "/version", request) {
 		r := response.Report

@@ -70,6 +70,7 @@ type Server struct {
 	isNeeded       atomic.Bool                   // it is damaged, and the others cannot do without it
 	ownsAlarm      atomic.Bool                   // its CORRUPT alarm in the log is about damage, and ends with that
 	claimed        atomic.Bool                   // by an earlier founding; see fencedFile
+	isExpected     atomic.Bool                   // some member has tried to open a stream to this one; see awaitClaim
 	lastLender     atomic.Uint64                 // member id; see borrow
 	needsRepair    chan struct{}                 // has a value after foundDamage
 	sawDamage      chan struct{}                 // has a value after foundDamage

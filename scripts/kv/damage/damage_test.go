@@ -61,6 +61,7 @@ func TestKnownSequences(t *testing.T) {
 		"it does not fit after a new ID":        {three, "tight 2 7 log"},
 		"a read error does not repeat":          {single, "hiccup 0 stay\nhiccup 0 restart"},
 		"a healed founder gets a new disk":      {four, "restart 0 kill log truncate 0.1\nreplace 0"},
+		"a learner's voter gets a new disk":     {two, "replace 0\nput 1 7 900"},
 		"the others run an earlier release":     {mixed, "rot 0 1 7 read\nswitch 1\nrot 0 2 50 read\nswitch 0\nrot 2 1 90 read"},
 	} {
 		t.Run(name, func(t *testing.T) { sequence.Replay(t, start(known.shape, newTally(t)), known.steps) })
@@ -130,6 +131,7 @@ func (w *world) Next(random *rand.Rand) string {
 		{when(w.size > 2 && !w.isMixed, 1), fmt.Sprint("tight ", member, " ", key, " log")},
 		{3, fmt.Sprint("hiccup ", member, " ", pick("stay", "restart"))},
 		{when(w.size > 2, 5), fmt.Sprint("replace ", member*random.IntN(2))}, // mostly the founder
+		{when(w.size == 2, 3), "replace 0"},
 		{when(w.isMixed, 6*meets), fmt.Sprint("switch ", member)},
 	}
 	var steps []string

@@ -223,19 +223,37 @@ func (w *world) replaceDisk(m *member) error {
 		return err
 	}
 	if m.isFounder {
-		m.end(syscall.SIGKILL)
-		require.NoError(w.t, os.RemoveAll(m.data))
-		w.run(m, nil, append(w.clusterOptions(m), "--name", "m0")...) // without backups, which the model would not know
-		isFenced := eventually(func() bool {
-			_, err := m.call("kv/put", object{"key": []byte("second")})
-			return !m.runs() || err != nil && strings.Contains(err.Error(), "corrupt cluster")
-		})
-		if !isFenced {
-			return violated("a second store takes writes", "%s", m.lastLines(1))
+		if err := w.foundAgain(m); err != nil {
+			return err
 		}
+	}
+	if w.mayBeOnlyVoter() { // the other could not admit it
+		return w.awaitRepair()
 	}
 	if err := w.revive(m); err != nil {
 		return err
 	}
 	return w.awaitRepair()
+}
+
+// foundAgain runs the founder on an empty disk. A member of a pair then gets its old disk back.
+func (w *world) foundAgain(m *member) error {
+	old := m.data + ".old"
+	m.end(syscall.SIGKILL)
+	require.NoError(w.t, os.Rename(m.data, old))
+	w.run(m, nil, append(w.clusterOptions(m), "--name", "m0")...) // without backups, which the model would not know
+	isFenced := eventually(func() bool {
+		_, err := m.call("kv/put", object{"key": []byte("second")})
+		return !m.runs() || err != nil && strings.Contains(err.Error(), "corrupt cluster")
+	})
+	if !isFenced {
+		return violated("a second store takes writes", "%s", m.lastLines(1))
+	}
+	if w.mayBeOnlyVoter() {
+		m.end(syscall.SIGKILL)
+		require.NoError(w.t, os.RemoveAll(m.data))
+		require.NoError(w.t, os.Rename(old, m.data))
+		w.launch(m)
+	}
+	return os.RemoveAll(old)
 }
