@@ -240,3 +240,12 @@ func TestNewerDatabaseFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestPruneKeepsTheDeviceOfAnotherVolume(t *testing.T) {
+	s := newStoredEngine(t)
+	s.call("POST /volumes/create", `{"Name":"target"}`, 201, "")
+	s.call("POST /volumes/create", `{"Name":"alias","DriverOpts":{"type":"none","o":"bind","device":"`+s.engine.Volumes.Path("target")+`"}}`, 201, "")
+	s.call(`POST /volumes/prune?filters={"all":["true"]}`, "", 200, `"VolumesDeleted":[]`)
+	s.call("DELETE /volumes/alias", "", 204, "")
+	s.call(`POST /volumes/prune?filters={"all":["true"]}`, "", 200, `"VolumesDeleted":["target"]`)
+}

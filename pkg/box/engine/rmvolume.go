@@ -11,6 +11,7 @@ import (
 	api "github.com/moby/moby/api/types/volume"
 
 	"github.com/corebox-os/corebox/pkg/box/volume"
+	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 )
 
 // VolumeUserCount returns how many containers have a volume, or may have it.
@@ -40,8 +41,8 @@ func (e *Engine) RemoveVolume(name string) error {
 }
 
 // PruneVolumes removes the volumes that no container or deployed application has, and for which wanted is true. As in
-// dockerd, a volume with driver options stays. So does one with a mount point in it, and one
-// whose directory the engine is not known to have created.
+// dockerd, a volume with driver options stays. So does one with a mount point or another's device in it,
+// and one whose directory the engine is not known to have created.
 func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, error) {
 	report := api.PruneReport{VolumesDeleted: []string{}}
 	all, err := e.Volumes.List()
@@ -53,8 +54,12 @@ func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, e
 		return report, err
 	}
 	check := e.guardDeployed()
+	isDevice := map[string]bool{}
 	for _, v := range all {
-		if e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" || check(v.Name, nil) != nil {
+		isDevice[e.volumeAround(hostpath.Resolve(v.Options["device"]))] = true
+	}
+	for _, v := range all {
+		if isDevice[v.Name] || e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" || check(v.Name, nil) != nil {
 			continue
 		}
 		files, err := e.detachUnused(v.Name, func(now *api.Volume) bool { return e.Volumes.Owns(v.Name) && len(now.Options) == 0 && wanted(now) })

@@ -123,9 +123,8 @@ func (e *Engine) reviewBinds(c *Container, starting bool) {
 		if p.Type == mount.TypeBind {
 			mounts[i].Source = e.standIn(source, starting)
 		}
-		names := namesBelow(filepath.Join(e.config.Root, "volumes"), source)
-		if len(names) > 0 && !slices.Contains(bound, names[0]) {
-			bound = append(bound, names[0])
+		if name := e.volumeAround(source); name != "" && !slices.Contains(bound, name) {
+			bound = append(bound, name)
 		}
 	}
 	if reviewed == r.BindsReviewed && slices.Equal(mounts, r.Mounts) && slices.Equal(bound, r.Bound) {
@@ -150,4 +149,15 @@ func (e *Engine) deviceOf(volume string) string {
 		return ""
 	}
 	return hostpath.Resolve(v.Options["device"])
+}
+
+// volumeAround returns the volume into whose directory a path leads, or "".
+func (e *Engine) volumeAround(path string) string {
+	if !filepath.IsAbs(path) {
+		return ""
+	}
+	if names := namesBelow(filepath.Join(e.config.Root, "volumes"), path); len(names) > 0 {
+		return names[0]
+	}
+	return ""
 }
