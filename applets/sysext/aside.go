@@ -1,6 +1,7 @@
 package sysext
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -46,18 +47,15 @@ func mergeAside(images []image, args []string) error {
 	checks := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg != "--force" && !strings.HasPrefix(arg, "--image-policy=") })
 	refresh := command("/usr:/opt", append(checks, "--root="+aside, "--no-reload", "refresh")...)
 	refresh.Env = append(refresh.Env, "SYSTEMD_LOG_LEVEL=warning")
-	return refresh.Run()
+	if err := keepMountPoints(); err != nil {
+		return fmt.Errorf("cannot keep the mount points in the extensions' directories: %w", err)
+	}
+	return withoutMountsIn(aside+"/opt", func() error { return withoutMountsIn(aside+"/usr", refresh.Run) })
 }
 
 // bind creates the mount point too.
 func bind(from, to string) error {
-	var err error
-	if isDir(from + "/") {
-		err = os.Mkdir(to, 0o700)
-	} else {
-		err = os.WriteFile(to, nil, 0o600)
-	}
-	if err != nil {
+	if err := makeMountPoint(from, to); err != nil {
 		return err
 	}
 	return os.NewSyscallError("mount "+from, unix.Mount(from, to, "", unix.MS_BIND, ""))

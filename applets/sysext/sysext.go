@@ -92,9 +92,6 @@ func unverifiedImages() (images []image, err error) {
 
 // merge does what the arguments say. /usr comes LAST, because systemd may then reload its units.
 func merge(images []image, args []string) error {
-	if err := checkNoMountsAside(); err != nil {
-		return err
-	}
 	asideErr := mergeAside(images, args) // a full STATE must not keep the extensions out of /usr
 	if asideErr != nil {
 		warn(fmt.Errorf("cannot update the extensions' files for /opt and /usr/local: %w", asideErr))

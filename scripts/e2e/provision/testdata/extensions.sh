@@ -75,8 +75,16 @@ umount /mnt
 # A mount inside an extension's directory is not dropped.
 mount -t tmpfs disk /opt/vendor/lib
 put /opt/vendor/lib/own own
-if systemd-sysext --no-reload unmerge; then exit 1; fi
+for verb in refresh unmerge merge refresh; do # after the unmerge, it is there first, as at a boot
+	sysext $verb
+	has /opt/vendor/lib/own own
+done
+has /usr/local/bin/tool zoo
+mv /etc/extensions/zoo /var/tmp/
+sysext refresh
 has /opt/vendor/lib/own own
+mv /var/tmp/zoo /etc/extensions/
+sysext refresh
 umount /opt/vendor/lib
 
 # A merge that fails leaves the last one.
