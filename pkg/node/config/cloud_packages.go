@@ -41,7 +41,7 @@ func (c cloud) takePackages(list *node) {
 		return
 	}
 	var missing, extensions []string
-	for _, item := range list.Children {
+	for _, item := range withoutAptLists(list.Children) {
 		provider := extensionWith(item.Text)
 		switch {
 		case len(item.Children) > 0:
@@ -62,4 +62,16 @@ func (c cloud) takePackages(list *node) {
 	if len(missing) > 0 {
 		c.Errorf(list.At, "not supported: packages that are not built in: %.200s; %s", strings.Join(missing, ", "), noPackages)
 	}
+}
+
+// withoutAptLists replaces each item of the form {apt: [NAME...]} by its names.
+func withoutAptLists(items []*node) (flat []*node) {
+	for _, item := range items {
+		if apt := item.Get("apt"); apt != nil && apt.Kind == document.List && len(item.Children) == 1 {
+			flat = append(flat, apt.Children...)
+		} else {
+			flat = append(flat, item)
+		}
+	}
+	return flat
 }

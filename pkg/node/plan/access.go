@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
 // Access says how an administrator can log in: root, or a user with a shell whom sudo lets do everything.
@@ -18,6 +21,8 @@ type Access struct {
 	NoSSH error
 	// SSHIsOff says that sshd or the network is turned off, whatever NoSSH says.
 	SSHIsOff bool
+	// firewallCloses says that SSHIsOff because of the firewall.
+	firewallCloses bool
 	// Console says that an administrator has a password.
 	Console bool
 }
@@ -37,14 +42,17 @@ func FindAccess(system System, names []string, hostname string, now time.Time) A
 	}
 	secrets, _ := account.ReadSecrets(files) // without them, nobody has a password
 	policy := sudopolicy.Load(sudopolicy.Source{Root: files, Group: "wheel", Host: hostname})
-	access := Access{SSHIsOff: isSSHOff(files)}
+	access := Access{firewallCloses: firewallClosesSSH(files, names)}
+	access.SSHIsOff = access.firewallCloses || isSSHOff(files)
+	_, err = files.Stat("etc/nologin")
+	onlyRoot := err == nil
 	var administrators []account.User
 	for _, user := range db.Users {
 		caller := sudopolicy.Caller{Person: sudopolicy.PersonOf(db, user), Now: now}
 		caller.Host.Name = hostname
 		secret := account.FindSecret(secrets, user.Name)
 		hasShell := !slices.Contains([]string{"nologin", "false"}, path.Base(user.Shell))
-		becomesRoot := user.UID == 0 || policy.IsUnrestricted(caller)
+		becomesRoot := user.UID == 0 || !onlyRoot && policy.IsUnrestricted(caller)
 		if hasShell && becomesRoot && !secret.Closed(now) {
 			administrators = append(administrators, user)
 			access.Console = access.Console || secret.HasPassword()
@@ -55,7 +63,24 @@ func FindAccess(system System, names []string, hostname string, now time.Time) A
 	if access.NoSSH == nil {
 		access.NoSSH = settings.CheckAdministrators(files, db, administrators)
 	}
+	if access.NoSSH != nil && onlyRoot {
+		access.NoSSH = errors.New("/etc/nologin admits only root, who has no SSH access")
+	}
 	return access
+}
+
+func firewallClosesSSH(files *plannedFiles, names []string) bool {
+	units := &planner{origin: map[string]document.Position{}, wanted: map[string]change.Entry{}}
+	for _, name := range names {
+		units.origin[name] = document.Position{}
+		units.wanted[name], _ = files.p.whole.Lookup(name) // what cannot be read names no port
+	}
+	ports := units.portsOfSSHDUnit()
+	if len(ports) == 0 {
+		ports = rules.SSHPorts(files)
+	}
+	config := rules.Read(files)
+	return len(config.Problems) == 0 && config.Audience(ports) == rules.Nobody // invalid rules leave SSH open
 }
 
 func isSSHOff(files *plannedFiles) bool {
@@ -75,6 +100,8 @@ func (a Access) Loss(next Access) error {
 	switch {
 	case next.SSHIsOff && next.Console:
 		return nil
+	case next.firewallCloses && !a.SSHIsOff && a.NoSSH == nil:
+		return errors.New("the firewall would close SSH, and none has a password for the console")
 	case next.SSHIsOff && !a.SSHIsOff && a.NoSSH == nil:
 		return errors.New("sshd or the network is turned off, and none has a password for the console")
 	case a.NoSSH == nil && next.NoSSH != nil:

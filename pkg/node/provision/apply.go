@@ -91,6 +91,9 @@ func (n *Node) finish() error {
 		return err
 	}
 	n.growState()
+	if err := n.dropWithdrawnKeys(); err != nil {
+		n.logf("warning: cannot remove the SSH keys that the platform has withdrawn: %v", err)
+	}
 	for _, file := range []string{cloneFile, refusedCheck, noticeFile} {
 		if err := os.RemoveAll(n.path(file)); err != nil {
 			return err

@@ -31,7 +31,7 @@ func (n *Node) after(changes []change.Change) *plan.Overlay {
 // accessAfter says how an administrator could log in after some changes.
 func (n *Node) accessAfter(changes []change.Change) plan.Access {
 	var names []string
-	for _, pattern := range []string{"etc/sudoers.d/*", "etc/ssh/*/*"} {
+	for _, pattern := range []string{"etc/sudoers.d/*", "etc/ssh/*/*", "etc/corebox/firewall.d/*", "etc/systemd/system/sshd.service", "etc/systemd/system/sshd.service.d/*"} {
 		found, _ := fs.Glob(os.DirFS(n.Root), pattern) // the patterns are valid
 		for _, name := range found {
 			names = append(names, "/"+name)
@@ -40,7 +40,7 @@ func (n *Node) accessAfter(changes []change.Change) plan.Access {
 	for _, c := range changes {
 		names = append(names, c.Path)
 	}
-	files := n.after(changes)
+	files := n.after(slices.Concat(changes, n.coveredKeys(changes)))
 	hostname := strings.TrimSpace(string(keyFiles{files}.entry(hostnameFile).Data))
 	return plan.FindAccess(files, names, hostname, time.Now())
 }
@@ -61,6 +61,9 @@ func (n *Node) checkAccessSince(before plan.Access, changes []change.Change) err
 	loss := before.Loss(n.accessAfter(changes))
 	if loss == nil || n.allowsLockout(changes) {
 		return nil
+	}
+	if covered := n.coveredKeys(changes); len(covered) > 0 {
+		loss = fmt.Errorf("%w, since a new mount would hide %s", loss, covered[0].Path)
 	}
 	return fmt.Errorf("no administrator could log in with this config: %w; "+
 		"keep one's SSH access or, for a node without logins, have the config create %s", loss, allowLockoutFile)

@@ -52,6 +52,9 @@ func TestApplyKeepsAnAdministrator(t *testing.T) {
 		"sshd admits a guest":     {usersConfig(coreWithKey, guestWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "AllowUsers guest"), true},
 		"only SFTP":               {usersConfig(coreWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "ForceCommand internal-sftp"), true},
 		"no sudo":                 {usersConfig(coreWithKey) + withFile("/etc/sudoers.d/a", "core ALL=(ALL) !ALL"), true},
+		"nologin":                 {usersConfig(coreWithKey) + withFile("/etc/nologin", "closed"), true},
+		"a closed firewall":       {usersConfig(coreWithKey) + withFile("/etc/corebox/firewall.conf", "allow tcp 443"), true},
+		"an open firewall":        {usersConfig(coreWithKey) + withFile("/etc/corebox/firewall.conf", "allow tcp 22 from 10.0.0.0/8"), false},
 		"sshd masked":             {usersConfig(coreWithKey) + masked, true},
 		"sshd disabled":           {usersConfig(coreWithKey) + "systemd: {units: [{name: sshd.service, enabled: false}]}", true},
 		"the console instead":     {usersConfig("{name: core, password_hash: $6$a$1}") + masked, false},
@@ -171,4 +174,54 @@ func TestANewListOfKeysNamesThePlatformsKeyThatItRevokes(t *testing.T) {
 	v.must(v.apply(usersConfig(coreWithKey), 0))
 	require.Contains(t, v.log.String(), "to keep it, list it too: "+secondKey)
 	require.Equal(t, publicKey+"\n", v.text(configKeys))
+}
+
+const homeKeys = "/var/home/core/.ssh/authorized_keys"
+
+func vmWithAKeyInItsMetadata(t *testing.T) *vm {
+	v := newVM(t, butane)
+	v.metadata = "public-keys: [" + secondKey + "]"
+	require.NoError(t, v.offer(butane))
+	return v
+}
+
+func TestNoMountHidesTheLastKey(t *testing.T) {
+	const unit = `systemd: {units: [{name: var-home.mount, contents: "[Mount]\nWhat=/dev/vdb\nWhere=/var/home\n"}]}`
+	v := vmWithAKeyInItsMetadata(t)
+	for _, mount := range []string{unit, withFile("/etc/fstab", "/dev/vdb /home ext4 defaults 0 0")} {
+		require.ErrorContains(t, v.apply(butane+mount, 0), "would hide "+homeKeys, &v.log)
+	}
+	v.must(v.apply(usersConfig(coreWithKey)+unit, 0))
+}
+
+func TestAWithdrawnKeyGoesWithTheNextKey(t *testing.T) {
+	v := vmWithAKeyInItsMetadata(t)
+	v.metadata = ""
+	require.NoError(t, v.offer(butane))
+	v.must(v.apply(usersConfig(guestWithKey), 0))
+	v.expect(homeKeys, secondKey)
+	v.must(v.apply(usersConfig(coreWithKey), 0))
+	require.Empty(t, v.text(homeKeys))
+}
+
+func TestATypoInTheVendorDataDeletesNothing(t *testing.T) {
+	native := usersConfig(coreWithKey) + withFile("/etc/app.conf", "one")
+	files := cloud + "write_files: [{path: /etc/app.conf, content: one}]\n"
+	with := func(key, snippet string) string {
+		return string(config.WithVendorData([]byte(cloudInitTab("web", key)), []byte(snippet)))
+	}
+	for good, typos := range map[string][]string{
+		native: {native + "systemd: [", strings.Replace(native, "variant", "varient", 1)},
+		files:  {files + "runcmd: [", files[1:], strings.Replace(files, "write_files", "write_file", 1), strings.Replace(files, "path", "pth", 1)},
+	} {
+		v := newVM(t, with(secondKey, good))
+		want := strings.Replace(v.text(configKeys), secondKey, thirdKey, 1)
+		for _, typo := range typos {
+			require.ErrorIs(t, v.offer(with(thirdKey, typo)), ErrRefused, typo)
+			v.expect("/etc/app.conf", "<one>", refusedCheck, "false")
+			require.ElementsMatch(t, strings.Fields(want), strings.Fields(v.text(configKeys)))
+		}
+		require.NoError(t, v.offer(with(thirdKey, strings.Replace(good, "app.conf", "new.conf", 1))))
+		v.expect("/etc/app.conf", "absent", "/etc/new.conf", "<one>")
+	}
 }

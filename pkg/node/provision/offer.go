@@ -41,6 +41,8 @@ type offer struct {
 	Revoked []string `json:"revoked,omitempty"`
 	// Doubted are keys that may be new or revoked. They stay out until an offer has been without them.
 	Doubted []string `json:"doubted,omitempty"`
+	// Withdrawn are those of PlatformKeys that stay only until an administrator has another key.
+	Withdrawn []grant `json:"withdrawn,omitempty"`
 	// Failed are the grants that could not be added. The next offer tries again.
 	Failed []grant `json:"failed,omitempty"`
 }

@@ -136,7 +136,7 @@ func (b *boot) document(data source.Data) Document {
 		return Document{Name: path.Dir(data.Name), Text: config.WithVendorData(data.Config, vendor)}
 	}
 	both := with(data.Vendor)
-	if config.IsNative(data.Vendor) { // the owner's: no provider writes that
+	if config.IsNative(data.Vendor) || looksNative(data.Vendor) { // the owner's: no provider writes that
 		return both
 	}
 	problems := b.offlineErrors(both)

@@ -61,23 +61,31 @@ func (b *boot) adoptOffer(ctx context.Context, data source.Data, files []network
 	return b.recordOffer(data, files, d, c, record)
 }
 
-// takeOffer brings the node up to date with the offer for an instance. A copy is about to reboot.
-func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string, isCopy bool) error {
-	r := &refresh{boot: b, data: data}
-	var err error
+func (b *boot) newRefresh(data source.Data) (r *refresh, err error) {
+	r = &refresh{boot: b, data: data}
 	r.last, _, err = b.offer()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.own, _, err = b.applied()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	differs := r.own.Document != nil && !bytes.Equal(r.own.Document, r.last.Document)
 	r.superseded = r.own.Superseded || differs
 	r.next = r.last
 	r.pending = plan.Overlay{System: system{b.tree()}}
+	return r, nil
+}
+
+// takeOffer brings the node up to date with the offer for an instance. A copy is about to reboot.
+func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string, isCopy bool) error {
+	r, err := b.newRefresh(data)
+	if err != nil {
+		return err
+	}
 	r.fillMissing()
+	vendorErr := r.replaceBrokenVendorData()
 
 	var networkErr error
 	if data.HasNetwork() || isCopy { // a copy must not keep the original's address
@@ -94,7 +102,7 @@ func (b *boot) takeOffer(ctx context.Context, data source.Data, instance string,
 		*r, configErr = withoutConfig, lockout
 		r.takeLogins()
 	}
-	failure := errors.Join(networkErr, configErr)
+	failure := errors.Join(networkErr, vendorErr, configErr)
 	if failure == nil { // otherwise the next boot tries again
 		r.next.Instance = instance
 	}

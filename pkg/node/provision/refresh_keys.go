@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/source"
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
@@ -50,7 +51,7 @@ func (n *Node) doubtMissingKeys() error {
 func (r *refresh) takeKeys() {
 	files := keyFiles{&r.pending}
 	before, after := r.last.grants(), r.next.grants()
-	r.next.Failed, r.next.Doubted = nil, nil
+	r.next.Failed, r.next.Doubted, r.next.Withdrawn = nil, nil, nil
 	r.forgiveReentered(before, after)
 	for _, g := range after {
 		isSettled := slices.Contains(before, g) && !slices.Contains(r.last.Failed, g)
@@ -76,11 +77,24 @@ func (r *refresh) takeKeys() {
 		case r.isLastWayIn(removal, lines):
 			r.logf("the platform has withdrawn an SSH key of %s, but no administrator could log in without it: %s", g.User, g.Line)
 			r.next.PlatformKeys = append(r.next.PlatformKeys, g) // it goes when there is another
+			r.next.Withdrawn = append(r.next.Withdrawn, g)
 		default:
 			files.Add([]change.Change{removal})
 		}
 	}
 	r.recordKeyFiles()
+}
+
+// dropWithdrawnKeys follows a config of the owner's, which may have made them needless.
+func (n *Node) dropWithdrawnKeys() error {
+	r, err := (&boot{Node: n}).newRefresh(source.Data{})
+	if err != nil || len(r.last.Withdrawn) == 0 {
+		return err
+	}
+	r.next.PlatformKeys = slices.DeleteFunc(slices.Clone(r.last.PlatformKeys), func(g grant) bool { return slices.Contains(r.last.Withdrawn, g) })
+	r.findRevoked()
+	r.takeKeys()
+	return r.store(false)
 }
 
 // isLastWayIn also holds for the node's very last key, whose user may get to be root by other means than sudo.

@@ -149,7 +149,7 @@ func TestKernelArgumentsThatNothingReads(t *testing.T) {
 func TestPackagesThatAreBuiltIn(t *testing.T) {
 	for list, want := range map[string]string{
 		"[qemu-guest-agent, curl, ca-certificates, xz-utils]": "", "[]": "", "[curl, git, vim]": "not built in: git, vim",
-		"[[curl, '8.0']]": "a package with a version", "curl": "no package manager",
+		"[[curl, '8.0']]": "a package with a version", "curl": "no package manager", "[{apt: [curl]}, jq]": "", "[{apt: [git]}]": "not built in: git",
 	} {
 		report := Check(Document{Text: []byte(cloud + "packages: " + list)}, applets)
 		if got := report.String(); !strings.Contains(got, want) || report.Failed() != (want != "") {

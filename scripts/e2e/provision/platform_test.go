@@ -25,6 +25,8 @@ type platform struct {
 	// missing is the part that is detached: "snippet" (the Butane), "logins" (Proxmox's cloud-config),
 	// "network", "drive" or none.
 	missing string
+	// typo is the mistake in the Butane: "syntax", "header", "key" or none.
+	typo string
 }
 
 // bringsBack reports whether a verb changes the missing part, which is attached again for that.
@@ -79,6 +81,14 @@ func butane(files map[string]string, more string) string {
 // drive returns the files of the config drive. As on Proxmox, the instance ID is a hash of them.
 func (p platform) drive() map[string]string {
 	config := butane(p.files, "storage:\n  filesystems: [{device: "+dataDisk+", format: swap, wipe_filesystem: true, with_mount_unit: true}]\n")
+	switch p.typo {
+	case "syntax":
+		config += "systemd: ["
+	case "header":
+		config = config[1:]
+	case "key":
+		config = strings.Replace(config, "files:", "file:", 1)
+	}
 	files := map[string]string{
 		"network-config": "version: 1\nconfig:\n  - {type: nameserver, address: ['" + p.dns + "']}\n",
 		"user-data":      config,

@@ -70,6 +70,7 @@ func (w *world) Next(random *rand.Rand) string {
 		func() string { return cut + "detach " + pick("snippet", "logins", "network", "drive") },
 		func() string { return cut + "detach snippet" },
 		func() string { return cut + "attach" },
+		func() string { return "typo " + pick("syntax", "header", "key") },
 		func() string {
 			return "try " + path + " " + w.word("config") + " " + w.word("hand") + " " + pick("revert", "reboot")
 		},
@@ -112,7 +113,7 @@ func (w *world) Kind(step string) string {
 }
 
 func (w *world) Kinds() []string {
-	return strings.Fields(`create edit delete authorize revoke apply apply-keyless try detach attach reboot new-id dns user password
+	return strings.Fields(`create edit delete authorize revoke apply apply-keyless try typo detach attach reboot new-id dns user password
 		offer-key withdraw-key offer-file withdraw-file copy template`)
 }
 
@@ -142,6 +143,8 @@ func (w *world) Do(step string) error {
 		err = w.applyKeyless(args[0] == "guest", parseFiles(args[1:]))
 	case "try":
 		err = w.try(args[0], args[1], args[2], args[3])
+	case "typo":
+		err = w.typo(args[0])
 	case "template":
 		err = w.template(args[0], args[1] == "blank", cutAt)
 	default:
@@ -244,7 +247,8 @@ func (w *world) applyKeyless(hasGuest bool, files map[string]string) error {
 		return w.checkSame(before, paths())
 	}
 	w.revoked = append(w.revoked, w.appliedKey)
-	return errors.Join(w.checkAdmitted(staying...), w.checkApplied(before, files))
+	isWithdrawn := func(key string) bool { return slices.Contains(w.lastResort, key) }
+	return errors.Join(w.checkAdmitted(slices.DeleteFunc(staying, isWithdrawn)...), w.checkApplied(before, files))
 }
 
 // checkApplied is for a config of the owner's, none of which names the node.
@@ -274,6 +278,22 @@ func (w *world) try(path, configWord, handWord, end string) error {
 		err = w.powerOn(0)
 	}
 	return errors.Join(err, w.checkSame(before, paths()))
+}
+
+// typo boots with a mistake in the snippet, and then with the corrected one.
+func (w *world) typo(kind string) error {
+	if w.platform.missing != "" {
+		w.Skipped()
+		return nil
+	}
+	before := w.look()
+	w.platform.typo = kind
+	_ = w.powerOn(0) // the node may refuse it
+	w.platform.typo = ""
+	if err := w.checkSame(before, paths()); err != nil {
+		return err
+	}
+	return w.restart("new-id", []string{w.platform.nonce + "x"}, 0)
 }
 
 func (w *world) template(name string, blank bool, cutAt int) error {
