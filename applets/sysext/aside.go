@@ -1,7 +1,6 @@
 package sysext
 
 import (
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -47,15 +46,18 @@ func mergeAside(images []image, args []string) error {
 	checks := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg != "--force" && !strings.HasPrefix(arg, "--image-policy=") })
 	refresh := command("/usr:/opt", append(checks, "--root="+aside, "--no-reload", "refresh")...)
 	refresh.Env = append(refresh.Env, "SYSTEMD_LOG_LEVEL=warning")
-	if err := keepMountPoints(); err != nil {
-		return fmt.Errorf("cannot keep the mount points in the extensions' directories: %w", err)
-	}
-	return withoutMountsIn(aside+"/opt", func() error { return withoutMountsIn(aside+"/usr", refresh.Run) })
+	return refresh.Run()
 }
 
 // bind creates the mount point too.
 func bind(from, to string) error {
-	if err := makeMountPoint(from, to); err != nil {
+	var err error
+	if isDir(from + "/") {
+		err = os.Mkdir(to, 0o700)
+	} else {
+		err = os.WriteFile(to, nil, 0o600)
+	}
+	if err != nil {
 		return err
 	}
 	return os.NewSyscallError("mount "+from, unix.Mount(from, to, "", unix.MS_BIND, ""))

@@ -93,6 +93,20 @@ func TestFenceHoldsWhateverBecameOfTheIDs(t *testing.T) {
 	}
 }
 
+func TestMemberWithoutALeaderFencesOnlyALoneFounder(t *testing.T) {
+	g, a := foundedAlone(t)
+	claim := versionRequest{To: a.ID(), Leaderless: true, From: a.report()}
+	claim.From.Agreement.Founding.ID++
+	learner := g.addAbsent(a)
+	g.wait("it has grown", func() bool { return !a.sole.Load() })
+	require.NoError(t, a.fence(t.Context(), claim))
+	require.False(t, a.isFenced(a.ID()))
+	require.NoError(t, a.RemoveMember(t.Context(), learner))
+	g.wait("it is alone", a.sole.Load)
+	require.NoError(t, a.fence(t.Context(), claim))
+	require.True(t, a.isFenced(a.ID()))
+}
+
 func TestStoreThatWasRestoredOnPurposeIsNotFenced(t *testing.T) {
 	g, a := foundedAlone(t)
 	g.kill("a")
@@ -102,6 +116,7 @@ func TestStoreThatWasRestoredOnPurposeIsNotFenced(t *testing.T) {
 	g.ready("a")
 	claim := versionRequest{To: a.ID(), FirstID: a.ID(), Leader: true, From: a.report()}
 	claim.From.Agreement.Founding.ID++
+	require.NoError(t, a.fence(t.Context(), versionRequest{To: a.ID(), Leaderless: true, From: claim.From}))
 	claim.From.Cluster++
 	require.NoError(t, a.fence(t.Context(), claim))
 	require.False(t, a.isFenced(a.ID()))
