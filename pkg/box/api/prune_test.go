@@ -148,12 +148,13 @@ func (p *pruned) deletes(filterText, want string) {
 	}
 }
 
-// whileUnreadable damages the record of a container for the duration of do.
+// whileUnreadable damages the record of a container, and its list of needs, for the duration of do.
 func (p *pruned) whileUnreadable(name string, do func()) {
 	c, err := p.engine.Find(name)
 	p.check(err)
 	id := c.Record().ID
 	good := p.restart("box.db", "containers", id, valueOf("null"))
+	p.restart("box.db", "needs", id, valueOf("null"))
 	do()
 	p.restart("box.db", "containers", id, valueOf(good))
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -241,11 +242,32 @@ func TestNewerDatabaseFormat(t *testing.T) {
 	}
 }
 
-func TestPruneKeepsTheDeviceOfAnotherVolume(t *testing.T) {
+func TestPruneKeepsAVolumeThatIsBoundElsewhere(t *testing.T) {
 	s := newStoredEngine(t)
 	s.call("POST /volumes/create", `{"Name":"target"}`, 201, "")
 	s.call("POST /volumes/create", `{"Name":"alias","DriverOpts":{"type":"none","o":"bind","device":"`+s.engine.Volumes.Path("target")+`"}}`, 201, "")
 	s.call(`POST /volumes/prune?filters={"all":["true"]}`, "", 200, `"VolumesDeleted":[]`)
 	s.call("DELETE /volumes/alias", "", 204, "")
+	elsewhere := t.TempDir()
+	s.check(syscall.Mount(s.engine.Volumes.Path("target"), elsewhere, "", syscall.MS_BIND, ""))
+	s.call(`POST /volumes/prune?filters={"all":["true"]}`, "", 200, `"VolumesDeleted":[]`)
+	s.check(syscall.Unmount(elsewhere, syscall.MNT_DETACH))
 	s.call(`POST /volumes/prune?filters={"all":["true"]}`, "", 200, `"VolumesDeleted":["target"]`)
+}
+
+func TestDatabaseThatHasLostAllRecords(t *testing.T) {
+	config := enginetest.Config(t)
+	require.NoError(t, enginetest.Open(t, config).Close())
+	require.NoError(t, os.MkdirAll(config.Root+"/containers/"+engine.NewID(), 0o700))
+	path := config.Root + "/box.db"
+	zeroed, err := os.ReadFile(path)
+	require.NoError(t, err)
+	clear(zeroed[2*os.Getpagesize():])
+	for _, data := range [][]byte{nil, zeroed} {
+		require.NoError(t, os.WriteFile(path, data, 0o600))
+		_, err = engine.Open(config)
+		require.ErrorContains(t, err, "move it away")
+		require.NoError(t, os.Remove(path))
+	}
+	require.NoError(t, enginetest.Open(t, config).Close())
 }

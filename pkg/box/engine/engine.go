@@ -27,7 +27,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/volume"
 	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 	"github.com/corebox-os/corebox/pkg/internal/tasks"
 )
 
@@ -109,7 +108,7 @@ func Open(config Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	db, err := recorddb.Open(filepath.Join(config.Root, "box.db"), format)
+	db, err := openDatabase(config.Root)
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		err = fmt.Errorf("is another daemon using it? %w", err)
 	}

@@ -42,7 +42,7 @@ func (e *Engine) RemoveVolume(name string) error {
 
 // PruneVolumes removes the volumes that no container or deployed application has, and for which wanted is true. As in
 // dockerd, a volume with driver options stays. So does one with a mount point or another's device in it,
-// and one whose directory the engine is not known to have created.
+// one that the host has mounted elsewhere, and one whose directory the engine is not known to have created.
 func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, error) {
 	report := api.PruneReport{VolumesDeleted: []string{}}
 	all, err := e.Volumes.List()
@@ -54,12 +54,15 @@ func (e *Engine) PruneVolumes(wanted func(*api.Volume) bool) (api.PruneReport, e
 		return report, err
 	}
 	check := e.guardDeployed()
-	isDevice := map[string]bool{}
-	for _, v := range all {
-		isDevice[e.volumeAround(hostpath.Resolve(v.Options["device"]))] = true
+	isBound, err := e.volumesBoundOnHost()
+	if err != nil {
+		return report, err
 	}
 	for _, v := range all {
-		if isDevice[v.Name] || e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" || check(v.Name, nil) != nil {
+		isBound[e.volumeAround(hostpath.Resolve(v.Options["device"]))] = true
+	}
+	for _, v := range all {
+		if isBound[v.Name] || e.VolumeUserCount(v.Name) > 0 || inner[v.Name] != "" || check(v.Name, nil) != nil {
 			continue
 		}
 		files, err := e.detachUnused(v.Name, func(now *api.Volume) bool { return e.Volumes.Owns(v.Name) && len(now.Options) == 0 && wanted(now) })

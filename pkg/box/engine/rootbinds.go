@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/mountinfo"
 	"github.com/corebox-os/corebox/pkg/realpath"
 )
 
@@ -160,4 +161,21 @@ func (e *Engine) volumeAround(path string) string {
 		return names[0]
 	}
 	return ""
+}
+
+// volumesBoundOnHost returns the volumes of which a bind mount of the host shows the data, or a part of it.
+func (e *Engine) volumesBoundOnHost() (map[string]bool, error) {
+	mounts, err := mountinfo.Self()
+	bound := map[string]bool{}
+	for _, m := range mounts {
+		dir, inside, found := strings.Cut(m.Root+"/", "/_data/")
+		if !found {
+			continue
+		}
+		name := filepath.Base(dir)
+		source, _ := os.Stat(filepath.Join(e.Volumes.Path(name), inside)) // a missing file is the same as no other
+		shown, _ := os.Stat(m.Path)
+		bound[name] = bound[name] || os.SameFile(source, shown)
+	}
+	return bound, err
 }

@@ -1,0 +1,27 @@
+package engine
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
+)
+
+// openDatabase refuses a file that has lost all its records. Without them, every volume would seem unused.
+func openDatabase(root string) (db *bbolt.DB, err error) {
+	const remedy = "restore it, or move it away and create the containers and networks again before you prune; images and volumes stay"
+	path := filepath.Join(root, "box.db")
+	containers, _ := names(filepath.Join(root, "containers")) // heal reports the error
+	if info, err := os.Stat(path); err == nil && info.Size() == 0 && len(containers) > 0 {
+		return nil, fmt.Errorf("%s is empty, although there are containers; %s", path, remedy)
+	}
+	defer func() {
+		if cause := recover(); cause != nil { // how bbolt reports a bad page
+			err = fmt.Errorf("%s is damaged: %v; %s", path, cause, remedy)
+		}
+	}()
+	return recorddb.Open(path, format)
+}
