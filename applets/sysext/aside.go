@@ -12,8 +12,15 @@ import (
 // systemd-sysext keeps its mounts to itself.
 const aside = "/var/lib/extensions.merged"
 
-// mergeAside has systemd check and merge the images there. args are the user's.
-func mergeAside(images []image, args []string) error {
+// mergeAside has systemd check and merge the images there. args are the user's. Only at a boot, before
+// any service runs, does it move the mounts that fstab has made in the extensions' directories.
+func mergeAside(images []image, args []string, atBoot bool) error {
+	if atBoot {
+		removeEmptyDirsIn(aside + "/opt")
+		removeEmptyDirsIn(aside + "/usr")
+	} else if err := checkNoMountsAside(); err != nil {
+		return err
+	}
 	if len(images) == 0 && !exists(aside+"/usr"+mergedMark) {
 		return nil
 	}
@@ -46,7 +53,7 @@ func mergeAside(images []image, args []string) error {
 	checks := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg != "--force" && !strings.HasPrefix(arg, "--image-policy=") })
 	refresh := command("/usr:/opt", append(checks, "--root="+aside, "--no-reload", "refresh")...)
 	refresh.Env = append(refresh.Env, "SYSTEMD_LOG_LEVEL=warning")
-	return refresh.Run()
+	return withoutMountsIn(aside+"/opt", func() error { return withoutMountsIn(aside+"/usr", refresh.Run) })
 }
 
 // bind creates the mount point too.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -45,37 +44,21 @@ func attach(clone int, path string) error {
 	return nil
 }
 
-// keepMountPoints creates the owner's mount points beneath the extensions in aside. They and the links
-// that lead to them then outlast the extension whose directory they are in.
-func keepMountPoints() error {
+// checkNoMountsAside refuses to replace a directory of an extension that the owner has mounted something in.
+// A program would write beside that disk in the meantime.
+func checkNoMountsAside() error {
 	mounts, err := mountinfo.Self()
-	if err != nil {
-		return err
-	}
-	clone, err := unix.OpenTree(unix.AT_FDCWD, aside, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC) // without the mounts in it
-	if err != nil {
-		return err
-	}
-	defer func() { _ = unix.Close(clone) }()
-	beneath := fmt.Sprint("/proc/self/fd/", clone)
-	removeEmptyDirsIn(beneath + "/opt")
-	removeEmptyDirsIn(beneath + "/usr")
 	for _, m := range mounts {
 		name, isAside := strings.CutPrefix(m.Path, aside)
 		isInExtension := strings.HasPrefix(name, "/opt/") || strings.HasPrefix(name, "/usr/")
-		if !isAside || !isInExtension || strings.HasSuffix(name, mergedMark) || exists(beneath+name) {
-			continue
-		}
-		if err := os.MkdirAll(filepath.Dir(beneath+name), 0o755); err != nil {
-			return err
-		}
-		if err := makeMountPoint(m.Path, beneath+name); err != nil {
-			return err
+		if isAside && isInExtension && !strings.HasSuffix(name, mergedMark) {
+			return fmt.Errorf("%s is mounted in a directory of one; reboot, or unmount it first", name)
 		}
 	}
-	return nil
+	return err
 }
 
+// removeEmptyDirsIn removes the mount points that earlier boots have created.
 func removeEmptyDirsIn(dir string) {
 	entries, _ := os.ReadDir(dir) // what cannot be read stays
 	for _, e := range entries {
@@ -84,12 +67,4 @@ func removeEmptyDirsIn(dir string) {
 			_ = unix.Rmdir(dir + "/" + e.Name()) // unless it has a file or a mount
 		}
 	}
-}
-
-// makeMountPoint creates a directory or a file, whichever the source is.
-func makeMountPoint(source, name string) error {
-	if isDir(source + "/") {
-		return os.Mkdir(name, 0o755)
-	}
-	return os.WriteFile(name, nil, 0o600)
 }

@@ -38,6 +38,7 @@ func Main(c *cli.Call) error {
 	if verb == "" || willBeRefused {
 		return unix.Exec(program, append([]string{program}, c.Args...), os.Environ())
 	}
+	atBoot := !exists(lockFile)
 	lock, err := os.OpenFile(lockFile, os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -56,7 +57,7 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	return merge(images, c.Args)
+	return merge(images, c.Args, atBoot)
 }
 
 // changingVerb returns "" unless the arguments merge or unmerge the running system.
@@ -91,8 +92,8 @@ func unverifiedImages() (images []image, err error) {
 }
 
 // merge does what the arguments say. /usr comes LAST, because systemd may then reload its units.
-func merge(images []image, args []string) error {
-	asideErr := mergeAside(images, args) // a full STATE must not keep the extensions out of /usr
+func merge(images []image, args []string, atBoot bool) error {
+	asideErr := mergeAside(images, args, atBoot) // a full STATE must not keep the extensions out of /usr
 	if asideErr != nil {
 		warn(fmt.Errorf("cannot update the extensions' files for /opt and /usr/local: %w", asideErr))
 	}

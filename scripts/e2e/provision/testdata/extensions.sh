@@ -75,17 +75,30 @@ umount /mnt
 # A mount inside an extension's directory is not dropped.
 mount -t tmpfs disk /opt/vendor/lib
 put /opt/vendor/lib/own own
-for verb in refresh unmerge merge refresh; do # after the unmerge, it is there first, as at a boot
-	sysext $verb
+mounted=$(grep vendor/lib /proc/self/mountinfo)
+for verb in refresh unmerge merge; do
+	systemd-sysext --no-reload $verb 2>&1 | grep 'reboot, or unmount it first'
+	check
+	test "$(grep vendor/lib /proc/self/mountinfo)" = "$mounted"
 	has /opt/vendor/lib/own own
 done
-has /usr/local/bin/tool zoo
-mv /etc/extensions/zoo /var/tmp/
+has /usr/bin/plain plain
+
+# At a boot, it is there before the merge.
+power_cycle() {
+	umount /opt/vendor/lib
+	sysext unmerge
+	rm /run/corebox-sysext.lock
+}
+power_cycle
+mkdir -p /var/lib/extensions.merged/opt/vendor/lib
+mount -t tmpfs disk /var/lib/extensions.merged/opt/vendor/lib
+put /var/lib/extensions.merged/opt/vendor/lib/own own
 sysext refresh
 has /opt/vendor/lib/own own
-mv /var/tmp/zoo /etc/extensions/
+has /usr/local/bin/tool zoo
+power_cycle
 sysext refresh
-umount /opt/vendor/lib
 
 # A merge that fails leaves the last one.
 put /etc/extensions/broken.raw junk
