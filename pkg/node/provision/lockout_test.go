@@ -225,3 +225,25 @@ func TestATypoInTheVendorDataDeletesNothing(t *testing.T) {
 		v.expect("/etc/app.conf", "absent", "/etc/new.conf", "<one>")
 	}
 }
+
+func TestARefusedTabDoesNotAdoptTheSnippetsKey(t *testing.T) {
+	tab := cloudInitTab("web", secondKey)
+	v := newVM(t, string(config.WithVendorData([]byte(tab), []byte(usersConfig(coreWithKey)))))
+	require.ErrorIs(t, v.offer(cloudInitTab("web", secondKey, thirdKey[:40])), ErrRefused)
+	require.NoError(t, v.offer(tab))
+	v.must(v.apply(butane, 0))
+	require.Equal(t, secondKey+"\n", v.text(configKeys))
+}
+
+func TestAKeyForTheUserOfARefusedSnippetLeavesTheTabsKey(t *testing.T) {
+	ops := func(key string) string {
+		return usersConfig("{name: ops, groups: [wheel], ssh_authorized_keys: [" + key + "]}")
+	}
+	with := func(snippet string) string {
+		return string(config.WithVendorData([]byte(cloudInitTab("web", publicKey)), []byte(snippet)))
+	}
+	v := newVM(t, with(ops(secondKey)))
+	require.ErrorIs(t, v.offer(with(ops(thirdKey)+"misspelt: 1")), ErrRefused)
+	v.must(v.apply(ops(thirdKey), 0))
+	v.expect(configKeys, publicKey, keys+"ops", thirdKey)
+}

@@ -43,7 +43,12 @@ func (n *Node) keepPlatformLogins(d Document, c *config.Config, previous *applie
 	lastResort := slices.DeleteFunc(last.PlatformKeys, func(g grant) bool { return g.Home })
 	grants := slices.Concat(configGrants(logins), lastResort)
 	if last.RefusedKeys {
-		grants = slices.Concat(last.Keys, lastResort)
+		vendors := configGrants(loadOffline(vendor))
+		isOnlyVendors := func(g grant) bool {
+			isOtherUsers := g.User != config.DefaultUser && g.User != logins.DefaultUser
+			return !hasKey(grants, g) && (isOtherUsers || hasKey(vendors, g))
+		}
+		grants = slices.Concat(slices.DeleteFunc(last.Keys, isOnlyVendors), lastResort)
 	}
 	kept = n.keepHostname(c, logins, *previous)
 	if replacesKeys(configGrants(c), grants, configGrants(loadOffline(vendor))) {
