@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -142,7 +143,8 @@ func (p *options) mountAll(c *cli.Call) error {
 		if e.Type == "swap" || e.Target == "none" || r.Options.Has("noauto") || !ofType(p.kind, e.Type) {
 			continue
 		}
-		if there, ok := find(mounts, e.Target); ok && there.Target == e.Target {
+		target, _ := filepath.EvalSymlinks(e.Target) // /opt is a link; nothing is mounted on what is missing
+		if slices.ContainsFunc(mounts, func(m mount.Entry) bool { return m.Target == e.Target || m.Target == target }) {
 			continue
 		}
 		r.Type = e.Type

@@ -16,6 +16,8 @@ for dir in /opt/data /opt/data/logs /usr/share/zoneinfo /usr/share/zoneinfo/inne
 	own="$own $dir/file"
 done
 for file in $own; do put $file 0; done
+echo 'disk /opt/data tmpfs defaults' >/etc/fstab
+mount -a # must not cover it with another
 
 # The owner's files have what was written after the last step, and take the next write.
 step=0
