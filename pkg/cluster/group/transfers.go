@@ -61,7 +61,13 @@ func (c *Catalog) inEffect(ctx context.Context, group string) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	return c.planOf(ctx, c.Draft(group, text))
+	p, err := c.planOf(ctx, c.Draft(group, text))
+	for _, placed := range c.InEffect(group).Services { // which has the homes that the coordinator has added
+		if at := p.index(placed.Name); at >= 0 {
+			p.manifest.Services[at].Home = placed.Home
+		}
+	}
+	return p, err
 }
 
 func (p plan) index(name string) int {

@@ -58,6 +58,7 @@ func (r *run) noteReady(now time.Time) error {
 		return nil
 	}
 	r.record.Trial.ReadySince = now
+	r.record.NoteSettled(r.plan.Request)
 	for _, s := range r.plan.Services {
 		if s.Changed {
 			r.record.NoteWorking(s.Name)

@@ -112,3 +112,26 @@ func TestWhatWorkedBeforeAPartialTurnCountsInTheLast(t *testing.T) {
 	f.Partial, f.Containers = false, nil
 	require.Equal(t, []string{"web"}, planOf(t, f).Record.Trial.Healthy)
 }
+
+// The failed revision has renamed the service too, and its revert has not got as far as starting the old name.
+func TestAnotherNameAsksForNoDowngrade(t *testing.T) {
+	for _, name := range []string{"db", "store", "third"} {
+		f := trialOf(service("db", "/data=v"))
+		runs(f, f.Services[0])
+		f.Record.Runs["db"] = state.Run{Images: f.Record.Runs["db"].Images, HasLeft: true}
+		f.Containers = nil
+		runs(f, upgraded(service("store", "/data=v"))).IsActive = false
+		f.Purpose = spec.Revert
+		f.Record = planOf(t, f).Record
+		f.Purpose, f.Services = spec.Trial, []spec.Service{service(name, "/data=v")}
+		require.ErrorContains(t, planOf(t, f).Refusal(), "--downgrade "+name)
+	}
+}
+
+func TestAnotherNameAndImageOnRestoredDataCannotBeUndone(t *testing.T) {
+	f := trialOf(upgraded(service("store", "/data=v")))
+	place := runs(f, service("db", "/data=v")).Mounts[0]
+	f.Containers = nil
+	f.Record.NoteArrival(state.Arrival{Service: "db", Place: place, Location: place.Location})
+	require.NotEmpty(t, planOf(t, f).Updates[0].Step.Irreversible)
+}

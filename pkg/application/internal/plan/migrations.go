@@ -22,7 +22,7 @@ func (p *planner) markIrreversible(u *Update) {
 			continue
 		}
 		u.ChangesWriter = true
-		isUpgrade := found || len(ran) > 0 && !ran[len(ran)-1].Is(s.Image) // restored data has no history
+		isUpgrade := found || p.followsAnotherImage(s, place) // restored data has no history
 		maySaveAtExit := len(p.facts.Containers.Of(h.Service).Active()) > 0
 		if isUpgrade && (isWritten || maySaveAtExit) {
 			converted = place.String()
@@ -47,6 +47,17 @@ func (p *planner) markIrreversible(u *Update) {
 	if len(s.Data) > 0 || u.ChangesWriter || hasNewImage && mayUseData {
 		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
 	}
+}
+
+// followsAnotherImage reports whether a service has last run another image, also under the name with which it had a place.
+func (p *planner) followsAnotherImage(s spec.Service, place spec.Place) bool {
+	for name, run := range p.Record.Runs {
+		isItself := name == s.Name || !p.Includes(name) && !run.IsMigration && p.Record.Data[name].Has(place.Location)
+		if isItself && len(run.Images) > 0 && !run.Images[len(run.Images)-1].Is(s.Image) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkAgreement refuses a step that the node has come to need since its plan was shown.

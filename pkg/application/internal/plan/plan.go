@@ -55,6 +55,9 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	if f.Unreadable != nil {
 		return p.resumeOnly()
 	}
+	if p.Purpose != spec.Trial {
+		p.Record.NoteSettled(f.Request)
+	}
 	p.findMigrations()
 	if p.exchangesData() {
 		p.IsProvisional = true

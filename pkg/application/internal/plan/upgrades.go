@@ -60,13 +60,26 @@ func (p *planner) laterWriter(s spec.Service) (writer spec.Image, written spec.P
 	return writer, written, found
 }
 
+// isSettled reports whether the revision in effect has a service's image, under this name or under one that now goes.
+func (p *planner) isSettled(s spec.Service) bool {
+	if image, hasName := p.Record.Settled[s.Name]; hasName {
+		return image.Is(s.Image)
+	}
+	for name, image := range p.Record.Settled {
+		if !p.Includes(name) && image.Is(s.Image) {
+			return true
+		}
+	}
+	return false
+}
+
 // guardImage returns a service with the image that may start on its data.
 func (p *planner) guardImage(s spec.Service) spec.Service {
 	run := p.Record.Runs[s.Name]
 	writer, place, found := p.laterWriter(s)
 	h, _ := p.historyOf(s, place)
 	// After a failed revision, a file that still names the old image does not ask for a change of the image.
-	namesOldImage := p.Record.Runs[h.Service].KeepsImage || s.Limits.IsReturning
+	namesOldImage := p.Record.Runs[h.Service].KeepsImage || s.Limits.IsReturning || p.isSettled(s)
 	isAskedFor := p.changes(s) && (!namesOldImage || s.Consent.Downgrade)
 	if keeps := found && !isAskedFor; keeps != run.KeepsImage {
 		run.KeepsImage = keeps

@@ -41,12 +41,16 @@ func Owns(r spec.Request, s spec.Service) func(History) bool {
 	}
 }
 
-// HistoryOf prefers the history that has the service's name.
+// HistoryOf prefers the history that has the service's name, unless the service has had another name since.
 func (r Record) HistoryOf(location, service string, isOwn func(History) bool) (History, bool) {
 	all := r.Writers[location]
 	at := slices.IndexFunc(all, func(h History) bool { return h.Service == service })
-	if at < 0 {
-		at = slices.IndexFunc(all, isOwn)
+	if at < 0 || r.Runs[service].HasLeft {
+		for i, h := range all { // the latest comes last
+			if isOwn(h) {
+				at = max(at, i)
+			}
+		}
 	}
 	if at < 0 {
 		return History{}, false
@@ -70,8 +74,19 @@ func (r Record) noteWriter(location string, next History, isOwn func(History) bo
 	default:
 		next.Before = append(slices.Clone(last.Before), last.Image)
 	}
-	others := Without(r.Writers[location], func(h History) bool { return h.Service == last.Service })
+	others := Without(r.Writers[location], func(h History) bool { return h.Service == last.Service || h.Service == next.Service })
 	r.Writers[location] = append(others, next)
+}
+
+// NoteSettled takes a request that is in effect, or whose trial has seen its services work.
+func (r Record) NoteSettled(request spec.Request) {
+	if request.Partial || len(request.Services) == 0 {
+		return
+	}
+	clear(r.Settled)
+	for _, s := range request.Services {
+		r.Settled[s.Name] = spec.Image{Name: s.Image.Name}
+	}
 }
 
 // NoteWorking records that a trial has seen a service work, which is then no longer migrating.

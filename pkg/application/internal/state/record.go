@@ -33,6 +33,8 @@ type Record struct {
 	Writers map[string][]History `json:"writers,omitempty"`
 	// KeptParts has, by service, the definition of a failed revision that has worked with its new image.
 	KeptParts map[string]string `json:"keptParts,omitempty"`
+	// Settled has, by service, the images that the revision in effect names, whichever ones run.
+	Settled map[string]spec.Image `json:"settled,omitempty"`
 	// Claims has, by service, the named places that its last plan lets it write to. Other groups see them BEFORE it
 	// starts, and between the runs of a job.
 	Claims map[string]Claim `json:"claims,omitempty"`
@@ -163,8 +165,8 @@ type Donor struct {
 func (r Record) Clone() Record {
 	r.Data, r.Volumes, r.Runs = cloneMap(r.Data), cloneMap(r.Volumes), cloneMap(r.Runs)
 	r.Writers, r.KeptParts, r.Adopted = cloneMap(r.Writers), cloneMap(r.KeptParts), cloneMap(r.Adopted)
-	r.Claims = cloneMap(r.Claims)
 	r.Restores = cloneMap(r.Restores)
+	r.Claims, r.Settled = cloneMap(r.Claims), cloneMap(r.Settled)
 	return r
 }
 
