@@ -1,7 +1,7 @@
 package group
 
 import (
-	"reflect"
+	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,7 +37,10 @@ func TestLargeFilesTravelBesideTheirPart(t *testing.T) {
 	require.NoError(t, err)
 	arrived, err := stored.WithContents(contents)
 	require.NoError(t, err)
-	require.True(t, reflect.DeepEqual(whole, arrived))
+	require.Equal(t, whole.Outlined(), arrived.Outlined())
+	for i, f := range whole.Files {
+		require.True(t, bytes.Equal(f.Data, arrived.Files[i].Data))
+	}
 
 	_, err = stored.WithContents(contents[1:])
 	require.ErrorContains(t, err, "damaged")

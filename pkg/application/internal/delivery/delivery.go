@@ -115,13 +115,16 @@ func (s delivery) update(selects func(name string) bool, write bool) error {
 	}
 	intact := map[string]bool{} // the files and directories that were there
 	for _, name := range slices.Sorted(maps.Keys(s.files)) {
+		if !write {
+			break
+		}
 		f := s.files[name]
 		_, missing := root.Lstat(name)
 		intact[name] = missing == nil
 		isDeletedByService := intact[path.Dir(name)] && !s.mounted[name] && !s.isReadOnly(name)
 		isAccountedFor := intact[name] || isDeletedByService
 		isCurrent := isAccountedFor && receipts[name] == fingerprint(f) && !slices.Contains(s.reopened, name)
-		if !write || isCurrent || !concerns(name) {
+		if isCurrent || !concerns(name) {
 			continue
 		}
 		if err := s.deliverFile(root, f, receipts[name]); err != nil {

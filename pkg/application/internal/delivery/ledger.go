@@ -72,10 +72,7 @@ func readMap[V any](l project.Local, name string, into *map[string]V) error {
 	return state.Read(l, name, into)
 }
 
-func fingerprint(f project.File) string {
-	sum := sha256.Sum256(f.Data)
-	return receiptOf(f.Mode, sum[:])
-}
+func fingerprint(f project.File) string { return receiptOf(f.Mode, f.Sum()) }
 
 func receiptOf(mode fs.FileMode, sum []byte) string {
 	return fmt.Sprintf("%o %.16x", uint32(mode), sum)

@@ -186,6 +186,7 @@ func (s *Tree) inspect(source string) error {
 			return err
 		case !isOwn(name) && entry.IsDir():
 			return fs.SkipDir
+		case name != source && s.receipts[name] != "" && !isDirReceipt(s.receipts[name]): // it was compared above
 		case isOwn(name) && IsContent(entry) && !s.mountPoints[path.Join(base, name)] && !s.isDelivered(root, name):
 			return errWritten
 		}
@@ -200,16 +201,19 @@ func (s *Tree) isDelivered(root *os.Root, name string) bool {
 
 // differences returns the files of a mount that the project has changed or added since the last delivery, and those that it has dropped.
 func (s *Tree) differences(source string) (changed, dropped []string) {
-	for _, name := range slices.Sorted(maps.Keys(s.wanted)) {
-		if s.sourceOf(name) == source && !isDirReceipt(s.wanted[name]) && contentOf(s.wanted[name]) != contentOf(s.receipts[name]) {
+	isIn := func(name string) bool { return spec.IsBelow(source, name) && s.sourceOf(name) == source } // the first is cheap
+	for name, wanted := range s.wanted {
+		if contentOf(wanted) != contentOf(s.receipts[name]) && isIn(name) && !isDirReceipt(wanted) {
 			changed = append(changed, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.receipts)) {
-		if s.sourceOf(name) == source && !isDirReceipt(s.receipts[name]) && s.wanted[name] == "" {
+	for name, receipt := range s.receipts {
+		if s.wanted[name] == "" && isIn(name) && !isDirReceipt(receipt) {
 			dropped = append(dropped, name)
 		}
 	}
+	slices.Sort(changed)
+	slices.Sort(dropped)
 	return changed, dropped
 }
 

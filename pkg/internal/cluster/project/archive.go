@@ -23,8 +23,7 @@ func (s Service) Sums() (files []File) {
 		return s.Files
 	}
 	for _, f := range s.Files {
-		sum := sha256.Sum256(f.Data)
-		files = append(files, File{Path: f.Path, Mode: f.Mode, Data: sum[:]})
+		files = append(files, File{Path: f.Path, Mode: f.Mode, Data: f.Sum()})
 	}
 	return files
 }
@@ -69,6 +68,7 @@ func (s Service) WithContents(contents []byte) (Service, error) {
 		if sum := sha256.Sum256(contents[:size]); !bytes.Equal(sum[:], s.Files[i].Data) {
 			return Service{}, errDamaged
 		}
+		s.Files[i].sum = s.Files[i].Data
 		s.Files[i].Data, contents = contents[:size:size], contents[size:]
 	}
 	s.Archive = nil

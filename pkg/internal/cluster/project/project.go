@@ -14,6 +14,7 @@ package project
 import (
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -158,6 +159,16 @@ type File struct {
 	Path string      `json:"path"`
 	Mode fs.FileMode `json:"mode"`
 	Data []byte      `json:"data,omitempty"` // the content, or the target of a symbolic link
+	sum  []byte      // of Data, if an Archive has given that
+}
+
+// Sum returns the SHA-256 of the file's Data.
+func (f File) Sum() []byte {
+	if f.sum != nil {
+		return f.sum
+	}
+	sum := sha256.Sum256(f.Data)
+	return sum[:]
 }
 
 // An Image is one that a service needs.
