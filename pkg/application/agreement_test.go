@@ -77,3 +77,22 @@ volumes: {models: }`
 	// Nothing listens on port 81, for longer than a service may take to start.
 	n.says("sleep 12; nodectl nodes", "n1 10.77.0.1 healthy")
 }
+
+func TestARenamedGroupStillGetsItsFilesAndRepairsItsSidecar(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	n.sh("mkdir -p shop/app shop/conf; echo 1 | tee shop/app/code shop/app/rows shop/conf/file")
+	n.says(n.deploy("shop", `
+services:
+  app: {<<: *app, volumes: [./app:/app, ./conf:/conf, './conf/file:/app/file:ro']}
+  sidecar: {<<: *app, network_mode: 'service:app', command: httpd -f}`))
+	n.says("box exec shop-app-1 sh -c 'echo written >/app/rows'; nodectl group rename shop store -f shop")
+	const set, files = "nodectl group set store -f shop ", "; box exec store-app-1 cat /conf/file /app/code /app/rows"
+	n.says("echo 2 >shop/conf/file; "+set+files, "2 1 written")
+	n.refuses("echo 3 >shop/app/code; "+set, "--replace-files app")
+	n.says(set+"--replace-files app"+files, "2 3 written")
+
+	n.sh("box restart store-app-1")
+	n.await("one", "box exec store-app-1 wget -qO- localhost/version")
+	n.says("nodectl group delete store; cat var/lib/corebox/compose/shop/files/project/app/code", " 3 ")
+}

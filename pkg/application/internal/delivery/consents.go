@@ -3,7 +3,6 @@ package delivery
 import (
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -41,11 +40,11 @@ func (s delivery) noteOverwrites(one spec.Service) error {
 func (s *Tree) canTakeBack(source string) bool {
 	changed, dropped := s.differences(source)
 	overwritten, names := s.overwrites[source], slices.Concat(changed, dropped)
-	root, err := os.OpenRoot(s.local.Path(project.FilesDir))
+	root, err := s.openRoots()
 	if err != nil {
 		return false
 	}
-	defer func() { _ = root.Close() }() // it is only a directory
+	defer root.close()
 	for _, name := range names {
 		receipt, wasOverwritten := overwritten[name]
 		_, absent := root.Lstat(name)
@@ -61,8 +60,8 @@ func (s *Tree) canTakeBack(source string) bool {
 }
 
 // hasJournal looks for a file such as app.db-wal, in which a database keeps its changes to app.db.
-func (s *Tree) hasJournal(root *os.Root, name string) bool {
-	entries, _ := fs.ReadDir(root.FS(), path.Dir(name)) // a deletion may have taken the directory
+func (s *Tree) hasJournal(root roots, name string) bool {
+	entries, _ := root.ReadDir(path.Dir(name)) // a deletion may have taken the directory
 	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool {
 		other := path.Join(path.Dir(name), entry.Name())
 		return other != name && strings.HasPrefix(other, name) && !strings.HasSuffix(other, ".replaced") && !s.isDelivered(root, other)
@@ -78,7 +77,7 @@ func (s *Tree) withheldIn(source string) []string {
 }
 
 // accept gives receipts to the files that count as delivered without being written.
-func (s delivery) accept(root *os.Root, receipts map[string]string, selects func(name string) bool) error {
+func (s delivery) accept(root roots, receipts map[string]string, selects func(name string) bool) error {
 	withheld := s.withheld
 	wasEmpty := len(withheld) == 0
 	if s.isTrial() { // the trial of another document makes a release final
@@ -103,7 +102,7 @@ func (s delivery) accept(root *os.Root, receipts map[string]string, selects func
 }
 
 // deliverFile is writeFile, which also records what becomes of a withheld file.
-func (s delivery) deliverFile(root *os.Root, f project.File, receipt string) error {
+func (s delivery) deliverFile(root roots, f project.File, receipt string) error {
 	withheld := s.withheld
 	w, isListed := withheld[f.Path]
 	takesBack := w.Released && slices.Contains(s.reopened, f.Path)

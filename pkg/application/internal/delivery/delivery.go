@@ -82,11 +82,11 @@ func (s delivery) update(selects func(name string) bool, write bool) error {
 		return err
 	}
 	// A container may have put a symbolic link in the place of a directory.
-	root, err := os.OpenRoot(s.local.Path(project.FilesDir))
+	root, err := s.openRoots()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = root.Close() }() // it is only a directory
+	defer root.close()
 	if err := s.catchUp(root, receipts); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (s delivery) update(selects func(name string) bool, write bool) error {
 		if isCurrent || !concerns(name) {
 			continue
 		}
-		if err := s.deliverFile(root, f, receipts[name]); err != nil {
+		if err := s.deliverFile(root.beside(name), f, receipts[name]); err != nil {
 			return fmt.Errorf("cannot write %s: %w", s.local.Path(project.FilesDir, name), err)
 		}
 		receipts[name] = fingerprint(f)
@@ -158,7 +158,7 @@ func (s delivery) markArchived() (isChanged bool) {
 	return isChanged
 }
 
-func removeUnchanged(root *os.Root, name, receipt string) (stays bool) {
+func removeUnchanged(root roots, name, receipt string) (stays bool) {
 	if isAsWritten(root, name, receipt) {
 		_ = root.Remove(name) // a directory with data in it stays
 	}
@@ -167,7 +167,7 @@ func removeUnchanged(root *os.Root, name, receipt string) (stays bool) {
 }
 
 // setAside renames a file that a service has changed, and never over an earlier one.
-func (s delivery) setAside(root *os.Root, name, receipt string, modified int64) error {
+func (s delivery) setAside(root roots, name, receipt string, modified int64) error {
 	for ; ; modified++ {
 		aside := fmt.Sprintf("%s.%d.replaced", name, modified)
 		if _, err := root.Lstat(aside); err == nil {
@@ -183,7 +183,7 @@ func (s delivery) setAside(root *os.Root, name, receipt string, modified int64) 
 
 // writeFile replaces a file by a rename. What a service has written there is kept beside it, and
 // returns with the revision that it was made from.
-func (s delivery) writeFile(root *os.Root, f project.File, receipt string) error {
+func (s delivery) writeFile(root roots, f project.File, receipt string) error {
 	if err := root.MkdirAll(path.Dir(f.Path), 0o755); err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func (s delivery) writeFile(root *os.Root, f project.File, receipt string) error
 	}
 	switch f.Mode.Type() {
 	case fs.ModeDir:
-		err = root.Mkdir(staged, 0o700)
+		err = root.MkdirAll(staged, 0o700)
 	case fs.ModeSymlink:
 		err = root.Symlink(string(f.Data), staged)
 	default:

@@ -134,13 +134,13 @@ func TestOnlyAFileThatIsAsItWasDeliveredIsRemoved(t *testing.T) {
 	require.NoError(t, root.WriteFile("too large", tooLarge, 0o600))
 	require.NoError(t, root.Symlink("target", "link"))
 	require.NoError(t, unix.Mkfifo(filepath.Join(root.Name(), "fifo"), 0o600))
-	require.True(t, isAsWritten(root, ".", receipt(nil)))
-	require.False(t, isAsWritten(root, "missing", receipt(nil)))
-	require.False(t, removeUnchanged(root, "largest", receipt(largest)))
-	require.True(t, removeUnchanged(root, "too large", receipt(tooLarge)))
-	require.True(t, removeUnchanged(root, "link", receipt([]byte("another target"))))
-	require.False(t, removeUnchanged(root, "link", receipt([]byte("target"))))
-	require.True(t, removeUnchanged(root, "fifo", receipt(nil)))
+	require.True(t, isAsWritten(roots{own: root}, ".", receipt(nil)))
+	require.False(t, isAsWritten(roots{own: root}, "missing", receipt(nil)))
+	require.False(t, removeUnchanged(roots{own: root}, "largest", receipt(largest)))
+	require.True(t, removeUnchanged(roots{own: root}, "too large", receipt(tooLarge)))
+	require.True(t, removeUnchanged(roots{own: root}, "link", receipt([]byte("another target"))))
+	require.False(t, removeUnchanged(roots{own: root}, "link", receipt([]byte("target"))))
+	require.True(t, removeUnchanged(roots{own: root}, "fifo", receipt(nil)))
 }
 
 func TestReceiptsAreStoredOnlyWhenTheirFilesAreOnTheDisk(t *testing.T) {

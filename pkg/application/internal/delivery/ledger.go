@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -35,6 +36,7 @@ type ledger struct {
 	// delivered has the receipts: the fingerprint of each file as it was last written.
 	delivered map[string]string
 	archived  map[string]bool
+	adopted   map[string]string // see findAdopted
 	// intents has the next receipts while files change, or "" for a removal. After a power cut, the old
 	// receipts alone would take those changes for a service's own.
 	intents  map[string]string
@@ -88,7 +90,7 @@ func isDirReceipt(receipt string) bool {
 }
 
 // isAsWritten reports whether a file has the content of its receipt. A service may have changed its mode.
-func isAsWritten(root *os.Root, name, receipt string) bool {
+func isAsWritten(root roots, name, receipt string) bool {
 	info, err := root.Lstat(name)
 	var data []byte
 	switch {
@@ -106,7 +108,7 @@ func isAsWritten(root *os.Root, name, receipt string) bool {
 }
 
 // announce must come BEFORE an update's first change.
-func (s delivery) announce(root *os.Root, receipts map[string]string, concerns func(string) bool, write bool) error {
+func (s delivery) announce(root roots, receipts map[string]string, concerns func(string) bool, write bool) error {
 	intents := map[string]string{}
 	for name, receipt := range receipts {
 		_, isWanted := s.files[name]
@@ -126,7 +128,7 @@ func (s delivery) announce(root *os.Root, receipts map[string]string, concerns f
 }
 
 // catchUp stores the receipts for what an interrupted update has done.
-func (s delivery) catchUp(root *os.Root, receipts map[string]string) error {
+func (s delivery) catchUp(root roots, receipts map[string]string) error {
 	if len(s.intents) == 0 {
 		return nil
 	}
@@ -142,8 +144,10 @@ func (s delivery) catchUp(root *os.Root, receipts map[string]string) error {
 
 // store ends an update.
 func (l *ledger) store(receipts map[string]string) error {
-	if err := atomicfile.SyncAll(l.local.Path(project.FilesDir)); err != nil {
-		return err
+	for _, dir := range append(slices.Collect(maps.Values(l.adopted)), l.local.Path(project.FilesDir)) {
+		if err := atomicfile.SyncAll(dir); err != nil {
+			return err
+		}
 	}
 	stored := maps.Clone(receipts)
 	for name := range stored {

@@ -13,7 +13,7 @@ import (
 )
 
 // setOwner gives a file the owner and the permissions that the project has for it.
-func (s delivery) setOwner(root *os.Root, name string, f project.File) error {
+func (s delivery) setOwner(root roots, name string, f project.File) error {
 	owner, hasOwner := s.owners[f.Path]
 	if !hasOwner {
 		owner = project.Owner{UID: os.Getuid(), GID: os.Getgid(), Perm: f.Mode.Perm()}
@@ -25,7 +25,7 @@ func (s delivery) setOwner(root *os.Root, name string, f project.File) error {
 }
 
 // stillHas reports whether a file is there, and no service has given it another owner.
-func stillHas(root *os.Root, name string, owner project.Owner) bool {
+func stillHas(root roots, name string, owner project.Owner) bool {
 	info, err := root.Lstat(name)
 	if err != nil {
 		return false
@@ -36,7 +36,7 @@ func stillHas(root *os.Root, name string, owner project.Owner) bool {
 
 // updateOwners changes those that a revision has changed, in place, so that no service restarts for it. It
 // leaves the others, which a service may have chosen.
-func (s delivery) updateOwners(root *os.Root, concerns func(name string) bool) error {
+func (s delivery) updateOwners(root roots, concerns func(name string) bool) error {
 	given := s.given
 	before := maps.Clone(given)
 	for name, f := range s.files {

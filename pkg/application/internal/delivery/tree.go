@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Tree is the files of a project on a node, beside those that its services should have. All names are below project.FilesDir.
@@ -28,7 +26,8 @@ type Tree struct {
 	writable    []string // those that a service can write to, or once could
 	used        []string // those of writable that a container has had
 	mountPoints map[string]bool
-	written     map[string]bool // what IsWritten has found
+	written     map[string]bool   // what IsWritten has found
+	innermost   map[string]string // what sourceOf has found
 }
 
 // Open needs only the project, the request and the record of some facts.
@@ -37,7 +36,7 @@ func Open(f *state.Facts) (*Tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Tree{ledger: l, Request: f.Request, receipts: maps.Clone(l.delivered), wanted: map[string]string{}, mountPoints: f.Record.MountPoints(), written: map[string]bool{}}
+	s := &Tree{ledger: l, Request: f.Request, receipts: maps.Clone(l.delivered), wanted: map[string]string{}, mountPoints: f.Record.MountPoints(), written: map[string]bool{}, innermost: map[string]string{}}
 	for _, d := range f.Record.Data {
 		s.used = append(s.used, d.Writable...)
 	}
@@ -46,6 +45,8 @@ func Open(f *state.Facts) (*Tree, error) {
 		s.add(one)
 	}
 	s.sources = slices.Compact(slices.Sorted(slices.Values(s.sources)))
+	s.writable = slices.Compact(slices.Sorted(slices.Values(s.writable)))
+	s.adopted = s.findAdopted(f.Record)
 	return s, nil
 }
 
@@ -101,7 +102,16 @@ func (s *Tree) Mounts() (mounts []state.FileMount) {
 }
 
 // sourceOf returns the innermost mount that has a file, or "" if no service could ever write to the file.
-func (s *Tree) sourceOf(name string) (source string) {
+func (s *Tree) sourceOf(name string) string {
+	source, isKnown := s.innermost[name]
+	if !isKnown {
+		source = s.findSource(name)
+		s.innermost[name] = source
+	}
+	return source
+}
+
+func (s *Tree) findSource(name string) (source string) {
 	if !slices.ContainsFunc(s.writable, func(dir string) bool { return spec.IsBelow(dir, name) }) {
 		return ""
 	}
@@ -130,11 +140,11 @@ func (s *Tree) isReadOnly(name string) bool {
 
 // EditedByHand returns the read-only files of a service that differ on the node, and that the project has not changed.
 func (s *Tree) EditedByHand(one spec.Service) (names []string) {
-	root, err := os.OpenRoot(s.local.Path(project.FilesDir))
+	root, err := s.openRoots()
 	if err != nil {
 		return nil
 	}
-	defer func() { _ = root.Close() }() // it is only a directory
+	defer root.close()
 	for _, f := range one.Files {
 		if s.isReadOnly(f.Path) && s.receipts[f.Path] == s.wanted[f.Path] && !s.isDelivered(root, f.Path) {
 			names = append(names, f.Path)
@@ -147,21 +157,21 @@ func (s *Tree) EditedByHand(one spec.Service) (names []string) {
 func (s *Tree) IsWritten(source string) bool {
 	written, known := s.written[source]
 	if !known {
-		written = s.inspect(source) != nil
+		written = s.adopted[source] != "" || s.inspect(source) != nil
 		s.written[source] = written
 	}
 	return written
 }
 
 func (s *Tree) inspect(source string) error {
-	root, err := os.OpenRoot(s.local.Path(project.FilesDir))
+	root, err := s.openRoots()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer func() { _ = root.Close() }() // it is only a directory
+	defer root.close()
 	info, err := root.Lstat(source)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -176,11 +186,11 @@ func (s *Tree) inspect(source string) error {
 			return errWritten
 		}
 	}
-	base, err := filepath.EvalSymlinks(root.Name())
+	base, err := filepath.EvalSymlinks(root.own.Name())
 	if err != nil {
 		return err
 	}
-	return fs.WalkDir(root.FS(), source, func(name string, entry fs.DirEntry, err error) error {
+	return fs.WalkDir(root.own.FS(), source, func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -195,7 +205,7 @@ func (s *Tree) inspect(source string) error {
 }
 
 // isDelivered also takes the file of a delivery that was cut short.
-func (s *Tree) isDelivered(root *os.Root, name string) bool {
+func (s *Tree) isDelivered(root roots, name string) bool {
 	return slices.ContainsFunc([]string{s.receipts[name], s.wanted[name]}, func(receipt string) bool { return receipt != "" && isAsWritten(root, name, receipt) })
 }
 

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/delivery"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 )
 
 // maxStamped bounds the walk for a stamp, during which the service is stopped.
@@ -45,12 +47,20 @@ func (v observation) inspectData() {
 			v.Written[p.Location] = true
 			continue
 		default:
-			v.Written[p.Location] = HasContent(p.Path, mountPoints)
+			v.Written[p.Location] = HasContent(p.Path, mountPoints) && !v.isCopyOfProject(tree, p)
 		}
 		if v.Written[p.Location] && v.NeedsStamp(p.Location) {
 			v.Stamps[p.Location] = Stamp(p.Path)
 		}
 	}
+}
+
+// isCopyOfProject reports whether a donor's path has exactly the files that its successor gets anyway.
+func (v observation) isCopyOfProject(tree *delivery.Tree, p spec.Place) bool {
+	return p.Volume == "" && slices.ContainsFunc(v.Services, func(s spec.Service) bool {
+		m, _ := s.MountAt(p.Target)
+		return s.Consent.Adopt != "" && m.Shipped != "" && tree.HasOnlyFilesOf(m.Shipped, p.Path)
+	})
 }
 
 // HasContent reports whether a tree has a file or a link that is not one of some mount points. In doubt it has.

@@ -64,8 +64,11 @@ func (p *planner) adopt() {
 			case !isAdopted:
 			case place.Volume != "" && !exists && s.Consent.EmptyVolumes:
 				delete(p.Record.Adopted, m.Location)
-			case p.checks(s) && !m.ReadOnly && shipsFiles(s, m):
-				p.warnf(s.Name, "has adopted %s, and does not get the project's files in %s; mount configs separately, with :ro", place, m.Place)
+			case !p.checks(s), m.ReadOnly, !slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() }):
+			case s.Consent.ReplaceFiles:
+				p.refusef(s.Name, "has adopted the single file %s, which --replace-files cannot replace; change it on the node, or mount its directory", place)
+			default:
+				p.warnf(s.Name, "has adopted the file %s, and does not get the project's %s; mount a config with :ro", place, m.Place)
 			}
 		}
 	}
@@ -92,13 +95,13 @@ func (p *planner) adoptService(s spec.Service, from string) {
 	for _, place := range theirs.Places {
 		m, _ := s.MountAt(place.Target)
 		isNamedByProject := m.Shipped != "" || m.Volume != ""
-		mayHaveData := p.facts.Written[place.Location] || place.Volume != "" || len(p.donors(s).Active()) > 0
+		mayHaveData := p.facts.Written[place.Location] || place.Volume != "" || len(p.donors(s).Active()) > 0 && !shipsFiles(s, m) // which Confirm looks at again
 		switch {
 		case place.IsAnonymous():
 			p.handOverVolumes(p.facts.Donor.Volumes[s.Name], s.Name, place.Target)
 		case isNamedByProject && mayHaveData && m.Location != place.Location:
 			p.Record.Adopted[m.Location] = place
-			p.warnf(s.Name, "uses %s for %s from now on; do not delete that", place, m.Place)
+			p.warnf(s.Name, "uses %s for %s from now on, with the files that it has; do not delete that", place, m.Place)
 		}
 		p.Record.Writers[place.Location] = p.facts.Donor.Writers[place.Location]
 	}
