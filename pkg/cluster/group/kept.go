@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/placement"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -29,4 +30,16 @@ func (c *Catalog) keptImages(ctx context.Context, group string) map[string]proje
 		}
 	}
 	return images
+}
+
+// asTheyRun adds to the services of the last revision what has changed without a new one.
+func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.Earlier) []placement.Earlier {
+	kept := c.keptImages(ctx, group)
+	for i, s := range last {
+		if image, isKept := kept[s.Name]; isKept {
+			last[i].Images = []project.Image{image}
+		}
+		last[i].IsTied = slices.ContainsFunc(c.InEffect(group).Services, func(p project.Placement) bool { return p.Name == s.Name && p.Home != project.Home{} })
+	}
+	return last
 }

@@ -144,19 +144,14 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 			entries = m.Services
 		}
 	}
-	kept := c.keptImages(ctx, name)
 	for _, e := range entries {
 		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
 		s.Name = e.Name
-		if image, isKept := kept[e.Name]; isKept {
-			s.Images = []project.Image{image}
-		}
 		_, isUp := c.live[e.Home.Node]
 		mayNotHaveStarted := r.Phase == rollout.Paused && !slices.ContainsFunc(r.Stable.Services, func(p project.Placement) bool { return p.Name == e.Name })
-		isTied := slices.ContainsFunc(c.InEffect(name).Services, func(p project.Placement) bool { return p.Name == e.Name && p.Home != project.Home{} })
-		last = append(last, placement.Earlier{Service: s, Home: e.Home, IsTied: isTied, Unguarded: !isUp || mayNotHaveStarted})
+		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})
 	}
-	return homes, last, nil
+	return homes, c.asTheyRun(ctx, name, last), nil
 }
 
 // checkReleases refuses early what a node or a coordinator of release 0.3.0 would refuse in a turn.

@@ -47,8 +47,9 @@ func (p *planner) findReturning() {
 
 func (p *planner) isConverted(d state.Donor) bool {
 	return slices.ContainsFunc(p.Record.Data[d.Service].Places, func(place spec.Place) bool {
-		h, found := p.Record.HistoryOf(place.Location, d.Service, func(state.History) bool { return false })
-		return found && !h.Image.Is(d.Image) && p.facts.Written[place.Location] && !h.IsUntouched(p.facts.Stamps[place.Location])
+		return p.facts.Written[place.Location] && slices.ContainsFunc(p.Record.Writers[place.Location], func(h state.History) bool {
+			return h.Service == d.Service && !h.Image.Is(d.Image) && !h.IsUntouched(p.facts.Stamps[place.Location])
+		})
 	})
 }
 

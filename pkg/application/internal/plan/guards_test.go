@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -85,7 +86,7 @@ func TestADonorReturnsOnlyToItsOwnData(t *testing.T) {
 		purpose   spec.Purpose
 		returns   bool
 	}{
-		{"the same image has written", old, "changed", 0, spec.Revert, true},
+		{"the same image has written", old, "changed", donorPatience, spec.Revert, true},
 		{"another has refused the data", upgraded(old), "same", 0, spec.Boot, true},
 		{"another has converted it", upgraded(old), "changed", 0, spec.Revert, false},
 		{"the service has moved away later", old, "same", 24 * time.Hour, spec.Revert, false},
@@ -96,11 +97,20 @@ func TestADonorReturnsOnlyToItsOwnData(t *testing.T) {
 		f.Record.Trial.Donors = []state.Donor{{Service: "db", Image: old.Image}}
 		f.Containers = state.Containers{containerOf(f, "shop", c.successor)}
 		f.Record.NoteStart(f.Containers, state.Start{Stamps: map[string]string{"volume:v": "same"}})
+		f.Record.Writers["volume:v"] = append(f.Record.Writers["volume:v"], state.History{Service: "worker"})
 		require.NotContains(t, planOf(t, f).Prepare, Reinstate{f.Record.Trial.Donors[0]}, "its successor still runs")
+		require.True(t, planOf(t, f).IsProvisional || !c.returns)
 		f.Containers[0].IsActive = false
 		operations := planOf(t, f).Prepare
 		_, returns := operations[len(operations)-1].(Reinstate)
 		require.Equal(t, c.returns, returns, c.why)
+		if c.purpose == spec.Revert && c.age <= donorPatience {
+			require.Equal(t, c.returns, len(planOf(t, f).Notes) == 0, c.why)
+			f.Written = nil
+			require.Contains(t, planOf(t, f).Prepare, Reinstate{f.Record.Trial.Donors[0]}, "there is nothing to convert")
+		}
+		f.Services = []spec.Service{old}
+		require.NotContains(t, planOf(t, f).Prepare, Reinstate{f.Record.Trial.Donors[0]}, "its successor stays")
 	}
 }
 
@@ -134,4 +144,39 @@ func TestAnotherNameAndImageOnRestoredDataCannotBeUndone(t *testing.T) {
 	f.Containers = nil
 	f.Record.NoteArrival(state.Arrival{Service: "db", Place: place, Location: place.Location})
 	require.NotEmpty(t, planOf(t, f).Updates[0].Step.Irreversible)
+}
+
+func TestAFailedDowngradeReturnsToTheImageThatWroteTheData(t *testing.T) {
+	old := service("db", "/data=v")
+	f := trialOf(old)
+	f.Stamps, f.Services[0].Consent = map[string]string{"volume:v": "same"}, project.Consent{Downgrade: true, Revision: 1}
+	runs(f, upgraded(old))
+	f.Record = planOf(t, f).Record
+	f.Containers = state.Containers{containerOf(f, "shop", old)}
+	f.Record.NoteStart(f.Containers, state.Start{Stamps: f.Stamps, IsOnTrial: true})
+	f.Record.NoteWorking("db") // it has no health check
+	f.Containers[0].IsActive, f.Containers[0].Condition = false, condition.Exited
+	f.Purpose, f.Document = spec.Revert, "old"
+	require.True(t, f.NeedsStamp("volume:v"))
+	require.Equal(t, upgraded(old).Image, planOf(t, f).Services[0].Image)
+}
+
+func TestOnlyAnotherImageThanTheOneInEffectIsAskedFor(t *testing.T) {
+	for _, c := range []struct {
+		name, image string
+		isSettled   bool
+	}{{"db", "app:1", true}, {"db", "app:2", false}, {"gone", "app:1", true}, {"gone", "app:2", false}, {"web", "app:1", false}} {
+		f := trialOf(service("db"), service("web"))
+		f.Record.Settled[c.name] = spec.Image{Name: c.image}
+		require.Equal(t, c.isSettled, newPlanner(f).isSettled(f.Services[0]), c)
+	}
+}
+
+func TestAPlaceIsTheSameByItsPathOrByItsVolume(t *testing.T) {
+	for _, theirs := range []spec.Place{{Location: "volume:v", Path: "volume:v"}, {Location: "/volumes/v", Path: "/volumes/v"}} {
+		f := trialOf(service("db", "/data=v"))
+		f.Services[0].Mounts[0].Path = "/volumes/v"
+		f.Others = state.Containers{{IsActive: true, Project: "other", Mounts: []spec.Place{theirs}}}
+		require.ErrorContains(t, planOf(t, f).Refusal(), "--share-data db")
+	}
 }

@@ -31,6 +31,9 @@ func (p *planner) markIrreversible(u *Update) {
 	if !p.changes(s) || u.Step.Action == project.Keep {
 		return
 	}
+	if u.ChangesWriter {
+		p.Record.Trial.NewWriters = append(p.Record.Trial.NewWriters, s.Name)
+	}
 	switch {
 	case s.Once:
 		u.Step.Irreversible = "no revert takes back what it does"

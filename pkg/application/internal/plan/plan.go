@@ -64,6 +64,7 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 		return p.Plan, nil
 	}
 	p.mayStop = p.goesBack() && !isLast
+	p.doubtFailedImages()
 	p.resolve()
 	p.findReturning()
 	p.mayStop = false
@@ -257,7 +258,7 @@ func (p *planner) noteTrial() {
 	isNextTurn := last.Partial || last.Assignment == next.Assignment
 	if last.Document == p.Document && !last.Reverted && isNextTurn {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
-		next.Donors = last.Donors
+		next.Donors, next.NewWriters = last.Donors, slices.Clip(last.NewWriters)
 	}
 	p.Record.Trial = next
 }

@@ -28,6 +28,15 @@ func (p *planner) hasRun(image spec.Image) bool {
 	return false
 }
 
+// doubtFailedImages is for an image that its trial saw running for a moment, before it refused the data.
+func (p *planner) doubtFailedImages() {
+	for _, name := range p.Record.Trial.NewWriters {
+		if p.facts.UndoesImageOf(name) && !slices.Contains(judge.Working(p.facts.Status), name) {
+			p.Record.SetUnproven(name, true)
+		}
+	}
+}
+
 // laterWriter returns the image that has written some of a service's data since the service's own image ran.
 func (p *planner) laterWriter(s spec.Service) (writer spec.Image, written spec.Place, found bool) {
 	if !p.hasRun(s.Image) { // it is the later one itself

@@ -108,11 +108,18 @@ func (f *Facts) NeedsStamp(location string) bool {
 	return slices.ContainsFunc(f.Services, func(s spec.Service) bool {
 		h, found := f.Record.HistoryOf(location, s.Name, Owns(f.Request, s))
 		if found {
-			return !h.Image.Is(s.Image) || h.IsUnproven
+			return !h.Image.Is(s.Image) || h.IsUnproven || f.UndoesImageOf(s.Name)
 		}
 		mountsIt := f.Record.Data[s.Name].Has(location) || slices.ContainsFunc(s.Mounts, func(m spec.Mount) bool { return m.Location == location && !m.ReadOnly })
 		return mountsIt && f.Purpose == spec.Trial && s.Changed && !s.Once && s.Replicas > 0
 	})
+}
+
+// UndoesImageOf reports whether the request takes back a trial that has given a service another image on its data.
+func (f *Facts) UndoesImageOf(service string) bool {
+	last := f.Record.Trial
+	goesBack := f.Purpose == spec.Revert || f.Purpose == spec.Boot
+	return goesBack && !f.Partial && !last.Reverted && last.Document != f.Document && slices.Contains(last.NewWriters, service)
 }
 
 // A Container is as it was when it was observed.

@@ -95,10 +95,15 @@ func (r Record) NoteWorking(service string) {
 	run.MigratesUntil = time.Time{}
 	r.Runs[service] = run
 	delete(r.KeptParts, service)
+	r.SetUnproven(service, false)
+}
+
+// SetUnproven sets IsUnproven in all histories of a service.
+func (r Record) SetUnproven(service string, isUnproven bool) {
 	for location, all := range r.Writers {
 		if at := slices.IndexFunc(all, func(h History) bool { return h.Service == service }); at >= 0 {
 			all = slices.Clone(all)
-			all[at].IsUnproven = false
+			all[at].IsUnproven = isUnproven
 			r.Writers[location] = all
 		}
 	}

@@ -144,6 +144,7 @@ type Trial struct {
 
 	Healthy    []string  `json:"healthy,omitempty"`    // the services that ran and worked BEFORE it
 	MayMigrate []string  `json:"mayMigrate,omitempty"` // as they start, so that they get the whole timeout
+	NewWriters []string  `json:"newWriters,omitempty"` // that it gives another image on their data
 	ReadySince time.Time `json:"readySince,omitzero"`  // when the changed services first worked
 
 	Donors []Donor           `json:"donors,omitempty"`

@@ -152,6 +152,9 @@ func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 	if w.StandsBy {
 		return Finding{}
 	}
+	if w.Lock == "" && !w.Once && isStranded(c, facts) {
+		return Finding{Kind: Missing, Problem: "has lost its network, because the container that owns it has restarted"}
+	}
 	f := describe(c)
 	if now == Exited && w.hasExitedInAnEarlierTerm(c) {
 		f.Final = false // its unit is about to start it
@@ -168,6 +171,21 @@ func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 		f.Kind = Ended
 	}
 	return f
+}
+
+// isStranded reports whether a container runs in the network namespace of another's earlier run.
+func isStranded(c container.InspectResponse, facts Facts) bool {
+	if c.HostConfig == nil || !c.HostConfig.NetworkMode.IsContainer() || !Of(c.State).Runs() {
+		return false
+	}
+	started := func(c container.InspectResponse) time.Time {
+		at, _ := time.Parse(time.RFC3339Nano, c.State.StartedAt) // it runs
+		return at
+	}
+	return slices.ContainsFunc(facts.Containers, func(host container.InspectResponse) bool {
+		isOfGroup := host.Config.Labels[project.GroupLabel] == c.Config.Labels[project.GroupLabel]
+		return host.ID == c.HostConfig.NetworkMode.ConnectedContainer() && isOfGroup && Of(host.State).Runs() && started(host).After(started(c))
+	})
 }
 
 // hasExitedInAnEarlierTerm compares wall times. That decides only whether a trial waits, never whether it passes.
