@@ -96,3 +96,22 @@ services:
 	n.await("one", "box exec store-app-1 wget -qO- localhost/version")
 	n.says("nodectl group delete store; cat var/lib/corebox/compose/shop/files/project/app/code", " 3 ")
 }
+
+func TestABootStartsNothingOfATrialBeforeItsMigration(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	set := n.deploy("shop", `
+services:
+  migrate: {<<: *app, volumes: [log:/log], command: [sh, -c, 'echo began$V >>/log/runs; until test $V = 1 -o -e /log/go; do sleep 1; done; echo ended$V >>/log/runs']}
+  web: {<<: *app, volumes: [log:/log], command: [sh, -c, 'echo web$V >>/log/runs; sleep 9999'], depends_on: {migrate: {condition: service_completed_successfully}}}
+volumes: {log: }`)
+	const runs = "box exec shop-web-1 cat /log/runs"
+	n.says("V=1 " + set + "; V=2 " + set + "--no-wait --timeout 5m")
+	n.await("began2", runs)
+	n.StopUnit("noded", syscall.SIGKILL)
+	require.True(t, n.KillHelpers())
+	n.sh("box kill shop-migrate-1; box exec shop-web-1 sh -c 'echo >/log/go'")
+	n.refuses("timeout 10 box group compose boot", "124")
+	n.StartUnit("noded")
+	n.await("web1 began2 began2 ended2 web2", runs)
+}

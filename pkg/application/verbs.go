@@ -127,13 +127,17 @@ func converge(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (note
 	return notes, err
 }
 
-// takeTurn lets a trial wait for a hold of its services WITHOUT the lock, which the release needs.
+// takeTurn lets a trial wait for a hold of its services WITHOUT the lock, which the release needs. A boot or a
+// repair waits for the end of a trial, whose assignment may need a migration or a consent first.
 func takeTurn(ctx context.Context, e *engine.Engine, a project.Assignment, purpose spec.Purpose) (unlock func(), err error) {
 	held := -1
 	unlock, err = e.LockWhen(ctx, project.TurnLock, func() bool {
+		if purpose != spec.Trial {
+			return purpose == spec.Revert || !e.IsOnTrial()
+		}
 		names := e.Local.Hold().Services
 		held = slices.IndexFunc(a.Services, func(s project.Assigned) bool { return slices.Contains(names, s.Name) })
-		return held < 0 || purpose != spec.Trial
+		return held < 0
 	})
 	if held >= 0 && errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("service %s %w", a.Services[held].Name, plan.ErrHeld)
