@@ -86,7 +86,11 @@ func TestARenamedGroupStillGetsItsFilesAndRepairsItsSidecar(t *testing.T) {
 services:
   app: {<<: *app, volumes: [./app:/app, ./conf:/conf, './conf/file:/app/file:ro']}
   sidecar: {<<: *app, network_mode: 'service:app', command: httpd -f}`))
-	n.says("box exec shop-app-1 sh -c 'echo written >/app/rows'; nodectl group rename shop store -f shop")
+	n.sh("box exec shop-app-1 sh -c 'echo written >/app/rows'; cp -r shop bad; sed -i s/httpd/typo/ bad/compose.yaml")
+	n.refuses("nodectl group rename shop store -f bad", "group shop runs again")
+	n.runs("shop-app-1 shop-sidecar-1")
+	n.refuses("sed s,app:/app,app:/typo, shop/compose.yaml >bad/compose.yaml; nodectl group set shop -f bad", "correct the path")
+	n.says("nodectl group rename shop store -f shop")
 	const set, files = "nodectl group set store -f shop ", "; box exec store-app-1 cat /conf/file /app/code /app/rows"
 	n.says("echo 2 >shop/conf/file; "+set+files, "2 1 written")
 	n.refuses("echo 3 >shop/app/code; "+set, "--replace-files app")

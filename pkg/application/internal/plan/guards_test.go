@@ -180,3 +180,20 @@ func TestAPlaceIsTheSameByItsPathOrByItsVolume(t *testing.T) {
 		require.ErrorContains(t, planOf(t, f).Refusal(), "--share-data db")
 	}
 }
+
+func TestATypoInATargetStartsNoServiceEmpty(t *testing.T) {
+	old := service("db", "/postgresql=v")
+	f := trialOf(service("db", "/postgres=v"))
+	f.Parts, f.Record.Runs["db"] = map[string]spec.Service{"old": old}, state.Run{Part: "old"}
+	runs(f, old)
+	require.ErrorContains(t, planOf(t, f).Refusal(), "correct the path")
+	told := f.Services[0]
+	told.Settings = "PGDATA=/postgres"
+	for _, s := range []spec.Service{told, upgraded(f.Services[0])} {
+		f.Services[0] = s
+		require.NoError(t, planOf(t, f).Refusal())
+		require.Contains(t, fmt.Sprint(planOf(t, f).Problems), "at /postgres instead of /postgresql")
+	}
+	f.Services[0].Consent = project.Consent{EmptyVolumes: true, Revision: 1}
+	require.Empty(t, planOf(t, f).Problems)
+}

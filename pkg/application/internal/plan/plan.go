@@ -153,6 +153,7 @@ func (p *planner) check() {
 			continue
 		}
 		p.checkFiles(s)
+		p.checkTargets(s)
 		p.checkWriters(s)
 		p.checkRequirements(s)
 	}

@@ -29,7 +29,7 @@ func Encode[T any](value T) json.RawMessage {
 func Decode(part project.Service) Service {
 	summary, d := part.Summary(), maps.Clone(part.Definition)
 	s := Service{
-		Service: &part, Digest: summary.Digest, Image: Image{Name: Field[string](d, "image")}, Replicas: part.Scale(), Order: orderOf(part),
+		Service: &part, Digest: summary.Digest, Settings: summary.Settings, Image: Image{Name: Field[string](d, "image")}, Replicas: part.Scale(), Order: orderOf(part),
 		NetworkMode: Field[string](d, "network_mode"), ContainerName: Field[string](d, "container_name"), Ports: Field[[]Port](d, "ports"),
 		Hosts: hostsOf(d), Networks: networksOf(part), FileOwners: part.Owners(),
 		HasHealthcheck: summary.Healthcheck, HasLinks: d["links"] != nil, HasSchedule: part.Tasks().Job != nil,

@@ -59,7 +59,7 @@ type Service struct {
 	Consent           project.Consent
 	Limits            project.Limits
 
-	Digest                                string // see project.Summary
+	Digest, Settings                      string // see project.Summary
 	Image                                 Image
 	Replicas                              int
 	Order                                 Order

@@ -48,7 +48,9 @@ const summaryKey = "x-corebox-summary"
 // A Summary is what a plan needs of the keys that an Outline leaves out, because they may have hidden values.
 type Summary struct {
 	// Digest changes with whatever replaces the service's containers, except for its image.
-	Digest      string `json:"digest"`
+	Digest string `json:"digest"`
+	// Settings changes with whatever could tell its program where to keep data, except for its image.
+	Settings    string `json:"settings,omitempty"`
 	Healthcheck bool   `json:"healthcheck,omitempty"`
 }
 
@@ -72,5 +74,10 @@ func (s Service) Summary() (summary Summary) {
 	sum := sha256.New()
 	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}
 	_ = json.NewEncoder(sum).Encode([]any{inputs, deploy, lock}) // it was JSON before
-	return Summary{Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Healthcheck: s.Definition["healthcheck"] != nil}
+	settings := sha256.New()
+	for _, key := range []string{"command", "entrypoint", "environment", "working_dir", "user", "configs"} {
+		settings.Write(s.Definition[key])
+	}
+	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources["configs"]}) // likewise
+	return Summary{Settings: fmt.Sprintf("%.16x", settings.Sum(nil)), Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Healthcheck: s.Definition["healthcheck"] != nil}
 }

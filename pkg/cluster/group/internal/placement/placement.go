@@ -239,7 +239,7 @@ func (p Request) offerRestore(service string, home project.Home, to registry.Nod
 }
 
 func describeHome(home project.Home, nodes []registry.Node) string {
-	if slices.Contains(namesOf(nodes), home.Node) {
+	if slices.ContainsFunc(nodes, func(n registry.Node) bool { return n.Name == home.Node && homeOf(n) != home }) {
 		return "a former node that was also named " + home.Node
 	}
 	return home.Node
