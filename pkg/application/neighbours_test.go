@@ -103,3 +103,20 @@ func TestARenamedGroupStaysWithItsData(t *testing.T) {
 	n1.says("nodectl group move store db --to n2")
 	n2.says(rows, "a b c one")
 }
+
+func TestNoClientReachesAnotherProjectWhileItsPortIsRenumbered(t *testing.T) {
+	l := newLab(t, "a=b")
+	n1 := l.first
+	l.join("--watcher")
+	file := func(node string) string {
+		return `
+services:
+  db: {<<: *app, command: [sh, -c, 'echo $COMPOSE_PROJECT_NAME >/data/name; exec httpd -f -p 5432 -h /data'], volumes: [/data], x-corebox: {private-ports: [5432]}, ` + on(node) + `}
+  client: {<<: *app, command: [sh, -c, 'while sleep 0.2; do busybox timeout 2 wget -qO- db:5432/name >>/log/names; done'], volumes: [/log], depends_on: [db], ` + on("n1") + `}`
+	}
+	n1.says(n1.deploy("shop", file("n1")) + "--settle 2s")
+	n1.says(n1.deploy("blog", file("n2")))
+	n1.says("nodectl group move shop db --to n2 2>&1", "the node opens it as 28000")
+	n1.says("box exec shop-client-1 wget -qO- db:5432/name", "shop")
+	require.Equal(t, "shop", n1.sh("box exec shop-client-1 cat /log/names | sort -u"))
+}

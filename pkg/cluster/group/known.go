@@ -24,6 +24,12 @@ import (
 func detailsOf(part string, s project.Service) stage.Details {
 	d := stage.Details{Part: part, Data: s.Data, Image: s.Repository(), Content: s.ImageDigest(), HasCheck: s.Definition["healthcheck"] != nil}
 	_ = json.Unmarshal(s.Definition["container_name"], &d.Container) // most have none
+	for _, detour := range s.Detours() {
+		d.Detours = append(d.Detours, detour.String())
+		if slices.Contains(s.Claims, project.PrivateClaim(detour.To, detour.Protocol)) {
+			d.OwnDetours = append(d.OwnDetours, detour.String())
+		}
+	}
 	if s.Lock != nil {
 		d.Lock = s.Lock.Name
 	}

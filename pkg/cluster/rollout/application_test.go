@@ -135,3 +135,13 @@ func TestATurnExpiresAlthoughOthersChangeTheRecordOfItsNode(t *testing.T) {
 	s.known.TurnAges = map[string]time.Duration{s.node("a").Progress.Turn.ID: 2 * time.Hour}
 	s.play("", "reverted a:v1+1")
 }
+
+func TestOldClientsStopBeforeARenumberedPortOpens(t *testing.T) {
+	cache := func(node string) app { return app{program: "c", name: "c", nodes: node} }
+	s := newSiteOf(t, 2, project.Guarding, cache("a"), web("a"))
+	s.deploy(1, cache("b").upgraded(), web("a").upgraded("c"))
+	details, detours := s.known.Details["v2"], []string{"5432-28000-tcp"}
+	details[0].OwnDetours, details[0].Detours, details[1].Detours = detours, detours, detours
+	s.play("ok b", "rolling a:v1+3>v2+0+ b:v2+0++1")
+	s.play("ok a; ok b; fail a", "reverting a:v2+0+ b:v2+1>!")
+}

@@ -73,11 +73,21 @@ func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set
 			single := old.single() || next.Lock != "" || getsFirstData
 			isRival = mayBeRenamed && single
 		}
-		if isRival {
+		if isRival || next.misleads(old, from) || old.misleads(next, c.Goal) {
 			rivals |= 1 << i
 		}
 	}
 	return rivals
+}
+
+// misleads reports whether a client of another revision would connect to a service's node at the number that its private
+// port had elsewhere. On this node, that number is another group's.
+func (s Service) misleads(client Service, of Revision) bool {
+	at := of.index(s.Name)
+	if at < 0 || s.pinned() && s.Home == of.Services[at].Home {
+		return false
+	}
+	return slices.ContainsFunc(s.OwnDetours, func(detour string) bool { return !slices.Contains(client.Detours, detour) })
 }
 
 // contested returns the services of the goal that have to wait for a node.

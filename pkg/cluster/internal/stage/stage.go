@@ -28,6 +28,8 @@ type Details struct {
 	// IsSkipped says that it is a migration which does not run for this revision.
 	IsSkipped bool
 	HasCheck  bool // its definition has a healthcheck
+	// Detours are the renumbered private ports that it knows of, and OwnDetours those that it has itself.
+	Detours, OwnDetours []string
 }
 
 // A Service is one of a Revision.
