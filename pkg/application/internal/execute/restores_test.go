@@ -71,6 +71,10 @@ func (o *operator) restore(role int) {
 		o.check(o.isDisturbed || o.difference(next.file, true) == "", "a restore has succeeded without its revision")
 		o.assigned, o.last, o.displaced[role] = next, next.file, earlier
 	}
+	hasUnsaved := slices.ContainsFunc(o.of(d.name), func(b *box) bool { return b.unsaved > 0 })
+	if o.disk[place.Location].version == 0 && !hasUnsaved { // all its records have gone aside
+		o.owed[role] = ""
+	}
 	kept := slices.Collect(maps.Values(o.disk))
 	o.check(slices.Contains(kept, earlier.data) && slices.Contains(kept, from.data), "a restore has deleted data")
 }

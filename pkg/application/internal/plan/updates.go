@@ -304,7 +304,9 @@ func (p *planner) inheritedByName(s spec.Service, target string) (spec.Place, bo
 		if old.Target != target || old.IsAnonymous() {
 			continue
 		}
-		hasChoice := p.Record.Volumes[s.Name].At("1", target) != ""
+		restore := p.Record.Restores[s.Name].InEffect()
+		isRestored := restore != nil && restore.Covers(old.Location) // also from an empty snapshot
+		hasChoice := p.Record.Volumes[s.Name].At("1", target) != "" && !isRestored
 		if !hasChoice || !p.staysEmpty(loss{old, s.Name}) {
 			return old, true
 		}
