@@ -156,7 +156,7 @@ services:
     <<: *app
     command: [sh, -c, 'test ! -e /data/corrupt && exec sleep 9999']
     healthcheck: {test: 'test ! -e /data/corrupt', interval: 1s, retries: 9999}
-    volumes: [/data]
+    volumes: [/data, '/etc/passwd:/users:ro']
     x-corebox: {backup: {`+v.settings("db")+`, live: true, keep: {last: '${KEEP:-1}'}, trial: `+trial+`}}`)
 	}
 	n.says(deploy("weekly"))
@@ -224,7 +224,10 @@ services:
 
 	deploy(`dump: "echo other", restore: "cat >/dev/null"`)
 	n.refuses(backUp, "has written to no volume")
-	n.says(restore + "--snapshot " + first)
+	deploy(`dump: "sleep 7777", restore: "cat >/dev/null"`)
+	n.inBackground(backUp)
+	n.await("7777", "box top shop-db-1")
+	n.says(restore+"--snapshot "+first+"; nodectl group status shop", "stopped for a restore")
 	require.Equal(t, "saved\nown", n.inside("db", "cat /data/rows /keys/key"))
 }
 

@@ -191,3 +191,36 @@ services:
 	n.says("nodectl group move shop db --to n2 2>&1", "which stays on n1")
 	n.says(backUp, "have stayed on n1")
 }
+
+func TestNoLaterCodeRunsOnRestoredData(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	l := v.newLab()
+	n := l.first
+	n.push("app:2", "two")
+	deploy := func(tag string) string {
+		n.sh("box pull 127.0.0.1:5000/app:" + tag + "; box tag 127.0.0.1:5000/app:" + tag + " built")
+		return n.deploy("shop", `
+services:
+  db: {<<: *app, volumes: ['data:/data'], x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}}
+  migrate: {image: built, pull_policy: never, command: [sh, -c, 'cat /version >>/data/rows'], volumes: ['data:/data']}
+  web:
+    <<: *app
+    image: 127.0.0.1:5000/app:`+tag+`
+    volumes: [/uploads]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    x-corebox: {backup: {`+v.settings("web")+`, live: true, trial: off}}
+volumes: {data: }`)
+	}
+	n.says(deploy("1"))
+	n.says(deploy("2") + "; " + backUp + "web")
+	before := "--snapshot " + n.snapshots("db")[0].ID[:8]
+	n.refuses(restore, "service web got another image", before)
+
+	n.PowerOff()
+	next := newLab(t, "role=shop")
+	next.registry, n = l.registry, next.first
+	deploy("2")
+	n.says(restore+"-f shop "+before, "service migrate cannot go back")
+	require.Equal(t, "one one", n.inside("db", "cat /data/rows")+" "+n.inside("web", "cat /version"))
+}

@@ -16,17 +16,20 @@ import (
 
 // BackUpBefore saves the data that the steps which were given to Agree may change.
 func (t Transfers) BackUpBefore(ctx context.Context, d Draft) error {
-	steps := slices.Concat(slices.Collect(maps.Values(t.parts(d.Group).agreed))...)
-	if len(steps) == 0 || len(t.InEffect(d.Group).Services) == 0 {
+	if !project.IsManifest(d.Text) || len(t.InEffect(d.Group).Services) == 0 {
 		return nil
 	}
-	if err := t.backUpBefore(ctx, d, steps); err != nil {
+	d, err := t.Place(ctx, d)
+	if err != nil {
+		return err
+	}
+	if err := t.backUpBefore(ctx, d); err != nil {
 		return fmt.Errorf("group %s was left as it is, because the change cannot be undone and its backup has failed; fix that, or go on without one with --no-backup: %w", d.Group, err)
 	}
 	return nil
 }
 
-func (t Transfers) backUpBefore(ctx context.Context, d Draft, steps []string) error {
+func (t Transfers) backUpBefore(ctx context.Context, d Draft) error {
 	next, err := t.planOf(ctx, d)
 	if err != nil {
 		return err
@@ -34,6 +37,12 @@ func (t Transfers) backUpBefore(ctx context.Context, d Draft, steps []string) er
 	p, err := t.inEffect(ctx, d.Group)
 	if err != nil && len(next.withBackups()) > 0 { // otherwise the new revision may repair that
 		return err
+	}
+	steps := t.irreversibleSteps(p, next)
+	for _, name := range next.withBackups() {
+		if len(steps) > 0 && p.index(name) >= 0 && !slices.Contains(p.withBackups(), name) {
+			t.warn(d.Group, []string{"service " + name + " gets no backup before this change, because its backups begin only with this revision"})
+		}
 	}
 	names := slices.DeleteFunc(p.withBackups(), func(name string) bool { return slices.Contains(t.EmptyVolumes, name) })
 	mayChangeThem := slices.ContainsFunc(next.services(steps), func(s project.Service) bool {
@@ -45,6 +54,24 @@ func (t Transfers) backUpBefore(ctx context.Context, d Draft, steps []string) er
 	}
 	t.Say(fmt.Sprintf("%s: backing up %s first", d.Group, strings.Join(names, " and ")))
 	return t.backUp(ctx, d.Group, names, transfer.Backup{By: transfer.ByDeploy})
+}
+
+// irreversibleSteps returns their services. For a node that has shown no plan it goes by the definitions.
+func (t Transfers) irreversibleSteps(now, next plan) []string {
+	agreed := t.parts(next.draft.Group).agreed
+	steps := slices.Concat(slices.Collect(maps.Values(agreed))...)
+	for _, s := range next.parts {
+		isUnknown := slices.ContainsFunc(t.nodesFor(next.draft.Selector, next.entry(s.Name).Placement), func(node string) bool {
+			_, hasShown := agreed[node]
+			return !hasShown
+		})
+		migrates := s.Once && next.draft.Digest != now.draft.Digest && !slices.Contains(t.SkipMigrations, s.Name)
+		upgrades := len(s.Data) > 0 && now.index(s.Name) >= 0 && now.parts[now.index(s.Name)].ImageDigest() != s.ImageDigest()
+		if isUnknown && (migrates || upgrades) {
+			steps = append(steps, s.Name)
+		}
+	}
+	return steps
 }
 
 // CheckBackups follows the rollout of a revision. It tries the repositories, and tells Warn what a backup or a restore would run into.

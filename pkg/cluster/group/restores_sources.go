@@ -56,6 +56,10 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 			return nil, fmt.Errorf("cannot restore service %s: %w", name, err)
 		}
 		r.sayf("service %s gets the data of %s", name, describeSnapshot(from.Snapshot))
+		passed := slices.DeleteFunc(owner.Complete(lists[name]), func(s transfer.Snapshot) bool { return !s.HasPassed() })
+		if from.Tag(transfer.TrialTag) == transfer.Failed && len(passed) > 0 { // a corrected command may load it all the same
+			r.sayf("if that fails, --snapshot takes the last one that has passed: %s", describeSnapshot(passed[len(passed)-1]))
+		}
 		sources, chosen = append(sources, from), append(chosen, from.Snapshot)
 	}
 	r.sayPoint(r.group, chosen)
@@ -148,12 +152,37 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 		r.sayf("the snapshot has no definition of service %s, so its image and its restore command must still fit the data", first.service)
 		return nil
 	}
+	if err := r.checkImages(ctx, sources); err != nil {
+		return err
+	}
 	r.sayf("revision %d has written that data", first.written.Revision)
 	then := r.servicesThen(ctx, sources)
 	if first.isForeign || isNew {
 		return r.rewind(r.onlyCode(then), r.Downgrade, r.plan.manifest.Source)
 	}
 	return r.rewind(then, r.Downgrade, r.sourceOr(ctx, first.written.Manifest.Source))
+}
+
+// checkImages refuses snapshots from both sides of an upgrade. The later image could migrate the earlier data again.
+func (r *restoration) checkImages(ctx context.Context, sources []source) error {
+	oldest := slices.MinFunc(sources, func(a, b source) int { return a.Time.Compare(b.Time) })
+	for _, from := range sources {
+		own, isKnown := from.recorded(from.service)
+		if !isKnown || oldest.written == nil || oldest.written.Revision == from.written.Revision {
+			continue
+		}
+		earlier, isKnown := oldest.recorded(from.service)
+		for _, e := range oldest.written.Manifest.Services {
+			if e.Name == from.service && !isKnown {
+				earlier, _ = r.parts(r.group).service(ctx, e.Part) // it may have left the history
+			}
+		}
+		if earlier.Name != "" && earlier.ImageDigest() != own.ImageDigest() {
+			const format = "service %s got another image between the snapshot of %s and its own; restore both from before that with --snapshot %.8s, or keep the present definitions with --data-only"
+			return fmt.Errorf(format, from.service, oldest.service, oldest.ID)
+		}
+	}
+	return nil
 }
 
 // sourceOr returns the part with some Compose files if the store still has it, and else that of the plan.
@@ -181,6 +210,9 @@ func (r *restoration) servicesThen(ctx context.Context, sources []source) (then 
 		} else if now, exists := r.plan.rewindable().Find(e.Name); exists {
 			r.sayf("service %s cannot go back: the cluster does not have its definition or its built image of then", e.Name)
 			then = append(then, now)
+			if now.Once && len(r.plan.uncovered(e.Name, r.Services)) == 0 { // otherwise it sets up volumes of its own
+				r.skip(e.Name)
+			}
 		}
 	}
 	return then
@@ -210,8 +242,7 @@ func (r *restoration) onlyCode(then rewind.Services) (all rewind.Services) {
 	for _, s := range r.plan.rewindable() {
 		old, existed := then.Find(s.Name)
 		if s.Once && (!existed || !reflect.DeepEqual(s.Sums(), old.Sums())) {
-			r.SkipMigrations = append(r.SkipMigrations, s.Name)
-			r.sayf("the migration %s is newer than the snapshot, and does not run", s.Name)
+			r.skip(s.Name)
 		}
 		if existed {
 			s = s.WithCodeOf(old)
@@ -254,6 +285,13 @@ func (r *restoration) rewind(then rewind.Services, downgrade []string, source st
 	return nil
 }
 
+func (r *restoration) skip(migration string) {
+	if !slices.Contains(r.SkipMigrations, migration) {
+		r.SkipMigrations = append(r.SkipMigrations, migration)
+		r.sayf("the migration %s does not run", migration)
+	}
+}
+
 // skipKnownMigrations leaves one to run only if the operator's file is the first to have it, or if it has to fill empty volumes.
 func (r *restoration) skipKnownMigrations(ctx context.Context) {
 	known := slices.Concat(r.servicesAt(ctx, r.group, r.InEffect(r.group)), r.servicesAt(ctx, r.group, r.groups[r.group].Latest()))
@@ -262,8 +300,7 @@ func (r *restoration) skipKnownMigrations(ctx context.Context) {
 			return old.Summary() == s.Summary() && old.ImageDigest() == s.ImageDigest()
 		})
 		if s.Once && isKnown && !slices.Contains(r.EmptyVolumes, s.Name) {
-			r.SkipMigrations = append(r.SkipMigrations, s.Name)
-			r.sayf("the migration %s does not run", s.Name)
+			r.skip(s.Name)
 		}
 	}
 }

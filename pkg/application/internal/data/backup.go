@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
@@ -43,8 +44,9 @@ func (b *backup) step(ctx context.Context, work func(context.Context) error) {
 	}
 	if b.limit.cause != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadlineCause(ctx, b.limit.deadline, b.limit.cause)
+		ctx, cancel = context.WithTimeoutCause(ctx, b.limit.left, b.limit.cause)
 		defer cancel()
+		defer func(began time.Time) { b.limit.left -= time.Since(began) }(time.Now())
 	}
 	b.failure = orCause(ctx, work(ctx))
 }
@@ -67,6 +69,8 @@ func (b *backup) note(r *runs.Record) {
 
 // backUp saves some services, proves their snapshots, and forgets those that they no longer keep.
 func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.Backup) {
+	ctx, stop := o.untilRestore(ctx)
+	defer stop()
 	for _, b := range all { // BEFORE a service is stopped for nothing
 		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request.By) })
 	}
@@ -86,6 +90,32 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 	}
 }
 
+// restoreLock is locked while a restore waits for project.DataLock.
+const restoreLock = "restore.lock"
+
+// untilRestore returns a context that ends when a restore is waiting.
+func (o *operation) untilRestore(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for host := o.host(o.local); ctx.Err() == nil; host.Sleep(ctx, time.Second) {
+			brief, end := context.WithTimeout(ctx, time.Second)
+			unlock, err := host.Lock(brief, restoreLock)
+			end()
+			if err == nil {
+				unlock()
+			}
+			if errors.Is(err, context.DeadlineExceeded) {
+				cancel(fmt.Errorf("%w for a restore", errStopped))
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		watcher.Wait()
+	}
+}
+
 func (b *backup) prepare(ctx context.Context, o *operation, by string) (err error) {
 	b.capture, b.saved = capture{}, runs.Saved{}
 	b.assignment, err = o.awaitCalm(ctx)
@@ -97,7 +127,7 @@ func (b *backup) prepare(ctx context.Context, o *operation, by string) (err erro
 		return err
 	}
 	b.task.hasBegun = true
-	if b.limit.cause == nil && b.Timeout > 0 {
+	if b.limit.cause == nil {
 		b.limit = limitOf(b.service.Tasks(), time.Now())
 	}
 	last, err := b.task.Read(ctx, b.task.store)
@@ -176,11 +206,18 @@ func (b *backup) retag(ctx context.Context, options ...string) error {
 	if err := b.do(ctx, append([]string{"tag", "--tag", b.service.Name + "," + transfer.PointTag + b.point}, options...)...); err != nil {
 		return err
 	}
-	return b.findSnapshot(ctx)
+	if err := b.findSnapshot(ctx); err != nil {
+		return err
+	}
+	if b.snapshot.Original == "" { // restic exits with 0 all the same
+		return errors.New("restic could not tag the snapshot")
+	}
+	return nil
 }
 
 func (b *backup) findSnapshot(ctx context.Context) error {
 	found, err := decode[[]transfer.Snapshot](ctx, b.repository, run{args: []string{"snapshots", "--tag", b.service.Name + "," + transfer.PointTag + b.point}})
+	found = transfer.WithoutOriginals(found)
 	if err != nil || len(found) == 0 {
 		return cmp.Or(err, errors.New("the repository does not have the new snapshot"))
 	}
@@ -190,7 +227,12 @@ func (b *backup) findSnapshot(ctx context.Context) error {
 
 // check is needed because restic uploads nothing that the repository's index has, even if its file is gone.
 func (b *backup) check(ctx context.Context) error {
-	if err := b.do(ctx, "check", "--no-lock"); err != nil {
+	err := whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, "check", "--no-lock") })
+	if errors.Is(err, errNoSpace) { // for its cache
+		err = b.do(ctx, "check", "--no-lock", "--no-cache")
+	}
+	if err != nil {
+		err = errors.Join(err, b.markFailed(ctx))
 		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' and 'restic repair snapshots --forget' on it, and back up again: %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point

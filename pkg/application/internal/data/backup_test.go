@@ -8,6 +8,7 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/moby/moby/client"
@@ -76,6 +77,10 @@ func TestAScriptFailsWithAnyLine(t *testing.T) {
 		words := strictly([]string{"bash", "-c", script})
 		require.Equal(t, fails, exec.Command(words[0], words[1:]...).Run() != nil, words[2])
 	}
+	for _, shell := range []string{"bash -o pipefail -c", "bash -eu -c", "env bash --norc -uc"} {
+		words := strictly(append(strings.Fields(shell), "false | cat; true"))
+		require.Error(t, exec.Command(words[0], words[1:]...).Run(), shell)
+	}
 	require.Equal(t, []string{"psql", "-c", "select"}, strictly([]string{"psql", "-c", "select"}))
 }
 
@@ -99,7 +104,7 @@ func TestASnapshotOpensNoOtherRepository(t *testing.T) {
 func TestADeployerCanNeitherReadNorReplaceData(t *testing.T) {
 	for _, verb := range []transfer.Verb{
 		transfer.Offer, transfer.Send, transfer.Hold, transfer.Prepare, transfer.Receive, transfer.Install, transfer.List,
-		transfer.Fetch, transfer.Describe, transfer.Recall, transfer.Stage, transfer.RunJob, transfer.BackUp,
+		transfer.Fetch, transfer.Describe, transfer.Recall, transfer.Stage, transfer.Keep, transfer.RunJob, transfer.BackUp,
 	} {
 		request := transfer.Request{Verb: verb, Backup: transfer.Backup{AcceptsSize: verb == transfer.BackUp}}
 		_, err := new(session{onlyBacksUp: true}).handle(t.Context(), request, nil)

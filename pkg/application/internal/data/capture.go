@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
@@ -29,7 +30,7 @@ import (
 
 // This file gets what a snapshot holds. restic sees only data that is complete and at rest, unless the service asks for a live backup.
 
-// startPatience is how long a backup waits for a service to work, as after a boot.
+// startPatience is how long a dump waits for its service to work, as after a boot.
 const startPatience = 2 * time.Minute
 
 var errRedeployed = errors.New("the group was changed during the backup")
@@ -141,7 +142,7 @@ func (b *backup) dump(ctx context.Context) error {
 	if len(b.Dump) == 0 {
 		return nil
 	}
-	c, err := b.awaitService(ctx, b.service)
+	c, err := b.awaitService(ctx, b.service, startPatience)
 	if err != nil {
 		b.notef("%v", err)
 		return cmp.Or(b.checkAssignment(), errors.New("the service does not run, or is not healthy"))
@@ -163,8 +164,8 @@ func (b *backup) dump(ctx context.Context) error {
 }
 
 // awaitService returns a container of a service when that is healthy.
-func (o *operation) awaitService(ctx context.Context, s project.Service) (*state.Container, error) {
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+func (o *operation) awaitService(ctx context.Context, s project.Service, patience time.Duration) (*state.Container, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return awaitHealth(ctx, o.host(o.local), spec.Decode(s))
 }
@@ -250,7 +251,7 @@ func (o *operation) bringBack(ctx context.Context, healthy state.Containers, bef
 			return o.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) { return plan.Revive(f, healthy.Of(s.Name)) })
 		})
 		if err == nil {
-			_, err = o.awaitService(ctx, s)
+			_, err = o.awaitService(ctx, s, group.MaxTimeout) // its health check gives up earlier
 		}
 		if now, _ := o.local.Assignment(); !reflect.DeepEqual(now, before) { // that turn answers for the services
 			return nil

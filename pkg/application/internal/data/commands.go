@@ -83,12 +83,16 @@ func feed(to client.HijackedResponse, stdin io.Reader) error {
 
 // strictly makes a shell's script fail with any of its lines, and with any part of a pipeline if the shell can.
 func strictly(words []string) []string {
-	isScript := len(words) >= 3 && slices.Contains([]string{"sh", "ash", "dash", "bash"}, path.Base(words[0])) && strings.HasPrefix(words[1], "-") && strings.HasSuffix(words[1], "c")
+	isShell := func(word string) bool { return slices.Contains([]string{"sh", "ash", "dash", "bash"}, path.Base(word)) }
+	at := 1 + slices.IndexFunc(words, func(word string) bool { // after -c or -ec
+		return strings.HasPrefix(word, "-") && !strings.HasPrefix(word, "--") && strings.Contains(word, "c")
+	})
+	isScript := at < len(words) && slices.ContainsFunc(words[:at], isShell) && !strings.HasPrefix(words[at], "-")
 	if !isScript {
 		return words
 	}
 	words = slices.Clone(words)
-	words[2] = "set -e; (set -o pipefail) 2>/dev/null && set -o pipefail; " + exitAfterLists(words[2])
+	words[at] = "set -e; (set -o pipefail) 2>/dev/null && set -o pipefail; " + exitAfterLists(words[at])
 	return words
 }
 

@@ -37,7 +37,11 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 		}
 		d.Services = append(d.Services, withoutRepository(s))
 	}
-	name := filepath.Join(b.dir, transfer.DefinitionPath)
+	dir, err := b.stage(b.local.Path()) // the service may be able to read b.dir
+	if err != nil {
+		return err
+	}
+	name := filepath.Join(dir, transfer.DefinitionPath)
 	b.revision, b.mounts = d.Revision, append(b.mounts, bind(name, transfer.DefinitionPath, true))
 	return os.WriteFile(name, spec.Encode(d), 0o600)
 }

@@ -15,7 +15,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/engine"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -36,7 +38,10 @@ func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir stri
 	u.skipsInit = strings.Contains(command, "pg_dumpall") || strings.Contains(command, "--all-databases")
 	var failure error
 	for {
-		i, err := r.startInstance(ctx, dir, u)
+		i, err := r.startInstance(ctx, u)
+		if err != nil && i.withheld != "" {
+			err = hindrance("the service does not start without " + i.withheld)
+		}
 		var written []string
 		if err == nil {
 			written, err = i.load(ctx, dump, u.arrivals)
@@ -47,12 +52,21 @@ func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir stri
 		hasOtherWay := failure == nil && ctx.Err() == nil && i.takesInitScripts(ctx)
 		i.remove(ctx)
 		failure = cmp.Or(failure, err)
+		if !hasOtherWay && u.isTrial && hasInitScriptsOfNode(r.service) {
+			return nil, nil, hindrance("its dump does not load without the init scripts in a directory of the node")
+		}
 		if !hasOtherWay {
 			return nil, nil, failure
 		}
 		u.skipsInit = !u.skipsInit
 		r.notef("trying again %s the scripts in %s", map[bool]string{false: "with", true: "without"}[u.skipsInit], initScripts)
 	}
+}
+
+func hasInitScriptsOfNode(s project.Service) bool {
+	return slices.ContainsFunc(spec.Decode(s).VolumeEntries(), func(e spec.VolumeEntry) bool {
+		return e.ReadOnly && path.IsAbs(e.Source) && spec.IsBelow(initScripts, path.Clean(e.Target))
+	})
 }
 
 func (i *instance) takesInitScripts(ctx context.Context) bool {

@@ -43,7 +43,7 @@ func (o *operation) withInstanceSpace(ctx context.Context, dirs []string, work f
 	if err != nil {
 		return err
 	}
-	return whileSpaceLasts(ctx, append(dirs, found.Info.DockerRootDir), work)
+	return whileSpaceLasts(ctx, append(dirs, o.local.Path(), found.Info.DockerRootDir), work)
 }
 
 // spareMemory returns half of what the node has available.
@@ -59,9 +59,13 @@ func spareMemory() (int64, error) {
 }
 
 // startInstance returns when it is healthy. The caller removes it, also after an error.
-func (r *repository) startInstance(ctx context.Context, parent string, u setup) (*instance, error) {
-	l := project.Local{Root: filepath.Join(parent, newID()), Group: r.local.Group + "_restore"} // no group can have that name
+func (r *repository) startInstance(ctx context.Context, u setup) (*instance, error) {
+	root, err := r.stage(r.local.Path())
+	l := project.Local{Root: root, Group: r.local.Group + "_restore"} // no group can have that name
 	i := &instance{repository: r, project: r.host(l), isTrial: u.isTrial}
+	if err != nil {
+		return i, err
+	}
 	if err := i.define(u); err != nil {
 		return i, err
 	}
@@ -114,9 +118,6 @@ func (i *instance) containers(ctx context.Context) state.Containers {
 }
 
 func (i *instance) cannotStart(ctx context.Context, err error) error {
-	if i.withheld != "" {
-		return hindrance("the service does not start without " + i.withheld)
-	}
 	for _, c := range i.containers(ctx) {
 		for line := range strings.Lines(i.project.Output(ctx, c)) {
 			i.notef("%s | %s", c.Service, strings.TrimSpace(line))
@@ -148,7 +149,6 @@ func (i *instance) stop(ctx context.Context) error {
 func (i *instance) restart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, instancePatience)
 	defer cancel()
-	i.withheld = "" // it has started without that
 	if err := i.project.Start(ctx, i.container); err != nil {
 		return err
 	}
@@ -160,6 +160,7 @@ func (i *instance) remove(ctx context.Context) {
 	for _, c := range i.containers(ctx) {
 		_, _ = i.Docker.Client().ContainerRemove(context.WithoutCancel(ctx), c.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true}) // see containers
 	}
+	_ = os.RemoveAll(i.project.Local.Root) // likewise
 }
 
 // awaitHealth returns a container of a service.

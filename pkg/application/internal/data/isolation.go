@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -26,7 +27,9 @@ const (
 	trialKeys = "cap_drop command configs domainname entrypoint environment extra_hosts group_add healthcheck hostname image init platform " +
 		"read_only secrets shm_size stdin_open stop_grace_period stop_signal tmpfs tty ulimits user volumes working_dir " + project.OwnersKey
 	// privileges are the other keys that a service may not start without.
-	privileges = "cap_add device_cgroup_rules devices gpus ipc pid post_start pre_start privileged security_opt sysctls use_api_socket userns_mode"
+	privileges = "device_cgroup_rules devices gpus ipc pid post_start pre_start privileged sysctls use_api_socket userns_mode"
+	// harmless are the items of cap_add and security_opt that give a container no more than it has by default.
+	harmless = "CHOWN DAC_OVERRIDE FOWNER FSETID KILL NET_BIND_SERVICE SETGID SETPCAP SETUID no-new-privileges no-new-privileges:true no-new-privileges=true"
 
 	trialCPUs      = 1
 	trialProcesses = 4096
@@ -45,6 +48,19 @@ type setup struct {
 func (u setup) isolate(s project.Service, group string) (_ project.Service, withheld string) {
 	s.Definition, s.Resources, s.Lock, s.Completes = maps.Clone(s.Definition), maps.Clone(s.Resources), nil, false
 	for _, key := range slices.Sorted(maps.Keys(s.Definition)) {
+		if u.isTrial && (key == "cap_add" || key == "security_opt") {
+			all := spec.Field[[]string](s.Definition, key)
+			kept := state.Without(all, func(item string) bool { return !hasWord(harmless, strings.TrimPrefix(item, "CAP_")) })
+			s.Definition[key] = spec.Encode(kept)
+			if len(kept) < len(all) {
+				withheld = cmp.Or(withheld, key)
+			}
+			continue
+		}
+		if u.skipsInit && (key == "configs" || key == "secrets") {
+			isScript := func(item spec.Object) bool { return spec.IsBelow(initScripts, spec.Field[string](item, "target")) }
+			s.Definition[key] = spec.Encode(slices.DeleteFunc(spec.Field[[]spec.Object](s.Definition, key), isScript))
+		}
 		joinsAnother := (key == "ipc" || key == "pid") && strings.HasPrefix(spec.Field[string](s.Definition, key), types.ServicePrefix)
 		if hasWord(ties, key) || joinsAnother || u.isTrial && !hasWord(trialKeys, key) {
 			delete(s.Definition, key)
@@ -78,13 +94,13 @@ func (u setup) mounts(s spec.Service) (entries []spec.Object, withheld string) {
 		}
 		entries = append(entries, entry)
 	}
+	if u.skipsInit {
+		add(types.VolumeTypeTmpfs, "", initScripts)
+	}
 	for _, a := range u.arrivals {
 		if u.hasData {
 			add(types.VolumeTypeBind, a.staged, a.Target)
 		}
-	}
-	if u.skipsInit {
-		add(types.VolumeTypeTmpfs, "", initScripts)
 	}
 	for _, entry := range spec.Field[[]spec.Object](s.Definition, "volumes") {
 		kind, source, target := spec.Field[string](entry, "type"), spec.Field[string](entry, "source"), path.Clean(spec.Field[string](entry, "target"))

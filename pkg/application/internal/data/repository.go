@@ -72,7 +72,7 @@ func (o *operation) ownRepository(ctx context.Context, t *task) (*repository, er
 func (r *repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
 	all, err := decode[[]transfer.Snapshot](ctx, r, run{args: []string{"snapshots"}, isBrief: true})
 	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
-	return all, err
+	return transfer.WithoutOriginals(all), err
 }
 
 // open returns the snapshots and removes stale locks, or else creates the repository.
@@ -169,6 +169,7 @@ func (r *repository) probe(ctx context.Context, t *task) error {
 	case len(r.owner.Own(all)) == 0 && len(r.owner.Complete(all)) > 0 && !r.wasRestored():
 		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'nodectl group restore %s'", r.local.Group)
 	}
+	r.hostname += "-p"                                                                            // a backup may run beside this, and must not take its lock for stale
 	err = r.runOnce(ctx, run{args: []string{"cat", "config"}, stdout: io.Discard, isBrief: true}) // which writes a lock
 	if errors.Is(err, errLocked) {
 		return nil

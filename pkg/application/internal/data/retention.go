@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
@@ -40,9 +41,10 @@ func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int) []str
 // An expiry is what `restic forget` would do.
 type expiry struct{ Remove []transfer.Snapshot }
 
-// expendable returns the IDs of expired snapshots, except for the last of all that has passed a trial, and the last such that had not shrunk.
+// expendable returns the IDs of the expired snapshots, and of those that failed a week before the last of all. It spares
+// the last that has passed a trial, the last such that had not shrunk, and the last that was really restored.
 func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
-	var passed, whole string
+	var passed, whole, restored string
 	for _, s := range all {
 		if s.HasPassed() {
 			passed = s.ID
@@ -50,10 +52,16 @@ func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
 		if s.HasPassed() && s.Tag(transfer.StateTag) != transfer.Shrunk {
 			whole = s.ID
 		}
+		if s.Tag(transfer.TrialTag) == transfer.Restored {
+			restored = s.ID
+		}
+		if s.Tag(transfer.TrialTag) == transfer.Failed && all[len(all)-1].Time.Sub(s.Time) > 7*24*time.Hour {
+			ids = append(ids, s.ID)
+		}
 	}
 	for _, e := range expired {
 		for _, s := range e.Remove {
-			if s.ID != passed && s.ID != whole {
+			if !slices.Contains([]string{passed, whole, restored}, s.ID) {
 				ids = append(ids, s.ID)
 			}
 		}

@@ -199,23 +199,26 @@ func (t *task) runBackups(ctx context.Context) error {
 
 // A limit ends a backup that hangs, which would keep every later backup, move and restore of the group waiting.
 type limit struct {
-	deadline time.Time
-	cause    error
+	left  time.Duration // for its own steps
+	cause error
 }
 
 func limitOf(tasks project.Tasks, now time.Time) limit {
 	if timeout := tasks.Backup.Timeout; timeout > 0 {
-		return limit{now.Add(timeout), timedOut(timeout)}
+		return limit{timeout, timedOut(timeout)}
 	}
 	deadline := runs.BackupDeadline(tasks.When(), now)
-	return limit{deadline, fmt.Errorf("%w, because it had not ended when the backup of %s was due; the key timeout gives it longer", errStopped, runs.Format(deadline))}
+	return limit{deadline.Sub(now), fmt.Errorf("%w, because it had not ended when the backup of %s was due; the key timeout gives it longer", errStopped, runs.Format(deadline))}
 }
 
 // backUpInTime returns the results. A call to a dead disk never returns, so it gives up on backups that do not end when
 // they are stopped. The process then exits, and noded cleans up.
 func (t *task) backUpInTime(ctx context.Context, due []*backup) []*backup {
-	last := slices.MaxFunc(due, func(a, b *backup) int { return a.limit.deadline.Compare(b.limit.deadline) }).limit
-	ctx, cancel := context.WithDeadlineCause(ctx, last.deadline, last.cause)
+	var total time.Duration
+	for _, b := range due {
+		total += b.limit.left
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, total, due[0].limit.cause)
 	defer cancel()
 	var stuck []*backup
 	patience := stopPatience

@@ -33,3 +33,17 @@ func TestABackupThatHangsIsStopped(t *testing.T) {
 		}
 	})
 }
+
+func TestABackupIsChargedOnlyForItsOwnSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := backup{limit: limit{10 * time.Minute, errStopped}}
+		for _, want := range []error{nil, errStopped} {
+			time.Sleep(time.Hour)
+			b.step(t.Context(), func(ctx context.Context) error {
+				time.Sleep(6 * time.Minute)
+				return ctx.Err()
+			})
+			require.Equal(t, want, b.failure)
+		}
+	})
+}

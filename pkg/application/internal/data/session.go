@@ -59,7 +59,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		s.services = r.Services
 	}
 	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.RunJob}, r.Verb) {
-		s.op, err = s.begin(ctx, s.local, stream.Notef)
+		s.op, err = s.beginFor(ctx, r.Verb)
 		if err != nil {
 			return reply, err
 		}
@@ -102,6 +102,18 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		return reply, errors.New(redactOf(s.local, s.services, err.Error()))
 	}
 	return reply, nil
+}
+
+// beginFor makes a backup give way to a restore.
+func (s *session) beginFor(ctx context.Context, verb transfer.Verb) (*operation, error) {
+	if (verb == transfer.Fetch || verb == transfer.Recall) && observe.Exists(s.local.Path()) {
+		unlock, err := s.host(s.local).Lock(ctx, restoreLock)
+		if err != nil {
+			return nil, err
+		}
+		defer unlock()
+	}
+	return s.begin(ctx, s.local, s.notef)
 }
 
 // redactOf also knows the values of services that the node does not have.

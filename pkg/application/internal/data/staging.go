@@ -29,7 +29,7 @@ import (
 // An arrival is data that is being staged.
 type arrival struct {
 	location
-	staged string // nobody else can write to its directory
+	staged string // only on a mount point can a service reach its directory
 }
 
 // stagedName is a file name for a mount's target. restic takes it literally as a pattern.

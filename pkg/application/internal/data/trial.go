@@ -59,7 +59,7 @@ func (b *backup) prove(ctx context.Context) error {
 	}
 	result, proof := transfer.Restored, "restored on trial"
 	err := b.restoreOnTrial(ctx)
-	if errors.Is(err, errNoSpace) {
+	if errors.Is(err, errNoSpace) && !b.failedBefore() {
 		err = hindrance("the node has no free space for a trial")
 	}
 	if reason, isHindered := errors.AsType[hindrance](err); isHindered {
@@ -67,11 +67,29 @@ func (b *backup) prove(ctx context.Context) error {
 		err = b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/") // restic checks each block against its hash
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err), b.retag(ctx, "--add", transfer.TrialTag+transfer.Failed))
+		return errors.Join(fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err), b.markFailed(ctx))
 	}
 	b.notef("the snapshot of %s was %s", b.service.Name, proof)
 	b.proof = proof
 	return b.retag(ctx, "--add", transfer.TrialTag+result)
+}
+
+// failedBefore reports whether the last trial has, and nothing was changed since. To verify the files would only hide that.
+func (b *backup) failedBefore() bool {
+	for _, s := range slices.Backward(b.owner.Own(b.earlier)) {
+		if result := s.Tag(transfer.TrialTag); result != "" {
+			return result == transfer.Failed && s.Tag(transfer.RecipeTag) == b.recipe()
+		}
+	}
+	return false
+}
+
+// markFailed also takes the snapshot out of its series, in which it would displace a good one.
+func (b *backup) markFailed(ctx context.Context) error {
+	if ctx.Err() != nil { // it was only stopped
+		return nil
+	}
+	return b.retag(ctx, "--add", transfer.TrialTag+transfer.Failed, "--remove", transfer.ByTag+b.snapshot.Tag(transfer.ByTag))
 }
 
 func (b *backup) restoreOnTrial(ctx context.Context) error {
@@ -156,12 +174,12 @@ func (b *backup) tryFiles(ctx context.Context, dir string) error {
 		}
 	}
 	b.notef("starting an instance of %s on the snapshot, without a network", b.service.Name)
-	restored, failure := b.startInstance(ctx, dir, setup{arrivals: arrivals, hasData: true, isTrial: true})
+	restored, failure := b.startInstance(ctx, setup{arrivals: arrivals, hasData: true, isTrial: true})
 	restored.remove(ctx)
 	if failure == nil || errors.As(failure, new(hindrance)) {
 		return failure
 	}
-	empty, err := b.startInstance(ctx, dir, setup{arrivals: arrivals, isTrial: true})
+	empty, err := b.startInstance(ctx, setup{arrivals: arrivals, isTrial: true})
 	empty.remove(ctx)
 	if err != nil {
 		return hindrance("the service cannot start alone")

@@ -38,23 +38,31 @@ func TestWhichSnapshotsExpire(t *testing.T) {
 	}
 	all := []transfer.Snapshot{snapshotOn(1, "trial=restored"), snapshotOn(2, "trial=verified"), snapshotOn(3, "trial=restored", "state=shrunk"), snapshotOn(4, "trial=failed"), snapshotOn(5)}
 	require.Equal(t, []string{"1", "4", "5"}, expendable([]expiry{{all}}, all))
+	require.Empty(t, expendable([]expiry{{all[:2]}}, all[:2]))
+	require.Empty(t, expendable(nil, append(all, snapshotOn(11))))
+	require.Equal(t, []string{"4"}, expendable(nil, append(all, snapshotOn(12))))
+	shrunk := []transfer.Snapshot{all[0], snapshotOn(2, "trial=verified", "state=shrunk")}
+	require.Empty(t, expendable([]expiry{{shrunk}}, shrunk))
 }
 
 func TestATrialGetsNothingOfTheNode(t *testing.T) {
 	var s project.Service
 	require.NoError(t, json.Unmarshal([]byte(`{
-		"image": "db", "privileged": true, "cap_add": ["ALL"], "devices": [{"source": "/dev/sda"}], "network_mode": "host", "pid": "host", "ports": [{}],
+		"image": "db", "privileged": true, "cap_add": ["ALL", "CHOWN"], "security_opt": ["seccomp=unconfined", "no-new-privileges:true"],
+		"configs": [{"target": "/docker-entrypoint-initdb.d/1.sql"}], "devices": [{"source": "/dev/sda"}], "network_mode": "host", "pid": "host", "ports": [{}],
 		"use_api_socket": true, "volumes_from": ["other"], "post_start": [{}], "a_later_key": 1, "volumes": [
 			{"type": "bind", "source": "/srv/data", "target": "/data"},
 			{"type": "bind", "source": "/run/docker.sock", "target": "/sock", "read_only": true},
 			{"type": "bind", "source": "./files/project/conf", "target": "/conf"},
 			{"type": "volume", "source": "uploads", "target": "/www", "read_only": true}]}`), &s.Definition))
-	u := setup{arrivals: []arrival{{location{Mount: transfer.Mount{Target: "/data"}}, "/scratch"}}, isTrial: true, memory: 1000}
+	u := setup{arrivals: []arrival{{location{Mount: transfer.Mount{Target: "/data"}}, "/scratch"}}, isTrial: true, skipsInit: true, memory: 1000}
 	for _, u.hasData = range []bool{false, true} {
 		isolated, withheld := u.isolate(s, "shop")
 		delete(isolated.Definition, "labels")
 		require.Equal(t, "cap_add", withheld)
-		require.JSONEq(t, `{"image": "db", "network_mode": "none", "cpus": 1, "mem_limit": 1000, "pids_limit": 4096, "oom_score_adj": 1000, "volumes": [
+		require.JSONEq(t, `{"image": "db", "network_mode": "none", "cpus": 1, "mem_limit": 1000, "pids_limit": 4096, "oom_score_adj": 1000,
+			"cap_add": ["CHOWN"], "security_opt": ["no-new-privileges:true"], "configs": [], "volumes": [
+			{"type": "tmpfs", "target": "/docker-entrypoint-initdb.d"},
 			{"type": "bind", "source": "/scratch", "target": "/data"},
 			{"type": "bind", "source": "./files/project/conf", "target": "/conf"},
 			{"type": "volume", "target": "/www"}]}`, string(spec.Encode(isolated.Definition)))

@@ -143,11 +143,16 @@ func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
 	return latest, nil
 }
 
-// Companion returns its snapshot from the same backup as another service's, or else the nearest in time from the same cluster.
+// Companion returns its snapshot from the same backup as another service's, or else the nearest in time from the same cluster,
+// and if possible from the same revision.
 func (o Owner) Companion(all []Snapshot, other Snapshot) (Snapshot, error) {
 	found := Owner{other.Tag(ClusterTag), other.Group, o.Service}.Own(all)
 	if len(found) == 0 {
 		return Snapshot{}, fmt.Errorf("it has no snapshot that goes with %.8s; name the services to restore", other.ID)
+	}
+	ofRevision := slices.DeleteFunc(slices.Clone(found), func(s Snapshot) bool { return s.Tag(RevisionTag) != other.Tag(RevisionTag) })
+	if len(ofRevision) > 0 {
+		found = ofRevision
 	}
 	distance := func(s Snapshot) time.Duration {
 		if s.Tag(RunTag) != "" && s.Tag(RunTag) == other.Tag(RunTag) {
@@ -167,4 +172,13 @@ func AtOnePoint(all []Snapshot) bool {
 // Lacks reports whether a snapshot was made at a time, and some have none that is as recent.
 func Lacks(all []Snapshot, made time.Time) bool {
 	return !made.IsZero() && !slices.ContainsFunc(all, func(s Snapshot) bool { return !s.Time.Before(made) })
+}
+
+// WithoutOriginals drops the snapshots that have a copy with other tags. A repository that is append-only keeps both.
+func WithoutOriginals(all []Snapshot) []Snapshot {
+	copied := map[string]bool{}
+	for _, s := range all {
+		copied[s.Original] = true
+	}
+	return slices.DeleteFunc(all, func(s Snapshot) bool { return copied[s.ID] })
 }

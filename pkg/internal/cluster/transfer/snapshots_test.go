@@ -65,3 +65,9 @@ func TestWhichSnapshotsGoTogether(t *testing.T) {
 	}
 	require.False(t, AtOnePoint(all))
 }
+
+func TestATaggedCopyStandsForItsOriginal(t *testing.T) {
+	got, err := Owner{}.Choose(WithoutOriginals([]Snapshot{{ID: "a"}, {ID: "b", Original: "a"}}), "a")
+	require.NoError(t, err)
+	require.Equal(t, "b", got.ID)
+}
