@@ -242,3 +242,19 @@ func TestALiveBackupOfFilesThatComeAndGo(t *testing.T) {
 		n.says(backUp)
 	}
 }
+
+func TestADeployThatCorrectsItsBackupGetsOne(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	set := n.deploy("shop", `
+services:
+  migrate: {<<: *app, command: cat /version}
+  db:
+    <<: *app
+    volumes: [/data]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    x-corebox: {backup: {`+v.settings("db")+"$TYPO, live: true, trial: off}}")
+	n.says("TYPO=x "+set, "does not exist on the node")
+	n.says("TYPO= "+set, "trying again with the new settings", "backed up db")
+}

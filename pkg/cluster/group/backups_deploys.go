@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -53,7 +54,22 @@ func (t Transfers) backUpBefore(ctx context.Context, d Draft) error {
 		return nil
 	}
 	t.Say(fmt.Sprintf("%s: backing up %s first", d.Group, strings.Join(names, " and ")))
-	return t.backUp(ctx, d.Group, names, transfer.Backup{By: transfer.ByDeploy})
+	b := transfer.Backup{By: transfer.ByDeploy, Settings: map[string]project.Backup{}}
+	failure := t.backUp(ctx, d.Group, names, b)
+	for _, s := range next.services(names) {
+		if settings := s.Tasks().Backup; settings != nil && !reflect.DeepEqual(settings, p.parts[p.index(s.Name)].Tasks().Backup) {
+			settings.Keep = nil // nothing expires by a revision that may never be stored
+			b.Settings[s.Name], b.Hidden = *settings, append(b.Hidden, s.Hidden...)
+		}
+	}
+	switch {
+	case failure == nil || len(b.Settings) == 0:
+		return failure
+	case t.allowed != nil:
+		return fmt.Errorf("%w; that was with the settings in effect, and only an operator's deploy tries the new ones", failure)
+	}
+	t.Say(fmt.Sprintf("%s: %v; trying again with the new settings", d.Group, failure))
+	return t.backUp(ctx, d.Group, names, b)
 }
 
 // irreversibleSteps returns their services. For a node that has shown no plan it goes by the definitions.

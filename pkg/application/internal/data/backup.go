@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -72,13 +73,13 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 	ctx, stop := o.untilRestore(ctx)
 	defer stop()
 	for _, b := range all { // BEFORE a service is stopped for nothing
-		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request.By) })
+		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request) })
 	}
 	o.saveTogether(ctx, all, request)
 	for _, b := range all {
 		if errors.Is(b.failure, errRedeployed) || errors.Is(b.failure, errNoSpace) && len(all) > 1 {
 			b.failure = nil
-			b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request.By) })
+			b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request) })
 			o.saveTogether(ctx, []*backup{b}, request)
 		}
 	}
@@ -116,7 +117,7 @@ func (o *operation) untilRestore(ctx context.Context) (_ context.Context, stop f
 	}
 }
 
-func (b *backup) prepare(ctx context.Context, o *operation, by string) (err error) {
+func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Backup) (err error) {
 	b.capture, b.saved = capture{}, runs.Saved{}
 	b.assignment, err = o.awaitCalm(ctx)
 	if err != nil {
@@ -126,6 +127,11 @@ func (b *backup) prepare(ctx context.Context, o *operation, by string) (err erro
 	if err != nil {
 		return err
 	}
+	settings, isNew := request.Settings[b.service.Name]
+	if isNew {
+		b.Backup, b.service = &settings, b.service.WithBackup(settings)
+		b.service.Hidden = slices.Concat(b.service.Hidden, request.Hidden)
+	}
 	b.task.hasBegun = true
 	if b.limit.cause == nil {
 		b.limit = limitOf(b.service.Tasks(), time.Now())
@@ -134,7 +140,7 @@ func (b *backup) prepare(ctx context.Context, o *operation, by string) (err erro
 	if err != nil {
 		return err
 	}
-	b.earlier, err = b.open(ctx, by == transfer.ByOperator || last.Succeeded.IsZero())
+	b.earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || last.Succeeded.IsZero())
 	if b.IsInDirectory() && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
 		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)
 	}

@@ -265,6 +265,9 @@ func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply tr
 		}
 		o.backUp(ctx, all, r.Backup)
 		for _, b := range all {
+			if b.failure != nil && b.repository != nil && len(r.Backup.Hidden) > 0 {
+				b.failure = errors.New(redactOf(o.local, []project.Service{b.service}, b.failure.Error()))
+			}
 			if ctx.Err() == nil && b.repository != nil {
 				b.failure = errors.Join(b.failure, b.task.record(ctx, b.failure, b.note))
 			}

@@ -51,7 +51,8 @@ func (n Node) ServeTransfer(ctx context.Context, group string, onlyBacksUp bool,
 }
 
 func (s *session) handle(ctx context.Context, r transfer.Request, stream *transfer.Stream) (reply transfer.Reply, err error) {
-	if s.onlyBacksUp && (r.Verb != transfer.BackUp && r.Verb != transfer.Probe || r.Backup.AcceptsSize) {
+	isPlainBackup := r.Verb == transfer.BackUp && !r.Backup.AcceptsSize && len(r.Backup.Settings) == 0
+	if s.onlyBacksUp && !isPlainBackup && r.Verb != transfer.Probe {
 		return reply, errors.New("permission denied: this needs the role operator")
 	}
 	s.notef = stream.Notef

@@ -66,6 +66,9 @@ type Request struct {
 type Backup struct {
 	Run, By     string // see RunTag and ByTag
 	AcceptsSize bool   // data that has shrunk is as it should be
+	// Settings take the place of those that services have. Hidden has their values.
+	Settings map[string]project.Backup `json:",omitempty"`
+	Hidden   []string                  `json:",omitempty"`
 }
 
 // A Reply ends a request that has succeeded.
