@@ -185,7 +185,13 @@ services:
 	n.says(backUp+"; nodectl group status shop", "a snapshot was restored on trial")
 	require.Equal(t, "shop-db-1", n.sh("box ps -a --format '{{.Names}}'"))
 
-	n.sh("find " + v.dir + "/db/data -type f -size +200k -delete")
+	n.says(deploy("weekly"))
+	packs := "find " + v.dir + "/db/data -type f -size +200k "
+	n.sh(packs + "-exec dd if=/dev/zero of={} bs=8 count=1 seek=600 conv=notrunc ';'")
+	n.refuses(restore, "the repository is damaged")
+	n.refuses(backUp, "its trial restore has failed", "the repository is damaged")
+
+	n.sh(packs + "-delete")
 	n.refuses(backUp, "the repository fails its check")
 }
 

@@ -68,6 +68,9 @@ func (t Transfers) Recover(ctx context.Context, request Recovery) error {
 		}
 	}
 	err := r.carryOut(ctx)
+	if err != nil && !r.DataOnly && !r.Undo && strings.Contains(err.Error(), "cannot get the image") {
+		err = fmt.Errorf("%w; if the registry no longer has the image of then, --data-only keeps the present one", err)
+	}
 	if err != nil && r.stored.Number != 0 {
 		return r.afterFailure(ctx, err)
 	}
@@ -142,6 +145,9 @@ func (r *restoration) chooseNodes(ctx context.Context) error {
 	defer func() { r.EmptyVolumes = given }()
 	r.EmptyVolumes = slices.Concat(given, r.replaced())
 	placed, err := r.Place(ctx, r.plan.draft)
+	if err != nil && r.To == "" && len(r.nodes) > 1 && r.InEffect(r.group).Digest == "" {
+		return fmt.Errorf("cannot place the services; --to NODE chooses the node for their data: %w", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -24,10 +24,11 @@ import (
 // A backup is that of one service. Its steps end at its first failure, which does not hold up the other services.
 type backup struct {
 	*repository
-	task    *task
-	limit   limit
-	grace   time.Duration // of its service's stop
-	earlier []transfer.Snapshot
+	task      *task
+	limit     limit
+	grace     time.Duration // of its service's stop
+	earlier   []transfer.Snapshot
+	isSuspect bool // the last backup or restore has found damage
 	capture
 
 	snapshot transfer.Snapshot
@@ -140,6 +141,7 @@ func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Bac
 	if err != nil {
 		return err
 	}
+	b.isSuspect = strings.Contains(last.Failure, errDamaged.Error())
 	b.earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || last.Succeeded.IsZero())
 	if b.IsInDirectory() && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
 		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)

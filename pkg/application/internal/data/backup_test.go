@@ -111,3 +111,10 @@ func TestADeployerCanNeitherReadNorReplaceData(t *testing.T) {
 		require.ErrorContains(t, err, "permission denied", verb)
 	}
 }
+
+func TestWhichErrorsOfPsqlFailARestore(t *testing.T) {
+	psql := []string{"sh", "-c", "psql shop"}
+	require.True(t, isIgnoredByPsql(psql, `ERROR:  invalid byte sequence for encoding "UTF8": 0x8b`))
+	require.False(t, isIgnoredByPsql(psql, `ERROR:  role "postgres" already exists`))
+	require.False(t, isIgnoredByPsql([]string{"tar", "-xv"}, "ERROR: a file"))
+}

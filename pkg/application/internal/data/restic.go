@@ -31,6 +31,7 @@ var (
 	errNoRepository = errors.New("the repository does not exist")
 	errPassword     = errors.New("the password does not open the repository")
 	errLocked       = errors.New("another program has locked the repository; its lock expires 30 minutes after that has died")
+	errDamaged      = errors.New("the repository is damaged; 'restic check --read-data' says how to repair it")
 	errIncomplete   = errors.New("some files could not be read")
 )
 
@@ -211,6 +212,8 @@ func (c *complaints) explain(verb string, code int) error {
 		return errPassword
 	case strings.Contains(text, "already locked"):
 		return fmt.Errorf("%w: %s", errLocked, text)
+	case strings.Contains(text, "ciphertext verification failed"), strings.Contains(text, "invalid data returned"), strings.Contains(text, "not found in repository"):
+		return fmt.Errorf("%w: %s", errDamaged, text)
 	case lacksConfig && (strings.Contains(text, "does not exist") || strings.Contains(text, "no such file")):
 		return errNoRepository
 	}

@@ -44,6 +44,9 @@ func (s *session) fetch(ctx context.Context, id string) error {
 	}
 	r.notef("restoring %s from the snapshot %.8s of %s", r.service.Name, snapshot.ID, runs.Format(snapshot.Time))
 	arrivals, err := r.fetch(ctx, snapshot)
+	if errors.Is(err, errDamaged) { // later snapshots may share the damage
+		return errors.Join(err, s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) }))
+	}
 	if err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ func isTrialDue(earlier []transfer.Snapshot, latest transfer.Snapshot, interval 
 }
 
 func (b *backup) prove(ctx context.Context) error {
-	if !isTrialDue(b.owner.Own(b.earlier), b.snapshot, b.TrialInterval) {
+	if !b.isSuspect && !isTrialDue(b.owner.Own(b.earlier), b.snapshot, b.TrialInterval) {
 		return nil
 	}
 	result, proof := transfer.Restored, "restored on trial"
@@ -121,6 +121,8 @@ func (b *backup) restoreOnTrial(ctx context.Context) error {
 func (b *backup) findHindrance(ctx context.Context) error {
 	s := spec.Decode(b.service)
 	switch {
+	case b.TrialInterval == project.NoTrials:
+		return hindrance("trials are off")
 	case b.OnlyVerifies:
 		return hindrance("trial-start is off")
 	case len(b.Dump) > 0:
