@@ -224,3 +224,15 @@ volumes: {data: }`)
 	n.says(restore+"-f shop "+before, "service migrate cannot go back")
 	require.Equal(t, "one one", n.inside("db", "cat /data/rows")+" "+n.inside("web", "cat /version"))
 }
+
+func TestARepairedSnapshotIsNotRestoredUnasked(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], x-corebox: {backup: {"+v.settings("db")+", live: true, trial: off}}}}"))
+	n.inside("db", "head -c 600000 /dev/urandom >/data/photo")
+	n.says(backUp + "; find " + v.dir + "/db/data -type f -size +200k -delete; " + v.plain("db") + "repair index; " + v.plain("db") + "repair snapshots --forget")
+	n.refuses(restore, "the snapshot")
+	n.refuses(restore+"--data-only", "in a repair of its repository")
+	n.says(restore+"--data-only --snapshot "+n.snapshots("db")[0].ID, "cut short")
+}

@@ -107,7 +107,7 @@ func (r *restoration) planRestore(ctx context.Context) (err error) {
 	}
 	for _, from := range sources {
 		s := from.withCommands(r.plan.parts[r.plan.index(from.service)])
-		r.requests[s.Name] = transfer.Request{Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID}
+		r.requests[s.Name] = transfer.Request{Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot)}
 	}
 	return nil
 }

@@ -87,7 +87,10 @@ func (r *restoration) describe(ctx context.Context, from source) (*transfer.Defi
 			return nil, fmt.Errorf("a later release has made the snapshot %.8s; update %s first", from.ID, node)
 		}
 		reply, err := r.callOnce(ctx, r.group, node, transfer.Request{Verb: transfer.Describe, Services: r.plan.forRestic(from.service), Snapshot: from.ID})
-		return reply.Definition, err
+		if err != nil && !r.DataOnly {
+			return nil, fmt.Errorf("cannot read the definitions in the snapshot %.8s, which --data-only does without: %w", from.ID, err)
+		}
+		return reply.Definition, nil
 	}
 	state := r.rollouts[r.group]
 	for _, old := range slices.Backward(r.groups[r.group].Revisions) {

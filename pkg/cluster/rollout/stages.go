@@ -239,6 +239,8 @@ func (s State) idleService(r Revision) string {
 	for i, service := range r.Services {
 		switch {
 		case service.Once, live.Has(i):
+		case placed.Has(i) && service.Home != project.Home{}:
+			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, restore a backup with 'nodectl group restore GROUP --to NODE'", service.Name, service.Home.Node)
 		case placed.Has(i):
 			return fmt.Sprintf("service %s has no live node: all its nodes are down", service.Name)
 		case service.Home != project.Home{}:

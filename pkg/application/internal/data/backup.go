@@ -241,7 +241,7 @@ func (b *backup) check(ctx context.Context) error {
 	}
 	if err != nil {
 		err = errors.Join(err, b.markFailed(ctx))
-		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' and 'restic repair snapshots --forget' on it, and back up again: %w", err)
+		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point
 	return nil

@@ -21,12 +21,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // This file brings a snapshot's data beside its places, or finds there what a restore has displaced.
 
 // fetch stages the data of a snapshot, or of the latest.
-func (s *session) fetch(ctx context.Context, id string) error {
+func (s *session) fetch(ctx context.Context, id string, isNamed bool) error {
 	r, err := s.repository(ctx, s.op)
 	if err != nil {
 		return err
@@ -43,6 +44,9 @@ func (s *session) fetch(ctx context.Context, id string) error {
 		return err
 	}
 	r.notef("restoring %s from the snapshot %.8s of %s", r.service.Name, snapshot.ID, runs.Format(snapshot.Time))
+	if err := r.checkWhole(ctx, snapshot, isNamed); err != nil {
+		return err
+	}
 	arrivals, err := r.fetch(ctx, snapshot)
 	if errors.Is(err, errDamaged) { // later snapshots may share the damage
 		return errors.Join(err, s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) }))
@@ -57,6 +61,30 @@ func (s *session) fetch(ctx context.Context, id string) error {
 		s.arrivals = withArrival(s.arrivals, a)
 	}
 	s.fetched = append(s.fetched, r.service.Name)
+	return nil
+}
+
+// checkWhole notices that `restic repair snapshots` has cut lost data out of a snapshot, which keeps its summary.
+// What is left may be all that there is, so the operator can still ask for it by name.
+func (r *repository) checkWhole(ctx context.Context, s transfer.Snapshot, isNamed bool) error {
+	if s.Original == "" { // it was never rewritten
+		return nil
+	}
+	lost := s.Summary.Bytes
+	err := r.restic(ctx, run{args: []string{"ls", "--long", "--quiet", "--no-lock", s.ID}, stdout: &lines{each: func(line string) {
+		var mode, user, group string
+		var bytes int64
+		_, _ = fmt.Sscan(line, &mode, &user, &group, &bytes) // any other line counts for nothing
+		lost -= bytes
+	}}})
+	if err != nil || lost <= 0 {
+		return err
+	}
+	text := fmt.Sprintf("the snapshot %.8s has lost %s in a repair of its repository, so files are missing or cut short", s.ID, size.Human(uint64(lost)))
+	if !isNamed {
+		return fmt.Errorf("%s; choose another with --snapshot, or name this one to get what is left", text)
+	}
+	r.notef("warning: %s", text)
 	return nil
 }
 

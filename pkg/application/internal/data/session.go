@@ -83,7 +83,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	case transfer.List:
 		reply.Snapshots, err = s.list(ctx)
 	case transfer.Fetch:
-		err = s.fetch(ctx, r.Snapshot)
+		err = s.fetch(ctx, r.Snapshot, r.IsNamed)
 	case transfer.Offer:
 		reply.Mounts, err = s.offer(ctx)
 	case transfer.Send:

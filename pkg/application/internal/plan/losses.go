@@ -220,7 +220,8 @@ func (p *planner) lossesOfRename(s spec.Service) (losses []loss) {
 		}
 		for _, place := range old.Places {
 			m, hasTarget := s.MountAt(place.Target)
-			writesThere := hasTarget && !m.ReadOnly && (m.Kind == spec.Named || m.Kind == spec.Inherited)
+			keepsVolume := m.Kind == spec.Inherited && s.Replicas > 0 // a job's goes with each run
+			writesThere := hasTarget && !m.ReadOnly && (m.Kind == spec.Named || keepsVolume)
 			if writesThere && !isMounted(p.Services, func(m spec.Mount) bool { return m.Location == place.Location }) {
 				losses = append(losses, loss{place, name})
 			}

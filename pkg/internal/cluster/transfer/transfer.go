@@ -58,6 +58,7 @@ type Request struct {
 
 	Names    []string `json:",omitempty"`
 	Backup   Backup   `json:",omitzero"`
+	IsNamed  bool     `json:",omitempty"` // the operator has chosen the Snapshot
 	Document string   `json:",omitempty"`
 	Stable   string   `json:",omitempty"` // the document that a failure of Document is reverted to
 }
