@@ -92,6 +92,7 @@ func (s *Server) fence(ctx context.Context, r versionRequest) error {
 
 func (s *Server) noteClaim() {
 	s.claimed.Store(true)
+	s.lastClaim.Store(new(time.Now()))
 	if !present(s.file(fencedFile)) {
 		_ = atomicfile.Write(s.file(fencedFile), nil, 0o600) // the next claim tries again
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // A founder that has lost its disk cannot know of its earlier cluster. Only that cluster's members can
@@ -55,4 +57,16 @@ func (s *Server) awaitClaim() {
 		}
 		time.Sleep(listenFor / 10)
 	}
+}
+
+var errStillClaimed = status.Error(codes.FailedPrecondition, "cannot disarm CORRUPT: this is a second store, and its earlier cluster still runs; "+
+	"have this member rejoin that or, to keep this store, stop the earlier members and try again in a few seconds")
+
+// liftsFence reports whether a request, which may be nil, would admit writes until the next claim.
+func (s *Server) liftsFence(r *etcdserverpb.AlarmRequest) bool {
+	if r.GetAction() != etcdserverpb.AlarmRequest_DEACTIVATE || r.GetAlarm() != etcdserverpb.AlarmType_CORRUPT {
+		return false
+	}
+	last := s.lastClaim.Load()
+	return last != nil && time.Since(*last) < 3*s.config.Election
 }

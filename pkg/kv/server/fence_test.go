@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"syscall"
@@ -105,6 +106,21 @@ func TestMemberWithoutALeaderFencesOnlyALoneFounder(t *testing.T) {
 	g.wait("it is alone", a.sole.Load)
 	require.NoError(t, a.fence(t.Context(), claim))
 	require.True(t, a.isFenced(a.ID()))
+}
+
+func TestFenceIsDisarmedOnlyAfterTheClaimsEnd(t *testing.T) {
+	g, a := foundedAlone(t)
+	claim := versionRequest{To: a.ID(), Leader: true, From: a.report()}
+	claim.From.Agreement.Founding.ID++
+	disarm := func() error {
+		r := noSpace(a.ID(), etcdserverpb.AlarmRequest_DEACTIVATE)
+		r.Alarm.Alarm = etcdserverpb.AlarmType_CORRUPT
+		_, err := a.Do(t.Context(), r)
+		return err
+	}
+	g.wait("it refuses", func() bool { return a.fence(t.Context(), claim) == nil && errors.Is(disarm(), errStillClaimed) })
+	g.wait("it is disarmed", func() bool { return disarm() == nil })
+	require.False(t, a.isFenced(a.ID()))
 }
 
 func TestStoreThatWasRestoredOnPurposeIsNotFenced(t *testing.T) {

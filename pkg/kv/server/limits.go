@@ -32,6 +32,9 @@ func (s *Server) submit(ctx context.Context, r *etcdserverpb.InternalRaftRequest
 	if err := s.machine().CheckCounts(r, s.countLimit()); err != nil {
 		return nil, err
 	}
+	if s.liftsFence(r.Alarm) {
+		return nil, errStillClaimed
+	}
 	if err := s.checkDisk(r); err != nil {
 		return nil, err
 	}

@@ -58,19 +58,20 @@ type Server struct {
 	applied        atomic.Uint64 // index
 	committed      atomic.Uint64 // index
 	raftTerm       atomic.Uint64
-	leader         atomic.Uint64                 // member id; 0 when there is none
-	alone          atomic.Bool                   // see onlyVoter
-	diskLow        atomic.Bool                   // see diskWatch
-	diskCritical   atomic.Bool                   // half of the disk's reserve is gone too
-	storeFull      atomic.Bool                   // the last flush has failed for lack of space
-	logFull        atomic.Bool                   // the loop waits for space
-	sole           atomic.Bool                   // there is no other member, so its keys are the last copy
-	inDoubt        atomic.Bool                   // see applyRequest
-	behind         atomic.Bool                   // it has skipped entries in doubt
-	isNeeded       atomic.Bool                   // it is damaged, and the others cannot do without it
-	ownsAlarm      atomic.Bool                   // its CORRUPT alarm in the log is about damage, and ends with that
-	claimed        atomic.Bool                   // by an earlier founding; see fencedFile
-	isExpected     atomic.Bool                   // some member has tried to open a stream to this one; see awaitClaim
+	leader         atomic.Uint64 // member id; 0 when there is none
+	alone          atomic.Bool   // see onlyVoter
+	diskLow        atomic.Bool   // see diskWatch
+	diskCritical   atomic.Bool   // half of the disk's reserve is gone too
+	storeFull      atomic.Bool   // the last flush has failed for lack of space
+	logFull        atomic.Bool   // the loop waits for space
+	sole           atomic.Bool   // there is no other member, so its keys are the last copy
+	inDoubt        atomic.Bool   // see applyRequest
+	behind         atomic.Bool   // it has skipped entries in doubt
+	isNeeded       atomic.Bool   // it is damaged, and the others cannot do without it
+	ownsAlarm      atomic.Bool   // its CORRUPT alarm in the log is about damage, and ends with that
+	claimed        atomic.Bool   // by an earlier founding; see fencedFile
+	isExpected     atomic.Bool   // some member has tried to open a stream to this one; see awaitClaim
+	lastClaim      atomic.Pointer[time.Time]
 	lastLender     atomic.Uint64                 // member id; see borrow
 	needsRepair    chan struct{}                 // has a value after foundDamage
 	sawDamage      chan struct{}                 // has a value after foundDamage
