@@ -56,7 +56,7 @@ func (c configVerbs) grow(ctx *ucli.Context, n *provision.Node) error {
 	case after > before:
 		_, err = fmt.Fprintf(c.Out, "%s has grown from %d to %d MiB\n", name, before>>20, after>>20)
 	default:
-		_, err = fmt.Fprintf(c.Out, "%s stays at %d MiB, because no free space follows it; enlarge its disk first, which helps only the last partition\n", name, after>>20)
+		_, err = fmt.Fprintf(c.Out, "%s stays at %d MiB, because no free space follows it; enlarge its disk first\n", name, after>>20)
 	}
 	return err
 }

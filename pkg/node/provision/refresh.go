@@ -39,6 +39,12 @@ type refresh struct {
 	standIn []byte
 }
 
+// refusedOffer is ErrRefused for a refresh, which takes the keys and the network all the same.
+type refusedOffer struct{}
+
+func (refusedOffer) Error() string { return "the config has errors" }
+func (refusedOffer) Unwrap() error { return ErrRefused }
+
 // adoptOffer takes the platform's present offer as the one that the node has, and applies nothing.
 // A first boot with 0.4.0 has stored none.
 func (b *boot) adoptOffer(ctx context.Context, data source.Data, files []network.File) error {
@@ -251,7 +257,7 @@ func (r *refresh) takeConfig(ctx context.Context) error {
 	merged := r.merge(before).Config(c, &report)
 	if report.Failed() {
 		r.offerKeysOf(c)
-		return fmt.Errorf("%w: %s", ErrRefused, report.Errors()[0])
+		return fmt.Errorf("%w: %s", refusedOffer{}, report.Errors()[0])
 	}
 	merged.Changes = slices.DeleteFunc(merged.Changes, func(made change.Change) bool { return r.holdsBack(c, made) })
 	r.take(merged)

@@ -46,7 +46,7 @@ func (r *refresh) replaceBrokenVendorData() error {
 		return nil
 	}
 	r.data.Vendor, r.standIn = last, config.WithVendorData(r.standIn, last)
-	return fmt.Errorf("%w, so the node keeps the earlier vendor data: %s", ErrRefused, problems[0])
+	return fmt.Errorf("%w, so the node keeps the earlier vendor data: %s", refusedOffer{}, problems[0])
 }
 
 // omissions returns the warnings about keys of vendor data that are left out.

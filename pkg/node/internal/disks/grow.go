@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -48,7 +49,39 @@ func (h Host) Grow(ctx context.Context, mountPointOrDevice string) (before, afte
 		return 0, 0, err
 	}
 	after, err = filesystemSize(m.Path)
+	if err == nil && after == before {
+		err = checkIsLast("/sys/class/block", device.Name)
+	}
 	return before, after, err
+}
+
+// checkIsLast fails if a device is or lies on a partition that another follows, so that a larger disk is no help.
+func checkIsLast(class, name string) error {
+	below, _ := os.ReadDir(filepath.Join(class, name, "slaves")) // a partition has none
+	if id, _ := os.ReadFile(filepath.Join(class, name, "dm/uuid")); strings.HasPrefix(string(id), "LVM-") {
+		return nil // lvextend decides
+	}
+	for _, lower := range below {
+		if err := checkIsLast(class, lower.Name()); err != nil {
+			return err
+		}
+	}
+	start := func(dir string) int64 {
+		text, _ := os.ReadFile(dir + "/start") // only a partition has one
+		sector, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+		return sector
+	}
+	own, err := filepath.EvalSymlinks(filepath.Join(class, name))
+	if err != nil || start(own) == 0 {
+		return err
+	}
+	siblings, _ := filepath.Glob(filepath.Dir(own) + "/*") // the pattern is valid
+	for _, other := range siblings {
+		if start(other) > start(own) {
+			return fmt.Errorf("the partition %s follows %s, and only the last one can take a disk's new space", filepath.Base(other), name)
+		}
+	}
+	return nil
 }
 
 // findMount returns a mount that can grow, and that no other one hides.
