@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -23,6 +24,9 @@ const (
 	lockFile = "/run/corebox-sysext.lock"
 	// mergedMark is in each hierarchy that systemd has merged.
 	mergedMark = "/.systemd-sysext"
+
+	asideCheck  = "/run/corebox/health.d/17-extension-files"
+	asideReason = "/run/corebox-sysext.failure"
 )
 
 // Main takes the arguments of systemd-sysext(8).
@@ -94,16 +98,36 @@ func unverifiedImages() (images []image, err error) {
 // merge does what the arguments say. /usr comes LAST, because systemd may then reload its units.
 func merge(images []image, args []string, atBoot bool) error {
 	asideErr := mergeAside(images, args, atBoot) // a full STATE must not keep the extensions out of /usr
-	if asideErr != nil {
-		warn(fmt.Errorf("cannot update the extensions' files for /opt and /usr/local: %w", asideErr))
+	if asideErr == nil { // otherwise aside may be unreadable, and a link may lead to a disk
+		warn(updateLinks())
 	}
-	warn(updateLinks())
-	links := hiddenLinks(asideErr != nil)
+	return errors.Join(settleUsr(images, args, asideErr != nil), reportAside(asideErr))
+}
+
+// reportAside has the node's health tell of a failure until a later merge succeeds.
+func reportAside(failure error) error {
+	if failure == nil {
+		return errors.Join(os.RemoveAll(asideCheck), os.RemoveAll(asideReason))
+	}
+	failure = fmt.Errorf("cannot update the extensions' files for /opt and /usr/local: %w", failure)
+	warn(os.MkdirAll(filepath.Dir(asideCheck), 0o755))
+	warn(os.WriteFile(asideReason, []byte(failure.Error()+"\n"), 0o644))
+	warn(os.WriteFile(asideCheck, []byte("# advisory\ncat "+asideReason+"; false\n"), 0o644))
+	if os.Getenv("COREBOX_SYSEXT_UNIT") == "" {
+		return failure
+	}
+	warn(failure) // the unit has yet to start what is in /usr
+	return nil
+}
+
+// settleUsr merges /usr once or twice. See hiddenLinks for unknown.
+func settleUsr(images []image, args []string, unknown bool) error {
+	links := hiddenLinks(unknown)
 	if err := mergeUsr(images, links, args); err != nil {
 		return err
 	}
 	// Only now does /usr/bin show the programs of the release's extensions.
-	current := hiddenLinks(asideErr != nil)
+	current := hiddenLinks(unknown)
 	if maps.Equal(links, current) || changingVerb(args) == "unmerge" {
 		return nil
 	}

@@ -77,9 +77,13 @@ umount /mnt
 # A mount inside an extension's directory is not dropped.
 mount -t tmpfs disk /opt/vendor/lib
 put /opt/vendor/lib/own own
+cp -a /etc/extensions/zoo /var/tmp/ # an upgrade pulls the files from under the merge
+rm -r /etc/extensions/zoo
+mv /var/tmp/zoo /etc/extensions/
 mounted=$(grep vendor/lib /proc/self/mountinfo)
 for verb in refresh unmerge merge; do
-	systemd-sysext --no-reload $verb 2>&1 | grep 'reboot, or unmount it first'
+	if systemd-sysext --no-reload $verb; then exit 1; fi
+	sh /run/corebox/health.d/17-extension-files | grep 'reboot, or unmount it first'
 	check
 	test "$(grep vendor/lib /proc/self/mountinfo)" = "$mounted"
 	has /opt/vendor/lib/own own
@@ -101,6 +105,7 @@ has /opt/vendor/lib/own own
 has /usr/local/bin/tool zoo
 power_cycle
 sysext refresh
+lacks /run/corebox/health.d/17-extension-files
 
 # A merge that fails leaves the last one.
 put /etc/extensions/broken.raw junk
@@ -125,5 +130,6 @@ test "$(grep -c extensions.merged /proc/mounts)" = 0
 # /usr is merged even if nothing can be created on STATE.
 rm -r /var/lib/extensions.merged
 touch /var/lib/extensions.merged
+export $(sed -n s/^Environment=//p /usr/lib/systemd/system/systemd-sysext.service)
 sysext refresh
 has /usr/bin/plain plain
