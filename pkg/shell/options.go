@@ -195,7 +195,9 @@ func (sh *Shell) shoptBuiltin(args []string) int {
 	status := 0
 	for _, name := range names {
 		option, err := sh.opts.byName(name, from, to)
+		isForPrompts := slices.Contains([]string{"checkwinsize", "cmdhist", "histappend"}, name)
 		switch {
+		case isForPrompts && switches && !sh.shared.interactive: // a script has no prompt and no history
 		case err != nil:
 			status = min(sh.fail("shopt", err), 1)
 		case switches:

@@ -150,6 +150,9 @@ func (sh *Shell) unaryTest(op, arg string) (bool, error) {
 		f := sh.file(fd)
 		return err == nil && f != nil && tty.Is(f.fd), nil
 	case "-v":
+		if sh.hasKey(arg) {
+			return true, nil
+		}
 		p, err := sh.lookupReference(arg)
 		return err == nil && len(p.values) > 0, nil
 	case "-R":
@@ -369,4 +372,13 @@ func endsInBracket(source string) bool {
 		}
 	}
 	return false
+}
+
+// hasKey reports whether NAME[KEY] is an element of an associative array. KEY is any text, and no expression.
+func (sh *Shell) hasKey(element string) bool {
+	name, rest, _ := strings.Cut(element, "[")
+	key, isElement := strings.CutSuffix(rest, "]")
+	_, array := sh.vars.get(name).Resolve(environ{sh})
+	_, found := array.Map[key]
+	return isElement && found
 }
