@@ -247,3 +247,18 @@ func TestAKeyForTheUserOfARefusedSnippetLeavesTheTabsKey(t *testing.T) {
 	v.must(v.apply(ops(thirdKey), 0))
 	v.expect(configKeys, publicKey, keys+"ops", thirdKey)
 }
+
+func TestTheTabsKeysInAShownConfigStayThePlatforms(t *testing.T) {
+	with := func(text string, keys ...string) string {
+		return string(config.WithVendorData([]byte(cloudInitTab("web", keys...)), []byte(butane+withFile("/etc/app.conf", text))))
+	}
+	for _, text := range []string{"one", "edited"} {
+		v := newVM(t, with("one", publicKey, secondKey))
+		shown := with(text, publicKey, secondKey)
+		v.must(v.apply(shown, 0))
+		require.NoError(t, v.offer(with("one", publicKey)))
+		require.Equal(t, publicKey+"\n", v.text(configKeys))
+		v.must(v.apply(shown, 0))
+		require.Equal(t, publicKey+"\n", v.text(configKeys))
+	}
+}

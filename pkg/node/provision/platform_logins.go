@@ -34,8 +34,11 @@ func (n *Node) keepPlatformLogins(d Document, c *config.Config, previous *applie
 	scope := config.ScopeOf(user)
 	besideSnippet := scope == config.ScopeLogin && config.IsNative(vendor)
 	isPlatforms := scope == config.ScopeGenerated || besideSnippet
-	_, ownVendor := config.SplitVendorData(d.Text)
+	ownUser, ownVendor := config.SplitVendorData(d.Text)
 	editsUserData := ownVendor != nil || config.ScopeOf(d.Text) == scope // it has come from `nodectl config show`
+	if isPlatforms && ownVendor != nil && config.ScopeOf(ownUser) == scope {
+		return n.leaveShownKeys(c, configGrants(loadOffline(ownUser)), configGrants(loadOffline(ownVendor)), last, previous.Later), nil
+	}
 	if !isPlatforms || editsUserData {
 		return nil, nil
 	}
@@ -66,6 +69,28 @@ func (n *Node) keepPlatformLogins(d Document, c *config.Config, previous *applie
 		}
 	}
 	return kept, nil
+}
+
+// leaveShownKeys is for a config from `nodectl config show`, whose user data is a copy of the platform's.
+// The keys in that stay the platform's to withdraw, unless the owner's part lists them too.
+func (n *Node) leaveShownKeys(c *config.Config, shown, owners []grant, last offer, later []string) (kept []string) {
+	for _, g := range shown {
+		isOffered := hasKey(last.grants(), g)
+		wasOffered := isOffered || slices.Contains(later, g.Line)
+		if hasKey(owners, g) || !wasOffered {
+			continue
+		}
+		kept = append(kept, g.Line)
+		if isOffered {
+			continue
+		}
+		n.logf("not adding an SSH key for %s, because the platform has withdrawn it: %s", g.User, g.Line)
+		for i := range c.Passwd.Users {
+			u := &c.Passwd.Users[i]
+			u.SSHAuthorizedKeys = slices.DeleteFunc(u.SSHAuthorizedKeys, func(line types.SSHAuthorizedKey) bool { return string(line) == g.Line })
+		}
+	}
+	return kept
 }
 
 // replacesKeys reports whether a config lists the keys of the default user itself, and so revokes the
