@@ -269,5 +269,8 @@ func TestDatabaseThatHasLostAllRecords(t *testing.T) {
 		require.ErrorContains(t, err, "move it away")
 		require.NoError(t, os.Remove(path))
 	}
+	_, err = engine.Open(config)
+	require.ErrorContains(t, err, "is missing")
+	require.NoError(t, os.RemoveAll(config.Root+"/containers"))
 	require.NoError(t, enginetest.Open(t, config).Close())
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
@@ -12,11 +13,14 @@ import (
 
 // openDatabase refuses a file that has lost all its records. Without them, every volume would seem unused.
 func openDatabase(root string) (db *bbolt.DB, err error) {
-	const remedy = "restore it, or move it away and create the containers and networks again before you prune; images and volumes stay"
+	const remedy = "restore it, or move it away with the directory containers, and create the containers and networks again before you prune; images and volumes stay"
 	path := filepath.Join(root, "box.db")
 	containers, _ := names(filepath.Join(root, "containers")) // heal reports the error
-	if info, err := os.Stat(path); err == nil && info.Size() == 0 && len(containers) > 0 {
-		return nil, fmt.Errorf("%s is empty, although there are containers; %s", path, remedy)
+	hasContainers := slices.ContainsFunc(containers, func(name string) bool { return len(name) == len(NewID()) })
+	info, err := os.Stat(path)
+	isLost := os.IsNotExist(err) || err == nil && info.Size() == 0
+	if isLost && hasContainers {
+		return nil, fmt.Errorf("%s is missing or empty, although there are containers; %s", path, remedy)
 	}
 	defer func() {
 		if cause := recover(); cause != nil { // how bbolt reports a bad page
