@@ -5,6 +5,7 @@ package nodectl
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -65,8 +66,13 @@ func checkMounts(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
+	fstab, err := os.ReadFile("/etc/fstab")
+	if err != nil && !os.IsNotExist(err) && !os.IsPermission(err) { // one with passwords is only for root's check
+		return err
+	}
 	node := provision.Node{Root: "/"}
-	if missing := slices.Concat(node.LockedVolumes(), units.MissingMounts(), diagnosis.OffDisk(mounts)); len(missing) > 0 {
+	missing := slices.Concat(node.LockedVolumes(), units.MissingMounts(), diagnosis.OffDisk(mounts), diagnosis.Unmounted(string(fstab), mounts))
+	if len(missing) > 0 {
 		return errors.New(strings.Join(missing, "; "))
 	}
 	return nil

@@ -2,9 +2,11 @@ package diagnosis
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/mount"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
 )
 
@@ -32,6 +34,30 @@ func OffDisk(mounts []mountinfo.Mount) (problems []string) {
 		}
 	}
 	return problems
+}
+
+// Unmounted describes the directories that lack their mount of /etc/fstab. What is written there goes to another disk.
+func Unmounted(fstab string, mounts []mountinfo.Mount) (problems []string) {
+	for _, e := range mount.ParseTable(fstab) {
+		if !filepath.IsAbs(e.Target) || e.Type == "swap" || slices.Contains(strings.Split(e.Options, ","), "noauto") {
+			continue
+		}
+		// The directory itself is not looked at while it has a mount, which may hang or be an automount point.
+		target := filepath.Clean(e.Target)
+		parent, err := filepath.EvalSymlinks(filepath.Dir(target))
+		if err != nil || hasMount(mounts, filepath.Join(parent, filepath.Base(target))) {
+			continue
+		}
+		dir, err := filepath.EvalSymlinks(target)
+		if err == nil && !hasMount(mounts, dir) {
+			problems = append(problems, fmt.Sprintf("%s is not mounted at %s; copy new files elsewhere and run 'sudo mount %[2]s', or add noauto in /etc/fstab", e.Source, target))
+		}
+	}
+	return problems
+}
+
+func hasMount(mounts []mountinfo.Mount, dir string) bool {
+	return slices.ContainsFunc(mounts, func(m mountinfo.Mount) bool { return m.Path == dir })
 }
 
 // isSandbox reports whether systemd has made a mount for the unit that runs the check.

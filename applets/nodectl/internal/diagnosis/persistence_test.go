@@ -1,6 +1,8 @@
 package diagnosis
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -27,5 +29,25 @@ func TestOffDisk(t *testing.T) {
 		mounts, err := mountinfo.Parse(strings.NewReader(node + more))
 		require.NoError(t, err)
 		require.Regexp(t, want, strings.Join(OffDisk(mounts), "\n"), more)
+	}
+}
+
+func TestUnmounted(t *testing.T) {
+	root, err := filepath.EvalSymlinks(t.TempDir())
+	require.NoError(t, err)
+	require.NoError(t, os.MkdirAll(root+"/var/mounted", 0o755))
+	require.NoError(t, os.Mkdir(root+"/var/bare", 0o755))
+	require.NoError(t, os.Symlink("var", root+"/opt"))
+	require.NoError(t, os.Symlink("var/mounted", root+"/link"))
+	mounts := []mountinfo.Mount{{Path: "/"}, {Path: root + "/var/mounted"}}
+	for line, want := range map[string]int{
+		"/dev/sdb ROOT/opt/bare xfs nofail":     1,
+		"/dev/sdb ROOT/opt/bare xfs ro,noauto":  0,
+		"/dev/sdb ROOT/opt/mounted/ xfs nofail": 0,
+		"/dev/sdb ROOT/link xfs defaults":       0,
+		"/dev/sdb none swap sw":                 0,
+	} {
+		fstab := strings.ReplaceAll(line, "ROOT", strings.ReplaceAll(root, " ", `\040`))
+		require.Len(t, Unmounted(fstab, mounts), want, line)
 	}
 }
