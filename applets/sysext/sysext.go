@@ -98,7 +98,7 @@ func unverifiedImages() (images []image, err error) {
 // merge does what the arguments say. /usr comes LAST, because systemd may then reload its units.
 func merge(images []image, args []string, atBoot bool) error {
 	asideErr := mergeAside(images, args, atBoot) // a full STATE must not keep the extensions out of /usr
-	if asideErr == nil { // otherwise aside may be unreadable, and a link may lead to a disk
+	if asideErr == nil {                         // otherwise aside may be unreadable, and a link may lead to a disk
 		warn(updateLinks())
 	}
 	return errors.Join(settleUsr(images, args, asideErr != nil), reportAside(asideErr))
