@@ -74,6 +74,7 @@ func TestABindMountUsesItsVolume(t *testing.T) {
 		require.ErrorContains(t, d.RemoveVolume(name), "in use")
 	}
 	d.removeAll()
+	require.NoError(t, d.RemoveVolume("alias")) // it keeps its device
 	require.Equal(t, names, d.pruneVolumes())
 	require.NoError(t, d.RemoveVolume("foreign"), "it goes only by name")
 }
