@@ -40,7 +40,8 @@ func start(t *testing.T) *testBus {
 	dir, err := os.MkdirTemp("", "bus") // with the test's name, the path can be too long for a socket
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
-	b := &testBus{t: t, path: filepath.Join(dir, "bus")}
+	require.NoError(t, os.Mkdir(dir+"/run", 0o700)) // a test opens both directories to other users
+	b := &testBus{t: t, path: filepath.Join(dir, "run/bus")}
 	b.next.Store(&Access{Admin: true})
 	b.Bus = New(func(uint32) Access { return *b.next.Load() }, []string{systemdName}, log)
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: b.path})
