@@ -101,7 +101,9 @@ func merge(images []image, args []string, atBoot bool) error {
 	if asideErr == nil {                         // otherwise aside may be unreadable, and a link may lead to a disk
 		warn(updateLinks())
 	}
-	return errors.Join(settleUsr(images, args, asideErr != nil), reportAside(asideErr))
+	usrErr := settleUsr(images, args, asideErr != nil)
+	asideErr = reportAside(asideErr) // also if /usr has failed
+	return errors.Join(usrErr, asideErr)
 }
 
 // reportAside has the node's health tell of a failure until a later merge succeeds.

@@ -111,7 +111,7 @@ func AsRoot(words ...string) []string {
 	return append([]string{"sh", "-c", `[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"`, "sh"}, words...)
 }
 
-// explain puts the end of what ssh has printed into one line that cannot steer a terminal.
+// explain puts the end of what ssh has printed into one line that cannot control a terminal.
 func explain(err error, stderr string) error {
 	if errors.Is(err, exec.ErrNotFound) {
 		return fmt.Errorf("%w; install OpenSSH's client", err)
