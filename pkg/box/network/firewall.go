@@ -67,6 +67,7 @@ func (w *wall) apply() error {
 		r := newRuler(conn, family)
 		r.guarding()
 		r.isolating(w)
+		r.clamping(w)
 		r.forwarding(w)
 		r.incoming(w)
 		r.outgoing(w)

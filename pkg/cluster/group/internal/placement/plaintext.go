@@ -19,7 +19,7 @@ func (p Request) warnOfPlaintext(i int) []string {
 			crosses := isPublic(from) || isPublic(to)
 			if crosses && client.Name != server.Name {
 				return []string{fmt.Sprintf("gets traffic over public addresses, from %s (%s) to %s (%s), which is unencrypted unless the service uses TLS; "+
-					"run it on the node of its clients, or connect the nodes with WireGuard", client.Name, from, server.Name, to)}
+					"run it on the node of its clients, or connect the nodes with WireGuard (docs/wireguard.md)", client.Name, from, server.Name, to)}
 			}
 		}
 	}
