@@ -1,0 +1,28 @@
+//go:build full
+
+package release
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
+)
+
+// TestContainerfile builds the image and the clients on boxd, with an empty cache.
+func TestContainerfile(t *testing.T) {
+	need.Root(t)
+	h := host{t, t.ArtifactDir()}
+	h.build(`make -s build; go mod download; go run ./scripts/image -version "$(cat VERSION)" -formats raw -out "$1/host"`, "")
+	modules := httptest.NewServer(http.FileServer(http.Dir(strings.TrimSpace(h.build("go env GOMODCACHE", "")) + "/cache/download")))
+	defer modules.Close()
+	h.build(`unshare --mount sh -eu scripts/release/testdata/containerfile.sh "$1" -o "$1/out" --build-arg GOPROXY=`+modules.URL+" .", "")
+
+	h.build(`cmp build/corebox "$1/out/corebox"`, "^$")
+	// The UUIDs of a slot's partitions are its root hash.
+	h.build(`cd "$1"; zstd -qd out/corebox.raw.zst; for dir in host out; do sgdisk -i 2 $dir/corebox.raw | grep 'unique GUID'; done | uniq -c`, "^ *2 Partition")
+	h.build(`cd "$1/out"; qemu-img check corebox.qcow2; ls corebox.iso netboot/*`, "No errors")
+	h.build(`cd "$1/out/clients"; tar -tf *darwin-amd64.tar.gz; tar -tf *darwin-arm64.tar.gz; unzip -t *windows-amd64.zip`, `(?s)bin/nodectl.*bin/nodectl.*nodectl\.exe +OK`)
+}
