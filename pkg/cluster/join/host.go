@@ -51,14 +51,26 @@ func (h Host) locked(ctx context.Context, work func() error) error {
 			return errors.New("another process is changing this node's membership; see 'nodectl cluster'")
 		}
 	}
-	// kvd needs the way in, whatever the umask.
-	if err := os.Chmod(dir, 0o755); err != nil {
-		return err
-	}
-	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil {
+	if err := h.prepareDir(dir); err != nil {
 		return err
 	}
 	return work()
+}
+
+// prepareDir writes nothing on a member, whose noded comes here every few seconds.
+func (h Host) prepareDir(dir string) error {
+	const mode = 0o755 // kvd needs the way in, whatever the umask
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	if info.Mode().Perm() == mode && h.exists(local.StateFile) { // which was written AFTER the sync below
+		return nil
+	}
+	if err := os.Chmod(dir, mode); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
 // read returns "" for a file that cannot be read.
