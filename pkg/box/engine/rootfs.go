@@ -91,8 +91,11 @@ func (e *Engine) places(image []string) (dir string, err error) {
 	}
 	dir = filepath.Join(e.config.Root, "places", fmt.Sprintf("%d-%o-%d-%d", set, etc.Mode&0o7777, etc.Uid, etc.Gid))
 	// An image may give its /etc to anybody: the machine's users must not get there.
-	if err := cmp.Or(os.MkdirAll(filepath.Dir(dir), 0o700), os.Chmod(filepath.Dir(dir), 0o700)); err != nil {
-		return "", err
+	// Each inspection of a container comes here, and a chmod writes to the disk even if it changes nothing.
+	if info, err := os.Stat(filepath.Dir(dir)); err != nil || info.Mode().Perm() != 0o700 {
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(dir), 0o700), os.Chmod(filepath.Dir(dir), 0o700)); err != nil {
+			return "", err
+		}
 	}
 	for _, name := range append(lacking, "/") { // each time: a power cut may have taken some
 		if _, err := os.Lstat(dir + name); err == nil {
