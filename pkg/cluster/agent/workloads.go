@@ -75,7 +75,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	call, cancel := context.WithTimeout(ctx, 3*workloadInterval)
 	defer cancel()
 	now := time.Now()
-	if now.Sub(w.unitsAt) >= workloadInterval { // it takes a process, and no event of boxd concerns it
+	if now.Sub(w.unitsAt) >= workloadInterval { // no event of boxd concerns them
 		w.units, w.unitsErr = w.watch.DeadUnits(call, now)
 		w.unitsAt = now
 	}

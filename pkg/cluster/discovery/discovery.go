@@ -121,7 +121,7 @@ func (d *daemon) withdrawAtShutdown() {
 	if systemState(ctx, d.Root) != "stopping" {
 		return
 	}
-	// systemd stops kvd at the same time: ordering the units would make noded wait for kvd at boot.
+	// corebox-sign-off.service keeps this node's kvd running meanwhile.
 	store, err := d.DialReplicas()
 	if err == nil {
 		err = d.publisher.Withdraw(ctx, store)
@@ -146,7 +146,7 @@ func GuardLock(ctx context.Context, root local.Root, name string, log *logrus.En
 	if err := lockfile.CheckName(name); err != nil {
 		return err
 	}
-	return fence.Guard(ctx, fence.Files{Root: string(root), Name: name, System: fence.ThisSystem()}, log)
+	return fence.Guard(ctx, fence.Files{Root: string(root), Name: name, System: fence.ThisSystem(string(root))}, log)
 }
 
 // writeStatus keeps the status file and the failures in the node's status, for as long as it runs.

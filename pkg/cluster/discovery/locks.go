@@ -32,7 +32,7 @@ func (d *daemon) newLocks() *standby.Locks {
 	}
 	return &standby.Locks{
 		Root: string(d.Root), Node: d.Node, BootID: strings.TrimSpace(string(bootID)),
-		System: fence.ThisSystem(), Store: d.Store, Log: d.Log, HasContainer: hasContainer, IsBarred: d.isBarred, Changed: changed,
+		System: fence.ThisSystem(string(d.Root)), Store: d.Store, Log: d.Log, HasContainer: hasContainer, IsBarred: d.isBarred, Changed: changed,
 	}
 }
 

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/systemd"
 )
 
 func systemctl(ctx context.Context, args ...string) (string, error) {
@@ -51,8 +54,14 @@ func parseUnits(output string) []unit {
 // Running returns an error for each of the units that should run and does not. A unit that
 // is masked or disabled is no failure.
 func Running(ctx context.Context, names ...string) error {
-	units, err := At("/").show(ctx, names...)
-	for _, u := range units {
+	const properties = "Id,LoadState,ActiveState,SubState,Result,WantedBy,RequiredBy,ConditionResult,ConditionTimestampMonotonic"
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	output, err := systemd.Show(ctx, os.Getenv("COREBOX_ROOT"), systemd.Query{Properties: properties, Units: names})
+	if err != nil {
+		return err
+	}
+	for _, u := range parseUnits(output) {
 		if !u.active() && !u.off() {
 			err = errors.Join(err, fmt.Errorf("%s is %s", u["Id"], u.state()))
 		}

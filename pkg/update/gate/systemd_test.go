@@ -7,6 +7,7 @@ import (
 
 // withSystemctl leaves one program in PATH, a systemctl that runs a script.
 func withSystemctl(t *testing.T, script string) {
+	t.Setenv("COREBOX_ROOT", t.TempDir()) // which has no socket of systemd
 	t.Setenv("PATH", tree(t, map[string]string{"systemctl": "#!/bin/sh\n" + script}))
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/systemd"
 )
 
 // The labels that Compose gives to containers.
@@ -75,8 +76,8 @@ func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err 
 	if len(names) == 0 {
 		return nil, nil
 	}
-	const properties = "--property=Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic,DropInPaths"
-	text, err := systemctl(ctx, append([]string{"show", properties, "--"}, names...)...)
+	const properties = "Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic,DropInPaths"
+	text, err := systemd.Show(ctx, string(n.Root), systemd.Query{Properties: properties, Units: names})
 	for block := range strings.SplitSeq(text, "\n\n") {
 		p := map[string]string{}
 		for line := range strings.Lines(block) {

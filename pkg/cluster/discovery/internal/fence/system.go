@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
+	"github.com/corebox-os/corebox/pkg/internal/systemd"
 )
 
 // A System is the clock, the systemd and the container runtime of a node.
@@ -30,9 +31,20 @@ type Runtime interface {
 	Kill(id string, signal syscall.Signal, all bool) error
 }
 
-// ThisSystem returns that of the node.
-func ThisSystem() System {
-	return System{Now: sinceBoot, Systemctl: runSystemctl, Runtime: func(dir string) Runtime { return runtime.Runtime{Root: dir} }}
+// ThisSystem returns that of the node whose files are below root.
+func ThisSystem(root string) System {
+	return System{Now: sinceBoot, Systemctl: systemctlAt(root), Runtime: func(dir string) Runtime { return runtime.Runtime{Root: dir} }}
+}
+
+// systemctlAt starts no program for System.Show, which the holder of a lock calls every few seconds.
+func systemctlAt(root string) func(context.Context, ...string) (string, error) {
+	return func(ctx context.Context, args ...string) (string, error) {
+		if !slices.Contains(args, "--property="+unitProperties) {
+			return runSystemctl(ctx, args...)
+		}
+		units := args[slices.Index(args, "--")+1:]
+		return systemd.Show(ctx, root, systemd.Query{Properties: unitProperties, Units: units})
+	}
 }
 
 // sinceBoot is a clock that nobody can set, and that goes on during a suspend.

@@ -28,9 +28,11 @@ type Unit struct {
 	guarded                        bool // by the drop-in of a lock
 }
 
+const unitProperties = "Id,LoadState,ActiveState,SubState,Result,Type,Job,NRestarts,WantedBy,DropInPaths"
+
 // Show returns the units in the order of their names.
 func (s System) Show(ctx context.Context, names []string) ([]Unit, error) {
-	text, err := s.onUnits(ctx, "show --property=Id,LoadState,ActiveState,SubState,Result,Type,Job,NRestarts,WantedBy,DropInPaths", names)
+	text, err := s.onUnits(ctx, "show --property="+unitProperties, names)
 	if err != nil {
 		return nil, err
 	}
