@@ -3,6 +3,7 @@
 package nodectl
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -189,7 +190,7 @@ func (c configVerbs) expectFirmwareChange(*ucli.Context, *provision.Node) error 
 	return err
 }
 
-func checkNextBoot(*ucli.Context) error {
+func checkNextBoot(context.Context) error {
 	d, err := bootdisk.Open()
 	if err == nil {
 		defer func() { _ = d.Close() }()

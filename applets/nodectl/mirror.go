@@ -3,6 +3,7 @@
 package nodectl
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -82,7 +83,7 @@ func openMirrorCommand(c *cli.Call) *ucli.Command {
 	}
 }
 
-func checkMirror(*ucli.Context) error {
+func checkMirror(context.Context) error {
 	status, _ := health.ReadMirror() // init adds this check only for a mirror
 	return status.Problem()
 }

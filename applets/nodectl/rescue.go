@@ -46,7 +46,7 @@ func recoveryCommands(call *cli.Call) []*ucli.Command {
 		openStateCommand(call),
 		c.mirrorCommand(),
 		openMirrorCommand(call),
-		checkCommand(),
+		checkCommand(call),
 		{Name: "diagnose", Hidden: true, Action: c.diagnose},
 	}
 }

@@ -3,20 +3,12 @@
 package nodectl
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"slices"
-	"strings"
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/diagnosis"
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
-	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -33,49 +25,6 @@ func stateCommand(c configVerbs) *ucli.Command {
 			},
 		}, c.encryptionCommands()...),
 	}
-}
-
-// checkCommand is for the files of health.d.
-func checkCommand() *ucli.Command {
-	state := func(judge func(health.State) error) ucli.ActionFunc {
-		return func(*ucli.Context) error {
-			s, err := health.ReadState()
-			if err != nil {
-				return err
-			}
-			return judge(s)
-		}
-	}
-	return &ucli.Command{Name: "probe", Hidden: true, Subcommands: []*ucli.Command{
-		{Name: "state-errors", Action: state(health.State.Damaged)},
-		{Name: "state-space", Action: state(health.State.Full)},
-		{Name: "mirror", Action: checkMirror},
-		{Name: "mounts", Action: checkMounts},
-		{Name: "network", Action: func(*ucli.Context) error { return health.Connected() }},
-		{Name: "container-rules", Action: func(*ucli.Context) error { return provision.Firewall{Root: local.FindRoot()}.CheckEngine() }},
-		{Name: "next-boot", Action: checkNextBoot},
-	}}
-}
-
-func checkMounts(ctx *ucli.Context) error {
-	units, err := diagnosis.ReadUnits(ctx.Context)
-	if err != nil {
-		return err
-	}
-	mounts, err := mountinfo.Self()
-	if err != nil {
-		return err
-	}
-	fstab, err := os.ReadFile("/etc/fstab")
-	if err != nil && !os.IsNotExist(err) && !os.IsPermission(err) { // one with passwords is only for root's check
-		return err
-	}
-	node := provision.Node{Root: "/"}
-	missing := slices.Concat(node.LockedVolumes(), units.MissingMounts(), diagnosis.OffDisk(mounts), diagnosis.Unmounted(string(fstab), mounts))
-	if len(missing) > 0 {
-		return errors.New(strings.Join(missing, "; "))
-	}
-	return nil
 }
 
 func (c configVerbs) repairState(ctx *ucli.Context, _ *provision.Node) error {

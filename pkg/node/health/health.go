@@ -109,11 +109,14 @@ func (f Failure) Error() string {
 }
 
 // Run runs every command of every check once and returns those that failed.
-func Run(ctx context.Context, checks []Check) []Failure {
+func Run(ctx context.Context, checks []Check) []Failure { return Builtins{}.Run(ctx, checks) }
+
+// Run is the function Run with these builtins.
+func (b Builtins) Run(ctx context.Context, checks []Check) []Failure {
 	var failures []Failure
 	for _, check := range checks {
 		for _, command := range check.Commands {
-			output, err := execute(ctx, command)
+			output, err := b.execute(ctx, command)
 			if err != nil {
 				failures = append(failures, Failure{check, command, strings.TrimSpace(string(output)), err})
 			}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/node/health"
 )
 
 // A Unit holds the systemd properties of the same names.
@@ -63,6 +65,12 @@ func ReadUnits(ctx context.Context) (Units, error) {
 	}
 	bootStart, err := output(ctx, "systemctl", "show", "--value", "--property=UserspaceTimestampMonotonic")
 	return parseUnits(text, microseconds(bootStart)), err
+}
+
+// ReadUnmounted asks systemd for no more than MissingMounts needs.
+func ReadUnmounted(ctx context.Context) (Units, error) {
+	text, err := health.ShowUnits(ctx, "Id,LoadState,ActiveState,What,Where,RequiredBy", "*.mount", "inactive", "failed", "activating", "deactivating")
+	return parseUnits(text, 0), err
 }
 
 func microseconds(text string) int64 {

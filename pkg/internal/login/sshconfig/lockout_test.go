@@ -76,7 +76,7 @@ func TestLockoutByStrictModes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, err := os.ReadFile("../../../../rootfs/usr/lib/corebox/health.d/20-units")
+	check, err := os.ReadFile("../../../../applets/nodectl/probes.go")
 	if err != nil {
 		t.Fatal(err)
 	}

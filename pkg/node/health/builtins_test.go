@@ -1,0 +1,29 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestBuiltinsAgreeWithTheShell(t *testing.T) {
+	builtins := Builtins{
+		"true":  func(context.Context) error { return nil },
+		"false": func(context.Context) error { return errors.New("no") },
+	}
+	passes := func(line string) bool { return builtins.Run(t.Context(), []Check{{Commands: []string{line}}}) == nil }
+	conditions := []string{"", "test -e /dev || ", "test ! -e /dev || ", "[ -e /dev/absent ] || ", "[ ! -e /dev/absent ] || "}
+	for _, condition := range append(conditions, "[ -e /dev || ", "test ! -e /de? || ") {
+		for _, command := range []string{"true", "false", "true; false", "true && false", "{ cat /dev/null; false; }"} {
+			line := condition + command
+			require.Equal(t, exec.Command("sh", "-c", line).Run() == nil, passes(line), line)
+		}
+	}
+	t.Setenv("PATH", "")
+	for _, condition := range conditions {
+		require.True(t, passes(condition+"true"), "%q needs a shell", condition)
+	}
+}
