@@ -74,7 +74,7 @@ func (a *agent) keep() error {
 	switch {
 	case u.Recall: // the withdrawal keeps the node from returning
 	case wentBack:
-		a.record.Rejected[u.From] = "an operator went back to " + version
+		a.record.Rejected[u.From] = wentBackTo + version
 	default:
 		if err := a.updateLoader(u); err != nil {
 			a.note("warning", "the bootloader was not updated: "+err.Error())

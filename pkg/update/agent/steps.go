@@ -145,7 +145,11 @@ func (a *agent) begin(u *update) error {
 func (a *agent) validate(ctx context.Context) error {
 	a.validated = time.Time{}
 	if u := a.record.Update; u.Urgency != plan.Force {
-		if err := a.Host.Validate(ctx, a.slots.Other.Device); err != nil {
+		err := a.Host.Validate(ctx, a.slots.Other.Device)
+		if errors.Is(err, context.DeadlineExceeded) {
+			return errors.Join(fmt.Errorf("cannot check this node's configuration with %s, perhaps because the node is busy: %w", u.Image.Version, err), a.deactivate())
+		}
+		if err != nil {
 			return errors.Join(fmt.Errorf("%s does not accept this node's configuration: %w", u.Image.Version, err), a.deactivate())
 		}
 	}

@@ -43,6 +43,8 @@ type Status struct {
 	Error  string    `json:"error,omitempty"`
 	// Failed says that the last step of an update failed, not just a check or a report.
 	Failed bool `json:"failed,omitempty"`
+	// Problems say, by topic, why the node is falling behind. They contain no secret.
+	Problems map[string]string `json:"problems,omitempty"`
 
 	Running   Slot    `json:"running"`
 	Other     Slot    `json:"other"`

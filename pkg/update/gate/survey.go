@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 
 	"github.com/corebox-os/corebox/pkg/node/health"
@@ -118,6 +119,9 @@ func run(ctx context.Context, check health.Check) error {
 	failures := health.Run(ctx, []health.Check{check})
 	if len(failures) == 0 {
 		return nil
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("it has not finished in time: %w", ctx.Err())
 	}
 	text := failures[0].Output
 	if text == "" {

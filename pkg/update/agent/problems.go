@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/redact"
+	"github.com/corebox-os/corebox/pkg/update/control"
+	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+)
+
+// These limits are those of docs/prometheus/update-alerts.yml.
+const (
+	day           = 24 * time.Hour
+	maxReleaseAge = 60 * day
+	maxPending    = 8 * day
+	maxStall      = 6 * time.Hour
+	maxLockAge    = 2 * time.Hour
+)
+
+// wentBackTo begins the reason for a version that is rejected although it has not failed.
+const wentBackTo = "an operator went back to "
+
+// A lag has the facts that show whether a node is falling behind.
+type lag struct {
+	status control.Status
+	gauges
+	checkErr  error
+	installed time.Time // of the running version; zero if that is unknown
+}
+
+// problems returns control.Status.Problems. They leave the node, so they lack the reasons that may
+// quote a hook, a health check or a setting.
+func (l lag) problems(now time.Time) map[string]string {
+	const see = "; see 'updatectl status'"
+	olderThan := func(limit time.Duration, t time.Time) bool { return !t.IsZero() && now.Sub(t) > limit }
+	problems := map[string]string{}
+	if l.checkErr != nil {
+		problems["update check"] = fmt.Sprintf("%.220s%s", redact.URLs(printable(l.checkErr.Error())), see)
+	} else if l.status.Error != "" {
+		problems["updater"] = "it has an error" + see
+	}
+	failed := maps.Clone(l.status.Rejected)
+	maps.DeleteFunc(failed, func(_, reason string) bool { return strings.HasPrefix(reason, wentBackTo) })
+	for version := range failed {
+		problems["update to "+version] = "that version has failed, and the node fell back to " + l.status.Running.Version + see
+	}
+	hasStalled := slices.ContainsFunc([]plan.Cause{plan.ForLock, plan.ForHook, plan.ForRetry, plan.ForBoot}, func(cause plan.Cause) bool {
+		return l.waits.total(cause, now) > maxStall
+	})
+	switch {
+	case olderThan(maxLockAge, l.lock.Since):
+		problems["update reboot"] = printable(l.lock.Name) + " has held the reboot lock for over 2 hours" + see
+	case olderThan(maxPending, l.waits.started):
+		problems["update reboot"] = "an update has waited for over 8 days" + see
+	case hasStalled:
+		problems["update reboot"] = "an update has been held up for over 6 hours" + see
+	}
+	if olderThan(maxReleaseAge, l.released) || olderThan(maxReleaseAge, l.installed) {
+		advice := see
+		if l.status.State == control.Unconfigured {
+			advice = "; install a newer one on your workstation, and run 'nodectl upgrade'"
+		}
+		problems["old release"] = l.status.Running.Version + " is over 60 days old" + advice
+	}
+	return problems
+}
+
+// installed returns when the node got its version. An image is reproducible, so it has no date.
+func (a *agent) installed() time.Time {
+	var at time.Time
+	if info, err := os.Stat(filepath.Join(a.Root, "var/lib/corebox/machine-id")); err == nil {
+		at = info.ModTime() // the first boot
+	}
+	for i, event := range a.record.History {
+		hasLostEarlier := i == 0 && len(a.record.History) >= maxHistory
+		if event.Kind == "completed" || hasLostEarlier {
+			at = event.Time
+		}
+	}
+	const firstRelease = 2026
+	if at.Year() < firstRelease || a.onTrial() { // the clock was not set yet, or the history lacks this version
+		return time.Time{}
+	}
+	return at
+}

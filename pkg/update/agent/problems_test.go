@@ -1,0 +1,68 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/update/control"
+	"github.com/corebox-os/corebox/pkg/update/internal/lock"
+	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+)
+
+func TestProblemsComeWithAge(t *testing.T) {
+	began := time.Now()
+	waiting := func(cause plan.Cause) lag { return lag{gauges: gauges{waits: waits{}.next(began, cause, began)}} }
+	for want, c := range map[string]struct {
+		lag
+		after time.Duration
+	}{
+		"60 days old; see":   {lag{gauges: gauges{released: began}}, 60 * day},
+		"'nodectl upgrade'":  {lag{installed: began, status: control.Status{State: control.Unconfigured}}, 60 * day},
+		"over 8 days":        {waiting(plan.ForWindow), 8 * day},
+		"over 6 hours":       {waiting(plan.ForHook), 6 * time.Hour},
+		"n2 has held the re": {lag{gauges: gauges{lock: lock.Holder{Name: "n2", Since: began}}}, 2 * time.Hour},
+	} {
+		require.Empty(t, c.problems(began.Add(c.after-time.Minute)), want)
+		require.Contains(t, fmt.Sprint(c.problems(began.Add(c.after+time.Minute))), want)
+	}
+}
+
+func TestProblemsQuoteNoSecret(t *testing.T) {
+	for topic, l := range map[string]lag{
+		"update check": {checkErr: errors.New("cannot get https://a:hunter2@example.com/hunter2")},
+		"updater":      {status: control.Status{Error: "a hook said hunter2"}},
+		"update to 2":  {status: control.Status{Rejected: map[string]string{"2": "a check said hunter2", "3": wentBackTo + "1"}}},
+	} {
+		problems := l.problems(time.Now())
+		require.Len(t, problems, 1)
+		require.Contains(t, problems[topic], "'updatectl status'")
+		require.NotContains(t, problems[topic], "hunter2")
+	}
+}
+
+func TestAVersionIsAsOldAsItsInstallation(t *testing.T) {
+	a := &agent{Options: Options{Root: t.TempDir()}}
+	id, booted := a.Root+"/var/lib/corebox/machine-id", time.Date(2026, 3, 1, 0, 0, 0, 0, time.Local)
+	require.NoError(t, os.MkdirAll(id, 0o755))
+	require.NoError(t, os.Chtimes(id, booted, time.Unix(9, 0)))
+	require.Zero(t, a.installed())
+	require.NoError(t, os.Chtimes(id, booted, booted))
+	require.Equal(t, booted, a.installed())
+	a.record.History = []control.Event{{Kind: "completed", Time: booted.Add(day)}, {Kind: "failed", Time: booted.Add(2 * day)}}
+	require.Equal(t, booted.Add(day), a.installed())
+}
+
+func TestATimeoutDoesNotBlameTheConfiguration(t *testing.T) {
+	w := newWorld(t)
+	w.publish("2")
+	n := w.node("a", "REBOOT_STRATEGY=off", func(h *Host) {
+		h.Validate = func(context.Context, string) error { return context.DeadlineExceeded }
+	})
+	n.await("cannot check this node's configuration with 2")
+}
