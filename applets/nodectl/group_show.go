@@ -76,18 +76,6 @@ func reachedNoNode(s rollout.Status) error {
 	return fmt.Errorf("%s: %s; revision %d stays stored, and a node gets it when it returns or matches", s.Name, s.Problem, s.Target.Number)
 }
 
-// groupNotes returns a line for each group that has a problem.
-func groupNotes(ctx context.Context, store *clientv3.Client) (string, error) {
-	list, err := group.List(ctx, store)
-	var notes strings.Builder
-	for _, s := range list {
-		if s.Problem != "" {
-			notes.WriteString(oneLine("group "+s.Name+": "+s.Problem) + "\n")
-		}
-	}
-	return notes.String(), err
-}
-
 // statuses falls back to one replica's copy, and then says so.
 func (g groupVerbs) statuses(ctx *ucli.Context, store *clientv3.Client) ([]rollout.Status, error) {
 	call, cancel := context.WithTimeout(ctx.Context, 5*time.Second)

@@ -3,11 +3,17 @@
 package nodectl
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
+	"math"
 	"strings"
+
+	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/node/health"
 )
 
@@ -52,4 +58,21 @@ func clockCheck() []health.Check {
 	}
 	quoted := "'" + strings.ReplaceAll(root.Path(local.ClockFile), "'", `'\''`) + "'"
 	return []health.Check{{Name: "clock", Commands: []string{"! cat " + quoted + " 2>/dev/null"}, Advisory: true}}
+}
+
+// showHealth adds the list of problems to the checks. Only the checks decide the exit status.
+func showHealth(c *cli.Call, ctx *ucli.Context) error {
+	format := ctx.String("output")
+	if err := checkHealth(c, ctx.Duration("wait"), format); err != nil || format == "json" {
+		return err
+	}
+	if err := c.Out.Flush(); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprint(c.Err, briefProblems(ctx, math.MaxInt)) // there is nowhere else to say it
+	return nil
+}
+
+func localWarnings(ctx context.Context) []overview.Problem {
+	return overview.LocalWarnings(ctx, local.FindRoot())
 }

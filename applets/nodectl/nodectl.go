@@ -67,7 +67,7 @@ func statusCommands(c *cli.Call) []*ucli.Command {
 		}, {
 			Name: "health", Usage: "Run the health checks; fails if any check fails", Description: "nodectl health --wait 5m",
 			Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "wait", Usage: "retry until all checks pass or `DURATION` has elapsed"}, formatFlag()},
-			Action: func(ctx *ucli.Context) error { return checkHealth(c, ctx.Duration("wait"), ctx.String("output")) },
+			Action: func(ctx *ucli.Context) error { return showHealth(c, ctx) },
 		},
 	}
 }

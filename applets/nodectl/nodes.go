@@ -16,14 +16,16 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
 func (c clusterVerbs) nodeCommands() []*ucli.Command {
-	return []*ucli.Command{
+	return append([]*ucli.Command{
 		{
 			Name: "cluster", Usage: "Show whether this node is connected to its cluster; fails if it is not", Description: "nodectl cluster",
 			Flags: []ucli.Flag{formatFlag()}, Action: c.cluster,
@@ -41,7 +43,7 @@ func (c clusterVerbs) nodeCommands() []*ucli.Command {
 			Name: "remove", Usage: "Remove a node from the cluster, and revoke its certificates", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
 			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(time.Minute)}, Action: c.remove,
 		},
-	}
+	}, c.problemCommands()...)
 }
 
 func (c clusterVerbs) cluster(ctx *ucli.Context) error {
@@ -70,32 +72,29 @@ func (c clusterVerbs) cluster(ctx *ucli.Context) error {
 }
 
 // listNodes falls back to one replica's copy. It returns that together with the error.
-func listNodes(ctx *ucli.Context, store *clientv3.Client) ([]overview.Node, error) {
+func listNodes(ctx *ucli.Context, store *clientv3.Client) (overview.Cluster, error) {
 	call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 	defer cancel()
 	cluster, stale := overview.Read(call, store)
 	if stale == nil {
 		if err := registry.CheckKeys(call, store); errors.As(err, new(*registry.DamageError)) {
-			return nil, err
+			return overview.Cluster{}, err
 		}
 	}
 	if !local.NoQuorum(stale) {
-		return cluster.Nodes, stale
+		return cluster, stale
 	}
 	call, cancel = context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 	defer cancel()
 	cluster, err := overview.ReadCopy(call, store, false)
 	if err != nil {
-		return nil, err
+		return overview.Cluster{}, err
 	}
-	return cluster.Nodes, stale
+	return cluster, stale
 }
 
-// nodeNotes returns the lines about a node that follow the table.
+// nodeNotes returns the lines about a node that follow the table and the problems.
 func nodeNotes(n overview.Node) (notes []string) {
-	if n.Status != nil {
-		notes = slices.Clone(n.Status.Problems)
-	}
 	if !n.LastSeen.IsZero() {
 		notes = append(notes, "last seen "+n.LastSeen.UTC().Format(time.RFC3339))
 	}
@@ -115,12 +114,13 @@ func nodeNotes(n overview.Node) (notes []string) {
 	return notes
 }
 
-func renderNodes(ctx *ucli.Context, nodes []overview.Node, groupNotes string) (string, error) {
+func renderNodes(ctx *ucli.Context, nodes []overview.Node, problems []overview.Problem) (string, error) {
 	if nodes == nil {
 		return "", nil
 	}
 	rows := [][]string{{"NAME", "ADDRESS", "STATUS", "STORE", "VERSION", "UPDATE", "LABELS"}}
 	var notes strings.Builder
+	notes.WriteString(problemLines(problems))
 	for _, n := range nodes {
 		var s registry.Status
 		if n.Status != nil {
@@ -132,7 +132,6 @@ func renderNodes(ctx *ucli.Context, nodes []overview.Node, groupNotes string) (s
 			notes.WriteString(oneLine(n.Name+": "+note) + "\n")
 		}
 	}
-	notes.WriteString(groupNotes)
 	var text bytes.Buffer
 	err := printRows(&text, ctx, nodes, rows)
 	if notes.Len() > 0 && ctx.String("output") != "json" {
@@ -148,12 +147,13 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 	return withStore(ctx, func(store *clientv3.Client) error {
 		var nodesChanged, liveChanged clientv3.WatchChan
 		for last := ""; ; {
-			nodes, failure := listNodes(ctx, store)
-			groups := ""
+			cluster, failure := listNodes(ctx, store)
+			nodes := cluster.Nodes
+			var groups []rollout.Status
 			if failure == nil && ctx.String("output") != "json" {
-				groups, failure = groupNotes(ctx.Context, store)
+				groups, failure = group.List(ctx.Context, store)
 			}
-			text, err := renderNodes(ctx, nodes, groups)
+			text, err := renderNodes(ctx, nodes, cluster.Problems(groups))
 			if text != last {
 				if last != "" && ctx.String("output") != "json" {
 					_, _ = c.Out.WriteString("\n") // Flush reports the error

@@ -76,7 +76,7 @@ func addContexts(c *cli.Call, parent string, commands []*ucli.Command) {
 // readOnly reports whether a command is known to change nothing.
 func readOnly(verb string, ctx *ucli.Context) bool {
 	switch verb[strings.LastIndex(verb, " ")+1:] {
-	case "nodes", "ps", "logs", "services", "render", "locks", "list", "status", "show", "history", "snapshots":
+	case "nodes", "problems", "ps", "logs", "services", "render", "locks", "list", "status", "show", "history", "snapshots":
 		return true
 	}
 	return ctx.Bool("list")

@@ -146,7 +146,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Access: a.Root.Access(local.NodeFile), Log: a.Log,
 		node: newCell(s.Node), session: newCell[*Session](nil), problems: newCell(map[string]string{}),
 		state: newCell(s), update: newCell(""), absent: newCell(absence{}),
-		observations: newCell(registry.Observations{}),
+		observations: newCell(registry.Observations{Notifies: true}),
 		secrets:      newCell(map[string]bool{}),
 	}
 	env.callers = newCell[[]netip.Addr](nil)
@@ -196,7 +196,7 @@ func (a *agent) servePart(ctx context.Context, lasting *Env) {
 	for topic := range env.topics.Range {
 		lasting.Report(topic.(string), nil)
 	}
-	env.observe(func(o *registry.Observations) { o.Unreachable, o.Backup = nil, registry.Backup{} })
+	env.observe(func(o *registry.Observations) { o.Unreachable, o.Backup, o.Warnings = nil, registry.Backup{}, nil })
 }
 
 // An absence is why the node has no session.

@@ -21,6 +21,7 @@ func components() []component {
 	return []component{
 		// One line each, sorted by name.
 		{"address", runAddress},
+		{"aging", runAging},
 		{"clock", runClock},
 		{"data", runData},
 		{"docker", runDocker},

@@ -150,6 +150,10 @@ func (s clusterSample) write(m *metrics.Writer) {
 	}
 	m.Gauge("corebox_cluster_backup_snapshot_timestamp_seconds", "When the newest snapshot of the backups was taken; 0 if none is known.", timestamp(s.Store.Backup.Snapshot))
 	s.writeNodes(m)
+	listed := gauges(m, "corebox_cluster_problem", "1 for each entry of 'nodectl problems'.")
+	for _, p := range s.Problems(s.groups) {
+		listed(1, "node", p.Node, "group", p.Group, "topic", p.Topic, "warning", strconv.FormatBool(p.Warning))
+	}
 	halted := gauges(m, "corebox_cluster_rollout_halted", "Whether a group's latest revision has failed.")
 	for _, g := range s.groups {
 		if !g.Gone() {

@@ -43,6 +43,7 @@ func TestMetricsOfASickCluster(t *testing.T) {
 	page := allMetrics(t)
 	for _, line := range []string{
 		`corebox_cluster_node_down{node="n2"} 1`, `corebox_cluster_node_unreachable{node="n3"} 1`, `corebox_cluster_nodes{status="healthy"} 0`,
+		`corebox_cluster_problem{node="n2",group="",topic="down",warning="false"} 1`, `corebox_cluster_problem{node="",group="web",topic="rollout",warning="true"} 1`,
 		`corebox_cluster_group_problem{group="db"} 1`, `corebox_cluster_group_problem{group="web"} 0`,
 		`corebox_cluster_rollout_halted{group="web"} 1`, `corebox_node_connected 0`, `corebox_node_problem{topic="service \"web\"\n"} 1`,
 	} {

@@ -90,6 +90,7 @@ func (a *agent) session(ctx context.Context, env *Env, lease clientv3.LeaseID) e
 		}
 		select {
 		case <-ctx.Done():
+			env.announceReboot(ctx, bootID)
 			signOff(ctx, env, lease)
 			return nil
 		case <-linkChanged:

@@ -2,12 +2,16 @@ package agent
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -42,25 +46,40 @@ func runHealth(ctx context.Context, env *Env) error {
 		if err != nil {
 			return err
 		}
-		var names []string
-		for _, failure := range health.Run(ctx, checks) {
-			names = append(names, failure.Check.Name)
-		}
+		names := failedChecks(ctx, env.Root, checks)
 		interval := healthyInterval
 		if len(names) > 0 {
 			err, interval = errors.New(strings.Join(names, ", ")), unhealthyInterval
 		}
-		env.Report("failed health checks", err)
+		env.Report(notify.HealthTopic, err)
 		if !clock.Sleep(ctx, interval) {
 			return nil
 		}
 	}
 }
 
+// failedChecks has one program run all checks. Within noded, their code would stay locked in memory.
+// If that program does not work, a shell runs each line.
+func failedChecks(ctx context.Context, root local.Root, checks []health.Check) (names []string) {
+	cmd := exec.CommandContext(ctx, root.Path("/usr/bin/nodectl"), "probe", "all")
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it ends its shells
+	cmd.WaitDelay = callTimeout
+	output, err := cmd.Output()
+	if err == nil && json.Unmarshal(output, &names) == nil {
+		return names
+	}
+	for _, failure := range health.Run(ctx, checks) {
+		names = append(names, failure.Check.Name)
+	}
+	return names
+}
+
 // runUpdates follows updated's state, without the changes that every check or download brings.
 func runUpdates(ctx context.Context, env *Env) error {
-	for {
+	warn := env.warner()
+	for attempt := 1; ; attempt++ {
 		_ = control.Client{Socket: env.Root.Path(control.Socket)}.Watch(ctx, func(s control.Status) bool {
+			warn(s.Problems)
 			switch {
 			case s.Failed:
 				env.update.set("failed")
@@ -72,6 +91,9 @@ func runUpdates(ctx context.Context, env *Env) error {
 			return true
 		}) // updated may be off
 		env.update.set("")
+		if attempt%6 == 0 { // it may only be starting
+			warn(env.absentUpdater(ctx))
+		}
 		if !clock.Sleep(ctx, 5*time.Second) {
 			return nil
 		}

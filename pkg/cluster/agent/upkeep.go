@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -22,7 +23,7 @@ const (
 	maxReapGrace = 15 * time.Minute
 )
 
-// runUpkeep looks after the CA's key and the watchers that are down, on a replica.
+// runUpkeep looks after the CA's key, the watchers that are down and notifications, on a replica.
 func runUpkeep(ctx context.Context, env *Env) error {
 	store, err := env.Root.Access(local.OperatorFile).Dial()
 	if err != nil {
@@ -33,6 +34,7 @@ func runUpkeep(ctx context.Context, env *Env) error {
 	tasks.Go(func() { guardCA(ctx, env, store) })
 	tasks.Go(func() { recall(ctx, env, store) })
 	tasks.Go(func() { reap(ctx, env, authority.New(store)) })
+	tasks.Go(func() { notify.Run(ctx, store, env.Name, env.warn) })
 	tasks.Wait()
 	return nil
 }

@@ -18,6 +18,7 @@ func Policy(revoked []string) *policy.Policy {
 			{Prefix: Locks, Read: everybody, OwnBelow: nodes},
 			{Prefix: Runs, Read: everybody, OwnBelow: nodes},
 			{Prefix: Progress, Read: everybody, Own: nodes},
+			{Prefix: Reboots, Read: everybody, Own: nodes},
 			{Prefix: Drains, Read: everybody, Own: nodes},
 			{Prefix: Updates, Read: everybody, Write: nodes},
 			{Prefix: Groups, Read: []string{string(Node), string(Deployer)}},

@@ -72,6 +72,8 @@ type Cluster struct {
 	Nodes    []Node
 	Store    Store
 	Revision int64
+
+	expiring []Problem // credentials
 }
 
 // facts are what Read has found in the store.

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -51,13 +52,18 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	if err != nil {
 		return Cluster{}, err
 	}
+	credentials, err := readAll[authority.Credential](ctx, store, layout.Credentials, options)
+	if err != nil {
+		return Cluster{}, err
+	}
 	c := f.cluster()
+	c.expiring = expiring(credentials, time.Now())
 	c.Revision = revision
 	return c, nil
 }
 
-// readAll returns the values below a prefix by node, without those that it cannot decode.
-func readAll[T registry.DrainOrder | time.Time](ctx context.Context, store clientv3.KV, prefix string, options []clientv3.OpOption) (map[string]T, error) {
+// readAll returns the values below a prefix by name, without those that it cannot decode.
+func readAll[T registry.DrainOrder | time.Time | authority.Credential](ctx context.Context, store clientv3.KV, prefix string, options []clientv3.OpOption) (map[string]T, error) {
 	reply, err := store.Get(ctx, prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", prefix, err)

@@ -11,6 +11,10 @@ type Observations struct {
 	// Unreachable lists the nodes that this one, a replica, cannot connect to.
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
 	Backup      Backup        `json:"backup,omitzero"` // of the replica that leads the store
+	// Warnings are the problems that leave the node healthy, by topic.
+	Warnings map[string]string `json:"warnings,omitempty"`
+	// Notifies says that the node can send notifications if it is a replica, as 0.5.0 cannot.
+	Notifies bool `json:"notifies,omitempty"`
 }
 
 // Backup is how far the store's scheduled backups have come.

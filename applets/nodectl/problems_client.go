@@ -1,0 +1,12 @@
+//go:build client
+
+package nodectl
+
+import (
+	"context"
+
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
+)
+
+// localWarnings finds none on a workstation.
+func localWarnings(context.Context) []overview.Problem { return nil }

@@ -1,0 +1,99 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/aging"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/systemd"
+)
+
+const agingInterval = 30 * time.Second
+
+// warn is Report for what only ages: the node stays healthy, and nothing waits for it.
+func (e *Env) warn(topic string, problem error) {
+	e.observe(func(o *registry.Observations) {
+		now := map[string]string{}
+		maps.Copy(now, o.Warnings)
+		delete(now, topic)
+		if problem != nil {
+			text := problem.Error()
+			now[topic] = strings.ToValidUTF8(text[:min(len(text), maxProblem)], "")
+		}
+		o.Warnings = now
+	})
+}
+
+// warner returns a function that replaces the warnings of its last call.
+func (e *Env) warner() func(texts map[string]string) {
+	var last map[string]string
+	return func(texts map[string]string) {
+		for topic, text := range texts {
+			e.warn(topic, errors.New(text))
+		}
+		for topic := range last {
+			if texts[topic] == "" {
+				e.warn(topic, nil)
+			}
+		}
+		last = texts
+	}
+}
+
+// runAging warns of the node's disks and its certificate.
+func runAging(ctx context.Context, env *Env) error {
+	replace := env.warner()
+	for {
+		replace(aging.Warnings(env.Root, time.Now()))
+		if !clock.Sleep(ctx, agingInterval) {
+			return nil
+		}
+	}
+}
+
+// unitsShow reports whether systemd shows a line that matches a pattern. It is false without systemd.
+func (e *Env) unitsShow(ctx context.Context, q systemd.Query, pattern string) bool {
+	if _, err := os.Stat(e.Root.Path(systemd.Socket)); err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	text, _ := systemd.Show(ctx, string(e.Root), q) // the health checks report a silent systemd
+	return regexp.MustCompile(pattern).MatchString(text)
+}
+
+// absentUpdater returns the warnings while updated does not respond. The operator may have turned it off.
+func (e *Env) absentUpdater(ctx context.Context) map[string]string {
+	if !e.unitsShow(ctx, systemd.Query{Properties: "SubState", Units: []string{"updated.service"}}, "=(failed|auto-restart)") {
+		return nil
+	}
+	return map[string]string{"updater": "it does not start; see 'sudo journalctl -u updated'"}
+}
+
+// announceReboot keeps a planned reboot from raising an alarm, for a while. A power-off has no such excuse.
+func (e *Env) announceReboot(ctx context.Context, bootID string) {
+	ctx = context.WithoutCancel(ctx)
+	if !e.unitsShow(ctx, systemd.Query{Properties: "Job", Units: []string{"reboot.target"}}, `Job=\d`) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	lease, err := e.Store.Grant(ctx, int64(notify.Excuse.Seconds()))
+	if err == nil {
+		_, err = e.Store.Put(ctx, layout.Reboots+e.Name, bootID, clientv3.WithLease(lease.ID))
+	}
+	if err != nil {
+		e.Log.WithError(err).Info("cannot announce the reboot")
+	}
+}

@@ -1,0 +1,109 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/corebox-os/corebox/pkg/internal/redact"
+)
+
+const (
+	placeholder = "{{message}}"
+	// defaultTemplate has the fields that most chat servers read.
+	defaultTemplate = `{"text":"{{message}}","content":"{{message}}"}`
+	// maxMessage, in bytes, is below Discord's limit of 2,000 characters. Twice that is below ntfy's 4 KiB.
+	maxMessage     = 1700
+	maxLine        = 400
+	requestTimeout = 10 * time.Second
+)
+
+// text lists what fits in one message, and counts the rest.
+func (n news) text() string {
+	var faults, others []string
+	for _, p := range n.begun {
+		entry := "PROBLEM " + plain(p.String()) + "\nNext: " + plain(p.Next)
+		if p.Warning {
+			others = append(others, entry)
+		} else {
+			faults = append(faults, entry)
+		}
+	}
+	for _, subject := range n.ended {
+		others = append(others, "RESOLVED "+plain(subject))
+	}
+	entries := append(faults, others...)
+	size := 0
+	for i, entry := range entries {
+		size += len(entry) + 1
+		if size > maxMessage {
+			entries = append(entries[:i], fmt.Sprintf("%d more have begun or ended; see 'nodectl problems'", len(entries)-i))
+			break
+		}
+	}
+	return strings.Join(entries, "\n")
+}
+
+// plain keeps what a node reports from adding lines, and from calling everybody in a chat.
+func plain(text string) string {
+	text = strings.Join(strings.FieldsFunc(redact.URLs(text), func(r rune) bool { return !unicode.IsPrint(r) }), " ")
+	text = strings.NewReplacer("<!", "< !", "<@", "< @", "@everyone", "@ everyone", "@here", "@ here").Replace(text)
+	return strings.ToValidUTF8(text[:min(len(text), maxLine)], "")
+}
+
+// post sends a message to the webhook. In a template that is JSON, the placeholder is within a string.
+func (s Settings) post(ctx context.Context, message string) error {
+	template, contentType := cmp.Or(s.Template, defaultTemplate), "text/plain; charset=utf-8"
+	if json.Valid([]byte(template)) {
+		quoted, _ := json.Marshal(message) // every string encodes
+		message, contentType = string(quoted[1:len(quoted)-1]), "application/json"
+	}
+	request, err := http.NewRequest(http.MethodPost, s.Webhook, strings.NewReader(strings.ReplaceAll(template, placeholder, message)))
+	if err != nil {
+		return errURL
+	}
+	request.Header.Set("Content-Type", contentType)
+	return send(ctx, request)
+}
+
+func (s Settings) beat(ctx context.Context) error {
+	request, err := http.NewRequest(http.MethodGet, s.Heartbeat, nil)
+	if err != nil {
+		return errURL
+	}
+	return send(ctx, request)
+}
+
+// send follows no redirect, which would drop the message or pass the URL on. Its error is public,
+// so it has only the host, and nothing of the response's body.
+func send(ctx context.Context, request *http.Request) error {
+	client := http.Client{
+		Timeout:       requestTimeout,
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	request.Header.Set("User-Agent", "corebox")
+	response, err := client.Do(request.WithContext(ctx))
+	if withURL, found := errors.AsType[*url.Error](err); found {
+		err = withURL.Err
+	}
+	if withPorts, found := errors.AsType[*net.OpError](err); found {
+		err = withPorts.Err
+	}
+	if err != nil {
+		return fmt.Errorf("cannot reach %s: %w", request.URL.Host, err)
+	}
+	_ = response.Body.Close() // only the status counts
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("%s responds with %d %s", request.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
+	}
+	return nil
+}

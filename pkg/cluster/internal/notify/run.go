@@ -1,0 +1,187 @@
+package notify
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+)
+
+// The topics of the sender's own warnings.
+const (
+	webhookTopic   = "webhook"
+	heartbeatTopic = "heartbeat"
+	settingsTopic  = "notifications"
+)
+
+const (
+	storeTimeout = 10 * time.Second
+	beatInterval = time.Minute
+	maxInterval  = 20 * time.Second
+)
+
+// A notifier runs on each replica. All of them time the problems, so that any can take over at once.
+type notifier struct {
+	store *clientv3.Client
+	node  string
+	warn  func(topic string, problem error)
+
+	tracker tracker
+	looked  time.Time
+	// sent is ahead of the store's record while that cannot be written, as when the store is full.
+	sent         record
+	sentRevision int64
+
+	settings Settings
+	nextPost time.Time
+	nextBeat time.Time
+	beats    sync.WaitGroup
+}
+
+// Run serves until ctx ends. The store has the role operator. warn takes nil when a warning is over.
+func Run(ctx context.Context, store *clientv3.Client, node string, warn func(topic string, problem error)) {
+	n := &notifier{store: store, node: node, warn: warn, tracker: tracker{}}
+	defer n.standBy()
+	defer warn(settingsTopic, nil)
+	for clock.Sleep(ctx, 200*time.Millisecond) {
+		call, cancel := context.WithTimeout(ctx, storeTimeout)
+		s, err := load(call, store)
+		cancel()
+		if err != nil { // the node's session reports that
+			clock.Sleep(ctx, time.Second)
+			continue
+		}
+		warn(settingsTopic, s.damage)
+		n.runTests(ctx, s.tests)
+		n.round(ctx, s, time.Now())
+		n.pause(ctx, s)
+	}
+}
+
+func (s Settings) isOff() bool { return s.Webhook == "" && s.Heartbeat == "" }
+
+func (s Settings) interval() time.Duration { return min(s.Delay/6, maxInterval) }
+
+// pause waits for a change of the keys and, unless notifications are off, at most for an interval.
+func (n *notifier) pause(ctx context.Context, s stored) {
+	if !s.settings.isOff() {
+		limited, cancel := context.WithTimeout(ctx, s.settings.interval())
+		defer cancel()
+		ctx = limited
+	}
+	keys := []mirror.Range{mirror.Prefix(layout.Notifications)}
+	_ = mirror.Watch(ctx, n.store, keys, s.revision, func([]*mvccpb.Event) bool { return false }) // the caller reads again
+}
+
+func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
+	if s.settings != n.settings {
+		n.settings = s.settings
+		n.standBy()
+	}
+	if s.sentRevision != n.sentRevision {
+		n.sent, n.sentRevision = s.sent, s.sentRevision
+	}
+	if s.settings.isOff() {
+		clear(n.tracker)
+		return
+	}
+	call, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	v, sender, err := look(call, n.store)
+	if err != nil { // the heartbeat's silence reports that
+		return
+	}
+	span := min(now.Sub(n.looked), 2*s.settings.interval()) // one look says little about a long gap
+	n.looked = now
+	n.tracker.observe(v, n.sent, span, s.settings.Delay)
+	if sender != n.node {
+		n.standBy()
+		return
+	}
+	if s.settings.Heartbeat != "" && !now.Before(n.nextBeat) {
+		n.nextBeat = now.Add(beatInterval)
+		n.beats.Go(func() { n.report(heartbeatTopic, s.settings.beat(ctx)) })
+	}
+	if s.settings.Webhook != "" && !now.Before(n.nextPost) {
+		n.deliver(ctx, n.tracker.due(v, n.sent, s.settings.Delay), now)
+	}
+	if !maps.Equal(n.sent, s.sent) {
+		n.save(ctx, isAt(sentKey, s.sentRevision), clientv3.OpPut(sentKey, encode(n.sent)))
+	}
+}
+
+// deliver changes the record only AFTER the receiver has taken the message. A crash between the
+// two repeats that message, and loses none.
+func (n *notifier) deliver(ctx context.Context, due news, now time.Time) {
+	if !due.isEmpty() {
+		n.nextPost = now.Add(n.settings.Delay / 2)
+		err := n.settings.post(ctx, due.text())
+		n.report(webhookTopic, err)
+		if err != nil {
+			return
+		}
+	}
+	n.sent = n.tracker.after(n.sent, due)
+}
+
+// save also works while noded stops. After a failure, the next round finds the same difference.
+func (n *notifier) save(ctx context.Context, condition clientv3.Cmp, write clientv3.Op) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
+	defer cancel()
+	_, _ = n.store.Txn(ctx).If(condition).Then(write).Commit()
+}
+
+func (n *notifier) report(topic string, err error) {
+	if err != nil {
+		err = fmt.Errorf("%.200s; try 'nodectl notify --test'", err)
+	}
+	n.warn(topic, err)
+}
+
+// standBy drops what concerns only a sender with the same settings.
+func (n *notifier) standBy() {
+	n.beats.Wait()
+	n.nextPost, n.nextBeat = time.Time{}, time.Time{}
+	n.warn(webhookTopic, nil)
+	n.warn(heartbeatTopic, nil)
+}
+
+func (n *notifier) runTests(ctx context.Context, tests map[string]test) {
+	for key, t := range tests {
+		if t.Node != n.node || t.Done {
+			continue
+		}
+		result := test{Done: true}
+		if err := n.try(ctx, t.Settings); err != nil {
+			result.Failure = err.Error()
+		}
+		isAwaited := clientv3.Compare(clientv3.Version(key), "=", 1)
+		n.save(ctx, isAwaited, clientv3.OpPut(key, encode(result), clientv3.WithIgnoreLease()))
+	}
+}
+
+func (n *notifier) try(ctx context.Context, s Settings) error {
+	if s.Heartbeat != "" {
+		if err := s.beat(ctx); err != nil {
+			return fmt.Errorf("the heartbeat: %w", err)
+		}
+	}
+	if s.Webhook == "" {
+		return nil
+	}
+	if err := s.post(ctx, "TEST from "+n.node+": this cluster's problems will be reported here."); err != nil {
+		return fmt.Errorf("the webhook: %w", err)
+	}
+	if s.Webhook == n.settings.Webhook {
+		n.warn(webhookTopic, nil)
+	}
+	return nil
+}

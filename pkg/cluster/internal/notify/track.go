@@ -1,0 +1,142 @@
+// Package notify tells a cluster's owner when problems begin and end. It compares the list of
+// package overview with a record of what it has sent, so it has no queue and can miss no event.
+// noded runs it on each replica. See docs/adr/0163-notifications.md.
+package notify
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
+)
+
+const (
+	// Excuse is how long a planned reboot or a rollout explains a problem.
+	Excuse = 15 * time.Minute
+	// maxCalm is the longest time for which a problem has to stay away before its end is reported.
+	maxCalm = time.Hour
+	// relapseWindow is how soon a problem's return counts as flapping.
+	relapseWindow = 2 * maxCalm
+)
+
+// A record is what the receiver was told, by the problems' subjects.
+type record map[string]told
+
+type told struct {
+	Node     string `json:"node,omitempty"`
+	Ended    bool   `json:"ended,omitempty"`
+	Relapses int    `json:"relapses,omitempty"`
+}
+
+// A finding is a problem that is there now.
+type finding struct {
+	overview.Problem
+	excused bool
+}
+
+// A view is one look at the cluster.
+type view struct {
+	findings map[string]finding // by subject
+	down     map[string]bool    // nodes, whose other problems nobody can see
+}
+
+// news is the content of one message.
+type news struct {
+	begun []overview.Problem
+	ended []string // subjects
+}
+
+func (n news) isEmpty() bool { return len(n.begun)+len(n.ended) == 0 }
+
+// A tracker measures how long problems were seen, by subject. It has no clock, and does no I/O.
+type tracker map[string]timing
+
+type timing struct {
+	present time.Duration // in all, so that a problem which comes and goes adds up
+	excused time.Duration
+	absent  time.Duration // since it was last seen
+}
+
+// observe adds a view that stands for a span of time.
+func (t tracker) observe(v view, sent record, span, delay time.Duration) {
+	for subject := range sent {
+		if _, isTracked := t[subject]; !isTracked {
+			t[subject] = timing{}
+		}
+	}
+	for subject, times := range t {
+		if _, isPresent := v.findings[subject]; isPresent {
+			continue
+		}
+		last, wasSent := sent[subject]
+		times.absent += span
+		isOpen := wasSent && !last.Ended
+		if isOpen && v.down[last.Node] {
+			times.absent = 0
+		}
+		if times.absent >= delay || isOpen { // a return has to last by itself
+			times.present, times.excused = 0, 0
+		}
+		t[subject] = times
+		if !wasSent && times.absent >= delay {
+			delete(t, subject)
+		}
+	}
+	for subject, f := range v.findings {
+		times := t[subject]
+		times.absent = 0
+		if f.excused && times.excused < Excuse {
+			times.excused += span
+		} else {
+			times.present += span
+		}
+		t[subject] = times
+	}
+}
+
+// due returns what to send now. One cause often has several problems, a little apart, so those
+// that have waited for half their time go with one that has waited for all of it.
+func (t tracker) due(v view, sent record, delay time.Duration) news {
+	var n news
+	isDue := false
+	for _, subject := range slices.Sorted(maps.Keys(t)) {
+		f, isPresent := v.findings[subject]
+		last, wasSent := sent[subject]
+		isOpen := wasSent && !last.Ended
+		times := t[subject]
+		calm := min(delay<<(2*min(last.Relapses, 5)), maxCalm) // four times as long at each relapse
+		switch {
+		case isPresent && !isOpen && times.present >= delay/2:
+			n.begun = append(n.begun, f.Problem)
+			isDue = isDue || times.present >= delay
+		case !isPresent && isOpen && times.absent >= calm-delay/2:
+			n.ended = append(n.ended, subject)
+			isDue = isDue || times.absent >= calm
+		}
+	}
+	if !isDue {
+		return news{}
+	}
+	return n
+}
+
+// after returns the record once the receiver has the news.
+func (t tracker) after(sent record, n news) record {
+	next := record{}
+	for subject, last := range sent {
+		last.Ended = last.Ended || slices.Contains(n.ended, subject)
+		isForgotten := last.Ended && t[subject].absent > relapseWindow
+		if !isForgotten {
+			next[subject] = last
+		}
+	}
+	for _, p := range n.begun {
+		now := told{Node: p.Node}
+		if last, hasReturned := sent[p.Subject()]; hasReturned {
+			now.Relapses = last.Relapses + 1
+		}
+		next[p.Subject()] = now
+	}
+	return next
+}

@@ -1,0 +1,96 @@
+package notify
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// A story is that of one node, with the default delay.
+type story struct {
+	tracker   tracker
+	sent      record
+	groups    []rollout.Status
+	rebooting bool
+}
+
+func newStory() *story { return &story{tracker: tracker{}} }
+
+// pass returns the messages of a time in which the node has some problems, or is "down".
+func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
+	n := overview.Node{Entry: registry.Entry{Node: registry.Node{Name: "n"}, Status: &registry.Status{Problems: problems}}}
+	if strings.Join(problems, "") == "down" {
+		n.Health, n.Status = overview.Down, nil
+	}
+	cluster := overview.Cluster{Nodes: []overview.Node{n}, Store: overview.Store{Quorum: true}}
+	v := newView(cluster, s.groups, map[string]bool{"n": s.rebooting})
+	for range d / maxInterval {
+		s.tracker.observe(v, s.sent, maxInterval, defaultDelay)
+		due := s.tracker.due(v, s.sent, defaultDelay)
+		s.sent = s.tracker.after(s.sent, due)
+		if !due.isEmpty() {
+			messages = append(messages, due.text())
+		}
+	}
+	return messages
+}
+
+func TestOneCauseIsOneMessageAndItsEndAnother(t *testing.T) {
+	s := newStory()
+	require.Empty(t, s.pass(time.Minute, "brief: x"))
+	require.Empty(t, s.pass(40*time.Second, "service web: refused"))
+	require.Len(t, s.pass(80*time.Second, "service web: refused", "workload web: loops"), 1)
+	require.Empty(t, s.pass(24*time.Hour, "service web: another text", "workload web: loops"))
+	require.Empty(t, s.pass(40*time.Second, "workload web: loops"))
+	require.Equal(t, []string{"RESOLVED n: service web\nRESOLVED n: workload web"}, s.pass(3*time.Hour))
+	require.Empty(t, s.sent)
+	require.Empty(t, s.tracker)
+}
+
+func TestADeadNodeResolvesNothing(t *testing.T) {
+	s := newStory()
+	require.Len(t, s.pass(time.Hour, HealthTopic+": a"), 1)
+	require.Len(t, s.pass(time.Hour, HealthTopic+": a, b"), 1)
+	require.Equal(t, []string{"PROBLEM n: down: it is off, or cut off from the store\nNext: nodectl nodes"}, s.pass(time.Hour, "down"))
+	require.Empty(t, s.pass(maxInterval))
+	require.Equal(t, []string{"RESOLVED n: down"}, s.pass(time.Hour, HealthTopic+": a, b"))
+}
+
+func TestPlannedWorkIsExcusedForAWhile(t *testing.T) {
+	reboot, deploy := newStory(), newStory()
+	reboot.rebooting = true
+	reboot.groups = []rollout.Status{{Name: "shop", Problem: "no live node", Members: []rollout.Member{{Node: "n"}}}}
+	deploy.groups = []rollout.Status{{Name: "shop", Members: []rollout.Member{{Node: "n", Standing: rollout.Applying}}}}
+	for problem, s := range map[string]*story{"down": reboot, "service web: refused": deploy} {
+		require.Empty(t, s.pass(Excuse, problem))
+		require.Len(t, s.pass(defaultDelay, problem), 1)
+	}
+	require.Len(t, deploy.pass(defaultDelay, "down"), 1, "a deploy does not excuse a crash")
+}
+
+func TestFlappingIsReportedAndCausesNoFlood(t *testing.T) {
+	for seed := range uint64(20) {
+		random, s := rand.New(rand.NewPCG(seed, 0)), newStory()
+		span := func() time.Duration { return maxInterval * time.Duration(1+random.Uint64N(1+8*seed)) }
+		var messages []string
+		for i := range 50 {
+			messages = append(messages, s.pass(span(), "a: x")...)
+			messages = append(messages, s.pass(span())...)
+			if i%10 == 0 {
+				s.tracker = tracker{} // another replica, which has just started
+			}
+		}
+		messages = append(messages, s.pass(maxCalm)...)
+		require.Contains(t, []int{2, 4, 6, 8}, len(messages), "seed %d", seed)
+		for i, message := range messages {
+			require.Equal(t, i%2 == 1, strings.HasPrefix(message, "RESOLVED"), "seed %d", seed)
+		}
+	}
+}

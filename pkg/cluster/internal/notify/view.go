@@ -1,0 +1,94 @@
+package notify
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// HealthTopic is that of the problem which lists a node's failed checks.
+const HealthTopic = "failed health checks"
+
+// look needs a quorum. The sender is the first live replica whose release can notify. The store's
+// leader would not do: its noded may be the one that has died.
+func look(ctx context.Context, store *clientv3.Client) (v view, sender string, err error) {
+	cluster, err := overview.Read(ctx, store)
+	if err != nil {
+		return v, "", err
+	}
+	groups, err := group.List(ctx, store)
+	if err != nil {
+		return v, "", err
+	}
+	rebooting, err := readReboots(ctx, store, cluster.Nodes)
+	if err != nil {
+		return v, "", err
+	}
+	for _, n := range slices.Backward(cluster.Nodes) {
+		if n.Replica && n.Status != nil && n.Status.Notifies {
+			sender = n.Name
+		}
+	}
+	return newView(cluster, groups, rebooting), sender, nil
+}
+
+// readReboots deletes the mark of a node that is back, or it would also excuse a crash.
+func readReboots(ctx context.Context, store clientv3.KV, nodes []overview.Node) (map[string]bool, error) {
+	marks, err := store.Get(ctx, layout.Reboots, clientv3.WithPrefix())
+	if err != nil {
+		return nil, err
+	}
+	rebooting := map[string]bool{}
+	for _, mark := range marks.Kvs {
+		key := string(mark.Key)
+		name := strings.TrimPrefix(key, layout.Reboots)
+		rebooting[name] = !slices.ContainsFunc(nodes, func(n overview.Node) bool {
+			return n.Name == name && n.Status != nil && n.Status.BootID != string(mark.Value)
+		})
+		if !rebooting[name] {
+			unchanged := clientv3.Compare(clientv3.ModRevision(key), "=", mark.ModRevision)
+			_, _ = store.Txn(ctx).If(unchanged).Then(clientv3.OpDelete(key)).Commit() // the next look tries again
+		}
+	}
+	return rebooting, nil
+}
+
+func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[string]bool) view {
+	v := view{findings: map[string]finding{}, down: map[string]bool{}}
+	changing, awaitsReboot := map[string]bool{}, map[string]bool{} // nodes, and groups
+	for _, n := range cluster.Nodes {
+		v.down[n.Name] = n.Status == nil
+		if n.Status != nil {
+			isStopping := slices.Contains(n.DrainedBy, "shutdown") || slices.Contains(n.DrainedBy, "update")
+			changing[n.Name] = isStopping || strings.HasPrefix(n.Status.Update, "trial")
+		}
+	}
+	for _, g := range groups {
+		for _, m := range g.Members {
+			changing[m.Node] = changing[m.Node] || m.Standing == rollout.Applying
+			awaitsReboot[g.Name] = awaitsReboot[g.Name] || rebooting[m.Node]
+		}
+	}
+	for _, p := range cluster.Problems(groups) {
+		isInFlux := changing[p.Node] && !v.down[p.Node] && !p.Warning
+		f := finding{Problem: p, excused: isInFlux || rebooting[p.Node] || awaitsReboot[p.Group]}
+		switch p.Topic {
+		case webhookTopic: // it is over by the time a message arrives
+		case HealthTopic: // one check must not hide the next
+			for check := range strings.SplitSeq(p.Text, ", ") {
+				f.Topic, f.Text = "health check "+check, "it fails"
+				v.findings[f.Subject()] = f
+			}
+		default:
+			v.findings[f.Subject()] = f
+		}
+	}
+	return v
+}

@@ -1,0 +1,140 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// A Problem is something that the cluster's owner should act on. Node, Group and Topic identify it,
+// while its Text may change. Every role may read it.
+type Problem struct {
+	Node  string `json:"node,omitempty"`
+	Group string `json:"group,omitempty"`
+	Topic string `json:"topic"`
+	Text  string `json:"text"`
+	Next  string `json:"next"` // a command to type, on Node if that is up
+	// Warning is set for what only ages. It makes no node unhealthy, and holds up nothing.
+	Warning bool `json:"warning,omitempty"`
+}
+
+// placementTopic is left out of a line, because the text says it all.
+const placementTopic = "placement"
+
+// Subject names the problem, without its details.
+func (p Problem) Subject() string { return p.place() + ": " + p.Topic }
+
+func (p Problem) place() string {
+	if p.Group != "" {
+		return "group " + p.Group
+	}
+	return cmp.Or(p.Node, "cluster")
+}
+
+// String returns the line that stands for the problem wherever it is shown.
+func (p Problem) String() string {
+	switch {
+	case p.Warning:
+		return p.place() + ": warning: " + p.Topic + ": " + p.Text
+	case p.Topic == placementTopic:
+		return p.place() + ": " + p.Text
+	}
+	return strings.TrimSuffix(p.Subject()+": "+p.Text, ": ")
+}
+
+// Problems returns the cluster's one list of problems, given the result of group.List. Warnings come last.
+func (c Cluster) Problems(groups []rollout.Status) []Problem {
+	all := []Problem{}
+	if !c.Store.Quorum {
+		all = append(all, Problem{Topic: "store", Text: "it has no quorum, so this list may be stale", Next: "nodectl cluster"})
+	}
+	for _, n := range c.Nodes {
+		all = append(all, n.problems()...)
+	}
+	for _, g := range groups {
+		next := "nodectl group status " + g.Name
+		if g.Problem != "" {
+			all = append(all, Problem{Group: g.Name, Topic: placementTopic, Text: g.Problem, Next: next})
+		}
+		if g.Halted() {
+			all = append(all, Problem{Group: g.Name, Topic: "rollout", Text: g.Summary(), Next: next, Warning: true})
+		}
+	}
+	all = append(all, c.expiring...)
+	warnings := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return !p.Warning })
+	return append(slices.DeleteFunc(all, func(p Problem) bool { return p.Warning }), warnings...)
+}
+
+func (n Node) problems() (all []Problem) {
+	if n.Health == Down {
+		return []Problem{{Node: n.Name, Topic: string(Down), Text: "it is off, or cut off from the store", Next: "nodectl nodes"}}
+	}
+	if n.Status == nil {
+		return nil
+	}
+	for _, line := range n.Status.Problems {
+		topic, text, _ := strings.Cut(line, ": ")
+		all = append(all, Problem{Node: n.Name, Topic: topic, Text: text, Next: nextCommand(topic, text)})
+	}
+	return append(all, warningsOf(n.Name, n.Status.Warnings)...)
+}
+
+func warningsOf(node string, texts map[string]string) (all []Problem) {
+	for _, topic := range slices.Sorted(maps.Keys(texts)) {
+		all = append(all, Problem{Node: node, Topic: topic, Text: texts[topic], Next: nextCommand(topic, texts[topic]), Warning: true})
+	}
+	return all
+}
+
+var quotedCommand = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`'((?:sudo|df|\w+ctl) [^']*[^' ])'`) })
+
+// nextCommand prefers the last one in the problem's text, because a node's advice follows what it quotes.
+func nextCommand(topic, text string) string {
+	kind, name, _ := strings.Cut(topic, " ")
+	if kind == "backup" || kind == "job" { // their texts may quote a container, which must not choose a command
+		group, _, _ := strings.Cut(name, "/")
+		return "nodectl group status " + group
+	}
+	if matches := quotedCommand().FindAllStringSubmatch(text, -1); matches != nil {
+		return matches[len(matches)-1][1]
+	}
+	byKind := map[string]string{
+		"failed":   "sudo nodectl health",
+		"disk":     "df -h",
+		"firewall": "sudo nodectl firewall",
+		"lock":     "nodectl locks",
+		"replica":  "sudo journalctl -u kvd",
+		"store":    "sudo journalctl -u kvd",
+		"service":  "sudo nodectl services --local",
+		"template": "sudo nodectl services --local",
+		"workload": "nodectl ps --all",
+	}
+	return cmp.Or(byKind[kind], "sudo journalctl -u noded")
+}
+
+// notice is how long before and after their end credentials are a problem.
+const notice = 7 * 24 * time.Hour
+
+// expiring leaves out the credentials that have a successor of the same name.
+func expiring(credentials map[string]authority.Credential, now time.Time) (all []Problem) {
+	ends := map[string]time.Time{}
+	for _, c := range credentials {
+		if c.Expires.After(ends[c.Name]) {
+			ends[c.Name] = c.Expires
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(ends)) {
+		if ends[name].Sub(now).Abs() < notice {
+			text := "valid only until " + ends[name].UTC().Format(time.RFC3339) + "; issue new ones with this name, or revoke them"
+			all = append(all, Problem{Topic: "credentials " + name, Text: text, Next: "nodectl credentials --list", Warning: true})
+		}
+	}
+	return all
+}

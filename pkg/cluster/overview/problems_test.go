@@ -1,0 +1,46 @@
+package overview
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+func TestOneListWithNextCommands(t *testing.T) {
+	aged := registry.Observations{Warnings: map[string]string{"old release": "run 'nodectl upgrade'"}}
+	c := facts{quorum: true, entries: []registry.Entry{
+		{Node: registry.Node{Name: "a"}, Status: &registry.Status{Observations: aged}},
+		{Node: registry.Node{Name: "b"}, Status: &registry.Status{Problems: []string{"backup shop/db: try 'sudo rm x'", "new: trouble"}}},
+		{Node: registry.Node{Name: "c"}},
+	}}.cluster()
+	require.Equal(t, Healthy, c.Nodes[0].Health)
+	var lines []string
+	for _, p := range c.Problems([]rollout.Status{{Name: "good"}, {Name: "shop", Problem: "no live node"}}) {
+		lines = append(lines, p.String()+" => "+p.Next)
+	}
+	require.Equal(t, []string{
+		"b: backup shop/db: try 'sudo rm x' => nodectl group status shop",
+		"b: new: trouble => sudo journalctl -u noded",
+		"c: down: it is off, or cut off from the store => nodectl nodes",
+		"group shop: no live node => nodectl group status shop",
+		"a: warning: old release: run 'nodectl upgrade' => nodectl upgrade",
+	}, lines)
+}
+
+func TestExpiringCredentials(t *testing.T) {
+	now := time.Now()
+	ending := func(name string, days int) authority.Credential {
+		return authority.Credential{Name: name, Expires: now.AddDate(0, 0, days)}
+	}
+	problems := expiring(map[string]authority.Credential{
+		"1": ending("renewed", 1), "2": ending("renewed", 8), "3": ending("soon", 6), "4": ending("expired", -1), "5": ending("forgotten", -8),
+	}, now)
+	require.Len(t, problems, 2)
+	require.Equal(t, "credentials expired", problems[0].Topic)
+	require.Equal(t, "credentials soon", problems[1].Topic)
+}
