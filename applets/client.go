@@ -19,7 +19,11 @@ import (
 // Table returns the applets of the client, the small build for workstations, sorted by name.
 func Table() cli.Table {
 	return cli.Table{
-		{Name: "corebox", Group: "node", Summary: "Run nodectl or kvctl from a workstation", Main: describeClient},
+		{Name: "appctl", Group: "containers", Summary: "Deploy and operate Compose applications on a cluster", Main: func(c *cli.Call) error {
+			application.Link()
+			return nodectl.RunApp(c, inventory.Applets())
+		}},
+		{Name: "corebox", Group: "node", Summary: "Run appctl, nodectl or kvctl from a workstation", Main: describeClient},
 		{Name: "etcdctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 		{Name: "kvctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 		{Name: "nodectl", Group: "node", Summary: "Manage a cluster, and check configs", Main: func(c *cli.Call) error {
@@ -40,14 +44,14 @@ func Main(argv []string) int {
 	}
 	applet, found := Table().Find(name)
 	if !found {
-		_, _ = fmt.Fprintf(os.Stderr, "corebox: cannot run %s: this client has only nodectl and kvctl; the rest needs the whole corebox, on Linux\n", name)
+		_, _ = fmt.Fprintf(os.Stderr, "corebox: cannot run %s: this client has only appctl, nodectl and kvctl; the rest needs the whole corebox, on Linux\n", name)
 		return cli.ExitNotFound
 	}
 	return applet.Run(name, args)
 }
 
 func describeClient(c *cli.Call) error {
-	o := c.Options("[nodectl|kvctl [ARGUMENT...]]", "corebox nodectl nodes --credentials ./alice\ncorebox kvctl --help")
+	o := c.Options("[appctl|nodectl|kvctl [ARGUMENT...]]", "corebox nodectl nodes --credentials ./alice\ncorebox kvctl --help")
 	o.ShortHelp()
 	if _, err := o.Parse(); err != nil {
 		return err

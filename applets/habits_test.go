@@ -24,7 +24,7 @@ func try(t *testing.T, argv ...string) (string, error) {
 
 // ownVerbs returns the commands whose command line is ours, not Docker's.
 func ownVerbs(t *testing.T) (all []checks.Command) {
-	for _, name := range []string{"nodectl", "kvctl", "updatectl", "vm", "live"} {
+	for _, name := range []string{"appctl", "nodectl", "kvctl", "updatectl", "vm", "live"} {
 		all = append(all, allHelp(t)[name].All()...)
 	}
 	return all

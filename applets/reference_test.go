@@ -15,7 +15,7 @@ var updateReference = flag.Bool("update-reference", false, "rewrite docs/command
 
 // programs are the applets that docs/commands.md describes in full. The others mirror well-known tools.
 func programs() []string {
-	return []string{"corebox", "nodectl", "noded", "kvd", "kvctl", "boxd", "box", "updatectl", "updated", "updateserver"}
+	return []string{"corebox", "appctl", "nodectl", "noded", "kvd", "kvctl", "boxd", "box", "updatectl", "updated", "updateserver"}
 }
 
 func TestReferenceIsCurrent(t *testing.T) {

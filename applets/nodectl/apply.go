@@ -46,6 +46,7 @@ func (g groupVerbs) open(ctx *ucli.Context, store *clientv3.Client) (*group.Cata
 	if err != nil {
 		return nil, err
 	}
+	c.Context = selectedCluster(ctx).Name
 	c.Warn = func(text string) { g.warnf("%s", text) }
 	return c, nil
 }

@@ -37,6 +37,8 @@ func sessionCommands() []*ucli.Command {
 			&ucli.StringFlag{Name: "node", Usage: "use the node `NAME` (default: the first that has the service)"},
 			&ucli.StringFlag{Name: "user", Aliases: []string{"u"}, Usage: "run as `USER`[:GROUP] instead of the service's user"},
 			&ucli.BoolFlag{Name: "no-tty", Aliases: []string{"T"}, Usage: "allocate no terminal, although standard input and output are one"},
+			&ucli.BoolFlag{Name: "tty", Aliases: []string{"t"}, Usage: "allocate a terminal if standard input and output are one, which is the default"},
+			&ucli.BoolFlag{Name: "interactive", Aliases: []string{"i"}, Usage: "pass standard input on, which is the default"},
 			credentialsFlag(), &ucli.DurationFlag{Name: "timeout", Value: 30 * time.Second, Usage: "give up connecting to a node after `DURATION`"})
 	}
 	return []*ucli.Command{

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
@@ -18,14 +19,22 @@ import (
 )
 
 // groupVerbs are the verbs of `nodectl group`.
-type groupVerbs struct{ configVerbs }
+type groupVerbs struct {
+	configVerbs
+	app      *appVerbs   // set if appctl runs the verb
+	printing *sync.Mutex // set while several goroutines print
+}
 
 func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
-	g := groupVerbs{configVerbs{Call: call}}
+	g := groupVerbs{configVerbs: configVerbs{Call: call}}
 	for _, a := range applets {
 		g.applets = append(g.applets, a.Name)
 	}
-	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(repeated.Values), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files (default: as before)"}
+	return g.commands()
+}
+
+func (g groupVerbs) commands() []*ucli.Command {
+	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(repeated.Values), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files; without it, the other options change the config in effect"}
 	envFile := &ucli.GenericFlag{Name: "env-file", Value: new(repeated.Values), Usage: "read Compose's variables from `FILE`; may be repeated (default: .env)"}
 	profile := &ucli.GenericFlag{Name: "profile", Value: new(repeated.Values), Usage: "enable the Compose services of a `PROFILE`; may be repeated"}
 	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` start without its data, on another node or with other mounts; may be repeated"}
@@ -64,7 +73,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
 			g.renameCommand(file, files, envFile, profile),
 		}, g.dataCommands(file, files, envFile, profile, empty, share, split)...),
-	}, g.applyCommand(), dashboardCommand(call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
+	}, g.applyCommand(), dashboardCommand(g.Call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
 }
 
 type groupAction func(ctx *ucli.Context, store *clientv3.Client, name string) error
@@ -143,7 +152,7 @@ func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafte
 }
 
 func (g groupVerbs) change(from drafter) groupAction {
-	return func(ctx *ucli.Context, store *clientv3.Client, name string) error {
+	return func(ctx *ucli.Context, store *clientv3.Client, _ string) error {
 		c, d, err := g.draft(ctx, store, from)
 		if err != nil {
 			return err
@@ -151,28 +160,34 @@ func (g groupVerbs) change(from drafter) groupAction {
 		if err := g.foresee(ctx.Context, c, d); err != nil {
 			return err
 		}
-		if err := g.backUpBefore(ctx, store, c, d); err != nil {
-			return err
-		}
-		r, stored, err := setAmongOthers(ctx, c, d)
-		if err != nil {
-			return err
-		}
-		if stored {
-			g.say("%s: stored revision %d", name, r.Number)
-		} else {
-			g.say("%s: unchanged at revision %d", name, r.Number)
-			g.warnOfNodes(ctx.Context, store, name)
-		}
-		if ctx.Bool("no-wait") {
-			// Until the rollout has begun, a following 'status' would show the previous one.
-			brief, begun := context.WithTimeout(ctx.Context, 15*time.Second)
-			defer begun()
-			_, _ = group.Wait(brief, store, name, r.Number, func(rollout.Status) { begun() }, func(error) {})
-			return nil
-		}
-		return g.concludeDeploy(ctx, store, c, name, r)
+		return g.commit(ctx, store, c, d)
 	}
+}
+
+// commit stores a draft that was foreseen, and follows its rollout.
+func (g groupVerbs) commit(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog, d group.Draft) error {
+	if err := g.backUpBefore(ctx, store, c, d); err != nil {
+		return err
+	}
+	name := d.Group
+	r, stored, err := setAmongOthers(ctx, c, d)
+	if err != nil {
+		return err
+	}
+	if stored {
+		g.say("%s: stored revision %d", name, r.Number)
+	} else {
+		g.say("%s: unchanged at revision %d", name, r.Number)
+		g.warnOfNodes(ctx.Context, store, name)
+	}
+	if ctx.Bool("no-wait") {
+		// Until the rollout has begun, a following 'status' would show the previous one.
+		brief, begun := context.WithTimeout(ctx.Context, 15*time.Second)
+		defer begun()
+		_, _ = group.Wait(brief, store, name, r.Number, func(rollout.Status) { begun() }, func(error) {})
+		return nil
+	}
+	return g.concludeDeploy(ctx, store, c, name, r)
 }
 
 // setAmongOthers is Set, which it repeats with all its checks if only other groups have changed since
@@ -200,8 +215,17 @@ func author(ctx *ucli.Context) string {
 	return "unknown"
 }
 
+func (g groupVerbs) lockOutput() (unlock func()) {
+	if g.printing == nil {
+		return func() {}
+	}
+	g.printing.Lock()
+	return g.printing.Unlock
+}
+
 // say prints a line of progress at once. A lost terminal is no reason to stop.
 func (g groupVerbs) say(format string, args ...any) {
+	defer g.lockOutput()()
 	_, _ = fmt.Fprintln(g.Out, oneLine(fmt.Sprintf(format, args...)))
 	_ = g.Out.Flush()
 }

@@ -62,6 +62,9 @@ func backUp(ctx *ucli.Context, t group.Transfers) error {
 
 // draftOrCurrent returns a draft without a text if no file is given.
 func (g groupVerbs) draftOrCurrent(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	if g.app != nil {
+		return g.app.draftIfGone(ctx, c)
+	}
 	if !slices.ContainsFunc([]string{"file", "files-dir", "env-file", "profile"}, ctx.IsSet) {
 		return group.Draft{Group: ctx.Args().First()}, nil
 	}
@@ -107,7 +110,7 @@ func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 	switch {
 	case ctx.IsSet("snapshot") && r.Snapshot == "":
 		return cli.Usagef("--snapshot takes the ID of a backup; 'nodectl group snapshots' lists them")
-	case r.Undo && (len(r.Services) > 0 || slices.ContainsFunc([]string{"snapshot", "to", "data-only", "file"}, ctx.IsSet)):
+	case r.Undo && (len(r.Services) > 0 || slices.ContainsFunc([]string{"snapshot", "to", "data-only"}, ctx.IsSet)), r.Undo && g.app == nil && ctx.IsSet("file"):
 		return cli.Usagef("--undo takes back the whole of the last restore, so it takes no service, snapshot, node, file or --data-only")
 	}
 	t.EmptyVolumes, t.Downgrade = repeated.Of(ctx, "empty-volumes"), repeated.Of(ctx, "downgrade")
@@ -121,6 +124,9 @@ func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 	r.Confirm = func() error {
 		if ctx.Bool("dry-run") {
 			return errDryRun
+		}
+		if g.app != nil {
+			return g.app.agree(ctx, "") // --undo takes it back
 		}
 		return nil
 	}

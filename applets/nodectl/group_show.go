@@ -169,7 +169,6 @@ func (g groupVerbs) warnOfNodes(ctx context.Context, store *clientv3.Client, nam
 	if i < 0 {
 		return
 	}
-	_ = g.Out.Flush() // for the order of the lines
 	for _, n := range nodes {
 		isMember := slices.ContainsFunc(groups[i].Members, func(m rollout.Member) bool { return m.Node == n.Name })
 		if !isMember || n.Status == nil {
@@ -177,7 +176,7 @@ func (g groupVerbs) warnOfNodes(ctx context.Context, store *clientv3.Client, nam
 		}
 		for _, problem := range n.Status.Problems {
 			if strings.HasPrefix(problem, "workload ") || strings.HasPrefix(problem, "service ") || isAboutRuns(problem, name) {
-				_, _ = fmt.Fprintln(g.Err, oneLine("warning: "+n.Name+": "+problem))
+				g.warnf("%s: %s", n.Name, problem)
 			}
 		}
 	}

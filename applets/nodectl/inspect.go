@@ -43,7 +43,7 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 			Flags:  flags(&ucli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "include containers that are not running"}),
 			Action: c.ps,
 		}, {
-			Name: "logs", Usage: "Print the journals of the cluster's nodes, or a container's logs, merged by time",
+			Name: "logs", ArgsUsage: "[CONTAINER]", Usage: "Print the journals of the cluster's nodes, or a container's logs, merged by time",
 			Description: "sudo nodectl logs --selector role=web --unit web.service --since 10m\nsudo nodectl logs --container db --follow",
 			Flags:       flags(logsFlags()...), Action: c.logs,
 		}, {

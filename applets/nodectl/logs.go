@@ -27,7 +27,7 @@ func logsFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringSliceFlag{Name: "unit", Aliases: []string{"u"}, Usage: "only the messages of `UNIT`; may be repeated"},
 		&ucli.StringFlag{Name: "container", Aliases: []string{"c"}, Usage: "the logs of the container, Quadlet file or Compose service `NAME` instead of the journal"},
-		&ucli.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: 100, DefaultText: "100; 10000 with --since", Usage: "the newest `NUMBER` of messages of each node, up to 10000"},
+		&ucli.IntFlag{Name: "lines", Aliases: []string{"n", "tail"}, Value: 100, DefaultText: "100; 10000 with --since", Usage: "the newest `NUMBER` of messages of each node, up to 10000"},
 		&ucli.StringFlag{Name: "since", Usage: "only the messages since `TIME`, such as 2026-05-01T12:00:00Z, or of the last 10m", DefaultText: "no limit"},
 		&ucli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing messages as they arrive"},
 	}
@@ -95,10 +95,20 @@ func logsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
 }
 
 func (c inspectVerbs) logs(ctx *ucli.Context) error {
+	if ctx.NArg() == 1 && !ctx.IsSet("container") {
+		if err := ctx.Set("container", ctx.Args().First()); err != nil {
+			return err
+		}
+		ctx = withOperands(ctx)
+	}
 	query, err := logsQuery(ctx, time.Now())
 	if err != nil {
 		return err
 	}
+	return c.printLogs(ctx, query)
+}
+
+func (c inspectVerbs) printLogs(ctx *ucli.Context, query url.Values) error {
 	request, nodes, err := targets(ctx, "/v1/logs?"+query.Encode())
 	if err != nil {
 		return err

@@ -39,6 +39,7 @@ func Command(docker command.Cli) *cobra.Command {
 	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.boot(ctx) })
 	add("foresee", cobra.NoArgs, func(ctx context.Context, _ []string) error { return foresee(ctx, node) })
 	add(project.OneOffVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return createOneOff(ctx, node) })
+	add(project.InventoryVerb, cobra.NoArgs, node.takeInventory)
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.startStandby(ctx, args[0], args[1]) })
 	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check, project.Recreate, project.Repair} {
 		add(string(verb), cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {

@@ -106,7 +106,7 @@ func checkVerbs(w, _ *node) {
 	w.refuses("bin/nodectl config apply --try 2m web.bu", "cannot run 'config apply' with this client: log in to the node")
 	w.refuses("bin/kvctl snapshot restore a.db --data-dir a", "it needs the whole corebox")
 	w.refuses("bin/kvctl lock --stop-on-loss a true", "cannot run 'lock --stop-on-loss'")
-	w.refuses("bin/corebox vm up", "has only nodectl and kvctl")
+	w.refuses("bin/corebox vm up", "has only appctl, nodectl and kvctl")
 	w.refuses("NODECTL_CREDENTIALS= bin/nodectl nodes", "--credentials DIR")
 	w.says("bin/corebox help nodectl group; bin/corebox", "Usage: nodectl group", "Usage: corebox")
 }

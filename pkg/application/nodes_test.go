@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) {
 	table := slices.DeleteFunc(applets.Table(), func(a cli.Applet) bool {
-		return !slices.Contains([]string{"box", "boxd", "boxnet", "boxshim", "kvctl", "kvd", "nodectl", "noded", "runc", "sshd"}, a.Name)
+		return !slices.Contains([]string{"appctl", "box", "boxd", "boxnet", "boxshim", "kvctl", "kvd", "nodectl", "noded", "runc", "sshd"}, a.Name)
 	})
 	box, _ := table.Find("box")
 	clustertest.Main(m, append(table, cli.Applet{Name: "docker-buildx", Main: box.Main})) // which Compose runs for a build

@@ -23,7 +23,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
-const ownNames = "^box boxd corebox kvctl kvd nodectl updatectl updateserver$"
+const ownNames = "^appctl box boxd corebox kvctl kvd nodectl updatectl updateserver$"
 
 // A host is a directory outside the checkout, which scripts find in $HOME.
 type host struct {
@@ -77,7 +77,7 @@ func (h host) user(script, pattern string) string {
 func (h host) tools() {
 	h.t.Helper()
 	h.user("echo $(ls prefix/bin)", ownNames)
-	h.user("echo $(ls prefix/share/man/man1)", "^box.1 boxd.1 corebox-live.1 corebox-vm.1 corebox.1 kvctl.1 kvd.1 nodectl.1 updatectl.1 updateserver.1$")
+	h.user("echo $(ls prefix/share/man/man1)", "^appctl.1 box.1 boxd.1 corebox-live.1 corebox-vm.1 corebox.1 kvctl.1 kvd.1 nodectl.1 updatectl.1 updateserver.1$")
 	h.user("grep '^==> ' prefix/share/doc/corebox/copyright", "(?s)go.etcd.io/bbolt.*libc6-dev.*libseccomp-dev.*LGPL-2.1")
 	h.user(`mkdir store; cd store
 		kvd --listen-client-urls unix://client:1 --advertise-client-urls unix://client:1 --listen-peer-urls unix://peer:1 >log 2>&1 &

@@ -10,7 +10,7 @@ import (
 
 // names is sorted. A test compares it with the real table.
 const names = `
-[ agetty awk base64 basename bash become blkid box boxd boxgenerator boxnet boxshim busd cat chage chgrp chmod chown
+[ agetty appctl awk base64 basename bash become blkid box boxd boxgenerator boxnet boxshim busd cat chage chgrp chmod chown
 chroot clear cmp column comm corebox cp curl cut date dd df diff dig dirname dmesg docker docker-init du echo egrep env envsubst etcd
 etcdctl etcdutl expr fallocate false fgrep find findmnt flock fold free fstrim getconf getent getopt getty grep groupadd groupdel
 groupmod groups guestd gunzip gzip halt head hexdump hostname hostnamectl id init insmod install ip join jq kill killall

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/inspect"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -27,5 +29,11 @@ func runInspect(ctx context.Context, env *Env) error {
 	repair := func(ctx context.Context, name string) (project.Verdict, error) {
 		return group.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
 	}
-	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Repair: repair, Relay: relayServer(env)}.Serve(ctx, listener)
+	meter := &workload.Meter{Node: workload.Node{Root: env.Root}}
+	var sampler sync.WaitGroup
+	defer sampler.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	sampler.Go(func() { meter.Run(ctx) })
+	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Repair: repair, Relay: relayServer(env), Meter: meter}.Serve(ctx, listener)
 }

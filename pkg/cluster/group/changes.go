@@ -22,6 +22,8 @@ type ServicePlan struct {
 	Mode    string   `json:"mode,omitempty"` // how it uses its nodes, unless it just runs on each
 	Image   string   `json:"image,omitempty"`
 	Changes []string `json:"changes"`
+	Data    []string `json:"data,omitempty"`
+	URLs    []string `json:"urls,omitempty"`
 }
 
 // planServices compares a placed draft with the document in effect.
@@ -38,6 +40,7 @@ func (c *Catalog) planServices(ctx context.Context, d Draft, old []byte) ([]Serv
 	goal := c.rollouts[d.Group].Goal()
 	for i, s := range after {
 		p := ServicePlan{Name: s.Name, Nodes: c.nodesFor(d.Selector, d.Services[i]), Mode: modeOf(s), Image: describeImage(s), Changes: []string{"added"}}
+		p.Data, p.URLs = s.Data, c.urlsOf(s, p.Nodes)
 		if at := slices.IndexFunc(before, func(o project.Service) bool { return o.Name == s.Name }); at >= 0 {
 			p.Changes = differences(before[at], s)
 			if at < len(goal.Services) {
@@ -51,7 +54,7 @@ func (c *Catalog) planServices(ctx context.Context, d Draft, old []byte) ([]Serv
 	}
 	for _, s := range before {
 		if !slices.ContainsFunc(after, func(o project.Service) bool { return o.Name == s.Name }) {
-			plans = append(plans, ServicePlan{Name: s.Name, Nodes: []string{}, Changes: []string{"removed"}})
+			plans = append(plans, ServicePlan{Name: s.Name, Nodes: []string{}, Changes: []string{"removed"}, Data: s.Data})
 		}
 	}
 	return plans, nil
@@ -119,6 +122,14 @@ func describeImage(s project.Service) string {
 // differences names the keys, variables and files in which two versions of a service differ.
 func differences(old, now project.Service) []string {
 	changes := []string{}
+	switch {
+	case old.IsStopped() == now.IsStopped():
+	case now.IsStopped():
+		changes = append(changes, "stopped")
+	default:
+		changes = append(changes, "started")
+	}
+	old, now = old.Start(), now.Start()
 	for _, key := range changedKeys(old.Definition, now.Definition) {
 		if key != "environment" {
 			changes = append(changes, key)

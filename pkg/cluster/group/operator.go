@@ -38,6 +38,8 @@ func Digest(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) 
 type Catalog struct {
 	// Access is how Set reaches the replicas with the images that Read has built.
 	Access local.Access
+	// Context is the name of the context that Access comes from. A project may insist on one.
+	Context string
 	// EmptyVolumes are the Compose services that may start on another node than the one with their data.
 	EmptyVolumes []string
 	// ReplaceFiles and KeepFiles decide for the services that have written to a mount whose files differ in the project.

@@ -72,6 +72,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	m.Homes, d.Services = pl.Homes, nil
+	d.Stopped = stoppedOf(pl.Services)
 	for _, e := range m.Services {
 		d.Services = append(d.Services, e.Placement)
 	}

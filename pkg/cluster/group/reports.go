@@ -43,13 +43,9 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 	}
 	for _, s := range p.parts {
 		one, tasks := ServiceReport{Service: s.Name}, s.Tasks()
-		for _, data := range p.uncovered(s.Name, p.withBackups()) {
-			one.Unsaved = append(one.Unsaved, project.Redact(data, s.Hidden))
-		}
+		one.Unsaved = append(one.Unsaved, p.uncovered(s.Name, p.withBackups())...)
 		if tasks.Backup != nil && len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
-			for _, data := range s.Data {
-				one.Dumped = append(one.Dumped, project.Redact(data, s.Hidden))
-			}
+			one.Dumped = append(one.Dumped, s.Data...)
 		}
 		if tasks.When() != "" {
 			record, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)

@@ -32,6 +32,9 @@ type Source struct {
 
 	EnvFiles, Profiles []string  // for Compose
 	Log                io.Writer // for warnings, and the output of builds
+
+	// Pull resolves every tag anew. SparesData resolves none that a service with data has.
+	Pull, SparesData bool
 }
 
 // Read drafts the next revision of a group from any kind of config, with the options of its
@@ -46,7 +49,10 @@ func (c *Catalog) read(ctx context.Context, name string, s Source) (Draft, proje
 	if len(s.Files) == 0 {
 		return Draft{}, project.Options{}, errors.New("no config was given")
 	}
-	request := project.LoadRequest{Group: name, Files: s.Files, Dir: s.Dir, EnvFiles: s.EnvFiles, Profiles: s.Profiles}
+	request := project.LoadRequest{Group: name, Files: s.Files, Dir: s.Dir, EnvFiles: s.EnvFiles, Profiles: s.Profiles, Context: c.Context}
+	if err := c.addImages(ctx, &request, s); err != nil {
+		return Draft{}, project.Options{}, err
+	}
 	first := s.Files[0]
 	if file := composeFileIn(first); file != "" {
 		request.Files = slices.Concat([]string{file}, overrideFileIn(first), s.Files[1:])
@@ -138,7 +144,6 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	if err := p.prepare(ctx); err != nil {
 		return Draft{}, project.Options{}, err
 	}
-	request.Pinned = c.pinnedImages(ctx, name)
 	if c.renaming {
 		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, c.Adopt), true
 	}

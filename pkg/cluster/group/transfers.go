@@ -170,6 +170,9 @@ func (t Transfers) pin(p *plan, names []string, to string) error {
 	if err := t.requireUpdated(to); err != nil {
 		return err
 	}
+	if only := p.draft.OnlyNode(); only != "" && only != to {
+		return t.repin(p, names, to)
+	}
 	if !p.draft.Selector.Matches(t.nodes[to].Labels) {
 		return fmt.Errorf("%s is not in group %s, whose selector is %q; give it those labels first", to, p.draft.Group, p.draft.Selector)
 	}

@@ -27,6 +27,8 @@ type Revision struct {
 	Note     string        `json:"note,omitempty"`
 	// Services are those of a Compose project, in the order of their dependencies.
 	Services []project.Placement `json:"services,omitempty"`
+	// Stopped names those that an operator has stopped. It is only for display, and releases up to 0.5.0 drop it.
+	Stopped []string `json:"stopped,omitempty"`
 }
 
 // For returns the digest of the document that a node should have, or "" for none. For a Compose

@@ -186,7 +186,7 @@ func describe(r noded.Result) error {
 	switch r.Kind {
 	case noded.Service:
 		if r.Presumed || r.Container && r.Group == "" {
-			return fmt.Errorf("service %s fails its check: %s; the label io.corebox.service.PORT.ignore=true exempts a container's port on which nothing listens", r.Name, r.Problem)
+			return fmt.Errorf("service %s fails its check: %s; look for the cause in its log; only if nothing should listen on that port, the label io.corebox.service.PORT.ignore=true exempts it", r.Name, r.Problem)
 		}
 		return fmt.Errorf("service %s fails its check: %s", r.Name, r.Problem)
 	case noded.Template:

@@ -1,6 +1,6 @@
 # Runs in a clean Debian root that has /corebox.deb, and prints "installed and purged" if all is well.
 export DEBIAN_FRONTEND=noninteractive
-names='box boxd corebox kvctl kvd nodectl updatectl updateserver'
+names='appctl box boxd corebox kvctl kvd nodectl updatectl updateserver'
 
 apt-get install --simulate --install-recommends /corebox.deb | grep -q '^Inst qemu-system-x86 ' # what it recommends exists
 apt-get install --yes --no-install-recommends /corebox.deb

@@ -73,6 +73,10 @@ func newReader(docker command.Cli, request project.LoadRequest) (*reader, error)
 }
 
 func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, error) {
+	if r.request.Identify {
+		id, err := identify(r.request)
+		return project.Loaded{Identity: id}, err
+	}
 	loaded, err := r.read(ctx)
 	if err != nil {
 		return loaded, err
@@ -107,6 +111,9 @@ func (r *reader) redact(message string) string {
 func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 	loaded.Source, err = readSources(r.request.Files)
 	if err != nil {
+		return loaded, err
+	}
+	if err := r.obeyHeader(); err != nil {
 		return loaded, err
 	}
 	if err := r.checkVariableFiles(); err != nil {

@@ -40,12 +40,15 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 	}
 	before, wasPinned := p.request.Pinned[written]
 	keeps := p.request.KeepsImages || policy == types.PullPolicyMissing || policy == types.PullPolicyIfNotPresent
+	kept, isKept := p.request.Kept[written]
 	repository := image.Full(ref.Context())
 	switch _, hasDigest := ref.(name.Digest); {
 	case policy == types.PullPolicyNever:
 		return p.export(ctx, written)
 	case hasDigest:
 		return p.describe(ctx, written, repository+"@"+ref.Identifier())
+	case isKept && policy != types.PullPolicyAlways:
+		return kept, nil
 	case keeps && wasPinned:
 		return before, nil
 	}

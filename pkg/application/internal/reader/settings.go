@@ -59,7 +59,7 @@ type projectSettings struct {
 }
 
 func readProjectSettings(extensions types.Extensions) (projectSettings, error) {
-	values, err := readExtension(extensions, "selector", "parallel", "timeout", "settle", "registry-auth")
+	values, err := readExtension(extensions, "selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey)
 	s := projectSettings{RegistryAuth: values["registry-auth"], values: values}
 	if err == nil && s.RegistryAuth != "" && !isSecretName(s.RegistryAuth) {
 		err = fmt.Errorf("%s.registry-auth must be the name of a secret of the cluster", extension)

@@ -79,18 +79,21 @@ func (s Server) openContainerLog(ctx context.Context, q query) (logSource, error
 		return logSource{}, err
 	case len(names) == 0:
 		return logSource{}, missing
-	case len(names) > 1:
-		return logSource{}, invalid("%s has several containers: use one of %s", q.container, strings.Join(names, ", "))
 	}
 	boxd, err := engine.Client(s.Root)
 	if err != nil {
 		return logSource{}, err
 	}
 	context.AfterFunc(ctx, func() { _ = boxd.Close() }) // idle connections
-	found, err := boxd.ContainerInspect(ctx, names[0], client.ContainerInspectOptions{})
+	source, err := openLogOf(ctx, boxd, names[0], q)
 	if errdefs.IsNotFound(err) {
 		return logSource{}, missing
 	}
+	return source, err
+}
+
+func openLogOf(ctx context.Context, boxd *client.Client, id string, q query) (logSource, error) {
+	found, err := boxd.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	if err != nil {
 		return logSource{}, fmt.Errorf("cannot find the container: %w", err)
 	}

@@ -28,7 +28,7 @@ func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role 
 	}
 	rest, isGroups := strings.CutPrefix(r.URL.Path, groupsPath)
 	name, verb, _ := strings.Cut(rest, "/")
-	if !isGroups || !slices.Contains([]string{"foresee", "repair", project.BackUpVerb}, verb) || len(chain) == 0 {
+	if !isGroups || !slices.Contains([]string{"foresee", "repair", project.BackUpVerb, "vitals", "data"}, verb) || len(chain) == 0 {
 		return layout.Operator
 	}
 	isOwn := pki.HasRole(chain[0], layout.Deployer) && slices.Contains(chain[0].Subject.OrganizationalUnit, name)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 )
@@ -35,7 +36,9 @@ type entry struct {
 type query struct {
 	units     []string
 	container string
-	lines     int // how many of the newest
+	project   string   // a Compose project instead
+	services  []string // of that; empty for all
+	lines     int      // how many of the newest
 	since     time.Time
 	follow    bool
 }
@@ -49,6 +52,10 @@ func parseQuery(values url.Values) (q query, err error) {
 			q.units = values[key]
 		case "container":
 			q.container = value
+		case "project":
+			q.project = value
+		case "service":
+			q.services = values[key]
 		case "lines":
 			q.lines, err = strconv.Atoi(value)
 		case "since":
@@ -72,7 +79,7 @@ func parseQuery(values url.Values) (q query, err error) {
 		return q, invalid("a node sends 0 to %d lines, not %d", maxLines, q.lines)
 	case len(q.units) > maxUnits:
 		return q, invalid("a request can name %d units", maxUnits)
-	case len(q.units) > 0 && q.container != "":
+	case len(q.units) > 0 && q.container+q.project != "":
 		return q, invalid("a request names units or a container, not both")
 	case strings.ContainsAny(q.container, "?#%") || strings.Count(q.container, "/") > 1 || strings.HasPrefix(q.container, "."):
 		return q, invalid("%.80q is not the name of a container", q.container)
@@ -84,6 +91,12 @@ func (s Server) logs(ctx context.Context, values url.Values, out *response[entry
 	q, err := parseQuery(values)
 	if err != nil {
 		return err
+	}
+	if q.container != "" {
+		q.project, q.services = workload.Node{Root: s.Root}.Replicated(ctx, q.container)
+	}
+	if q.project != "" {
+		return s.mergeLogs(ctx, q, out)
 	}
 	open := openJournal
 	if q.container != "" {
@@ -110,6 +123,11 @@ func (s Server) copyEntries(source logSource, since time.Time, out *response[ent
 	if err := out.start(); err != nil {
 		return err
 	}
+	return s.readEntries(source, since, out.send)
+}
+
+// readEntries redacts them.
+func (s Server) readEntries(source logSource, since time.Time, send func(entry) error) error {
 	var redactor *strings.Replacer
 	var secretsRead time.Time
 	for lines := bufio.NewReader(source); ; {
@@ -131,7 +149,7 @@ func (s Server) copyEntries(source logSource, since time.Time, out *response[ent
 		if len(e.Message) > maxMessage {
 			e.Message = e.Message[:maxMessage] + " [truncated]"
 		}
-		if err := out.send(e); err != nil {
+		if err := send(e); err != nil {
 			return err
 		}
 	}

@@ -25,6 +25,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/relay"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -45,6 +46,7 @@ type Server struct {
 	Certificate func() (*tls.Certificate, error) // the node's
 	Trust       func() registry.Trust
 	Log         *logrus.Entry
+	Meter       *workload.Meter
 	Repair      func(ctx context.Context, group string) (project.Verdict, error)
 	Relay       relay.Server
 
@@ -65,6 +67,7 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/logs", stream(stall, s.logs))
 	mux.Handle("GET /v1/containers", stream(stall, s.containers))
+	s.handleApplications(mux, stall)
 	mux.Handle("POST /v1/restart", stream(stall, s.restart))
 	mux.HandleFunc("POST "+groupsPath+"{name}/"+project.TransferVerb, s.transfer)
 	mux.HandleFunc("POST "+groupsPath+"{name}/"+project.BackUpVerb, s.transfer)

@@ -107,7 +107,7 @@ func (w *Watch) findLoops(wants []condition.Want, facts condition.Facts, now tim
 		if !goesOn || !histories[c.ID].loops(c.State.Restarting, now) {
 			continue
 		}
-		f := condition.Finding{Container: strings.TrimPrefix(c.Name, "/"), Kind: condition.Failing, Problem: "keeps restarting"}
+		f := condition.Finding{Container: strings.TrimPrefix(c.Name, "/"), Kind: condition.Failing, Problem: w.describeLoop(c)}
 		if at := slices.IndexFunc(wants, func(w condition.Want) bool { return w.Owns(c) }); at >= 0 {
 			f.Want = wants[at]
 		}

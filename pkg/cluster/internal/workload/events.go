@@ -28,9 +28,10 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	filters := client.Filters{}.Add("type", "container", "network")
-	filters.Add("event", "create", "start", "die", "stop", "destroy", "pause", "unpause", "health_status", "disconnect")
+	filters.Add("event", "create", "start", "die", "oom", "stop", "destroy", "pause", "unpause", "health_status", "disconnect")
 	stream := boxd.Events(ctx, client.EventsListOptions{Filters: filters})
 	changed() // AFTER subscribing, so that no change falls between
+	kills := map[string]int64{}
 	for {
 		select {
 		case err := <-stream.Err:
@@ -38,6 +39,9 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 		case event := <-stream.Messages:
 			if event.Type == events.ContainerEventType && event.Actor.Attributes[project.GroupLabel] == "" {
 				continue
+			}
+			if err := w.noteExit(event, kills); err != nil {
+				return err
 			}
 			if err := w.noteStop(event); err != nil {
 				return err

@@ -28,6 +28,16 @@ func (n Node) Containers(ctx context.Context, name string) ([]string, error) {
 	return names, err
 }
 
+// Replicated returns the project and the service that a name means, if that has several containers.
+func (n Node) Replicated(ctx context.Context, name string) (whole string, parts []string) {
+	all, _ := n.containers(ctx) // Containers reports both errors
+	found, _ := choose(all, name)
+	if len(found) < 2 {
+		return "", nil
+	}
+	return found[0].Labels[projectLabel], []string{found[0].Labels[serviceLabel]}
+}
+
 func choose(all []container.Summary, name string) (found []container.Summary, err error) {
 	for _, exact := range []string{name, "systemd-" + name} {
 		if i := slices.IndexFunc(all, func(c container.Summary) bool { return nameOf(c) == exact }); i >= 0 {

@@ -29,6 +29,16 @@ type LoadRequest struct {
 	KeepsImages bool             // no tag of Pinned is resolved again
 	Auth        []byte           // a Docker config.json
 	AuthKnown   bool             // Auth is the content of the secret RegistryAuth, as far as it can be read
+
+	Kept     map[string]Image // by name, the images that stay although their tags may have moved
+	Context  string           // the name of the cluster's, if it has one
+	Identify bool             // only the Identity is wanted
+}
+
+// An Identity is what appctl needs of a project before it connects to a cluster.
+type Identity struct {
+	Name, Context string
+	Files         []string
 }
 
 // Options are those of `nodectl group set`, as a Compose file may have them.
@@ -44,6 +54,7 @@ type Loaded struct {
 	Failure string
 	// NeedsAuth is the name of a secret. Repeat the request with its value.
 	NeedsAuth  string
+	Identity   Identity
 	Options    Options
 	Source     []byte
 	Placements []Placement // in the order of their dependencies
@@ -110,7 +121,7 @@ func helper(ctx context.Context, log io.Writer, args ...string) *exec.Cmd {
 	return cmd
 }
 
-func call[T Loaded | Verdict | []Problem](cmd *exec.Cmd, into *T) error {
+func call[T Loaded | Verdict | []Problem | InventoryReply](cmd *exec.Cmd, into *T) error {
 	output, err := cmd.Output()
 	if err == nil {
 		err = json.Unmarshal(output, into)

@@ -113,7 +113,7 @@ func (l Local) Service(id string) (Service, error) {
 }
 
 // Hidden returns the hidden values of all parts that the node has. It leaves out those that are in
-// the public name of the group or of a service, as POSTGRES_USER often is: the gap would give them away.
+// the name of the group, of a service or of its data, as POSTGRES_USER often is: the gap would give them away.
 func (l Local) Hidden() []string {
 	entries, _ := os.ReadDir(l.PartPath("")) // without parts nothing is hidden
 	var hidden []string
@@ -121,9 +121,9 @@ func (l Local) Hidden() []string {
 	for _, entry := range entries {
 		s, _ := l.Part(entry.Name()) // it may just have been deleted
 		hidden = append(hidden, s.Hidden...)
-		names += " " + s.Name
+		names += " " + s.Name + " " + strings.Join(s.Data, " ")
 	}
-	words := strings.FieldsFunc(names, func(r rune) bool { return strings.ContainsRune(" -_.", r) })
+	words := strings.FieldsFunc(names, func(r rune) bool { return strings.ContainsRune(" -_./", r) })
 	words = append(words, strings.Fields(names)...)
 	return slices.DeleteFunc(hidden, func(value string) bool { return slices.Contains(words, value) })
 }

@@ -101,7 +101,7 @@ func (p Request) splits(i int) (all []split) {
 		for _, n := range p.NodesOf(i) {
 			wasApart := slices.Contains(p.Ran[s.Name], n.Name) && !slices.Contains(p.Ran[writer.Name], n.Name)
 			if !p.runsOn(writer.Name, n) {
-				all = append(all, split{n.Name, writer.Name, project.Redact(data, writer.Hidden), didShare && wasApart})
+				all = append(all, split{n.Name, writer.Name, data, didShare && wasApart})
 			}
 		}
 	}

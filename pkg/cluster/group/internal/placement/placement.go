@@ -139,7 +139,7 @@ func (p Request) placeData(i int) error {
 	}
 	if s.Lock != nil {
 		return fmt.Errorf("keeps data in %s, which ties it to one node, so it would have no standbys; add 'volumes: per-node' to its x-corebox if a standby may start with data of its own, or else remove 'standby'",
-			project.Redact(s.Data[0], s.Hidden))
+			s.Data[0])
 	}
 	// Of the nodes that match, one that has the data wins, so that a new node changes nothing.
 	for _, data := range s.Data {
@@ -157,7 +157,7 @@ func (p Request) placeData(i int) error {
 	nodes = p.besideEarlierData(i, nodes)
 	if len(nodes) > 1 {
 		return fmt.Errorf("keeps data in %s, and would run on %s; choose one node with --selector or deploy.placement.constraints, mount it read-only (:ro) if it is a directory of files, or add 'x-corebox: {volumes: per-node}' to give each node data of its own",
-			project.Redact(s.Data[0], s.Hidden), strings.Join(namesOf(nodes), ", "))
+			s.Data[0], strings.Join(namesOf(nodes), ", "))
 	}
 	p.Entries[i].Home = homeOf(nodes[0])
 	for _, data := range s.Data {

@@ -1,0 +1,172 @@
+package nodectl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
+	borrow := func(name, usage, example string, more ...ucli.Flag) *ucli.Command {
+		original := groups.Command(name)
+		return &ucli.Command{
+			Name: name, ArgsUsage: "[SERVICE...]", Usage: usage, Description: example, Flags: append(more, borrowFlags(original)...), Action: original.Action,
+		}
+	}
+	move := borrow("move", "Move the application, or some services, with the data to another node", "appctl move --to node2")
+	move.Action = a.moving(move.Action)
+	return []*ucli.Command{
+		move,
+		borrow("backup", "Back up the data now", "appctl backup"),
+		borrow("snapshots", "List the backups", "appctl snapshots db"),
+		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag()),
+		{
+			Name: "leftovers", Usage: "List the data that no service uses any more, on all nodes", Description: "appctl leftovers --all\nappctl leftovers -p shop --delete",
+			Flags: []ucli.Flag{
+				&ucli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "those of all applications"},
+				&ucli.BoolFlag{Name: "delete", Usage: "delete them for good"},
+				&ucli.StringSliceFlag{Name: "node", Usage: "only on the node `NAME`; may be repeated"},
+				yesFlag(), formatFlag(), timeoutFlag(5 * time.Minute),
+			},
+			Action: a.leftovers,
+		},
+	}
+}
+
+// moving takes all services with data if none is named.
+func (a *appVerbs) moving(move ucli.ActionFunc) ucli.ActionFunc {
+	return a.withCatalog(func(ctx *ucli.Context, _ *clientv3.Client, c *group.Catalog) error {
+		name := ctx.Args().First()
+		if ctx.String("to") == "" {
+			return cli.Usagef("missing node: give --to NODE")
+		}
+		if ctx.NArg() > 1 {
+			return move(ctx)
+		}
+		services, err := c.Services(ctx.Context, name)
+		if err != nil {
+			return err
+		}
+		operands := []string{name}
+		for _, s := range services {
+			if len(s.Data) > 0 && len(s.Nodes) < 2 {
+				operands = append(operands, s.Name)
+			}
+		}
+		if len(operands) > 1 {
+			return move(withOperands(ctx, operands...))
+		}
+		return a.adjust(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+			return c.Relocation(ctx.Context, name, ctx.String("to"))
+		})(ctx)
+	})
+}
+
+// draftIfGone reads the project's files only if the cluster does not have the application, as after its loss.
+func (a *appVerbs) draftIfGone(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	name := ctx.Args().First()
+	if c.InEffect(name).Digest != "" || len(a.project.Files) == 0 {
+		return group.Draft{Group: name}, nil
+	}
+	return a.fromProject(ctx, c)
+}
+
+func (a *appVerbs) leftovers(ctx *ucli.Context) error {
+	if err := cmp.Or(exclusive(ctx, "all", "project-name"), exclusive(ctx, "delete", "output")); err != nil {
+		return err
+	}
+	request, nodes, err := targets(ctx, "/v1/data")
+	if err != nil {
+		return err
+	}
+	found, ends := []appstatus.Data{}, tally{call: a.Call}
+	fanout.Run(ctx.Context, request, nodes, fanout.Handler[group.Stored]{
+		Object: func(node string, s group.Stored) {
+			if s.Leftover && (ctx.Bool("all") || s.Group == ctx.Args().First()) {
+				found = append(found, appstatus.Data{Node: node, Stored: s})
+			}
+		},
+		End: func(node string, err error) { ends.end(node, appstatus.Explain(err)) },
+	})
+	slices.SortStableFunc(found, func(x, y appstatus.Data) int {
+		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Node, y.Node))
+	})
+	rows := [][]string{{"APPLICATION", "NODE", "DATA", "SIZE", "NOTE"}}
+	for _, d := range found {
+		note := ""
+		if d.External {
+			note = "not the application's own, and never deleted"
+		}
+		rows = append(rows, []string{d.Group, d.Node, d.Name, d.Size(), note})
+	}
+	if err := printRows(a.Out, ctx, found, rows); err != nil {
+		return err
+	}
+	found = slices.DeleteFunc(found, func(d appstatus.Data) bool { return d.External })
+	if ends.err() != nil || !ctx.Bool("delete") || len(found) == 0 {
+		return ends.err()
+	}
+	if err := a.agree(ctx, "deletes that data for good"); err != nil {
+		return err
+	}
+	if err := withStore(ctx, func(store *clientv3.Client) error { return explainStore(ctx, checkAtRest(ctx.Context, store, found)) }); err != nil {
+		return err
+	}
+	return a.deleteLeftovers(ctx.Context, request, nodes, found)
+}
+
+// checkAtRest refuses while a node's copy may be the only good one, as when its service has lost its labels.
+func checkAtRest(ctx context.Context, store *clientv3.Client, doomed []appstatus.Data) error {
+	statuses, err := group.ListCurrent(ctx, store)
+	for _, s := range statuses {
+		isConcerned := slices.ContainsFunc(doomed, func(d appstatus.Data) bool { return d.Group == s.Name })
+		lacksNode := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Down || m.Standing != rollout.Current })
+		isFinished := s.Phase == rollout.Done || s.Phase == rollout.Reverted
+		if isConcerned && (!isFinished || lacksNode || s.Problem != "") {
+			return fmt.Errorf("nothing was deleted, because %s may still need its data: %s; repair or remove it first", s.Name, cmp.Or(s.Problem, s.Summary()))
+		}
+	}
+	return err
+}
+
+func (a *appVerbs) deleteLeftovers(ctx context.Context, request fanout.Request, nodes []registry.Node, doomed []appstatus.Data) (failure error) {
+	request.Method = http.MethodPost
+	for len(doomed) > 0 && failure == nil {
+		first := doomed[0]
+		var paths []string
+		for len(doomed) > 0 && doomed[0].Group == first.Group && doomed[0].Node == first.Node {
+			paths, doomed = append(paths, doomed[0].Path), doomed[1:]
+		}
+		body, _ := json.Marshal(paths) // strings always encode
+		request.Path = "/v1/groups/" + url.PathEscape(first.Group) + "/delete-leftovers?timeout=" + request.Timeout.String()
+		request.Bodies = map[string][]byte{first.Node: body}
+		at := slices.IndexFunc(nodes, func(n registry.Node) bool { return n.Name == first.Node })
+		fanout.Run(ctx, request, nodes[at:at+1], fanout.Handler[group.Stored]{
+			Object: func(string, group.Stored) {},
+			End: func(node string, err error) {
+				if err != nil {
+					failure = errors.New(oneLine(node + ": " + err.Error()))
+					return
+				}
+				a.say("%s: deleted the leftovers of %s", node, first.Group)
+			},
+		})
+	}
+	return failure
+}

@@ -1,0 +1,235 @@
+package nodectl
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/term"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+)
+
+func yesFlag() ucli.Flag {
+	return &ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask; a script needs it for a removal, or for what cannot be undone"}
+}
+
+// agree asks on a terminal. Elsewhere it refuses what has a risk, which completes the sentence "this ...".
+func (a *appVerbs) agree(ctx *ucli.Context, risk string) error {
+	switch {
+	case ctx.Bool("yes"):
+		return nil
+	case term.IsTerminal(int(os.Stdin.Fd())):
+	case risk == "":
+		return nil
+	default:
+		return fmt.Errorf("nothing was changed, because this %s; if that is what you want, add --yes", risk)
+	}
+	_ = a.Out.Flush()                            // for the order of the lines
+	_, _ = fmt.Fprint(a.Err, "Continue? [y/N] ") // without it nobody agrees
+	answer, _ := bufio.NewReader(a.In).ReadString('\n')
+	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
+		return errors.New("nothing was changed")
+	}
+	return nil
+}
+
+func (a *appVerbs) fromProject(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	if len(a.project.Files) == 0 {
+		return group.Draft{}, cli.Usagef("there is no compose.yaml here or above; go to the project's directory, or give -f FILE")
+	}
+	s := a.projectSource(ctx)
+	s.Pull, s.SparesData = ctx.Bool("pull"), !ctx.Bool("pull")
+	return c.ReadApplication(ctx.Context, ctx.Args().First(), s, ctx.String("node"))
+}
+
+func fromHistory(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	if err := cmp.Or(wantOperands(ctx, 1, 2), requireApplication(c, ctx.Args().First())); err != nil {
+		return group.Draft{}, err
+	}
+	if ctx.NArg() == 2 && (ctx.IsSet("to") || ctx.Set("to", ctx.Args().Get(1)) != nil) {
+		return group.Draft{}, cli.Usagef("name one revision by its number; 'appctl history' lists them")
+	}
+	return rollBack(ctx, c)
+}
+
+// propose shows the plan of a revision, asks, and rolls it out.
+func (a *appVerbs) propose(from drafter) ucli.ActionFunc {
+	return func(ctx *ucli.Context) error {
+		return withStore(ctx, func(store *clientv3.Client) error { return explainStore(ctx, a.deploy(ctx, store, from)) })
+	}
+}
+
+func (a *appVerbs) deploy(ctx *ucli.Context, store *clientv3.Client, from drafter) error {
+	c, d, err := a.draft(ctx, store, from)
+	if err != nil {
+		return err
+	}
+	risk, err := a.present(ctx, c, d)
+	if err != nil || ctx.Bool("dry-run") {
+		return err
+	}
+	if err := a.agree(ctx, risk); err != nil {
+		return err
+	}
+	if err := a.carryOut(ctx, store, c, d); err != nil || d.Text == nil {
+		return err
+	}
+	return a.sayAddresses(ctx, store, d.Group)
+}
+
+// present prints a plan, and returns why a script has to agree to it, or "".
+func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (risk string, err error) {
+	p, err := c.Plan(ctx.Context, d)
+	if err != nil {
+		return "", err
+	}
+	a.say("application: %s", d.Group)
+	if err := a.printServices(ctx, p); err != nil {
+		return "", err
+	}
+	var removed []string
+	isIrreversible := false
+	for _, s := range p.Services {
+		if len(s.Data) > 0 {
+			a.say("data of %s: %s", s.Name, strings.Join(s.Data, ", "))
+		}
+		if slices.Contains(s.Changes, "removed") {
+			removed = append(removed, s.Name)
+		}
+		// A node that is down, or has an earlier release, shows no steps.
+		isIrreversible = isIrreversible || slices.Contains(s.Changes, "runs") || len(s.Data) > 0 && slices.Contains(s.Changes, "image")
+	}
+	err = a.foreseeSteps(ctx.Context, c, d, func(s serviceStep) bool {
+		isIrreversible = isIrreversible || s.Irreversible != ""
+		return s.Action != "keep"
+	})
+	switch {
+	case len(removed) > 0:
+		risk = "removes " + strings.Join(removed, ", ") + " from " + d.Group
+	case isIrreversible:
+		risk = "cannot be undone"
+	}
+	return risk, err
+}
+
+// carryOut stores a draft, and follows its rollout service by service.
+func (a *appVerbs) carryOut(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog, d group.Draft) error {
+	g := a.groupVerbs
+	g.printing = new(sync.Mutex)
+	watching, stop := context.WithCancel(ctx.Context)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop()
+	watcher.Go(func() {
+		appstatus.Follow(watching, store, c.Access, d.Group, func(line string) { g.say("  %s", line) })
+	})
+	return g.commit(ctx, store, c, d)
+}
+
+// sayAddresses ends a deploy.
+func (a *appVerbs) sayAddresses(ctx *ucli.Context, store *clientv3.Client, name string) error {
+	app, err := readApplication(ctx, store, name, appstatus.Brief)
+	for _, s := range app.Services {
+		for _, address := range s.URLs {
+			a.say("%s: %s", s.Name, address)
+		}
+	}
+	return err
+}
+
+// adjust rolls out a revision that the verb itself describes, so there is nothing to ask.
+func (a *appVerbs) adjust(from drafter) ucli.ActionFunc {
+	return a.withCatalog(func(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog) error {
+		d, err := from(ctx, c)
+		if err != nil {
+			return err
+		}
+		if err := a.foresee(ctx.Context, c, d); err != nil {
+			return err
+		}
+		return a.carryOut(ctx, store, c, d)
+	})
+}
+
+func stopping(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	return c.Stopping(ctx.Context, ctx.Args().First(), ctx.Args().Tail())
+}
+
+func starting(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	return c.Starting(ctx.Context, ctx.Args().First(), ctx.Args().Tail())
+}
+
+func scaling(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	const maxReplicas = 100
+	if err := wantOperands(ctx, 2, ctx.NArg()); err != nil {
+		return group.Draft{}, err
+	}
+	replicas := map[string]int{}
+	for _, operand := range ctx.Args().Tail() {
+		name, digits, _ := strings.Cut(operand, "=")
+		number, err := strconv.Atoi(digits)
+		if _, isRepeated := replicas[name]; err != nil || isRepeated || number < 0 || number > maxReplicas {
+			return group.Draft{}, cli.Usagef("cannot use %q: give each service once, as SERVICE=NUMBER with 0 to %d", operand, maxReplicas)
+		}
+		replicas[name] = number
+	}
+	return c.Scaling(ctx.Context, ctx.Args().First(), replicas)
+}
+
+// restart goes in the order of the dependencies. It never runs a migration or a job.
+func (a *appVerbs) restart(ctx *ucli.Context, store *clientv3.Client, _ *group.Catalog) error {
+	name, chosen := ctx.Args().First(), ctx.Args().Tail()
+	app, err := readApplication(ctx, store, name, appstatus.Brief)
+	if err != nil {
+		return err
+	}
+	services, err := app.Select(chosen)
+	if err != nil {
+		return err
+	}
+	due := slices.DeleteFunc(slices.Clone(services), appstatus.Service.IsIdle)
+	if len(due) == 0 || len(chosen) > 0 && len(due) < len(services) {
+		return errors.New("only a service that keeps running can be restarted; 'appctl start' starts a stopped one, and 'appctl run' runs one once")
+	}
+	for _, s := range due {
+		if err := (inspectVerbs{a.Call}).restart(onNodes(withOperands(ctx, name+"/"+s.Name), s.Nodes)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *appVerbs) remove(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog) error {
+	name := ctx.Args().First()
+	d, err := c.Deletion(name)
+	if err != nil {
+		return err
+	}
+	if _, err := a.present(ctx, c, d); err != nil {
+		return err
+	}
+	if err := a.agree(ctx, "removes the application "+name); err != nil {
+		return err
+	}
+	before, _ := readApplication(ctx, store, name, appstatus.Sized) // the plan has named the data too
+	if err := a.carryOut(ctx, store, c, d); err != nil {
+		return err
+	}
+	for _, data := range before.Data {
+		a.say("%s keeps %s (%s)", data.Node, data.Name, data.Size())
+	}
+	a.say("no data was deleted; 'appctl rollback -p %s' brings the application back, and 'appctl leftovers -p %[1]s --delete' deletes its data", name)
+	return nil
+}

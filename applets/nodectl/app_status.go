@@ -1,0 +1,104 @@
+package nodectl
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+)
+
+func readApplication(ctx *ucli.Context, store *clientv3.Client, name string, depth appstatus.Depth) (appstatus.Application, error) {
+	all, err := readApplications(ctx, store, name, depth)
+	if err != nil {
+		return appstatus.Application{}, err
+	}
+	if len(all) == 0 {
+		return appstatus.Application{}, group.UnknownError(name)
+	}
+	return all[0], nil
+}
+
+func readApplications(ctx *ucli.Context, store *clientv3.Client, name string, depth appstatus.Depth) ([]appstatus.Application, error) {
+	access, err := findAccess(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all, err := (&appstatus.Reader{Store: store, Access: access, Depth: depth}).Read(ctx.Context, name)
+	return all, explainStore(ctx, err)
+}
+
+func (a *appVerbs) listApplications(ctx *ucli.Context) error {
+	return withStore(ctx, func(store *clientv3.Client) error {
+		all, err := readApplications(ctx, store, ctx.Args().First(), appstatus.Brief)
+		if err != nil {
+			return err
+		}
+		rows := [][]string{{"NAME", "STATE", "REVISION", "SERVICES", "NODES", "URL"}}
+		for _, app := range all {
+			var urls []string
+			for _, s := range app.Services {
+				urls = append(urls, s.URLs...)
+			}
+			rows = append(rows, []string{app.Name, app.State, fmt.Sprint(app.Revision), fmt.Sprint(len(app.Services)), strings.Join(app.Nodes, ","), cmp.Or(urls...)})
+		}
+		return printRows(a.Out, ctx, all, rows)
+	})
+}
+
+func (a *appVerbs) showStatus(ctx *ucli.Context, store *clientv3.Client, name string) error {
+	app, err := readApplication(ctx, store, name, appstatus.Full)
+	if err != nil {
+		return err
+	}
+	if len(app.Problems) > 0 {
+		a.Fail()
+	}
+	if ctx.String("output") == "json" {
+		return json.NewEncoder(a.Out).Encode(app)
+	}
+	a.announce(ctx)
+	a.say("%s: %s; %s", name, app.State, app.Rollout)
+	for _, rows := range app.Tables() {
+		a.say("")
+		if err := printRows(a.Out, ctx, app, rows); err != nil {
+			return err
+		}
+	}
+	if len(app.Notes)+len(app.Problems) > 0 {
+		a.say("")
+	}
+	for _, note := range app.Notes {
+		a.say("note: %s", note)
+	}
+	for _, problem := range app.Problems {
+		a.say("problem: %s", problem)
+	}
+	return nil
+}
+
+func (a *appVerbs) logs(ctx *ucli.Context) error {
+	query, err := logsQuery(withOperands(ctx), time.Now())
+	if err != nil {
+		return err
+	}
+	query["project"], query["service"] = []string{ctx.Args().First()}, ctx.Args().Tail()
+	var app appstatus.Application
+	err = withStore(ctx, func(store *clientv3.Client) (err error) {
+		app, err = readApplication(ctx, store, ctx.Args().First(), appstatus.Public)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := app.Select(ctx.Args().Tail()); err != nil {
+		return err
+	}
+	return inspectVerbs{a.Call}.printLogs(onNodes(ctx, app.Nodes), query)
+}

@@ -1,0 +1,144 @@
+// Package appstatus says what applications do, for appctl and for the dashboard. read.go collects as many facts as
+// the caller's role may see, and judge.go draws the conclusions without I/O.
+package appstatus
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// The states. Those of a service include the ones that its nodes report.
+const (
+	running   = "running"
+	starting  = "starting"
+	deploying = "deploying"
+	stopped   = "stopped"
+	completed = "completed"
+	scheduled = "scheduled"
+	standby   = "standby"
+	failing   = "failing"
+	down      = "down"
+	unknown   = "unknown"
+)
+
+// An Application is a group that has a Compose project.
+type Application struct {
+	Name     string    `json:"name"`
+	State    string    `json:"state"` // running, deploying, stopped, failing or unknown
+	Revision int       `json:"revision"`
+	Rollout  string    `json:"rollout"`
+	Nodes    []string  `json:"nodes"`
+	Services []Service `json:"services"`
+	Data     []Data    `json:"data"`
+	Problems []string  `json:"problems"` // why it does not work, or is not known to
+	Notes    []string  `json:"notes"`    // what needs attention, although it may work
+}
+
+// A Service is one of an application, on all its nodes.
+type Service struct {
+	Name      string              `json:"name"`
+	State     string              `json:"state"` // the worst of its instances
+	Nodes     []string            `json:"nodes"`
+	Image     string              `json:"image,omitempty"`
+	URLs      []string            `json:"urls,omitempty"`
+	Instances []Instance          `json:"instances"`
+	Schedule  group.ServiceReport `json:"schedule,omitzero"` // its backups, or its runs as a job
+
+	isMigration bool
+}
+
+// An Instance is a service on one node.
+type Instance struct {
+	Node  string `json:"node"`
+	State string `json:"state"`
+	// Vitals is nil if the node was not asked, or has not responded.
+	*group.Vitals
+}
+
+// Data is a volume or a directory on a node.
+type Data struct {
+	Node string `json:"node"`
+	group.Stored
+}
+
+// Size is for people.
+func (d Data) Size() string {
+	if d.AtLeast {
+		return "over " + size.Human(d.Bytes)
+	}
+	return size.Human(d.Bytes)
+}
+
+// IsIdle reports whether a service is not meant to have a running container.
+func (s Service) IsIdle() bool {
+	return s.isMigration || slices.Contains([]string{stopped, completed, scheduled}, s.State)
+}
+
+// Select returns the services with some names, or all.
+func (a Application) Select(names []string) ([]Service, error) {
+	for _, name := range names {
+		if !slices.ContainsFunc(a.Services, func(s Service) bool { return s.Name == name }) {
+			return nil, fmt.Errorf("%s has no service %q; 'appctl status' lists them", a.Name, name)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(a.Services), func(s Service) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
+}
+
+// Tables returns that of the services, and that of the data if there is some. The first row of each has its headings.
+func (a Application) Tables() [][][]string {
+	services := [][]string{{"SERVICE", "NODE", "STATE", "RUNNING", "RESTARTS", "CPU", "MEMORY", "URL"}}
+	for _, s := range a.Services {
+		for _, i := range s.Instances {
+			services = append(services, slices.Concat([]string{s.Name, i.Node, i.State}, i.figures(), []string{strings.Join(s.URLs, " ")}))
+		}
+	}
+	data := [][]string{{"DATA", "NODE", "SERVICE", "SIZE", "BACKUP"}}
+	for _, d := range a.Data {
+		data = append(data, []string{d.Name, d.Node, strings.Join(d.Services, ","), d.Size(), a.backupOf(d)})
+	}
+	if len(a.Data) == 0 {
+		return [][][]string{services}
+	}
+	return [][][]string{services, data}
+}
+
+func (i Instance) figures() []string {
+	if i.Vitals == nil {
+		return make([]string, 4)
+	}
+	restarts, cpu, memory := strconv.Itoa(i.Restarts), "", ""
+	if i.LastExit != "" {
+		restarts += " (" + i.LastExit + ")"
+	}
+	if !i.Usage.Time.IsZero() {
+		cpu, memory = fmt.Sprintf("%.1f%%", i.Usage.CPU), size.Human(i.Usage.Memory)
+	}
+	return []string{fmt.Sprintf("%d/%d", i.Running, i.Wanted), restarts, cpu, memory}
+}
+
+func (a Application) backupOf(d Data) string {
+	const layout = "2006-01-02 15:04 UTC"
+	if d.Leftover {
+		return "none; it is a leftover"
+	}
+	for _, s := range a.Services {
+		switch r := s.Schedule; {
+		case !slices.Contains(d.Services, s.Name):
+		case s.State == stopped:
+			return "none while it is stopped"
+		case r.Kind != "backup", slices.Contains(r.Unsaved, d.Name):
+		case r.Succeeded.IsZero():
+			return "none yet"
+		case r.Proved.IsZero():
+			return r.Succeeded.UTC().Format(layout) + ", not proved"
+		default:
+			return r.Succeeded.UTC().Format(layout) + "; " + r.Proved.UTC().Format(layout) + " " + r.Proof
+		}
+	}
+	return "none"
+}

@@ -1,0 +1,52 @@
+package appstatus
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+func TestOnlyWhatWorksIsRunning(t *testing.T) {
+	reports := func(problem string) func(*facts) {
+		return func(f *facts) { f.nodes["n1"].Status.Problems = []string{problem} }
+	}
+	for name, c := range map[string]struct {
+		change func(*facts)
+		want   string
+	}{
+		"another application fails": {reports("workload shop-web-x-db-1: it is unhealthy"), running},
+		"a backup fails":            {reports("backup shop/web: the last run has failed"), running},
+		"a container is missing":    {reports("workload shop/web: it has no container"), failing},
+		"a port is closed":          {reports("service shop-web (shop-web-1:80): refused"), failing},
+		"a named container fails":   {reports("workload front: it is unhealthy"), unknown},
+		"the engine is down":        {reports("workloads: boxd is not running"), unknown},
+		"no quorum":                 {func(f *facts) { f.hasQuorum = false }, unknown},
+		"no response":               {func(f *facts) { f.silent = []string{"n1"} }, unknown},
+		"the node is down":          {func(f *facts) { clear(f.nodes) }, failing},
+		"no node matches":           {func(f *facts) { clear(f.placed) }, failing},
+		"only standbys":             {func(f *facts) { f.vitals["n1"] = []group.Vitals{{Service: "web", State: standby}} }, failing},
+		"between two crashes": {func(f *facts) {
+			f.vitals["n1"] = []group.Vitals{{Service: "web", State: running, Running: 1, Containers: []string{"front"}}}
+			reports("workload front: it keeps restarting")(f)
+		}, failing},
+		"stopped on a node that is down": {func(f *facts) {
+			f.Target.Stopped, f.Problem = []string{"web"}, "no live node"
+			clear(f.nodes)
+		}, stopped},
+	} {
+		f := facts{
+			hasQuorum: true, placed: map[string][]string{"web": {"n1"}}, vitals: map[string][]group.Vitals{},
+			nodes: map[string]registry.Entry{"n1": {Status: new(registry.Status)}},
+		}
+		const status = `{"name": "shop", "phase": "done", "target": {"digest": "d", "services": [{"name": "web"}]}, "nodes": [{"node": "n1", "state": "current"}]}`
+		require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
+		c.change(&f)
+		app := judge(f)
+		require.Equal(t, c.want, app.State, name)
+		require.Equal(t, c.want == running || c.want == stopped, len(app.Problems) == 0, name)
+	}
+}

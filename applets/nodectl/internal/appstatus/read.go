@@ -1,0 +1,213 @@
+package appstatus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+const (
+	storeTimeout = 5 * time.Second
+	nodeTimeout  = 30 * time.Second
+	// parallel leaves most of a node's requests to deploys.
+	parallel = 4
+)
+
+// A Depth says how much a Reader finds out. Each includes those before it.
+type Depth int
+
+// The depths.
+const (
+	Public Depth = iota // what every role can read in the store
+	Brief               // what the containers do now
+	Sized               // the data
+	Full                // CPU, memory and backups
+)
+
+// A Reader has a caller's way to a cluster.
+type Reader struct {
+	Store  *clientv3.Client
+	Access local.Access
+	Depth  Depth
+}
+
+// Read returns the application with a name, if there is one, or all for "". It needs no quorum.
+func (r *Reader) Read(ctx context.Context, name string) ([]Application, error) {
+	all, err := r.readStore(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	apps := make([]Application, len(all))
+	var readers sync.WaitGroup
+	slots := make(chan struct{}, parallel)
+	for i, f := range all {
+		slots <- struct{}{}
+		readers.Go(func() {
+			defer func() { <-slots }()
+			if r.Depth > Public && r.mayAsk(f.Name) && len(f.Goal().Services) > 0 {
+				r.readCatalog(ctx, &f)
+				r.askNodes(ctx, &f)
+			}
+			apps[i] = judge(f)
+		})
+	}
+	readers.Wait()
+	return apps, nil
+}
+
+func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*storeTimeout)
+	defer cancel()
+	brief, cancelBrief := context.WithTimeout(ctx, storeTimeout)
+	defer cancelBrief()
+	statuses, err := group.ListCurrent(brief, r.Store)
+	hasQuorum := !local.NoQuorum(err)
+	if !hasQuorum {
+		statuses, err = group.List(ctx, r.Store)
+	}
+	if err != nil {
+		return nil, err
+	}
+	entries, _, err := registry.List(ctx, r.Store, clientv3.WithSerializable())
+	if err != nil {
+		return nil, err
+	}
+	nodes := map[string]registry.Entry{}
+	for _, e := range entries {
+		nodes[e.Name] = e
+	}
+	for _, s := range statuses {
+		isApplication := len(s.Target.Services)+len(s.Stable.Services) > 0
+		if isApplication && (name == "" || s.Name == name) {
+			all = append(all, facts{Status: s, hasQuorum: hasQuorum, nodes: nodes, placed: group.NodesOfServices(s.Goal(), entries)})
+		}
+	}
+	return all, nil
+}
+
+// mayAsk spares other roles a refusal from every node. It is the nodes that decide.
+func (r *Reader) mayAsk(name string) bool {
+	pair, err := r.Access.Certificate()
+	if r.Access.Cert == "" || err != nil {
+		return false
+	}
+	isOwn := pki.HasRole(pair.Leaf, layout.Deployer) && slices.Contains(pair.Leaf.Subject.OrganizationalUnit, name)
+	return isOwn || pki.HasRole(pair.Leaf, layout.Operator)
+}
+
+func (r *Reader) readCatalog(ctx context.Context, f *facts) {
+	if !f.hasQuorum {
+		return
+	}
+	c, err := group.OpenAs(ctx, r.Store, r.Access, nil)
+	if err == nil {
+		f.plans, err = c.Services(ctx, f.Name)
+	}
+	if err == nil && r.Depth == Full {
+		f.reports, err = c.Reports(ctx, f.Name)
+	}
+	if err != nil {
+		f.warnings = append(f.warnings, "cannot read its images and backups: "+err.Error())
+	}
+}
+
+func (r *Reader) askNodes(ctx context.Context, f *facts) {
+	query := ""
+	if r.Depth == Full {
+		query = "&usage"
+	}
+	f.vitals = ask[group.Vitals](ctx, r.Access, f, "vitals", query)
+	if r.Depth < Sized {
+		return
+	}
+	stored := ask[group.Stored](ctx, r.Access, f, "data", "")
+	for _, node := range slices.Sorted(maps.Keys(stored)) {
+		for _, s := range stored[node] {
+			f.data = append(f.data, Data{node, s})
+		}
+	}
+}
+
+// ask returns the complete responses of the application's nodes that are up, and adds a warning for each other one.
+func ask[T group.Vitals | group.Stored](ctx context.Context, access local.Access, f *facts, route, query string) map[string][]T {
+	var nodes []registry.Node
+	responses := map[string][]T{}
+	for _, m := range f.Members {
+		if !m.Down {
+			nodes, responses[m.Node] = append(nodes, f.nodes[m.Node].Node), nil
+		}
+	}
+	request := fanout.Request{Access: access, Path: fmt.Sprintf("/v1/groups/%s/%s?timeout=%v%s", f.Name, route, nodeTimeout, query), Timeout: nodeTimeout}
+	fanout.Run(ctx, request, nodes, fanout.Handler[T]{
+		Object: func(node string, value T) { responses[node] = append(responses[node], value) },
+		End: func(node string, err error) {
+			if err != nil {
+				delete(responses, node)
+				f.warnings = append(f.warnings, fmt.Sprintf("cannot get the %s of %s: %v", route, node, Explain(err)))
+			}
+			if err != nil && !errors.Is(err, fanout.ErrNotFound) {
+				f.silent = append(f.silent, node)
+			}
+		},
+	})
+	return responses
+}
+
+// Explain says why a node lacks a route.
+func Explain(err error) error {
+	if errors.Is(err, fanout.ErrNotFound) {
+		return errors.New("it has release 0.5.0 or earlier; update it")
+	}
+	return err
+}
+
+// Follow says what each service of an application does whenever that changes, until ctx ends.
+func Follow(ctx context.Context, store *clientv3.Client, access local.Access, name string, say func(line string)) {
+	r, said := &Reader{Store: store, Access: access}, map[string]string{}
+	look := func(ctx context.Context, isSilent bool) {
+		all, _ := r.readStore(ctx, name) // the caller follows the rollout, and reports its failures
+		for _, f := range all {
+			for node, services := range ask[group.Vitals](ctx, access, &f, "vitals", "") {
+				for _, v := range services {
+					subject, progress := node+"/"+v.Service, describeProgress(v)
+					if said[subject] != progress && !isSilent {
+						say(subject + ": " + progress)
+					}
+					said[subject] = progress
+				}
+			}
+		}
+	}
+	for look(ctx, true); ctx.Err() == nil; look(ctx, false) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
+	defer cancel()
+	look(last, false)
+}
+
+func describeProgress(v group.Vitals) string {
+	switch {
+	case v.Problem != "":
+		return v.Problem
+	case v.Running == 0:
+		return string(v.State)
+	}
+	return fmt.Sprintf("running %d/%d since %s", v.Running, v.Wanted, v.Started.Local().Format(time.TimeOnly))
+}

@@ -1,0 +1,190 @@
+//go:build full
+
+package application_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const appctlShop = `
+x-corebox: {settle: 0s}
+services:
+  db:
+    image: 127.0.0.1:5000/db:1
+    command: sh -c 'echo db is up; exec sleep 9999'
+    volumes: ["rows:/rows", "/cache", "./uploads:/uploads"]
+  migrate:
+    image: 127.0.0.1:5000/app:1
+    command: sh -c 'echo ran >>/rows/migrations'
+    volumes: ["rows:/rows"]
+  web:
+    image: 127.0.0.1:5000/app:1
+    command: sh -c 'echo web is up; exec sleep 9999'
+    environment: [WORD]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+volumes: {rows: {}}
+`
+
+func TestAppctlThroughAnApplicationsLife(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	n.push("db:1", "old")
+	n.WriteFile("/My_Shop/compose.yaml", appctlShop)
+	n.WriteFile("/My_Shop/.env", "WORD=first-word\n")
+	n.WriteFile("/My_Shop/uploads/logo", "shipped\n")
+	const in = "cd My_Shop/uploads; appctl "
+	n.refuses("appctl status", "there is no compose.yaml")
+	n.refuses(in+"status", `no application is named "my-shop"`)
+	n.refuses(in+"deploy", "cluster: ", "db n1 (keeps data)", "data of db: ", "the volume my-shop_rows", "cannot be undone", "add --yes")
+	n.says(in+"deploy --dry-run --yes", "service web is created")
+	n.runs("")
+	n.says(in+"deploy --yes", "n1/web: running 1/1", "revision 1 is on 1 of 1 nodes")
+	n.says("nodectl group status my-shop", "selector corebox.io/name=n1;")
+	n.says(in + "exec -it db sh -c 'echo kept >/cache/note; echo new >/uploads/photo'")
+	require.Regexp(t, `web n1 running 1/1 0 [\d.]+% [1-9].* the volume my-shop_rows n1 db,migrate [\d.]+K none`, n.says(in+"status", "migrate n1 completed"))
+	n.says("appctl ls", "my-shop running 1 3 n1")
+
+	t.Log("scale, logs, stop and start run no migration")
+	first := n.start("my-shop-web-1")
+	n.refuses(in+"scale db=2", "a second container could damage")
+	n.refuses(in+"scale wbe=2", `no service "wbe"`)
+	n.refuses(in+"scale web=-1", "SERVICE=NUMBER")
+	follower := n.Command("sh", "-c", "exec appctl -f My_Shop/compose.yaml logs -f web >followed")
+	require.NoError(t, n.Start(follower))
+	n.await("web-1: web is up", "cat followed")
+	n.says(in + "scale web=2")
+	require.Equal(t, first, n.start("my-shop-web-1"))
+	n.says(in+"logs --tail 5", "n1 db-1: db is up", "n1 web-1: web is up", "n1 web-2: web is up")
+	n.says("nodectl logs my-shop/web --tail 5", "web-1: web is up", "web-2: web is up")
+	n.says(in + "restart")
+	n.await("lines=4 ", "echo lines=$(wc -l <followed)")
+	require.NoError(t, follower.Process.Kill())
+	require.Error(t, follower.Wait())
+	n.says(in + "stop")
+	n.sh("box group compose boot")
+	n.runs("")
+	n.says(in+"status -o json", `"name":"my-shop","state":"stopped"`, `"problems":[]`)
+	n.await(" healthy", "nodectl nodes")
+	n.says(in+"leftovers -o json", "[]")
+	n.says(in + "start")
+	n.runs("my-shop-db-1 my-shop-web-1 my-shop-web-2")
+	require.Equal(t, "ran\nkept", n.sh(in+"exec db cat /rows/migrations /cache/note"))
+
+	t.Log("a service with data keeps its image")
+	n.push("db:1", "new")
+	n.WriteFile("/My_Shop/.env", "WORD=second-word\n")
+	require.NotContains(t, n.says(in+"deploy -y", "environment.WORD", "service web is replaced"), "-word")
+	n.says(in+"exec db cat /version", "old")
+	n.says(in+"deploy --pull --dry-run", "service db is replaced, with downtime; that cannot be undone")
+	n.says(in + "rollback 1 -y")
+	n.says(in+"run --rm web sh -c 'echo $WORD'", "first-word")
+	n.says(in+"history", "scale web=2", "stop", "rollback to 1")
+
+	t.Log("removals")
+	n.WriteFile("/blog/compose.yaml", "services: {blog: {image: 127.0.0.1:5000/app:1}}")
+	n.refuses("cd blog; appctl deploy -p my-shop", "removed")
+	n.refuses(in+"rm", "add --yes")
+	n.says(in+"rm --yes", "n1 keeps the volume my-shop_rows", "n1 keeps ./uploads")
+	n.refuses("appctl leftovers --all --delete", "the anonymous volume", "the volume my-shop_rows", "add --yes")
+	n.sh("box create --name user -v my-shop_rows:/rows 127.0.0.1:5000/app:1 sh")
+	n.says(in + "leftovers --delete --yes")
+	require.Equal(t, "my-shop_rows", n.sh("box volume ls -q"))
+	n.says("box rm user; " + in + "leftovers --delete --yes")
+	n.says(in + "deploy --yes")
+	require.Equal(t, "ran\nshipped", n.sh(in+"exec db sh -c 'cat /rows/* /uploads/*'"))
+}
+
+func TestAppctlExplainsFailures(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	write := func(command string) {
+		n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 2s}
+services:
+  web: {image: 127.0.0.1:5000/app:1, mem_limit: 24m, memswap_limit: 24m, `+command+`}`)
+	}
+	const in, asReader, asDeployer = "cd shop; appctl ", " --credentials ../reader", " --credentials ../ci"
+	n.sh("nodectl credentials reader --role reader; nodectl credentials ci --group shop")
+	write(`command: [sh, -c, "echo setting $$((6 * 7)) is missing; exit 1"]`)
+	n.refuses(in+"deploy", "exited with code 1", "setting 42 is missing")
+	require.NotContains(t, n.refuses(in+"status"+asReader, "shop: failing", "revision 1 failed"), "setting 42")
+
+	write(`restart: always, command: [sh, -c, "sleep 1; until [ -e /grow ]; do sleep 1; done; exec busybox awk 'BEGIN { s = 1; for (i = 0; i < 27; i++) s = s s }'"]`)
+	n.says(in + "deploy" + asDeployer)
+	n.says(in+"status"+asDeployer, "web n1 running 1/1")
+	n.says(in+"status"+asReader, "web n1 running - ")
+	for _, verb := range []string{"logs" + asReader, "logs" + asDeployer, "stop" + asReader, "leftovers" + asDeployer} {
+		n.refuses(in+verb, "permission denied")
+	}
+	n.sh("box exec shop-web-1 sh -c ': >/grow'")
+	n.await("keeps restarting, because it runs out of memory", "nodectl nodes")
+	n.refuses(in+"status", "shop: failing", "(out of memory)")
+	n.refuses(in+"status"+asReader, "shop: failing", "out of memory")
+	n.says(in + "stop" + asDeployer)
+	n.says(in+"status"+asReader, "shop: stopped")
+}
+
+func TestAppctlKeepsAProjectToItsContext(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	n.Env = append(n.Env, "NODECTL_CONFIG="+n.Root.Path("/contexts"))
+	n.sh("nodectl credentials alice; nodectl context add staging --credentials alice; nodectl context add production --credentials alice; nodectl context use staging")
+	n.WriteFile("/shop/.env", "WORD=of-staging\n")
+	n.WriteFile("/shop/production.env", "WORD=of-production\n")
+	n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s, context: production, env-file: production.env}
+services:
+  web: {image: 127.0.0.1:5000/app:1, command: httpd -f, ports: ["81:80"], environment: [WORD]}`)
+	n.refuses("cd shop; appctl deploy --context staging", "the project is for the context production")
+	n.refuses("nodectl group set shop -f shop", "the project is for the context production")
+	n.refuses("cd shop; appctl deploy --env-file .env", "takes its variables from production.env")
+	n.refuses("cd shop; WORD=of-staging appctl deploy", "the shell's variable WORD")
+	n.refuses("cd shop; echo n | script -qec 'appctl deploy' /dev/null", "Continue? [y/N]", "nothing was changed")
+	n.says("cd shop; echo y | script -qec 'appctl deploy' /dev/null", "cluster: production", "web: http://"+n.Address.String()+":81")
+	n.says("cd shop; appctl exec web sh -c 'echo $WORD'", "of-production")
+	n.sh("sed -i s/web:/blog:/ shop/compose.yaml")
+	n.refuses("cd shop; appctl deploy", "this removes web from shop")
+}
+
+func TestAppctlRestores(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services:
+  db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: ["rows:/rows"], x-corebox: {backup: {`+v.settings("db")+`}}}
+volumes: {rows: {}}`)
+	n.says("cd shop; appctl deploy; appctl exec db sh -c 'echo paid >/rows/order'; appctl status", "none yet")
+	n.says("cd shop; appctl backup; appctl snapshots")
+	require.Regexp(t, `shop_rows n1 db .* UTC; .* UTC (restored|verified)`, n.says("appctl -p shop status"))
+	n.inside("db", "echo lost >/rows/order")
+	n.says("cd shop; appctl stop; appctl restore; appctl start; appctl exec db cat /rows/order", "paid")
+	n.says("appctl leftovers --all", "a replaced copy of the volume shop_rows")
+	n.says("cd shop; appctl rm -y; appctl leftovers --delete -y; appctl restore; appctl exec db cat /rows/order", "paid")
+}
+
+func TestAppctlOnTwoNodes(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "role=any")
+	first, second := l.first, l.join("--watcher")
+	first.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services:
+  db: {image: 127.0.0.1:5000/app:1, command: sleep 9999, volumes: ["rows:/rows"]}
+  web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}
+volumes: {rows: {}}`)
+	first.WriteFile("/blog/compose.yaml", `
+x-corebox: {settle: 0s}
+services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec sleep 9999'"}}`)
+	first.says("cd shop; appctl deploy; appctl exec db sh -c 'echo paid >/rows/order'; cd ../blog; appctl deploy")
+	second.runs("blog-web-1")
+	first.says("cd blog; appctl move --to n1; cd ../shop; appctl move --to n2; appctl deploy; appctl exec db cat /rows/order", "paid")
+	first.runs("blog-web-1")
+	second.runs("shop-db-1 shop-web-1")
+	first.says("appctl leftovers --all --delete --yes", "shop n1 the volume shop_rows")
+	first.says("appctl -p shop exec db cat /rows/order", "paid")
+	first.says("cd blog; sed -i 's/settle:/selector: \"\", &/' compose.yaml; appctl deploy; appctl logs", "n1 web-1: hello", "n2 web-1: hello")
+}

@@ -1,0 +1,79 @@
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Delete removes some leftovers of a project, or none if one of the paths is no leftover. The caller has both locks of the project.
+func Delete(ctx context.Context, boxd client.APIClient, l project.Local, paths []string) error {
+	isBusy := observe.Exists(l.Path(project.HoldFile)) || observe.Exists(l.Path(project.JournalFile))
+	if isBusy || len(project.GroupsOnTrial(l.Root)) > 0 { // the revert of any project may need the data
+		return errors.New("a deploy, a move or a restore is under way; try again when it has ended")
+	}
+	s, err := take(ctx, boxd, l.Root)
+	if err != nil {
+		return err
+	}
+	doomed, err := s.choose(l.Group, paths)
+	if err != nil {
+		return err
+	}
+	for _, one := range doomed {
+		if one.volume != "" {
+			_, err = boxd.VolumeRemove(ctx, one.volume, client.VolumeRemoveOptions{})
+		} else {
+			err = os.RemoveAll(one.Path)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot delete %s: %w", one.Name, err)
+		}
+		if err := s.forget(l, one); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *survey) choose(group string, paths []string) (chosen []item, err error) {
+	for _, name := range paths {
+		at := s.find(group, name)
+		if at < 0 || !s.items[at].Leftover || s.items[at].External {
+			return nil, fmt.Errorf("%s is no leftover that %s has created, so nothing was deleted", name, group)
+		}
+		chosen = append(chosen, s.items[at])
+	}
+	return chosen, nil
+}
+
+// forget lets a service that comes back start anew. Otherwise the node would take its data for lost.
+func (s *survey) forget(l project.Local, gone item) error {
+	record, err := state.Load(l)
+	if err != nil {
+		return err
+	}
+	for name, d := range record.Data {
+		d.Places = state.Without(d.Places, func(p spec.Place) bool { return s.itemAt(l, p).Path == gone.Path })
+		record.Data[name] = d
+	}
+	for _, volumes := range record.Volumes {
+		for number, mounts := range volumes {
+			volumes[number] = state.Without(mounts, func(m mount.Mount) bool { return m.Source == gone.volume })
+		}
+	}
+	maps.DeleteFunc(record.Writers, func(location string, _ []state.History) bool {
+		return spec.IsBelow(gone.Path, location) || spec.IsBelow(spec.VolumeLocation(gone.volume, ""), location)
+	})
+	return record.Save(l)
+}

@@ -1,0 +1,205 @@
+// Package inventory lists the data that projects have on a node, and deletes what nothing uses when an operator
+// names it. No plan deletes data.
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// An item is a volume, a directory or a file.
+type item struct {
+	project.Stored
+	volume string // if it is a whole one
+}
+
+// A survey is the node at one moment.
+type survey struct {
+	volumes map[string]item // by name; Group is the project that has created it
+	items   []item
+	used    []string // the real paths that a container or an assigned service mounts
+}
+
+// List returns the data of one group, or of all for "".
+func List(ctx context.Context, boxd client.APIClient, root, group string) (all []project.Stored, err error) {
+	s, err := take(ctx, boxd, root)
+	if err != nil {
+		return nil, err
+	}
+	for _, one := range s.items {
+		if group == "" || one.Group == group {
+			one.Bytes, one.AtLeast = measure(one.Path)
+			all = append(all, one.Stored)
+		}
+	}
+	return all, nil
+}
+
+// take fails if any project cannot be read, because that might use the data of another.
+func take(ctx context.Context, boxd client.APIClient, root string) (*survey, error) {
+	s := &survey{volumes: map[string]item{}}
+	if err := s.readEngine(ctx, boxd); err != nil {
+		return nil, err
+	}
+	for _, l := range project.Locals(root) {
+		if err := s.readProject(l); err != nil {
+			return nil, err
+		}
+	}
+	for i, one := range s.items {
+		s.items[i].Leftover = !s.isUsed(one.Path)
+	}
+	return s, nil
+}
+
+func (s *survey) isUsed(name string) bool {
+	return slices.ContainsFunc(s.used, func(used string) bool { return spec.Overlap(used, name) })
+}
+
+// use leaves out mounts such as /, with which a monitor sees all data.
+func (s *survey) use(source string) {
+	if source != "" && !spec.IsBelow(source, "/var/lib") {
+		s.used = append(s.used, observe.RealPath(source))
+	}
+}
+
+func (s *survey) readEngine(ctx context.Context, boxd client.APIClient) error {
+	volumes, err := boxd.VolumeList(ctx, client.VolumeListOptions{})
+	if err != nil {
+		return fmt.Errorf("cannot list the volumes: %w", err)
+	}
+	for _, v := range volumes.Items {
+		dir := cmp.Or(spec.Resource{Options: v.Options}.BoundPath(), v.Mountpoint)
+		s.volumes[v.Name] = item{volume: v.Name, Stored: project.Stored{
+			Group: v.Labels["com.docker.compose.project"], Name: spec.Place{Volume: v.Name}.String(), Path: observe.RealPath(dir), External: v.Options["device"] != "",
+		}}
+	}
+	containers, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true})
+	if err != nil {
+		return fmt.Errorf("cannot list the containers: %w", err)
+	}
+	for _, c := range containers.Items {
+		for _, m := range c.Mounts {
+			s.use(cmp.Or(s.volumes[m.Name].Path, m.Source))
+		}
+	}
+	return nil
+}
+
+func (s *survey) readProject(l project.Local) error {
+	request, err := observe.Assigned(l, spec.Repair)
+	if err != nil {
+		return err
+	}
+	record, err := state.Load(l)
+	if err != nil {
+		return err
+	}
+	for _, assigned := range request.Services {
+		s.useMounts(l, assigned, record)
+	}
+	for _, name := range slices.Sorted(maps.Keys(record.Data)) {
+		for _, p := range record.Data[name].Places {
+			s.add(s.itemAt(l, p), name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.volumes)) {
+		if s.volumes[name].Group == l.Group {
+			s.add(s.volumes[name])
+		}
+	}
+	return nil
+}
+
+// useMounts is for a service that has no container now: it is stopped, or runs on a schedule.
+func (s *survey) useMounts(l project.Local, assigned spec.Service, record state.Record) {
+	for _, v := range assigned.Volumes {
+		s.use(s.volumes[v.Name].Path)
+	}
+	for _, entry := range spec.Field[[]spec.VolumeEntry](assigned.Definition, "volumes") {
+		switch {
+		case entry.Type != "bind":
+		case path.IsAbs(entry.Source):
+			s.use(entry.Source)
+		default:
+			s.use(l.Path(entry.Source))
+		}
+	}
+	for _, p := range slices.Concat(record.Data[assigned.Name].Places, slices.Collect(maps.Values(record.Adopted))) {
+		s.use(s.itemAt(l, p).Path)
+	}
+}
+
+// itemAt has no Path for a volume that is gone.
+func (s *survey) itemAt(l project.Local, p spec.Place) item {
+	if p.Volume != "" {
+		one := s.volumes[p.Volume]
+		isOwn := one.Group == l.Group || p.HasGeneratedName()
+		one.Group, one.External = l.Group, one.External || !isOwn
+		return one
+	}
+	name := observe.RealPath(path.Join(p.Source, p.Subpath))
+	if shipped, isShipped := spec.Below(observe.RealPath(l.Path(project.FilesDir)), name); isShipped {
+		p.Shipped = shipped
+	}
+	return item{Stored: project.Stored{Group: l.Group, Name: p.String(), Path: name, External: p.Shipped == ""}}
+}
+
+// add also adds the copies that moves and restores have displaced.
+func (s *survey) add(one item, services ...string) {
+	if at := s.find(one.Group, one.Path); at >= 0 {
+		s.items[at].Services = slices.Compact(append(s.items[at].Services, services...))
+		return
+	}
+	if !observe.Exists(one.Path) {
+		return
+	}
+	one.Services = services
+	s.items = append(s.items, one)
+	dir, base := path.Split(one.Path)
+	neighbours, _ := os.ReadDir(dir) // what cannot be listed cannot be deleted
+	for _, entry := range neighbours {
+		stamp, isBeside := strings.CutPrefix(entry.Name(), base+".")
+		if isBeside && strings.TrimLeft(stamp, "0123456789") == ".replaced" {
+			s.items = append(s.items, item{Stored: project.Stored{Group: one.Group, Name: "a replaced copy of " + one.Name, Path: dir + entry.Name()}})
+		}
+	}
+}
+
+func (s *survey) find(group, name string) int {
+	return slices.IndexFunc(s.items, func(one item) bool { return one.Group == group && one.Path == name })
+}
+
+// measure returns the space that a tree takes on the disk. It gives up after a while, so that a status stays quick.
+func measure(name string) (bytes uint64, isPartial bool) {
+	const blockSize = 512
+	deadline := time.Now().Add(2 * time.Second)
+	_ = filepath.Walk(name, func(_ string, info fs.FileInfo, err error) error { // the function returns no error
+		if time.Now().After(deadline) {
+			isPartial = true
+			return fs.SkipAll
+		}
+		if err == nil { // files come and go
+			bytes += uint64(info.Sys().(*syscall.Stat_t).Blocks) * blockSize
+		}
+		return nil
+	})
+	return bytes, isPartial
+}

@@ -1,0 +1,44 @@
+//go:build !client
+
+package application
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/inventory"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// takeInventory is the other side of project.Inventory.
+func (n node) takeInventory(ctx context.Context, _ []string) error {
+	var request project.InventoryRequest
+	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
+		return err
+	}
+	var reply project.InventoryReply
+	err := n.deleteLeftovers(ctx, request)
+	if err == nil {
+		reply.Stored, err = inventory.List(ctx, n.docker.Client(), n.root, request.Group)
+	}
+	if err != nil {
+		reply.Failure = err.Error()
+	}
+	return json.NewEncoder(os.Stdout).Encode(reply)
+}
+
+func (n node) deleteLeftovers(ctx context.Context, request project.InventoryRequest) error {
+	if len(request.Delete) == 0 {
+		return nil
+	}
+	e := n.engine(request.Group)
+	for _, name := range []string{project.DataLock, project.TurnLock} {
+		unlock, err := e.Lock(ctx, name)
+		if err != nil {
+			return err
+		}
+		defer unlock()
+	}
+	return inventory.Delete(ctx, n.docker.Client(), e.Local, request.Delete)
+}

@@ -1,0 +1,66 @@
+package inspect
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"os"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// handleApplications adds the routes of appctl. Only vitals and data are open to the group's deployers.
+func (s Server) handleApplications(mux *http.ServeMux, stall time.Duration) {
+	mux.Handle("GET "+groupsPath+"{name}/vitals", ofGroup(stall, s.vitals))
+	mux.Handle("GET "+groupsPath+"{name}/data", ofGroup(stall, s.data))
+	mux.Handle("POST "+groupsPath+"{name}/delete-leftovers", ofGroup(stall, s.deleteLeftovers))
+	mux.Handle("GET /v1/data", stream(stall, func(ctx context.Context, _ url.Values, out *response[project.Stored]) error {
+		return s.inventory(ctx, project.InventoryRequest{}, out)
+	}))
+}
+
+func (s Server) vitals(ctx context.Context, r *http.Request, out *response[project.Vitals]) error {
+	all, err := workload.Node{Root: s.Root}.Vitals(ctx, r.PathValue("name"))
+	if err != nil {
+		return err
+	}
+	if r.URL.Query().Has("usage") {
+		s.Meter.AddUsage(ctx, r.PathValue("name"), all)
+	}
+	return out.sendAll(all)
+}
+
+func (s Server) data(ctx context.Context, r *http.Request, out *response[project.Stored]) error {
+	return s.inventory(ctx, project.InventoryRequest{Group: r.PathValue("name")}, out)
+}
+
+func (s Server) deleteLeftovers(ctx context.Context, r *http.Request, out *response[project.Stored]) error {
+	request := project.InventoryRequest{Group: r.PathValue("name")}
+	if err := json.NewDecoder(r.Body).Decode(&request.Delete); err != nil {
+		return invalid("cannot read the paths: %v", err)
+	}
+	return s.inventory(ctx, request, out)
+}
+
+func (s Server) inventory(ctx context.Context, request project.InventoryRequest, out *response[project.Stored]) error {
+	if len(project.Locals(string(s.Root))) == 0 { // to ask would start boxd
+		return nil
+	}
+	all, err := project.Inventory(ctx, string(s.Root), request, os.Stderr)
+	if err != nil {
+		return err
+	}
+	return out.sendAll(all)
+}
+
+func (r *response[T]) sendAll(values []T) error {
+	for _, value := range values {
+		if err := r.send(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+)
+
+// rescan is how soon a request that follows finds a new or restarted container.
+const rescan = 500 * time.Millisecond
+
+// A merger sends the logs of a project's containers, or of a service's replicas, in one response.
+type merger struct {
+	Server
+	query query
+	boxd  *client.Client
+	out   *response[entry]
+
+	mu   sync.Mutex           // also for out
+	last map[string]time.Time // of the newest entry that was read, by the container's ID
+	open map[string]bool      // likewise
+}
+
+func (s Server) mergeLogs(ctx context.Context, q query, out *response[entry]) error {
+	if !engine.InUse(s.Root) {
+		return nil
+	}
+	boxd, err := engine.Client(s.Root)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = boxd.Close() }() // idle connections
+	m := &merger{Server: s, query: q, boxd: boxd, out: out, last: map[string]time.Time{}, open: map[string]bool{}}
+	if err := m.sendPast(ctx); err != nil || !q.follow {
+		return err
+	}
+	return m.follow(ctx)
+}
+
+func (m *merger) list(ctx context.Context) ([]container.Summary, error) {
+	filters := client.Filters{}.Add("label", "com.docker.compose.project="+m.query.project)
+	found, err := m.boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the containers: %w", err)
+	}
+	return slices.DeleteFunc(found.Items, func(c container.Summary) bool {
+		isNamed := len(m.query.services) == 0 || slices.Contains(m.query.services, c.Labels[condition.ServiceLabel])
+		return !isNamed || c.Labels[condition.OneOffLabel] == "True"
+	}), nil
+}
+
+// sendPast sends the newest entries of each container. The client sorts them.
+func (m *merger) sendPast(ctx context.Context) error {
+	began := time.Now()
+	all, err := m.list(ctx)
+	if err != nil {
+		return err
+	}
+	for _, c := range all {
+		if err := m.copy(ctx, c, query{lines: min(m.query.lines, maxLines/len(all)), since: m.query.since}); err != nil {
+			return err
+		}
+		m.last[c.ID] = cmp.Or(m.last[c.ID], began)
+	}
+	return m.out.start()
+}
+
+func (m *merger) follow(ctx context.Context) error {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	statuses := map[string]string{} // with which each container was last opened
+	for {
+		all, err := m.list(ctx)
+		if err != nil {
+			return err
+		}
+		m.mu.Lock()
+		for _, c := range all {
+			hasNoNews := c.State == container.StateExited && statuses[c.ID] == c.Status
+			if m.open[c.ID] || hasNoNews {
+				continue
+			}
+			m.open[c.ID], statuses[c.ID] = true, c.Status
+			q := query{lines: maxLines, since: m.last[c.ID].Add(time.Nanosecond), follow: true}
+			readers.Go(func() {
+				if err := m.copy(ctx, c, q); err != nil {
+					cancel(err)
+				}
+				m.mu.Lock()
+				defer m.mu.Unlock()
+				delete(m.open, c.ID)
+			})
+		}
+		m.mu.Unlock()
+		if !clock.Sleep(ctx, rescan) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// copy skips a container that a deploy has just removed, or that keeps no log.
+func (m *merger) copy(ctx context.Context, c container.Summary, q query) error {
+	q.container = c.Labels[condition.ServiceLabel] + "-" + c.Labels[condition.NumberLabel]
+	source, err := openLogOf(ctx, m.boxd, c.ID, q)
+	if errdefs.IsNotFound(err) || errdefs.IsConflict(err) || errdefs.IsNotImplemented(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = source.Close() }() // it was only read
+	return m.readEntries(source, q.since, func(e entry) error {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.last[c.ID] = e.Time
+		return m.out.send(e)
+	})
+}

@@ -1,0 +1,85 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/census"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Vitals returns what the services of a group do on the node, without their usage.
+func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, err error) {
+	l := project.Local{Root: string(n.Root), Group: group}
+	a, err := l.Assignment()
+	if err != nil || len(a.Services) == 0 {
+		return nil, err
+	}
+	var facts condition.Facts
+	err = n.withEngine(func(boxd *client.Client) (err error) {
+		facts, err = new(census.Census).Facts(ctx, boxd, client.Filters{}.Add("label", project.GroupLabel+"="+group))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, assigned := range a.Services {
+		s, err := l.Part(assigned.Part)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
+		}
+		v := n.vitalsOf(census.WantOf(l, s), facts)
+		if s.Tasks().Job != nil {
+			v.State = project.Scheduled
+		}
+		all = append(all, v)
+	}
+	return all, nil
+}
+
+func (n Node) vitalsOf(w condition.Want, facts condition.Facts) project.Vitals {
+	v := project.Vitals{Service: w.Service, Wanted: w.Scale}
+	findings := w.Compare(facts)
+	for _, c := range facts.Containers {
+		if !w.Owns(c) {
+			continue
+		}
+		v.Containers = append(v.Containers, strings.TrimPrefix(c.Name, "/"))
+		if condition.Of(c.State).Runs() {
+			v.Running++
+			started, _ := time.Parse(time.RFC3339Nano, c.State.StartedAt) // the engine has set it
+			v.Started = slices.MaxFunc([]time.Time{v.Started, started}, time.Time.Compare)
+		}
+		if c.RestartCount > 0 {
+			v.Restarts += c.RestartCount
+			v.LastExit = n.lastExit(c.ID)
+		}
+		if c.State.Restarting {
+			findings = append(findings, condition.Finding{Kind: condition.Failing, Problem: n.describeLoop(c)})
+		}
+	}
+	switch {
+	case len(findings) > 0:
+		worst := slices.MaxFunc(findings, func(a, b condition.Finding) int { return cmp.Compare(a.Kind, b.Kind) })
+		v.State, v.Problem = project.Failing, worst.Problem
+		if worst.Kind == condition.Pending {
+			v.State = project.Starting
+		}
+	case v.Running > 0:
+		v.State = project.Running
+	case w.StandsBy:
+		v.State = project.Standby
+	case w.Scale == 0:
+		v.State = project.Stopped
+	default:
+		v.State = project.Completed
+	}
+	return v
+}

@@ -1,0 +1,69 @@
+package project
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// A stopped service is one with no replicas, no lock and no schedule, which every release can run. It keeps
+// its node, its images and its volumes. stoppedKey is the key of its Definition that has what it was before.
+const stoppedKey = "x-corebox-stopped"
+
+type beforeStop struct {
+	Keys map[string]json.RawMessage `json:"keys"` // those of keysOfStop that it had
+	Lock *Lock                      `json:"lock,omitempty"`
+}
+
+func keysOfStop() []string { return []string{"scale", "deploy", TasksKey} }
+
+// IsStopped reports whether the service is a result of Stop.
+func (s Service) IsStopped() bool { return s.Definition[stoppedKey] != nil }
+
+// Stop returns a service that runs nothing. A migration has nothing to stop.
+func (s Service) Stop() Service {
+	if s.IsStopped() || s.Once {
+		return s
+	}
+	before := beforeStop{Keys: maps.Clone(s.Definition), Lock: s.Lock}
+	maps.DeleteFunc(before.Keys, func(key string, _ json.RawMessage) bool { return !slices.Contains(keysOfStop(), key) })
+	s = s.WithScale(0)
+	s.Lock = nil
+	backup := s.Tasks().Backup
+	delete(s.Definition, TasksKey)
+	if backup != nil { // a restore needs its repository
+		backup.Schedule = ""
+		s.Definition[TasksKey], _ = json.Marshal(Tasks{Backup: backup}) // it was JSON before
+	}
+	s.Definition[stoppedKey], _ = json.Marshal(before) // it was JSON before
+	return s
+}
+
+// Start undoes Stop exactly.
+func (s Service) Start() Service {
+	var before beforeStop
+	if json.Unmarshal(s.Definition[stoppedKey], &before) != nil { // it is not stopped
+		return s
+	}
+	s.Definition, s.Lock = maps.Clone(s.Definition), before.Lock
+	for _, key := range append(keysOfStop(), stoppedKey) {
+		delete(s.Definition, key)
+	}
+	maps.Copy(s.Definition, before.Keys)
+	return s
+}
+
+// WithScale returns a service with another number of containers on each of its nodes.
+func (s Service) WithScale(replicas int) Service {
+	number := json.RawMessage(strconv.Itoa(replicas))
+	s.Definition = maps.Clone(s.Definition)
+	s.Definition["scale"] = number
+	var deploy map[string]json.RawMessage
+	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
+	if deploy["replicas"] != nil {                      // Compose refuses two numbers that differ
+		deploy["replicas"] = number
+		s.Definition["deploy"], _ = json.Marshal(deploy) // it was JSON before
+	}
+	return s
+}

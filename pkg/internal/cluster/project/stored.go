@@ -1,0 +1,52 @@
+package project
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+)
+
+// InventoryVerb is the helper's verb for Inventory.
+const InventoryVerb = "inventory"
+
+// Stored is a volume or a directory in which a project has, or had, data on a node.
+type Stored struct {
+	Group    string   `json:"application"`
+	Services []string `json:"services,omitempty"`
+	Name     string   `json:"name"` // for people
+	Path     string   `json:"path"`
+	Bytes    uint64   `json:"bytes"`
+	AtLeast  bool     `json:"atLeast,omitempty"`  // not all files were counted
+	Leftover bool     `json:"leftover,omitempty"` // nothing on the node uses it
+	// External says that the project has not created it, so that it is never deleted.
+	External bool `json:"external,omitempty"`
+}
+
+// An InventoryRequest asks for the data of one group, or of all.
+type InventoryRequest struct {
+	Group  string
+	Delete []string // the paths of leftovers of Group, which go first
+}
+
+// An InventoryReply is the response to an InventoryRequest.
+type InventoryReply struct {
+	Stored  []Stored
+	Failure string
+}
+
+// Inventory returns the data on the node that has this root directory.
+func Inventory(ctx context.Context, root string, request InventoryRequest, log io.Writer) ([]Stored, error) {
+	input, _ := json.Marshal(request) // strings always encode
+	cmd := helper(ctx, log, InventoryVerb)
+	cmd.Stdin, cmd.Env = bytes.NewReader(input), nodeEnvironment(root)
+	var reply InventoryReply
+	if err := call(cmd, &reply); err != nil {
+		return nil, err
+	}
+	if reply.Failure != "" {
+		return nil, errors.New(reply.Failure)
+	}
+	return reply.Stored, nil
+}
