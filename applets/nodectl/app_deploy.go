@@ -99,6 +99,9 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 	if err := a.printServices(ctx, p); err != nil {
 		return "", err
 	}
+	if err := a.presentProxy(ctx, c, d, p); err != nil {
+		return "", err
+	}
 	var removed []string
 	isIrreversible := false
 	for _, s := range p.Services {
@@ -140,7 +143,12 @@ func (a *appVerbs) carryOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 
 // sayAddresses ends a deploy.
 func (a *appVerbs) sayAddresses(ctx *ucli.Context, store *clientv3.Client, name string) error {
-	app, err := readApplication(ctx, store, name, appstatus.Brief)
+	app, err := awaitCertificates(ctx, store, name)
+	for _, c := range app.Certificates {
+		if !c.Valid {
+			return errors.New(oneLine(fmt.Sprintf("%s is deployed, but cannot be reached at %s", name, c)))
+		}
+	}
 	for _, s := range app.Services {
 		for _, address := range s.URLs {
 			a.say("%s: %s", s.Name, address)

@@ -85,7 +85,7 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 		Action: a.adjust(scaling),
 	}, {
 		Name: "rm", Usage: "Remove the application, and keep its data", Description: "appctl rm", Flags: []ucli.Flag{yesFlag()}, Action: a.withCatalog(a.remove),
-	}}
+	}, a.httpsCommand()}
 }
 
 func (a *appVerbs) inspectCommands(groups *ucli.Command) []*ucli.Command {
@@ -212,7 +212,7 @@ func (a *appVerbs) applicationName(ctx *ucli.Context) (string, error) {
 	switch {
 	case ctx.IsSet("project-name"):
 		name = ctx.String("project-name")
-	case ctx.Command.Name == "ls", ctx.Bool("all"):
+	case ctx.Command.Name == "ls", ctx.Command.Name == "https", ctx.Bool("all"):
 		return "", nil
 	case name == "":
 		return "", cli.Usagef("there is no compose.yaml here or above; go to the project's directory, or give -f FILE or -p NAME")

@@ -128,6 +128,11 @@ func (g groupVerbs) rollOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 	if err := g.backUpBefore(ctx, store, c, d); err != nil {
 		return err
 	}
+	finish, err := g.prepareProxy(ctx, store, c, d)
+	if err != nil {
+		return err
+	}
+	defer finish()
 	r, _, err := setAmongOthers(ctx, c, d)
 	if err != nil {
 		return fmt.Errorf("group %s: %w", d.Group, err)

@@ -170,6 +170,11 @@ func (g groupVerbs) commit(ctx *ucli.Context, store *clientv3.Client, c *group.C
 		return err
 	}
 	name := d.Group
+	finish, err := g.prepareProxy(ctx, store, c, d)
+	if err != nil {
+		return err
+	}
+	defer finish()
 	r, stored, err := setAmongOthers(ctx, c, d)
 	if err != nil {
 		return err

@@ -31,6 +31,7 @@ func components() []component {
 		{"forward", runForward},
 		{"groups", runGroups},
 		{"health", runHealth},
+		{"https", runHTTPS},
 		{"inspect", runInspect},
 		{"metrics", runMetrics},
 		{"peers", onReplica(runPeers)},

@@ -100,6 +100,9 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, no
 	if r := c.InEffect(name); r.Digest != "" && len(r.Services) == 0 {
 		return Draft{}, fmt.Errorf("%s is a group with a config for nodes; give the application another name with -p", name)
 	}
+	if name == project.ProxyGroup {
+		return Draft{}, fmt.Errorf("%s is the proxy for HTTPS; change it with 'appctl https'", name)
+	}
 	d, options, err := c.read(ctx, name, s)
 	if err != nil {
 		return d, err

@@ -24,6 +24,7 @@ type ServicePlan struct {
 	Changes []string `json:"changes"`
 	Data    []string `json:"data,omitempty"`
 	URLs    []string `json:"urls,omitempty"`
+	Hosts   []string `json:"hosts,omitempty"` // for HTTPS
 }
 
 // planServices compares a placed draft with the document in effect.
@@ -41,6 +42,9 @@ func (c *Catalog) planServices(ctx context.Context, d Draft, old []byte) ([]Serv
 	for i, s := range after {
 		p := ServicePlan{Name: s.Name, Nodes: c.nodesFor(d.Selector, d.Services[i]), Mode: modeOf(s), Image: describeImage(s), Changes: []string{"added"}}
 		p.Data, p.URLs = s.Data, c.urlsOf(s, p.Nodes)
+		for _, route := range s.Routes() {
+			p.Hosts = append(p.Hosts, route.Host)
+		}
 		if at := slices.IndexFunc(before, func(o project.Service) bool { return o.Name == s.Name }); at >= 0 {
 			p.Changes = differences(before[at], s)
 			if at < len(goal.Services) {

@@ -57,6 +57,9 @@ func (c *Catalog) Check(ctx context.Context, d Draft) error {
 	if err := c.checkLimits(d); err != nil || d.Text == nil {
 		return err
 	}
+	if err := c.checkRoutes(ctx, d); err != nil {
+		return err
+	}
 	if now := c.selected(c.InEffect(d.Group)); len(now) > 0 && len(c.selected(d.Revision)) == 0 {
 		return fmt.Errorf("the selector %q matches no node, so all nodes of group %s would lose its config; 'nodectl nodes' shows the labels, and 'nodectl group delete %[2]s' removes the config",
 			d.Selector, d.Group)

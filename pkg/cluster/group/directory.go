@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // butaneFileInDir is the config of a subdirectory that also has its local files.
@@ -61,7 +62,7 @@ func (c *Catalog) ReadDirectoryWith(ctx context.Context, dir string, log io.Writ
 		exists := c.InEffect(name).Digest != "" || state.Status(name).Phase == rollout.Orphaned
 		allowed := c.allowed == nil || slices.Contains(c.allowed, name)
 		switch {
-		case !exists || !allowed || configs[name] != "":
+		case !exists || !allowed || configs[name] != "", name == project.ProxyGroup:
 		case ignored[name] != "": // pruning would take a slip for a deletion
 			return all, fmt.Errorf("%s has the name of a group, but is no config; rename or remove it", ignored[name])
 		default:

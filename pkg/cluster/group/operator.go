@@ -250,5 +250,6 @@ func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
 	failed := status.Halted() || slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
 	retries := failed && status.Target.Is(last)
 	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
+		slices.Equal(d.Routes, last.Routes) && // an earlier nodectl drops them
 		len(d.Services) == len(last.Services) && d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
 }

@@ -72,7 +72,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	m.Homes, d.Services = pl.Homes, nil
-	d.Stopped = stoppedOf(pl.Services)
+	d.Stopped, d.Routes = stoppedOf(pl.Services), routesOf(pl.Services)
 	for _, e := range m.Services {
 		d.Services = append(d.Services, e.Placement)
 	}

@@ -27,8 +27,10 @@ type Revision struct {
 	Note     string        `json:"note,omitempty"`
 	// Services are those of a Compose project, in the order of their dependencies.
 	Services []project.Placement `json:"services,omitempty"`
-	// Stopped names those that an operator has stopped. It is only for display, and releases up to 0.5.0 drop it.
+	// Stopped names those that an operator has stopped. Their nodes know that from their parts.
 	Stopped []string `json:"stopped,omitempty"`
+	// Routes are the names that the proxy for HTTPS serves.
+	Routes []project.Route `json:"routes,omitempty"`
 }
 
 // For returns the digest of the document that a node should have, or "" for none. For a Compose

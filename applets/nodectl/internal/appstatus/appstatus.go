@@ -28,15 +28,16 @@ const (
 
 // An Application is a group that has a Compose project.
 type Application struct {
-	Name     string    `json:"name"`
-	State    string    `json:"state"` // running, deploying, stopped, failing or unknown
-	Revision int       `json:"revision"`
-	Rollout  string    `json:"rollout"`
-	Nodes    []string  `json:"nodes"`
-	Services []Service `json:"services"`
-	Data     []Data    `json:"data"`
-	Problems []string  `json:"problems"` // why it does not work, or is not known to
-	Notes    []string  `json:"notes"`    // what needs attention, although it may work
+	Name         string        `json:"name"`
+	State        string        `json:"state"` // running, deploying, stopped, failing or unknown
+	Revision     int           `json:"revision"`
+	Rollout      string        `json:"rollout"`
+	Nodes        []string      `json:"nodes"`
+	Services     []Service     `json:"services"`
+	Data         []Data        `json:"data"`
+	Certificates []Certificate `json:"certificates,omitempty"`
+	Problems     []string      `json:"problems"` // why it does not work, or is not known to
+	Notes        []string      `json:"notes"`    // what needs attention, although it may work
 }
 
 // A Service is one of an application, on all its nodes.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -14,6 +15,8 @@ import (
 type facts struct {
 	rollout.Status
 	hasQuorum bool
+	now       time.Time
+	proxy     group.Proxy
 	nodes     map[string]registry.Entry
 	placed    map[string][]string // the nodes of each service
 
@@ -45,6 +48,7 @@ func judge(f facts) Application {
 	for _, p := range goal.Services {
 		a.addService(f, Service{Name: p.Name, Nodes: f.placed[p.Name], isMigration: p.Once})
 	}
+	a.addRoutes(f)
 	a.judgeRollout(f)
 	a.State = a.state(f)
 	return a

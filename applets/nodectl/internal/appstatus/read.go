@@ -85,6 +85,10 @@ func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err e
 	if err != nil {
 		return nil, err
 	}
+	proxy, err := group.ReadProxy(ctx, r.Store, statuses)
+	if err != nil {
+		return nil, err
+	}
 	nodes := map[string]registry.Entry{}
 	for _, e := range entries {
 		nodes[e.Name] = e
@@ -92,7 +96,7 @@ func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err e
 	for _, s := range statuses {
 		isApplication := len(s.Target.Services)+len(s.Stable.Services) > 0
 		if isApplication && (name == "" || s.Name == name) {
-			all = append(all, facts{Status: s, hasQuorum: hasQuorum, nodes: nodes, placed: group.NodesOfServices(s.Goal(), entries)})
+			all = append(all, facts{Status: s, hasQuorum: hasQuorum, now: time.Now(), proxy: proxy, nodes: nodes, placed: group.NodesOfServices(s.Goal(), entries)})
 		}
 	}
 	return all, nil

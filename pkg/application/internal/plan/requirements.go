@@ -115,13 +115,15 @@ func (p *planner) holderOf(port spec.Port) *state.Container {
 }
 
 func (p *planner) checkPorts(s spec.Service) {
-	if s.NetworkMode == "host" { // it publishes nothing
+	fix := "publish another port, or choose another node with deploy.placement.constraints"
+	if p.facts.Local.Group == project.ProxyGroup && s.Replicas > 0 {
+		fix = "choose another node with 'appctl https --node NODE', or keep your own proxy and remove x-corebox.https"
+	} else if s.NetworkMode == "host" { // it publishes nothing
 		return
 	}
 	// The listener may be the group's own: in the host's network, or for a container that is between two runs.
 	mayBeOwn := slices.ContainsFunc(p.containers, func(c *state.Container) bool { return c.NetworkMode == "host" || c.Condition == condition.Restarting })
 	for _, port := range s.Ports {
-		const fix = "publish another port, or choose another node with deploy.placement.constraints"
 		switch holder := p.holderOf(port); {
 		case holder != nil && p.isOfProject(holder, s.Consent.Adopt):
 		case holder != nil:

@@ -34,9 +34,6 @@ func (d *draft) warnOfUpdateConfig() error {
 // checkOrders comes AFTER the images are pinned, because they may give a service data.
 func (r *reader) checkOrders(services []project.Service) error {
 	for _, s := range services {
-		if s.UpdateConfig().Order != project.StartFirst {
-			continue
-		}
 		reason := s.WhyOnlyOnce()
 		for _, other := range services {
 			c := r.project.Services[other.Name]
@@ -44,7 +41,10 @@ func (r *reader) checkOrders(services []project.Service) error {
 				reason = other.Name + " runs in its namespaces"
 			}
 		}
-		if reason != "" {
+		if reason == "" && len(s.Routes()) > 0 {
+			startFirstByDefault(s)
+		}
+		if reason != "" && s.UpdateConfig().Order == project.StartFirst {
 			return fmt.Errorf("service %s cannot have 'order: start-first', which runs two containers at once: %s", s.Name, reason)
 		}
 	}

@@ -23,6 +23,7 @@ type draft struct {
 	alone   *types.Project // has only the service, and what it uses
 	size    int            // of Files
 	tasks   project.Tasks
+	routes  []project.Route
 	shipped map[string]bool
 	owners  map[string]project.Owner
 	warned  map[string]bool // the formats that warnOnce has used
@@ -45,7 +46,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	if err := r.takeSettings(d.config, &d.Service); err != nil {
 		return d.Service, placement, err
 	}
-	for _, step := range []func() error{d.check, d.checkOwnEnvFiles, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.encode} {
+	for _, step := range []func() error{d.check, d.checkOwnEnvFiles, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.takeRoutes, d.encode} {
 		if err := step(); err != nil {
 			return d.Service, placement, err
 		}
@@ -175,6 +176,9 @@ func (d *draft) encode() error {
 	}
 	d.encodeTasks()
 	d.findHidden()
+	if len(d.routes) > 0 { // AFTER that, because a name with a certificate is public
+		d.Definition[project.RoutesKey], _ = json.Marshal(d.routes) // strings always encode
+	}
 	if len(d.owners) > 0 { // AFTER that, because an ID may be equal to a variable
 		d.Definition[project.OwnersKey], err = json.Marshal(d.owners)
 	}

@@ -39,7 +39,7 @@ func readExtension(extensions types.Extensions, keys ...string) (map[string]stri
 		if !slices.Contains(keys, key) {
 			return nil, fmt.Errorf("%s has no key %q here; valid are %s", extension, key, strings.Join(keys, ", "))
 		}
-		if key == backupKey || key == privatePorts { // see readBackup and publishPrivatePorts
+		if key == backupKey || key == privatePorts || key == httpsKey { // see readBackup, publishPrivatePorts and takeRoutes
 			continue
 		}
 		switch given[key].(type) {
@@ -107,7 +107,7 @@ func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) er
 	if config.Deploy != nil && config.Deploy.Extensions[extension] != nil { // as from a file of extends
 		return fmt.Errorf("%s belongs beside deploy, and not below it", extension)
 	}
-	values, err := readExtension(config.Extensions, "volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts)
+	values, err := readExtension(config.Extensions, "volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey)
 	if err != nil {
 		return err
 	}

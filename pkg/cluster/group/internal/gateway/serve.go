@@ -14,10 +14,12 @@ import (
 
 	"github.com/sirupsen/logrus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // Serve handles a request for Path.
@@ -101,5 +103,44 @@ func (who Deployer) checkSpec(ctx context.Context, name string, value []byte) (*
 		return nil, Denial("the revision has fields that this replica does not know")
 	}
 	condition := &pb.Compare{Key: []byte(keys.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
-	return condition, who.CheckRevisions(name, old, next, state)
+	if err := who.CheckRevisions(name, old, next, state); err != nil {
+		return nil, err
+	}
+	if routes := next.Latest().Routes; len(routes) > 0 { // then no group at all may have changed
+		condition = &pb.Compare{
+			Key: []byte(keys.Specs), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(keys.Specs)),
+			Target: pb.Compare_MOD, Result: pb.Compare_LESS, TargetUnion: &pb.Compare_ModRevision{ModRevision: reply.Header.Revision + 1},
+		}
+		return condition, who.checkRoutes(ctx, name, routes)
+	}
+	return condition, nil
+}
+
+func (who Deployer) checkRoutes(ctx context.Context, name string, routes []project.Route) error {
+	groups, err := readAll[rollout.Group](ctx, who.Store, keys.Specs)
+	if err != nil {
+		return err
+	}
+	states, err := readAll[rollout.Rollout](ctx, who.Store, keys.Rollouts)
+	if err != nil {
+		return err
+	}
+	if err := CheckRoutes(name, routes, groups, states); err != nil {
+		return Denial(err.Error())
+	}
+	return nil
+}
+
+func readAll[T rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, prefix string) (map[string]T, error) {
+	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix())
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]T{}
+	for _, kv := range reply.Kvs {
+		var value T
+		_ = json.Unmarshal(kv.Value, &value) // a damaged group has no names
+		all[strings.TrimPrefix(string(kv.Key), prefix)] = value
+	}
+	return all, nil
 }

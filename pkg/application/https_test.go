@@ -1,0 +1,238 @@
+//go:build full
+
+package application_test
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+)
+
+// An internet is a host beside the cluster. It is the operator's workstation, the clients, the DNS server and the CA.
+type internet struct {
+	*node
+	proxies []*node
+	roots   *x509.CertPool
+	pebble  *exec.Cmd
+}
+
+func newInternet(t *testing.T, proxies int) *internet {
+	l := newLab(t, "https=yes")
+	w := &internet{proxies: []*node{l.first}, roots: x509.NewCertPool()}
+	for range proxies - 1 {
+		w.proxies = append(w.proxies, l.join("--watcher", "--label", "https=yes"))
+	}
+	w.node = l.add()
+	output, err := exec.Command("sh", "testdata/https-images.sh", string(w.Root), w.Address.String()).CombinedOutput()
+	require.NoError(t, err, string(output))
+	w.sh("for name in caddy site; do box import $name.tar 127.0.0.1:5000/$name:2; box push 127.0.0.1:5000/$name:2; done")
+	l.first.sh("nodectl credentials alice; nodectl credentials ci --group blog")
+	w.Env = append(w.Env, "NODECTL_CREDENTIALS="+l.first.Root.Path("/alice"))
+	w.serveDNS()
+	w.startCA()
+	w.says("appctl https --selector https=yes --image 127.0.0.1:5000/caddy:2 --acme-ca acme.crt --acme-server https://" + w.Address.String() + ":14000/dir")
+	return w
+}
+
+// serveDNS leads every challenge to the last proxy, so the others get their certificates only with its help.
+func (w *internet) serveDNS() {
+	server := &dns.Server{Handler: dns.HandlerFunc(func(to dns.ResponseWriter, request *dns.Msg) {
+		question, response := request.Question[0], new(dns.Msg).SetReply(request)
+		if question.Qtype == dns.TypeA && question.Name != "typo.test." {
+			response.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: question.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: w.proxies[len(w.proxies)-1].Address.AsSlice()}}
+		}
+		_ = to.WriteMsg(response) // the client would retry
+	})}
+	require.NoError(w.t, w.Do(func() (err error) {
+		server.PacketConn, err = net.ListenPacket("udp", "127.0.0.1:5353")
+		return err
+	}))
+	go func() { _ = server.ActivateAndServe() }() // it ends with the socket
+	w.t.Cleanup(func() { require.NoError(w.t, server.PacketConn.Close()) })
+}
+
+func (w *internet) startCA() {
+	w.WriteFile("/pebble.json", `{"pebble": {"listenAddress": ":14000", "managementListenAddress": ":15000", "certificate": "acme.crt", "privateKey": "acme.key",
+		"httpPort": 80, "tlsPort": 443, "certificateValidityPeriod": 150}}`)
+	w.pebble = w.Command("env", "PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0", "PEBBLE_AUTHZREUSE=0", "pebble", "-config", "pebble.json", "-dnsserver", "127.0.0.1:5353")
+	require.NoError(w.t, w.Start(w.pebble))
+	w.t.Cleanup(w.stopCA)
+	const fetch = "curl -sf --cacert acme.crt https://127.0.0.1:15000/roots/0"
+	w.await("BEGIN", fetch)
+	require.True(w.t, w.roots.AppendCertsFromPEM([]byte(w.sh(fetch+"; cat acme.crt"))))
+}
+
+func (w *internet) stopCA() {
+	_ = w.pebble.Process.Kill() // it may have been stopped before
+	_ = w.pebble.Wait()
+}
+
+// write returns the command that deploys the project.
+func (w *internet) write(name, version, settings string) string {
+	w.WriteFile("/"+name+"/compose.yaml", fmt.Sprintf(`
+x-corebox: {settle: 0s}
+services:
+  web: {image: 127.0.0.1:5000/site:2, command: site, environment: {VERSION: %s}, x-corebox: {%s}}`, version, settings))
+	return "cd " + name + "; appctl deploy"
+}
+
+func (w *internet) browser(proxy *node, reconnects bool) *http.Client {
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return w.Dial(ctx, network, proxy.Address.String()+":443")
+	}
+	return &http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: w.roots}, DisableKeepAlives: reconnects}}
+}
+
+// post sends what neither a client nor the proxy would repeat.
+func post(browser *http.Client, host string) (body, serial string, err error) {
+	response, err := browser.Post("https://"+host, "text/plain", strings.NewReader("an order"))
+	if err != nil {
+		return "", "", err
+	}
+	defer func() { _ = response.Body.Close() }() // it was only read
+	text, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		err = errors.New(response.Status)
+	}
+	return string(text), response.TLS.PeerCertificates[0].SerialNumber.String(), err
+}
+
+// serves returns the serial numbers of the proxies' certificates.
+func (w *internet) serves(host, version string) (serials []string) {
+	w.t.Helper()
+	for _, proxy := range w.proxies {
+		body, serial, err := post(w.browser(proxy, true), host)
+		require.NoError(w.t, err)
+		require.Equal(w.t, version+" for "+w.Address.String(), body)
+		serials = append(serials, serial)
+	}
+	return serials
+}
+
+// underLoad fails if a request for one of the two projects does.
+func (w *internet) underLoad(work func()) {
+	ctx, stop := context.WithCancel(w.t.Context())
+	var senders sync.WaitGroup
+	var sent atomic.Int64
+	defer senders.Wait()
+	defer stop()
+	send := func(browser *http.Client, host string) {
+		for pace := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-pace {
+			sent.Add(1)
+			if _, _, err := post(browser, host); err != nil {
+				w.t.Errorf("%s: %v", host, err)
+				return
+			}
+		}
+	}
+	for _, proxy := range w.proxies {
+		for _, host := range []string{"shop.test", "blog.test"} {
+			senders.Go(func() { send(w.browser(proxy, true), host) })
+			senders.Go(func() { send(w.browser(proxy, false), host) })
+		}
+	}
+	work()
+	w.t.Logf("%d requests", sent.Load())
+}
+
+func TestHTTPSOnOneNode(t *testing.T)    { testHTTPS(t, 1) }
+func TestHTTPSOnThreeNodes(t *testing.T) { testHTTPS(t, 3) }
+
+func testHTTPS(t *testing.T, proxies int) {
+	t.Parallel()
+	const shop, blog = `https: "shop.test:8080"`, `https: "blog.test:8080"`
+	w := newInternet(t, proxies)
+	first := w.proxies[0]
+	first.runs("")
+	t.Log(w.sh(w.write("shop", "s1", shop)))
+	serials := w.serves("shop.test", "s1")
+	w.says("curl -si -H 'Host: shop.test' '"+first.Address.String()+"/cart?a=b'", "308", "Location: https://shop.test/cart?a=b")
+	w.refuses("curl -sS "+first.Address.String()+":"+first.sh("box port shop-web-1 8080 | cut -d: -f2"), "exit status 7")
+	socket, _, err := websocket.Dial(t.Context(), "wss://shop.test/echo", &websocket.DialOptions{HTTPClient: w.browser(first, false)})
+	require.NoError(t, err)
+	w.says(w.write("blog", "b1", blog), "web: https://blog.test")
+	serials = append(serials, w.serves("blog.test", "b1")...)
+	w.underLoad(func() {
+		w.says(w.write("blog", "b2", blog) + " --credentials " + first.Root.Path("/ci"))
+		require.NoError(t, socket.Write(t.Context(), websocket.MessageText, []byte("still here")))
+		_, echo, err := socket.Read(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "still here", string(echo))
+		require.NoError(t, socket.CloseNow())
+
+		w.says("appctl -p shop scale web=2")
+		w.says(w.write("shop", "s2", shop))
+		w.refuses(w.write("shop", "bad", shop), "this version is broken")
+		w.refuses(w.write("blog", "bad", blog), "this version is broken")
+		clustertest.Eventually(t, func() error {
+			now := append(w.serves("shop.test", "s2"), w.serves("blog.test", "b2")...)
+			if slices.ContainsFunc(now, func(serial string) bool { return slices.Contains(serials, serial) }) {
+				return errors.New("a certificate has not been renewed")
+			}
+			return nil
+		})
+	})
+	t.Log(w.sh("appctl -p shop status; appctl ls; appctl https"))
+}
+
+func TestHTTPSWhenThingsGoWrong(t *testing.T) {
+	t.Parallel()
+	const shop = `https: "shop.test:8080"`
+	w := newInternet(t, 1)
+	n := w.proxies[0]
+	n.sh("box run -d --name mine -p 443:80 127.0.0.1:5000/app:1 httpd -f")
+	w.refuses(w.write("shop", "s1", shop), "443/tcp, which the container mine has", "appctl https --node")
+	n.runs("mine")
+	n.sh("box rm -f mine")
+	w.says("mkdir repo; cp -r shop repo; nodectl apply repo; nodectl apply repo --prune")
+	w.await("shop: running", "appctl -p shop status")
+
+	t.Log("a boot needs no CA, and the proxy needs no noded")
+	before := w.serves("shop.test", "s1")
+	w.stopCA()
+	n.PowerOff()
+	for range 2 { // the second comes after Caddy's cache and its idle connection have run out
+		w.serves("shop.test", "s1")
+		n.await("open=0", "echo open=$(box exec shop-web-1 netstat -tn | grep -c ESTABLISHED)")
+	}
+	n.sh("box ps -q | xargs box rm -f; box group compose boot")
+	n.PowerOn()
+	clustertest.Eventually(t, func() error {
+		_, _, err := post(w.browser(n, true), "shop.test")
+		return err
+	})
+	require.Equal(t, before, w.serves("shop.test", "s1"))
+
+	t.Log("names and certificates")
+	w.refuses(w.write("blog", "b1", `https: "typo.test:8080"`), "blog is deployed, but cannot be reached", "add a DNS record that leads to "+n.Address.String())
+	w.refuses(w.write("blog", "b1", `https: "SHOP.test.:8080"`)+" --credentials "+n.Root.Path("/ci"), "the name shop.test belongs to shop")
+	w.refuses(w.write("blog", "b1", `https: "blog.test:8080", certificate: own`), "nodectl secret set")
+	w.says("nodectl secret set own --all --file acme.pem")
+	w.refuses("cd blog; appctl deploy", "its certificate is not for blog.test")
+	w.says(w.write("blog", "b1", `https: "blog.own.test:8080", certificate: own`))
+	w.serves("blog.own.test", "b1")
+	w.await("https shop.test: its certificate was not renewed", "nodectl nodes 2>&1")
+	w.says("appctl -p blog stop; appctl -p blog status; appctl -p shop rm -y")
+	_, _, err := post(w.browser(n, true), "blog.own.test")
+	require.ErrorContains(t, err, "503")
+	w.says("appctl -p blog rm -y")
+	n.runs("")
+}

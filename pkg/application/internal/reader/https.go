@@ -1,0 +1,140 @@
+package reader
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
+)
+
+// The keys of a service's x-corebox for HTTPS.
+const (
+	httpsKey       = "https"
+	certificateKey = "certificate"
+)
+
+// A site is an entry of x-corebox.https.
+type site struct {
+	host string
+	port uint16
+}
+
+func readSites(value any) (sites []site, err error) {
+	list, isList := value.([]any)
+	if !isList || len(list) == 0 {
+		list = []any{value}
+	}
+	for _, entry := range list {
+		text, _ := entry.(string)
+		host, digits, _ := strings.Cut(strings.ToLower(text), ":")
+		port, err := strconv.ParseUint(digits, 10, 16)
+		if err != nil || port == 0 {
+			return nil, errors.New(`write a name and the port on which the container speaks HTTP, such as "shop.example.com:8080", or a list of those`)
+		}
+		host = strings.TrimSuffix(host, ".")
+		if err := project.CheckHost(host); err != nil {
+			return nil, err
+		}
+		sites = append(sites, site{host, uint16(port)})
+	}
+	return sites, nil
+}
+
+// takeRoutes comes after takePorts: the ports that it adds are for the proxy, and say nothing of how services reach each other.
+func (d *draft) takeRoutes() error {
+	settings, _ := d.config.Extensions[extension].(map[string]any) // takeSettings refuses another type
+	value, isGiven := settings[httpsKey]
+	certificate := ""
+	if name, hasOwn := settings[certificateKey]; hasOwn {
+		certificate = fmt.Sprint(name)
+		if !isGiven || !isSecretName(certificate) {
+			return fmt.Errorf("%s.%s needs %s, and must be the name of a secret of the cluster", extension, certificateKey, httpsKey)
+		}
+	}
+	if !isGiven {
+		return nil
+	}
+	sites, err := readSites(value)
+	if err == nil {
+		err = d.addRoutes(sites, certificate)
+	}
+	if err != nil {
+		return fmt.Errorf("%s.%s: %w", extension, httpsKey, err)
+	}
+	return nil
+}
+
+func (d *draft) addRoutes(sites []site, certificate string) error {
+	switch {
+	case d.Once, d.tasks.Job != nil:
+		return errors.New("the service has to keep running")
+	case !d.isBehindBridges(d.config):
+		return errors.New("the service needs a bridge network that is not internal, and no macvlan, nat-unprotected or network_mode")
+	}
+	for _, s := range sites {
+		d.openToProxy(s.port)
+	}
+	registered, err := d.registrations()
+	if err != nil {
+		return err
+	}
+	for _, s := range sites {
+		at := slices.IndexFunc(registered, func(r service.Definition) bool { return r.Port == s.port && r.Protocol == service.TCP })
+		if at < 0 {
+			return fmt.Errorf("the proxy finds the port %d through service discovery; remove the label %signore", s.port, service.LabelPrefix)
+		}
+		d.routes = append(d.routes, project.Route{
+			Host: s.host, Service: d.Name, Upstream: registered[at].Name, Certificate: certificate,
+			Container: cmp.Or(d.config.ContainerName, d.request.Group+"-"+d.Name+"-"),
+		})
+	}
+	return nil
+}
+
+// openToProxy adds a private port whose number the engine chooses, so that replicas and projects never collide.
+func (d *draft) openToProxy(port uint16) {
+	private := privateport.Address().String()
+	for _, p := range d.config.Ports {
+		if p.Target != uint32(port) || p.Protocol != "tcp" || isLocalOnly(p) {
+			continue
+		}
+		if p.HostIP != private {
+			d.warnf("service %s: its port %d is also in ports, where everybody reaches it without HTTPS; remove it there", d.Name, port)
+		}
+		if p.HostIP == private || p.HostIP == "" {
+			return
+		}
+	}
+	d.config.Ports = append(d.config.Ports, types.ServicePortConfig{Mode: "ingress", HostIP: private, Target: uint32(port), Protocol: "tcp"})
+}
+
+// registrations returns what noded will register, but with the container's ports.
+func (d *draft) registrations() ([]service.Definition, error) {
+	c := service.Container{Name: d.discoveryName(d.Name), Labels: d.config.Labels, HasCheck: true}
+	for _, p := range d.config.Ports {
+		if port := uint16(p.Target); !isLocalOnly(p) {
+			c.Bindings = append(c.Bindings, service.Binding{Port: port, Protocol: service.Protocol(p.Protocol), Host: netip.AddrPortFrom(netip.IPv4Unspecified(), port)})
+		}
+	}
+	return c.Definitions()
+}
+
+// startFirstByDefault is for a service behind the proxy: one that fails then never takes the place of one that works.
+func startFirstByDefault(s project.Service) {
+	deploy := map[string]json.RawMessage{}
+	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
+	if deploy["update_config"] == nil {
+		deploy["update_config"] = json.RawMessage(`{"order":"` + project.StartFirst + `"}`)
+		s.Definition["deploy"], _ = json.Marshal(deploy) // it was JSON before
+	}
+}

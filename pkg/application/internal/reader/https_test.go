@@ -1,0 +1,34 @@
+package reader
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestRoutes(t *testing.T) {
+	load := func(keys string) (project.Service, error) {
+		services, _, err := read(t, map[string]string{"compose.yaml": "services: {web: {image: web, " + keys + "}}"})
+		return services["web"], err
+	}
+	s, err := load(`ports: ["22:22"], x-corebox: {https: ["Shop.Example.:8080", "www.example:8080"]}`)
+	require.NoError(t, err)
+	require.Len(t, s.Routes(), 2)
+	require.Equal(t, project.Route{Host: "shop.example", Service: "web", Upstream: "shop-web-8080", Container: "shop-web-"}, s.Routes()[0])
+	require.Len(t, s.Ports(), 2)
+	require.True(t, s.Ports()[1].IsPrivate())
+	for _, value := range []string{`a.example`, `"https://a.example"`, `"*.example:80"`, `"{env.A}.example:80"`, `"10.0.0.1:80"`, `"a.example:0"`, `"a b.example:80"`, `true`, `[]`, `{a: b}`, `null`} {
+		_, err := load("x-corebox: {https: " + value + "}")
+		require.ErrorContains(t, err, "service web: x-corebox.https: ", value)
+	}
+	for keys, want := range map[string]string{
+		`x-corebox: {certificate: own}`:                                                "needs https",
+		`network_mode: host, x-corebox: {https: "a.example:80"}`:                       "needs a bridge network",
+		`labels: [io.corebox.service.ignore=true], x-corebox: {https: "a.example:80"}`: "remove the label",
+	} {
+		_, err := load(keys)
+		require.ErrorContains(t, err, want)
+	}
+}

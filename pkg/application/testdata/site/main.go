@@ -1,0 +1,29 @@
+// Command site responds with its VERSION and the client's address, and echoes a WebSocket at /echo. The version "bad" never listens.
+package main
+
+import (
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"os"
+
+	"github.com/coder/websocket"
+)
+
+func main() {
+	version := os.Getenv("VERSION")
+	if version == "bad" {
+		log.Fatal("this version is broken")
+	}
+	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = fmt.Fprint(w, version, " for ", r.Header.Get("X-Forwarded-For")) // the client has gone
+	})
+	http.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {
+		if socket, err := websocket.Accept(w, r, nil); err == nil {
+			conn := websocket.NetConn(r.Context(), socket, websocket.MessageText)
+			_, _ = io.Copy(conn, conn) // until the client has gone
+		}
+	})
+	log.Fatal(http.ListenAndServe(":8080", nil))
+}

@@ -1,0 +1,42 @@
+package group
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestAReplicaGivesADeployerOnlyFreeNames(t *testing.T) {
+	f := newDepotFleet(t)
+	revision := func(number int, hosts ...string) rollout.Revision {
+		r := rollout.Revision{Number: number, Parallel: 1, Timeout: time.Minute, Author: "ci"}
+		for _, host := range hosts {
+			r.Routes = append(r.Routes, project.Route{Host: host})
+		}
+		return r
+	}
+	blog := []rollout.Revision{revision(1, "former.test"), revision(2, "stable.test"), revision(3, "rolling.test"), revision(4, "pending.test")}
+	f.put(keys.Specs+"blog", encode(rollout.Group{Revisions: blog}))
+	f.put(keys.Rollouts+"blog", encode(rollout.Rollout{Stable: blog[1], Target: blog[2], Phase: rollout.Rolling}))
+	first := revision(1, "own.test")
+	f.put(keys.Specs+"site", encode(rollout.Group{Revisions: []rollout.Revision{first}}))
+	set := func(host string) (*pb.TxnResponse, error) {
+		put := &pb.PutRequest{Key: []byte(keys.Specs + "site"), Value: []byte(encode(rollout.Group{Revisions: []rollout.Revision{first, revision(2, "own.test", host)}}))}
+		who := gateway.Deployer{Name: "ci", Groups: []string{"site"}, Store: f.store, Limits: limits()}
+		return who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
+	}
+	for _, host := range []string{"stable.test", "rolling.test", "pending.test", "Stable.test", "stable.test.", "*.test", "own.test"} {
+		_, err := set(host)
+		require.ErrorAs(t, err, new(gateway.Denial), host)
+	}
+	reply, err := set("former.test")
+	require.NoError(t, err)
+	require.True(t, reply.Succeeded)
+}

@@ -1,0 +1,194 @@
+// Package ingress is the part of noded that configures Caddy, on the nodes that run the proxy for HTTPS. No request
+// passes through it, and Caddy keeps serving without it.
+//
+// Caddy's config has only the names, so a deploy causes no reload. For the containers behind a name, Caddy asks the
+// resolver in upstreams.go. See docs/adr/0166-https.md.
+package ingress
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+const (
+	tick = time.Second
+	// checkInterval is the time between two looks at certificates that were fine.
+	checkInterval = time.Minute
+	// retryInterval takes its place after a failure.
+	retryInterval  = 5 * time.Second
+	requestTimeout = 15 * time.Second
+)
+
+// Config is what the proxy needs of its node.
+type Config struct {
+	Root  local.Root
+	Node  string
+	Store *clientv3.Client
+	// Warn lists a problem until it is called with the same topic and nil. A name's problem must not make the node unhealthy.
+	Warn func(topic string, problem error)
+}
+
+// Run looks after the node's proxy whenever it has one, until ctx ends.
+func Run(ctx context.Context, c Config) error {
+	for clock.Sleep(ctx, 2*tick) {
+		part := c.assignedPart()
+		if part == "" {
+			continue
+		}
+		s, err := c.project().Part(part)
+		if err != nil || s.IsStopped() { // the node's health reports a damaged part
+			continue
+		}
+		account, err := s.ACME()
+		if err != nil {
+			return err
+		}
+		if err := (&proxy{Config: c, account: account}).run(ctx, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c Config) project() project.Local {
+	return project.Local{Root: string(c.Root), Group: project.ProxyGroup}
+}
+
+func (c Config) assignedPart() string {
+	a, _ := c.project().Assignment() // the node's health reports a damaged one
+	if len(a.Services) == 0 {
+		return ""
+	}
+	return a.Services[0].Part
+}
+
+// A proxy is one definition of the node's Caddy.
+type proxy struct {
+	Config
+	account project.ACME
+	cluster view
+	caddy   caddy
+
+	registration error // of the last attempt
+	registerAt   time.Time
+	missingSince map[string]time.Time // by name
+	warned       map[string]project.Certificate
+	stored       []byte
+}
+
+// run returns when the node has another definition.
+func (p *proxy) run(ctx context.Context, part string) error {
+	conn, err := net.ListenPacket("udp", resolverAddress)
+	if err != nil {
+		return fmt.Errorf("cannot tell the proxy where the services are: %w", err)
+	}
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer func() { _ = conn.Close() }() // which ends the resolver
+	defer p.warn(nil)
+	tasks.Go(func() { _ = (&dns.Server{PacketConn: conn, Handler: &p.cluster}).ActivateAndServe() })
+	p.cluster.follow(ctx, p.Store, &tasks)
+	var due, secretsSeen time.Time
+	for clock.Sleep(ctx, tick/2) && p.assignedPart() == part {
+		secrets := modified(p.Root.Path(local.SecretsDir))
+		if p.cluster.changed.Swap(false) || p.caddy.hasRestarted() || !secrets.Equal(secretsSeen) || time.Now().After(due) {
+			secretsSeen = secrets
+			pause := p.round(ctx)
+			due = time.Now().Add(pause)
+		}
+	}
+	return nil
+}
+
+// modified returns the zero time for a file that is missing.
+func modified(name string) time.Time {
+	info, err := os.Lstat(name)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// round makes Caddy's config equal to the routes, reports the certificates, and returns the time until the next round.
+func (p *proxy) round(ctx context.Context) time.Duration {
+	sites, nodes, isKnown := p.cluster.sites(p.Node)
+	if !isKnown { // Caddy keeps what it has
+		return tick
+	}
+	for i, s := range sites {
+		if s.Certificate != "" {
+			sites[i].pem, sites[i].refusal = p.ownCertificate(s.Route)
+		}
+	}
+	if slices.ContainsFunc(sites, site.usesACME) {
+		p.register(ctx)
+	}
+	failure := p.caddy.configure(ctx, p.Root, render(sites, p.account, p.registration == nil), nodes)
+	certificates, pause := p.check(ctx, sites, nodes, failure)
+	p.warn(certificates)
+	if p.store(ctx, certificates) != nil || failure != nil { // the node reports a store that is away
+		return tick
+	}
+	return pause
+}
+
+func (p *proxy) ownCertificate(r project.Route) (string, error) {
+	if err := secret.CheckName(r.Certificate); err != nil {
+		return "", err
+	}
+	text, err := os.ReadFile(p.Root.Path(local.SecretsDir + "/" + r.Certificate))
+	if err != nil {
+		return "", fmt.Errorf("the node does not have the secret %s; see 'nodectl secret list'", r.Certificate)
+	}
+	if err := r.CheckCertificate(text); err != nil {
+		return "", fmt.Errorf("cannot use its secret: %w; replace it with 'nodectl secret set %s'", err, r.Certificate)
+	}
+	return string(text), nil
+}
+
+func (p *proxy) warn(certificates map[string]project.Certificate) {
+	for host := range p.warned {
+		if certificates[host].Problem == "" {
+			p.Warn("https "+host, nil)
+		}
+	}
+	for host, c := range certificates {
+		if c.Problem != "" {
+			p.Warn("https "+host, errors.New(c.Problem))
+		}
+	}
+	p.warned = certificates
+}
+
+func (p *proxy) store(ctx context.Context, certificates map[string]project.Certificate) error {
+	value, _ := json.Marshal(certificates) // no field can fail
+	if bytes.Equal(value, p.stored) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, retryInterval)
+	defer cancel()
+	_, err := p.Store.Put(ctx, layout.Runs+project.ProxyReports+p.Node+"/certificates", string(value))
+	if err == nil {
+		p.stored = value
+	}
+	return err
+}

@@ -1,0 +1,68 @@
+package ingress
+
+import (
+	"crypto/x509"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestOnlyTheGroupsOwnContainersGetItsRequests(t *testing.T) {
+	var v view
+	require.Empty(t, v.upstreams("shop.test"))
+	r := rollout.Revision{
+		Number: 1, Services: []project.Placement{{Name: "web", Home: project.Home{Node: "n1"}}},
+		Routes: []project.Route{{Host: "shop.test", Service: "web", Upstream: "shop-web", Container: "shop-web-"}, {Host: "{env.HOME}.test"}},
+	}
+	v.groups = map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{r}}}
+	v.rollouts = map[string]rollout.Rollout{"shop": {Target: r, Stable: r}}
+	v.nodes = map[string]registry.Node{"n1": {Name: "n1", Address: netip.MustParseAddr("192.0.2.1")}, "n2": {Name: "n2", Address: netip.MustParseAddr("192.0.2.2")}}
+	v.instances = map[string]service.Instance{}
+	register := func(writer, node, id string) {
+		v.instances["shop-web/"+writer+"/"+id] = service.Instance{Service: "shop-web", Node: node, ID: id, Port: 40000, Protocol: service.TCP}
+	}
+	register("n2", "n2", "shop-web-1")
+	register("n2", "n1", "shop-web-2")
+	register("n1", "n1", "blog-web-1")
+	require.Equal(t, []netip.AddrPort{nowhere()}, v.upstreams("shop.test"))
+	register("n1", "n1", "shop-web-1")
+	require.Equal(t, []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:40000")}, v.upstreams("shop.test"))
+
+	sites, _, _ := v.sites("n1")
+	config := string(render(sites, project.ACME{}, true))
+	require.Contains(t, config, `"automate":["shop.test"]`)
+	require.NotContains(t, config, "env.HOME")
+}
+
+func TestAFourthProxyAsksForNoCertificate(t *testing.T) {
+	r := rollout.Revision{Number: 1, Services: []project.Placement{{Name: project.ProxyService}}, Routes: []project.Route{{Host: "shop.test"}}}
+	v := view{
+		groups:   map[string]rollout.Group{project.ProxyGroup: {Revisions: []rollout.Revision{r}}},
+		rollouts: map[string]rollout.Rollout{project.ProxyGroup: {Target: r}},
+		nodes:    map[string]registry.Node{"a": {Name: "a", Joined: time.Unix(1, 0)}, "b": {Name: "b"}, "c": {Name: "c"}, "d": {Name: "d"}},
+	}
+	for node := range v.nodes {
+		sites, _, _ := v.sites(node)
+		require.Equal(t, node != "a", sites[0].usesACME(), node)
+	}
+}
+
+func TestDiagnoses(t *testing.T) {
+	ours, other := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	members := []member{{registry.Node{Address: ours}, true}, {registry.Node{Address: other}, false}}
+	require.Contains(t, explainAddresses(nil, members), "add a DNS record that leads to 192.0.2.1,")
+	require.Contains(t, explainAddresses([]netip.Addr{ours, other}, members), "the name leads to 192.0.2.2, and the proxy is at 192.0.2.1;")
+	require.Contains(t, explainAddresses([]netip.Addr{ours}, members), "let it reach port 80")
+
+	issued := time.Unix(1e9, 0)
+	leaf := &x509.Certificate{NotBefore: issued, NotAfter: issued.AddDate(0, 0, 64)}
+	require.Empty(t, describeAge(leaf, issued.AddDate(0, 0, 45)))
+	require.Contains(t, describeAge(leaf, issued.AddDate(0, 0, 49)), "was not renewed")
+}

@@ -1,0 +1,118 @@
+package ingress
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
+)
+
+// The cluster's DNS would not do for Caddy: any container on any node can register under a service's name there.
+
+const (
+	// resolverAddress has a port that only root can take while noded is away.
+	resolverAddress = "127.198.19.1:753"
+	// upstreamZone follows a site's name in a request, and a node's address in a response.
+	upstreamZone = ".https.corebox."
+	// maxUpstreams fit into one datagram. Each response has another choice.
+	maxUpstreams = 16
+)
+
+// ServeDNS responds with the healthy containers behind a name. After an error, Caddy keeps the last ones.
+func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
+	response, name := new(dns.Msg).SetReply(request), request.Question[0].Name // the server has refused any other number
+	response.Authoritative, response.Compress = true, true
+	for _, upstream := range v.upstreams(strings.TrimSuffix(name, upstreamZone)) {
+		response.Answer = append(response.Answer, &dns.SRV{
+			Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeSRV, Class: dns.ClassINET}, Port: upstream.Port(), Target: nameOf(upstream.Addr()),
+		})
+	}
+	if len(response.Answer) == 0 {
+		response.Rcode = dns.RcodeServerFailure
+	}
+	_ = w.WriteMsg(response) // Caddy asks again
+}
+
+// nowhere refuses every connection. It makes Caddy forget a port that another container may get.
+func nowhere() netip.AddrPort { return netip.AddrPortFrom(privateport.Address(), 0) }
+
+// upstreams returns none while they are not known.
+func (v *view) upstreams(host string) []netip.AddrPort {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.isKnown() {
+		return nil
+	}
+	found := map[netip.AddrPort]bool{}
+	for _, r := range v.revisions() {
+		at := slices.IndexFunc(r.Routes, func(route project.Route) bool { return route.Host == host })
+		if at < 0 {
+			continue
+		}
+		route := r.Routes[at]
+		for key, i := range v.instances {
+			isOfService := i.Service == route.Upstream && i.Protocol == service.TCP && strings.Contains(i.ID, route.Container)
+			if !isOfService || i.Key() != layout.Services+key { // the store checks only the node in the key
+				continue
+			}
+			if n := v.nodes[i.Node]; addressOf(n).Is4() && runs(r, route.Service, n) && len(found) < maxUpstreams {
+				found[netip.AddrPortFrom(addressOf(n), i.Port)] = true
+			}
+		}
+	}
+	if len(found) == 0 {
+		found[nowhere()] = true
+	}
+	return slices.Collect(maps.Keys(found))
+}
+
+// addressOf returns the one that has a node's private ports.
+func addressOf(n registry.Node) netip.Addr {
+	if n.Address.Is4() {
+		return n.Address
+	}
+	return n.SecondAddress
+}
+
+func nameOf(address netip.Addr) string {
+	return strings.ReplaceAll(address.String(), ".", "-") + upstreamZone
+}
+
+// addHosts puts the targets of the responses into the container's /etc/hosts, where Caddy finds them without noded.
+// The file is a bind mount, so it cannot be replaced.
+func addHosts(file string, members []member) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	addresses, missing := []netip.Addr{nowhere().Addr()}, ""
+	for _, m := range members {
+		addresses = append(addresses, addressOf(m.Node))
+	}
+	for _, address := range addresses {
+		if line := fmt.Sprintf("\n%s %s\n", address, nameOf(address)); address.Is4() && !bytes.Contains(text, []byte(line)) {
+			missing += line
+		}
+	}
+	if missing == "" {
+		return nil
+	}
+	hosts, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = hosts.WriteString(missing)
+	return errors.Join(err, hosts.Close())
+}

@@ -1,0 +1,146 @@
+package ingress
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// A view is a copy of the keys that the routes depend on. It stays as it is while the store is away.
+type view struct {
+	changed atomic.Bool // in more than the instances
+
+	mu        sync.Mutex
+	groups    map[string]rollout.Group // each map is nil until it has been read
+	rollouts  map[string]rollout.Rollout
+	nodes     map[string]registry.Node
+	instances map[string]service.Instance
+}
+
+func (v *view) follow(ctx context.Context, store *clientv3.Client, tasks *sync.WaitGroup) {
+	tasks.Go(func() { copyKeys(ctx, store, layout.Groups+"specs/", v, &v.groups) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Rollouts+"groups/", v, &v.rollouts) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Nodes, v, &v.nodes) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Services, v, &v.instances) })
+}
+
+func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string, v *view, into *map[string]T) {
+	put := func(all map[string]T, kv *mvccpb.KeyValue) {
+		var value T
+		name := strings.TrimPrefix(string(kv.Key), prefix)
+		delete(all, name)
+		if json.Unmarshal(kv.Value, &value) == nil { // a deletion has no value
+			all[name] = value
+		}
+	}
+	update := func(change func()) {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		change()
+		if prefix != layout.Services {
+			v.changed.Store(true)
+		}
+	}
+	mirror.Follow(ctx, store, mirror.Prefix(prefix), mirror.Follower{
+		Load: func() (func(*mvccpb.KeyValue), func()) {
+			all := map[string]T{}
+			return func(kv *mvccpb.KeyValue) { put(all, kv) }, func() { update(func() { *into = all }) }
+		},
+		Change: func(changes []*mvccpb.Event) {
+			update(func() {
+				for _, change := range changes {
+					put(*into, change.Kv)
+				}
+			})
+		},
+		Failed: func(error) {}, // the node reports a store that is away
+	})
+}
+
+func (v *view) isKnown() bool {
+	return v.groups != nil && v.rollouts != nil && v.nodes != nil && v.instances != nil
+}
+
+// revisions returns those whose containers may run now, a group's goal first.
+func (v *view) revisions() (all []rollout.Revision) {
+	for _, name := range slices.Sorted(maps.Keys(v.rollouts)) {
+		state := v.rollouts[name]
+		numbers := []int{state.Goal().Number, state.Stable.Number}
+		if state.Phase == rollout.Reverting {
+			numbers = append(numbers, state.Target.Number)
+		}
+		for _, number := range slices.Compact(numbers) {
+			if r, found := v.groups[name].Find(number); found { // a coordinator of release 0.5.0 drops the routes from its own copy
+				all = append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+// runs reports whether a revision puts a service on a node.
+func runs(r rollout.Revision, name string, n registry.Node) bool {
+	facts := project.Facts(n.Labels, n.Name, n.MachineID, n.Replica)
+	return r.Selector.Matches(facts) && slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.Name == name && p.Matches(facts) })
+}
+
+// A site is a name that the proxy serves.
+type site struct {
+	project.Route
+	isStopped bool
+	pem       string // the owner's certificate with its key
+	refusal   error  // why it gets no certificate here
+}
+
+func (s site) usesACME() bool { return s.Certificate == "" && s.refusal == nil }
+
+// A member is a node of the cluster.
+type member struct {
+	registry.Node
+	isProxy bool
+}
+
+// sites returns them sorted by name, for the proxy on one node.
+func (v *view) sites(node string) (sites []site, members []member, isKnown bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	var refusal error
+	proxies := 0
+	for _, n := range slices.SortedFunc(maps.Values(v.nodes), func(a, b registry.Node) int {
+		return cmp.Or(a.Joined.Compare(b.Joined), strings.Compare(a.Name, b.Name))
+	}) {
+		m := member{n, runs(v.rollouts[project.ProxyGroup].Goal(), project.ProxyService, n)}
+		members = append(members, m)
+		if m.isProxy {
+			proxies++
+		}
+		if n.Name == node && proxies > project.MaxProxies {
+			refusal = fmt.Errorf("only %d proxies get certificates, and more nodes match; choose them with 'appctl https --selector LABELS'", project.MaxProxies)
+		}
+	}
+	for _, r := range v.revisions() {
+		for _, route := range r.Routes {
+			if project.CheckHost(route.Host) == nil {
+				sites = append(sites, site{Route: route, isStopped: slices.Contains(r.Stopped, route.Service), refusal: refusal})
+			}
+		}
+	}
+	slices.SortStableFunc(sites, func(a, b site) int { return strings.Compare(a.Host, b.Host) })
+	return slices.CompactFunc(sites, func(a, b site) bool { return a.Host == b.Host }), members, v.isKnown()
+}

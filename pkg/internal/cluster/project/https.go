@@ -1,0 +1,97 @@
+package project
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+)
+
+const (
+	// RoutesKey is the key of a Definition that has the service's Routes.
+	RoutesKey = "x-corebox-https"
+	// MaxRoutes is how many names a project may have.
+	MaxRoutes = 32
+
+	// ProxyGroup runs Caddy for all projects, as the service ProxyService. See docs/adr/0166-https.md.
+	ProxyGroup   = "corebox-https"
+	ProxyService = "caddy"
+	// MaxProxies stays below the five equal certificates that Let's Encrypt issues in a week.
+	MaxProxies = 3
+	// ProxyAdmin is the member "admin" of each config of Caddy. Its socket is in ProxyRunDir. It saves no config, which may have private keys.
+	ProxyAdmin  = `{"listen": "unix/` + ProxyRunDir + "/" + ProxySocket + `", "config": {"persist": false}}`
+	ProxyRunDir = "/run/caddy"
+	ProxySocket = "admin.sock"
+	// ProxyRoots has ACME.Roots in the container.
+	ProxyRoots = "/etc/acme-roots.pem"
+)
+
+// A Route leads the requests for a name to a service. Everybody can read it.
+type Route struct {
+	Host    string `json:"host"`
+	Service string `json:"service"`
+	// Upstream is the name under which the service's port is registered, and Container is in the names of its containers.
+	Upstream    string `json:"upstream"`
+	Container   string `json:"container"`
+	Certificate string `json:"certificate,omitempty"` // the name of a secret that takes the place of ACME
+}
+
+// Routes returns nil for most services.
+func (s Service) Routes() (routes []Route) {
+	_ = json.Unmarshal(s.Definition[RoutesKey], &routes) // the reader has written it, if it is there
+	return routes
+}
+
+// CheckHost accepts a DNS name in lower case. That keeps wildcards and Caddy's placeholders out of its config.
+func CheckHost(host string) error {
+	const longest = 230 // with room for a suffix
+	parts := strings.Split(host, ".")
+	isAddress := strings.Trim(parts[len(parts)-1], "0123456789") == ""
+	isInvalid := slices.ContainsFunc(parts, func(part string) bool { return labels.CheckName(part) != nil })
+	if len(host) > longest || len(parts) < 2 || isAddress || isInvalid {
+		return fmt.Errorf("%.80q is no name such as shop.example.com: use up to %d letters, digits, hyphens and dots, and Punycode for other letters", host, longest)
+	}
+	return nil
+}
+
+// ACME is the account that all proxies share, so that each can respond to the challenge of another.
+type ACME struct {
+	Directory  string `json:"directory"`
+	Roots      string `json:"roots,omitempty"` // in PEM, for the connection to the server
+	AccountKey string `json:"accountKey"`      // in PEM
+}
+
+// ACME returns the settings of a ProxyService.
+func (s Service) ACME() (a ACME, err error) {
+	at := slices.IndexFunc(s.Files, func(f File) bool { return f.Path == "secrets/acme" })
+	if at < 0 || json.Unmarshal(s.Files[at].Data, &a) != nil {
+		return a, errors.New("the group " + ProxyGroup + " is not the one of 'appctl https'; give your project another name")
+	}
+	return a, nil
+}
+
+// ProxyReports + NODE/certificates, below layout.Runs, has a Certificate by name. The coordinator deletes it with the group.
+const ProxyReports = ProxyGroup + "." + ProxyService + "/"
+
+// A Certificate is what one proxy has for a name.
+type Certificate struct {
+	Expires time.Time `json:"expires,omitzero"` // zero while it has none
+	Problem string    `json:"problem,omitempty"`
+}
+
+// CheckCertificate takes the value of the route's secret.
+func (r Route) CheckCertificate(text []byte) error {
+	pair, err := tls.X509KeyPair(text, text)
+	if err != nil {
+		return errors.New("it must have a certificate, its chain and its private key, in PEM")
+	}
+	if pair.Leaf.VerifyHostname(r.Host) != nil {
+		return fmt.Errorf("its certificate is not for %s", r.Host)
+	}
+	return nil
+}
