@@ -11,6 +11,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/opener"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
@@ -34,10 +35,16 @@ func dashboardCommand(c *cli.Call) *ucli.Command {
 }
 
 func serveDashboard(c *cli.Call, ctx *ucli.Context, store *clientv3.Client) error {
+	access, err := findAccess(ctx)
+	if err != nil {
+		return err
+	}
 	server, err := dashboard.Listen(store, ctx.String("listen"))
 	if err != nil {
 		return err
 	}
+	_, denied := operatorAccess(ctx)
+	server.ShowApplications(dashboardApplications{&appstatus.Reader{Store: store, Access: access, Depth: appstatus.Full}, denied == nil})
 	running, stop := signal.NotifyContext(ctx.Context, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	_, _ = fmt.Fprintln(c.Out, server.URL()) // Flush reports the error

@@ -1,6 +1,6 @@
-// Package dashboard is the cluster's web page: nodes, versions, services, rollouts and keys,
+// Package dashboard is the cluster's web page: applications, nodes, versions, services, rollouts and keys,
 // live and read-only. `nodectl dashboard` serves it with the caller's own credentials, so it
-// shows nothing that the caller could not read with kvctl.
+// shows nothing that the caller could not read with kvctl and appctl.
 package dashboard
 
 import (
@@ -32,6 +32,8 @@ type Server struct {
 	store    *clientv3.Client
 	listener net.Listener
 	token    string
+
+	applications Applications
 }
 
 // Listen accepts only a loopback address, because the page is plain HTTP.
@@ -46,7 +48,7 @@ func Listen(store *clientv3.Client, address string) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve the dashboard: %w", err)
 	}
-	return &Server{store, listener, rand.Text()}, nil
+	return &Server{store: store, listener: listener, token: rand.Text()}, nil
 }
 
 // URL holds the token in its fragment, which browsers send to no server.
@@ -58,6 +60,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	routes.HandleFunc("GET /{$}", servePage)
 	routes.HandleFunc("GET /web/{file}", servePage)
 	routes.HandleFunc("GET /api/live", s.authenticated(s.stream))
+	s.handleApplications(routes)
 	server := &http.Server{
 		ReadHeaderTimeout: 30 * time.Second, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },

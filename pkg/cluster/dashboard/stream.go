@@ -34,6 +34,7 @@ type message struct {
 }
 
 type snapshot struct {
+	Problems []overview.Problem `json:"problems"`
 	Nodes    []overview.Node    `json:"nodes"`
 	Store    overview.Store     `json:"store"`
 	Groups   []groupStatus      `json:"groups"`
@@ -57,6 +58,7 @@ func (s *Server) read(ctx context.Context, keys *browser, quorum bool) (_ *snaps
 	}
 	now := &snapshot{Nodes: cluster.Nodes, Store: cluster.Store, Groups: []groupStatus{}}
 	groups, groupsErr := group.List(ctx, s.store)
+	now.Problems = cluster.Problems(groups)
 	for _, g := range groups {
 		if !g.Gone() {
 			now.Groups = append(now.Groups, groupStatus{g, g.Limits(), g.Summary()})

@@ -60,7 +60,7 @@ func TestDashboardOfARealCluster(t *testing.T) {
 	b.Sees("#figure-backup", "last snapshot; the log follows")
 	b.Sees("#nodes", "service cache: dial tcp 10.77.0.5:6379")
 	b.Sees("#nodes tr:last-child td:nth-child(3)", ":") // a time
-	b.Sees("#group-base .badge.good", "Done")
+	b.Sees("#group-base .badge:not(.good)", "Done")     // a service of one of its nodes fails
 	b.Sees("#group-web:not(:has(.good)) .chip.bad", "web-1 failed")
 	b.Screenshot("dashboard")
 

@@ -42,6 +42,8 @@ type Reader struct {
 	Store  *clientv3.Client
 	Access local.Access
 	Depth  Depth
+
+	stored memo[map[string][]group.Stored]
 }
 
 // Read returns the application with a name, if there is one, or all for "". It needs no quorum.
@@ -66,6 +68,17 @@ func (r *Reader) Read(ctx context.Context, name string) ([]Application, error) {
 	}
 	readers.Wait()
 	return apps, nil
+}
+
+// NodesOf returns those that have an application, or should have it.
+func (r *Reader) NodesOf(ctx context.Context, name string) (nodes []registry.Node, err error) {
+	all, err := r.readStore(ctx, name)
+	for _, f := range all {
+		for _, m := range f.Members {
+			nodes = append(nodes, f.nodes[m.Node].Node)
+		}
+	}
+	return nodes, err
 }
 
 func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err error) {
@@ -137,7 +150,7 @@ func (r *Reader) askNodes(ctx context.Context, f *facts) {
 	if r.Depth < Sized {
 		return
 	}
-	stored := ask[group.Stored](ctx, r.Access, f, "data", "")
+	stored := r.stored.get(ctx, f, 5*time.Minute, func() map[string][]group.Stored { return ask[group.Stored](ctx, r.Access, f, "data", "") })
 	for _, node := range slices.Sorted(maps.Keys(stored)) {
 		for _, s := range stored[node] {
 			f.data = append(f.data, Data{node, s})

@@ -1,9 +1,12 @@
 // Follows the server's stream of snapshots and draws each.
 
-import { $, show } from "./dom.js";
+import { applications } from "./applications.js";
+import { $, html, show } from "./dom.js";
 import * as views from "./views.js";
 
 let snapshot, connection;
+let status; // of the applications
+const logs = new Map();
 let pages = [""]; // the first key of each page up to the one shown
 
 // The token leaves the address bar and the history, and survives a reload of this tab.
@@ -14,9 +17,11 @@ function takeToken() {
 }
 
 function draw() {
+  if (!snapshot) return;
+  show("problems", views.problems(snapshot));
   show("figures", views.figures(snapshot));
   show("nodes", views.nodes(snapshot, $("filter").value));
-  show("groups", views.groups(snapshot));
+  show("groups", views.groups(snapshot, status?.applications ?? []));
   show("services", views.services(snapshot));
   show("keys", views.keys(snapshot, $("prefix").value));
   $("page").textContent = `Page ${pages.length}; ${snapshot.keys.total.toLocaleString()} keys`;
@@ -29,14 +34,48 @@ function draw() {
 function setState(text, tone, problem = "") {
   $("connection").textContent = text;
   $("connection").className = `badge ${tone}`;
+  document.body.classList.toggle("stale", text !== "Live");
   $("problem").textContent = problem;
   $("locked").hidden = text !== "Locked";
 }
 
+function request(path, signal = AbortSignal.timeout(90_000)) {
+  return fetch(`api/${path}`, { headers: { Authorization: `Bearer ${encodeURIComponent(sessionStorage.getItem("token"))}` }, signal });
+}
+
+async function decode(response) {
+  if (!response.ok) throw new Error(await response.text());
+  return response.json();
+}
+
+async function readLogs() {
+  const line = ({ time, node, source, message }) => `${new Date(time).toLocaleTimeString()} ${node} ${source}: ${message}`;
+  for (const { dataset: { application } } of $("applications").querySelectorAll("details[open]")) {
+    const text = await request(`logs/${encodeURIComponent(application)}`).then(decode).then((entries) => entries.map(line).join("\n"), (error) => error.message);
+    logs.set(application, text || "No container has printed anything.");
+  }
+  if (status) show("applications", applications(status, logs));
+}
+
+// The nodes know what the applications do, and no key of the store says when that changes.
+async function pollApplications() {
+  if (document.hidden || !snapshot) return setTimeout(pollApplications, 200);
+  try {
+    const response = await request("applications");
+    if (response.status === 404) return;
+    status = await decode(response);
+    await readLogs();
+  } catch (error) {
+    status = undefined;
+    show("applications", html("p", { class: "card warn" }, `Cannot read the applications: ${error.message}`));
+  }
+  draw();
+  setTimeout(pollApplications, 5000);
+}
+
 async function follow(signal) {
   const query = new URLSearchParams({ prefix: $("prefix").value, from: pages.at(-1) });
-  const headers = { Authorization: `Bearer ${encodeURIComponent(sessionStorage.getItem("token"))}` };
-  const response = await fetch(`api/live?${query}`, { headers, signal });
+  const response = await request(`live?${query}`, signal);
   if (response.status === 401) {
     $("cluster").hidden = true;
     return setState("Locked", "warn");
@@ -78,6 +117,7 @@ function turnTo(list) {
   connect();
 }
 
+$("applications").addEventListener("toggle", readLogs, true);
 $("filter").addEventListener("input", draw);
 $("prefix").addEventListener("input", () => turnTo([""]));
 $("previous").addEventListener("click", () => turnTo(pages.slice(0, -1)));
@@ -88,3 +128,4 @@ addEventListener("hashchange", () => {
 });
 takeToken();
 connect();
+pollApplications();

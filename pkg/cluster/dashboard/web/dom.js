@@ -2,8 +2,10 @@
 
 export const $ = (id) => document.getElementById(id);
 
-export function html(tag, { style, ...attributes }, ...children) {
-  const element = document.createElement(tag);
+export const html = (tag, ...content) => fill(document.createElement(tag), ...content);
+export const svg = (tag, ...content) => fill(document.createElementNS("http://www.w3.org/2000/svg", tag), ...content);
+
+function fill(element, { style, ...attributes }, ...children) {
   for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
   Object.assign(element.style, style);
   element.append(...children.flat().filter((child) => child != null));

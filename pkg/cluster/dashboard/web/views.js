@@ -22,7 +22,7 @@ const bar = (parts) =>
   html("div", { class: "bar", "aria-hidden": "true" }, parts.filter(([n]) => n > 0).map(([n, tone]) => html("i", { class: tone, style: { flexGrow: n } })));
 
 const figure = (title, value, note, parts) =>
-  html("section", { class: "card", id: `figure-${title.toLowerCase()}` }, muted(title), html("p", { class: "figure" }, value), bar(parts), muted(note));
+  html("section", { class: "card", id: `figure-${title.toLowerCase().split(" ").at(-1)}` }, muted(title), html("p", { class: "figure" }, value), bar(parts), muted(note));
 
 function storeFigure({ quorum, leader, voters, liveVoters, alarms }) {
   if (!quorum) return figure("Store", html("span", { class: "bad" }, "No quorum"), `it needs ${Math.floor(voters / 2) + 1} of ${count(voters, "voter")}`, [[1, "bad"]]);
@@ -32,13 +32,13 @@ function storeFigure({ quorum, leader, voters, liveVoters, alarms }) {
 }
 
 function backupFigure({ quorum, backup }, nodes) {
-  if (!backup?.snapshot) return figure("Backup", html("span", { class: "warn" }, "None known"), "the leader reports no snapshot", [[1, "warn"]]);
+  if (!backup?.snapshot) return figure("The store's backup", html("span", { class: "warn" }, "None known"), "the leader reports no snapshot", [[1, "warn"]]);
   const fails = nodes.some((node) => node.status?.problems?.some((problem) => problem.startsWith("store backup: ")));
   let [note, tone] = ["last snapshot; the log follows", "good"];
   if (backup.missingSince) [note, tone] = [`lacks writes since ${when(backup.missingSince)}`, "bad"];
   else if (fails) [note, tone] = ["last snapshot; backups fail", "bad"];
   else if (!quorum) [note, tone] = ["last known snapshot", "idle"];
-  return figure("Backup", when(backup.snapshot), note, [[1, tone]]);
+  return figure("The store's backup", when(backup.snapshot), `${note}; it has no volumes`, [[1, tone]]);
 }
 
 export function figures({ nodes, store, groups, services }) {
@@ -60,7 +60,7 @@ export function figures({ nodes, store, groups, services }) {
     figure("Versions", versions[0]?.[0] ?? "none", versions.map(([version, list]) => `${list.length} on ${version}`).join(", "),
       versions.map(([, list], i) => [list.length, i === 0 ? "busy" : "idle"])),
     figure("Rollouts", count(groups.length, "group"), `${rolling} rolling out, ${halted} halted${troubled ? `, ${troubled} with a problem` : ""}`,
-      [[done, "good"], [rolling, "busy"], [halted + troubled, "bad"]]),
+      [[done, "idle"], [rolling, "busy"], [halted + troubled, "bad"]]),
     figure("Services", count(names.size, "service"), count(services.length, "healthy instance"), [[services.length, "good"]]),
   ];
 }
@@ -100,6 +100,7 @@ function standing(group, { node, state, selected, revision, down }) {
   if (down && state === "current") return { node, text: "down", tone: "bad" };
   if (halted && state === "current") return { node, text: `on revision ${revision}`, tone: "idle" };
   if (state === "applying" && !selected) return { node, text: "removing", tone: "busy" };
+  if (state === "current" && group.inDoubt) return { node, text: "", tone: "idle" };
   return { node, text: state === "current" ? "" : state, tone: tones[state] };
 }
 
@@ -111,6 +112,7 @@ function groupCard(group) {
   const shown = members.length > 24 ? members.filter(({ tone }) => tone !== "good" && tone !== "idle").slice(0, 24) : members;
   const orphaned = group.phase === "orphaned";
   let phase = Object.hasOwn(phases, group.phase) ? phases[group.phase] : [group.phase];
+  if (group.phase === "done" && group.inDoubt) phase = ["Done"];
   if (group.problem && !orphaned) phase = ["No live node", "bad"];
   return html("article", { class: "card", id: `group-${group.name}` },
     html("div", { class: "row" }, html("h3", {}, group.name, " ", orphaned ? null : muted(group.limits.selector || "all nodes")), badge(...phase)),
@@ -121,8 +123,20 @@ function groupCard(group) {
     orphaned ? null : muted(`Revision ${group.target.number} by ${group.target.author}, ${when(group.target.time)}; ${group.limits.parallel} at a time`));
 }
 
-export function groups({ groups }) {
-  if (groups.length > 0) return groups.map(groupCard);
+export function problems({ problems }) {
+  if (problems.length === 0) return [];
+  const line = ({ node, group, topic, text, next, warning }) =>
+    html("p", { class: "reason" }, html("strong", { class: warning ? "warn" : "bad" }, `${group ?? node ?? "cluster"}: ${topic}`), " ", text,
+      text.includes(next) ? null : [" ", html("code", { class: "chip" }, next)]);
+  return [html("h2", {}, count(problems.length, "problem")), html("div", { class: "scroll" }, problems.slice(0, maxRows).map(line), beyond(problems, "problem"))];
+}
+
+// To have a config is not yet to run it, so a group is green only while no workload of its nodes is dead.
+export function groups({ groups, problems, store }, applications) {
+  const ailing = new Set(problems.filter(({ topic }) => /^(workload|service)/.test(topic)).map(({ node }) => node));
+  const inDoubt = (group) => !store.quorum || group.nodes.some(({ node }) => ailing.has(node));
+  const others = groups.filter((group) => !applications.some(({ name }) => name === group.name));
+  if (groups.length > 0) return others.map((group) => groupCard({ ...group, inDoubt: inDoubt(group) }));
   return [html("div", { class: "card" }, html("h2", {}, "Rollouts"), empty("No group yet. ", code("nodectl group set NAME -f FILE"), " gives nodes one config."))];
 }
 

@@ -1,0 +1,65 @@
+package nodectl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+)
+
+// dashboardApplications implements dashboard.Applications.
+type dashboardApplications struct {
+	*appstatus.Reader
+	mayReadLogs bool // it is the nodes that decide
+}
+
+func (d dashboardApplications) Status(ctx context.Context) ([]byte, error) {
+	apps, err := d.Read(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	type card struct {
+		appstatus.Application
+		Tables [][][]string `json:"tables"`
+	}
+	cards := []card{}
+	for _, app := range apps {
+		cards = append(cards, card{app, app.Tables()})
+	}
+	return json.Marshal(struct {
+		Applications []card `json:"applications"`
+		MayReadLogs  bool   `json:"mayReadLogs"`
+	}{cards, d.mayReadLogs})
+}
+
+func (d dashboardApplications) Logs(ctx context.Context, name string) ([]byte, error) {
+	const newest = 200
+	if !d.mayReadLogs {
+		return nil, errors.New("permission denied: logs need the role operator")
+	}
+	nodes, err := d.NodesOf(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	query := url.Values{"project": {name}, "lines": {strconv.Itoa(newest)}}
+	entries := []logEntry{}
+	fanout.Run(ctx, fanout.Request{Access: d.Access, Path: "/v1/logs?" + query.Encode(), Timeout: 30 * time.Second}, nodes, fanout.Handler[logEntry]{
+		Object: func(node string, e logEntry) {
+			e.Node = node
+			entries = append(entries, e)
+		},
+		End: func(node string, err error) {
+			if err != nil {
+				entries = append(entries, logEntry{time.Now(), node, "nodectl", "cannot read the logs: " + err.Error()})
+			}
+		},
+	})
+	slices.SortStableFunc(entries, func(a, b logEntry) int { return a.Time.Compare(b.Time) })
+	return json.Marshal(entries[max(0, len(entries)-newest):])
+}
