@@ -18,7 +18,7 @@ services:
     volumes: ["certificates:/data", %q]
     configs: [{source: start, target: /etc/start.json}, {source: roots, target: %q}]
     secrets: [acme]
-    x-corebox: {volumes: per-node}
+    x-corebox: {volumes: per-node, auto-update: "17 3 * * *"}
 volumes: {certificates: {}}
 configs: {start: {file: start.json}, roots: {file: roots.pem}}
 secrets: {acme: {file: acme.json}}

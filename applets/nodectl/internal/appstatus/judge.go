@@ -26,7 +26,7 @@ type facts struct {
 	vitals   map[string][]group.Vitals // by node
 	data     []Data
 	silent   []string // the nodes that should have responded
-	warnings []string // about what could not be read
+	warnings []string // about moved tags, and what could not be read
 }
 
 func judge(f facts) Application {

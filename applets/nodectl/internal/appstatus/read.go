@@ -34,7 +34,7 @@ const (
 	Public Depth = iota // what every role can read in the store
 	Brief               // what the containers do now
 	Sized               // the data
-	Full                // CPU, memory and backups
+	Full                // CPU, memory, backups and tags
 )
 
 // A Reader has a caller's way to a cluster.
@@ -43,6 +43,7 @@ type Reader struct {
 	Access local.Access
 	Depth  Depth
 
+	tags   memo[[]string]
 	stored memo[map[string][]group.Stored]
 }
 
@@ -135,10 +136,19 @@ func (r *Reader) readCatalog(ctx context.Context, f *facts) {
 	}
 	if err == nil && r.Depth == Full {
 		f.reports, err = c.Reports(ctx, f.Name)
+		f.warnings = append(f.warnings, r.tags.get(ctx, f, time.Hour, func() []string { return movedTags(ctx, c, f.Name) })...)
 	}
 	if err != nil {
 		f.warnings = append(f.warnings, "cannot read its images and backups: "+err.Error())
 	}
+}
+
+func movedTags(ctx context.Context, c *group.Catalog, name string) []string {
+	notes, err := c.MovedTags(ctx, name)
+	if err != nil {
+		return []string{"cannot tell whether its tags have moved: " + err.Error()}
+	}
+	return notes
 }
 
 func (r *Reader) askNodes(ctx context.Context, f *facts) {

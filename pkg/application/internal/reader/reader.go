@@ -73,6 +73,9 @@ func newReader(docker command.Cli, request project.LoadRequest) (*reader, error)
 }
 
 func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, error) {
+	if r.request.LookUpWithin > 0 {
+		return project.Loaded{Lookups: r.lookUpTags(ctx)}, nil
+	}
 	if r.request.Identify {
 		id, err := identify(r.request)
 		return project.Loaded{Identity: id}, err
@@ -86,6 +89,9 @@ func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, err
 	}
 	loaded.Offsets, err = r.pinImages(ctx, loaded.Services, spool)
 	if err != nil {
+		return loaded, err
+	}
+	if err := r.takeAutoUpdates(loaded.Services); err != nil {
 		return loaded, err
 	}
 	return loaded, r.checkOrders(loaded.Services)

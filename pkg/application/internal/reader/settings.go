@@ -107,7 +107,7 @@ func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) er
 	if config.Deploy != nil && config.Deploy.Extensions[extension] != nil { // as from a file of extends
 		return fmt.Errorf("%s belongs beside deploy, and not below it", extension)
 	}
-	values, err := readExtension(config.Extensions, "volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey)
+	values, err := readExtension(config.Extensions, "volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, autoUpdateKey)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ type LoadRequest struct {
 	Kept     map[string]Image // by name, the images that stay although their tags may have moved
 	Context  string           // the name of the cluster's, if it has one
 	Identify bool             // only the Identity is wanted
+	// LookUpWithin asks only for Lookups of the tags of Pinned.
+	LookUpWithin time.Duration
 }
 
 // An Identity is what appctl needs of a project before it connects to a cluster.
@@ -55,6 +57,7 @@ type Loaded struct {
 	// NeedsAuth is the name of a secret. Repeat the request with its value.
 	NeedsAuth  string
 	Identity   Identity
+	Lookups    map[string]Lookup // by tag
 	Options    Options
 	Source     []byte
 	Placements []Placement // in the order of their dependencies

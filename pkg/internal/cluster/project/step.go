@@ -60,7 +60,7 @@ func (s Service) Summary() (summary Summary) {
 		return summary
 	}
 	definition := maps.Clone(s.Definition)
-	for _, key := range []string{"depends_on", "deploy", "image", "scale", TasksKey, OwnersKey, stoppedKey, RoutesKey} {
+	for _, key := range []string{"depends_on", "deploy", "image", "scale", TasksKey, OwnersKey, stoppedKey, RoutesKey, AutoUpdateKey} {
 		delete(definition, key)
 	}
 	var deploy map[string]json.RawMessage

@@ -1,0 +1,37 @@
+//go:build full
+
+package application_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestServicesFollowTheirTags(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	n.push("db:1", "one")
+	n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 2s}
+services:
+  web:
+    image: 127.0.0.1:5000/app:1
+    command: sh -c 'test $$(cat /version) != bad && exec sleep 9999'
+    x-corebox: {auto-update: "* * * * *"}
+  worker: {image: 127.0.0.1:5000/app:1, command: sleep 9999}
+  db: {image: 127.0.0.1:5000/db:1, command: sleep 9999, volumes: [/rows], x-corebox: {auto-update: "* * * * *"}}`)
+	const versions = "for name in web worker db; do box exec shop-$name-1 cat /version; done"
+	n.says("cd shop; appctl deploy 2>&1", "service db: auto-update only reports a new image, because it has data")
+	require.NotContains(t, n.says("appctl -p shop status"), "moved")
+	n.push("db:1", "two")
+	n.push("app:1", "bad")
+	n.says("appctl -p shop status", "service db: its tag has moved", "service worker: its tag has moved")
+	n.await("image shop/db: its tag has moved, and it is not updated, because it has data", "nodectl nodes 2>&1")
+	n.await("reverted new image for web", "nodectl group history shop")
+	n.await("is not tried again", "nodectl nodes 2>&1")
+	n.says(versions, "one one one")
+	n.push("app:1", "two")
+	n.await("revision 3 is on 1 of 1 nodes (done)", "nodectl group status shop")
+	n.says(versions, "two one one")
+}

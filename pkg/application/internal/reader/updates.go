@@ -1,0 +1,98 @@
+package reader
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+
+	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+const autoUpdateKey = "auto-update"
+
+// takeAutoUpdates comes AFTER the images are pinned, because they may give a service data.
+func (r *reader) takeAutoUpdates(services []project.Service) error {
+	for _, s := range services {
+		settings, _ := r.project.Services[s.Name].Extensions[extension].(map[string]any) // takeSettings refuses another type
+		value, isGiven := settings[autoUpdateKey]
+		if !isGiven {
+			continue
+		}
+		schedule := fmt.Sprint(value)
+		if _, err := cron.Parse(schedule); err != nil {
+			return fmt.Errorf("service %s: %s.%s: %w", s.Name, extension, autoUpdateKey, err)
+		}
+		if s.Tag() == "" && r.request.Group != project.ProxyGroup { // whose owner turns its updates off in this way
+			return fmt.Errorf("service %s: %s.%s needs an image from a registry, with a tag and no digest", s.Name, extension, autoUpdateKey)
+		}
+		if reason := s.WhyNotUnattended(r.request.Group, services); reason != "" {
+			r.warnf("service %s: %s only reports a new image, because %s", s.Name, autoUpdateKey, reason)
+		}
+		s.Definition[project.AutoUpdateKey], _ = json.Marshal(schedule) // a string always encodes
+	}
+	return nil
+}
+
+// lookUpTags asks the registries about all the request's pinned images at once.
+func (r *reader) lookUpTags(ctx context.Context) map[string]project.Lookup {
+	ctx, cancel := context.WithTimeout(ctx, r.request.LookUpWithin)
+	defer cancel()
+	all := map[string]project.Lookup{}
+	var requests sync.WaitGroup
+	for tag := range r.request.Pinned {
+		requests.Go(func() {
+			found, err := newPinner(r, io.Discard).lookUp(ctx, tag)
+			lookup := project.Lookup{Image: found}
+			if err != nil {
+				lookup.Failure = err.Error()
+			}
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			all[tag] = lookup
+		})
+	}
+	requests.Wait()
+	return all
+}
+
+// lookUp begins with a HEAD request, which Docker Hub does not count as a pull.
+func (p *pinner) lookUp(ctx context.Context, tag string) (project.Image, error) {
+	ref, err := image.Parse(tag)
+	if err != nil {
+		return project.Image{}, err
+	}
+	login, err := p.login(ref)
+	if err != nil {
+		return project.Image{}, err
+	}
+	before := p.request.Pinned[tag]
+	brief, cancel := context.WithTimeout(ctx, p.request.LookUpWithin/2)
+	defer cancel()
+	head, err := remote.Head(ref, remote.WithContext(brief), remote.WithAuth(authenticator(login)), remote.WithTransport(onlyTLS{}))
+	if err == nil && strings.HasSuffix(before.Pinned, "@"+head.Digest.String()) {
+		return before, nil
+	}
+	digest, err := p.digestOf(ctx, ref, refreshTimeout)
+	if err != nil {
+		return project.Image{}, err
+	}
+	return p.describe(ctx, tag, image.Full(ref.Context())+":"+ref.Identifier()+"@"+digest)
+}
+
+// onlyTLS keeps a login from the plain HTTP that the library tries for private addresses.
+type onlyTLS struct{}
+
+func (onlyTLS) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.URL.Scheme != "https" {
+		return nil, http.ErrSchemeMismatch
+	}
+	return remote.DefaultTransport.RoundTrip(request)
+}

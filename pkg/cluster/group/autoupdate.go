@@ -1,0 +1,244 @@
+//go:build !client
+
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file lets services follow their tags. It only stores revisions, which roll out and fail as any other.
+
+const (
+	autoUpdateInterval = 20 * time.Second
+	autoUpdateAuthor   = "auto-update"
+	// tagChecks + GROUP has a tagCheck by service. Everybody can read it.
+	tagChecks = layout.Rollouts + "tags/"
+	maxTried  = 32
+)
+
+// A tagCheck is the last look at a service's tag.
+type tagCheck struct {
+	At     time.Time `json:"at"`
+	Digest string    `json:"digest"`           // that the service had then
+	Report string    `json:"report,omitempty"` // why it has kept that
+	// Tried are the digests that it was given. One that has failed, or was rolled back, does not come again.
+	Tried []string `json:"tried,omitempty"`
+}
+
+type autoUpdater struct {
+	store    clientv3.KV
+	node     string
+	projects map[string][]project.Service // by the digests of their documents; nil if no service has opted in
+}
+
+// AutoUpdate runs on each replica until ctx ends, and acts on the one that coordinates. It calls warn with nil when a report has ended.
+func AutoUpdate(ctx context.Context, store clientv3.KV, node string, warn func(topic string, report error)) {
+	u := autoUpdater{store: store, node: node}
+	var last map[string]error
+	for clock.Sleep(ctx, autoUpdateInterval) {
+		reports, err := u.round(ctx, time.Now())
+		if err != nil { // the node reports a store that is away
+			continue
+		}
+		for topic := range last {
+			warn(topic, reports[topic])
+		}
+		for topic, report := range reports {
+			warn(topic, report)
+		}
+		last = reports
+	}
+}
+
+// round writes nothing, and starts no program, unless a check is due.
+func (u *autoUpdater) round(ctx context.Context, now time.Time) (map[string]error, error) {
+	leader, err := keys.Get(ctx, u.store, keys.Coordinator)
+	if err != nil || string(leader) != u.node {
+		return nil, err
+	}
+	m, err := load(ctx, u.store, true)
+	if err != nil {
+		return nil, err
+	}
+	reports, projects := map[string]error{}, map[string][]project.Service{}
+	for name, state := range m.rollouts {
+		c := &Catalog{cache: m, store: u.store, projects: map[string]*parts{}}
+		services, err := u.servicesOf(ctx, c, name, state.Stable)
+		if err != nil { // its nodes report a damaged project
+			continue
+		}
+		projects[state.Stable.Digest] = services
+		if services == nil {
+			continue
+		}
+		checks, err := c.checkTags(ctx, name, services, now)
+		if err != nil && !errors.Is(err, ErrStale) {
+			reports["images "+name] = fmt.Errorf("cannot check its tags: %w", err)
+		}
+		for _, s := range services {
+			if check := checks[s.Name]; check.Report != "" && check.Digest == s.ImageDigest() && followsTag(s) {
+				reports["image "+name+"/"+s.Name] = fmt.Errorf("%s; see 'appctl status -p %s'", check.Report, name)
+			}
+		}
+	}
+	u.projects = projects
+	return reports, nil
+}
+
+func followsTag(s project.Service) bool {
+	return s.AutoUpdate() != "" && s.Tag() != "" && !s.IsStopped()
+}
+
+func (u *autoUpdater) servicesOf(ctx context.Context, c *Catalog, name string, r rollout.Revision) ([]project.Service, error) {
+	if known, isKnown := u.projects[r.Digest]; isKnown || len(r.Services) == 0 {
+		return known, nil
+	}
+	m, err := c.manifest(ctx, name, r)
+	if err != nil {
+		return nil, err
+	}
+	services, err := c.parts(name).services(ctx, m)
+	if !slices.ContainsFunc(services, followsTag) {
+		return nil, err
+	}
+	for i := range services {
+		services[i].Files = nil
+	}
+	return services, nil
+}
+
+// checkTags takes the stable revision's services. It takes one tag at a time, so that a bad image does not condemn a good one.
+func (c *Catalog) checkTags(ctx context.Context, name string, services []project.Service, now time.Time) (map[string]tagCheck, error) {
+	value, err := keys.Get(ctx, c.store, tagChecks+name)
+	if err != nil {
+		return nil, err
+	}
+	checks := map[string]tagCheck{}
+	_ = json.Unmarshal(value, &checks) // there are none at first
+	for _, s := range services {
+		if _, isKnown := checks[s.Name]; !isKnown && followsTag(s) {
+			checks[s.Name] = tagCheck{At: c.rollouts[name].Stable.Time}
+		}
+	}
+	due := dueServices(services, checks, now)
+	if len(due) == 0 || !c.mayUpdateUnattended(name) {
+		return checks, nil
+	}
+	lookups, err := c.lookUp(ctx, due, time.Minute)
+	if err != nil {
+		return checks, err
+	}
+	found := lookups[due[0].Tag()]
+	var takers []string
+	for _, s := range due {
+		check, takes := checks[s.Name].next(s, found, s.WhyNotUnattended(name, services), c.pastDigests(ctx, name, s.Name))
+		check.At = now
+		checks[s.Name] = check
+		if takes {
+			takers = append(takers, s.Name)
+		}
+	}
+	failure := c.takeImage(ctx, name, takers, found.Image)
+	if errors.Is(failure, ErrStale) { // it stays due
+		return nil, failure
+	}
+	for _, taker := range takers {
+		checks[taker] = checks[taker].after(due[0].WithImage(found.Image).ImageDigest(), failure)
+	}
+	value, _ = json.Marshal(checks) // no field can fail
+	_, err = keys.Commit(ctx, c.store, nil, clientv3.OpPut(tagChecks+name, string(value)))
+	return checks, err
+}
+
+// dueServices returns some that have one tag.
+func dueServices(services []project.Service, checks map[string]tagCheck, now time.Time) (due []project.Service) {
+	for _, s := range services {
+		schedule, err := cron.Parse(s.AutoUpdate())
+		if err != nil || !followsTag(s) || len(due) > 0 && s.Tag() != due[0].Tag() {
+			continue
+		}
+		if !schedule.Next(checks[s.Name].At).After(now) {
+			due = append(due, s)
+		}
+	}
+	return due
+}
+
+// mayUpdateUnattended leaves a group alone that an operator is changing, or has yet to repair.
+func (c *Catalog) mayUpdateUnattended(name string) bool {
+	s := c.state().Status(name)
+	_, isClaimed := c.claims[name]
+	hasEnded := s.Phase == rollout.Done || s.Phase == rollout.Reverted
+	keepsImage := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Kept != "" })
+	return hasEnded && !keepsImage && !isClaimed && s.Settled() && s.Problem == "" && s.Target.Is(c.groups[name].Latest())
+}
+
+// pastDigests returns those that a service has had in the history, also from an operator.
+func (c *Catalog) pastDigests(ctx context.Context, group, name string) (digests []string) {
+	for _, r := range c.groups[group].Revisions {
+		m, _ := c.manifest(ctx, group, r) // tagCheck.Tried has the automatic ones too
+		for _, e := range m.Services {
+			if e.Name == name {
+				s, _ := c.parts(group).service(ctx, e.Part) // likewise
+				digests = append(digests, s.ImageDigest())
+			}
+		}
+	}
+	return digests
+}
+
+// next decides whether a service takes what its tag stands for now.
+func (t tagCheck) next(s project.Service, found project.Lookup, obstacle string, past []string) (_ tagCheck, takes bool) {
+	t.Digest, t.Report = s.ImageDigest(), ""
+	switch digest := s.WithImage(found.Image).ImageDigest(); {
+	case found.Failure != "":
+		t.Report = "its registry has not said whether its tag has moved"
+	case digest == t.Digest:
+	case obstacle != "":
+		t.Report = "its tag has moved, and it is not updated, because " + obstacle
+	case !slices.Equal(found.Image.Volumes, s.Images[0].Volumes):
+		t.Report = "its tag has moved to an image with other volumes"
+	case slices.Contains(t.Tried, digest), slices.Contains(past, digest):
+		t.Report = "its tag has moved to an image that has failed or was replaced, and is not tried again"
+	default:
+		return t, true
+	}
+	return t, false
+}
+
+// after notes the attempt to store a revision. Its error could quote the project, which not everybody may read.
+func (t tagCheck) after(digest string, failure error) tagCheck {
+	if failure != nil {
+		t.Report = "its tag has moved, and the cluster has refused the update; a deploy shows why"
+		return t
+	}
+	t.Tried = append(t.Tried[max(0, len(t.Tried)+1-maxTried):], digest)
+	return t
+}
+
+func (c *Catalog) takeImage(ctx context.Context, group string, names []string, image project.Image) error {
+	if len(names) == 0 {
+		return nil
+	}
+	d, err := c.edit(ctx, group, "new image for "+strings.Join(names, ", "), names, func(s project.Service) (project.Service, error) { return s.WithImage(image), nil })
+	if err != nil {
+		return err
+	}
+	_, _, err = c.Set(ctx, d, autoUpdateAuthor)
+	return err
+}

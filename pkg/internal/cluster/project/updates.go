@@ -1,0 +1,63 @@
+package project
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// AutoUpdateKey is the key of a Definition that has the schedule on which the service follows its image's tag.
+const AutoUpdateKey = "x-corebox-auto-update"
+
+// AutoUpdate returns "" for most services.
+func (s Service) AutoUpdate() (schedule string) {
+	_ = json.Unmarshal(s.Definition[AutoUpdateKey], &schedule) // the reader has written it, if it is there
+	return schedule
+}
+
+// Tag returns the name of the service's image, or "" unless a registry can give that name another content.
+func (s Service) Tag() string {
+	if len(s.Images) == 0 || len(s.Images[0].Blobs) > 0 || strings.Contains(s.Images[0].Name, "@") {
+		return ""
+	}
+	return s.Images[0].Name
+}
+
+// WhyNotUnattended returns why a revert may not undo what a new image of the service does, or "". It takes all services of its group.
+func (s Service) WhyNotUnattended(group string, all []Service) string {
+	switch {
+	case group == ProxyGroup: // its data are certificates, which it can get again
+		return ""
+	case len(s.Data) > 0:
+		return "it has data"
+	case s.Once:
+		return "it is a migration"
+	}
+	var dependencies map[string]json.RawMessage
+	_ = json.Unmarshal(s.Definition["depends_on"], &dependencies) // it may have none
+	for _, other := range all {
+		switch sharesImage := other.Repository() == s.Repository(); {
+		case other.Once && (sharesImage || dependencies[other.Name] != nil):
+			return "it belongs with the migration " + other.Name
+		case len(other.Data) > 0 && other.Tag() == s.Tag():
+			return "it has the image of " + other.Name + ", which has data"
+		}
+	}
+	return ""
+}
+
+// WithImage returns a service whose tag stands for another content.
+func (s Service) WithImage(image Image) Service {
+	image.Platform = s.Images[0].Platform
+	s.Definition, s.Images = maps.Clone(s.Definition), slices.Clone(s.Images)
+	s.Definition["image"], _ = json.Marshal(image.Pinned) // a string always encodes
+	s.Images[0] = image
+	return s
+}
+
+// A Lookup is what a registry says of a tag now.
+type Lookup struct {
+	Image   Image
+	Failure string
+}
