@@ -83,7 +83,8 @@ func TestAppctlThroughAnApplicationsLife(t *testing.T) {
 	n.says(in+"history", "scale web=2", "stop", "rollback to 1")
 
 	t.Log("removals")
-	n.WriteFile("/blog/compose.yaml", "services: {blog: {image: 127.0.0.1:5000/app:1}}")
+	n.WriteFile("/blog/compose.yaml", "services: {blog: {image: 127.0.0.1:5000/blog:1}}")
+	n.push("blog:1", "one")
 	n.refuses("cd blog; appctl deploy -p my-shop", "removed")
 	n.refuses(in+"rm", "add --yes")
 	n.says(in+"rm --yes", "n1 keeps the volume my-shop_rows", "n1 keeps ./uploads")
