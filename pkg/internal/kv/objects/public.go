@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -82,9 +83,22 @@ func (s Site) WriteIf(ctx context.Context, name string, data []byte, etag string
 	return err
 }
 
+// write waits out the limit of one write a second to a name, which R2 and Google Cloud Storage have.
+// The client's own retries are over sooner.
 func (s Site) write(ctx context.Context, name string, data []byte, options minio.PutObjectOptions) error {
-	_, err := s.client.PutObject(ctx, s.name, s.prefix+name, bytes.NewReader(data), int64(len(data)), options)
-	return err
+	for retries := 5; ; retries-- {
+		_, err := s.client.PutObject(ctx, s.name, s.prefix+name, bytes.NewReader(data), int64(len(data)), options)
+		response := minio.ToErrorResponse(err)
+		isThrottled := response.StatusCode == http.StatusTooManyRequests || response.Code == "SlowDown"
+		if !isThrottled || retries == 0 {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(time.Second):
+		}
+	}
 }
 
 // siteOptions has the headers that browsers and caches need. Only a file whose name is never given
