@@ -102,6 +102,11 @@ func (h Host) replace(config rules.Config) error {
 	if !selectsNodes(list) && len(config.Problems) == 0 {
 		h.dropMembers()
 	}
+	return h.write(h.withGroups(list))
+}
+
+// write replaces the rules in the kernel. The caller holds the lock.
+func (h Host) write(list []rules.Rule) error {
 	m := h.membership(h.storedMembers())
 	if err := h.commit(func() error { return writeTable(list, m) }); err != nil {
 		return fmt.Errorf("cannot load the firewall: %w", err)

@@ -76,7 +76,7 @@ func (m membership) addresses(selector labels.Selector) []netip.Addr {
 }
 
 func selectsNodes(list []rules.Rule) bool {
-	return slices.ContainsFunc(list, func(r rules.Rule) bool { return r.Nodes != nil })
+	return slices.ContainsFunc(list, func(r rules.Rule) bool { return r.Nodes != nil || r.Deployed }) // a deploy may bring a private port
 }
 
 // storedMembers returns none if the file is missing or damaged, until noded writes it again.

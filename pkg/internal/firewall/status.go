@@ -82,7 +82,7 @@ func (h Host) problem(list []rules.Rule) error {
 	if len(config.Files) > 0 {
 		wanted = h.complete(config)
 	}
-	if !slices.EqualFunc(list, wanted, func(a, b rules.Rule) bool { return a.String() == b.String() }) {
+	if !slices.EqualFunc(withoutGroups(list), wanted, isSameRule) {
 		return errors.New("the files have changed since they were loaded; run 'sudo nodectl firewall reload'")
 	}
 	return nil

@@ -167,10 +167,18 @@ func (b *batch) allowEssentials(chain *nftables.Chain) {
 
 // allow adds a rule of the kernel for each protocol and kind of source of a rule.
 func (b *batch) allow(chain *nftables.Chain, index int, r rules.Rule) {
+	if r.Deployed {
+		return
+	}
 	name := ruleComment(index)
 	var arrival match
 	if r.Interface != "" {
 		arrival = onInterface(r.Interface)
+	}
+	for _, f := range []family{ipv4, ipv6} {
+		if r.To.IsValid() && f.has(r.To) {
+			arrival = slices.Concat(arrival, f.is(), f.to(netip.PrefixFrom(r.To, r.To.BitLen())))
+		}
 	}
 	services := b.services(name, r)
 	for _, source := range b.sources(name, r) {

@@ -136,3 +136,11 @@ func (n *Node) activateTrial(changes []change.Change, sshWasClosed bool) error {
 	}
 	return nil
 }
+
+// openDeployedPorts also closes those that the changes take from a Compose group.
+func (n *Node) openDeployedPorts(changes []change.Change) error {
+	if len(changedProjects(changes)) == 0 {
+		return nil
+	}
+	return Firewall{Root: local.Root(n.Root)}.FollowGroups()
+}

@@ -204,6 +204,7 @@ func (n *Node) activate(changes []change.Change, booting bool) (err error) {
 	for _, command := range plan.Activation(changes, booting) {
 		err = errors.Join(err, n.Run(command...))
 	}
+	err = errors.Join(err, n.openDeployedPorts(changes))
 	if !booting {
 		err = errors.Join(err, n.restartFailed(changes))
 	}

@@ -63,6 +63,9 @@ func (s Server) foresee(ctx context.Context, r *http.Request, out *response[proj
 	}
 	outline.Group, outline.NoEngine = r.PathValue("name"), !engine.InUse(s.Root)
 	problems, err := project.Foresee(ctx, string(s.Root), outline, os.Stderr)
+	if err == nil {
+		problems, err = s.withOpenedPorts(outline, problems)
+	}
 	for _, p := range problems {
 		if err := out.send(p); err != nil {
 			return err

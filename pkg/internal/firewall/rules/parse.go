@@ -82,14 +82,14 @@ func listItems(words ...string) []string {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// parseService reads "all", "cluster", or protocols and then ports.
+// parseService reads "all", "cluster", "deployed", or protocols and then ports.
 func (r *Rule) parseService(words []string) error {
 	items := listItems(words...)
 	if len(items) == 0 {
 		return errors.New("missing protocol, as in 'allow tcp 22' or 'allow all from 192.0.2.0/24'")
 	}
-	if first := strings.ToLower(items[0]); first == "all" || first == "cluster" {
-		r.Cluster = first == "cluster"
+	if first := strings.ToLower(items[0]); first == "all" || first == "cluster" || first == "deployed" {
+		r.Cluster, r.Deployed = first == "cluster", first == "deployed"
 		if len(items) > 1 {
 			return fmt.Errorf("unexpected %.40q after %q; only from and on can follow", items[1], first)
 		}

@@ -25,6 +25,12 @@ type Rule struct {
 	Protocols []Protocol  `json:"protocols,omitempty"` // none means all
 	Ports     []PortRange `json:"ports,omitempty"`     // none means all
 
+	// Deployed stands for the ports of the node's Compose groups. Such a rule matches nothing itself:
+	// package firewall derives others from it, which name their Group and may be for one address of the node.
+	Deployed bool       `json:"deployed,omitempty"`
+	Group    string     `json:"group,omitempty"`
+	To       netip.Addr `json:"to,omitzero"`
+
 	// A packet must come from ONE of these. If none is set, it may come from anywhere.
 	Networks   []netip.Prefix   `json:"networks,omitempty"`
 	Nodes      *labels.Selector `json:"nodes,omitempty"` // an empty selector matches all members
@@ -117,8 +123,14 @@ func (r Rule) String() string {
 	if r.Cluster {
 		words = []string{"allow", "cluster"}
 	}
+	if r.Deployed {
+		words = []string{"allow", "deployed"}
+	}
 	if len(r.Ports) > 0 {
 		words = append(words, commaList(r.Ports))
+	}
+	if r.To.IsValid() {
+		words = append(words, "to", r.To.String())
 	}
 	if !r.FromAnywhere() {
 		words = append(words, "from")
@@ -155,7 +167,7 @@ func commaList[T fmt.Stringer](items []T) string {
 
 // coversTCP reports whether the rule is about a TCP port, whatever its sources.
 func (r Rule) coversTCP(port uint16) bool {
-	anyProtocol := len(r.Protocols) == 0 && !r.Cluster
+	anyProtocol := len(r.Protocols) == 0 && !r.Cluster && !r.Deployed
 	if !anyProtocol && !slices.Contains(r.Protocols, TCP) {
 		return false
 	}
