@@ -14,7 +14,8 @@ INLINED := std golang.org/x/... google.golang.org/... go.etcd.io/... \
 export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS) -gcflags=all=-l $(INLINED:%=-gcflags=%=)
 export CGO_ENABLED := 1
 # The Go of go.mod builds everything, also where the host's Go is set not to fetch another. GOTOOLCHAIN=go1.N.P overrides it.
-export GOTOOLCHAIN := $(or $(filter go1%,$(GOTOOLCHAIN)),go$(shell sed -n 's/^go //p' go.mod))
+CHOSEN_GO := $(filter go1%,$(GOTOOLCHAIN))
+export GOTOOLCHAIN := $(or $(CHOSEN_GO),go$(shell sed -n 's/^go //p' go.mod))
 export PATH := $(CURDIR)/build/go/bin:$(PATH)# where scripts/install-needs puts a Go that the machine lacks
 
 # ARCH=x86-64 or ARCH=arm64 is the architecture to build for. What is built for the host's own goes
@@ -191,10 +192,17 @@ clients: needs-release ## nodectl and kvctl for macOS and Windows, in build/clie
 PREFIX := /usr/local
 # The shell leaves a ~ alone in PREFIX=~/.local unless it is bash.
 DESTINATION = $(DESTDIR)$(if $(filter ~/%,$(firstword $(PREFIX))),$(HOME)$(PREFIX:~/%=/%),$(PREFIX))
-install: needs-image build check-pins ## install our own commands, their man pages and completions, and an image for `corebox vm` under PREFIX=/usr/local
+.PHONY: install-image upgrade
+install-image: needs-image build check-pins
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out build/install -formats qcow2 $(CONTENTS)
 	@scripts/restore-owner
-	scripts/release/install "$(DESTINATION)" build/install/corebox.qcow2
+
+install: install-image ## install our own commands, their man pages and completions, and an image for VMs and servers under PREFIX=/usr/local
+	scripts/release/install "$(DESTINATION)" build/install/corebox.qcow2 build/install/slot
+
+# The later steps use the Go that the first one pins, unless the caller has chosen one.
+upgrade: ## daily: take the fixes of Debian and Go, install the next version under PREFIX, and bring the cluster to it; OPTIONS= are those of `nodectl upgrade`
+	@GOTOOLCHAIN=$(CHOSEN_GO) scripts/release/upgrade "$(DESTINATION)" '$(VERSION)' $(OPTIONS)
 
 uninstall: ## remove what `make install` put under PREFIX
 	scripts/release/install --remove "$(DESTINATION)"

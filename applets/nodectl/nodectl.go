@@ -37,7 +37,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			),
 			section("Cluster",
 				clusterCommands(c),
-				[]*ucli.Command{netbootCommand(c, applets)},
+				[]*ucli.Command{upgradeCommand(c), netbootCommand(c, applets)},
 			),
 			section("Workloads",
 				groupCommands(c, applets),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -118,10 +119,13 @@ func (a *agent) postpone(outages int, reason string) error {
 }
 
 func (a *agent) finish() error {
-	version := a.record.Update.Image.Version
+	version, bundleDir := a.record.Update.Image.Version, filepath.Dir(a.record.Update.Bundle)
 	a.record.Update, a.steps, a.checks.next = nil, attempt{}, time.Time{}
 	if err := a.save(); err != nil {
 		return err
+	}
+	if filepath.Dir(bundleDir) == a.path("uploads") { // of `nodectl upgrade`, whose next run tries again
+		_ = os.RemoveAll(bundleDir)
 	}
 	forgetErr := gate.Forget(a.Dir, version) // the downloads go in any case
 	return errors.Join(forgetErr, os.RemoveAll(a.path(ukiFile)), os.RemoveAll(a.path(loaderFile)))

@@ -112,15 +112,7 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	if r.Protocol != "" {
 		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {r.Protocol}}
 	}
-	config := r.Access.TLS()
-	config.VerifyConnection = func(state tls.ConnectionState) error {
-		roots, err := r.Access.Roots()
-		if err != nil {
-			return err
-		}
-		return verifyNode(state.PeerCertificates, roots, n)
-	}
-	response, err := r.Access.Transport(config, dialTime).RoundTrip(request)
+	response, err := Transport(r.Access, n).RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped, or older than release 0.3.0", layout.InspectPort)
 	}
@@ -139,6 +131,19 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 		return nil, ErrElsewhere
 	}
 	return nil, errors.New(string(bytes.TrimSpace(reason)))
+}
+
+// Transport connects to the ports of one node.
+func Transport(access local.Access, n registry.Node) *http.Transport {
+	config := access.TLS()
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		roots, err := access.Roots()
+		if err != nil {
+			return err
+		}
+		return verifyNode(state.PeerCertificates, roots, n)
+	}
+	return access.Transport(config, dialTime)
 }
 
 // verifyNode accepts only the node itself, so that no other can supply its logs.

@@ -65,6 +65,7 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	defer cancel()
 	stall := cmp.Or(s.stall, maxStall)
 	mux := http.NewServeMux()
+	s.handleUpgrades(mux, stall)
 	mux.Handle("GET /v1/logs", stream(stall, s.logs))
 	mux.Handle("GET /v1/containers", stream(stall, s.containers))
 	s.handleApplications(mux, stall)

@@ -141,4 +141,4 @@ func waitFor(cause Cause, reason string, until time.Time) Step {
 }
 
 // Setup tells an operator how to configure a repository.
-const Setup = "updates are not set up: put REPOSITORY=URL in /etc/corebox/update.conf and the repository's root.json in /etc/corebox/update-root.json"
+const Setup = "updates are not set up: put REPOSITORY=URL in /etc/corebox/update.conf and the repository's root.json in /etc/corebox/update-root.json, or run 'nodectl upgrade' on a workstation"

@@ -1,0 +1,62 @@
+package upgrade
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// requestTimeout also bounds how long a connection to a node that has rebooted can hang.
+const requestTimeout = time.Minute
+
+// A member is reached through noded. It asks anew each time which release that is, because a reboot changes it.
+type member struct {
+	access   local.Access
+	node     registry.Node
+	hasImage bool // see helperImage
+}
+
+// Member returns a node as an operator reaches it.
+func Member(access local.Access, node registry.Node) Node { return &member{access: access, node: node} }
+
+func (m *member) name() string { return m.node.Name }
+
+func (m *member) observe(ctx context.Context) (facts, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	f, err := m.request(ctx, http.MethodGet, nil)
+	if errors.Is(err, fanout.ErrNotFound) {
+		return m.observeLegacy(ctx)
+	}
+	return f, err
+}
+
+func (m *member) apply(ctx context.Context, o order, bundle []byte) error {
+	if _, err := m.request(ctx, http.MethodGet, nil); errors.Is(err, fanout.ErrNotFound) {
+		return m.applyLegacy(ctx, o, bundle)
+	}
+	line, _ := json.Marshal(o) // no field can fail
+	_, err := m.request(ctx, http.MethodPost, slices.Concat(line, []byte("\n"), bundle))
+	return err
+}
+
+// request needs a context with a deadline.
+func (m *member) request(ctx context.Context, method string, body []byte) (f facts, err error) {
+	deadline, _ := ctx.Deadline()
+	r := fanout.Request{Access: m.access, Method: method, Path: "/v1/upgrade", Bodies: map[string][]byte{m.name(): body}, Timeout: time.Until(deadline)}
+	fanout.Run(ctx, r, []registry.Node{m.node}, fanout.Handler[facts]{
+		Object: func(_ string, got facts) { f = got },
+		End:    func(_ string, failure error) { err = failure },
+	})
+	if err == nil && f.Status.State == "" {
+		err = errors.New("its response is empty")
+	}
+	return f, err
+}

@@ -1,0 +1,166 @@
+// Package upgrade is `nodectl upgrade`. It hands a signed bundle to the updater of one node after the
+// other, and watches. Slots, the lock, the drain, the health gate and the fallback stay with the updaters,
+// so an interruption harms nothing. See docs/adr/0160-upgrade-from-a-workstation.md.
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+)
+
+const (
+	pollInterval = 3 * time.Second
+	// maxStruggles is for how many polls a step may keep failing. The store may still be electing a leader.
+	maxStruggles = 10
+	leftRunning  = "the node keeps trying until you run 'sudo updatectl cancel' on it"
+)
+
+// Options are those of the command.
+type Options struct {
+	Now, Retry, DryRun bool
+	Timeout            time.Duration // for each node
+	Source             *slotdir.Source
+	Scratch            string // a private directory, which the caller removes
+	Say                func(line string)
+}
+
+// A Node is the updater of a member of the cluster.
+type Node interface {
+	name() string
+	observe(context.Context) (facts, error)
+	apply(ctx context.Context, o order, bundle []byte) error
+	cleanUp(context.Context)
+}
+
+// An order goes with a bundle.
+type order struct {
+	Root  []byte `json:"root"` // the TUF root that verifies this bundle, and no other
+	Now   bool   `json:"now,omitempty"`
+	Retry bool   `json:"retry,omitempty"`
+}
+
+// A turn is one node's part of the upgrade.
+type turn struct {
+	node   Node
+	action action
+	target slotdir.Slot
+}
+
+// Run changes nothing unless every node responds and can take its release. It stops at the first failure.
+func Run(ctx context.Context, nodes []Node, o Options) error {
+	for _, n := range nodes {
+		defer n.cleanUp(context.WithoutCancel(ctx))
+	}
+	turns, err := o.plan(ctx, nodes)
+	if err != nil || o.DryRun {
+		return err
+	}
+	bundles := signer{scratch: o.Scratch, say: o.Say, made: map[string]bundle{}}
+	waiting := 0
+	for _, t := range turns {
+		result, err := o.take(ctx, t, bundles)
+		if err != nil {
+			return fmt.Errorf("%s: %w; no further node was upgraded", t.node.name(), err)
+		}
+		if result == staged {
+			waiting++
+		}
+	}
+	if waiting > 0 {
+		o.Say(fmt.Sprintf("%d of %d nodes still have to reboot; 'nodectl upgrade --now' does that at once", waiting, len(nodes)))
+	}
+	return nil
+}
+
+func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
+	var begun, fresh []turn
+	exempt := 0
+	for _, n := range nodes {
+		f, err := n.observe(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("cannot ask %s, so nothing was changed: %w; bring it back, or choose nodes with --node", n.name(), err)
+		}
+		state := n.name() + ": runs " + f.Status.Running.Version
+		if reason := f.exemption(); reason != "" {
+			o.Say(state + ", and is left alone: " + reason)
+			exempt++
+			continue
+		}
+		t, platform := turn{node: n}, manifest.Platform(f.Status.Platform)
+		t.target, err = o.Source.For(ctx, platform.Architecture(), platform.Flavor())
+		if err == nil {
+			t.action, err = decide(f, t.target, o)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w", n.name(), err)
+		}
+		if t.action == leave {
+			o.Say(state + ", and is up to date")
+			continue
+		}
+		o.Say(state + ", and gets " + t.target.Version)
+		// A node that has begun may hold the lock, and one that has failed is the best test.
+		if _, hasFailed := f.Status.Rejected[t.target.Version]; hasFailed || f.Status.Update != nil {
+			begun = append(begun, t)
+		} else {
+			fresh = append(fresh, t)
+		}
+	}
+	if exempt == len(nodes) {
+		return nil, errors.New("none of the nodes takes releases from a workstation")
+	}
+	return slices.Concat(begun, fresh), nil
+}
+
+func (o Options) take(ctx context.Context, t turn, bundles signer) (outcome, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, o.Timeout, fmt.Errorf("no result within %v", o.Timeout))
+	defer cancel()
+	if t.action == send {
+		b, err := bundles.bundleOf(ctx, t.target)
+		if err != nil {
+			return failed, err
+		}
+		o.Say(fmt.Sprintf("%s: sending %d MiB", t.node.name(), len(b.data)>>20))
+		if err := t.node.apply(ctx, order{Root: b.root, Now: o.Now, Retry: o.Retry}, b.data); err != nil {
+			return failed, err
+		}
+	}
+	return o.watch(ctx, t)
+}
+
+func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
+	shown, struggles := "", 0
+	for {
+		result, text := working, "waiting for it to respond again"
+		f, unreachable := t.node.observe(ctx)
+		if unreachable == nil {
+			result, text = judge(f.Status, t.target.Version)
+		}
+		if result == struggling {
+			struggles++
+		}
+		switch {
+		case result == failed:
+			return failed, errors.New(text)
+		case struggles > maxStruggles:
+			return failed, errors.New(text + "; " + leftRunning)
+		case text != shown && ctx.Err() == nil:
+			o.Say(t.node.name() + ": " + text)
+			shown = text
+		}
+		if result == staged || result == upgraded {
+			return result, nil
+		}
+		select {
+		case <-ctx.Done():
+			return failed, fmt.Errorf("%w (%s); %s", context.Cause(ctx), shown, leftRunning)
+		case <-time.After(pollInterval):
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
+	"github.com/corebox-os/corebox/pkg/update/control"
+)
+
+func running(version string, changes ...func(*facts)) facts {
+	f := facts{Status: control.Status{State: control.Unconfigured, Platform: "x86-64/default", Running: control.Slot{Version: version}}}
+	for _, change := range changes {
+		change(&f)
+	}
+	return f
+}
+
+func rejected(f *facts) { f.Status.Rejected = map[string]string{"2": "boxd failed"} }
+func broken(f *facts)   { f.Status.Failed, f.Status.Error = true, "no extension" }
+
+func underWay(state control.State, reason string) func(*facts) {
+	return func(f *facts) {
+		f.Status.State, f.Status.Reason, f.Status.Update = state, reason, &control.Update{Version: "2"}
+	}
+}
+
+func TestDecide(t *testing.T) {
+	target, waiting := slotdir.Slot{Version: "2", RootHash: "ab"}, underWay(control.Waiting, "")
+	for i, c := range []struct {
+		facts   facts
+		options Options
+		want    action
+		refusal string
+	}{
+		{facts: running("1"), want: send},
+		{facts: running("2", func(f *facts) { f.CommandLine = "roothash=ab quiet" }), want: leave},
+		{facts: running("2", func(f *facts) { f.CommandLine = "roothash=abc" }), refusal: "another build"},
+		{facts: running("10"), refusal: "newer"},
+		{facts: running("1", func(f *facts) { f.Status.Pin = "1" }), refusal: "pinned"},
+		{facts: running("1", func(f *facts) { f.Status.Pin = "2" }), want: send},
+		{facts: running("1", func(f *facts) { f.Status.State = control.Trial }), refusal: "another update"},
+		{facts: running("1", rejected), refusal: "boxd failed"},
+		{facts: running("1", rejected), options: Options{Retry: true}, want: send},
+		{facts: running("1", rejected, waiting), want: await},
+		{facts: running("1", waiting), options: Options{Now: true}, want: send},
+		{facts: running("1", waiting, broken), want: send},
+		{facts: running("1", underWay(control.Rebooting, "")), options: Options{Now: true}, want: await},
+		{facts: running("2", underWay(control.Trial, "")), want: await},
+	} {
+		got, err := decide(c.facts, target, c.options)
+		require.Equal(t, c.want, got, "case %d", i)
+		require.Equal(t, c.refusal != "", err != nil, "case %d: %v", i, err)
+		require.Contains(t, fmt.Sprint(err), c.refusal)
+	}
+	target.CommandLine = []string{"corebox.dev"}
+	_, err := decide(running("1"), target, Options{})
+	require.ErrorContains(t, err, "development image")
+}
+
+// A scripted node reports one state after the other, and stays in the last. The zero state is no response.
+type scripted struct {
+	states []facts
+	orders []order
+}
+
+func reports(states ...facts) *scripted { return &scripted{states: states} }
+
+func (*scripted) name() string            { return "node" }
+func (*scripted) cleanUp(context.Context) {}
+
+func (s *scripted) apply(_ context.Context, o order, _ []byte) error {
+	s.orders = append(s.orders, o)
+	return nil
+}
+
+func (s *scripted) observe(context.Context) (facts, error) {
+	f := s.states[0]
+	if len(s.states) > 1 {
+		s.states = s.states[1:]
+	}
+	if f.Status.State == "" {
+		return f, errors.New("no route")
+	}
+	return f, nil
+}
+
+// upgradeTo2 returns the output, and the error as its last line.
+func upgradeTo2(t *testing.T, nodes ...Node) string {
+	dir := t.TempDir()
+	require.NoError(t, disktest.MakeSlot(dir, "2"))
+	source, err := slotdir.Find([]string{dir}, "", nil)
+	require.NoError(t, err)
+	var lines []string
+	o := Options{Source: source, Scratch: t.TempDir(), Timeout: time.Hour, Say: func(line string) { lines = append(lines, line) }}
+	synctest.Test(t, func(t *testing.T) { err = Run(t.Context(), nodes, o) })
+	return fmt.Sprint(strings.Join(lines, "\n"), "\n", err)
+}
+
+func TestStopsAtTheFirstFailure(t *testing.T) {
+	need.Long(t)
+	follower := reports(running("1", func(f *facts) { f.Publisher = true }))
+	secure := reports(running("1", func(f *facts) { f.SecureBoot = true }))
+	trial := running("2", underWay(control.Trial, ""))
+	good := reports(running("1"), running("1", underWay(control.Waiting, ""), broken), facts{}, trial, running("2"))
+	bad, last := reports(running("1"), trial, facts{}, running("1", rejected)), reports(running("1"))
+	require.Contains(t, upgradeTo2(t, follower, secure, good, bad, last), "back on 1: boxd failed; no further node")
+	require.Len(t, good.orders, 1)
+	require.Equal(t, good.orders, bad.orders)
+	for _, spared := range []*scripted{follower, secure, last} {
+		require.Empty(t, spared.orders)
+	}
+}
+
+func TestOneNodeHoldsUpTheOthers(t *testing.T) {
+	for want, f := range map[string]facts{
+		"nothing was changed: no route":    {},
+		"pass --retry":                     running("1", rejected),
+		"needs an image for arm64/metal":   running("1", func(f *facts) { f.Status.Platform = "arm64/metal" }),
+		"within 1h0m0s (waiting: the lock": running("1", underWay(control.Waiting, "the lock is held")),
+		"is halted; no further":            running("1", underWay(control.Waiting, "the rollout of 2 is halted")),
+		"no extension; the node keeps":     running("1", underWay(control.Rebooting, ""), broken),
+	} {
+		other := reports(running("1"))
+		require.Contains(t, upgradeTo2(t, other, reports(f)), want)
+		require.Empty(t, other.orders, want)
+	}
+}

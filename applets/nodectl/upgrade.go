@@ -1,0 +1,62 @@
+//go:build !client
+
+package nodectl
+
+import (
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/upgrade"
+	"github.com/corebox-os/corebox/pkg/cli"
+)
+
+func upgradeCommand(c *cli.Call) *ucli.Command {
+	return &ucli.Command{
+		Name: "upgrade", Usage: "Bring the cluster's nodes to the release that is installed on this workstation",
+		Description: "nodectl upgrade\nnodectl upgrade --now --node web1\nnodectl upgrade --image build/slot --image build/arm64/slot",
+		Flags: []ucli.Flag{
+			&ucli.StringSliceFlag{Name: "image", Usage: "use the slot directory `DIR` instead of the installed release; one for each platform"},
+			&ucli.StringSliceFlag{Name: "node", Usage: "upgrade only the node `NAME`"},
+			&ucli.StringFlag{Name: "selector", Usage: "upgrade only the nodes with these `LABELS`"},
+			&ucli.BoolFlag{Name: "now", Usage: "reboot outside the nodes' reboot windows too; the lock and the drain still apply"},
+			&ucli.BoolFlag{Name: "retry", Usage: "try a version again that has failed on a node"},
+			&ucli.BoolFlag{Name: "dry-run", Usage: "only show which node would get which version"},
+			&ucli.DurationFlag{Name: "timeout", Value: time.Hour, Usage: "give up on a node after `DURATION`"},
+			credentialsFlag(),
+		},
+		Action: inspectVerbs{c}.upgrade,
+	}
+}
+
+func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
+	request, members, err := targets(ctx, "")
+	if err != nil {
+		return err
+	}
+	untilSignal, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	o := upgrade.Options{Now: ctx.Bool("now"), Retry: ctx.Bool("retry"), DryRun: ctx.Bool("dry-run"), Timeout: ctx.Duration("timeout"), Say: c.say}
+	o.Scratch, err = os.MkdirTemp("", "nodectl-upgrade")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(o.Scratch) }()
+	o.Source, err = slotdir.Find(ctx.StringSlice("image"), o.Scratch, c.say)
+	if err != nil {
+		return err
+	}
+	var nodes []upgrade.Node
+	for _, member := range members {
+		nodes = append(nodes, upgrade.Member(request.Access, member))
+	}
+	if err := upgrade.Run(untilSignal, nodes, o); err != nil {
+		return errors.New(oneLine(err.Error()))
+	}
+	return nil
+}

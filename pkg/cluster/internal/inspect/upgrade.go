@@ -1,0 +1,181 @@
+package inspect
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/update/control"
+)
+
+const (
+	// uploadsDir has a directory for each bundle. The updater removes it at the end of its update.
+	uploadsDir = "/var/lib/corebox/update/uploads"
+	maxBundle  = 2 << 30
+	maxOrder   = 64 << 10
+)
+
+// upgradeFacts are what `nodectl upgrade` decides by.
+type upgradeFacts struct {
+	Status      control.Status `json:"status"`
+	CommandLine string         `json:"commandLine"`
+	Publisher   bool           `json:"publisher"`
+	SecureBoot  bool           `json:"secureBoot"`
+}
+
+// An upgradeOrder is the first line of a request. The bundle follows it.
+type upgradeOrder struct {
+	Root  []byte `json:"root"`
+	Now   bool   `json:"now"`
+	Retry bool   `json:"retry"`
+}
+
+func (s Server) handleUpgrades(mux *http.ServeMux, stall time.Duration) {
+	var receiving sync.Mutex
+	report := stream(stall, func(ctx context.Context, _ url.Values, out *response[upgradeFacts]) error {
+		facts, err := s.upgradeFacts(ctx)
+		if err != nil {
+			return err
+		}
+		return out.send(facts)
+	})
+	mux.Handle("GET /v1/upgrade", report)
+	mux.HandleFunc("POST /v1/upgrade", func(w http.ResponseWriter, r *http.Request) {
+		if !receiving.TryLock() {
+			http.Error(w, "the node is receiving another upgrade", http.StatusConflict)
+			return
+		}
+		defer receiving.Unlock()
+		body := impatientReader{http.MaxBytesReader(w, r.Body, maxBundle), http.NewResponseController(w), stall}
+		if err := s.upgrade(r.Context(), bufio.NewReaderSize(body, maxOrder)); err != nil {
+			_, _ = io.Copy(io.Discard, body) // or the client would see only a broken connection
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		report.ServeHTTP(w, r)
+	})
+}
+
+// An impatientReader keeps a workstation that has gone to sleep from blocking the next upgrade.
+type impatientReader struct {
+	body       io.Reader
+	controller *http.ResponseController
+	stall      time.Duration
+}
+
+func (r impatientReader) Read(p []byte) (int, error) {
+	_ = r.controller.SetReadDeadline(time.Now().Add(r.stall)) // it fails only if the read does
+	defer func() { _ = r.controller.SetReadDeadline(time.Time{}) }()
+	return r.body.Read(p)
+}
+
+func (s Server) updater() control.Client { return control.Client{Socket: s.Root.Path(control.Socket)} }
+
+func (s Server) upgradeFacts(ctx context.Context) (f upgradeFacts, err error) {
+	settings, err := config.Load(string(s.Root))
+	if err != nil {
+		return f, fmt.Errorf("its update settings are invalid: %w", err)
+	}
+	line, err := os.ReadFile(s.Root.Path("/proc/cmdline"))
+	if err != nil {
+		return f, err
+	}
+	enforcing, err := secureboot.Enforcing(os.DirFS(s.Root.Path(esp.Vars)))
+	if err != nil {
+		return f, err
+	}
+	f.CommandLine = string(line)
+	f.Publisher = settings.TrustedRoot != ""
+	f.SecureBoot = enforcing || slices.Contains(strings.Fields(f.CommandLine), kargs.Signed)
+	f.Status, err = s.updater().Status(ctx)
+	return f, err
+}
+
+// upgrade lets the updater trust the operator's root for one bundle, unless the node has a trust of its own.
+func (s Server) upgrade(ctx context.Context, body *bufio.Reader) error {
+	facts, err := s.upgradeFacts(ctx)
+	if err != nil {
+		return err
+	}
+	if facts.Publisher || facts.SecureBoot {
+		return errors.New("the node has a publisher or Secure Boot, and takes no release from a workstation")
+	}
+	var order upgradeOrder
+	line, err := body.ReadSlice('\n')
+	if err == nil {
+		err = json.Unmarshal(line, &order)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the request: %w", err)
+	}
+	uploads := s.Root.Path(uploadsDir)
+	if err := os.MkdirAll(uploads, 0o700); err != nil {
+		return err
+	}
+	earlier, _ := filepath.Glob(uploads + "/*") // the pattern is valid
+	dir, err := os.MkdirTemp(uploads, "")
+	if err != nil {
+		return err
+	}
+	if err := s.applyUpload(ctx, dir, order, body); err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	for _, superseded := range earlier {
+		_ = os.RemoveAll(superseded) // the next upgrade tries again
+	}
+	return nil
+}
+
+func (s Server) applyUpload(ctx context.Context, dir string, order upgradeOrder, bundle io.Reader) error {
+	command := control.Command{Verb: "apply", Bundle: dir + "/bundle", Root: dir + "/root.json"}
+	if order.Now {
+		command.Reboot = "now"
+	}
+	for name, content := range map[string]io.Reader{command.Bundle: bundle, command.Root: bytes.NewReader(order.Root)} {
+		if err := storeUpload(name, content); err != nil {
+			return fmt.Errorf("cannot store the bundle: %w", err)
+		}
+	}
+	if err := ctx.Err(); err != nil { // the operator may have been revoked meanwhile
+		return err
+	}
+	if order.Retry {
+		_ = exec.CommandContext(ctx, "updatectl", "unlock", "--resume").Run() // the status shows a halt that stays
+	}
+	// Once it is sent, the updater acts on it, and needs the files.
+	_, err := s.updater().Do(context.WithoutCancel(ctx), command)
+	return err
+}
+
+func storeUpload(name string, content io.Reader) error {
+	f, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // after the sync
+	if _, err := io.Copy(f, content); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(name))
+}

@@ -1,0 +1,85 @@
+package inspect
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/update/control"
+)
+
+// serveUpdater accepts the bundle "good", and counts how often.
+func (f *fixture) serveUpdater() *atomic.Int32 {
+	require.NoError(f.t, os.MkdirAll(filepath.Dir(f.root.Path(control.Socket)), 0o755))
+	listener, err := net.Listen("unix", f.root.Path(control.Socket))
+	require.NoError(f.t, err)
+	f.t.Cleanup(func() { _ = listener.Close() })
+	applied := new(atomic.Int32)
+	handle := func(w http.ResponseWriter, r *http.Request) {
+		var command control.Command
+		if json.NewDecoder(r.Body).Decode(&command) == nil {
+			if bundle, _ := os.ReadFile(command.Bundle); string(bundle) != "good" {
+				http.Error(w, "bad signature", http.StatusConflict)
+				return
+			}
+			applied.Add(1)
+		}
+		_, _ = io.WriteString(w, "{}")
+	}
+	go func() { _ = http.Serve(listener, http.HandlerFunc(handle)) }()
+	return applied
+}
+
+func TestWhoMayUpgrade(t *testing.T) {
+	f := newFixture(t, "")
+	applied, caller := f.serveUpdater(), f.operator()
+	write := func(name, text string) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(f.root.Path(name)), 0o755))
+		require.NoError(t, os.WriteFile(f.root.Path(name), []byte(text), 0o644))
+	}
+	post := func(body string) string {
+		client := http.Client{Transport: &http.Transport{TLSClientConfig: f.ClientTLS(caller)}}
+		response, err := client.Post(f.url+"/v1/upgrade", "", strings.NewReader(body))
+		require.NoError(t, err)
+		text, _ := io.ReadAll(response.Body)
+		require.NoError(t, response.Body.Close())
+		return fmt.Sprint(response.StatusCode, " ", string(text))
+	}
+	for name, text := range map[string]string{
+		"/etc/corebox/update-root.json": "", "/usr/lib/corebox/update-root.json": "", "/proc/cmdline": "quiet corebox.signed",
+		esp.Vars + "/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c": "\x06\x00\x00\x00\x01",
+	} {
+		write("/proc/cmdline", "")
+		write(name, text)
+		require.Contains(t, post("{}\ngood"), "takes no release", name)
+		require.NoError(t, os.Remove(f.root.Path(name)))
+	}
+	write("/proc/cmdline", "")
+	for name, c := range f.Callers(layout.Operator) {
+		if !c.Allowed {
+			caller = c.Certificate
+			require.Contains(t, post("{}\ngood"), "403 ", name)
+		}
+	}
+	require.Zero(t, applied.Load())
+
+	caller = f.operator()
+	require.Contains(t, post("{}\ngood"), "200 ")
+	require.Contains(t, post("{}\ngood"), "200 ")
+	require.Contains(t, post("{}\nforged"), "bad signature")
+	require.Contains(t, post(strings.Repeat("x", 2*maxOrder)), "cannot read the request")
+	require.EqualValues(t, 2, applied.Load())
+	kept, _ := filepath.Glob(f.root.Path(uploadsDir) + "/*/bundle")
+	require.Len(t, kept, 1)
+}
