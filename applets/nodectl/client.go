@@ -34,7 +34,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		"init", "join", "leave", "cluster", "recover", "secret wait", "services register", "services deregister", "services --local",
 		"config show", "config diff", "config apply", "config confirm", "config revert",
 		"drain-for-shutdown", "prepare-dns", "guard-lock", group.HelperVerb)
-	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "upgrade", "netboot")
+	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "install", "upgrade", "netboot")
 	withContexts(c, app)
 	refuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")

@@ -37,6 +37,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			),
 			section("Cluster",
 				clusterCommands(c),
+				installCommands(c, applets),
 				[]*ucli.Command{upgradeCommand(c), netbootCommand(c, applets)},
 			),
 			section("Workloads",

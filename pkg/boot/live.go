@@ -62,6 +62,9 @@ func (l *liveBoot) loadFiles() error {
 		return err
 	}
 	source := parameter(live.SourceParameter)
+	if source == live.FromInitramfs {
+		return l.takeCarried()
+	}
 	id, fromISO := strings.CutPrefix(source, live.FromISO)
 	if fromISO {
 		return l.copyFromISO(id)

@@ -36,6 +36,9 @@ func (s *Source) openLiveKernel() error {
 	}
 	s.Version, s.bios = manifest.Version, !HasUEFI()
 	s.esp = layout.BootFiles(loader, layout.Kernel(s.Version, kernel))
+	if err := s.addCarried(os.DirFS(live.ESPDir)); err != nil {
+		return fmt.Errorf("cannot read the settings to install: %w", err)
+	}
 	s.extensions, err = extension.ReadCatalog(os.DirFS("/"))
 	return err
 }

@@ -167,6 +167,9 @@ func (b *boot) provision(ctx context.Context) (err error) {
 	if err := b.commit(b.platformChanges(data)); err != nil {
 		return err
 	}
+	if err := b.writeCarried(data); err != nil {
+		return err
+	}
 	d := b.document(data)
 	if err := b.platformNetwork(ctx, data); err != nil {
 		offline := config.Load(d.Name, d.Text, config.Options{}, new(document.Report))
@@ -188,6 +191,9 @@ func (b *boot) provision(ctx context.Context) (err error) {
 		b.logf("STATE is unavailable: applying only the accounts and the access settings of the config")
 		keepAccess(c)
 		c.Storage.Files = slices.DeleteFunc(c.Storage.Files, b.supersededByHeader)
+	}
+	if b.exists(live.ESPDir) {
+		keepReachability(c)
 	}
 	keepsDisks := b.keepsDisks()
 	b.used = b.used || b.exists(cloneFile) // it has the original's data

@@ -43,6 +43,9 @@ func noCloud(label, dir string) layout {
 // Drives reads a filesystem labelled cidata or config-2, or else the installer's seed. A
 // drive comes first so that it can correct an installed config. udev must have settled.
 func Drives() (Data, error) {
+	if data, err := carriedSeed(); data.Name != "" || err != nil {
+		return data, err
+	}
 	devices, err := block.Host().Devices()
 	if err != nil {
 		return Data{}, err
@@ -135,6 +138,11 @@ func (l layout) readWith(read fileReader) (Data, error) {
 		return data, err
 	}
 	data.takeMetadata(metadata)
+	if l.dir == SeedDir {
+		if err := data.readCarried(read); err != nil {
+			return data, err
+		}
+	}
 	data.instance = instanceIn(byDrive, metadata)
 	if metadata.Get("seedfrom") != nil {
 		data.Warnings = append(data.Warnings, "seedfrom in the metadata is not supported and was not read; put '#include URL' into the user data")

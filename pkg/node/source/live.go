@@ -36,5 +36,9 @@ func (d Data) Seed() (files []fat.File, complete bool) {
 			files = append(files, fat.File{Path: SeedDir + "/" + f.Path, Data: f.Data})
 		}
 	}
+	if len(d.Files) > 0 {
+		carried, _ := json.Marshal(d.Files) // no field can fail
+		files = append(files, fat.File{Path: SeedDir + "/" + carriedFile, Data: carried})
+	}
 	return files, d.network == nil || len(d.networkConfig) > 0
 }

@@ -29,6 +29,7 @@ type Data struct {
 	Hostname string
 	Warnings []string
 	Vendor   []byte // cloud-init's vendor data
+	Files    []File // in the order of writing
 
 	// network is read late, so that a mistake in it does not cost the keys.
 	network func(*document.Report) *network.Config

@@ -42,6 +42,14 @@ const (
 const (
 	FromDHCP = "dhcp"
 	FromISO  = "iso:"
+	// FromInitramfs is for `nodectl install`, whose initramfs has files for /run below CarriedDir.
+	FromInitramfs = "initramfs"
+)
+
+// The directories of a boot with FromInitramfs. ESPDir has the seed of both the live node and the one that it installs.
+const (
+	CarriedDir = "/carried"
+	ESPDir     = Dir + "/esp"
 )
 
 // Label is the volume ID of the ISO.

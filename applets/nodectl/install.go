@@ -1,0 +1,196 @@
+//go:build !client
+
+package nodectl
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/openssh"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/join"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/node/installer"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
+	return []*ucli.Command{
+		{
+			Name: "install", ArgsUsage: "[USER@]HOST[:PORT]", Usage: "Erase a server over SSH, and make it a node of the current cluster or of a new one",
+			Description: "nodectl install root@192.0.2.7\nnodectl install --new-cluster --name shop --window 'Sun 03:00 2h' admin@shop.example",
+			Flags: []ucli.Flag{
+				&ucli.StringFlag{Name: "disk", Usage: "erase `DEVICE` (default: the disk of the running system, or the only one)"},
+				&ucli.StringFlag{Name: "name", Usage: "give the node, and a new cluster's context, this `NAME` (default: the host name)"},
+				&ucli.StringFlag{Name: "ssh-key", Usage: "also authorize a public `KEY`, or a file of them"},
+				&ucli.StringFlag{Name: "config", Usage: "also apply the config in `FILE`"},
+				&ucli.StringFlag{Name: "network", Usage: "use the network-config in `FILE` instead of the present settings"},
+				&ucli.StringFlag{Name: "window", Usage: "reboot for updates only in this `WINDOW` of the node's time, which is UTC: [DAYS] HH:MM LENGTH"},
+				&ucli.StringSliceFlag{Name: "image", Usage: "use the slot directory `DIR` instead of the installed release or the channel's"},
+				&ucli.StringFlag{Name: "flavor", Usage: "require the image's `FLAVOR` to be default or metal"},
+				&ucli.BoolFlag{Name: "new-cluster", Usage: "start a cluster, although there is a current one"},
+				&ucli.StringFlag{Name: "subnet", Usage: "use the node's address in `CIDR` for the cluster"},
+				&ucli.BoolFlag{Name: "replace", Usage: "from a rescue system: erase the disk although it holds a corebox node"},
+				&ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "ask no questions"},
+				&ucli.DurationFlag{Name: "timeout", Value: 10 * time.Minute, Usage: "wait for `DURATION` at each boot; after it, the live system returns to the old one"},
+				credentialsFlag(),
+			},
+			Action: func(ctx *ucli.Context) error {
+				v := installVerb{inspectVerbs: inspectVerbs{c}, ctx: ctx, answers: bufio.NewReader(c.In)}
+				for _, a := range applets {
+					v.applets = append(v.applets, a.Name)
+				}
+				return v.run()
+			},
+		}, {
+			Name: takeover.HelperVerb, Hidden: true,
+			Action: func(ctx *ucli.Context) error {
+				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost connection must not cut a write short
+				return takeover.Serve(ctx.Args().First(), c.In, c.Out)
+			},
+		},
+	}
+}
+
+type installVerb struct {
+	inspectVerbs
+	ctx     *ucli.Context
+	applets []string
+	answers *bufio.Reader
+	target  openssh.Target
+	members []registry.Entry // of the cluster to join; none for a new one
+}
+
+func (v installVerb) run() (err error) {
+	if err := wantOperands(v.ctx, 1, 1); err != nil {
+		return err
+	}
+	v.target, err = openssh.Parse(v.ctx.Args().First())
+	if err == nil {
+		err = v.checkOptions()
+	}
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	request, err := v.request()
+	if err != nil {
+		return err
+	}
+	v.members, err = v.currentMembers()
+	if err != nil {
+		return fmt.Errorf("cannot add a node to the current cluster: %w; --new-cluster starts another", err)
+	}
+	if err := v.install(request); err != nil {
+		return errors.New(oneLine(v.target.Host + ": " + err.Error()))
+	}
+	return nil
+}
+
+func (v installVerb) install(request takeover.Request) error {
+	scratch, err := os.MkdirTemp("", "nodectl-install")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	i := takeover.Installation{
+		Request: request, Shell: takeover.SSH(v.target), Host: v.target.Host, Replace: v.ctx.Bool("replace"), Timeout: v.ctx.Duration("timeout"),
+		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say,
+		Slot: func(ctx context.Context, architecture string) (slotdir.Slot, error) {
+			source, err := slotdir.Find(v.ctx.StringSlice("image"), scratch, v.say)
+			if err != nil {
+				return slotdir.Slot{}, err
+			}
+			return source.For(ctx, architecture, v.ctx.String("flavor"))
+		},
+	}
+	node, isNew, err := i.Run(v.ctx.Context)
+	if err != nil {
+		return err
+	}
+	if !isNew {
+		v.say(v.target.Host + " runs corebox already, so its disk and its settings stay as they are")
+	}
+	return v.enroll(node, isNew)
+}
+
+func (v installVerb) checkOptions() error {
+	if v.ctx.Duration("timeout") < time.Minute {
+		return errors.New("--timeout must be at least 1m")
+	}
+	if err := registry.CheckName(v.ctx.String("name")); err != nil && v.ctx.IsSet("name") {
+		return err
+	}
+	if _, err := join.ParseSubnet(v.ctx.String("subnet")); err != nil && v.ctx.IsSet("subnet") {
+		return err
+	}
+	if window := v.ctx.String("window"); window != "" {
+		text := fmt.Appendf(nil, "#cloud-config\nwrite_files: [{path: /etc/corebox/update.conf, content: %q}]", "REBOOT_WINDOW="+window)
+		if oneLine(window) != window || provision.Check(provision.Document{Text: text}, v.applets).Failed() {
+			return fmt.Errorf("invalid window %.80q: write it like '03:00 2h' or 'Sat,Sun 02:00 3h'", window)
+		}
+	}
+	return exclusive(v.ctx, "new-cluster", "context")
+}
+
+func (v installVerb) request() (r takeover.Request, err error) {
+	r = takeover.Request{Disk: v.ctx.String("disk"), Name: v.ctx.String("name"), Window: v.ctx.String("window")}
+	if v.ctx.IsSet("ssh-key") {
+		r.Keys, err = installer.ReadKeys(v.ctx.String("ssh-key"))
+		if err != nil {
+			return r, fmt.Errorf("cannot use --ssh-key: %w", err)
+		}
+	}
+	if v.ctx.IsSet("network") {
+		d, err := provision.ReadDocument(v.ctx.String("network"), "")
+		if err != nil {
+			return r, cli.Cannot("read", v.ctx.String("network"), err)
+		}
+		r.Network = d.Text
+	}
+	if !v.ctx.IsSet("config") {
+		return r, nil
+	}
+	d, err := provision.ReadDocument(v.ctx.String("config"), "")
+	if err != nil {
+		return r, cli.Cannot("read", v.ctx.String("config"), err)
+	}
+	r.Config, err = d.Bundle(v.applets, v.Err)
+	if err == nil && d.EncryptsState() {
+		err = errors.New("cannot encrypt STATE this way, because the host keys would stay unencrypted on the disk; use 'corebox install' in a rescue system")
+	}
+	return r, err
+}
+
+// answer returns "" at the end of the input too.
+func (v installVerb) answer(question string) string {
+	_, _ = fmt.Fprint(v.Err, oneLine(question)+" ") // there is nowhere else to ask
+	line, _ := v.answers.ReadString('\n')
+	return strings.ToLower(strings.TrimSpace(line))
+}
+
+func (v installVerb) confirm(question string) error {
+	if v.ctx.Bool("yes") || v.answer(question+" Type yes:") == "yes" {
+		return nil
+	}
+	return errors.New("you have not agreed; type yes, or pass --yes")
+}
+
+// offerWindow means the operator's night.
+func (v installVerb) offerWindow() string {
+	if v.ctx.Bool("yes") || strings.HasPrefix(v.answer("Reboot for updates only between 03:00 and 05:00 of your time? [Y/n]"), "n") {
+		return ""
+	}
+	year, month, day := time.Now().Date()
+	return time.Date(year, month, day, 3, 0, 0, 0, time.Local).UTC().Format("15:04") + " 2h"
+}

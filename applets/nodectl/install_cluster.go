@@ -1,0 +1,186 @@
+//go:build !client
+
+package nodectl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// This file is the end of `nodectl install`: it makes a node a member. Each step can be repeated.
+
+// settingsScript prints a node's update settings in the order in which they apply.
+const settingsScript = `cd /etc/corebox
+grep -hs = /usr/lib/corebox/update.conf update.conf update.conf.d/*.conf
+date +zone=%Z
+if [ -e cluster.conf ] || [ -e ` + local.Dir + `/state.json ]; then echo member=yes; fi`
+
+// currentMembers also proves, before anything is erased, that the cluster would give this user a token.
+func (v installVerb) currentMembers() (members []registry.Entry, err error) {
+	_, alone := local.FindRoot().State()
+	hasNoCluster := selectedCluster(v.ctx).Dir == "" && alone != nil
+	if v.ctx.Bool("new-cluster") || hasNoCluster {
+		return nil, nil
+	}
+	if _, err := operatorAccess(v.ctx); err != nil {
+		return nil, err
+	}
+	err = withStore(v.ctx, func(store *clientv3.Client) (err error) {
+		call, cancel := context.WithTimeout(v.ctx.Context, time.Minute)
+		defer cancel()
+		members, _, err = registry.List(call, store)
+		return explainStore(v.ctx, err)
+	})
+	return members, err
+}
+
+func (v installVerb) nodeName(hostname string) string {
+	label, _, _ := strings.Cut(strings.ToLower(hostname), ".")
+	return cmp.Or(v.ctx.String("name"), label)
+}
+
+func (v installVerb) address(user string) string {
+	v.target.User = cmp.Or(user, v.target.User)
+	return v.target.String()
+}
+
+func (v installVerb) role(hostname string) (string, error) {
+	name := v.nodeName(hostname)
+	if err := contexts.CheckName(name); err != nil {
+		return "", fmt.Errorf("its host name does not suit a node, so pass --name: %w", err)
+	}
+	if slices.ContainsFunc(v.members, func(e registry.Entry) bool { return e.Name == name }) {
+		return "", fmt.Errorf("the cluster has a node %s; pass another --name or, if this server replaces it, run 'nodectl remove %[1]s'", name)
+	}
+	if len(v.members) > 0 {
+		return "a node of the cluster " + selectedCluster(v.ctx).String(), nil
+	}
+	store, err := contexts.UserStore()
+	if err != nil {
+		return "", err
+	}
+	if old, err := store.Get(name); err == nil && !slices.Equal(old.Addresses, []string{v.address(takeover.NodeUser)}) {
+		return "", fmt.Errorf("the context %s exists; pass another --name", old)
+	}
+	return "the first node of a new cluster", nil
+}
+
+func (v installVerb) enroll(node takeover.Login, isNew bool) error {
+	v.say("waiting until the node is healthy")
+	report, unhealthy := node.AsRoot(v.ctx.Context, nil, "nodectl", "health", "--wait", v.ctx.Duration("timeout").String())
+	output, err := node.AsRoot(v.ctx.Context, strings.NewReader(settingsScript), "sh")
+	if err != nil {
+		return err
+	}
+	settings := map[string]string{}
+	for line := range strings.Lines(string(output)) {
+		key, value, _ := strings.Cut(line, "=")
+		settings[strings.TrimSpace(key)] = strings.Trim(value, "\"' \r\n")
+	}
+	if settings["member"] == "" {
+		err = v.enter(node, isNew)
+	}
+	if err == nil {
+		err = v.remember(node)
+	}
+	if err != nil {
+		return fmt.Errorf("corebox is installed, and you can repeat this command, but: %w", err)
+	}
+	v.say("log in with 'ssh " + v.address(node.User) + "'")
+	v.explainUpdates(settings)
+	if unhealthy != nil {
+		return fmt.Errorf("the node is not healthy: %s %w", report, unhealthy)
+	}
+	return nil
+}
+
+func (v installVerb) enter(node takeover.Login, isNew bool) error {
+	role, err := v.role(node.Hostname)
+	if err == nil && !isNew {
+		err = v.confirm("Make it " + role + "?")
+	}
+	if err != nil {
+		return err
+	}
+	v.say("making it " + role)
+	options := []string{"--name", v.nodeName(node.Hostname), "--timeout", v.ctx.Duration("timeout").String()}
+	if v.ctx.IsSet("subnet") {
+		options = append(options, "--subnet", v.ctx.String("subnet"))
+	}
+	if len(v.members) == 0 {
+		_, err := node.AsRoot(v.ctx.Context, nil, append([]string{"nodectl", "init"}, options...)...)
+		return err
+	}
+	return asOperator(v.ctx, func(call context.Context, a authority.Authority) error {
+		t, err := a.NewLabeledToken(call, time.Hour, 1, false, nil)
+		if err != nil {
+			return err
+		}
+		_, err = node.AsRoot(v.ctx.Context, strings.NewReader(t.String()), slices.Concat([]string{"nodectl", "join"}, options, []string{"-"})...)
+		return err
+	})
+}
+
+// remember gives a new cluster a context, and the current one a further address.
+func (v installVerb) remember(node takeover.Login) error {
+	store, err := contexts.UserStore()
+	if err != nil {
+		return err
+	}
+	name, address := v.nodeName(node.Hostname), v.address(node.User)
+	if len(v.members) == 0 {
+		old, _ := store.Get(name) // there is rarely one
+		request := contexts.Request{Name: name, Addresses: []string{address}, Replace: slices.Equal(old.Addresses, []string{address})}
+		if _, err := store.Add(v.ctx.Context, request); err != nil {
+			return err
+		}
+		v.say("the current context is now " + name)
+		return store.Use(name)
+	}
+	members, err := v.currentMembers()
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(members, func(e registry.Entry) bool { return e.MachineID == node.MachineID }) {
+		return errors.New("it belongs to another cluster than the current one; 'nodectl context add' gives you access to that")
+	}
+	current := selectedCluster(v.ctx)
+	v.say("it is a node of the cluster " + current.String())
+	const enough = 5
+	if current.Name == "" || len(current.Entries()) >= enough || slices.Contains(current.Addresses, address) {
+		return nil
+	}
+	return store.SetAddresses(current.Name, append(current.Entries(), address))
+}
+
+func (v installVerb) explainUpdates(settings map[string]string) {
+	switch {
+	case settings["REPOSITORY"] == "":
+		v.say("updates: only when you run 'make upgrade' in your clone, or 'nodectl upgrade'; have a daily timer do that")
+	case settings["UPDATES"] == "off":
+		v.say("updates: only when you run 'sudo updatectl apply' on the node")
+	default:
+		v.say("updates: automatic, from the channel " + cmp.Or(settings["CHANNEL"], "stable") + " of " + settings["REPOSITORY"])
+	}
+	switch {
+	case settings["REBOOT_STRATEGY"] == "off":
+		v.say("reboots: only when you reboot it")
+	case settings["REBOOT_WINDOW"] != "":
+		v.say("reboots: after an update, in the window " + settings["REBOOT_WINDOW"] + " (" + settings["zone"] + ")")
+	default:
+		v.say("reboots: after an update, at any hour; for a night window, put 'REBOOT_WINDOW=03:00 2h' into its /etc/corebox/update.conf")
+	}
+}

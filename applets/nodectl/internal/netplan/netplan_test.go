@@ -1,0 +1,64 @@
+package netplan
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/node/provision"
+	"github.com/corebox-os/corebox/pkg/testbed"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
+)
+
+// TestHostersNetworks follows each from the kernel to the files of a node.
+func TestHostersNetworks(t *testing.T) {
+	need.Root(t)
+	need.Programs(t, "ip")
+	const card = "ip link add eth0 address 52:54:00:00:00:01 mtu 1400 type veth peer name switch; ip link set switch up; ip link set eth0 up\n"
+	for name, c := range map[string]struct{ script, has, lacks string }{
+		"static": {
+			"ip address add 192.0.2.5/24 dev eth0; ip route add default via 192.0.2.1",
+			"MACAddress=52:54:00:00:00:01 MTUBytes=1400 Address=192.0.2.5/24 Gateway=192.0.2.1 DNS=192.0.2.53 example.org", "OnLink 127.0.0.53 DHCP=ipv4",
+		},
+		"a gateway outside the subnet": {
+			"ip address add 192.0.2.5 peer 198.51.100.1 dev eth0; ip route add default via 198.51.100.1",
+			"Address=192.0.2.5/32 Gateway=198.51.100.1 GatewayOnLink=yes", "Address=198",
+		},
+		"a lease beside static IPv6": {
+			`ip address add 192.0.2.5/24 dev eth0 valid_lft 600 preferred_lft 600; ip route add default via 192.0.2.1
+			ip address add 2001:db8::5/64 dev eth0 nodad; ip route add default via fe80::1 dev eth0`,
+			"DHCP=ipv4 ClientIdentifier=mac Address=2001:db8::5/64 Gateway=fe80::1", "192.0.2.5/ 192.0.2.1 Address=fe80",
+		},
+		"policy routing": {
+			"ip address add 192.0.2.5/24 dev eth0; ip route add default via 192.0.2.1 table 7; ip rule add from 192.0.2.5 table 7 priority 70",
+			"Table=7 From=192.0.2.5/32 Priority=70", "Table=25",
+		},
+		"a bridge beside Docker's": {
+			`ip link add br0 up type bridge; ip link set eth0 master br0; ip address add 192.0.2.5/24 dev br0
+			ip link add docker0 up type bridge; ip address add 172.17.0.1/16 dev docker0`,
+			"Kind=bridge Bridge=br0 Address=192.0.2.5/24", "docker0 172.17",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			host, err := testbed.NewHost()
+			require.NoError(t, err)
+			defer host.Close()
+			require.NoError(t, host.Shell(card+c.script))
+			var d Description
+			require.NoError(t, host.Do(func() (err error) {
+				d, err = Describe(func(name string) bool { return name == "eth0" }, "nameserver 127.0.0.53\nnameserver 192.0.2.53\nsearch example.org\n")
+				return err
+			}))
+			require.Equal(t, []string{"eth0"}, d.Cards)
+			files, report := provision.PreviewNetwork(provision.Document{Name: name, Text: d.Config})
+			require.Empty(t, report.String(), "%s", d.Config)
+			for line := range strings.FieldsSeq(c.has) {
+				require.Contains(t, files, line)
+			}
+			for line := range strings.FieldsSeq(c.lacks) {
+				require.NotContains(t, files, line)
+			}
+		})
+	}
+}

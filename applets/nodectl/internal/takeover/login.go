@@ -1,0 +1,191 @@
+package takeover
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/applets/internal/openssh"
+)
+
+const (
+	// NodeUser gets the operator's keys.
+	NodeUser = "core"
+	// HelperVerb is the hidden verb of nodectl that runs a Server.
+	HelperVerb = "install-helper"
+)
+
+// A Shell runs a command on the server. The user "" is the one whom the operator has named.
+type Shell func(ctx context.Context, user string, stdin io.Reader, words ...string) ([]byte, error)
+
+// SSH returns a Shell that shares no connection and notices a dead one, because the server changes its system twice.
+func SSH(target openssh.Target) Shell {
+	return func(ctx context.Context, user string, stdin io.Reader, words ...string) ([]byte, error) {
+		t := target
+		t.Options = []string{"-S", "none", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=8"}
+		if user != "" { // the old system must not ask for this user's password
+			t.User, t.Options = user, append(t.Options, "-o", "PreferredAuthentications=publickey")
+		}
+		return t.Output(ctx, stdin, words...)
+	}
+}
+
+// isDisconnected tells a failure of ssh from one of the command.
+func isDisconnected(err error) bool {
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	return hasExited && (exit.ExitCode() == 255 || !exit.Exited())
+}
+
+type stage string
+
+const (
+	foreign   stage = "another system"
+	live      stage = "the live system"
+	otherLive stage = "another live system"
+	installed stage = "the installed system"
+)
+
+// probeScript needs only a POSIX shell, grep and sed. It runs WITHOUT sudo, which would hide the port and the home directory.
+const probeScript = `echo
+stage="` + string(foreign) + `"
+if grep -qsx ID=corebox /usr/lib/os-release; then stage="` + string(installed) + `"; fi
+if [ -e ` + liveDir + ` ]; then stage="` + string(otherLive) + `"; fi
+if [ -e ` + orderFile + ` ]; then stage="` + string(live) + `"; fi
+echo "stage=$stage"
+echo "architecture=$(uname -m)"
+echo "hostname=$(uname -n)"
+echo "port=${SSH_CONNECTION##* }"
+echo "machine=$(cat /etc/machine-id)"
+sed -n "s/^MemTotal: *\([0-9]*\).*/memory=\1/p" /proc/meminfo
+grep ^PRETTY_NAME= /etc/os-release
+for keys in "$HOME/.ssh/authorized_keys" "$HOME/.ssh/authorized_keys2"; do sed s/^/key=/ "$keys"; echo; done`
+
+// The helper has a tmpfs of its own: /run is small, and may forbid programs.
+const (
+	removeScript = "umount -l " + helperDir + " 2>/dev/null; rmdir " + helperDir + " 2>/dev/null; true"
+	sendScript   = removeScript + "; set -e; mkdir -p " + helperDir + "; mount -t tmpfs -o mode=700,size=90% tmpfs " + helperDir +
+		"; cd " + helperDir + "; gzip -dc >nodectl; chmod 700 nodectl"
+)
+
+// A Login is a way into the server, with what was found there.
+type Login struct {
+	User                string // as for a Shell
+	Hostname, MachineID string
+
+	shell                Shell
+	stage                stage
+	architecture, system string
+	port                 int   // on which sshd listens; a NAT may forward another
+	memory               int64 // bytes
+	keys                 []string
+}
+
+func probe(ctx context.Context, shell Shell, user string) (Login, error) {
+	output, err := shell(ctx, user, strings.NewReader(probeScript), "sh")
+	l, values := Login{User: user, shell: shell}, map[string]string{}
+	for line := range strings.Lines(string(output)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		values[name] = value
+		if name == "key" {
+			l.keys = append(l.keys, strings.TrimSpace(value))
+		}
+	}
+	if values["stage"] == "" && len(output) > 0 { // a cloud's image says so which user to take
+		return l, fmt.Errorf("cannot run commands there; it says: %.200s", bytes.TrimSpace(output))
+	}
+	l.stage, l.architecture, l.system = stage(values["stage"]), values["architecture"], strings.Trim(values["PRETTY_NAME"], `"`)
+	l.Hostname, l.MachineID = values["hostname"], values["machine"]
+	l.port, _ = strconv.Atoi(values["port"]) // the plan refuses zeros
+	kibibytes, _ := strconv.ParseInt(values["memory"], 10, 64)
+	l.memory = kibibytes << 10
+	return l, err
+}
+
+// logIn also tries NodeUser, because an earlier run may have replaced the system.
+func (i *Installation) logIn(ctx context.Context) (Login, error) {
+	login, err := probe(ctx, i.Shell, "")
+	if !isDisconnected(err) {
+		return login, err
+	}
+	if ours, err := probe(ctx, i.Shell, NodeUser); err == nil && ours.stage != foreign {
+		return ours, nil
+	}
+	return login, err
+}
+
+func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
+	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
+	defer cancel()
+	last := errors.New("no response")
+	for {
+		login, err := probe(ctx, i.Shell, NodeUser)
+		switch {
+		case ctx.Err() != nil:
+			return login, fmt.Errorf("%s was not reached: %w", wanted, last)
+		case err != nil:
+			last = err
+		case login.stage == wanted:
+			return login, nil
+		default:
+			last = fmt.Errorf("it runs %s", login.stage)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(5 * time.Second):
+		}
+	}
+}
+
+// AsRoot runs a command, and returns its standard output.
+func (l Login) AsRoot(ctx context.Context, stdin io.Reader, words ...string) ([]byte, error) {
+	return l.shell(ctx, l.User, stdin, openssh.AsRoot(words...)...)
+}
+
+func (l Login) sendHelper(ctx context.Context, compressed io.Reader) error {
+	if _, err := l.AsRoot(ctx, compressed, "sh", "-c", sendScript); err != nil {
+		return fmt.Errorf("cannot send the installer, which needs root or sudo without a password: %w", err)
+	}
+	return nil
+}
+
+func (l Login) removeHelper(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	_, _ = l.AsRoot(ctx, nil, "sh", "-c", removeScript) // a reboot does that too
+}
+
+func (l Login) helper(ctx context.Context, stdin io.Reader, args ...string) ([]byte, error) {
+	program := "nodectl"
+	if l.stage == foreign {
+		program = helperDir + "/nodectl"
+	}
+	return l.AsRoot(ctx, stdin, append([]string{program, HelperVerb}, args...)...)
+}
+
+// disconnectBy runs a verb that ends the server's system, and may take the connection with it.
+func (l Login) disconnectBy(ctx context.Context, verb string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	_, err := l.helper(ctx, nil, verb)
+	if isDisconnected(err) || ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+func (l Login) survey(ctx context.Context, disk string) (f facts, err error) {
+	output, err := l.helper(ctx, strings.NewReader(disk), "survey")
+	if err != nil {
+		return f, fmt.Errorf("cannot survey it, which needs an image of release 0.6.0 or later: %w", err)
+	}
+	output = bytes.TrimSpace(output)
+	err = json.Unmarshal(output[bytes.LastIndexByte(output, '\n')+1:], &f) // a shell's start-up file may print something
+	return f, err
+}

@@ -1,0 +1,68 @@
+package takeover
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+// The timer depends on nothing, so it also ends a boot that is stuck. Its service fails, and so does
+// not reboot, if the installer has made the link first.
+const (
+	returnTimer = `[Unit]
+DefaultDependencies=no
+IgnoreOnIsolate=yes
+[Timer]
+OnActiveSec=%.0f
+AccuracySec=1
+`
+	returnService = `[Unit]
+Description=Return to the old system, unless the installation has begun
+DefaultDependencies=no
+SuccessAction=reboot-force
+[Service]
+Type=oneshot
+ExecStart=/usr/bin/ln -sT ` + givenUp + " " + decisionLink + "\n"
+)
+
+// hostKeys returns those that a node's sshd can use. They never leave the server.
+func (s Server) hostKeys() (keys []source.File) {
+	for _, kind := range []string{"ed25519", "ecdsa", "rsa"} {
+		name := "ssh_host_" + kind + "_key"
+		text := s.read("/etc/ssh/" + name)
+		if _, err := ssh.ParsePrivateKey([]byte(text)); err == nil {
+			keys = append(keys, source.File{Path: "/var/lib/corebox/ssh/" + name, Text: text, IsHostKey: true})
+		}
+	}
+	return keys
+}
+
+// files returns the live system's timer, and the seed that it and the installed node are BOTH provisioned from.
+func (o order) files(hostKeys []source.File) carried {
+	sshd := fmt.Sprintf("Port %d", o.Port)
+	for _, key := range hostKeys {
+		sshd += "\nHostKey " + key.Path
+	}
+	settings := append(hostKeys,
+		source.File{Path: "/etc/ssh/sshd_config.d/90-install.conf", Text: sshd},
+		source.File{Path: "/etc/corebox/firewall.conf", Text: fmt.Sprintf("allow tcp %d\nallow deployed", o.Port)})
+	if o.Window != "" {
+		settings = append(settings, source.File{Path: "/etc/corebox/update.conf", Text: "REBOOT_WINDOW=" + o.Window})
+	}
+	files := carried{
+		espDir + "/" + source.SeedDir + "/network-config": o.Network,
+
+		unitDir + "corebox-return.timer":                 fmt.Appendf(nil, returnTimer, o.Timeout.Seconds()),
+		unitDir + "corebox-return.service":               []byte(returnService),
+		unitDir + "sysinit.target.d/corebox-return.conf": []byte("[Unit]\nWants=corebox-return.timer\n"),
+	}
+	files[orderFile], _ = json.Marshal(o) // no field can fail
+	seed, _ := source.Data{Name: "install", Config: o.Request.Config, Keys: o.Keys, Hostname: o.Hostname, Files: settings}.Seed()
+	for _, f := range seed {
+		files[espDir+"/"+f.Path] = f.Data
+	}
+	return files
+}

@@ -1,0 +1,165 @@
+package takeover
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/blkid"
+	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// read returns "" for a file that the server lacks.
+func (s Server) read(name string) string {
+	text, _ := os.ReadFile(s.path(name))
+	return strings.TrimSpace(string(text))
+}
+
+func (s Server) has(name string) bool {
+	_, err := os.Stat(s.path(name))
+	return err == nil
+}
+
+func (s Server) survey(namedDisk string) (f facts, err error) {
+	if s.has(orderFile) {
+		err := json.Unmarshal([]byte(s.read(orderFile)), &f.Order)
+		return f, err
+	}
+	f.HostKeys, f.UEFI, f.NoKexec = len(s.hostKeys()), s.has("/sys/firmware/efi"), s.whyNoKexec()
+	if f.NoKexec != "" { // a container cannot even read its disks
+		return f, nil
+	}
+	_, available, _ := strings.Cut(s.read("/proc/meminfo"), "MemAvailable:")
+	if _, err := fmt.Sscan(available, &f.FreeMemory); err != nil {
+		return f, fmt.Errorf("cannot read how much memory is free: %w", err)
+	}
+	f.FreeMemory <<= 10
+	f.SecureBoot, err = secureboot.Enforcing(os.DirFS(s.path(esp.Vars)))
+	if err != nil {
+		return f, err
+	}
+	f.Network, err = s.network(s.isCard, cmp.Or(s.read("/run/systemd/resolve/resolv.conf"), s.read("/etc/resolv.conf")))
+	if err != nil {
+		return f, err
+	}
+	for _, card := range f.Network.Cards {
+		f.CardDrivers = append(f.CardDrivers, s.drivers("/sys/class/net/"+card)...)
+	}
+	f.Disks, err = s.disks(namedDisk)
+	return f, err
+}
+
+func (s Server) isCard(name string) bool {
+	dir := "/sys/class/net/" + name
+	return s.has(dir+"/device") && s.read(dir+"/type") == strconv.Itoa(unix.ARPHRD_ETHER) && !s.has(dir+"/phy80211")
+}
+
+func (s Server) whyNoKexec() string {
+	switch {
+	case s.has("/run/systemd/container"), s.has("/proc/vz") && !s.has("/proc/bc"):
+		return "it is a container, which has no kernel of its own"
+	case s.read("/sys/hypervisor/guest_type") == "PV":
+		return "a paravirtualized guest of Xen cannot use kexec"
+	case !s.has("/proc/sys/kernel/kexec_load_disabled"):
+		return "its kernel was built without kexec"
+	case s.read("/proc/sys/kernel/kexec_load_disabled") != "0":
+		return "its kernel forbids kexec, by kernel.kexec_load_disabled"
+	}
+	return ""
+}
+
+// drivers returns the modules between a device of a class and its PCI slot.
+func (s Server) drivers(device string) (all []driver) {
+	dir, _ := filepath.EvalSymlinks(s.path(device + "/device")) // the caller has seen it
+	for ; strings.HasPrefix(dir, s.path("/sys/devices")); dir = filepath.Dir(dir) {
+		alias, _ := os.ReadFile(dir + "/modalias") // not every level has one
+		if module, err := os.Readlink(dir + "/driver/module"); err == nil {
+			all = append(all, driver{filepath.Base(module), strings.TrimSpace(string(alias))})
+		}
+		if strings.HasPrefix(string(alias), "pci:") {
+			break
+		}
+	}
+	return all
+}
+
+func (s Server) disks(named string) (disks []disk, err error) {
+	all, err := block.System{Sys: s.path("/sys"), Dev: s.path("/dev")}.Devices()
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the disks: %w", err)
+	}
+	mounts, err := mountinfo.Parse(strings.NewReader(s.read("/proc/self/mountinfo")))
+	if err != nil {
+		return nil, err
+	}
+	named, _ = filepath.EvalSymlinks(s.path("/dev/" + strings.TrimPrefix(named, "/dev/"))) // the plan reports that none matches
+	for _, device := range all {
+		dir := "/sys/class/block/" + device.Name
+		if device.Kind != "disk" || device.Size == 0 || device.ReadOnly || !s.has(dir+"/device") || s.read(dir+"/hidden") == "1" {
+			continue
+		}
+		d := disk{Path: device.Path, Model: device.Model, Serial: device.Serial, Size: device.Size, Removable: device.Removable, Named: device.Path == named, Drivers: s.drivers(dir)}
+		d.Sector, _ = strconv.Atoi(cmp.Or(s.read(dir+"/queue/logical_block_size"), "512")) // the kernel writes a number
+		if err := d.identify(); err != nil {
+			return nil, fmt.Errorf("cannot read %s: %w", d.Path, err)
+		}
+		d.addContents(device, all, mounts)
+		disks = append(disks, d)
+	}
+	return disks, nil
+}
+
+// identify reads only the disk itself, so that both systems get the same result.
+func (d *disk) identify() error {
+	content, err := block.Device{Path: d.Path, Size: d.Size}.Content()
+	if err != nil && !errors.Is(err, blkid.ErrAmbiguous) {
+		return err
+	}
+	d.IDs = content.TableUUID + content.UUID
+	f, err := os.Open(d.Path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	if table, err := gpt.Read(f, d.Size, d.Sector); err == nil && content.Table == "gpt" {
+		state, _ := table.FindType(gpt.Var)
+		d.HasCorebox = state.Name == "STATE"
+	}
+	return nil
+}
+
+// addContents follows partitions, arrays and volumes.
+func (d *disk) addContents(device block.Device, all []block.Device, mounts []mountinfo.Mount) {
+	content, _ := device.Content() // it is only shown
+	kind := cmp.Or(content.Type, "no known file system")
+	if content.Type == "" && content.Table != "" {
+		kind = "partition table (" + content.Table + ")"
+	}
+	text := strings.TrimSpace(fmt.Sprintf("%s: %s, %s %s", filepath.Base(device.Path), size.Human(uint64(device.Size)), kind, content.Label))
+	mounted := slices.IndexFunc(mounts, func(m mountinfo.Mount) bool {
+		return m.Device == unix.Mkdev(device.Major, device.Minor) || m.Source == device.Path
+	})
+	if mounted >= 0 {
+		text += ", mounted on " + mounts[mounted].Path
+		d.HasRoot = d.HasRoot || mounts[mounted].Path == "/"
+	}
+	d.Contents = append(d.Contents, text)
+	for _, upper := range all {
+		if slices.Contains(upper.Parents, device.Name) {
+			d.addContents(upper, all, mounts)
+		}
+	}
+}

@@ -1,0 +1,242 @@
+// Package takeover is `nodectl install`: it replaces a server's system over SSH. See docs/adr/0161-install-over-ssh.md.
+//
+// A server is in one of three stages, and says which, so the workstation stores nothing and a command can be repeated:
+//
+//  1. Its old system runs. It gets our binary, in memory, which surveys it and starts the live system by kexec.
+//  2. The live system runs, with the settings that are to be installed. Its timer reboots into the old system. The
+//     ONLY way to a write is a login to this system that finds the agreed disk, and ends the timer first.
+//  3. It is a node.
+//
+// Installation is the workstation's side, and Server the other.
+package takeover
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/arch"
+)
+
+// A Request is what the operator has asked for. All fields may be zero.
+type Request struct {
+	Disk, Name, Window string
+	Keys               []string
+	Config, Network    []byte
+}
+
+// isRepeatedBy reports whether a later command asks for nothing else.
+func (r Request) isRepeatedBy(later Request) bool {
+	encode := func(r Request) string {
+		text, _ := json.Marshal(r) // no field can fail
+		return string(text)
+	}
+	return encode(later) == encode(r) || encode(later) == encode(Request{})
+}
+
+// An Installation is one run of the command.
+type Installation struct {
+	Request
+	Shell   Shell
+	Host    string // for messages
+	Replace bool   // the disks may hold corebox
+	// Timeout is for each boot, and sets the live system's timer.
+	Timeout time.Duration
+	Slot    func(ctx context.Context, architecture string) (slotdir.Slot, error)
+	// Role says what a host with this name would become, or why it cannot.
+	Role func(name string) (string, error)
+	// Confirm returns an error unless the operator agrees. OfferWindow returns a reboot window, or "".
+	Confirm     func(question string) error
+	OfferWindow func() string
+	Say         func(line string)
+}
+
+// Run returns when the server is a node. isNew is false if it was one before.
+func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err error) {
+	login, err := i.logIn(ctx)
+	if err != nil {
+		return login, false, err
+	}
+	switch login.stage {
+	case installed:
+		if i.Replace {
+			err = errors.New("it runs corebox, which allows no kexec; 'sudo nodectl reset' on it erases its data, or start the hoster's rescue system and repeat this command")
+		}
+		return login, false, err
+	case otherLive:
+		return login, false, errors.New("it runs a live system from an ISO or the network; run 'sudo corebox install' on it")
+	case live:
+		err = i.resume(ctx, login)
+	default:
+		login, err = i.startLive(ctx, login)
+	}
+	if err != nil {
+		return login, false, err
+	}
+	if err := i.write(ctx, login); err != nil {
+		return login, false, err
+	}
+	i.Say("rebooting into the installed system")
+	if err := login.disconnectBy(ctx, "reboot"); err != nil {
+		return login, false, err
+	}
+	login, err = i.await(ctx, installed)
+	if err != nil {
+		return login, false, fmt.Errorf("corebox is installed, but %w; check at the hoster that it boots from that disk, and repeat this command", err)
+	}
+	return login, true, nil
+}
+
+// startLive changes no disk.
+func (i *Installation) startLive(ctx context.Context, old Login) (Login, error) {
+	if err := i.load(ctx, old); err != nil {
+		old.removeHelper(ctx)
+		return old, fmt.Errorf("%w; nothing was changed", err)
+	}
+	i.Say("starting the live system")
+	if err := old.disconnectBy(ctx, "kexec"); err != nil {
+		return old, err
+	}
+	login, err := i.await(ctx, live)
+	if err != nil {
+		return login, fmt.Errorf("nothing was erased, because %w. It reboots into its old system %v after the live system has started; if it hangs, reset it at the hoster. --network and --ssh-key give it other settings", err, i.Timeout)
+	}
+	return login, nil
+}
+
+func (i *Installation) load(ctx context.Context, old Login) error {
+	architecture, err := arch.Parse(old.architecture)
+	if err != nil {
+		return fmt.Errorf("its architecture is %.20s, and corebox runs on x86-64 and arm64", old.architecture)
+	}
+	slot, err := i.Slot(ctx, string(architecture))
+	if err != nil {
+		return err
+	}
+	i.Say("preparing the live system of corebox " + slot.Version)
+	image, err := buildImage(slot)
+	if err != nil {
+		return fmt.Errorf("cannot prepare the live system: %w", err)
+	}
+	if old.memory < image.memory {
+		return fmt.Errorf("it has %d MiB of memory, and the live system needs %d; swap does not count", old.memory>>20, image.memory>>20)
+	}
+	if err := old.sendHelper(ctx, i.progress("the installer", image.helper)); err != nil {
+		return err
+	}
+	f, err := old.survey(ctx, i.Disk)
+	if err != nil {
+		return err
+	}
+	o, err := i.plan(old, f, image.needs)
+	if err != nil {
+		return err
+	}
+	if err := i.ask(old, f, o, slot); err != nil {
+		return err
+	}
+	if o.Window == "" && o.Request.Config == nil {
+		o.Window = i.OfferWindow()
+	}
+	header, _ := json.Marshal(boot{o, strings.Join(slot.CommandLine, " "), image.kernelSize, int64(len(image.data))}) // no field can fail
+	_, err = old.helper(ctx, io.MultiReader(strings.NewReader(string(header)+"\n"), i.progress("the live system", image.data)), "load")
+	return err
+}
+
+func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error {
+	role, err := i.Role(o.Hostname)
+	if err != nil {
+		return err
+	}
+	i.Say("")
+	i.show("host", fmt.Sprintf("%s, which is %s and runs %s", i.Host, old.Hostname, old.system))
+	i.show("erases", o.Disk.describe()...)
+	for _, other := range f.Disks {
+		if other.Path != o.Disk.Path {
+			i.show("other disk", other.describe()...)
+		}
+	}
+	i.show("installs", fmt.Sprintf("corebox %s as %s, %s", slot.Version, o.Hostname, role))
+	if i.Network == nil {
+		i.show("network", f.Network.Summary...)
+	}
+	i.show("SSH", fmt.Sprintf("user %s on port %d, with the present host keys; authorized keys: %d", NodeUser, o.Port, len(o.Keys)))
+	i.show("firewall", "open for SSH, the cluster, and the ports of deployed applications")
+	if i.Config != nil {
+		i.show("config", "takes precedence over these settings, and may erase other disks")
+	}
+	if slot.IsDevelopment() {
+		i.show("warning", "this is a development image, whose console needs no login")
+	}
+	i.Say("")
+	i.Say("The server now restarts into a live system. Nothing is erased until that has been reached.")
+	i.Say(fmt.Sprintf("Otherwise it returns to its old system after %v. A server that hangs needs the hoster's reset.", i.Timeout))
+	return i.Confirm(fmt.Sprintf("Erase %s of %s?", o.Disk.Path, i.Host))
+}
+
+func (i *Installation) show(label string, lines ...string) {
+	for _, line := range lines {
+		i.Say(fmt.Sprintf("%-12s%s", label, line))
+		label = ""
+	}
+}
+
+// resume asks again, because it may be another operator who has begun.
+func (i *Installation) resume(ctx context.Context, login Login) error {
+	f, err := login.survey(ctx, "")
+	if err != nil {
+		return err
+	}
+	if !f.Order.Request.isRepeatedBy(i.Request) {
+		return errors.New("an installation with other options has begun on it; repeat the command with those, or with none")
+	}
+	if _, err := i.Role(f.Order.Hostname); err != nil {
+		return err
+	}
+	i.Say(i.Host + " runs the live system of an installation that was interrupted")
+	i.show("erases", f.Order.Disk.describe()...)
+	return i.Confirm("Go on?")
+}
+
+func (i *Installation) write(ctx context.Context, login Login) error {
+	i.Say("the live system has been reached; writing the disk, and reading it back")
+	warnings, err := login.helper(ctx, nil, "write")
+	for line := range strings.Lines(string(warnings)) {
+		i.Say(strings.TrimSpace(line))
+	}
+	if isDisconnected(err) {
+		return fmt.Errorf("%w; do not reset the server, and repeat this command", err)
+	}
+	return err
+}
+
+// progress reports each fifth of an upload.
+func (i *Installation) progress(what string, data []byte) io.Reader {
+	return &meter{data: data, report: func(percent int) {
+		i.Say(fmt.Sprintf("sending %s: %d%% of %d MiB", what, percent, len(data)>>20))
+	}}
+}
+
+type meter struct {
+	data   []byte
+	done   int
+	report func(percent int)
+}
+
+func (m *meter) Read(p []byte) (int, error) {
+	if m.done == len(m.data) {
+		return 0, io.EOF
+	}
+	before := 5 * m.done / len(m.data)
+	n := copy(p, m.data[m.done:])
+	m.done += n
+	if fifths := 5 * m.done / len(m.data); fifths > before {
+		m.report(20 * fifths)
+	}
+	return n, nil
+}

@@ -1,0 +1,39 @@
+//go:build !client
+
+package provision
+
+import (
+	"slices"
+
+	"github.com/coreos/ignition/v2/config/v3_5/types"
+
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+// writeCarried writes the settings of `nodectl install`. Like a platform's keys they are no part of
+// the config, so applying another one takes neither the SSH port nor the firewall away.
+func (b *boot) writeCarried(data source.Data) error {
+	if b.exists(cloneFile) { // it has the original's settings, and must not get its host keys
+		return nil
+	}
+	for _, carried := range data.Files {
+		file := types.File{Node: types.Node{Path: carried.Path}}
+		if carried.IsHostKey {
+			file.Mode = new(0o600)
+		}
+		if err := b.commit(b.platformFile(file, carried.Text)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepReachability reduces a config for the live system of `nodectl install`. That has to show that the
+// operator gets in, and must neither touch a disk nor use up a token.
+func keepReachability(c *config.Config) {
+	firewall := slices.DeleteFunc(slices.Clone(c.Storage.Files), func(f types.File) bool { return !rules.IsFile(f.Path) })
+	keepAccess(c)
+	c.Storage.Files = append(c.Storage.Files, firewall...)
+}

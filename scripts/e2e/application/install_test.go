@@ -1,0 +1,60 @@
+//go:build full
+
+package application
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
+	"github.com/corebox-os/corebox/scripts/internal/lab"
+)
+
+// TestInstallBeforeAndAfterKexec has what `nodectl install` does over SSH without a VM.
+func TestInstallBeforeAndAfterKexec(t *testing.T) {
+	build := need.Build(t)
+	o := &operator{binary: build + "/corebox", site: &site{Lab: lab.New(t)}}
+	o.Host("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", o.Dir+"/key")
+	o.Write(o.Dir+"/bin/ssh", "#!/bin/sh\nexec /usr/bin/ssh -F none -i key -o UserKnownHostsFile=known -o StrictHostKeyChecking=accept-new \"$@\"\n")
+	o.Check(os.Chmod(o.Dir+"/bin/ssh", 0o755))
+	add := func() *lab.Node {
+		n := o.Add()
+		o.Check(os.Remove(n.Dir + "/etc/systemd/system/sshd.service"))
+		o.Check(os.Remove(n.Dir + "/etc/corebox/update-root.json"))
+		o.Write(n.Dir+"/etc/ssh/authorized_keys.d/core", o.Read(o.Dir+"/key.pub"))
+		o.Write(n.Dir+"/etc/corebox/firewall.conf", "allow tcp 22\nallow deployed\n")
+		o.Write(n.Dir+"/etc/corebox/update.conf", "REBOOT_WINDOW=03:00 2h\n")
+		o.Boot()
+		n.Await("", "rm -f /run/nologin; systemctl is-active sshd") // the lab masks the unit that does that
+		return n
+	}
+	nodectl := func(want string, args ...string) {
+		cmd := o.command(args...)
+		cmd.Env = []string{"HOME=" + o.Dir, "PATH=" + o.Dir + "/bin"}
+		output, err := cmd.CombinedOutput()
+		o.T.Logf("%s", output)
+		require.Regexp(o.T, "(?s)"+want+"$", fmt.Sprint(string(output), err))
+	}
+	first := add()
+	o.Step("refusals", func() {
+		nodectl("invalid window.*", "install", "--window", "at night", "core@"+first.Address)
+		first.Run("echo ID=debian >/run/other; mount --bind /run/other /usr/lib/os-release")
+		nodectl("100%.*it is a container.*nothing was changed.*", "install", "--image", build+"/slot", "--window", "Sun 03:00 2h", "core@"+first.Address)
+		first.Run("test ! -e /run/corebox-install; umount /usr/lib/os-release")
+		nodectl("runs corebox already.*you have not agreed.*", "install", "root@"+first.Address)
+	})
+	o.Step("first", func() {
+		nodectl("context is now node1.*make upgrade.*in the window 03:00 2h .UTC.\n<nil>", "install", "--yes", "root@"+first.Address)
+		nodectl("is a node of the cluster node1.*<nil>", "install", "root@"+first.Address)
+		nodectl("node1: runs 1, and is up to date\n<nil>", "upgrade", "--image", o.Slot)
+	})
+	o.Step("second", func() {
+		second := add()
+		nodectl("has a node node1.*", "install", "--yes", "--name", "node1", "root@"+second.Address)
+		nodectl("is a node of the cluster node1.*<nil>", "install", "--yes", "root@"+second.Address)
+		nodectl("core@"+second.Address+".*<nil>", "context", "list")
+	})
+}
