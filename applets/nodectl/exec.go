@@ -18,6 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/term"
 
+	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -36,6 +37,8 @@ func sessionCommands() []*ucli.Command {
 		return append(own,
 			&ucli.StringFlag{Name: "node", Usage: "use the node `NAME` (default: the first that has the service)"},
 			&ucli.StringFlag{Name: "user", Aliases: []string{"u"}, Usage: "run as `USER`[:GROUP] instead of the service's user"},
+			&ucli.GenericFlag{Name: "env", Aliases: []string{"e"}, Value: new(repeated.Values), Usage: "set a variable, as `NAME=VALUE`, or as NAME for the value that it has here; may be repeated"},
+			&ucli.StringFlag{Name: "workdir", Aliases: []string{"w"}, Usage: "run in the container's directory `DIR`"},
 			&ucli.BoolFlag{Name: "no-tty", Aliases: []string{"T"}, Usage: "allocate no terminal, although standard input and output are one"},
 			&ucli.BoolFlag{Name: "tty", Aliases: []string{"t"}, Usage: "allocate a terminal if standard input and output are one, which is the default"},
 			&ucli.BoolFlag{Name: "interactive", Aliases: []string{"i"}, Usage: "pass standard input on, which is the default"},
@@ -80,13 +83,26 @@ func runSession(ctx *ucli.Context) error {
 }
 
 func sessionRequest(ctx *ucli.Context) (group.Session, error) {
-	r := group.Session{Command: ctx.Args().Tail(), User: ctx.String("user")}
+	r := group.Session{Command: ctx.Args().Tail(), User: ctx.String("user"), Dir: ctx.String("workdir")}
+	if ctx.IsSet("workdir") && !strings.HasPrefix(r.Dir, "/") {
+		return r, cli.Usagef("--workdir takes an absolute path")
+	}
+	for _, variable := range repeated.Of(ctx, "env") {
+		name, value, hasValue := strings.Cut(variable, "=")
+		if !hasValue {
+			value, hasValue = os.LookupEnv(name)
+		}
+		if name == "" || !hasValue {
+			return r, cli.Usagef("--env takes NAME=VALUE, or the name of a variable that is set here")
+		}
+		r.Env = append(r.Env, name+"="+value)
+	}
 	switch {
 	case len(r.Command) == 0:
 	case r.Command[0] == "--":
 		r.Command = r.Command[1:]
 	case strings.HasPrefix(r.Command[0], "-"):
-		return r, cli.Usagef("options come before GROUP/SERVICE; to pass %s to the container, write -- before it", r.Command[0])
+		return r, cli.Usagef("options come before the service; to pass %s to the container, write -- before it", r.Command[0])
 	}
 	if len(r.Command) == 0 && ctx.Command.Name == "exec" {
 		r.Command = []string{"/bin/sh"}
@@ -101,6 +117,10 @@ func sessionRequest(ctx *ucli.Context) (group.Session, error) {
 // connectSession asks one node after the other. Nothing has started when it returns.
 func connectSession(ctx *ucli.Context, name, service string) (node string, conn io.ReadWriteCloser, err error) {
 	path := "/v1/sessions/" + name + "/" + url.PathEscape(service) + "/" + ctx.Command.Name
+	release := "0.5.0"
+	if ctx.IsSet("env") || ctx.IsSet("workdir") {
+		path, release = path+"/v2", "0.6.0"
+	}
 	request := fanout.Request{Method: http.MethodPost, Path: path, Protocol: group.SessionProtocol, Timeout: ctx.Duration("timeout")}
 	request.Access, err = sessionAccess(ctx, name)
 	if err != nil {
@@ -118,7 +138,7 @@ func connectSession(ctx *ucli.Context, name, service string) (node string, conn 
 			return n.Name, conn, nil
 		case errors.Is(err, fanout.ErrElsewhere):
 		case errors.Is(err, fanout.ErrNotFound):
-			failures = append(failures, n.Name+": its release is older than 0.5.0, and cannot do this; update it")
+			failures = append(failures, n.Name+": its release is older than "+release+", and cannot do this; update it")
 		default:
 			failures = append(failures, oneLine(n.Name+": "+err.Error()))
 		}

@@ -35,7 +35,7 @@ func (n node) createOneOff(ctx context.Context, o project.OneOff) error {
 	defer unlock()
 	n.docker.In().SetIsTerminal(o.Terminal) // Compose checks that, and reads nothing
 	options := api.RunOptions{
-		Service: o.Service, Name: o.Name, Command: o.Command, Entrypoint: o.Entrypoint, User: o.User,
+		Service: o.Service, Name: o.Name, Command: o.Command, Entrypoint: o.Entrypoint, User: o.User, Environment: o.Env, WorkingDir: o.Dir,
 		Tty: o.Terminal, Interactive: true, AutoRemove: true,
 	}
 	return e.CreateOneOff(ctx, options, func(s spec.Service, config *types.ServiceConfig) error {

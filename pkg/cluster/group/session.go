@@ -16,9 +16,12 @@ type Session struct {
 	Entrypoint []string // of a one-off container; nil keeps the service's
 	User       string
 	Terminal   bool
+	// Release 0.5.0 would ignore these two. It lacks the routes that end in /v2.
+	Env []string // NAME=VALUE
+	Dir string
 }
 
 // Run connects the command to the standard streams of this process, and returns its exit status. It closes conn.
 func (s Session) Run(ctx context.Context, conn io.ReadWriteCloser) (status int, err error) {
-	return console.Run(ctx, conn, console.Request{Command: s.Command, Entrypoint: s.Entrypoint, User: s.User, Terminal: s.Terminal})
+	return console.Run(ctx, conn, console.Request{Command: s.Command, Entrypoint: s.Entrypoint, User: s.User, Terminal: s.Terminal, Env: s.Env, Dir: s.Dir})
 }

@@ -86,7 +86,7 @@ func (s session) exec(ctx context.Context, r console.Request) (console.Process, 
 	if r.Entrypoint != nil {
 		return nil, errors.New("only a one-off container has an entrypoint")
 	}
-	options := client.ExecCreateOptions{Cmd: r.Command, User: r.User, TTY: r.Terminal, AttachStdin: true, AttachStdout: true, AttachStderr: true, DetachKeys: detachKeys}
+	options := client.ExecCreateOptions{Cmd: r.Command, User: r.User, Env: r.Env, WorkingDir: r.Dir, TTY: r.Terminal, AttachStdin: true, AttachStdout: true, AttachStderr: true, DetachKeys: detachKeys}
 	if r.Terminal {
 		options.ConsoleSize = client.ConsoleSize{Height: uint(r.Size.Rows), Width: uint(r.Size.Columns)}
 	}

@@ -59,11 +59,14 @@ type sessionVerb struct {
 
 func (s Server) handleSessions(mux *http.ServeMux) {
 	for _, verb := range []sessionVerb{{"exec", session.running, session.exec}, {"run", session.newName, session.run}} {
-		mux.HandleFunc("POST "+sessionsPath+"{group}/{service}/"+verb.name, func(w http.ResponseWriter, r *http.Request) {
+		serve := func(w http.ResponseWriter, r *http.Request) {
 			if status, err := s.serveSession(w, r, verb); err != nil {
 				http.Error(w, err.Error(), status)
 			}
-		})
+		}
+		route := "POST " + sessionsPath + "{group}/{service}/" + verb.name
+		mux.HandleFunc(route, serve)
+		mux.HandleFunc(route+"/v2", serve) // for a request with Env or Dir, which release 0.5.0 must refuse
 	}
 }
 
@@ -137,6 +140,10 @@ func (s Server) describe(l project.Local, r console.Request) logrus.Fields {
 	const longest = 4096
 	secrets, hidden := s.Root.SecretRedactor(), l.Hidden()
 	var words []string
+	for _, variable := range r.Env {
+		name, _, _ := strings.Cut(variable, "=")
+		words = append(words, name+"=...")
+	}
 	for _, word := range slices.Concat(r.Entrypoint, r.Command) {
 		words = append(words, project.Redact(secrets.Replace(word), hidden))
 	}

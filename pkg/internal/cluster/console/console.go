@@ -26,6 +26,8 @@ type Request struct {
 	Command    []string `json:"command,omitempty"`
 	Entrypoint []string `json:"entrypoint,omitzero"` // of a one-off container; nil keeps the service's
 	User       string   `json:"user,omitempty"`
+	Env        []string `json:"env,omitempty"` // NAME=VALUE
+	Dir        string   `json:"dir,omitempty"`
 	Terminal   bool     `json:"terminal,omitempty"`
 	Size       Size     `json:"size"`
 }
