@@ -120,7 +120,7 @@ func describeImage(s project.Service) string {
 	if len(image.Blobs) > 0 {
 		digest = image.Blobs[0].Digest
 	}
-	return fmt.Sprintf("%s@%.12s", project.Redact(name, s.Hidden), digest)
+	return fmt.Sprintf("%s@%.12s", name, digest)
 }
 
 // differences names the keys, variables and files in which two versions of a service differ.
@@ -161,7 +161,7 @@ func differences(old, now project.Service) []string {
 	}
 	for i := range changes {
 		if strings.HasPrefix(changes[i], "file ") {
-			changes[i] = project.Redact(changes[i], slices.Concat(old.Hidden, now.Hidden))
+			changes[i] = project.Redact(changes[i], project.HiddenOf("", old, now))
 		}
 	}
 	return changes

@@ -119,10 +119,7 @@ func (s *session) beginFor(ctx context.Context, verb transfer.Verb) (*operation,
 
 // redactOf also knows the values of services that the node does not have.
 func redactOf(l project.Local, services []project.Service, text string) string {
-	for _, s := range services {
-		text = project.Redact(text, slices.DeleteFunc(slices.Clone(s.Hidden), func(value string) bool { return value == l.Group || value == s.Name }))
-	}
-	return observe.Redact(l, text)
+	return observe.Redact(l, project.Redact(text, project.HiddenOf(l.Group, services...)))
 }
 
 func (s *session) offer(ctx context.Context) (mounts []transfer.Mount, err error) {

@@ -25,6 +25,7 @@ import (
 	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -110,7 +111,15 @@ func (r *reader) redact(message string) string {
 	const short = 8 // a port or a tag is what the message is about
 	// compose-go quotes the line of an environment file that it cannot parse.
 	message = regexp.MustCompile(`(?s)(failed to read .*?(?:unterminated quoted value|unexpected character|Invalid template)).*`).ReplaceAllString(message, "$1")
-	return project.Redact(message, slices.DeleteFunc(slices.Collect(maps.Keys(r.values)), func(v string) bool { return len(v) < short }))
+	all := project.Service{Hidden: slices.DeleteFunc(slices.Collect(maps.Keys(r.values)), func(v string) bool { return len(v) < short })}
+	if r.project != nil {
+		for _, s := range r.project.Services {
+			if _, err := image.Parse(s.Image); err == nil { // otherwise it may have a login
+				all.Images = append(all.Images, project.Image{Name: s.Image})
+			}
+		}
+	}
+	return project.Redact(message, project.HiddenOf(r.request.Group, all))
 }
 
 // read does all that needs neither a registry nor an engine.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -112,20 +111,16 @@ func (l Local) Service(id string) (Service, error) {
 	return s.WithContents(contents)
 }
 
-// Hidden returns the hidden values of all parts that the node has. It leaves out those that are in
-// the name of the group, of a service or of its data, as POSTGRES_USER often is: the gap would give them away.
+// Hidden is HiddenOf for all parts that the node has.
 func (l Local) Hidden() []string {
 	entries, _ := os.ReadDir(l.PartPath("")) // without parts nothing is hidden
-	var hidden []string
-	names := l.Group
+	var services []Service
 	for _, entry := range entries {
 		s, _ := l.Part(entry.Name()) // it may just have been deleted
-		hidden = append(hidden, s.Hidden...)
-		names += " " + s.Name + " " + strings.Join(s.Data, " ")
+		s.Files = nil
+		services = append(services, s)
 	}
-	words := strings.FieldsFunc(names, func(r rune) bool { return strings.ContainsRune(" -_./", r) })
-	words = append(words, strings.Fields(names)...)
-	return slices.DeleteFunc(hidden, func(value string) bool { return slices.Contains(words, value) })
+	return HiddenOf(l.Group, services...)
 }
 
 // Prune deletes the parts that the assignment does not use. No trial may be open.

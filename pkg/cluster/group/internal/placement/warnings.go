@@ -33,7 +33,7 @@ func (p Request) warnOfImage(s project.Service) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("has data and gets a new image, because the tag %s has moved from %.12s to %.12s; a failure does not bring the old image back, and 'pull_policy: missing' keeps it",
-		project.Redact(image.Name, s.Hidden), old.ImageDigest(), s.ImageDigest())}
+		image.Name, old.ImageDigest(), s.ImageDigest())}
 }
 
 func (p Request) warnOfTie(i int) []string {

@@ -177,7 +177,7 @@ func (r Request) Changes(merged Services) map[string]string {
 		case !exists:
 			changes[s.Name] = "comes back"
 		case next.ImageDigest() != now.ImageDigest():
-			changes[s.Name] = fmt.Sprintf("goes back to the image %s (%.12s)", project.Redact(next.Images[0].Name, next.Hidden), next.ImageDigest())
+			changes[s.Name] = fmt.Sprintf("goes back to the image %s (%.12s)", next.Images[0].Name, next.ImageDigest())
 		case !next.RunsLike(now):
 			changes[s.Name] = "goes back to its definition of then"
 		case !existed || !now.RunsLike(then):
