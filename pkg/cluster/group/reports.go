@@ -42,7 +42,7 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 		return nil, err
 	}
 	for _, s := range p.parts {
-		one, tasks := ServiceReport{Service: s.Name}, s.Tasks()
+		one, tasks := ServiceReport{Service: s.Name}, s.Start().Tasks()
 		one.Unsaved = append(one.Unsaved, p.uncovered(s.Name, p.withBackups())...)
 		if tasks.Backup != nil && len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
 			one.Dumped = append(one.Dumped, s.Data...)

@@ -135,7 +135,7 @@ func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Bac
 	}
 	b.task.hasBegun = true
 	if b.limit.cause == nil {
-		b.limit = limitOf(b.service.Tasks(), time.Now())
+		b.limit = limitOf(b.service.Start().Tasks(), time.Now())
 	}
 	last, err := b.task.Read(ctx, b.task.store)
 	if err != nil {

@@ -184,7 +184,7 @@ func (t *task) runBackups(ctx context.Context) error {
 	for _, assigned := range a.Services {
 		other := t.of(assigned.Name)
 		s, _ := other.service(ctx) // its own timer tries again
-		if tasks := s.Tasks(); tasks.Backup != nil && other.claim(ctx, tasks) {
+		if tasks := s.Tasks(); tasks.Backup != nil && !s.IsStopped() && other.claim(ctx, tasks) {
 			due = append(due, &backup{task: other, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
 		}
 	}

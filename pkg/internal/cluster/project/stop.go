@@ -33,7 +33,7 @@ func (s Service) Stop() Service {
 	backup := s.Tasks().Backup
 	delete(s.Definition, TasksKey)
 	if backup != nil { // a restore needs its repository
-		backup.Schedule = ""
+		backup.Schedule, backup.Zone = "", ""
 		s.Definition[TasksKey], _ = json.Marshal(Tasks{Backup: backup}) // it was JSON before
 	}
 	s.Definition[stoppedKey], _ = json.Marshal(before) // it was JSON before
