@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -28,6 +29,7 @@ import (
 type item struct {
 	project.Stored
 	volume string // if it is a whole one
+	copyOf string // the path of the data that has displaced it
 }
 
 // A survey is the node at one moment.
@@ -64,7 +66,9 @@ func take(ctx context.Context, boxd client.APIClient, root string) (*survey, err
 		}
 	}
 	for i, one := range s.items {
-		s.items[i].Leftover = !s.isUsed(one.Path)
+		isInsideOriginal := one.copyOf != "" && one.External
+		s.items[i].Leftover = isInsideOriginal || !s.isUsed(one.Path)
+		s.items[i].Displaced = one.copyOf != "" && s.isUsed(one.copyOf)
 	}
 	return s, nil
 }
@@ -116,8 +120,11 @@ func (s *survey) readProject(l project.Local) error {
 		s.useMounts(l, assigned, record)
 	}
 	for _, name := range slices.Sorted(maps.Keys(record.Data)) {
-		for _, p := range record.Data[name].Places {
+		for _, p := range slices.Concat(record.Data[name].Places, anonymousVolumes(record.Volumes[name])) {
 			s.add(s.itemAt(l, p), name)
+		}
+		for _, dir := range record.Data[name].Writable { // also in earlier revisions
+			s.add(s.itemAt(l, spec.Place{Source: l.Path(project.FilesDir), Subpath: dir}), name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.volumes)) {
@@ -145,6 +152,21 @@ func (s *survey) useMounts(l project.Local, assigned spec.Service, record state.
 	for _, p := range slices.Concat(record.Data[assigned.Name].Places, slices.Collect(maps.Values(record.Adopted))) {
 		s.use(s.itemAt(l, p).Path)
 	}
+	for _, v := range anonymousVolumes(record.Volumes[assigned.Name]) { // a replica that comes back gets its own again
+		if slices.ContainsFunc(record.Data[assigned.Name].Places, func(p spec.Place) bool { return p.IsAnonymous() && p.Target == v.Target }) {
+			s.use(s.volumes[v.Volume].Path)
+		}
+	}
+}
+
+// anonymousVolumes includes those that the service no longer mounts.
+func anonymousVolumes(volumes state.Volumes) (places []spec.Place) {
+	for _, number := range slices.Sorted(maps.Keys(volumes)) {
+		for _, m := range volumes[number] {
+			places = append(places, spec.Place{Volume: m.Source, Target: path.Clean(m.Target)})
+		}
+	}
+	return places
 }
 
 // itemAt has no Path for a volume that is gone.
@@ -173,14 +195,24 @@ func (s *survey) add(one item, services ...string) {
 	}
 	one.Services = services
 	s.items = append(s.items, one)
-	dir, base := path.Split(one.Path)
-	neighbours, _ := os.ReadDir(dir) // what cannot be listed cannot be deleted
-	for _, entry := range neighbours {
-		stamp, isBeside := strings.CutPrefix(entry.Name(), base+".")
-		if isBeside && strings.TrimLeft(stamp, "0123456789") == ".replaced" {
-			s.items = append(s.items, item{Stored: project.Stored{Group: one.Group, Name: "a replaced copy of " + one.Name, Path: dir + entry.Name()}})
+	s.items = append(s.items, copiesOf(one, path.Dir(one.Path))...)
+	for _, inside := range copiesOf(one, path.Join(one.Path, treecopy.LostAndFound)) { // of a mount point
+		inside.External = true // the service could replace it with a link while root deletes it
+		s.items = append(s.items, inside)
+	}
+}
+
+func copiesOf(one item, dir string) (copies []item) {
+	entries, _ := os.ReadDir(dir) // what cannot be listed cannot be deleted
+	for _, entry := range entries {
+		stamp, isBeside := strings.CutPrefix(entry.Name(), path.Base(one.Path)+".")
+		kind := strings.TrimLeft(stamp, "0123456789")
+		if isBeside && (kind == ".replaced" || kind == ".rejected") {
+			stored := project.Stored{Group: one.Group, Name: "a " + kind[1:] + " copy of " + one.Name, Path: path.Join(dir, entry.Name())}
+			copies = append(copies, item{Stored: stored, copyOf: one.Path})
 		}
 	}
+	return copies
 }
 
 func (s *survey) find(group, name string) int {

@@ -20,6 +20,8 @@ type Stored struct {
 	Bytes    uint64   `json:"bytes"`
 	AtLeast  bool     `json:"atLeast,omitempty"`  // not all files were counted
 	Leftover bool     `json:"leftover,omitempty"` // nothing on the node uses it
+	// Displaced marks a copy beside data that is in use. It may be all that can undo a restore.
+	Displaced bool `json:"displaced,omitempty"`
 	// External says that the project has not created it, so that it is never deleted.
 	External bool `json:"external,omitempty"`
 }
