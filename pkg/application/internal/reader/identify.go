@@ -13,8 +13,10 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -34,6 +36,19 @@ type header struct {
 		Context string
 		EnvFile string `yaml:"env-file"`
 	} `yaml:"x-corebox"`
+
+	mixedBy string // a file that pairs a context with the env file of another
+}
+
+// override applies a later document.
+func (h *header) override(later header, file string) {
+	old, own := h.Settings, later.Settings
+	h.Name = cmp.Or(later.Name, h.Name)
+	h.Settings.Context, h.Settings.EnvFile = cmp.Or(own.Context, old.Context), cmp.Or(own.EnvFile, old.EnvFile)
+	wasPair, namesBoth := old.Context != "" && old.EnvFile != "", own.Context != "" && own.EnvFile != ""
+	if wasPair && h.Settings != old && !namesBoth {
+		h.mixedBy = file
+	}
 }
 
 // readHeader returns what it has read so far with an error.
@@ -45,7 +60,9 @@ func readHeader(files []string) (h header, err error) {
 		}
 		documents := yaml.NewDecoder(bytes.NewReader(text))
 		for err == nil {
-			err = documents.Decode(&h)
+			var later header
+			err = documents.Decode(&later)
+			h.override(later, file)
 		}
 		if !errors.Is(err, io.EOF) {
 			return h, fmt.Errorf("cannot read %s: %w", file, err)
@@ -59,6 +76,12 @@ func (h header) envFiles(request project.LoadRequest) ([]string, error) {
 	named := h.Settings.EnvFile
 	if strings.Contains(named+h.Settings.Context, "$") {
 		return nil, fmt.Errorf("%s.%s and %s cannot have variables; give each cluster an override file that names both", extension, contextKey, envFileKey)
+	}
+	if h.mixedBy != "" {
+		return nil, fmt.Errorf("%s changes only one of %s.%s and %s, so one cluster would get the variables of another; name both there", h.mixedBy, extension, contextKey, envFileKey)
+	}
+	if named == "" && h.Settings.Context != "" && len(request.EnvFiles) > 0 {
+		return nil, fmt.Errorf("the project is for the context %s; name that cluster's variables in %s.%s, and leave --env-file out", h.Settings.Context, extension, envFileKey)
 	}
 	if named == "" {
 		return request.EnvFiles, nil
@@ -85,12 +108,12 @@ func (r *reader) obeyHeader() (err error) {
 	if h.Settings.EnvFile == "" {
 		return nil
 	}
-	own, err := cli.NewProjectOptions(nil, cli.WithEnvFiles(r.request.EnvFiles...), cli.WithDotEnv)
+	own, err := dotenv.GetEnvFromFile(types.NewMapping(os.Environ()), r.request.EnvFiles)
 	if err != nil {
-		return nil // Compose reports it, unless the file only needs the shell's variables
+		return nil // Compose reports it
 	}
-	for _, variable := range slices.Sorted(maps.Keys(own.Environment)) {
-		if value, isSet := os.LookupEnv(variable); isSet && value != own.Environment[variable] {
+	for _, variable := range slices.Sorted(maps.Keys(own)) {
+		if value, isSet := os.LookupEnv(variable); isSet && value != own[variable] {
 			return fmt.Errorf("the shell's variable %s would replace that of %s; unset it, or remove it from the file", variable, h.Settings.EnvFile)
 		}
 	}
