@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
 
 func TestServicesFollowTheirTags(t *testing.T) {
@@ -30,8 +32,11 @@ services:
 	n.await("image shop/db: its tag has moved, and it is not updated, because it has data", "nodectl nodes 2>&1")
 	n.await("reverted new image for web", "nodectl group history shop")
 	n.await("is not tried again", "nodectl nodes 2>&1")
+	n.says("appctl -p shop status", "does not try it again", "'appctl deploy' takes that", "'appctl deploy --pull' starts that on the data")
 	n.says(versions, "one one one")
 	n.push("app:1", "two")
 	n.await("revision 3 is on 1 of 1 nodes (done)", "nodectl group status shop")
 	n.says(versions, "two one one")
+	n.says("kvctl get --prefix --keys-only "+layout.Rollouts+"tags/; appctl -p shop rm -y", "tags/shop")
+	n.await("left= ", "keys=$(kvctl get --prefix --keys-only "+layout.Rollouts+"tags/); echo left=$keys")
 }

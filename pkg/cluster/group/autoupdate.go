@@ -15,7 +15,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -26,19 +25,11 @@ import (
 const (
 	autoUpdateInterval = 20 * time.Second
 	autoUpdateAuthor   = "auto-update"
-	// tagChecks + GROUP has a tagCheck by service. Everybody can read it.
-	tagChecks = layout.Rollouts + "tags/"
-	maxTried  = 32
+	// lookupRetry replaces a longer schedule after lookupFailed.
+	lookupRetry  = time.Hour
+	lookupFailed = "its registry has not said whether its tag has moved"
+	maxTried     = 32
 )
-
-// A tagCheck is the last look at a service's tag.
-type tagCheck struct {
-	At     time.Time `json:"at"`
-	Digest string    `json:"digest"`           // that the service had then
-	Report string    `json:"report,omitempty"` // why it has kept that
-	// Tried are the digests that it was given. One that has failed, or was rolled back, does not come again.
-	Tried []string `json:"tried,omitempty"`
-}
 
 type autoUpdater struct {
 	store    clientv3.KV
@@ -97,7 +88,24 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) (map[string]erro
 		}
 	}
 	u.projects = projects
-	return reports, nil
+	return reports, u.sweep(ctx, m)
+}
+
+// sweep deletes the checks of the groups that are gone.
+func (u *autoUpdater) sweep(ctx context.Context, m *cache) error {
+	reply, err := keys.Commit(ctx, u.store, nil, clientv3.OpGet(tagChecks, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	if err != nil {
+		return err
+	}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		if m.rollouts[strings.TrimPrefix(string(kv.Key), tagChecks)].Stable.Digest != "" {
+			continue
+		}
+		if _, err := keys.Commit(ctx, u.store, nil, clientv3.OpDelete(string(kv.Key))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func followsTag(s project.Service) bool {
@@ -124,12 +132,10 @@ func (u *autoUpdater) servicesOf(ctx context.Context, c *Catalog, name string, r
 
 // checkTags takes the stable revision's services. It takes one tag at a time, so that a bad image does not condemn a good one.
 func (c *Catalog) checkTags(ctx context.Context, name string, services []project.Service, now time.Time) (map[string]tagCheck, error) {
-	value, err := keys.Get(ctx, c.store, tagChecks+name)
+	checks, err := c.readTagChecks(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	checks := map[string]tagCheck{}
-	_ = json.Unmarshal(value, &checks) // there are none at first
 	for _, s := range services {
 		if _, isKnown := checks[s.Name]; !isKnown && followsTag(s) {
 			checks[s.Name] = tagCheck{At: c.rollouts[name].Stable.Time}
@@ -160,7 +166,7 @@ func (c *Catalog) checkTags(ctx context.Context, name string, services []project
 	for _, taker := range takers {
 		checks[taker] = checks[taker].after(due[0].WithImage(found.Image).ImageDigest(), failure)
 	}
-	value, _ = json.Marshal(checks) // no field can fail
+	value, _ := json.Marshal(checks) // no field can fail
 	_, err = keys.Commit(ctx, c.store, nil, clientv3.OpPut(tagChecks+name, string(value)))
 	return checks, err
 }
@@ -172,7 +178,9 @@ func dueServices(services []project.Service, checks map[string]tagCheck, now tim
 		if err != nil || !followsTag(s) || len(due) > 0 && s.Tag() != due[0].Tag() {
 			continue
 		}
-		if !schedule.Next(checks[s.Name].At).After(now) {
+		last := checks[s.Name]
+		isRetry := last.Report == lookupFailed && now.Sub(last.At) >= lookupRetry
+		if isRetry || !schedule.Next(last.At).After(now) {
 			due = append(due, s)
 		}
 	}
@@ -207,7 +215,7 @@ func (t tagCheck) next(s project.Service, found project.Lookup, obstacle string,
 	t.Digest, t.Report = s.ImageDigest(), ""
 	switch digest := s.WithImage(found.Image).ImageDigest(); {
 	case found.Failure != "":
-		t.Report = "its registry has not said whether its tag has moved"
+		t.Report = lookupFailed
 	case digest == t.Digest:
 	case obstacle != "":
 		t.Report = "its tag has moved, and it is not updated, because " + obstacle

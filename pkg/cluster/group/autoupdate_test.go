@@ -29,6 +29,8 @@ func TestWhichImagesAreTakenUnattended(t *testing.T) {
 	for _, beside := range []project.Service{{Name: "migrate", Once: true}, {Name: "other", Once: true, Images: web.Images}, {Name: "worker", Data: db.Data, Images: web.Images}} {
 		require.False(t, takes(fresh, beside), beside.Name)
 	}
+	front := project.Service{Name: "front", Images: []project.Image{{Name: "front:1", Pinned: "front:1"}}, Definition: map[string]json.RawMessage{"depends_on": []byte(`{"web": {}}`)}}
+	require.Contains(t, front.WhyNotUnattended("shop", []project.Service{{Name: "migrate", Once: true}, web, front}), "the migration migrate")
 	require.NotEmpty(t, db.WhyNotUnattended("shop", nil))
 	require.Empty(t, db.WhyNotUnattended(project.ProxyGroup, nil))
 }

@@ -2,12 +2,35 @@ package group
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
+
+// tagChecks + GROUP has a tagCheck by service. Everybody can read it.
+const tagChecks = layout.Rollouts + "tags/"
+
+// A tagCheck is the last look at a service's tag.
+type tagCheck struct {
+	At     time.Time `json:"at"`
+	Digest string    `json:"digest"`           // that the service had then
+	Report string    `json:"report,omitempty"` // why it has kept that
+	// Tried are the digests that it was given. One that has failed, or was rolled back, does not come again.
+	Tried []string `json:"tried,omitempty"`
+}
+
+func (c *Catalog) readTagChecks(ctx context.Context, group string) (map[string]tagCheck, error) {
+	value, err := keys.Get(ctx, c.store, tagChecks+group)
+	checks := map[string]tagCheck{}
+	_ = json.Unmarshal(value, &checks) // there are none at first
+	return checks, err
+}
 
 // lookUp asks the registries what the tags of some services stand for now.
 func (c *Catalog) lookUp(ctx context.Context, services []project.Service, limit time.Duration) (map[string]project.Lookup, error) {
@@ -33,19 +56,34 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, e
 	if err != nil {
 		return nil, err
 	}
+	checks, err := c.readTagChecks(ctx, name)
+	if err != nil {
+		return nil, err
+	}
 	lookups, err := c.lookUp(ctx, p.parts, 10*time.Second)
-	fix := "appctl deploy --pull"
 	for _, s := range p.parts {
-		if name == project.ProxyGroup {
-			fix = "appctl https --image " + s.Tag()
-		}
 		switch found, isTag := lookups[s.Tag()]; {
 		case !isTag:
 		case found.Failure != "":
-			notes = append(notes, fmt.Sprintf("service %s: cannot tell whether its tag has moved: %s", s.Name, project.Redact(found.Failure, s.Hidden)))
+			notes = append(notes, fmt.Sprintf("service %s: cannot tell whether its tag has moved: %s", s.Name, project.Redact(found.Failure, project.HiddenOf(name, s))))
 		case found.Image.Pinned != s.Images[0].Pinned:
-			notes = append(notes, fmt.Sprintf("service %s: its tag has moved to %s; '%s' takes that", s.Name, describeImage(s.WithImage(found.Image)), fix))
+			next := s.WithImage(found.Image)
+			notes = append(notes, fmt.Sprintf("service %s: its tag has moved to %s; %s", s.Name, describeImage(next), p.adviseOnTag(next, checks[s.Name])))
 		}
 	}
 	return notes, err
+}
+
+// adviseOnTag takes a service with its new image.
+func (p plan) adviseOnTag(s project.Service, check tagCheck) string {
+	isOnData := slices.ContainsFunc(p.parts, func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() == s.Tag() })
+	switch {
+	case slices.Contains(check.Tried, s.ImageDigest()):
+		return "that image has failed or was rolled back, and auto-update does not try it again"
+	case p.draft.Group == project.ProxyGroup:
+		return "'appctl https --image " + s.Tag() + "' takes that"
+	case isOnData:
+		return "'appctl deploy --pull' starts that on the data, which cannot be undone"
+	}
+	return "'appctl deploy' takes that"
 }

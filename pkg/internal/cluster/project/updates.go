@@ -34,8 +34,14 @@ func (s Service) WhyNotUnattended(group string, all []Service) string {
 	case s.Once:
 		return "it is a migration"
 	}
-	var dependencies map[string]json.RawMessage
-	_ = json.Unmarshal(s.Definition["depends_on"], &dependencies) // it may have none
+	dependencies := map[string]json.RawMessage{s.Name: nil}
+	for range all { // no chain is longer
+		for _, other := range all {
+			if _, isNeeded := dependencies[other.Name]; isNeeded {
+				_ = json.Unmarshal(other.Definition["depends_on"], &dependencies) // which adds to them, if it has some
+			}
+		}
+	}
 	for _, other := range all {
 		switch sharesImage := other.Repository() == s.Repository(); {
 		case other.Once && (sharesImage || dependencies[other.Name] != nil):
