@@ -86,8 +86,8 @@ func (d Draft) OnlyNode() string {
 	return name
 }
 
-// OnNode returns a draft that selects one node.
-func (c *Catalog) OnNode(d Draft, node string) (_ Draft, err error) {
+// onNode returns a draft that selects one node.
+func (c *Catalog) onNode(d Draft, node string) (_ Draft, err error) {
 	if _, exists := c.nodes[node]; !exists {
 		return d, registry.UnknownError(node)
 	}
@@ -112,15 +112,16 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, no
 		return d, err
 	}
 	isPlaced := options.Selector != nil || p.hasPlacement()
-	if isPlaced && d.OnlyNode() != "" && c.allowed == nil { // the file has outgrown its node
-		d.Selector = nil
+	if isPlaced && options.Selector == nil && d.OnlyNode() != "" { // a wider selector also widens what its deployers may do
+		const format = "%s runs on %s alone, and the file now places its services; say which nodes it may use with x-corebox.selector, such as %q, or \"\" for all"
+		return d, fmt.Errorf(format, name, d.OnlyNode(), d.Selector)
 	}
 	takeOptions(&d.Revision, options)
 	switch {
 	case isPlaced && node != "":
 		return d, errors.New("the project says where it runs; leave --node out, or remove its selector, constraints and standbys")
 	case node != "":
-		return c.OnNode(d, node)
+		return c.onNode(d, node)
 	case isPlaced, d.Number > 1:
 		return d, nil
 	case c.Adopt != "" && len(c.nodes) > 1:
@@ -143,7 +144,7 @@ func (c *Catalog) onIdlestNode(ctx context.Context, d Draft) (Draft, error) {
 	for _, node := range slices.SortedFunc(maps.Keys(c.live), func(a, b string) int {
 		return cmp.Or(len(c.progress[a].Held)-len(c.progress[b].Held), strings.Compare(a, b))
 	}) {
-		pinned, err := c.OnNode(d, node)
+		pinned, err := c.onNode(d, node)
 		if err == nil {
 			_, err = c.Place(ctx, pinned)
 		}

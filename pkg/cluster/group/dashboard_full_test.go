@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
 )
 
-// TestDashboardOfARealCluster takes docs/dashboard.png, which `go test -artifacts` keeps.
+// TestDashboardOfARealCluster takes a screenshot, which `go test -artifacts` keeps.
 func TestDashboardOfARealCluster(t *testing.T) {
 	c := clustertest.New(t)
 	db1 := addNode(t, c, "init", "--replicas", "3", "--name", "db-1", "--label", "role=db")

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -103,6 +104,28 @@ func scale(s project.Service, replicas int) (project.Service, error) {
 	return s.WithScale(replicas), nil
 }
 
+// Undeploy is Rollback to the last completed revision before the last deploy. It passes over stops, starts and changes of scale.
+func (c *Catalog) Undeploy(ctx context.Context, group string) (Draft, error) {
+	history, state, err := c.History(group)
+	if err != nil {
+		return Draft{}, err
+	}
+	if state.Halted() {
+		return c.Rollback(ctx, group, 0)
+	}
+	isBefore := false
+	for _, r := range slices.Backward(history.Revisions) {
+		verb, _, _ := strings.Cut(r.Note, " ")
+		isAdjustment := slices.Contains([]string{"stop", "start", "scale"}, verb)
+		isCompleted := r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done
+		if isBefore && isCompleted && verb != "stop" && r.Digest != "" {
+			return c.Rollback(ctx, group, r.Number)
+		}
+		isBefore = isBefore || !isAdjustment
+	}
+	return Draft{}, fmt.Errorf("%s has no earlier deploy; name a revision of 'appctl history'", group)
+}
+
 // Relocation drafts a revision that runs a project on another node. It takes no data along.
 func (c *Catalog) Relocation(ctx context.Context, group, node string) (Draft, error) {
 	d, err := c.edit(ctx, group, "move to "+node, nil, func(s project.Service) (project.Service, error) { return s, nil })
@@ -112,7 +135,7 @@ func (c *Catalog) Relocation(ctx context.Context, group, node string) (Draft, er
 	if d.OnlyNode() == "" {
 		return d, fmt.Errorf("%s has no data to move, and labels choose its nodes; change its selector or constraints, and deploy it", group)
 	}
-	return c.OnNode(d, node)
+	return c.onNode(d, node)
 }
 
 // repin takes a project that runs on one node to another as a whole.
@@ -126,7 +149,7 @@ func (c *Catalog) repin(p *plan, names []string, to string) (err error) {
 		}
 	}
 	p.draft.Text = p.manifest.Encode()
-	p.draft, err = c.OnNode(p.draft, to)
+	p.draft, err = c.onNode(p.draft, to)
 	return err
 }
 

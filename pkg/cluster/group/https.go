@@ -51,7 +51,8 @@ type ProxyOptions struct {
 
 // A Proxy is the state of HTTPS, as every role can read it.
 type Proxy struct {
-	Nodes []string // none unless it is to run
+	Revision int      // the stable one
+	Nodes    []string // none unless it is to run
 	// Certificates has those of the nodes that are up, by node and name.
 	Certificates map[string]map[string]project.Certificate
 }
@@ -63,6 +64,7 @@ func ReadProxy(ctx context.Context, store clientv3.KV, groups []rollout.Status) 
 	if at < 0 {
 		return p, nil
 	}
+	p.Revision = groups[at].Stable.Number
 	for _, m := range groups[at].Members {
 		if !m.Selected {
 			continue
@@ -112,6 +114,9 @@ func (c *Catalog) checkRoutes(ctx context.Context, d Draft) error {
 		}
 	}
 	for _, route := range d.Routes {
+		if slices.Contains(c.InEffect(d.Group).Routes, route) { // a certificate that has expired must not prevent a repair
+			continue
+		}
 		if err := c.checkCertificate(ctx, route, c.proxyNodes(d)); err != nil {
 			return fmt.Errorf("service %s needs the secret %s with its certificate: %w", route.Service, route.Certificate, err)
 		}
@@ -211,7 +216,7 @@ func (c *Catalog) DraftProxy(ctx context.Context, o ProxyOptions, expected []reg
 	case o.Selector != nil:
 		d.Selector = *o.Selector
 	case o.Node != "":
-		d, err = c.OnNode(d, o.Node)
+		d, err = c.onNode(d, o.Node)
 	case d.Number == 1:
 		d, err = c.onIdlestNode(ctx, d)
 	}
@@ -241,8 +246,9 @@ func (c *Catalog) readProxy(ctx context.Context, o ProxyOptions, log io.Writer) 
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it has only these files
 	settings, _ := json.Marshal(account)     // strings always encode
+	image = strings.ReplaceAll(cmp.Or(o.Image, image), "$", "$$")
 	for name, text := range map[string]string{
-		"compose.yaml": fmt.Sprintf(proxyProject, strings.ReplaceAll(cmp.Or(o.Image, image), "$", "$$"), project.ProxyRunDir, project.ProxyRoots),
+		"compose.yaml": fmt.Sprintf(proxyProject, image, project.ProxyRunDir+"/"+account.ConfigHome(), project.ProxyRunDir, project.ProxyRoots),
 		"start.json":   `{"admin": ` + project.ProxyAdmin + "}",
 		"roots.pem":    account.Roots,
 		"acme.json":    string(settings),
@@ -251,7 +257,7 @@ func (c *Catalog) readProxy(ctx context.Context, o ProxyOptions, log io.Writer) 
 			return Draft{}, err
 		}
 	}
-	return c.Read(ctx, project.ProxyGroup, Source{Files: []string{dir}, Log: log})
+	return c.Read(ctx, project.ProxyGroup, Source{Files: []string{dir}, Log: log, SparesData: o.Image == ""})
 }
 
 func (o ProxyOptions) apply(account project.ACME) (project.ACME, error) {

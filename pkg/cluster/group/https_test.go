@@ -1,6 +1,7 @@
 package group
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -36,6 +37,15 @@ func TestAReplicaGivesADeployerOnlyFreeNames(t *testing.T) {
 		_, err := set(host)
 		require.ErrorAs(t, err, new(gateway.Denial), host)
 	}
+	f.put(keys.Rollouts+"blog", encode(rollout.Rollout{Stable: blog[1], Target: blog[2], Phase: rollout.Reverting}))
+	_, err := set("rolling.test")
+	require.ErrorContains(t, err, "belongs to blog")
+	var many []project.Route
+	for i := range project.MaxRoutes + 1 {
+		many = append(many, project.Route{Host: fmt.Sprintf("a%d.test", i)})
+	}
+	require.NoError(t, gateway.CheckRoutes("site", many[1:], nil, nil))
+	require.Error(t, gateway.CheckRoutes("site", many, nil, nil))
 	reply, err := set("former.test")
 	require.NoError(t, err)
 	require.True(t, reply.Succeeded)

@@ -3,9 +3,9 @@ x-corebox: {settle: 2s}
 services:
   caddy:
     image: %q
-    entrypoint: [caddy, run, --config, /etc/start.json]
+    entrypoint: [caddy, run, --resume, --config, /etc/start.json]
     user: "0:0"
-    environment: {XDG_DATA_HOME: /data, XDG_CONFIG_HOME: /config, GODEBUG: netdns=go}
+    environment: {XDG_DATA_HOME: /data, XDG_CONFIG_HOME: %q, GODEBUG: netdns=go}
     restart: always
     network_mode: host # so that it sees the addresses of IPv6 clients too
     ports: ["80:80", "443:443"] # for the plan and the firewall

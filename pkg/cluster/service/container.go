@@ -64,6 +64,9 @@ func (c Container) Definitions() ([]Definition, error) {
 			ID: id, Name: cmp.Or(l.values[0]["name"], c.defaultName()), Port: b.Host.Port(), Protocol: b.Protocol,
 			Addresses: []netip.Addr{b.Host.Addr()}, Check: defaultCheck(), Drain: DefaultDrain, Container: c.Run, Process: c.Process,
 		}
+		if c.Labels["com.docker.compose.service"] != "" {
+			d.target = b.Port
+		}
 		if b.Port != main {
 			d.Name += "-" + strconv.Itoa(int(b.Port))
 		}

@@ -28,6 +28,8 @@ type Definition struct {
 	Unit      string
 	Process   Process
 	Container Run
+
+	target uint16 // see Instance
 }
 
 // A Process identifies a process even after its PID is reused.
@@ -44,7 +46,7 @@ type Run struct{ ID, Started string }
 
 // Instance returns what to register on a node with the given addresses.
 func (d Definition) Instance(node string, own []netip.Addr) (Instance, error) {
-	i := Instance{Service: d.Name, Node: node, ID: d.ID, Port: d.Port, Protocol: d.Protocol}
+	i := Instance{Service: d.Name, Node: node, ID: d.ID, Port: d.Port, Protocol: d.Protocol, Target: d.target}
 	for _, address := range own {
 		if len(d.Addresses) == 0 || slices.ContainsFunc(d.Addresses, func(a netip.Addr) bool { return a.IsUnspecified() && a.Is4() == address.Is4() }) {
 			i.Addresses = append(i.Addresses, address)

@@ -94,7 +94,7 @@ func (d *draft) addRoutes(sites []site, certificate string) error {
 			return fmt.Errorf("the proxy finds the port %d through service discovery; remove the label %signore", s.port, service.LabelPrefix)
 		}
 		d.routes = append(d.routes, project.Route{
-			Host: s.host, Service: d.Name, Upstream: registered[at].Name, Certificate: certificate,
+			Host: s.host, Service: d.Name, Port: s.port, Upstream: registered[at].Name, Certificate: certificate,
 			Container: cmp.Or(d.config.ContainerName, d.request.Group+"-"+d.Name+"-"),
 		})
 	}

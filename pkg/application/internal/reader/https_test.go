@@ -16,7 +16,7 @@ func TestRoutes(t *testing.T) {
 	s, err := load(`ports: ["22:22"], x-corebox: {https: ["Shop.Example.:8080", "www.example:8080"]}`)
 	require.NoError(t, err)
 	require.Len(t, s.Routes(), 2)
-	require.Equal(t, project.Route{Host: "shop.example", Service: "web", Upstream: "shop-web-8080", Container: "shop-web-"}, s.Routes()[0])
+	require.Equal(t, project.Route{Host: "shop.example", Service: "web", Port: 8080, Upstream: "shop-web-8080", Container: "shop-web-"}, s.Routes()[0])
 	require.Len(t, s.Ports(), 2)
 	require.True(t, s.Ports()[1].IsPrivate())
 	for _, value := range []string{`a.example`, `"https://a.example"`, `"*.example:80"`, `"{env.A}.example:80"`, `"10.0.0.1:80"`, `"a.example:0"`, `"a b.example:80"`, `true`, `[]`, `{a: b}`, `null`} {

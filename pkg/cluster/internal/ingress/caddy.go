@@ -26,9 +26,11 @@ var errNotRunning = errors.New("the proxy does not run; see 'appctl status -p " 
 
 // A caddy is the proxy's container, as it was last found.
 type caddy struct {
-	runDir  string    // on the node
-	started time.Time // when it made its socket
-	loaded  []byte
+	runDir     string    // on the node
+	started    time.Time // when it made its socket
+	loaded     []byte
+	mustReload bool // even with the same config
+	saved      []byte
 }
 
 func (c *caddy) socketTime() time.Time { return modified(c.runDir + "/" + project.ProxySocket) }
@@ -41,12 +43,12 @@ func (c *caddy) configure(ctx context.Context, root local.Root, config []byte, m
 	defer cancel()
 	hosts, err := c.find(ctx, root)
 	if c.hasRestarted() {
-		c.started, c.loaded = c.socketTime(), nil
+		c.started, c.loaded, c.saved = c.socketTime(), nil, nil
 	}
 	if err == nil {
 		err = addHosts(hosts, members)
 	}
-	if bytes.Equal(config, c.loaded) { // so it serves, even if boxd is away
+	if bytes.Equal(config, c.loaded) && !c.mustReload { // so it serves, even if boxd is away
 		return nil
 	}
 	if err != nil {
@@ -55,7 +57,7 @@ func (c *caddy) configure(ctx context.Context, root local.Root, config []byte, m
 	if err := c.load(ctx, config); err != nil {
 		return err
 	}
-	c.loaded = config
+	c.loaded, c.mustReload = config, false
 	return nil
 }
 
@@ -95,6 +97,9 @@ func (c *caddy) load(ctx context.Context, config []byte) error {
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	if c.mustReload {
+		request.Header.Set("Cache-Control", "must-revalidate")
+	}
 	response, err := (&http.Transport{DialContext: c.dial, DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
 		return errNotRunning

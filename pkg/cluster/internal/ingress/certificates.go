@@ -3,64 +3,22 @@ package ingress
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
-	"golang.org/x/crypto/acme"
-
-	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // patience is how long a name may lack its certificate before that is a problem.
 const patience = 30 * time.Second
-
-// register creates the ACME account, which Caddy only looks up. The node remembers that, so a boot does not wait for the server.
-func (p *proxy) register(ctx context.Context) {
-	mark := p.project().Path(fmt.Sprintf("registered.%.8x", sha256.Sum256([]byte(p.account.Directory+p.account.AccountKey))))
-	if !modified(mark).IsZero() || time.Now().Before(p.registerAt) {
-		return
-	}
-	p.registration = createAccount(ctx, p.account)
-	p.registerAt = time.Now().Add(patience)
-	if p.registration == nil {
-		p.registration = atomicfile.Write(mark, nil, 0o600)
-	}
-}
-
-func createAccount(ctx context.Context, account project.ACME) error {
-	block, _ := pem.Decode([]byte(account.AccountKey))
-	if block == nil {
-		return errors.New("its key is damaged")
-	}
-	key, err := x509.ParseECPrivateKey(block.Bytes)
-	if err != nil {
-		return err
-	}
-	trust := new(tls.Config)
-	if account.Roots != "" {
-		trust.RootCAs = x509.NewCertPool()
-		trust.RootCAs.AppendCertsFromPEM([]byte(account.Roots))
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	ca := acme.Client{Key: key, DirectoryURL: account.Directory, HTTPClient: &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}}}
-	_, err = ca.Register(ctx, new(acme.Account), acme.AcceptTOS)
-	if errors.Is(err, acme.ErrAccountAlreadyExists) {
-		return nil
-	}
-	return err
-}
 
 // check asks Caddy for each certificate as a client would. failure says why Caddy lacks its config.
 func (p *proxy) check(ctx context.Context, sites []site, members []member, failure error) (all map[string]project.Certificate, pause time.Duration) {
@@ -69,7 +27,7 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 	lookups, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, s := range sites {
-		var c project.Certificate
+		c := project.Certificate{Revision: p.cluster.proxyRevision()}
 		leaf, err := served(ctx, s.Host)
 		symptom := "it has no certificate"
 		if leaf == nil {
@@ -79,20 +37,66 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 			pause = min(pause, max(tick, leaf.NotAfter.Sub(leaf.NotBefore)/20))
 		}
 		switch cause := cmp.Or(failure, err, s.refusal); {
-		case leaf == nil && now.Sub(missing[s.Host]) < patience:
+		case leaf == nil && now.Sub(missing[s.Host]) < patience+p.delay(members) && p.registration == nil:
 			pause = tick
 		case cause != nil:
 			c.Problem = cause.Error()
 		case symptom != "":
-			c.Problem = symptom + ": " + p.diagnose(lookups, s, members)
+			diagnosis := p.diagnose(lookups, s, members)
+			c.Problem = symptom + ": " + diagnosis
+			p.retry(ctx, s, diagnosis)
+		default:
+			delete(p.diagnoses, s.Host)
+			c.Problem, c.IsCutOff = p.checkWay(lookups, s, members)
 		}
-		if c.Problem != "" {
+		if c.Problem != "" && (symptom != "" || c.IsCutOff) {
 			pause = min(pause, retryInterval)
 		}
 		all[s.Host] = c
 	}
 	p.missingSince = missing
 	return all, pause
+}
+
+// retry makes Caddy order at once when a name's records have changed. By itself, it waits longer after each failure.
+func (p *proxy) retry(ctx context.Context, s site, diagnosis string) {
+	const interval = 12 * time.Minute // Let's Encrypt allows five failures an hour
+	switch last, isKnown := p.diagnoses[s.Host]; {
+	case !s.usesACME(), p.registration != nil, last == diagnosis:
+	case !isKnown:
+		p.diagnoses[s.Host] = diagnosis
+		_ = p.account.create(ctx) // in case the server has lost it; the name has a problem already
+	case time.Now().After(p.retryAt):
+		clear(p.diagnoses)
+		p.diagnoses[s.Host] = diagnosis
+		p.caddy.mustReload, p.retryAt = true, time.Now().Add(interval)
+	}
+}
+
+// checkWay is for a name that has its certificate. An address that is not the proxy's may be that of a load balancer.
+func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem string, isCutOff bool) {
+	upstreams := p.cluster.upstreams(s.Host)
+	for _, m := range members {
+		at := slices.IndexFunc(upstreams, func(u netip.AddrPort) bool { return u.Addr() == addressOf(m.Node) })
+		if at >= 0 && m.Name != p.Node && isFiltered(ctx, upstreams[at]) {
+			return "the proxy cannot connect to the service on " + m.Name + "; let the nodes reach each other on all TCP ports, also in the hoster's firewall", true
+		}
+	}
+	_, err := net.DefaultResolver.LookupNetIP(ctx, "ip", s.Host+".")
+	if failure, is := errors.AsType[*net.DNSError](err); is && failure.IsNotFound {
+		return explainAddresses(nil, members), false
+	}
+	return "", false
+}
+
+// isFiltered does not count a refusal, because a deploy may just have removed the container.
+func isFiltered(ctx context.Context, upstream netip.AddrPort) bool {
+	conn, err := (&net.Dialer{Timeout: retryInterval}).DialContext(ctx, "tcp", upstream.String())
+	if err != nil {
+		return !errors.Is(err, syscall.ECONNREFUSED) && ctx.Err() == nil
+	}
+	_ = conn.Close() // nothing was sent
+	return false
 }
 
 // served returns neither a certificate nor an error if Caddy has none for a name.
@@ -132,7 +136,6 @@ func (p *proxy) diagnose(ctx context.Context, s site, members []member) string {
 
 // explainAddresses cannot be sure: behind NAT, a node does not know its public address.
 func explainAddresses(found []netip.Addr, members []member) string {
-	const retry = ", and then run 'appctl restart -p " + project.ProxyGroup + "'"
 	var proxies []string
 	foreign := slices.Clone(found)
 	for _, m := range members {
@@ -143,10 +146,10 @@ func explainAddresses(found []netip.Addr, members []member) string {
 	}
 	switch {
 	case len(found) == 0:
-		return "the name does not resolve; add a DNS record that leads to " + strings.Join(proxies, ", ") + retry
+		return "the name does not resolve; add a DNS record that leads to " + strings.Join(proxies, ", ")
 	case len(foreign) > 0:
-		return fmt.Sprintf("the name leads to %s, and the proxy is at %s; correct its DNS record, or forward the ports 80 and 443%s",
-			slices.MinFunc(foreign, netip.Addr.Compare).Unmap(), strings.Join(proxies, ", "), retry)
+		return fmt.Sprintf("the name leads to %s, and the proxy is at %s; correct its DNS record, or forward the ports 80 and 443",
+			slices.MinFunc(foreign, netip.Addr.Compare).Unmap(), strings.Join(proxies, ", "))
 	}
 	return "the ACME server has issued none; let it reach port 80, and see " + seeLog
 }

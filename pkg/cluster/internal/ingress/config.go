@@ -4,25 +4,31 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // An object is a part of Caddy's JSON config: https://caddyserver.com/docs/json/.
 type object map[string]any
 
-// render returns the same text for the same sites. Without an account, Caddy would fail and then wait for minutes, so it gets no name to ask for.
-func render(sites []site, account project.ACME, hasAccount bool) []byte {
-	secure, plain, own, automated := []object{}, []object{}, []object{}, []string{}
+// render returns the same text for the same sites. handler is forward or forwardWithoutNoded.
+func render(sites []site, account account, handler func(site) object) []byte {
+	secure, plain, own, automated := []object{}, []object{challenges(account)}, []object{}, []string{}
 	for _, s := range sites {
 		match := []object{{"host": []string{s.Host}}}
 		redirect := respond(http.StatusPermanentRedirect)
 		redirect["headers"] = http.Header{"Location": {"https://" + s.Host + "{http.request.uri}"}}
 		plain = append(plain, object{"match": match, "handle": []object{redirect}})
-		secure = append(secure, object{"match": match, "handle": []object{forward(s)}})
+		handle := handler(s)
+		if s.isStopped {
+			handle = respond(http.StatusServiceUnavailable)
+		}
+		secure = append(secure, object{"match": match, "handle": []object{handle}})
 		switch {
 		case s.pem != "":
 			own = append(own, object{"certificate": s.pem, "key": s.pem})
-		case s.usesACME() && hasAccount:
+		case s.usesACME() && !s.waits:
 			automated = append(automated, s.Host)
 		}
 	}
@@ -52,14 +58,9 @@ func server(address string, routes []object, protocols ...string) object {
 }
 
 func forward(s site) object {
-	if s.isStopped {
-		return respond(http.StatusServiceUnavailable)
-	}
 	return object{
-		"handler": "reverse_proxy",
-		"dynamic_upstreams": object{
-			"source": "srv", "name": s.Host + upstreamZone, "refresh": "500ms", "grace_period": "1s", "resolver": object{"addresses": []string{resolverAddress}},
-		},
+		"handler":           "reverse_proxy",
+		"dynamic_upstreams": lookup(s.Host+upstreamZone, resolverAddress),
 		// A request waits while the only container is replaced.
 		"load_balancing": object{"try_duration": "20s", "try_interval": "200ms"},
 		// Many servers close an idle connection after two to five seconds, and a request that crosses that is lost.
@@ -68,8 +69,35 @@ func forward(s site) object {
 	}
 }
 
-// issuer responds to any HTTP challenge of the account, which lets several proxies serve one name. TLS-ALPN and a staging server cannot work so.
-func issuer(account project.ACME) object {
+// forwardWithoutNoded turns to the cluster's DNS while this package has no upstream to offer, as under release 0.5.0.
+func forwardWithoutNoded(s site) object {
+	clusterDNS := hostport.Resolver().String()
+	sources := []object{lookup(s.Host+upstreamZone, resolverAddress)}
+	if registry.CheckName(s.Upstream) == nil { // a deployer has chosen it
+		sources = append(sources, lookup("_"+s.Upstream+"._tcp.service.corebox.", clusterDNS))
+	}
+	o := forward(s)
+	o["dynamic_upstreams"] = object{"source": "multi", "sources": sources}
+	o["load_balancing"].(object)["selection_policy"] = object{"policy": "first"}
+	o["transport"].(object)["resolver"] = object{"addresses": []string{clusterDNS}}
+	return o
+}
+
+func lookup(name, resolver string) object {
+	return object{"source": "srv", "name": name, "refresh": "500ms", "grace_period": "1s", "resolver": object{"addresses": []string{resolver}}}
+}
+
+// challenges responds to those of the other proxies (RFC 8555, section 8.3). Caddy does that by itself only
+// while it has no challenge of its own for the same name.
+func challenges(account account) object {
+	response := respond(http.StatusOK)
+	response["body"] = "{http.request.uri.path.file}." + account.thumbprint
+	response["headers"] = http.Header{"Content-Type": {"text/plain"}}
+	return object{"match": []object{{"path_regexp": object{"pattern": `^/\.well-known/acme-challenge/[\w-]+$`}}}, "handle": []object{response}}
+}
+
+// issuer has neither TLS-ALPN nor a staging server, for whose challenges another proxy could not respond.
+func issuer(account account) object {
 	o := object{
 		"module": "acme", "ca": account.Directory, "test_ca": account.Directory, "account_key": account.AccountKey,
 		"challenges": object{"distributed": false, "tls-alpn": object{"disabled": true}},

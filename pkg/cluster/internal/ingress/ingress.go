@@ -47,7 +47,7 @@ type Config struct {
 
 // Run looks after the node's proxy whenever it has one, until ctx ends.
 func Run(ctx context.Context, c Config) error {
-	for clock.Sleep(ctx, 2*tick) {
+	for isAlive := true; isAlive; isAlive = clock.Sleep(ctx, 2*tick) {
 		part := c.assignedPart()
 		if part == "" {
 			continue
@@ -56,11 +56,11 @@ func Run(ctx context.Context, c Config) error {
 		if err != nil || s.IsStopped() { // the node's health reports a damaged part
 			continue
 		}
-		account, err := s.ACME()
+		account, err := accountOf(s)
 		if err != nil {
 			return err
 		}
-		if err := (&proxy{Config: c, account: account}).run(ctx, part); err != nil {
+		if err := (&proxy{Config: c, account: account, diagnoses: map[string]string{}}).run(ctx, part); err != nil {
 			return err
 		}
 	}
@@ -82,12 +82,16 @@ func (c Config) assignedPart() string {
 // A proxy is one definition of the node's Caddy.
 type proxy struct {
 	Config
-	account project.ACME
+	account account
 	cluster view
 	caddy   caddy
+	sites   []site // of the last round
 
 	registration error // of the last attempt
 	registerAt   time.Time
+	orderAt      map[string]time.Time // by name
+	retryAt      time.Time            // of the next forced order, at the earliest
+	diagnoses    map[string]string    // by name, as of its last order
 	missingSince map[string]time.Time // by name
 	warned       map[string]project.Certificate
 	stored       []byte
@@ -138,11 +142,19 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 		if s.Certificate != "" {
 			sites[i].pem, sites[i].refusal = p.ownCertificate(s.Route)
 		}
+		if s.Certificate != "" && sites[i].pem == "" { // after a slip, or a boot before the secret has arrived
+			sites[i].pem = p.lastCertificate(ctx, s.Route)
+		}
 	}
 	if slices.ContainsFunc(sites, site.usesACME) {
 		p.register(ctx)
 	}
-	failure := p.caddy.configure(ctx, p.Root, render(sites, p.account, p.registration == nil), nodes)
+	p.holdBack(sites, nodes, time.Now())
+	p.sites = sites
+	failure := p.caddy.configure(ctx, p.Root, render(sites, p.account, forward), nodes)
+	if failure == nil {
+		failure = p.caddy.save(p.account.ConfigHome(), render(p.forDisk(sites, nodes), p.account, forwardWithoutNoded))
+	}
 	certificates, pause := p.check(ctx, sites, nodes, failure)
 	p.warn(certificates)
 	if p.store(ctx, certificates) != nil || failure != nil { // the node reports a store that is away

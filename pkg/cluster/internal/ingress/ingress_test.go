@@ -36,9 +36,35 @@ func TestOnlyTheGroupsOwnContainersGetItsRequests(t *testing.T) {
 	require.Equal(t, []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:40000")}, v.upstreams("shop.test"))
 
 	sites, _, _ := v.sites("n1")
-	config := string(render(sites, project.ACME{}, true))
+	config := string(render(sites, account{}, forward))
 	require.Contains(t, config, `"automate":["shop.test"]`)
 	require.NotContains(t, config, "env.HOME")
+}
+
+func TestARouteHasOnePortOfOneService(t *testing.T) {
+	route := project.Route{Port: 8080, Upstream: "web", Container: "shop-web-"}
+	for _, c := range []struct {
+		name, id string
+		target   uint16
+		want     bool
+	}{
+		{"web-8080", "shop-web-12:40000", 8080, true},
+		{"web", "0123456789ab_shop-web-1:40000", 8080, true},
+		{"web", "shop-web-1:40000", 0, true},
+		{"web-9000", "shop-web-1:40000", 0, false},
+		{"web", "shop-web-1:40000", 3000, false},
+		{"web", "staging-shop-web-1:40000", 8080, false},
+		{"web", "blog-preview_shop-web-1:40000", 8080, false},
+		{"web", "beef_shop-web-1:40000", 8080, false},
+		{"web", "shop-web-admin-1:40000", 8080, false},
+	} {
+		i := service.Instance{Service: c.name, ID: c.id, Target: c.target, Protocol: service.TCP}
+		require.Equal(t, c.want, isBehind(route, i), c)
+		i.Protocol = service.UDP
+		require.False(t, isBehind(route, i), c)
+	}
+	route.Container = "front1"
+	require.True(t, isBehind(route, service.Instance{ID: "front1:40000", Target: 8080, Protocol: service.TCP}))
 }
 
 func TestAFourthProxyAsksForNoCertificate(t *testing.T) {
@@ -54,10 +80,41 @@ func TestAFourthProxyAsksForNoCertificate(t *testing.T) {
 	}
 }
 
+func TestProxiesOrderANewNameInTurn(t *testing.T) {
+	members := []member{{registry.Node{Name: "a"}, false}, {registry.Node{Name: "b"}, true}, {registry.Node{Name: "c"}, true}}
+	now := time.Unix(1e9, 0)
+	for node, waits := range map[string]bool{"b": false, "c": true} {
+		p := proxy{Config: Config{Node: node}}
+		sites := []site{{Route: project.Route{Host: "old.test"}}, {Route: project.Route{Host: "new.test"}}}
+		p.holdBack(sites[:1], members, now)
+		p.holdBack(sites, members, now)
+		require.False(t, sites[0].waits, node)
+		require.Equal(t, waits, sites[1].waits, node)
+		p.holdBack(sites, members, now.Add(patience))
+		require.False(t, sites[1].waits, node)
+	}
+}
+
+func TestAWatcherSavesNoSecret(t *testing.T) {
+	members := []member{{Node: registry.Node{Name: "replica", Replica: true}}, {Node: registry.Node{Name: "watcher"}}}
+	sites := []site{{Route: project.Route{Host: "shop.test"}}, {Route: project.Route{Host: "own.test", Certificate: "own"}, pem: "key"}}
+	require.Equal(t, sites, (&proxy{Config: Config{Node: "replica"}}).forDisk(sites, members))
+	require.Equal(t, sites[:1], (&proxy{Config: Config{Node: "watcher"}}).forDisk(sites, members))
+}
+
+func TestChangedRecordsCauseOneNewOrder(t *testing.T) {
+	p := proxy{diagnoses: map[string]string{"shop.test": "no record"}}
+	for i, diagnosis := range []string{"no record", "leads here", "leads here", "no record"} {
+		p.caddy.mustReload = false
+		p.retry(t.Context(), site{Route: project.Route{Host: "shop.test"}}, diagnosis)
+		require.Equal(t, i == 1, p.caddy.mustReload, i)
+	}
+}
+
 func TestDiagnoses(t *testing.T) {
 	ours, other := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 	members := []member{{registry.Node{Address: ours}, true}, {registry.Node{Address: other}, false}}
-	require.Contains(t, explainAddresses(nil, members), "add a DNS record that leads to 192.0.2.1,")
+	require.Contains(t, explainAddresses(nil, members), "add a DNS record that leads to 192.0.2.1")
 	require.Contains(t, explainAddresses([]netip.Addr{ours, other}, members), "the name leads to 192.0.2.2, and the proxy is at 192.0.2.1;")
 	require.Contains(t, explainAddresses([]netip.Addr{ours}, members), "let it reach port 80")
 

@@ -28,6 +28,7 @@ const (
 	upstreamZone = ".https.corebox."
 	// maxUpstreams fit into one datagram. Each response has another choice.
 	maxUpstreams = 16
+	shortID      = 12 // the digits of a container's ID
 )
 
 // ServeDNS responds with the healthy containers behind a name. After an error, Caddy keeps the last ones.
@@ -63,8 +64,7 @@ func (v *view) upstreams(host string) []netip.AddrPort {
 		}
 		route := r.Routes[at]
 		for key, i := range v.instances {
-			isOfService := i.Service == route.Upstream && i.Protocol == service.TCP && strings.Contains(i.ID, route.Container)
-			if !isOfService || i.Key() != layout.Services+key { // the store checks only the node in the key
+			if !isBehind(route, i) || i.Key() != layout.Services+key { // the store checks only the node in the key
 				continue
 			}
 			if n := v.nodes[i.Node]; addressOf(n).Is4() && runs(r, route.Service, n) && len(found) < maxUpstreams {
@@ -76,6 +76,22 @@ func (v *view) upstreams(host string) []netip.AddrPort {
 		found[nowhere()] = true
 	}
 	return slices.Collect(maps.Keys(found))
+}
+
+// isBehind prefers the port to the registered name, which the next revision may give to another port.
+func isBehind(route project.Route, i service.Instance) bool {
+	name, _, _ := strings.Cut(i.ID, ":")
+	if id, rest, _ := strings.Cut(name, "_"); len(id) == shortID && strings.Trim(id, "0123456789abcdef") == "" {
+		name = rest // Compose has named it after the container that it replaces
+	}
+	if strings.HasSuffix(route.Container, "-") {
+		name = strings.TrimRight(name, "0123456789")
+	}
+	hasPort := i.Target == route.Port
+	if i.Target == 0 {
+		hasPort = i.Service == route.Upstream
+	}
+	return name == route.Container && hasPort && i.Protocol == service.TCP
 }
 
 // addressOf returns the one that has a node's private ports.

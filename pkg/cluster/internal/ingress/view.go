@@ -94,6 +94,12 @@ func (v *view) revisions() (all []rollout.Revision) {
 	return all
 }
 
+func (v *view) proxyRevision() int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.rollouts[project.ProxyGroup].Stable.Number
+}
+
 // runs reports whether a revision puts a service on a node.
 func runs(r rollout.Revision, name string, n registry.Node) bool {
 	facts := project.Facts(n.Labels, n.Name, n.MachineID, n.Replica)
@@ -104,6 +110,7 @@ func runs(r rollout.Revision, name string, n registry.Node) bool {
 type site struct {
 	project.Route
 	isStopped bool
+	waits     bool   // Caddy is not to order its certificate yet
 	pem       string // the owner's certificate with its key
 	refusal   error  // why it gets no certificate here
 }

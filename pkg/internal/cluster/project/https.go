@@ -1,6 +1,7 @@
 package project
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -23,7 +24,7 @@ const (
 	ProxyService = "caddy"
 	// MaxProxies stays below the five equal certificates that Let's Encrypt issues in a week.
 	MaxProxies = 3
-	// ProxyAdmin is the member "admin" of each config of Caddy. Its socket is in ProxyRunDir. It saves no config, which may have private keys.
+	// ProxyAdmin is the member "admin" of each config of Caddy. Its socket is in ProxyRunDir. noded saves the config for the next start.
 	ProxyAdmin  = `{"listen": "unix/` + ProxyRunDir + "/" + ProxySocket + `", "config": {"persist": false}}`
 	ProxyRunDir = "/run/caddy"
 	ProxySocket = "admin.sock"
@@ -35,7 +36,8 @@ const (
 type Route struct {
 	Host    string `json:"host"`
 	Service string `json:"service"`
-	// Upstream is the name under which the service's port is registered, and Container is in the names of its containers.
+	Port    uint16 `json:"port"` // in the container
+	// Upstream is the name under which that port is registered. Container is the name of the service's containers, without their numbers.
 	Upstream    string `json:"upstream"`
 	Container   string `json:"container"`
 	Certificate string `json:"certificate,omitempty"` // the name of a secret that takes the place of ACME
@@ -66,6 +68,11 @@ type ACME struct {
 	AccountKey string `json:"accountKey"`      // in PEM
 }
 
+// ConfigHome is Caddy's XDG_CONFIG_HOME, relative to ProxyRunDir. With other settings, it must not resume its last config.
+func (a ACME) ConfigHome() string {
+	return fmt.Sprintf("saved/%.8x", sha256.Sum256([]byte(a.Directory+a.Roots+a.AccountKey)))
+}
+
 // ACME returns the settings of a ProxyService.
 func (s Service) ACME() (a ACME, err error) {
 	at := slices.IndexFunc(s.Files, func(f File) bool { return f.Path == "secrets/acme" })
@@ -82,6 +89,9 @@ const ProxyReports = ProxyGroup + "." + ProxyService + "/"
 type Certificate struct {
 	Expires time.Time `json:"expires,omitzero"` // zero while it has none
 	Problem string    `json:"problem,omitempty"`
+	// IsCutOff says that the proxy cannot connect to the node of a container.
+	IsCutOff bool `json:"cutOff,omitempty"`
+	Revision int  `json:"revision"` // the proxy's stable one, when it was checked
 }
 
 // CheckCertificate takes the value of the route's secret.
@@ -92,6 +102,9 @@ func (r Route) CheckCertificate(text []byte) error {
 	}
 	if pair.Leaf.VerifyHostname(r.Host) != nil {
 		return fmt.Errorf("its certificate is not for %s", r.Host)
+	}
+	if now := time.Now(); now.Before(pair.Leaf.NotBefore) || now.After(pair.Leaf.NotAfter) {
+		return fmt.Errorf("its certificate is valid only from %s to %s", pair.Leaf.NotBefore.Format(time.RFC3339), pair.Leaf.NotAfter.Format(time.RFC3339))
 	}
 	return nil
 }

@@ -11,7 +11,8 @@ import (
 // Routes returns those that a group has, or may still get or return to.
 func Routes(g rollout.Group, state rollout.Rollout) (all []project.Route) {
 	for _, r := range g.Revisions {
-		if r.Number > state.Target.Number || r.Is(state.Goal()) || r.Is(state.Stable) {
+		isBeingReverted := state.Phase == rollout.Reverting && r.Is(state.Target)
+		if r.Number > state.Target.Number || isBeingReverted || r.Is(state.Goal()) || r.Is(state.Stable) {
 			all = append(all, r.Routes...)
 		}
 	}
