@@ -41,6 +41,7 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "those of all applications"},
 				&ucli.BoolFlag{Name: "delete", Usage: "delete them for good"},
+				&ucli.BoolFlag{Name: "copies", Usage: "with --delete: also the data that a restore has replaced"},
 				&ucli.StringSliceFlag{Name: "node", Usage: "only on the node `NAME`; may be repeated"},
 				yesFlag(), formatFlag(), timeoutFlag(5 * time.Minute),
 			},
@@ -82,6 +83,9 @@ func (a *appVerbs) moving(move ucli.ActionFunc) ucli.ActionFunc {
 func (a *appVerbs) draftIfGone(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 	name := ctx.Args().First()
 	if c.InEffect(name).Digest != "" || len(a.project.Files) == 0 {
+		if ctx.IsSet("env-file") || ctx.IsSet("profile") {
+			a.warnf("the variables and profiles of the revision in effect apply; to change them, deploy first")
+		}
 		return group.Draft{Group: name}, nil
 	}
 	return a.fromProject(ctx, c)
@@ -109,16 +113,12 @@ func (a *appVerbs) leftovers(ctx *ucli.Context) error {
 	})
 	rows := [][]string{{"APPLICATION", "NODE", "DATA", "SIZE", "NOTE"}}
 	for _, d := range found {
-		note := ""
-		if d.External {
-			note = "not the application's own, and never deleted"
-		}
-		rows = append(rows, []string{d.Group, d.Node, d.Name, d.Size(), note})
+		rows = append(rows, []string{d.Group, d.Node, d.Name, d.Size(), whyKept(ctx, d)})
 	}
 	if err := printRows(a.Out, ctx, found, rows); err != nil {
 		return err
 	}
-	found = slices.DeleteFunc(found, func(d appstatus.Data) bool { return d.External })
+	found = slices.DeleteFunc(found, func(d appstatus.Data) bool { return whyKept(ctx, d) != "" })
 	if ends.err() != nil || !ctx.Bool("delete") || len(found) == 0 {
 		return ends.err()
 	}
@@ -129,6 +129,17 @@ func (a *appVerbs) leftovers(ctx *ucli.Context) error {
 		return err
 	}
 	return a.deleteLeftovers(ctx.Context, request, nodes, found)
+}
+
+// whyKept returns "" for a leftover that --delete takes.
+func whyKept(ctx *ucli.Context, d appstatus.Data) string {
+	switch {
+	case d.External:
+		return "--delete leaves it; it is at " + d.Path
+	case d.Displaced && !ctx.Bool("copies"):
+		return "'restore --undo' may need it; --delete takes it only with --copies"
+	}
+	return ""
 }
 
 // checkAtRest refuses while a node's copy may be the only good one, as when its service has lost its labels.

@@ -61,7 +61,10 @@ func fromHistory(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 	if ctx.NArg() == 2 && (ctx.IsSet("to") || ctx.Set("to", ctx.Args().Get(1)) != nil) {
 		return group.Draft{}, cli.Usagef("name one revision by its number; 'appctl history' lists them")
 	}
-	return rollBack(ctx, c)
+	if ctx.IsSet("to") {
+		return rollBack(ctx, c)
+	}
+	return c.Undeploy(ctx.Context, ctx.Args().First())
 }
 
 // propose shows the plan of a revision, asks, and rolls it out.
@@ -102,7 +105,7 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 	if err := a.presentProxy(ctx, c, d, p); err != nil {
 		return "", err
 	}
-	var removed []string
+	var removed, stopped []string
 	isIrreversible := false
 	for _, s := range p.Services {
 		if len(s.Data) > 0 {
@@ -110,6 +113,9 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 		}
 		if slices.Contains(s.Changes, "removed") {
 			removed = append(removed, s.Name)
+		}
+		if slices.Contains(s.Changes, "stopped") {
+			stopped = append(stopped, s.Name)
 		}
 		// A node that is down, or has an earlier release, shows no steps.
 		isIrreversible = isIrreversible || slices.Contains(s.Changes, "runs") || len(s.Data) > 0 && slices.Contains(s.Changes, "image")
@@ -121,6 +127,8 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 	switch {
 	case len(removed) > 0:
 		risk = "removes " + strings.Join(removed, ", ") + " from " + d.Group
+	case len(stopped) > 0:
+		risk = "stops " + strings.Join(stopped, ", ")
 	case isIrreversible:
 		risk = "cannot be undone"
 	}
@@ -143,10 +151,16 @@ func (a *appVerbs) carryOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 
 // sayAddresses ends a deploy.
 func (a *appVerbs) sayAddresses(ctx *ucli.Context, store *clientv3.Client, name string) error {
-	app, err := awaitCertificates(ctx, store, name)
+	if _, err := awaitCertificates(ctx, store, name); err != nil {
+		return err
+	}
+	app, err := readApplication(ctx, store, name, appstatus.Brief)
 	for _, c := range app.Certificates {
 		if !c.Valid {
 			return errors.New(oneLine(fmt.Sprintf("%s is deployed, but cannot be reached at %s", name, c)))
+		}
+		if c.Problem != "" {
+			a.warnf("%s", c)
 		}
 	}
 	for _, s := range app.Services {

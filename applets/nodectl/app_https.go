@@ -1,8 +1,11 @@
 package nodectl
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +30,7 @@ func (a *appVerbs) httpsCommand() *ucli.Command {
 			&ucli.StringFlag{Name: "image", Usage: "an `IMAGE` with Caddy 2.11 or later"},
 			&ucli.StringFlag{Name: "acme-server", Usage: "the `URL` of an ACME directory, instead of Let's Encrypt"},
 			&ucli.StringFlag{Name: "acme-ca", Usage: "trust the CA in `FILE` for the connection to that server"},
+			yesFlag(),
 		},
 		Action: func(ctx *ucli.Context) error {
 			o, err := proxyOptions(ctx)
@@ -34,7 +38,7 @@ func (a *appVerbs) httpsCommand() *ucli.Command {
 				return err
 			}
 			return withStore(ctx, func(store *clientv3.Client) error {
-				if err := a.adjustProxy(ctx, store, o, nil); err != nil {
+				if err := a.changeProxy(ctx, store, o); err != nil {
 					return explainStore(ctx, err)
 				}
 				return explainStore(ctx, a.showProxy(ctx, store))
@@ -65,6 +69,85 @@ func proxyOptions(ctx *ucli.Context) (group.ProxyOptions, error) {
 		o.Roots = string(text) + "\n" // so that an empty file is refused
 	}
 	return o, exclusive(ctx, "node", "selector")
+}
+
+// openQuietly returns a catalog without warnings, which would advise changes to a file that nobody has.
+func (g groupVerbs) openQuietly(ctx *ucli.Context, store *clientv3.Client) (*group.Catalog, error) {
+	c, err := g.open(ctx, store)
+	if err == nil {
+		c.Warn = nil
+	}
+	return c, err
+}
+
+// changeProxy takes a change back after which a name is no longer served.
+func (a *appVerbs) changeProxy(ctx *ucli.Context, store *clientv3.Client, o group.ProxyOptions) error {
+	if o == (group.ProxyOptions{}) {
+		return nil
+	}
+	c, err := a.openQuietly(ctx, store)
+	if err != nil {
+		return err
+	}
+	d, err := c.DraftProxy(ctx.Context, o, nil, io.Discard)
+	if err != nil {
+		return err
+	}
+	apps, err := readApplications(ctx, store, "", appstatus.Public)
+	if err != nil {
+		return err
+	}
+	served, earlier := servedNames(apps), c.InEffect(d.Group).Number
+	if len(served) > 0 {
+		a.say("this can interrupt %s", strings.Join(served, ", "))
+		if err := a.agree(ctx, "can interrupt those sites"); err != nil {
+			return err
+		}
+	}
+	if err := a.rollOut(ctx, store, c, d); err != nil {
+		return err
+	}
+	apps, err = awaitCertificates(ctx, store, "")
+	for _, one := range certificatesOf(apps) {
+		if slices.Contains(served, one.Host) && !slices.Contains(servedNames(apps), one.Host) {
+			a.say("%s", one)
+			return a.takeBack(ctx, store, d.Group, earlier)
+		}
+	}
+	return err
+}
+
+func (a *appVerbs) takeBack(ctx *ucli.Context, store *clientv3.Client, proxy string, revision int) error {
+	c, err := a.openQuietly(ctx, store)
+	if err != nil {
+		return err
+	}
+	d, err := c.Rollback(ctx.Context, proxy, revision)
+	if err == nil {
+		err = a.rollOut(ctx, store, c, d)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot take the change back; run 'appctl rollback -p %s %d': %w", proxy, revision, err)
+	}
+	_, err = awaitCertificates(ctx, store, "")
+	return errors.Join(errors.New("the proxy has its earlier settings again, because a site did not work with the new ones"), err)
+}
+
+func certificatesOf(apps []appstatus.Application) (all []appstatus.Certificate) {
+	for _, app := range apps {
+		all = append(all, app.Certificates...)
+	}
+	return all
+}
+
+// servedNames returns those that work on at least one proxy.
+func servedNames(apps []appstatus.Application) (names []string) {
+	for _, c := range certificatesOf(apps) {
+		if c.Valid {
+			names = append(names, c.Host)
+		}
+	}
+	return slices.Compact(names)
 }
 
 func (a *appVerbs) showProxy(ctx *ucli.Context, store *clientv3.Client) error {
@@ -102,25 +185,47 @@ func (g groupVerbs) prepareProxy(ctx *ucli.Context, store *clientv3.Client, c *g
 		return func() {}, err
 	}
 	if len(nodes) > 0 {
-		if err := g.adjustProxy(ctx, store, group.ProxyOptions{}, nodes); err != nil {
+		if err := g.adjustProxy(ctx, store, nodes); err != nil {
 			return nil, fmt.Errorf("%s was left as it is, because the proxy for HTTPS cannot start: %w", d.Group, err)
 		}
 	}
 	return func() {
-		if err := g.adjustProxy(ctx, store, group.ProxyOptions{}, nil); err != nil {
-			g.warnf("cannot update the proxy for HTTPS; run 'appctl https': %v", err)
+		if err := g.adjustProxy(ctx, store, nil); err != nil {
+			g.warnf("cannot stop the proxy for HTTPS, if no name needs it: %v", err)
 		}
 	}, nil
 }
 
-// adjustProxy has a catalog of its own, because the consents of a command are for its application.
-func (g groupVerbs) adjustProxy(ctx *ucli.Context, store *clientv3.Client, o group.ProxyOptions, expected []registry.Node) error {
-	c, err := g.open(ctx, store)
+// serveRestored starts the proxy AFTER a restore, which chooses the revision and its node by itself.
+func (g groupVerbs) serveRestored(ctx *ucli.Context, store *clientv3.Client, name string) error {
+	c, err := g.openQuietly(ctx, store)
+	if err != nil || len(c.InEffect(name).Routes) == 0 {
+		return err
+	}
+	text, err := c.Document(ctx.Context, name, c.InEffect(name))
 	if err != nil {
 		return err
 	}
-	c.Warn = nil // they would advise changes to a file that nobody has
-	d, err := c.DraftProxy(ctx.Context, o, expected, io.Discard)
+	nodes, _, err := c.ProxiesFor(ctx.Context, c.Draft(name, text))
+	if err == nil {
+		err = g.adjustProxy(ctx, store, nodes)
+	}
+	if err != nil {
+		return fmt.Errorf("%s is restored, but the proxy for HTTPS cannot start: %w", name, err)
+	}
+	for _, n := range nodes {
+		g.say("https: the names of %s have to lead to %s (%s); 'appctl https' lists their certificates", name, n.Name, n.Address)
+	}
+	return nil
+}
+
+// adjustProxy has a catalog of its own, because the consents of a command are for its application.
+func (g groupVerbs) adjustProxy(ctx *ucli.Context, store *clientv3.Client, expected []registry.Node) error {
+	c, err := g.openQuietly(ctx, store)
+	if err != nil {
+		return err
+	}
+	d, err := c.DraftProxy(ctx.Context, group.ProxyOptions{}, expected, io.Discard)
 	if err != nil || d.Text == nil {
 		return err
 	}
@@ -133,13 +238,15 @@ func (a *appVerbs) presentProxy(ctx *ucli.Context, c *group.Catalog, d group.Dra
 	if err != nil || len(nodes) == 0 {
 		return err
 	}
+	lookups, cancel := context.WithTimeout(ctx.Context, 3*time.Second)
+	defer cancel()
 	var places []string
 	for _, n := range nodes {
 		places = append(places, fmt.Sprintf("%s (%s)", n.Name, n.Address))
 	}
 	for _, s := range p.Services {
 		for _, host := range s.Hosts {
-			a.say("https: %s has to lead to the ports 80 and 443 of %s", host, strings.Join(places, ", "))
+			a.say("https: %s has to lead to the ports 80 and 443 of %s%s", host, strings.Join(places, ", "), describeRecords(lookups, host, nodes))
 		}
 	}
 	if !isOperator {
@@ -152,13 +259,28 @@ func (a *appVerbs) presentProxy(ctx *ucli.Context, c *group.Catalog, d group.Dra
 	return err
 }
 
-// awaitCertificates returns an application once each proxy has its certificates, or knows why not.
-func awaitCertificates(ctx *ucli.Context, store *clientv3.Client, name string) (appstatus.Application, error) {
+// describeRecords returns "" if a name leads only to the proxies, or if the resolver does not say.
+func describeRecords(ctx context.Context, host string, proxies []registry.Node) string {
+	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host+".")
+	if failure, is := errors.AsType[*net.DNSError](err); is && failure.IsNotFound {
+		return "; it has no DNS record yet"
+	}
+	for _, address := range found {
+		address = address.Unmap()
+		if !slices.ContainsFunc(proxies, func(n registry.Node) bool { return n.Address == address || n.SecondAddress == address }) {
+			return fmt.Sprintf("; it resolves to %s, which has to forward them", address)
+		}
+	}
+	return ""
+}
+
+// awaitCertificates returns one application, or all for "", once each proxy has their certificates or knows why not.
+func awaitCertificates(ctx *ucli.Context, store *clientv3.Client, name string) ([]appstatus.Application, error) {
 	const patience = 2 * time.Minute // longer than a proxy's own
 	for began := time.Now(); ; time.Sleep(time.Second) {
-		app, err := readApplication(ctx, store, name, appstatus.Brief)
-		if err != nil || !slices.ContainsFunc(app.Certificates, appstatus.Certificate.IsPending) || time.Since(began) > patience {
-			return app, err
+		apps, err := readApplications(ctx, store, name, appstatus.Public)
+		if err != nil || !slices.ContainsFunc(certificatesOf(apps), appstatus.Certificate.IsPending) || time.Since(began) > patience {
+			return apps, err
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/repeated"
+	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/verb"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -27,6 +28,8 @@ import (
 type appVerbs struct {
 	groupVerbs
 	project group.Identity // known once a verb has begun
+	name    string         // likewise; empty for a verb that is about the whole cluster
+	cluster string         // the context, if the command or the project names one
 }
 
 // RunApp is the applet appctl. applets are those of a node's image.
@@ -48,15 +51,41 @@ func RunApp(c *cli.Call, applets cli.Table) error {
 	}
 	for _, command := range app.Commands {
 		command.Flags = slices.Concat(command.Flags, projectFlags(command.Name), []ucli.Flag{contextFlag(), credentialsFlag()})
+		if !slices.ContainsFunc(command.Flags, func(f ucli.Flag) bool { return f.Names()[0] == "profile" }) { // it covers all that are deployed
+			command.Flags = append(command.Flags, &ucli.GenericFlag{Name: "profile", Value: new(repeated.Values), Hidden: true})
+		}
 		command.Action = a.inProject(command.Action)
 	}
 	refuseOperands(app.Commands)
-	c.Args = verb.OptionsAnywhere(app, verbFirst(c.Args), "exec", "run")
+	c.Args = verb.OptionsAnywhere(app, respell(verbFirst(c.Args)), "exec", "run")
 	err := explainHost(verb.Run(c, app))
 	if unknown, is := errors.AsType[group.UnknownError](err); is {
-		return fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
+		err = fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
 	}
-	return err
+	if err != nil {
+		return rewordedError{err, a.reword(err.Error())}
+	}
+	return nil
+}
+
+// A rewordedError keeps the exit status of its cause.
+type rewordedError struct {
+	cause error
+	text  string
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.cause }
+
+func (g groupVerbs) reword(message string) string {
+	if g.app == nil {
+		return message
+	}
+	message = appstatus.Reword(message, g.app.name)
+	if g.app.cluster == "" {
+		return message
+	}
+	return strings.ReplaceAll(message, "'appctl ", "'appctl --context "+g.app.cluster+" ") // or the advice would act on the current one
 }
 
 func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
@@ -99,6 +128,7 @@ func (a *appVerbs) inspectCommands(groups *ucli.Command) []*ucli.Command {
 		Name: "logs", ArgsUsage: "[SERVICE...]", Usage: "Print the logs of all containers, merged by time", Description: "appctl logs --since 10m\nappctl logs -f web worker",
 		Flags: append(borrowFlags(&ucli.Command{Flags: logsFlags()}, "unit", "container"),
 			&ucli.BoolFlag{Name: "timestamps", Aliases: []string{"t"}, Hidden: true}, // each line has one
+			&ucli.BoolFlag{Name: "no-color", Hidden: true},                           // and no colour
 			formatFlag(), timeoutFlag(30*time.Second)),
 		Action: a.logs,
 	}, {
@@ -158,6 +188,22 @@ func verbFirst(args []string) []string {
 	return args
 }
 
+// respell replaces the values that only `docker compose` gives to an option. The verb comes first.
+func respell(args []string) []string {
+	spellings := map[string]string{
+		"logs --tail=all": fmt.Sprint("--tail=", maxLogLines), "logs -n=all": fmt.Sprint("-n=", maxLogLines), "deploy --pull=always": "--pull",
+	}
+	args = slices.Clone(args)
+	for i := 1; i < len(args); i++ {
+		for end := i + 1; end <= min(i+2, len(args)); end++ {
+			if ours, found := spellings[args[0]+" "+strings.Join(args[i:end], "=")]; found {
+				args = slices.Replace(args, i, end, ours)
+			}
+		}
+	}
+	return args
+}
+
 // withOperands returns a context with the same options.
 func withOperands(ctx *ucli.Context, operands ...string) *ucli.Context {
 	set := flag.NewFlagSet(ctx.Command.Name, flag.ContinueOnError)
@@ -172,10 +218,13 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 			return cli.Usagef("cannot read a project from standard input; save it as a file")
 		}
 		a.project, err = a.projectSource(ctx).Identify(ctx.Context)
+		if err != nil && ctx.Command.Name != "deploy" { // the file may name another cluster
+			return fmt.Errorf("%w; outside the project's directory, 'appctl -p NAME %s' needs no file", err, ctx.Command.Name)
+		}
 		if err != nil {
 			return err
 		}
-		name, err := a.applicationName(ctx)
+		a.name, err = a.applicationName(ctx)
 		if err != nil {
 			return err
 		}
@@ -185,11 +234,12 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		if a.project.Context != "" && isElsewhere {
 			return fmt.Errorf("the project is for the context %s; leave --context and --credentials out, or add an override file with another x-corebox.context", a.project.Context)
 		}
+		a.cluster = cluster
 		return onCluster(a.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
 			if !isReadOnly && ctx.Command.Name != "exec" && ctx.Command.Name != "run" {
 				a.announce(ctx)
 			}
-			return action(withOperands(ctx, append([]string{name}, ctx.Args().Slice()...)...))
+			return action(withOperands(ctx, append([]string{a.name}, ctx.Args().Slice()...)...))
 		})
 	}
 }
@@ -227,6 +277,9 @@ func (a *appVerbs) applicationName(ctx *ucli.Context) (string, error) {
 func (a *appVerbs) projectSource(ctx *ucli.Context) group.Source {
 	s := a.source(ctx)
 	s.Dir = ctx.String("project-directory")
+	if names := os.Getenv("COMPOSE_ENV_FILES"); names != "" && len(s.EnvFiles) == 0 {
+		s.EnvFiles = strings.Split(names, ",")
+	}
 	if len(a.project.Files) > 0 {
 		s.Files = a.project.Files
 	}

@@ -231,7 +231,7 @@ func (g groupVerbs) lockOutput() (unlock func()) {
 // say prints a line of progress at once. A lost terminal is no reason to stop.
 func (g groupVerbs) say(format string, args ...any) {
 	defer g.lockOutput()()
-	_, _ = fmt.Fprintln(g.Out, oneLine(fmt.Sprintf(format, args...)))
+	_, _ = fmt.Fprintln(g.Out, oneLine(g.reword(fmt.Sprintf(format, args...))))
 	_ = g.Out.Flush()
 }
 

@@ -136,12 +136,13 @@ func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 	}
 	switch err := t.Recover(ctx.Context, r); {
 	case errors.Is(err, errDryRun):
+		return nil
 	case err != nil:
 		return err
-	case r.To != "":
+	case r.To != "" && t.Draft(name, nil).OnlyNode() == "":
 		g.say("%s: before the next 'set', make sure that the constraints in the Compose file match %s", name, r.To)
 	}
-	return nil
+	return g.serveRestored(ctx, t.Store, name)
 }
 
 // reports is empty for a group that is no Compose project, and for those who may not read its services.

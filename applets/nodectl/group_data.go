@@ -119,7 +119,7 @@ func (g groupVerbs) followTransfer(ctx *ucli.Context, t group.Transfers, store f
 	if err := g.follow(ctx.Context, t.Store, name, r.Number); err != nil {
 		return err
 	}
-	if to := ctx.String("to"); to != "" {
+	if to := ctx.String("to"); to != "" && t.Draft(name, nil).OnlyNode() == "" {
 		g.say("%s: before the next 'set', make sure that the constraints in the Compose file match %s", name, to)
 	}
 	return g.repair(ctx.Context, t.Store, t.Catalog, name)

@@ -76,7 +76,7 @@ func askAbout(c *group.Catalog, name, verb string, timeout time.Duration) fanout
 func (g groupVerbs) warnf(format string, args ...any) {
 	defer g.lockOutput()()
 	_ = g.Out.Flush() // for the order of the lines
-	_, _ = fmt.Fprintln(g.Err, oneLine("warning: "+fmt.Sprintf(format, args...)))
+	_, _ = fmt.Fprintln(g.Err, oneLine("warning: "+g.reword(fmt.Sprintf(format, args...))))
 }
 
 func explainRefusal(err error) error {

@@ -62,6 +62,7 @@ func TestAppctlThroughAnApplicationsLife(t *testing.T) {
 	n.await("lines=4 ", "echo lines=$(wc -l <followed)")
 	require.NoError(t, follower.Process.Kill())
 	require.Error(t, follower.Wait())
+	n.says(in+"stop web; appctl --profile tools status; appctl logs --tail all --no-color", "my-shop: partly stopped", "db is up")
 	n.says(in + "stop")
 	n.sh("box group compose boot")
 	n.runs("")
@@ -72,15 +73,21 @@ func TestAppctlThroughAnApplicationsLife(t *testing.T) {
 	n.runs("my-shop-db-1 my-shop-web-1 my-shop-web-2")
 	require.Equal(t, "ran\nkept", n.sh(in+"exec db cat /rows/migrations /cache/note"))
 
+	n.refuses(in+"rollback -y", "no earlier deploy")
+	n.refuses(in+"rollback 99", "my-shop has no revision 99; see 'appctl history -p my-shop'")
+	for _, verb := range []string{"exec", "run"} {
+		n.says("export B=2; "+in+verb+" -e WORD=a,b -e B -w /tmp web sh -c 'echo $WORD $B $PWD'", "a,b 2 /tmp")
+	}
+
 	t.Log("a service with data keeps its image")
 	n.push("db:1", "new")
 	n.WriteFile("/My_Shop/.env", "WORD=second-word\n")
 	require.NotContains(t, n.says(in+"deploy -y", "environment.WORD", "service web is replaced"), "-word")
 	n.says(in+"exec db cat /version", "old")
-	n.says(in+"deploy --pull --dry-run", "service db is replaced, with downtime; that cannot be undone")
-	n.says(in + "rollback 1 -y")
+	n.says(in+"deploy --pull always --dry-run", "service db is replaced, with downtime; that cannot be undone")
+	n.says(in + "scale web=2; appctl rollback -y")
 	n.says(in+"run --rm web sh -c 'echo $WORD'", "first-word")
-	n.says(in+"history", "scale web=2", "stop", "rollback to 1")
+	n.says(in+"history", "scale web=2", "stop", "rollback to 5")
 
 	t.Log("removals")
 	n.WriteFile("/blog/compose.yaml", "services: {blog: {image: 127.0.0.1:5000/blog:1}}")
@@ -133,7 +140,7 @@ func TestAppctlKeepsAProjectToItsContext(t *testing.T) {
 	n.Env = append(n.Env, "NODECTL_CONFIG="+n.Root.Path("/contexts"))
 	n.sh("nodectl credentials alice; nodectl context add staging --credentials alice; nodectl context add production --credentials alice; nodectl context use staging")
 	n.WriteFile("/shop/.env", "WORD=of-staging\n")
-	n.WriteFile("/shop/production.env", "WORD=of-production\n")
+	n.WriteFile("/shop/production.env", "WORD=of-production\nNEEDED=${PATH:?}\n")
 	n.WriteFile("/shop/compose.yaml", `
 x-corebox: {settle: 0s, context: production, env-file: production.env}
 services:
@@ -145,6 +152,13 @@ services:
 	n.refuses("cd shop; echo n | script -qec 'appctl deploy' /dev/null", "Continue? [y/N]", "nothing was changed")
 	n.says("cd shop; echo y | script -qec 'appctl deploy' /dev/null", "cluster: production", "web: http://"+n.Address.String()+":81")
 	n.says("cd shop; appctl exec web sh -c 'echo $WORD'", "of-production")
+	n.refuses("cd shop; appctl stop typo", "'appctl --context production status'")
+	for _, half := range []string{"context: staging", "env-file: .env"} {
+		n.WriteFile("/shop/half.yaml", "x-corebox: {"+half+"}")
+		n.refuses("cd shop; appctl -f compose.yaml -f half.yaml deploy", "name both there")
+	}
+	n.WriteFile("/shop/spread.yaml", "services: {web: {deploy: {mode: global}}}")
+	n.refuses("cd shop; appctl -f compose.yaml -f spread.yaml deploy", "say which nodes it may use with x-corebox.selector")
 	n.sh("sed -i s/web:/blog:/ shop/compose.yaml")
 	n.refuses("cd shop; appctl deploy", "this removes web from shop")
 }
@@ -160,21 +174,48 @@ services:
 volumes: {rows: {}}`)
 	n.says("cd shop; appctl deploy; appctl exec db sh -c 'echo paid >/rows/order'; appctl status", "none yet")
 	n.says("cd shop; appctl backup; appctl snapshots")
-	require.Regexp(t, `shop_rows n1 db .* UTC; .* UTC (restored|verified)`, n.says("appctl -p shop status"))
+	require.Regexp(t, `shop_rows n1 db .* UTC.* (restored|verified)`, n.says("appctl -p shop status"))
 	n.inside("db", "echo lost >/rows/order")
 	n.says("cd shop; appctl stop; appctl restore; appctl start; appctl exec db cat /rows/order", "paid")
-	n.says("appctl leftovers --all", "a replaced copy of the volume shop_rows")
+	n.says("appctl leftovers --all --delete --yes", "a replaced copy of the volume shop_rows", "only with --copies")
+	n.refuses("cd shop; echo n | script -qec 'appctl restore --undo' /dev/null", "Continue? [y/N]", "nothing was changed")
+	n.says("cd shop; appctl restore --undo; appctl start; appctl exec db cat /rows/order", "lost")
+	n.says("cd shop; appctl leftovers --delete --copies --yes; appctl leftovers -o json", "[]")
+
+	t.Log("a deploy that cannot be undone begins with a backup, and a stopped service can have one")
+	n.push("app:1", "two")
+	n.says("cd shop; appctl deploy --pull --yes", "backing up db first")
+	n.inside("db", "echo paid >/rows/order")
+	n.says("cd shop; appctl stop; appctl backup; appctl status", "backed up db", "shop: stopped", "; suspended")
 	n.says("cd shop; appctl rm -y; appctl leftovers --delete -y; appctl restore; appctl exec db cat /rows/order", "paid")
+}
+
+func TestAppctlFindsDataThatAServiceHasDropped(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	write := func(volumes string) {
+		n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services: {db: {image: "${IMAGE}", command: sleep 9999, volumes: [`+volumes+`]}}`)
+	}
+	n.WriteFile("/shop/.env", "IMAGE=127.0.0.1:5000/app:1\n")
+	write("/rows, /cache, ./uploads:/uploads")
+	n.says("cd shop; appctl deploy; appctl exec db sh -c 'for dir in rows cache uploads; do echo kept >/$dir/file; done'", "127.0.0.1:5000/app:1@")
+	write("/rows")
+	n.says("cd shop; appctl deploy --empty-volumes db --yes; appctl stop")
+	n.says("cd shop; appctl leftovers --delete --yes; appctl leftovers -o json", "the anonymous volume", "./uploads", "[]")
+	n.says("cd shop; appctl start; appctl exec db cat /rows/file", "kept")
 }
 
 func TestAppctlOnTwoNodes(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, "role=any")
+	v := newVault(t)
+	l := v.newLab()
 	first, second := l.first, l.join("--watcher")
 	first.WriteFile("/shop/compose.yaml", `
 x-corebox: {settle: 0s}
 services:
-  db: {image: 127.0.0.1:5000/app:1, command: sleep 9999, volumes: ["rows:/rows"]}
+  db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: ["rows:/rows"], x-corebox: {backup: {`+v.settings("db")+`}}}
   web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}
 volumes: {rows: {}}`)
 	first.WriteFile("/blog/compose.yaml", `
@@ -188,4 +229,9 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec 
 	first.says("appctl leftovers --all --delete --yes", "shop n1 the volume shop_rows")
 	first.says("appctl -p shop exec db cat /rows/order", "paid")
 	first.says("cd blog; sed -i 's/settle:/selector: \"\", &/' compose.yaml; appctl deploy; appctl logs", "n1 web-1: hello", "n2 web-1: hello")
+	first.says("appctl -p shop backup")
+	second.PowerOff()
+	first.await("is down with its node", "appctl -p shop status")
+	require.NotContains(t, first.says("cd shop; appctl restore --to n1; appctl deploy; appctl exec db cat /rows/order", "paid"), "constraints")
+	first.runs("blog-web-1 shop-db-1 shop-web-1")
 }

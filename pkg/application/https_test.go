@@ -48,6 +48,11 @@ func newInternet(t *testing.T, proxies int) *internet {
 	w.Env = append(w.Env, "NODECTL_CREDENTIALS="+l.first.Root.Path("/alice"))
 	w.serveDNS()
 	w.startCA()
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(w.Run("appctl", "logs", "-p", "corebox-https", "--tail", "40"))
+		}
+	})
 	w.says("appctl https --selector https=yes --image 127.0.0.1:5000/caddy:2 --acme-ca acme.crt --acme-server https://" + w.Address.String() + ":14000/dir")
 	return w
 }
@@ -127,6 +132,14 @@ func (w *internet) serves(host, version string) (serials []string) {
 	return serials
 }
 
+func (w *internet) awaitSite(host string) {
+	w.t.Helper()
+	clustertest.Eventually(w.t, func() error {
+		_, _, err := post(w.browser(w.proxies[0], true), host)
+		return err
+	})
+}
+
 // underLoad fails if a request for one of the two projects does.
 func (w *internet) underLoad(work func()) {
 	ctx, stop := context.WithCancel(w.t.Context())
@@ -191,6 +204,12 @@ func testHTTPS(t *testing.T, proxies int) {
 		})
 	})
 	t.Log(w.sh("appctl -p shop status; appctl ls; appctl https"))
+	if proxies > 1 {
+		last := w.proxies[proxies-1]
+		last.sh("nft 'add table ip hoster; add chain ip hoster out { type filter hook output priority 0; }; add rule ip hoster out tcp flags syn tcp dport 32768-65535 drop'")
+		w.says("nodectl label n1 looks=again")
+		w.await("problem: https://shop.test on "+last.Name+": the proxy cannot connect to the service on n1", "appctl -p shop status")
+	}
 }
 
 func TestHTTPSWhenThingsGoWrong(t *testing.T) {
@@ -204,10 +223,13 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	n.sh("box rm -f mine")
 	w.says("mkdir repo; cp -r shop repo; nodectl apply repo; nodectl apply repo --prune")
 	w.await("shop: running", "appctl -p shop status")
+	const typo = "appctl https --acme-server https://127.0.0.1:1/dir"
+	w.refuses(typo, "this can interrupt shop.test", "add --yes")
+	w.refuses(typo+" --yes", "cannot register with the ACME server", "has its earlier settings again")
 
 	t.Log("a boot needs no CA, and the proxy needs no noded")
-	before := w.serves("shop.test", "s1")
 	w.stopCA()
+	before := w.serves("shop.test", "s1")
 	n.PowerOff()
 	for range 2 { // the second comes after Caddy's cache and its idle connection have run out
 		w.serves("shop.test", "s1")
@@ -215,10 +237,7 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	}
 	n.sh("box ps -q | xargs box rm -f; box group compose boot")
 	n.PowerOn()
-	clustertest.Eventually(t, func() error {
-		_, _, err := post(w.browser(n, true), "shop.test")
-		return err
-	})
+	w.awaitSite("shop.test")
 	require.Equal(t, before, w.serves("shop.test", "s1"))
 
 	t.Log("names and certificates")
@@ -228,6 +247,8 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	w.says("nodectl secret set own --all --file acme.pem")
 	w.refuses("cd blog; appctl deploy", "its certificate is not for blog.test")
 	w.says(w.write("blog", "b1", `https: "blog.own.test:8080", certificate: own`))
+	w.says("nodectl secret set own --all --file acme.crt")
+	w.await("cannot use its secret", "appctl -p blog status")
 	w.serves("blog.own.test", "b1")
 	w.await("https shop.test: its certificate was not renewed", "nodectl nodes 2>&1")
 	w.says("appctl -p blog stop; appctl -p blog status; appctl -p shop rm -y")
@@ -235,4 +256,31 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	require.ErrorContains(t, err, "503")
 	w.says("appctl -p blog rm -y")
 	n.runs("")
+}
+
+func TestHTTPSAfterAFallback(t *testing.T) {
+	t.Parallel()
+	released := release050(t)
+	w := newInternet(t, 1)
+	w.says(w.write("shop", "s1", `https: "shop.test:8080"`))
+	w.proxies[0].bootInto(released)
+	w.awaitSite("shop.test")
+	w.serves("shop.test", "s1")
+	w.refuses("appctl -p shop exec -w / web true", "older than 0.6.0")
+	w.proxies[0].bootInto("")
+	w.says(w.write("shop", "s2", `https: "shop.test:8080"`))
+	w.serves("shop.test", "s2")
+}
+
+func TestHTTPSAfterARestore(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	w := newInternet(t, 1)
+	w.pushPrograms("restic:1", "cp "+v.restic+" bin", "", "/usr/bin/env")
+	deploy := w.write("shop", "s1", `https: "shop.test:8080"`)
+	w.WriteFile("/shop/compose.override.yaml", `services: {db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: [/rows], x-corebox: {backup: {`+v.settings("db")+`}}}}`)
+	w.says(deploy + "; appctl exec db sh -c 'echo paid >/rows/order'; appctl backup; appctl rm -y")
+	w.proxies[0].runs("")
+	w.says("cd shop; appctl restore", "the names of shop have to lead to n1")
+	w.awaitSite("shop.test")
 }

@@ -14,22 +14,23 @@ import (
 
 // The states. Those of a service include the ones that its nodes report.
 const (
-	running   = "running"
-	starting  = "starting"
-	deploying = "deploying"
-	stopped   = "stopped"
-	completed = "completed"
-	scheduled = "scheduled"
-	standby   = "standby"
-	failing   = "failing"
-	down      = "down"
-	unknown   = "unknown"
+	running       = "running"
+	starting      = "starting"
+	deploying     = "deploying"
+	stopped       = "stopped"
+	partlyStopped = "partly stopped"
+	completed     = "completed"
+	scheduled     = "scheduled"
+	standby       = "standby"
+	failing       = "failing"
+	down          = "down"
+	unknown       = "unknown"
 )
 
 // An Application is a group that has a Compose project.
 type Application struct {
 	Name         string        `json:"name"`
-	State        string        `json:"state"` // running, deploying, stopped, failing or unknown
+	State        string        `json:"state"` // running, deploying, stopped, partly stopped, failing or unknown
 	Revision     int           `json:"revision"`
 	Rollout      string        `json:"rollout"`
 	Nodes        []string      `json:"nodes"`
@@ -123,23 +124,42 @@ func (i Instance) figures() []string {
 }
 
 func (a Application) backupOf(d Data) string {
-	const layout = "2006-01-02 15:04 UTC"
 	if d.Leftover {
 		return "none; it is a leftover"
 	}
 	for _, s := range a.Services {
-		switch r := s.Schedule; {
-		case !slices.Contains(d.Services, s.Name):
-		case s.State == stopped:
-			return "none while it is stopped"
-		case r.Kind != "backup", slices.Contains(r.Unsaved, d.Name):
-		case r.Succeeded.IsZero():
-			return "none yet"
-		case r.Proved.IsZero():
-			return r.Succeeded.UTC().Format(layout) + ", not proved"
-		default:
-			return r.Succeeded.UTC().Format(layout) + "; " + r.Proved.UTC().Format(layout) + " " + r.Proof
+		if slices.Contains(d.Services, s.Name) && s.Schedule.Kind == "backup" && !slices.Contains(s.Schedule.Unsaved, d.Name) {
+			return s.describeBackup(d)
 		}
 	}
 	return "none"
+}
+
+func (s Service) describeBackup(d Data) string {
+	const layout = "2006-01-02 15:04 UTC"
+	r := s.Schedule
+	text, proved := r.Succeeded.UTC().Format(layout), r.Proved.UTC().Format(layout)
+	switch {
+	case r.Succeeded.IsZero():
+		text = "none yet"
+	case r.Proved.IsZero():
+		text += ", not proved"
+	case proved == text:
+		text += ", " + r.Proof
+	default:
+		text += "; on " + proved + " one was " + r.Proof
+	}
+	if slices.Contains(r.Dumped, d.Name) {
+		text = "only what the dump has: " + text
+	}
+	if r.Failure != "" {
+		text += "; the last run has failed"
+	}
+	if r.Warning != "" {
+		text += "; " + r.Warning
+	}
+	if s.State == stopped {
+		text += "; suspended"
+	}
+	return text
 }

@@ -10,13 +10,15 @@ import (
 type Certificate struct {
 	Host    string    `json:"host"`
 	Node    string    `json:"node,omitempty"`
-	Valid   bool      `json:"valid"`
+	Valid   bool      `json:"valid"` // the proxy serves the name
 	Expires time.Time `json:"expires,omitzero"`
 	Problem string    `json:"problem,omitempty"`
+
+	isStale bool // it is from before the proxy's last change
 }
 
 // IsPending reports whether the proxy is still asking for it.
-func (c Certificate) IsPending() bool { return !c.Valid && c.Problem == "" }
+func (c Certificate) IsPending() bool { return c.isStale || !c.Valid && c.Problem == "" }
 
 // String is for one that is not valid, or has a problem.
 func (c Certificate) String() string {
@@ -54,9 +56,10 @@ func (f facts) certificates(host string) (all []Certificate) {
 	for _, node := range f.proxy.Nodes {
 		reported, isUp := f.proxy.Certificates[node]
 		c := Certificate{Host: host, Node: node, Expires: reported[host].Expires, Problem: reported[host].Problem}
-		c.Valid = c.Expires.After(f.now)
+		c.Valid = c.Expires.After(f.now) && !reported[host].IsCutOff
+		c.isStale = isUp && reported[host].Revision < f.proxy.Revision
 		if !isUp {
-			c.Problem = "the proxy is down with its node; see 'nodectl nodes'"
+			c.Problem = "the proxy is down with its node; see 'nodectl nodes', or move it with 'appctl https --node NODE'"
 		}
 		all = append(all, c)
 	}

@@ -32,7 +32,7 @@ type facts struct {
 func judge(f facts) Application {
 	goal := f.Goal()
 	a := Application{
-		Name: f.Name, Revision: goal.Number, Rollout: f.Summary(), Nodes: []string{}, Services: []Service{},
+		Name: f.Name, Revision: goal.Number, Rollout: Reword(f.Summary(), f.Name), Nodes: []string{}, Services: []Service{},
 		Data: append([]Data{}, f.data...), Problems: []string{}, Notes: append([]string{}, f.warnings...),
 	}
 	for _, m := range f.Members {
@@ -55,11 +55,11 @@ func judge(f facts) Application {
 }
 
 func (a *Application) problemf(format string, args ...any) {
-	a.Problems = append(a.Problems, fmt.Sprintf(format, args...))
+	a.Problems = append(a.Problems, Reword(fmt.Sprintf(format, args...), a.Name))
 }
 
 func (a *Application) notef(format string, args ...any) {
-	a.Notes = append(a.Notes, fmt.Sprintf(format, args...))
+	a.Notes = append(a.Notes, Reword(fmt.Sprintf(format, args...), a.Name))
 }
 
 func (f facts) problemsOf(node string) []string {
@@ -114,6 +114,8 @@ func (a *Application) state(f facts) string {
 		return failing
 	case a.isStopped():
 		return stopped
+	case len(f.Goal().Stopped) > 0:
+		return partlyStopped
 	}
 	return running
 }

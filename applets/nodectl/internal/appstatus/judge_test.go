@@ -3,6 +3,7 @@ package appstatus
 import (
 	"encoding/json"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,4 +50,15 @@ func TestOnlyWhatWorksIsRunning(t *testing.T) {
 		require.Equal(t, c.want, app.State, name)
 		require.Equal(t, c.want == running || c.want == stopped, len(app.Problems) == 0, name)
 	}
+}
+
+func TestABackupIsNotOverstated(t *testing.T) {
+	at := time.Unix(1e9, 0)
+	report := group.ServiceReport{Kind: "backup", Succeeded: at, Proved: at, Proof: "restored", Failure: "full", Dumped: []string{"uploads"}, Unsaved: []string{"cache"}}
+	a := Application{Services: []Service{{Name: "db", State: stopped, Schedule: report}}}
+	of := func(name string) string {
+		return a.backupOf(Data{Stored: group.Stored{Name: name, Services: []string{"db"}}})
+	}
+	require.Equal(t, "only what the dump has: 2001-09-09 01:46 UTC, restored; the last run has failed; suspended", of("uploads"))
+	require.Equal(t, "none", of("cache"))
 }

@@ -233,6 +233,8 @@ func describeProgress(v group.Vitals) string {
 	switch {
 	case v.Problem != "":
 		return v.Problem
+	case v.Wanted == 0 && v.Running > 0:
+		return "stopping"
 	case v.Running == 0:
 		return string(v.State)
 	}
