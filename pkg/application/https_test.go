@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -32,6 +33,7 @@ type internet struct {
 	proxies []*node
 	roots   *x509.CertPool
 	pebble  *exec.Cmd
+	clock   func() time.Time // of the clients, if it is not the real one
 }
 
 func newInternet(t *testing.T, proxies int) *internet {
@@ -103,7 +105,7 @@ func (w *internet) browser(proxy *node, reconnects bool) *http.Client {
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return w.Dial(ctx, network, proxy.Address.String()+":443")
 	}
-	return &http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: w.roots}, DisableKeepAlives: reconnects}}
+	return &http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: w.roots, Time: w.clock}, DisableKeepAlives: reconnects}}
 }
 
 // post sends what neither a client nor the proxy would repeat.
@@ -229,14 +231,16 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 
 	t.Log("a boot needs no CA, and the proxy needs no noded")
 	w.stopCA()
+	stopped := time.Now()
+	w.clock = func() time.Time { return stopped } // on a slow host the certificate expires meanwhile
 	before := w.serves("shop.test", "s1")
-	n.PowerOff()
+	n.StopUnit("noded", syscall.SIGKILL)
 	for range 2 { // the second comes after Caddy's cache and its idle connection have run out
 		w.serves("shop.test", "s1")
 		n.await("open=0", "echo open=$(box exec shop-web-1 netstat -tn | grep -c ESTABLISHED)")
 	}
 	n.sh("box ps -q | xargs box rm -f; box group compose boot")
-	n.PowerOn()
+	n.StartUnit("noded")
 	w.awaitSite("shop.test")
 	require.Equal(t, before, w.serves("shop.test", "s1"))
 
