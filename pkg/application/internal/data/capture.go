@@ -122,7 +122,7 @@ func (b *backup) gatherFiles(ctx context.Context) error {
 		return nil
 	}
 	if err := requireSpace(map[string]int64{b.dir: b.bytes}); err != nil {
-		return fmt.Errorf("%w; a backup of files first copies them, unless it is live", err)
+		return fmt.Errorf("%w; a backup of files first copies them, unless it is live, and can use their own disk only if they are in a directory below its mount point", err)
 	}
 	return b.pass(ctx, false)
 }

@@ -41,9 +41,10 @@ type Node struct {
 // An operation moves, backs up or restores data of a group. A node has one at a time for each group.
 type operation struct {
 	Node
-	local  project.Local
-	notef  func(format string, args ...any)
-	unlock func()
+	local   project.Local
+	notef   func(format string, args ...any)
+	unlock  func()
+	vacancy *vacancy
 }
 
 // host returns a new one each time, because a turn may have changed the project.
@@ -122,8 +123,8 @@ func (o *operation) openJournal(staging ...string) error {
 // stage returns a new directory in another, which lasts until the operation ends.
 func (o *operation) stage(parent string) (string, error) {
 	dir := filepath.Join(parent, ".corebox-staging-"+rand.Text()[:8])
-	if info, err := os.Lstat(parent); err == nil && filepath.Base(parent) == treecopy.LostAndFound && !info.IsDir() { // a service can write there
-		return "", fmt.Errorf("%s is no directory", parent)
+	if info, err := os.Lstat(parent); err == nil && filepath.Base(parent) == treecopy.LostAndFound && !info.IsDir() { // a service may have replaced it
+		return "", fmt.Errorf("%s is no directory; remove it", parent)
 	}
 	if err := o.openJournal(dir); err != nil {
 		return "", err
@@ -143,6 +144,13 @@ func (o *operation) cleanUp(ctx context.Context) error {
 	if err := state.Read(o.local, project.JournalFile, &journal); err != nil {
 		return err
 	}
+	left, err := o.Docker.Client().ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", operationLabel+"="+o.local.Group)})
+	if err != nil {
+		return fmt.Errorf("cannot list the containers: %w", err)
+	}
+	for _, c := range left.Items { // BEFORE a service can reach what they write to
+		o.discard(ctx, c.ID)
+	}
 	record, _ := state.Load(o.local) // no trial goes on without it
 	isStaged := slices.ContainsFunc(slices.Collect(maps.Values(record.Restores)), func(r state.Restore) bool { return r.Phase == state.Staged })
 	if isStaged || len(journal.Swaps)+len(journal.Stopped) > 0 || observe.Exists(o.local.Path(project.HoldFile)) {
@@ -150,15 +158,8 @@ func (o *operation) cleanUp(ctx context.Context) error {
 			return err
 		}
 	}
-	left, err := o.Docker.Client().ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", operationLabel+"="+o.local.Group)})
-	if err != nil {
-		return fmt.Errorf("cannot list the containers: %w", err)
-	}
-	for _, c := range left.Items {
-		o.discard(ctx, c.ID)
-	}
 	for _, dir := range journal.Staging {
-		if err := os.RemoveAll(dir); err != nil {
+		if err := removeStaging(dir); err != nil {
 			return err
 		}
 	}

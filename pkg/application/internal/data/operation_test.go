@@ -154,7 +154,7 @@ func TestCleanUpMakesTheDataWholeBeforeAnythingStarts(t *testing.T) {
 	for range 2 {
 		require.NoError(t, n.CleanUp(t.Context(), r.l.Group))
 	}
-	require.Equal(t, []string{"remove db-1: old data, held [db]", "remove restic: new data, held []"}, r.calls)
+	require.Equal(t, []string{"remove restic: old data, held [db]", "remove db-1: old data, held [db]"}, r.calls)
 	require.Equal(t, "aside/rows=old data/rows=new", fsynctest.Files(t, r.data))
 	require.NoFileExists(t, r.l.Path(project.JournalFile))
 }

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,15 +50,19 @@ func (s *session) fetch(ctx context.Context, id string, isNamed bool) error {
 	}
 	arrivals, err := r.fetch(ctx, snapshot)
 	if errors.Is(err, errDamaged) { // later snapshots may share the damage
-		return errors.Join(err, s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) }))
+		unrecorded := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) })
+		err = errors.Join(err, unrecorded)
 	}
-	if err != nil {
+	for _, a := range arrivals {
+		if err == nil {
+			err = atomicfile.SyncAll(filepath.Dir(a.staged))
+		}
+	}
+	unopened := r.reopen(ctx)
+	if err := cmp.Or(err, unopened); err != nil {
 		return err
 	}
 	for _, a := range arrivals {
-		if err := atomicfile.SyncAll(filepath.Dir(a.staged)); err != nil {
-			return err
-		}
 		s.arrivals = withArrival(s.arrivals, a)
 	}
 	s.fetched = append(s.fetched, r.service.Name)

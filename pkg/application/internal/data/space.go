@@ -122,6 +122,9 @@ func (o *operation) scratch(bytes int64, data []location) (string, error) {
 		return "", err
 	}
 	for _, l := range data {
+		if treecopy.IsMountPoint(l.place.Path) && o.vacancy == nil { // its services can reach all of it
+			continue
+		}
 		if spare, err := spareSpace(l.place.Path); err == nil && most < 2*bytes && spare > most {
 			best, most = roomFor(l.place.Path), spare
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
@@ -29,7 +30,7 @@ import (
 // An arrival is data that is being staged.
 type arrival struct {
 	location
-	staged string // only on a mount point can a service reach its directory
+	staged string // no service that runs can write to its directory, until operation.reopen
 }
 
 // stagedName is a file name for a mount's target. restic takes it literally as a pattern.
@@ -51,7 +52,7 @@ func stagedName(target string) string {
 
 // expect returns an arrival for each mount that is copied, if all of them fit.
 func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []transfer.Mount) (arrivals []arrival, err error) {
-	needed := map[string]int64{}
+	var mountPoints []spec.Place
 	for _, m := range mounts {
 		l, err := o.destination(ctx, facts, m.Service, m.Target)
 		switch {
@@ -65,21 +66,39 @@ func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []tra
 		if err := checkReplaceable(facts, l); err != nil {
 			return nil, err
 		}
-		room := roomFor(l.place.Path)
-		dir, err := o.stage(room)
-		if err == nil {
-			err = limitLike(facts, l, dir, m.Bytes)
+		if treecopy.IsMountPoint(l.place.Path) {
+			if err := requireSpace(map[string]int64{l.place.Path: m.Bytes}); err != nil { // BEFORE a service is stopped for nothing
+				return nil, err
+			}
+			mountPoints = append(mountPoints, l.place)
 		}
-		if err != nil {
-			return nil, fmt.Errorf("cannot make space for %s: %w", l.Name, err)
-		}
-		arrivals = append(arrivals, arrival{l, filepath.Join(dir, stagedName(m.Target))})
-		needed[room] += m.Bytes
+		l.Bytes = m.Bytes
+		arrivals = append(arrivals, arrival{location: l})
 	}
 	if err := obstacle(plan.Install(facts, recordsOf(arrivals, 0), nil)); err != nil {
 		return nil, err
 	}
-	return arrivals, requireSpace(needed)
+	if err := o.vacate(ctx, mountPoints); err != nil {
+		return nil, err
+	}
+	return arrivals, o.makeSpace(facts, arrivals)
+}
+
+// makeSpace gives each arrival its staged path.
+func (o *operation) makeSpace(facts *state.Facts, arrivals []arrival) error {
+	needed := map[string]int64{}
+	for i, a := range arrivals {
+		dir, err := o.stage(roomFor(a.place.Path))
+		if err == nil {
+			err = limitLike(facts, a.location, dir, a.Bytes)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot make space for %s: %w", a.Name, err)
+		}
+		arrivals[i].staged = filepath.Join(dir, stagedName(a.Target))
+		needed[filepath.Dir(dir)] += a.Bytes
+	}
+	return requireSpace(needed)
 }
 
 func recordsOf(arrivals []arrival, revision int) (all []state.Arrival) {

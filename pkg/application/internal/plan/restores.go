@@ -167,3 +167,16 @@ func Revive(f *state.Facts, before state.Containers) (Plan, error) {
 	}
 	return p.Plan, nil
 }
+
+// Vacate is Pause for work INSIDE some data. It also holds the services that could write there but do not run now.
+func Vacate(f *state.Facts, places []spec.Place) (Plan, error) {
+	var idle []string
+	for _, s := range f.Services {
+		for _, m := range s.Mounts {
+			if !m.ReadOnly && slices.ContainsFunc(places, func(place spec.Place) bool { return reaches(m.Place, place) }) {
+				idle = append(idle, s.Name)
+			}
+		}
+	}
+	return pause(f, places, project.Hold{Services: idle})
+}

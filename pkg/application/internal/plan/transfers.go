@@ -80,11 +80,14 @@ func forTransfer(f *state.Facts, places []spec.Place, withReaders bool) (*planne
 
 // Pause stops the containers that write to some data, until Release.
 func Pause(f *state.Facts, places []spec.Place) (Plan, error) {
+	return pause(f, places, project.Hold{})
+}
+
+func pause(f *state.Facts, places []spec.Place, hold project.Hold) (Plan, error) {
 	p, err := forTransfer(f, places, true)
 	if err != nil {
 		return Plan{}, err
 	}
-	var hold project.Hold
 	var writers state.Containers
 	journal := f.Journal
 	for _, u := range usersOf(f.Containers, places) {
@@ -92,7 +95,9 @@ func Pause(f *state.Facts, places []spec.Place) (Plan, error) {
 			return Plan{}, fmt.Errorf("the container %s is paused, and cannot save its data; resume it with 'docker unpause'", u.Name)
 		}
 		if u.IsActive && (u.writes || u.isGuest) {
-			hold.Services = append(hold.Services, u.Service)
+			if !hold.Has(u.Service) {
+				hold.Services = append(hold.Services, u.Service)
+			}
 			journal.Stopped = append(slices.Clip(journal.Stopped), u.ID)
 			writers = slices.Insert(writers, 0, u.Container)
 		}
