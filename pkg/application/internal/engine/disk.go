@@ -18,7 +18,11 @@ func (e *Engine) Save(r state.Record) error { return r.Save(e.Local) }
 
 func (e *Engine) SetHold(h project.Hold) error { return e.Local.SetHold(h) }
 
-func (e *Engine) SetJournal(j state.Journal) error {
+func (e *Engine) SetJournal(j state.Journal) (err error) {
+	j.Swaps, err = asRenames(j.Swaps)
+	if err != nil {
+		return err
+	}
 	return atomicfile.Write(e.Local.Path(project.JournalFile), spec.Encode(j), 0o600)
 }
 

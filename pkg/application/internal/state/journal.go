@@ -20,6 +20,10 @@ type Journal struct {
 type Swap struct {
 	Staged, Path, Aside string
 	KeepsEmpty          bool `json:",omitempty"` // an empty directory too, so that it can come back
+
+	// A stored journal has the swap of a mount point as one for each entry, and a last one without Staged.
+	Entry   []byte `json:",omitempty"` // the end of the three paths, if it is not UTF-8
+	Emptied string `json:",omitempty"` // for the last: the directory that the entries have come from
 }
 
 // An Arrival is data that a move or a restore has brought for a revision.
