@@ -190,7 +190,6 @@ func (g groupVerbs) commit(ctx *ucli.Context, store *clientv3.Client, c *group.C
 		brief, begun := context.WithTimeout(ctx.Context, 15*time.Second)
 		defer begun()
 		_, _ = group.Wait(brief, store, name, r.Number, func(rollout.Status) { begun() }, func(error) {})
-		return nil
 	}
 	return g.concludeDeploy(ctx, store, c, name, r)
 }

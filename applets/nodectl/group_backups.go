@@ -32,12 +32,16 @@ func (g groupVerbs) backUpBefore(ctx *ucli.Context, store *clientv3.Client, c *g
 	return g.transfers(ctx, store, c).BackUpBefore(ctx.Context, d)
 }
 
-// concludeDeploy is conclude, and then tries the repositories.
+// concludeDeploy tries the repositories while the rollout begins, and concludes that unless --no-wait is given.
 func (g groupVerbs) concludeDeploy(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog, name string, r rollout.Revision) error {
-	if err := g.conclude(ctx.Context, store, c, name, r); err != nil {
-		return err
+	t := g.transfers(ctx, store, c)
+	t.TryRepositories(ctx.Context, name, r)
+	if !ctx.Bool("no-wait") {
+		if err := g.conclude(ctx.Context, store, c, name, r); err != nil {
+			return err
+		}
 	}
-	g.transfers(ctx, store, c).CheckBackups(ctx.Context, name, r)
+	t.CheckBackups(ctx.Context, name, r)
 	return nil
 }
 
@@ -99,7 +103,7 @@ func (g groupVerbs) snapshots(ctx *ucli.Context, t group.Transfers) error {
 // isInternalTag selects those that have a column of their own, or that only a restore reads.
 func isInternalTag(tag string) bool {
 	key, _, hasValue := strings.Cut(tag, "=")
-	return hasValue && slices.Contains([]string{"bytes", "point", "recipe", "revision", "run", "trial"}, key)
+	return hasValue && slices.Contains([]string{"bytes", "point", "recipe", "revision", "run", "tree", "trial"}, key)
 }
 
 var errDryRun = errors.New("this is a dry run")
@@ -107,11 +111,14 @@ var errDryRun = errors.New("this is a dry run")
 func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 	name := ctx.Args().First()
 	r := group.Recovery{Services: ctx.Args().Tail(), Snapshot: ctx.String("snapshot"), To: ctx.String("to"), DataOnly: ctx.Bool("data-only"), Undo: ctx.Bool("undo")}
+	r.TrustsSnapshot, r.LoadTimeout = ctx.Bool("trust-snapshot"), ctx.Duration("load-timeout")
 	switch {
+	case ctx.IsSet("load-timeout") && r.LoadTimeout <= 0:
+		return cli.Usagef("--load-timeout takes a positive duration, such as 12h")
 	case ctx.IsSet("snapshot") && r.Snapshot == "":
 		return cli.Usagef("--snapshot takes the ID of a backup; 'nodectl group snapshots' lists them")
-	case r.Undo && (len(r.Services) > 0 || slices.ContainsFunc([]string{"snapshot", "to", "data-only"}, ctx.IsSet)), r.Undo && g.app == nil && ctx.IsSet("file"):
-		return cli.Usagef("--undo takes back the whole of the last restore, so it takes no service, snapshot, node, file or --data-only")
+	case r.Undo && (len(r.Services) > 0 || slices.ContainsFunc([]string{"snapshot", "to", "data-only", "trust-snapshot", "load-timeout"}, ctx.IsSet)), r.Undo && g.app == nil && ctx.IsSet("file"):
+		return cli.Usagef("--undo takes back the whole of the last restore, so it takes no service, node or file, and no option about a snapshot")
 	}
 	t.EmptyVolumes, t.Downgrade = repeated.Of(ctx, "empty-volumes"), repeated.Of(ctx, "downgrade")
 	r.Draft, err = g.draftOrCurrent(ctx, t.Catalog)

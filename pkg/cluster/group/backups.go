@@ -30,7 +30,7 @@ type Snapshot struct {
 
 	Bytes    int64  `json:"bytes,omitempty"`    // of its data
 	Revision int    `json:"revision,omitempty"` // that has written it
-	Trial    string `json:"trial,omitempty"`    // restored, verified or failed, if it had one
+	Trial    string `json:"trial,omitempty"`    // restored, verified, failed or altered, if it had one
 }
 
 // planFor takes a draft without a text for the revision in effect. Without names, it returns all services that have backups.
@@ -166,7 +166,7 @@ func describeSnapshot(s transfer.Snapshot) string {
 	if s.Bytes() > 0 {
 		details = append(details, size.Human(uint64(s.Bytes())))
 	}
-	if s.Tag(transfer.TrialTag) == transfer.Failed {
+	if s.Trial() == transfer.Failed {
 		details = append(details, "it has failed its trial")
 	}
 	return fmt.Sprintf("snapshot %.8s (%s)", s.ID, strings.Join(details, ", "))
@@ -196,7 +196,7 @@ func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Sn
 		}
 		for _, s := range found {
 			revision, _ := strconv.Atoi(s.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
-			all = append(all, Snapshot{name, s.ID, s.Time, s.Group, s.Paths, s.Tags, s.Bytes(), revision, s.Tag(transfer.TrialTag)})
+			all = append(all, Snapshot{name, s.ID, s.Time, s.Group, s.Paths, s.Tags, s.Bytes(), revision, s.Trial()})
 		}
 	}
 	return all, nil
@@ -204,9 +204,12 @@ func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Sn
 
 // forRestic returns a service with only what its repository needs.
 func (p plan) forRestic(name string) []project.Service {
-	s := p.parts[p.index(name)]
+	return []project.Service{onlyRepository(p.parts[p.index(name)])}
+}
+
+func onlyRepository(s project.Service) project.Service {
 	s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, s.Images[len(s.Images)-1:]
-	return []project.Service{s}
+	return s
 }
 
 func (t Transfers) list(ctx context.Context, p plan, name, node string) ([]transfer.Snapshot, error) {

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -90,21 +91,36 @@ func (t Transfers) irreversibleSteps(now, next plan) []string {
 	return steps
 }
 
-// CheckBackups follows the rollout of a revision. It tries the repositories, and tells Warn what a backup or a restore would run into.
-func (t Transfers) CheckBackups(ctx context.Context, group string, r rollout.Revision) {
-	var names []string
-	for _, s := range t.servicesAt(ctx, group, r) {
-		if s.Tasks().Backup != nil {
-			names = append(names, s.Name)
+// TryRepositories tells Warn what is wrong with those of a revision that has just been stored. Its rollout goes on meanwhile.
+func (t Transfers) TryRepositories(ctx context.Context, group string, r rollout.Revision) {
+	t.probe(ctx, group, r, func(names []string) transfer.Request {
+		brief, begun := context.WithTimeout(ctx, 15*time.Second) // until then no node may read the revision
+		defer begun()
+		_, _ = Wait(brief, t.Store, group, r.Number, func(rollout.Status) { begun() }, func(error) {}) // the node reports that
+		request := transfer.Request{Verb: transfer.Probe}
+		m, _ := t.manifest(ctx, group, r) // the names have come from it
+		for _, e := range m.Services {
+			if slices.Contains(names, e.Name) {
+				request.Parts = append(request.Parts, e.Part)
+			}
 		}
-	}
-	for node, own := range byHome(r, names) {
+		return request
+	})
+}
+
+// CheckBackups tells Warn what a restore of the data would run into, as far as the nodes have it by now.
+func (t Transfers) CheckBackups(ctx context.Context, group string, r rollout.Revision) {
+	t.probe(ctx, group, r, func(names []string) transfer.Request { return transfer.Request{Verb: transfer.Probe, Names: names} })
+}
+
+func (t Transfers) probe(ctx context.Context, group string, r rollout.Revision, requestFor func(names []string) transfer.Request) {
+	for node, own := range byHome(r, plan{parts: t.servicesAt(ctx, group, r)}.withBackups()) {
 		if t.live[node].Compose < project.Guarding {
 			continue
 		}
-		reply, err := t.callOnce(ctx, group, node, transfer.Request{Verb: transfer.Probe, Names: own})
+		reply, err := t.callOnce(ctx, group, node, requestFor(own))
 		if err != nil {
-			reply.Warnings = []string{fmt.Sprintf("cannot try the repository of %s: %v", strings.Join(own, " and "), err)}
+			reply.Warnings = []string{fmt.Sprintf("cannot check the backups of %s: %v", strings.Join(own, " and "), err)}
 		}
 		t.warn(group, reply.Warnings)
 	}

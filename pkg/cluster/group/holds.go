@@ -48,6 +48,29 @@ func GetImages(ctx context.Context, root local.Root, group string, services []pr
 	return p.prepareEngine(ctx, services)
 }
 
+// GetRepository returns a service with only what its repository needs, and gets restic's image. The replicas
+// give out its part only if the node is to run it.
+func GetRepository(ctx context.Context, root local.Root, group, part string) (s project.Service, err error) {
+	if !isHex(part, 32) {
+		return s, errors.New("the ID of the service's definition is invalid")
+	}
+	p := preparation{Local: project.Local{Root: string(root), Group: group}}
+	p.depots, err = blobstore.ReplicasOf(root, local.NodeFile)
+	if err != nil {
+		return s, err
+	}
+	packed, err := p.readPart(ctx, part)
+	if err != nil {
+		return s, err
+	}
+	s, err = project.ParseService(packed)
+	if err != nil || len(s.Images) == 0 {
+		return project.Service{}, err
+	}
+	s = onlyRepository(s)
+	return s, p.prepareEngine(ctx, []project.Service{s})
+}
+
 // Settle is called by noded again and again. It ends what a move, a backup or a restore has left of a group on
 // the node, and returns the problem if that takes long. If it reports a release, the caller repairs the group.
 func Settle(ctx context.Context, l project.Local, store clientv3.KV, node string, log io.Writer) (released bool, problem error) {

@@ -147,13 +147,17 @@ func (p *preparation) fetch(ctx context.Context, id string) (project.Service, er
 	return s, err
 }
 
-func (p *preparation) download(ctx context.Context, id string) (project.Service, error) {
+func (p *preparation) readPart(ctx context.Context, id string) ([]byte, error) {
 	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Parts+"/"+id)
 	if err != nil {
-		return project.Service{}, err
+		return nil, err
 	}
 	defer func() { _ = body.Close() }() // it was only read
-	packed, err := io.ReadAll(io.LimitReader(body, project.MaxPart))
+	return io.ReadAll(io.LimitReader(body, project.MaxPart))
+}
+
+func (p *preparation) download(ctx context.Context, id string) (project.Service, error) {
+	packed, err := p.readPart(ctx, id)
 	if err != nil {
 		return project.Service{}, err
 	}

@@ -2,11 +2,14 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
@@ -24,6 +27,9 @@ type Recovery struct {
 	DataOnly bool     // no definition goes back
 	Undo     bool     // brings back what the last restore has displaced
 
+	TrustsSnapshot bool          // its definitions run even if the cluster does not know them
+	LoadTimeout    time.Duration // for each dump; 0 goes by its size
+
 	// Confirm, if set, is called when the plan has been shown. Nothing has changed by then.
 	Confirm func() error
 	// Follow returns at the end of a revision's rollout, and fails unless the application works.
@@ -37,9 +43,11 @@ type restoration struct {
 	group   string
 	plan    plan
 	isWhole bool
+	known   rewind.Known
 	// requests stage the data of Services.
 	requests map[string]transfer.Request
 	stored   rollout.Revision
+	staged   []string // the nodes that have left the swap to their trial
 }
 
 // Restore is Recover for a caller that judges the revision itself. It returns when the rollout has settled.
@@ -98,6 +106,10 @@ func (r *restoration) planRestore(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	r.known = slices.Clone(r.plan.parts)
+	for _, old := range r.groups[r.group].Revisions {
+		r.known = append(r.known, r.servicesAt(ctx, r.group, old)...)
+	}
 	if err := r.chooseDefinitions(ctx, sources); err != nil {
 		return err
 	}
@@ -107,7 +119,10 @@ func (r *restoration) planRestore(ctx context.Context) (err error) {
 	}
 	for _, from := range sources {
 		s := from.withCommands(r.plan.parts[r.plan.index(from.service)])
-		r.requests[s.Name] = transfer.Request{Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot)}
+		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
+			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
+		}
+		r.requests[s.Name] = transfer.Request{Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID, LoadTimeout: r.LoadTimeout, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot)}
 	}
 	return nil
 }
@@ -229,6 +244,9 @@ func (r *restoration) carryOut(ctx context.Context) error {
 			_, _ = session.Call(transfer.Request{Verb: transfer.Keep}) // the node's next trial does that too
 		}
 	}
+	if slices.ContainsFunc(r.staged, r.isOf050) { // which completes the revision, with or without its data
+		return errors.New("the restore was interrupted")
+	}
 	return nil
 }
 
@@ -257,6 +275,8 @@ func (r *restoration) stage(ctx context.Context, client *transfer.Client, sessio
 		request := transfer.Request{Verb: transfer.Stage, Revision: r.plan.draft.Number, Document: r.plan.draft.Digest, Stable: r.rollouts[r.group].Stable.Digest}
 		if r.isOf050(node) {
 			request.Verb = transfer.Install
+		} else {
+			r.staged = append(r.staged, node)
 		}
 		if _, err := session.Call(request); err != nil {
 			return err
@@ -270,12 +290,13 @@ func (r *restoration) afterFailure(ctx context.Context, failure error) error {
 	if r.reload(ctx) != nil || !r.state().Status(r.group).Settled() {
 		return fmt.Errorf("%w; 'nodectl group history %s' shows how the restore has ended, and 'nodectl group restore %[2]s --undo' takes it back", failure, r.group)
 	}
-	isAboutRestored := slices.ContainsFunc(r.Services, func(name string) bool { return strings.Contains(failure.Error(), "service "+name+" ") })
 	_, displaced := parseRestoreNote(r.stored.Note)
 	switch {
+	case slices.ContainsFunc(r.staged, r.isOf050):
+		return fmt.Errorf("%w; a node has fallen back to release 0.5.0, so its services may have either data; update it, and repeat the restore", failure)
 	case slices.ContainsFunc(r.plan.entries(r.Services), func(e project.Entry) bool { return r.isOf050(e.Home.Node) }):
 		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
-	case r.rollouts[r.group].Phase == rollout.Done && !isAboutRestored: // or one broken service would prevent every restore
+	case r.rollouts[r.group].Phase == rollout.Done && r.restoredServicesWork(ctx): // or one broken service would prevent every restore
 		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.Services, " and "), failure)
 	case displaced == 0:
 		return failure
@@ -288,4 +309,15 @@ func (r *restoration) afterFailure(ctx context.Context, failure error) error {
 		}
 	}
 	return fmt.Errorf("%w; the services have their earlier data again, and the node keeps the other copy beside it", failure)
+}
+
+// restoredServicesWork asks their nodes.
+func (r *restoration) restoredServicesWork(ctx context.Context) bool {
+	for node, names := range byHome(r.stored, r.Services) {
+		reply, err := r.callOnce(ctx, r.group, node, transfer.Request{Verb: transfer.Examine, Names: names})
+		if err != nil || len(reply.Failures) > 0 {
+			return false
+		}
+	}
+	return true
 }

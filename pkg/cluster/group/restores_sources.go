@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -17,6 +18,8 @@ import (
 )
 
 // This file chooses the snapshots of a restore, and the definitions that come back with them.
+
+const trustAdvice = "if nobody else can have written to the repository, add --trust-snapshot"
 
 // A source is the snapshot that a service gets.
 type source struct {
@@ -240,15 +243,26 @@ func (r *restoration) hasImages(ctx context.Context, s project.Service) bool {
 }
 
 // onlyCode is for another cluster, whose addresses and passwords must not replace this one's. A migration
-// whose files are not those of then is left for the next deploy.
+// whose files or command are not those of then is left for the next deploy.
 func (r *restoration) onlyCode(then rewind.Services) (all rewind.Services) {
 	for _, s := range r.plan.rewindable() {
 		old, existed := then.Find(s.Name)
 		if s.Once && (!existed || !reflect.DeepEqual(s.Sums(), old.Sums())) {
 			r.skip(s.Name)
 		}
-		if existed {
-			s = s.WithCodeOf(old)
+		if !existed {
+			all = append(all, s)
+			continue
+		}
+		earlier := s.WithCodeOf(old)
+		switch {
+		case r.TrustsSnapshot || len(r.known.Unknown(earlier.Service)) == 0:
+			s = earlier
+		case s.Once:
+			r.skip(s.Name)
+		default:
+			s = s.WithImageOf(old)
+			r.sayf("service %s keeps its present command; --trust-snapshot takes that of the snapshot", s.Name)
 		}
 		all = append(all, s)
 	}
@@ -261,6 +275,12 @@ func (r *restoration) rewind(then rewind.Services, downgrade []string, source st
 	merged, err := request.Merge()
 	if err != nil {
 		return err
+	}
+	for _, s := range merged {
+		if keys := r.known.Unknown(s.Service); len(keys) > 0 && !r.TrustsSnapshot && !r.Undo {
+			const format = "the snapshot defines service %s in a way that the cluster does not know (%s); keep the present definitions with --data-only or, %s"
+			return fmt.Errorf(format, s.Name, strings.Join(keys, ", "), trustAdvice)
+		}
 	}
 	changes := request.Changes(merged)
 	for _, name := range slices.Sorted(maps.Keys(changes)) {

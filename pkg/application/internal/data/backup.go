@@ -192,9 +192,11 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	case errors.Is(err, errIncomplete):
 		marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 		defer cancel()
-		return errors.Join(err, b.retag(marking, "--remove", series, "--add", transfer.StateTag+transfer.Incomplete))
+		unmarked := b.retag(marking, "--remove", series, "--add", transfer.StateTag+transfer.Incomplete)
+		return errors.Join(err, unmarked)
 	case errors.Is(err, errNoSpace) && b.IsInDirectory():
-		return errors.Join(err, b.do(ctx, "prune", "--max-repack-size", "0")) // what it has written so far
+		unpruned := b.do(ctx, "prune", "--max-repack-size", "0") // what it has written so far
+		return errors.Join(err, unpruned)
 	case err != nil:
 		return err
 	}
@@ -240,7 +242,7 @@ func (b *backup) check(ctx context.Context) error {
 		err = b.do(ctx, "check", "--no-lock", "--no-cache")
 	}
 	if err != nil {
-		err = errors.Join(err, b.markFailed(ctx))
+		err = b.reject(ctx, err)
 		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point

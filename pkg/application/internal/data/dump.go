@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/client"
 
@@ -49,7 +51,7 @@ func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir stri
 		if err == nil {
 			return i, written, nil
 		}
-		hasOtherWay := failure == nil && ctx.Err() == nil && i.takesInitScripts(ctx)
+		hasOtherWay := failure == nil && ctx.Err() == nil && !errors.Is(err, errStopped) && i.takesInitScripts(ctx)
 		i.remove(ctx)
 		failure = cmp.Or(failure, err)
 		if !hasOtherWay && u.isTrial && hasInitScriptsOfNode(r.service) {
@@ -113,7 +115,7 @@ func (i *instance) load(ctx context.Context, dump string, arrivals []arrival) (w
 	for _, a := range arrivals {
 		before[a.Target] = observe.Stamp(i.sourceOf(a.Target))
 	}
-	if err := i.exec(ctx, i.container.ID, execution{name: "restore", words: i.Restore, stdin: file, stdout: io.Discard}); err != nil {
+	if err := i.runRestore(ctx, file); err != nil {
 		return nil, i.blame(ctx, err)
 	}
 	if err := i.stop(ctx); err != nil {
@@ -128,6 +130,21 @@ func (i *instance) load(ctx context.Context, dump string, arrivals []arrival) (w
 		return nil, errors.New("the restore command has written to no volume or directory")
 	}
 	return written, nil
+}
+
+// runRestore gives the command an hour, and another for each GiB. A trial has the limit of its backup instead.
+func (i *instance) runRestore(ctx context.Context, dump *os.File) error {
+	info, err := dump.Stat()
+	if err != nil {
+		return err
+	}
+	if !i.isTrial {
+		timeout := cmp.Or(i.loadTimeout, time.Duration(1+info.Size()>>30)*time.Hour)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the restore command has not ended, and %w; --load-timeout gives it longer", timedOut(timeout)))
+		defer cancel()
+	}
+	return orCause(ctx, i.exec(ctx, i.container.ID, execution{name: "restore", words: i.Restore, stdin: dump, stdout: io.Discard}))
 }
 
 // sourceOf returns "" for a target at which the instance has no files of the node.

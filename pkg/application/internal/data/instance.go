@@ -140,6 +140,10 @@ func (i *instance) blame(ctx context.Context, failure error) error {
 // stop gives it time, because many programs save their data when they stop.
 func (i *instance) stop(ctx context.Context) error {
 	patience := max(instancePatience, i.service.StopGrace())
+	slow := time.AfterFunc(30*time.Second, func() {
+		i.notef("waiting up to %v for the new instance of %s to exit; if it ignores its stop signal, give it 'init: true'", patience, i.service.Name)
+	})
+	defer slow.Stop()
 	if _, err := i.Docker.Client().ContainerStop(ctx, i.container.ID, client.ContainerStopOptions{Timeout: new(int(patience.Seconds()))}); err != nil {
 		return err
 	}

@@ -168,6 +168,14 @@ func (o *operation) cleanUp(ctx context.Context) error {
 
 // look returns the facts about some services, whether the node runs them or not.
 func (o *operation) look(ctx context.Context, parts ...project.Service) (*state.Facts, error) {
+	facts, err := o.observe(ctx, parts...)
+	if err != nil {
+		return nil, err
+	}
+	return facts, facts.Record.SaveData(o.local) // BEFORE a deleted volume is created again, or a container is removed
+}
+
+func (o *operation) observe(ctx context.Context, parts ...project.Service) (*state.Facts, error) {
 	r := spec.Request{Purpose: spec.Repair}
 	for _, part := range parts {
 		r.Services = append(r.Services, spec.Decode(part))
@@ -183,7 +191,7 @@ func (o *operation) look(ctx context.Context, parts ...project.Service) (*state.
 	for i, s := range r.Services {
 		facts.Services[i] = plan.WithAdopted(r, facts.Record, s)
 	}
-	return facts, facts.Record.SaveData(o.local) // BEFORE a deleted volume is created again, or a container is removed
+	return facts, nil
 }
 
 // carryOut observes, plans and executes. The caller has project.TurnLock.

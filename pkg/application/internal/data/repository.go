@@ -12,8 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
@@ -25,10 +26,11 @@ const probeTimeout = 25 * time.Second
 type repository struct {
 	*operation
 	*project.Backup
-	service   project.Service
-	owner     transfer.Owner
-	hostname  string // in restic's locks
-	isMisread bool   // MisreadPassword is in use
+	service     project.Service
+	owner       transfer.Owner
+	hostname    string        // in restic's locks
+	isMisread   bool          // MisreadPassword is in use
+	loadTimeout time.Duration // of a restore, if the operator has given one
 }
 
 func (o *operation) repositoryOf(s project.Service) (*repository, error) {
@@ -106,35 +108,55 @@ func (r *repository) create(ctx context.Context) error {
 	return nil
 }
 
-// probe returns what stands in the way of some services' backups and restores. It waits for no other operation.
-func (s *session) probe(ctx context.Context, names []string) ([]string, error) {
-	warnings := make([]string, len(names))
-	err := s.withTask(s.local.Group, "", func(t *task) error {
-		var probes sync.WaitGroup
-		for i, name := range names {
-			r, err := s.reading().ownRepository(ctx, t.of(name))
-			var obstacle error
-			if err == nil {
-				obstacle = r.checkRestorable(ctx)
-			}
-			probes.Go(func() {
-				if err == nil {
-					err = r.probe(ctx, t.of(name))
-				}
-				if err := cmp.Or(err, obstacle); err != nil {
-					warnings[i] = fmt.Sprintf("the backups of service %s: %s", name, observe.Redact(s.local, err.Error()))
-				}
-			})
+// probe returns what stands in the way of backups and restores. It waits for no other operation.
+func (s *session) probe(ctx context.Context, request transfer.Request) ([]string, error) {
+	if len(request.Parts) > 0 {
+		return s.tryRepositories(ctx, request.Parts)
+	}
+	var warnings []string
+	_, services, err := s.reading().assigned()
+	for _, service := range services {
+		if slices.Contains(request.Names, service.Name) {
+			warnings = append(warnings, s.warningsOf(service, s.reading().checkRestorable(ctx, service))...)
 		}
-		probes.Wait()
-		return nil
-	})
-	return slices.DeleteFunc(warnings, func(text string) bool { return text == "" }), err
+	}
+	return warnings, err
 }
 
-func (r *repository) checkRestorable(ctx context.Context) error {
-	facts, err := r.look(ctx, r.service)
-	if err != nil {
+func (s *session) warningsOf(service project.Service, obstacle error) []string {
+	if obstacle == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the backups of service %s: %s", service.Name, redactOf(s.local, []project.Service{service}, obstacle.Error()))}
+}
+
+func (s *session) tryRepositories(ctx context.Context, parts []string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, startPatience) // a registry may hang
+	defer cancel()
+	warnings := make([][]string, len(parts))
+	err := s.withTask(s.local.Group, "", func(t *task) error {
+		var probes sync.WaitGroup
+		defer probes.Wait()
+		for i, part := range parts {
+			service, err := group.GetRepository(ctx, local.Root(s.Root), s.local.Group, part)
+			if err != nil {
+				return err
+			}
+			r, err := s.reading().repositoryOf(service)
+			if err != nil {
+				return err
+			}
+			probes.Go(func() { warnings[i] = s.warningsOf(service, r.probe(ctx, t.of(service.Name))) })
+		}
+		return nil
+	})
+	return slices.Concat(warnings...), err
+}
+
+// checkRestorable only reads, because a turn may be under way.
+func (o *operation) checkRestorable(ctx context.Context, s project.Service) error {
+	facts, err := o.observe(ctx, s)
+	if err != nil || len(facts.Record.Data[s.Name].Places) == 0 { // it has not started yet
 		return err
 	}
 	data, err := dataWhere(facts, isSaved)
@@ -148,6 +170,9 @@ func (r *repository) checkRestorable(ctx context.Context) error {
 }
 
 func (r *repository) probe(ctx context.Context, t *task) error {
+	if err := r.identify(ctx, t); err != nil {
+		return err
+	}
 	last, err := t.Read(ctx, t.store)
 	if err != nil {
 		return err
@@ -169,7 +194,8 @@ func (r *repository) probe(ctx context.Context, t *task) error {
 	case len(r.owner.Own(all)) == 0 && len(r.owner.Complete(all)) > 0 && !r.wasRestored():
 		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'nodectl group restore %s'", r.local.Group)
 	}
-	r.hostname += "-p"                                                                            // a backup may run beside this, and must not take its lock for stale
+	// A backup may run beside this, and must not take its lock for stale.
+	r.hostname += "-p"
 	err = r.runOnce(ctx, run{args: []string{"cat", "config"}, stdout: io.Discard, isBrief: true}) // which writes a lock
 	if errors.Is(err, errLocked) {
 		return nil
@@ -178,7 +204,7 @@ func (r *repository) probe(ctx context.Context, t *task) error {
 }
 
 func (r *repository) wasRestored() bool {
-	record, _ := state.Load(r.local) // checkRestorable has reported that
+	record, _ := state.Load(r.local) // the turn reports that
 	_, exists := record.Restores[r.service.Name]
 	return exists
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/judge"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -28,7 +29,7 @@ import (
 // This file brings a snapshot's data beside its places, or finds there what a restore has displaced.
 
 // fetch stages the data of a snapshot, or of the latest.
-func (s *session) fetch(ctx context.Context, id string, isNamed bool) error {
+func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	r, err := s.repository(ctx, s.op)
 	if err != nil {
 		return err
@@ -40,14 +41,15 @@ func (s *session) fetch(ctx context.Context, id string, isNamed bool) error {
 	if err != nil {
 		return err
 	}
-	snapshot, err := r.owner.Choose(all, id)
+	snapshot, err := r.owner.Choose(all, request.Snapshot)
 	if err != nil {
 		return err
 	}
 	r.notef("restoring %s from the snapshot %.8s of %s", r.service.Name, snapshot.ID, runs.Format(snapshot.Time))
-	if err := r.checkWhole(ctx, snapshot, isNamed); err != nil {
+	if err := r.checkWhole(ctx, snapshot, request.IsNamed); err != nil {
 		return err
 	}
+	r.loadTimeout = request.LoadTimeout
 	arrivals, err := r.fetch(ctx, snapshot)
 	if errors.Is(err, errDamaged) { // later snapshots may share the damage
 		unrecorded := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) })
@@ -290,4 +292,27 @@ func (s *session) stageForTrial(ctx context.Context, request transfer.Request) e
 	return s.op.inTurn(ctx, func() error {
 		return s.op.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) { return plan.Stage(f, restores) })
 	})
+}
+
+// examine returns the problems of some services, by name.
+func (o *operation) examine(ctx context.Context, names []string) (map[string]string, error) {
+	_, services, err := o.assigned()
+	if err != nil {
+		return nil, err
+	}
+	request := spec.Request{Purpose: spec.Repair}
+	for _, s := range services {
+		request.Services = append(request.Services, spec.Decode(s))
+	}
+	status, err := o.host(o.local).Status(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	problems := map[string]string{}
+	for _, name := range names {
+		if f := judge.Healthy(status, state.Trial{}, name); f.Problem != "" {
+			problems[name] = observe.Redact(o.local, f.Problem)
+		}
+	}
+	return problems, nil
 }

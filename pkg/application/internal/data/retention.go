@@ -52,10 +52,10 @@ func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
 		if s.HasPassed() && s.Tag(transfer.StateTag) != transfer.Shrunk {
 			whole = s.ID
 		}
-		if s.Tag(transfer.TrialTag) == transfer.Restored {
+		if s.Trial() == transfer.Restored {
 			restored = s.ID
 		}
-		if s.Tag(transfer.TrialTag) == transfer.Failed && all[len(all)-1].Time.Sub(s.Time) > 7*24*time.Hour {
+		if s.Trial() == transfer.Failed && all[len(all)-1].Time.Sub(s.Time) > 7*24*time.Hour {
 			ids = append(ids, s.ID)
 		}
 	}

@@ -269,7 +269,8 @@ func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply tr
 				b.failure = errors.New(redactOf(o.local, []project.Service{b.service}, b.failure.Error()))
 			}
 			if ctx.Err() == nil && b.repository != nil {
-				b.failure = errors.Join(b.failure, b.task.record(ctx, b.failure, b.note))
+				unrecorded := b.task.record(ctx, b.failure, b.note)
+				b.failure = errors.Join(b.failure, unrecorded)
 			}
 			if b.failure != nil {
 				reply.Failures[b.task.Service] = observe.Redact(o.local, b.failure.Error())

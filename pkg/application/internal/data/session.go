@@ -59,7 +59,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	if r.Services != nil {
 		s.services = r.Services
 	}
-	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.RunJob}, r.Verb) {
+	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob}, r.Verb) {
 		s.op, err = s.beginFor(ctx, r.Verb)
 		if err != nil {
 			return reply, err
@@ -69,7 +69,9 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	case transfer.BackUp:
 		reply, err = s.op.backUpNow(ctx, r)
 	case transfer.Probe:
-		reply.Warnings, err = s.probe(ctx, r.Names)
+		reply.Warnings, err = s.probe(ctx, r)
+	case transfer.Examine:
+		reply.Failures, err = s.reading().examine(ctx, r.Names)
 	case transfer.RunJob:
 		reply.IsStandby, err = s.runNow(ctx, s.local.Group, r.Service, stream.Notef)
 	case transfer.Describe:
@@ -83,7 +85,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	case transfer.List:
 		reply.Snapshots, err = s.list(ctx)
 	case transfer.Fetch:
-		err = s.fetch(ctx, r.Snapshot, r.IsNamed)
+		err = s.fetch(ctx, r)
 	case transfer.Offer:
 		reply.Mounts, err = s.offer(ctx)
 	case transfer.Send:

@@ -67,11 +67,11 @@ func (b *backup) prove(ctx context.Context) error {
 		err = b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/") // restic checks each block against its hash
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err), b.markFailed(ctx))
+		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err))
 	}
 	b.notef("the snapshot of %s was %s", b.service.Name, proof)
 	b.proof = proof
-	return b.retag(ctx, "--add", transfer.TrialTag+result)
+	return b.retag(ctx, "--add", transfer.TrialTag+result, "--add", fmt.Sprintf("%s%.16s", transfer.TreeTag, b.snapshot.Tree))
 }
 
 // failedBefore reports whether the last trial has, and nothing was changed since. To verify the files would only hide that.
@@ -84,12 +84,16 @@ func (b *backup) failedBefore() bool {
 	return false
 }
 
-// markFailed also takes the snapshot out of its series, in which it would displace a good one.
-func (b *backup) markFailed(ctx context.Context) error {
+// reject marks the snapshot, and takes it out of its series, in which it would displace a good one. It returns the failure.
+func (b *backup) reject(ctx context.Context, failure error) error {
 	if ctx.Err() != nil { // it was only stopped
-		return nil
+		return failure
 	}
-	return b.retag(ctx, "--add", transfer.TrialTag+transfer.Failed, "--remove", transfer.ByTag+b.snapshot.Tag(transfer.ByTag))
+	err := b.retag(ctx, "--add", transfer.TrialTag+transfer.Failed, "--remove", transfer.ByTag+b.snapshot.Tag(transfer.ByTag))
+	if err != nil {
+		return fmt.Errorf("%w; cannot mark the snapshot as failed: %v", failure, err)
+	}
+	return failure
 }
 
 func (b *backup) restoreOnTrial(ctx context.Context) error {

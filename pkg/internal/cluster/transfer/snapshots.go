@@ -18,6 +18,7 @@ import (
 type Snapshot struct {
 	ID       string    `json:"id"`
 	Original string    `json:"original,omitempty"` // its ID before it got another tag
+	Tree     string    `json:"tree,omitempty"`     // the ID of its content
 	Time     time.Time `json:"time"`
 	Group    string    `json:"hostname"`
 	Paths    []string  `json:"paths"`
@@ -38,6 +39,7 @@ const (
 	PointTag    = "point="  // is the same for those that were at rest together
 	RecipeTag   = "recipe=" // changes with the commands for a dump, and with their image
 	TrialTag    = "trial="
+	TreeTag     = "tree=" // the beginning of the Tree that has passed
 )
 
 // The values of ByTag, StateTag and TrialTag.
@@ -52,6 +54,7 @@ const (
 	Restored = "restored"
 	Verified = "verified"
 	Failed   = "failed"
+	Altered  = "altered" // since its trial, as by `restic repair`. No tag has this value
 )
 
 // Tag returns the rest of the tag that has a beginning, or "".
@@ -70,8 +73,16 @@ func (s Snapshot) Bytes() int64 {
 	return cmp.Or(bytes, s.Summary.Bytes)
 }
 
+// Trial returns the result of its trial, or "".
+func (s Snapshot) Trial() string {
+	if s.Tree != "" && !strings.HasPrefix(s.Tree, s.Tag(TreeTag)) { // release 0.5.0 lists no Tree
+		return Altered
+	}
+	return s.Tag(TrialTag)
+}
+
 // HasPassed reports whether it had a trial that succeeded.
-func (s Snapshot) HasPassed() bool { return s.Tag(TrialTag) == Restored || s.Tag(TrialTag) == Verified }
+func (s Snapshot) HasPassed() bool { return s.Trial() == Restored || s.Trial() == Verified }
 
 // HasID takes the beginning of one.
 func (s Snapshot) HasID(id string) bool {

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -38,7 +39,8 @@ const (
 
 	// Release 0.5.0 does not know the rest.
 
-	Probe    Verb = "probe"    // replies with the Warnings about the backups of some Names that the node runs
+	Probe    Verb = "probe"    // replies with Warnings about the repositories of some Parts, and about restores of some Names that the node runs
+	Examine  Verb = "examine"  // replies with the Failures of some Names that the node runs
 	Describe Verb = "describe" // replies with the Definition in a Snapshot
 	Recall   Verb = "recall"   // stages the data of a Service that the restore of a Revision has displaced
 	Stage    Verb = "stage"    // leaves the staged data to the trial of a Document, for as long as the connection lasts
@@ -56,11 +58,13 @@ type Request struct {
 	Service  string            `json:",omitempty"`
 	Snapshot string            `json:",omitempty"`
 
-	Names    []string `json:",omitempty"`
-	Backup   Backup   `json:",omitzero"`
-	IsNamed  bool     `json:",omitempty"` // the operator has chosen the Snapshot
-	Document string   `json:",omitempty"`
-	Stable   string   `json:",omitempty"` // the document that a failure of Document is reverted to
+	Names       []string      `json:",omitempty"`
+	Parts       []string      `json:",omitempty"` // of a revision that is stored
+	LoadTimeout time.Duration `json:",omitempty"` // for a dump; 0 goes by its size
+	Backup      Backup        `json:",omitzero"`
+	IsNamed     bool          `json:",omitempty"` // the operator has chosen the Snapshot
+	Document    string        `json:",omitempty"`
+	Stable      string        `json:",omitempty"` // the document that a failure of Document is reverted to
 }
 
 // A Backup is one run for some services, on any number of nodes.

@@ -1,0 +1,77 @@
+package rewind
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Known are the definitions that somebody with the right to deploy has given. A snapshot's are compared
+// with them, because others may be able to write to its repository. See docs/adr/0155-distrust.md.
+type Known []project.Service
+
+// Unknown returns the keys in which a service differs from the nearest known definition.
+// Another version from the same repository of images is no difference, and neither are backup settings.
+func (k Known) Unknown(s project.Service) []string {
+	var candidates [][]string
+	for _, known := range k {
+		if known.Name == s.Name {
+			candidates = append(candidates, differences(s, known.WithBackupOf(s)))
+		}
+	}
+	if len(candidates) == 0 {
+		return []string{"the whole service"}
+	}
+	keys := slices.MinFunc(candidates, func(a, b []string) int { return len(a) - len(b) })
+	var written string
+	_ = json.Unmarshal(s.Definition["image"], &written) // anything else is not known
+	isForeign := func(image project.Image) bool { return !k.hasRepository(s.Name, image.Pinned) }
+	if !k.hasRepository(s.Name, written) || slices.ContainsFunc(s.Images, isForeign) {
+		keys = append(keys, "image")
+	}
+	return keys
+}
+
+func (k Known) hasRepository(service, reference string) bool {
+	isSame := func(image project.Image) bool { return repositoryOf(image.Pinned) == repositoryOf(reference) }
+	return slices.ContainsFunc(k, func(s project.Service) bool { return s.Name == service && slices.ContainsFunc(s.Images, isSame) })
+}
+
+func repositoryOf(reference string) string {
+	return project.Service{Images: []project.Image{{Name: reference}}}.Repository()
+}
+
+// differences does not go by Summary, which a definition can state for itself.
+func differences(a, b project.Service) (keys []string) {
+	both := slices.AppendSeq(slices.Collect(maps.Keys(a.Definition)), maps.Keys(b.Definition))
+	slices.Sort(both)
+	for _, key := range slices.Compact(both) {
+		isBackup := key == project.TasksKey && a.Tasks().Backup != nil
+		if key != "image" && !isBackup && !bytes.Equal(a.Definition[key], b.Definition[key]) {
+			keys = append(keys, key)
+		}
+	}
+	if !bytes.Equal(belongings(a), belongings(b)) {
+		keys = append(keys, "its files, volumes, networks or secrets")
+	}
+	return keys
+}
+
+// belongings encodes what a service has beside its keys and its images.
+func belongings(s project.Service) []byte {
+	s.Files = s.Sums()
+	s.Definition, s.Images, s.Hidden, s.Archive = nil, nil, nil, nil
+	text, _ := json.Marshal(s) // it was JSON before
+	return text
+}
+
+// HasCommandsOf reports whether the restore command of a service with backups is known.
+func (k Known) HasCommandsOf(s project.Service) bool {
+	return slices.ContainsFunc(k, func(known project.Service) bool {
+		b := known.Tasks().Backup
+		return b != nil && slices.Equal(b.Restore, s.Tasks().Backup.Restore)
+	})
+}
