@@ -29,7 +29,7 @@ func postgres(t *testing.T) dbms {
 	require.NotEmpty(t, dirs, "install postgresql")
 	d := dbms{
 		heading: "Postgres", volume: "/var/lib/postgresql/data", environment: "POSTGRES_PASSWORD=of-root, POSTGRES_DB=shop",
-		options: "-c 'STOPSIGNAL SIGINT' -c 'ENV PATH=/usr/bin:/bin:" + dirs[0] + "/bin'",
+		options: "-c 'STOPSIGNAL SIGINT' -c 'ENV PGDATA=/var/lib/postgresql/data' -c 'ENV PATH=/usr/bin:/bin:" + dirs[0] + "/bin'",
 		paths:   []string{strings.Replace(dirs[0], "/lib/", "/share/", 1), "/usr/share/zoneinfo/UTC"},
 		init:    "create role app login password 'of-app'; create table orders (id int primary key); insert into orders values (1); alter table orders owner to app;",
 		addRole: `psql -U postgres shop -c "create role reader login password 'of-reader'; grant select on orders to reader"`,
@@ -132,6 +132,7 @@ func TestOneCommandBringsAnApplicationBack(t *testing.T) {
 			doomed.PowerOff()
 			doomed.sh("box ps -q | xargs box kill")
 			n.await("n2 10.77.0.2 down", "nodectl nodes")
+			n.await("restore a backup with", "nodectl group status shop 2>&1")
 			n.refuses(d.project(n, v, "node.hostname == n1", "select 1"), "restore a backup with 'nodectl group restore shop db --to n1'")
 			t.Log(n.sh(after("the loss of a node")))
 			has(n, "1 2 3 photo2 photo3")
@@ -167,4 +168,31 @@ services:
 	n.inside("db", "psql -U postgres shop -c 'create role reader; grant select on orders to reader'")
 	n.says(backUp)
 	n.refuses(restore, `role "reader" does not exist`, "nothing has changed")
+}
+
+func TestThePostgresRecipeKeepsSettingsAndTakesAnyUser(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	postgres(t).push(n)
+	v.settings("db")
+	n.WriteFile("/shop/.env", "BACKUP_PASSWORD=of-restic\nBACKUPS="+v.dir+"\n")
+	recipe := strings.NewReplacer("-U postgres", "-U my-app", "?postgres", "?my-app").Replace(fromManual(t, "### Postgres\n.*?```yaml\n(.*?)```"))
+	const service = `
+services:
+  db:
+    image: 127.0.0.1:5000/db:1
+    environment: [POSTGRES_USER=my-app, POSTGRES_PASSWORD=of-root, POSTGRES_DB=shop]
+    volumes: [/var/lib/postgresql/data]
+`
+	n.says(n.deploy("shop", service+recipe+"        trial: off\n        image: "+resticImage))
+	const psql = "psql -At -U my-app shop -c "
+	n.inside("db", psql+`"alter system set work_mem = '7MB'"; echo host all guest all reject >>$PGDATA/pg_hba.conf`)
+	n.says(backUp + "; " + restore)
+	require.Equal(t, "7MB\n{guest}", n.inside("db", psql+`'show work_mem' -c "select user_name from pg_hba_file_rules where auth_method = 'reject'"`))
+
+	n.says(n.deploy("shop", service+`
+    healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 5s, start_period: 5m}
+    x-corebox: {backup: {`+v.settings("db")+`, dump: echo nonsense, restore: psql -U my-app shop}}`))
+	n.refuses(backUp, "psql has reported errors")
 }
