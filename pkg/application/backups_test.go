@@ -83,6 +83,15 @@ func (v *vault) disk(name, size string) string {
 	return dir
 }
 
+// shrinkSystemDisk leaves the projects 36 MiB to spare.
+func (n *node) shrinkSystemDisk() {
+	t := n.t
+	small := n.Root.Path(project.DataDir)
+	require.NoError(t, os.MkdirAll(small, 0o700))
+	require.NoError(t, unix.Mount("tmpfs", small, "tmpfs", 0, "size=100m"))
+	t.Cleanup(func() { require.NoError(t, unix.Unmount(small, unix.MNT_DETACH)) })
+}
+
 func (n *node) inside(service, script string) string {
 	n.t.Helper()
 	return n.MustRun("box", "exec", "shop-"+service+"-1", "sh", "-ec", script)
@@ -199,10 +208,7 @@ func TestADumpThatGoesWrong(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
 	n := v.newLab().first
-	small := n.Root.Path(project.DataDir)
-	require.NoError(t, os.MkdirAll(small, 0o700))
-	require.NoError(t, unix.Mount("tmpfs", small, "tmpfs", 0, "size=100m"))
-	t.Cleanup(func() { require.NoError(t, unix.Unmount(small, unix.MNT_DETACH)) })
+	n.shrinkSystemDisk()
 	deploy := func(commands string) {
 		n.says(n.deploy("shop", `
 services:
@@ -263,4 +269,72 @@ services:
     x-corebox: {backup: {`+v.settings("db")+"$TYPO, live: true, trial: off}}")
 	n.says("TYPO=x "+set, "does not exist on the node")
 	n.says("TYPO= "+set, "trying again with the new settings", "backed up db")
+}
+
+func TestADeployTriesTheRepositoryBeforeItsRolloutEnds(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.push("app:2", "two")
+	deploy := func(keys string) string {
+		return n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], "+keys+"}}")
+	}
+	n.says(deploy("") + "; nodectl credentials ci --group shop --dir ci")
+	neverHealthy := "image: '127.0.0.1:5000/app:2', healthcheck: {test: exit 1, start_period: 1h}, x-corebox: {backup: {" + v.settings("db") + "-typo}}"
+	n.says(deploy(neverHealthy)+"--no-wait --credentials ci", "does not exist on the node", "its backups begin only with this revision")
+}
+
+func TestWhatATrialCannotStartIsVerified(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", `
+x-needy: &needy
+  <<: *app
+  command: [sh, -c, 'cat /users && exec sleep 9999']
+  healthcheck: {test: cat /users, interval: 1s}
+  volumes: [/data, '/etc/passwd:/users:ro']
+services:
+  files: {<<: *needy, x-corebox: {backup: {`+v.settings("files")+`, live: true}}}
+  dumps: {<<: *needy, x-corebox: {backup: {`+v.settings("dumps")+`, dump: echo rows, restore: tee /data/rows}}}
+  scripts:
+    <<: *app
+    healthcheck: {test: cat /version, interval: 1s}
+    volumes: [/data, '/etc/passwd:/docker-entrypoint-initdb.d/roles:ro']
+    x-corebox: {backup: {`+v.settings("scripts")+`, dump: echo rows, restore: cat /docker-entrypoint-initdb.d/roles - >/data/rows}}`))
+	n.says(backUp, "because the service cannot start alone", "does not start without /etc/passwd", "does not load without the init scripts")
+}
+
+func TestABackupWaitsForASlowStarter(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", `
+services:
+  db:
+    <<: *app
+    command: [sh, -c, 'rm /data/ready && sleep 130; : >/data/ready; exec sleep 9999']
+    healthcheck: {test: cat /data/ready, interval: 5s, start_period: 10m}
+    volumes: [/data]
+    x-corebox: {backup: {`+v.settings("db")+`, trial: off}}`))
+	n.says(backUp + "; box exec shop-db-1 cat /data/ready")
+}
+
+// The image notes how restic is called, and its check has a cache that grows until it is stopped.
+func TestACheckSparesTheDiskAndAProbeHasItsOwnLocks(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := newLab(t, "role=shop").first
+	n.shrinkSystemDisk()
+	n.WriteFile("/wrapper", `#!/bin/sh
+		echo "$*" >/cache/$1.args; hostname >/cache/$1.host
+		[ "$*" = "check --no-lock" ] || exec /restic "$@"
+		trap 'rm /cache/large; exit 130' INT
+		while head -c 5000000 /dev/zero >>/cache/large; do sleep 1; done; exit 1`)
+	n.pushPrograms("restic:1", "cp "+v.restic+" .; install ../wrapper bin/restic", "", "/usr/bin/env")
+	set := n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], x-corebox: {backup: {"+v.settings("db")+", live: true, trial: off}}}}")
+	n.says(set + "; " + backUp + "; " + set)
+	noted := "cat " + project.Local{Root: string(n.Root), Group: "shop"}.Path("restic")
+	n.says(noted+"/check.args", "--no-cache")
+	require.NotEqual(t, n.sh(noted+"/backup.host"), n.sh(noted+"/cat.host"))
 }

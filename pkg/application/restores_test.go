@@ -4,8 +4,6 @@ package application_test
 
 import (
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -110,14 +108,7 @@ func TestFilesOnTheirOwnDiskComeBackExactly(t *testing.T) {
 
 func TestSnapshotsOfRelease050AreRestored(t *testing.T) {
 	t.Parallel()
-	build := exec.Command("../../scripts/released", "binary", "0.5.0")
-	build.Stderr = t.Output()
-	output, err := build.Output()
-	require.NoError(t, err)
-	released := t.TempDir()
-	for _, name := range []string{"box", "noded", "nodectl"} {
-		require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(released, name)))
-	}
+	released := release050(t)
 	v := newVault(t)
 	n := v.newLab().first
 	use := func(programs string) {
@@ -219,7 +210,12 @@ volumes: {data: }`)
 
 	n.PowerOff()
 	next := newLab(t, "role=shop")
-	next.registry, n = l.registry, next.first
+	n = next.first
+	n.pushPrograms("restic:1", "cp "+v.restic+" bin", "", "/usr/bin/env")
+	n.push("app:2", "two")
+	deploy("2")
+	n.refuses(restore+"-f shop "+before, "--data-only keeps the present one")
+	next.registry = l.registry
 	deploy("2")
 	n.says(restore+"-f shop "+before, "service migrate cannot go back")
 	require.Equal(t, "one one", n.inside("db", "cat /data/rows")+" "+n.inside("web", "cat /version"))
@@ -229,9 +225,10 @@ func TestARepairedSnapshotIsNotRestoredUnasked(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
 	n := v.newLab().first
-	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], x-corebox: {backup: {"+v.settings("db")+", live: true, trial: off}}}}"))
+	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], x-corebox: {backup: {"+v.settings("db")+", live: true}}}}"))
 	n.inside("db", "head -c 600000 /dev/urandom >/data/photo")
 	n.says(backUp + "; find " + v.dir + "/db/data -type f -size +200k -delete; " + v.plain("db") + "repair index; " + v.plain("db") + "repair snapshots --forget")
+	require.Equal(t, "altered", n.snapshots("db")[0].Trial)
 	n.refuses(restore, "the snapshot")
 	n.refuses(restore+"--data-only", "in a repair of its repository")
 	n.says(restore+"--data-only --snapshot "+n.snapshots("db")[0].ID, "cut short")

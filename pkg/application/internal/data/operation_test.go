@@ -38,12 +38,13 @@ func (c silentCli) Client() client.APIClient { return c.boxd }
 // A recorder is an engine that notes each change to a container, with the data and the hold at that moment.
 type recorder struct {
 	client.APIClient
-	t          *testing.T
-	l          project.Local
-	data       string // the directory of the data, and of its staged copy
-	containers []container.Summary
-	calls      []string
-	failing    string // the verb that fails as if boxd were down
+	t           *testing.T
+	l           project.Local
+	data        string // the directory of the data, and of its staged copy
+	containers  []container.Summary
+	calls       []string
+	lacksMemory bool
+	failing     string // the verb that fails as if boxd were down
 }
 
 // newRecorder has old data, and new data that is staged.
@@ -86,7 +87,7 @@ func (r *recorder) ContainerList(_ context.Context, o client.ContainerListOption
 func (r *recorder) ContainerInspect(_ context.Context, id string, _ client.ContainerInspectOptions) (client.ContainerInspectResult, error) {
 	c := r.containers[slices.IndexFunc(r.containers, func(c container.Summary) bool { return c.ID == id })]
 	return client.ContainerInspectResult{Container: container.InspectResponse{
-		ID: id, State: &container.State{Status: c.State}, HostConfig: &container.HostConfig{}, Config: &container.Config{Labels: c.Labels},
+		ID: id, State: &container.State{Status: c.State, OOMKilled: r.lacksMemory}, HostConfig: &container.HostConfig{}, Config: &container.Config{Labels: c.Labels},
 		Mounts: c.Mounts, NetworkSettings: &container.NetworkSettings{},
 	}}, nil
 }
@@ -248,4 +249,23 @@ func TestWhichPathsArrivingDataMayReplace(t *testing.T) {
 	require.ErrorContains(t, check(spec.Place{Path: foreign}), "the group has not used it")
 	require.ErrorContains(t, check(spec.Place{Path: foreign + "/rows"}), "the group has not used it")
 	require.ErrorContains(t, check(spec.Place{Path: "/", Volume: "v"}), "is a mount point")
+}
+
+func TestCleanUpFollowsNoLinkOutOfAMountPoint(t *testing.T) {
+	r, disk := newRecorder(t), t.TempDir()
+	require.NoError(t, os.Symlink(r.data, disk+"/lost+found"))
+	require.NoError(t, r.operation(state.Journal{Staging: []string{disk + "/lost+found/staging"}}).cleanUp(t.Context()))
+	r.hasOldData()
+}
+
+func TestOnlyATrialIsExcusedByALackOfMemory(t *testing.T) {
+	r := newRecorder(t)
+	r.runs("db-1", "db", r.data)
+	o := r.operation(state.Journal{})
+	i := instance{repository: &repository{operation: o}, project: o.host(r.l), isTrial: true}
+	require.Equal(t, io.EOF, i.blame(t.Context(), io.EOF))
+	r.lacksMemory = true
+	require.ErrorAs(t, i.blame(t.Context(), io.EOF), new(hindrance))
+	i.isTrial = false
+	require.Equal(t, io.EOF, i.blame(t.Context(), io.EOF))
 }

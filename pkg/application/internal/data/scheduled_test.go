@@ -7,8 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -45,5 +47,26 @@ func TestABackupIsChargedOnlyForItsOwnSteps(t *testing.T) {
 			})
 			require.Equal(t, want, b.failure)
 		}
+	})
+}
+
+// A stuckEngine ignores its context, as a call to a dead disk does.
+type stuckEngine struct {
+	client.APIClient
+	result chan error
+}
+
+func (e stuckEngine) ContainerList(context.Context, client.ContainerListOptions) (client.ContainerListResult, error) {
+	return client.ContainerListResult{}, <-e.result
+}
+
+func TestABackupThatCannotBeStoppedIsGivenUp(t *testing.T) {
+	local := newRecorder(t).operation(state.Journal{}).local
+	synctest.Test(t, func(t *testing.T) {
+		boxd := stuckEngine{result: make(chan error)}
+		stuck := &task{Node: Node{Docker: silentCli{boxd: boxd}}, local: local}
+		results := stuck.backUpInTime(t.Context(), []*backup{{task: stuck, limit: limit{time.Hour, errStopped}}})
+		boxd.result <- errStopped
+		require.ErrorContains(t, results[0].failure, "was given up")
 	})
 }

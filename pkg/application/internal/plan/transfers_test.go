@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -39,4 +40,20 @@ func TestAReleaseStartsTheContainersThatAreLeftOnce(t *testing.T) {
 	p, err := Release(f)
 	require.NoError(t, err)
 	require.Equal(t, []Operation{Swap{f.Journal}, Resume{f.Containers}, SetJournal{}, SetHold{}}, p.Prepare)
+}
+
+func TestAJobDoesNotSucceedADatabaseThatLeavesItsNode(t *testing.T) {
+	for replicas, isRefused := range []bool{false, true} {
+		f := trialOf(service("report", "/data=w"))
+		runs(f, service("db", "/data=v"))
+		f.Services[0].Replicas, f.Services[0].Mounts[0].Kind = replicas, spec.Inherited
+		require.Equal(t, isRefused, planOf(t, f).Refusal() != nil)
+	}
+}
+
+func TestAMountPointIsAlsoKeptFromWritersThatDoNotRun(t *testing.T) {
+	f := trialOf(service("job", "/data=v"), service("web"))
+	p, err := Vacate(f, []spec.Place{f.Services[0].Mounts[0].Place})
+	require.NoError(t, err)
+	require.Contains(t, p.Prepare, SetHold{project.Hold{Services: []string{"job"}}})
 }

@@ -1,0 +1,111 @@
+//go:build full
+
+package application_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/engine"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+)
+
+func TestNoServiceRunsWhileTheNodeWorksInItsMountPoint(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	disk, outside := v.disk("disk", "400m"), t.TempDir()
+	n := v.newLab().first
+	n.shrinkSystemDisk()
+	n.says(n.deploy("shop", `
+services:
+  db:
+    <<: [{`+politely+`}, *app]
+    volumes: ['`+disk+`:/data']
+    x-corebox: {backup: {`+v.settings("db")+`, dump: cat /data/script, restore: sh, trial: off}}
+  worker: {<<: *app, volumes: ['`+disk+`:/data']}
+  web: {<<: *app}`))
+	n.inside("db", "echo 'echo saved >/data/rows' >/data/script; head -c 50000000 /dev/zero >/data/large")
+	n.says(backUp)
+	require.NoDirExists(t, disk+"/lost+found", "although that disk has more space")
+	good := restore + "--snapshot " + n.snapshots("db")[0].ID
+
+	n.inside("db", "echo sleep 7777 >/data/script")
+	n.says(backUp)
+	interrupt := n.inBackground(restore)
+	n.await("7777", "box top shop_restore-db-1")
+	require.NotRegexp(t, "shop-(db|worker)", n.running())
+	interrupt()
+	n.await("[shop-db-1 shop-web-1 shop-worker-1]", "echo [$(box ps --format '{{.Names}}' | sort)]")
+
+	n.refuses(restore+"--load-timeout 1s", "nothing has changed", "at its timeout of 1s")
+	n.runs("shop-db-1 shop-web-1 shop-worker-1")
+
+	n.await("<nil>", "rmdir "+disk+"/lost+found")
+	n.inside("db", "ln -s "+outside+" /data/lost+found")
+	n.refuses(good, "lost+found is no directory")
+	require.Equal(t, "none", fsynctest.Files(t, outside))
+	n.inside("db", "rm /data/lost+found")
+	n.says(good, "stopped db and worker until the data has arrived")
+	require.Equal(t, "saved", n.inside("worker", "cat /data/rows"))
+}
+
+func TestAForgedDefinitionIsNotRun(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", `
+services:
+  db:
+    <<: [{`+politely+`}, *app]
+    environment: [WORD=honest]
+    volumes: [/data]
+    x-corebox: {backup: {`+v.settings("db")+`, dump: echo rows, restore: tee /data/rows, trial: off}}`))
+	n.says(backUp)
+	first := n.snapshots("db")[0]
+	forge := func(edit string) {
+		n.sh(v.plain("db") + "restore -t forged " + first.ID + "; sed -i '" + edit + "' forged/definition.json")
+		n.sh("box run --rm --network none -e RESTIC_PASSWORD=of-restic -v $PWD/forged/dump:/dump -v $PWD/forged/definition.json:/definition.json -v " + v.dir + "/db:/db " +
+			resticImage + " restic -r /db backup --host shop --tag db," + first.Tags[1] + " /dump /definition.json")
+	}
+	forge("s/rows/forged/g")
+	n.refuses(restore+"--data-only", "a restore command for service db that the cluster does not know")
+	forge("s/honest/forged/g")
+	n.refuses(restore, "does not know (environment)")
+	n.says(restore + "--trust-snapshot")
+	require.Equal(t, "forged", n.inside("db", "echo $WORD"))
+}
+
+func TestAFallbackDuringARestore(t *testing.T) {
+	t.Parallel()
+	released := release050(t)
+	v := newVault(t)
+	disk := v.disk("disk", "200m")
+	n := v.newLab().first
+	n.says(n.deploy("shop", `
+services:
+  db:
+    <<: *app
+    healthcheck: {test: 'test ! -e /data/slow', interval: 1s, retries: 9999}
+    volumes: ['`+disk+`:/data']
+    x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}`))
+	n.says("touch " + disk + "/slow; " + backUp + "; rm " + disk + "/slow")
+	n.inBackground("nodectl group restore shop >output 2>&1")
+	n.await("slow", "box exec shop-db-1 sh -c 'echo /data/*'")
+	n.bootInto(released)
+	n.sh("rm -f " + disk + "/slow") // noded may have put the earlier data back as it stopped
+	n.await("has fallen back to release 0.5.0", "cat output")
+
+	// A power cut has left a swap in the journal.
+	host := new(engine.Engine)
+	host.Local = project.Local{Root: string(n.Root), Group: "shop"}
+	awaitJournal := func() { n.await("<nil>", "test ! -e "+host.Local.Path(project.JournalFile)) }
+	awaitJournal()
+	n.sh("rm -r " + disk + "/*")
+	fsynctest.Write(t, disk, "a=old b/file=old lost+found/staged/a=new lost+found/staged/c/file=new")
+	require.NoError(t, host.SetJournal(state.Journal{Swaps: []state.Swap{{Path: disk, Staged: disk + "/lost+found/staged", Aside: disk + "/lost+found/aside"}}}))
+	awaitJournal()
+	require.Equal(t, "a=new c/file=new lost+found/aside/a=old lost+found/aside/b/file=old", fsynctest.Files(t, disk))
+}
