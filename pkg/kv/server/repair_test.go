@@ -97,6 +97,15 @@ func voterAndLearner(t *testing.T) *group {
 	return g
 }
 
+// caughtUp waits until a member has found the leader, and has applied all that is committed.
+func (g *group) caughtUp(n *node) {
+	g.t.Helper()
+	g.wait(n.config.Name+" has caught up", func() bool {
+		_, err := n.Read(g.t.Context())
+		return err == nil
+	})
+}
+
 func TestVoterIsRepairedFromALearner(t *testing.T) {
 	repairTest(t)
 	g := voterAndLearner(t)
@@ -197,6 +206,7 @@ func TestDamagedFileIsEmptiedOnlyForACopyThatIsIntactAndFits(t *testing.T) {
 	a.config.disk = func(string) (uint64, uint64, error) { return uint64(free.Load()), 0, nil }
 	a = g.start(a.config)
 	g.ready("a")
+	g.caughtUp(b)
 	a.holdRepair()
 	b.holdRepair()
 	a.damage(t, 20)
@@ -286,6 +296,7 @@ func TestDamagedFileStaysIfTheOfferNoLongerHolds(t *testing.T) {
 	}
 	a = g.start(a.config)
 	g.ready("a")
+	g.caughtUp(b)
 	a.holdRepair()
 	b.holdRepair()
 	a.damage(t, 20)
