@@ -25,7 +25,8 @@ func tour(s *vm.Set, ready vm.Ready, settings vm.Settings, attached bool) string
 	topic("ssh", command+" ssh", "scp -F "+config+" FILE node1:")
 	switch {
 	case ready.Cluster:
-		topic("cluster", command+" ssh node1 sudo nodectl nodes", command+" ssh node1 sudo kvctl put /message hello", command+" ssh node2 sudo kvctl get /message")
+		other := ready.Nodes[min(1, len(ready.Nodes)-1)].Name
+		topic("cluster", command+" ssh node1 sudo nodectl nodes", command+" ssh node1 sudo kvctl put /message hello", command+" ssh "+other+" sudo kvctl get /message")
 	case ready.Development:
 		url := fmt.Sprintf("http://127.0.0.1:%d/v2/keys/message", ports[2379])
 		topic("store", "curl -X PUT "+url+" -d value=hello", "curl "+url, fmt.Sprintf("etcdctl --endpoints 127.0.0.1:%d get /message", ports[2379]))

@@ -16,6 +16,7 @@ import (
 func upFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.IntFlag{Name: "nodes", DefaultText: "1", Usage: "run `N` nodes, at most 16; several are joined into a cluster"},
+		&ucli.BoolFlag{Name: "cluster", Usage: "make a cluster also of a single node, as appctl needs"},
 		&ucli.BoolFlag{Name: "no-cluster", Usage: "do not join the nodes"},
 		&ucli.StringFlag{Name: "image", DefaultText: "the installed one, or the publisher's current one", Usage: "raw, qcow2 or VDI `FILE` that new nodes start from, for x86-64 or arm64"},
 		&ucli.StringFlag{Name: "config", Usage: "Butane, Ignition or cloud-config `FILE` for every node; a change is applied to existing ones"},
@@ -41,7 +42,7 @@ func override(flags *ucli.Context, s *vm.Settings) (err error) {
 			*value = flags.Int(name)
 		}
 	}
-	for name, value := range map[string]*bool{"no-cluster": &s.NoCluster, "offline": &s.Offline, "secure": &s.Secure} {
+	for name, value := range map[string]*bool{"cluster": &s.Cluster, "no-cluster": &s.NoCluster, "offline": &s.Offline, "secure": &s.Secure} {
 		if flags.IsSet(name) {
 			*value = flags.Bool(name)
 		}

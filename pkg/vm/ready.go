@@ -54,7 +54,7 @@ func (s *Set) Await(ctx context.Context) (ready Ready, err error) {
 	if outdated == len(nodes) {
 		ready.Notes = append(ready.Notes, "The image has changed, but existing nodes keep their disks. To boot the new one, run 'corebox vm destroy' first.")
 	}
-	ready.Cluster = len(nodes) > 1 && !settings.NoCluster
+	ready.Cluster = settings.Cluster || len(nodes) > 1 && !settings.NoCluster
 	return ready, s.converge(ctx, ready.Cluster)
 }
 

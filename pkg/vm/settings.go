@@ -17,6 +17,7 @@ type Settings struct {
 	DiskSize  int    `json:"diskSize"`            // GiB, of a node that is created
 	Secure    bool   `json:"secure,omitempty"`    // Secure Boot, a TPM and an encrypted STATE
 	Boot
+	Cluster bool `json:"cluster,omitempty"` // make a cluster also of a single node
 }
 
 // Boot is the part of the settings that takes effect when a node is powered on.
@@ -52,6 +53,8 @@ func (s Settings) Check() error {
 	switch {
 	case s.Nodes < 1 || s.Nodes > MaxNodes:
 		return fmt.Errorf("cannot run %d nodes: the range is 1 to %d", s.Nodes, MaxNodes)
+	case s.Cluster && s.NoCluster:
+		return errors.New("cannot use both --cluster and --no-cluster: turn one off with =false")
 	case s.Memory < 512 || s.Memory > 1<<20:
 		return fmt.Errorf("cannot give a node %d MiB of memory: the range is 512 to %d", s.Memory, 1<<20)
 	case s.CPUs < 1 || s.CPUs > 64:

@@ -18,6 +18,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
+	"github.com/corebox-os/corebox/pkg/vm/qemu"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
 
@@ -27,43 +28,67 @@ type tutorial struct {
 	home string // also the clone
 }
 
-// TestTutorial types the whole page into one shell. testdata/tutorial.sh passes `make` and
-// `corebox vm` on to the test; every other command is real.
+// TestTutorial types the whole page into one shell, and looks for the output that the page shows.
+// testdata/tutorial.sh passes `make` and `corebox vm` on to the test; every other command is real.
 func TestTutorial(t *testing.T) {
 	s := &tutorial{site: newSite(lab.New(t)), home: t.TempDir()}
 	s.push("busybox:stable", s.layer(nil), v1.Config{})
 	// Debian's redis-check-rdb is redis-server under another name.
-	s.push("redis:7-alpine", s.layer(map[string]string{"redis-server": "/usr/bin/redis-check-rdb"}, "/usr/bin/redis-check-rdb"), v1.Config{WorkingDir: "/data"})
+	redis := s.layer(map[string]string{"redis-server": "/usr/bin/redis-check-rdb"}, "/usr/bin/redis-check-rdb", "/usr/bin/redis-cli")
+	s.push("redis:7-alpine", redis, v1.Config{WorkingDir: "/data"})
 	s.pushRestic()
-	s.Check(os.Symlink(s.home+"/tutorial/repository", s.Dir+"/www/tutorial"))
+	s.installTools()
 	s.Step("type the page", func() {
-		output := s.typeIn(s.script())
-		for _, pattern := range []string{
-			`node3 +10\.77\.0\.13`, `shop-db +node1 .*6379/tcp`, `shop-web +node3`, `shop-worker +node1 +active`, `shop-web-1`, `appendonly`, `visitor 1\.`, `visitor 2\.`,
-			`The deploy failed`, `visitor 3\.`, `node1 is drained`, `shop-worker +node2 +active`, `shop-worker +node3 +active`, `copied the rest`,
-			`1\.1\.0 .*completed\b`, `1\.1\.0 .*completed\b`, `1\.1\.0 .*completed\b`, `visitor 4\.`, `backed up db`, `visitor 5\.`,
-		} {
-			at := regexp.MustCompile(pattern).FindStringIndex(output)
-			if at == nil {
-				s.T.Fatalf("the page promises %q at this point of the output:\n%s", pattern, output)
+		script, shown := s.readPage()
+		output := withoutFigures(s.typeIn(script))
+		for line := range strings.Lines(shown) {
+			_, rest, found := strings.Cut(output, withoutFigures(strings.TrimPrefix(line, "...")))
+			if !found {
+				s.T.Errorf("the page shows %q, which is not at that point of the output", line)
+				continue
 			}
-			output = output[at[1]:]
+			output = rest
 		}
 	})
 }
 
-// script returns the page's commands, and in their places commands that save its files.
-func (s *tutorial) script() string {
-	script := s.Read("testdata/tutorial.sh")
-	blocks := regexp.MustCompile("(?ms)(?:as `([\\w./-]+)`:\n\n)?^```\\w*\n(.*?)^```")
+// withoutFigures leaves out what differs between runs: the widths of columns, and words with digits but for a visitor's number.
+func withoutFigures(text string) string {
+	words := strings.Fields(strings.ReplaceAll(text, "visitor ", "visitor-"))
+	words = slices.DeleteFunc(words, func(word string) bool {
+		return word == "-" || strings.ContainsAny(word, "0123456789") && !strings.HasPrefix(word, "visitor-")
+	})
+	return strings.Join(words, " ")
+}
+
+// readPage returns the page's commands, with those that save its files in their places, and the output that it shows.
+func (s *tutorial) readPage() (script, shown string) {
+	script = s.Read("testdata/tutorial.sh")
+	blocks := regexp.MustCompile("(?ms)(?:as `([\\w./-]+)`:\n\n)?^```(\\w*)\n(.*?)^```")
+	failing := regexp.MustCompile(`(?m)^.*# this fails$`)
 	for _, block := range blocks.FindAllStringSubmatch(s.Read(s.Source+"/docs/tutorial.md"), -1) {
-		file, text := block[1], block[2]
-		if file != "" {
-			text = fmt.Sprintf("cat >%s <<'END OF FILE'\n%sEND OF FILE\n", file, text)
+		switch file, language, text := block[1], block[2], block[3]; {
+		case file != "":
+			script += fmt.Sprintf("cat >%s <<'END OF FILE'\n%sEND OF FILE\n", file, text)
+		case language == "text":
+			shown += text
+		default:
+			script += failing.ReplaceAllString(text, "fails $0")
 		}
-		script += text
 	}
-	return script
+	return script, shown
+}
+
+// installTools includes an ssh that reads the reader's config. OpenSSH would look for it in the home of /etc/passwd.
+func (s *tutorial) installTools() {
+	bin := s.home + "/.local/bin/"
+	s.Write(bin+"ssh", "#!/bin/sh\nexec /usr/bin/ssh -F ~/.ssh/config \"$@\"\n")
+	s.Check(os.Chmod(bin+"ssh", 0o755))
+	s.Host("cp", s.Source+"/build/corebox", bin)
+	for _, name := range []string{"nodectl", "appctl"} {
+		s.Check(os.Symlink("corebox", bin+name))
+	}
+	s.Host("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", s.home+"/key")
 }
 
 // typeIn runs a script and returns its output. Meanwhile it serves the script's requests.
@@ -75,7 +100,7 @@ func (s *tutorial) typeIn(script string) string {
 	log, err := os.Create(filepath.Join(s.home, "output"))
 	s.Check(err)
 	shell := exec.CommandContext(s.T.Context(), "bash", "-c", script)
-	shell.Dir, shell.Env = s.home, []string{"PATH=" + s.Source + "/build:" + os.Getenv("PATH"), "HOME=" + s.home}
+	shell.Dir, shell.Env = s.home, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.home, "SSL_CERT_FILE=" + s.cert}
 	shell.Stdout, shell.Stderr, shell.ExtraFiles = log, log, []*os.File{requester, waiter}
 	s.Check(shell.Start())
 	defer func() {
@@ -91,9 +116,9 @@ func (s *tutorial) typeIn(script string) string {
 		}
 	}()
 	for {
+		printed := s.Read(log.Name())
 		s.Await("the tutorial goes on", func() error {
-			s.notePids()
-			if len(asked)+len(exited) == 0 {
+			if len(asked)+len(exited) == 0 && s.Read(log.Name()) == printed {
 				return errors.New("it is still at the same commands")
 			}
 			return nil
@@ -102,59 +127,58 @@ func (s *tutorial) typeIn(script string) string {
 			s.Check(<-exited)
 			return s.Read(log.Name())
 		}
+		if len(asked) == 0 {
+			continue
+		}
 		s.serve(strings.Fields(<-asked))
-		s.notePids()
 		_, err := replies.WriteString("done\n")
 		s.Check(err)
 	}
 }
 
-// notePids tells the script's `corebox vm ssh` where the nodes are.
-func (s *tutorial) notePids() {
-	for _, n := range s.Nodes {
-		file := filepath.Join(s.home, "tutorial/vm", n.Name)
-		s.Write(file+".new", fmt.Sprintln(n.Pid()))
-		s.Check(os.Rename(file+".new", file))
-	}
-}
-
 func (s *tutorial) serve(request []string) {
 	switch request[0] {
-	case "image":
-		s.Slot, s.TrustRoot = filepath.Join(s.home, "build/slot"), request[2]
-		s.Check(disktest.MakeSlot(s.Slot, request[1]))
+	case "install":
+		s.Check(disktest.MakeSlot(s.home+"/.local/share/corebox/slot", request[1]))
 	case "up":
-		count := max(len(s.Nodes), 1)
+		count := 1
 		if at := slices.Index(request, "--nodes"); at >= 0 {
 			count, _ = strconv.Atoi(request[at+1]) // 0 fails at the next command
 		}
 		s.up(count)
-	case "down":
-		s.Nodes[slices.IndexFunc(s.Nodes, func(n *lab.Node) bool { return n.Name == request[1] })].ShutDown()
 	case "destroy":
 		for _, n := range s.Nodes {
 			n.CutPower()
 		}
-		s.Nodes = nil
 	default:
 		s.T.Fatalf("the test cannot imitate `corebox vm %s`", request[0])
 	}
 }
 
-// up joins the nodes with the commands of pkg/vm.
+// up adds nodes that follow no channel, and joins them with the commands of pkg/vm.
 func (s *tutorial) up(count int) {
+	joined := len(s.Nodes)
 	for len(s.Nodes) < count {
-		s.Write(s.addNode().Dir+"/etc/corebox/update.conf", "REPOSITORY=http://"+lab.Gateway+"/tutorial\n")
+		n := s.addNode()
+		for _, name := range []string{"corebox/update.conf", "corebox/update-root.json", "systemd/system/sshd.service"} {
+			s.Check(os.Remove(n.Dir + "/etc/" + name))
+		}
+		s.Write(n.Dir+"/etc/tmpfiles.d/systemd-nologin.conf", "") // the lab masks the unit that allows logins
+		s.Write(n.Dir+"/etc/ssh/authorized_keys.d/core", s.Read(s.home+"/key.pub"))
 	}
 	s.Boot()
+	config := ""
 	for i, n := range s.Nodes {
-		_, err := os.Stat(n.Dir + "/var/lib/corebox/cluster/state.json")
+		config += fmt.Sprintf("Host %s\nHostName %s\n", n.Name, n.Address) + qemu.SSHHost(n.Name, s.home+"/key", 22)
+		n.Await("", "systemctl is-active sshd")
 		switch {
-		case err == nil:
+		case i < joined:
 		case i == 0:
 			n.Run("nodectl init")
 		default:
 			n.Run("nodectl join " + s.Nodes[0].Run("nodectl ticket 2>/dev/null"))
 		}
 	}
+	s.Write(s.home+"/.local/state/corebox/vm/ssh-config", config)
+	s.Nodes[0].AwaitLines(count, " healthy .*voter", "nodectl nodes") // a reader takes some seconds to type
 }

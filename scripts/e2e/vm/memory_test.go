@@ -31,7 +31,7 @@ func TestMemory(t *testing.T) {
 		return used
 	}
 	lone := measure("a lone node")
-	v.want("", "ssh", "sudo nodectl init")
+	v.want("node1: created the cluster", "up", "--cluster")
 	member := measure("a cluster of one")
 
 	const further = 8
