@@ -135,6 +135,9 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if r.Mounts, err = e.mountPoints(&r, donors); err != nil {
 		return nil, err
 	}
+	if err := e.guardServices(&r); err != nil {
+		return nil, err
+	}
 	if r.Links, err = e.link(host.Links); err != nil {
 		return nil, err
 	}

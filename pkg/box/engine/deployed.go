@@ -6,8 +6,10 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
 	api "github.com/moby/moby/api/types/volume"
 
 	"github.com/corebox-os/corebox/pkg/box/internal/deployed"
@@ -59,4 +61,30 @@ func (e *Engine) reportKept(r *Record) error {
 	}
 	first := slices.Sorted(maps.Keys(kept))[0]
 	return fmt.Errorf("container %s is removed, but %w", r.Name, kept[first])
+}
+
+// guardServices fails for a container of `docker compose up` whose service has become part of a deployed application.
+// Its file may name an image that is too old for the data, and under another project's name it would be a second writer.
+func (e *Engine) guardServices(r *Record) error {
+	const compose, groupLabel = "com.docker.compose.", "io.corebox.group"
+	labels := r.Config.Labels
+	if labels[groupLabel] != "" || labels[compose+"oneoff"] != "False" {
+		return nil
+	}
+	project, dir := labels[compose+"project"], labels[compose+"project.working_dir"]
+	isAdopted := func(theirs container.MountPoint) bool {
+		isOfProject := strings.HasPrefix(theirs.Name, project+"_") || dir != "" && strings.HasPrefix(theirs.Source+"/", dir+"/")
+		return isOfProject && theirs.RW && slices.ContainsFunc(r.Mounts, func(own container.MountPoint) bool {
+			return own.RW && cmp.Or(own.Name, own.Source) == cmp.Or(theirs.Name, theirs.Source)
+		})
+	}
+	for _, c := range e.List() {
+		other := c.Record()
+		group, service := other.Config.Labels[groupLabel], other.Config.Labels[compose+"service"]
+		if group != "" && service == labels[compose+"service"] && (group == project || slices.ContainsFunc(other.Mounts, isAdopted)) {
+			return errdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf(
+				"service %s belongs to the deployed application %s; change it with 'appctl deploy -p %[2]s', or run 'appctl rm -p %[2]s' first, which keeps its data", service, group))
+		}
+	}
+	return nil
 }
