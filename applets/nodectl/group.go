@@ -40,7 +40,7 @@ func (g groupVerbs) commands() []*ucli.Command {
 	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` start without its data, on another node or with other mounts; may be repeated"}
 	replace := &ucli.GenericFlag{Name: "replace-files", Value: new(repeated.Values), Usage: "overwrite what a Compose `SERVICE` has written with the project's files; may be repeated"}
 	keep := &ucli.GenericFlag{Name: "keep-files", Value: new(repeated.Values), Usage: "keep what a Compose `SERVICE` has written, although the project's files differ; may be repeated"}
-	share := &ucli.GenericFlag{Name: "share-data", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` write to data that another project writes; may be repeated"}
+	share := &ucli.GenericFlag{Name: "share-data", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` write to data that another container writes; may be repeated"}
 	split := &ucli.GenericFlag{Name: "split-data", Value: new(repeated.Values), Usage: "separate a Compose `SERVICE` from others that read or write its data; may be repeated"}
 	downgrade := &ucli.GenericFlag{Name: "downgrade", Value: new(repeated.Values), Usage: "start a Compose `SERVICE`'s earlier image on data that a failed revision has written; may be repeated"}
 	adopt := &ucli.StringFlag{Name: "adopt", Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group"}

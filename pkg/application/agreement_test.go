@@ -78,6 +78,44 @@ volumes: {models: }`
 	n.says("sleep 12; nodectl nodes", "n1 10.77.0.1 healthy")
 }
 
+func TestAnAdoptedProjectKeepsWhatItReadsAndCannotBeStartedByHand(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	const file = `
+services:
+  app: {<<: *app, volumes: [./data:/data, './music:/music:ro', './films:/films:ro', './certs:/certs:ro']}`
+	const up, files = "box compose -p shop -f live/compose.yaml up -d", "-app-1 cat /music/song /films/film /certs/key"
+	n.deploy("live", file)
+	n.sh(up + "; cd live; echo song >music/song; echo film >films/film; echo key >certs/key; echo rows >data/rows")
+	set := n.deploy("shop", file) + "--adopt shop"
+	n.sh("mkdir shop/films shop/certs; touch shop/films/.gitkeep shop/certs/README")
+	n.refuses(set, "would no longer see")
+	n.says("cp live/certs/key shop/certs; "+set+"; box exec shop"+files, "song film key")
+	n.refuses(up, "belongs to the deployed application shop")
+	n.says("nodectl group rename shop store -f shop; box exec store"+files, "song film key")
+	n.refuses(up, "belongs to the deployed application store")
+	n.runs("store-app-1")
+	n.says(n.deploy("store", file+"\n  copier: {<<: *app, volumes: ['.:/all:ro']}"), "does not see the adopted")
+	n.says("nodectl group delete store; " + up)
+}
+
+func TestAnEditOfAnAdoptedFileIsNotIgnored(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	file := func(mode string) string {
+		return "\nservices:\n  app: {<<: *app, volumes: [v:/v, './conf:/conf:" + mode + "']}\nvolumes: {v: }"
+	}
+	const compose, conf = "box compose -p shop -f live/compose.yaml ", "; box exec shop-app-1 cat /conf /v/rows"
+	n.deploy("live", file("rw"))
+	set := n.deploy("shop", file("rw"))
+	n.sh("echo first >live/conf; echo second >shop/conf; " + compose + "up -d; box exec shop-app-1 sh -c 'echo rows >/v/rows'; " + compose + "down")
+	n.says("nodectl group diff shop -f shop || true", "of the earlier Compose project")
+	n.refuses(set+"--adopt shop", "if the project is down")
+	n.says(compose+"up -d; "+set+"--adopt shop"+conf, "first rows")
+	n.refuses("echo third >shop/conf; "+set, "--empty-volumes app")
+	n.says(n.deploy("shop", file("ro"))+"--empty-volumes app"+conf, "third rows")
+}
+
 func TestARenamedGroupStillGetsItsFilesAndRepairsItsSidecar(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, "role=shop").first
@@ -89,7 +127,7 @@ services:
 	n.sh("box exec shop-app-1 sh -c 'echo written >/app/rows'; cp -r shop bad; sed -i s/httpd/typo/ bad/compose.yaml")
 	n.refuses("nodectl group rename shop store -f bad", "group shop runs again")
 	n.runs("shop-app-1 shop-sidecar-1")
-	n.refuses("sed s,app:/app,app:/typo, shop/compose.yaml >bad/compose.yaml; nodectl group set shop -f bad", "correct the path")
+	n.refuses("sed 's|volumes: ../app:/app|environment: [A=/typo2], volumes: [./app:/typo|' shop/compose.yaml >bad/compose.yaml; nodectl group set shop -f bad", "correct the path")
 	n.says("nodectl group rename shop store -f shop")
 	const set, files = "nodectl group set store -f shop ", "; box exec store-app-1 cat /conf/file /app/code /app/rows"
 	n.says("echo 2 >shop/conf/file; "+set+files, "2 1 written")

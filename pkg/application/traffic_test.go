@@ -110,6 +110,26 @@ func TestAnInterruptedHandoverIsResumed(t *testing.T) {
 	require.Equal(t, "shop-web-1", n.sh("box ps -a --format '{{.Names}}'"))
 }
 
+func TestAProxyThatResolvesOnceKeepsItsUpstream(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	set := func(name, port string) string {
+		return n.deploy("shop", fmt.Sprintf(`
+services:
+  %[1]s: {<<: *app, command: httpd -f -p %[2]s, expose: [80], networks: {default: {aliases: [upstream]}}, deploy: {update_config: {order: start-first}}}
+  proxy: {<<: *app, depends_on: [%[1]s], command: [sh, -c, 'nslookup -type=a upstream | grep Address | tail -n1 | cut -c10- >/address; exec sleep 9999']}
+  db: {<<: *app, volumes: [v:/v]}
+volumes: {v: {labels: {for: %[1]s}}}`, name, port))
+	}
+	const visit = `box exec shop-proxy-1 sh -c 'timeout 5 wget -qO- $(cat /address)/version'`
+	n.says(set("web", "80"))
+	n.await("one", visit)
+	n.says(set("app", "80"), "takes the name upstream", "without the new label for")
+	n.await("one", visit)
+	n.refuses(set("app", "81")+"--timeout 40s", "has not opened its port 80")
+	n.says(visit, "one")
+}
+
 func TestReplicasAreReplacedOneAtATime(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, "role=shop").first

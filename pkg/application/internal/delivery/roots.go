@@ -55,6 +55,19 @@ func (s *Tree) HasOnlyFilesOf(source, top string) bool {
 	return err == nil && missing == 0
 }
 
+// FirstUnsent returns a file below a path of the node that the project does not have for a mount, or "".
+func (s *Tree) FirstUnsent(source, top string) (unsent string) {
+	_ = filepath.WalkDir(top, func(name string, entry fs.DirEntry, err error) error { // it returns no error
+		rest, _ := spec.Below(top, name)
+		if err == nil && IsContent(entry) && s.wanted[path.Join(source, rest)] == "" {
+			unsent = name
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return unsent
+}
+
 // roots is an os.Root for the names below project.FilesDir, also of those that are in an adopted directory.
 type roots struct {
 	own      *os.Root

@@ -2,9 +2,7 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/docker/cli/cli/command"
@@ -21,11 +19,8 @@ import (
 
 // composeOn returns a Compose that uses a client.
 func (e *Engine) composeOn(boxd client.APIClient) (api.Compose, error) {
-	// The only question is whether to delete a volume whose options have changed.
-	refuse := func(question string, _ bool) (bool, error) {
-		statement, _, _ := strings.Cut(question, ". Recreate")
-		return false, fmt.Errorf("%s, and a group never deletes data; keep its options, or give the volume a new name", statement)
-	}
+	// The only question is whether to delete a volume whose definition has changed. The plan has refused other options.
+	refuse := func(string, bool) (bool, error) { return false, nil }
 	return compose.NewComposeService(withClient{e.docker, boxd}, compose.WithPrompt(refuse), compose.WithOutputStream(e.docker.Err()))
 }
 

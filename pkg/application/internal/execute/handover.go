@@ -104,5 +104,5 @@ func (u update) listens(ctx context.Context, c *state.Container, before []state.
 	if err != nil {
 		return condition.Finding{Problem: "could not be checked", Detail: ": " + err.Error()}
 	}
-	return judge.Listens(before, now)
+	return judge.Listens(before, now, u.Service.Exposed)
 }

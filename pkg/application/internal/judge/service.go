@@ -130,11 +130,16 @@ func Sentence(f condition.Finding) string {
 	return "service " + f.Want.Service + " " + f.Problem + f.Detail
 }
 
-// Listens judges the ports of a new container. It must accept connections where its predecessor did.
-func Listens(before, now []state.Listener) condition.Finding {
+// Listens judges the ports of a new container. It must accept connections where its predecessor did. A port that only
+// its image exposes does not count, because a file cannot withdraw that.
+func Listens(before, now []state.Listener, exposed []string) condition.Finding {
 	for _, l := range now {
+		isExposed := slices.Contains(exposed, fmt.Sprint(l.Port)) || slices.Contains(exposed, fmt.Sprint(l.Port, "/tcp"))
+		if l.Published == "" && !isExposed {
+			continue
+		}
 		didAccept := slices.ContainsFunc(before, func(old state.Listener) bool {
-			return old.Accepts && (old.Port == l.Port || old.Published == l.Published)
+			return old.Accepts && (old.Port == l.Port || l.Published != "" && old.Published == l.Published)
 		})
 		if didAccept && !l.Accepts {
 			return condition.Finding{Problem: fmt.Sprint("has not opened its port ", l.Port)}

@@ -32,6 +32,7 @@ func (v observation) inspectData() {
 			v.Edited[s.Name] = tree.EditedByHand(s)
 		}
 	}
+	v.findUnsent(tree)
 	mountPoints := v.Record.MountPoints()
 	for _, p := range v.Places() {
 		if _, isKnown := v.Written[p.Location]; isKnown {
@@ -51,6 +52,17 @@ func (v observation) inspectData() {
 		}
 		if v.Written[p.Location] && v.NeedsStamp(p.Location) {
 			v.Stamps[p.Location] = Stamp(p.Path)
+		}
+	}
+}
+
+func (v observation) findUnsent(tree *delivery.Tree) {
+	v.Unsent = map[string]string{}
+	for _, s := range v.Services {
+		for _, m := range s.Mounts {
+			if place, found := v.ReadByDonor(s, m); found {
+				v.Unsent[place.Location] = tree.FirstUnsent(m.Shipped, place.Path)
+			}
 		}
 	}
 }

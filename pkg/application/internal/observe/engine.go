@@ -38,7 +38,7 @@ func (v observation) findContainers(ctx context.Context) (err error) {
 		return fmt.Errorf("cannot list the volumes: %w", err)
 	}
 	for _, found := range volumes.Items {
-		one := state.Volume{Resource: spec.Resource{Name: found.Name, Options: found.Options}, Mountpoint: found.Mountpoint}
+		one := state.Volume{Resource: spec.Resource{Name: found.Name, Options: found.Options, Labels: found.Labels}, Mountpoint: found.Mountpoint}
 		if found.Labels[api.ConfigHashLabel] != "" {
 			one.Project = found.Labels[api.ProjectLabel]
 		}
@@ -80,6 +80,9 @@ func (v observation) inspected(from container.InspectResponse) *state.Container 
 	c := newContainer(from.ID, from.Name, from.Config.Labels, from.State.Status)
 	c.Image, c.NetworkMode = spec.Image{Name: from.Config.Image, ID: from.Image}, string(from.HostConfig.NetworkMode)
 	c.Networks = slices.Sorted(maps.Keys(from.NetworkSettings.Networks))
+	for _, endpoint := range from.NetworkSettings.Networks {
+		c.Aliases = append(c.Aliases, endpoint.Aliases...)
+	}
 	c.Condition, c.Health, c.Restarts = condition.Of(from.State), from.State.Health, from.RestartCount
 	c.StartedAt, _ = time.Parse(time.RFC3339Nano, from.State.StartedAt) // zero if it never ran
 	c.Targets = slices.Collect(maps.Keys(from.HostConfig.Tmpfs))
@@ -142,7 +145,7 @@ func (v observation) findOthers(ctx context.Context) error {
 	for _, s := range v.Services {
 		for _, h := range v.Containers.Handovers(s) {
 			found := v.Engine.Containers[slices.Index(v.Containers, h.New)]
-			h.New.IsListening = !slices.ContainsFunc(listeners(found), func(l state.Listener) bool { return !l.Accepts })
+			h.New.IsListening = !slices.ContainsFunc(listeners(found), func(l state.Listener) bool { return l.Published != "" && !l.Accepts })
 		}
 	}
 	return nil

@@ -39,13 +39,17 @@ func listeners(c container.InspectResponse) (all []state.Listener) {
 		return ignored
 	}
 	for port, bindings := range c.NetworkSettings.Ports {
-		if port.Proto() != network.TCP || len(bindings) == 0 || isExempt("") || isExempt(fmt.Sprint(port.Num(), ".")) {
+		if port.Proto() != network.TCP || isExempt("") || isExempt(fmt.Sprint(port.Num(), ".")) {
 			continue
 		}
 		accepts := slices.ContainsFunc(slices.Collect(maps.Values(c.NetworkSettings.Networks)), func(e *network.EndpointSettings) bool {
 			return connects(e.IPAddress, port.Num()) || connects(e.GlobalIPv6Address, port.Num())
 		})
-		all = append(all, state.Listener{Port: port.Num(), Published: bindings[0].HostPort, Accepts: accepts})
+		l := state.Listener{Port: port.Num(), Accepts: accepts}
+		if len(bindings) > 0 {
+			l.Published = bindings[0].HostPort
+		}
+		all = append(all, l)
 	}
 	return all
 }

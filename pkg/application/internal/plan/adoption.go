@@ -57,6 +57,8 @@ func (p *planner) adopt() {
 		}
 	}
 	for _, s := range p.Services {
+		p.checkProjectMounts(s)
+		p.checkFormerProject(s)
 		for _, m := range s.Mounts {
 			place, isAdopted := p.Record.Adopted[m.Location]
 			_, exists := p.facts.Volumes[place.Volume]
@@ -65,10 +67,8 @@ func (p *planner) adopt() {
 			case place.Volume != "" && !exists && s.Consent.EmptyVolumes:
 				delete(p.Record.Adopted, m.Location)
 			case !p.checks(s), m.ReadOnly, !slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() }):
-			case s.Consent.ReplaceFiles:
-				p.refusef(s.Name, "has adopted the single file %s, which --replace-files cannot replace; change it on the node, or mount its directory", place)
 			default:
-				p.warnf(s.Name, "has adopted the file %s, and does not get the project's %s; mount a config with :ro", place, m.Place)
+				p.checkAdoptedFile(s, m, place)
 			}
 		}
 	}
@@ -117,8 +117,8 @@ func (p *planner) adoptService(s spec.Service, from string) {
 	}
 }
 
-// adoptUnrecorded is for the places that no container of the donor shows as its data: those of a job, and the volumes
-// that are only read.
+// adoptUnrecorded is for the places that no container of the donor shows as its data: those of a job, and those that
+// are only read.
 func (p *planner) adoptUnrecorded(s spec.Service, from string) {
 	for _, m := range s.Mounts {
 		_, isAdopted := p.Record.Adopted[m.Location]
@@ -137,6 +137,9 @@ func (p *planner) counterpart(s spec.Service, m spec.Mount, from string) (spec.P
 			return place, true
 		}
 	}
+	if m.Shipped != "" && m.ReadOnly && !shipsFiles(s, m) {
+		return p.readDirectory(s, m, from)
+	}
 	key, isNamedByProject := strings.CutPrefix(m.Volume, p.facts.Local.Group+"_")
 	if !isNamedByProject {
 		return spec.Place{}, false
@@ -152,19 +155,14 @@ func (p *planner) counterpart(s spec.Service, m spec.Mount, from string) (spec.P
 	return place, volume.Project == from
 }
 
-// checkNothingToAdopt refuses a service with data if the donor is on another node, or has it under another name.
-func (p *planner) checkNothingToAdopt(s spec.Service, from string) {
-	mayBeMissed := len(p.facts.Donor.Data) == 0
-	for name, d := range p.facts.Donor.Data {
-		for _, place := range d.Places {
-			_, hasTarget := s.MountAt(place.Target)
-			mayBeMissed = mayBeMissed || hasTarget && !p.Includes(name) && p.facts.Written[place.Location]
+// readDirectory is counterpart for a relative mount that only the node has files for, such as a library of music.
+func (p *planner) readDirectory(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
+	for location, place := range p.facts.Donor.Adopted {
+		if strings.HasSuffix(location, "/"+path.Join(from, project.FilesDir, m.Shipped)) {
+			return place, true
 		}
 	}
-	needsData := len(s.Data) > 0 && s.Replicas > 0 && !s.Once && !s.PerNode && len(p.Record.Data[s.Name].Places) == 0
-	if mayBeMissed && needsData && !s.Consent.EmptyVolumes {
-		p.refusef(s.Name, "finds no service of its name in a project %s on this node; correct the name or the node, or start without that data with --empty-volumes %s", from, s.Name)
-	}
+	return p.facts.ReadByDonor(s, m)
 }
 
 // planTakeover removes the donor's containers. Their places are in the record by then.
@@ -220,6 +218,10 @@ func WithAdopted(r spec.Request, record state.Record, s spec.Service) spec.Servi
 	return s
 }
 
+// shipsFiles does not count the files that only keep a directory in Git.
 func shipsFiles(s spec.Service, m spec.Mount) bool {
-	return slices.ContainsFunc(s.Files, func(f project.File) bool { return spec.IsBelow(m.Shipped, f.Path) && !f.Mode.IsDir() })
+	return slices.ContainsFunc(s.Files, func(f project.File) bool {
+		isPlaceholder := slices.Contains([]string{".gitkeep", ".keep", ".gitignore"}, path.Base(f.Path))
+		return spec.IsBelow(m.Shipped, f.Path) && !f.Mode.IsDir() && !isPlaceholder
+	})
 }

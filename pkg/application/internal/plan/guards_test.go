@@ -187,13 +187,40 @@ func TestATypoInATargetStartsNoServiceEmpty(t *testing.T) {
 	f.Parts, f.Record.Runs["db"] = map[string]spec.Service{"old": old}, state.Run{Part: "old"}
 	runs(f, old)
 	require.ErrorContains(t, planOf(t, f).Refusal(), "correct the path")
-	told := f.Services[0]
-	told.Settings = "PGDATA=/postgres"
-	for _, s := range []spec.Service{told, upgraded(f.Services[0])} {
+	told, configured := f.Services[0], f.Services[0]
+	told.NamedTargets, configured.Settings = []string{"/postgres"}, "another file"
+	for _, s := range []spec.Service{told, configured, upgraded(f.Services[0])} {
 		f.Services[0] = s
 		require.NoError(t, planOf(t, f).Refusal())
 		require.Contains(t, fmt.Sprint(planOf(t, f).Problems), "at /postgres instead of /postgresql")
 	}
 	f.Services[0].Consent = project.Consent{EmptyVolumes: true, Revision: 1}
 	require.Empty(t, planOf(t, f).Problems)
+}
+
+// A container of `docker compose up` names its image without a digest, and a pruned image has no ID.
+func TestAnAdoptedImageIsKnownAfterAPrune(t *testing.T) {
+	db := service("db", "/data=v")
+	f := trialOf(db)
+	runs(f, db)
+	f.Containers, db.Image.Name = nil, "app:1@digest"
+	runs(f, db)
+	f.Containers, f.Services[0].Image = nil, spec.Image{Name: db.Image.Name}
+	f.Record.NoteSettled(f.Request)
+	require.NoError(t, planOf(t, f).Refusal())
+}
+
+func TestOneProgramDoesNotRunTwiceOnItsDataUnasked(t *testing.T) {
+	db := service("db", "/data=v")
+	db.Data = []string{"v"}
+	scaled, twin, worker := db, service("copy", "/data=v"), service("worker", "/data=v")
+	scaled.Replicas, worker.Command = 2, "work"
+	require.Contains(t, fmt.Sprint(planOf(t, trialOf(scaled)).Problems), "has 2 containers that write")
+	for want, services := range map[string][]spec.Service{"--share-data db": {scaled}, "--share-data copy": {twin, db}, "<nil>": {worker, db}} {
+		f := trialOf(services...)
+		runs(f, db)
+		require.Contains(t, fmt.Sprint(planOf(t, f).Refusal()), want)
+		f.Services[0].Consent = project.Consent{ShareData: true, Revision: 1}
+		require.Empty(t, planOf(t, f).Problems)
+	}
 }

@@ -74,17 +74,20 @@ func (p *planner) refuseLosses(s spec.Service) {
 	}
 }
 
-// checkTargets is about data that a service still mounts, but at another path. If nothing else changes, its program cannot
-// know of that, and would start empty.
+// checkTargets is about data that a service still mounts, but at another path. If nothing tells its program of that, it
+// would start empty.
 func (p *planner) checkTargets(s spec.Service) {
-	old, isKnown := p.facts.Parts[p.Record.Runs[s.Name].Part]
+	run := p.Record.Runs[s.Name]
+	old, isKnown := p.facts.Parts[run.Part]
+	keepsImage := len(run.Images) > 0 && run.Images[len(run.Images)-1].Is(s.Image)
+	isSameProgram := keepsImage && (isKnown && old.Settings == s.Settings || s.Consent.Adopt != "")
 	for _, place := range p.Record.Data[s.Name].Places {
 		at := slices.IndexFunc(s.Mounts, func(m spec.Mount) bool { return m.Location == place.Location })
 		_, keepsTarget := s.MountAt(place.Target)
 		switch {
 		case at < 0, keepsTarget, s.Once, s.Consent.EmptyVolumes, !p.facts.Written[place.Location]:
-		case isKnown && old.Image.Is(s.Image) && old.Settings == s.Settings:
-			p.refusef(s.Name, "would start without what it wrote at %s, because %s is now at %s, and none of its settings changes; correct the path or, if it finds its data there, add --empty-volumes %s, which deletes nothing",
+		case isSameProgram && !slices.Contains(s.NamedTargets, s.Mounts[at].Target):
+			p.refusef(s.Name, "would start without what it wrote at %s, because %s is now at %s, which neither its command nor its variables name; correct the path or, if it finds its data there, add --empty-volumes %s, which deletes nothing",
 				place.Target, place, s.Mounts[at].Target, s.Name)
 		default:
 			p.warnf(s.Name, "gets %s at %s instead of %s, and starts empty if it looks at the old path", place, s.Mounts[at].Target, place.Target)

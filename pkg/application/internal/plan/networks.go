@@ -78,3 +78,28 @@ func (p *planner) replaceNetwork(n state.Network) {
 		}
 	}
 }
+
+func hasName(s spec.Service, name string) bool {
+	return name == s.Name || name == s.ContainerName || slices.ContainsFunc(s.Networks, func(n spec.Network) bool { return slices.Contains(n.Aliases, name) })
+}
+
+// inheritedName returns a DNS name that a service takes over from another, or "". Addresses stay with their service.
+func (p *planner) inheritedName(s spec.Service) string {
+	for _, c := range p.facts.Containers {
+		owner, stays := p.Find(c.Service)
+		for _, name := range c.Aliases {
+			if hasName(s, name) && (!stays || !hasName(owner, name)) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// knowsOldAddress reports whether a service's containers stay, although they may have resolved such a name once.
+func (p *planner) knowsOldAddress(s spec.Service) bool {
+	return s.Lock == nil && slices.ContainsFunc(s.Dependencies, func(d spec.Dependency) bool {
+		other, isHere := p.Find(d.Name)
+		return isHere && p.inheritedName(other) != "" && p.isCurrent(s)
+	})
+}

@@ -155,6 +155,7 @@ func (p *planner) check() {
 		p.checkFiles(s)
 		p.checkTargets(s)
 		p.checkWriters(s)
+		p.checkReplicas(s)
 		p.checkRequirements(s)
 	}
 	if p.Purpose == spec.Trial {

@@ -79,6 +79,11 @@ func (p *planner) checkVolumes(s spec.Service) {
 		if !wanted.External && found.Project == p.facts.Local.Group && !maps.Equal(found.Options, wanted.Options) {
 			p.refusef(s.Name, "needs the volume %s with other options, and a group never deletes data; keep its options, or give the volume a new name", wanted.Name)
 		}
+		for _, key := range slices.Sorted(maps.Keys(wanted.Labels)) {
+			if exists && found.Labels[key] != wanted.Labels[key] {
+				p.warnf(s.Name, "keeps the volume %s without the new label %s, because the labels of a volume cannot change", wanted.Name, key)
+			}
+		}
 		if wanted.External && !exists {
 			p.refusef(s.Name, "needs the external volume %s, which the node lacks; create it with 'docker volume create %[1]s', or remove 'external: true'", wanted.Name)
 		}

@@ -72,8 +72,33 @@ func (p *planner) checkWriters(s spec.Service) {
 		if len(writers) == 0 || len(writers.Of(s.Name)) > 0 || s.Replicas == 0 || s.Once {
 			continue
 		}
-		if other, stays := p.Find(writers[0].Service); stays && !other.Once && p.facts.Written[place.Location] {
+		other, stays := p.Find(writers[0].Service)
+		switch {
+		case !stays, other.Once, !p.facts.Written[place.Location]:
+		case other.Image.Repository() == s.Image.Repository() && other.Command == s.Command && other.Replicas > 0 && writes(p.placesOf(other), place):
+			p.refusef(s.Name, "would run the program of service %s a second time on %s; give it data of its own or, if the program allows that, add --share-data %s", other.Name, place, s.Name)
+		default:
 			p.warnf(s.Name, "becomes a second writer of %s, beside service %s; if it only reads, mount that with :ro", place, other.Name)
+		}
+	}
+}
+
+// checkReplicas is about the places that all containers of a service have in common. Two databases on one of them lose writes.
+func (p *planner) checkReplicas(s spec.Service) {
+	before := len(p.facts.Containers.Of(s.Name))
+	if old, isKnown := p.facts.Parts[p.Record.Runs[s.Name].Part]; isKnown {
+		before = old.Replicas
+	}
+	if !p.changes(s) || s.Replicas < 2 || before > 1 || s.Consent.ShareData || len(s.Data) == 0 {
+		return
+	}
+	for _, place := range p.placesOf(s) {
+		switch {
+		case place.ReadOnly, place.IsAnonymous():
+		case before == 1 && p.facts.Written[place.Location]:
+			p.refusef(s.Name, "would have %d containers that write to %s, which ruins a database; keep one or, if the program allows that, add --share-data %s", s.Replicas, place, s.Name)
+		default:
+			p.warnf(s.Name, "has %d containers that write to %s, which ruins a database", s.Replicas, place)
 		}
 	}
 }

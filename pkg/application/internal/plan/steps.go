@@ -95,6 +95,9 @@ func (p *planner) checkTraffic(u Update, actions map[string]project.Action) {
 			p.warnf(s.Name, "loses containers whose addresses service %s may have resolved once; if so, give its depends_on 'restart: true'", other.Name)
 		}
 	}
+	if name := p.inheritedName(s); name != "" {
+		p.warnf(s.Name, "takes the name %s to another address; what depends on it is restarted, and any other proxy that resolves names once needs a restart", name)
+	}
 	if s.Order != spec.StartFirst || u.Step.Action != project.Replace || len(own) == 0 {
 		return
 	}

@@ -218,7 +218,7 @@ func (p *planner) planStops(u *Update, actions map[string]project.Action) {
 	s := u.Service
 	u.Claims = p.newToGroup(s)
 	u.Confirms = len(s.Files) > 0 || len(u.Claims) > 0
-	if p.changesWritableFiles(s) {
+	if p.changesWritableFiles(s) || p.knowsOldAddress(s) {
 		u.Stop = p.active(s.Name)
 	}
 	if p.changes(s) && !s.Consent.EmptyVolumes {

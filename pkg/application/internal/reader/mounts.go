@@ -146,7 +146,7 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 		return fmt.Errorf("cannot mount %s: it does not exist", written)
 	case errors.Is(err, fs.ErrNotExist): // the node makes an empty directory, as one host would
 		if m.ReadOnly || path.Ext(path.Base(name)) != "" {
-			d.warnf("service %s: %s does not exist, so it becomes an empty directory on the node", d.Name, written)
+			d.warnf("service %s: %s does not exist, so it becomes an empty directory on the node, unless that has it already", d.Name, written)
 		}
 		if !m.ReadOnly {
 			d.keepsData(cmp.Or(relativeName(name), written))

@@ -31,8 +31,9 @@ func Decode(part project.Service) Service {
 	s := Service{
 		Service: &part, Digest: summary.Digest, Settings: summary.Settings, Image: Image{Name: Field[string](d, "image")}, Replicas: part.Scale(), Order: orderOf(part),
 		NetworkMode: Field[string](d, "network_mode"), ContainerName: Field[string](d, "container_name"), Ports: Field[[]Port](d, "ports"),
-		Hosts: hostsOf(d), Networks: networksOf(part), FileOwners: part.Owners(),
+		Hosts: hostsOf(d), Networks: networksOf(part), FileOwners: part.Owners(), NamedTargets: strings.Split(summary.NamedTargets, "\n"),
 		HasHealthcheck: summary.Healthcheck, HasLinks: d["links"] != nil, HasSchedule: part.Tasks().Job != nil,
+		Command: summary.Command, Exposed: Field[[]string](d, "expose"),
 	}
 	delete(d, project.TasksKey)  // which has the password of its backups
 	delete(d, project.OwnersKey) // other owners are no reason to restart it
@@ -84,7 +85,7 @@ func networksOf(part project.Service) (networks []Network) {
 	all, settings := part.Resources["networks"], Field[map[string]Object](part.Definition, "networks")
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		networks = append(networks, Network{
-			Resource: Field[Resource](all, key), Key: key,
+			Resource: Field[Resource](all, key), Key: key, Aliases: Field[[]string](settings[key], "aliases"),
 			HasOptions: len(Field[Object](all, key)) > 2, // beyond its name and an empty ipam
 			HasAddress: settings[key]["ipv4_address"] != nil || settings[key]["ipv6_address"] != nil,
 		})

@@ -59,7 +59,8 @@ type Service struct {
 	Consent           project.Consent
 	Limits            project.Limits
 
-	Digest, Settings                      string // see project.Summary
+	Digest, Settings, Command             string   // see project.Summary
+	NamedTargets                          []string // likewise
 	Image                                 Image
 	Replicas                              int
 	Order                                 Order
@@ -70,6 +71,7 @@ type Service struct {
 	Networks                              []Network
 	Volumes                               []Resource
 	Ports                                 []Port
+	Exposed                               []string // the ports of `expose`
 	Devices                               []string
 	FileOwners                            map[string]project.Owner
 	HasHealthcheck, HasLinks, HasSchedule bool
@@ -107,6 +109,7 @@ type Resource struct {
 	Name     string            `json:"name"`
 	External bool              `json:"external,omitempty"`
 	Options  map[string]string `json:"driver_opts,omitempty"`
+	Labels   map[string]string `json:"labels,omitempty"`
 }
 
 // BoundPath returns the directory of a volume that is a bind mount, or "".
@@ -121,6 +124,7 @@ func (r Resource) BoundPath() string {
 type Network struct {
 	Resource
 	Key        string
+	Aliases    []string // of the service
 	HasOptions bool
 	HasAddress bool // the service needs a certain subnet, which only an operator knows
 }

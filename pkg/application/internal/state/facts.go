@@ -54,6 +54,7 @@ type Facts struct {
 	Stamps   map[string]string
 	HasFiles bool // some were delivered
 	Files    []FileMount
+	Unsent   map[string]string   // by the location of a donor's directory, a file that its successor would not get from the project
 	Edited   map[string][]string // by service, its read-only files that somebody has changed on the node
 
 	Paths      map[string]Path    // those of the node that the services or the journal name
@@ -87,6 +88,19 @@ func (f *Facts) Places() (places []spec.Place) {
 		}
 	}
 	return slices.AppendSeq(places, maps.Values(f.Record.Adopted))
+}
+
+// ReadByDonor returns the path that a container of `docker compose up` only reads, where its successor has a relative mount.
+func (f *Facts) ReadByDonor(s spec.Service, m spec.Mount) (spec.Place, bool) {
+	donors := f.Others.Where(func(c *Container) bool { return c.IsByHand() && c.Project == s.Consent.Adopt })
+	for _, c := range donors.Of(s.Name) {
+		for _, place := range c.Mounts {
+			if m.Shipped != "" && place.Target == m.Target && place.ReadOnly && place.Volume == "" {
+				return place, true
+			}
+		}
+	}
+	return spec.Place{}, false
 }
 
 // Anonymous returns the places of a service's last anonymous volumes at a target, also if a later revision mounted something else.
@@ -142,6 +156,7 @@ type Container struct {
 	// The rest is known only of the group's own.
 
 	Condition   condition.Condition
+	Aliases     []string // on any of its networks
 	StartedAt   time.Time
 	Restarts    int
 	Health      *container.Health
@@ -269,9 +284,9 @@ const (
 	Withhold // accept it until a consent replaces those files
 )
 
-// A Listener is a published TCP port of a container.
+// A Listener is a published or exposed TCP port of a container.
 type Listener struct {
 	Port      uint16 // in the container
-	Published string // on the node
+	Published string // on the node, or ""
 	Accepts   bool
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -63,9 +64,10 @@ func (r Record) noteWriter(location string, next History, isOwn func(History) bo
 	switch {
 	case !found:
 		next.Before = []spec.Image{{}}
-	case last.Image.Is(next.Image) && last.Service == next.Service:
+	case last.Image == next.Image && last.Service == next.Service:
 		return
-	case last.Image.Is(next.Image):
+	case last.Image.Is(next.Image): // the later name may have a digest, which outlasts a prune
+		next.Image.ID = cmp.Or(next.Image.ID, last.Image.ID)
 		next.Stamp, next.Before, next.IsUnproven = last.Stamp, last.Before, last.IsUnproven
 	case !last.IsUntouched(next.Stamp):
 		next.Before = []spec.Image{last.Image}

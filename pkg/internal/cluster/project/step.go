@@ -5,6 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
 )
 
 // A Step is what a node's plan does to one service.
@@ -49,9 +53,13 @@ const summaryKey = "x-corebox-summary"
 type Summary struct {
 	// Digest changes with whatever replaces the service's containers, except for its image.
 	Digest string `json:"digest"`
-	// Settings changes with whatever could tell its program where to keep data, except for its image.
-	Settings    string `json:"settings,omitempty"`
-	Healthcheck bool   `json:"healthcheck,omitempty"`
+	// Settings changes with its files and its working directory, which could tell its program where to keep data.
+	Settings string `json:"settings,omitempty"`
+	// Command changes with its entrypoint and its command.
+	Command string `json:"command,omitempty"`
+	// NamedTargets has a line for each target of a mount that its command or its variables name.
+	NamedTargets string `json:"namedTargets,omitempty"`
+	Healthcheck  bool   `json:"healthcheck,omitempty"`
 }
 
 // Summary is the same for a service and for its outline.
@@ -75,9 +83,28 @@ func (s Service) Summary() (summary Summary) {
 	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}
 	_ = json.NewEncoder(sum).Encode([]any{inputs, deploy, lock}) // it was JSON before
 	settings := sha256.New()
-	for _, key := range []string{"command", "entrypoint", "environment", "working_dir", "user", "configs"} {
+	for _, key := range []string{"working_dir", "user", "configs"} {
 		settings.Write(s.Definition[key])
 	}
 	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources["configs"]}) // likewise
-	return Summary{Settings: fmt.Sprintf("%.16x", settings.Sum(nil)), Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Healthcheck: s.Definition["healthcheck"] != nil}
+	command := sha256.Sum256(slices.Concat(s.Definition["entrypoint"], s.Definition["command"]))
+	return Summary{
+		Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Settings: fmt.Sprintf("%.16x", settings.Sum(nil)),
+		Command:      fmt.Sprintf("%.2x", command), // so short that it gives no password away
+		NamedTargets: s.namedTargets(), Healthcheck: s.Definition["healthcheck"] != nil,
+	}
+}
+
+func (s Service) namedTargets() string {
+	var mounts []struct{ Target string }
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // many have none
+	text := slices.Concat(s.Definition["command"], s.Definition["entrypoint"], s.Definition["environment"])
+	var named []string
+	for _, m := range mounts {
+		target := path.Clean(m.Target)
+		if isNamed, _ := regexp.Match(`[^\w.]`+regexp.QuoteMeta(target)+`[^\w.-]`, text); isNamed { // the pattern is quoted
+			named = append(named, target)
+		}
+	}
+	return strings.Join(named, "\n")
 }
