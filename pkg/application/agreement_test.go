@@ -103,13 +103,13 @@ func TestAnEditOfAnAdoptedFileIsNotIgnored(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, "role=shop").first
 	file := func(mode string) string {
-		return "\nservices:\n  app: {<<: *app, volumes: [v:/v, './conf:/conf:" + mode + "']}\nvolumes: {v: }"
+		return "\nservices:\n  app: {<<: *app, volumes: [rows:/v, './conf:/conf:" + mode + "']}\nvolumes: {rows: }"
 	}
 	const compose, conf = "box compose -p shop -f live/compose.yaml ", "; box exec shop-app-1 cat /conf /v/rows"
 	n.deploy("live", file("rw"))
 	set := n.deploy("shop", file("rw"))
 	n.sh("echo first >live/conf; echo second >shop/conf; " + compose + "up -d; box exec shop-app-1 sh -c 'echo rows >/v/rows'; " + compose + "down")
-	n.says("nodectl group diff shop -f shop || true", "of the earlier Compose project")
+	n.says("nodectl group diff shop -f shop 2>&1", "of the earlier Compose project")
 	n.refuses(set+"--adopt shop", "if the project is down")
 	n.says(compose+"up -d; "+set+"--adopt shop"+conf, "first rows")
 	n.refuses("echo third >shop/conf; "+set, "--empty-volumes app")

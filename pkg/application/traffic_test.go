@@ -118,8 +118,8 @@ func TestAProxyThatResolvesOnceKeepsItsUpstream(t *testing.T) {
 services:
   %[1]s: {<<: *app, command: httpd -f -p %[2]s, expose: [80], networks: {default: {aliases: [upstream]}}, deploy: {update_config: {order: start-first}}}
   proxy: {<<: *app, depends_on: [%[1]s], command: [sh, -c, 'nslookup -type=a upstream | grep Address | tail -n1 | cut -c10- >/address; exec sleep 9999']}
-  db: {<<: *app, volumes: [v:/v]}
-volumes: {v: {labels: {for: %[1]s}}}`, name, port))
+  db: {<<: *app, volumes: [rows:/v]}
+volumes: {rows: {labels: {for: %[1]s}}}`, name, port))
 	}
 	const visit = `box exec shop-proxy-1 sh -c 'timeout 5 wget -qO- $(cat /address)/version'`
 	n.says(set("web", "80"))

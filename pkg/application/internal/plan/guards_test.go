@@ -224,3 +224,13 @@ func TestOneProgramDoesNotRunTwiceOnItsDataUnasked(t *testing.T) {
 		require.Empty(t, planOf(t, f).Problems)
 	}
 }
+
+func TestAnUpgradeThatNeverStartedIsShownAgain(t *testing.T) {
+	f := trialOf(upgraded(service("db", "/data=v")))
+	runs(f, service("db", "/data=v"))
+	f.Containers, f.Stamps = nil, map[string]string{"volume:v": "same"}
+	f.Record.NoteStart(state.Containers{containerOf(f, "shop", f.Services[0])}, state.Start{Stamps: f.Stamps, IsOnTrial: true})
+	require.NotEmpty(t, planOf(t, f).Updates[0].Step.Irreversible)
+	f.Stamps["volume:v"] = "converted"
+	require.Empty(t, planOf(t, f).Updates[0].Step.Irreversible)
+}

@@ -18,7 +18,7 @@ func (p *planner) markIrreversible(u *Update) {
 	for _, place := range p.placesOf(s) {
 		h, found := p.historyOf(s, place)
 		isWritten := p.facts.Written[place.Location]
-		if place.ReadOnly || s.Once || h.Image.Is(s.Image) || !found && !isWritten {
+		if place.ReadOnly || s.Once || p.hasStartedOn(s, place, h) || !found && !isWritten {
 			continue
 		}
 		u.ChangesWriter = true
@@ -50,6 +50,12 @@ func (p *planner) markIrreversible(u *Update) {
 	if len(s.Data) > 0 || u.ChangesWriter || hasNewImage && mayUseData {
 		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
 	}
+}
+
+// hasStartedOn reports whether a service's image is the last on a place. A history comes BEFORE its start, which may have failed.
+func (p *planner) hasStartedOn(s spec.Service, place spec.Place, h state.History) bool {
+	isAsFound := h.IsUnproven && h.IsUntouched(p.facts.Stamps[place.Location]) && !h.Fits(s.Image)
+	return h.Image.Is(s.Image) && (!isAsFound || len(p.active(h.Service)) > 0)
 }
 
 // followsAnotherImage reports whether a service has last run another image, also under the name with which it had a place.
