@@ -99,6 +99,19 @@ services:
 	n.says("nodectl group delete store; " + up)
 }
 
+func TestAnAdoptionKeepsWhatItsDonorSavesAsItStops(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	set := n.deploy("shop", `
+services:
+  db: {<<: *app, volumes: [./data:/data], stop_signal: TERM, command: [sh, -c, 'trap "echo saved >/data/rows; exit" TERM; sleep 9999 & wait']}`) + "--adopt shop"
+	n.sh("mkdir shop/data; echo old >shop/data/rows; cp -r shop live; box compose -p shop -f live/compose.yaml up -d")
+	n.refuses(set, "repeat the command")
+	n.refuses("echo news >shop/data/added; "+set, "differs in ./data/added")
+	n.says("rm shop/data/rows; "+set+" --keep-files db; box exec shop-db-1 cat /data/rows", "saved")
+	n.says("nodectl group set shop -f shop --replace-files db; box exec shop-db-1 cat /data/rows /data/added", "saved news")
+}
+
 func TestAnEditOfAnAdoptedFileIsNotIgnored(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, "role=shop").first

@@ -124,7 +124,7 @@ volumes: {rows: {labels: {for: %[1]s}}}`, name, port))
 	const visit = `box exec shop-proxy-1 sh -c 'timeout 5 wget -qO- $(cat /address)/version'`
 	n.says(set("web", "80"))
 	n.await("one", visit)
-	n.says(set("app", "80"), "takes the name upstream", "without the new label for")
+	n.says(set("app", "80"), "takes the name upstream", "has depended on service web", "without the new label for")
 	n.await("one", visit)
 	n.refuses(set("app", "81")+"--timeout 40s", "has not opened its port 80")
 	n.says(visit, "one")

@@ -2,9 +2,11 @@ package delivery
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
@@ -66,6 +68,23 @@ func (s *Tree) FirstUnsent(source, top string) (unsent string) {
 		return nil
 	})
 	return unsent
+}
+
+// FirstDiffering returns a file of the project's mount that a directory of the node does not have just so, or "".
+func (s *Tree) FirstDiffering(source, top string) string {
+	dir, err := os.OpenRoot(top)
+	if err != nil { // it is a single file
+		return ""
+	}
+	root := roots{own: dir}
+	defer root.close()
+	for _, name := range slices.Sorted(maps.Keys(s.wanted)) {
+		rest, isInside := spec.Below(source, name)
+		if isInside && s.sourceOf(name) == source && !isDirReceipt(s.wanted[name]) && !isAsWritten(root, rest, s.wanted[name]) {
+			return name
+		}
+	}
+	return ""
 }
 
 // roots is an os.Root for the names below project.FilesDir, also of those that are in an adopted directory.

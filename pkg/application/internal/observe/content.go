@@ -32,7 +32,7 @@ func (v observation) inspectData() {
 			v.Edited[s.Name] = tree.EditedByHand(s)
 		}
 	}
-	v.findUnsent(tree)
+	v.compareWithDonor(tree)
 	mountPoints := v.Record.MountPoints()
 	for _, p := range v.Places() {
 		if _, isKnown := v.Written[p.Location]; isKnown {
@@ -56,9 +56,14 @@ func (v observation) inspectData() {
 	}
 }
 
-func (v observation) findUnsent(tree *delivery.Tree) {
-	v.Unsent = map[string]string{}
+func (v observation) compareWithDonor(tree *delivery.Tree) {
+	v.Unsent, v.Differing = map[string]string{}, map[string]string{}
 	for _, s := range v.Services {
+		for _, place := range v.Donor.Data[s.Name].Places {
+			if m, _ := s.MountAt(place.Target); m.Shipped != "" {
+				v.Differing[place.Location] = tree.FirstDiffering(m.Shipped, place.Path)
+			}
+		}
 		for _, m := range s.Mounts {
 			if place, found := v.ReadByDonor(s, m); found {
 				v.Unsent[place.Location] = tree.FirstUnsent(m.Shipped, place.Path)

@@ -101,6 +101,7 @@ func (p *planner) adoptService(s spec.Service, from string) {
 			p.handOverVolumes(p.facts.Donor.Volumes[s.Name], s.Name, place.Target)
 		case isNamedByProject && mayHaveData && m.Location != place.Location:
 			p.Record.Adopted[m.Location] = place
+			p.checkAdoptedDirectory(s, m, place)
 			p.warnf(s.Name, "uses %s for %s from now on, with the files that it has; do not delete that", place, m.Place)
 		}
 		p.Record.Writers[place.Location] = p.facts.Donor.Writers[place.Location]

@@ -38,12 +38,24 @@ func (p *planner) checkProjectMounts(s spec.Service) {
 				p.facts.Unsent[place.Location], m.Place, place.Source)
 		}
 		for _, location := range slices.Sorted(maps.Keys(p.Record.Adopted)) {
-			rest, _ := spec.Below(m.Location, location)
+			rest, isInside := spec.Below(m.Location, location)
 			place := p.Record.Adopted[location]
-			if rest != "" && !slices.ContainsFunc(mounts, func(other spec.Mount) bool { return other.Location == place.Location }) {
+			if isInside && rest != "" && !slices.ContainsFunc(mounts, func(other spec.Mount) bool { return other.Location == place.Location }) {
 				p.warnf(s.Name, "does not see the adopted %s in %s; if it needs that, give it a separate mount of %s", place, m.Place, spec.DescribeShipped(path.Join(m.Shipped, rest)))
 			}
 		}
+	}
+}
+
+// checkAdoptedDirectory asks which side is right, because `docker compose up` has left no receipts to tell.
+func (p *planner) checkAdoptedDirectory(s spec.Service, m spec.Mount, place spec.Place) {
+	name := p.facts.Differing[place.Location]
+	isDecided := slices.ContainsFunc(p.Services, func(other spec.Service) bool {
+		return shipsFiles(other, m) && (other.Consent.KeepFiles || other.Consent.ReplaceFiles)
+	})
+	if name != "" && len(p.donors(s)) > 0 && shipsFiles(s, m) && !isDecided {
+		p.refusef(s.Name, "has used %s, from which the project differs in %s; keep what the node has with --keep-files %s, or overwrite it with --replace-files %[3]s",
+			place, spec.DescribeShipped(name), s.Name)
 	}
 }
 

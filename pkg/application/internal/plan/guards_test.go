@@ -234,3 +234,12 @@ func TestAnUpgradeThatNeverStartedIsShownAgain(t *testing.T) {
 	f.Stamps["volume:v"] = "converted"
 	require.Empty(t, planOf(t, f).Updates[0].Step.Irreversible)
 }
+
+// At the VOLUME of its image, a container inherits the volume that the file has moved elsewhere.
+func TestATypoInATargetCanBeCorrected(t *testing.T) {
+	old := service("db", "/data=v", "/typo=v")
+	f := trialOf(service("db", "/data=v"))
+	f.Parts, f.Record.Runs["db"] = map[string]spec.Service{"old": old}, state.Run{Part: "old"}
+	runs(f, old)
+	require.Empty(t, planOf(t, f).Problems)
+}

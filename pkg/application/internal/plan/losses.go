@@ -66,6 +66,10 @@ func (p *planner) refuseLosses(s spec.Service) {
 		if s.Consent.EmptyVolumes || !p.facts.Written[l.Location] {
 			continue
 		}
+		if m, _ := s.MountAt(l.Target); s.Consent.Adopt != "" && m.Shipped != "" && !m.ReadOnly && p.Record.Data[s.Name].Has(l.Location) && !p.Preview {
+			p.refusef(s.Name, "has just written to %s, which had only the project's files; repeat the command, which then adopts that", l.Place)
+			continue
+		}
 		writer := "it"
 		if l.owner != s.Name {
 			writer = "service " + l.owner
@@ -86,6 +90,9 @@ func (p *planner) checkTargets(s spec.Service) {
 		_, keepsTarget := s.MountAt(place.Target)
 		switch {
 		case at < 0, keepsTarget, s.Once, s.Consent.EmptyVolumes, !p.facts.Written[place.Location]:
+		case slices.ContainsFunc(p.Record.Data[s.Name].Places, func(old spec.Place) bool {
+			return old.Location == place.Location && old.Target == s.Mounts[at].Target
+		}): // it had the data at both paths
 		case isSameProgram && !slices.Contains(s.NamedTargets, s.Mounts[at].Target):
 			p.refusef(s.Name, "would start without what it wrote at %s, because %s is now at %s, which neither its command nor its variables name; correct the path or, if it finds its data there, add --empty-volumes %s, which deletes nothing",
 				place.Target, place, s.Mounts[at].Target, s.Name)

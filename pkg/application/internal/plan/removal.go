@@ -37,6 +37,7 @@ func (p *planner) removeUnwanted() {
 			p.Prepare = append(p.Prepare, Stop{p.oneOffs(c.Service)})
 			p.remove(own)
 			p.showRemoval(c.Service)
+			p.checkClients(c.Service)
 		}
 	}
 	for name := range p.Record.Data { // which also has those that had a consent, and never started
@@ -51,6 +52,22 @@ func (p *planner) removeUnwanted() {
 		if !p.Includes(name) && d.SettledIn == "" {
 			d.SettledIn = p.Document
 			p.Record.Data[name] = d
+		}
+	}
+}
+
+// checkClients warns of the services whose depends_on follows a rename, while their settings do not.
+func (p *planner) checkClients(removed string) {
+	if slices.ContainsFunc(p.Services, func(s spec.Service) bool { return hasName(s, removed) }) {
+		return
+	}
+	dependsOnIt := func(s spec.Service) bool {
+		return slices.ContainsFunc(s.Dependencies, func(d spec.Dependency) bool { return d.Name == removed })
+	}
+	for _, s := range p.Services {
+		old := p.facts.Parts[p.Record.Runs[s.Name].Part]
+		if p.changes(s) && dependsOnIt(old) && !dependsOnIt(s) && old.Digest == s.Digest {
+			p.warnf(s.Name, "has depended on service %s, which is removed, and keeps its settings; make sure that they no longer name that host", removed)
 		}
 	}
 }

@@ -51,11 +51,12 @@ type Facts struct {
 	// Written says of each location of Places whether it has anything but directories and the project's files. In doubt it has.
 	Written map[string]bool
 	// Stamps change with the content of the locations that NeedsStamp selects. One is missing if the data is too large.
-	Stamps   map[string]string
-	HasFiles bool // some were delivered
-	Files    []FileMount
-	Unsent   map[string]string   // by the location of a donor's directory, a file that its successor would not get from the project
-	Edited   map[string][]string // by service, its read-only files that somebody has changed on the node
+	Stamps    map[string]string
+	HasFiles  bool // some were delivered
+	Files     []FileMount
+	Unsent    map[string]string   // by the location of a donor's directory, a file that its successor would not get from the project
+	Differing map[string]string   // likewise, a file of the project that the directory lacks, or has in another version
+	Edited    map[string][]string // by service, its read-only files that somebody has changed on the node
 
 	Paths      map[string]Path    // those of the node that the services or the journal name
 	Interfaces map[string]bool    // those that networks need
