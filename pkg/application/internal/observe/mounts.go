@@ -70,8 +70,9 @@ func (v observation) resolveServices(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		isCompared := len(v.Record.Data[s.Name].Places) > 0 || v.Preview && s.Changed
 		for _, id := range []string{v.Record.KeptParts[s.Name], v.Record.Runs[s.Name].Part} {
-			if id == "" || id == s.Part || len(v.Record.Data[s.Name].Places) == 0 {
+			if id == "" || id == s.Part || !isCompared {
 				continue
 			}
 			part, err := v.Local.Service(id)
