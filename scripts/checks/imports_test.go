@@ -37,7 +37,7 @@ func layers() []layer {
 			internal/login/sshconfig sshd/authorized internal/update/config update/manifest update/payload
 			node/etc node/firstboot node/health node/scrub node/slots`)},
 		{"disk": inPkg("disk blkid block mount uki secureboot internal/boot internal/disk")},
-		{"base": inPkg(`rpc metrics internal/hostfile internal/privateport internal/redact internal/resident internal/ruleset internal/systemd internal/tasks idle terminal screen tty cli version internal/update/signer
+		{"base": inPkg(`rpc metrics internal/cadence internal/hostfile internal/privateport internal/redact internal/resident internal/ruleset internal/systemd internal/tasks idle terminal screen tty cli version internal/update/signer
 			account arch archive atomicfile dropin kmod kmsg mountinfo netx owner proc realpath syslog testbed thread tree
 			date filemode glob posixre quote signame size span strftime`)},
 	}

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 )
 
 // Go lets garbage grow as large as what is in use before it collects, and gives memory back
@@ -32,8 +34,6 @@ func tend(ctx context.Context) {
 		free: {Name: "/memory/classes/heap/free:bytes"}, allocated: {Name: "/gc/heap/allocs:bytes"},
 	}
 	get := func(i int) int { return int(sample[i].Value.Uint64()) }
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	percent, before, trimmed := 0, 0, false
 	for {
 		metrics.Read(sample)
@@ -45,12 +45,12 @@ func tend(ctx context.Context) {
 		before = get(allocated)
 		if !resting {
 			trimmed = false
-		} else if excess := get(used) + get(free) - get(live); !trimmed && excess > max(get(live)/8, slack/4) {
+		} else if excess := get(used) + get(free) - get(live); !trimmed && excess > max(get(live)/8, quiet) {
 			debug.FreeOSMemory()
 			trimmed = true
 		}
 		select {
-		case <-tick.C:
+		case <-cadence.Next(time.Second):
 		case <-ctx.Done():
 			return
 		}

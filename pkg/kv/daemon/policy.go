@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/kv/policy"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile"
 )
@@ -69,13 +70,11 @@ func (g *guard) load() error {
 }
 
 func (g *guard) run(ctx context.Context) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for failing := false; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-cadence.Next(time.Second):
 		}
 		err := g.load()
 		if err != nil && !failing {

@@ -23,6 +23,7 @@ type loop struct {
 	members     *raftpb.ConfState
 	ticks       uint64 // since the start: the clock of what waits
 
+	pacing
 	proposing
 	forwarding
 	gathering
@@ -41,8 +42,8 @@ type loop struct {
 // run has the turn when it begins, and again when it ends.
 func (s *Server) run(ctx context.Context) error {
 	s.nextID, s.askedID = rand.Uint64(), rand.Uint64() // so that no two members use the same
-	tick := time.NewTicker(s.config.Heartbeat)
-	defer tick.Stop()
+	s.ticker, s.resting = time.NewTicker(s.config.Heartbeat), false
+	defer s.ticker.Stop()
 	if len(s.members.Voters) == 1 && s.members.Voters[0] == s.me.Member {
 		if err := s.replica.Campaign(); err != nil { // nobody else could want to lead
 			return err
@@ -95,7 +96,7 @@ func (s *Server) run(ctx context.Context) error {
 		case call := <-s.calls:
 			s.turn.Lock()
 			call()
-		case <-tick.C:
+		case <-s.ticker.C:
 			s.turn.Lock()
 			if err := s.tick(); err != nil {
 				return err
@@ -169,6 +170,7 @@ func (s *Server) tick() error {
 	s.expireProposals()
 	s.expireReads()
 	s.expirePostponed()
+	s.planTick()
 	return nil
 }
 
@@ -177,6 +179,9 @@ func (s *Server) work() error {
 	for {
 		if err := s.takeOutput(); err != nil {
 			return err
+		}
+		if s.resting && s.needsTicks() {
+			s.endRest()
 		}
 		s.store(len(s.syncers) > 0)
 		if !s.resume() {
