@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 )
 
 // watch waits for the end of a container. It needs no relation to the shim: after the engine
@@ -39,12 +40,7 @@ func (e *Engine) watch(c *Container, shimPID int) {
 // watchMemory tells of processes that are killed for memory while their container lives on. (To be
 // told by the kernel would take a thread for each container, and one of the user's 128 inotify queues.)
 func (e *Engine) watchMemory(ctx context.Context, c *Container) {
-	for tick := time.Tick(time.Second); ; {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return
-		}
+	for cadence.Wait(ctx, time.Second) {
 		r := c.Record()
 		if kills, _ := runtime.OOMKills(e.cgroup(&r)); kills > c.kills.Load() && e.update(c, func(r *Record) { r.OOMKilled = true }) == nil {
 			c.kills.Store(kills)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
@@ -22,7 +22,7 @@ func runData(ctx context.Context, env *Env) error {
 	var repairs sync.WaitGroup
 	defer repairs.Wait()
 	var reported map[string]string
-	for clock.Sleep(ctx, dataInterval) {
+	for cadence.Wait(ctx, dataInterval) {
 		problems := map[string]string{}
 		for _, l := range project.Locals(string(env.Root)) {
 			released, problem := group.Settle(ctx, l, env.Store, env.Name, os.Stderr)
@@ -43,7 +43,7 @@ func runData(ctx context.Context, env *Env) error {
 func runSchedules(ctx context.Context, env *Env) error {
 	monitor := runs.Monitor{Root: string(env.Root), Store: env.Store}
 	var reported map[string]string
-	for clock.Sleep(ctx, workloadInterval) {
+	for cadence.Wait(ctx, workloadInterval) {
 		problems := monitor.Problems(ctx, time.Now())
 		if topics := slices.Sorted(maps.Keys(problems)); len(topics) > maxWorkloads {
 			for _, topic := range topics[maxWorkloads:] {

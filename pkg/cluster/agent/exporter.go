@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 )
 
@@ -50,7 +51,7 @@ func runMetrics(ctx context.Context, env *Env) error {
 		case <-ctx.Done():
 			return nil
 		case asker = <-env.rereads:
-		case <-time.After(settingsInterval):
+		case <-cadence.Next(settingsInterval):
 			asker = nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
 )
 
@@ -52,8 +53,6 @@ func serveLoadedRules(ctx context.Context, env *Env, host firewall.Host) error {
 	if needed {
 		following.Go(func() { followMembers(ctx, env, members) })
 	}
-	tick := time.NewTicker(firewallInterval)
-	defer tick.Stop()
 	for {
 		current, membersChanged := members.get()
 		_, stateChanged := env.state.get()
@@ -67,7 +66,7 @@ func serveLoadedRules(ctx context.Context, env *Env, host firewall.Host) error {
 				due = true
 			case <-stateChanged:
 				due = true
-			case <-tick.C:
+			case <-cadence.Next(firewallInterval):
 				due = err != nil
 			}
 			if !host.LoadedAt().Equal(loadedAt) {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -19,7 +20,8 @@ func runGroups(ctx context.Context, env *Env) error {
 
 // runRollouts stands by to coordinate the rollouts of all groups, on a replica.
 func runRollouts(ctx context.Context, env *Env) error {
-	store, err := env.Root.Access(local.OperatorFile).Dial()
+	const window = 4 << 20 // to find a size itself, gRPC would send a ping after each renewal of the lease
+	store, err := env.Root.Access(local.OperatorFile).Dial(grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window))
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 )
 
 // A keeper keeps the node's state, certificates and address in line with the cluster. It does the
@@ -137,7 +138,7 @@ func (k *keeper) run(ctx context.Context) {
 		case <-changed:
 		case <-called:
 			k.attempts.next = time.Time{}
-		case <-time.After(min(3*time.Second, s.CertLifetime/10)):
+		case <-cadence.Next(min(3*time.Second, s.CertLifetime/10)):
 		}
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 )
 
 const (
@@ -53,7 +53,7 @@ func runStoreStatus(ctx context.Context, env *Env) error {
 			}
 		}
 		env.observe(func(o *registry.Observations) { o.Backup = backup })
-		if !clock.Sleep(ctx, storeInterval) {
+		if !cadence.Wait(ctx, storeInterval) {
 			return nil
 		}
 	}

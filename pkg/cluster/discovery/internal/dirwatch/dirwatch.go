@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 )
 
 // rescan catches what inotify cannot: a new directory, or a change behind a symlink.
@@ -30,8 +32,6 @@ func Run(ctx context.Context, dirs []string, scan func()) {
 		defer func() { _ = watcher.Close() }()
 		events, overflows = watcher.Events, watcher.Errors
 	}
-	tick := time.NewTicker(rescan)
-	defer tick.Stop()
 	for {
 		for _, dir := range dirs {
 			if watcher != nil {
@@ -47,7 +47,7 @@ func Run(ctx context.Context, dirs []string, scan func()) {
 			return
 		case <-events:
 		case <-overflows: //nolint:errcheck // reading the directory again makes up for lost events
-		case <-tick.C:
+		case <-cadence.Next(rescan):
 		}
 	}
 }

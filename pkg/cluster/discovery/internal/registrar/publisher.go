@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 )
 
 const (
@@ -115,7 +116,6 @@ func (p *Publisher) ObserveMissing(found func(key string) bool) {
 
 // Run publishes until ctx ends, and reports the outcome of each attempt.
 func (p *Publisher) Run(ctx context.Context, session Session, report func(error)) {
-	tick := time.Tick(retryEvery)
 	for ctx.Err() == nil {
 		done, err := p.attach(ctx, session)
 		if err == nil {
@@ -128,7 +128,7 @@ func (p *Publisher) Run(ctx context.Context, session Session, report func(error)
 		case <-ctx.Done():
 		case <-done:
 		case <-p.wake:
-		case <-tick:
+		case <-cadence.Next(retryEvery):
 		}
 	}
 }

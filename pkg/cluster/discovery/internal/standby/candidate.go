@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
 
@@ -126,7 +127,7 @@ func (c *candidate) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-c.wake:
-		case <-time.After(pause):
+		case <-cadence.Next(pause):
 		}
 	}
 	c.leaveIfIdle(ctx)

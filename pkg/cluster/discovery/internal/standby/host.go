@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -82,7 +83,7 @@ func (h *host) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-h.wake:
-		case <-time.After(pause):
+		case <-cadence.Next(pause):
 		}
 	}
 }
