@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"os"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
+	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -69,7 +71,11 @@ func showHealth(c *cli.Call, ctx *ucli.Context) error {
 	if err := c.Out.Flush(); err != nil {
 		return err
 	}
-	_, _ = fmt.Fprint(c.Err, briefProblems(ctx, math.MaxInt)) // there is nowhere else to say it
+	timeout := briefTimeout
+	if !term.IsTerminal(int(os.Stderr.Fd())) { // a script waits for the exit status
+		timeout /= 2
+	}
+	_, _ = fmt.Fprint(c.Err, briefProblems(ctx, math.MaxInt, timeout)) // there is nowhere else to say it
 	return nil
 }
 

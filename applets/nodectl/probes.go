@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -62,7 +63,8 @@ func checkCommand(c *cli.Call) *ucli.Command {
 func probeAll(ctx context.Context, c *cli.Call) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 	defer stop()
-	var dirs, names []string
+	debug.SetGCPercent(400) // this process ends before its garbage matters
+	var dirs []string
 	for _, dir := range health.Dirs {
 		dirs = append(dirs, local.FindRoot().Path(dir))
 	}
@@ -70,10 +72,7 @@ func probeAll(ctx context.Context, c *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	for _, failure := range probes().Run(ctx, checks) {
-		names = append(names, failure.Check.Name)
-	}
-	return json.NewEncoder(c.Out).Encode(names)
+	return json.NewEncoder(c.Out).Encode(probes().Failing(ctx, checks))
 }
 
 func checkState(judge func(health.State) error) func(context.Context) error {

@@ -85,8 +85,8 @@ func problemLines(problems []overview.Problem) string {
 }
 
 // briefProblems is empty if all is well. It never fails, because it comes beside other work.
-func briefProblems(ctx *ucli.Context, limit int) string {
-	problems, err := readProblems(ctx, briefTimeout)
+func briefProblems(ctx *ucli.Context, limit int, timeout time.Duration) string {
+	problems, err := readProblems(ctx, timeout)
 	text := problemLines(problems[:min(len(problems), limit)])
 	if len(problems) > limit {
 		text += fmt.Sprintf("and %d more\n", len(problems)-limit)
@@ -102,7 +102,7 @@ func briefProblems(ctx *ucli.Context, limit int) string {
 
 func (c clusterVerbs) problems(ctx *ucli.Context) error {
 	if ctx.Bool("login") {
-		_, err := c.Out.WriteString(briefProblems(ctx, briefLines))
+		_, err := c.Out.WriteString(briefProblems(ctx, briefLines, briefTimeout))
 		return err
 	}
 	problems, err := readProblems(ctx, ctx.Duration("timeout"))

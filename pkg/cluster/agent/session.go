@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -148,8 +147,7 @@ func status(env *Env, bootID string) string {
 	s.Observations, _ = env.observations.get()
 	s.Secrets, _ = env.secrets.get()
 	for _, topic := range slices.Sorted(maps.Keys(problems)) {
-		text := topic + ": " + problems[topic]
-		s.Problems = append(s.Problems, strings.ToValidUTF8(text[:min(len(text), maxProblem)], ""))
+		s.Problems = append(s.Problems, shorten(topic+": "+problems[topic]))
 	}
 	value, _ := json.Marshal(s) // strings and numbers always encode
 	return string(value)

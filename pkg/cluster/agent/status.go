@@ -32,6 +32,12 @@ func osVersion(root local.Root) string {
 // The health checks start processes, so they run seldom while they pass.
 const healthyInterval, unhealthyInterval = time.Minute, 10 * time.Second
 
+// No signal ends a check that waits for a dead disk, so a round that takes too long is a problem itself.
+const (
+	maxHealthRound = 5 * time.Minute
+	stuckTopic     = "health checks"
+)
+
 // runHealth reports the checks of `nodectl health` that fail.
 func runHealth(ctx context.Context, env *Env) error {
 	var dirs []string
@@ -46,7 +52,10 @@ func runHealth(ctx context.Context, env *Env) error {
 		if err != nil {
 			return err
 		}
+		stuck := time.AfterFunc(maxHealthRound, func() { env.Report(stuckTopic, errors.New("they hang; see 'sudo nodectl health'")) })
 		names := failedChecks(ctx, env.Root, checks)
+		stuck.Stop()
+		env.Report(stuckTopic, nil)
 		interval := healthyInterval
 		if len(names) > 0 {
 			err, interval = errors.New(strings.Join(names, ", ")), unhealthyInterval
@@ -68,18 +77,17 @@ func failedChecks(ctx context.Context, root local.Root, checks []health.Check) (
 	if err == nil && json.Unmarshal(output, &names) == nil {
 		return names
 	}
-	for _, failure := range health.Run(ctx, checks) {
-		names = append(names, failure.Check.Name)
-	}
-	return names
+	return health.Builtins{}.Failing(ctx, checks)
 }
 
 // runUpdates follows updated's state, without the changes that every check or download brings.
 func runUpdates(ctx context.Context, env *Env) error {
 	warn := env.warner()
+	var last map[string]string
 	for attempt := 1; ; attempt++ {
 		_ = control.Client{Socket: env.Root.Path(control.Socket)}.Watch(ctx, func(s control.Status) bool {
-			warn(s.Problems)
+			last = s.Problems
+			warn(last)
 			switch {
 			case s.Failed:
 				env.update.set("failed")
@@ -92,7 +100,7 @@ func runUpdates(ctx context.Context, env *Env) error {
 		}) // updated may be off
 		env.update.set("")
 		if attempt%6 == 0 { // it may only be starting
-			warn(env.absentUpdater(ctx))
+			warn(env.absentUpdater(ctx, last))
 		}
 		if !clock.Sleep(ctx, 5*time.Second) {
 			return nil

@@ -12,10 +12,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/aging"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/internal/redact"
 	"github.com/corebox-os/corebox/pkg/internal/systemd"
 )
 
@@ -28,11 +29,18 @@ func (e *Env) warn(topic string, problem error) {
 		maps.Copy(now, o.Warnings)
 		delete(now, topic)
 		if problem != nil {
-			text := problem.Error()
-			now[topic] = strings.ToValidUTF8(text[:min(len(text), maxProblem)], "")
+			now[topic] = shorten(problem.Error())
 		}
 		o.Warnings = now
 	})
+}
+
+// shorten does not cut within a URL, whose credentials would then pass for its host.
+func shorten(problem string) string {
+	if len(problem) > maxProblem {
+		problem = redact.URLs(problem)
+	}
+	return strings.ToValidUTF8(problem[:min(len(problem), maxProblem)], "")
 }
 
 // warner returns a function that replaces the warnings of its last call.
@@ -56,7 +64,7 @@ func runAging(ctx context.Context, env *Env) error {
 	replace := env.warner()
 	for {
 		replace(aging.Warnings(env.Root, time.Now()))
-		if !clock.Sleep(ctx, agingInterval) {
+		if !cadence.Wait(ctx, agingInterval) {
 			return nil
 		}
 	}
@@ -73,12 +81,15 @@ func (e *Env) unitsShow(ctx context.Context, q systemd.Query, pattern string) bo
 	return regexp.MustCompile(pattern).MatchString(text)
 }
 
-// absentUpdater returns the warnings while updated does not respond. The operator may have turned it off.
-func (e *Env) absentUpdater(ctx context.Context) map[string]string {
-	if !e.unitsShow(ctx, systemd.Query{Properties: "SubState", Units: []string{"updated.service"}}, "=(failed|auto-restart)") {
-		return nil
+// absentUpdater returns the warnings while updated does not respond. The operator may have turned it off,
+// but that resolves none of its last ones.
+func (e *Env) absentUpdater(ctx context.Context, last map[string]string) map[string]string {
+	warnings := map[string]string{}
+	maps.Copy(warnings, last)
+	if e.unitsShow(ctx, systemd.Query{Properties: "SubState", Units: []string{"updated.service"}}, "=(failed|auto-restart)") {
+		warnings["updater"] = "it does not start; see 'sudo journalctl -u updated'"
 	}
-	return map[string]string{"updater": "it does not start; see 'sudo journalctl -u updated'"}
+	return warnings
 }
 
 // announceReboot keeps a planned reboot from raising an alarm, for a while. A power-off has no such excuse.

@@ -7,7 +7,7 @@ import (
 )
 
 var urls = sync.OnceValue(func() *regexp.Regexp {
-	const scheme, user, host, rest = `(\w+://)`, `(?:[^\s"/]*@)?`, `([^\s"'/?#]*)`, `(?:[^\s"']*[^\s"':;,)])?`
+	const scheme, user, host, rest = `(\w+://)`, `(?:[^\s"/]*@)?`, `((?:\[[^\s\]]*\]|[^\s"'/?#:]*)(?::\d+\b)?)`, `(?:[^\s"']*[^\s"':;,)])?`
 	return regexp.MustCompile(scheme + user + host + rest)
 })
 

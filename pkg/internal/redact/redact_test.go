@@ -11,6 +11,7 @@ func TestURLs(t *testing.T) {
 		`Get "https://me:p@ss@example.com:8443/key/a.json?sig=1": EOF`: `Get "https://example.com:8443": EOF`,
 		"s3:http://[::1]:9000/key: denied; see 'a b'":                  "s3:http://[::1]:9000: denied; see 'a b'",
 		"postgres://u:p@db and http://h?key":                           "postgres://db and http://h",
+		"https://me:ab/cd@host, https://me:1cut":                       "https://me, https://me",
 		"/var/a@b has no URL":                                          "/var/a@b has no URL",
 	} {
 		require.Equal(t, want, URLs(text))

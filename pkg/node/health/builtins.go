@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"sync"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/systemd"
 )
@@ -40,6 +41,21 @@ func (b Builtins) execute(ctx context.Context, line string) ([]byte, error) {
 		return nil, builtin(ctx)
 	}
 	return execute(ctx, line)
+}
+
+// checkTimeout keeps a check that hangs from hiding the results of the others.
+const checkTimeout = 2 * time.Minute
+
+// Failing returns the names of the checks that fail or take over two minutes.
+func (b Builtins) Failing(ctx context.Context, checks []Check) (names []string) {
+	for _, check := range checks {
+		limited, cancel := context.WithTimeout(ctx, checkTimeout)
+		if len(b.Run(limited, []Check{check})) > 0 {
+			names = append(names, check.Name)
+		}
+		cancel()
+	}
+	return names
 }
 
 // ShowUnits returns what `systemctl show` prints of a unit, or of those that match a pattern and

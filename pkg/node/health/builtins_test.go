@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os/exec"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -26,4 +27,15 @@ func TestBuiltinsAgreeWithTheShell(t *testing.T) {
 	for _, condition := range conditions {
 		require.True(t, passes(condition+"true"), "%q needs a shell", condition)
 	}
+}
+
+func TestAHangingCheckHidesNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := Builtins{"pass": context.Context.Err, "hang": func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}}
+		checks := []Check{{Name: "a", Commands: []string{"hang"}}, {Name: "b", Commands: []string{"pass"}}}
+		require.Equal(t, []string{"a"}, b.Failing(t.Context(), checks))
+	})
 }
