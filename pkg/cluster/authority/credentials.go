@@ -24,6 +24,8 @@ type Credential struct {
 	Expires time.Time   `json:"expires"`
 	CA      string      `json:"ca"`               // the signer's fingerprint
 	Status  string      `json:"status,omitempty"` // set by Review, and not stored
+	// Lifetime is that of the first certificate. Releases before 0.6.0 have not recorded it.
+	Lifetime time.Duration `json:"lifetime,omitempty"`
 	// Renewal is how long a renewed certificate lasts. It is zero until the first renewal.
 	Renewal time.Duration `json:"renewal,omitempty"`
 }
@@ -76,6 +78,7 @@ func (a Authority) issue(ctx context.Context, record Credential, ttl time.Durati
 		return b, err
 	}
 	record.Expires = a.Now().Add(ttl).UTC().Truncate(time.Second)
+	record.Lifetime = ttl
 	record.ID, err = pki.KeyID(&key.PublicKey)
 	if err != nil {
 		return b, err

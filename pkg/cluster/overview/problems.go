@@ -119,20 +119,32 @@ func nextCommand(topic, text string) string {
 	return cmp.Or(byKind[kind], "sudo journalctl -u noded")
 }
 
-// notice is how long before and after their end credentials are a problem.
+// notice is how long before their end credentials are a problem.
 const notice = 7 * 24 * time.Hour
+
+// needsSuccessor is false for a context, which renews itself, and for what was issued for a short task.
+func needsSuccessor(c authority.Credential, now time.Time) bool {
+	left := c.Expires.Sub(now)
+	switch {
+	case c.Renewal > 0:
+		return false
+	case c.Lifetime == 0:
+		return left.Abs() < notice
+	}
+	return c.Lifetime > notice && left < min(notice, c.Lifetime/4)
+}
 
 // expiring leaves out the credentials that have a successor of the same name.
 func expiring(credentials map[string]authority.Credential, now time.Time) (all []Problem) {
-	ends := map[string]time.Time{}
+	newest := map[string]authority.Credential{}
 	for _, c := range credentials {
-		if c.Expires.After(ends[c.Name]) {
-			ends[c.Name] = c.Expires
+		if c.Expires.After(newest[c.Name].Expires) {
+			newest[c.Name] = c
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(ends)) {
-		if ends[name].Sub(now).Abs() < notice {
-			text := "valid only until " + ends[name].UTC().Format(time.RFC3339) + "; issue new ones with this name, or revoke them"
+	for _, name := range slices.Sorted(maps.Keys(newest)) {
+		if c := newest[name]; needsSuccessor(c, now) {
+			text := "valid only until " + c.Expires.UTC().Format(time.RFC3339) + "; issue new ones with this name, or revoke them"
 			all = append(all, Problem{Topic: "credentials " + name, Text: text, Next: "nodectl credentials --list", Warning: true})
 		}
 	}

@@ -35,10 +35,14 @@ func TestOneListWithNextCommands(t *testing.T) {
 func TestExpiringCredentials(t *testing.T) {
 	now := time.Now()
 	ending := func(name string, days int) authority.Credential {
-		return authority.Credential{Name: name, Expires: now.AddDate(0, 0, days)}
+		return authority.Credential{Name: name, Expires: now.AddDate(0, 0, days), Lifetime: 52 * notice}
 	}
 	problems := expiring(map[string]authority.Credential{
-		"1": ending("renewed", 1), "2": ending("renewed", 8), "3": ending("soon", 6), "4": ending("expired", -1), "5": ending("forgotten", -8),
+		"1": ending("renewed", 1), "2": ending("renewed", 8), "3": ending("soon", 6), "4": ending("expired", -30),
+		"5": {Name: "of 0.5.0", Expires: now.Add(-2 * notice)},
+		"6": {Name: "context", Expires: now, Lifetime: 4 * notice, Renewal: 4 * notice},
+		"7": {Name: "one job", Expires: now, Lifetime: time.Hour},
+		"8": {Name: "half used", Expires: now.Add(notice - time.Hour), Lifetime: 2 * notice},
 	}, now)
 	require.Len(t, problems, 2)
 	require.Equal(t, "credentials expired", problems[0].Topic)
