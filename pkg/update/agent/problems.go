@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/internal/redact"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
@@ -71,17 +72,25 @@ func (l lag) problems(now time.Time) map[string]string {
 	return problems
 }
 
-// installed returns when the node got its version. An image is reproducible, so it has no date.
-func (a *agent) installed() time.Time {
+// installed returns when the node FIRST got a version, so going back to it does not make it new.
+// An image is reproducible, so it has no date.
+func (a *agent) installed(version string) time.Time {
 	var at time.Time
 	if info, err := os.Stat(filepath.Join(a.Root, "var/lib/corebox/machine-id")); err == nil {
 		at = info.ModTime() // the first boot
 	}
-	for i, event := range a.record.History {
-		hasLostEarlier := i == 0 && len(a.record.History) >= maxHistory
-		if event.Kind == "completed" || hasLostEarlier {
+	if len(a.record.History) >= maxHistory { // it has lost the earlier events
+		at = a.record.History[0].Time
+	}
+	for _, event := range a.record.History {
+		order := esp.CompareVersions(event.Version, version)
+		if event.Kind != "completed" || order < 0 {
+			continue
+		}
+		if order == 0 {
 			at = event.Time
 		}
+		break
 	}
 	const firstRelease = 2026
 	if at.Year() < firstRelease || a.onTrial() { // the clock was not set yet, or the history lacks this version

@@ -51,11 +51,16 @@ func TestAVersionIsAsOldAsItsInstallation(t *testing.T) {
 	id, booted := a.Root+"/var/lib/corebox/machine-id", time.Date(2026, 3, 1, 0, 0, 0, 0, time.Local)
 	require.NoError(t, os.MkdirAll(id, 0o755))
 	require.NoError(t, os.Chtimes(id, booted, time.Unix(9, 0)))
-	require.Zero(t, a.installed())
+	require.Zero(t, a.installed("1"))
 	require.NoError(t, os.Chtimes(id, booted, booted))
-	require.Equal(t, booted, a.installed())
-	a.record.History = []control.Event{{Kind: "completed", Time: booted.Add(day)}, {Kind: "failed", Time: booted.Add(2 * day)}}
-	require.Equal(t, booted.Add(day), a.installed())
+	require.Equal(t, booted, a.installed("1"))
+	a.record.History = []control.Event{
+		{Kind: "failed", Version: "2", Time: booted},
+		{Kind: "completed", Version: "2", Time: booted.Add(day)},
+		{Kind: "completed", Version: "1", Time: booted.Add(2 * day)},
+	}
+	require.Equal(t, booted.Add(day), a.installed("2"))
+	require.Equal(t, booted, a.installed("1"), "going back")
 }
 
 func TestATimeoutDoesNotBlameTheConfiguration(t *testing.T) {
