@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	fullPercent = 85
+	fullPercent   = 85
+	urgentPercent = 95
 	// ample is free space that needs no warning, however large the disk.
 	ample = 100 << 30
 	// maxDisks keeps the node's status small.
@@ -75,11 +76,13 @@ func filling(path string, usage unix.Statfs_t, hasReserve bool) string {
 	if hasReserve {
 		free -= min(free, quota.ReserveSize(usage.Blocks*block))
 	}
-	switch {
-	case free < ample && 100*used > fullPercent*(used+free):
-		return fmt.Sprintf("it is over %d%% full; see 'sudo du -xh -d 2 %s'", fullPercent, quote.Needed(path))
-	case 100*(usage.Files-usage.Ffree) > fullPercent*usage.Files:
-		return fmt.Sprintf("over %d%% of its inodes are in use; see 'df -i'", fullPercent)
+	for _, percent := range []uint64{urgentPercent, fullPercent} {
+		switch {
+		case free < ample && 100*used > percent*(used+free):
+			return fmt.Sprintf("it is over %d%% full; see 'sudo du -xh -d 2 %s'", percent, quote.Needed(path))
+		case 100*(usage.Files-usage.Ffree) > percent*usage.Files:
+			return fmt.Sprintf("over %d%% of its inodes are in use; see 'df -i'", percent)
+		}
 	}
 	return ""
 }

@@ -17,8 +17,9 @@ func TestFilling(t *testing.T) {
 		return unix.Statfs_t{Bsize: 1 << 20, Blocks: size, Bfree: free, Bavail: free}
 	}
 	require.Empty(t, filling("/var", disk(10_000, 1501), false))
-	require.Contains(t, filling("/var", disk(10_000, 1501), true), "85% full")
+	require.Contains(t, filling("/var", disk(10_000, 1501), true), "95% full")
 	require.Contains(t, filling("/var", disk(10_000, 1499), false), "85% full")
+	require.Contains(t, filling("/var", disk(10_000, 499), false), "it is over 95% full")
 	require.Empty(t, filling("/var", disk(4_000_000, 200_000), false))
 	require.Contains(t, filling("/var", unix.Statfs_t{Files: 100, Ffree: 14}, false), "inodes")
 }

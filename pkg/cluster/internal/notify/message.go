@@ -26,36 +26,47 @@ const (
 	requestTimeout = 10 * time.Second
 )
 
-// text lists what fits in one message, and counts the rest.
-func (n news) text() string {
-	var faults, others []string
-	for _, p := range n.begun {
-		entry := "PROBLEM " + plain(p.String()) + "\nNext: " + plain(p.Next)
-		if p.Warning {
-			others = append(others, entry)
-		} else {
-			faults = append(faults, entry)
+// message returns a text with as much of the news as fits, and that part. Warnings and ends come last.
+func (n news) message() (text string, part news) {
+	var lines strings.Builder
+	left := 0
+	fits := func(entry string) bool {
+		if left > 0 || lines.Len()+len(entry) > maxMessage {
+			left++
+			return false
+		}
+		lines.WriteString(entry + "\n")
+		return true
+	}
+	for _, isWarning := range []bool{false, true} {
+		for _, p := range n.begun {
+			if p.Warning == isWarning && fits("PROBLEM "+plain(p.String())+"\nNext: "+plain(p.Next)) {
+				part.begun = append(part.begun, p)
+			}
 		}
 	}
-	for _, subject := range n.ended {
-		others = append(others, "RESOLVED "+plain(subject))
-	}
-	entries := append(faults, others...)
-	size := 0
-	for i, entry := range entries {
-		size += len(entry) + 1
-		if size > maxMessage {
-			entries = append(entries[:i], fmt.Sprintf("%d more have begun or ended; see 'nodectl problems'", len(entries)-i))
-			break
+	for _, e := range n.ended {
+		if fits(e.String()) {
+			part.ended = append(part.ended, e)
 		}
 	}
-	return strings.Join(entries, "\n")
+	if left > 0 {
+		return fmt.Sprintf("%s%d more will follow; see 'nodectl problems'", &lines, left), part
+	}
+	return strings.TrimSuffix(lines.String(), "\n"), part
 }
 
-// plain keeps what a node reports from adding lines, and from calling everybody in a chat.
+func (e end) String() string {
+	if e.nodeIsGone {
+		return "CLOSED " + plain(e.subject) + ": the node is no longer in the cluster"
+	}
+	return "RESOLVED " + plain(e.subject)
+}
+
+// plain keeps what a node reports from adding lines, from disguising a link, and from calling everybody in a chat.
 func plain(text string) string {
 	text = strings.Join(strings.FieldsFunc(redact.URLs(text), func(r rune) bool { return !unicode.IsPrint(r) }), " ")
-	text = strings.NewReplacer("<!", "< !", "<@", "< @", "@everyone", "@ everyone", "@here", "@ here").Replace(text)
+	text = strings.NewReplacer("<", "< ", "](", "] (", "@everyone", "@ everyone", "@here", "@ here").Replace(text)
 	return strings.ToValidUTF8(text[:min(len(text), maxLine)], "")
 }
 

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -26,6 +27,8 @@ const (
 	storeTimeout = 10 * time.Second
 	beatInterval = time.Minute
 	maxInterval  = 20 * time.Second
+	// maxUndelivered is how long the heartbeat goes on while the webhook takes no message.
+	maxUndelivered = 15 * time.Minute
 )
 
 // A notifier runs on each replica. All of them time the problems, so that any can take over at once.
@@ -35,20 +38,22 @@ type notifier struct {
 	warn  func(topic string, problem error)
 
 	tracker tracker
+	started time.Time
 	looked  time.Time
 	// sent is ahead of the store's record while that cannot be written, as when the store is full.
 	sent         record
 	sentRevision int64
 
-	settings Settings
-	nextPost time.Time
-	nextBeat time.Time
-	beats    sync.WaitGroup
+	settings     Settings
+	nextPost     time.Time
+	failingSince time.Time // zero unless a message is waiting
+	nextBeat     time.Time
+	beats        sync.WaitGroup
 }
 
 // Run serves until ctx ends. The store has the role operator. warn takes nil when a warning is over.
 func Run(ctx context.Context, store *clientv3.Client, node string, warn func(topic string, problem error)) {
-	n := &notifier{store: store, node: node, warn: warn, tracker: tracker{}}
+	n := &notifier{store: store, node: node, warn: warn, tracker: tracker{}, started: time.Now()}
 	defer n.standBy()
 	defer warn(settingsTopic, nil)
 	for clock.Sleep(ctx, 200*time.Millisecond) {
@@ -106,7 +111,7 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 		n.standBy()
 		return
 	}
-	if s.settings.Heartbeat != "" && !now.Before(n.nextBeat) {
+	if s.settings.Heartbeat != "" && !now.Before(n.nextBeat) && n.canReport(now) {
 		n.nextBeat = now.Add(beatInterval)
 		n.beats.Go(func() { n.report(heartbeatTopic, s.settings.beat(ctx)) })
 	}
@@ -118,18 +123,28 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 	}
 }
 
+// canReport is what a heartbeat vouches for. A node that keeps restarting never gets to send a message.
+func (n *notifier) canReport(now time.Time) bool {
+	isSettled := now.Sub(n.started) >= min(n.settings.Delay, defaultDelay)
+	delivers := n.failingSince.IsZero() || now.Sub(n.failingSince) < maxUndelivered
+	return isSettled && delivers
+}
+
 // deliver changes the record only AFTER the receiver has taken the message. A crash between the
 // two repeats that message, and loses none.
 func (n *notifier) deliver(ctx context.Context, due news, now time.Time) {
-	if !due.isEmpty() {
+	text, part := due.message()
+	if !part.isEmpty() {
 		n.nextPost = now.Add(n.settings.Delay / 2)
-		err := n.settings.post(ctx, due.text())
+		err := n.settings.post(ctx, text)
 		n.report(webhookTopic, err)
 		if err != nil {
+			n.failingSince = cmp.Or(n.failingSince, now)
 			return
 		}
 	}
-	n.sent = n.tracker.after(n.sent, due)
+	n.failingSince = time.Time{}
+	n.sent = n.tracker.after(n.sent, part)
 }
 
 // save also works while noded stops. After a failure, the next round finds the same difference.
@@ -149,7 +164,7 @@ func (n *notifier) report(topic string, err error) {
 // standBy drops what concerns only a sender with the same settings.
 func (n *notifier) standBy() {
 	n.beats.Wait()
-	n.nextPost, n.nextBeat = time.Time{}, time.Time{}
+	n.nextPost, n.nextBeat, n.failingSince = time.Time{}, time.Time{}, time.Time{}
 	n.warn(webhookTopic, nil)
 	n.warn(heartbeatTopic, nil)
 }
@@ -177,7 +192,11 @@ func (n *notifier) try(ctx context.Context, s Settings) error {
 	if s.Webhook == "" {
 		return nil
 	}
-	if err := s.post(ctx, "TEST from "+n.node+": this cluster's problems will be reported here."); err != nil {
+	text := "TEST from " + n.node + ": this cluster's problems will be reported here."
+	if s.Template == "" {
+		text += " If you see this as JSON, run: nodectl notify --template '" + placeholder + "'"
+	}
+	if err := s.post(ctx, text); err != nil {
 		return fmt.Errorf("the webhook: %w", err)
 	}
 	if s.Webhook == n.settings.Webhook {

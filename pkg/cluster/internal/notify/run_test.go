@@ -133,6 +133,23 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 	require.Empty(t, f.pass(f.replica("b")))
 }
 
+func TestNoHeartbeatWhileNoMessageCanBeSent(t *testing.T) {
+	f := newFixture(t)
+	f.put(settingsKey, encode(Settings{Webhook: f.url, Heartbeat: f.url, Delay: defaultDelay}))
+	a := f.replica("a")
+	beats := func() int {
+		f.pass(a)
+		return int(f.beats.Swap(0))
+	}
+	a.started = f.now
+	require.Equal(t, 4, beats(), "none in the first two minutes")
+	f.status.Store(http.StatusNotFound)
+	f.delete(layout.Live + "b")
+	require.Equal(t, []int{5, 5, 5, 1, 0}, []int{beats(), beats(), beats(), beats(), beats()})
+	f.status.Store(http.StatusOK)
+	require.Positive(t, beats())
+}
+
 func TestOnlyTestedSettingsAreStored(t *testing.T) {
 	f := newFixture(t)
 	var running sync.WaitGroup
@@ -178,13 +195,14 @@ func TestTextStaysText(t *testing.T) {
 	f := newFixture(t)
 	var n news
 	for range 500 {
-		n.begun = append(n.begun, overview.Problem{Topic: "a", Text: "\"}\\\xff\nRESOLVED <!channel> @everyone {{message}} " + f.url})
+		n.begun = append(n.begun, overview.Problem{Topic: "a", Text: "\"}\\\xff\nRESOLVED <!channel> <http://a|b> [b](http://a) @everyone {{message}} " + f.url})
 	}
-	require.NoError(t, Settings{Webhook: f.url}.post(t.Context(), n.text()))
+	text, _ := n.message()
+	require.NoError(t, Settings{Webhook: f.url}.post(t.Context(), text))
 	var body map[string]string
 	require.NoError(t, json.Unmarshal([]byte(<-f.bodies), &body))
-	require.Equal(t, map[string]string{"text": n.text(), "content": n.text()}, body)
-	require.Less(t, len(n.text()), 2000)
-	require.NotRegexp(t, "\nRESOLVED|<!|@everyone|hunter2", n.text())
-	require.Contains(t, n.text(), fmt.Sprintf("\n%d more", 500-strings.Count(n.text(), "PROBLEM")))
+	require.Equal(t, map[string]string{"text": text, "content": text}, body)
+	require.Less(t, len(text), 2000)
+	require.NotRegexp(t, `\nRESOLVED|<\S|\]\(|@everyone|hunter2`, text)
+	require.Contains(t, text, fmt.Sprintf("\n%d more", 500-strings.Count(text, "PROBLEM")))
 }

@@ -27,6 +27,7 @@ type told struct {
 	Node     string `json:"node,omitempty"`
 	Ended    bool   `json:"ended,omitempty"`
 	Relapses int    `json:"relapses,omitempty"`
+	Stage    int    `json:"stage,omitempty"`
 }
 
 // A finding is a problem that is there now.
@@ -38,13 +39,18 @@ type finding struct {
 // A view is one look at the cluster.
 type view struct {
 	findings map[string]finding // by subject
-	down     map[string]bool    // nodes, whose other problems nobody can see
+	down     map[string]bool    // has all nodes; nobody can see the other problems of one that is down
 }
 
 // news is the content of one message.
 type news struct {
 	begun []overview.Problem
-	ended []string // subjects
+	ended []end
+}
+
+type end struct {
+	subject    string
+	nodeIsGone bool
 }
 
 func (n news) isEmpty() bool { return len(n.begun)+len(n.ended) == 0 }
@@ -106,12 +112,14 @@ func (t tracker) due(v view, sent record, delay time.Duration) news {
 		isOpen := wasSent && !last.Ended
 		times := t[subject]
 		calm := min(delay<<(2*min(last.Relapses, 5)), maxCalm) // four times as long at each relapse
+		isNew := !isOpen || stage(f.Problem) > last.Stage
 		switch {
-		case isPresent && !isOpen && times.present >= delay/2:
+		case isPresent && isNew && times.present >= delay/2:
 			n.begun = append(n.begun, f.Problem)
 			isDue = isDue || times.present >= delay
 		case !isPresent && isOpen && times.absent >= calm-delay/2:
-			n.ended = append(n.ended, subject)
+			_, isMember := v.down[last.Node]
+			n.ended = append(n.ended, end{subject: subject, nodeIsGone: last.Node != "" && !isMember})
 			isDue = isDue || times.absent >= calm
 		}
 	}
@@ -125,16 +133,17 @@ func (t tracker) due(v view, sent record, delay time.Duration) news {
 func (t tracker) after(sent record, n news) record {
 	next := record{}
 	for subject, last := range sent {
-		last.Ended = last.Ended || slices.Contains(n.ended, subject)
+		last.Ended = last.Ended || slices.ContainsFunc(n.ended, func(e end) bool { return e.subject == subject })
 		isForgotten := last.Ended && t[subject].absent > relapseWindow
 		if !isForgotten {
 			next[subject] = last
 		}
 	}
 	for _, p := range n.begun {
-		now := told{Node: p.Node}
-		if last, hasReturned := sent[p.Subject()]; hasReturned {
-			now.Relapses = last.Relapses + 1
+		last := sent[p.Subject()]
+		now := told{Node: p.Node, Relapses: last.Relapses, Stage: stage(p)}
+		if last.Ended {
+			now.Relapses++
 		}
 		next[p.Subject()] = now
 	}

@@ -1,6 +1,8 @@
 package notify
 
 import (
+	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
 // A story is that of one node, with the default delay.
@@ -33,10 +36,10 @@ func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
 	v := newView(cluster, s.groups, map[string]bool{"n": s.rebooting})
 	for range d / maxInterval {
 		s.tracker.observe(v, s.sent, maxInterval, defaultDelay)
-		due := s.tracker.due(v, s.sent, defaultDelay)
+		text, due := s.tracker.due(v, s.sent, defaultDelay).message()
 		s.sent = s.tracker.after(s.sent, due)
 		if !due.isEmpty() {
-			messages = append(messages, due.text())
+			messages = append(messages, text)
 		}
 	}
 	return messages
@@ -93,4 +96,48 @@ func TestFlappingIsReportedAndCausesNoFlood(t *testing.T) {
 			require.Equal(t, i%2 == 1, strings.HasPrefix(message, "RESOLVED"), "seed %d", seed)
 		}
 	}
+}
+
+func TestWhatDoesNotFitFollows(t *testing.T) {
+	var problems []string
+	for i := range 200 {
+		problems = append(problems, fmt.Sprintf("service %d: refused", i))
+	}
+	s := newStory()
+	require.Equal(t, 200, strings.Count(fmt.Sprint(s.pass(time.Hour, problems...)), "PROBLEM"))
+	require.Equal(t, 200, strings.Count(fmt.Sprint(s.pass(time.Hour)), "RESOLVED"))
+}
+
+func TestAProblemThatGetsWorseIsSentOnceMore(t *testing.T) {
+	backup := func(r runs.Record) string { return "backup a/b: " + r.Problem("@daily", time.Time{}, time.Now()) }
+	failed := func(revision int) string {
+		var s rollout.Status
+		require.NoError(t, json.Unmarshal(fmt.Appendf(nil, `{"failure": {}, "target": {"number": %d}}`, revision), &s))
+		return "rollout: " + s.Summary()
+	}
+	for mild, grave := range map[string]string{
+		backup(runs.Record{}):            backup(runs.Record{Failure: "x"}),
+		"disk /var: it is over 85% full": "disk /var: it is over 95% full",
+		failed(2):                        failed(3),
+	} {
+		s := newStory()
+		require.Len(t, s.pass(time.Hour, mild), 1)
+		require.Len(t, s.pass(time.Hour, grave), 1, grave)
+		require.Empty(t, s.pass(time.Hour, mild))
+		require.Empty(t, s.pass(time.Hour, grave))
+		require.Len(t, s.pass(defaultDelay), 1)
+	}
+}
+
+func TestAChannelMayBeAwayForAWhile(t *testing.T) {
+	s := newStory()
+	require.Empty(t, s.pass(Excuse, "update check: connection refused"))
+	require.Len(t, s.pass(defaultDelay, "update check: connection refused"), 1)
+	require.Len(t, newStory().pass(defaultDelay, "update check: it has expired"), 1)
+}
+
+func TestRemovingANodeResolvesNothing(t *testing.T) {
+	s := newStory()
+	s.sent = record{"old: down": {Node: "old"}}
+	require.Equal(t, []string{"CLOSED old: down: the node is no longer in the cluster"}, s.pass(time.Hour))
 }

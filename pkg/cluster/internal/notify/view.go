@@ -2,6 +2,7 @@ package notify
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -81,6 +82,9 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 		f := finding{Problem: p, excused: isInFlux || rebooting[p.Node] || awaitsReboot[p.Group]}
 		switch p.Topic {
 		case webhookTopic: // it is over by the time a message arrives
+		case "update check": // a channel's outage may pass by itself, but not its expiry
+			f.excused = f.excused || !strings.Contains(p.Text, "expired")
+			v.findings[f.Subject()] = f
 		case HealthTopic: // one check must not hide the next
 			for check := range strings.SplitSeq(p.Text, ", ") {
 				f.Topic, f.Text = "health check "+check, "it fails"
@@ -91,4 +95,20 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 		}
 	}
 	return v
+}
+
+// stage rises when an open problem has become so much worse that it is worth another message. It
+// goes by the text, which is all that a node's status has.
+func stage(p overview.Problem) (n int) {
+	switch kind, _, _ := strings.Cut(p.Topic, " "); kind {
+	case "backup", "job":
+		if strings.Contains(p.Text, "has failed") {
+			return 1
+		}
+	case "disk":
+		_, _ = fmt.Sscanf(strings.TrimPrefix(p.Text, "it is "), "over %d", &n) // the percentage, if it has one
+	case "rollout":
+		_, _ = fmt.Sscanf(p.Text, "revision %d failed", &n) // a pause has none
+	}
+	return n
 }
