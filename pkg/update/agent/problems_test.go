@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
@@ -48,6 +49,7 @@ func TestProblemsQuoteNoSecret(t *testing.T) {
 
 func TestAVersionIsAsOldAsItsInstallation(t *testing.T) {
 	a := &agent{Options: Options{Root: t.TempDir()}}
+	a.slots.Running.Status = bootdisk.Good
 	id, booted := a.Root+"/var/lib/corebox/machine-id", time.Date(2026, 3, 1, 0, 0, 0, 0, time.Local)
 	require.NoError(t, os.MkdirAll(id, 0o755))
 	require.NoError(t, os.Chtimes(id, booted, time.Unix(9, 0)))
