@@ -156,6 +156,8 @@ func run(c *cli.Call, asked call) int {
 			return cli.ExitNotFound
 		}
 		set.Name, set.Params = asked.rest[0], asked.rest[1:]
+	default:
+		set.Prompts = asked.interactive || tty.Is(0) && tty.Is(2)
 	}
 	sh := shell.New(set)
 	if script == nil {
@@ -174,7 +176,7 @@ func run(c *cli.Call, asked call) int {
 		sh.RunLast(strings.NewReader(command))
 	case script != nil:
 		sh.Run(script)
-	case asked.interactive || tty.Is(0) && tty.Is(2):
+	case set.Prompts:
 		interact(sh)
 	default:
 		sh.Run(sh.Input())

@@ -32,6 +32,9 @@ type Config struct {
 	Env    []string // "name=value" of the variables to export
 	Bash   bool     // follow bash where it departs from POSIX
 
+	// Prompts says that the shell will prompt for its commands. $- then has an i, also in the profile.
+	Prompts bool
+
 	// Nearest returns which of the known program names was meant by name, or "".
 	// It may be nil.
 	Nearest func(name string, known []string) string

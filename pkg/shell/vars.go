@@ -162,6 +162,9 @@ func (e environ) Get(name string) expand.Variable {
 	case "?":
 		return value(strconv.Itoa(e.status))
 	case "-":
+		if e.shared.Prompts {
+			return value(e.opts.String() + "i")
+		}
 		return value(e.opts.String())
 	case "$":
 		return value(strconv.Itoa(e.shared.pid))
