@@ -42,7 +42,7 @@ func (l lag) problems(now time.Time) map[string]string {
 	olderThan := func(limit time.Duration, t time.Time) bool { return !t.IsZero() && now.Sub(t) > limit }
 	problems := map[string]string{}
 	if l.checkErr != nil {
-		problems["update check"] = fmt.Sprintf("%.220s%s", redact.URLs(printable(l.checkErr.Error())), see)
+		problems["update check"] = fmt.Sprintf("%.270s%s", redact.URLs(printable(l.checkErr.Error())), see)
 	} else if l.status.Error != "" {
 		problems["updater"] = "it has an error" + see
 	}
