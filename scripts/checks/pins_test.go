@@ -79,7 +79,7 @@ func TestOldPinsAreAWarning(t *testing.T) {
 		require.True(t, ok, output)
 		require.Regexp(t, want, output)
 	}
-	for _, target := range []string{"image", "disk", "install", "release"} {
+	for _, target := range []string{"image", "disk", "install-image", "release"} {
 		require.Regexp(t, `(?m)^`+target+`:[^#\n]* check-pins `, read(t, "Makefile"))
 	}
 }
