@@ -81,6 +81,7 @@ func (f *plannedFiles) ReadDir(name string) (entries []fs.DirEntry, err error) {
 	for _, layer := range f.p.Others {
 		known = slices.AppendSeq(known, maps.Keys(layer.Record.Written))
 	}
+	known = append(known, "/etc/ssh/sshd_config.d/90-install.conf") // `nodectl install` has put the SSH port there
 	slices.Sort(known)
 	for _, child := range slices.Compact(known) {
 		if path.Dir(child) != dir {

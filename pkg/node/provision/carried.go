@@ -4,6 +4,7 @@ package provision
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
@@ -33,7 +34,22 @@ func (b *boot) writeCarried(data source.Data) error {
 // keepReachability reduces a config for the live system of `nodectl install`. That has to show that the
 // operator gets in, and must neither touch a disk nor use up a token.
 func keepReachability(c *config.Config) {
-	firewall := slices.DeleteFunc(slices.Clone(c.Storage.Files), func(f types.File) bool { return !rules.IsFile(f.Path) })
+	files := slices.DeleteFunc(slices.Clone(c.Storage.Files), func(f types.File) bool { return !affectsLogins(f.Path) })
+	links := slices.DeleteFunc(slices.Clone(c.Storage.Links), func(l types.Link) bool { return !affectsLogins(l.Path) })
+	directories := slices.DeleteFunc(c.Storage.Directories, func(d types.Directory) bool { return !affectsLogins(d.Path + "/") })
+	units := slices.DeleteFunc(c.Systemd.Units, func(u types.Unit) bool { return !affectsLogins("/etc/systemd/system/" + u.Name) })
 	keepAccess(c)
-	c.Storage.Files = append(c.Storage.Files, firewall...)
+	c.Storage.Files = append(c.Storage.Files, files...)
+	c.Storage.Links = append(c.Storage.Links, links...)
+	c.Storage.Directories, c.Systemd.Units = directories, units
+}
+
+// affectsLogins knows the paths that keepAccess does not.
+func affectsLogins(file string) bool {
+	for _, unit := range []string{"sshd.", "systemd-networkd.", "corebox-firewall."} {
+		if strings.HasPrefix(file, "/etc/systemd/system/"+unit) {
+			return true
+		}
+	}
+	return rules.IsFile(file) || strings.Contains(file, "/.ssh/") || file == "/etc/nologin"
 }

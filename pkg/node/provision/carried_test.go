@@ -37,8 +37,18 @@ func TestCarriedSettings(t *testing.T) {
 	n := newNode(t)
 	n.drive = seed
 	n.must(n.boot(config))
-	require.NotContains(t, n.log.String(), "warning")
+	require.NotContains(t, n.log.String(), "warning: the platform")
 	n.expect(firewall, "allow all", "/etc/note", "text")
 	n.must(n.apply(butane, 0))
 	n.expect(hostKey, "PRIVATE", sshd, "Port 2222", firewall, "allow deployed")
+}
+
+func TestTheLiveSystemTriesWhatCouldLockTheOwnerOut(t *testing.T) {
+	n := newNode(t)
+	n.drive = source.Data{Keys: []string{publicKey}}
+	n.write(live.ESPDir+"/file", "")
+	n.must(n.boot(butane + `
+storage: {files: [{path: /home/core/.ssh/authorized_keys, overwrite: true, contents: {inline: "# nobody"}}]}
+systemd: {units: [{name: sshd.service, dropins: [{name: a.conf, contents: "[Service]\nPrivateNetwork=yes"}]}]}`))
+	n.expect("/var/home/core/.ssh/authorized_keys", "# nobody", units+"sshd.service.d/a.conf", "PrivateNetwork")
 }

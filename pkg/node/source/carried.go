@@ -23,6 +23,8 @@ type File struct {
 	IsHostKey bool   `json:"hostKey,omitempty"`
 }
 
+func (d Data) isCarried() bool { return len(d.Files) > 0 }
+
 func (d *Data) readCarried(read fileReader) error {
 	text, err := read(SeedDir + "/" + carriedFile)
 	if err != nil || text == nil {

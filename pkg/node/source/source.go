@@ -90,6 +90,9 @@ func (h Host) Find(ctx context.Context) (Data, error) {
 	}
 	var warnings []string
 	if h.GuestInfo != nil && h.onVMware() {
+		if data, err := h.Drives(); data.isCarried() { // guestinfo was written for the old system
+			return data, err
+		}
 		data, err := h.guestInfo()
 		if errors.Is(err, guestrpc.ErrUnavailable) { // the config may well be on a drive
 			warnings = append(warnings, err.Error())
@@ -99,6 +102,9 @@ func (h Host) Find(ctx context.Context) (Data, error) {
 		warnings = append(warnings, data.Warnings...)
 	}
 	data, err := h.Drives()
+	if data.isCarried() { // the cloud may still list keys that the owner has long removed
+		return data, err
+	}
 	if h.on("digitalocean") {
 		data.Vendor = nil // as from its metadata service
 	}
