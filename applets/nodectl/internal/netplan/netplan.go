@@ -17,9 +17,11 @@ import (
 
 // A Description has the cards that are in use, and the bonds, bridges and VLANs on them.
 type Description struct {
-	Config  []byte
-	Cards   []string // their names on this host
-	Summary []string // for people; it also names what is left out
+	Config    []byte
+	Cards     []string // their names on this host
+	Addresses []netip.Addr
+	HasDNS    bool
+	Summary   []string // for people; it also names what is left out
 }
 
 type config struct {
@@ -42,11 +44,18 @@ type device struct {
 	DHCP4       bool                `json:"dhcp4,omitempty"`
 	DHCP6       bool                `json:"dhcp6,omitempty"`
 	Identifier  string              `json:"dhcp-identifier,omitempty"`
+	Lease       lease               `json:"dhcp4-overrides,omitzero"`
 	AcceptRA    bool                `json:"accept-ra"`
 	Addresses   []string            `json:"addresses,omitempty"`
 	Routes      []route             `json:"routes,omitempty"`
 	Rules       []rule              `json:"routing-policy,omitempty"`
 	Nameservers map[string][]string `json:"nameservers,omitempty"`
+}
+
+// A lease says what becomes of DHCP's routes, so that the default route stays with its card.
+type lease struct {
+	Metric    *int  `json:"route-metric,omitempty"`
+	UseRoutes *bool `json:"use-routes,omitempty"`
 }
 
 type route struct {
@@ -76,10 +85,15 @@ type reader struct {
 	added     map[int]*device // by index
 }
 
-// Describe reads the network namespace of the calling thread. resolvConf is the text of that file.
-func Describe(isCard func(name string) bool, resolvConf string) (Description, error) {
+func newReader(isCard func(name string) bool) *reader {
 	r := reader{isCard: isCard, added: map[int]*device{}}
 	r.config = config{2, map[string]*device{}, map[string]*device{}, map[string]*device{}, map[string]*device{}}
+	return &r
+}
+
+// Describe reads the network namespace of the calling thread. resolvConf is the text of that file.
+func Describe(isCard func(name string) bool, resolvConf string) (Description, error) {
+	r := newReader(isCard)
 	if err := r.read(); err != nil {
 		return Description{}, fmt.Errorf("cannot read the network settings: %w", err)
 	}
@@ -93,9 +107,10 @@ func Describe(isCard func(name string) bool, resolvConf string) (Description, er
 		summary := "is not carried over"
 		if r.leadsToCard(link) {
 			d := r.add(link)
-			d.takeAddresses(addresses)
+			r.takeAddresses(d, addresses)
 			r.takeRoutes(d, link.Attrs().Index, addresses)
-			d.takeResolver(resolvConf)
+			r.takeResolver(d, resolvConf)
+			r.HasDNS = r.HasDNS || d.DHCP4 || len(d.Nameservers["addresses"]) > 0
 			summary = d.String()
 		}
 		r.Summary = append(r.Summary, link.Attrs().Name+" "+summary)
@@ -180,8 +195,11 @@ func (r *reader) add(link netlink.Link) *device {
 }
 
 // takeAddresses tells a lease from a static address by its lifetime.
-func (d *device) takeAddresses(addresses []netlink.Addr) {
+// One that never ends counts as static, with its routes.
+func (r *reader) takeAddresses(d *device, addresses []netlink.Addr) {
 	for _, a := range addresses {
+		address, _ := netip.AddrFromSlice(a.IP) // the kernel's is valid
+		r.Addresses = append(r.Addresses, address.Unmap())
 		prefix, bits := a.Mask.Size()
 		switch {
 		case a.Flags&unix.IFA_F_PERMANENT != 0:
@@ -201,10 +219,11 @@ func (r *reader) takeRoutes(d *device, index int, addresses []netlink.Addr) {
 			continue
 		}
 		d.AcceptRA = d.AcceptRA || given.Protocol == unix.RTPROT_RA
-		isAutomatic := slices.Contains([]netlink.RouteProtocol{unix.RTPROT_KERNEL, unix.RTPROT_RA, unix.RTPROT_DHCP}, given.Protocol)
-		// dhclient does not mark its routes.
-		mayBeLeased := d.DHCP4 && given.Family == netlink.FAMILY_V4 && given.Protocol == unix.RTPROT_BOOT && given.Table == unix.RT_TABLE_MAIN
-		if isAutomatic || mayBeLeased {
+		if given.Protocol == unix.RTPROT_KERNEL || given.Protocol == unix.RTPROT_RA {
+			continue
+		}
+		if d.leases(given) {
+			d.Lease.Metric = &given.Priority
 			continue
 		}
 		isNeighbor := given.Gw.IsLinkLocalUnicast() && given.Family == netlink.FAMILY_V6
@@ -215,12 +234,25 @@ func (r *reader) takeRoutes(d *device, index int, addresses []netlink.Addr) {
 		}
 		d.Routes = append(d.Routes, taken)
 	}
+	if d.DHCP4 && d.Lease.Metric == nil {
+		d.Lease.UseRoutes = new(false)
+	}
 	for _, given := range r.rules {
 		isUsed := slices.ContainsFunc(d.Routes, func(taken route) bool { return taken.Table != 0 && taken.Table == given.Table })
 		if isUsed && cmp.Or(given.Src, given.Dst) != nil {
 			d.Rules = append(d.Rules, rule{From: subnet(given.Src), To: subnet(given.Dst), Table: given.Table, Priority: given.Priority})
 		}
 	}
+}
+
+// leases reports whether DHCP will bring a route back. dhclient does not mark its routes, so all but its
+// default route count as the administrator's.
+func (d *device) leases(given netlink.Route) bool {
+	if !d.DHCP4 || given.Family != netlink.FAMILY_V4 || given.Table != unix.RT_TABLE_MAIN {
+		return false
+	}
+	isDefault := given.Dst.String() == "0.0.0.0/0"
+	return given.Protocol == unix.RTPROT_DHCP || (given.Protocol == unix.RTPROT_BOOT && isDefault)
 }
 
 func subnet(n *net.IPNet) string {
@@ -230,8 +262,15 @@ func subnet(n *net.IPNet) string {
 	return n.String()
 }
 
-// takeResolver leaves out a resolver on the host itself, which goes with the old system.
-func (d *device) takeResolver(resolvConf string) {
+// goesAway reports whether an address is on the host itself, or behind a tunnel or a container's bridge.
+func (r *reader) goesAway(server netip.Addr) bool {
+	ways, _ := netlink.RouteGet(server.AsSlice()) // without a route, nothing changes for it
+	return server.IsLoopback() || slices.ContainsFunc(r.links, func(link netlink.Link) bool {
+		return len(ways) > 0 && ways[0].LinkIndex == link.Attrs().Index && !r.leadsToCard(link)
+	})
+}
+
+func (r *reader) takeResolver(d *device, resolvConf string) {
 	d.Nameservers = map[string][]string{}
 	for line := range strings.Lines(resolvConf) {
 		line, _, _ = strings.Cut(line, "#")
@@ -241,7 +280,7 @@ func (d *device) takeResolver(resolvConf string) {
 		}
 		server, err := netip.ParseAddr(words[1])
 		switch {
-		case words[0] == "nameserver" && err == nil && !server.IsLoopback():
+		case words[0] == "nameserver" && err == nil && !r.goesAway(server):
 			d.Nameservers["addresses"] = append(d.Nameservers["addresses"], server.WithZone("").String())
 		case words[0] == "search" && words[1] != ".":
 			d.Nameservers["search"] = words[1:]

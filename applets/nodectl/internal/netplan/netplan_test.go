@@ -1,10 +1,13 @@
 package netplan
 
 import (
+	"encoding/json"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/node/provision"
 	"github.com/corebox-os/corebox/pkg/testbed"
@@ -29,6 +32,21 @@ func TestHostersNetworks(t *testing.T) {
 			`ip address add 192.0.2.5/24 dev eth0 valid_lft 600 preferred_lft 600; ip route add default via 192.0.2.1
 			ip address add 2001:db8::5/64 dev eth0 nodad; ip route add default via fe80::1 dev eth0`,
 			"DHCP=ipv4 ClientIdentifier=mac Address=2001:db8::5/64 Gateway=fe80::1", "192.0.2.5/ 192.0.2.1 Address=fe80",
+		},
+		"a lease that never ends": {
+			"ip address add 192.0.2.5/24 dev eth0; ip route add default via 192.0.2.1 proto dhcp",
+			"Address=192.0.2.5/24 Gateway=192.0.2.1", "DHCP=ipv4",
+		},
+		"a lease with a metric and an added route": {
+			`ip address add 192.0.2.5/24 dev eth0 valid_lft 600 preferred_lft 600; ip route add default via 192.0.2.1 proto dhcp metric 200
+			ip route add 10.0.0.0/8 via 192.0.2.9`,
+			"RouteMetric=200 Destination=10.0.0.0/8 Gateway=192.0.2.9", "192.0.2.1 UseRoutes",
+		},
+		"a lease without its routes": {
+			"ip address add 192.0.2.5/24 dev eth0 valid_lft 600 preferred_lft 600", "DHCP=ipv4 UseRoutes=no", "RouteMetric",
+		},
+		"DNS through a tunnel": {
+			"ip address add 192.0.2.5/24 dev eth0; ip route add 192.0.2.53 dev switch", "Address=192.0.2.5/24", "192.0.2.53",
 		},
 		"policy routing": {
 			"ip address add 192.0.2.5/24 dev eth0; ip route add default via 192.0.2.1 table 7; ip rule add from 192.0.2.5 table 7 priority 70",
@@ -60,5 +78,27 @@ func TestHostersNetworks(t *testing.T) {
 				require.NotContains(t, files, line)
 			}
 		})
+	}
+}
+
+// TestAVLANOnABond describes the links itself, because a test's kernel may lack both kinds.
+func TestAVLANOnABond(t *testing.T) {
+	mac := func(last byte) net.HardwareAddr { return net.HardwareAddr{0x52, 0x54, 0, 0, 0, last} }
+	member := func(index byte, name string) netlink.Link {
+		return &netlink.Device{LinkAttrs: netlink.LinkAttrs{
+			Index: int(index), Name: name, MasterIndex: 3, HardwareAddr: mac(1), Slave: &netlink.BondSlave{PermHardwareAddr: mac(index)},
+		}}
+	}
+	bond := &netlink.Bond{LinkAttrs: netlink.LinkAttrs{Index: 3, Name: "bond0", HardwareAddr: mac(1)}, Mode: netlink.BOND_MODE_802_3AD, LacpRate: netlink.BOND_LACP_RATE_FAST}
+	vlan := &netlink.Vlan{LinkAttrs: netlink.LinkAttrs{Index: 4, Name: "bond0.7", ParentIndex: 3, HardwareAddr: mac(1)}, VlanId: 7}
+	r := newReader(func(name string) bool { return strings.HasPrefix(name, "eth") })
+	r.links = []netlink.Link{member(1, "eth0"), member(2, "eth1"), bond, vlan}
+	r.add(vlan).Addresses = []string{"192.0.2.5/24"}
+	text, err := json.Marshal(r.config)
+	require.NoError(t, err)
+	files, report := provision.PreviewNetwork(provision.Document{Name: "bond", Text: text})
+	require.Empty(t, report.String())
+	for line := range strings.FieldsSeq("MACAddress=52:54:00:00:00:02 Bond=bond0 Mode=802.3ad LACPTransmitRate=fast VLAN=bond0.7 Id=7 Address=192.0.2.5/24") {
+		require.Contains(t, files, line)
 	}
 }
