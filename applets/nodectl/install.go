@@ -31,7 +31,8 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 			Name: "install", ArgsUsage: "[USER@]HOST[:PORT]", Usage: "Erase a server over SSH, and make it a node of the current cluster or of a new one",
 			Description: "nodectl install root@192.0.2.7\nnodectl install --new-cluster --name shop --window 'Sun 03:00 2h' admin@shop.example",
 			Flags: []ucli.Flag{
-				&ucli.StringFlag{Name: "disk", Usage: "erase `DEVICE` (default: the disk of the running system, or the only one)"},
+				&ucli.StringFlag{Name: "disk", Usage: "install to `DEVICE` (default: the only disk)"},
+				&ucli.StringSliceFlag{Name: "wipe", Usage: "also erase `DEVICE`, such as the other half of a RAID"},
 				&ucli.StringFlag{Name: "name", Usage: "give the node, and a new cluster's context, this `NAME` (default: the host name)"},
 				&ucli.StringFlag{Name: "ssh-key", Usage: "also authorize a public `KEY`, or a file of them"},
 				&ucli.StringFlag{Name: "config", Usage: "also apply the config in `FILE`"},
@@ -40,6 +41,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.StringSliceFlag{Name: "image", Usage: "use the slot directory `DIR` instead of the installed release or the channel's"},
 				&ucli.StringFlag{Name: "flavor", Usage: "require the image's `FLAVOR` to be default or metal"},
 				&ucli.BoolFlag{Name: "new-cluster", Usage: "start a cluster, although there is a current one"},
+				&ucli.BoolFlag{Name: "no-cluster", Usage: "leave the node in no cluster, for example to restore one on it"},
 				&ucli.StringFlag{Name: "subnet", Usage: "use the node's address in `CIDR` for the cluster"},
 				&ucli.BoolFlag{Name: "replace", Usage: "from a rescue system: erase the disk although it holds a corebox node"},
 				&ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "ask no questions"},
@@ -56,8 +58,8 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 		}, {
 			Name: takeover.HelperVerb, Hidden: true,
 			Action: func(ctx *ucli.Context) error {
-				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost connection must not cut a write short
-				return takeover.Serve(ctx.Args().First(), c.In, c.Out)
+				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)             // a lost connection must not cut a write short
+				return takeover.Serve(ctx.Args().First(), c.In, os.Stdout) // c.Out would buffer
 			},
 		},
 	}
@@ -105,6 +107,7 @@ func (v installVerb) install(request takeover.Request) error {
 	defer func() { _ = os.RemoveAll(scratch) }()
 	i := takeover.Installation{
 		Request: request, Shell: takeover.SSH(v.target), Host: v.target.Host, Replace: v.ctx.Bool("replace"), Timeout: v.ctx.Duration("timeout"),
+		Command: "nodectl " + strings.Join(v.Args, " "), Replicas: v.replicas(),
 		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say,
 		Slot: func(ctx context.Context, architecture string) (slotdir.Slot, error) {
 			source, err := slotdir.Find(v.ctx.StringSlice("image"), scratch, v.say)
@@ -140,11 +143,18 @@ func (v installVerb) checkOptions() error {
 			return fmt.Errorf("invalid window %.80q: write it like '03:00 2h' or 'Sat,Sun 02:00 3h'", window)
 		}
 	}
+	for _, other := range []string{"new-cluster", "context", "subnet"} {
+		if err := exclusive(v.ctx, "no-cluster", other); err != nil {
+			return err
+		}
+	}
 	return exclusive(v.ctx, "new-cluster", "context")
 }
 
 func (v installVerb) request() (r takeover.Request, err error) {
-	r = takeover.Request{Disk: v.ctx.String("disk"), Name: v.ctx.String("name"), Window: v.ctx.String("window")}
+	r = takeover.Request{Disk: v.ctx.String("disk"), Name: v.ctx.String("name"), Window: v.ctx.String("window"), Wipe: v.ctx.StringSlice("wipe")}
+	r.Image = strings.Join(v.ctx.StringSlice("image"), ",") + v.ctx.String("flavor")
+	r.Subnet, _ = join.ParseSubnet(v.ctx.String("subnet")) // checkOptions has read it
 	if v.ctx.IsSet("ssh-key") {
 		r.Keys, err = installer.ReadKeys(v.ctx.String("ssh-key"))
 		if err != nil {

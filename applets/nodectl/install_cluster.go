@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -26,13 +28,14 @@ import (
 const settingsScript = `cd /etc/corebox
 grep -hs = /usr/lib/corebox/update.conf update.conf update.conf.d/*.conf
 date +zone=%Z
+if [ -e update-root.json ] || [ -e /usr/lib/corebox/update-root.json ]; then echo publisher=yes; fi
 if [ -e cluster.conf ] || [ -e ` + local.Dir + `/state.json ]; then echo member=yes; fi`
 
 // currentMembers also proves, before anything is erased, that the cluster would give this user a token.
 func (v installVerb) currentMembers() (members []registry.Entry, err error) {
 	_, alone := local.FindRoot().State()
 	hasNoCluster := selectedCluster(v.ctx).Dir == "" && alone != nil
-	if v.ctx.Bool("new-cluster") || hasNoCluster {
+	if v.ctx.Bool("new-cluster") || v.ctx.Bool("no-cluster") || hasNoCluster {
 		return nil, nil
 	}
 	if _, err := operatorAccess(v.ctx); err != nil {
@@ -47,6 +50,15 @@ func (v installVerb) currentMembers() (members []registry.Entry, err error) {
 	return members, err
 }
 
+func (v installVerb) replicas() (joinPorts []netip.AddrPort) {
+	for _, member := range v.members {
+		if member.Replica {
+			joinPorts = append(joinPorts, netip.AddrPortFrom(member.Address, layout.JoinPort))
+		}
+	}
+	return joinPorts
+}
+
 func (v installVerb) nodeName(hostname string) string {
 	label, _, _ := strings.Cut(strings.ToLower(hostname), ".")
 	return cmp.Or(v.ctx.String("name"), label)
@@ -58,6 +70,9 @@ func (v installVerb) address(user string) string {
 }
 
 func (v installVerb) role(hostname string) (string, error) {
+	if v.ctx.Bool("no-cluster") {
+		return "a node in no cluster", nil
+	}
 	name := v.nodeName(hostname)
 	if err := contexts.CheckName(name); err != nil {
 		return "", fmt.Errorf("its host name does not suit a node, so pass --name: %w", err)
@@ -66,7 +81,8 @@ func (v installVerb) role(hostname string) (string, error) {
 		return "", fmt.Errorf("the cluster has a node %s; pass another --name or, if this server replaces it, run 'nodectl remove %[1]s'", name)
 	}
 	if len(v.members) > 0 {
-		return "a node of the cluster " + selectedCluster(v.ctx).String(), nil
+		current := selectedCluster(v.ctx) // without its addresses, which may change before a command is repeated
+		return "a node of the cluster " + cmp.Or(current.Name, current.String()), nil
 	}
 	store, err := contexts.UserStore()
 	if err != nil {
@@ -90,13 +106,7 @@ func (v installVerb) enroll(node takeover.Login, isNew bool) error {
 		key, value, _ := strings.Cut(line, "=")
 		settings[strings.TrimSpace(key)] = strings.Trim(value, "\"' \r\n")
 	}
-	if settings["member"] == "" {
-		err = v.enter(node, isNew)
-	}
-	if err == nil {
-		err = v.remember(node)
-	}
-	if err != nil {
+	if err := v.makeMember(node, isNew, settings["member"] != ""); err != nil {
 		return fmt.Errorf("corebox is installed, and you can repeat this command, but: %w", err)
 	}
 	v.say("log in with 'ssh " + v.address(node.User) + "'")
@@ -105,6 +115,18 @@ func (v installVerb) enroll(node takeover.Login, isNew bool) error {
 		return fmt.Errorf("the node is not healthy: %s %w", report, unhealthy)
 	}
 	return nil
+}
+
+func (v installVerb) makeMember(node takeover.Login, isNew, isMember bool) error {
+	if v.ctx.Bool("no-cluster") {
+		return nil
+	}
+	if !isMember {
+		if err := v.enter(node, isNew); err != nil {
+			return err
+		}
+	}
+	return v.remember(node)
 }
 
 func (v installVerb) enter(node takeover.Login, isNew bool) error {
@@ -168,6 +190,8 @@ func (v installVerb) remember(node takeover.Login) error {
 
 func (v installVerb) explainUpdates(settings map[string]string) {
 	switch {
+	case settings["REPOSITORY"] == "" && settings["publisher"] != "":
+		v.say("updates: none until you put your publisher's REPOSITORY into its /etc/corebox/update.conf")
 	case settings["REPOSITORY"] == "":
 		v.say("updates: only when you run 'make upgrade' in your clone, or 'nodectl upgrade'; have a daily timer do that")
 	case settings["UPDATES"] == "off":

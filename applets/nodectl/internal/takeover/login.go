@@ -20,6 +20,8 @@ const (
 	NodeUser = "core"
 	// HelperVerb is the hidden verb of nodectl that runs a Server.
 	HelperVerb = "install-helper"
+	// restarting is the helper's last output before it ends a system.
+	restarting = "corebox: restarting"
 )
 
 // A Shell runs a command on the server. The user "" is the one whom the operator has named.
@@ -64,6 +66,7 @@ echo "hostname=$(uname -n)"
 echo "port=${SSH_CONNECTION##* }"
 echo "machine=$(cat /etc/machine-id)"
 sed -n "s/^MemTotal: *\([0-9]*\).*/memory=\1/p" /proc/meminfo
+sed s/^/notice=/ ` + refusalFile + ` 2>/dev/null
 grep ^PRETTY_NAME= /etc/os-release
 for keys in "$HOME/.ssh/authorized_keys" "$HOME/.ssh/authorized_keys2"; do sed s/^/key=/ "$keys"; echo; done`
 
@@ -85,6 +88,7 @@ type Login struct {
 	port                 int   // on which sshd listens; a NAT may forward another
 	memory               int64 // bytes
 	keys                 []string
+	notice               string // of refusalFile
 }
 
 func probe(ctx context.Context, shell Shell, user string) (Login, error) {
@@ -93,8 +97,11 @@ func probe(ctx context.Context, shell Shell, user string) (Login, error) {
 	for line := range strings.Lines(string(output)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[name] = value
-		if name == "key" {
+		switch name {
+		case "key":
 			l.keys = append(l.keys, strings.TrimSpace(value))
+		case "notice":
+			l.notice += strings.TrimSpace(value) + " "
 		}
 	}
 	if values["stage"] == "" && len(output) > 0 { // a cloud's image says so which user to take
@@ -106,6 +113,16 @@ func probe(ctx context.Context, shell Shell, user string) (Login, error) {
 	kibibytes, _ := strconv.ParseInt(values["memory"], 10, 64)
 	l.memory = kibibytes << 10
 	return l, err
+}
+
+// checkProvisioned keeps a node out of any cluster while its config, which may name one, is not applied.
+func (l Login) checkProvisioned() error {
+	_, reason, isRefused := strings.Cut(l.notice, "is not provisioned: ")
+	if !isRefused {
+		return nil
+	}
+	reason, _, _ = strings.Cut(reason, "Supply a config")
+	return fmt.Errorf("corebox is installed, but has not applied its config (%s); log in as %s, run 'sudo nodectl config apply' with a corrected one, and repeat this command", strings.TrimSpace(reason), NodeUser)
 }
 
 // logIn also tries NodeUser, because an earlier run may have replaced the system.
@@ -123,7 +140,7 @@ func (i *Installation) logIn(ctx context.Context) (Login, error) {
 func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
-	last := errors.New("no response")
+	last, pause := errors.New("no response"), 5*time.Second
 	for {
 		login, err := probe(ctx, i.Shell, NodeUser)
 		switch {
@@ -131,6 +148,9 @@ func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
 			return login, fmt.Errorf("%s was not reached: %w", wanted, last)
 		case err != nil:
 			last = err
+			if strings.Contains(err.Error(), "Permission denied") { // the old system is up, and may ban a client that keeps failing
+				pause *= 2
+			}
 		case login.stage == wanted:
 			return login, nil
 		default:
@@ -138,7 +158,7 @@ func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(5 * time.Second):
+		case <-time.After(pause):
 		}
 	}
 }
@@ -173,15 +193,26 @@ func (l Login) helper(ctx context.Context, stdin io.Reader, args ...string) ([]b
 func (l Login) disconnectBy(ctx context.Context, verb string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	_, err := l.helper(ctx, nil, verb)
-	if isDisconnected(err) || ctx.Err() != nil {
-		return nil
+	output, err := l.helper(ctx, nil, verb)
+	if !isDisconnected(err) && ctx.Err() == nil {
+		return err
 	}
-	return err
+	// The login itself may have failed, as under a firewall's limit on connections in 30 seconds.
+	// A server that has restarted after all refuses the verb.
+	for isDisconnected(err) && !bytes.Contains(output, []byte(restarting)) {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(35 * time.Second):
+		}
+		output, err = l.helper(ctx, nil, verb)
+	}
+	return nil
 }
 
-func (l Login) survey(ctx context.Context, disk string) (f facts, err error) {
-	output, err := l.helper(ctx, strings.NewReader(disk), "survey")
+func (l Login) survey(ctx context.Context, q query) (f facts, err error) {
+	text, _ := json.Marshal(q) // no field can fail
+	output, err := l.helper(ctx, bytes.NewReader(text), "survey")
 	if err != nil {
 		return f, fmt.Errorf("cannot survey it, which needs an image of release 0.6.0 or later: %w", err)
 	}

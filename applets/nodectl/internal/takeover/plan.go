@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,12 @@ import (
 
 // This file has the decisions. It does no I/O.
 
+// A query says what a survey is to look for.
+type query struct {
+	Disks    []string // as the operator has named them
+	Replicas []netip.AddrPort
+}
+
 // facts are the result of a survey.
 type facts struct {
 	Disks       []disk
@@ -28,6 +35,7 @@ type facts struct {
 	UEFI        bool
 	SecureBoot  bool
 	NoKexec     string // why not
+	NoCluster   string // why it reaches no replica
 	Order       order  // of the live system
 }
 
@@ -38,8 +46,10 @@ type disk struct {
 	IDs                 string   // of its partition table and file systems
 	Contents            []string // for people
 	Drivers             []driver
+	Names               []string // those of the query that mean it
+	Volumes             []string // the partitions, arrays and volumes on it
 
-	Named, HasRoot, HasCorebox, Removable bool
+	HasRoot, HasCorebox, Removable bool
 }
 
 func (d disk) describe() []string {
@@ -75,7 +85,11 @@ func (s driverSet) missing(used []driver) string {
 // An order is what the operator has agreed to. It goes into the live system.
 type order struct {
 	Request          Request
+	Command, Role    string
 	Disk             disk
+	Wiped            []disk
+	Replicas         []netip.AddrPort
+	Warnings         []string
 	Hostname, Window string
 	Port             int
 	Keys             []string
@@ -83,9 +97,25 @@ type order struct {
 	Timeout          time.Duration
 }
 
+// erased returns the boot disk first.
+func (o order) erased() []disk { return append([]disk{o.Disk}, o.Wiped...) }
+
+func (o order) spared(all []disk) []disk {
+	return matching(all, func(d disk) bool {
+		return !slices.ContainsFunc(o.erased(), func(erased disk) bool { return erased.Path == d.Path })
+	})
+}
+
 func (i *Installation) plan(old Login, f facts, n needs) (o order, err error) {
 	o = order{Request: i.Request, Hostname: cmp.Or(i.Name, old.Hostname), Window: i.Window, Port: old.port, Network: i.Network, Timeout: i.Timeout}
-	o.Keys = slices.DeleteFunc(slices.Concat(old.keys, i.Keys), func(key string) bool { return strings.HasPrefix(key, "#") || authorized.Check(key) != nil })
+	o.Command = i.Command
+	if i.Config == nil { // a config may bring a tunnel, or another cluster
+		o.Replicas = i.Replicas
+	}
+	o.takeKeys(slices.Concat(old.keys, i.Keys))
+	if i.keepsNetwork() && !f.Network.HasDNS {
+		o.Warnings = append(o.Warnings, "the node has no DNS server, and cannot pull images without one; name one with --network, or later with DNS= in its /etc/systemd/network")
+	}
 	if o.Network == nil {
 		o.Network = f.Network.Config
 	}
@@ -105,9 +135,14 @@ func (i *Installation) plan(old Login, f facts, n needs) (o order, err error) {
 		return o, errors.New("none of its Ethernet cards has an address; describe the network with --network")
 	case network.Failed():
 		return o, fmt.Errorf("%s; describe the network with --network", network.Errors()[0])
+	case i.keepsNetwork() && i.Subnet.IsValid() && !slices.ContainsFunc(f.Network.Addresses, i.Subnet.Contains):
+		return o, fmt.Errorf("--subnet %s has none of its addresses, which are %v", i.Subnet, f.Network.Addresses)
+	case f.NoCluster != "":
+		return o, errors.New(f.NoCluster)
+	case i.Name == "" && (strings.HasPrefix(old.Hostname, "rescue") || strings.HasPrefix(old.Hostname, "localhost")):
+		return o, fmt.Errorf("its host name is %s; give the node a name of its own with --name", old.Hostname)
 	}
-	o.Disk, err = chooseDisk(f.Disks, i.Disk, i.Replace)
-	if err != nil {
+	if err := o.takeDisks(f.Disks, i.Replace); err != nil {
 		return o, err
 	}
 	if !f.UEFI && o.Disk.Sector > 512 {
@@ -119,19 +154,63 @@ func (i *Installation) plan(old Login, f facts, n needs) (o order, err error) {
 	return o, nil
 }
 
+func (o *order) takeKeys(lines []string) {
+	for _, key := range lines {
+		if key == "" || strings.HasPrefix(key, "#") || slices.Contains(o.Keys, key) {
+			continue
+		}
+		if err := authorized.Check(key); err != nil {
+			o.Warnings = append(o.Warnings, fmt.Sprintf("the SSH key that ends in %q is left out: %v", key[max(0, len(key)-30):], err))
+			continue
+		}
+		o.Keys = append(o.Keys, key)
+	}
+}
+
+func (o *order) takeDisks(all []disk, replace bool) (err error) {
+	o.Disk, err = chooseDisk(all, o.Request.Disk, replace)
+	if err != nil {
+		return err
+	}
+	for _, name := range o.Request.Wipe {
+		found := withName(o.spared(all), name)
+		if len(found) != 1 {
+			return fmt.Errorf("--wipe %s names no further whole disk; it has %s", name, list(all))
+		}
+		if _, err := findAgain(all, found[0]); err != nil {
+			return err
+		}
+		o.Wiped = append(o.Wiped, found[0])
+	}
+	for _, other := range o.spared(all) {
+		if other.HasCorebox && !o.Disk.HasCorebox {
+			return fmt.Errorf("the server might boot the corebox node on %s instead; install to that disk, or pass --wipe %[1]s", other.Path)
+		}
+		if slices.ContainsFunc(o.erased(), other.sharesVolume) {
+			o.Warnings = append(o.Warnings, fmt.Sprintf("%s shares an array or a volume with an erased disk: half of a mirror can still boot the OLD system, and any other loses its data; --wipe %[1]s erases it too", other.Path))
+		}
+	}
+	if len(all) > 2 { // with two, a mix-up hits the boot disk, which a node protects
+		return o.Request.checkDeviceNames()
+	}
+	return nil
+}
+
+func (d disk) sharesVolume(other disk) bool {
+	return slices.ContainsFunc(d.Volumes, func(name string) bool { return slices.Contains(other.Volumes, name) })
+}
+
 const useRescue = "start the hoster's rescue system and repeat this command, or run 'corebox install' there"
 
-// chooseDisk never guesses: it takes the named disk, or the only one of the running system, or the only one at all.
+// chooseDisk never guesses: it takes the named disk, or the only one that could be meant.
+// The disk of the running system is not preferred, because it may be the temporary one of a rescue system.
 func chooseDisk(all []disk, named string, replace bool) (disk, error) {
 	if ours := matching(all, func(d disk) bool { return d.HasCorebox }); len(ours) > 0 && !replace {
 		return disk{}, fmt.Errorf("%s holds a corebox node; boot from it or, to give up that node and its data, pass --replace", ours[0].Path)
 	}
-	found := matching(all, func(d disk) bool { return d.HasRoot })
-	if len(found) == 0 {
-		found = matching(all, func(d disk) bool { return !d.Removable && d.Size >= layout.MinDisk })
-	}
+	found := matching(all, func(d disk) bool { return d.HasRoot || (!d.Removable && d.Size >= layout.MinDisk) })
 	if named != "" {
-		found = matching(all, func(d disk) bool { return d.Named })
+		found = withName(all, named)
 	}
 	if len(found) != 1 {
 		return disk{}, fmt.Errorf("name the whole disk that it boots from with --disk; it has %s", list(all))
@@ -139,9 +218,6 @@ func chooseDisk(all []disk, named string, replace bool) (disk, error) {
 	chosen := found[0]
 	if chosen.Size < layout.MinDisk {
 		return disk{}, fmt.Errorf("%s has %d MiB, and corebox needs %d", chosen.Path, chosen.Size>>20, int64(layout.MinDisk)>>20)
-	}
-	if ours := matching(all, func(d disk) bool { return d.HasCorebox }); len(ours) > 0 && !chosen.HasCorebox {
-		return disk{}, fmt.Errorf("the server might boot the corebox node on %s instead; install to that disk, or wipe it first", ours[0].Path)
 	}
 	return findAgain(all, chosen)
 }
@@ -156,6 +232,10 @@ func findAgain(all []disk, agreed disk) (disk, error) {
 		return found[0], nil
 	}
 	return disk{}, fmt.Errorf("only their names tell %s apart, and those may change; give one a new partition table", list(found))
+}
+
+func withName(all []disk, name string) []disk {
+	return matching(all, func(d disk) bool { return slices.Contains(d.Names, name) })
 }
 
 func matching(all []disk, matches func(disk) bool) []disk {

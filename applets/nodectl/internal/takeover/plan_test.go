@@ -2,17 +2,24 @@ package takeover
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
+	"github.com/corebox-os/corebox/pkg/disk/layout"
 )
 
 const publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDrQUUe8tpojXOKy7S9TEfte+bxkcgo3hD+iWkNA57EZ"
 
+const dataDisk = `{"ignition": {"version": "3.4.0"}, "storage": {"disks": [{"device": "/dev/sdc", "wipeTable": true}]}}`
+
 func staticNetwork(func(string) bool, string) (netplan.Description, error) {
-	return netplan.Description{Cards: []string{"eth0"}, Config: []byte(`{"version": 2, "ethernets": {"eth0": {"addresses": ["192.0.2.5/24"]}}}`)}, nil
+	return netplan.Description{
+		Cards: []string{"eth0"}, HasDNS: true, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.5")},
+		Config: []byte(`{"version": 2, "ethernets": {"eth0": {"addresses": ["192.0.2.5/24"]}}}`),
+	}, nil
 }
 
 func TestPlan(t *testing.T) {
@@ -27,12 +34,26 @@ func TestPlan(t *testing.T) {
 		want   string
 	}{
 		{func() {}, "sdb <nil>"},
-		{func() { i.Disk, f.Disks[0].Named = "sda", true }, "sda <nil>"},
+		{func() { i.Disk = "sda" }, "sda <nil>"},
 		{func() { i.Disk = "sdb1" }, "with --disk"},
-		{func() { f.Disks[0].HasRoot = true }, "with --disk"},
-		{func() { f.Disks[1].HasRoot = false }, "with --disk"},
-		{func() { f.Disks[1].HasRoot, f.Disks[1].Removable = false, true }, "sda <nil>"},
-		{func() { f.Disks[1].HasRoot, f.Disks[0].Size = false, 1<<20 }, "sdb <nil>"},
+		{func() { i.Disk = "" }, "with --disk"},
+		{func() { i.Disk, f.Disks[1].Size = "", 1<<30 }, "with --disk"},
+		{func() { i.Disk, f.Disks[1].HasRoot, f.Disks[1].Removable = "", false, true }, "sda <nil>"},
+		{func() { i.Disk, f.Disks[0].Size = "", layout.MinDisk-1 }, "sdb <nil>"},
+		{func() { i.Disk, f.Disks[0].Size = "", layout.MinDisk }, "with --disk"},
+		{func() { f.Disks[1].Size = layout.MinDisk }, "sdb <nil>"},
+		{func() { f.Disks[0].IDs, f.Disks[0].Size = "b", 9<<30 }, "sdb <nil>"},
+		{func() { f.Disks[0].Volumes = []string{"md0"} }, "--wipe sda erases it too"},
+		{func() { f.Disks[0].Volumes, i.Wipe = []string{"md0"}, []string{"sda"} }, "sdb <nil> []"},
+		{func() { i.Wipe = []string{"sdb"} }, "no further whole disk"},
+		{func() { i.Wipe, f.Disks = []string{"sda"}, append(f.Disks, disk{Size: 8 << 30, IDs: "a"}) }, "only their names"},
+		{func() { i.Config = []byte(dataDisk) }, "sdb <nil>"},
+		{func() { i.Config, f.Disks = []byte(dataDisk), append(f.Disks, disk{}) }, "/dev/disk/by-id"},
+		{func() { i.Subnet = netip.MustParsePrefix("192.0.2.0/24") }, "sdb <nil>"},
+		{func() { i.Subnet = netip.MustParsePrefix("10.0.0.0/8") }, "none of its addresses"},
+		{func() { f.Network.HasDNS = false }, "no DNS server"},
+		{func() { old.Hostname = "rescue" }, "--name"},
+		{func() { i.Keys = []string{"ssh-dss AAAA bob"} }, `bob" is left out`},
 		{func() { f.Disks = nil }, "no disk"},
 		{func() { f.Disks[1].Size = 1 << 30 }, "has 1024 MiB"},
 		{func() { f.Disks[0].IDs = "b" }, "only their names"},
@@ -55,14 +76,14 @@ func TestPlan(t *testing.T) {
 		{func() { f.Network.Cards = nil }, "--network"},
 		{func() { i.Network = []byte("version: 2\nwifis: {a: {}}") }, "--network"},
 	} {
-		i, old = Installation{}, Login{port: 22, keys: []string{publicKey}}
+		i, old = Installation{Request: Request{Disk: "sdb"}}, Login{port: 22, keys: []string{publicKey}}
 		f = facts{FreeMemory: 400 << 20, HostKeys: 1, Disks: []disk{
-			{Path: "sda", Size: 8 << 30, IDs: "a"},
-			{Path: "sdb", Size: 8 << 30, IDs: "b", HasRoot: true, Drivers: []driver{{"ahci", ""}}},
+			{Path: "sda", Names: []string{"sda"}, Size: 8 << 30, IDs: "a"},
+			{Path: "sdb", Names: []string{"sdb"}, Volumes: []string{"md0"}, Size: 8 << 30, IDs: "b", HasRoot: true, Drivers: []driver{{"ahci", ""}}},
 		}}
 		f.Network, _ = staticNetwork(nil, "")
 		c.change()
 		o, err := i.plan(old, f, image)
-		require.Contains(t, fmt.Sprint(o.Disk.Path, " ", err), c.want, "case %d", n)
+		require.Contains(t, fmt.Sprint(o.Disk.Path, " ", err, o.Warnings), c.want, "case %d", n)
 	}
 }

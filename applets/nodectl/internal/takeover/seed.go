@@ -47,10 +47,14 @@ func (o order) files(hostKeys []source.File) carried {
 		sshd += "\nHostKey " + key.Path
 	}
 	settings := append(hostKeys,
-		source.File{Path: "/etc/ssh/sshd_config.d/90-install.conf", Text: sshd},
-		source.File{Path: "/etc/corebox/firewall.conf", Text: fmt.Sprintf("allow tcp %d\nallow deployed", o.Port)})
+		source.File{Path: sshdFile, Text: sshd},
+		source.File{Path: firewallFile, Text: fmt.Sprintf("allow tcp %d\nallow deployed", o.Port)})
 	if o.Window != "" {
-		settings = append(settings, source.File{Path: "/etc/corebox/update.conf", Text: "REBOOT_WINDOW=" + o.Window})
+		file := "/etc/corebox/update.conf"
+		if o.Request.writes(file) {
+			file += ".d/90-install.conf"
+		}
+		settings = append(settings, source.File{Path: file, Text: "REBOOT_WINDOW=" + o.Window})
 	}
 	files := carried{
 		espDir + "/" + source.SeedDir + "/network-config": o.Network,

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,14 +21,16 @@ import (
 
 // Paths on the server.
 const (
-	helperDir = "/run/corebox-install"
-	unitDir   = "/run/systemd/system/"
-	liveDir   = "/run/corebox/live"
-	espDir    = liveDir + "/esp" // the installer copies it
-	orderFile = liveDir + "/order.json"
+	helperDir    = "/run/corebox-install"
+	unitDir      = "/run/systemd/system/"
+	liveDir      = "/run/corebox/live"
+	espDir       = liveDir + "/esp" // the installer copies it
+	orderFile    = liveDir + "/order.json"
+	sshdFile     = "/etc/ssh/sshd_config.d/90-install.conf"
+	firewallFile = "/etc/corebox/firewall.conf"
 	// refusalFile says why a boot has not applied its settings.
 	refusalFile = "/run/issue.d/50-config.issue"
-	// decisionLink can be made only once: by the timer, to givenUp, or by the installer, to its disk.
+	// decisionLink can be made only once: by the timer, to givenUp, or by the installer, to its disks.
 	decisionLink = "/run/corebox/install-decision"
 	givenUp      = "given-up"
 	writtenFile  = "/run/corebox/install-written"
@@ -52,11 +55,11 @@ func (s Server) path(name string) string { return filepath.Join(s.root, name) }
 func (s Server) serve(verb string, in io.Reader, out io.Writer) error {
 	switch {
 	case verb == "survey":
-		named, err := io.ReadAll(io.LimitReader(in, unix.PathMax))
-		if err != nil {
+		var q query
+		if err := json.NewDecoder(in).Decode(&q); err != nil {
 			return err
 		}
-		f, err := s.survey(string(named))
+		f, err := s.survey(q)
 		if err != nil {
 			return err
 		}
@@ -66,6 +69,7 @@ func (s Server) serve(verb string, in io.Reader, out io.Writer) error {
 	case verb == "write":
 		return s.write(out)
 	case verb == "kexec" && s.has(helperDir+"/loaded"), verb == "reboot" && s.has(writtenFile):
+		_, _ = fmt.Fprintln(out, restarting) // without it, the workstation asks again
 		return s.restart(verb)
 	}
 	return fmt.Errorf("cannot %.20q now; this verb is for 'nodectl install'", verb)
@@ -156,66 +160,87 @@ func (s Server) write(out io.Writer) error {
 		return err
 	}
 	defer release.Close()
-	target, err := s.claim(o)
+	targets, err := s.claim(o)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was erased, and the server returns to its old system within %v", err, o.Timeout)
 	}
-	if err := writeDisks(release, target, o.Request.Config); err != nil {
+	if err := writeDisks(release, targets[0], targets[1:]); err != nil {
 		return fmt.Errorf("%w; the live system stays up, so that you can repeat this command", err)
 	}
 	if s.has("/sys/firmware/efi") {
-		if err := installer.BootFirst(target); err != nil {
-			_, _ = fmt.Fprintln(out, "warning:", err) // the firmware may find the disk by itself
+		if err := installer.BootFirst(targets[0]); err != nil {
+			o.Warnings = append(o.Warnings, err.Error()) // the firmware may find the disk by itself
 		}
+	}
+	for _, warning := range o.Warnings {
+		_, _ = fmt.Fprintln(out, "warning:", warning) // the operator may have gone
 	}
 	return os.WriteFile(s.path(writtenFile), nil, 0o600)
 }
 
-// claim returns the disk AFTER it has ended the timer. A disk that is half written no longer has its IDs, so the link remembers it.
-func (s Server) claim(o order) (string, error) {
-	if target, err := os.Readlink(s.path(decisionLink)); err == nil && target != givenUp {
-		return target, nil
+// claim returns the disks to erase, the boot disk first, AFTER it has ended the timer. A disk that is
+// half written no longer has its IDs, so the link remembers them.
+func (s Server) claim(o order) ([]string, error) {
+	if decision, err := os.Readlink(s.path(decisionLink)); err == nil && decision != givenUp {
+		return strings.Fields(decision), nil
 	}
 	if refusal := s.read(refusalFile); refusal != "" {
-		return "", errors.New("the live system has refused the settings: " + refusal)
+		return nil, errors.New("the live system has refused the settings: " + refusal)
 	}
-	found, err := s.awaitDisk(o.Disk)
+	if !s.has(sshdFile) {
+		return nil, errors.New("the live system has taken a config from the hypervisor instead of these settings; remove that config")
+	}
+	targets, err := s.findTargets(o)
+	// A controller may still be scanning, or a card waiting for its lease.
+	for deadline := time.Now().Add(30 * time.Second); err != nil && time.Now().Before(deadline); {
+		time.Sleep(time.Second)
+		targets, err = s.findTargets(o)
+	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	if _, err := provision.MirrorPartner(o.Request.Config, found.Path); err != nil {
-		return "", err
+	if err := os.Symlink(strings.Join(targets, " "), s.path(decisionLink)); err != nil {
+		return nil, fmt.Errorf("the time is up: %w", err)
 	}
-	if err := os.Symlink(found.Path, s.path(decisionLink)); err != nil {
-		return "", fmt.Errorf("the time is up: %w", err)
-	}
-	return found.Path, nil
+	return targets, nil
 }
 
-// awaitDisk allows for a controller that is still scanning.
-func (s Server) awaitDisk(agreed disk) (disk, error) {
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Second) {
-		var found disk
-		all, err := s.disks("")
-		if err == nil {
-			found, err = findAgain(all, agreed)
+// findTargets fails unless the server has all that the order relies on.
+func (s Server) findTargets(o order) (targets []string, err error) {
+	all, err := s.disks()
+	if err != nil {
+		return nil, err
+	}
+	for _, agreed := range o.erased() {
+		found, err := findAgain(all, agreed)
+		if err != nil {
+			return nil, err
 		}
-		if err == nil || time.Now().After(deadline) {
-			return found, err
+		targets = append(targets, found.Path)
+	}
+	for _, device := range o.Request.configDisks() {
+		if !s.has(device) {
+			return nil, fmt.Errorf("the config names %s, which the live system does not see", device)
 		}
 	}
+	partner, err := provision.MirrorPartner(o.Request.Config, targets[0])
+	if err != nil {
+		return nil, err
+	}
+	if partner != "" {
+		targets = append(targets, partner)
+	}
+	return targets, reachOne(o.Replicas)
 }
 
-func writeDisks(release *installer.Source, target string, config []byte) error {
-	partner, err := provision.MirrorPartner(config, target)
-	if err != nil {
+func writeDisks(release *installer.Source, bootDisk string, others []string) error {
+	if err := release.Write(bootDisk, false, func(string) {}); err != nil {
 		return err
 	}
-	if err := release.Write(target, false, func(string) {}); err != nil {
-		return err
+	for _, other := range others {
+		if err := installer.Retire(other); err != nil {
+			return fmt.Errorf("cannot erase %s: %w", other, err)
+		}
 	}
-	if partner == "" {
-		return nil
-	}
-	return installer.Retire(partner)
+	return nil
 }

@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -33,7 +36,7 @@ func (s Server) has(name string) bool {
 	return err == nil
 }
 
-func (s Server) survey(namedDisk string) (f facts, err error) {
+func (s Server) survey(q query) (f facts, err error) {
 	if s.has(orderFile) {
 		err := json.Unmarshal([]byte(s.read(orderFile)), &f.Order)
 		return f, err
@@ -58,8 +61,23 @@ func (s Server) survey(namedDisk string) (f facts, err error) {
 	for _, card := range f.Network.Cards {
 		f.CardDrivers = append(f.CardDrivers, s.drivers("/sys/class/net/"+card)...)
 	}
-	f.Disks, err = s.disks(namedDisk)
+	if err := reachOne(q.Replicas); err != nil {
+		f.NoCluster = err.Error()
+	}
+	f.Disks, err = s.disks(q.Disks...)
 	return f, err
+}
+
+// reachOne tests only the way there. The join tests the rest, but after the old system is gone.
+func reachOne(replicas []netip.AddrPort) (failure error) {
+	for _, replica := range replicas {
+		conn, err := net.DialTimeout("tcp", replica.String(), 5*time.Second)
+		if err == nil {
+			return conn.Close()
+		}
+		failure = fmt.Errorf("it cannot connect to the current cluster (%w); open that port between them, give them a common network (docs/wireguard.md), or pass --new-cluster", err)
+	}
+	return failure
 }
 
 func (s Server) isCard(name string) bool {
@@ -77,8 +95,15 @@ func (s Server) whyNoKexec() string {
 		return "its kernel was built without kexec"
 	case s.read("/proc/sys/kernel/kexec_load_disabled") != "0":
 		return "its kernel forbids kexec, by kernel.kexec_load_disabled"
+	case s.hasOldSystemd() && !s.has("/sbin/kexec"):
+		return "its systemd is older than 246, and cannot use kexec until you install the package kexec-tools"
 	}
 	return ""
+}
+
+func (s Server) hasOldSystemd() bool {
+	libraries, _ := filepath.Glob(s.path("/lib/systemd/libsystemd-shared-2*.so")) // the pattern is valid
+	return len(libraries) > 0 && filepath.Base(slices.Max(libraries)) < "libsystemd-shared-246"
 }
 
 // drivers returns the modules between a device of a class and its PCI slot.
@@ -96,7 +121,7 @@ func (s Server) drivers(device string) (all []driver) {
 	return all
 }
 
-func (s Server) disks(named string) (disks []disk, err error) {
+func (s Server) disks(names ...string) (disks []disk, err error) {
 	all, err := block.System{Sys: s.path("/sys"), Dev: s.path("/dev")}.Devices()
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the disks: %w", err)
@@ -105,13 +130,18 @@ func (s Server) disks(named string) (disks []disk, err error) {
 	if err != nil {
 		return nil, err
 	}
-	named, _ = filepath.EvalSymlinks(s.path("/dev/" + strings.TrimPrefix(named, "/dev/"))) // the plan reports that none matches
 	for _, device := range all {
 		dir := "/sys/class/block/" + device.Name
 		if device.Kind != "disk" || device.Size == 0 || device.ReadOnly || !s.has(dir+"/device") || s.read(dir+"/hidden") == "1" {
 			continue
 		}
-		d := disk{Path: device.Path, Model: device.Model, Serial: device.Serial, Size: device.Size, Removable: device.Removable, Named: device.Path == named, Drivers: s.drivers(dir)}
+		d := disk{Path: device.Path, Model: device.Model, Serial: device.Serial, Size: device.Size, Removable: device.Removable, Drivers: s.drivers(dir)}
+		for _, name := range names {
+			meant, _ := filepath.EvalSymlinks(s.path("/dev/" + strings.TrimPrefix(name, "/dev/"))) // the plan reports that none matches
+			if meant == d.Path {
+				d.Names = append(d.Names, name)
+			}
+		}
 		d.Sector, _ = strconv.Atoi(cmp.Or(s.read(dir+"/queue/logical_block_size"), "512")) // the kernel writes a number
 		if err := d.identify(); err != nil {
 			return nil, fmt.Errorf("cannot read %s: %w", d.Path, err)
@@ -159,6 +189,7 @@ func (d *disk) addContents(device block.Device, all []block.Device, mounts []mou
 	d.Contents = append(d.Contents, text)
 	for _, upper := range all {
 		if slices.Contains(upper.Parents, device.Name) {
+			d.Volumes = append(d.Volumes, upper.Name)
 			d.addContents(upper, all, mounts)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -26,6 +27,9 @@ import (
 // A Request is what the operator has asked for. All fields may be zero.
 type Request struct {
 	Disk, Name, Window string
+	Wipe               []string // further disks to erase
+	Subnet             netip.Prefix
+	Image              string // the options that choose it
 	Keys               []string
 	Config, Network    []byte
 }
@@ -36,8 +40,12 @@ func (r Request) isRepeatedBy(later Request) bool {
 		text, _ := json.Marshal(r) // no field can fail
 		return string(text)
 	}
-	return encode(later) == encode(r) || encode(later) == encode(Request{})
+	// The live system has stored all but the subnet.
+	return encode(later) == encode(r) || encode(later) == encode(Request{Subnet: r.Subnet})
 }
+
+// keepsNetwork reports whether the node is sure to get the network of the old system.
+func (r Request) keepsNetwork() bool { return r.Network == nil && r.Config == nil }
 
 // An Installation is one run of the command.
 type Installation struct {
@@ -45,6 +53,9 @@ type Installation struct {
 	Shell   Shell
 	Host    string // for messages
 	Replace bool   // the disks may hold corebox
+	Command string // as it was typed, for whoever has to repeat it
+	// Replicas are the join ports of the cluster, of which the server must reach one. A new cluster has none.
+	Replicas []netip.AddrPort
 	// Timeout is for each boot, and sets the live system's timer.
 	Timeout time.Duration
 	Slot    func(ctx context.Context, architecture string) (slotdir.Slot, error)
@@ -65,9 +76,9 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 	switch login.stage {
 	case installed:
 		if i.Replace {
-			err = errors.New("it runs corebox, which allows no kexec; 'sudo nodectl reset' on it erases its data, or start the hoster's rescue system and repeat this command")
+			return login, false, errors.New("it runs corebox, which allows no kexec; 'sudo nodectl reset' on it erases its data, or start the hoster's rescue system and repeat this command")
 		}
-		return login, false, err
+		return login, false, login.checkProvisioned()
 	case otherLive:
 		return login, false, errors.New("it runs a live system from an ISO or the network; run 'sudo corebox install' on it")
 	case live:
@@ -89,7 +100,7 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 	if err != nil {
 		return login, false, fmt.Errorf("corebox is installed, but %w; check at the hoster that it boots from that disk, and repeat this command", err)
 	}
-	return login, true, nil
+	return login, true, login.checkProvisioned()
 }
 
 // startLive changes no disk.
@@ -129,11 +140,19 @@ func (i *Installation) load(ctx context.Context, old Login) error {
 	if err := old.sendHelper(ctx, i.progress("the installer", image.helper)); err != nil {
 		return err
 	}
-	f, err := old.survey(ctx, i.Disk)
+	q := query{Disks: append([]string{i.Disk}, i.Wipe...)}
+	if i.keepsNetwork() {
+		q.Replicas = i.Replicas
+	}
+	f, err := old.survey(ctx, q)
 	if err != nil {
 		return err
 	}
 	o, err := i.plan(old, f, image.needs)
+	if err != nil {
+		return err
+	}
+	o.Role, err = i.Role(o.Hostname)
 	if err != nil {
 		return err
 	}
@@ -149,26 +168,31 @@ func (i *Installation) load(ctx context.Context, old Login) error {
 }
 
 func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error {
-	role, err := i.Role(o.Hostname)
-	if err != nil {
-		return err
-	}
 	i.Say("")
 	i.show("host", fmt.Sprintf("%s, which is %s and runs %s", i.Host, old.Hostname, old.system))
-	i.show("erases", o.Disk.describe()...)
-	for _, other := range f.Disks {
-		if other.Path != o.Disk.Path {
-			i.show("other disk", other.describe()...)
-		}
+	var erased []string
+	for _, d := range o.erased() {
+		i.show("erases", d.describe()...)
+		erased = append(erased, d.Path)
 	}
-	i.show("installs", fmt.Sprintf("corebox %s as %s, %s", slot.Version, o.Hostname, role))
+	for _, other := range o.spared(f.Disks) {
+		i.show("other disk", other.describe()...)
+	}
+	i.show("installs", fmt.Sprintf("corebox %s as %s, %s", slot.Version, o.Hostname, o.Role))
 	if i.Network == nil {
 		i.show("network", f.Network.Summary...)
 	}
 	i.show("SSH", fmt.Sprintf("user %s on port %d, with the present host keys; authorized keys: %d", NodeUser, o.Port, len(o.Keys)))
-	i.show("firewall", "open for SSH, the cluster, and the ports of deployed applications")
+	if i.writes(firewallFile) {
+		i.show("firewall", "as the config says; deployed applications need its rule 'allow deployed'")
+	} else {
+		i.show("firewall", "open for SSH, the cluster, and the ports of deployed applications")
+	}
 	if i.Config != nil {
 		i.show("config", "takes precedence over these settings, and may erase other disks")
+	}
+	for _, warning := range o.Warnings {
+		i.show("warning", warning)
 	}
 	if slot.IsDevelopment() {
 		i.show("warning", "this is a development image, whose console needs no login")
@@ -176,7 +200,7 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 	i.Say("")
 	i.Say("The server now restarts into a live system. Nothing is erased until that has been reached.")
 	i.Say(fmt.Sprintf("Otherwise it returns to its old system after %v. A server that hangs needs the hoster's reset.", i.Timeout))
-	return i.Confirm(fmt.Sprintf("Erase %s of %s?", o.Disk.Path, i.Host))
+	return i.Confirm(fmt.Sprintf("Erase %s of %s?", strings.Join(erased, " and "), i.Host))
 }
 
 func (i *Installation) show(label string, lines ...string) {
@@ -188,18 +212,23 @@ func (i *Installation) show(label string, lines ...string) {
 
 // resume asks again, because it may be another operator who has begun.
 func (i *Installation) resume(ctx context.Context, login Login) error {
-	f, err := login.survey(ctx, "")
+	f, err := login.survey(ctx, query{})
 	if err != nil {
 		return err
 	}
-	if !f.Order.Request.isRepeatedBy(i.Request) {
-		return errors.New("an installation with other options has begun on it; repeat the command with those, or with none")
-	}
-	if _, err := i.Role(f.Order.Hostname); err != nil {
+	o := f.Order
+	role, err := i.Role(o.Hostname)
+	if err != nil {
 		return err
 	}
+	if role != o.Role || !o.Request.isRepeatedBy(i.Request) {
+		return fmt.Errorf("an installation with other options has begun, to make it %s; repeat that command: %s", o.Role, o.Command)
+	}
 	i.Say(i.Host + " runs the live system of an installation that was interrupted")
-	i.show("erases", f.Order.Disk.describe()...)
+	for _, d := range o.erased() {
+		i.show("erases", d.describe()...)
+	}
+	i.show("installs", o.Hostname+", "+role)
 	return i.Confirm("Go on?")
 }
 

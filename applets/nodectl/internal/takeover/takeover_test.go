@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,6 +38,10 @@ type rented struct {
 	unreachable bool   // the live system
 	afterKexec  string // a script
 	declines    bool   // the operator
+	cluster     string // the current one
+	notice      string // of the installed system
+	dropsKexec  bool   // once, before the login
+	denials     int
 }
 
 const rentedFiles = `mkdir -p etc/ssh proc/sys/kernel proc/self dev run/corebox-install slot tree/usr/bin tree/usr/lib/modules/6
@@ -101,6 +107,7 @@ func (r *rented) boot(how string) error {
 				tail -c +$((start + 1)) $file | bsdtar -x --strip-components 1
 			done
 			cmp slot/root.erofs run/corebox/live/root.erofs
+			install -D /dev/null .` + sshdFile + `
 			mv dev/vd1 dev/vd; mv dev/vd2 dev/vd1; mv dev/vd dev/vd2
 			` + r.afterKexec)
 	}
@@ -117,10 +124,15 @@ func (r *rented) openRelease() (*installer.Source, error) {
 func (r *rented) shell(_ context.Context, user string, stdin io.Reader, words ...string) ([]byte, error) {
 	isAdmitted := (user == NodeUser) != (r.stage == foreign)
 	if !isAdmitted || r.stage == live && r.unreachable {
+		r.denials++
+		return nil, fmt.Errorf("ssh: Permission denied: %w", exec.Command("sh", "-c", "exit 255").Run())
+	}
+	if r.dropsKexec && slices.Contains(words, "kexec") {
+		r.dropsKexec = false
 		return nil, exec.Command("sh", "-c", "exit 255").Run()
 	}
 	if !slices.Contains(words, HelperVerb) {
-		return fmt.Appendf(nil, "stage=%s\narchitecture=x86_64\nhostname=web\nport=2222\nmemory=1000000\nkey=%s\n", r.stage, publicKey), nil
+		return fmt.Appendf(nil, "stage=%s\narchitecture=x86_64\nhostname=web\nport=2222\nmemory=1000000\nkey=%s\nnotice=%s\n", r.stage, publicKey, r.notice), nil
 	}
 	var output bytes.Buffer
 	err := r.serve(words[len(words)-1], stdin, &output)
@@ -130,10 +142,10 @@ func (r *rented) shell(_ context.Context, user string, stdin io.Reader, words ..
 // install returns the output, and the error as its last line.
 func (r *rented) install(i Installation) string {
 	var lines []string
-	i.Shell, i.Timeout = r.shell, time.Minute
+	i.Shell, i.Timeout, i.Disk = r.shell, 10*time.Minute, cmp.Or(i.Disk, "vd1")
 	i.Say = func(line string) { lines = append(lines, line) }
 	i.Slot = func(context.Context, string) (slotdir.Slot, error) { return slotdir.Open(r.path("slot")) }
-	i.Role = func(string) (string, error) { return "a node", nil }
+	i.Role = func(string) (string, error) { return "a node of " + r.cluster, nil }
 	i.OfferWindow = func() string { return "03:00 2h" }
 	i.Confirm = func(string) error { return map[bool]error{true: errors.New("declined")}[r.declines] }
 	var err error
@@ -141,9 +153,9 @@ func (r *rented) install(i Installation) string {
 	return fmt.Sprint(strings.Join(lines, "\n"), "\n", err)
 }
 
-// holds returns the labels or the partition tables of the disks, as the host's blkid sees them.
+// holds returns the labels or the partition tables of the disks, as the host's blkid sees them. It exits with 2 for a blank disk.
 func (r *rented) holds() []string {
-	return strings.Fields(r.sh("blkid -p -o value -s LABEL -s PTTYPE disk1 disk2"))
+	return strings.Fields(r.sh("blkid -p -o value -s LABEL -s PTTYPE disk1 disk2 || [ $? = 2 ]"))
 }
 
 func TestInstallation(t *testing.T) {
@@ -154,6 +166,7 @@ func TestInstallation(t *testing.T) {
 
 	r.declines, r.unreachable = false, true
 	require.Contains(t, r.install(Installation{}), "nothing was erased, because the live system was not reached")
+	require.Less(t, r.denials, 10)
 	seed, err := source.NoCloud(os.DirFS(r.path(espDir + "/" + source.SeedDir)))
 	require.NoError(t, err)
 	require.Equal(t, []string{"web", publicKey}, append([]string{seed.Hostname}, seed.Keys...))
@@ -164,6 +177,9 @@ func TestInstallation(t *testing.T) {
 	require.Contains(t, r.install(Installation{}), "declined")
 	r.declines = false
 	require.Contains(t, r.install(Installation{Request: Request{Disk: "vd2"}}), "other options")
+	r.cluster = "production"
+	require.Contains(t, r.install(Installation{}), "other options")
+	r.cluster = ""
 	require.Equal(t, []string{"old1", "old2"}, r.holds())
 
 	// The write fails, and leaves a disk without its IDs.
@@ -181,6 +197,8 @@ func TestInstallation(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "1", version)
 	require.Equal(t, "\n<nil>", r.install(Installation{}))
+	r.notice = "This node is not provisioned: no such disk."
+	require.Contains(t, r.install(Installation{}), "has not applied its config (no such disk.)")
 
 	r.stage = foreign // a rescue system
 	r.sh("rm -r run/corebox")
@@ -191,6 +209,7 @@ func TestTheLiveSystemErasesNothing(t *testing.T) {
 	for want, script := range map[string]string{
 		"the time is up":        "ln -s " + givenUp + " ." + decisionLink,
 		"does not see the disk": "rm -r sys/class/block/vd2",
+		"from the hypervisor":   "rm ." + sshdFile,
 		"refused the settings":  "mkdir ." + filepath.Dir(refusalFile) + "; echo no card >." + refusalFile,
 	} {
 		r := newRented(t)
@@ -198,4 +217,39 @@ func TestTheLiveSystemErasesNothing(t *testing.T) {
 		require.Regexp(t, want+".*nothing was erased", r.install(Installation{}))
 		require.Equal(t, []string{"old1", "old2"}, r.holds())
 	}
+}
+
+func TestASecondServerWithTwoDisks(t *testing.T) {
+	r := newRented(t)
+	replica, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer func() { _ = replica.Close() }()
+	i := Installation{Request: Request{Wipe: []string{"/dev/vd2"}}, Replicas: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}}
+	require.Regexp(t, "cannot connect to the current cluster.*nothing was changed", r.install(i))
+
+	i.Replicas = append(i.Replicas, netip.MustParseAddrPort(replica.Addr().String()))
+	r.sh("install -D /dev/null lib/systemd/libsystemd-shared-245.so")
+	require.Regexp(t, "kexec-tools.*nothing was changed", r.install(i))
+
+	r.sh("install -D /dev/null sbin/kexec")
+	r.dropsKexec = true
+	require.Regexp(t, "(?s)erases .*vd1.*erases .*vd2.*<nil>$", r.install(i))
+	require.Equal(t, []string{"gpt"}, r.holds())
+}
+
+func TestTheLiveSystemLacksWhatWasAskedFor(t *testing.T) {
+	network, _ := staticNetwork(nil, "")
+	for want, i := range map[string]Installation{
+		"the config names /dev/sdc":             {Request: Request{Config: []byte(dataDisk)}},
+		"cannot connect to the current cluster": {Request: Request{Network: network.Config}, Replicas: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}},
+	} {
+		r := newRented(t)
+		require.Regexp(t, want+".*nothing was erased", r.install(i))
+		require.Equal(t, []string{"old1", "old2"}, r.holds())
+	}
+}
+
+func TestAConfigDoesNotReplaceTheWindow(t *testing.T) {
+	o := order{Window: "03:00 2h", Request: Request{Config: []byte("#cloud-config\nwrite_files: [{path: /etc/corebox/update.conf, content: CHANNEL=beta}]")}}
+	require.Contains(t, string(o.files(nil)[espDir+"/"+source.SeedDir+"/files"]), "/update.conf.d/")
 }
