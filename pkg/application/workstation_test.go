@@ -43,8 +43,14 @@ x-corebox: {settle: 0s}
 	laptop.sh("nodectl exec shop/db cat /data/large | cmp - large")
 	laptop.says("nodectl logs --container shop-db-1 --node n1", "on the laptop")
 
-	require.NoError(t, laptop.Start(laptop.Command("sh", "-c", "exec nodectl dashboard --no-open >url")))
+	dashboard := laptop.Command("sh", "-c", "exec nodectl dashboard --no-open >url")
+	require.NoError(t, laptop.Start(dashboard))
 	laptop.await(second.Address.String(), `curl -sS --max-time 3 -H "Authorization: Bearer $(cut -d= -f2 url)" 127.0.0.1:8480/api/live`)
+	// Its ssh ends with it, even after a kill.
+	const countLogins = `echo "logins: $(grep -lsa "$PWD/[s]sh_config" /proc/[0-9]*/cmdline | wc -l)"`
+	laptop.says(countLogins, "logins: 1")
+	require.NoError(t, dashboard.Process.Kill())
+	laptop.await("logins: 0", countLogins)
 
 	laptop.sh("nodectl credentials ci --group shop; nodectl context add ci --credentials ci" + address)
 	laptop.refuses("nodectl exec --context ci shop/db cat /built", "permission denied")

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -20,6 +21,8 @@ func (t Target) Stream(ctx context.Context, terminal *os.File, greeting string, 
 	defer context.AfterFunc(ctx, stop)()
 	near, far := net.Pipe()
 	var stderr bytes.Buffer
+	// If this process is killed while the server is gone, nothing else would ever end ssh.
+	t.Options = slices.Concat(t.Options, []string{"-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=4"})
 	cmd := t.Command(running, words...)
 	cmd.Stdout, cmd.Stderr = far, &stderr
 	if terminal != nil {
