@@ -80,7 +80,7 @@ func TestOldPinsAreAWarning(t *testing.T) {
 		require.Regexp(t, want, output)
 	}
 	for _, target := range []string{"image", "disk", "install-image", "release"} {
-		require.Regexp(t, `(?m)^`+target+`:[^#\n]* check-pins `, read(t, "Makefile"))
+		require.Regexp(t, `(?m)^`+target+`:[^#\n]* check-pins\b`, read(t, "Makefile"))
 	}
 }
 
