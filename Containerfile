@@ -22,7 +22,7 @@ RUN --mount=type=cache,id=corebox-go,target=/cache \
 	--mount=type=cache,id=corebox-apt,target=/src/build/apt,sharing=locked \
 	make image ARCH="$ARCH" $OPTIONS && \
 	built=$(dirname "$(find build -maxdepth 2 -name corebox.raw)") && \
-	mkdir /out && mv build/corebox "$built"/corebox.* "$built"/netboot /out && \
+	mkdir /out && mv build/corebox "$built"/corebox.* "$built"/netboot "$built"/slot /out && \
 	find /out \( -name corebox.raw -o -name corebox.vhd \) -exec zstd -q --rm {} +
 
 FROM tools AS make-clients
