@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/docker/cli/cli/command"
-	"github.com/moby/moby/api/types/build"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -72,5 +71,5 @@ func useBuildKit(docker command.Cli) (bool, error) {
 	if os.Getenv("DOCKER_BUILDKIT") != "" {
 		return docker.BuildKitEnabled()
 	}
-	return docker.ServerInfo().BuildkitVersion == build.BuilderBuildKit, nil
+	return hasBuildKit(docker), nil
 }

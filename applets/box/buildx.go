@@ -13,7 +13,6 @@ import (
 	"github.com/docker/cli/cli-plugins/metadata"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/config"
-	"github.com/moby/moby/api/types/build"
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
@@ -34,7 +33,7 @@ type bakingCli struct {
 // BuildKitEnabled is what Compose calls before it looks for the plugin.
 func (c *bakingCli) BuildKitEnabled() (bool, error) {
 	enabled, err := c.Cli.BuildKitEnabled()
-	if err != nil || !enabled || c.ServerInfo().BuildkitVersion != build.BuilderBuildKit {
+	if err != nil || !enabled || !hasBuildKit(c.Cli) {
 		return enabled, err
 	}
 	c.mu.Lock()
