@@ -71,7 +71,7 @@ services:
     volumes: [pages:/www]
 volumes: {pages: {}}
 `)
-	w.expect("cp /bin/busybox site; nodectl group set site -f site --build-on "+node+"; "+fetchPage+" | tee page", "UTC.*<nil>")
+	w.expect("cp /bin/busybox site; (cd site; appctl deploy --build-on "+node+"); "+fetchPage+" | tee page", "UTC.*<nil>")
 }
 
 const fetchPage = `ssh core@server 'for i in $(seq 300); do curl -fs http://127.0.0.1:8080/ && exit; sleep 2; done; false'`
@@ -87,6 +87,8 @@ func (w *workstation) buildAs(version string, files lab.Files) {
 
 func TestUpgradeFromAWorkstation(t *testing.T) {
 	w := newWorkstation(t)
+	w.buildAs("100", lab.Files{"usr/share/corebox/news": "A small change.\n"})
+	w.buildAs("101", lab.Breaking("boxd.service"))
 	w.expect("qemu-img convert -O raw share/corebox/corebox.qcow2 disk.raw", "<nil>")
 	n := start(t, vm.Config{Image: w.home + "/disk.raw", SSHPort: w.port, Memory: 1536, Secrets: map[string]string{"ssh.authorized_keys.core": w.publicKey}})
 	n.up()
@@ -96,11 +98,9 @@ func TestUpgradeFromAWorkstation(t *testing.T) {
 		nodectl upgrade`, "is up to date\n<nil>")
 	w.deploy("web")
 
-	w.buildAs("100", lab.Files{"usr/share/corebox/news": "A small change.\n"})
 	w.expect("rm -r share/corebox/slot; mv 100/slot share/corebox; nodectl upgrade", "web: runs 100\n<nil>")
 	w.expect(fetchPage+" | cmp - page", "<nil>")
 
-	w.buildAs("101", lab.Breaking("boxd.service"))
 	w.expect("nodectl upgrade --image 101/slot", "the node is back on 100: .*boxd.*exit status 1")
 	w.expect(fetchPage+" | cmp - page", "<nil>")
 	w.expect("nodectl upgrade --image 101/slot", "nothing was changed.*--retry\nexit status 1")
