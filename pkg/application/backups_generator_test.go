@@ -3,7 +3,6 @@
 package application_test
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -15,15 +14,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // This file generates deploys, backups, restores and damage to a repository, on a real node with the real restic. Crashes in the
 // middle of a restore are generated in internal/execute.
 
-var (
-	backupSeed  = flag.Uint64("backups.seed", 0, "of TestGeneratedBackups (default: a new one)")
-	backupSteps = flag.Int("backups.steps", 24, "of TestGeneratedBackups")
-)
+var backupSteps = flag.Int("backups.steps", 24, "of TestGeneratedBackups")
 
 // A sight is what the service shows: the version of its image, and its rows.
 type sight struct{ version, rows string }
@@ -48,8 +46,7 @@ type archivist struct {
 
 func TestGeneratedBackups(t *testing.T) {
 	t.Parallel()
-	seed := cmp.Or(*backupSeed, rand.Uint64())
-	t.Logf("-backups.seed %d", seed)
+	seed := need.Seed(t)
 	v := newVault(t)
 	a := &archivist{node: v.newLab().first, vault: v, random: rand.New(rand.NewPCG(seed, 0))}
 	a.upgrade()
@@ -164,5 +161,13 @@ func (a *archivist) damage() {
 	}
 }
 
-// repair takes the first step that a failed check advises. Some damage outlasts it.
-func (a *archivist) repair() { a.attempt(a.vault.plain("db")+"repair index", a.isDamaged) }
+// repair takes the first step that a failed check advises. If the damage outlasts that, it may begin a new repository.
+func (a *archivist) repair() {
+	restic := a.vault.plain("db")
+	a.isDamaged = !a.attempt(restic+"repair index; "+restic+"check --read-data", a.isDamaged)
+	if a.isDamaged && a.random.IntN(2) == 0 {
+		a.sh("rm -r " + a.vault.dir + "/db/*")
+		a.isDamaged, a.saved = false, nil
+		a.backUp()
+	}
+}
