@@ -338,3 +338,25 @@ func TestACheckSparesTheDiskAndAProbeHasItsOwnLocks(t *testing.T) {
 	n.says(noted+"/check.args", "--no-cache")
 	require.NotEqual(t, n.sh(noted+"/backup.host"), n.sh(noted+"/cat.host"))
 }
+
+// Like Redis, the service reads its file as it starts, and writes it as it exits.
+func TestALoadThatLeavesNothingFails(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	set := n.deploy("shop", `
+services:
+  db:
+    <<: *app
+    command: [sh, -c, 'trap "mv /tmp/memory /data/file; exit" TERM; { cat /data/file || echo header; } >/tmp/memory; sleep 9999 & wait']
+    stop_signal: SIGTERM
+    healthcheck: {test: test -s /tmp/memory, interval: 1s}
+    volumes: [/data]
+    x-corebox: {backup: {`+v.settings("db")+`, dump: cat /tmp/memory, restore: cat >$INTO}}`)
+	n.says("INTO=/data/file " + set)
+	n.inside("db", "echo key=value >>/tmp/memory")
+	n.refuses(backUp, "its trial restore has failed", "no more than an empty one")
+	n.refuses(restore, "nothing has changed", "no more than an empty one")
+	n.says("INTO=/tmp/memory " + set + "; " + restore)
+	require.Equal(t, "header\nkey=value", n.inside("db", "cat /tmp/memory"))
+}

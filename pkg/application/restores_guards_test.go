@@ -68,7 +68,7 @@ services:
 	forge := func(edit string) {
 		n.sh(v.plain("db") + "restore -t forged " + first.ID + "; sed -i '" + edit + "' forged/definition.json")
 		n.sh("box run --rm --network none -e RESTIC_PASSWORD=of-restic -v $PWD/forged/dump:/dump -v $PWD/forged/definition.json:/definition.json -v " + v.dir + "/db:/db " +
-			resticImage + " restic -r /db backup --host shop --tag db," + first.Tags[1] + " /dump /definition.json")
+			resticImage + " restic -r /db backup --host shop --tag db,bytes=5," + first.Tags[1] + " /dump /definition.json")
 	}
 	forge("s/rows/forged/g")
 	n.refuses(restore+"--data-only", "a restore command for service db that the cluster does not know")

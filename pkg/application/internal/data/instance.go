@@ -33,8 +33,8 @@ type instance struct {
 	project   *engine.Engine
 	defined   spec.Service
 	container *state.Container
-	isTrial   bool
-	withheld  string // see setup.isolate
+	setup
+	withheld string // see setup.isolate
 }
 
 // withInstanceSpace is whileSpaceLasts, also for what a container writes to its own layer and volumes.
@@ -62,7 +62,7 @@ func spareMemory() (int64, error) {
 func (r *repository) startInstance(ctx context.Context, u setup) (*instance, error) {
 	root, err := r.stage(r.local.Path())
 	l := project.Local{Root: root, Group: r.local.Group + "_restore"} // no group can have that name
-	i := &instance{repository: r, project: r.host(l), isTrial: u.isTrial}
+	i := &instance{repository: r, project: r.host(l), setup: u}
 	if err != nil {
 		return i, err
 	}

@@ -262,7 +262,7 @@ func TestOnlyATrialIsExcusedByALackOfMemory(t *testing.T) {
 	r := newRecorder(t)
 	r.runs("db-1", "db", r.data)
 	o := r.operation(state.Journal{})
-	i := instance{repository: &repository{operation: o}, project: o.host(r.l), isTrial: true}
+	i := instance{repository: &repository{operation: o}, project: o.host(r.l), setup: setup{isTrial: true}}
 	require.Equal(t, io.EOF, i.blame(t.Context(), io.EOF))
 	r.lacksMemory = true
 	require.ErrorAs(t, i.blame(t.Context(), io.EOF), new(hindrance))

@@ -219,8 +219,15 @@ func (r *repository) fetchDump(ctx context.Context, facts *state.Facts, s transf
 			return err
 		}
 		defer loaded.remove(ctx)
+		bytes, err := loaded.dumpAgain(ctx)
+		if err != nil {
+			return err
+		}
 		filled, err = loaded.handOver(ctx, arrivals, written)
-		return err
+		if err != nil {
+			return err
+		}
+		return loaded.checkLoaded(ctx, s.Bytes(), bytes, dir)
 	})
 	return filled, err
 }

@@ -166,7 +166,10 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 		return err
 	}
 	defer loaded.remove(ctx)
-	return loaded.restart(ctx)
+	if err := loaded.restart(ctx); err != nil {
+		return err
+	}
+	return loaded.checkLoaded(ctx, b.bytes, loaded.dumpSize(ctx), dir)
 }
 
 // tryFiles blames the snapshot only if the service works without any data. Otherwise it cannot start alone.
