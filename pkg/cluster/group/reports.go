@@ -54,6 +54,11 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 			}
 			one.Kind, one.Schedule, one.Succeeded, one.Failure = tasks.Kind(), tasks.When(), record.Succeeded, record.Failure
 			one.Unsaved = append(one.Unsaved, record.LeftOut...)
+			for _, name := range s.SavedData() {
+				if tasks.Backup != nil && len(record.Data) > 0 && !slices.Contains(record.Data, runs.DataID(name, tasks.Backup.Repository)) { // either is new
+					one.Unsaved = append(one.Unsaved, name)
+				}
+			}
 			one.Proved, one.Proof, one.Warning, one.Point = record.Proved, record.Proof, record.Warning, record.Point
 		}
 		if one.Kind != "" || len(one.Unsaved) > 0 {

@@ -246,5 +246,8 @@ func (b *backup) check(ctx context.Context) error {
 		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point
+	for _, name := range b.service.SavedData() {
+		b.saved.Data = append(b.saved.Data, runs.DataID(name, b.Repository))
+	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (r *repository) recipe() string {
 	if len(r.Dump) > 0 {
 		image = r.service.ImageDigest()
 	}
-	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %v", image, r.Dump, r.Restore, r.OnlyVerifies)))
+	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %v %q", image, r.Dump, r.Restore, r.OnlyVerifies, r.service.SavedData())))
 }
 
 // isTrialDue takes a service's earlier snapshots.

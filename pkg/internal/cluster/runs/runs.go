@@ -6,6 +6,8 @@ package runs
 
 import (
 	"fmt"
+	"hash/crc32"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
@@ -46,6 +48,14 @@ type Saved struct {
 	Node     string    `json:"node,omitempty"`
 	Snapshot time.Time `json:"snapshot,omitzero"`
 	Point    string    `json:"point,omitempty"` // see transfer.PointTag
+	// Data has the DataID of each volume and directory that it covers. Release 0.5.0 has recorded none.
+	Data []uint32 `json:"data,omitempty"`
+}
+
+// DataID stands for an item of project.Service.Data in a repository. Either name may have the value of a variable.
+func DataID(name, repository string) uint32 {
+	withoutLogin := repository[strings.LastIndex(repository, "@")+1:]
+	return crc32.ChecksumIEEE([]byte(name + " " + withoutLogin))
 }
 
 func (r Record) follows(schedule string, now time.Time) bool {
