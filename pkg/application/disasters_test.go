@@ -155,16 +155,16 @@ func TestADumpOfOneDatabaseWithAnInitScript(t *testing.T) {
 	n := v.newLab().first
 	postgres(t).push(n)
 	n.WriteFile("/shop/init/1.sql", "select pg_sleep(4); create table orders (id int); insert into orders values (1);")
-	n.says("chmod -R a+rX shop; " + n.deploy("shop", `
+	n.says("chmod -R a+rX shop; "+n.deploy("shop", `
 services:
   db:
     image: 127.0.0.1:5000/db:1
     environment: [POSTGRES_PASSWORD=of-root, POSTGRES_DB=shop]
     volumes: [/var/lib/postgresql/data, './init:/docker-entrypoint-initdb.d:ro']
     healthcheck: {test: pg_isready, interval: 2s, start_period: 5m, retries: 30}
-    x-corebox: {backup: {`+v.settings("db")+`, dump: pg_dump -U postgres shop, restore: psql -U postgres -v ON_ERROR_STOP=1 shop}}`))
+    x-corebox: {backup: {`+v.settings("db")+`, dump: pg_dump -U postgres shop, restore: psql -U postgres -v ON_ERROR_STOP=1 shop}}`), "pg_dump saves one database")
 	n.await("accepting", "box exec shop-db-1 pg_isready -h 127.0.0.1")
-	n.says(backUp, "already exists", "trying again without the scripts", "restored on trial")
+	n.says(backUp, "already exists", "trying again without the scripts", "a restore lacks the roles", "restored on trial")
 	n.inside("db", "psql -U postgres shop -c 'create role reader; grant select on orders to reader'")
 	n.says(backUp)
 	n.refuses(restore, `role "reader" does not exist`, "nothing has changed")

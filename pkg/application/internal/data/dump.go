@@ -48,6 +48,9 @@ func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir stri
 		if err == nil {
 			written, err = i.load(ctx, dump, u.arrivals)
 		}
+		if err == nil && failure != nil && u.skipsInit {
+			r.notef("warning: the dump of %s loads only without its init scripts, so a restore lacks the roles and databases that they create, unless the dump has them", r.service.Name)
+		}
 		if err == nil {
 			return i, written, nil
 		}
